@@ -125,27 +125,6 @@ func TestMirrorUsage(t *testing.T) {
 	}
 }
 
-// The commands of these pages need a second cluster, and are run outside the gate.
-func TestMirrorPagesParse(t *testing.T) {
-	t.Parallel()
-	parser, err := newParser(new(grammar), Process{Getenv: func(name string) string { return map[string]string{"HOME": t.TempDir()}[name] }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, name := range []string{"move-from-kafka.md", "disaster-recovery.md"} {
-		page, err := os.ReadFile("../../docs/operations/" + name)
-		lines := regexp.MustCompile(`(?m)^ *whippet (.*mirror .*)`).FindAllStringSubmatch(string(page), -1)
-		if len(lines) < 5 {
-			t.Fatalf("%s has %d commands: %v", name, len(lines), err)
-		}
-		for _, line := range lines {
-			if _, err := parser.Parse(strings.Fields(line[1])); err != nil {
-				t.Errorf("%s: %s: %v", name, line[1], err)
-			}
-		}
-	}
-}
-
 func TestCatchUpProgress(t *testing.T) {
 	current := wire.MirrorTopic{Synced: 1, LagMillis: 900, LagOffsets: 7}
 	for want, other := range map[string]wire.MirrorTopic{

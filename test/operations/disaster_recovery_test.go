@@ -16,8 +16,6 @@ import (
 	"github.com/whippetmq/whippet/whippettest"
 )
 
-const disasterRecoveryPage = "../../docs/operations/disaster-recovery.md"
-
 // sites are the two clusters of the page, by the names east and west.
 type sites struct {
 	t        *testing.T
@@ -66,7 +64,7 @@ func (s *sites) await(script, want string) {
 	}
 }
 
-// TestDisasterRecovery runs the page's blocks in order, and causes the events between them. Package cli parses the commands in the gate.
+// TestDisasterRecovery runs the standby's blocks in order, and causes the events between them. The gate only parses the commands.
 func TestDisasterRecovery(t *testing.T) {
 	if os.Getenv("WHIPPET_SLOW") != "1" {
 		t.Skip("a promotion waits for 30 s; set WHIPPET_SLOW=1")
@@ -76,14 +74,7 @@ func TestDisasterRecovery(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", filepath.Dir(program)+":"+os.Getenv("PATH"))
-	page, err := os.ReadFile(disasterRecoveryPage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var blocks []string
-	for _, m := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		blocks = append(blocks, m[1])
-	}
+	blocks := readPage(t, "backup.md").section(t, "Keep a standby cluster").blocks("sh|toml")
 	if len(blocks) != 7 {
 		t.Fatalf("the page has %d blocks", len(blocks))
 	}

@@ -64,7 +64,7 @@ func (b *Broker) faultFindings(context.Context) (found []finding) {
 		problem string
 	}{
 		{health.DiskHung | health.DiskSlow, "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"},
-		{health.DiskFull, "the disk is full: free space as docs/operations/full-disk.md describes"},
+		{health.DiskFull, "the disk is full: free space as docs/operations/troubleshoot.md#full-disk describes"},
 		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
 			"is here: check the kafka settings and the log, and restart the node"},
 	} {

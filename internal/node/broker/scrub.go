@@ -111,7 +111,7 @@ func (b *Broker) segmentFindings(context.Context) (found []finding) {
 			what += fmt.Sprintf(" at offsets %d to %d", d.Offset, d.NextOffset-1)
 		}
 		if f.Problem = what + ", and its repair is being retried: see the node's log"; d.NoCopy {
-			f.Problem = what + ", and has no intact copy: see docs/operations/scrub.md"
+			f.Problem = what + ", and has no intact copy: see docs/operations/troubleshoot.md#corrupt-data"
 		}
 		found = append(found, f)
 	}

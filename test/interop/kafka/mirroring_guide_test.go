@@ -70,7 +70,7 @@ func TestMirroringGuide(t *testing.T) {
 
 	follow("Start the mirror")
 	check(t, sameLines(m.to.dump(t, m.name), m.from.dump(t, m.name)))
-	follow("ACLs, quotas and credentials")
+	follow("Copy users, ACLs and quotas")
 	m.expectNextOffset(t, 10)
 	m.from.commit(t, "billing", m.name, 11)
 

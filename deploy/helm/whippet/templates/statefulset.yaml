@@ -15,7 +15,7 @@
 {{- $old := toString .spec.resources.requests.storage }}
 {{- $new := toString $.Values.storage.size }}
 {{- if and (ne $old $new) (eq (regexReplaceAll "^[1-9][0-9]*" $old "") (regexReplaceAll "^[1-9][0-9]*" $new "")) }}
-{{- fail (printf "storage.size: a StatefulSet's volume size cannot change from %s to %s. Run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again without changing nodes. See \"Volume size\" in docs/operations/kubernetes.md" $old $new $.Release.Namespace $name) }}
+{{- fail (printf "storage.size: a StatefulSet's volume size cannot change from %s to %s. Run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again without changing nodes. See \"Volume size\" in docs/operations/deploy.md" $old $new $.Release.Namespace $name) }}
 {{- end }}
 {{- end }}
 apiVersion: apps/v1
