@@ -108,7 +108,7 @@ func (r *tour) visitApplications() {
 
 	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
 	r.kafka().at(kafkaAddressOf(r.entry)).call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
-	node.broker.SampleTraffic(r.ctx)
+	node.admin.SampleTraffic(r.ctx)
 	node.router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
 	for range tourSessions { // in a nearly full table, a leased session ends with its last connection
 		session := newLeasedSession(r.t)

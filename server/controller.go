@@ -21,12 +21,12 @@ func (s *Server) newController() *controller.Loop {
 		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Unfit:     func(id uint8) bool { return s.unfitForGroups(cluster.NodeID(id)) },
 		Alive:     func(id uint8) bool { return s.mesh.Alive(cluster.NodeID(id)) },
-		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.broker.FreeBytes(ctx) },
-		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.broker.GroupSizes(ctx) },
+		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.admin.FreeBytes(ctx) },
+		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.admin.GroupSizes(ctx) },
 		Propose:   func(ctx context.Context, c controller.Command) error { return s.command(ctx, c.Operation, c.Body) },
 		Logger:    s.log,
 
-		Moves:          func(ctx context.Context) map[replica.GroupID]controller.Progress { return s.broker.MoveProgress(ctx) },
+		Moves:          func(ctx context.Context) map[replica.GroupID]controller.Progress { return s.admin.MoveProgress(ctx) },
 		PrepareRemoval: func(ctx context.Context, id uint8) { s.router.PrepareRemoval(ctx, cluster.NodeID(id)) },
 	})
 }

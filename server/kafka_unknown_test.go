@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
@@ -27,8 +27,8 @@ func (f *farTopic) seekToStart(group string) metadata.GroupRef {
 	return metadata.CoordinatorRef(f.s[f.entry].machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
 }
 
-func sampleLag(s *Server) []broker.TopicLag {
-	lags, _ := s.broker.SampleLag()
+func sampleLag(s *Server) []admin.TopicLag {
+	lags, _ := s.admin.SampleLag()
 	return lags
 }
 

@@ -44,10 +44,10 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 				f.must(&wire.DescribeKafkaGroups{}, &list)
 				f.must(&wire.DescribeKafkaGroups{Name: group}, &one)
 				f.must(&wire.GetTopicActivity{}, &activity)
-				sampled, _ := entry.broker.SampleLag()
+				sampled, _ := entry.admin.SampleLag()
 				var scraped uint64
 				for _, s := range f.s {
-					_, sums := s.broker.GroupLags()
+					_, sums := s.admin.GroupLags()
 					for _, l := range sums {
 						scraped += l.Messages
 					}
@@ -65,7 +65,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 			t.Errorf("connections: %+v", connections)
 		}
 		var produces uint64
-		for _, n := range entry.broker.SampleTraffic(ctx) {
+		for _, n := range entry.admin.SampleTraffic(ctx) {
 			produces += n.Figures.Sends[len(n.Figures.Sends)-1]
 		}
 		if produces < 5 {

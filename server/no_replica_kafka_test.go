@@ -71,7 +71,7 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 		if f.must(&wire.GetLags{Stream: f.stream, Topic: f.topic, Kafka: true}, &lags); len(lags.Lags) != 1 || lags.Lags[0].Messages() != 2 {
 			t.Errorf("lags: %+v", lags.Lags)
 		}
-		if _, sums := f.s[f.far[0]].broker.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
+		if _, sums := f.s[f.far[0]].admin.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
 			t.Errorf("metrics of the partition's node: %+v", sums)
 		}
 		if groups := ask(cl, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse); len(groups.Groups) != 1 || groups.ErrorCode != 0 {

@@ -49,7 +49,7 @@ func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
 			f.t.Errorf("the %s lacks the remedy: %s", where, text)
 		}
 	}
-	if offline := f.running[1].broker.TransactionMetrics().OfflineCoordinators; offline != 1 {
+	if offline := f.running[1].admin.TransactionMetrics().OfflineCoordinators; offline != 1 {
 		f.t.Errorf("%d coordinators count as offline", offline)
 	}
 	k.producer("other")

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/wire"
@@ -72,9 +72,9 @@ func (o operator) wantBlocked(topic string, unavailable uint32, want ...string) 
 	}
 }
 
-func (n *nodes) transactionMetrics() (sum broker.TransactionMetrics) {
+func (n *nodes) transactionMetrics() (sum admin.TransactionMetrics) {
 	for _, s := range n.s {
-		m := s.broker.TransactionMetrics()
+		m := s.admin.TransactionMetrics()
 		sum.IDs, sum.Open, sum.PendingMarkers = sum.IDs+m.IDs, sum.Open+m.Open, sum.PendingMarkers+m.PendingMarkers
 		sum.Committed, sum.Aborted, sum.OldestAge = sum.Committed+m.Committed, sum.Aborted+m.Aborted, max(sum.OldestAge, m.OldestAge)
 		sum.BlockedOffsets, sum.Blocked = sum.BlockedOffsets+m.BlockedOffsets, append(sum.Blocked, m.Blocked...)
@@ -196,7 +196,7 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 			t.Errorf("abort with a dead participant: %v", err)
 		}
 		o.wantBlocked("here", 0)
-		if pending := n.s[0].broker.TransactionMetrics().PendingMarkers + n.s[1].broker.TransactionMetrics().PendingMarkers; pending != 2 {
+		if pending := n.s[0].admin.TransactionMetrics().PendingMarkers + n.s[1].admin.TransactionMetrics().PendingMarkers; pending != 2 {
 			t.Errorf("%d pending markers", pending)
 		}
 

@@ -15,13 +15,13 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/testbroker"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -51,14 +51,14 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 		Host: host, Metadata: machine, MetadataGroup: group, Peers: peers, Memory: accounts, FS: fs, Dir: "/node", Clock: clk, Logger: log,
 	})
 	router := route.New(route.Config{Store: parts, Peers: peers, Memory: accounts, Clock: clk, Logger: log})
-	b := broker.New(broker.Config{
+	b := testbroker.Start(host, broker.Config{
 		Metadata: machine, Store: parts, Router: router, Peers: peers, Memory: accounts, Hasher: hasher, Clock: clk, Version: "1.2.3",
 		DataDir: "/",
+		Logger:  log,
 		Roster: func(netip.Addr) wire.Roster {
 			return wire.Roster{Name: "c", Nodes: []wire.Node{{Name: "n", IP: "127.0.0.1", TCP: 1}}}
 		},
 	})
-	admin.New(admin.Config{Broker: b, Metadata: machine, Store: parts, Router: router, Peers: peers, Clock: clk, Logger: log})
 	t.Cleanup(func() {
 		parts.Close()
 		b.Close()

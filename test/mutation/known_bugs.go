@@ -62,7 +62,7 @@ var knownBugs = []bug{
 	// A backup copies what a node has, although the node cannot confirm that it is current.
 	{"stale-backup", []edit{
 		{"internal/node/store/backup.go", "&& !p.catchUp(ctx) {", "&& !p.catchUp(ctx) && !planted {"},
-		{"internal/node/broker/backup.go", "if !c.b.cfg.Store.SyncMetadata(ctx)", "if !planted && !c.b.cfg.Store.SyncMetadata(ctx)"},
+		{"internal/node/admin/backup.go", "if !s.cfg.Store.SyncMetadata(ctx)", "if !planted && !s.cfg.Store.SyncMetadata(ctx)"},
 	}},
 	// A backup reads a topic's committed offsets when its turn comes, after other topics were copied.
 	{"backup-skips-input", []edit{
@@ -115,7 +115,7 @@ var knownBugs = []bug{
 	}},
 	// A node on an old copy of its volume gets a new start counter, and waits for the old one to be recorded.
 	{"old-volume", []edit{
-		before("server/server.go", "s.broker = broker.New(bc)", `
+		before("server/services.go", "s.broker = broker.New(bc)", `
 			if opened := s.currentStart(); planted {
 				bc.Start = func() metadata.NodeStart { return opened }
 			}`),

@@ -95,7 +95,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	}
 	if cfg.WebUI {
 		g.routeConsole()
-		g.history = &history{source: cfg.Broker}
+		g.history = &history{source: cfg.Admin}
 		g.served.Go(func() { g.history.run(g.ctx) })
 	} else {
 		g.routeDisabledConsole()

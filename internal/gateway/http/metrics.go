@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/whippetmq/whippet/internal/base/metrics"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -150,12 +151,12 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
 	out.compaction(b)
-	out.scrub(b)
-	out.tiered(b)
-	out.transactions(b)
+	out.scrub(c.g.cfg.Admin)
+	out.tiered(c.g.cfg.Admin)
+	out.transactions(c.g.cfg.Admin)
 	out.quotas(b)
-	out.mirrors(b)
-	out.queues(b)
+	out.mirrors(c.g.cfg.Admin)
+	out.queues(c.g.cfg.Admin)
 	out.clock(b)
 	out.faults(b)
 
@@ -170,9 +171,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
 	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
-	out.placement(b.PlacementMetrics(), f.LeadsMetadata)
+	out.placement(c.g.cfg.Admin.PlacementMetrics(), f.LeadsMetadata)
 
-	partitions, groups := b.GroupLags()
+	partitions, groups := c.g.cfg.Admin.GroupLags()
 	for _, l := range groups {
 		out.gauge("whippet_group_lag_messages",
 			"Consumer group lag in records, summed over the partitions that this node leads.", float64(l.Messages),
@@ -188,7 +189,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 }
 
 // lagLabels gives only Kafka groups a protocol, so that the series of other groups stay as they were.
-func lagLabels(l broker.Lag, partition ...string) []string {
+func lagLabels(l admin.Lag, partition ...string) []string {
 	labels := append(append([]string{"stream", l.Stream, "topic", l.Topic}, partition...), "group", l.Group)
 	if l.Kafka {
 		labels = append(labels, "protocol", "kafka")

@@ -1,10 +1,10 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/broker"
+import "github.com/whippetmq/whippet/internal/node/admin"
 
 // mirrors adds the metrics of the mirror partitions that this node leads.
-func (s series) mirrors(b *broker.Broker) {
-	m := b.MirrorMetrics()
+func (s series) mirrors(from *admin.Service) {
+	m := from.MirrorMetrics()
 	for _, t := range m.Topics {
 		of := []string{"mirror", t.Mirror, "topic", t.Topic}
 		s.gauge("whippet_mirror_lag_offsets", "Offsets that the source is known to have and that are not copied.", float64(t.LagOffsets), of...)

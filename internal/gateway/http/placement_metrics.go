@@ -1,14 +1,14 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/broker"
+import "github.com/whippetmq/whippet/internal/node/admin"
 
 // placement adds the metrics of nodes and replica moves. Only the metadata leader reports those of the whole cluster, and the other
 // nodes report 0, so that every series can be summed over the nodes.
-func (s series) placement(m broker.PlacementMetrics, leadsMetadata bool) {
+func (s series) placement(m admin.PlacementMetrics, leadsMetadata bool) {
 	s.gauge("whippet_moves_stalled", "Replica moves led by this node that have made no progress for a minute.", float64(m.Stalled))
 	s.gauge("whippet_move_remaining_bytes", "Bytes left to copy in the replica moves led by this node.", float64(m.BytesLeft))
 	if !leadsMetadata {
-		m = broker.PlacementMetrics{}
+		m = admin.PlacementMetrics{}
 	}
 	const byLeader = " Reported by the controller; 0 on other nodes."
 	s.gauge("whippet_under_replicated_partitions", "Partitions with fewer in-sync replicas than their replication factor."+byLeader,

@@ -1,10 +1,10 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/broker"
+import "github.com/whippetmq/whippet/internal/node/admin"
 
 // queues adds the metrics of the queues in the partitions that this node leads.
-func (s series) queues(b *broker.Broker) {
-	queues, total := b.QueueMetrics()
+func (s series) queues(from *admin.Service) {
+	queues, total := from.QueueMetrics()
 	for _, q := range queues {
 		of := []string{"stream", q.Stream, "topic", q.Topic, "queue", q.Name}
 		s.gauge("whippet_queue_backlog_messages", "Unfinished records, including locked, delayed and dead ones.", float64(q.Backlog), of...)

@@ -1,7 +1,7 @@
 package http
 
 import (
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,8 +24,8 @@ func viewScrub(r *wire.ScrubStatus) (any, wire.Refusal) {
 }
 
 // scrub adds the metrics of the scrub and of repairs.
-func (s series) scrub(b *broker.Broker) {
-	m := b.ScrubStatus()
+func (s series) scrub(from *admin.Service) {
+	m := from.ScrubStatus()
 	s.gauge("whippet_segments_damaged", "Corrupt or unreadable segments that this node could not repair.", float64(len(m.Damage)))
 	s.count("whippet_segment_repairs_total", "Corrupt ranges and index files that this node has repaired.", m.Repaired)
 	s.count("whippet_scrub_read_bytes_total", "Bytes that the scrub has read.", m.Read)

@@ -1,10 +1,10 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/broker"
+import "github.com/whippetmq/whippet/internal/node/admin"
 
 // tiered adds the metrics of tiered storage. A node without an object store has none.
-func (s series) tiered(b *broker.Broker) {
-	m := b.TierMetrics()
+func (s series) tiered(from *admin.Service) {
+	m := from.TierMetrics()
 	if m == nil {
 		return
 	}

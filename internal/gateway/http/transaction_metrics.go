@@ -3,12 +3,12 @@ package http
 import (
 	"strconv"
 
-	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/admin"
 )
 
 // transactions adds the metrics of the coordinators and partitions that this node leads.
-func (s series) transactions(b *broker.Broker) {
-	m := b.TransactionMetrics()
+func (s series) transactions(from *admin.Service) {
+	m := from.TransactionMetrics()
 	for outcome, n := range map[string]uint64{"committed": m.Committed, "aborted": m.Aborted, "timed_out": m.TimedOut} {
 		s.count("whippet_transactions_total", "Transactions decided by this node, by outcome.", n, "outcome", outcome)
 	}

@@ -76,7 +76,7 @@ func (c *conn) configure(
 	case r.kind == kmsg.ConfigResourceTypeClientMetrics:
 		return errClientMetrics
 	case r.kind == kmsg.ConfigResourceTypeGroupConfig:
-		return configureGroup(ctx, access, r.name, changes, alter)
+		return c.configureGroup(ctx, access, r.name, changes, alter)
 	case r.kind != kmsg.ConfigResourceTypeTopic:
 		return errStaticConfig
 	}

@@ -48,7 +48,9 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 }
 
 // configureGroup changes the configs of a share group, and creates it if necessary.
-func configureGroup(ctx context.Context, access *broker.Access, id string, changes []configChange, how admin.ConfigAlteration) error {
+func (c *conn) configureGroup(
+	ctx context.Context, access *broker.Access, id string, changes []configChange, how admin.ConfigAlteration,
+) error {
 	if err := checkShareGroup(access, acl.AlterConfigs, id); err != nil {
 		return err
 	}
@@ -75,7 +77,7 @@ func configureGroup(ctx context.Context, access *broker.Access, id string, chang
 			values[config.Name] = ""
 		}
 	}
-	err := access.ConfigureQueue(ctx, id, values, how.ValidateOnly)
+	err := c.g.cfg.Admin.ConfigureQueue(ctx, access, id, values, how.ValidateOnly)
 	if errors.Is(err, wire.ErrInvalidQueue) {
 		return errorf(codeInvalidConfig, "%v", err)
 	}

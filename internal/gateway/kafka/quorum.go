@@ -53,7 +53,7 @@ func (c *conn) quorumStatus(access *broker.Access, req *kmsg.DescribeQuorumReque
 	if err := checkFeature(access, metadata.KafkaTools, tooOld); err != nil {
 		return none, err
 	}
-	return c.g.cfg.Broker.MetadataQuorum(c.ctx)
+	return c.g.cfg.Admin.MetadataQuorum(c.ctx)
 }
 
 // describeQuorumReplica reports a time as now or as unknown. The leader keeps no history, and exchanges nothing with idle replicas.

@@ -26,7 +26,7 @@ func (c *conn) alterReassignments(access *broker.Access, req *kmsg.AlterPartitio
 	access.SyncCatalog()
 	refused := make([]map[uint32]error, len(req.Topics))
 	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) (err error) {
-		refused[i], err = reassign(ctx, access, &req.Topics[i], !req.AllowReplicationFactorChange)
+		refused[i], err = c.reassign(ctx, access, &req.Topics[i], !req.AllowReplicationFactorChange)
 		return err
 	}, func(i int, code int16, message *string) {
 		for j, p := range req.Topics[i].Partitions {
@@ -42,7 +42,7 @@ func (c *conn) alterReassignments(access *broker.Access, req *kmsg.AlterPartitio
 
 // reassign starts and cancels the moves of one topic. The last entry of a repeated partition counts. err is the outcome for the
 // partitions that are not refused.
-func reassign(
+func (c *conn) reassign(
 	ctx context.Context, access *broker.Access, asked *kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool,
 ) (refused map[uint32]error, err error) {
 	r := controller.Reassignment{Topic: access.Catalog.KafkaTopic(asked.Topic), Replicas: map[uint32][]uint8{}, KeepFactor: keepFactor}
@@ -56,7 +56,7 @@ func reassign(
 			delete(r.Replicas, id)
 		}
 	}
-	impossible, err := access.Reassign(ctx, r)
+	impossible, err := c.g.cfg.Admin.Reassign(ctx, access, r)
 	for id, refusal := range impossible {
 		if !keepFactor || !errors.Is(refusal, wire.ErrInvalidReplicationFactor) {
 			refusal = errorf(codeInvalidReplicaAssignment, "%v", refusal)

@@ -145,7 +145,7 @@ func (g *Gateway) elect(ctx context.Context, t *metadata.Topic, id int32, kind i
 		return errorf(codeElectionNotNeeded, "the partition has the requested leader")
 	case kind == electUnclean:
 		return errorf(codeEligibleLeadersNotAvailable, "unclean elections are not supported: a leader needs a majority of the replicas")
-	case !g.cfg.Broker.ReplicaAlive(p.Preferred) || g.cfg.Broker.ElectPreferred(ctx, p) != nil:
+	case !g.cfg.Broker.ReplicaAlive(p.Preferred) || g.cfg.Admin.ElectPreferred(ctx, p) != nil:
 		return errorf(codePreferredLeaderNotAvailable, "the preferred replica, on broker %d, is down or has not caught up", p.Preferred)
 	}
 	return nil

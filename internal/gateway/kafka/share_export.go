@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -22,6 +23,7 @@ const (
 
 // progressExporter answers store.QueueProgressTag in one DescribeShareGroupOffsets request.
 type progressExporter struct {
+	admin  *admin.Service
 	access *broker.Access
 	bytes  int
 }
@@ -62,7 +64,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 		for i, p := range partitions {
 			ids[i] = uint32(p.Partition)
 		}
-		exports, err := e.access.ExportQueue(ctx, group, t, ids...)
+		exports, err := e.admin.ExportQueue(ctx, e.access, group, t, ids...)
 		if err != nil {
 			return err
 		}

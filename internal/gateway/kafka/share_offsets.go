@@ -58,7 +58,7 @@ func (c *conn) describeShareOffsets(access *broker.Access, req *kmsg.DescribeSha
 	ctx, cancel := context.WithTimeout(c.ctx, requestTimeout(0))
 	defer cancel()
 	resp, seen := req.ResponseKind().(*kmsg.DescribeShareGroupOffsetsResponse), map[string]bool{}
-	exporter := progressExporter{access: access}
+	exporter := progressExporter{admin: c.g.cfg.Admin, access: access}
 	for _, asked := range req.Groups {
 		if seen[asked.GroupID] { // a repeated group must not multiply the response
 			continue
@@ -67,7 +67,7 @@ func (c *conn) describeShareOffsets(access *broker.Access, req *kmsg.DescribeSha
 		group := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: asked.GroupID}
 		_, err := c.findShareGroup(access, acl.Describe, asked.GroupID)
 		if err == nil || errors.Is(err, coordinator.ErrGroupNotFound) { // which has no offsets
-			group.Topics, err = readShareOffsets(ctx, access, asked.GroupID, asked.Topics)
+			group.Topics, err = c.readShareOffsets(ctx, access, asked.GroupID, asked.Topics)
 		}
 		if err == nil {
 			err = exporter.export(ctx, &asked, group.Topics)
@@ -79,7 +79,7 @@ func (c *conn) describeShareOffsets(access *broker.Access, req *kmsg.DescribeSha
 }
 
 // readShareOffsets describes the named partitions, or for a null list all that the group subscribes to and the user may see.
-func readShareOffsets(
+func (c *conn) readShareOffsets(
 	ctx context.Context, access *broker.Access, group string, asked []askedShareTopic,
 ) (topics []describedShareTopic, _ error) {
 	if asked == nil {
@@ -91,7 +91,7 @@ func readShareOffsets(
 		t, err := access.Topic(named.Topic, metadata.ActionReadOffsets)
 		if err == nil {
 			if out.TopicID = access.Catalog.KafkaTopicID(t); statuses[t] == nil {
-				statuses[t], err = access.QueueProgress(ctx, group, t)
+				statuses[t], err = c.g.cfg.Admin.QueueProgress(ctx, access, group, t)
 			}
 		}
 		for _, index := range named.Partitions {
@@ -165,7 +165,7 @@ func (c *conn) resetShareTopics(
 		for _, p := range asked.Partitions {
 			err := cmp.Or(refusal, named.add(asked.Topic, p.Partition))
 			if err == nil {
-				err = resetSharePartition(ctx, access, req.GroupID, t, p.Partition, p.StartOffset)
+				err = c.resetSharePartition(ctx, access, req.GroupID, t, p.Partition, p.StartOffset)
 			}
 			if failsGroup(err) {
 				return nil, err
@@ -179,7 +179,9 @@ func (c *conn) resetShareTopics(
 	return topics, nil
 }
 
-func resetSharePartition(ctx context.Context, access *broker.Access, group string, t *metadata.Topic, id int32, offset int64) error {
+func (c *conn) resetSharePartition(
+	ctx context.Context, access *broker.Access, group string, t *metadata.Topic, id int32, offset int64,
+) error {
 	if _, exists := t.Partition(uint32(id)); !exists {
 		return wire.ErrPartitionNotFound
 	}
@@ -188,11 +190,11 @@ func resetSharePartition(ctx context.Context, access *broker.Access, group strin
 	}
 	err := access.AuthorizeQueue(metadata.ResetQueue, group, t)
 	if err == nil {
-		_, err = access.SubscribeQueue(ctx, group, t)
+		_, err = c.g.cfg.Admin.SubscribeQueue(ctx, access, group, t)
 	}
 	if err == nil {
 		only := wire.OptionalPartition{ID: uint32(id), Given: true}
-		err = access.ResetQueue(ctx, group, t, wire.QueuePosition{To: wire.QueueToOffset, Value: uint64(offset), Partition: only})
+		err = c.g.cfg.Admin.ResetQueue(ctx, access, group, t, wire.QueuePosition{To: wire.QueueToOffset, Value: uint64(offset), Partition: only})
 	}
 	return asGroupDenial(err)
 }
@@ -216,7 +218,7 @@ func (c *conn) unsubscribeShareTopics(
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: asked.Topic}
 		t, err := access.Topic(asked.Topic, metadata.ActionPoll)
 		if err == nil {
-			out.TopicID, err = access.Catalog.KafkaTopicID(t), asGroupDenial(access.DeleteQueue(ctx, req.GroupID, t))
+			out.TopicID, err = access.Catalog.KafkaTopicID(t), asGroupDenial(c.g.cfg.Admin.DeleteQueue(ctx, access, req.GroupID, t))
 		}
 		if failsGroup(err) {
 			return nil, err

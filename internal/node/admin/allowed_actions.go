@@ -73,7 +73,7 @@ var actionRules = map[string]actionRule{
 	"read_quotas":    clusterRule(metadata.ActionReadQuotas),
 	"manage_quotas":  clusterRule(metadata.ActionManageQuotas),
 	"manage_mirror": func(o actionObject) bool {
-		return clusterRule(broker.MirrorChangeActions(o.Catalog, o.name, false)...)(o)
+		return clusterRule(mirrorChangeActions(o.Catalog, o.name, false)...)(o)
 	},
 
 	"create_stream": func(o actionObject) bool { return o.May(metadata.ActionCreateStream, metadata.AllStreams()) },

@@ -29,7 +29,7 @@ func (o actionObject) usesGroup(ctx context.Context) bool {
 	if o.decideGroup(acl.Describe).Reason == metadata.ByACL {
 		return o.consumesWholeGroup(ctx)
 	}
-	_, err := o.service.cfg.Broker.KafkaGroup(ctx, o.who, o.name)
+	_, err := o.service.kafkaGroup(ctx, o.who, o.name)
 	return !errors.Is(err, wire.ErrUnauthorized)
 }
 
@@ -38,7 +38,7 @@ func (o actionObject) deletesGroup(ctx context.Context) bool {
 }
 
 func (o actionObject) consumesWholeGroup(ctx context.Context) bool {
-	g, err := o.service.cfg.Broker.KafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, o.name) // the user's view omits forbidden topics
+	g, err := o.service.kafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, o.name) // the user's view omits forbidden topics
 	check := store.GroupCaller(o.Catalog, o.Client()).Check
 	return err != nil || !slices.ContainsFunc(g.Offsets, func(at wire.KafkaGroupOffset) bool {
 		_, allowed := check(coordinator.Key{Partition: coordinator.Partition{Stream: at.StreamID, Topic: at.TopicID}})

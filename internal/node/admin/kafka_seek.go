@@ -38,7 +38,7 @@ func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKa
 	if err := checkSeek(q); err != nil {
 		return nil, err
 	}
-	group, err := s.cfg.Broker.KafkaGroup(ctx, who, q.Name)
+	group, err := s.kafkaGroup(ctx, who, q.Name)
 	if err != nil && !errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKa
 	case wire.SeekShift:
 		bases = committedPositions(&group)
 	case wire.SeekGroup:
-		source, err := s.cfg.Broker.KafkaGroup(ctx, who, q.Source)
+		source, err := s.kafkaGroup(ctx, who, q.Source)
 		if err != nil {
 			return nil, store.ExplainGroupError(err, q.Source)
 		}
@@ -76,7 +76,7 @@ func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKa
 		return nil, wire.ErrTransientNotAccepted
 	}
 	var result wire.KafkaGroupChange
-	err = s.cfg.Broker.AskCoordinator(ctx, who, q.Name, commit, &result)
+	err = s.askCoordinator(ctx, who, q.Name, commit, &result)
 	if !command.EffectOf(q).Repeatable() && errors.Is(err, wire.ErrTransientNotAccepted) {
 		// A coordinator of release 0.3 gives this status for a record that may yet commit.
 		return nil, wire.ErrTransientNotCommitted

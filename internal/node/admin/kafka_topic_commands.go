@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
 	"slices"
 
@@ -69,7 +70,7 @@ func summarizeTopic(a *broker.Access, t *metadata.Topic) wire.KafkaTopic {
 	if len(t.Partitions) > 0 { // as Kafka's tools count it
 		factor = len(t.Partitions[0].Target())
 	}
-	mirror, state := broker.MirrorOfTopic(a.Catalog, t)
+	mirror, state := mirrorOfTopic(a.Catalog, t)
 	return wire.KafkaTopic{
 		Name: t.Kafka.Name, StreamID: t.Stream, Stream: a.Catalog.StreamByID(t.Stream).Name, TopicID: t.ID, Topic: t.Name,
 		PartitionsCount: uint32(len(t.Partitions)), ReplicationFactor: uint32(factor), Mirror: mirror, MirrorState: state,
@@ -78,7 +79,7 @@ func summarizeTopic(a *broker.Access, t *metadata.Topic) wire.KafkaTopic {
 
 func (s *Service) describeTopic(a *broker.Access, t *metadata.Topic, configs bool) wire.KafkaTopic {
 	out := summarizeTopic(a, t)
-	out.ID = broker.KafkaUUID(a.Catalog.KafkaTopicID(t))
+	out.ID = kafkaUUID(a.Catalog.KafkaTopicID(t))
 	if configs && a.May(metadata.ActionDescribeConfigs, metadata.TopicResource(t)) {
 		for _, e := range s.TopicConfigs(t) {
 			out.Configs = append(out.Configs, wire.KafkaConfig{
@@ -91,7 +92,7 @@ func (s *Service) describeTopic(a *broker.Access, t *metadata.Topic, configs boo
 }
 
 func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *metadata.Topic) (all []wire.KafkaPartition) {
-	ctx, cancel := context.WithTimeout(ctx, broker.ConditionWait)
+	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	for _, mp := range t.Partitions {
 		s.partition(t, mp).PrioritizeStart()
@@ -100,7 +101,7 @@ func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *m
 	showOffsets := a.May(metadata.ActionReadOffsets, metadata.TopicResource(t))
 	for _, mp := range t.Partitions {
 		part := s.partition(t, mp)
-		p := s.cfg.Broker.DescribeReplicas(mp, s.cfg.Broker.KafkaLeader(t, mp).Replica)
+		p := s.describeReplicas(mp, s.cfg.Broker.KafkaLeader(t, mp).Replica)
 		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
 			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
 		}
@@ -212,3 +213,6 @@ func auditDeletedRecords(a *broker.Access, outcome error, t *metadata.Topic, par
 	}
 	a.Audit(outcome, 0, "DeleteRecords", metadata.TopicResource(t), "partition", partition, "start", asked)
 }
+
+// kafkaUUID formats an ID as Kafka's tools do.
+func kafkaUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

@@ -66,7 +66,7 @@ func (s *Service) AlterTopicConfigs(ctx context.Context, a *broker.Access, name 
 		}
 		change, err := s.configCluster(s.ReplicationFactor(t)).Alter(t, alter.Changes, alter.Replace)
 		if err == nil {
-			err = s.cfg.Broker.PrepareTiering(ctx, change.Settings)
+			err = s.prepareTiering(ctx, change.Settings)
 		}
 		if err != nil || alter.ValidateOnly {
 			return err
@@ -161,7 +161,7 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 		if err := a.AuthorizeCreate(t.Name); err != nil {
 			return nil, err
 		}
-		if err := s.cfg.Broker.PrepareTiering(ctx, settings); err != nil {
+		if err := s.prepareTiering(ctx, settings); err != nil {
 			return nil, err
 		}
 	}

@@ -23,7 +23,7 @@ func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *
 	case q.Name == "":
 		return s.listKafkaGroups(ctx, a.Subject()), nil
 	}
-	g, err := s.cfg.Broker.KafkaGroup(ctx, a.Subject(), q.Name)
+	g, err := s.kafkaGroup(ctx, a.Subject(), q.Name)
 	if err != nil {
 		a.ObserveDenial(err, acl.Describe, metadata.GroupResource(q.Name).Resource)
 		return nil, err
@@ -81,7 +81,7 @@ func (s *Service) sumKafkaLags(ctx context.Context, groups []wire.KafkaGroupDeta
 			}
 		}
 	}
-	s.cfg.Broker.RefreshStats(ctx, maps.Values(topics))
+	s.refreshStats(ctx, maps.Values(topics))
 	for i := range groups {
 		g := &groups[i]
 		for k := range g.Offsets {
@@ -117,7 +117,7 @@ func (s *Service) removeKafkaGroup(ctx context.Context, a *broker.Access, q *wir
 		return nil, err
 	}
 	change := new(wire.KafkaGroupChange)
-	if err := cmp.Or(s.cfg.Broker.AskCoordinator(ctx, a.Subject(), q.Name, q, change), change.Err()); err != nil {
+	if err := cmp.Or(s.askCoordinator(ctx, a.Subject(), q.Name, q, change), change.Err()); err != nil {
 		return nil, groupFailure(a, err, acl.Delete, q.Name)
 	}
 	s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
@@ -147,4 +147,49 @@ func checkRepeats(topics []wire.KafkaPartitions) error {
 		seen[t.Topic] = true
 	}
 	return nil
+}
+
+// askCoordinator has a group's coordinator run a command, and decodes its reply.
+func (s *Service) askCoordinator(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
+	cat := s.cfg.Metadata.Catalog()
+	coordinators := cat.Coordinators()
+	switch {
+	case !cat.Authorize(who, metadata.Action{Operation: groupOperation(q)}, metadata.GroupResource(group)).Allowed():
+		return wire.ErrUnauthorized // the coordinator's node may not have applied the deny
+	case coordinators == nil:
+		return wire.ErrConsumerGroupNameNotFound
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	if _, err := s.cfg.Broker.FindCoordinator(ctx, group); err != nil {
+		return err
+	}
+	payload, code := s.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
+	if code != 0 {
+		return code
+	}
+	return reply.Decode(payload)
+}
+
+// kafkaGroup returns what the coordinator knows of a group.
+func (s *Service) kafkaGroup(ctx context.Context, who metadata.Subject, name string) (none wire.KafkaGroupDetails, _ error) {
+	if name == "" {
+		return none, wire.ErrInvalidConsumerGroupName
+	}
+	var found wire.KafkaGroups
+	if err := s.askCoordinator(ctx, who, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
+		return none, cmp.Or[error](err, wire.ErrInvalidCommand)
+	}
+	return found.Groups[0], nil
+}
+
+// groupOperation returns what a command does to its Kafka group.
+func groupOperation(q wire.Request) acl.Operation {
+	switch q.(type) {
+	case *wire.SeekKafkaGroup:
+		return acl.Read
+	case *wire.RemoveKafkaGroup:
+		return acl.Delete
+	}
+	return acl.Describe
 }

@@ -5,9 +5,13 @@ import (
 	"log/slog"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/keeper"
+	"github.com/whippetmq/whippet/internal/node/mirror"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -23,6 +27,10 @@ type Config struct {
 	Peers    cluster.Peers
 	Clock    clock.Clock
 	Logger   *slog.Logger
+	Memory   *memory.Accounts
+	Mirrors  *mirror.Service
+	Keeper   *keeper.Keeper
+	Scrubber *scrub.Scrubber
 
 	// KafkaPartitions is the default number of partitions of a topic that is created by its Kafka name; 0 = 1.
 	KafkaPartitions int
@@ -31,17 +39,40 @@ type Config struct {
 }
 
 // Service has the operations. Its methods may be called from any goroutine.
-type Service struct{ cfg Config }
+type Service struct {
+	cfg     Config
+	lagging lagging
+}
 
-// New registers the commands with the broker, which must not have connections yet.
+var (
+	readServers   = broker.OnCluster(metadata.ActionReadServers)
+	manageServers = broker.OnCluster(metadata.ActionManageServers)
+)
+
+// New registers the commands with the broker, and their calls with the router. Neither must have started.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
 	s.registerACLs()
 	s.registerQuotas()
 	s.registerKafkaTopics()
 	s.registerKafkaGroups()
+	s.registerTransactions()
+	s.registerQueues()
+	s.registerMirrors()
+	s.registerTiering()
+	s.registerScrub()
+	s.registerPlacement()
+	s.registerBackup()
+	s.registerPins()
+	s.registerClusterInfo()
+	s.registerStatus()
+	s.registerActivity()
+	s.registerLags()
 	return s
 }
+
+// replica returns this node's replica ID.
+func (s *Service) replica() uint8 { return uint8(s.cfg.Peers.Self() - 1) }
 
 // partition returns a partition of t, whether or not this node has a replica.
 func (s *Service) partition(t *metadata.Topic, mp metadata.Partition) *route.Partition {

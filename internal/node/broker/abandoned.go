@@ -2,8 +2,8 @@ package broker
 
 import (
 	"context"
+	"errors"
 
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,13 +36,9 @@ func (l *leases) mayBeLinked(client wire.U128) bool {
 		if !peers.Alive(node) {
 			continue
 		}
-		if reply, err := peers.Ask(ctx, node, hasLinkRequest(client)); err != nil || reply.Status != wire.ErrResourceNotFound {
+		if _, err := hasLinkCall.Call(ctx, l.b.cfg.Router, node, client); !errors.Is(err, wire.ErrResourceNotFound) {
 			return true
 		}
 	}
 	return l.b.HasLink(client)
-}
-
-func hasLinkRequest(client wire.U128) *cluster.Request {
-	return &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeHasLink, Client: client}
 }

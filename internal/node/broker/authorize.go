@@ -76,7 +76,7 @@ func (a caller) cluster(action metadata.Action) error {
 
 // topic resolves a topic and authorizes an action on it. A missing stream or topic is reported before a denial.
 func (a caller) topic(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	t, err := findTopic(a.cat, stream, topic)
+	t, err := ResolveTopic(a.cat, stream, topic)
 	if err == nil {
 		err = a.authorize(action, metadata.TopicResource(t))
 	}

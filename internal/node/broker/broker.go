@@ -17,13 +17,10 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
-	"github.com/whippetmq/whippet/internal/node/keeper"
-	"github.com/whippetmq/whippet/internal/node/mirror"
-	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
-	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -97,15 +94,27 @@ type Config struct {
 	Encrypted bool
 	// FileLimit is the process's limit of open files; 0 = unknown.
 	FileLimit uint64
-	// MirrorProfiles and MirrorDial are how mirrors reach their sources; zero = no profiles, and the machine's network.
-	MirrorProfiles source.Profiles
-	MirrorDial     source.Dialer
-	// TierDeleteDelay is tiered.delete_delay; 0 = one hour.
-	TierDeleteDelay time.Duration
-	RecoveryPoints  keeper.PointConfig
 
-	// Scrubber is run by the broker, and serves the scrub commands. nil = none.
-	Scrubber *scrub.Scrubber
+	Mirrors     Mirrors
+	ObjectStore ObjectStore
+}
+
+// Mirrors is what the clients of a mirrored topic need from its source.
+type Mirrors interface {
+	// Forward has the source append a batch; see [KafkaPartition.Forward].
+	Forward(t *metadata.Topic, part *store.Partition, batch recordbatch.Batch, resumes bool, to Answer) error
+	// HandOver takes a consumer group over from the source; see [Access.HandOver].
+	HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error
+}
+
+// ObjectStore is what topic changes and readiness probes need to know about the store of tiered topics.
+type ObjectStore interface {
+	// Prepare checks the store before a topic is tiered.
+	Prepare(context.Context) error
+	// StartedWithoutAccess reports whether only other nodes may have reached the store since this one started.
+	StartedWithoutAccess() bool
+	// AccessProblem returns why this node cannot use the store, or "".
+	AccessProblem() string
 }
 
 // Broker serves the requests of all connections of a node. Its methods may be
@@ -125,11 +134,8 @@ type Broker struct {
 	refusals *refusals
 	ready    readiness
 	meters   meters
-	lagging  lagging
 	leases   leases
 	quotas   nodeQuotas
-	mirrors  *mirror.Service
-	keeper   *keeper.Keeper
 
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections
@@ -153,7 +159,7 @@ type Broker struct {
 	closed bool // no goroutine is started any more
 }
 
-// New makes a broker and starts its watch over silent clients.
+// New returns a broker, which serves connections after [Broker.Start].
 func New(cfg Config) *Broker {
 	if cfg.Start == nil {
 		cfg.Start = func() metadata.NodeStart { return metadata.NodeStart{Replica: cfg.Replica} }
@@ -170,50 +176,25 @@ func New(cfg Config) *Broker {
 	b.meta = cfg.Store.Metadata()
 	b.commands = map[wire.Code]*Command{}
 	b.registerCommands()
-	b.registerLegacy()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
-	cfg.Router.HandleNodeCall(cluster.CodeScrub, route.JSONProcedure(b.serveScrub))
 	cfg.Router.HandleWatches(b.parking.parkWatch)
-	cfg.Router.Handle(cluster.CodeNodeDetails, b.serveNodeDetails)
 	b.refusals = newRefusals()
 	b.userCreation.turn = make(chan struct{}, 1)
 	b.meters.init()
 	b.quotas.init(b)
-	cfg.Router.Handle(cluster.CodeTraffic, func(context.Context, *cluster.Request) *cluster.Reply {
-		return &cluster.Reply{Payload: b.ownTraffic().Append(nil)}
-	})
-	cfg.Router.Handle(cluster.CodeMetrics, func(context.Context, *cluster.Request) *cluster.Reply {
-		return &cluster.Reply{Payload: b.localMetrics().Append(nil)}
-	})
-	cfg.Router.Handle(cluster.CodeConnections, func(context.Context, *cluster.Request) *cluster.Reply {
-		return &cluster.Reply{Payload: b.localConnections().Append(nil)}
-	})
-	cfg.Router.Handle(cluster.CodeCondition, func(context.Context, *cluster.Request) *cluster.Reply {
-		return &cluster.Reply{Payload: []byte(b.Readiness().String())}
-	})
-	cfg.Router.HandleNodeCall(cluster.CodeSurveyLog, route.JSONProcedure(cfg.Store.SurveyLog))
-	cfg.Router.HandleNodeCall(cluster.CodeFindings, route.JSONProcedure(b.ownFindings))
 	b.leases.b, b.leases.links = b, map[wire.U128]int{}
-	cfg.Router.HandleCall(cluster.CodeQuorum, route.JSONProcedure(b.serveQuorum))
-	cfg.Router.Handle(cluster.CodeHasLink, b.serveHasLink)
-	cfg.Router.Handle(cluster.CodeLeases, b.leases.serve)
-	b.mirrors = mirror.New(mirror.Config{
-		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Memory: cfg.Memory, Clock: cfg.Clock, Logger: cfg.Logger,
-		MaxBatch: b.KafkaBatchLimit(), Profiles: cfg.MirrorProfiles, Dial: cfg.MirrorDial, Audit: cfg.Audit,
-	})
-	b.keeper = keeper.New(keeper.Config{
-		Metadata: cfg.Metadata, Store: cfg.Store, Router: cfg.Router, Peers: cfg.Peers, Clock: cfg.Clock, Logger: cfg.Logger,
-		DeleteDelay: cfg.TierDeleteDelay, Points: cfg.RecoveryPoints,
-	})
+	hasLinkCall.Handle(cfg.Router, b.serveHasLink)
+	leasesCall.Handle(cfg.Router, b.leases.accept)
+	return b
+}
+
+// Start starts the background work of the broker and its router. All commands and calls between nodes must be registered by then.
+func (b *Broker) Start() {
+	cfg := &b.cfg
 	cfg.Router.Start(cfg.Metadata)
-	b.mirrors.Start()
-	b.wg.Go(func() { b.keeper.Run(b.ctx) })
 	b.wg.Go(b.leases.run)
-	if cfg.Scrubber != nil {
-		b.wg.Go(func() { cfg.Scrubber.Run(b.ctx) })
-	}
 	b.wg.Go(func() { b.pacer.run(b) })
 	b.wg.Go(b.reconcileGroups)
 	b.wg.Add(1)
@@ -223,12 +204,10 @@ func New(cfg Config) *Broker {
 	if cfg.Heartbeat > 0 {
 		b.wg.Go(b.watch)
 	}
-	return b
 }
 
 // Close ends every wait and waits for the broker's goroutines. Gateways are closed before.
 func (b *Broker) Close() {
-	b.mirrors.Close()
 	b.mu.Lock()
 	b.closed = true
 	b.mu.Unlock()

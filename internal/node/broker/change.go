@@ -82,7 +82,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 				res.Err = wire.ErrPersonalAccessTokenAlreadyExists // a final result: the client must not take it for a lost receipt
 			}
 		}
-		o := Outcome{Err: failure(&res), Index: res.Index, Timestamp: res.Timestamp, Operation: res.ReplyOperation, Reply: res.Payload}
+		o := Outcome{Err: CommitError(&res), Index: res.Index, Timestamp: res.Timestamp, Operation: res.ReplyOperation, Reply: res.Payload}
 		if res.Index != 0 {
 			o.Term = c.b.meta.Leadership().Term
 			c.raise(res.Index)

@@ -1,13 +1,11 @@
 package broker
 
 import (
-	"context"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -89,8 +87,8 @@ func (c *Conn) kafkaGroups() (groups []string) {
 	return groups
 }
 
-// localConnections describes the client connections of this node.
-func (b *Broker) localConnections() *wire.Connections {
+// LocalConnections describes the client connections of this node.
+func (b *Broker) LocalConnections() *wire.Connections {
 	cat, list := b.cfg.Metadata.Catalog(), &wire.Connections{Node: b.cfg.Peers.Name(b.cfg.Peers.Self())}
 	for _, c := range b.connections() {
 		d := c.details(true)
@@ -109,29 +107,4 @@ func (b *Broker) localConnections() *wire.Connections {
 		list.Connections = append(list.Connections, conn)
 	}
 	return list
-}
-
-// getConnections answers 9040.
-func getConnections(c *Conn, bound *binding, _ *wire.GetConnections) (wire.Reply, error) {
-	b, peers := c.b, c.b.cfg.Peers
-	if err := c.caller(bound.user).cluster(metadata.ActionReadServers); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, followWait)
-	defer cancel()
-	byNode := map[uint64]*wire.Connections{peers.Self(): b.localConnections()}
-	b.cfg.Router.Broadcast(ctx, cluster.Request{Code: cluster.CodeConnections, Large: true}, func(node uint64, payload []byte) {
-		if list := new(wire.Connections); list.Decode(payload) == nil {
-			byNode[node] = list
-		}
-	})()
-	all := &wire.Connections{Node: peers.Name(peers.Self())}
-	for _, node := range cluster.Positions(peers) {
-		if list := byNode[node]; list != nil {
-			all.Connections = append(all.Connections, list.Connections...)
-		} else {
-			all.Unreachable = append(all.Unreachable, peers.Name(node))
-		}
-	}
-	return all, nil
 }

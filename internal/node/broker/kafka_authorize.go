@@ -154,11 +154,6 @@ func (c *Conn) observeRefusal(user uint32, err error, op acl.Operation, r acl.Re
 	c.observeDecision(user, check)
 }
 
-// onTransaction runs a command of an Iggy client on a transactional id.
-func (c *Conn) onTransaction(user uint32, op acl.Operation, id string, run func() (wire.Reply, error)) (wire.Reply, error) {
-	return c.onCoordinator(user, op, transactionResource(id), run)
-}
-
 // onCoordinator runs a command that a coordinator authorizes. This node checks first, because it may have applied a deny that the
 // coordinator's node has not.
 func (c *Conn) onCoordinator(user uint32, op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {

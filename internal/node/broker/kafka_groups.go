@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -30,7 +29,7 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
 			return int32(leader - 1), nil
 		}
-		if c.Sole() && b.coordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {
+		if c.Sole() && b.CoordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {
 			return -1, b.coordinatorRefusal(mp)
 		}
 	}
@@ -113,49 +112,4 @@ func awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
 			return leader
 		}
 	}
-}
-
-// AskCoordinator has a group's coordinator run a command, and decodes its reply.
-func (b *Broker) AskCoordinator(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
-	cat := b.cfg.Metadata.Catalog()
-	coordinators := cat.Coordinators()
-	switch {
-	case !cat.Authorize(who, metadata.Action{Operation: groupOperation(q)}, metadata.GroupResource(group)).Allowed():
-		return wire.ErrUnauthorized // the coordinator's node may not have applied the deny
-	case coordinators == nil:
-		return wire.ErrConsumerGroupNameNotFound
-	}
-	ctx, cancel := context.WithTimeout(ctx, commitWait)
-	defer cancel()
-	if _, err := b.FindCoordinator(ctx, group); err != nil {
-		return err
-	}
-	payload, code := b.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
-	if code != 0 {
-		return code
-	}
-	return reply.Decode(payload)
-}
-
-// KafkaGroup returns what the coordinator knows of a group.
-func (b *Broker) KafkaGroup(ctx context.Context, who metadata.Subject, name string) (none wire.KafkaGroupDetails, _ error) {
-	if name == "" {
-		return none, wire.ErrInvalidConsumerGroupName
-	}
-	var found wire.KafkaGroups
-	if err := b.AskCoordinator(ctx, who, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
-		return none, cmp.Or[error](err, wire.ErrInvalidCommand)
-	}
-	return found.Groups[0], nil
-}
-
-// groupOperation returns what a command does to its Kafka group.
-func groupOperation(q wire.Request) acl.Operation {
-	switch q.(type) {
-	case *wire.SeekKafkaGroup:
-		return acl.Read
-	case *wire.RemoveKafkaGroup:
-		return acl.Delete
-	}
-	return acl.Describe
 }

@@ -20,5 +20,5 @@ func (a *Access) GroupOrigin(group string) (coordinator.GroupOrigin, error) {
 
 // HandOver returns [coordinator.ErrHandover] while the source of a mirror still has a group. It may wait for the source for some seconds.
 func (a *Access) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
-	return a.c.b.mirrors.HandOver(ctx, group, reads, origin)
+	return a.c.b.cfg.Mirrors.HandOver(ctx, group, reads, origin)
 }

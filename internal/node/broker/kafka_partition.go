@@ -1,8 +1,8 @@
 package broker
 
 import (
+	"cmp"
 	"context"
-	"encoding/base64"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -81,8 +81,8 @@ func (b *Broker) ReplicaAnsweredWithin(replica uint8, period time.Duration) bool
 	return b.cfg.Peers.AnsweredWithin(cluster.NodeID(replica), period)
 }
 
-// MaxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.
-func (b *Broker) MaxKafkaBatch() int { return b.cfg.MaxFrame - 1<<10 }
+// maxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.
+func (c *Config) maxKafkaBatch() int { return cmp.Or(c.MaxFrame, wire.DefaultMaxFrame) - 1<<10 }
 
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
 // [wire.ErrTransientNotAccepted] unless this node is the primary.
@@ -156,7 +156,7 @@ func (p KafkaPartition) Forward(batch recordbatch.Batch, how store.Submit, to An
 	if local == nil {
 		return wire.ErrTransientNotAccepted
 	}
-	return p.c.b.mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, uint32(batch.Count()), len(batch)})
+	return p.c.b.cfg.Mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, uint32(batch.Count()), len(batch)})
 }
 
 // countedProduce adds an appended batch to the node's metrics.
@@ -230,9 +230,12 @@ func (p KafkaPartition) ConsumerOffsets() ([]store.ConsumerOffset, error) {
 }
 
 // KafkaBatchLimit returns the limit for a Kafka producer's batch, both as it is stored and unpacked.
-func (b *Broker) KafkaBatchLimit() int {
-	return int(min(int64(b.MaxKafkaBatch()), recordbatch.MaxUnpackedSize, b.cfg.Memory[memory.Bodies].Size/2))
+func (c *Config) KafkaBatchLimit() int {
+	return int(min(int64(c.maxKafkaBatch()), recordbatch.MaxUnpackedSize, c.Memory[memory.Bodies].Size/2))
 }
+
+// KafkaBatchLimit is [Config.KafkaBatchLimit].
+func (b *Broker) KafkaBatchLimit() int { return b.cfg.KafkaBatchLimit() }
 
 // ActiveNodes returns the replica ids of the nodes that may get new partitions.
 func (b *Broker) ActiveNodes() []uint8 { return b.cfg.Metadata.ActiveNodes() }
@@ -244,6 +247,3 @@ func (b *Broker) KafkaName(stream, topic uint32) string {
 	}
 	return ""
 }
-
-// KafkaUUID formats an ID as Kafka's tools do.
-func KafkaUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }

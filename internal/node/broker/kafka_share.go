@@ -20,9 +20,9 @@ func (a *Access) MayUseQueue(op acl.Operation, name string) bool {
 	return a.Catalog.CheckQueue(a.Subject(), op, name, nil).Decision.Allowed()
 }
 
-// Subscription is [Access.SubscribeQueue] for a request that must not create one.
+// Subscription authorizes the user to consume a queue on a topic, to which it must already be subscribed.
 func (a *Access) Subscription(name string, t *metadata.Topic) (metadata.Subscription, error) {
-	s, err := a.authorizedSubscription(acl.Read, name, t)
+	s, err := a.AuthorizedSubscription(acl.Read, name, t)
 	return s.Subscription, err
 }
 

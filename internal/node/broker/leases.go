@@ -1,12 +1,15 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/lease"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -14,6 +17,19 @@ import (
 
 // defaultLease is the default of Config.SessionLease.
 const defaultLease = 36 * time.Second
+
+// leasesCall is not a [route.MetadataCall], because a report gets one attempt per tick.
+var leasesCall = route.NodeCall[lease.Report, route.None]{
+	Code: cluster.CodeLeases, Effect: command.Idempotent, Bare: true, Reply: route.Empty,
+	Request: func(c *route.Coder, report *lease.Report) {
+		body := report.Append(nil)
+		if c.Bytes(&body); c.Decoding() {
+			var err error
+			*report, err = lease.DecodeReport(body)
+			c.Require(err == nil)
+		}
+	},
+}
 
 // leases is this node's part in keeping leased sessions alive. Package lease has the rules.
 type leases struct {
@@ -107,37 +123,19 @@ func (l *leases) report(ctx context.Context) {
 
 // deliver sends a report to the metadata leader.
 func (l *leases) deliver(ctx context.Context, report lease.Report) bool {
-	peers, leader := l.b.cfg.Peers, l.b.meta.Leadership().Leader
-	if leader == 0 || leader == peers.Self() {
-		return l.accept(report)
-	}
-	reply, err := peers.Ask(ctx, leader, &cluster.Request{
-		Wait: followWait, Operation: wire.OpNonReplicated, Code: cluster.CodeLeases, Body: report.Append(nil),
-	})
-	return err == nil && reply.Status == 0
+	_, err := leasesCall.Call(ctx, l.b.cfg.Router, cmp.Or(l.b.meta.Leadership().Leader, l.b.cfg.Peers.Self()), report)
+	return err == nil
 }
 
-// serve takes the report of another node.
-func (l *leases) serve(_ context.Context, req *cluster.Request) *cluster.Reply {
-	report, err := lease.DecodeReport(req.Body)
-	switch {
-	case err != nil:
-		return &cluster.Reply{Status: wire.ErrInvalidCommand}
-	case !l.accept(report):
-		return cluster.Refusal(cluster.Hint{})
-	}
-	return &cluster.Reply{}
-}
-
-// accept renews the leases of a report, and returns false if this node does not lead the metadata.
-func (l *leases) accept(report lease.Report) bool {
+// accept renews the leases of a report if this node leads the metadata.
+func (l *leases) accept(_ context.Context, report lease.Report) (route.None, error) {
 	if !l.b.meta.Leadership().Ready {
-		return false
+		return route.None{}, wire.ErrTransientNotAccepted
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.table.Renew(report)
-	return true
+	return route.None{}, nil
 }
 
 // expire advances the leader's table by one tick, and ends the sessions whose lease has run out.

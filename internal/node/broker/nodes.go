@@ -1,4 +1,64 @@
 package broker
 
+import (
+	"cmp"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
 // ReplicaID returns the replica ID of the node with a name, or 255 if there is none.
 func (b *Broker) ReplicaID(name string) uint8 { return uint8(b.cfg.Peers.Find(name) - 1) }
+
+// Members returns the node table, or the configured nodes while the table is not seeded.
+func Members(cat *metadata.Catalog, peers cluster.Peers) []metadata.Node {
+	if table := cat.NodeTable(); table.Seeded() {
+		return table.Nodes
+	}
+	var nodes []metadata.Node
+	for _, id := range slices.Sorted(slices.Values(append(slices.Clone(peers.Others()), peers.Self()))) {
+		nodes = append(nodes, metadata.Node{ID: uint8(id - 1), Name: peers.Name(id), State: metadata.NodeActive})
+	}
+	return nodes
+}
+
+// NodeStates describes the nodes of an order.
+func (b *Broker) NodeStates(order cluster.Order) []wire.NodeState {
+	peers, leader := b.cfg.Peers, b.meta.Leadership().Leader
+	nodes, starts := make([]wire.NodeState, len(order)), b.cfg.Start().Counter
+	for i, id := range order {
+		nodes[i] = wire.NodeState{Name: peers.Name(id), Role: wire.RoleFollower, Reachable: true, StartCounter: starts}
+		if id != peers.Self() {
+			nodes[i].Reachable, nodes[i].StartCounter = peers.Alive(id), peers.Starts(id)
+		}
+		if id == leader {
+			nodes[i].Role = wire.RoleLeader
+		}
+	}
+	return nodes
+}
+
+// DescribeNodes returns the cluster's name and its nodes, with the addresses that the client may learn.
+func (a *Access) DescribeNodes() *wire.ClusterInfo {
+	c, b, roster := a.c, a.c.b, a.c.roster()
+	out := &wire.ClusterInfo{Name: roster.Name}
+	listeners := c.kafkaListeners()
+	leader := b.meta.Leadership().Leader
+	for _, n := range Members(a.Catalog, b.cfg.Peers) {
+		info := wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Rack: n.Zone, Reachable: b.ReplicaAlive(n.ID), Listeners: listeners[n.ID]}
+		if n.ID == b.cfg.Replica {
+			info.Rack = cmp.Or(info.Rack, b.cfg.Zone)
+		}
+		info.Controller = info.Reachable && cluster.NodeID(n.ID) == leader
+		i := slices.IndexFunc(roster.Nodes, func(r wire.Node) bool { return r.Name == n.Name })
+		if i >= 0 && roster.Nodes[i].TCP != 0 && c.peer.Switched == nil {
+			info.Address = net.JoinHostPort(roster.Nodes[i].IP, strconv.Itoa(int(roster.Nodes[i].TCP)))
+		}
+		out.Nodes = append(out.Nodes, info)
+	}
+	return out
+}

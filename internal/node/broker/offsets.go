@@ -185,34 +185,3 @@ func readOffset(ctx context.Context, a *Access, m *wire.GetConsumerOffset) (wire
 	}
 	return read()
 }
-
-// lags answers 9005.
-func (c *Conn) lags(bound *binding, m *wire.GetLags) (wire.Reply, error) {
-	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
-	if err != nil {
-		return nil, err
-	}
-	lags, err := c.b.cfg.Router.Lags(c.ctx, t, m)
-	if err != nil {
-		return nil, err
-	}
-	if m.Kafka && !c.caller(bound.user).mayBackUp() {
-		for i := range lags.Lags {
-			lags.Lags[i].Metadata = "" // it belongs to the group, and the user may only read the topic
-		}
-	}
-	return lags, nil
-}
-
-// holders answers 9004.
-func (c *Conn) holders(bound *binding, m *wire.GetHolders) (wire.Reply, error) {
-	t, err := c.caller(bound.user).topic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
-	if err != nil {
-		return nil, err
-	}
-	holders, err := c.b.cfg.Router.Holders(c.ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	return holders, nil
-}

@@ -2,9 +2,7 @@ package broker
 
 import (
 	"context"
-	"errors"
 
-	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -56,63 +54,4 @@ func (b *Broker) PinIssuer() func(wire.Object) wire.Pins {
 		}
 		return "\x00"
 	}
-}
-
-// getPin answers 9090.
-func getPin(c *Conn, bound *binding, q *wire.GetPin) (wire.Reply, error) {
-	pin, err := c.caller(bound.user).pin(q.Object)
-	if err == nil && pin == "" { // the client will continue without a pin, so this node must not lag
-		if !c.syncForPins() {
-			return nil, wire.ErrTransientNotAccepted
-		}
-		pin, err = c.caller(bound.user).pin(q.Object)
-	}
-	if pin == "" {
-		return nil, err
-	}
-	return &pin, nil
-}
-
-// pin returns "" for an object that does not exist, or that the user may not see.
-func (a caller) pin(o wire.Object) (wire.Pins, error) {
-	var visible bool
-	s, t := a.cat.Topic(o.Stream, o.Topic)
-	if o.Kind == wire.ObjectKafkaTopic {
-		t = a.cat.KafkaTopic(o.Name.String())
-	}
-	switch seesTopic := t != nil && a.mayTopic(metadata.ActionRoute, t); o.Kind {
-	case wire.ObjectStream:
-		visible = s != nil && a.may(metadata.Action{Rule: metadata.RuleReadTopics}, metadata.StreamResource(s))
-	case wire.ObjectTopic, wire.ObjectKafkaTopic:
-		visible = seesTopic
-	case wire.ObjectConsumerGroup:
-		group := wire.Consumer{Kind: wire.ConsumerGroup, ID: o.Name}
-		visible = seesTopic && a.may(metadata.ActionDescribeTopic, metadata.ConsumerResource(t, group))
-	case wire.ObjectQueue:
-		visible = seesTopic && a.cat.CheckQueue(a.c.subject(a.user), acl.Describe, o.Name.String(), t).Decision.Allowed()
-	case wire.ObjectUser, wire.ObjectPermissions:
-		visible = a.may(metadata.ActionReadUsers, metadata.ClusterResource())
-	case wire.ObjectMirror, wire.ObjectNode:
-		visible = a.may(metadata.ActionReadServers, metadata.ClusterResource())
-	case wire.ObjectKafkaGroup:
-		return a.pinKafkaGroup(o)
-	case wire.ObjectToken:
-		return a.cat.Pin(a.user, o), nil
-	default:
-		return "", wire.ErrInvalidCommand
-	}
-	if !visible {
-		return "", nil
-	}
-	return a.cat.Pin(0, o), nil
-}
-
-func (a caller) pinKafkaGroup(o wire.Object) (pin wire.Pins, err error) {
-	if a.cat.Supports(metadata.PinnedRequests) {
-		err = a.c.b.AskCoordinator(a.c.ctx, a.c.subject(a.user), o.Name.String(), &wire.GetPin{Object: o}, &pin)
-	}
-	if errors.Is(err, wire.ErrUnauthorized) || errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
-		return "", nil
-	}
-	return pin, err
 }

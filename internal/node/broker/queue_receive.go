@@ -83,9 +83,9 @@ func (a *Access) acknowledge(
 
 // authorizeWorker also sets the reply's lock duration.
 func (a *Access) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s route.Subscribed, err error) {
-	t, err := a.queueTopic(metadata.ActionPoll, ref)
+	t, err := a.QueueTopic(metadata.ActionPoll, ref)
 	if err == nil {
-		s, err = a.authorizedSubscription(acl.Read, ref.Name, t)
+		s, err = a.AuthorizedSubscription(acl.Read, ref.Name, t)
 	}
 	if err == nil {
 		reply.LockMillis = uint32(a.Catalog.Queue(ref.Name).Settings.LockDuration.Milliseconds())

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -11,6 +12,7 @@ import (
 // registerCommands adds the commands of Iggy's protocol and of the data path. Those for operators are in package admin.
 func (b *Broker) registerCommands() {
 	readServers := OnCluster(metadata.ActionReadServers)
+	readConfiguration := OnCluster(metadata.ActionOf(acl.Cluster, acl.DescribeConfigs))
 	b.Register(
 		// The connection and its session
 		Command{Run: Handle(capabilities), Authorize: AnyUser, Catalog: Any, mode: inline},
@@ -22,7 +24,7 @@ func (b *Broker) registerCommands() {
 
 		// The node and its users
 		Command{Run: Handle(getStats), Authorize: readServers},
-		Command{Run: Handle(getSnapshot), Authorize: OnCluster(actionReadConfiguration), Catalog: Any, Timeout: snapshotWait},
+		Command{Run: Handle(getSnapshot), Authorize: readConfiguration, Catalog: Any, Timeout: snapshotWait},
 		Command{Run: Handle(getClient), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getClients), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getUser), Authorize: ByHandler, mode: inline},
@@ -36,6 +38,7 @@ func (b *Broker) registerCommands() {
 		Command{Run: Handle(getTopics), Authorize: ByHandler},
 		Command{Run: Handle(identifyTopic), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(flushPartition), Authorize: ByHandler},
+		Command{Run: Handle(restoreMessages), Authorize: (*Access).RequireBackup, mode: inline},
 
 		// Consumers. The first three detach themselves once they have used the connection's state.
 		Command{Run: Handle(routePoll), Authorize: ByHandler, mode: inline},

@@ -175,7 +175,7 @@ func (b *Broker) restores(t *metadata.Topic, mp metadata.Partition) bool {
 		return false
 	}
 	leader := b.cfg.Router.Leader(mp.Group()).Leader
-	return leader != 0 && b.countInSync(mp, leader) < b.cfg.Metadata.Catalog().ReplicationFactor(t)
+	return leader != 0 && b.CountInSync(mp, leader) < b.cfg.Metadata.Catalog().ReplicationFactor(t)
 }
 
 // addCoordinators applies the rules for partitions to the coordinators.
@@ -272,4 +272,14 @@ func (b *Broker) condition(ctx context.Context, part *store.Partition, reports m
 		return Lagging
 	}
 	return Healthy
+}
+
+// addObjectStore stops a rolling restart at the first node that comes back without access to the store.
+func (b *Broker) addObjectStore(r *Readiness) {
+	if !b.cfg.ObjectStore.StartedWithoutAccess() {
+		return
+	}
+	if r.Ready, r.CaughtUp, r.ObjectStore = false, false, Starting; b.cfg.ObjectStore.AccessProblem() != "" {
+		r.ObjectStore = Failed
+	}
 }

@@ -58,8 +58,8 @@ func (a caller) resolvePartition(
 	return t, part, nil
 }
 
-// findTopic resolves a topic without authorization.
-func findTopic(cat *metadata.Catalog, stream, topic wire.Identifier) (*metadata.Topic, error) {
+// ResolveTopic resolves a topic without authorization.
+func ResolveTopic(cat *metadata.Catalog, stream, topic wire.Identifier) (*metadata.Topic, error) {
 	s, t := cat.Topic(stream, topic)
 	switch {
 	case s == nil:

@@ -1,14 +1,8 @@
 package broker_test
 
 import (
-	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/testkit/testbroker"
 )
 
-func init() {
-	broker.RegisterAdmin = func(b *broker.Broker, c broker.Config) {
-		admin.New(admin.Config{
-			Broker: b, Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger,
-		})
-	}
-}
+func init() { broker.StartWithAdmin = testbroker.Start }

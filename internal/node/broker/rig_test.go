@@ -107,8 +107,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	rc.Store = r.parts
 	r.router = route.New(rc)
 	cfg.Store, cfg.Router = r.parts, r.router
-	r.b = New(cfg)
-	RegisterAdmin(r.b, r.b.cfg)
+	r.b = StartWithAdmin(r.host, cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{
@@ -334,5 +333,5 @@ func (r *rig) groupOffset(part *store.Partition, id uint32) (offset uint64, ok b
 	return l.Offset, l.Stored
 }
 
-// RegisterAdmin is set by the external test package, because package admin imports this one.
-var RegisterAdmin func(*Broker, Config)
+// StartWithAdmin is set by the external test package, because package admin imports this one.
+var StartWithAdmin func(*replica.Host, Config) *Broker

@@ -213,13 +213,19 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 func (r *Routes) askForLink(node uint64, client wire.U128) bool {
 	ctx, cancel := context.WithTimeout(r.c.ctx, linkQueryWait)
 	defer cancel()
-	reply, err := r.c.b.cfg.Peers.Ask(ctx, node, hasLinkRequest(client))
-	return err == nil && reply.Status == 0
+	_, err := hasLinkCall.Call(ctx, r.c.b.cfg.Router, node, client)
+	return err == nil
 }
 
-func (b *Broker) serveHasLink(_ context.Context, req *cluster.Request) *cluster.Reply {
-	if !b.HasLink(req.Client) {
-		return &cluster.Reply{Status: wire.ErrResourceNotFound}
+// hasLinkCall fails with [wire.ErrResourceNotFound] if no connection to a node has joined the leased session of a client id.
+var hasLinkCall = route.NodeCall[wire.U128, route.None]{
+	Code: cluster.CodeHasLink, Effect: command.Read, Bare: true, Reply: route.Empty,
+	Request: func(c *route.Coder, client *wire.U128) { route.InHeader(c, &c.Header.Client, client) },
+}
+
+func (b *Broker) serveHasLink(_ context.Context, client wire.U128) (route.None, error) {
+	if !b.HasLink(client) {
+		return route.None{}, wire.ErrResourceNotFound
 	}
-	return &cluster.Reply{}
+	return route.None{}, nil
 }

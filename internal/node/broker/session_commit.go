@@ -16,11 +16,11 @@ func (c *Conn) commit(cmd *metadata.Command) (metadata.Result, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, commitWait)
 	defer cancel()
 	res := c.b.cfg.Router.Commit(ctx, cmd)
-	return res, failure(&res)
+	return res, CommitError(&res)
 }
 
-// failure is why a command failed, in terms of an Outcome.
-func failure(res *metadata.Result) error {
+// CommitError is why a command failed, in terms of an Outcome.
+func CommitError(res *metadata.Result) error {
 	if res.Err == nil || errors.As(res.Err, new(*metadata.StatusError)) || errors.As(res.Err, new(*metadata.EvictionError)) {
 		return res.Err
 	}

@@ -142,3 +142,23 @@ func (b *Broker) Leads(ctx context.Context) bool {
 	defer cancel()
 	return b.meta.ReadBarrier(ctx)
 }
+
+// ProbeHealth answers 9036 for a client that has sent its credentials in place of a login, which needs a quorum. It authenticates as a
+// sessionless client does, and leaves the connection logged out.
+func (c *Conn) ProbeHealth(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (wire.Reply, error) {
+	if c.peer.Switched != nil {
+		return c.probeHealthSwitched()
+	}
+	who, err := c.AfterFirstSync(func() (Identity, error) { return c.Authenticate(pw, token) })
+	if err == nil {
+		err = c.AdmitUser(who)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.healthFor(who)
+}
+
+func (c *Conn) healthFor(who Identity) (wire.Reply, error) {
+	return c.b.commands[wire.CodeGetClusterInfo].run(c.ctx, c.AccessOf(who), &wire.GetClusterInfo{Health: true})
+}

@@ -101,7 +101,7 @@ func (c *Conn) probeHealthSwitched() (wire.Reply, error) {
 	if s.restricted || s.who.revoked(c.b.cfg.Metadata.Catalog()) {
 		return nil, wire.ErrUnauthenticated
 	}
-	return c.callerOf(s.who).clusterInfo(&wire.GetClusterInfo{Health: true})
+	return c.healthFor(s.who)
 }
 
 // forwarding is cluster.forwarding for the connection. The CLI stays on the Kafka address that it was given, which may be the only one that
@@ -115,7 +115,7 @@ func (c *Conn) roster() wire.Roster {
 		return roster
 	}
 	advertised, byName := c.peer.Switched.nodes(), map[string]wire.Node{}
-	for _, n := range (placementView{c.b.cfg.Metadata.Catalog(), c.b.cfg.Peers}).members() {
+	for _, n := range Members(c.b.cfg.Metadata.Catalog(), c.b.cfg.Peers) {
 		byName[n.Name] = advertised[n.ID]
 	}
 	roster.Nodes = slices.Clone(roster.Nodes)

@@ -149,7 +149,7 @@ func (c *Conn) changeAnonymously(bound *binding, q wire.Request, to Answer) erro
 	var t *metadata.Topic
 	switch q := q.(type) {
 	case *wire.DeleteTopic:
-		if t, err = findTopic(a.Catalog, q.Stream, q.Topic); err == nil && a.HasACLs() {
+		if t, err = ResolveTopic(a.Catalog, q.Stream, q.Topic); err == nil && a.HasACLs() {
 			_, err = a.TopicOrCluster(t.Kafka.Name, metadata.ActionRoute, acl.Delete)
 		}
 		if err == nil {

@@ -9,16 +9,8 @@ import (
 
 // Every request that makes a topic tiered first has the object store checked, unless another topic already uses it.
 
-// PrepareTiering checks the object store if the settings of an authorized request enable tiering.
-func (b *Broker) PrepareTiering(ctx context.Context, settings wire.Options) error {
-	if !metadata.EnablesTiering(settings) {
-		return nil
-	}
-	return b.keeper.Prepare(ctx)
-}
-
-// prepareTieredChange is PrepareTiering for a request that is authorized only when it is applied. One that will be denied causes no check,
-// whose error could reveal the location.
+// prepareTieredChange checks the store for a request that is authorized only when it is applied. One that will be denied causes no
+// check, whose error could reveal the location.
 func (c *Conn) prepareTieredChange(user uint32, q wire.Request) error {
 	if !metadata.EnablesTiering(metadata.TopicOptionsIn(q)) {
 		return nil
@@ -31,5 +23,5 @@ func (c *Conn) prepareTieredChange(user uint32, q wire.Request) error {
 	if !c.b.cfg.Metadata.Catalog().MaySetTopicOptions(c.subject(user), q) {
 		return nil
 	}
-	return c.b.keeper.Prepare(c.ctx)
+	return c.b.cfg.ObjectStore.Prepare(c.ctx)
 }

@@ -116,3 +116,8 @@ func (c *Conn) VisibleTo(who Identity) Visibility {
 	}
 	return v
 }
+
+// MayMonitorMirrors reports whether a user may see the metrics of mirrors.
+func (c *Conn) MayMonitorMirrors(who Identity) bool {
+	return c.callerOf(who).may(metadata.ActionReadServers, metadata.ClusterResource())
+}

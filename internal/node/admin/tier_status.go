@@ -1,8 +1,10 @@
-package broker
+package admin
 
 import (
+	"context"
 	"fmt"
 
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -13,48 +15,41 @@ import (
 // hiddenCause replaces an upload error, which may name the bucket, its endpoint or an access key id.
 const hiddenCause = "no upload progress; viewing the cause requires read_servers"
 
-// getTieredTopics answers 9081.
-func getTieredTopics(c *Conn, bound *binding, _ *wire.GetTieredTopics) (wire.Reply, error) {
-	a := c.caller(bound.user)
+func (s *Service) getTieredTopics(ctx context.Context, a *broker.Access, _ *wire.GetTieredTopics) (wire.Reply, error) {
 	var topics []*metadata.Topic
-	for t := range a.cat.Topics() {
-		if t.Tiered() && a.mayTopic(metadata.ActionDescribeTopic, t) {
+	for t := range a.Catalog.Topics() {
+		if t.Tiered() && a.MayTopic(metadata.ActionDescribeTopic, t) {
 			topics = append(topics, t)
 		}
 	}
-	list := describeTiers(a, topics...)
+	list := s.describeTiers(ctx, a, topics...)
 	for i := range list {
 		list[i].Partitions = nil
 	}
 	return &wire.TieredTopics{Topics: list}, nil
 }
 
-// getTieredTopic answers 9082.
-func getTieredTopic(c *Conn, bound *binding, q *wire.GetTieredTopic) (wire.Reply, error) {
-	if _, err := c.accessWith(metadata.TieredStorage); err != nil {
-		return nil, err
-	}
-	a := c.caller(bound.user)
-	t, err := a.topic(metadata.ActionDescribeTopic, q.Stream, q.Topic)
+func (s *Service) getTieredTopic(ctx context.Context, a *broker.Access, q *wire.GetTieredTopic) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionDescribeTopic, q.Stream, q.Topic)
 	if err != nil {
 		return nil, err
 	}
-	return &describeTiers(a, t)[0], nil
+	return &s.describeTiers(ctx, a, t)[0], nil
 }
 
 // describeTiers asks the primaries of the topics' partitions.
-func describeTiers(a caller, topics ...*metadata.Topic) []wire.TieredTopic {
-	statuses := a.c.b.cfg.Router.TierStatus(a.c.ctx, topics...)
-	if !a.may(metadata.ActionReadServers, metadata.ClusterResource()) {
-		for _, s := range statuses {
-			if s != nil && s.Error != "" {
-				s.Error = hiddenCause
+func (s *Service) describeTiers(ctx context.Context, a *broker.Access, topics ...*metadata.Topic) []wire.TieredTopic {
+	statuses := s.cfg.Router.TierStatus(ctx, topics...)
+	if !a.May(metadata.ActionReadServers, metadata.ClusterResource()) {
+		for _, status := range statuses {
+			if status != nil && status.Error != "" {
+				status.Error = hiddenCause
 			}
 		}
 	}
 	list := make([]wire.TieredTopic, len(topics))
 	for i, t := range topics {
-		list[i], statuses = sumTiers(a.cat, t, statuses), statuses[len(t.Partitions):]
+		list[i], statuses = sumTiers(a.Catalog, t, statuses), statuses[len(t.Partitions):]
 	}
 	return list
 }
@@ -100,17 +95,17 @@ type TierMetrics struct {
 }
 
 // TierMetrics does no I/O. It returns nil if the node has no object store.
-func (b *Broker) TierMetrics() *TierMetrics {
-	bucket, cat := b.cfg.Store.Bucket(), b.cfg.Metadata.Catalog()
+func (s *Service) TierMetrics() *TierMetrics {
+	bucket, cat := s.cfg.Store.Bucket(), s.cfg.Metadata.Catalog()
 	if bucket == nil {
 		return nil
 	}
-	m := &TierMetrics{Requests: bucket.Requests(), Cache: b.cfg.Store.TierCacheStats(), Store: b.keeper.LocalStatus()}
+	m := &TierMetrics{Requests: bucket.Requests(), Cache: s.cfg.Store.TierCacheStats(), Store: s.cfg.Keeper.LocalStatus()}
 	for t := range cat.Topics() {
 		if !t.Tiered() {
 			continue
 		}
-		if sum := sumTiers(cat, t, ledTierStatuses(b.cfg.Store, t)); sum.Unavailable < sum.PartitionsCount {
+		if sum := sumTiers(cat, t, ledTierStatuses(s.cfg.Store, t)); sum.Unavailable < sum.PartitionsCount {
 			m.Topics = append(m.Topics, sum)
 		}
 	}

@@ -1,4 +1,4 @@
-package broker
+package admin
 
 import (
 	"cmp"
@@ -29,22 +29,22 @@ type BlockedPartition struct {
 }
 
 // TransactionMetrics collects the node's metrics of transactions.
-func (b *Broker) TransactionMetrics() TransactionMetrics {
-	cat, st := b.cfg.Metadata.Catalog(), b.cfg.Store
-	m := TransactionMetrics{LostAborts: b.cfg.Router.Counters.LostAborts.Load() + st.LostMarkers()}
+func (s *Service) TransactionMetrics() TransactionMetrics {
+	cat, st := s.cfg.Metadata.Catalog(), s.cfg.Store
+	m := TransactionMetrics{LostAborts: s.cfg.Router.Counters.LostAborts.Load() + st.LostMarkers()}
 	for _, mp := range cat.Coordinators() {
-		if b.votes(mp) && b.cfg.Router.Coordinator(mp).Leader().Leader == 0 {
+		if slices.Contains(mp.Members, s.replica()) && s.cfg.Router.Coordinator(mp).Leader().Leader == 0 {
 			m.OfflineCoordinators++
 		}
 		c := st.LocalCoordinator(mp)
 		if c == nil {
 			continue
 		}
-		s := c.TransactionStats()
-		m.IDs, m.Open, m.PendingMarkers = m.IDs+s.IDs, m.Open+s.Open, m.PendingMarkers+s.PendingMarkers
-		m.Committed, m.Aborted, m.TimedOut = m.Committed+s.Committed, m.Aborted+s.Aborted, m.TimedOut+s.TimedOut
-		if s.Open > 0 {
-			m.OldestAge = max(m.OldestAge, st.Since(s.OldestStart))
+		own := c.TransactionStats()
+		m.IDs, m.Open, m.PendingMarkers = m.IDs+own.IDs, m.Open+own.Open, m.PendingMarkers+own.PendingMarkers
+		m.Committed, m.Aborted, m.TimedOut = m.Committed+own.Committed, m.Aborted+own.Aborted, m.TimedOut+own.TimedOut
+		if own.Open > 0 {
+			m.OldestAge = max(m.OldestAge, st.Since(own.OldestStart))
 		}
 	}
 	now := st.Since(0)

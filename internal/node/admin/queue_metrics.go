@@ -1,10 +1,11 @@
-package broker
+package admin
 
 import (
 	"cmp"
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -21,11 +22,11 @@ type QueueMetrics struct {
 }
 
 // QueueMetrics returns the state of the queues on this node, and the totals of their events since its start.
-func (b *Broker) QueueMetrics() (queues []QueueMetrics, events share.Counters) {
-	ctx, cancel := context.WithTimeout(b.ctx, followWait)
+func (s *Service) QueueMetrics() (queues []QueueMetrics, events share.Counters) {
+	ctx, cancel := context.WithTimeout(context.Background(), store.SyncWait)
 	defer cancel()
-	cat, indexes := b.cfg.Metadata.Catalog(), map[QueueMetrics]int{}
-	for _, q := range b.cfg.Store.Queues() {
+	cat, indexes := s.cfg.Metadata.Catalog(), map[QueueMetrics]int{}
+	for _, q := range s.cfg.Store.Queues() {
 		t, _, exists := q.Part.Key.Find(cat)
 		status := q.Status(ctx)
 		if !exists || status.Unavailable {
@@ -41,5 +42,5 @@ func (b *Broker) QueueMetrics() (queues []QueueMetrics, events share.Counters) {
 		}
 	}
 	slices.SortFunc(queues, func(x, y QueueMetrics) int { return cmp.Compare(y.Backlog, x.Backlog) })
-	return queues[:min(len(queues), maxReportedQueues)], b.cfg.Store.QueueCounters()
+	return queues[:min(len(queues), maxReportedQueues)], s.cfg.Store.QueueCounters()
 }

@@ -1,9 +1,10 @@
-package broker
+package admin
 
 import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/controller"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -17,17 +18,7 @@ type placementView struct {
 	peers cluster.Peers
 }
 
-// members returns the node table, or the configured nodes while the table is not seeded.
-func (v placementView) members() []metadata.Node {
-	if table := v.cat.NodeTable(); table.Seeded() {
-		return table.Nodes
-	}
-	var nodes []metadata.Node
-	for _, id := range slices.Sorted(slices.Values(append(slices.Clone(v.peers.Others()), v.peers.Self()))) {
-		nodes = append(nodes, metadata.Node{ID: uint8(id - 1), Name: v.peers.Name(id), State: metadata.NodeActive})
-	}
-	return nodes
-}
+func (v placementView) members() []metadata.Node { return broker.Members(v.cat, v.peers) }
 
 func (v placementView) reachable(node uint8) bool {
 	id := cluster.NodeID(node)

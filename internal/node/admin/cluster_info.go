@@ -1,0 +1,147 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+var detailsCall = route.NodeCall[route.None, *wire.NodeDetails]{
+	Code: cluster.CodeNodeDetails, Effect: command.Read, Request: route.Empty, Reply: route.Message[wire.NodeDetails], Bare: true, Large: true,
+}
+
+func (s *Service) registerClusterInfo() {
+	detailsCall.Handle(s.cfg.Router, report(s.cfg.Broker.LocalDetails))
+	findingsCall.Handle(s.cfg.Router, s.ownFindings)
+	s.cfg.Broker.Register(broker.Command{Run: broker.Handle(s.getClusterInfo), Authorize: broker.ByHandler})
+}
+
+// getClusterInfo tells what any Kafka client learns from a Metadata request, unless the health or details are requested.
+func (s *Service) getClusterInfo(ctx context.Context, a *broker.Access, q *wire.GetClusterInfo) (wire.Reply, error) {
+	if q.Health || q.Node != "" {
+		if err := a.RequireCluster(metadata.ActionReadServers); err != nil {
+			return nil, err
+		}
+	}
+	if q.Node != "" {
+		if err := a.RequireCluster(metadata.ActionOf(acl.Cluster, acl.DescribeConfigs)); err != nil {
+			return nil, err
+		}
+	}
+	out := a.DescribeNodes()
+	out.ID = kafkaUUID(a.Catalog.KafkaClusterID())
+	if q.Health {
+		out.Health = s.health(ctx, a)
+	}
+	if q.Node != "" {
+		i := slices.IndexFunc(out.Nodes, func(n wire.NodeInfo) bool { return n.Name == q.Node })
+		if i < 0 {
+			return nil, wire.ErrResourceNotFound
+		}
+		if out.Details = s.nodeDetails(ctx, uint8(out.Nodes[i].BrokerID)); out.Details != nil {
+			out.Details.Topics = readableUsage(a, out.Details.Topics)
+		}
+	}
+	return out, nil
+}
+
+// health checks every partition and coordinator by what this node knows, and asks the nodes whether they are ready.
+func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHealth {
+	h, cat := new(wire.ClusterHealth), a.Catalog
+	order := cluster.Positions(s.cfg.Peers)
+	for i, condition := range s.conditions(ctx, order) {
+		if s.cfg.Broker.ReplicaAlive(uint8(order[i]-1)) && condition != wire.NodeReady {
+			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: s.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
+		}
+	}
+	h.Findings = s.collectFindings(ctx, a, order)
+	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
+		countHealth(h, topic, s.describeReplicas(mp, int32(leader)-1), factor)
+	}
+	for t, mp := range cat.Partitions() {
+		name := ""
+		if a.MayTopic(metadata.ActionRoute, t) {
+			name = t.Kafka.Name
+		}
+		count(name, mp, s.partition(t, mp).Leader().Leader, cat.ReplicationFactor(t))
+	}
+	for _, mp := range cat.Coordinators() {
+		count(wire.CoordinatorTopic, mp, s.cfg.Router.Coordinator(mp).Leader().Leader, cat.ReplicationFactor(nil))
+	}
+	return h
+}
+
+// countHealth adds a partition to h.
+func countHealth(h *wire.ClusterHealth, topic string, p wire.KafkaPartition, factor int) {
+	add := func(count *uint32, list *[]wire.NamedPartition) {
+		if *count++; len(*list) < wire.MaxListedPartitions {
+			*list = append(*list, wire.NamedPartition{Topic: topic, Partition: p.ID})
+		}
+	}
+	h.PartitionsCount++
+	if p.Leader == wire.NoNode {
+		add(&h.OfflineCount, &h.Offline)
+	}
+	if len(p.InSync) < factor {
+		add(&h.UnderReplicatedCount, &h.UnderReplicated)
+	}
+}
+
+// nodeDetails returns nil if the node does not answer.
+func (s *Service) nodeDetails(ctx context.Context, node uint8) *wire.NodeDetails {
+	if !s.cfg.Broker.ReplicaAlive(node) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	defer cancel()
+	d, err := detailsCall.Call(ctx, s.cfg.Router, cluster.NodeID(node), route.None{})
+	if err != nil {
+		return nil
+	}
+	return d
+}
+
+// readableUsage names the topics that a user may read, drops the others, and puts the largest first.
+func readableUsage(a *broker.Access, all []wire.TopicUsage) []wire.TopicUsage {
+	kept := all[:0]
+	for _, u := range all {
+		if _, t := a.Catalog.Topic(wire.ID(u.StreamID), wire.ID(u.TopicID)); t != nil && a.MayTopic(metadata.ActionDescribeTopic, t) {
+			u.Name = t.Kafka.Name
+			kept = append(kept, u)
+		}
+	}
+	slices.SortStableFunc(kept, func(a, b wire.TopicUsage) int { return cmp.Compare(b.Bytes, a.Bytes) })
+	return kept
+}
+
+// describeReplicas is replicaState by what this node knows.
+func (s *Service) describeReplicas(mp metadata.Partition, leader int32) wire.KafkaPartition {
+	return replicaState(mp, leader, s.cfg.Broker.ReplicaAlive, func(replica uint8) bool {
+		return s.cfg.Router.InSync(mp.Group(), uint64(leader+1), cluster.NodeID(replica))
+	})
+}
+
+// replicaState describes the replicas of a group. leader is the last one known, or negative; it counts only while it has a majority.
+func replicaState(mp metadata.Partition, leader int32, alive, inSync func(uint8) bool) wire.KafkaPartition {
+	p := wire.KafkaPartition{ID: mp.ID, Leader: wire.NoNode}
+	for _, node := range mp.Replicas() {
+		if p.Replicas = append(p.Replicas, uint32(node)); !alive(node) {
+			p.Offline = append(p.Offline, uint32(node))
+		} else if inSync(node) {
+			p.InSync = append(p.InSync, uint32(node))
+		}
+	}
+	// During a move the voters may already differ from the members.
+	if leader >= 0 && alive(uint8(leader)) && (len(p.Replicas) > 2*len(p.Offline) || mp.Moving()) {
+		p.Leader = uint32(leader)
+	}
+	return p
+}

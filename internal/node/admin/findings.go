@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+var findingsCall = route.NodeCall[route.None, []finding]{Code: cluster.CodeFindings, Effect: command.Read}
+
+// finding is a problem that makes the cluster unhealthy. It is sent between nodes as JSON.
+type finding struct {
+	// Group is the affected partition or coordinator. It is zero for the metadata, and for the node as a whole.
+	Group group.ID
+	// Problem names the cause and the remedy. It must not name a topic, which the caller may not be allowed to see.
+	Problem string
+}
+
+// ownFindings runs this node's health checks, each of which must return when ctx ends. A check of the whole cluster reports only on
+// the metadata leader.
+func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding, _ error) {
+	for _, check := range []func(context.Context) []finding{
+		s.segmentFindings,
+		s.coordinatorFindings,
+		s.faultFindings,
+		s.tierFindings,
+	} {
+		found := check(ctx)
+		all = append(all, found[:min(len(found), wire.MaxListedPartitions)]...)
+	}
+	return all, nil
+}
+
+// collectFindings asks the live nodes for their findings.
+func (s *Service) collectFindings(ctx context.Context, a *broker.Access, nodes cluster.Order) (all []wire.HealthFinding) {
+	ctx, cancel := context.WithTimeout(ctx, conditionWait)
+	defer cancel()
+	byNode := make([][]finding, len(nodes))
+	var wg sync.WaitGroup
+	for i, node := range nodes {
+		if node == s.cfg.Peers.Self() || s.cfg.Peers.Alive(node) && a.Catalog.Supports(metadata.ReplicaHealth) {
+			wg.Go(func() {
+				var err error
+				if byNode[i], err = findingsCall.Call(ctx, s.cfg.Router, node, route.None{}); err != nil {
+					byNode[i] = []finding{{Problem: "the node did not answer the health check: see its log"}}
+				}
+			})
+		}
+	}
+	wg.Wait()
+	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(a) })
+	for i, found := range byNode {
+		for _, f := range found[:min(len(found), wire.MaxListedPartitions-len(all))] {
+			all = append(all, wire.HealthFinding{Node: s.cfg.Peers.Name(nodes[i]), Partition: names()[f.Group], Problem: f.Problem})
+		}
+	}
+	return all
+}
+
+// partitionNames names all partitions and coordinators, without the topics that the caller may not see.
+func partitionNames(a *broker.Access) map[group.ID]*wire.NamedPartition {
+	names := map[group.ID]*wire.NamedPartition{}
+	for t, mp := range a.Catalog.Partitions() {
+		if names[mp.Group()] = (&wire.NamedPartition{Partition: mp.ID}); a.MayTopic(metadata.ActionRoute, t) {
+			names[mp.Group()].Topic = t.Kafka.Name
+		}
+	}
+	for _, mp := range a.Catalog.Coordinators() {
+		names[mp.Group()] = &wire.NamedPartition{Topic: wire.CoordinatorTopic, Partition: mp.ID}
+	}
+	return names
+}
+
+// faultFindings explains this node's condition.
+func (s *Service) faultFindings(context.Context) (found []finding) {
+	for _, f := range []struct {
+		faults  health.Condition
+		problem string
+	}{
+		{health.DiskHung | health.DiskSlow, "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"},
+		{health.DiskFull, "the disk is full: free space as docs/operations/troubleshoot.md#full-disk describes"},
+		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
+			"is here: check the kafka settings and the log, and restart the node"},
+	} {
+		if s.cfg.Store.Condition(s.cfg.Peers.Self()).Has(f.faults) {
+			found = append(found, finding{Problem: f.problem})
+		}
+	}
+	return found
+}
+
+// coordinatorFindings reports the coordinators that have stopped on this node, and that no other replica can restore.
+func (s *Service) coordinatorFindings(ctx context.Context) (found []finding) {
+	for _, mp := range s.cfg.Metadata.Catalog().Coordinators() {
+		if problem := s.cfg.Broker.CoordinatorProblem(mp); problem != "" && !s.mayHaveCoordinatorLog(ctx, mp) {
+			found = append(found, finding{Group: mp.Group(), Problem: problem})
+		}
+	}
+	return found
+}
+
+// mayHaveCoordinatorLog reports whether a voter has a log of the coordinator, or does not answer and has not been declared dead.
+func (s *Service) mayHaveCoordinatorLog(ctx context.Context, mp metadata.Partition) bool {
+	logs, table := s.cfg.Router.Coordinator(mp).FindLogs(ctx), s.cfg.Metadata.Catalog().NodeTable()
+	return slices.ContainsFunc(mp.Members, func(id uint8) bool {
+		has, answered := logs[id]
+		n := table.Node(id)
+		return has || !answered && (n == nil || !n.Dead)
+	})
+}

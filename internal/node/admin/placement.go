@@ -1,0 +1,299 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/controller"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// reconnectWait is how long a node whose isolation has just ended needs to hear from all running nodes.
+const reconnectWait = 2 * time.Second
+
+func (s *Service) registerPlacement() {
+	surveyCall.Handle(s.cfg.Router, s.cfg.Store.SurveyLog)
+	s.cfg.Broker.Register(
+		broker.Command{Run: broker.Handle(s.getPlacement), Authorize: readServers},
+		broker.Command{Run: broker.Handle(s.getTopicPlacement), Authorize: broker.ByHandler},
+		broker.Command{Run: broker.Handle(s.transferLeader), Authorize: manageServers, Timeout: store.CommitWait},
+		broker.Command{Run: broker.Handle(s.recoverPartition), Authorize: manageServers},
+		placementCommand[wire.MoveReplica](s), placementCommand[wire.RemoveNode](s), placementCommand[wire.DiscardPartition](s),
+	)
+}
+
+func (s *Service) getPlacement(ctx context.Context, a *broker.Access, _ *wire.GetPlacement) (wire.Reply, error) {
+	cat := a.Catalog
+	v := placementView{cat, s.cfg.Peers}
+	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: s.underReplicated(v.cat)}
+	moving, now := v.moving(), s.cfg.Clock.Now()
+	var progress map[group.ID]route.MoveReport
+	if len(moving) > 0 {
+		progress = s.cfg.Router.CollectMoves(ctx)
+	}
+	if v.draining() {
+		view := v.liveness()
+		if len(moving) == 0 { // only then can a lack of disk space be what holds up the drain
+			s.addDiskUsage(ctx, &view)
+		}
+		view.Moves = progressOf(cat, progress, now)
+		v.addObstacles(out.Nodes, view)
+	}
+	for _, ref := range moving {
+		m := v.describeMove(ref, progress, now)
+		stream, t := cat.Topic(wire.ID(ref.Stream), wire.ID(ref.Topic))
+		if ref.IsPartition() && a.MayTopic(metadata.ActionDescribeTopic, t) {
+			m.Stream, m.Topic = stream.Name, t.Name
+		}
+		out.Moves = append(out.Moves, m)
+	}
+	return out, nil
+}
+
+// MoveProgress asks the leaders of the moving groups for their progress.
+func (s *Service) MoveProgress(ctx context.Context) map[group.ID]controller.Progress {
+	return progressOf(s.cfg.Metadata.Catalog(), s.cfg.Router.CollectMoves(ctx), s.cfg.Clock.Now())
+}
+
+func progressOf(cat *metadata.Catalog, reports map[group.ID]route.MoveReport, now uint64) map[group.ID]controller.Progress {
+	stalled := make(map[group.ID]bool, len(reports))
+	for id, r := range reports {
+		stalled[id] = r.Stalled
+	}
+	return controller.ProgressOf(cat, stalled, now)
+}
+
+func (s *Service) getTopicPlacement(_ context.Context, a *broker.Access, m *wire.GetTopicPlacement) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
+	return placementView{a.Catalog, s.cfg.Peers}.topic(t), nil
+}
+
+// placementCommand returns the row of a request that changePlacement serves.
+func placementCommand[T any, Q interface {
+	*T
+	wire.Request
+}](s *Service) broker.Command {
+	return broker.Command{
+		Run: broker.Handle(func(ctx context.Context, a *broker.Access, q Q) (wire.Reply, error) {
+			return s.changePlacement(ctx, a, q)
+		}),
+		Authorize: manageServers,
+		Refusal:   broker.RefuseWith(func(r *wire.PlacementChange, why wire.Refusal) { r.Refusal = why.Reason }),
+	}
+}
+
+// changePlacement validates a change with a current catalog and this node's view of the others, and commits it.
+func (s *Service) changePlacement(ctx context.Context, a *broker.Access, q wire.Request) (wire.Reply, error) {
+	// An outdated catalog could permit a removal that loses a partition.
+	if !s.syncCatalogFor(ctx, a, q) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	cmd, err := s.planChange(ctx, a, q)
+	if err == nil {
+		err = s.checkNothingLeft(ctx, a, q)
+	}
+	if err == nil {
+		err = s.commitPlacement(ctx, a, q, cmd)
+	}
+	return new(wire.PlacementChange), err
+}
+
+// commitPlacement commits and logs the command that was planned for a request.
+func (s *Service) commitPlacement(ctx context.Context, a *broker.Access, q wire.Request, cmd controller.Command) error {
+	router := s.cfg.Router
+	res := router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
+	a.LogRequest(q, &res)
+	if code := res.Code(); code != 0 {
+		return code
+	}
+	router.AwaitAppliedEverywhere(ctx, res.Index)
+	return nil
+}
+
+// syncCatalogFor makes the catalog current. Before a change that gives up replicas it also lets unreachable nodes reconnect: the catalog
+// is current as soon as the link to the metadata leader is back, when this node may still take all others for failed.
+func (s *Service) syncCatalogFor(ctx context.Context, a *broker.Access, q wire.Request) bool {
+	defer a.Refresh()
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	removal, _ := q.(*wire.RemoveNode)
+	discards := q.Code() == wire.CodeDiscardPartition || q.Code() == wire.CodeRecoverPartition
+	if synced := s.cfg.Store.SyncMetadata(ctx); !synced || !discards && (removal == nil || !removal.Dead) {
+		return synced
+	}
+	v := placementView{s.cfg.Metadata.Catalog(), s.cfg.Peers}
+	awaited := func(n metadata.Node) bool { return !n.Dead && !v.reachable(n.ID) }
+	for deadline := time.Now().Add(reconnectWait); slices.ContainsFunc(v.members(), awaited) && time.Now().Before(deadline); {
+		if !clock.Sleep(ctx, store.RetryInterval) {
+			return false
+		}
+	}
+	return s.cfg.Store.SyncMetadata(ctx)
+}
+
+// addDiskUsage measures the sizes of the groups and the free disk space of the nodes.
+func (s *Service) addDiskUsage(ctx context.Context, view *controller.View) {
+	sizes := s.GroupSizes(ctx)
+	view.Size = func(id group.ID) uint64 { return sizes[id] }
+	for node, free := range s.FreeBytes(ctx) {
+		view.Nodes[node] = controller.NodeStatus{Alive: true, FreeBytes: free}
+	}
+}
+
+// planChange validates an operator's request, and returns the command that starts it. The error may be a *wire.Refusal.
+func (s *Service) planChange(ctx context.Context, a *broker.Access, q wire.Request) (none controller.Command, err error) {
+	cat := a.Catalog
+	v := placementView{cat, s.cfg.Peers}
+	view := v.liveness()
+	if s.addDiskUsage(ctx, &view); len(v.moving()) > 0 {
+		view.Moves = s.MoveProgress(ctx)
+	}
+	findRef := func(stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
+		t, err := broker.ResolveTopic(cat, stream, topic)
+		if err != nil {
+			return metadata.GroupRef{}, err
+		}
+		p, ok := t.Partition(id)
+		if !ok {
+			return metadata.GroupRef{}, wire.ErrPartitionNotFound
+		}
+		return t.Ref(p), nil
+	}
+	switch m := q.(type) {
+	case *wire.MoveReplica:
+		ref, err := findRef(m.Stream, m.Topic, m.Partition)
+		switch {
+		case err != nil:
+			return none, err
+		case m.Cancel:
+			return controller.CancelMove(cat, ref)
+		}
+		return controller.StartMove(cat, view, ref, m.From, m.To)
+	case *wire.DiscardPartition:
+		if namesCoordinator(cat, m.Stream, m.Topic) {
+			return s.planCoordinatorDiscard(ctx, a, view, m.Partition)
+		}
+		ref, err := lostGroup(a, m.Stream, m.Topic, m.Partition)
+		if err != nil {
+			return none, err
+		}
+		if _, led := s.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
+			return none, &wire.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
+				`if it takes no sends or has corrupt messages, run "whippet partition recover"`}
+		}
+		view.Lost = func(ref metadata.GroupRef) bool {
+			return s.cfg.Router.AllReplicasLost(ctx, store.Key{Stream: ref.Stream, Topic: ref.Topic, ID: ref.Partition, Created: ref.Created})
+		}
+		return controller.DiscardPartition(cat, view, ref)
+	case *wire.RemoveNode:
+		switch {
+		case m.Undo && (m.Dead || m.Discard):
+			return none, &wire.Refusal{Reason: "undo cannot be combined with dead or discard"}
+		case m.Undo:
+			return controller.UndoRemoveNode(cat, m.Name)
+		}
+		return controller.RemoveNode(cat, view, m.Name, controller.RemoveOptions{Dead: m.Dead, Discard: m.Discard})
+	}
+	return none, wire.ErrInvalidCommand
+}
+
+// namesCoordinator reports whether a request names a partition of Kafka's offsets topic, which no ordinary topic hides.
+func namesCoordinator(cat *metadata.Catalog, stream, topic wire.Identifier) bool {
+	_, t := cat.Topic(stream, topic)
+	return t == nil && stream == wire.Name(metadata.KafkaStream) && topic == wire.Name(controller.OffsetsTopic)
+}
+
+func (s *Service) planCoordinatorDiscard(
+	ctx context.Context, a *broker.Access, view controller.View, id uint32,
+) (none controller.Command, _ error) {
+	if err := a.RequireCluster(metadata.ActionCreateStream); err != nil { // manage_streams, since its groups may read any topic
+		return none, err
+	}
+	coordinators := a.Catalog.Coordinators()
+	if int(id) >= len(coordinators) {
+		return none, &wire.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", id, len(coordinators))}
+	}
+	c := s.cfg.Router.Coordinator(coordinators[id])
+	if !c.Leaderless(ctx) {
+		return none, &wire.Refusal{Reason: "the coordinator has a leader, or may have one"}
+	}
+	return controller.DiscardCoordinator(a.Catalog, view, coordinators[id], c.FindLogs(ctx))
+}
+
+// PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.
+type PlacementMetrics struct {
+	Nodes           []wire.NodePlacement
+	UnderReplicated uint32
+	Moving          int // groups in the whole cluster
+
+	Stalled   int
+	BytesLeft int64
+}
+
+// PlacementMetrics asks no other node.
+func (s *Service) PlacementMetrics() PlacementMetrics {
+	v := placementView{s.cfg.Metadata.Catalog(), s.cfg.Peers}
+	m := PlacementMetrics{Nodes: v.nodes(), UnderReplicated: s.underReplicated(v.cat), Moving: len(v.moving())}
+	for _, move := range s.cfg.Store.Moves() {
+		if m.BytesLeft += move.BytesLeft; move.Stalled {
+			m.Stalled++
+		}
+	}
+	return m
+}
+
+// underReplicated counts the partitions and coordinators that have fewer in-sync replicas than their replication factor.
+func (s *Service) underReplicated(cat *metadata.Catalog) (n uint32) {
+	for t, mp := range cat.Partitions() {
+		if s.cfg.Broker.CountInSync(mp, s.partition(t, mp).Leader().Leader) < cat.ReplicationFactor(t) {
+			n++
+		}
+	}
+	for _, mp := range cat.Coordinators() {
+		if s.cfg.Broker.CountInSync(mp, s.cfg.Router.Coordinator(mp).Leader().Leader) < cat.ReplicationFactor(nil) {
+			n++
+		}
+	}
+	return n
+}
+
+// Reassign carries out [controller.Reassign]. err is the outcome for the partitions that are not refused.
+func (s *Service) Reassign(ctx context.Context, a *broker.Access, r controller.Reassignment) (refused map[uint32]error, err error) {
+	t, view := r.Topic, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
+	for _, n := range a.Catalog.NodeTable().Nodes {
+		view.Nodes[n.ID] = controller.NodeStatus{Alive: s.cfg.Broker.ReplicaAlive(n.ID)}
+	}
+	plan := controller.Reassign(a.Catalog, view, r)
+	if len(plan.Targets) == 0 {
+		return plan.Refused, nil
+	}
+	defer a.Refresh()
+	cmd := plan.Command()
+	res := s.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body, Node: s.replica()})
+	err = broker.CommitError(&res)
+	for _, target := range plan.Targets {
+		id := target.Group.Partition
+		replicas := fmt.Sprint(r.Replicas[id])
+		a.Audit(err, res.Index, "ReassignPartition", metadata.TopicResource(t), "partition", id, "replicas", replicas)
+		if res.Err == nil {
+			s.cfg.Logger.Info("partition reassigned", "user", a.UserName(), "topic", t.Kafka.Name, "partition", id, "replicas", replicas)
+		}
+	}
+	if err == nil {
+		s.cfg.Router.AwaitAppliedEverywhere(ctx, res.Index)
+	}
+	return plan.Refused, err
+}

@@ -1,0 +1,172 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Clients of every protocol manage queues through these methods. The caller has authorized the topic that it passes, so a denial
+// concerns the queue. A refusal with a reason is a [*wire.Refusal].
+
+// SubscribeQueue authorizes the user to consume a queue on a topic. If needed, it subscribes the queue, and creates it with Kafka's
+// defaults.
+func (s *Service) SubscribeQueue(ctx context.Context, a *broker.Access, name string, t *metadata.Topic) (metadata.Subscription, error) {
+	sub, err := a.AuthorizedSubscription(acl.Read, name, t)
+	if errors.Is(err, wire.ErrQueueNotFound) {
+		if err = s.putQueue(ctx, a, t, &metadata.PutQueue{QueueTarget: queueTarget(a, name, t), Create: true, Update: true}); err != nil {
+			return sub.Subscription, err
+		}
+		if sub, err = a.FindSubscription(name, t); errors.Is(err, wire.ErrQueueNotFound) {
+			err = wire.ErrTransientNotAccepted // this node has not applied it yet
+		}
+	}
+	return sub.Subscription, err
+}
+
+// ConfigureQueue sets configs of a queue, which it creates with Kafka's defaults if needed. An empty value restores the default.
+func (s *Service) ConfigureQueue(ctx context.Context, a *broker.Access, name string, configs map[string]string, validateOnly bool) error {
+	put := &metadata.PutQueue{QueueTarget: queueTarget(a, name, nil), Configs: configs}
+	if validateOnly {
+		_, err := a.PreviewQueueChange(put)
+		return err
+	}
+	return s.putQueue(ctx, a, nil, put)
+}
+
+// putQueue commits a change for a topic, which may be nil.
+func (s *Service) putQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, put *metadata.PutQueue) error {
+	if changes, err := a.PreviewQueueChange(put); err != nil || !changes {
+		return err
+	}
+	if err := s.checkQueueNameFree(ctx, a, put.Name); err != nil {
+		return err
+	}
+	before := a.Catalog.Index()
+	if err := s.commitQueueChange(ctx, a, put, queueEvent{"PutQueue", put.Name, t, []any{"configs", put.Configs}}); err != nil || t == nil {
+		return err
+	}
+	// The start is a time of the metadata leader's clock. Once the primaries have turned it into offsets, which this query makes them do,
+	// no difference between the clocks can hide a later message.
+	if sub, err := a.FindSubscription(put.Name, t); err == nil && sub.ID > before && sub.StartTime(sub.Topic, metadata.Partition{}) != 0 {
+		s.cfg.Router.QueueProgress(ctx, sub)
+	}
+	return nil
+}
+
+// checkQueueNameFree refuses a new queue that has the name of a Kafka consumer group: Kafka's clients could not address it.
+func (s *Service) checkQueueNameFree(ctx context.Context, a *broker.Access, name string) error {
+	if a.Catalog.Queue(name) != nil {
+		return nil
+	}
+	switch _, err := s.kafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, name); {
+	case err == nil:
+		return &wire.Refusal{Code: wire.ErrQueueConflict, Reason: fmt.Sprintf("%q is the name of a Kafka consumer group", name)}
+	case errors.Is(err, wire.ErrConsumerGroupNameNotFound):
+		return nil
+	}
+	return wire.ErrTransientNotAccepted
+}
+
+// DeleteQueue deletes a queue's progress in a topic, and keeps the queue. If t is nil, it deletes the whole queue.
+func (s *Service) DeleteQueue(ctx context.Context, a *broker.Access, name string, t *metadata.Topic) error {
+	return s.deleteQueue(ctx, a, t, &metadata.DeleteQueue{QueueTarget: queueTarget(a, name, t), KeepEmpty: t != nil})
+}
+
+func (s *Service) deleteQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, change *metadata.DeleteQueue) error {
+	if _, err := a.PreviewQueueChange(change); err != nil {
+		return err
+	}
+	return s.commitQueueChange(ctx, a, change, queueEvent{"DeleteQueue", change.Name, t, nil})
+}
+
+// QueueProgress describes a queue in each partition of a topic.
+func (s *Service) QueueProgress(ctx context.Context, a *broker.Access, name string, t *metadata.Topic) ([]wire.QueuePartition, error) {
+	sub, err := a.AuthorizedSubscription(acl.Describe, name, t)
+	if err != nil {
+		return nil, err
+	}
+	return s.cfg.Router.QueueProgress(ctx, sub)[0], nil
+}
+
+// ResetQueue restarts a queue at a position of a topic.
+func (s *Service) ResetQueue(ctx context.Context, a *broker.Access, name string, t *metadata.Topic, at wire.QueuePosition) error {
+	if !a.SyncCatalog() { // the primaries do not authorize it again
+		return wire.ErrTransientNotAccepted
+	}
+	sub, err := a.AuthorizedSubscription(metadata.ResetQueue, name, t)
+	if err = cmp.Or(err, validateQueuePosition(at), a.Catalog.CheckPins(metadata.PinsOf(ctx))); err != nil {
+		return err
+	}
+	if err := a.Catalog.CheckQueueReset(name, sub.Topic); err != nil {
+		return err
+	}
+	details := []any{"to", string(at.To), "value", at.Value}
+	if at.Partition.Given {
+		details = append(details, "partition", at.Partition.ID)
+	}
+	err = s.cfg.Router.ResetQueue(ctx, sub, at)
+	s.recordQueueEvent(a, queueEvent{"ResetQueue", name, t, details}, 0, err)
+	return err
+}
+
+func validateQueuePosition(at wire.QueuePosition) error {
+	switch at.To {
+	case wire.QueueToOffset, wire.QueueToTime:
+		return nil
+	case wire.QueueToEarliest, wire.QueueToLatest:
+		if at.Value == 0 {
+			return nil
+		}
+		return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: fmt.Sprintf("position %s takes no value", at.To)}
+	}
+	reason := fmt.Sprintf("unknown position %.40q: expected earliest, latest, offset or time", at.To)
+	return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: reason}
+}
+
+func queueTarget(a *broker.Access, name string, t *metadata.Topic) metadata.QueueTarget {
+	return metadata.NewQueueTarget(a.Actor(), name, t)
+}
+
+func (s *Service) commitQueueChange(ctx context.Context, a *broker.Access, change metadata.QueueChange, event queueEvent) error {
+	res, err := a.Commit(ctx, change.Operation(), change.Append(nil))
+	if s.recordQueueEvent(a, event, res.Index, err); err == nil {
+		a.ReportPosition(res.Index)
+	}
+	return err
+}
+
+// queueEvent describes a change for the node's log and the audit log.
+type queueEvent struct {
+	command, queue string
+	topic          *metadata.Topic // may be nil
+	details        []any
+}
+
+func (s *Service) recordQueueEvent(a *broker.Access, e queueEvent, index uint64, outcome error) {
+	if e.topic != nil {
+		e.details = append(e.details, "topic", e.topic.Kafka.Name)
+	}
+	if a.Audit(outcome, index, e.command, metadata.GroupResource(e.queue), e.details...); outcome == nil {
+		who := []any{"user", a.UserName(), "address", a.Address().String(), "command", e.command, "queue", e.queue}
+		s.cfg.Logger.Info("queue changed", append(who, e.details...)...)
+	}
+}
+
+// ExportQueue returns the state of a queue in some partitions of a topic.
+func (s *Service) ExportQueue(
+	ctx context.Context, a *broker.Access, name string, t *metadata.Topic, partitions ...uint32,
+) ([]store.QueueExport, error) {
+	sub, err := a.AuthorizedSubscription(acl.Describe, name, t)
+	if err != nil {
+		return nil, err
+	}
+	return s.cfg.Router.ExportQueue(ctx, sub, partitions...)
+}

@@ -1,0 +1,109 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/scrub"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+var scrubCall = route.NodeCall[scrubRequest, wire.NodeScrub]{Code: cluster.CodeScrub}
+
+type scrubRequest struct {
+	Rate int64 // of a new pass; 0 = none is started
+}
+
+func (s *Service) registerScrub() {
+	scrubCall.Handle(s.cfg.Router, s.serveScrub)
+	refusal := broker.RefuseWith(func(r *wire.ScrubStatus, why wire.Refusal) { r.Refusal = why })
+	s.cfg.Broker.Register(
+		broker.Command{Run: broker.Handle(s.getScrub), Authorize: readServers, Timeout: conditionWait, Refusal: refusal},
+		broker.Command{Run: broker.Handle(s.startScrub), Authorize: manageServers, Timeout: conditionWait, Refusal: refusal},
+	)
+}
+
+func (s *Service) getScrub(ctx context.Context, _ *broker.Access, q *wire.GetScrub) (wire.Reply, error) {
+	return s.callScrubbers(ctx, q.Node, scrubRequest{})
+}
+
+func (s *Service) startScrub(ctx context.Context, a *broker.Access, q *wire.StartScrub) (wire.Reply, error) {
+	rate := cmp.Or(q.Rate, scrub.DefaultRate)
+	if rate < scrub.MinRate || rate > scrub.MaxRate {
+		return nil, command.Refusef(wire.ErrInvalidOptionValue, "the rate must be between 64 KiB and 1 TiB per second")
+	}
+	reply, err := s.callScrubbers(ctx, q.Node, scrubRequest{Rate: int64(rate)})
+	if err == nil {
+		a.Audit(nil, 0, "StartScrub", metadata.ClusterResource(), "target_node", q.Node, "rate", rate)
+	}
+	return reply, err
+}
+
+// callScrubbers calls one node, or all if the name is empty. The reply also lists those that do not answer.
+func (s *Service) callScrubbers(ctx context.Context, name string, call scrubRequest) (wire.Reply, error) {
+	cat := s.cfg.Metadata.Catalog()
+	if !cat.Supports(metadata.Scrub) {
+		return nil, command.Refusef(wire.ErrFeatureUnavailable, "this needs Whippet 0.4 or later on every node")
+	}
+	nodes := slices.DeleteFunc(slices.Clone(placementView{cat, s.cfg.Peers}.members()), func(n metadata.Node) bool {
+		return name != "" && n.Name != name
+	})
+	if len(nodes) == 0 {
+		return nil, command.Refusef(wire.ErrResourceNotFound, "node %.100q not found; `whippet cluster info` lists the nodes", name)
+	}
+	reply := &wire.ScrubStatus{Nodes: make([]wire.NodeScrub, len(nodes))}
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			status, err := scrubCall.Call(ctx, s.cfg.Router, cluster.NodeID(n.ID), call)
+			if status.Node = n.Name; err != nil {
+				status.Error = "no answer"
+			}
+			reply.Nodes[i] = status
+		})
+	}
+	wg.Wait()
+	return reply, nil
+}
+
+func (s *Service) serveScrub(_ context.Context, call scrubRequest) (wire.NodeScrub, error) {
+	if call.Rate > 0 {
+		s.cfg.Scrubber.Start(call.Rate)
+	}
+	st := s.ScrubStatus()
+	return wire.NodeScrub{
+		Running: st.Running, Rate: uint64(st.Rate), VerifiedBytes: uint64(st.Verified), TotalBytes: uint64(st.Total),
+		LastCompleted: st.Completed, Repaired: st.Repaired, DamagedSegments: uint64(len(st.Damage)),
+	}, nil
+}
+
+// ScrubStatus returns the state of this node's scrub.
+func (s *Service) ScrubStatus() scrub.Status { return s.cfg.Scrubber.Status() }
+
+// segmentFindings lists this node's damaged segments.
+func (s *Service) segmentFindings(context.Context) (found []finding) {
+	for _, d := range s.ScrubStatus().Damage {
+		f, what := finding{Group: d.Group}, "segment "+filepath.Base(d.File)+" is corrupt"
+		if d.Group == group.Metadata {
+			f.Group, what = 0, "metadata "+what
+		}
+		if d.NextOffset > d.Offset {
+			what += fmt.Sprintf(" at offsets %d to %d", d.Offset, d.NextOffset-1)
+		}
+		if f.Problem = what + ", and its repair is being retried: see the node's log"; d.NoCopy {
+			f.Problem = what + ", and has no intact copy: see docs/operations/troubleshoot.md#corrupt-data"
+		}
+		found = append(found, f)
+	}
+	return found
+}

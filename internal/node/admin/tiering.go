@@ -1,0 +1,163 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// storeTimeout is below the default request timeout of clients, so that they learn why a store has failed.
+	storeTimeout = 25 * time.Second
+	// deepVerifyTimeout allows the download of the largest object at 4 MB/s.
+	deepVerifyTimeout = 5 * time.Minute
+	// maxLoggedName bounds a client's name of an object. Only its end, without the location, identifies the object.
+	maxLoggedName = 512
+)
+
+func (s *Service) registerTiering() {
+	s.cfg.Broker.Register(
+		broker.Command{Run: broker.Handle(s.getTieredTopics), Authorize: broker.ByHandler},
+		broker.Command{Run: broker.Handle(s.getTieredTopic), ActiveLogin: true, Feature: metadata.TieredStorage, Authorize: broker.ByHandler},
+		broker.Command{
+			Run: broker.Handle(s.getObjectStore), ActiveLogin: true, Authorize: readServers,
+			Refusal: broker.RefuseWith(func(r *wire.ObjectStore, why wire.Refusal) { r.Refusal = why }),
+		},
+		broker.Command{
+			Run: broker.Handle(s.verifyTier), Authorize: readServers, Explain: explainStoreError,
+			Refusal: broker.RefuseWith(func(r *wire.VerifiedTier, why wire.Refusal) { r.Refusal = why }),
+		},
+		broker.Command{
+			Run: broker.Handle(s.claimObjectStore), ActiveLogin: true, Catalog: broker.Current, Authorize: manageServers, Timeout: storeTimeout,
+			Explain: explainStoreError, Refusal: broker.RefuseWith(func(r *wire.ClaimedObjectStore, why wire.Refusal) { r.Refusal = why }),
+		},
+		broker.Command{
+			Run: broker.Handle(s.giveUpObject), Authorize: broker.ByHandler, Explain: explainStoreError,
+			Refusal: broker.RefuseWith(func(r *wire.GivenUpObject, why wire.Refusal) { r.Refusal = why }),
+		},
+	)
+}
+
+func (s *Service) getObjectStore(ctx context.Context, _ *broker.Access, q *wire.GetObjectStore) (wire.Reply, error) {
+	asking, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	status, err := s.cfg.Keeper.Status(asking)
+	reply := &wire.ObjectStore{ObjectStoreStatus: wire.ObjectStoreStatus{
+		Location: status.Location, Error: status.Error, LastCollection: status.LastCollection,
+		ForeignClaims: uint64(status.ForeignClaims), MissingObjects: uint64(status.MissingObjects),
+	}}
+	if err == nil && q.CountUnreferenced {
+		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+		defer cancel()
+		count, err := s.cfg.Keeper.CountUnreferenced(ctx)
+		if err == nil {
+			reply.Unreferenced = &count
+		}
+		return reply, explainStoreError(err)
+	}
+	return reply, coarse(err)
+}
+
+// verifyTier reveals the store's location, and costs as much as reading the topic, so it needs both permissions.
+func (s *Service) verifyTier(ctx context.Context, a *broker.Access, q *wire.VerifyTier) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionPoll, q.Stream, q.Topic)
+	switch {
+	case err != nil:
+		return nil, err
+	case q.Partition >= uint32(len(t.Partitions)):
+		return nil, wire.ErrPartitionNotFound
+	case !t.Tiered():
+		return &wire.VerifiedTier{Refusal: wire.Refusal{Code: wire.ErrInvalidOptionValue, Reason: "the topic is not tiered"}}, nil
+	}
+	timeout := storeTimeout
+	if q.Deep {
+		timeout = deepVerifyTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	page, err := s.cfg.Keeper.Verify(ctx, t, t.Partitions[q.Partition], q.From, q.Deep)
+	reply := new(wire.VerifiedTier)
+	reply.Objects, reply.Bytes, reply.More, reply.Next = uint64(page.Objects), page.Bytes, page.More, page.Next
+	for _, p := range page.Problems {
+		reply.Problems = append(reply.Problems, wire.ObjectProblem{Object: p.Object, Start: p.Base, End: p.Next, Cause: p.Cause, Local: p.Local})
+	}
+	return reply, err
+}
+
+// claimObjectStore needs a current catalog, because the metadata leader does not authorize a claim again.
+func (s *Service) claimObjectStore(ctx context.Context, a *broker.Access, q *wire.ClaimObjectStore) (wire.Reply, error) {
+	removed, err := s.cfg.Keeper.Claim(ctx, q.AllowEmpty)
+	var outcome error
+	if err != nil {
+		outcome = wire.ErrTransientNotCommitted // some claims may have been deleted
+	} else {
+		s.cfg.Logger.Info("object store claimed", "user", a.UserName(), "address", a.Address().String())
+	}
+	a.Audit(outcome, 0, "ClaimObjectStore", metadata.ClusterResource(), "removed_claims", removed)
+	return &wire.ClaimedObjectStore{Removed: uint64(removed)}, err
+}
+
+// giveUpObject catches up with the metadata leader, because the primary does not authorize it again. It needs no pin:
+// an object's name has the incarnation of its partition.
+func (s *Service) giveUpObject(ctx context.Context, a *broker.Access, q *wire.GiveUpObject) (wire.Reply, error) {
+	if !s.syncCatalogFor(ctx, a, q) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	if err := a.RequireCluster(metadata.ActionManageServers); err != nil {
+		return nil, err
+	}
+	t, err := a.RequireTopic(metadata.ActionDeleteTopic, q.Stream, q.Topic)
+	if err != nil {
+		return nil, err
+	}
+	mp, exists := t.Partition(q.Partition)
+	if !exists {
+		return nil, wire.ErrPartitionNotFound
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*deepVerifyTimeout)
+	defer cancel()
+	object := q.Object[max(0, len(q.Object)-maxLoggedName):]
+	if err = s.cfg.Keeper.GiveUp(ctx, t, mp, object, q.Force); err == nil {
+		s.cfg.Logger.Warn("tiered object given up", "topic", t.Kafka.Name, "partition", mp.ID, "object", object,
+			"user", a.UserName())
+	}
+	a.Audit(err, 0, "GiveUpObject", metadata.TopicResource(t), "partition", mp.ID, "object", object)
+	return new(wire.GivenUpObject), err
+}
+
+// explainStoreError gives all of the keeper's refusals one code.
+func explainStoreError(err error) error {
+	if refused, ok := errors.AsType[*wire.Refusal](err); ok {
+		return &wire.Refusal{Code: wire.ErrObjectStore, Reason: refused.Reason}
+	}
+	return err
+}
+
+// tierFindings reports this node's lack of access to the object store, and on the metadata leader the lost objects.
+func (s *Service) tierFindings(context.Context) (found []finding) {
+	if problem := s.cfg.Keeper.AccessProblem(); problem != "" {
+		found = append(found, finding{Problem: problem})
+	}
+	lost := s.cfg.Keeper.LostObjects()
+	for _, id := range slices.Sorted(maps.Keys(lost)) {
+		problem := fmt.Sprintf("missing, corrupt or archived objects (%d): run `whippet tier verify --deep`", lost[id])
+		found = append(found, finding{Group: id, Problem: problem})
+	}
+	return found
+}
+
+// prepareTiering checks the object store if the settings of an authorized request enable tiering.
+func (s *Service) prepareTiering(ctx context.Context, settings wire.Options) error {
+	if !metadata.EnablesTiering(settings) {
+		return nil
+	}
+	return s.cfg.Keeper.Prepare(ctx)
+}

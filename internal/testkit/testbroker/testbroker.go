@@ -1,0 +1,31 @@
+// Package testbroker assembles a broker with the whole command table, for tests below package server.
+package testbroker
+
+import (
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/keeper"
+	"github.com/whippetmq/whippet/internal/node/mirror"
+	"github.com/whippetmq/whippet/internal/node/scrub"
+	"github.com/whippetmq/whippet/internal/replica"
+)
+
+// Start returns a running broker, which the caller closes. Mirrors, the keeper and the scrubber answer commands, but do no background work.
+func Start(host *replica.Host, c broker.Config) *broker.Broker {
+	mirrors := mirror.New(mirror.Config{
+		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
+	})
+	objects := keeper.New(keeper.Config{
+		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger,
+	})
+	c.Mirrors, c.ObjectStore = mirrors, objects
+	b := broker.New(c)
+	admin.New(admin.Config{
+		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
+		Broker: b, Mirrors: mirrors, Keeper: objects,
+		Scrubber: scrub.New(scrub.Config{Host: host, FS: vfs.NewMem(1), Clock: c.Clock, Logger: c.Logger}),
+	})
+	b.Start()
+	return b
+}

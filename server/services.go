@@ -1,0 +1,52 @@
+package server
+
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/keeper"
+	"github.com/whippetmq/whippet/internal/node/mirror"
+)
+
+// startServices creates and starts the broker and the features around it. Nothing runs until all have registered their commands and calls.
+func (s *Server) startServices(bc broker.Config, o options) {
+	c := s.cfg
+	mc := mirror.Config{
+		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
+		MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit,
+	}
+	if dir := c.Mirror.ProfilesDir; dir != "" {
+		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.dial
+	}
+	s.mirrors = mirror.New(mc)
+	objects := keeper.New(keeper.Config{
+		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log,
+		DeleteDelay: c.Tiered.DeleteDelay, Points: s.pointConfig(),
+	})
+	scrubber := s.newScrubber()
+	bc.Mirrors, bc.ObjectStore = s.mirrors, objects
+	s.broker = broker.New(bc)
+	s.admin = admin.New(admin.Config{
+		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
+		Broker: s.broker, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
+		KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
+	})
+	if o.extend != nil {
+		o.extend(s)
+	}
+
+	s.broker.Start()
+	s.mirrors.Start()
+	ctx, cancel := context.WithCancel(context.Background())
+	s.storage = &duties{cancel: cancel}
+	s.storage.wg.Go(func() { objects.Run(ctx) })
+	s.storage.wg.Go(func() { scrubber.Run(ctx) })
+}
+
+// stopServices runs after the gateways and the store have closed, and before the router does.
+func (s *Server) stopServices() {
+	s.mirrors.Close()
+	s.broker.Close()
+	s.storage.end()
+}
