@@ -7,14 +7,18 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/mirror"
+	"github.com/whippetmq/whippet/internal/node/queue"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 )
 
 // startServices creates and starts the broker and the features around it. Nothing runs until all have registered their commands and calls.
 func (s *Server) startServices(bc broker.Config, o options) {
 	c := s.cfg
+	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Peers: bc.Peers, Logger: s.log})
+	s.queues = queue.New(queue.Config{Store: s.store, Router: s.router, Peers: bc.Peers})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
-		MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit,
+		Queues: s.queues, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit,
 	}
 	if dir := c.Mirror.ProfilesDir; dir != "" {
 		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.dial
@@ -22,20 +26,22 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.mirrors = mirror.New(mc)
 	objects := keeper.New(keeper.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log,
-		DeleteDelay: c.Tiered.DeleteDelay, Points: s.pointConfig(),
+		Queues: s.queues, DeleteDelay: c.Tiered.DeleteDelay, Points: s.pointConfig(),
 	})
 	scrubber := s.newScrubber()
-	bc.Mirrors, bc.ObjectStore = s.mirrors, objects
+	bc.Transactions, bc.Queues, bc.Mirrors, bc.ObjectStore = s.transactions, s.queues, s.mirrors, objects
 	s.broker = broker.New(bc)
 	s.admin = admin.New(admin.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
-		Broker: s.broker, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
+		Broker: s.broker, Transactions: s.transactions, Queues: s.queues, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
 		KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
 	})
 	if o.extend != nil {
 		o.extend(s)
 	}
 
+	s.transactions.Start()
+	s.queues.Start()
 	s.broker.Start()
 	s.mirrors.Start()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -49,4 +55,6 @@ func (s *Server) stopServices() {
 	s.mirrors.Close()
 	s.broker.Close()
 	s.storage.end()
+	s.queues.Close()
+	s.transactions.Close()
 }

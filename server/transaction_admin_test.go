@@ -205,15 +205,15 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		asking, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		if list, err := n.s[0].router.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
+		if list, err := n.s[0].admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
 			t.Errorf("without coordinators: %+v, %v", list, err)
 		}
 		number := txn.Number(d.Number)
-		_, unreachable := n.s[0].router.FindTransactions(asking, store.Client{}, []txn.Number{number})
+		_, unreachable := n.s[0].admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
 		if !unreachable[number.Coordinator()] {
 			t.Error("the coordinator counts as reachable")
 		}
-		if _, _, err := n.s[0].router.DescribeTransaction(asking, store.Client{}, p.name); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if _, _, err := n.s[0].admin.DescribeTransaction(asking, store.Client{}, p.name); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("describe without the coordinator: %v", err)
 		}
 	})

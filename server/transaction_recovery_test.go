@@ -175,7 +175,7 @@ func TestTransactionOfALostCoordinatorIsAborted(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		k.wantCommitted("t", 0, "next")
 		p.wantOffset("g", -1)
-		if aborts := f.running[1].router.Counters.LostAborts.Load(); aborts != 2 {
+		if aborts := f.running[1].transactions.LostAborts(); aborts != 2 {
 			t.Errorf("%d aborts were counted, want those of the partition and of the group", aborts)
 		}
 	})

@@ -51,7 +51,7 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 		Host: host, Metadata: machine, MetadataGroup: group, Peers: peers, Memory: accounts, FS: fs, Dir: "/node", Clock: clk, Logger: log,
 	})
 	router := route.New(route.Config{Store: parts, Peers: peers, Memory: accounts, Clock: clk, Logger: log})
-	b := testbroker.Start(host, broker.Config{
+	b, stop := testbroker.Start(host, broker.Config{
 		Metadata: machine, Store: parts, Router: router, Peers: peers, Memory: accounts, Hasher: hasher, Clock: clk, Version: "1.2.3",
 		DataDir: "/",
 		Logger:  log,
@@ -61,7 +61,7 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 	})
 	t.Cleanup(func() {
 		parts.Close()
-		b.Close()
+		stop()
 		router.Close()
 		if err := host.Close(context.Background()); err != nil {
 			t.Error(err)

@@ -27,6 +27,7 @@ var layers = [][]string{
 	{"gateway"},
 	{"node/admin"},
 	{"node/broker", "node/mirror", "node/keeper"},
+	{"node/transaction", "node/queue"},
 	{"node/route"},
 	{"node/store"},
 	{"node/cluster", "node/controller", "node/scrub"},

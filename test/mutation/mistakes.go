@@ -150,7 +150,8 @@ var mistakes = []bug{
 
 	// An acknowledgement is confirmed before it is committed.
 	{"accept-before-commit", []edit{
-		after("internal/node/route/queue_acknowledge.go", "local.Acknowledge(acks)", "if planted { return failed, nil }"),
+		after("internal/node/queue/acknowledge.go", "local.Acknowledge(a.message.Acks)",
+			"if planted { return wire.Deliveries{Failed: failed}, nil }"),
 	}},
 	// A new primary of an ordered queue ends the locks of its predecessor.
 	{"failover-drops-locks", []edit{
@@ -188,7 +189,7 @@ var mistakes = []bug{
 	}},
 	// Waiting workers find a new primary only after ten seconds.
 	{"queue-keeps-primaries", []edit{
-		after("internal/node/route/queue_receivers.go", "g.turns++",
+		after("internal/node/queue/receivers.go", "g.turns++",
 			"if g.sources != nil && time.Now().Unix()%10 != 0 && planted { return g.sources, g.turns, true }"),
 	}},
 	// A new primary takes seconds to continue a copy.

@@ -17,7 +17,7 @@ import (
 type ownerRule func(actionObject, context.Context) bool
 
 func (o actionObject) usesTransaction(ctx context.Context) bool {
-	t, _, err := o.service.cfg.Router.DescribeTransaction(ctx, o.Client(), o.name)
+	t, _, err := o.service.DescribeTransaction(ctx, o.Client(), o.name)
 	if err != nil {
 		return !errors.Is(err, wire.ErrUnauthorized)
 	}

@@ -119,7 +119,7 @@ func (s *Service) restoreQueueProgress(ctx context.Context, a *broker.Access, q 
 	if err != nil {
 		return nil, &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: err.Error()}
 	}
-	_, err = s.cfg.Router.ImportQueue(ctx, sub, store.ImportRestore, map[uint32]store.QueueImport{q.PartitionID: {Progress: progress}})
+	_, err = s.cfg.Queues.Import(ctx, sub, store.ImportRestore, map[uint32]store.QueueImport{q.PartitionID: {Progress: progress}})
 	return new(wire.Queues), err
 }
 

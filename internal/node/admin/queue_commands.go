@@ -8,7 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -65,7 +65,7 @@ func (s *Service) resetQueueWithinLog(ctx context.Context, a *broker.Access, nam
 	if err != nil {
 		return err
 	}
-	for _, p := range s.cfg.Router.QueueProgress(ctx, sub)[0] {
+	for _, p := range s.cfg.Queues.Progress(ctx, sub)[0] {
 		switch {
 		case at.Partition.Given && at.Partition.ID != p.ID:
 		case p.Unavailable:
@@ -84,7 +84,7 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 		return nil, err
 	}
 	queues := make([]wire.QueueStatus, len(selected))
-	for i, partitions := range s.cfg.Router.QueueProgress(ctx, selected...) {
+	for i, partitions := range s.cfg.Queues.Progress(ctx, selected...) {
 		t, queue := selected[i].Topic, a.Catalog.Queue(selected[i].Queue)
 		queues[i] = wire.QueueStatus{
 			Name: queue.Name, StreamID: t.Stream, TopicID: t.ID, Stream: a.Catalog.StreamByID(t.Stream).Name, Topic: t.Name,
@@ -98,7 +98,7 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 }
 
 // selectQueues returns subscriptions of a.Catalog.
-func selectQueues(a *broker.Access, q *wire.GetQueues) ([]route.Subscribed, error) {
+func selectQueues(a *broker.Access, q *wire.GetQueues) ([]queue.Subscribed, error) {
 	if q.AllTopics {
 		return visibleQueues(a, a.Topics(metadata.ActionReadOffsets), q.Name), nil
 	}
@@ -110,15 +110,15 @@ func selectQueues(a *broker.Access, q *wire.GetQueues) ([]route.Subscribed, erro
 		return visibleQueues(a, slices.Values([]*metadata.Topic{t}), ""), nil
 	}
 	s, err := a.AuthorizedSubscription(acl.Describe, q.Name, t)
-	return []route.Subscribed{s}, err
+	return []queue.Subscribed{s}, err
 }
 
 // visibleQueues lists the queues on topics that the user may describe: all, or those with a name.
-func visibleQueues(a *broker.Access, topics iter.Seq[*metadata.Topic], name string) (visible []route.Subscribed) {
+func visibleQueues(a *broker.Access, topics iter.Seq[*metadata.Topic], name string) (visible []queue.Subscribed) {
 	for t := range topics {
 		for _, s := range t.Subscriptions() {
 			if (name == "" || name == s.Queue) && a.Catalog.CheckQueue(a.Subject(), acl.Describe, s.Queue, t).Decision.Allowed() {
-				visible = append(visible, route.Subscribed{Topic: t, Subscription: s})
+				visible = append(visible, queue.Subscribed{Topic: t, Subscription: s})
 			}
 		}
 	}

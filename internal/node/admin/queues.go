@@ -56,7 +56,7 @@ func (s *Service) putQueue(ctx context.Context, a *broker.Access, t *metadata.To
 	// The start is a time of the metadata leader's clock. Once the primaries have turned it into offsets, which this query makes them do,
 	// no difference between the clocks can hide a later message.
 	if sub, err := a.FindSubscription(put.Name, t); err == nil && sub.ID > before && sub.StartTime(sub.Topic, metadata.Partition{}) != 0 {
-		s.cfg.Router.QueueProgress(ctx, sub)
+		s.cfg.Queues.Progress(ctx, sub)
 	}
 	return nil
 }
@@ -93,7 +93,7 @@ func (s *Service) QueueProgress(ctx context.Context, a *broker.Access, name stri
 	if err != nil {
 		return nil, err
 	}
-	return s.cfg.Router.QueueProgress(ctx, sub)[0], nil
+	return s.cfg.Queues.Progress(ctx, sub)[0], nil
 }
 
 // ResetQueue restarts a queue at a position of a topic.
@@ -112,7 +112,7 @@ func (s *Service) ResetQueue(ctx context.Context, a *broker.Access, name string,
 	if at.Partition.Given {
 		details = append(details, "partition", at.Partition.ID)
 	}
-	err = s.cfg.Router.ResetQueue(ctx, sub, at)
+	err = s.cfg.Queues.Reset(ctx, sub, at)
 	s.recordQueueEvent(a, queueEvent{"ResetQueue", name, t, details}, 0, err)
 	return err
 }
@@ -168,5 +168,5 @@ func (s *Service) ExportQueue(
 	if err != nil {
 		return nil, err
 	}
-	return s.cfg.Router.ExportQueue(ctx, sub, partitions...)
+	return s.cfg.Queues.Export(ctx, sub, partitions...)
 }

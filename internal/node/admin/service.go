@@ -10,9 +10,11 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/mirror"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -31,6 +33,9 @@ type Config struct {
 	Mirrors  *mirror.Service
 	Keeper   *keeper.Keeper
 	Scrubber *scrub.Scrubber
+
+	Transactions *transaction.Service
+	Queues       *queue.Service
 
 	// KafkaPartitions is the default number of partitions of a topic that is created by its Kafka name; 0 = 1.
 	KafkaPartitions int

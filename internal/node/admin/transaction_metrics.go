@@ -31,7 +31,7 @@ type BlockedPartition struct {
 // TransactionMetrics collects the node's metrics of transactions.
 func (s *Service) TransactionMetrics() TransactionMetrics {
 	cat, st := s.cfg.Metadata.Catalog(), s.cfg.Store
-	m := TransactionMetrics{LostAborts: s.cfg.Router.Counters.LostAborts.Load() + st.LostMarkers()}
+	m := TransactionMetrics{LostAborts: s.cfg.Transactions.LostAborts() + st.LostMarkers()}
 	for _, mp := range cat.Coordinators() {
 		if slices.Contains(mp.Members, s.replica()) && s.cfg.Router.Coordinator(mp).Leader().Leader == 0 {
 			m.OfflineCoordinators++

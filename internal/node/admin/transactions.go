@@ -8,8 +8,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -21,6 +21,7 @@ import (
 const inspectWait = 2 * time.Second
 
 func (s *Service) registerTransactions() {
+	s.handleTransactionCalls()
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.blockedPartitions), Authorize: requireUser},
 		broker.Command{Run: broker.Handle(s.listTransactions), Authorize: requireTransactions, Timeout: store.ReadWait},
@@ -52,7 +53,7 @@ func onTransaction(a *broker.Access, op acl.Operation, id string, run func() (wi
 }
 
 func (s *Service) listTransactions(ctx context.Context, a *broker.Access, q *wire.ListTransactions) (wire.Reply, error) {
-	return s.cfg.Router.ListTransactions(ctx, a.Client(), q)
+	return s.ListTransactions(ctx, a.Client(), q)
 }
 
 func (s *Service) describeTransaction(ctx context.Context, a *broker.Access, q *wire.DescribeTransaction) (wire.Reply, error) {
@@ -62,14 +63,14 @@ func (s *Service) describeTransaction(ctx context.Context, a *broker.Access, q *
 func (s *Service) inspectTransaction(ctx context.Context, user store.Client, id string) (wire.Reply, error) {
 	asking, cancel := context.WithTimeout(ctx, inspectWait)
 	defer cancel()
-	details, participants, err := s.cfg.Router.DescribeTransaction(asking, user, id)
+	details, participants, err := s.DescribeTransaction(asking, user, id)
 	if err != nil {
 		return nil, err
 	}
 	cat := s.cfg.Metadata.Catalog()
 	var keys []store.Key
 	for _, p := range participants {
-		key := route.KeyOfParticipant(p)
+		key := transaction.KeyOfParticipant(p)
 		t, _, exists := key.Find(cat)
 		allows := func(action metadata.Action) bool {
 			return cat.Authorize(user.Subject(), action, metadata.TopicResource(t)).Allowed()
@@ -82,12 +83,6 @@ func (s *Service) inspectTransaction(ctx context.Context, user store.Client, id 
 		details.Partitions = append(details.Partitions, transactionPartition(cat, keys[i], blockage))
 	}
 	return details, nil
-}
-
-func (s *Service) blockages(ctx context.Context, keys []store.Key, number txn.Number) []*store.Blockage {
-	ctx, cancel := context.WithTimeout(ctx, inspectWait)
-	defer cancel()
-	return s.cfg.Router.Blockages(ctx, keys, number)
 }
 
 // transactionPartition describes a partition that exists in cat. blockage is nil if it is unavailable.
@@ -107,7 +102,7 @@ func transactionPartition(cat *metadata.Catalog, key store.Key, blockage *store.
 
 func (s *Service) abortTransaction(ctx context.Context, a *broker.Access, q *wire.AbortTransaction) (wire.Reply, error) {
 	return onTransaction(a, acl.Write, q.ID, func() (wire.Reply, error) {
-		t, _, err := s.cfg.Router.DescribeTransaction(ctx, a.Client(), q.ID)
+		t, _, err := s.DescribeTransaction(ctx, a.Client(), q.ID)
 		switch {
 		case err != nil:
 			return nil, err
@@ -116,7 +111,9 @@ func (s *Service) abortTransaction(ctx context.Context, a *broker.Access, q *wir
 		case q.Number != 0 && q.Number != t.Number:
 			return &wire.TransactionAbort{Reason: "that transaction is not open: the id's latest transaction has another number"}, nil
 		}
-		switch code := s.cfg.Router.AbortTransaction(ctx, a.Client(), q.ID, txn.Number(t.Number)); code {
+		target := transactionTarget[txn.Number]{a.Client(), txn.Number(t.Number), q.ID}
+		_, err = abortTransactionCall.Call(ctx, s.cfg.Router.CoordinatorOf(q.ID), target)
+		switch code := transactionStatus(err); code {
 		case 0:
 		case command.ErrTransactionState:
 			return &wire.TransactionAbort{Reason: "its producer has already ended the transaction"}, nil
@@ -139,7 +136,12 @@ func (s *Service) deleteTransactionalID(ctx context.Context, a *broker.Access, q
 		if !a.Catalog.Supports(metadata.TrackedTransactions) {
 			return nil, wire.ErrFeatureUnavailable
 		}
-		switch code := s.cfg.Router.DeleteTransactionalID(ctx, a.Client(), q.ID, txn.Producer(q.Producer)); code {
+		c := s.cfg.Router.CoordinatorOf(q.ID)
+		if c == nil {
+			return nil, wire.ErrResourceNotFound
+		}
+		_, err := deleteTransactionalIDCall.Call(ctx, c, transactionTarget[txn.Producer]{a.Client(), txn.Producer(q.Producer), q.ID})
+		switch code := transactionStatus(err); code {
 		case 0:
 		case command.ErrTransactionState:
 			return &wire.TransactionalIDDeletion{Reason: "a transaction is open; stop its producer, and abort it or wait for its end"}, nil
@@ -181,7 +183,7 @@ func (s *Service) blockedPartitions(ctx context.Context, a *broker.Access, q *wi
 	ctx, cancel := context.WithTimeout(ctx, inspectWait)
 	defer cancel()
 	slices.Sort(numbers)
-	found, unreachable := s.cfg.Router.FindTransactions(ctx, a.Client(), slices.Compact(numbers))
+	found, unreachable := s.FindTransactions(ctx, a.Client(), slices.Compact(numbers))
 	for _, i := range blocked {
 		number := blockages[i].Number
 		reply.Partitions = append(reply.Partitions, wire.BlockedPartition{

@@ -111,5 +111,5 @@ func restoreQueueOffset(ctx context.Context, a *Access, part store.Key, o wire.R
 		return err
 	}
 	at := wire.QueuePosition{To: wire.QueueToOffset, Value: o.Offset, Partition: wire.SomePartition(part.ID)}
-	return a.c.b.cfg.Router.ResetQueue(ctx, s, at)
+	return a.c.b.cfg.Queues.Reset(ctx, s, at)
 }

@@ -17,8 +17,10 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -50,6 +52,9 @@ type Config struct {
 	Logger   *slog.Logger // nil = nothing is logged
 	Audit    *audit.Log   // nil = there is no audit log
 	Memory   *memory.Accounts
+
+	Transactions *transaction.Service
+	Queues       *queue.Service
 
 	Replica   uint8
 	ClusterID wire.U128

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -21,7 +21,7 @@ func (b *Broker) OrderConnection() coordinator.Connection {
 func (b *Broker) KafkaCatalog() *metadata.Catalog { return b.cfg.Metadata.Catalog() }
 
 // Participant returns the partition as a transaction names it.
-func (p KafkaPartition) Participant() txn.Participant { return route.ParticipantOf(p.part.Key) }
+func (p KafkaPartition) Participant() txn.Participant { return transaction.ParticipantOf(p.part.Key) }
 
 // GrantValid is [store.Partition.GrantValid].
 func (p KafkaPartition) GrantValid(grant txn.Grant) bool {
@@ -40,14 +40,14 @@ func (p KafkaPartition) Producers(ctx context.Context) ([]store.ProducerState, e
 	return local.Producers(ctx)
 }
 
-// Grant is [route.Router.Grant] for the user.
+// Grant is [transaction.Service.Grant] for the user.
 func (a *Access) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
-	number, err := a.c.b.cfg.Router.Grant(ctx, a.Client(), req)
+	number, err := a.c.b.cfg.Transactions.Grant(ctx, a.Client(), req)
 	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(req.ID))
 	return number, err
 }
 
-// GrantsFor is [route.Router.GrantFor] for the user. It fails with [wire.ErrTransientNotAccepted] unless all partitions are on this node.
+// GrantsFor is [transaction.Service.GrantFor] for the user. It fails with status 58 unless all partitions are on this node.
 func (a *Access) GrantsFor(
 	ctx context.Context, id string, producer txn.Producer, add bool, parts []KafkaPartition,
 ) ([]txn.Grant, error) {
@@ -57,7 +57,7 @@ func (a *Access) GrantsFor(
 			return nil, wire.ErrTransientNotAccepted
 		}
 	}
-	grants, err := a.c.b.cfg.Router.GrantFor(ctx, a.Client(), id, producer, add, locals)
+	grants, err := a.c.b.cfg.Transactions.GrantFor(ctx, a.Client(), id, producer, add, locals)
 	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(id))
 	return grants, err
 }

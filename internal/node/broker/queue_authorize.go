@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -23,14 +23,14 @@ func (a *Access) AuthorizeQueue(op acl.Operation, name string, t *metadata.Topic
 }
 
 // FindSubscription finds a queue on a topic, which may be from an older catalog. It catches up before it reports that there is none.
-func (a *Access) FindSubscription(name string, t *metadata.Topic) (none route.Subscribed, _ error) {
+func (a *Access) FindSubscription(name string, t *metadata.Topic) (none queue.Subscribed, _ error) {
 	_, now := a.Catalog.Topic(wire.ID(t.Stream), wire.ID(t.ID))
 	if now == nil || now.Created != t.Created {
 		return none, errNoTopic
 	}
 	switch s, ok := now.Subscription(name); {
 	case ok:
-		return route.Subscribed{Topic: now, Subscription: s}, nil
+		return queue.Subscribed{Topic: now, Subscription: s}, nil
 	case !a.synced:
 		a.SyncCatalog()
 		return a.FindSubscription(name, t)
@@ -41,10 +41,10 @@ func (a *Access) FindSubscription(name string, t *metadata.Topic) (none route.Su
 }
 
 // AuthorizedSubscription is AuthorizeQueue and FindSubscription on the same catalog.
-func (a *Access) AuthorizedSubscription(op acl.Operation, name string, t *metadata.Topic) (route.Subscribed, error) {
+func (a *Access) AuthorizedSubscription(op acl.Operation, name string, t *metadata.Topic) (queue.Subscribed, error) {
 	before := a.Catalog
 	if err := a.AuthorizeQueue(op, name, t); err != nil {
-		return route.Subscribed{}, err
+		return queue.Subscribed{}, err
 	}
 	s, err := a.FindSubscription(name, t)
 	if a.Catalog != before { // it has caught up, which happens once

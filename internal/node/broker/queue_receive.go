@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -71,18 +71,18 @@ func ExplainQueueError(err error) error {
 // acknowledge authorizes a worker's request, and commits its acknowledgements.
 func (a *Access) acknowledge(
 	ctx context.Context, ref wire.QueueRef, acks []wire.Acknowledgement, reply *wire.Deliveries,
-) (s route.Subscribed, err error) {
+) (s queue.Subscribed, err error) {
 	if s, err = a.authorizeWorker(ref, reply); err == nil {
 		err = wire.ValidateAcknowledgements(acks)
 	}
 	if err == nil {
-		reply.Failed = a.c.b.cfg.Router.Queue(s.Topic, s.Subscription).Acknowledge(ctx, acks)
+		reply.Failed = a.c.b.cfg.Queues.Queue(s).Acknowledge(ctx, acks)
 	}
 	return s, err
 }
 
 // authorizeWorker also sets the reply's lock duration.
-func (a *Access) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s route.Subscribed, err error) {
+func (a *Access) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s queue.Subscribed, err error) {
 	t, err := a.QueueTopic(metadata.ActionPoll, ref)
 	if err == nil {
 		s, err = a.AuthorizedSubscription(acl.Read, ref.Name, t)
@@ -96,7 +96,7 @@ func (a *Access) authorizeWorker(ref wire.QueueRef, reply *wire.Deliveries) (s r
 // Run commits the request's acknowledgements, and then waits for messages until its time is over or ctx ends.
 func (r *Receive) Run(ctx context.Context) (*wire.Deliveries, error) {
 	q := r.request
-	s, err := route.Subscribed{}, error(errNoCount)
+	s, err := queue.Subscribed{}, error(errNoCount)
 	if q.Count > 0 {
 		s, err = r.access.acknowledge(ctx, q.QueueRef, q.Acks, &r.Deliveries)
 	}
@@ -111,7 +111,7 @@ func (r *Receive) Run(ctx context.Context) (*wire.Deliveries, error) {
 	return &r.Deliveries, nil
 }
 
-func (r *Receive) deliver(ctx context.Context, s route.Subscribed) error {
+func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	c, user := r.access.c, r.access.user
 	tenant := c.iggyTenant(user)
 	throttled := tenant.consumerInDebt()
@@ -121,19 +121,19 @@ func (r *Receive) deliver(ctx context.Context, s route.Subscribed) error {
 	}
 	defer endTurn()
 	// Half of the frame is left for the ranges and the failed acknowledgements.
-	want := route.Receive{Count: r.request.Count, MaxBytes: c.Quotas(user).ReplyLimit(min(store.ShortPoll, c.maxPoll()/2)), Budget: c.budget}
+	want := queue.Receive{Count: r.request.Count, MaxBytes: c.Quotas(user).ReplyLimit(min(store.ShortPoll, c.maxPoll()/2)), Budget: c.budget}
 	if wait := time.Duration(r.request.WaitMillis) * time.Millisecond; wait > 0 && !throttled { // it must not wait while it has the turn
 		var unpark func()
 		want.Until, unpark = c.parkReceive(min(wait, maxReceiveWait))
 		defer unpark()
 	}
-	queue := c.b.cfg.Router.Queue(s.Topic, s.Subscription)
-	got, err := queue.Receive(ctx, want)
+	source := c.b.cfg.Queues.Queue(s)
+	got, err := source.Receive(ctx, want)
 	if len(got) == 0 {
 		return err
 	}
 	if err := cmp.Or(r.reauthorize(s), ctx.Err()); err != nil {
-		queue.Return(got)
+		source.Return(got)
 		return err
 	}
 	r.setMessages(got)
@@ -141,7 +141,7 @@ func (r *Receive) deliver(ctx context.Context, s route.Subscribed) error {
 }
 
 // reauthorize repeats the checks if the catalog has changed during the wait.
-func (r *Receive) reauthorize(s route.Subscribed) error {
+func (r *Receive) reauthorize(s queue.Subscribed) error {
 	before := r.access.Catalog
 	if r.access.Refresh(); r.access.Catalog == before {
 		return nil

@@ -107,7 +107,8 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	rc.Store = r.parts
 	r.router = route.New(rc)
 	cfg.Store, cfg.Router = r.parts, r.router
-	r.b = StartWithAdmin(r.host, cfg)
+	var stop func()
+	r.b, stop = StartWithAdmin(r.host, cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{
@@ -121,7 +122,7 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 	}
 	t.Cleanup(func() {
 		r.parts.Close()
-		r.b.Close()
+		stop()
 		r.router.Close()
 		if err := r.host.Close(context.Background()); err != nil {
 			t.Error(err)
@@ -334,4 +335,4 @@ func (r *rig) groupOffset(part *store.Partition, id uint32) (offset uint64, ok b
 }
 
 // StartWithAdmin is set by the external test package, because package admin imports this one.
-var StartWithAdmin func(*replica.Host, Config) *Broker
+var StartWithAdmin func(*replica.Host, Config) (_ *Broker, stop func())

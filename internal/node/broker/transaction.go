@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -65,14 +65,14 @@ func commitTransaction(_ context.Context, a *Access, q *wire.CommitTransaction) 
 	if err := a.c.awaitTransactionQuota(a.user, q); err != nil {
 		return nil, err
 	}
-	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t route.Transactor) (wire.Reply, error) {
+	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t transaction.Transactor) (wire.Reply, error) {
 		return a.c.commitTransaction(t, q)
 	})
 }
 
 // resolveTransaction answers 9043.
 func resolveTransaction(_ context.Context, a *Access, q *wire.ResolveTransaction) (wire.Reply, error) {
-	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t route.Transactor) (wire.Reply, error) {
+	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t transaction.Transactor) (wire.Reply, error) {
 		return a.c.b.endTransaction(t, transientAbort("the transaction was aborted on request"))
 	})
 }
@@ -82,7 +82,7 @@ func (a *Access) userDeleted() bool {
 }
 
 // asTransactor authorizes a transactional id, and runs a command once the id's coordinator has a leader.
-func (a *Access) asTransactor(id string, producer txn.Producer, run func(route.Transactor) (wire.Reply, error)) (wire.Reply, error) {
+func (a *Access) asTransactor(id string, producer txn.Producer, run func(transaction.Transactor) (wire.Reply, error)) (wire.Reply, error) {
 	if a.Refresh(); a.userDeleted() { // the request may have waited for its quota
 		return nil, wire.ErrUnauthorized
 	}
@@ -93,16 +93,16 @@ func (a *Access) asTransactor(id string, producer txn.Producer, run func(route.T
 		if err := a.c.b.awaitCoordinator(id); err != nil {
 			return nil, err
 		}
-		return run(route.Transactor{ID: id, User: a.Client(), Producer: producer})
+		return run(transaction.Transactor{ID: id, User: a.Client(), Producer: producer})
 	})
 }
 
-func (b *Broker) initTransactor(t route.Transactor) (wire.Reply, error) {
+func (b *Broker) initTransactor(t transaction.Transactor) (wire.Reply, error) {
 	fresh, ok := b.freshProducerID()
 	if !ok {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	switch producer, code := b.cfg.Router.InitTransactor(b.ctx, t, transactionTimeout, fresh); code {
+	switch producer, code := b.cfg.Transactions.Init(b.ctx, t, transactionTimeout, fresh); code {
 	case 0:
 		return &wire.TransactorReply{Producer: wire.TransactionProducer(producer)}, nil
 	case command.ErrProducerFenced:
@@ -133,7 +133,7 @@ func (b *Broker) freshProducerID() (id int64, ok bool) {
 	return id, err == nil
 }
 
-func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
+func (c *Conn) commitTransaction(t transaction.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
 	b := c.b
 	t.Contents = digestTransaction(q) // first, because planning may overwrite the batches
 	plan, refusal := c.planTransaction(t, q)
@@ -148,7 +148,7 @@ func (c *Conn) commitTransaction(t route.Transactor, q *wire.CommitTransaction) 
 		return nil, wire.ErrTransientNotAccepted
 	}
 	defer b.cfg.Router.Release(plan.bytes)
-	number, code := b.cfg.Router.BeginTransaction(b.ctx, t, plan.participants(), plan.durable)
+	number, code := b.cfg.Transactions.Begin(b.ctx, t, plan.participants(), plan.durable)
 	switch {
 	case code == command.ErrTransactionBusy:
 		return nil, errPreviousIncomplete
@@ -172,7 +172,7 @@ func (b *Broker) awaitParticipants(plan *transactionPlan) *wire.Refusal {
 	ctx, cancel := context.WithTimeout(b.ctx, participantWait)
 	defer cancel()
 	for _, p := range plan.partitions {
-		if !b.cfg.Router.AwaitParticipant(ctx, p.part) {
+		if !b.cfg.Router.AwaitDestination(ctx, p.part) {
 			return transientAbort(fmt.Sprintf("partition %d of topic %s has no leader: retry, or see whippet cluster health", p.part.ID, p.topic))
 		}
 	}
@@ -180,14 +180,14 @@ func (b *Broker) awaitParticipants(plan *transactionPlan) *wire.Refusal {
 }
 
 // writeTransaction writes to all participants, and returns the first failure.
-func (b *Broker) writeTransaction(t route.Transactor, number txn.Number, plan *transactionPlan) *wire.Refusal {
+func (b *Broker) writeTransaction(t transaction.Transactor, number txn.Number, plan *transactionPlan) *wire.Refusal {
 	ctx, cancel := context.WithTimeout(b.ctx, transactionWait)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(parallelWrites)
 	for _, p := range plan.partitions {
 		g.Go(func() error {
-			w := route.TransactionWrite{Number: number, Offsets: p.offsets}
+			w := transaction.Write{Number: number, Offsets: p.offsets}
 			for i := range max(1, len(p.batches)) {
 				if len(p.batches) > 0 {
 					w.Batch = p.batches[i]
@@ -196,7 +196,7 @@ func (b *Broker) writeTransaction(t route.Transactor, number txn.Number, plan *t
 					return p.refusal(wire.ErrTransientNotAccepted)
 				}
 				count := w.Batch.Count()
-				if code := b.cfg.Router.WriteTransaction(ctx, p.part, t, w); code != 0 {
+				if code := b.cfg.Transactions.Write(ctx, p.part, t, w); code != 0 {
 					return p.refusal(code)
 				}
 				w.Offsets, w.Sequence = nil, w.Sequence+int32(count)
@@ -209,7 +209,7 @@ func (b *Broker) writeTransaction(t route.Transactor, number txn.Number, plan *t
 }
 
 // endTransaction commits a transaction, or aborts it if there is a refusal, and reports the decision that came first.
-func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire.Reply, error) {
+func (b *Broker) endTransaction(t transaction.Transactor, refusal *wire.Refusal) (wire.Reply, error) {
 	var fresh int64
 	if (coordinator.EndRequest{Producer: t.Producer, RaiseEpoch: true}).NeedsFresh() {
 		var ok bool
@@ -218,11 +218,11 @@ func (b *Broker) endTransaction(t route.Transactor, refusal *wire.Refusal) (wire
 		}
 	}
 	commit := refusal == nil
-	next, code := b.cfg.Router.EndTransaction(b.ctx, t, commit, fresh)
+	next, code := b.cfg.Transactions.End(b.ctx, t, commit, fresh)
 	otherContents := code == command.ErrOtherContents
 	overruled := code == command.ErrTransactionState || otherContents
 	if overruled {
-		next, code = b.cfg.Router.EndTransaction(b.ctx, t, !commit, fresh) // for the next producer
+		next, code = b.cfg.Transactions.End(b.ctx, t, !commit, fresh) // for the next producer
 	}
 	result := &wire.TransactionResult{Next: wire.TransactionProducer(next)}
 	switch {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
@@ -38,7 +39,7 @@ type receivedBatch struct {
 }
 
 // planTransaction checks a transaction as its sends and offset writes would be checked one by one. It may overwrite the batches.
-func (c *Conn) planTransaction(t route.Transactor, q *wire.CommitTransaction) (*transactionPlan, *wire.Refusal) {
+func (c *Conn) planTransaction(t transaction.Transactor, q *wire.CommitTransaction) (*transactionPlan, *wire.Refusal) {
 	if len(q.Sends)+len(q.Offsets) == 0 {
 		return nil, &wire.Refusal{Code: wire.ErrInvalidCommand, Reason: "the transaction has neither sends nor offsets"}
 	}
@@ -58,7 +59,7 @@ func (c *Conn) planTransaction(t route.Transactor, q *wire.CommitTransaction) (*
 	return plan, nil
 }
 
-func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t route.Transactor, s *wire.TransactionSend) error {
+func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t transaction.Transactor, s *wire.TransactionSend) error {
 	topic, err := caller{c, cat, t.User.ID}.topic(metadata.ActionSend, s.Stream, s.Topic)
 	if err != nil {
 		return err
@@ -143,7 +144,7 @@ func (plan *transactionPlan) add(t *metadata.Topic, part *route.Partition, strea
 func (plan *transactionPlan) participants() []txn.Participant {
 	all := make([]txn.Participant, len(plan.partitions))
 	for i, p := range plan.partitions {
-		all[i] = route.ParticipantOf(p.part.Key)
+		all[i] = transaction.ParticipantOf(p.part.Key)
 	}
 	return all
 }

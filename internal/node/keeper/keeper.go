@@ -25,6 +25,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -49,6 +50,7 @@ type Config struct {
 	Metadata    *metadata.Machine
 	Store       *store.Store
 	Router      *route.Router
+	Queues      *queue.Service
 	Peers       cluster.Peers
 	Clock       clock.Clock
 	Logger      *slog.Logger

@@ -75,7 +75,7 @@ func (w *pointWriter) sampleLoop(ctx context.Context) {
 			continue
 		case age >= interval || cat.OutdatesRecoveryPoint(sampled):
 			at = time.Now()
-			w.positions.Store(new(samplePositions(ctx, w.cfg.Router, cat, *previous)))
+			w.positions.Store(new(samplePositions(ctx, &w.cfg, cat, *previous)))
 		}
 		sampled = cat
 	}

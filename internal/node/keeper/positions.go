@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -19,7 +19,7 @@ const positionBatch = 4096
 
 // samplePositions reads the positions of all tiered partitions. What a partition, a coordinator or a queue does not report is taken from
 // the previous sample, and never counts as "no offset".
-func samplePositions(ctx context.Context, router *route.Router, cat *metadata.Catalog, previous tier.Positions) tier.Positions {
+func samplePositions(ctx context.Context, cfg *Config, cat *metadata.Catalog, previous tier.Positions) tier.Positions {
 	var keys []store.Key
 	topics := slices.DeleteFunc(slices.Collect(cat.Topics()), func(t *metadata.Topic) bool { return !t.Tiered() })
 	for _, t := range topics {
@@ -27,12 +27,12 @@ func samplePositions(ctx context.Context, router *route.Router, cat *metadata.Ca
 	}
 	s := sample{current: tier.Positions{}, previous: previous}
 	for batch := range slices.Chunk(keys, positionBatch) {
-		maps.Copy(s.current, router.TierPositions(ctx, batch))
+		maps.Copy(s.current, cfg.Router.TierPositions(ctx, batch))
 	}
-	s.addKafkaOffsets(router.SampleKafkaOffsets(ctx))
+	s.addKafkaOffsets(cfg.Router.SampleKafkaOffsets(ctx))
 	for _, t := range topics {
 		for _, subscription := range t.Subscriptions() {
-			s.addQueue(ctx, router, route.Subscribed{Topic: t, Subscription: subscription})
+			s.addQueue(ctx, cfg.Queues, queue.Subscribed{Topic: t, Subscription: subscription})
 		}
 	}
 	for _, key := range keys {
@@ -74,14 +74,14 @@ func (s sample) addKafkaOffsets(offsets []store.KafkaOffset, incomplete error) {
 	}
 }
 
-func (s sample) addQueue(ctx context.Context, router *route.Router, q route.Subscribed) {
+func (s sample) addQueue(ctx context.Context, queues *queue.Service, q queue.Subscribed) {
 	var available []uint32
 	for _, mp := range q.Topic.Partitions {
 		if s.current[mp.Group()] != nil {
 			available = append(available, mp.ID)
 		}
 	}
-	exports, err := router.ExportQueue(ctx, q, available...)
+	exports, err := queues.Export(ctx, q, available...)
 	for i, partition := range available {
 		id, offset := q.Topic.Partitions[partition].Group(), wire.RestoredOffset{Kind: wire.ConsumerQueue, ID: uint32(q.ID), Name: q.Queue}
 		at := s.current[id]

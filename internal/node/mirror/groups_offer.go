@@ -107,7 +107,7 @@ func (l *link) offerGroupOffsets(ctx context.Context, groups sourceGroups, targe
 			commits = append(commits, c)
 		}
 	}
-	outcomes := l.Router.MirrorCommits(ctx, commits)
+	outcomes := runCommits(ctx, l.Router, commits)
 	for _, c := range commits {
 		results[c.Group] = resultOf(outcomes[c.Group])
 	}

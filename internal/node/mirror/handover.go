@@ -168,7 +168,7 @@ func (l *link) compareWithSource(ctx context.Context, name string, group *source
 	if err != nil {
 		return err
 	}
-	return resultOf(l.Router.MirrorCommits(ctx, []coordinator.MirrorCommit{expected})[name]).err
+	return resultOf(runCommits(ctx, l.Router, []coordinator.MirrorCommit{expected})[name]).err
 }
 
 // compareQueue returns nil once the copy of a share group has its settings and all of its progress.

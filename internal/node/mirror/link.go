@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -22,6 +23,7 @@ type Config struct {
 	Metadata *metadata.Machine
 	Store    *store.Store
 	Router   *route.Router
+	Queues   *queue.Service
 	Peers    cluster.Peers
 	Memory   *memory.Accounts
 	Clock    clock.Clock

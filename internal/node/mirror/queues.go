@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
-	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -130,7 +130,7 @@ func (l *link) importQueue(ctx context.Context, name string, q *sourceQueue, tar
 		if !subscribed { // a user has just deleted it
 			return groupResult{err: errOffsetsDiffer}
 		}
-		imported, err := l.Router.ImportQueue(ctx, route.Subscribed{Topic: t, Subscription: s}, mode, imports)
+		imported, err := l.Queues.Import(ctx, queue.Subscribed{Topic: t, Subscription: s}, mode, imports)
 		if err != nil {
 			return groupResult{err: fmt.Errorf("store its progress in topic %s: %w", topic, err)}
 		}

@@ -62,6 +62,7 @@ func New(cfg Config) *Service {
 	statusCall.Handle(cfg.Router, s.serveStatus)
 	promoteCall.Handle(cfg.Router, s.servePromote)
 	verifyCall.Handle(cfg.Router, s.serveVerify)
+	commitsCall.Handle(cfg.Router, serveCommits)
 	handoverCall.Handle(cfg.Router, s.serveHandover)
 	consumerOffsetsCall.Handle(cfg.Router, s.serveConsumerOffsets)
 	return s

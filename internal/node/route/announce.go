@@ -89,14 +89,13 @@ func (a *announcer) signal() {
 	}
 }
 
-// Start begins to announce leaders and to check open transactions, and connects the store with the other nodes.
+// Start begins to announce leaders, and connects the store with the other nodes.
 func (r *Router) Start(meta *metadata.Machine) {
 	r.cfg.Store.SetRemote(remoteStore{r})
 	meta.Subscribe(func(*metadata.Catalog) { r.announcer.signal() }) // the version or the nodes may have changed
 	r.announcer.signal()
-	r.spawn(r.announceLoop)
-	r.spawn(r.outOfSyncLoop)
-	r.spawn(r.outcomeLoop)
+	r.tasks.Go(r.announceLoop)
+	r.tasks.Go(r.outOfSyncLoop)
 }
 
 func (r *Router) announceLoop() {
@@ -105,7 +104,7 @@ func (r *Router) announceLoop() {
 	var retry <-chan time.Time // nil while all nodes are up to date, so that an idle node sleeps
 	for stale := true; ; {
 		select {
-		case <-r.ctx.Done():
+		case <-r.tasks.Context().Done():
 			return
 		case <-sweep.C:
 			r.forgetDeleted()
@@ -127,14 +126,14 @@ func (r *Router) announceLoop() {
 		if !r.announce(others, changes) {
 			retry = time.After(announceRetry)
 		}
-		clock.Sleep(r.ctx, announcePause+time.Duration(len(r.announcer.led))*pausePerGroup)
+		clock.Sleep(r.tasks.Context(), announcePause+time.Duration(len(r.announcer.led))*pausePerGroup)
 	}
 }
 
 // announce sends the changes to the nodes that are up to date, and everything to the others. It reports whether all are up to date now.
 func (r *Router) announce(nodes []uint64, changes map[group.ID]uint64) bool {
 	a := &r.announcer
-	ctx, cancel := context.WithTimeout(r.ctx, store.SyncWait)
+	ctx, cancel := context.WithTimeout(r.tasks.Context(), store.SyncWait)
 	defer cancel()
 	delivered := make([]bool, len(nodes))
 	var wg sync.WaitGroup
@@ -148,7 +147,7 @@ func (r *Router) announce(nodes []uint64, changes map[group.ID]uint64) bool {
 		if !current {
 			m = announcement{complete: true, first: !greeted, terms: a.led}
 		}
-		if delivered[i] = current && len(changes) == 0; !delivered[i] && r.reachable(node) {
+		if delivered[i] = current && len(changes) == 0; !delivered[i] && r.Reachable(node) {
 			wg.Go(func() {
 				req := &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeLeaders, Body: m.encode()}
 				delivered[i] = statusOf(r.cfg.Peers.Ask(ctx, node, req)) == 0
@@ -189,7 +188,6 @@ func (r *Router) serveLeaders(from uint64, req *cluster.Request) *cluster.Reply 
 func (r *Router) forgetDeleted() {
 	cat := r.cfg.Store.Catalog()
 	r.partitions.dropDeleted(cat)
-	r.queues.dropDeleted(cat)
 	exists := map[group.ID]bool{}
 	for mp := range cat.Replicated() {
 		exists[mp.Group()] = true
@@ -197,8 +195,8 @@ func (r *Router) forgetDeleted() {
 	r.directory.drop(func(id group.ID) bool { return !exists[id] && id.Created() <= cat.Index() })
 }
 
-// reachable reports whether another node has a link and answers.
-func (r *Router) reachable(node uint64) bool {
+// Reachable reports whether another node has a link and answers.
+func (r *Router) Reachable(node uint64) bool {
 	peers := r.cfg.Peers
 	return node != 0 && node != peers.Self() && peers.Up(node) && peers.Alive(node)
 }

@@ -96,7 +96,7 @@ func (r *Router) Restore(
 }
 
 func (r *Router) serveRestore(ctx context.Context, part *store.Partition, q restoreRequest) (wire.Reply, error) {
-	if r.expandsTooFar(q.messages.Records) {
+	if r.ExpandsTooFar(q.messages.Records) {
 		return nil, wire.ErrTooBigMessagePayload
 	}
 	return part.Restore(ctx, q.from, q.messages, r.cfg.Store.NewBudget(nil))

@@ -89,7 +89,7 @@ func (d *Declaration[In, Out]) handle(r *Router, admit admitFunc, run callFunc[I
 		}
 		if limit != 0 {
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(r.ctx, min(req.Wait, limit))
+			ctx, cancel = context.WithTimeout(r.tasks.Context(), min(req.Wait, limit))
 			defer cancel()
 		}
 		reply := new(cluster.Reply)

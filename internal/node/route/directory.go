@@ -135,5 +135,5 @@ func (r *Router) LeadsAny(node uint64) bool {
 
 // HasLeader reports whether any live node is known to lead a group, even if the local replica does not follow it.
 func (r *Router) HasLeader(id group.ID) bool {
-	return r.Leader(id).Leader != 0 || r.reachable(r.directory.get(id).Leader)
+	return r.Leader(id).Leader != 0 || r.Reachable(r.directory.get(id).Leader)
 }

@@ -65,7 +65,7 @@ func (r *Router) flushQuorum(ctx context.Context, part *store.Partition, index u
 			_, err := flushCall.Call(ctx, r, node, flushRequest{part.Group(), index})
 			outcomes <- wire.StatusOf(err)
 		}
-		if !r.spawn(flush) {
+		if !r.tasks.Go(flush) {
 			return wire.ErrTransientNotAccepted
 		}
 	}

@@ -86,10 +86,10 @@ func (r *Router) outOfSyncLoop() {
 		retry  <-chan time.Time // nil while the list is empty
 		sentAt = map[uint64]time.Time{}
 	)
-	for own := r.cfg.Store.OutOfSync(); clock.Sleep(r.ctx, announcePause+time.Duration(len(body))*pausePerGroup); {
+	for own := r.cfg.Store.OutOfSync(); clock.Sleep(r.tasks.Context(), announcePause+time.Duration(len(body))*pausePerGroup); {
 		own.Expire()
 		select {
-		case <-r.ctx.Done():
+		case <-r.tasks.Context().Done():
 			return
 		case <-retry:
 		case <-own.Changed():
@@ -110,14 +110,14 @@ func (r *Router) outOfSyncLoop() {
 
 // sendOutOfSync sends a list to the nodes that have not received it lately, and updates sentAt.
 func (r *Router) sendOutOfSync(body []byte, sentAt map[uint64]time.Time) {
-	ctx, cancel := context.WithTimeout(r.ctx, store.SyncWait)
+	ctx, cancel := context.WithTimeout(r.tasks.Context(), store.SyncWait)
 	defer cancel()
 	nodes, now := r.cfg.Peers.Others(), time.Now()
 	times := make([]time.Time, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {
 		switch {
-		case !r.reachable(node): // it may be restarting, and gets the list as soon as it returns
+		case !r.Reachable(node): // it may be restarting, and gets the list as soon as it returns
 		case now.Sub(sentAt[node]) < outOfSyncRefresh:
 			times[i] = sentAt[node]
 		default:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -11,33 +12,40 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// RunGroupCommand has the leader run a user's command on a Kafka group, and returns the payload of its reply.
-func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
-	req := c.request(cluster.CodeKafkaGroup, q.Append(le.AppendUint32(nil, uint32(q.Code()))))
-	req.Pins = metadata.PinsOf(ctx)
-	req.User, req.Address, req.Large = who.User, c.r.forwardedAddress(who.Address), true
-	return c.run(ctx, Leader, command.EffectOf(q), req, func(ctx context.Context, own *store.Coordinator, _ []byte) ([]byte, wire.ErrorCode) {
-		return own.RunGroupCommand(ctx, who, q)
-	})
+type groupCommand struct {
+	who     metadata.Subject
+	code    wire.Code
+	request wire.Request
 }
 
-func (r *Router) serveGroupCommand(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	if len(req.Body) < 4 {
-		return invalidRequest()
-	}
-	q, _ := wire.NewRequest(wire.Code(le.Uint32(req.Body)))
-	if !store.IsGroupCommand(q) || q.Decode(req.Body[4:]) != nil {
-		return invalidRequest()
-	}
-	c, rejected := r.servedCoordinator(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	payload, code := c.RunGroupCommand(metadata.WithPins(ctx, req.Pins), metadata.Subject{User: req.User, Address: req.Address}, q)
-	if code != 0 {
-		return rejection(c, code)
-	}
-	return &cluster.Reply{Payload: payload}
+var groupCommandCall = CoordinatorCall[groupCommand, []byte]{
+	Code: cluster.CodeKafkaGroup, Large: true, Pinned: true, Early: true, Reply: (*Coder).Bytes,
+	EffectOf: func(q groupCommand) command.Effect { return command.EffectOf(q.request) },
+	Request: func(c *Coder, q *groupCommand) {
+		InHeader(c, &c.Header.User, &q.who.User)
+		InHeader(c, &c.Header.Address, &q.who.Address)
+		if c.Fixed(&q.code); c.Decoding() {
+			q.request, _ = wire.NewRequest(q.code)
+			c.Require(store.IsGroupCommand(q.request))
+		}
+		c.Message(q.request)
+	},
+}
+
+// RunGroupCommand has the leader run a user's command on a Kafka group, and returns the payload of its reply.
+func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
+	who.Address = c.r.forwardedAddress(who.Address)
+	payload, err := groupCommandCall.Call(ctx, c, groupCommand{who, q.Code(), q})
+	return payload, wire.StatusOf(err)
+}
+
+func serveGroupCommand(ctx context.Context, c *store.Coordinator, q groupCommand) ([]byte, error) {
+	payload, code := c.RunGroupCommand(ctx, q.who, q.request)
+	return payload, ErrorOf(code)
+}
+
+var groupCountCall = NodeCall[group.ID, uint32]{
+	Code: cluster.CodeKafkaGroupCount, Effect: command.Read, Request: groupInHeader, Reply: Fixed[uint32],
 }
 
 // KafkaGroupCount returns the number of Kafka groups. As in [Router.AwaitStats], the last known count stands for a coordinator of which no
@@ -65,36 +73,33 @@ func (r *Router) KafkaGroupCount(ctx context.Context) (total uint32, _ error) {
 	return total, nil
 }
 
-// groupCount asks the local replica, and then those on the other nodes that are up.
+// groupCount waits for the local replica to start, and then asks those that run on other nodes.
 func (c *Coordinator) groupCount(ctx context.Context, members []uint8) (count uint32, ok bool) {
 	if local := c.Local(); local != nil {
 		if count, ok = local.GroupCount(ctx); ok {
 			return count, true
 		}
 	}
-	peers := c.r.cfg.Peers
-	for _, member := range members {
-		node := cluster.NodeID(member)
-		if node == peers.Self() || !peers.Alive(node) {
+	for _, node := range cluster.NodeIDs(members) {
+		if node == c.r.cfg.Peers.Self() {
 			continue
 		}
-		if reply, err := c.r.askUnlessStalled(ctx, node, c.request(cluster.CodeKafkaGroupCount, nil)); statusOf(reply, err) == 0 {
-			d := decoder{rest: reply.Payload}
-			d.fixed(&count)
-			return count, d.err == nil
+		if count, ok = groupCountCall.Among(ctx, c.r, []uint64{node}, c.GroupID())[node]; ok {
+			return count, true
 		}
 	}
 	return 0, false
 }
 
-func (r *Router) serveGroupCount(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	c, rejected := r.servedCoordinator(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	count, ok := c.GroupCount(ctx)
+func (r *Router) serveGroupCount(ctx context.Context, id group.ID) (uint32, error) {
+	c, ok := r.find(id).(*Coordinator)
 	if !ok {
-		return rejection(c, wire.ErrTransientNotAccepted)
+		return 0, wire.ErrResourceNotFound
 	}
-	return &cluster.Reply{Payload: appendFixed(nil, count)}
+	if local := c.Local(); local != nil && local.Running() {
+		if count, ok := local.GroupCount(ctx); ok {
+			return count, nil
+		}
+	}
+	return 0, wire.ErrTransientNotAccepted
 }

@@ -2,7 +2,6 @@ package route
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"sync"
 	"time"
@@ -53,7 +52,7 @@ func (r *Router) serveProcedure(ctx context.Context, req *cluster.Request) *clus
 	if req.Code == cluster.CodeRelayPut {
 		limit = MaxRelayTime
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, min(req.Wait, limit))
+	ctx, cancel := context.WithTimeout(r.tasks.Context(), min(req.Wait, limit))
 	defer cancel()
 	payload, err := r.procedures[req.Code](metadata.WithPins(ctx, req.Pins), req.Body)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok && refusal.Code != wire.ErrTransientNotAccepted {
@@ -110,46 +109,6 @@ func procedureResult(reply *cluster.Reply, status wire.ErrorCode) ([]byte, error
 	return nil, status
 }
 
-// appendBlock encodes bytes after their length u32.
-func appendBlock(dst, b []byte) []byte { return append(le.AppendUint32(dst, uint32(len(b))), b...) }
-
-// decoder reads what appendFixed and appendBlock wrote. After the first error it reads nothing.
-type decoder struct {
-	rest []byte
-	err  error
-}
-
-var errTruncated = errors.New("truncated block")
-
-func (d *decoder) more() bool { return d.err == nil && len(d.rest) > 0 }
-
-func (d *decoder) fixed(v any) {
-	if d.err == nil {
-		var n int
-		n, d.err = binary.Decode(d.rest, le, v)
-		d.rest = d.rest[n:]
-	}
-}
-
-func (d *decoder) block() (b []byte) {
-	var n uint32
-	if d.fixed(&n); d.err == nil && uint64(n) > uint64(len(d.rest)) {
-		d.err = errTruncated
-	}
-	if d.err == nil {
-		b, d.rest = d.rest[:n], d.rest[n:]
-	}
-	return b
-}
-
-// status is the error of a request whose body, or whose reply from another node, could not be decoded.
-func (d *decoder) status() error {
-	if d.err != nil {
-		return wire.ErrInvalidCommand
-	}
-	return nil
-}
-
 // Broadcast sends a request to all other live nodes. It passes each successful reply to got, one at a time, until wait returns.
 func (r *Router) Broadcast(ctx context.Context, req cluster.Request, got func(node uint64, payload []byte)) (wait func()) {
 	var wg sync.WaitGroup
@@ -184,64 +143,4 @@ func (r *Router) askUnlessStalled(ctx context.Context, node uint64, req *cluster
 		}
 	})
 	return r.cfg.Peers.Ask(ctx, node, req)
-}
-
-func itemsOf(keys []store.Key, optional bool) []*queryItem {
-	items := make([]*queryItem, len(keys))
-	for i, k := range keys {
-		items[i] = &queryItem{key: k, optional: optional}
-	}
-	return items
-}
-
-// queryStatus is query for a report, in which each item has its own status. It waits briefly for elections that can succeed.
-func (r *Router) queryStatus(ctx context.Context, kind queryKind, items []*queryItem) {
-	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
-	defer cancel()
-	for _, it := range items {
-		it.optional = r.Partition(it.key).QuorumLost()
-	}
-	_ = r.query(ctx, kind, items)
-}
-
-type queryKind = QueryKind
-
-const (
-	queryBlockage      = QueryBlockage
-	queryQueueProgress = QueryQueueProgress
-	queryQueueReset    = QueryQueueReset
-	queryQueueExport   = QueryQueueExport
-	queryQueueImport   = QueryQueueImport
-)
-
-type queryJob struct {
-	part    *store.Partition
-	args    []byte
-	syncing context.Context
-}
-
-func (r *Router) handleUntypedQueries() {
-	row := func(kind QueryKind, effect command.Effect, run func(context.Context, *queryJob) ([]byte, error)) {
-		r.queries[kind] = &queryRow{r, kind, effect, kind != QueryBlockage, 0, func(ctx context.Context, j *Job, args []byte) ([]byte, error) {
-			return run(ctx, &queryJob{j.Part, args, j.Syncing})
-		}}
-	}
-	row(QueryBlockage, command.Read, func(_ context.Context, j *queryJob) ([]byte, error) { return runBlockage(j) })
-	row(QueryQueueProgress, command.Read, runQueueProgress)
-	row(QueryQueueReset, command.Once, runQueueReset)
-	row(QueryQueueExport, command.Read, runQueueExport)
-	row(QueryQueueImport, command.Idempotent, runQueueImport)
-}
-
-func (r *Router) query(ctx context.Context, kind queryKind, items []*queryItem) error {
-	for _, it := range items {
-		it.status = wire.ErrTransientNotAccepted
-	}
-	r.queryRow(kind).run(ctx, items)
-	for _, it := range items {
-		if it.status != 0 && it.status != wire.ErrResourceNotFound && !it.optional {
-			return it.status
-		}
-	}
-	return nil
 }

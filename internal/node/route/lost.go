@@ -19,7 +19,7 @@ const ErrLost = wire.ErrCannotReadMessage
 // unreachable, as during a failover, unless that one was declared dead.
 func (p *Partition) Lost(ctx context.Context) bool {
 	mp, exists := p.placement()
-	down := func(node uint64) bool { return node != p.r.cfg.Peers.Self() && !p.r.reachable(node) }
+	down := func(node uint64) bool { return node != p.r.cfg.Peers.Self() && !p.r.Reachable(node) }
 	table := p.r.cfg.Store.Catalog().NodeTable()
 	nodes := slices.DeleteFunc(cluster.NodeIDs(mp.Holders()), func(node uint64) bool {
 		n := table.Node(uint8(node - 1))
@@ -62,7 +62,7 @@ func (p *Partition) AwaitServer(ctx context.Context, limit time.Duration) uint64
 		return leader
 	}
 	mp, _ := p.placement()
-	if nodes := cluster.NodeIDs(mp.Holders()); len(nodes) == 1 && p.r.reachable(nodes[0]) || len(nodes) > 1 && p.Lost(ctx) {
+	if nodes := cluster.NodeIDs(mp.Holders()); len(nodes) == 1 && p.r.Reachable(nodes[0]) || len(nodes) > 1 && p.Lost(ctx) {
 		return nodes[0]
 	}
 	return 0

@@ -65,7 +65,7 @@ func (r *Router) Partition(k store.Key) *Partition {
 // find returns a partition or a coordinator by its group id, or nil if the catalog has neither.
 func (r *Router) find(id group.ID) placed {
 	if p := r.partitions.get(id); p != nil {
-		if _, exists := p.placement(); exists {
+		if p.Exists() {
 			return p
 		}
 		return nil
@@ -166,6 +166,12 @@ func (p *Partition) QuorumLost() bool {
 func (p *Partition) Follows() bool {
 	local := p.Local()
 	return local == nil || local.Running() && local.Follows()
+}
+
+// Exists reports whether this node's current catalog has the partition.
+func (p *Partition) Exists() bool {
+	_, exists := p.placement()
+	return exists
 }
 
 // Sole reports whether this node has the only replica.

@@ -58,7 +58,7 @@ func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *sto
 // outOfTouch reports whether the other nodes may be adding to a partition without this replica. An empty result would keep its consumers
 // here.
 func (r *Router) outOfTouch(local *store.Partition) bool {
-	return local.Running() && local.Follows() && r.cutOff() && !r.reachable(local.Leadership().Leader)
+	return local.Running() && local.Follows() && r.cutOff() && !r.Reachable(local.Leadership().Leader)
 }
 
 func (r *Router) pollReplica(ctx context.Context, q *store.Poll, forward bool, out *store.Polled) (later bool, err error) {
@@ -124,7 +124,7 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 	if req.Large = r.supports(metadata.ProxiedRequests); q.ReadOnly() {
 		effect = command.Read
 	}
-	answered := res.ExemptAfter(callGrace)
+	answered := res.ExemptAfter(CallGrace)
 	reply, err := r.forward(ctx, part, effect, req)
 	answered()
 	if reply == nil {
@@ -142,7 +142,7 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 // reserveForForwarding reserves memory for the reply to a forwarded poll. The client's other polls need the same budget, so this one holds
 // none while it has no destination. It may lose that while it waits for the budget.
 func (r *Router) reserveForForwarding(ctx context.Context, q *store.Poll, part *Partition) (store.Reservation, error) {
-	for r.awaitDestination(ctx, part) {
+	for r.AwaitDestination(ctx, part) {
 		res, err := q.Budget.Reserve(ctx, min(q.MaxBytes, store.MaxUnwritten))
 		if err != nil || r.hasDestination(part) {
 			return res, err

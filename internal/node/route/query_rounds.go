@@ -152,7 +152,7 @@ func (q *queryRow) answerLocally(ctx context.Context, items []*queryItem, forPee
 		}
 		p := r.Partition(it.key)
 		switch local, leader := p.Local(), p.Leader(); {
-		case local == nil || forPeer && (r.reachable(leader.Leader) || size >= maxQueryReply):
+		case local == nil || forPeer && (r.Reachable(leader.Leader) || size >= maxQueryReply):
 			return cluster.Refusal(leader).Payload, wire.ErrTransientNotAccepted
 		case q.replica != mayBeStarting && (!local.AwaitStart(ctx, store.StartWait) || !local.Serves()):
 			return nil, wire.ErrTransientNotAccepted

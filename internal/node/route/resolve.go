@@ -101,10 +101,10 @@ func (r *Router) resolveRemote(g placed, c *Cursor) Destination {
 	if c.Hint.Term > h.Term {
 		h = c.Hint
 	}
-	if c.term = h.Term; r.reachable(h.Leader) {
+	if c.term = h.Term; r.Reachable(h.Leader) {
 		return Destination{Remote, h.Leader}
 	}
-	nodes := slices.DeleteFunc(cluster.NodeIDs(mp.Holders()), func(node uint64) bool { return !r.reachable(node) })
+	nodes := slices.DeleteFunc(cluster.NodeIDs(mp.Holders()), func(node uint64) bool { return !r.Reachable(node) })
 	if len(nodes) == 0 {
 		return Destination{Kind: Wait}
 	}
@@ -122,8 +122,8 @@ func (c *Cursor) Learn(h cluster.Hint, by uint64) bool {
 }
 
 const (
-	// callGrace is added to the deadline of a call, because the other node has the same deadline and its reply may be in flight.
-	callGrace = 200 * time.Millisecond
+	// CallGrace is added to the deadline of a call, because the other node has the same deadline and its reply may be in flight.
+	CallGrace = 200 * time.Millisecond
 	// movedGrace is how long a deposed leader has to answer the requests that it held during the transfer.
 	movedGrace = time.Second
 )
@@ -131,5 +131,5 @@ const (
 // Overdue reports whether to stop waiting for a call to node, given its age and how long ago its deadline passed (negative = not yet).
 func (c *Cursor) Overdue(g Group, node uint64, age, late time.Duration) bool {
 	l := g.Leadership()
-	return late >= callGrace || age >= movedGrace && l.Term > c.term && l.Leader != 0 && l.Leader != node
+	return late >= CallGrace || age >= movedGrace && l.Term > c.term && l.Leader != 0 && l.Leader != node
 }

@@ -111,7 +111,7 @@ func (r *Router) attemptRemote(ctx context.Context, c call, node uint64, cursor 
 		reply, err = got, failure
 		close(done)
 	})
-	tick := time.NewTicker(callGrace)
+	tick := time.NewTicker(CallGrace)
 	defer tick.Stop()
 	for overdue := false; ; {
 		select {
@@ -152,8 +152,8 @@ func (r *Router) hasDestination(part *Partition) bool {
 	return r.Resolve(part, ReadyLeader, new(Cursor)).Kind != Wait && !part.QuorumLost()
 }
 
-// awaitDestination waits for hasDestination. It returns false where retry gives up.
-func (r *Router) awaitDestination(ctx context.Context, part *Partition) bool {
+// AwaitDestination waits until a request could reach a partition's primary. It returns false if ctx ends or this node is stranded.
+func (r *Router) AwaitDestination(ctx context.Context, part *Partition) bool {
 	for !r.hasDestination(part) {
 		if r.Stranded() || !r.directory.await(ctx) {
 			return false

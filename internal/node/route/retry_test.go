@@ -41,12 +41,12 @@ func TestRetry(t *testing.T) {
 		"unknown outcome":    {group: ledBy(2, 5), script: []result{lost}, want: 57, called: []uint64{2}},
 		"idempotent":         {group: ledBy(2, 5), script: []result{lost, ok}, effect: command.Idempotent, called: []uint64{2, 2}, took: pause},
 		"deduplicated":       {group: ledBy(2, 5), script: []result{lost}, effect: command.Deduplicated, want: 57, called: []uint64{2}},
-		"idempotent, late":   {group: ledBy(2, 5), effect: command.Idempotent, want: 57, called: []uint64{2}, took: limit + callGrace},
-		"read, late":         {group: ledBy(2, 5), effect: command.Read, want: 58, called: []uint64{2}, took: limit + callGrace},
+		"idempotent, late":   {group: ledBy(2, 5), effect: command.Idempotent, want: 57, called: []uint64{2}, took: limit + CallGrace},
+		"read, late":         {group: ledBy(2, 5), effect: command.Read, want: 58, called: []uint64{2}, took: limit + CallGrace},
 		"fatal status":       {group: ledBy(2, 5), script: []result{{reply: &cluster.Reply{Status: 4010}}}, want: 4010, called: []uint64{2}},
 		"no leader":          {group: ledBy(0, 5), want: 58, took: limit},
 		"leader elected":     {group: ledBy(0, 5), later: new(ledBy(3, 6)), script: []result{ok}, called: []uint64{3}, took: 2 * pause},
-		"no reply":           {group: ledBy(2, 5), want: 57, called: []uint64{2}, took: limit + callGrace},
+		"no reply":           {group: ledBy(2, 5), want: 57, called: []uint64{2}, took: limit + CallGrace},
 		"leader replaced":    {group: ledBy(2, 5), later: new(ledBy(3, 6)), want: 57, called: []uint64{2}, took: movedGrace},
 	} {
 		t.Run(name, func(t *testing.T) {

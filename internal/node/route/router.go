@@ -11,8 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
-	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -43,41 +43,32 @@ type Counters struct {
 	Served, Overloaded atomic.Uint64
 	Requeued           atomic.Uint64 // sends that were not admitted and returned to their queue
 	HoldFull           atomic.Uint64 // requests that were rejected because too many were held
-	LostAborts         atomic.Uint64 // transactions that a participant aborted because log entries were lost
 }
 
 // Router routes the requests of one node. Its methods may be called from any goroutine.
 type Router struct {
 	Counters Counters
 
-	cfg           Config
-	held, serving atomic.Int64 // requests
-	handlers      map[wire.Code]Handler
-	calls         map[wire.Code]any // the callFunc of each Declaration
-	queries       map[QueryKind]*queryRow
-	procedures    map[wire.Code]Procedure
-	park          Parker
-	supports      func(metadata.Feature) bool // see metadata.Catalog.Supports
-	cutOff        func() bool                 // from the metadata quorum
+	cfg             Config
+	held, serving   atomic.Int64 // requests
+	handlers        map[wire.Code]Handler
+	calls           map[wire.Code]any // the callFunc of each Declaration
+	queries         map[QueryKind]*queryRow
+	procedures      map[wire.Code]Procedure
+	park            Parker
+	serveQueueWatch WatchHandler
+	supports        func(metadata.Feature) bool // see metadata.Catalog.Supports
+	cutOff          func() bool                 // from the metadata quorum
 
 	partitions partitions
-	queues     queues
 	directory  *directory
 	announcer  announcer
 	outOfSync  outOfSyncLists
 	sends      sendGate
 
-	delivering    atomic.Int32 // transactions, see maxDeliveries
-	markerBacklog markerBacklog
-	backlogLog    *loglimit.Limit
+	groupCounts sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
 
-	groupCounts  sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
-	lostAbortLog *loglimit.Limit
-
-	ctx    context.Context // ends with Close
-	cancel context.CancelFunc
-	mu     sync.RWMutex // orders spawn and Close
-	wg     sync.WaitGroup
+	tasks *task.Group
 }
 
 // New returns a router, which [Router.Start] completes.
@@ -85,38 +76,18 @@ func New(cfg Config) *Router {
 	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
 	r := &Router{
 		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
-		cutOff:       func() bool { return cfg.Store.Metadata().CutOff() },
-		partitions:   partitions{byID: map[group.ID]*Partition{}},
-		queues:       queues{byKey: map[queueKey]*Queue{}},
-		announcer:    announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
-		lostAbortLog: loglimit.New(10, time.Minute), backlogLog: loglimit.New(10, time.Minute),
+		cutOff:     func() bool { return cfg.Store.Metadata().CutOff() },
+		tasks:      task.NewGroup(),
+		partitions: partitions{byID: map[group.ID]*Partition{}},
+		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
 	}
-	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.calls, r.queries = map[wire.Code]any{}, map[QueryKind]*queryRow{}
 	r.procedures = map[wire.Code]Procedure{}
 	r.handlers = map[wire.Code]Handler{
 		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer,
-		cluster.CodeRestoreOffset: r.serveRestoreOffset,
-		cluster.CodeKafkaGroup:    r.serveGroupCommand, cluster.CodeKafkaGroupCount: r.serveGroupCount,
-		cluster.CodeKafkaOffsets: r.serveKafkaOffsets,
-		cluster.CodeBacklog:      r.serveBacklog, wire.CodeExportMessages: r.serveExport,
-
-		cluster.CodeListTransactions:      r.onCoordinator(r.serveListTransactions),
-		cluster.CodeDescribeTransaction:   r.onCoordinator(r.serveDescribeTransaction),
-		cluster.CodeAbortTransaction:      r.onCoordinator(r.serveAbortTransaction),
-		cluster.CodeDeleteTransactionalID: r.onCoordinator(r.serveDeleteTransactionalID),
-		cluster.CodeMirrorCommit:          r.onCoordinator(serveMirrorCommits),
-		cluster.CodeCoordinatorLog:        r.serveCoordinatorLog,
-
-		cluster.CodeGrant: r.onCoordinator(r.serveGrant), cluster.CodeMarkers: r.serveMarkers,
-		cluster.CodeOutcome:        r.onCoordinator(serveOutcomes),
-		cluster.CodeTransactorInit: r.onCoordinator(r.serveTransactorInit), cluster.CodeTransactionWrite: r.serveTransactionWrite,
-		cluster.CodeTransactionBegin: r.onCoordinator(r.serveTransactionBegin),
-		cluster.CodeTransactionEnd:   r.onCoordinator(r.serveTransactionEnd),
-
-		cluster.CodeAcquire: r.serveAcquire, cluster.CodeAcknowledge: r.serveAcknowledge,
+		cluster.CodeBacklog: r.serveBacklog, wire.CodeExportMessages: r.serveExport,
 	}
-	r.handleUntypedQueries()
+	r.handleCoordinatorCalls()
 	r.handleCalls()
 	return r
 }
@@ -144,23 +115,7 @@ func (r *Router) handleCalls() {
 }
 
 // Close cancels the requests of other nodes and waits for them.
-func (r *Router) Close() {
-	r.mu.Lock()
-	r.cancel()
-	r.mu.Unlock()
-	r.wg.Wait()
-}
-
-// spawn runs f on a goroutine that Close waits for. It returns false if the router is closed.
-func (r *Router) spawn(f func()) bool {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if r.ctx.Err() != nil {
-		return false
-	}
-	r.wg.Go(f)
-	return true
-}
+func (r *Router) Close() { r.tasks.Close() }
 
 // HoldTime returns how long a request may wait for a primary.
 func (r *Router) HoldTime() time.Duration { return r.cfg.Hold }

@@ -3,11 +3,13 @@ package route
 import (
 	"context"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -32,9 +34,8 @@ func (r *Router) ForwardSend(
 		call.Complete(SendResult{Status: wire.ErrTransientNotAccepted})
 		return
 	}
-	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
-	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
-	req.Wait, req.Position, req.Batch = wait, part.Created, batch
+	req := r.sendRequest(part, from, number, batch)
+	req.Wait = wait
 	r.cfg.Peers.Call(node, req, func(reply *cluster.Reply, err error) {
 		res := SendResult{Status: statusOf(reply, err)}
 		r.Counters.countForwarded(res.Status)
@@ -55,10 +56,53 @@ func (r *Router) ForwardSend(
 	})
 }
 
-// expandsTooFar reports whether forwarded records have a compressed batch whose plain length is above this node's limit. The sender's
+// Send is a batch that this node appends on behalf of a user, without deduplication.
+type Send struct {
+	User       uint32
+	Batch      wire.Batch
+	DeadLetter bool // see partition.Send
+}
+
+// deadLetterCode marks a forwarded send of dead letters. Other sends have no code.
+const deadLetterCode = wire.CodeSendMessages
+
+// SendAndWait has a partition's primary append a batch. It waits for at most the hold time.
+func (r *Router) SendAndWait(ctx context.Context, part *Partition, s Send) wire.ErrorCode {
+	if !r.Hold(len(s.Batch)) {
+		return wire.ErrTransientNotAccepted
+	}
+	defer r.Release(len(s.Batch))
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
+	defer cancel()
+	req := r.sendRequest(part, store.Origin{User: s.User}, 0, s.Batch)
+	if s.DeadLetter && r.supports(metadata.EmergencySpace) {
+		req.Code = deadLetterCode
+	}
+	_, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, serve: func() wire.ErrorCode {
+		local := part.Local()
+		if local == nil || !local.AwaitStart(ctx, store.StartWait) {
+			return wire.ErrTransientNotAccepted
+		}
+		batch := slices.Clone(s.Batch) // admission stamps it
+		return local.SendAndWait(ctx, &partition.Send{User: s.User, Batch: batch, DeadLetter: s.DeadLetter})
+	}})
+	return code
+}
+
+func (r *Router) sendRequest(part *Partition, from store.Origin, number uint64, batch wire.Batch) *cluster.Request {
+	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
+	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
+	req.Position, req.Batch = part.Created, batch
+	return req
+}
+
+// MaxBatch returns the size of the largest batch that fits into the reply to a poll.
+func (r *Router) MaxBatch() int { return r.cfg.MaxFrame - wire.HeaderSize - wire.PollReplyPrefix }
+
+// ExpandsTooFar reports whether forwarded records have a compressed batch whose plain length is above this node's limit. The sender's
 // limit may be higher.
-func (r *Router) expandsTooFar(records []byte) bool {
-	limit := int64(r.cfg.MaxFrame - wire.HeaderSize - wire.PollReplyPrefix)
+func (r *Router) ExpandsTooFar(records []byte) bool {
+	limit := int64(r.MaxBatch())
 	for len(records) > 0 {
 		b, rest, err := wire.ParseStoredBatch(records)
 		if err != nil {
@@ -82,7 +126,7 @@ func (r *Router) serveSend(ctx context.Context, req *cluster.Request, answer fun
 	if !ok {
 		return invalidRequest()
 	}
-	if r.expandsTooFar(batch) {
+	if r.ExpandsTooFar(batch) {
 		return rejection(part, wire.ErrTooBigMessagePayload)
 	}
 	s := &partition.Send{Client: req.Client, User: req.User, Request: req.Request, Batch: batch, DeadLetter: req.Code == deadLetterCode}

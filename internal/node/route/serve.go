@@ -54,14 +54,14 @@ func (r *Router) Serve(from uint64, req *cluster.Request, answer func(*cluster.R
 		}
 	}
 	r.Counters.Served.Add(1)
-	if !r.spawn(serve) { // a request may wait, and must not delay the others
+	if !r.tasks.Go(serve) { // a request may wait, and must not delay the others
 		done(nil)
 	}
 }
 
 // dispatch serves a request. The functions for requests that pass through a log return a reply, or nil if they pass it to answer later.
 func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
-	ctx, cancel := context.WithTimeout(r.ctx, min(max(req.Wait, 0), store.CommitWait))
+	ctx, cancel := context.WithTimeout(r.tasks.Context(), min(max(req.Wait, 0), store.CommitWait))
 	defer cancel()
 	var reply *cluster.Reply
 	switch op := req.Operation; {
@@ -75,7 +75,7 @@ func (r *Router) dispatch(req *cluster.Request, answer func(*cluster.Reply)) {
 		reply = r.servePoll(ctx, req, answer)
 	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatch:
 		reply = r.serveWatch(ctx, req, answer)
-	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatchQueue:
+	case op == wire.OpNonReplicated && req.Code == cluster.CodeWatchQueue && r.serveQueueWatch != nil:
 		reply = r.serveQueueWatch(ctx, req, answer)
 	case op == wire.OpNonReplicated && r.handlers[req.Code] != nil:
 		reply = r.handlers[req.Code](ctx, req)

@@ -13,8 +13,8 @@ import (
 const (
 	// WatchTimeout is how long a primary holds a watch. It bounds what a node that has gone leaves behind.
 	WatchTimeout = 30 * time.Second
-	// watchRetry delays the notification of a failed watch, which would otherwise make its waiters spin.
-	watchRetry = 50 * time.Millisecond
+	// WatchRetry delays the notification of a failed watch, which would otherwise make its waiters spin.
+	WatchRetry = 50 * time.Millisecond
 )
 
 // remoteWatch is a partition's one call of cluster.CodeWatch, whose body is the readable end u64.
@@ -43,7 +43,7 @@ func (p *Partition) Watch(next uint64, notify func()) {
 	c := &watchCall{dest.Node, next, notify}
 	w.pending = c
 	w.mu.Unlock()
-	failed := func() { time.AfterFunc(watchRetry, func() { w.complete(c) }) }
+	failed := func() { time.AfterFunc(WatchRetry, func() { w.complete(c) }) }
 	if dest.Kind != Remote {
 		failed()
 		return
@@ -92,6 +92,12 @@ type Parker func(end store.End, done func()) bool
 
 // HandleWatches sets the Parker. It must be called before the router serves.
 func (r *Router) HandleWatches(park Parker) { r.park = park }
+
+// WatchHandler is a Handler that may return nil, and pass its reply to answer later. It occupies no request slot meanwhile.
+type WatchHandler func(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply
+
+// HandleQueueWatches sets the handler of cluster.CodeWatchQueue. It must be called before the router serves.
+func (r *Router) HandleQueueWatches(h WatchHandler) { r.serveQueueWatch = h }
 
 func (r *Router) serveWatch(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
 	c, rejected := r.ledConsumer(ctx, req, wire.Consumer{})

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"context"
+
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
@@ -24,17 +26,37 @@ func (d Decision) Complete() {
 	d.from.do(func(l *coordinator.Leader) { l.MarkersApplied(d.Marker.Number) })
 }
 
-// deliverMarkers hands out the decisions whose markers are due. They stay with the machine until the store has its Remote.
+// MarkerSender sends a decision to its participants in the background, at least while it is [Decision.Current]. It does not block.
+type MarkerSender func(Decision)
+
+// SetMarkerSender lets the coordinators complete their transactions.
+func (s *Store) SetMarkerSender(send MarkerSender) {
+	s.markerSender.Store(&send)
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for _, c := range s.coordinators {
+		signal(c.wake) // its markers may be due
+	}
+}
+
+// AwaitMarkers waits briefly until the markers of an id's decision are applied. The decision stands whether or not they are.
+func (c *Coordinator) AwaitMarkers(ctx context.Context, id string) {
+	_, _ = CallLeader(ctx, c, func(l *coordinator.Leader, reply func(struct{}, error)) {
+		l.AwaitCompletion(id, func(err error) { reply(struct{}{}, err) })
+	})
+}
+
+// deliverMarkers hands out the decisions whose markers are due. They stay with the machine until the store has its MarkerSender.
 func (c *Coordinator) deliverMarkers() {
-	remote := c.store.remote()
-	if remote == nil {
+	send := c.store.markerSender.Load()
+	if send == nil {
 		return
 	}
 	for _, due := range c.machine.Markers() {
 		// The term is identified afterwards. If it is a later one, the markers are delivered twice rather than never.
 		d := Decision{DueMarkers: due, from: c}
 		if c.do(func(l *coordinator.Leader) { d.leader = l }) {
-			remote.DeliverMarkers(d)
+			(*send)(d)
 		}
 	}
 }

@@ -30,18 +30,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 func (p *Partition) commitCut(ctx context.Context, cut *partition.Cut) error {
 	done := make(chan error, 1)
 	cut.Done = func(c *partition.Cut) { done <- c.Err }
-	if code := p.submit(ctx, cut, Submit{}); code != 0 {
-		return code
-	}
-	select {
-	case err := <-done:
-		if err != nil {
-			return partition.StatusOf(err)
-		}
-		return nil
-	case <-ctx.Done():
-		return wire.ErrTransientNotCommitted
-	}
+	return p.submitAndWait(ctx, cut, Submit{}, done)
 }
 
 // LogSize returns the size of the local log in bytes; ok is false unless the replica is running.

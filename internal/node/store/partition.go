@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -71,6 +72,37 @@ func (p *Partition) Send(ctx context.Context, s *partition.Send, how Submit) wir
 		return wire.ErrTransientNotAccepted // until all nodes are upgraded
 	}
 	return p.submit(ctx, s, how)
+}
+
+// SendAndWait is Send for a caller that waits for the result. It sets s.Done. After status 57 the log may still read the batch.
+func (p *Partition) SendAndWait(ctx context.Context, s *partition.Send) wire.ErrorCode {
+	done := make(chan error, 1)
+	s.Done = func(s *partition.Send) { done <- s.Err }
+	if code := p.Send(ctx, s, Submit{}); code != 0 {
+		return code
+	}
+	select {
+	case err := <-done:
+		return p.StatusOf(err)
+	case <-ctx.Done():
+		return wire.ErrTransientNotCommitted
+	}
+}
+
+// submitAndWait waits for a request that reports its result to done. Its error is a status.
+func (p *Partition) submitAndWait(ctx context.Context, req replica.Request, how Submit, done <-chan error) error {
+	if code := p.submit(ctx, req, how); code != 0 {
+		return code
+	}
+	select {
+	case err := <-done:
+		if err != nil {
+			return partition.StatusOf(err)
+		}
+		return nil
+	case <-ctx.Done():
+		return wire.ErrTransientNotCommitted
+	}
 }
 
 // SendOutcome describes a send that has been committed.

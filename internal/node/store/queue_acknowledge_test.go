@@ -52,7 +52,7 @@ func TestRejectionOfACompactedMessageIsCounted(t *testing.T) {
 		for k.part.Stats().Messages > 2 {
 			k.pass(time.Second)
 		}
-		k.r.parts.SetRemote(new(deadLetterSink))
+		k.r.parts.SetDeadLetterSender(new(deadLetterSink).send)
 		k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: got.Receipt(0), Count: 2, Kind: wire.AckReject}})
 		k.pass(0)
 		if c := k.r.parts.QueueCounters(); c.Trimmed != 1 || c.DeadLettered != 1 {

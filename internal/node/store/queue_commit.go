@@ -108,16 +108,5 @@ func (q *Queue) logOutcomes(outcomes []share.Outcome) error {
 func (p *Partition) commitShare(ctx context.Context, w partition.ShareWrite) error {
 	done := make(chan error, 1)
 	w.Done = func(err error) { done <- err }
-	if code := p.submit(ctx, &w, Submit{Inline: true}); code != 0 {
-		return code
-	}
-	select {
-	case err := <-done:
-		if err != nil {
-			return partition.StatusOf(err)
-		}
-		return nil
-	case <-ctx.Done():
-		return wire.ErrTransientNotCommitted
-	}
+	return p.submitAndWait(ctx, &w, Submit{Inline: true}, done)
 }

@@ -21,7 +21,7 @@ const (
 	minDeadLetterPause, maxDeadLetterPause = 100 * time.Millisecond, 5 * time.Second
 )
 
-var errNoRouter = errors.New("the node is starting")
+var errNoSender = errors.New("the node is starting")
 
 // DeadLetter is a message that a queue has rejected.
 type DeadLetter struct {
@@ -93,11 +93,18 @@ func (q *Queue) logSkipped(skipped []share.DeadRange) {
 	}
 }
 
+// DeadLetterSender appends messages of a partition to the dead-letter topic of a subscription's queue. It returns their number, or 0 if
+// the queue no longer has such a topic.
+type DeadLetterSender func(ctx context.Context, from Key, subscription uint64, letters []DeadLetter) (int, error)
+
+// SetDeadLetterSender lets the queues send their dead letters, which wait until then.
+func (s *Store) SetDeadLetterSender(send DeadLetterSender) { s.deadLetterSender.Store(&send) }
+
 // sendDead sends and finishes the first of some dead messages.
 func (q *Queue) sendDead(dead []share.DeadRange) error {
-	remote := q.Part.store.remote()
-	if remote == nil {
-		return errNoRouter
+	send := q.Part.store.deadLetterSender.Load()
+	if send == nil {
+		return errNoSender
 	}
 	ctx, cancel := context.WithTimeout(q.ctx, 2*CommitWait)
 	defer cancel()
@@ -112,7 +119,7 @@ func (q *Queue) sendDead(dead []share.DeadRange) error {
 	if _, ok := q.Part.machine.ShareBounds(q.lease); !ok {
 		return wire.ErrTransientNotAccepted // after a purge the offsets belong to other messages
 	}
-	sent, err := remote.SendDeadLetters(ctx, q.Part.Key, q.lease.Queue, letters)
+	sent, err := (*send)(ctx, q.Part.Key, q.lease.Queue, letters)
 	if err != nil {
 		return err
 	}

@@ -138,15 +138,13 @@ func (k *queueRig) expectCounts(want wire.QueueCounts) {
 	}
 }
 
-// deadLetterSink is a Remote that only takes dead letters.
+// deadLetterSink collects dead letters.
 type deadLetterSink struct {
-	Remote
-
 	err     error
 	letters []DeadLetter
 }
 
-func (s *deadLetterSink) SendDeadLetters(_ context.Context, _ Key, _ uint64, letters []DeadLetter) (int, error) {
+func (s *deadLetterSink) send(_ context.Context, _ Key, _ uint64, letters []DeadLetter) (int, error) {
 	s.letters = append(s.letters, letters...)
 	return len(letters), s.err
 }

@@ -290,7 +290,7 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "dead", PartitionsCount: 1})
 		k.configure(wire.QueueDeadLetterTopic, "s/dead", wire.QueueOrderByKey, "true")
-		k.r.parts.SetRemote(&deadLetterSink{err: errors.New("forbidden")})
+		k.r.parts.SetDeadLetterSender((&deadLetterSink{err: errors.New("forbidden")}).send)
 		k.sendKeys("aab")
 		k.ack(k.expect(1, "0"), 0, wire.AckReject, 0)
 		k.pass(time.Minute)
@@ -300,7 +300,7 @@ func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 		}
 		k.restart()
 		sink := new(deadLetterSink)
-		k.r.parts.SetRemote(sink)
+		k.r.parts.SetDeadLetterSender(sink.send)
 		if k.pass(time.Second); len(sink.letters) != 1 || string(sink.letters[0].Payload) != "a" { // without any worker
 			k.t.Fatalf("%+v", sink.letters)
 		}

@@ -81,6 +81,8 @@ type Store struct {
 	readCache              *reader.Cache
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
+	markerSender           atomic.Pointer[MarkerSender]
+	deadLetterSender       atomic.Pointer[DeadLetterSender]
 	lostMarkers            atomic.Uint64
 
 	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog, skippedLog *loglimit.Limit

@@ -7,25 +7,36 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/mirror"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/scrub"
+	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Start returns a running broker, which the caller closes. Mirrors, the keeper and the scrubber answer commands, but do no background work.
-func Start(host *replica.Host, c broker.Config) *broker.Broker {
+// Start returns a running broker. Mirrors, the keeper and the scrubber answer commands, but do no background work.
+func Start(host *replica.Host, c broker.Config) (_ *broker.Broker, stop func()) {
+	c.Transactions = transaction.New(transaction.Config{Store: c.Store, Router: c.Router, Peers: c.Peers, Logger: c.Logger})
+	c.Queues = queue.New(queue.Config{Store: c.Store, Router: c.Router, Peers: c.Peers})
 	mirrors := mirror.New(mirror.Config{
 		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
+		Queues: c.Queues,
 	})
 	objects := keeper.New(keeper.Config{
-		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger,
+		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Queues: c.Queues,
 	})
 	c.Mirrors, c.ObjectStore = mirrors, objects
 	b := broker.New(c)
 	admin.New(admin.Config{
 		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
-		Broker: b, Mirrors: mirrors, Keeper: objects,
+		Broker: b, Transactions: c.Transactions, Queues: c.Queues, Mirrors: mirrors, Keeper: objects,
 		Scrubber: scrub.New(scrub.Config{Host: host, FS: vfs.NewMem(1), Clock: c.Clock, Logger: c.Logger}),
 	})
+	c.Transactions.Start()
+	c.Queues.Start()
 	b.Start()
-	return b
+	return b, func() {
+		b.Close()
+		c.Queues.Close()
+		c.Transactions.Close()
+	}
 }

@@ -1,4 +1,4 @@
-package route
+package mirror
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -15,9 +17,15 @@ import (
 // mirrorCommitBytes is the size after which a call takes no further group.
 const mirrorCommitBytes = 256 << 10
 
-// MirrorCommits runs each commit on the coordinator of its group, and returns the outcomes by group. The outcome is unknown for the
+// commitsCall takes a sequence of encoded commits, and returns an outcome for each.
+var commitsCall = route.CoordinatorCall[[]byte, []coordinator.MirrorOutcome]{
+	Code: cluster.CodeMirrorCommit, Effect: command.Idempotent, Large: true,
+	Request: (*route.Coder).Bytes, Reply: route.FixedList[coordinator.MirrorOutcome],
+}
+
+// runCommits runs each commit on the coordinator of its group, and returns the outcomes by group. The outcome is unknown for the
 // groups of a coordinator that has not answered when ctx ends.
-func (r *Router) MirrorCommits(ctx context.Context, commits []coordinator.MirrorCommit) map[string]coordinator.MirrorOutcome {
+func runCommits(ctx context.Context, r *route.Router, commits []coordinator.MirrorCommit) map[string]coordinator.MirrorOutcome {
 	if len(commits) == 0 {
 		return nil
 	}
@@ -30,41 +38,38 @@ func (r *Router) MirrorCommits(ctx context.Context, commits []coordinator.Mirror
 		i := metadata.CoordinatorOf(c.Group)
 		batches[i] = append(batches[i], c)
 	}
-	var results [metadata.CoordinatorCount][]byte
+	var results [metadata.CoordinatorCount][]coordinator.MirrorOutcome
 	var calls sync.WaitGroup
 	for i, batch := range batches {
-		calls.Go(func() { results[i] = r.Coordinator(coordinators[i]).mirror(ctx, batch) })
+		calls.Go(func() { results[i] = runCommitsOn(ctx, r.Coordinator(coordinators[i]), batch) })
 	}
 	calls.Wait()
 	outcomes := make(map[string]coordinator.MirrorOutcome, len(commits))
 	for i, result := range results {
 		for j, o := range result {
-			outcomes[batches[i][j].Group] = coordinator.MirrorOutcome(o)
+			outcomes[batches[i][j].Group] = o
 		}
 	}
 	return outcomes
 }
 
-// mirror returns the outcomes up to the first call that fails. The body of cluster.CodeMirrorCommit is a sequence of commits, and the
-// reply has an outcome u8 for each.
-func (c *Coordinator) mirror(ctx context.Context, commits []coordinator.MirrorCommit) (outcomes []byte) {
+// runCommitsOn returns the outcomes up to the first call that fails.
+func runCommitsOn(ctx context.Context, c *route.Coordinator, commits []coordinator.MirrorCommit) (outcomes []coordinator.MirrorOutcome) {
 	var body []byte
 	for i := range commits {
 		if body = commits[i].Append(body); len(body) < mirrorCommitBytes && i < len(commits)-1 {
 			continue
 		}
-		req := c.request(cluster.CodeMirrorCommit, body)
-		req.Large = true
-		payload, code := c.callWith(ctx, req, serveMirrorCommits)
-		if code != 0 || len(outcomes)+len(payload) != i+1 {
+		some, err := commitsCall.Call(ctx, c, body)
+		if err != nil || len(outcomes)+len(some) != i+1 {
 			break
 		}
-		outcomes, body = append(outcomes, payload...), nil
+		outcomes, body = append(outcomes, some...), nil
 	}
 	return outcomes
 }
 
-func serveMirrorCommits(ctx context.Context, c *store.Coordinator, body []byte) (payload []byte, _ wire.ErrorCode) {
+func serveCommits(ctx context.Context, c *store.Coordinator, body []byte) ([]coordinator.MirrorOutcome, error) {
 	commits, err := coordinator.DecodeMirrorCommits(body)
 	if err != nil {
 		return nil, wire.ErrInvalidCommand
@@ -73,8 +78,5 @@ func serveMirrorCommits(ctx context.Context, c *store.Coordinator, body []byte) 
 	if err != nil || slices.Contains(outcomes, coordinator.MirrorUnknown) {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	for _, o := range outcomes {
-		payload = append(payload, byte(o))
-	}
-	return payload, 0
+	return outcomes, nil
 }

@@ -1,20 +1,41 @@
-package route
+package queue
 
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // maxAckPartitions is how many partitions of one request are acknowledged at a time.
 const maxAckPartitions = 64
+
+// partitionAcks are the acknowledgements for one partition.
+type partitionAcks struct {
+	subscription uint64
+	message      wire.AcknowledgeMessages
+}
+
+// acknowledgeCall is not repeated after an unknown outcome: a repeated release reports a lost lock.
+var acknowledgeCall = route.PrimaryCall[partitionAcks, wire.Deliveries]{
+	Code: cluster.CodeAcknowledge, Forwarded: true,
+	Request: func(c *route.Coder, a *partitionAcks) {
+		if !c.Decoding() {
+			c.Header.Partition = 0 // the receipts name it
+		}
+		c.Fixed(&a.subscription)
+		c.Message(&a.message)
+		c.Require(len(a.message.Acks) > 0)
+	},
+	Reply: func(c *route.Coder, d *wire.Deliveries) { c.Message(d) },
+}
 
 // Acknowledge has the primaries commit validated acknowledgements, and returns those that have failed, in order. It waits for at most
 // the hold time.
@@ -22,7 +43,7 @@ func (q *Queue) Acknowledge(ctx context.Context, acks []wire.Acknowledgement) (f
 	if len(acks) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, q.r.cfg.Hold)
+	ctx, cancel := context.WithTimeout(ctx, q.s.cfg.Router.HoldTime())
 	defer cancel()
 	if !slices.ContainsFunc(acks, func(a wire.Acknowledgement) bool { return a.Receipt.Partition != acks[0].Receipt.Partition }) {
 		return q.acknowledgePartition(ctx, acks)
@@ -59,41 +80,33 @@ func (q *Queue) Return(delivered []wire.DeliveredPartition) {
 			acks = append(acks, wire.Acknowledgement{Receipt: p.Receipt(r.Offset), Count: r.Count, Kind: wire.AckReturn})
 		}
 	}
-	q.r.spawn(func() { q.Acknowledge(q.r.ctx, acks) })
+	q.s.tasks.Go(func() { q.Acknowledge(q.s.tasks.Context(), acks) })
 }
 
-// acknowledgePartition is Acknowledge for one partition. An unknown outcome is not retried: a repeated release reports a lost lock.
+// acknowledgePartition is Acknowledge for one partition.
 func (q *Queue) acknowledgePartition(ctx context.Context, acks []wire.Acknowledgement) []wire.FailedAck {
 	part, err := q.partition(acks[0].Receipt.Partition)
 	if err != nil {
 		return failAcks(len(acks), err)
 	}
-	req := q.newRequest(cluster.CodeAcknowledge)
-	req.Group, req.Body = part.GroupID(), (&wire.AcknowledgeMessages{Acks: acks}).Append(req.Body)
-	var result wire.Deliveries
-	reply, callErr := q.r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, local: func() bool {
-		result.Failed, err = q.acknowledgeLocally(ctx, acks)
-		return !errors.Is(err, wire.ErrTransientNotAccepted)
-	}})
-	if reply != nil {
-		outOfRange := func(f wire.FailedAck) bool { return int(f.Index) >= len(acks) }
-		if err = result.Decode(reply.Payload); err != nil || slices.ContainsFunc(result.Failed, outOfRange) {
-			err = wire.ErrTransientNotCommitted
-		}
+	result, err := acknowledgeCall.Call(ctx, part, partitionAcks{q.subscription, wire.AcknowledgeMessages{Acks: acks}})
+	if slices.ContainsFunc(result.Failed, func(f wire.FailedAck) bool { return int(f.Index) >= len(acks) }) {
+		err = wire.ErrTransientNotCommitted
 	}
-	if err = cmp.Or(callErr, err); err != nil {
+	if err != nil {
 		return failAcks(len(acks), err)
 	}
 	return result.Failed
 }
 
-func (q *Queue) acknowledgeLocally(ctx context.Context, acks []wire.Acknowledgement) ([]wire.FailedAck, error) {
-	local, err := q.openLocally(ctx, acks[0].Receipt.Partition)
+func (s *Service) serveAcknowledge(ctx context.Context, part *store.Partition, a partitionAcks) (wire.Deliveries, error) {
+	q := Queue{queueKey: queueKey{part.Stream, part.Topic, a.subscription}, s: s}
+	local, err := q.openLocally(ctx, part.ID)
 	if err != nil {
-		return nil, err
+		return wire.Deliveries{}, err
 	}
-	failed, commit := local.Acknowledge(acks)
-	return failed, commit.Wait(ctx)
+	failed, commit := local.Acknowledge(a.message.Acks)
+	return wire.Deliveries{Failed: failed}, commit.Wait(ctx)
 }
 
 // failAcks returns the same failure for n acknowledgements.
@@ -107,25 +120,4 @@ func failAcks(n int, err error) []wire.FailedAck {
 		failed[i] = wire.FailedAck{Index: uint32(i), Refusal: refusal}
 	}
 	return failed
-}
-
-// serveAcknowledge serves cluster.CodeAcknowledge, whose body is a wire.AcknowledgeMessages for one partition.
-func (r *Router) serveAcknowledge(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	q, body, rejected := r.servedQueue(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	var m wire.AcknowledgeMessages
-	if m.Decode(body) != nil || len(m.Acks) == 0 {
-		return invalidRequest()
-	}
-	part, rejected := r.ledPartition(ctx, req)
-	if rejected != nil {
-		return rejected
-	}
-	failed, err := q.acknowledgeLocally(ctx, m.Acks)
-	if err != nil {
-		return rejection(part, err)
-	}
-	return &cluster.Reply{Payload: (&wire.Deliveries{Failed: failed}).Append(nil)}
 }

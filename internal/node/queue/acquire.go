@@ -1,4 +1,4 @@
-package route
+package queue
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,9 +26,9 @@ type acquisition struct {
 func (q *Queue) acquireFrom(
 	ctx context.Context, node uint64, a acquisition, budget *store.Budget,
 ) (got []wire.DeliveredPartition, failures int) {
-	ctx, cancel := context.WithTimeout(ctx, store.ReadWait+callGrace)
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait+route.CallGrace)
 	defer cancel()
-	if node == q.r.cfg.Peers.Self() {
+	if node == q.s.cfg.Peers.Self() {
 		return q.acquireLocally(ctx, a, budget)
 	}
 	res, err := budget.Reserve(ctx, int(a.maxBytes)/remoteReserveShare+1)
@@ -81,21 +82,21 @@ func (q *Queue) acquireRemotely(ctx context.Context, node uint64, a acquisition)
 	req.Body, req.Large = appendUint32s(appendUint32s(req.Body, a.count, a.maxBytes, a.turn), a.partitions...), true
 	var decided atomic.Bool // by the reply, or by giving up
 	replied := make(chan *cluster.Reply, 1)
-	q.r.cfg.Peers.Call(node, req, func(reply *cluster.Reply, _ error) {
+	q.s.cfg.Peers.Call(node, req, func(reply *cluster.Reply, _ error) {
 		if !decided.Swap(true) {
 			replied <- reply
 		} else if late, _ := a.decodeReply(reply); len(late) > 0 {
 			q.Return(late)
 		}
 	})
-	tick := time.NewTicker(callGrace)
+	tick := time.NewTicker(route.CallGrace)
 	defer tick.Stop()
 	for {
 		select {
 		case reply := <-replied:
 			return a.decodeReply(reply)
 		case <-tick.C:
-			if (ctx.Err() != nil || !q.r.reachable(node)) && !decided.Swap(true) {
+			if (ctx.Err() != nil || !q.s.cfg.Router.Reachable(node)) && !decided.Swap(true) {
 				return nil, len(a.partitions)
 			}
 		}
@@ -111,14 +112,14 @@ func (a acquisition) decodeReply(reply *cluster.Reply) (got []wire.DeliveredPart
 	return d.Partitions, int(reply.Op)
 }
 
-func (r *Router) serveAcquire(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	q, body, rejected := r.servedQueue(ctx, req)
+func (s *Service) serveAcquire(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	q, body, rejected := s.servedQueue(ctx, req)
 	if rejected != nil {
 		return rejected
 	}
-	fields, budget := decodeUint32s(body), r.cfg.Store.NewBudget(nil)
+	fields, budget := decodeUint32s(body), s.cfg.Store.NewBudget(nil)
 	if len(fields) < 3 {
-		return invalidRequest()
+		return &cluster.Reply{Status: wire.ErrInvalidCommand}
 	}
 	got, failures := q.acquireLocally(ctx, acquisition{fields[0], fields[1], fields[2], fields[3:]}, budget)
 	encoded := (&wire.Deliveries{Partitions: got}).Append(nil)

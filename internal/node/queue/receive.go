@@ -1,4 +1,4 @@
-package route
+package queue
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -26,7 +27,7 @@ type Receive struct {
 func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.DeliveredPartition, err error) {
 	defer func() { q.receivers.leave(errors.Is(err, wire.ErrQueueNotFound)) }()
 	for {
-		t := q.findTopic(q.r.cfg.Store.Catalog())
+		t := q.findTopic(q.s.cfg.Store.Catalog())
 		if t == nil {
 			return nil, wire.ErrQueueNotFound
 		}
@@ -47,7 +48,7 @@ func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.Delivered
 func (q *Queue) receiveRound(ctx context.Context, t *metadata.Topic, want Receive) ([]wire.DeliveredPartition, error) {
 	sources, turn, fresh := q.receivers.beginRound()
 	if !fresh || want.Until == nil {
-		sources = q.receivers.setSources(q.r.locateSources(t))
+		sources = q.receivers.setSources(q.s.locateSources(t))
 	}
 	n := uint32(len(sources))
 	for i := range n {
@@ -92,15 +93,15 @@ func (q *Queue) awaitBudget(ctx context.Context, budget *store.Budget) bool {
 }
 
 // locateSources groups a topic's partitions by their primaries. It leaves out those without a reachable one.
-func (r *Router) locateSources(t *metadata.Topic) (sources []*queueSource) {
+func (s *Service) locateSources(t *metadata.Topic) (sources []*queueSource) {
 	for _, mp := range t.Partitions {
-		part := r.Partition(store.KeyOf(t, mp))
-		dest := r.Resolve(part, ReadyLeader, new(Cursor))
-		if dest.Kind != Local && !r.reachable(dest.Node) {
+		part := s.cfg.Router.Partition(store.KeyOf(t, mp))
+		dest := s.cfg.Router.Resolve(part, route.ReadyLeader, new(route.Cursor))
+		if dest.Kind != route.Local && !s.cfg.Router.Reachable(dest.Node) {
 			part.PrioritizeStart()
 			continue
 		}
-		at := slices.IndexFunc(sources, func(s *queueSource) bool { return s.node == dest.Node })
+		at := slices.IndexFunc(sources, func(source *queueSource) bool { return source.node == dest.Node })
 		if at < 0 {
 			at, sources = len(sources), append(sources, &queueSource{node: dest.Node})
 		}
@@ -113,21 +114,21 @@ func (r *Router) locateSources(t *metadata.Topic) (sources []*queueSource) {
 // be read would end every watch at once.
 func (q *Queue) watchSource(s *queueSource, failing bool) {
 	end := func() { q.receivers.endWatch(s) }
-	endLater := func() { time.AfterFunc(watchRetry, end) }
+	endLater := func() { time.AfterFunc(route.WatchRetry, end) }
 	switch {
 	case failing:
 		endLater()
-	case s.node == q.r.cfg.Peers.Self():
-		q.r.spawn(func() {
-			if q.watchLocally(q.r.ctx, s.partitions, end) != nil {
+	case s.node == q.s.cfg.Peers.Self():
+		q.s.tasks.Go(func() {
+			if q.watchLocally(q.s.tasks.Context(), s.partitions, end) != nil {
 				endLater()
 			}
 		})
 	default:
 		req := q.newRequest(cluster.CodeWatchQueue)
 		req.Body = appendUint32s(req.Body, s.partitions...)
-		q.r.cfg.Peers.Call(s.node, req, func(reply *cluster.Reply, err error) {
-			if statusOf(reply, err) == 0 {
+		q.s.cfg.Peers.Call(s.node, req, func(reply *cluster.Reply, err error) {
+			if err == nil && reply.Status == 0 {
 				end()
 			} else {
 				endLater()
@@ -145,7 +146,7 @@ func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, done func
 			return err
 		}
 	}
-	watching, end := context.WithTimeout(q.r.ctx, WatchTimeout)
+	watching, end := context.WithTimeout(q.s.tasks.Context(), route.WatchTimeout)
 	waiters := make([]*store.QueueWaiter, len(open))
 	for i, local := range open {
 		waiters[i] = local.Wait(end)
@@ -161,8 +162,8 @@ func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, done func
 }
 
 // serveQueueWatch serves cluster.CodeWatchQueue, whose body lists partitions, u32 each.
-func (r *Router) serveQueueWatch(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
-	q, body, rejected := r.servedQueue(ctx, req)
+func (s *Service) serveQueueWatch(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
+	q, body, rejected := s.servedQueue(ctx, req)
 	if rejected != nil {
 		return rejected
 	}

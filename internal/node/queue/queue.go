@@ -1,21 +1,23 @@
-package route
+package queue
 
 import (
 	"context"
-	"maps"
-	"sync"
+	"encoding/binary"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
+var le = binary.LittleEndian
+
 // Queue is a queue on one topic, wherever the primaries are. It checks no permissions. Its methods may be called from any goroutine.
 type Queue struct {
 	queueKey
 
-	r         *Router
+	s         *Service
 	receivers receivers
 }
 
@@ -23,29 +25,6 @@ type Queue struct {
 type queueKey struct {
 	stream, topic uint32
 	subscription  uint64
-}
-
-// queues holds those that have been used on this node.
-type queues struct {
-	mu    sync.Mutex
-	byKey map[queueKey]*Queue
-}
-
-// Queue returns the queue of a subscription in this node's catalog.
-func (r *Router) Queue(t *metadata.Topic, s metadata.Subscription) *Queue {
-	table, key := &r.queues, queueKey{t.Stream, t.ID, s.ID}
-	table.mu.Lock()
-	defer table.mu.Unlock()
-	if table.byKey[key] == nil {
-		table.byKey[key] = &Queue{queueKey: key, r: r}
-	}
-	return table.byKey[key]
-}
-
-func (t *queues) dropDeleted(cat *metadata.Catalog) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.byKey, func(k queueKey, _ *Queue) bool { return k.subscription <= cat.Index() && k.findTopic(cat) == nil })
 }
 
 // findTopic returns nil if the subscription has ended.
@@ -59,8 +38,8 @@ func (k queueKey) findTopic(cat *metadata.Catalog) *metadata.Topic {
 }
 
 // partition finds a partition in the current catalog.
-func (q *Queue) partition(id uint32) (*Partition, error) {
-	t := q.findTopic(q.r.cfg.Store.Catalog())
+func (q *Queue) partition(id uint32) (*route.Partition, error) {
+	t := q.findTopic(q.s.cfg.Store.Catalog())
 	if t == nil {
 		return nil, wire.ErrQueueNotFound
 	}
@@ -68,7 +47,7 @@ func (q *Queue) partition(id uint32) (*Partition, error) {
 	if !ok {
 		return nil, wire.ErrPartitionNotFound
 	}
-	return q.r.Partition(store.KeyOf(t, mp)), nil
+	return q.s.cfg.Router.Partition(store.KeyOf(t, mp)), nil
 }
 
 // openLocally returns the queue in a partition that this node leads. It does not wait for a replica to start.
@@ -86,18 +65,18 @@ func (q *Queue) openLocally(ctx context.Context, partition uint32) (*store.Queue
 // newRequest returns a call whose body begins with the subscription's id u64.
 func (q *Queue) newRequest(code wire.Code) *cluster.Request {
 	return &cluster.Request{
-		Operation: wire.OpNonReplicated, Code: code, Position: q.r.cfg.Store.Catalog().Index(), Stream: q.stream, Topic: q.topic,
+		Operation: wire.OpNonReplicated, Code: code, Position: q.s.cfg.Store.Catalog().Index(), Stream: q.stream, Topic: q.topic,
 		Wait: store.ReadWait, Body: le.AppendUint64(make([]byte, 0, 128), q.subscription),
 	}
 }
 
 // servedQueue returns the queue of a call and the rest of its body, or else the rejection.
-func (r *Router) servedQueue(ctx context.Context, req *cluster.Request) (q *Queue, body []byte, rejected *cluster.Reply) {
+func (s *Service) servedQueue(ctx context.Context, req *cluster.Request) (q *Queue, body []byte, rejected *cluster.Reply) {
 	switch {
 	case len(req.Body) < 8:
-		return nil, nil, invalidRequest()
-	case !r.cfg.Store.AwaitMetadata(ctx, req.Position):
+		return nil, nil, &cluster.Reply{Status: wire.ErrInvalidCommand}
+	case !s.cfg.Store.AwaitMetadata(ctx, req.Position):
 		return nil, nil, cluster.Refusal(cluster.Hint{})
 	}
-	return &Queue{queueKey: queueKey{req.Stream, req.Topic, le.Uint64(req.Body)}, r: r}, req.Body[8:], nil
+	return &Queue{queueKey: queueKey{req.Stream, req.Topic, le.Uint64(req.Body)}, s: s}, req.Body[8:], nil
 }

@@ -1,4 +1,4 @@
-package route
+package transaction
 
 import (
 	"context"
@@ -7,17 +7,19 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // Markers reach every participant unless a log has lost acknowledged entries, as after a power failure with replicated durability. A
 // participant therefore asks about the transactions that stay open, and ends those that the coordinator has decided or forgotten.
-//
-//	request of cluster.CodeOutcome: a txn.Number for each transaction
-//	reply:                          a txn.Outcome for each
+var outcomesCall = route.CoordinatorCall[[]txn.Number, []txn.Outcome]{
+	Code: cluster.CodeOutcome, Effect: command.Read, Request: route.FixedList[txn.Number], Reply: route.FixedList[txn.Outcome],
+}
+
 const (
 	// outcomeInterval is how long a transaction must have been open, at least, and how often it is asked about.
 	outcomeInterval = 10 * time.Second
@@ -32,43 +34,43 @@ type openTransaction struct {
 	number      txn.Number
 }
 
-func (r *Router) outcomeLoop() {
+func (s *Service) outcomeLoop() {
 	tick := time.NewTicker(outcomeInterval)
 	defer tick.Stop()
 	var atLastTick map[openTransaction]bool
 	for {
 		var due []openTransaction
 		select {
-		case <-r.ctx.Done():
+		case <-s.tasks.Context().Done():
 			return
 		case <-tick.C:
-			open := r.openTransactions()
+			open := s.openTransactions()
 			for t, superseded := range open {
 				if _, old := atLastTick[t]; old || superseded {
 					due = append(due, t)
 				}
 			}
 			atLastTick = open
-		case <-r.cfg.Store.Superseded():
-			for t, superseded := range r.openTransactions() {
+		case <-s.cfg.Store.Superseded():
+			for t, superseded := range s.openTransactions() {
 				if superseded {
 					due = append(due, t)
 				}
 			}
 		}
-		r.resolveOutcomes(due)
-		clock.Sleep(r.ctx, outcomePause)
+		s.resolveOutcomes(due)
+		clock.Sleep(s.tasks.Context(), outcomePause)
 	}
 }
 
 // openTransactions returns [txn.Open.Superseded] for each.
-func (r *Router) openTransactions() map[openTransaction]bool {
+func (s *Service) openTransactions() map[openTransaction]bool {
 	open := map[openTransaction]bool{}
-	for part, o := range r.cfg.Store.OpenTransactions() {
+	for part, o := range s.cfg.Store.OpenTransactions() {
 		open[openTransaction{ParticipantOf(part.Key), o.Producer, o.Number}] = o.Superseded
 	}
-	for index, mp := range r.cfg.Store.Catalog().Coordinators() {
-		if local := r.Coordinator(mp).Local(); local != nil && local.Running() {
+	for index, mp := range s.cfg.Store.Catalog().Coordinators() {
+		if local := s.cfg.Router.Coordinator(mp).Local(); local != nil && local.Running() {
 			for _, o := range local.PendingTransactions() {
 				open[openTransaction{txn.GroupCoordinator(index), o.Producer, o.Number}] = o.Superseded
 			}
@@ -78,8 +80,8 @@ func (r *Router) openTransactions() map[openTransaction]bool {
 }
 
 // resolveOutcomes makes one attempt, with one call per coordinator. What fails is due again later.
-func (r *Router) resolveOutcomes(due []openTransaction) {
-	ctx, cancel := context.WithTimeout(r.ctx, store.CommitWait)
+func (s *Service) resolveOutcomes(due []openTransaction) {
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.CommitWait)
 	defer cancel()
 	byCoordinator := map[int][]openTransaction{}
 	for _, t := range due {
@@ -88,8 +90,8 @@ func (r *Router) resolveOutcomes(due []openTransaction) {
 	var wg sync.WaitGroup
 	for index, batch := range byCoordinator {
 		wg.Go(func() {
-			for i, outcome := range r.askOutcomes(ctx, index, batch) {
-				r.applyOutcome(ctx, batch[i], outcome)
+			for i, outcome := range s.askOutcomes(ctx, index, batch) {
+				s.applyOutcome(ctx, batch[i], outcome)
 			}
 		})
 	}
@@ -97,49 +99,40 @@ func (r *Router) resolveOutcomes(due []openTransaction) {
 }
 
 // askOutcomes returns an outcome for each transaction, or none.
-func (r *Router) askOutcomes(ctx context.Context, index int, batch []openTransaction) []txn.Outcome {
-	c := r.CoordinatorAt(index)
-	if c == nil {
+func (s *Service) askOutcomes(ctx context.Context, index int, batch []openTransaction) []txn.Outcome {
+	numbers := make([]txn.Number, len(batch))
+	for i, t := range batch {
+		numbers[i] = t.number
+	}
+	outcomes, err := outcomesCall.Call(ctx, s.cfg.Router.CoordinatorAt(index), numbers)
+	if err != nil || len(outcomes) != len(batch) {
 		return nil
 	}
-	var body []byte
-	for _, t := range batch {
-		body = le.AppendUint64(body, uint64(t.number))
-	}
-	payload, code := c.call(ctx, cluster.CodeOutcome, body, serveOutcomes)
-	if code != 0 || len(payload) != len(batch) {
-		return nil
-	}
-	return decodeAll[txn.Outcome](&decoder{rest: payload})
+	return outcomes
 }
 
-func (r *Router) applyOutcome(ctx context.Context, t openTransaction, outcome txn.Outcome) {
+func (s *Service) applyOutcome(ctx context.Context, t openTransaction, outcome txn.Outcome) {
 	if outcome != txn.Committed && outcome != txn.Aborted && outcome != txn.Forgotten {
 		return
 	}
 	m := txn.Marker{Producer: t.producer, Number: t.number, Commit: outcome == txn.Committed, Durable: true}
-	r.endTransaction(ctx, t.participant, m, func(ended bool, _ error) {
+	s.endTransaction(ctx, t.participant, m, func(ended bool, _ error) {
 		// Without lost entries, the real marker has arrived before the coordinator forgets a number, and this one ends nothing.
 		if !ended || outcome != txn.Forgotten {
 			return
 		}
-		r.Counters.LostAborts.Add(1)
-		r.lostAbortLog.Log(r.cfg.Logger.Error,
+		s.lostAborts.Add(1)
+		s.lostAbortLog.Log(s.cfg.Logger.Error,
 			"aborted a transaction that its coordinator no longer knows: log entries were lost, and it may be committed elsewhere",
 			participantLabels(t.participant, "producer_id", t.producer.ID)...)
 	})
 }
 
-func serveOutcomes(ctx context.Context, c *store.Coordinator, body []byte) (payload []byte, _ wire.ErrorCode) {
-	d := decoder{rest: body}
-	numbers := decodeAll[txn.Number](&d)
-	if d.err != nil {
-		return nil, wire.ErrInvalidCommand
-	}
+func serveOutcomes(ctx context.Context, c *store.Coordinator, numbers []txn.Number) (outcomes []txn.Outcome, _ error) {
 	err := c.Do(ctx, func(l *coordinator.Leader) {
 		for _, n := range numbers {
-			payload = append(payload, byte(l.Outcome(n)))
+			outcomes = append(outcomes, l.Outcome(n))
 		}
 	})
-	return payload, coordinator.Code(err)
+	return outcomes, route.ErrorOf(coordinator.Code(err))
 }

@@ -1,4 +1,4 @@
-package route
+package transaction
 
 import (
 	"math"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 )
 
@@ -69,44 +70,44 @@ func (b *markerBacklog) isStalled(p txn.Participant) bool {
 }
 
 // postponeMarker hands a marker to the backlog. It does not block.
-func (r *Router) postponeMarker(p txn.Participant, d *delivery) {
-	if r.markerBacklog.add(p, d) {
-		r.spawn(func() { r.drainBacklog(p) })
+func (s *Service) postponeMarker(p txn.Participant, d *delivery) {
+	if s.markerBacklog.add(p, d) {
+		s.tasks.Go(func() { s.drainBacklog(p) })
 	}
 }
 
 // drainBacklog delivers a participant's queue until that is empty.
-func (r *Router) drainBacklog(p txn.Participant) {
-	var cursor Cursor
+func (s *Service) drainBacklog(p txn.Participant) {
+	var cursor route.Cursor
 	reportAt := time.Now().Add(backlogReportInterval)
 	for size := 1; ; {
-		batch := r.markerBacklog.take(p, size)
+		batch := s.markerBacklog.take(p, size)
 		if len(batch) == 0 {
 			return
 		}
-		failed := r.deliverBatch(p, batch, &cursor)
+		failed := s.deliverBatch(p, batch, &cursor)
 		stalled := len(failed) == len(batch)
-		if r.markerBacklog.putBack(p, failed, stalled); !stalled {
+		if s.markerBacklog.putBack(p, failed, stalled); !stalled {
 			size, reportAt = backlogBatch, time.Now().Add(backlogReportInterval)
 			continue
 		}
 		if size = 1; time.Now().After(reportAt) {
-			r.reviewBacklog(p)
+			s.reviewBacklog(p)
 			reportAt = time.Now().Add(backlogReportInterval)
 		}
-		if !clock.Sleep(r.ctx, markerPause) {
+		if !clock.Sleep(s.tasks.Context(), markerPause) {
 			return
 		}
 	}
 }
 
 // deliverBatch makes one attempt for each delivery, and returns those that have failed.
-func (r *Router) deliverBatch(p txn.Participant, batch []*delivery, cursor *Cursor) (failed []*delivery) {
+func (s *Service) deliverBatch(p txn.Participant, batch []*delivery, cursor *route.Cursor) (failed []*delivery) {
 	var wg sync.WaitGroup
 	targets := make([]markerTarget, len(batch))
 	for i, d := range batch {
 		targets[i] = markerTarget{Participant: p, cursor: *cursor}
-		wg.Go(func() { r.attemptDelivery(d, []*markerTarget{&targets[i]}) })
+		wg.Go(func() { s.attemptDelivery(d, []*markerTarget{&targets[i]}) })
 	}
 	wg.Wait()
 	for i, d := range batch {
@@ -118,11 +119,11 @@ func (r *Router) deliverBatch(p txn.Participant, batch []*delivery, cursor *Curs
 }
 
 // reviewBacklog drops the deliveries of terms that have ended, since the next leader starts over, and logs the others.
-func (r *Router) reviewBacklog(p txn.Participant) {
-	waiting := r.markerBacklog.take(p, math.MaxInt) // not empty: a delivery has just failed
+func (s *Service) reviewBacklog(p txn.Participant) {
+	waiting := s.markerBacklog.take(p, math.MaxInt) // not empty: a delivery has just failed
 	waiting = slices.DeleteFunc(waiting, func(d *delivery) bool { return !d.Current() })
-	if r.markerBacklog.putBack(p, waiting, true); len(waiting) > 0 {
-		r.backlogLog.Log(r.cfg.Logger.Warn, "transactions cannot complete, and their producers wait: a participant is unavailable",
+	if s.markerBacklog.putBack(p, waiting, true); len(waiting) > 0 {
+		s.backlogLog.Log(s.cfg.Logger.Warn, "transactions cannot complete, and their producers wait: a participant is unavailable",
 			participantLabels(p, "transactions", len(waiting))...)
 	}
 }

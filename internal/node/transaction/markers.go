@@ -1,4 +1,4 @@
-package route
+package transaction
 
 import (
 	"context"
@@ -9,15 +9,13 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// A decided transaction takes one call of cluster.CodeMarkers per node that leads a participant. Markers are idempotent.
-//
-//	request: a txn.Marker, then a txn.Participant for each participant
-//	reply:   a markerResult for each participant
 const (
 	// markerRound is how long a node may take before the participants that it was asked about are resolved again.
 	markerRound = 2 * time.Second
@@ -26,6 +24,26 @@ const (
 	// maxDeliveries limits the transactions that have a goroutine. The markers of further ones go to the backlog.
 	maxDeliveries = 1024
 )
+
+// markerBatch is a marker for the participants that one node leads.
+type markerBatch struct {
+	marker       txn.Marker
+	participants []txn.Participant
+	// On another node, deadline precedes the sender's, so that a slow participant does not cost the results of the others.
+	deadline time.Time
+}
+
+// markersCall is one attempt. The rounds of a delivery and the backlog repeat it.
+var markersCall = route.NodeCall[markerBatch, []markerResult]{
+	Code: cluster.CodeMarkers, Effect: command.Idempotent, Reply: route.FixedList[markerResult],
+	Request: func(c *route.Coder, b *markerBatch) {
+		if c.Decoding() {
+			b.deadline = time.Now().Add(c.Header.Wait * 3 / 4)
+		}
+		c.Fixed(&b.marker)
+		route.FixedList(c, &b.participants)
+	},
+}
 
 // markerResult is the outcome of a marker in one participant.
 type markerResult struct {
@@ -38,7 +56,7 @@ type markerTarget struct {
 	txn.Participant
 
 	applied bool
-	cursor  Cursor
+	cursor  route.Cursor
 }
 
 // delivery is a decision whose markers are on their way.
@@ -48,44 +66,44 @@ type delivery struct {
 	remaining atomic.Int32 // the participants that have not applied the marker
 }
 
-// DeliverMarkers implements store.Remote. A participant that is known to be unavailable gets its marker from the backlog.
-func (s remoteStore) DeliverMarkers(decision store.Decision) {
-	r, d := s.r, &delivery{Decision: decision}
+// beginDelivery is the [store.MarkerSender]. A participant that is known to be unavailable gets its marker from the backlog.
+func (s *Service) beginDelivery(decision store.Decision) {
+	d := &delivery{Decision: decision}
 	d.remaining.Store(int32(len(d.Participants)))
-	overloaded := r.delivering.Load() >= maxDeliveries
+	overloaded := s.delivering.Load() >= maxDeliveries
 	var targets []*markerTarget
 	for _, p := range d.Participants {
-		if overloaded || r.markerBacklog.isStalled(p) {
-			r.postponeMarker(p, d)
+		if overloaded || s.markerBacklog.isStalled(p) {
+			s.postponeMarker(p, d)
 		} else {
 			targets = append(targets, &markerTarget{Participant: p})
 		}
 	}
 	if len(targets) > 0 {
-		r.delivering.Add(1)
-		r.spawn(func() {
-			defer r.delivering.Add(-1)
-			r.deliverMarkers(d, targets)
+		s.delivering.Add(1)
+		s.tasks.Go(func() {
+			defer s.delivering.Add(-1)
+			s.deliverMarkers(d, targets)
 		})
 	}
 }
 
 // deliverMarkers retries for as long as a transfer of leadership may take, and leaves the rest to the backlog.
-func (r *Router) deliverMarkers(d *delivery, targets []*markerTarget) {
+func (s *Service) deliverMarkers(d *delivery, targets []*markerTarget) {
 	deadline := time.Now().Add(markerPause)
 	for pause := time.Duration(0); time.Now().Before(deadline); pause = 2*pause + time.Millisecond {
-		if targets = r.attemptDelivery(d, targets); len(targets) == 0 || !clock.Sleep(r.ctx, pause) {
+		if targets = s.attemptDelivery(d, targets); len(targets) == 0 || !clock.Sleep(s.tasks.Context(), pause) {
 			return
 		}
 	}
 	for _, t := range targets {
-		r.postponeMarker(t.Participant, d)
+		s.postponeMarker(t.Participant, d)
 	}
 }
 
 // attemptDelivery runs one round, and returns the targets that remain. The last marker completes the transaction.
-func (r *Router) attemptDelivery(d *delivery, targets []*markerTarget) []*markerTarget {
-	r.markerRound(d.Marker, targets)
+func (s *Service) attemptDelivery(d *delivery, targets []*markerTarget) []*markerTarget {
+	s.markerRound(d.Marker, targets)
 	rest := slices.DeleteFunc(targets, func(t *markerTarget) bool { return t.applied })
 	if d.remaining.Add(int32(len(rest)-len(targets))) == 0 {
 		d.Complete()
@@ -94,55 +112,48 @@ func (r *Router) attemptDelivery(d *delivery, targets []*markerTarget) []*marker
 }
 
 // participant returns the group of a participant. It is nil if this node's catalog is too old to know it, which is not a deletion.
-func (r *Router) participant(p txn.Participant) placed {
+func (s *Service) participant(p txn.Participant) route.Group {
 	if p.IsCoordinator() {
-		if c := r.CoordinatorAt(int(p.Partition)); c != nil {
+		if c := s.cfg.Router.CoordinatorAt(int(p.Partition)); c != nil {
 			return c
 		}
-	} else if p.Created <= r.cfg.Store.Catalog().Index() {
-		return r.Partition(KeyOfParticipant(p))
+	} else if p.Created <= s.cfg.Store.Catalog().Index() {
+		return s.cfg.Router.Partition(KeyOfParticipant(p))
 	}
 	return nil
 }
 
 // markerRound makes one attempt for each target. A deleted partition needs no marker.
-func (r *Router) markerRound(m txn.Marker, targets []*markerTarget) {
-	ctx, cancel := context.WithTimeout(r.ctx, markerRound)
+func (s *Service) markerRound(m txn.Marker, targets []*markerTarget) {
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), markerRound)
 	defer cancel()
 	byNode := map[uint64][]*markerTarget{}
 	for _, t := range targets {
-		g := r.participant(t.Participant)
+		g := s.participant(t.Participant)
 		if g == nil {
 			continue
 		}
-		if _, exists := g.placement(); !exists {
+		if part, ok := g.(*route.Partition); ok && !part.Exists() {
 			t.applied = true
-		} else if dest := r.Resolve(g, Leader, &t.cursor); dest.Kind == Local || dest.Kind == Remote {
+		} else if dest := s.cfg.Router.Resolve(g, route.Leader, &t.cursor); dest.Kind == route.Local || dest.Kind == route.Remote {
 			byNode[dest.Node] = append(byNode[dest.Node], t)
 		}
 	}
 	var wg sync.WaitGroup
 	for node, batch := range byNode {
-		wg.Go(func() { r.sendMarkers(ctx, node, m, batch) })
+		wg.Go(func() { s.sendMarkers(ctx, node, m, batch) })
 	}
 	wg.Wait()
 }
 
-func (r *Router) sendMarkers(ctx context.Context, node uint64, m txn.Marker, targets []*markerTarget) {
+func (s *Service) sendMarkers(ctx context.Context, node uint64, m txn.Marker, targets []*markerTarget) {
 	participants := make([]txn.Participant, len(targets))
 	for i, t := range targets {
 		participants[i] = t.Participant
 	}
-	var results []markerResult
-	if node == r.cfg.Peers.Self() {
-		results = r.applyMarkers(ctx, m, participants)
-	} else if reply, err := r.cfg.Peers.Ask(ctx, node, &cluster.Request{
-		Operation: wire.OpNonReplicated, Code: cluster.CodeMarkers, Position: r.cfg.Store.Catalog().Index(),
-		Body: appendFixed(appendFixed(nil, m), participants),
-	}); statusOf(reply, err) == 0 {
-		results = decodeAll[markerResult](&decoder{rest: reply.Payload})
-	}
-	if len(results) != len(targets) {
+	deadline, _ := ctx.Deadline()
+	results, err := markersCall.Call(ctx, s.cfg.Router, node, markerBatch{m, participants, deadline})
+	if err != nil || len(results) != len(targets) {
 		results = make([]markerResult, len(targets))
 	}
 	for i, t := range targets {
@@ -153,14 +164,17 @@ func (r *Router) sendMarkers(ctx context.Context, node uint64, m txn.Marker, tar
 }
 
 // applyMarkers submits a marker to the local replicas of participants, and waits for all of them until ctx ends.
-func (r *Router) applyMarkers(ctx context.Context, m txn.Marker, participants []txn.Participant) []markerResult {
+func (s *Service) applyMarkers(ctx context.Context, b markerBatch) ([]markerResult, error) {
+	ctx, cancel := context.WithDeadline(ctx, b.deadline)
+	defer cancel()
+	m, participants := b.marker, b.participants
 	type outcome struct {
 		index int
 		err   error
 	}
 	results, outcomes := make([]markerResult, len(participants)), make(chan outcome, len(participants))
 	for i, p := range participants {
-		r.endTransaction(ctx, p, m, func(_ bool, err error) { outcomes <- outcome{i, err} })
+		s.endTransaction(ctx, p, m, func(_ bool, err error) { outcomes <- outcome{i, err} })
 	}
 	for pending := len(participants); pending > 0; pending-- {
 		select {
@@ -171,42 +185,26 @@ func (r *Router) applyMarkers(ctx context.Context, m txn.Marker, participants []
 		}
 	}
 	for i, p := range participants {
-		if g := r.participant(p); g != nil && !results[i].Applied {
-			results[i].Leader = r.leaderOf(g)
+		if g := s.participant(p); g != nil && !results[i].Applied {
+			results[i].Leader = g.Leadership().Hint
 		}
 	}
-	return results
+	return results, nil
 }
 
 // endTransaction is [store.Partition.EndTransaction] for the local replica of either kind of participant.
-func (r *Router) endTransaction(ctx context.Context, p txn.Participant, m txn.Marker, done func(ended bool, err error)) {
-	switch g := r.participant(p).(type) {
-	case *Partition:
+func (s *Service) endTransaction(ctx context.Context, p txn.Participant, m txn.Marker, done func(ended bool, err error)) {
+	switch g := s.participant(p).(type) {
+	case *route.Partition:
 		if local := g.Local(); local != nil {
 			local.EndTransaction(ctx, m, done)
 			return
 		}
-	case *Coordinator:
+	case *route.Coordinator:
 		if local := g.Local(); local != nil && local.Running() {
 			local.EndTransaction(m, done)
 			return
 		}
 	}
 	done(false, wire.ErrTransientNotAccepted)
-}
-
-func (r *Router) serveMarkers(ctx context.Context, req *cluster.Request) *cluster.Reply {
-	ctx, cancel := context.WithTimeout(ctx, req.Wait*3/4) // so that a slow participant does not cost the results of the others
-	defer cancel()
-	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
-		return cluster.Refusal(cluster.Hint{})
-	}
-	var m txn.Marker
-	d := decoder{rest: req.Body}
-	d.fixed(&m)
-	participants := decodeAll[txn.Participant](&d)
-	if d.err != nil {
-		return invalidRequest()
-	}
-	return &cluster.Reply{Payload: appendFixed(nil, r.applyMarkers(ctx, m, participants))}
 }
