@@ -40,3 +40,24 @@ func TestRefusedRepetitionStaysUnknown(t *testing.T) {
 		}
 	}
 }
+
+type unclassifiedCommand struct{ wire.Ping }
+
+func (*unclassifiedCommand) Code() wire.Code { return 9999 }
+
+func TestCommandWithoutAnEffectIsSentOnce(t *testing.T) {
+	t.Parallel()
+	for _, loss := range []verdict{{kind: hangUp}, {kind: refuse, code: wire.ErrTransientNotCommitted}} {
+		s, q := newFake(t, 1), new(unclassifiedCommand)
+		c := s.connect(t)
+		s.on(func(r *fakeRequest) verdict {
+			if r.command != q.Code() {
+				return verdict{}
+			}
+			return loss
+		})
+		if _, err := c.read(within(t, hangLimit), q, needSession); !errors.Is(err, ErrOutcomeUnknown) || s.counted(q.Code()) != 1 {
+			t.Errorf("%+v: got %v after %d attempts", loss, err, s.counted(q.Code()))
+		}
+	}
+}
