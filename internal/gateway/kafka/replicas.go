@@ -103,10 +103,7 @@ func (c *conn) electLeaders(access *broker.Access, req *kmsg.ElectLeadersRequest
 			running.Go(func() error {
 				err := refusal
 				if err == nil {
-					err = c.g.elect(ctx, access.Catalog.KafkaTopic(name), id, req.ElectionType)
-				}
-				if err == nil {
-					access.Audit(nil, 0, "ElectLeader", access.Catalog.KafkaTopicResource(name), "partition", id)
+					err = c.g.elect(ctx, access, name, id, req.ElectionType)
 				}
 				results[i].Partition = id
 				results[i].ErrorCode, results[i].ErrorMessage = describeError(err)
@@ -134,7 +131,8 @@ func (g *Gateway) needsElection(t *metadata.Topic, p metadata.Partition, kind in
 	return leader < 0 || !g.cfg.Broker.ReplicaAlive(uint8(leader)) || kind == electPreferred && leader != int32(p.Preferred)
 }
 
-func (g *Gateway) elect(ctx context.Context, t *metadata.Topic, id int32, kind int8) error {
+func (g *Gateway) elect(ctx context.Context, access *broker.Access, topic string, id int32, kind int8) error {
+	t := access.Catalog.KafkaTopic(topic)
 	if t == nil {
 		return wire.ErrTopicIdNotFound
 	}
@@ -145,7 +143,7 @@ func (g *Gateway) elect(ctx context.Context, t *metadata.Topic, id int32, kind i
 		return errorf(codeElectionNotNeeded, "the partition has the requested leader")
 	case kind == electUnclean:
 		return errorf(codeEligibleLeadersNotAvailable, "unclean elections are not supported: a leader needs a majority of the replicas")
-	case !g.cfg.Broker.ReplicaAlive(p.Preferred) || g.cfg.Admin.ElectPreferred(ctx, p) != nil:
+	case !g.cfg.Broker.ReplicaAlive(p.Preferred) || g.cfg.Admin.ElectPreferred(ctx, access, t, p) != nil:
 		return errorf(codePreferredLeaderNotAvailable, "the preferred replica, on broker %d, is down or has not caught up", p.Preferred)
 	}
 	return nil

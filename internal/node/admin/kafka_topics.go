@@ -175,7 +175,7 @@ func (s *Service) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
 	return s.configCluster(plan.Factor).Describe(&t)
 }
 
-// CreatePlanned creates a topic that [Service.PlanTopic] has checked.
+// CreatePlanned creates a topic that [Service.PlanTopic] has checked. The metadata authorizes it.
 func (*Service) CreatePlanned(ctx context.Context, a *broker.Access, plan *TopicPlan) error {
 	return a.CreateTopic(ctx, plan.body)
 }

@@ -65,9 +65,14 @@ func (s *Service) transferLeader(ctx context.Context, a *broker.Access, m *wire.
 	return &wire.TransferLeaderReply{Term: leader.Term, Node: s.cfg.Peers.Name(leader.Leader)}, nil
 }
 
-// ElectPreferred makes the preferred replica the leader of a partition.
-func (s *Service) ElectPreferred(ctx context.Context, mp metadata.Partition) error {
+// ElectPreferred makes the preferred replica the leader of a partition. The caller has authorized that. Calls may share an Access while
+// nothing else uses it.
+func (s *Service) ElectPreferred(ctx context.Context, a *broker.Access, t *metadata.Topic, mp metadata.Partition) error {
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	return s.cfg.Router.TransferPartition(ctx, mp.Group(), cluster.NodeID(mp.Preferred))
+	err := s.cfg.Router.TransferPartition(ctx, mp.Group(), cluster.NodeID(mp.Preferred))
+	if err == nil {
+		a.Audit(nil, 0, "ElectLeader", metadata.TopicResource(t), "partition", mp.ID)
+	}
+	return err
 }

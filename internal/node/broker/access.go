@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -110,7 +111,9 @@ func (a *Access) Actor() metadata.Actor {
 }
 
 // Client returns the user as a coordinator authorizes it.
-func (a *Access) Client() store.Client { return a.c.coordinatorClient(a.user, a.bound.login.Created) }
+func (a *Access) Client() store.Client {
+	return store.NewClient(coordinator.User{ID: a.user, CreatedAt: a.bound.login.Created}, a.Address().Addr())
+}
 
 func (a *Access) caller() caller { return caller{a.c, a.Catalog, a.user} }
 
@@ -139,16 +142,6 @@ func (a *Access) MayTopic(action metadata.Action, t *metadata.Topic) bool {
 	return a.caller().mayTopic(action, t)
 }
 
-// OnCoordinator is onCoordinator.
-func (a *Access) OnCoordinator(op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {
-	return a.c.onCoordinator(a.user, op, r, run)
-}
-
-// ObserveDenial records the denial of a coordinator, if err is one.
-func (a *Access) ObserveDenial(err error, op acl.Operation, r acl.Resource) {
-	a.c.observeRefusal(a.user, err, op, r)
-}
-
 // Commit makes a change, and returns when all live nodes have applied it.
 func (a *Access) Commit(ctx context.Context, op wire.Operation, body []byte) (metadata.Result, error) {
 	b := a.c.b
@@ -166,16 +159,34 @@ func (a *Access) Commit(ctx context.Context, op wire.Operation, body []byte) (me
 // ReportPosition makes the connection's later requests wait until this node has applied a metadata entry.
 func (a *Access) ReportPosition(index uint64) { a.c.raise(index) }
 
-// Audit is auditor.change.
-func (a *Access) Audit(outcome error, index uint64, operation string, resource metadata.Resource, details ...any) {
-	a.c.audit.change(outcome, index, a.user, operation, resource, details...)
-}
-
-// LogRequest is logRequest.
+// LogRequest writes a committed request, with its fields, to the node's log and the audit log. Catalog must precede the change.
 func (a *Access) LogRequest(q wire.Request, res *metadata.Result) { a.caller().logRequest(q, res) }
 
 // LogChange writes a successful change of the metadata to the node's log.
 func (a *Access) LogChange(name string, details ...any) {
 	who := []any{"user", a.UserName(), "address", a.Address().String(), "command", name}
 	a.c.b.cfg.Logger.Info("metadata changed", append(who, details...)...)
+}
+
+// OnCoordinator runs a command that a coordinator authorizes. This node checks first, because it may have applied a deny that the
+// coordinator's node has not.
+func (a *Access) OnCoordinator(op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {
+	if err := a.Require(metadata.Action{Operation: op}, metadata.CoordinatedResource(r)); err != nil {
+		return nil, err
+	}
+	reply, err := run()
+	a.ObserveDenial(err, op, r)
+	return reply, err
+}
+
+// ObserveDenial records the denial of a coordinator, if err is one.
+func (a *Access) ObserveDenial(err error, op acl.Operation, r acl.Resource) {
+	if !errors.Is(err, wire.ErrUnauthorized) && !errors.Is(err, coordinator.ErrUnauthorized) {
+		return
+	}
+	check := metadata.Check{Action: metadata.Action{Operation: op}, Resource: metadata.CoordinatedResource(r)}
+	if d := a.c.b.cfg.Metadata.Catalog().Authorize(a.Subject(), check.Action, check.Resource); !d.Allowed() {
+		check.Decision = d // otherwise the rule on owners has denied it
+	}
+	a.c.observeDecision(a.user, check)
 }

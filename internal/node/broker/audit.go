@@ -93,29 +93,21 @@ func (a *auditor) firstAccess(user uint32, check metadata.Check) bool {
 	return true
 }
 
-// admin records a successful act of administration. details are pairs of a name and a value, as for [slog.Logger.Info], without secrets.
-func (a *auditor) admin(user uint32, operation string, resource metadata.Resource, details ...any) {
-	a.change(nil, 0, user, operation, resource, details...)
-}
-
-// change is admin for a proposed change with its outcome, and its index in the metadata log if it has one. A change with an unknown outcome
-// is recorded too: it may still take effect, and a client causes that outcome by disconnecting.
-func (a *auditor) change(outcome error, index uint64, user uint32, operation string, resource metadata.Resource, details ...any) {
-	if !a.wantsChange(outcome) {
+// Audit records an act of administration that has succeeded, with its index in the metadata log if it has one. An unknown outcome is
+// recorded too: the change may still take effect, and a client causes that outcome by disconnecting. details are pairs of a name and a
+// value, as for [slog.Logger.Info], without secrets.
+func (a *Access) Audit(outcome error, index uint64, operation string, resource metadata.Resource, details ...any) {
+	if !a.c.b.cfg.Audit.Wants(audit.Admin) || outcome != nil && !errors.Is(outcome, wire.ErrTransientNotCommitted) {
 		return
 	}
 	result := audit.Success
 	if outcome != nil {
 		result = audit.Unknown
 	}
-	a.record(audit.Event{
-		Kind: audit.Admin, User: a.c.b.userName(user), Operation: operation, Resource: resource.String(), Result: result,
+	a.c.audit.record(audit.Event{
+		Kind: audit.Admin, User: a.UserName(), Operation: operation, Resource: resource.String(), Result: result,
 		Index: index, Details: detailsJSON(slog.Group("", details...).Value),
 	})
-}
-
-func (a *auditor) wantsChange(outcome error) bool {
-	return a.c.b.cfg.Audit.Wants(audit.Admin) && (outcome == nil || errors.Is(outcome, wire.ErrTransientNotCommitted))
 }
 
 func resultOf(success bool) audit.Result {

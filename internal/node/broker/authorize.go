@@ -69,11 +69,6 @@ func (a caller) authorize(action metadata.Action, r metadata.Resource) error {
 	return nil
 }
 
-// cluster authorizes an action on the cluster.
-func (a caller) cluster(action metadata.Action) error {
-	return a.authorize(action, metadata.ClusterResource())
-}
-
 // topic resolves a topic and authorizes an action on it. A missing stream or topic is reported before a denial.
 func (a caller) topic(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
 	t, err := ResolveTopic(a.cat, stream, topic)

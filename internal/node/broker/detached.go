@@ -128,7 +128,7 @@ func (d *Detached) Get(q wire.Request, done func(wire.Reply, error)) (wire.Reply
 	return d.c.Get(q)
 }
 
-// read runs the part of a Get that may wait. That part must not use what belongs to the connection's goroutine.
+// read runs a command, or the part of one that may wait. It must not use what belongs to the connection's goroutine.
 func (d *Detached) read(run func() (wire.Reply, error)) (wire.Reply, error) {
 	if done := d.done; done != nil && d.start(func() { done(run()) }) {
 		return nil, ErrDetached

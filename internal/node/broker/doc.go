@@ -5,7 +5,9 @@
 //
 //   - Send and Change report their outcome to the gateway's Answer.
 //   - Poll returns a result that is borrowed until its Release.
-//   - Get, Login and Logout are plain calls.
+//   - Login and Logout are plain calls.
+//   - Get runs every other request by its row in the command table: see [Command]. Its handler gets an [Access] instead of the Conn.
+//     Package admin registers the commands of operators.
 //
 // # Invariants
 //
@@ -15,6 +17,7 @@
 //     and neither is held during a wait.
 //   - The sends of one connection to one partition are answered in request order, including rejections.
 //   - A request runs under the identity that is bound to its connection, whatever the client claims.
+//   - Every command of the table has an authorization rule.
 //   - Status 58 is returned only for a request that never entered a log.
 //   - A parked poll holds no goroutine, timer, memory budget or group member's turn.
 package broker

@@ -142,29 +142,6 @@ func (a *Access) AuthorizeProducerID() error {
 	return a.enforce(a.confirm(func() metadata.Check { return a.Catalog.CheckProducerID(a.Subject()) }))
 }
 
-// observeRefusal records the denial of a coordinator, if err is one.
-func (c *Conn) observeRefusal(user uint32, err error, op acl.Operation, r acl.Resource) {
-	if !errors.Is(err, wire.ErrUnauthorized) && !errors.Is(err, coordinator.ErrUnauthorized) {
-		return
-	}
-	check := metadata.Check{Action: metadata.Action{Operation: op}, Resource: metadata.CoordinatedResource(r)}
-	if d := c.b.cfg.Metadata.Catalog().Authorize(c.subject(user), check.Action, check.Resource); !d.Allowed() {
-		check.Decision = d // otherwise the rule on owners has denied it
-	}
-	c.observeDecision(user, check)
-}
-
-// onCoordinator runs a command that a coordinator authorizes. This node checks first, because it may have applied a deny that the
-// coordinator's node has not.
-func (c *Conn) onCoordinator(user uint32, op acl.Operation, r acl.Resource, run func() (wire.Reply, error)) (wire.Reply, error) {
-	if err := c.caller(user).authorize(metadata.Action{Operation: op}, metadata.CoordinatedResource(r)); err != nil {
-		return nil, err
-	}
-	reply, err := run()
-	c.observeRefusal(user, err, op, r)
-	return reply, err
-}
-
 func transactionResource(id string) acl.Resource { return metadata.TransactionResource(id).Resource }
 
 // ErrInvalidKafkaName refuses a name that no topic can have.

@@ -35,10 +35,6 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 	}
 }
 
-func (c *Conn) coordinatorClient(user uint32, createdAt uint64) store.Client {
-	return store.NewClient(coordinator.User{ID: user, CreatedAt: createdAt}, c.peer.Address.Addr())
-}
-
 func (a *Access) groupCaller() coordinator.Caller { return store.GroupCaller(a.Catalog, a.Client()) }
 
 // GroupCall is an operation on a coordinator's leader, which passes its result to reply.
@@ -65,7 +61,7 @@ func CallCoordinator[T any](ctx context.Context, a *Access, group string, call G
 	}
 	result, err = store.CallLeader(ctx, c, asUser)
 	if denial, ok := errors.AsType[*coordinator.Denial](err); ok {
-		a.c.observeRefusal(a.user, err, denial.Operation, denial.Resource)
+		a.ObserveDenial(err, denial.Operation, denial.Resource)
 	}
 	return result, err
 }

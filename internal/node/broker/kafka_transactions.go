@@ -43,7 +43,7 @@ func (p KafkaPartition) Producers(ctx context.Context) ([]store.ProducerState, e
 // Grant is [transaction.Service.Grant] for the user.
 func (a *Access) Grant(ctx context.Context, req txn.GrantRequest) (txn.Number, error) {
 	number, err := a.c.b.cfg.Transactions.Grant(ctx, a.Client(), req)
-	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(req.ID))
+	a.ObserveDenial(err, acl.Write, transactionResource(req.ID))
 	return number, err
 }
 
@@ -58,7 +58,7 @@ func (a *Access) GrantsFor(
 		}
 	}
 	grants, err := a.c.b.cfg.Transactions.GrantFor(ctx, a.Client(), id, producer, add, locals)
-	a.c.observeRefusal(a.user, err, acl.Write, transactionResource(id))
+	a.ObserveDenial(err, acl.Write, transactionResource(id))
 	return grants, err
 }
 

@@ -14,7 +14,7 @@ func (a *Access) QueueTopic(action metadata.Action, ref wire.QueueRef) (*metadat
 	if _, t := a.Catalog.Topic(ref.Stream, ref.Topic); (t == nil || !a.May(action, metadata.TopicResource(t))) && !a.SyncCatalog() {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	return caller{a.c, a.Catalog, a.user}.topic(action, ref.Stream, ref.Topic)
+	return a.RequireTopic(action, ref.Stream, ref.Topic)
 }
 
 // AuthorizeQueue checks an operation on a queue; see [metadata.Catalog.CheckQueue].
