@@ -86,7 +86,7 @@ const (
 	// CodeQuorum asks the metadata leader for a store.QuorumStatus as JSON, from cluster version 12.
 	CodeQuorum wire.Code = 9126
 
-	// The following carry transactions, from cluster version 11. Package route has their formats.
+	// The following carry transactions, from cluster version 11. Packages transaction and admin have their formats.
 
 	// CodeGrant asks a transaction's coordinator for a grant.
 	CodeGrant wire.Code = 9160
@@ -141,7 +141,7 @@ const (
 	CodeFindSegment  wire.Code = 9152
 	CodeCommitGiveUp wire.Code = 9153
 
-	// The following serve queues, from cluster version 11. Package route has their formats.
+	// The following serve queues, from cluster version 11. Package queue has their formats.
 
 	// CodeAcquire locks messages in the partitions that a node leads.
 	CodeAcquire wire.Code = 9180
@@ -162,7 +162,7 @@ const (
 	// CodeMirrorVerify has a primary compare records with the source.
 	CodeMirrorVerify wire.Code = 9194
 
-	// CodeMirrorCommit has a coordinator store the offsets that a mirror has copied. Package route has its format.
+	// CodeMirrorCommit has a coordinator store the offsets that a mirror has copied. Package mirror has its format.
 	CodeMirrorCommit wire.Code = 9195
 	// CodeHandOverGroup asks the metadata leader whether a group has left the source of a mirror.
 	CodeHandOverGroup wire.Code = 9196

@@ -120,7 +120,7 @@ var moveMutations = []struct {
 		"	c, rejected := r.ledConsumer(ctx, req, wire.Consumer{})\n	if true && rejected == nil {\n" +
 			"		le.PutUint64(req.Body, c.Part.Stats().NextOffset)\n	}\n"}},
 	{"TestForwardedSendIsStoredOnceAcrossMove", mutation{"forward a send without its request number", "node/route/send.go",
-		"	req.Wait, req.Position, req.Batch =", "	if true {\n		req.Request = 0\n	}\n	req.Wait, req.Position, req.Batch ="}},
+		"	req.Wait = wait", "	if true {\n		req.Request = 0\n	}\n	req.Wait = wait"}},
 	{"TestSizeLimitAcrossNodes", mutation{"ignore the sizes of partitions on other nodes", "node/store/retention.go",
 		"	if len(elsewhere) > 0 {\n", "	if false && len(elsewhere) > 0 {\n"}},
 	{"TestSizeLimitAcrossNodes", mutation{"take an unknown size for that of a local partition", "node/store/retention.go",
