@@ -16,6 +16,7 @@ import (
 func (c *conn) alterReassignments(access *broker.Access, req *kmsg.AlterPartitionAssignmentsRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.AlterPartitionAssignmentsResponse)
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange // true in version 0
+	access.SyncCatalog()                                                 // first, because a move is not authorized again when it is applied
 	if resp.ErrorCode, resp.ErrorMessage = describeError(authorizeCluster(access, metadata.ActionManageServers)); resp.ErrorCode != 0 {
 		return resp
 	}
@@ -23,7 +24,6 @@ func (c *conn) alterReassignments(access *broker.Access, req *kmsg.AlterPartitio
 		results := make([]kmsg.AlterPartitionAssignmentsResponseTopicPartition, len(t.Partitions))
 		resp.Topics = append(resp.Topics, kmsg.AlterPartitionAssignmentsResponseTopic{Topic: t.Topic, Partitions: results})
 	}
-	access.SyncCatalog()
 	refused := make([]map[uint32]error, len(req.Topics))
 	c.changeTopics(len(req.Topics), req.TimeoutMillis, func(ctx context.Context, i int) (err error) {
 		refused[i], err = c.reassign(ctx, access, &req.Topics[i], !req.AllowReplicationFactorChange)

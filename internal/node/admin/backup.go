@@ -35,6 +35,9 @@ func (s *Service) exportCatalog(ctx context.Context, a *broker.Access, _ *wire.E
 		return nil, wire.ErrTransientNotAccepted
 	}
 	a.Refresh()
+	if err := a.RequireBackup(); err != nil { // the sync may have brought a revocation
+		return nil, err
+	}
 	for t := range a.Catalog.Topics() { // a backup fails on a denied topic, even an empty one, and never skips it
 		if err := a.Require(metadata.ActionPoll, metadata.TopicResource(t)); err != nil {
 			return nil, err

@@ -96,8 +96,8 @@ func placementCommand[T any, Q interface {
 // changePlacement validates a change with a current catalog and this node's view of the others, and commits it.
 func (s *Service) changePlacement(ctx context.Context, a *broker.Access, q wire.Request) (wire.Reply, error) {
 	// An outdated catalog could permit a removal that loses a partition.
-	if !s.syncCatalogFor(ctx, a, q) {
-		return nil, wire.ErrTransientNotAccepted
+	if err := s.syncAndAuthorize(ctx, a, q); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
@@ -123,10 +123,19 @@ func (s *Service) commitPlacement(ctx context.Context, a *broker.Access, q wire.
 	return nil
 }
 
+// syncAndAuthorize requires manage_servers in the current catalog. A row's check may have used one that lacked a revocation, and these
+// changes are not authorized where they are applied.
+func (s *Service) syncAndAuthorize(ctx context.Context, a *broker.Access, q wire.Request) error {
+	if !s.syncCatalogFor(ctx, q) {
+		return wire.ErrTransientNotAccepted
+	}
+	a.Refresh()
+	return manageServers(a)
+}
+
 // syncCatalogFor makes the catalog current. Before a change that gives up replicas it also lets unreachable nodes reconnect: the catalog
 // is current as soon as the link to the metadata leader is back, when this node may still take all others for failed.
-func (s *Service) syncCatalogFor(ctx context.Context, a *broker.Access, q wire.Request) bool {
-	defer a.Refresh()
+func (s *Service) syncCatalogFor(ctx context.Context, q wire.Request) bool {
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
 	removal, _ := q.(*wire.RemoveNode)

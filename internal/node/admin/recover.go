@@ -24,8 +24,8 @@ const concurrentSurveys = 16
 var surveyCall = route.NodeCall[metadata.GroupRef, controller.Copy]{Code: cluster.CodeSurveyLog, Effect: command.Read}
 
 func (s *Service) recoverPartition(ctx context.Context, a *broker.Access, q *wire.RecoverPartition) (wire.Reply, error) {
-	if !s.syncCatalogFor(ctx, a, q) {
-		return nil, wire.ErrTransientNotAccepted
+	if err := s.syncAndAuthorize(ctx, a, q); err != nil {
+		return nil, err
 	}
 	ref, err := lostGroup(a, q.Stream, q.Topic, q.Partition)
 	if err != nil {

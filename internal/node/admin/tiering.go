@@ -108,10 +108,7 @@ func (s *Service) claimObjectStore(ctx context.Context, a *broker.Access, q *wir
 // giveUpObject catches up with the metadata leader, because the primary does not authorize it again. It needs no pin:
 // an object's name has the incarnation of its partition.
 func (s *Service) giveUpObject(ctx context.Context, a *broker.Access, q *wire.GiveUpObject) (wire.Reply, error) {
-	if !s.syncCatalogFor(ctx, a, q) {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	if err := a.RequireCluster(metadata.ActionManageServers); err != nil {
+	if err := s.syncAndAuthorize(ctx, a, q); err != nil {
 		return nil, err
 	}
 	t, err := a.RequireTopic(metadata.ActionDeleteTopic, q.Stream, q.Topic)
