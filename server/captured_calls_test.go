@@ -35,31 +35,38 @@ func TestCapturedCalls(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		r := startTour(f, tourLayout{entry: emptyMachine, primaries: 2, coordinators: 3})
 		r.visitAllCalls()
-		captured, err := os.ReadFile(capturedCalls)
-		r.must(err)
-		wildcards := strings.NewReplacer(`\?`, `.`, `\*`, `.*`, `#`, `[-\w.]+`)
-		for line := range strings.SplitSeq(string(captured), "\n") {
-			if line == "" || line[0] == '#' {
-				continue
-			}
+		wildcards := strings.NewReplacer(`\?`, `.`, `\*`, `.*`, `#`, `-?\d+`)
+		captured := r.matchesIn(capturedCalls, `(?m)^\w.*`)
+		for _, line := range captured {
 			got, pattern := r.capture.like(line), regexp.MustCompile("^"+wildcards.Replace(regexp.QuoteMeta(line))+"$")
 			if !slices.ContainsFunc(got, pattern.MatchString) {
-				t.Errorf("nothing matches\n%s\namong\n%.4000s", line, strings.Join(got, "\n"))
+				t.Errorf("nothing matches\n%s\namong\n%.3000s", line, strings.Join(got, "\n"))
 			}
 		}
-		source, err := os.ReadFile("../internal/node/cluster/request.go")
-		r.must(err)
-		codes := regexp.MustCompile(`(Code\w+) +wire\.Code = (\d+)`).FindAllStringSubmatch(string(source), -1)
-		if len(codes) == 0 {
-			t.Error("the codes of the calls have moved")
-		}
-		for _, code := range codes {
-			if subject := "call " + code[2] + " "; !bytes.Contains(captured, []byte("\n"+subject)) {
-				t.Errorf("%s needs a line in %s. The tour has made these calls:\n%.4000s",
-					code[1], capturedCalls, strings.Join(r.capture.like(subject), "\n"))
+		require := func(name, subject string) {
+			if !slices.ContainsFunc(captured, func(line string) bool { return subjectOf(line) == subject }) {
+				t.Errorf("%s needs a line in %s, and a step of the tour that causes it. Its calls so far:\n%.3000s",
+					name, capturedCalls, strings.Join(r.capture.like(subject), "\n"))
 			}
+		}
+		for _, constant := range r.matchesIn("../internal/node/cluster/request.go", `Code\w+ +wire\.Code = \d+`) {
+			if words := strings.Fields(constant); words[0] != "CodeQuery" {
+				require(words[0], "call "+words[3])
+			}
+		}
+		for i, kind := range r.matchesIn("../internal/node/route/query.go", `(?m)^\tQuery\w+`) {
+			require(strings.TrimSpace(kind), fmt.Sprint("query ", i+1))
 		}
 	})
+}
+
+func (r *tour) matchesIn(file, pattern string) []string {
+	text, err := os.ReadFile(file)
+	matches := regexp.MustCompile(pattern).FindAllString(string(text), -1)
+	if len(matches) == 0 {
+		r.t.Fatalf("nothing in %s matches %s: %v", file, pattern, err)
+	}
+	return matches
 }
 
 func (r *tour) visitAllCalls() {
@@ -122,6 +129,7 @@ func (r *tour) visitApplications() {
 	r.awaitCall(cluster.CodeLeases)
 }
 
+// visitStoreFaults loses an object, and then a node's access to the store.
 func (r *tour) visitStoreFaults() {
 	r.objects.Lose(r.objects.Names("/data/")[0])
 	r.must(errorOnly(r.admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
@@ -180,7 +188,7 @@ func (r *tour) misdirectCalls() {
 		if c.Group != 0 {
 			ask("misdirected", c.to%3+1, c.Request)
 		}
-		if len(c.Body) > 0 && code != cluster.CodeLeaders {
+		if len(c.Body) > 0 && code != cluster.CodeLeaders { // to which this body is a valid announcement
 			c.Body = []byte{0xff}
 			ask("malformed", c.to, c.Request)
 		}
@@ -190,7 +198,7 @@ func (r *tour) misdirectCalls() {
 // capture collects lines in the format of capturedCalls.
 type capture struct {
 	mu     sync.Mutex
-	lines  []string
+	lines  map[string][]string    // by subject
 	latest map[wire.Code]sentCall // that has succeeded
 }
 
@@ -203,21 +211,17 @@ type sentCall struct {
 func (c *capture) add(line string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lines = append(c.lines, line)
+	c.lines[subjectOf(line)] = append(c.lines[subjectOf(line)], line)
 }
 
-// like returns the distinct lines that begin with the same two words.
-func (c *capture) like(line string) (found []string) {
+// subjectOf returns the first two words of a line.
+func subjectOf(line string) string { return strings.Join(strings.SplitN(line, " ", 3)[:2], " ") }
+
+// like returns the distinct lines with the same subject.
+func (c *capture) like(line string) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	subject := strings.Join(strings.Fields(line)[:2], " ") + " "
-	for _, l := range c.lines {
-		if strings.HasPrefix(l, subject) {
-			found = append(found, l)
-		}
-	}
-	slices.Sort(found)
-	return slices.Compact(found)
+	return slices.Compact(slices.Sorted(slices.Values(c.lines[subjectOf(line)])))
 }
 
 func (c *capture) successes() map[wire.Code]sentCall {
@@ -265,9 +269,11 @@ func describeRequest(q *cluster.Request) string {
 	subject := fmt.Sprintf("call %d", q.Code)
 	if q.Operation != wire.OpNonReplicated {
 		subject = fmt.Sprintf("operation %d", q.Operation)
+	} else if q.Code == cluster.CodeQuery {
+		subject = fmt.Sprintf("query %d", q.Body[0])
 	}
 	return subject + namesOfSet(map[string]bool{
-		"large": q.Large, "wait=" + q.Wait.Round(100*time.Millisecond).String(): q.Wait > 0, "position": q.Position != 0, "pins": q.Pins != "",
+		"large": q.Large, "wait": q.Wait > 0, "position": q.Position != 0, "pins": q.Pins != "",
 		"metadata": q.Group == group.Metadata, "group": q.Group != 0 && q.Group != group.Metadata, "client": q.Client != wire.U128{},
 		"user": q.User != 0, "session": q.Session != 0, "number": q.Request != 0, "address": q.Address.IsValid(),
 		"partition": q.Stream|q.Topic|q.Partition != 0,

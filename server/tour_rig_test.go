@@ -27,7 +27,7 @@ const (
 	emptyMachine  = 4 // has no replica: machines 1 to 3 have them all
 	doomedMachine = 5 // joins late, and is killed
 
-	tourSessions = 16
+	tourSessions = 16 // the size of the session table
 )
 
 // tour sends every operator command to one node of a cluster, and records what happens.
@@ -55,7 +55,7 @@ func startTour(f *fleet, layout tourLayout) *tour {
 	r := &tour{
 		mirrorFixture: &mirrorFixture{fleet: f}, tourLayout: layout, ctx: f.t.Context(), objects: simstore.New(),
 		links: map[int]*simstore.Link{}, audits: map[int]*auditBuffer{}, succeeded: map[wire.Code]bool{},
-		capture: capture{latest: map[wire.Code]sentCall{}},
+		capture: capture{lines: map[string][]string{}, latest: map[wire.Code]sentCall{}},
 	}
 	f.option = func(i int) Option {
 		r.links[i], r.audits[i] = simstore.NewLink(r.objects), new(auditBuffer)
@@ -222,9 +222,9 @@ func (r *tour) record(user *raw, how string, q wire.Request, reply wire.Reply, v
 // refusalReason matches the ways in which a reply, as JSON, has the reason of a refusal.
 var refusalReason = regexp.MustCompile(`(?:"Refusal"|"(?:Code|Status|Aborted|Deleted)":(?:[1-9]\d*|false),"Reason"):("(?:\\.|[^"\\])+")`)
 
-// byChance matches the fields that differ between equal clusters: ages, random IDs, and IDs that are positions in a log.
+// byChance matches the fields that differ between equal clusters: ages, random IDs, and what depends on the elections in a log.
 const byChance = "Waiting|Age|PendingAge|OldestAgeMillis|OffsetSyncAgeMillis|LagMillis|LastCollection|SourceCluster|HolderID|ProducerID|" +
-	"Number|Term"
+	"Number|Term|Entries|RemoteBytes"
 
 // virtualTimestamp matches the first hours of virtual time.
 var virtualTimestamp = regexp.MustCompile(`\b9466\d{8,}`)

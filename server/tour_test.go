@@ -289,7 +289,7 @@ func (r *tour) visitTiers() {
 	r.awaitTier("tiered", 0, 1)
 	r.ask(&wire.GetTieredTopics{}, new(wire.TieredTopics))
 	r.ask(&wire.GetTieredTopic{Stream: s, Topic: t}, new(wire.TieredTopic))
-	r.ask(&wire.VerifyTier{Stream: s, Topic: t}, new(wire.VerifiedTier))
+	r.ask(&wire.VerifyTier{Stream: s, Topic: t}, new(wire.VerifiedTier), "Bytes")
 	r.ask(&wire.GetObjectStore{CountUnreferenced: true}, new(wire.ObjectStore))
 	r.ask(&wire.ClaimObjectStore{}, new(wire.ClaimedObjectStore))
 
