@@ -189,7 +189,7 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 			if copies() != 3*joinPartitions {
 				t.Fatal("a copy was deleted before the repair")
 			}
-			for _, m := range f.running[1].router.CollectMoves(t.Context()) {
+			for _, m := range f.running[1].admin.CollectMoves(t.Context()) {
 				if m.Step == "await repair" {
 					return true
 				}

@@ -147,7 +147,7 @@ func (s *Service) importObjects(ctx context.Context, a *broker.Access, q *wire.I
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	err = s.cfg.Router.ImportObjects(ctx, t, mp, q.Objects)
+	err = s.cfg.Keeper.ImportObjects(ctx, t, mp, q.Objects)
 	a.Audit(err, 0, "ImportObjects", metadata.TopicResource(t), "partition", mp.ID)
 	return nil, err
 }

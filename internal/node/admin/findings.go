@@ -110,7 +110,7 @@ func (s *Service) coordinatorFindings(ctx context.Context) (found []finding) {
 
 // mayHaveCoordinatorLog reports whether a voter has a log of the coordinator, or does not answer and has not been declared dead.
 func (s *Service) mayHaveCoordinatorLog(ctx context.Context, mp metadata.Partition) bool {
-	logs, table := s.cfg.Router.Coordinator(mp).FindLogs(ctx), s.cfg.Metadata.Catalog().NodeTable()
+	logs, table := s.findLogs(ctx, mp), s.cfg.Metadata.Catalog().NodeTable()
 	return slices.ContainsFunc(mp.Members, func(id uint8) bool {
 		has, answered := logs[id]
 		n := table.Node(id)

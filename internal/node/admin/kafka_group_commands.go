@@ -11,6 +11,7 @@ import (
 )
 
 func (s *Service) registerKafkaGroups() {
+	logBoundsCall.Handle(s.cfg.Router, s.serveLogBounds)
 	refuse := broker.RefuseWith(func(r *wire.KafkaGroupChange, why wire.Refusal) { r.Status, r.Reason = why.Code, why.Reason })
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.getKafkaGroup), Authorize: broker.ByHandler, Timeout: store.CommitWait},

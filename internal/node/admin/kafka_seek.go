@@ -9,6 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -221,10 +223,7 @@ func (s *Service) resolveSeek(ctx context.Context, q *wire.SeekKafkaGroup, steps
 			}
 			ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 			defer cancel()
-			bounds[i], err = s.cfg.Router.LogBounds(ctx, steps[i].topic, steps[i].partition, timestamp)
-			if errors.Is(err, wire.ErrTransientNotCommitted) { // nothing has been written; a retry continues a search by time
-				return wire.ErrTransientNotAccepted
-			}
+			bounds[i], err = logBoundsCall.Call(ctx, s.partition(steps[i].topic, steps[i].partition), timestamp)
 			return err
 		})
 	}
@@ -262,4 +261,17 @@ func (s *seekStep) resolve(q *wire.SeekKafkaGroup, b store.LogBounds) error {
 	s.Offset = min(max(target, b.Start), b.End)
 	s.Clamped = s.Offset != target
 	return nil
+}
+
+// logBoundsCall takes a timestamp. A retry continues a search by time.
+var logBoundsCall = route.PrimaryCall[int64, store.LogBounds]{
+	Code: cluster.CodeLogBounds, Effect: command.Read, Request: route.Fixed[int64], Reply: route.Fixed[store.LogBounds],
+}
+
+func (s *Service) serveLogBounds(ctx context.Context, part *store.Partition, timestamp int64) (store.LogBounds, error) {
+	t, _, exists := part.Key.Find(s.cfg.Store.Catalog())
+	if !exists {
+		return store.LogBounds{}, wire.ErrResourceNotFound
+	}
+	return part.LogBounds(ctx, t, timestamp)
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -18,6 +20,7 @@ import (
 // Iggy's clients and the HTTP API manage topics by their Kafka names with these commands, under the permissions of Kafka's admin API.
 
 func (s *Service) registerKafkaTopics() {
+	deleteRecordsCall.Handle(s.cfg.Router, s.serveDeleteRecords)
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
 	}, broker.Command{
@@ -179,9 +182,11 @@ func (s *Service) deleteRecords(ctx context.Context, a *broker.Access, q *wire.D
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	start, err := s.cfg.Router.DeleteRecords(ctx, s.partition(t, mp), int64(q.Before)) // wire.EndOffset becomes store.LatestOffset
+	start, err := deleteRecordsCall.Call(ctx, s.partition(t, mp), int64(q.Before)) // wire.EndOffset becomes store.LatestOffset
 	auditDeletedRecords(a, err, t, q.Partition, int64(q.Before), start)
 	switch {
+	case errors.Is(err, wire.ErrInvalidCommand):
+		return nil, wire.ErrFeatureUnavailable // the primary runs an older release
 	case errors.Is(err, wire.ErrInvalidOffset):
 		return nil, command.Refusef(wire.ErrInvalidOffset, "the offset is beyond the end of the partition")
 	case err != nil:
@@ -216,3 +221,19 @@ func auditDeletedRecords(a *broker.Access, outcome error, t *metadata.Topic, par
 
 // kafkaUUID formats an ID as Kafka's tools do.
 func kafkaUUID(id [16]byte) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
+
+var deleteRecordsCall = route.PrimaryCall[int64, uint64]{
+	Code: cluster.CodeDeleteRecords, Request: route.Fixed[int64], Reply: route.Fixed[uint64], Bare: true, Forwarded: true,
+	EffectOf: func(offset int64) command.Effect {
+		return command.EffectOf(&wire.DeleteRecords{Before: uint64(offset)})
+	},
+}
+
+func (s *Service) serveDeleteRecords(ctx context.Context, part *store.Partition, offset int64) (start uint64, _ error) {
+	t, _, exists := part.Key.Find(s.cfg.Store.Catalog())
+	if !exists {
+		return 0, wire.ErrPartitionNotFound
+	}
+	start, err := part.DeleteRecords(ctx, t, offset)
+	return start, route.ErrorOf(wire.StatusOf(err))
+}

@@ -30,7 +30,7 @@ func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
-	s.cfg.Router.MeasureKafkaOffsets(ctx, g.Offsets)
+	s.measureKafkaOffsets(ctx, g.Offsets)
 	g.Lag = totalLag(g.Offsets)
 	return &wire.KafkaGroups{Groups: []wire.KafkaGroupDetails{g}}, nil
 }

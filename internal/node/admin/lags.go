@@ -14,6 +14,9 @@ import (
 )
 
 func (s *Service) registerLags() {
+	lagsQuery.Handle(s.cfg.Router, runLags)
+	kafkaLagQuery.Handle(s.cfg.Router, runKafkaLag)
+	holdersQuery.Handle(s.cfg.Router, runHolders)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.lags), Authorize: broker.ByHandler},
 		broker.Command{Run: broker.Handle(s.holders), Authorize: broker.ByHandler},
@@ -25,7 +28,7 @@ func (s *Service) lags(ctx context.Context, a *broker.Access, m *wire.GetLags) (
 	if err != nil {
 		return nil, err
 	}
-	lags, err := s.cfg.Router.Lags(ctx, t, m)
+	lags, err := s.topicLags(ctx, t, m)
 	if err != nil {
 		return nil, err
 	}
@@ -42,11 +45,7 @@ func (s *Service) holders(ctx context.Context, a *broker.Access, m *wire.GetHold
 	if err != nil {
 		return nil, err
 	}
-	holders, err := s.cfg.Router.Holders(ctx, t)
-	if err != nil {
-		return nil, err
-	}
-	return holders, nil
+	return s.findHolders(ctx, t)
 }
 
 // Lag is how far a consumer group is behind.

@@ -10,7 +10,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/controller"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -20,6 +19,8 @@ import (
 const reconnectWait = 2 * time.Second
 
 func (s *Service) registerPlacement() {
+	movesCall.Handle(s.cfg.Router, s.serveMoves)
+	hasLogCall.Handle(s.cfg.Router, s.serveHasLog)
 	surveyCall.Handle(s.cfg.Router, s.cfg.Store.SurveyLog)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.getPlacement), Authorize: readServers},
@@ -35,9 +36,9 @@ func (s *Service) getPlacement(ctx context.Context, a *broker.Access, _ *wire.Ge
 	v := placementView{cat, s.cfg.Peers}
 	out := &wire.Placement{Nodes: v.nodes(), UnderReplicated: s.underReplicated(v.cat)}
 	moving, now := v.moving(), s.cfg.Clock.Now()
-	var progress map[group.ID]route.MoveReport
+	var progress map[group.ID]MoveReport
 	if len(moving) > 0 {
-		progress = s.cfg.Router.CollectMoves(ctx)
+		progress = s.CollectMoves(ctx)
 	}
 	if v.draining() {
 		view := v.liveness()
@@ -60,10 +61,10 @@ func (s *Service) getPlacement(ctx context.Context, a *broker.Access, _ *wire.Ge
 
 // MoveProgress asks the leaders of the moving groups for their progress.
 func (s *Service) MoveProgress(ctx context.Context) map[group.ID]controller.Progress {
-	return progressOf(s.cfg.Metadata.Catalog(), s.cfg.Router.CollectMoves(ctx), s.cfg.Clock.Now())
+	return progressOf(s.cfg.Metadata.Catalog(), s.CollectMoves(ctx), s.cfg.Clock.Now())
 }
 
-func progressOf(cat *metadata.Catalog, reports map[group.ID]route.MoveReport, now uint64) map[group.ID]controller.Progress {
+func progressOf(cat *metadata.Catalog, reports map[group.ID]MoveReport, now uint64) map[group.ID]controller.Progress {
 	stalled := make(map[group.ID]bool, len(reports))
 	for id, r := range reports {
 		stalled[id] = r.Stalled
@@ -239,7 +240,7 @@ func (s *Service) planCoordinatorDiscard(
 	if !c.Leaderless(ctx) {
 		return none, &wire.Refusal{Reason: "the coordinator has a leader, or may have one"}
 	}
-	return controller.DiscardCoordinator(a.Catalog, view, coordinators[id], c.FindLogs(ctx))
+	return controller.DiscardCoordinator(a.Catalog, view, coordinators[id], s.findLogs(ctx, coordinators[id]))
 }
 
 // PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.

@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/controller"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -102,7 +101,7 @@ func (v placementView) moving() (refs []metadata.GroupRef) {
 }
 
 // describeMove combines a group's assignment with its leader's report. It leaves out the names of the stream and the topic.
-func (v placementView) describeMove(ref metadata.GroupRef, reports map[group.ID]route.MoveReport, now uint64) wire.Move {
+func (v placementView) describeMove(ref metadata.GroupRef, reports map[group.ID]MoveReport, now uint64) wire.Move {
 	p, _ := v.cat.Lookup(ref)
 	m := wire.Move{Kind: "coordinator", Partition: ref.Partition, From: v.names(p.Holders(), p.Target()), To: v.names(p.Target(), p.Members)}
 	switch {

@@ -39,7 +39,11 @@ func (s *Service) getTieredTopic(ctx context.Context, a *broker.Access, q *wire.
 
 // describeTiers asks the primaries of the topics' partitions.
 func (s *Service) describeTiers(ctx context.Context, a *broker.Access, topics ...*metadata.Topic) []wire.TieredTopic {
-	statuses := s.cfg.Router.TierStatus(ctx, topics...)
+	var keys []store.Key
+	for _, t := range topics {
+		keys = append(keys, store.KeysOf(t)...)
+	}
+	statuses := s.cfg.Keeper.PartitionStatuses(ctx, keys...)
 	if !a.May(metadata.ActionReadServers, metadata.ClusterResource()) {
 		for _, status := range statuses {
 			if status != nil && status.Error != "" {

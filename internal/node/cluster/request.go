@@ -15,7 +15,7 @@ import (
 var le = binary.LittleEndian
 
 // Codes of what only nodes ask of each other; they travel with
-// wire.OpNonReplicated.
+// wire.OpNonReplicated. The format of each is in its declaration, beside the feature that uses it.
 const (
 	// CodeCommitted asks the leader of a group for the index that is committed
 	// there: commit of the reply.
@@ -58,7 +58,7 @@ const (
 	// CodeCoordinatorLog asks whether a node's replica of a coordinator has a usable log, u8. It exists from cluster version 11.
 	CodeCoordinatorLog wire.Code = 9125
 
-	// The following serve nodes that have no replica, from cluster version 10. Package route has their formats.
+	// The following serve nodes that have no replica, from cluster version 10.
 
 	// CodeLeaders tells which groups a node has begun or ceased to lead.
 	CodeLeaders wire.Code = 9130
@@ -117,7 +117,7 @@ const (
 	// CodeScrub asks a node for the state of its scrub, and may begin a pass.
 	CodeScrub wire.Code = 9174
 
-	// The following serve tiered storage, from cluster version 11. Package tier/keeper has their formats.
+	// The following serve tiered storage, from cluster version 11.
 
 	// CodeCheckStore has a node read a marker in its object store.
 	CodeCheckStore wire.Code = 9176
@@ -141,7 +141,7 @@ const (
 	CodeFindSegment  wire.Code = 9152
 	CodeCommitGiveUp wire.Code = 9153
 
-	// The following serve queues, from cluster version 11. Package queue has their formats.
+	// The following serve queues, from cluster version 11.
 
 	// CodeAcquire locks messages in the partitions that a node leads.
 	CodeAcquire wire.Code = 9180
@@ -150,7 +150,7 @@ const (
 	// CodeWatchQueue is answered when a queue may have messages on a node.
 	CodeWatchQueue wire.Code = 9182
 
-	// The following serve mirrors, from cluster version 11. Package mirror has their formats.
+	// The following serve mirrors, from cluster version 11.
 
 	// CodeCheckSource has a node read a profile and log in to the source.
 	CodeCheckSource wire.Code = 9190
@@ -162,7 +162,7 @@ const (
 	// CodeMirrorVerify has a primary compare records with the source.
 	CodeMirrorVerify wire.Code = 9194
 
-	// CodeMirrorCommit has a coordinator store the offsets that a mirror has copied. Package mirror has its format.
+	// CodeMirrorCommit has a coordinator store the offsets that a mirror has copied.
 	CodeMirrorCommit wire.Code = 9195
 	// CodeHandOverGroup asks the metadata leader whether a group has left the source of a mirror.
 	CodeHandOverGroup wire.Code = 9196

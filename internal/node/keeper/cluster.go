@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -59,6 +60,6 @@ func (v clusterView) partitions(ctx context.Context) (map[group.ID]partition, ui
 func (v clusterView) inventory(ctx context.Context, p partition) (inventory, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*store.CommitWait)
 	defer cancel()
-	reply, err := v.Router.TierInventory(ctx, p.topic, p.Partition)
+	reply, err := inventoryQuery.One(ctx, v.Router, store.KeyOf(p.topic, p.Partition), route.None{})
 	return inventory{p, reply.Floor, reply.Objects}, err
 }

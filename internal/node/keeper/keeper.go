@@ -94,6 +94,7 @@ func New(cfg Config) *Keeper {
 	replaceCall.Handle(cfg.Router, k.serveReplace)
 	findSegmentCall.Handle(cfg.Router, k.serveFindSegment)
 	giveUpCall.Handle(cfg.Router, k.serveGiveUp)
+	handleQueries(cfg.Router)
 	k.relay = newRelay(k)
 	return k
 }

@@ -3,10 +3,10 @@ package keeper
 import (
 	"context"
 	"encoding/base64"
-	"maps"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/node/queue"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -27,7 +27,13 @@ func samplePositions(ctx context.Context, cfg *Config, cat *metadata.Catalog, pr
 	}
 	s := sample{current: tier.Positions{}, previous: previous}
 	for batch := range slices.Chunk(keys, positionBatch) {
-		maps.Copy(s.current, cfg.Router.TierPositions(ctx, batch))
+		items := positionQuery.Items(batch, route.None{})
+		positionQuery.Report(ctx, cfg.Router, items)
+		for _, it := range items {
+			if it.Out != nil {
+				s.current[it.Key.GroupID()] = it.Out
+			}
+		}
 	}
 	s.addKafkaOffsets(cfg.Router.SampleKafkaOffsets(ctx))
 	for _, t := range topics {

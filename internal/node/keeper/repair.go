@@ -124,7 +124,7 @@ func (k *Keeper) repairPartition(ctx context.Context, c *collector, p partition)
 }
 
 func (k *Keeper) localStart(ctx context.Context, p partition) (uint64, error) {
-	status := k.cfg.Router.PartitionTierStatus(ctx, store.KeyOf(p.topic, p.Partition))
+	status := k.PartitionStatuses(ctx, store.KeyOf(p.topic, p.Partition))[0]
 	if status == nil {
 		return 0, wire.ErrTransientNotAccepted
 	}

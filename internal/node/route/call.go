@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/group"
@@ -70,15 +69,12 @@ type callFunc[In, Out any] func(ctx context.Context, g Group, in In) (Out, error
 type admitFunc func(context.Context, *cluster.Request) (Group, *cluster.Reply)
 
 func (d *Declaration[In, Out]) handle(r *Router, admit admitFunc, run callFunc[In, Out]) {
-	if r.handlers[d.Code] != nil {
-		panic(fmt.Sprintf("route: code %d has two handlers", d.Code))
-	}
 	limit := d.Limit
 	if d.isJSON() {
 		limit = cmp.Or(limit, jsonLimit)
 	}
 	r.calls[d.Code] = run
-	r.handlers[d.Code] = func(ctx context.Context, req *cluster.Request) *cluster.Reply {
+	r.Handle(d.Code, func(ctx context.Context, req *cluster.Request) *cluster.Reply {
 		in, err := d.Request.decode(req.Body, req)
 		if err != nil {
 			return invalidRequest()
@@ -101,7 +97,7 @@ func (d *Declaration[In, Out]) handle(r *Router, admit admitFunc, run callFunc[I
 			return d.encodeError(g, err)
 		}
 		return reply
-	}
+	})
 }
 
 // encodeError sends no reason with status 58, whose payload is a hint.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -195,3 +196,6 @@ func optionalReply[T any, P interface {
 		*reply = m
 	}
 }
+
+// GroupInHeader is the request Codec of a NodeCall for one replica of a group.
+func GroupInHeader(c *Coder, id *group.ID) { InHeader(c, &c.Header.Group, id) }

@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -21,9 +22,11 @@ func (r *Router) Commit(ctx context.Context, cmd *metadata.Command) (res metadat
 	req.Address, req.Pins = r.forwardedAddress(cmd.Address), metadata.PinsOf(ctx)
 	reply, code := r.retry(ctx, call{
 		group: r.cfg.Store.Metadata(), need: Leader, request: req,
-		local: func() bool {
-			res = r.commitLocally(ctx, cmd)
-			return !store.NotAdmitted(res.Err)
+		serve: func() wire.ErrorCode {
+			if res = r.commitLocally(ctx, cmd); store.NotAdmitted(res.Err) {
+				return wire.ErrTransientNotAccepted
+			}
+			return 0 // any other outcome is in res
 		},
 	})
 	if code == 0 && reply != nil {
@@ -170,4 +173,29 @@ func decodeResult(reply *cluster.Reply) (metadata.Result, wire.ErrorCode) {
 		res.Err = &metadata.EvictionError{Reason: wire.EvictionReason(code)}
 	}
 	return res, 0
+}
+
+var appliedCall = NodeCall[uint64, None]{
+	Code: cluster.CodeApplied, Effect: command.Read, Reply: Empty, Bare: true,
+	Request: func(c *Coder, index *uint64) {
+		if InHeader(c, &c.Header.Position, index); c.Decoding() {
+			c.Header.Position = 0 // serveApplied decides whether to wait
+		}
+	},
+}
+
+// AwaitAppliedEverywhere waits until all live nodes have applied the metadata up to index. Otherwise a client that was told of a change
+// could miss a new topic on another node, or keep a revoked permission there. A node that takes longer than store.SyncWait is skipped.
+func (r *Router) AwaitAppliedEverywhere(ctx context.Context, index uint64) {
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	defer cancel()
+	appliedCall.All(ctx, r, index)
+}
+
+// serveApplied fails at once on a node that needs an upgrade or disk space: every change in the cluster would wait for it in vain.
+func (r *Router) serveApplied(ctx context.Context, index uint64) (None, error) {
+	if meta := r.cfg.Store.Metadata(); meta.Frozen() || meta.DiskFull() || !meta.AwaitApplied(ctx, index) {
+		return None{}, wire.ErrTransientNotAccepted
+	}
+	return None{}, nil
 }

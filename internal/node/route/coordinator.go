@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -85,14 +84,6 @@ func (c *Coordinator) placement() (metadata.Partition, bool) {
 	return c.r.cfg.Store.Catalog().Lookup(c.ref)
 }
 
-func (r *Router) handleCoordinatorCalls() {
-	hasLogCall.Handle(r, r.serveHasLog)
-	groupCommandCall.Handle(r, serveGroupCommand)
-	groupCountCall.Handle(r, r.serveGroupCount)
-	kafkaOffsetsCall.Handle(r, r.serveKafkaOffsets)
-	restoreOffsetCall.Handle(r, serveRestoreOffset)
-}
-
 // Leaderless reports whether the coordinator has had no leader for as long as an election may take. It is false if ctx ends first.
 func (c *Coordinator) Leaderless(ctx context.Context) bool {
 	waiting, cancel := context.WithTimeout(ctx, store.StartWait)
@@ -102,48 +93,10 @@ func (c *Coordinator) Leaderless(ctx context.Context) bool {
 	return timedOut && c.r.Resolve(c, ReadyLeader, new(Cursor)).Kind != Local
 }
 
-// groupInHeader is the request of a NodeCall for one replica of a group.
-func groupInHeader(c *Coder, id *group.ID) { InHeader(c, &c.Header.Group, id) }
-
-var hasLogCall = NodeCall[group.ID, bool]{
-	Code: cluster.CodeCoordinatorLog, Effect: command.Read, Request: groupInHeader, Reply: Fixed[bool],
-}
-
-// FindLogs returns [store.Replica.HasLog] by replica ID. It omits the nodes that do not answer or do not know yet.
-func (c *Coordinator) FindLogs(ctx context.Context) map[uint8]bool {
-	ctx, cancel := context.WithTimeout(ctx, queryRound)
-	defer cancel()
-	mp, _ := c.placement()
-	peers, holders, logs := c.r.cfg.Peers, mp.Holders(), map[uint8]bool{}
-	for i, node := range cluster.NodeIDs(holders) {
-		if node != peers.Self() && !peers.Alive(node) {
-			continue
-		}
-		if has, err := hasLogCall.Call(ctx, c.r, node, c.GroupID()); err == nil {
-			logs[holders[i]] = has
-		}
-	}
-	return logs
-}
-
-func (r *Router) serveHasLog(_ context.Context, id group.ID) (bool, error) {
-	c, ok := r.find(id).(*Coordinator)
-	if !ok {
-		return false, wire.ErrResourceNotFound
-	}
-	mp, _ := c.placement()
-	if local := r.cfg.Store.Coordinator(mp); local != nil {
-		if has, known := local.HasLog(); known {
-			return has, nil
-		}
-	}
-	return false, wire.ErrTransientNotAccepted
-}
-
 // servedCoordinator returns the local replica of the coordinator that a request addresses, and otherwise the rejection.
 func (r *Router) servedCoordinator(ctx context.Context, req *cluster.Request) (*store.Coordinator, *cluster.Reply) {
-	if !r.cfg.Store.AwaitMetadata(ctx, req.Position) {
-		return nil, cluster.Refusal(cluster.Hint{})
+	if rejected := r.rejectIfStale(ctx, req); rejected != nil {
+		return nil, rejected
 	}
 	c, ok := r.find(req.Group).(*Coordinator)
 	if !ok {

@@ -26,7 +26,7 @@ type flushRequest struct {
 var flushCall = NodeCall[flushRequest, None]{
 	Code: cluster.CodeFlush, Effect: command.Read, Reply: Empty, Bare: true,
 	Request: func(c *Coder, q *flushRequest) {
-		InHeader(c, &c.Header.Group, &q.group)
+		GroupInHeader(c, &q.group)
 		c.Fixed(&q.index)
 	},
 }

@@ -45,7 +45,7 @@ func serveGroupCommand(ctx context.Context, c *store.Coordinator, q groupCommand
 }
 
 var groupCountCall = NodeCall[group.ID, uint32]{
-	Code: cluster.CodeKafkaGroupCount, Effect: command.Read, Request: groupInHeader, Reply: Fixed[uint32],
+	Code: cluster.CodeKafkaGroupCount, Effect: command.Read, Request: GroupInHeader, Reply: Fixed[uint32],
 }
 
 // KafkaGroupCount returns the number of Kafka groups. As in [Router.AwaitStats], the last known count stands for a coordinator of which no

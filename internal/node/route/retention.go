@@ -14,9 +14,6 @@ import (
 var (
 	cutQuery            = Query[None, None]{Kind: QueryCut, Effect: command.Read, Request: Empty, Reply: Empty}
 	checkRetentionQuery = Query[None, None]{Kind: QueryCheckRetention, Effect: command.Read, Request: Empty, Reply: Empty}
-	holdersQuery        = Query[uint64, *wire.Holders]{
-		Kind: QueryHolders, Effect: command.Read, Request: Fixed[uint64], Reply: Message[wire.Holders],
-	}
 	// sizesQuery returns only what size limits need to know.
 	sizesQuery = Query[None, []segment.Info]{
 		Kind: QuerySizes, Effect: command.Read, Request: Empty,
@@ -40,9 +37,6 @@ func handleRetentionQueries(r *Router) {
 	checkRetentionQuery.Handle(r, func(_ context.Context, j *Job, _ None) (None, error) {
 		j.Part.CheckRetention()
 		return None{}, nil
-	})
-	holdersQuery.Handle(r, func(_ context.Context, j *Job, excess uint64) (*wire.Holders, error) {
-		return &wire.Holders{Holders: j.Part.Holders(j.Topic, excess)}, nil
 	})
 	sizesQuery.Handle(r, func(_ context.Context, j *Job, _ None) ([]segment.Info, error) { return j.Part.Sizes(j.Topic), nil })
 	sealedEndQuery.Handle(r, func(ctx context.Context, j *Job, segments uint32) (metadata.SealedEnd, error) {
@@ -75,28 +69,13 @@ func (r *Router) AwaitCut(ctx context.Context, op wire.Operation, body []byte, i
 	return wire.ErrTransientNotCommitted
 }
 
-// Holders returns the consumers that keep retention from deleting messages of a topic. It fails if a partition cannot be reached.
-func (r *Router) Holders(ctx context.Context, t *metadata.Topic) (*wire.Holders, error) {
-	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
-	defer cancel()
-	keys := store.KeysOf(t)
-	sizes, items := sizesQuery.Items(keys, None{}), holdersQuery.Items(keys, 0)
-	if err := sizesQuery.Run(ctx, r, sizes); err != nil {
+// Excess is [store.Store.Excess] with the sizes of all partitions of a topic. It fails if one cannot be reached.
+func (r *Router) Excess(ctx context.Context, t *metadata.Topic) ([]uint64, error) {
+	items := sizesQuery.Items(store.KeysOf(t), None{})
+	if err := sizesQuery.Run(ctx, r, items); err != nil {
 		return nil, err
 	}
-	for i, excess := range r.cfg.Store.Excess(t, sizesOf(sizes)) {
-		items[i].In = excess
-	}
-	if err := holdersQuery.Run(ctx, r, items); err != nil {
-		return nil, err
-	}
-	all := new(wire.Holders)
-	for _, it := range items {
-		if it.Status == 0 {
-			all.Holders = append(all.Holders, it.Out.Holders...)
-		}
-	}
-	return all, nil
+	return r.cfg.Store.Excess(t, sizesOf(items)), nil
 }
 
 func sizesOf(items []Item[None, []segment.Info]) [][]segment.Info {

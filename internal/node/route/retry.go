@@ -17,9 +17,7 @@ type call struct {
 	need    Need
 	request *cluster.Request // for a remote leader
 	effect  command.Effect   // the router has no deduplication of its own, so it treats command.Deduplicated as command.Once
-	// local makes an attempt on this node, and returns false if that was not admitted. Any other result is final, and the caller keeps it.
-	local func() bool
-	// serve is an alternative to local, whose status is treated like that of another node. Without either, the caller serves the request
+	// serve makes an attempt on this node, whose status is treated like that of another. If it is nil, the caller serves the request
 	// afterwards.
 	serve func() wire.ErrorCode
 	// satisfied, if set, ends the call when its goal has been reached otherwise.
@@ -32,16 +30,6 @@ type call struct {
 // may close its sending side and still read the replies.
 func (c *call) abandoned(ctx context.Context, first bool) bool {
 	return c.effect != command.Read && (!first || c.request.Client.IsZero()) && command.Abandoned(ctx)
-}
-
-func (c *call) attemptLocal() wire.ErrorCode {
-	switch {
-	case c.serve != nil:
-		return c.serve()
-	case c.local == nil || c.local():
-		return 0
-	}
-	return wire.ErrTransientNotAccepted
 }
 
 // retry makes attempts until a node serves the call, and repeats one of unknown outcome only if the call's effect allows that. The reply is
@@ -67,7 +55,10 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 		case Gone:
 			return nil, wire.ErrResourceNotFound
 		case Local:
-			if code := c.attemptLocal(); final(code) {
+			if c.serve == nil {
+				return nil, 0
+			}
+			if code := c.serve(); final(code) {
 				return nil, code
 			}
 			if c.group.Sole() && !c.patient {
@@ -144,7 +135,20 @@ func statusOf(reply *cluster.Reply, err error) wire.ErrorCode {
 // forward sends a request of the data path to a partition's primary, and waits for one for at most the hold time. With neither a reply
 // nor an error, this node is the primary. The peer link may still read the request's body after an error.
 func (r *Router) forward(ctx context.Context, part *Partition, effect command.Effect, req *cluster.Request) (*cluster.Reply, error) {
-	return r.holdFor(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, effect: effect})
+	if !r.Hold(len(req.Body)) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	defer r.Release(len(req.Body))
+	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
+	defer cancel()
+	reply, code := r.retry(ctx, call{group: part, need: ReadyLeader, request: req, counted: true, effect: effect})
+	switch {
+	case code == 0:
+		return reply, nil
+	case reply != nil && reply.Commit != 0 && req.Operation.Partition() && code != wire.ErrTransientNotAccepted:
+		return nil, &finalRefusal{code, reply.Commit}
+	}
+	return nil, peerError(code)
 }
 
 // hasDestination reports whether an attempt to reach a partition's primary could succeed.
@@ -160,22 +164,4 @@ func (r *Router) AwaitDestination(ctx context.Context, part *Partition) bool {
 		}
 	}
 	return true
-}
-
-func (r *Router) holdFor(ctx context.Context, c call) (*cluster.Reply, error) {
-	req := c.request
-	if !r.Hold(len(req.Body)) {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	defer r.Release(len(req.Body))
-	ctx, cancel := context.WithTimeout(ctx, r.cfg.Hold)
-	defer cancel()
-	reply, code := r.retry(ctx, c)
-	switch {
-	case code == 0:
-		return reply, nil
-	case reply != nil && reply.Commit != 0 && req.Operation.Partition() && code != wire.ErrTransientNotAccepted:
-		return nil, &finalRefusal{code, reply.Commit}
-	}
-	return nil, peerError(code)
 }

@@ -60,7 +60,12 @@ func TestRetry(t *testing.T) {
 				began := time.Now()
 				c := call{group: &changingGroup{tt.group, tt.later, began.Add(15 * time.Millisecond)}, need: Leader, request: &cluster.Request{}}
 				c.patient, c.effect = tt.patient, tt.effect
-				c.local = func() bool { tt.rejections--; return tt.rejections < 0 }
+				c.serve = func() wire.ErrorCode {
+					if tt.rejections--; tt.rejections >= 0 {
+						return wire.ErrTransientNotAccepted
+					}
+					return 0
+				}
 				_, code := r.retry(ctx, c)
 				if took := time.Since(began).Truncate(pause); code != tt.want || !slices.Equal(peers.called, tt.called) || took != tt.took {
 					t.Errorf("status %d after %v and calls to %v; want %d, %v, %v", code, took, peers.called, tt.want, tt.took, tt.called)

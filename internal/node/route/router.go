@@ -54,7 +54,6 @@ type Router struct {
 	handlers        map[wire.Code]Handler
 	calls           map[wire.Code]any // the callFunc of each Declaration
 	queries         map[QueryKind]*queryRow
-	procedures      map[wire.Code]Procedure
 	park            Parker
 	serveQueueWatch WatchHandler
 	supports        func(metadata.Feature) bool // see metadata.Catalog.Supports
@@ -82,12 +81,10 @@ func New(cfg Config) *Router {
 		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
 	}
 	r.calls, r.queries = map[wire.Code]any{}, map[QueryKind]*queryRow{}
-	r.procedures = map[wire.Code]Procedure{}
 	r.handlers = map[wire.Code]Handler{
 		cluster.CodeCommitted: r.serveReadIndex, cluster.CodeTransfer: r.serveTransfer,
 		cluster.CodeBacklog: r.serveBacklog, wire.CodeExportMessages: r.serveExport,
 	}
-	r.handleCoordinatorCalls()
 	r.handleCalls()
 	return r
 }
@@ -102,12 +99,10 @@ func (r *Router) handleCalls() {
 	flushQuorumCall.Handle(r, func(ctx context.Context, p *store.Partition, _ None) (None, error) {
 		return None{}, r.flushAsPrimary(ctx, p)
 	})
-	movesCall.Handle(r, r.serveMoves)
-	logBoundsCall.Handle(r, r.serveLogBounds)
-	deleteRecordsCall.Handle(r, r.serveDeleteRecords)
-	kafkaLagQuery.Handle(r, runKafkaLag)
-	lagsQuery.Handle(r, runLags)
-	handleTierQueries(r)
+	groupCommandCall.Handle(r, serveGroupCommand)
+	groupCountCall.Handle(r, r.serveGroupCount)
+	kafkaOffsetsCall.Handle(r, r.serveKafkaOffsets)
+	restoreOffsetCall.Handle(r, serveRestoreOffset)
 	queryCall.Handle(r, r.serveQuery)
 	statsQuery.Handle(r, runStats)
 	lostQuery.Handle(r, runLost)

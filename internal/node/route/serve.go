@@ -2,6 +2,7 @@ package route
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -16,8 +17,14 @@ const maxServed = 1 << 14
 // Handler answers a call between nodes. It runs on a goroutine of its own and may wait until ctx ends.
 type Handler func(ctx context.Context, req *cluster.Request) *cluster.Reply
 
-// Handle registers the handler of a code. It must be called before the router serves.
-func (r *Router) Handle(code wire.Code, h Handler) { r.handlers[code] = h }
+// Handle registers the handler of a code, before the router serves. Only a call whose reply owns buffers needs this in place of a
+// [Declaration].
+func (r *Router) Handle(code wire.Code, h Handler) {
+	if r.handlers[code] != nil {
+		panic(fmt.Sprintf("route: code %d has two handlers", code))
+	}
+	r.handlers[code] = h
+}
 
 // Serve implements cluster.Server.
 func (r *Router) Serve(from uint64, req *cluster.Request, answer func(*cluster.Reply)) {

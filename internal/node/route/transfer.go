@@ -31,11 +31,13 @@ func (r *Router) TransferLeadership(ctx context.Context, id group.ID, to uint64)
 		request: &cluster.Request{
 			Operation: wire.OpNonReplicated, Code: cluster.CodeTransfer, Group: id, Position: id.Created(), Body: le.AppendUint64(nil, to),
 		},
-		local: func() (ok bool) {
-			if local := replica(); local != nil && local.Running() {
-				leader, ok = r.transferLocally(ctx, local, to)
+		serve: func() (status wire.ErrorCode) {
+			local := replica()
+			if local == nil || !local.Running() {
+				return wire.ErrTransientNotAccepted
 			}
-			return ok
+			leader, status = r.transferLocally(ctx, local, to)
+			return status
 		},
 		satisfied: func() bool {
 			leader = g.Leadership().Hint
@@ -51,18 +53,17 @@ func (r *Router) TransferLeadership(ctx context.Context, id group.ID, to uint64)
 
 // TransferPartition is TransferLeadership for the balancer.
 func (r *Router) TransferPartition(ctx context.Context, id group.ID, to uint64) error {
-	if _, code := r.TransferLeadership(ctx, id, to); code != 0 {
-		return code
-	}
-	return nil
+	_, code := r.TransferLeadership(ctx, id, to)
+	return ErrorOf(code)
 }
 
-func (r *Router) transferLocally(ctx context.Context, g *store.Replica, to uint64) (cluster.Hint, bool) {
+func (r *Router) transferLocally(ctx context.Context, g *store.Replica, to uint64) (cluster.Hint, wire.ErrorCode) {
 	leader, err := g.TransferLeadership(ctx, to)
 	if err != nil {
 		r.cfg.Logger.Debug("leadership transfer failed", "group", g.Group(), "to", to, "error", err)
+		return leader, wire.ErrTransientNotAccepted
 	}
-	return leader, err == nil
+	return leader, 0
 }
 
 func (r *Router) serveTransfer(ctx context.Context, req *cluster.Request) *cluster.Reply {
@@ -73,9 +74,9 @@ func (r *Router) serveTransfer(ctx context.Context, req *cluster.Request) *clust
 	if rejected != nil {
 		return rejected
 	}
-	leader, ok := r.transferLocally(ctx, g, le.Uint64(req.Body))
-	if !ok {
-		return rejection(g, wire.ErrTransientNotAccepted)
+	leader, status := r.transferLocally(ctx, g, le.Uint64(req.Body))
+	if status != 0 {
+		return rejection(g, status)
 	}
 	return &cluster.Reply{Op: leader.Leader, Commit: leader.Term}
 }

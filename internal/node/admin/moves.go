@@ -1,10 +1,11 @@
-package route
+package admin
 
 import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 )
@@ -22,10 +23,10 @@ type groupMove struct {
 	group group.ID
 }
 
-var movesCall = NodeCall[None, []groupMove]{
-	Code: cluster.CodeMoves, Effect: command.Read, Request: Empty, Bare: true,
-	Reply: func(c *Coder, moves *[]groupMove) {
-		List(c, moves, func(c *Coder, m *groupMove) {
+var movesCall = route.NodeCall[route.None, []groupMove]{
+	Code: cluster.CodeMoves, Effect: command.Read, Request: route.Empty, Bare: true,
+	Reply: func(c *route.Coder, moves *[]groupMove) {
+		route.List(c, moves, func(c *route.Coder, m *groupMove) {
 			size := uint8(len(m.Step))
 			c.Fixed(&m.group, &m.BytesLeft, &m.Stalled, &size)
 			step := make([]byte, size)
@@ -37,11 +38,11 @@ var movesCall = NodeCall[None, []groupMove]{
 }
 
 // CollectMoves asks all live nodes about the moves that they lead.
-func (r *Router) CollectMoves(ctx context.Context) map[group.ID]MoveReport {
+func (s *Service) CollectMoves(ctx context.Context) map[group.ID]MoveReport {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
 	all := map[group.ID]MoveReport{}
-	for _, moves := range movesCall.All(ctx, r, None{}) {
+	for _, moves := range movesCall.All(ctx, s.cfg.Router, route.None{}) {
 		for _, m := range moves {
 			all[m.group] = m.MoveReport
 		}
@@ -49,8 +50,8 @@ func (r *Router) CollectMoves(ctx context.Context) map[group.ID]MoveReport {
 	return all
 }
 
-func (r *Router) serveMoves(context.Context, None) (moves []groupMove, _ error) {
-	for _, m := range r.cfg.Store.Moves() {
+func (s *Service) serveMoves(context.Context, route.None) (moves []groupMove, _ error) {
+	for _, m := range s.cfg.Store.Moves() {
 		step := m.Step.Action.String()
 		if step == "none" { // the leader has not taken its first step yet, or is about to report the last one
 			step = "pending"
