@@ -96,7 +96,9 @@ func (g *Group) newSpaceGate() spaceGate {
 		return spaceGate{lowest: nodedir.Start + 1}
 	}
 	gate, disk := spaceGate{lowest: g.followersLevel(), bytes: g.shard.unwritten.total()}, g.host.dir.Space
-	if !disk.AdmitAfter(gate.bytes, g.incoming()) {
+	if n := g.incoming(); !disk.AdmitAfter(gate.bytes, n) {
+		// Producers stop just above the reserve, and that is a full disk too. The limit keeps one huge batch from stopping all others.
+		disk.NoteRefused(min(n, disk.Reserve()), g.host.cfg.Clock.Mono())
 		gate.lowest, gate.disk = max(gate.lowest, nodedir.Rewrite), disk
 	}
 	g.space.level = max(gate.lowest, disk.Level())

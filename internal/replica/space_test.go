@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"path/filepath"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,4 +71,42 @@ func TestFullFollowerKeepsAQuarantinedLog(t *testing.T) {
 		}
 		f.c.waitEqual(upTo(f.next))
 	})
+}
+
+// A producer of large batches stops just above the reserve.
+func TestDiskThatRefusesBatchesIsFull(t *testing.T) {
+	const reserve = 1 << 20
+	for name, c := range map[string]struct {
+		free, batch int64
+		full        bool
+	}{
+		"almost at the reserve":             {reserve + 100<<10, 500 << 10, true},
+		"a huge batch does not stop others": {3 * reserve, 3 << 20, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T) {
+				var free atomic.Int64
+				free.Store(c.free)
+				cfg := testConfig(&freeFS{free: &free, FS: vfs.NewMem(1)})
+				cfg.ReserveBytes = reserve
+				h := openHost(t, cfg)
+				g := startGroup(t, h, groupConfig(5, &listMachine{t: t}))
+				for range 2 {
+					large := newCommand(1)
+					large.pad = int(c.batch)
+					if err := g.Submit(t.Context(), large); err != nil {
+						t.Fatal(err)
+					}
+					if err := large.wait(t); !errors.Is(err, ErrDiskFull) {
+						t.Fatalf("a batch that does not fit: %v", err)
+					}
+				}
+				if h.SpaceLow() != c.full {
+					t.Errorf("reported as full: %t", h.SpaceLow())
+				}
+				free.Store(40 << 20)
+				waitFor(t, "a write", func() bool { return submit(t, g, 2).wait(t) == nil })
+			})
+		})
+	}
 }

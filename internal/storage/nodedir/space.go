@@ -126,8 +126,8 @@ func (s *Space) AdmitAfter(pending, n int64) bool {
 	return n <= left && !s.full.Load()
 }
 
-// NoteRefused records that a replicated entry of n bytes did not fit. The disk is full while that is so, even above the reserve: otherwise
-// the entry's leader would go on admitting messages after it. now is a monotonic time.
+// NoteRefused records that a write of n bytes did not fit. The disk is full while that is so, even above the reserve: otherwise nothing
+// would report it, and a follower's leader would go on admitting messages. now is a monotonic time.
 func (s *Space) NoteRefused(n int64, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
