@@ -101,7 +101,7 @@ var topicCatalog = [...]topicOption{
 	},
 	{
 		key: OptMessageExpiry, kind: KindUint64, updatable: true,
-		description: "Retention time, in microseconds or as text such as \"7 days\"",
+		description: "Retention time, such as \"7 days\"",
 		parse:       func(v Value) (Value, bool) { return parseU64(v, ParseExpiry) },
 		get:         func(t *TopicOptions) Value { return Uint64Value(t.MessageExpiry) },
 		set:         func(t *TopicOptions, v Value) { t.MessageExpiry = le.Uint64(v.Data) },
