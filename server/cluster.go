@@ -133,7 +133,7 @@ func (s *Server) warnOfAddresses(n config.Node) {
 
 // leave transfers all of this node's leaderships while it still serves its clients, whose requests are forwarded from then on.
 func (s *Server) leave(ctx context.Context) {
-	s.duties.end()
+	s.duties.Close()
 	if len(s.mesh.Others()) == 0 {
 		return
 	}

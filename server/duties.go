@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
@@ -23,42 +23,30 @@ const (
 	founderWait = 2 * time.Second
 )
 
-// duties are a node's background tasks. In a cluster the first metadata leader creates the root user, every node records its start,
-// and the leader restores preferred primaries.
-type duties struct {
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-}
-
-// end stops them and waits.
-func (d *duties) end() {
-	d.cancel()
-	d.wg.Wait()
-}
-
+// startDuties starts a node's background tasks. In a cluster the first metadata leader creates the root user, every node records its
+// start, and the leader restores preferred primaries.
 func (s *Server) startDuties() {
-	ctx, cancel := context.WithCancel(context.Background())
-	s.duties = &duties{cancel: cancel}
-	s.duties.wg.Go(func() {
+	s.duties = task.NewGroup()
+	s.duties.Run(func(ctx context.Context) {
 		if s.cfg.Cluster.Enabled { // a standalone node has done this during Start
 			recorded := s.completeStart(ctx)
-			s.duties.wg.Go(func() { s.recordRenewals(ctx, recorded) })
+			s.duties.Run(func(ctx context.Context) { s.recordRenewals(ctx, recorded) })
 		}
 		s.watchRoot(ctx)
 	})
-	s.duties.wg.Go(func() { s.watchVersion(ctx) })
-	s.duties.wg.Go(func() { s.reportMoves(ctx) })
-	s.duties.wg.Go(func() { s.issuers.Run(ctx) })
+	s.duties.Run(s.watchVersion)
+	s.duties.Run(s.reportMoves)
+	s.duties.Run(s.issuers.Run)
 	if !s.cfg.Cluster.Enabled {
 		return
 	}
-	s.duties.wg.Go(func() { s.router.CompareClocks(ctx, s.clock) })
-	s.duties.wg.Go(func() { s.placer.Run(ctx) })
-	s.duties.wg.Go(func() { s.membership.Run(ctx) })
-	s.duties.wg.Go(func() { s.watchKafkaListeners(ctx) })
-	s.duties.wg.Go(func() { s.watchMembership(ctx) })
-	s.duties.wg.Go(func() { s.stopWithoutStore(ctx) })
-	s.duties.wg.Go(func() { s.logFailovers(ctx) })
+	s.duties.Run(func(ctx context.Context) { s.router.CompareClocks(ctx, s.clock) })
+	s.duties.Run(s.placer.Run)
+	s.duties.Run(s.membership.Run)
+	s.duties.Run(s.watchKafkaListeners)
+	s.duties.Run(s.watchMembership)
+	s.duties.Run(s.stopWithoutStore)
+	s.duties.Run(s.logFailovers)
 	if !s.cfg.Cluster.Rebalance {
 		return
 	}
@@ -68,7 +56,7 @@ func (s *Server) startDuties() {
 		Up:       func(node uint64) bool { return s.mesh.Alive(node) && s.host.Condition(node) == 0 },
 		Transfer: s.router.TransferPartition, Logger: s.log,
 	}
-	s.duties.wg.Go(func() { cluster.NewBalancer(bc).Run(ctx) })
+	s.duties.Run(cluster.NewBalancer(bc).Run)
 }
 
 // completeStart creates the root user if there is none and this node leads the metadata, records this node's start, and resets the

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -11,11 +12,10 @@ import (
 // startMonitor compares the node's disk with those of its peers. It outlasts the other duties, because a shutdown needs the conditions for
 // its leadership transfers, and must not wait for a hung probe before them.
 func (s *Server) startMonitor() {
-	ctx, cancel := context.WithCancel(context.Background())
-	if s.monitor = (&duties{cancel: cancel}); !s.cfg.Cluster.Enabled {
+	if s.monitor = task.NewGroup(); !s.cfg.Cluster.Enabled {
 		return
 	}
-	s.monitor.wg.Go(func() {
+	s.monitor.Run(func(ctx context.Context) {
 		cluster.RunMonitor(ctx, cluster.MonitorConfig{
 			Mesh: s.mesh, Host: s.host, Disk: s.disk, Tick: s.cfg.Cluster.HeartbeatTimeout / electionTicks, Logger: s.log,
 			Probe:   func() error { return nodedir.Probe(s.fs, s.cfg.Path) },

@@ -1,8 +1,7 @@
 package server
 
 import (
-	"context"
-
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
@@ -44,17 +43,16 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.queues.Start()
 	s.broker.Start()
 	s.mirrors.Start()
-	ctx, cancel := context.WithCancel(context.Background())
-	s.storage = &duties{cancel: cancel}
-	s.storage.wg.Go(func() { objects.Run(ctx) })
-	s.storage.wg.Go(func() { scrubber.Run(ctx) })
+	s.storage = task.NewGroup()
+	s.storage.Run(objects.Run)
+	s.storage.Run(scrubber.Run)
 }
 
 // stopServices runs after the gateways and the store have closed, and before the router does.
 func (s *Server) stopServices() {
 	s.mirrors.Close()
 	s.broker.Close()
-	s.storage.end()
+	s.storage.Close()
 	s.queues.Close()
 	s.transactions.Close()
 }

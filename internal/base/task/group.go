@@ -1,4 +1,4 @@
-// Package task owns the goroutines that a service starts on demand.
+// Package task owns goroutines: those of a service, and those of one concurrent step.
 package task
 
 import (
@@ -35,10 +35,24 @@ func (g *Group) Go(f func()) bool {
 	return true
 }
 
+// Run is Go for a function that ends with the group's context.
+func (g *Group) Run(f func(context.Context)) { g.Go(func() { f(g.ctx) }) }
+
 // Close cancels the context and waits for the goroutines.
 func (g *Group) Close() {
 	g.mu.Lock()
 	g.cancel()
 	g.mu.Unlock()
 	g.wg.Wait()
+}
+
+// Map calls f for all items concurrently, and returns the results in their order.
+func Map[In, Out any](items []In, f func(In) Out) []Out {
+	results := make([]Out, len(items))
+	var wg sync.WaitGroup
+	for i, item := range items {
+		wg.Go(func() { results[i] = f(item) })
+	}
+	wg.Wait()
+	return results
 }

@@ -1,6 +1,10 @@
 package task
 
-import "testing"
+import (
+	"slices"
+	"sync"
+	"testing"
+)
 
 func TestCloseWaitsAndRefusesFurtherGoroutines(t *testing.T) {
 	g, refused := NewGroup(), false
@@ -10,5 +14,18 @@ func TestCloseWaitsAndRefusesFurtherGoroutines(t *testing.T) {
 	})
 	if g.Close(); !started || !refused {
 		t.Errorf("started before Close: %v, refused during Close: %v", started, refused)
+	}
+}
+
+func TestMapRunsConcurrentlyAndKeepsTheOrder(t *testing.T) {
+	var started sync.WaitGroup
+	started.Add(3)
+	got := Map([]int{1, 2, 3}, func(n int) int {
+		started.Done()
+		started.Wait()
+		return 10 * n
+	})
+	if !slices.Equal(got, []int{10, 20, 30}) {
+		t.Errorf("got %v", got)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -44,19 +45,16 @@ func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding,
 func (s *Service) collectFindings(ctx context.Context, a *broker.Access, nodes cluster.Order) (all []wire.HealthFinding) {
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
-	byNode := make([][]finding, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
-		if node == s.cfg.Peers.Self() || s.cfg.Peers.Alive(node) && a.Catalog.Supports(metadata.ReplicaHealth) {
-			wg.Go(func() {
-				var err error
-				if byNode[i], err = findingsCall.Call(ctx, s.cfg.Router, node, route.None{}); err != nil {
-					byNode[i] = []finding{{Problem: "the node did not answer the health check: see its log"}}
-				}
-			})
+	byNode := task.Map(nodes, func(node uint64) []finding {
+		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Alive(node) || !a.Catalog.Supports(metadata.ReplicaHealth)) {
+			return nil
 		}
-	}
-	wg.Wait()
+		found, err := findingsCall.Call(ctx, s.cfg.Router, node, route.None{})
+		if err != nil {
+			return []finding{{Problem: "the node did not answer the health check: see its log"}}
+		}
+		return found
+	})
 	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(a) })
 	for i, found := range byNode {
 		for _, f := range found[:min(len(found), wire.MaxListedPartitions-len(all))] {

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sync"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -55,25 +55,20 @@ func (s *Service) callScrubbers(ctx context.Context, name string, call scrubRequ
 	if !cat.Supports(metadata.Scrub) {
 		return nil, command.Refusef(wire.ErrFeatureUnavailable, "this needs Whippet 0.4 or later on every node")
 	}
-	nodes := slices.DeleteFunc(slices.Clone(placementView{cat, s.cfg.Peers}.members()), func(n metadata.Node) bool {
+	nodes := slices.DeleteFunc(slices.Clone(broker.Members(cat, s.cfg.Peers)), func(n metadata.Node) bool {
 		return name != "" && n.Name != name
 	})
 	if len(nodes) == 0 {
 		return nil, command.Refusef(wire.ErrResourceNotFound, "node %.100q not found; `whippet cluster info` lists the nodes", name)
 	}
-	reply := &wire.ScrubStatus{Nodes: make([]wire.NodeScrub, len(nodes))}
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		wg.Go(func() {
-			status, err := scrubCall.Call(ctx, s.cfg.Router, cluster.NodeID(n.ID), call)
-			if status.Node = n.Name; err != nil {
-				status.Error = "no answer"
-			}
-			reply.Nodes[i] = status
-		})
-	}
-	wg.Wait()
-	return reply, nil
+	statuses := task.Map(nodes, func(n metadata.Node) wire.NodeScrub {
+		status, err := scrubCall.Call(ctx, s.cfg.Router, cluster.NodeID(n.ID), call)
+		if status.Node = n.Name; err != nil {
+			status.Error = "no answer"
+		}
+		return status
+	})
+	return &wire.ScrubStatus{Nodes: statuses}, nil
 }
 
 func (s *Service) serveScrub(_ context.Context, call scrubRequest) (wire.NodeScrub, error) {

@@ -4,17 +4,19 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -96,12 +98,9 @@ func (s *Service) ListTransactions(ctx context.Context, user store.Client, q *wi
 	if err != nil {
 		return nil, err
 	}
-	pages := make([]wire.Transactions, len(s.cfg.Store.Catalog().Coordinators()))
-	var wg sync.WaitGroup
-	for i := range pages {
-		wg.Go(func() { pages[i] = s.transactionsOf(ctx, i, transactionSelection{user: user, page: *q}) })
-	}
-	wg.Wait()
+	pages := task.Map(s.cfg.Store.Catalog().Coordinators(), func(mp metadata.Partition) wire.Transactions {
+		return transactionsOf(ctx, s.cfg.Router.Coordinator(mp), transactionSelection{user: user, page: *q})
+	})
 	all, more := new(wire.Transactions), false
 	for _, p := range pages {
 		all.Transactions, all.Total = append(all.Transactions, p.Transactions...), all.Total+p.Total
@@ -155,26 +154,22 @@ func (s *Service) FindTransactions(
 	for _, n := range numbers {
 		byCoordinator[n.Coordinator()] = append(byCoordinator[n.Coordinator()], n)
 	}
+	indexes := slices.Sorted(maps.Keys(byCoordinator))
+	lists := task.Map(indexes, func(index int) wire.Transactions {
+		return transactionsOf(ctx, s.cfg.Router.CoordinatorAt(index), transactionSelection{user: user, numbers: byCoordinator[index]})
+	})
 	found, unreachable = map[txn.Number]wire.Transaction{}, map[int]bool{}
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for index, batch := range byCoordinator {
-		wg.Go(func() {
-			list := s.transactionsOf(ctx, index, transactionSelection{user: user, numbers: batch})
-			mu.Lock()
-			defer mu.Unlock()
-			unreachable[index] = list.Incomplete
-			for _, t := range list.Transactions {
-				found[txn.Number(t.Number)] = t
-			}
-		})
+	for i, list := range lists {
+		unreachable[indexes[i]] = list.Incomplete
+		for _, t := range list.Transactions {
+			found[txn.Number(t.Number)] = t
+		}
 	}
-	wg.Wait()
 	return found, unreachable
 }
 
-func (s *Service) transactionsOf(ctx context.Context, index int, q transactionSelection) wire.Transactions {
-	list, err := listTransactionsCall.Call(ctx, s.cfg.Router.CoordinatorAt(index), q)
+func transactionsOf(ctx context.Context, c *route.Coordinator, q transactionSelection) wire.Transactions {
+	list, err := listTransactionsCall.Call(ctx, c, q)
 	if err != nil {
 		return wire.Transactions{Incomplete: true}
 	}

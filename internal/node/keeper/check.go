@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -98,21 +98,17 @@ func (k *Keeper) checkNodes(ctx context.Context, id tier.Identity, isNew bool) e
 	defer cancel()
 	table, peers := k.cfg.Store.Catalog().NodeTable(), k.cfg.Peers
 	nodes := append([]uint64{peers.Self()}, peers.Others()...)
-	failures := make([]error, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
+	failures := task.Map(nodes, func(node uint64) error {
 		if n := table.ByName(peers.Name(node)); n != nil && n.Dead || !isNew && node != peers.Self() && !peers.Alive(node) {
-			continue
+			return nil
 		}
-		wg.Go(func() {
-			if problem, err := checkCall.Call(ctx, k.cfg.Router, node, id); err != nil {
-				failures[i] = k.onNode(node, errors.New("no response; every node must be running to check the object store"))
-			} else if problem != "" {
-				failures[i] = k.onNode(node, errors.New(problem))
-			}
-		})
-	}
-	wg.Wait()
+		if problem, err := checkCall.Call(ctx, k.cfg.Router, node, id); err != nil {
+			return k.onNode(node, errors.New("no response; every node must be running to check the object store"))
+		} else if problem != "" {
+			return k.onNode(node, errors.New(problem))
+		}
+		return nil
+	})
 	return cmp.Or(failures...)
 }
 

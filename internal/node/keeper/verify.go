@@ -5,9 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
@@ -116,12 +116,7 @@ func verifyObjects(ctx context.Context, store objstore.Store, v inventory, objec
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	results := make([]error, len(objects))
-	var wg sync.WaitGroup
-	for i, o := range objects {
-		wg.Go(func() { results[i] = tier.VerifyObject(ctx, store, v.name(o).String(), o, deep) })
-	}
-	wg.Wait()
+	results := task.Map(objects, func(o tier.Object) error { return tier.VerifyObject(ctx, store, v.name(o).String(), o, deep) })
 	var problems []Problem
 	for i, o := range objects {
 		problem := Problem{Object: store.String() + "/" + v.name(o).String(), Base: o.Base, Next: o.Next, name: v.name(o)}

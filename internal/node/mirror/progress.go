@@ -2,9 +2,9 @@ package mirror
 
 import (
 	"context"
-	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
 )
@@ -59,16 +59,11 @@ func (l *link) progress(ctx context.Context) map[source.Partition]progress {
 func (l *link) collectReports(ctx context.Context) (partitions map[source.Partition]progress, skipped map[uint64]uint64) {
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
-	nodes := l.liveNodes()
-	reports := make([]nodeReport, len(nodes))
-	var calls sync.WaitGroup
-	for i, node := range nodes {
+	reports := task.Map(l.liveNodes(), func(node uint64) nodeReport {
 		// After an error the node's partitions are missing, which means unknown.
-		calls.Go(func() {
-			reports[i], _ = progressCall.Call(ctx, l.Router, node, l.id)
-		})
-	}
-	calls.Wait()
+		report, _ := progressCall.Call(ctx, l.Router, node, l.id)
+		return report
+	})
 	cat := l.Store.Catalog()
 	partitions, skipped = map[source.Partition]progress{}, map[uint64]uint64{}
 	for _, report := range reports {

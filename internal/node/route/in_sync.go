@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -113,23 +114,17 @@ func (r *Router) sendOutOfSync(body []byte, sentAt map[uint64]time.Time) {
 	ctx, cancel := context.WithTimeout(r.tasks.Context(), store.SyncWait)
 	defer cancel()
 	nodes, now := r.cfg.Peers.Others(), time.Now()
-	times := make([]time.Time, len(nodes))
-	var wg sync.WaitGroup
-	for i, node := range nodes {
+	times := task.Map(nodes, func(node uint64) time.Time {
+		req := &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeOutOfSync, Body: body}
 		switch {
 		case !r.Reachable(node): // it may be restarting, and gets the list as soon as it returns
 		case now.Sub(sentAt[node]) < outOfSyncRefresh:
-			times[i] = sentAt[node]
-		default:
-			wg.Go(func() {
-				req := &cluster.Request{Operation: wire.OpNonReplicated, Code: cluster.CodeOutOfSync, Body: body}
-				if statusOf(r.cfg.Peers.Ask(ctx, node, req)) == 0 {
-					times[i] = now
-				}
-			})
+			return sentAt[node]
+		case statusOf(r.cfg.Peers.Ask(ctx, node, req)) == 0:
+			return now
 		}
-	}
-	wg.Wait()
+		return time.Time{}
+	})
 	for i, node := range nodes {
 		sentAt[node] = times[i]
 	}
