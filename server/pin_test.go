@@ -111,7 +111,7 @@ func TestPinsReachTheLeaders(t *testing.T) {
 			coordinator := s.router.Coordinator(s.Catalog().Coordinators()[metadata.CoordinatorOf("g")])
 			group := wire.KafkaGroupRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "g"}
 			for _, q := range []wire.Request{&wire.RemoveKafkaGroup{Name: "g"}, &wire.DeleteKafkaGroup{Group: group}} {
-				if _, code := coordinator.RunGroupCommand(ctx, metadata.Subject{}, q); code != wire.ErrStalePin {
+				if code := wire.StatusOf(coordinator.RunGroupCommand(ctx, metadata.Subject{}, q, nil)); code != wire.ErrStalePin {
 					t.Errorf("%v through node %d: %v", q.Code(), i, code)
 				}
 			}

@@ -84,7 +84,7 @@ func (k kafkaOffsets) in(t *metadata.Topic) []store.KafkaOffset { return k[[2]ui
 
 // sampleKafkaOffsets returns an error with the offsets of the other coordinators if one cannot be reached.
 func (s *Service) sampleKafkaOffsets(ctx context.Context) (kafkaOffsets, error) {
-	offsets, err := s.cfg.Router.SampleKafkaOffsets(ctx)
+	offsets, err := s.cfg.Router.KafkaOffsets(ctx, store.OffsetQuery{Sample: true})
 	byTopic := kafkaOffsets{}
 	for _, o := range offsets {
 		key := [2]uint32{o.Partition.Stream, o.Partition.Topic}

@@ -48,19 +48,13 @@ func (s *Service) onGroupInTopic(
 	case a.Catalog.Coordinators() == nil && q.Code() != wire.CodeSetKafkaOffsets:
 		return nil, wire.ErrConsumerGroupNameNotFound
 	}
-	resource := metadata.GroupResource(ref.Name)
-	return a.OnCoordinator(op, resource.Resource, func() (wire.Reply, error) {
-		if _, err := s.cfg.Broker.FindCoordinator(ctx, ref.Name); err != nil {
-			return nil, err
-		}
-		mp := s.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(ref.Name)]
-		payload, code := s.cfg.Router.Coordinator(mp).RunGroupCommand(ctx, a.Subject(), q)
-		switch {
-		case code != 0:
-			return nil, code
-		case op == acl.Describe:
+	return a.OnCoordinator(op, metadata.GroupResource(ref.Name).Resource, func() (wire.Reply, error) {
+		if op == acl.Describe {
 			group := new(wire.KafkaGroup)
-			return group, group.Decode(payload)
+			return group, s.runGroupCommand(ctx, a.Subject(), ref.Name, q, group)
+		}
+		if err := s.runGroupCommand(ctx, a.Subject(), ref.Name, q, nil); err != nil {
+			return nil, err
 		}
 		s.recordGroupChange(a, q, ref.Name, "topic", t.Kafka.Name)
 		return nil, nil
@@ -74,7 +68,7 @@ func (s *Service) recordGroupChange(a *broker.Access, q wire.Request, group, key
 
 // TopicsWithKafkaGroups returns the topics in which Kafka groups have offsets, as pairs of stream id and topic id.
 func (s *Service) TopicsWithKafkaGroups(ctx context.Context) (map[[2]uint32]bool, error) {
-	offsets, err := s.cfg.Router.KafkaOffsets(ctx, nil)
+	offsets, err := s.cfg.Router.KafkaOffsets(ctx, store.OffsetQuery{})
 	topics := map[[2]uint32]bool{}
 	for _, o := range offsets {
 		topics[[2]uint32{o.Partition.Stream, o.Partition.Topic}] = true

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -78,7 +79,7 @@ func (s *Service) seek(ctx context.Context, who metadata.Subject, q *wire.SeekKa
 		return nil, wire.ErrTransientNotAccepted
 	}
 	var result wire.KafkaGroupChange
-	err = s.askCoordinator(ctx, who, q.Name, commit, &result)
+	err = s.askCoordinator(ctx, who, acl.Read, q.Name, commit, &result)
 	if !command.EffectOf(q).Repeatable() && errors.Is(err, wire.ErrTransientNotAccepted) {
 		// A coordinator of release 0.3 gives this status for a record that may yet commit.
 		return nil, wire.ErrTransientNotCommitted

@@ -5,9 +5,9 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -48,20 +48,14 @@ func totalLag(offsets []wire.KafkaGroupOffset) (total int64) {
 
 // listKafkaGroups summarizes the groups of all coordinators. It reads no log.
 func (s *Service) listKafkaGroups(ctx context.Context, who metadata.Subject) *wire.KafkaGroups {
-	coordinators := s.cfg.Metadata.Catalog().Coordinators()
-	lists := make([]wire.KafkaGroups, len(coordinators))
 	asking, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
-	var wg sync.WaitGroup
-	for i, mp := range coordinators {
-		wg.Go(func() {
-			payload, code := s.cfg.Router.Coordinator(mp).RunGroupCommand(asking, who, &wire.DescribeKafkaGroups{})
-			if code != 0 || lists[i].Decode(payload) != nil {
-				lists[i] = wire.KafkaGroups{Incomplete: true}
-			}
-		})
-	}
-	wg.Wait()
+	lists := task.Map(s.cfg.Metadata.Catalog().Coordinators(), func(mp metadata.Partition) (list wire.KafkaGroups) {
+		if s.cfg.Router.Coordinator(mp).RunGroupCommand(asking, who, &wire.DescribeKafkaGroups{}, &list) != nil {
+			return wire.KafkaGroups{Incomplete: true}
+		}
+		return list
+	})
 	all := new(wire.KafkaGroups)
 	for _, l := range lists {
 		all.Groups, all.Incomplete = append(all.Groups, l.Groups...), all.Incomplete || l.Incomplete
@@ -113,11 +107,14 @@ func (s *Service) seekKafkaGroup(ctx context.Context, a *broker.Access, q *wire.
 
 // removeKafkaGroup answers 9039.
 func (s *Service) removeKafkaGroup(ctx context.Context, a *broker.Access, q *wire.RemoveKafkaGroup) (wire.Reply, error) {
-	if err := checkRemoval(q); err != nil {
+	if len(q.Topics) > 0 && !q.OffsetsOnly {
+		return nil, command.Refusef(wire.ErrInvalidCommand, "the deletion of a whole group takes no topics")
+	}
+	if err := checkRepeats(q.Topics); err != nil {
 		return nil, err
 	}
 	change := new(wire.KafkaGroupChange)
-	if err := cmp.Or(s.askCoordinator(ctx, a.Subject(), q.Name, q, change), change.Err()); err != nil {
+	if err := cmp.Or(s.askCoordinator(ctx, a.Subject(), acl.Delete, q.Name, q, change), change.Err()); err != nil {
 		return nil, groupFailure(a, err, acl.Delete, q.Name)
 	}
 	s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
@@ -128,13 +125,6 @@ func (s *Service) removeKafkaGroup(ctx context.Context, a *broker.Access, q *wir
 func groupFailure(a *broker.Access, err error, op acl.Operation, group string) error {
 	a.ObserveDenial(wire.StatusOf(err), op, metadata.GroupResource(group).Resource)
 	return store.ExplainGroupError(err, group)
-}
-
-func checkRemoval(q *wire.RemoveKafkaGroup) error {
-	if len(q.Topics) > 0 && !q.OffsetsOnly {
-		return command.Refusef(wire.ErrInvalidCommand, "the deletion of a whole group takes no topics")
-	}
-	return checkRepeats(q.Topics)
 }
 
 // checkRepeats bounds the work of a request by the number of partitions that exist.
@@ -149,26 +139,27 @@ func checkRepeats(topics []wire.KafkaPartitions) error {
 	return nil
 }
 
-// askCoordinator has a group's coordinator run a command, and decodes its reply.
-func (s *Service) askCoordinator(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
-	cat := s.cfg.Metadata.Catalog()
-	coordinators := cat.Coordinators()
-	switch {
-	case !cat.Authorize(who, metadata.Action{Operation: groupOperation(q)}, metadata.GroupResource(group)).Allowed():
+// askCoordinator is runGroupCommand after this node has authorized an operation on the group. It creates no coordinators.
+func (s *Service) askCoordinator(
+	ctx context.Context, who metadata.Subject, op acl.Operation, group string, q wire.Request, reply wire.Reply,
+) error {
+	switch cat := s.cfg.Metadata.Catalog(); {
+	case !cat.Authorize(who, metadata.Action{Operation: op}, metadata.GroupResource(group)).Allowed():
 		return wire.ErrUnauthorized // the coordinator's node may not have applied the deny
-	case coordinators == nil:
+	case cat.Coordinators() == nil:
 		return wire.ErrConsumerGroupNameNotFound
 	}
+	return s.runGroupCommand(ctx, who, group, q, reply)
+}
+
+// runGroupCommand waits until a group's coordinator has a leader, and has that run a command.
+func (s *Service) runGroupCommand(ctx context.Context, who metadata.Subject, group string, q wire.Request, reply wire.Reply) error {
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
 	if _, err := s.cfg.Broker.FindCoordinator(ctx, group); err != nil {
 		return err
 	}
-	payload, code := s.cfg.Router.Coordinator(coordinators[metadata.CoordinatorOf(group)]).RunGroupCommand(ctx, who, q)
-	if code != 0 {
-		return code
-	}
-	return reply.Decode(payload)
+	return s.cfg.Router.CoordinatorOf(group).RunGroupCommand(ctx, who, q, reply)
 }
 
 // kafkaGroup returns what the coordinator knows of a group.
@@ -177,19 +168,9 @@ func (s *Service) kafkaGroup(ctx context.Context, who metadata.Subject, name str
 		return none, wire.ErrInvalidConsumerGroupName
 	}
 	var found wire.KafkaGroups
-	if err := s.askCoordinator(ctx, who, name, &wire.DescribeKafkaGroups{Name: name}, &found); err != nil || len(found.Groups) != 1 {
+	err := s.askCoordinator(ctx, who, acl.Describe, name, &wire.DescribeKafkaGroups{Name: name}, &found)
+	if err != nil || len(found.Groups) != 1 {
 		return none, cmp.Or[error](err, wire.ErrInvalidCommand)
 	}
 	return found.Groups[0], nil
-}
-
-// groupOperation returns what a command does to its Kafka group.
-func groupOperation(q wire.Request) acl.Operation {
-	switch q.(type) {
-	case *wire.SeekKafkaGroup:
-		return acl.Read
-	case *wire.RemoveKafkaGroup:
-		return acl.Delete
-	}
-	return acl.Describe
 }

@@ -28,7 +28,7 @@ func (s *Service) topicLags(ctx context.Context, t *metadata.Topic, q *wire.GetL
 	kafka := map[uint32][]wire.Lag{}
 	switch {
 	case q.Kafka:
-		offsets, err := s.cfg.Router.KafkaOffsets(ctx, t)
+		offsets, err := s.cfg.Router.KafkaOffsets(ctx, store.OffsetQuery{Topic: t})
 		if err != nil || len(offsets) == 0 {
 			return out, err
 		}

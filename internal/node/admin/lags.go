@@ -112,7 +112,7 @@ func (s *Service) groupLags() (partitions, groups []Lag) {
 // kafkaLags is groupLags for Kafka groups. The groups of a coordinator that cannot be reached are absent.
 func (s *Service) kafkaLags(cat *metadata.Catalog) (partitions, groups []Lag) {
 	sums := map[[3]string]int{} // indexes of groups
-	offsets, _ := s.cfg.Router.KafkaOffsets(context.Background(), nil)
+	offsets, _ := s.cfg.Router.KafkaOffsets(context.Background(), store.OffsetQuery{})
 	for _, o := range offsets {
 		t, _, exists := o.Partition.Find(cat)
 		part := s.cfg.Store.Local(o.Partition)

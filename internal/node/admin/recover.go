@@ -112,7 +112,7 @@ func (s *Service) highestCommitted(ctx context.Context, cat *metadata.Catalog, r
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
-	offsets, _ := s.cfg.Router.KafkaOffsets(ctx, t)
+	offsets, _ := s.cfg.Router.KafkaOffsets(ctx, store.OffsetQuery{Topic: t})
 	for _, o := range offsets {
 		if o.Partition.ID == ref.Partition {
 			highest = max(highest, o.Lag.Offset)

@@ -89,12 +89,8 @@ func (b *Broker) restoreKafkaOffset(ctx context.Context, part store.Key, o wire.
 	if _, err := b.FindCoordinator(ctx, o.Name); err != nil {
 		return wire.ErrTransientNotAccepted
 	}
-	c := b.cfg.Router.Coordinator(b.cfg.Metadata.Catalog().Coordinators()[metadata.CoordinatorOf(o.Name)])
 	m := &wire.RestoreMessages{StreamID: part.Stream, TopicID: part.Topic, PartitionID: part.ID, Offsets: []wire.RestoredOffset{o}}
-	if code := b.cfg.Router.RestoreOffset(ctx, c, m); code != 0 {
-		return code
-	}
-	return nil
+	return b.cfg.Router.RestoreOffset(ctx, m)
 }
 
 // restoreQueueOffset restarts a restored queue at its offset in a partition.

@@ -35,7 +35,7 @@ func samplePositions(ctx context.Context, cfg *Config, cat *metadata.Catalog, pr
 			}
 		}
 	}
-	s.addKafkaOffsets(cfg.Router.SampleKafkaOffsets(ctx))
+	s.addKafkaOffsets(cfg.Router.KafkaOffsets(ctx, store.OffsetQuery{Sample: true}))
 	for _, t := range topics {
 		for _, subscription := range t.Subscriptions() {
 			s.addQueue(ctx, cfg.Queues, queue.Subscribed{Topic: t, Subscription: subscription})

@@ -75,12 +75,12 @@ func (l *link) commitQueue(ctx context.Context, op *metadata.CopyQueue) error {
 	case !changes:
 		return nil
 	}
-	if coordinators := cat.Coordinators(); coordinators != nil && cat.Queue(op.Name) == nil {
-		c, root := l.Router.Coordinator(coordinators[metadata.CoordinatorOf(op.Name)]), metadata.Subject{User: metadata.RootUser}
-		if _, code := c.RunGroupCommand(ctx, root, &wire.DescribeKafkaGroups{Name: op.Name}); code == 0 {
+	if c := l.Router.CoordinatorOf(op.Name); c != nil && cat.Queue(op.Name) == nil {
+		root := metadata.Subject{User: metadata.RootUser}
+		if err := c.RunGroupCommand(ctx, root, &wire.DescribeKafkaGroups{Name: op.Name}, nil); err == nil {
 			return errGroupName
-		} else if code != wire.ErrConsumerGroupNameNotFound {
-			return fmt.Errorf("ask its coordinator: %w", code)
+		} else if !errors.Is(err, wire.ErrConsumerGroupNameNotFound) {
+			return fmt.Errorf("ask its coordinator: %w", err)
 		}
 	}
 	return l.commit(ctx, op.Operation(), op.Append(nil))

@@ -32,11 +32,14 @@ var groupCommandCall = CoordinatorCall[groupCommand, []byte]{
 	},
 }
 
-// RunGroupCommand has the leader run a user's command on a Kafka group, and returns the payload of its reply.
-func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request) (payload []byte, status wire.ErrorCode) {
+// RunGroupCommand has the leader run a user's command on a Kafka group, and decodes the result into reply unless that is nil.
+func (c *Coordinator) RunGroupCommand(ctx context.Context, who metadata.Subject, q wire.Request, reply wire.Reply) error {
 	who.Address = c.r.forwardedAddress(who.Address)
 	payload, err := groupCommandCall.Call(ctx, c, groupCommand{who, q.Code(), q})
-	return payload, wire.StatusOf(err)
+	if err != nil || reply == nil {
+		return err
+	}
+	return reply.Decode(payload)
 }
 
 func serveGroupCommand(ctx context.Context, c *store.Coordinator, q groupCommand) ([]byte, error) {

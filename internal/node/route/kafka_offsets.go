@@ -18,27 +18,18 @@ var restoreOffsetCall = CoordinatorCall[*wire.RestoreMessages, None]{
 }
 
 // RestoreOffset has a coordinator's leader commit the one offset of m, which is that of a Kafka group.
-func (r *Router) RestoreOffset(ctx context.Context, c *Coordinator, m *wire.RestoreMessages) wire.ErrorCode {
-	_, err := restoreOffsetCall.Call(ctx, c, m)
-	return wire.StatusOf(err)
+func (r *Router) RestoreOffset(ctx context.Context, m *wire.RestoreMessages) error {
+	_, err := restoreOffsetCall.Call(ctx, r.CoordinatorOf(m.Offsets[0].Name), m)
+	return err
 }
 
 func serveRestoreOffset(ctx context.Context, c *store.Coordinator, m *wire.RestoreMessages) (None, error) {
 	return None{}, ErrorOf(c.Restore(ctx, m))
 }
 
-// KafkaOffsets returns the offsets of Kafka groups in a topic, or in all topics if t is nil, sorted by group. If a coordinator cannot be
-// reached within store.SyncWait, it returns an error with the offsets of the others.
-func (r *Router) KafkaOffsets(ctx context.Context, t *metadata.Topic) ([]store.KafkaOffset, error) {
-	return r.kafkaOffsets(ctx, store.OffsetQuery{Topic: t})
-}
-
-// SampleKafkaOffsets is KafkaOffsets for all topics, as far as the replicas have applied them. It wakes no idle coordinator.
-func (r *Router) SampleKafkaOffsets(ctx context.Context) ([]store.KafkaOffset, error) {
-	return r.kafkaOffsets(ctx, store.OffsetQuery{Sample: true})
-}
-
-func (r *Router) kafkaOffsets(ctx context.Context, q store.OffsetQuery) ([]store.KafkaOffset, error) {
+// KafkaOffsets returns the offsets of Kafka groups, sorted by group. If a coordinator cannot be reached within store.SyncWait, it returns
+// an error with the offsets of the others. A sample wakes no idle coordinator.
+func (r *Router) KafkaOffsets(ctx context.Context, q store.OffsetQuery) ([]store.KafkaOffset, error) {
 	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
 	defer cancel()
 	coordinators := r.cfg.Store.Catalog().Coordinators()
