@@ -90,7 +90,7 @@ func (c *conn) createTopics(access *broker.Access, req *kmsg.CreateTopicsRequest
 		if err := admitMutation(access, req); err != nil {
 			return err
 		}
-		return c.g.cfg.Admin.CreatePlanned(ctx, access, plan)
+		return access.CreateTopic(ctx, plan.Body)
 	}, func(i int, code int16, message *string) {
 		out := &resp.Topics[i]
 		out.Default()

@@ -14,19 +14,19 @@ import (
 
 func (s *Service) registerBackup() {
 	backup := (*broker.Access).RequireBackup
-	explain, refusal := broker.ExplainQueueError, broker.RefuseWith(func(r *wire.Queues, why wire.Refusal) { r.Refusal = why })
+	explain := broker.ExplainQueueError
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.exportCatalog), Authorize: backup, Timeout: store.ReadWait},
 		broker.Command{Run: broker.Handle(s.restoreUser), Authorize: backup},
 		broker.Command{Run: broker.Handle(s.restoreTopic), Authorize: backup},
-		broker.Command{Run: broker.Handle(s.restoreQueue), Authorize: backup, Explain: explain, Refusal: refusal},
-		broker.Command{Run: broker.Handle(s.restoreQueueProgress), Authorize: backup, Explain: explain, Refusal: refusal},
+		broker.Command{Run: broker.Handle(s.restoreQueue), Authorize: backup, Explain: explain, Refusal: refuseQueues},
+		broker.Command{Run: broker.Handle(s.restoreQueueProgress), Authorize: backup, Explain: explain, Refusal: refuseQueues},
 		broker.Command{
 			Run: broker.Handle(s.exportQueueProgress), Authorize: backup, Explain: explain,
 			Refusal: broker.RefuseWith(func(r *wire.QueueProgressExport, why wire.Refusal) { r.Refusal = why }),
 		},
 		broker.Command{Run: broker.Handle(s.getImportTarget), Authorize: backup},
-		broker.Command{Run: broker.Handle(s.importObjects), Authorize: backup},
+		broker.Command{Run: broker.Handle(s.importObjects), Authorize: backup, Timeout: storeTimeout},
 	)
 }
 
@@ -145,8 +145,6 @@ func (s *Service) importObjects(ctx context.Context, a *broker.Access, q *wire.I
 	if !exists {
 		return nil, wire.ErrPartitionNotFound
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
 	err = s.cfg.Keeper.ImportObjects(ctx, t, mp, q.Objects)
 	a.Audit(err, 0, "ImportObjects", metadata.TopicResource(t), "partition", mp.ID)
 	return nil, err

@@ -152,19 +152,19 @@ func (s *Service) createTopic(
 		return err
 	}
 	for _, o := range q.Options {
-		if _, twice := plan.body.Options.Get(o.Key); twice {
+		if _, twice := plan.Body.Options.Get(o.Key); twice {
 			return command.Refusef(wire.ErrInvalidOptionValue, "the option %s is also set through its Kafka config", o.Key)
 		}
 		if metadata.IsSetting(o.Key) || o.Key == metadata.OptKafkaName || o.Key == metadata.OptReplicationFactor {
 			return command.Refusef(wire.ErrUnsupportedOptionKey, "%s is not an option of a topic that is created by its Kafka name", o.Key)
 		}
 	}
-	plan.body.Options = slices.Concat(plan.body.Options, q.Options)
+	plan.Body.Options = slices.Concat(plan.Body.Options, q.Options)
 	out.PartitionsCount, out.ReplicationFactor = uint32(plan.Partitions), uint32(plan.Factor)
 	if q.DryRun {
 		return nil
 	}
-	return s.CreatePlanned(ctx, a, plan)
+	return a.CreateTopic(ctx, plan.Body)
 }
 
 // deleteRecords answers 9035 through the partition's primary.

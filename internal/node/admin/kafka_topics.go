@@ -94,8 +94,8 @@ type NewKafkaTopic struct {
 // TopicPlan is a checked [NewKafkaTopic], with the defaults filled in.
 type TopicPlan struct {
 	Partitions, Factor int
-
-	body metadata.CreateKafkaTopic
+	// Body is for [broker.Access.CreateTopic].
+	Body metadata.CreateKafkaTopic
 }
 
 // CreateNamedTopic creates a topic, and its stream if that is [metadata.KafkaStream].
@@ -104,7 +104,7 @@ func (s *Service) CreateNamedTopic(ctx context.Context, a *broker.Access, t NewK
 	if err != nil || t.ValidateOnly {
 		return err
 	}
-	return s.CreatePlanned(ctx, a, plan)
+	return a.CreateTopic(ctx, plan.Body)
 }
 
 // PlanTopic checks a new topic. Only for ValidateOnly does it look for the name in this node's catalog. Without ACLs, the same goes for
@@ -142,7 +142,7 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 	if t.Factor != 0 {
 		options = options.Set(metadata.OptReplicationFactor, wire.Uint32Value(uint32(t.Factor)))
 	}
-	plan.body = metadata.CreateKafkaTopic{
+	plan.Body = metadata.CreateKafkaTopic{
 		Topic: metadata.KafkaTopic{Name: t.Name, Settings: settings}, Partitions: uint32(t.Partitions), Options: options, Replicas: t.Replicas,
 	}
 	switch {
@@ -170,12 +170,7 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 
 // PlannedConfigs returns the configs that a planned topic would have.
 func (s *Service) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
-	options := plan.body.Options
-	t := metadata.Topic{Explicit: options, Config: wire.TopicOptionsOf(options, nil), Kafka: plan.body.Topic}
+	options := plan.Body.Options
+	t := metadata.Topic{Explicit: options, Config: wire.TopicOptionsOf(options, nil), Kafka: plan.Body.Topic}
 	return s.configCluster(plan.Factor).Describe(&t)
-}
-
-// CreatePlanned creates a topic that [Service.PlanTopic] has checked. The metadata authorizes it.
-func (*Service) CreatePlanned(ctx context.Context, a *broker.Access, plan *TopicPlan) error {
-	return a.CreateTopic(ctx, plan.body)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -135,10 +136,12 @@ var holdersQuery = route.Query[uint64, *wire.Holders]{
 	Kind: route.QueryHolders, Effect: command.Read, Request: route.Fixed[uint64], Reply: route.Message[wire.Holders],
 }
 
-// findHolders returns the consumers that keep retention from deleting messages of a topic. It fails if a partition cannot be reached.
-func (s *Service) findHolders(ctx context.Context, t *metadata.Topic) (wire.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, store.StartWait)
-	defer cancel()
+// holders returns the consumers that keep retention from deleting messages of a topic. It fails if a partition cannot be reached.
+func (s *Service) holders(ctx context.Context, a *broker.Access, m *wire.GetHolders) (wire.Reply, error) {
+	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	if err != nil {
+		return nil, err
+	}
 	excess, err := s.cfg.Router.Excess(ctx, t)
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ func (s *Service) registerLags() {
 	holdersQuery.Handle(s.cfg.Router, runHolders)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.lags), Authorize: broker.ByHandler},
-		broker.Command{Run: broker.Handle(s.holders), Authorize: broker.ByHandler},
+		broker.Command{Run: broker.Handle(s.holders), Authorize: broker.ByHandler, Timeout: store.StartWait},
 	)
 }
 
@@ -38,14 +38,6 @@ func (s *Service) lags(ctx context.Context, a *broker.Access, m *wire.GetLags) (
 		}
 	}
 	return lags, nil
-}
-
-func (s *Service) holders(ctx context.Context, a *broker.Access, m *wire.GetHolders) (wire.Reply, error) {
-	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
-	if err != nil {
-		return nil, err
-	}
-	return s.findHolders(ctx, t)
 }
 
 // Lag is how far a consumer group is behind.

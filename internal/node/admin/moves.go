@@ -12,23 +12,18 @@ import (
 
 // MoveReport is the progress of a move, as the group's leader sees it.
 type MoveReport struct {
+	Group     group.ID
 	Step      string
 	BytesLeft uint64
 	Stalled   bool
 }
 
-type groupMove struct {
-	MoveReport
-
-	group group.ID
-}
-
-var movesCall = route.NodeCall[route.None, []groupMove]{
+var movesCall = route.NodeCall[route.None, []MoveReport]{
 	Code: cluster.CodeMoves, Effect: command.Read, Request: route.Empty, Bare: true,
-	Reply: func(c *route.Coder, moves *[]groupMove) {
-		route.List(c, moves, func(c *route.Coder, m *groupMove) {
+	Reply: func(c *route.Coder, moves *[]MoveReport) {
+		route.List(c, moves, func(c *route.Coder, m *MoveReport) {
 			size := uint8(len(m.Step))
-			c.Fixed(&m.group, &m.BytesLeft, &m.Stalled, &size)
+			c.Fixed(&m.Group, &m.BytesLeft, &m.Stalled, &size)
 			step := make([]byte, size)
 			copy(step, m.Step)
 			c.Fixed(step)
@@ -44,19 +39,19 @@ func (s *Service) CollectMoves(ctx context.Context) map[group.ID]MoveReport {
 	all := map[group.ID]MoveReport{}
 	for _, moves := range movesCall.All(ctx, s.cfg.Router, route.None{}) {
 		for _, m := range moves {
-			all[m.group] = m.MoveReport
+			all[m.Group] = m
 		}
 	}
 	return all
 }
 
-func (s *Service) serveMoves(context.Context, route.None) (moves []groupMove, _ error) {
+func (s *Service) serveMoves(context.Context, route.None) (moves []MoveReport, _ error) {
 	for _, m := range s.cfg.Store.Moves() {
 		step := m.Step.Action.String()
 		if step == "none" { // the leader has not taken its first step yet, or is about to report the last one
 			step = "pending"
 		}
-		moves = append(moves, groupMove{MoveReport{step, uint64(m.BytesLeft), m.Stalled}, m.Group})
+		moves = append(moves, MoveReport{m.Group, step, uint64(m.BytesLeft), m.Stalled})
 	}
 	return moves, nil
 }

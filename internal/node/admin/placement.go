@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -27,7 +28,9 @@ func (s *Service) registerPlacement() {
 		broker.Command{Run: broker.Handle(s.getTopicPlacement), Authorize: broker.ByHandler},
 		broker.Command{Run: broker.Handle(s.transferLeader), Authorize: manageServers, Timeout: store.CommitWait},
 		broker.Command{Run: broker.Handle(s.recoverPartition), Authorize: manageServers},
-		placementCommand[wire.MoveReplica](s), placementCommand[wire.RemoveNode](s), placementCommand[wire.DiscardPartition](s),
+		placementCommand(s, planMove),
+		placementCommand(s, s.planRemoval),
+		placementCommand(s, s.planDiscard),
 	)
 }
 
@@ -80,36 +83,32 @@ func (s *Service) getTopicPlacement(_ context.Context, a *broker.Access, m *wire
 	return placementView{a.Catalog, s.cfg.Peers}.topic(t), nil
 }
 
-// placementCommand returns the row of a request that changePlacement serves.
+// placementCommand returns the row of a change of placement. plan validates the request with a current catalog and this node's view of the
+// others, and returns the command that starts it.
 func placementCommand[T any, Q interface {
 	*T
 	wire.Request
-}](s *Service) broker.Command {
-	return broker.Command{
-		Run: broker.Handle(func(ctx context.Context, a *broker.Access, q Q) (wire.Reply, error) {
-			return s.changePlacement(ctx, a, q)
-		}),
-		Authorize: manageServers,
-		Refusal:   broker.RefuseWith(func(r *wire.PlacementChange, why wire.Refusal) { r.Refusal = why.Reason }),
+}](s *Service, plan func(context.Context, *broker.Access, controller.View, Q) (controller.Command, error)) broker.Command {
+	run := func(ctx context.Context, a *broker.Access, q Q) (wire.Reply, error) {
+		// An outdated catalog could permit a removal that loses a partition.
+		if err := s.syncAndAuthorize(ctx, a, q); err != nil {
+			return nil, err
+		}
+		ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+		defer cancel()
+		v := placementView{a.Catalog, s.cfg.Peers}
+		view := v.liveness()
+		if s.addDiskUsage(ctx, &view); len(v.moving()) > 0 {
+			view.Moves = s.MoveProgress(ctx)
+		}
+		cmd, err := plan(ctx, a, view, q)
+		if err != nil {
+			return nil, err
+		}
+		return new(wire.PlacementChange), s.commitPlacement(ctx, a, q, cmd)
 	}
-}
-
-// changePlacement validates a change with a current catalog and this node's view of the others, and commits it.
-func (s *Service) changePlacement(ctx context.Context, a *broker.Access, q wire.Request) (wire.Reply, error) {
-	// An outdated catalog could permit a removal that loses a partition.
-	if err := s.syncAndAuthorize(ctx, a, q); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
-	defer cancel()
-	cmd, err := s.planChange(ctx, a, q)
-	if err == nil {
-		err = s.checkNothingLeft(ctx, a, q)
-	}
-	if err == nil {
-		err = s.commitPlacement(ctx, a, q, cmd)
-	}
-	return new(wire.PlacementChange), err
+	refusal := broker.RefuseWith(func(r *wire.PlacementChange, why wire.Refusal) { r.Refusal = why.Reason })
+	return broker.Command{Run: broker.Handle(run), Authorize: manageServers, Refusal: refusal}
 }
 
 // commitPlacement commits and logs the command that was planned for a request.
@@ -163,61 +162,67 @@ func (s *Service) addDiskUsage(ctx context.Context, view *controller.View) {
 	}
 }
 
-// planChange validates an operator's request, and returns the command that starts it. The error may be a *wire.Refusal.
-func (s *Service) planChange(ctx context.Context, a *broker.Access, q wire.Request) (none controller.Command, err error) {
-	cat := a.Catalog
-	v := placementView{cat, s.cfg.Peers}
-	view := v.liveness()
-	if s.addDiskUsage(ctx, &view); len(v.moving()) > 0 {
-		view.Moves = s.MoveProgress(ctx)
+func planMove(_ context.Context, a *broker.Access, view controller.View, q *wire.MoveReplica) (none controller.Command, _ error) {
+	t, err := broker.ResolveTopic(a.Catalog, q.Stream, q.Topic)
+	if err != nil {
+		return none, err
 	}
-	findRef := func(stream, topic wire.Identifier, id uint32) (metadata.GroupRef, error) {
-		t, err := broker.ResolveTopic(cat, stream, topic)
-		if err != nil {
-			return metadata.GroupRef{}, err
-		}
-		p, ok := t.Partition(id)
-		if !ok {
-			return metadata.GroupRef{}, wire.ErrPartitionNotFound
-		}
-		return t.Ref(p), nil
+	mp, exists := t.Partition(q.Partition)
+	switch {
+	case !exists:
+		return none, wire.ErrPartitionNotFound
+	case q.Cancel:
+		return controller.CancelMove(a.Catalog, t.Ref(mp))
 	}
-	switch m := q.(type) {
-	case *wire.MoveReplica:
-		ref, err := findRef(m.Stream, m.Topic, m.Partition)
-		switch {
-		case err != nil:
-			return none, err
-		case m.Cancel:
-			return controller.CancelMove(cat, ref)
-		}
-		return controller.StartMove(cat, view, ref, m.From, m.To)
-	case *wire.DiscardPartition:
-		if namesCoordinator(cat, m.Stream, m.Topic) {
-			return s.planCoordinatorDiscard(ctx, a, view, m.Partition)
-		}
-		ref, err := lostGroup(a, m.Stream, m.Topic, m.Partition)
-		if err != nil {
-			return none, err
-		}
-		if _, led := s.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
-			return none, &wire.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
-				`if it takes no sends or has corrupt messages, run "whippet partition recover"`}
-		}
-		view.Lost = func(ref metadata.GroupRef) bool {
-			return s.cfg.Router.AllReplicasLost(ctx, store.Key{Stream: ref.Stream, Topic: ref.Topic, ID: ref.Partition, Created: ref.Created})
-		}
-		return controller.DiscardPartition(cat, view, ref)
-	case *wire.RemoveNode:
-		switch {
-		case m.Undo && (m.Dead || m.Discard):
-			return none, &wire.Refusal{Reason: "undo cannot be combined with dead or discard"}
-		case m.Undo:
-			return controller.UndoRemoveNode(cat, m.Name)
-		}
-		return controller.RemoveNode(cat, view, m.Name, controller.RemoveOptions{Dead: m.Dead, Discard: m.Discard})
+	return controller.StartMove(a.Catalog, view, t.Ref(mp), q.From, q.To)
+}
+
+func (s *Service) planRemoval(ctx context.Context, a *broker.Access, view controller.View, q *wire.RemoveNode) (controller.Command, error) {
+	switch {
+	case q.Undo && (q.Dead || q.Discard):
+		return controller.Command{}, &wire.Refusal{Reason: "undo cannot be combined with dead or discard"}
+	case q.Undo:
+		return controller.UndoRemoveNode(a.Catalog, q.Name)
 	}
-	return none, wire.ErrInvalidCommand
+	cmd, err := controller.RemoveNode(a.Catalog, view, q.Name, controller.RemoveOptions{Dead: q.Dead, Discard: q.Discard})
+	if err != nil || !q.Discard {
+		return cmd, err
+	}
+	return cmd, s.checkNoObjectsLeft(ctx, a, q.Name)
+}
+
+// planDiscard refuses to delete what a recovery can save, unless it is forced.
+func (s *Service) planDiscard(
+	ctx context.Context, a *broker.Access, view controller.View, q *wire.DiscardPartition,
+) (cmd controller.Command, _ error) {
+	ref, err := lostGroup(a, q.Stream, q.Topic, q.Partition)
+	switch {
+	case errors.Is(err, wire.ErrPartitionNotFound) && namesCoordinator(a.Catalog, q.Stream, q.Topic):
+		return cmd, &wire.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", q.Partition, len(a.Catalog.Coordinators()))}
+	case err != nil:
+		return cmd, err
+	case ref.IsPartition():
+		cmd, err = s.planPartitionDiscard(ctx, a, view, ref)
+	default:
+		cmd, err = s.planCoordinatorDiscard(ctx, a, view, q.Partition)
+	}
+	if err != nil || q.Force {
+		return cmd, err
+	}
+	return cmd, controller.CheckNothingLeft(a.Catalog, placementView{a.Catalog, s.cfg.Peers}.liveness(), s.survey(ctx, a.Catalog, ref))
+}
+
+func (s *Service) planPartitionDiscard(
+	ctx context.Context, a *broker.Access, view controller.View, ref metadata.GroupRef,
+) (none controller.Command, _ error) {
+	if _, led := s.cfg.Router.CollectReports(ctx)[ref.Group()]; led {
+		return none, &wire.Refusal{Reason: "the partition has a primary; to delete its messages, purge the topic; " +
+			`if it takes no sends or has corrupt messages, run "whippet partition recover"`}
+	}
+	view.Lost = func(ref metadata.GroupRef) bool {
+		return s.cfg.Router.AllReplicasLost(ctx, store.Key{Stream: ref.Stream, Topic: ref.Topic, ID: ref.Partition, Created: ref.Created})
+	}
+	return controller.DiscardPartition(a.Catalog, view, ref)
 }
 
 // namesCoordinator reports whether a request names a partition of Kafka's offsets topic, which no ordinary topic hides.
@@ -229,18 +234,11 @@ func namesCoordinator(cat *metadata.Catalog, stream, topic wire.Identifier) bool
 func (s *Service) planCoordinatorDiscard(
 	ctx context.Context, a *broker.Access, view controller.View, id uint32,
 ) (none controller.Command, _ error) {
-	if err := a.RequireCluster(metadata.ActionCreateStream); err != nil { // manage_streams, since its groups may read any topic
-		return none, err
-	}
-	coordinators := a.Catalog.Coordinators()
-	if int(id) >= len(coordinators) {
-		return none, &wire.Refusal{Reason: fmt.Sprintf("coordinator %d does not exist: there are %d", id, len(coordinators))}
-	}
-	c := s.cfg.Router.Coordinator(coordinators[id])
-	if !c.Leaderless(ctx) {
+	mp := a.Catalog.Coordinators()[id]
+	if !s.cfg.Router.Coordinator(mp).Leaderless(ctx) {
 		return none, &wire.Refusal{Reason: "the coordinator has a leader, or may have one"}
 	}
-	return controller.DiscardCoordinator(a.Catalog, view, coordinators[id], s.findLogs(ctx, coordinators[id]))
+	return controller.DiscardCoordinator(a.Catalog, view, mp, s.findLogs(ctx, mp))
 }
 
 // PlacementMetrics describes the cluster as this node sees it, and the moves of the groups that it leads.

@@ -2,32 +2,28 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/queue"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func (s *Service) registerQueues() {
-	explain, refusal := broker.ExplainQueueError, broker.RefuseWith(func(r *wire.Queues, why wire.Refusal) { r.Refusal = why })
-	s.cfg.Broker.Register(
-		broker.Command{Run: broker.Handle(s.getQueues), ActiveLogin: true, Authorize: broker.ByHandler, Explain: explain, Refusal: refusal},
-		broker.Command{
-			Run: broker.Handle(s.putQueueCommand), ActiveLogin: true, Authorize: broker.ByHandler, Explain: explain, Refusal: refusal,
-		},
-		broker.Command{
-			Run: broker.Handle(s.resetQueueCommand), ActiveLogin: true, Authorize: broker.ByHandler, Explain: explain, Refusal: refusal,
-		},
-		broker.Command{
-			Run: broker.Handle(s.deleteQueueCommand), ActiveLogin: true, Authorize: broker.ByHandler, Explain: explain, Refusal: refusal,
-		},
-	)
+	for _, run := range []broker.Handler{
+		broker.Handle(s.getQueues), broker.Handle(s.putQueueCommand), broker.Handle(s.resetQueueCommand), broker.Handle(s.deleteQueueCommand),
+	} {
+		s.cfg.Broker.Register(broker.Command{
+			Run: run, ActiveLogin: true, Authorize: broker.ByHandler, Explain: broker.ExplainQueueError, Refusal: refuseQueues,
+		})
+	}
 }
+
+var refuseQueues = broker.RefuseWith(func(r *wire.Queues, why wire.Refusal) { r.Refusal = why })
 
 func (s *Service) putQueueCommand(ctx context.Context, a *broker.Access, q *wire.PutQueue) (wire.Reply, error) {
 	t, err := a.QueueTopic(metadata.ActionPoll, q.QueueRef)
@@ -69,10 +65,9 @@ func (s *Service) resetQueueWithinLog(ctx context.Context, a *broker.Access, nam
 		switch {
 		case at.Partition.Given && at.Partition.ID != p.ID:
 		case p.Unavailable:
-			return &wire.Refusal{Code: wire.ErrTransientNotAccepted, Reason: fmt.Sprintf("partition %d is unavailable: nothing was reset", p.ID)}
+			return command.Refusef(wire.ErrTransientNotAccepted, "partition %d is unavailable: nothing was reset", p.ID)
 		case at.Value > p.End:
-			reason := fmt.Sprintf("offset %d is past the end offset %d of partition %d", at.Value, p.End, p.ID)
-			return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: reason}
+			return command.Refusef(wire.ErrInvalidQueue, "offset %d is past the end offset %d of partition %d", at.Value, p.End, p.ID)
 		}
 	}
 	return s.ResetQueue(ctx, a, name, t, at)

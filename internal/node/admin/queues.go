@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -68,7 +68,7 @@ func (s *Service) checkQueueNameFree(ctx context.Context, a *broker.Access, name
 	}
 	switch _, err := s.kafkaGroup(ctx, metadata.Subject{User: metadata.RootUser}, name); {
 	case err == nil:
-		return &wire.Refusal{Code: wire.ErrQueueConflict, Reason: fmt.Sprintf("%q is the name of a Kafka consumer group", name)}
+		return command.Refusef(wire.ErrQueueConflict, "%q is the name of a Kafka consumer group", name)
 	case errors.Is(err, wire.ErrConsumerGroupNameNotFound):
 		return nil
 	}
@@ -125,10 +125,9 @@ func validateQueuePosition(at wire.QueuePosition) error {
 		if at.Value == 0 {
 			return nil
 		}
-		return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: fmt.Sprintf("position %s takes no value", at.To)}
+		return command.Refusef(wire.ErrInvalidQueue, "position %s takes no value", at.To)
 	}
-	reason := fmt.Sprintf("unknown position %.40q: expected earliest, latest, offset or time", at.To)
-	return &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: reason}
+	return command.Refusef(wire.ErrInvalidQueue, "unknown position %.40q: expected earliest, latest, offset or time", at.To)
 }
 
 func queueTarget(a *broker.Access, name string, t *metadata.Topic) metadata.QueueTarget {

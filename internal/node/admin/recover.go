@@ -43,10 +43,7 @@ func (s *Service) recoverPartition(ctx context.Context, a *broker.Access, q *wir
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	if err := s.commitPlacement(ctx, a, q, cmd); err != nil {
-		return nil, err
-	}
-	return &report, nil
+	return &report, s.commitPlacement(ctx, a, q, cmd)
 }
 
 // lostGroup finds a partition or coordinator, if the caller may give up its data.
@@ -121,23 +118,12 @@ func (s *Service) highestCommitted(ctx context.Context, cat *metadata.Catalog, r
 	return highest
 }
 
-// checkNothingLeft refuses a valid change that would delete what a recovery can save.
-func (s *Service) checkNothingLeft(ctx context.Context, a *broker.Access, q wire.Request) error {
+// checkNoObjectsLeft refuses to discard the partitions of a node if a recovery can save one from the object store.
+func (s *Service) checkNoObjectsLeft(ctx context.Context, a *broker.Access, node string) error {
 	view := placementView{a.Catalog, s.cfg.Peers}.liveness()
-	if m, ok := q.(*wire.DiscardPartition); ok && !m.Force {
-		ref, err := lostGroup(a, m.Stream, m.Topic, m.Partition)
-		if err != nil {
-			return err
-		}
-		return controller.CheckNothingLeft(a.Catalog, view, s.survey(ctx, a.Catalog, ref))
-	}
-	m, ok := q.(*wire.RemoveNode)
-	if !ok || !m.Discard {
-		return nil
-	}
 	checks, ctx := errgroup.WithContext(ctx)
 	checks.SetLimit(concurrentSurveys)
-	for _, ref := range controller.DiscardedWith(a.Catalog, m.Name) {
+	for _, ref := range controller.DiscardedWith(a.Catalog, node) {
 		checks.Go(func() error {
 			if ctx.Err() != nil {
 				return wire.ErrTransientNotAccepted

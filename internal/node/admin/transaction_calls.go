@@ -84,14 +84,6 @@ var (
 	}
 )
 
-func (s *Service) handleTransactionCalls() {
-	listTransactionsCall.Handle(s.cfg.Router, s.serveListTransactions)
-	describeTransactionCall.Handle(s.cfg.Router, s.serveDescribeTransaction)
-	abortTransactionCall.Handle(s.cfg.Router, s.serveAbortTransaction)
-	deleteTransactionalIDCall.Handle(s.cfg.Router, s.serveDeleteTransactionalID)
-	blockageQuery.Handle(s.cfg.Router, runBlockage)
-}
-
 // ListTransactions merges a page from those of all coordinators. It waits for each until ctx ends.
 func (s *Service) ListTransactions(ctx context.Context, user store.Client, q *wire.ListTransactions) (*wire.Transactions, error) {
 	query, err := pageQuery(q)

@@ -21,7 +21,11 @@ import (
 const inspectWait = 2 * time.Second
 
 func (s *Service) registerTransactions() {
-	s.handleTransactionCalls()
+	listTransactionsCall.Handle(s.cfg.Router, s.serveListTransactions)
+	describeTransactionCall.Handle(s.cfg.Router, s.serveDescribeTransaction)
+	abortTransactionCall.Handle(s.cfg.Router, s.serveAbortTransaction)
+	deleteTransactionalIDCall.Handle(s.cfg.Router, s.serveDeleteTransactionalID)
+	blockageQuery.Handle(s.cfg.Router, runBlockage)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.blockedPartitions), Authorize: requireUser},
 		broker.Command{Run: broker.Handle(s.listTransactions), Authorize: requireTransactions, Timeout: store.ReadWait},
@@ -198,20 +202,15 @@ func (s *Service) blockedPartitions(ctx context.Context, a *broker.Access, q *wi
 // readablePartitions returns the partitions that a request selects and that the user may read.
 func readablePartitions(a *broker.Access, q *wire.GetBlockedPartitions) (keys []store.Key, _ error) {
 	cat := a.Catalog
-	add := func(t *metadata.Topic) {
-		for _, mp := range t.Partitions {
-			keys = append(keys, store.KeyOf(t, mp))
-		}
-	}
 	streams := cat.Streams()
 	switch {
 	case q.Stream == nil:
 	case q.Topic != nil:
 		t, err := a.RequireTopic(metadata.ActionDescribeTopic, *q.Stream, *q.Topic)
-		if err == nil {
-			add(t)
+		if err != nil {
+			return nil, err
 		}
-		return keys, err
+		return store.KeysOf(t), nil
 	case cat.Stream(*q.Stream) == nil:
 		return nil, wire.ErrStreamIdNotFound
 	default:
@@ -220,7 +219,7 @@ func readablePartitions(a *broker.Access, q *wire.GetBlockedPartitions) (keys []
 	for s := range streams {
 		for t := range s.Topics() {
 			if a.MayTopic(metadata.ActionDescribeTopic, t) {
-				add(t)
+				keys = append(keys, store.KeysOf(t)...)
 			}
 		}
 	}
