@@ -22,7 +22,7 @@ func allowedActions(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), c.client.broker.AccessOf(c.who), b.Checks)
+	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), c.access(), b.Checks)
 	if err != nil {
 		return &unreadable{http.StatusUnprocessableEntity, err.Error()}
 	}

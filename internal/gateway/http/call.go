@@ -124,6 +124,9 @@ func (c *call) identify() (err error) {
 	return err
 }
 
+// access authorizes what is not a command of the broker's table.
+func (c *call) access() *broker.Access { return c.client.broker.AccessOf(c.who) }
+
 func (c *call) refuse(err error) {
 	if c.err == nil {
 		c.err = err

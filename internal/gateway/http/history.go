@@ -208,5 +208,5 @@ func activityHistory(c *call) error {
 	if c.g.history == nil {
 		return &problem{http.StatusNotImplemented, "feature_unavailable", "the history is recorded only with http.web_ui = true"}
 	}
-	return c.json(c.g.history.view(c.client.broker.VisibleTo(c.who)))
+	return c.json(c.g.history.view(c.access().Visibility()))
 }

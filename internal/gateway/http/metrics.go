@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -47,12 +48,13 @@ func scrape(c *call) error {
 	if err != nil {
 		return err
 	}
+	access := c.access()
 	hidden := func(m *dto.Metric) bool {
 		if label(m, "mirror") != "" {
-			return !all && !c.client.broker.MayMonitorMirrors(c.who)
+			return !all && !access.May(metadata.ActionReadServers, metadata.ClusterResource())
 		}
 		stream := label(m, "stream")
-		return !all && stream != "" && !c.client.broker.MayMonitorTopic(c.who, stream, label(m, "topic"))
+		return !all && stream != "" && !access.MayMonitorTopic(stream, label(m, "topic"))
 	}
 	var text bytes.Buffer
 	for _, f := range families {

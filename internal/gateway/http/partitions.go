@@ -32,7 +32,7 @@ func listPartitions(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	status, err := c.g.cfg.Admin.TopicStatus(c.r.Context(), c.client.broker.AccessOf(c.who), stream, topic)
+	status, err := c.g.cfg.Admin.TopicStatus(c.r.Context(), c.access(), stream, topic)
 	if err != nil {
 		return err
 	}

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 var errNoRegistry = &problem{http.StatusNotFound, "not_found", recordview.ErrNoRegistry.Error()}
@@ -18,9 +20,11 @@ func (g *Gateway) newDecoder() recordview.Decoder {
 	return recordview.Decoder{Schemas: g.schemas, MaxWait: browseWait}
 }
 
-// listSubjects requires the permission to read all streams, because subjects are named after topics.
+// readSubjects is required on all streams, because subjects are named after topics.
+var readSubjects = metadata.Action{Rule: metadata.RuleReadStreams, Operation: acl.Describe}
+
 func listSubjects(c *call) error {
-	if err := c.client.broker.AuthorizeReadStreams(c.who); err != nil {
+	if err := c.access().Require(readSubjects, metadata.AllStreams()); err != nil {
 		return err
 	}
 	subjects := []string{}
@@ -41,7 +45,7 @@ func getSubject(c *call) error {
 	if c.values.Has("version") && c.values.Get("version") != "latest" {
 		version = int(c.query("version", 31))
 	}
-	switch err := c.client.broker.AuthorizeReadStreams(c.who); {
+	switch err := c.access().Require(readSubjects, metadata.AllStreams()); {
 	case err != nil:
 		return err
 	case c.err != nil:

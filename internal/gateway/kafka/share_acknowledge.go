@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/wire"
@@ -93,11 +94,11 @@ func (r *shareRequest) acknowledge(ctx context.Context, p sharePartition, batche
 	if err != nil {
 		return err
 	}
-	subscription, err := r.access.Subscription(r.session.group, part.Topic)
+	subscription, err := r.access.AuthorizedSubscription(acl.Read, r.session.group, part.Topic)
 	if err != nil {
 		return err
 	}
-	q, err := part.Queue(ctx, subscription)
+	q, err := part.Queue(ctx, subscription.Subscription)
 	if err != nil {
 		return err
 	}

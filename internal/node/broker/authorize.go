@@ -32,7 +32,8 @@ func (c *Conn) observeResult(user uint32, res *metadata.Result) {
 	}
 }
 
-// caller is a user of a connection, with the catalog that decides its request.
+// caller is a user of a connection, with the catalog that decides its request. It is the part of an [Access] that sends, polls and
+// offset writes need, and costs them no allocation.
 type caller struct {
 	c    *Conn
 	cat  *metadata.Catalog
@@ -41,22 +42,9 @@ type caller struct {
 
 func (c *Conn) caller(user uint32) caller { return caller{c, c.b.cfg.Metadata.Catalog(), user} }
 
-// callerOf is caller for a user that a gateway has authenticated. One that has since been deleted may do nothing.
-func (c *Conn) callerOf(who Identity) caller {
-	a := c.caller(who.User)
-	if who.user(a.cat) == nil {
-		a.user = metadata.NoUser
-	}
-	return a
-}
-
-// may decides what a reply includes. Unlike authorize, it records no denial.
-func (a caller) may(action metadata.Action, r metadata.Resource) bool {
-	return a.cat.Authorize(a.c.subject(a.user), action, r).Allowed()
-}
-
+// mayTopic records no denial, unlike authorize.
 func (a caller) mayTopic(action metadata.Action, t *metadata.Topic) bool {
-	return a.may(action, metadata.TopicResource(t))
+	return a.cat.Authorize(a.c.subject(a.user), action, metadata.TopicResource(t)).Allowed()
 }
 
 // authorize decides a request. The error is [wire.ErrUnauthorized].

@@ -40,7 +40,7 @@ func getGroups(_ context.Context, a *Access, m *wire.GetConsumerGroups) (wire.Re
 	}
 	var list wire.Groups
 	for _, g := range t.Groups() {
-		if a.caller().mayListGroup(t, g) {
+		if a.mayListGroup(t, g) {
 			list.Groups = append(list.Groups, groupEntry(t, g))
 		}
 	}

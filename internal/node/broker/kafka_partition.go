@@ -81,9 +81,6 @@ func (b *Broker) ReplicaAnsweredWithin(replica uint8, period time.Duration) bool
 	return b.cfg.Peers.AnsweredWithin(cluster.NodeID(replica), period)
 }
 
-// maxKafkaBatch returns the size of the largest record batch, packed or unpacked, that still fits into a frame for an Iggy client.
-func (c *Config) maxKafkaBatch() int { return cmp.Or(c.MaxFrame, wire.DefaultMaxFrame) - 1<<10 }
-
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
 // [wire.ErrTransientNotAccepted] unless this node is the primary.
 type KafkaPartition struct {
@@ -231,7 +228,8 @@ func (p KafkaPartition) ConsumerOffsets() ([]store.ConsumerOffset, error) {
 
 // KafkaBatchLimit returns the limit for a Kafka producer's batch, both as it is stored and unpacked.
 func (c *Config) KafkaBatchLimit() int {
-	return int(min(int64(c.maxKafkaBatch()), recordbatch.MaxUnpackedSize, c.Memory[memory.Bodies].Size/2))
+	fitsFrame := cmp.Or(c.MaxFrame, wire.DefaultMaxFrame) - 1<<10 // an Iggy client must be able to read it
+	return int(min(int64(fitsFrame), recordbatch.MaxUnpackedSize, c.Memory[memory.Bodies].Size/2))
 }
 
 // KafkaBatchLimit is [Config.KafkaBatchLimit].

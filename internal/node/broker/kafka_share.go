@@ -20,12 +20,6 @@ func (a *Access) MayUseQueue(op acl.Operation, name string) bool {
 	return a.Catalog.CheckQueue(a.Subject(), op, name, nil).Decision.Allowed()
 }
 
-// Subscription authorizes the user to consume a queue on a topic, to which it must already be subscribed.
-func (a *Access) Subscription(name string, t *metadata.Topic) (metadata.Subscription, error) {
-	s, err := a.AuthorizedSubscription(acl.Read, name, t)
-	return s.Subscription, err
-}
-
 // Queue is [store.Partition.Queue].
 func (p KafkaPartition) Queue(ctx context.Context, s metadata.Subscription) (*store.Queue, error) {
 	if local := p.part.Local(); local != nil {

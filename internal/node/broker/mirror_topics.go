@@ -18,13 +18,13 @@ func (a *Access) CheckChangeable(t *metadata.Topic) error {
 
 // NativeTopic returns the field [metadata.NativeTopicTag] of a topic of a.Catalog, with the consumer groups that the user may describe.
 func (a *Access) NativeTopic(t *metadata.Topic) []byte {
-	if !a.check(metadata.ActionPoll, metadata.TopicResource(t)).Decision.Allowed() {
+	if !a.May(metadata.ActionPoll, metadata.TopicResource(t)) {
 		return nil
 	}
 	native := metadata.NativeTopic{Stream: a.Catalog.StreamByID(t.Stream).Name, Name: t.Name, Options: t.Explicit}
 	for _, g := range t.Groups() {
 		group := metadata.ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(g.ID)})
-		if a.check(metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}, group).Decision.Allowed() {
+		if a.May(metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}, group) {
 			native.Groups = append(native.Groups, g.Name)
 		}
 	}
@@ -35,7 +35,7 @@ func (a *Access) NativeTopic(t *metadata.Topic) []byte {
 func (a *Access) EmptyStreams() []byte {
 	var names []string
 	for s := range a.Catalog.Streams() {
-		if s.TopicCount() == 0 && a.check(metadata.Action{Rule: metadata.RuleReadStream}, metadata.StreamResource(s)).Decision.Allowed() {
+		if s.TopicCount() == 0 && a.May(metadata.Action{Rule: metadata.RuleReadStream}, metadata.StreamResource(s)) {
 			names = append(names, s.Name)
 		}
 	}

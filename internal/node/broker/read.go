@@ -142,7 +142,7 @@ func getStream(_ context.Context, a *Access, m *wire.GetStream) (wire.Reply, err
 	if s == nil {
 		return nil, nil
 	}
-	d, err := a.caller().describeStream(metadata.RuleReadStream, s)
+	d, err := a.describeStream(metadata.RuleReadStream, s)
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +150,7 @@ func getStream(_ context.Context, a *Access, m *wire.GetStream) (wire.Reply, err
 }
 
 func getStreams(ctx context.Context, a *Access, _ *wire.GetStreams) (wire.Reply, error) {
-	topics, err := a.caller().listTopics(metadata.RuleReadStreams, metadata.AllStreams(), a.Catalog.Topics())
+	topics, err := a.listTopics(metadata.RuleReadStreams, metadata.AllStreams(), a.Catalog.Topics())
 	if err == nil {
 		err = a.c.b.cfg.Router.AwaitStats(ctx, slices.Values(topics))
 	}
@@ -164,7 +164,7 @@ func getStreams(ctx context.Context, a *Access, _ *wire.GetStreams) (wire.Reply,
 		for n < len(topics) && topics[n].Stream == s.ID {
 			n++
 		}
-		d, err := a.caller().describeTopics(s, topics[:n])
+		d, err := a.describeTopics(s, topics[:n])
 		if err != nil {
 			return nil, err
 		}
@@ -177,7 +177,7 @@ func getStreams(ctx context.Context, a *Access, _ *wire.GetStreams) (wire.Reply,
 
 // identifyTopic also answers users who may only send or poll: their clients need it to notice that a topic was purged or recreated.
 func identifyTopic(_ context.Context, a *Access, m *wire.IdentifyTopic) (wire.Reply, error) {
-	t, err := a.caller().topicOrNone(metadata.ActionRoute, m.Stream, m.Topic)
+	t, err := a.topicOrNone(metadata.ActionRoute, m.Stream, m.Topic)
 	if t == nil {
 		return nil, err
 	}
@@ -189,7 +189,7 @@ func identifyTopic(_ context.Context, a *Access, m *wire.IdentifyTopic) (wire.Re
 }
 
 func getTopic(ctx context.Context, a *Access, m *wire.GetTopic) (wire.Reply, error) {
-	t, err := a.caller().topicOrNone(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	t, err := a.topicOrNone(metadata.ActionDescribeTopic, m.Stream, m.Topic)
 	if t == nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func getTopic(ctx context.Context, a *Access, m *wire.GetTopic) (wire.Reply, err
 	if err := a.c.b.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})); err != nil {
 		return nil, err
 	}
-	d, err := a.caller().describeTopic(t, true)
+	d, err := a.describeTopic(t, true)
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func getTopics(_ context.Context, a *Access, m *wire.GetTopics) (wire.Reply, err
 	if s == nil {
 		return &wire.Topics{}, nil
 	}
-	d, err := a.caller().describeStream(metadata.RuleReadTopics, s)
+	d, err := a.describeStream(metadata.RuleReadTopics, s)
 	if err != nil {
 		return nil, err
 	}

@@ -83,9 +83,9 @@ func (b *Broker) partition(t *metadata.Topic, mp metadata.Partition) *route.Part
 	return b.cfg.Router.Partition(store.KeyOf(t, mp))
 }
 
-// topicOrNone is topic for commands that answer nothing when there is none.
-func (a caller) topicOrNone(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
-	t, err := a.topic(action, stream, topic)
+// topicOrNone is RequireTopic for commands that answer nothing when there is none.
+func (a *Access) topicOrNone(action metadata.Action, stream, topic wire.Identifier) (*metadata.Topic, error) {
+	t, err := a.RequireTopic(action, stream, topic)
 	if errors.Is(err, errNoStream) || errors.Is(err, errNoTopic) {
 		return nil, nil
 	}

@@ -12,21 +12,20 @@ import (
 
 // ExplainTiering replaces the error of a metadata change by the conflict between its options and the topic's tiering, if there is one.
 // A forwarded change returns only an error code. A user who may not make the change learns nothing about the topic.
-func (c *Conn) ExplainTiering(who Identity, q wire.Request, err error) error {
+func (a *Access) ExplainTiering(q wire.Request, err error) error {
 	option, named := errors.AsType[*metadata.OptionError](err)
 	if named && option.Reason == "" || !errors.Is(err, wire.ErrInvalidOptionValue) {
 		return err
 	}
-	a := c.callerOf(who)
-	if !a.cat.MaySetTopicOptions(c.subject(a.user), q) {
+	if !a.Catalog.MaySetTopicOptions(a.Subject(), q) {
 		return err
 	}
 	t, options := &metadata.Topic{Config: wire.DefaultTopicOptions()}, metadata.TopicOptionsIn(q)
 	switch q := q.(type) {
 	case *wire.UpdateTopic:
-		_, t = a.cat.Topic(q.Stream, q.Topic)
+		_, t = a.Catalog.Topic(q.Stream, q.Topic)
 	case *metadata.Update:
-		_, t = a.cat.Topic(q.Target, q.Topic)
+		_, t = a.Catalog.Topic(q.Target, q.Topic)
 		options = slices.Concat(options, q.Reset)
 	}
 	return cmp.Or(topicconfig.CheckTiering(t, options), err)

@@ -13,24 +13,24 @@ import (
 
 // listTopics returns the topics that a list shows, given the rule of its command and the resource that the rule is about. A user who
 // lacks that permission still gets the list if an ACL lets it describe one of the topics.
-func (a caller) listTopics(rule metadata.Rule, of metadata.Resource, all iter.Seq[*metadata.Topic]) ([]*metadata.Topic, error) {
+func (a *Access) listTopics(rule metadata.Rule, of metadata.Resource, all iter.Seq[*metadata.Topic]) ([]*metadata.Topic, error) {
 	action := metadata.Action{Rule: rule, Operation: acl.Describe}
 	var visible []*metadata.Topic
-	if a.cat.ACLs() != nil || a.may(action, of) {
+	if a.Catalog.ACLs() != nil || a.May(action, of) {
 		for t := range all {
-			if a.mayTopic(action, t) {
+			if a.MayTopic(action, t) {
 				visible = append(visible, t)
 			}
 		}
 	}
 	if len(visible) == 0 {
-		return nil, a.authorize(action, of)
+		return nil, a.Require(action, of)
 	}
 	return visible, nil
 }
 
 // describeTopics describes topics of a list, and adds their sizes to those of their stream.
-func (a caller) describeTopics(s *metadata.Stream, topics []*metadata.Topic) (wire.StreamDetails, error) {
+func (a *Access) describeTopics(s *metadata.Stream, topics []*metadata.Topic) (wire.StreamDetails, error) {
 	d := wire.StreamDetails{Stream: wire.Stream{ID: s.ID, CreatedAt: s.CreatedAt, TopicsCount: uint32(len(topics)), Name: s.Name}}
 	for _, t := range topics {
 		td, err := a.describeTopic(t, false)
@@ -45,16 +45,16 @@ func (a caller) describeTopics(s *metadata.Stream, topics []*metadata.Topic) (wi
 }
 
 // describeTopic is [Broker.topic] without the options if the user may not read them. Clients need the rest to send and poll.
-func (a caller) describeTopic(t *metadata.Topic, partitions bool) (wire.TopicDetails, error) {
+func (a *Access) describeTopic(t *metadata.Topic, partitions bool) (wire.TopicDetails, error) {
 	d, err := a.c.b.topic(t, partitions)
-	if !a.mayTopic(metadata.Action{Rule: metadata.RuleReadTopic, Operation: acl.DescribeConfigs}, t) {
+	if !a.MayTopic(metadata.Action{Rule: metadata.RuleReadTopic, Operation: acl.DescribeConfigs}, t) {
 		d.Options, d.Derived = nil, nil
 	}
 	return d, err
 }
 
 // describeStream describes a stream with the topics that a rule or an ACL makes visible.
-func (a caller) describeStream(rule metadata.Rule, s *metadata.Stream) (wire.StreamDetails, error) {
+func (a *Access) describeStream(rule metadata.Rule, s *metadata.Stream) (wire.StreamDetails, error) {
 	topics, err := a.listTopics(rule, metadata.StreamResource(s), s.Topics())
 	if err == nil {
 		err = a.c.b.cfg.Router.AwaitStats(a.c.ctx, slices.Values(topics))
@@ -66,27 +66,19 @@ func (a caller) describeStream(rule metadata.Rule, s *metadata.Stream) (wire.Str
 }
 
 // mayListGroup reports whether a consumer group of a topic that the user may describe is listed.
-func (a caller) mayListGroup(t *metadata.Topic, g *metadata.Group) bool {
+func (a *Access) mayListGroup(t *metadata.Topic, g *metadata.Group) bool {
 	group := metadata.ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.Name(g.Name)})
-	return a.may(metadata.Action{Rule: metadata.RuleReadTopic, Operation: acl.Describe}, group)
-}
-
-// The following methods are for gateways that authenticate each request. Any goroutine may call them.
-
-// AuthorizeReadStreams checks the permission to read all streams.
-func (c *Conn) AuthorizeReadStreams(who Identity) error {
-	return c.callerOf(who).authorize(metadata.Action{Rule: metadata.RuleReadStreams, Operation: acl.Describe}, metadata.AllStreams())
+	return a.May(metadata.Action{Rule: metadata.RuleReadTopic, Operation: acl.Describe}, group)
 }
 
 // MayMonitorTopic reports whether a user sees the metrics of a topic: it may describe the topic, or has the permission to read servers
 // and no ACL denies it.
-func (c *Conn) MayMonitorTopic(who Identity, stream, topic string) bool {
-	a := c.callerOf(who)
-	_, t := a.cat.Topic(wire.Name(stream), wire.Name(topic))
+func (a *Access) MayMonitorTopic(stream, topic string) bool {
+	_, t := a.Catalog.Topic(wire.Name(stream), wire.Name(topic))
 	if t == nil {
-		return a.cat.ACLs() == nil && a.may(metadata.ActionReadServers, metadata.ClusterResource())
+		return a.Catalog.ACLs() == nil && a.May(metadata.ActionReadServers, metadata.ClusterResource())
 	}
-	return a.mayTopic(metadata.ActionDescribeTopic, t) || a.mayTopic(metadata.ActionReadServers, t)
+	return a.MayTopic(metadata.ActionDescribeTopic, t) || a.MayTopic(metadata.ActionReadServers, t)
 }
 
 // Visibility is which samples of the console's history a user may see.
@@ -96,28 +88,22 @@ type Visibility struct {
 	Topics    map[uint64]bool // otherwise the readable ones, by TopicLag.Topic
 }
 
-// VisibleTo evaluates a user's current permissions and ACLs.
-func (c *Conn) VisibleTo(who Identity) Visibility {
-	a := c.callerOf(who)
+// Visibility evaluates the user's permissions and ACLs.
+func (a *Access) Visibility() Visibility {
 	v := Visibility{
-		Servers:   a.may(metadata.ActionReadServers, metadata.ClusterResource()),
-		AllTopics: a.may(metadata.ActionDescribeTopic, metadata.AllStreams()),
+		Servers:   a.May(metadata.ActionReadServers, metadata.ClusterResource()),
+		AllTopics: a.May(metadata.ActionDescribeTopic, metadata.AllStreams()),
 		Topics:    map[uint64]bool{},
 	}
-	if v.AllTopics && a.cat.ACLs() == nil {
+	if v.AllTopics && a.Catalog.ACLs() == nil {
 		return v
 	}
-	for t := range a.cat.Topics() {
-		if a.mayTopic(metadata.ActionDescribeTopic, t) {
+	for t := range a.Catalog.Topics() {
+		if a.MayTopic(metadata.ActionDescribeTopic, t) {
 			v.Topics[t.Created] = true
 		} else {
 			v.AllTopics = false
 		}
 	}
 	return v
-}
-
-// MayMonitorMirrors reports whether a user may see the metrics of mirrors.
-func (c *Conn) MayMonitorMirrors(who Identity) bool {
-	return c.callerOf(who).may(metadata.ActionReadServers, metadata.ClusterResource())
 }
