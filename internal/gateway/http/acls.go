@@ -20,14 +20,11 @@ func answerAccess[R wire.Reply](c *call, q wire.Request, view func(R) (any, wire
 			c.badRequest("the query parameter %.100q is not UTF-8", name)
 		}
 	}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	reply, err := ask[R](c, q)
 	if err != nil {
 		return err
 	}
-	body, refusal := view(reply.(R))
+	body, refusal := view(reply)
 	if err := refusal.Err(); err != nil {
 		return err
 	}

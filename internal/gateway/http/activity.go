@@ -118,14 +118,10 @@ func movePrimary(c *call) error {
 	if len(b.Node) > 255 {
 		c.refuse(&unreadable{http.StatusBadRequest, "node must be a name of at most 255 bytes"})
 	}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	moved, err := ask[*wire.TransferLeaderReply](c, q)
 	if err != nil {
 		return err
 	}
-	moved := reply.(*wire.TransferLeaderReply)
 	return c.json(struct {
 		Node string `json:"node"`
 		Term uint64 `json:"term"`

@@ -24,15 +24,12 @@ type groupSummary struct {
 // allGroups lists the consumer groups of all topics that the caller may read. It reads no log, except for Kafka groups.
 func allGroups(c *call) error {
 	withKafka := c.includesKafka()
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(&wire.GetTopicActivity{})
+	reply, err := ask[*wire.TopicActivities](c, &wire.GetTopicActivity{})
 	if err != nil {
 		return err
 	}
 	all := []groupSummary{}
-	for _, s := range reply.(*wire.TopicActivities).Streams {
+	for _, s := range reply.Streams {
 		for _, t := range s.Topics {
 			if t.Readable && len(t.Groups) == 0 { // a topic with an unavailable partition is not readable, but may have groups
 				continue
@@ -47,7 +44,7 @@ func allGroups(c *call) error {
 		}
 	}
 	if withKafka {
-		kafka, err := kafkaGroupSummaries(c, reply.(*wire.TopicActivities).Streams)
+		kafka, err := kafkaGroupSummaries(c, reply.Streams)
 		if err != nil {
 			return err
 		}

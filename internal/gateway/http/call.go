@@ -282,6 +282,18 @@ func (c *call) get(q wire.Request) (reply wire.Reply, err error) {
 	return reply, err
 }
 
+// ask is get for a reply of a known type. It makes no request if the decoding of the call has failed.
+func ask[R wire.Reply](c *call, q wire.Request) (none R, _ error) {
+	if c.err != nil {
+		return none, c.err
+	}
+	reply, err := c.get(q)
+	if err != nil {
+		return none, err
+	}
+	return reply.(R), nil
+}
+
 // consistent reports whether this node may answer a read as the query wants it. If not, the client is sent to the one that may.
 func (c *call) consistent() (bool, error) {
 	switch v := c.values.Get("consistency"); {

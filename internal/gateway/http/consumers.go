@@ -40,14 +40,11 @@ const (
 func consumers(c *call) error {
 	q := wire.GetLags{Stream: c.stream(), Topic: c.topic()}
 	withKafka := c.includesKafka()
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(&wire.GetConsumerGroups{Stream: q.Stream, Topic: q.Topic})
+	reply, err := ask[*wire.Groups](c, &wire.GetConsumerGroups{Stream: q.Stream, Topic: q.Topic})
 	if err != nil {
 		return err
 	}
-	groups := reply.(*wire.Groups).Groups
+	groups := reply.Groups
 	lags, err := allLags(c, q)
 	if err != nil {
 		return err
@@ -170,16 +167,13 @@ func resetConsumer(c *call) error {
 	if !slices.Contains([]string{"first", "last", "offset", "timestamp"}, b.To) {
 		c.badRequest("to must be first, last, offset or timestamp, got %q", b.To)
 	}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(&wire.GetTopic{Stream: r.stream, Topic: r.topic})
+	reply, err := ask[*wire.TopicDetails](c, &wire.GetTopic{Stream: r.stream, Topic: r.topic})
 	if err != nil {
 		return err
 	}
 	// The target offsets of all partitions are determined before any is changed.
 	places := []resetPartition{}
-	for _, p := range reply.(*wire.TopicDetails).Partitions {
+	for _, p := range reply.Partitions {
 		if b.Partition != nil && *b.Partition != p.ID {
 			continue
 		}

@@ -46,14 +46,10 @@ func (c *call) kafkaTopic(q wire.GetKafkaTopics) (*wire.KafkaTopic, error) {
 
 // configure makes a change, unless the request has failed already.
 func (c *call) configure(q wire.ConfigureKafkaTopic) (*wire.KafkaTopic, error) {
-	if c.err != nil {
-		return nil, c.err
-	}
-	reply, err := c.get(&q)
+	change, err := ask[*wire.KafkaTopicChange](c, &q)
 	if err != nil {
 		return nil, err
 	}
-	change := reply.(*wire.KafkaTopicChange)
 	return &change.Topic, change.Refusal.Err()
 }
 
@@ -145,14 +141,10 @@ func deleteRecords(c *call) error {
 	if c.values.Get("before") != "end" {
 		q.Before = c.query("before", 63)
 	}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	deleted, err := ask[*wire.DeletedRecords](c, q)
 	if err != nil {
 		return err
 	}
-	deleted := reply.(*wire.DeletedRecords)
 	if err := deleted.Refusal.Err(); err != nil {
 		return err
 	}

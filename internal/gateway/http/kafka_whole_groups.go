@@ -105,14 +105,11 @@ func deleteGroupOffsets(c *call) error {
 
 // changeWholeGroup turns a refusal into an error with its reason.
 func (c *call) changeWholeGroup(q wire.Request) (*wire.KafkaGroupChange, error) {
-	if c.err != nil {
-		return nil, c.err
-	}
-	reply, err := c.get(q)
+	change, err := ask[*wire.KafkaGroupChange](c, q)
 	if err != nil {
 		return nil, err
 	}
-	switch change := reply.(*wire.KafkaGroupChange); change.Status {
+	switch change.Status {
 	case 0:
 		return change, nil
 	case wire.ErrConsumerGroupPartitionNotOwned:

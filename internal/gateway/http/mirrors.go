@@ -58,14 +58,11 @@ func verifyMirror(c *call) error {
 
 // answerMirror responds with the mirror in the reply, or with 204 if it has none.
 func answerMirror(c *call, q wire.Request) error {
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	r, err := ask[*wire.Mirrors](c, q)
 	if err != nil {
 		return err
 	}
-	switch r := reply.(*wire.Mirrors); {
+	switch {
 	case r.Refusal.Err() != nil:
 		return &r.Refusal
 	case len(r.Mirrors) == 0:

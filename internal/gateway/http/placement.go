@@ -50,14 +50,11 @@ func cancelRemoval(c *call) error {
 
 // changePlacement responds when the change has started.
 func (c *call) changePlacement(q wire.Request) error {
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	reply, err := ask[*wire.PlacementChange](c, q)
 	if err != nil {
 		return err
 	}
-	if reason := reply.(*wire.PlacementChange).Refusal; reason != "" {
+	if reason := reply.Refusal; reason != "" {
 		return &problem{http.StatusConflict, "placement_refused", reason}
 	}
 	return c.empty(http.StatusAccepted)

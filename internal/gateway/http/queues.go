@@ -92,14 +92,11 @@ func resetQueue(c *call) error {
 
 // answerQueue responds with the queue in the reply, or with 204 if it has none.
 func answerQueue(c *call, q wire.Request) error {
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	r, err := ask[*wire.Queues](c, q)
 	if err != nil {
 		return err
 	}
-	switch r := reply.(*wire.Queues); {
+	switch {
 	case r.Refusal.Err() != nil:
 		return &r.Refusal
 	case len(r.Queues) == 0:

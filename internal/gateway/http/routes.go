@@ -279,10 +279,7 @@ func snapshot(c *call) error {
 	if c.err == nil && (q.Compression == 0 || slices.Contains(q.Types, 0)) {
 		c.refuse(&unreadable{http.StatusUnprocessableEntity, "compression or snapshot_types has an unknown name"})
 	}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	reply, err := ask[*wire.Snapshot](c, q)
 	if errors.Is(err, wire.ErrFeatureUnavailable) {
 		return &problem{http.StatusNotImplemented, "feature_unavailable", "compression must be Stored or Deflated, got " + b.Compression}
 	}
@@ -290,7 +287,7 @@ func snapshot(c *call) error {
 		return err
 	}
 	c.w.Header().Set("Content-Disposition", time.Now().UTC().Format(`attachment; filename="iggy_snapshot_20060102_150405.zip"`))
-	write(c.w, http.StatusOK, "application/zip", reply.(*wire.Snapshot).ZIP)
+	write(c.w, http.StatusOK, "application/zip", reply.ZIP)
 	return nil
 }
 

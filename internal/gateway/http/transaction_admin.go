@@ -38,14 +38,11 @@ var (
 func abortTransaction(c *call) error {
 	c.refuseUnknown("id", "number")
 	q := &wire.AbortTransaction{ID: c.required("id"), Number: c.query("number", 64, 0)}
-	if c.err != nil {
-		return c.err
-	}
-	reply, err := c.get(q)
+	abort, err := ask[*wire.TransactionAbort](c, q)
 	if err != nil {
 		return err
 	}
-	if abort := reply.(*wire.TransactionAbort); !abort.Aborted {
+	if !abort.Aborted {
 		return &problem{http.StatusConflict, "transaction_not_open", abort.Reason}
 	}
 	return c.empty(http.StatusNoContent)
