@@ -13,7 +13,7 @@ import (
 // startServices creates and starts the broker and the features around it. Nothing runs until all have registered their commands and calls.
 func (s *Server) startServices(bc broker.Config, o options) {
 	c := s.cfg
-	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Peers: bc.Peers, Logger: s.log})
+	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Logger: s.log})
 	s.queues = queue.New(queue.Config{Store: s.store, Router: s.router, Peers: bc.Peers})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,

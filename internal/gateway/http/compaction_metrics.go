@@ -1,10 +1,9 @@
 package http
 
-import "github.com/whippetmq/whippet/internal/node/broker"
+import "github.com/whippetmq/whippet/internal/node/store"
 
 // compaction adds the metrics of the passes that this node has run as a primary.
-func (s series) compaction(b *broker.Broker) {
-	c := b.CompactionStats()
+func (s series) compaction(c store.CompactionStats) {
 	s.count("whippet_compaction_passes_total", "Compaction passes completed by this node.", c.Passes)
 	s.count("whippet_compaction_failures_total", "Compaction passes that failed, excluding those interrupted by a failover.", c.Failures)
 	s.count("whippet_compaction_read_bytes_total", "Bytes read by compaction passes.", c.ReadBytes)

@@ -152,14 +152,14 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 
-	out.compaction(b)
+	out.compaction(f.Compaction)
 	out.scrub(c.g.cfg.Admin)
 	out.tiered(c.g.cfg.Admin)
 	out.transactions(c.g.cfg.Admin)
 	out.quotas(b)
 	out.mirrors(c.g.cfg.Admin)
 	out.queues(c.g.cfg.Admin)
-	out.clock(b)
+	out.clock(f.Clock)
 	out.faults(b)
 
 	r := b.Readiness()

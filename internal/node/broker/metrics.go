@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -52,6 +53,8 @@ type NodeMetrics struct {
 	Received, Delivered Traffic // of messages
 	Commands, KafkaAPIs []CommandLatency
 	Compression         CompressionStats
+	Compaction          store.CompactionStats
+	Clock               clock.Status
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
 	LeadsMetadata       bool
@@ -78,8 +81,8 @@ func (b *Broker) Metrics() NodeMetrics {
 	f := NodeMetrics{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
-		AuditDropped: b.cfg.Audit.Dropped(),
-		KafkaAPIs:    m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
+		AuditDropped: b.cfg.Audit.Dropped(), Compaction: b.cfg.Store.CompactionStats(), Clock: b.cfg.Clock.Status(),
+		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/task"
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -19,7 +18,6 @@ import (
 type Config struct {
 	Store  *store.Store
 	Router *route.Router
-	Peers  cluster.Peers
 	Logger *slog.Logger
 }
 

@@ -15,7 +15,7 @@ import (
 
 // Start returns a running broker. Mirrors, the keeper and the scrubber answer commands, but do no background work.
 func Start(host *replica.Host, c broker.Config) (_ *broker.Broker, stop func()) {
-	c.Transactions = transaction.New(transaction.Config{Store: c.Store, Router: c.Router, Peers: c.Peers, Logger: c.Logger})
+	c.Transactions = transaction.New(transaction.Config{Store: c.Store, Router: c.Router, Logger: c.Logger})
 	c.Queues = queue.New(queue.Config{Store: c.Store, Router: c.Router, Peers: c.Peers})
 	mirrors := mirror.New(mirror.Config{
 		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
