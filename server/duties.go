@@ -170,3 +170,10 @@ func (s *Server) raiseVersion(ctx context.Context, common uint16) {
 		s.log.Info("cluster version raised", "version", common)
 	}
 }
+
+// reportMoves records in the metadata which groups led by this node have reached their targets, until ctx ends.
+func (s *Server) reportMoves(ctx context.Context) {
+	s.store.ReportMoves(ctx, func(ctx context.Context, body []byte) error {
+		return s.commitAsNode(ctx, metadata.OpFinishMoves, body)
+	})
+}

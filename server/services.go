@@ -7,7 +7,9 @@ import (
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/mirror"
 	"github.com/whippetmq/whippet/internal/node/queue"
+	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/transaction"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 // startServices creates and starts the broker and the features around it. Nothing runs until all have registered their commands and calls.
@@ -55,4 +57,17 @@ func (s *Server) stopServices() {
 	s.storage.Close()
 	s.queues.Close()
 	s.transactions.Close()
+}
+
+func (s *Server) newScrubber() *scrub.Scrubber {
+	c := s.cfg.Scrub
+	return scrub.New(scrub.Config{
+		Host: s.host, Started: s.store.StartsEnded, FS: s.fs, Dir: s.cfg.Path, Clock: s.clock, Logger: s.log,
+		Scheduled: c.Enabled, Interval: c.Interval, Rate: int64(c.Rate),
+	})
+}
+
+// verifiesCopies reports whether the replicas that stay are scrubbed before one is removed.
+func (s *Server) verifiesCopies() bool {
+	return s.cfg.Scrub.BeforeRemoval && s.machine.Catalog().Supports(metadata.Scrub)
 }

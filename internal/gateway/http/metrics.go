@@ -14,9 +14,12 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -235,4 +238,37 @@ func describe(name, help string, labels []string) (desc *prometheus.Desc, values
 		values = append(values, strings.ToValidUTF8(labels[i+1], "\uFFFD")) // names of streams may be any bytes
 	}
 	return prometheus.NewDesc(name, help, names, nil), values
+}
+
+// clock adds the metrics of the node's clock.
+func (s series) clock(c clock.Status) {
+	s.gauge("whippet_clock_disagrees", "1 if the wall clock differs from most peers by more than a minute. The node then expires nothing.",
+		number(c.Outvoted))
+	s.gauge("whippet_clock_skew_seconds", "How far the wall clock is ahead of the median of the peers.", c.Skew.Seconds())
+	s.gauge("whippet_clock_expiry_delay_seconds", "How much longer data is kept because the clock has stepped forward.",
+		c.ExpiryDelay.Seconds())
+}
+
+// compaction adds the metrics of the passes that this node has run as a primary.
+func (s series) compaction(c store.CompactionStats) {
+	s.count("whippet_compaction_passes_total", "Compaction passes completed by this node.", c.Passes)
+	s.count("whippet_compaction_failures_total", "Compaction passes that failed, excluding those interrupted by a failover.", c.Failures)
+	s.count("whippet_compaction_read_bytes_total", "Bytes read by compaction passes.", c.ReadBytes)
+	s.count("whippet_compaction_written_bytes_total", "Bytes appended to logs by compaction passes, before replication.", c.WrittenBytes)
+	s.count("whippet_compaction_deleted_messages_total", "Superseded records and expired tombstones deleted.", c.DeletedMessages)
+	s.gauge("whippet_compaction_last_pass_seconds", "Duration of the last completed compaction pass.", c.LastPass.Seconds())
+	s.gauge("whippet_compaction_pending_partitions", "Partitions whose compaction pass is running or queued.", float64(c.Pending))
+	s.gauge("whippet_compaction_failing_partitions", "Partitions whose last compaction pass failed.", float64(c.Failing))
+}
+
+// faults adds all series of this node, and those of other nodes while they have the fault: a hung node may not answer its own scrapes.
+func (s series) faults(b *broker.Broker) {
+	for i, n := range b.NodeFaults() {
+		for fault := range health.Faults {
+			if present := n.Condition.Has(fault); present || i == 0 {
+				s.gauge("whippet_node_fault", "1 while a node has a fault that makes it transfer its leaderships.", number(present),
+					"name", n.Name, "fault", fault.String())
+			}
+		}
+	}
 }

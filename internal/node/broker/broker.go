@@ -5,6 +5,7 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -311,3 +312,18 @@ func signal(wake chan<- struct{}) {
 	default:
 	}
 }
+
+// growStack grows a new goroutine's stack to the size that a poll needs. Growing costs time for each frame, so one step at the start is
+// much cheaper than several deep in the read path.
+//
+//go:noinline
+func growStack() {
+	var frame [10 << 10]byte
+	runtime.KeepAlive(&frame)
+}
+
+// Now returns the node time, which gateways use for timestamps.
+func (b *Broker) Now() time.Time { return time.UnixMicro(int64(b.cfg.Clock.Now())) }
+
+// Now is [Broker.Now].
+func (a *Access) Now() time.Time { return a.c.b.Now() }

@@ -209,6 +209,15 @@ func (p KafkaPartition) ListOffsets(timestamp int64, level store.Isolation) (sto
 	return local.ListOffsets(p.c.ctx, p.Topic, timestamp, level, p.c.budget)
 }
 
+// SearchRecordTime is [store.Partition.SearchRecordTime].
+func (p KafkaPartition) SearchRecordTime(ctx context.Context, timestamp int64, level store.Isolation) (store.ListedOffset, error) {
+	local := p.part.Local()
+	if local == nil {
+		return store.ListedOffset{}, wire.ErrTransientNotAccepted
+	}
+	return local.SearchRecordTime(ctx, p.Topic, timestamp, level, p.c.budget)
+}
+
 // EndOfEpoch is [store.Partition.EndOfEpoch].
 func (p KafkaPartition) EndOfEpoch(epoch int32) (uint64, error) {
 	local := p.part.Local()

@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"os"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -59,4 +61,31 @@ func (b *Broker) LocalDetails() *wire.NodeDetails {
 		}
 	}
 	return d
+}
+
+// LogDir describes the node's data directory. The sizes of its disk are -1 if they are unknown.
+func (b *Broker) LogDir() (path string, total, free int64) {
+	usable, all, err := vfs.OS().Free(b.cfg.DataDir)
+	if err != nil {
+		return b.cfg.DataDir, -1, -1
+	}
+	return b.cfg.DataDir, int64(all), int64(usable)
+}
+
+// LogSize returns the size of this node's replica of a partition; ok is false if none is running.
+func (b *Broker) LogSize(t *metadata.Topic, mp metadata.Partition) (size uint64, ok bool) {
+	if part := b.cfg.Store.Partition(t, mp); part != nil {
+		return part.LogSize()
+	}
+	return 0, false
+}
+
+// OpenFiles returns the number of the process's open files and their limit; 0 = unknown.
+func (b *Broker) OpenFiles() (count, limit uint64) {
+	const descriptors = "/proc/self/fd"
+	if info, err := os.Stat(descriptors); err == nil && info.Size() > 0 { // since Linux 6.2 the size is the count
+		return uint64(info.Size()), b.cfg.FileLimit
+	}
+	entries, _ := os.ReadDir(descriptors)
+	return uint64(len(entries)), b.cfg.FileLimit
 }

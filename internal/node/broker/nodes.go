@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -62,3 +64,56 @@ func (a *Access) DescribeNodes() *wire.ClusterInfo {
 	}
 	return out
 }
+
+// ReplicaInSync decides on Kafka's in-sync list. Unlike the health check, that asks no node for its readiness, so it leaves out a follower
+// that has just restarted. leader is -1 if there is none.
+func (b *Broker) ReplicaInSync(id group.ID, leader int32, replica uint8) bool {
+	node := cluster.NodeID(replica)
+	return b.cfg.Router.InSync(id, uint64(leader+1), node) && (leader == int32(replica) || !b.cfg.Store.JustRestarted(node))
+}
+
+// ServesClients reports whether clients should be sent to a node. One with a stalled disk is needed only for the groups that it could
+// not hand over.
+func (b *Broker) ServesClients(replica uint8) bool {
+	node := cluster.NodeID(replica)
+	return b.ReplicaAlive(replica) && (!b.cfg.Store.Condition(node).Stalled() || b.cfg.Router.LeadsAny(node))
+}
+
+// CountInSync counts the voters of a group that are in sync with its leader.
+func (b *Broker) CountInSync(mp metadata.Partition, leader uint64) (n int) {
+	for _, replica := range mp.Members {
+		if b.cfg.Router.InSync(mp.Group(), leader, cluster.NodeID(replica)) {
+			n++
+		}
+	}
+	return n
+}
+
+// Faults returns this node's condition.
+func (b *Broker) Faults() health.Condition { return b.cfg.Store.Condition(b.cfg.Peers.Self()) }
+
+// NodeFaults is the condition of a node.
+type NodeFaults struct {
+	Name      string
+	Condition health.Condition
+}
+
+// NodeFaults returns the conditions of this node, and then of the others.
+func (b *Broker) NodeFaults() (all []NodeFaults) {
+	peers := b.cfg.Peers
+	for _, node := range append([]uint64{peers.Self()}, peers.Others()...) {
+		all = append(all, NodeFaults{peers.Name(node), b.cfg.Store.Condition(node)})
+	}
+	return all
+}
+
+// Stranded is [route.Router.Stranded]. A gateway then closes a connection after a transient error, if its client would otherwise keep
+// retrying here.
+func (b *Broker) Stranded() bool { return b.cfg.Router.Stranded() }
+
+// CutOff reports whether the other nodes may have a metadata quorum without this one, which cannot reach them or whose disk hangs.
+func (b *Broker) CutOff() bool { return b.meta.CutOff() }
+
+// SeesQuorum reports whether this node hears from a majority of the metadata's voters. Otherwise its view of who is alive says more about
+// itself than about the others.
+func (b *Broker) SeesQuorum() bool { return !b.meta.QuorumLost() }
