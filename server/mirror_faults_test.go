@@ -1,6 +1,8 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -190,5 +192,25 @@ func TestMirrorOnAFullDisk(t *testing.T) {
 		}
 		m.disks[1].SetCapacity(1 << 40)
 		m.awaitSynced("t")
+	})
+}
+
+// The quorum can be lost after the dispatcher has caught up, for example while the source is being checked.
+func TestMirrorChangesEndWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3))
+		}
+		f.settle()
+		f.kill(2)
+		f.kill(3)
+		s := f.running[1]
+		f.await("the loss of the leader", func() bool { return s.metadata.Status().Leader == 0 })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := s.mirrors.Pause(ctx, "m"); !errors.Is(err, wire.ErrTransientNotAccepted) || ctx.Err() != nil {
+			t.Errorf("got %v, and the caller's context has %v", err, ctx.Err())
+		}
 	})
 }

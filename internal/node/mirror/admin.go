@@ -13,6 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -24,6 +25,8 @@ func notFound(name string) error {
 
 // currentCatalog returns a catalog with every acknowledged change.
 func (s *Service) currentCatalog(ctx context.Context) (*metadata.Catalog, error) {
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
 	if !s.Store.SyncMetadata(ctx) {
 		return nil, wire.ErrTransientNotAccepted
 	}
