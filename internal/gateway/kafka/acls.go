@@ -12,7 +12,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// aclError translates an error of the broker's methods on ACLs. Until all nodes are upgraded, the answer is that of a Kafka broker without
+// aclError translates an error of admin's operations on ACLs. Until all nodes are upgraded, the answer is that of a Kafka broker without
 // an authorizer, on which tools such as MirrorMaker skip ACLs.
 func aclError(err error) error {
 	switch {

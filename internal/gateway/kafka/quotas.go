@@ -19,7 +19,7 @@ func quotasSize(access *broker.Access, _ *kmsg.DescribeClientQuotasRequest) int6
 	return int64(access.Catalog.Quotas().Len()) * quotaEntrySize
 }
 
-// quotaAdminError translates an error of the broker's methods for quotas.
+// quotaAdminError translates an error of admin's operations on quotas.
 func quotaAdminError(err error) error {
 	switch {
 	case errors.Is(err, wire.ErrUnauthorized):

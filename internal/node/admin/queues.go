@@ -123,7 +123,7 @@ func visibleQueues(a *broker.Access, topics iter.Seq[*metadata.Topic], name stri
 	return visible
 }
 
-// Clients of every protocol manage queues through these methods. The caller has authorized the topic that it passes, so a denial
+// Clients of every protocol manage queues through the methods below. The caller has authorized the topic that it passes, so a denial
 // concerns the queue. A refusal with a reason is a [*wire.Refusal].
 
 // SubscribeQueue authorizes the user to consume a queue on a topic. If needed, it subscribes the queue, and creates it with Kafka's
