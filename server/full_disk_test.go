@@ -96,6 +96,25 @@ func TestTrimPassesAMessageThatFollowersCannotWrite(t *testing.T) {
 	}
 }
 
+func TestTrimToTheEndFreesTheActiveSegment(t *testing.T) {
+	for _, nodes := range [][]int{{1}, {1, 2, 3}} {
+		t.Run(fmt.Sprint(len(nodes)), func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.startSmall(len(nodes))
+				_, err := a.c.Send(t.Context(), metadata.KafkaStream, "archive", wire.PartitionID(0), client.Message{Payload: make([]byte, 900<<10)})
+				a.must(err)
+				a.sent++
+				a.fillDisks(nodes...)
+				a.awaitFull(nodes...)
+				a.must(errorOnly(a.c.DeleteRecords(t.Context(), "archive", 0, wire.EndOffset)))
+				a.awaitFiles(4)
+				a.awaitSpace()
+				a.expectFrom(len(nodes), 4)
+			})
+		})
+	}
+}
+
 func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes int

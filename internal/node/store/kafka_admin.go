@@ -8,6 +8,10 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// reclaimAtOnce is the size from which a log that was trimmed to its end does not wait for the periodic check to delete its last segment.
+// Without a minimum, a client that trims after every record would create a file for each.
+const reclaimAtOnce = 256 << 10
+
 // DeleteRecords raises the log start to an offset, or to the end for [LatestOffset], on the primary. Consumers that have not read the
 // records do not prevent it. It returns the new log start.
 func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset int64) (uint64, error) {
@@ -22,6 +26,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 	}
 	if err := p.commitCut(ctx, &partition.Cut{Kind: partition.TrimBelow, Value: uint64(offset), Generation: stats.Generation}); err != nil {
 		return 0, err
+	}
+	if stats.Bytes >= reclaimAtOnce {
+		p.store.retention.schedule(p)
 	}
 	return p.machine.Stats().FirstOffset, nil
 }

@@ -68,7 +68,8 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 		return nil, nil
 	}
 	seal := &Cut{Kind: SealSegment, Value: active.FirstIndex - 1}
-	if low > active.BaseOffset || r.SealAt > 0 && uint64(active.DataBytes) >= r.SealAt {
+	trimmed := p.keep.Load() >= active.NextOffset // only a sealed segment's file is deleted
+	if trimmed || low > active.BaseOffset || r.SealAt > 0 && uint64(active.DataBytes) >= r.SealAt {
 		return seal, nil
 	}
 	age := r.Expiry
