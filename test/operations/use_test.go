@@ -164,7 +164,7 @@ func TestIggyPage(t *testing.T) {
 	w.replace("whippet consumer get ", "whippet consumer-group create shop parcels delivery\nwhippet consumer get ") // as the worker does
 	var want []string
 	if w.usePython("apache_iggy") {
-		want = append(want, "| hello ")
+		want = append(want, "received hello", "| hello ")
 	}
 	w.run(want...)
 

@@ -120,7 +120,7 @@ func describeTopic(t *metadata.Topic, reports map[source.Partition]progress, now
 	for _, p := range mirroredPartitions(t) {
 		r, known := reports[p]
 		if !known {
-			r = progress{End: -1, SourceEnd: -1, Problem: "it has no reachable primary"}
+			r = progress{End: -1, SourceEnd: -1, Problem: "it is starting, or has no reachable primary"}
 		} else if !t.ReadOnly() && !r.Ended {
 			r.Problem = "it does not take writes yet"
 		}
