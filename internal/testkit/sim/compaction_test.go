@@ -21,13 +21,14 @@ func TestCompaction(t *testing.T) {
 
 // compactionMutations are mistakes in compaction that TestCompaction must notice.
 var compactionMutations = []mutation{
-	{"keep a superseded value in the image", "compaction/pass.go", "ok && p.keys.has(h) || f.Tombstone", "ok && h.Lo == 0 || f.Tombstone"},
-	{"delete a tombstone at once", "compaction/plan.go", "now-cleaned >= policy.DeleteRetention", "now-cleaned >= 0"},
-	{"skip a range of key hashes", "compaction/pass.go", "case err != nil || high == math.MaxUint64:", "case true:"},
-	{"delete the segments of the image", "segment/image.go", "!l.images.pins(s) && ", ""},
-	{"leave the image in progress out of checkpoints", "partition/checkpoint.go", "s.image), s.building)", "s.image), nil)"},
-	{"keep the image after a purge", "partition/cut.go", "	p.setImage(nil)\n", ""},
-	{"give survivors the term of the pass", "compaction/scan.go", "r.Term, max(p.Now, 1)", "p.Term, max(p.Now, 1)"},
+	{"keep a superseded value in the image", "state/compaction/pass.go",
+		"ok && p.keys.has(h) || f.Tombstone", "ok && h.Lo == 0 || f.Tombstone"},
+	{"delete a tombstone at once", "state/compaction/plan.go", "now-cleaned >= policy.DeleteRetention", "now-cleaned >= 0"},
+	{"skip a range of key hashes", "state/compaction/pass.go", "case err != nil || high == math.MaxUint64:", "case true:"},
+	{"delete the segments of the image", "storage/segment/image.go", "!l.images.pins(s) && ", ""},
+	{"leave the image in progress out of checkpoints", "state/partition/checkpoint.go", "s.image), s.building)", "s.image), nil)"},
+	{"keep the image after a purge", "state/partition/cut.go", "	p.setImage(nil)\n", ""},
+	{"give survivors the term of the pass", "state/compaction/scan.go", "r.Term, max(p.Now, 1)", "p.Term, max(p.Now, 1)"},
 	{"write no checkpoint after a pass", "replica/keeper.go", " || g.log.AwaitsCheckpoint()", ""},
 }
 

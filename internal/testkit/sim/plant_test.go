@@ -17,7 +17,7 @@ import (
 	mutate "github.com/whippetmq/whippet/test/mutation"
 )
 
-var plant = flag.String("plant", "",
+var plant = flag.String("plant", "match",
 	"plant mutations and update their table in mutations.md: all, or the new ones that it lacks; "+
 		"match only checks that they fit the source")
 
@@ -73,13 +73,9 @@ type trial struct {
 }
 
 // TestMutations plants each mutation and runs seeds until one notices it. At the end it lists the seeds that did, as candidates for
-// ClusterSeeds and ClientSeeds.
+// ClusterSeeds and ClientSeeds. By default it only checks that the mutations fit the source.
 func TestMutations(t *testing.T) {
-	switch *plant {
-	case "":
-		t.Skip("run by make sim-mutations")
-	case "all", "new", "match":
-	default:
+	if !slices.Contains([]string{"all", "new", "match"}, *plant) {
 		t.Fatalf("-plant is all, new or match, not %q", *plant)
 	}
 	known := readTable(t).rows
