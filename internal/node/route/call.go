@@ -173,8 +173,21 @@ func (codec Codec[T]) copyIfJSON(v T) (T, error) {
 	return codec.decode(b, nil)
 }
 
-// onLeader runs the call on the leader of g. local returns this node's replica, if it has one.
-func (d *Declaration[In, Out]) onLeader(ctx context.Context, r *Router, g Group, local func() (Group, bool), in In) (out Out, err error) {
+// runningReplica returns this node's replica of a call's target.
+func runningReplica(g Group) (_ Group, ok bool) {
+	switch g := g.(type) {
+	case *Partition:
+		local := g.Local()
+		return local, local != nil && local.Running()
+	case *Coordinator:
+		local := g.Local()
+		return local, local != nil && local.Running()
+	}
+	return g, true // every node has the metadata
+}
+
+// onLeader runs the call on the leader of g.
+func (d *Declaration[In, Out]) onLeader(ctx context.Context, r *Router, g Group, in In) (out Out, err error) {
 	req, err := d.newRequest(ctx, r, g, in)
 	if err != nil {
 		return out, err
@@ -185,7 +198,7 @@ func (d *Declaration[In, Out]) onLeader(ctx context.Context, r *Router, g Group,
 	}
 	c := call{group: g, need: ReadyLeader, request: req, effect: d.effect(in), patient: d.isJSON(), counted: d.Forwarded}
 	c.serve = func() wire.ErrorCode {
-		replica, ok := local()
+		replica, ok := runningReplica(g)
 		if !ok {
 			return wire.ErrTransientNotAccepted
 		}

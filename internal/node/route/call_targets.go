@@ -33,10 +33,7 @@ func (c *PrimaryCall[In, Out]) Handle(r *Router, run func(context.Context, *stor
 // Call retries as the effect allows until ctx ends, which needs a deadline unless the call is Forwarded. It then fails with status 57 if
 // an attempt may have changed something, and otherwise with 58. A deleted partition is wire.ErrResourceNotFound.
 func (c *PrimaryCall[In, Out]) Call(ctx context.Context, p *Partition, in In) (Out, error) {
-	return (*Declaration[In, Out])(c).onLeader(ctx, p.r, p, func() (Group, bool) {
-		local := p.Local()
-		return local, local != nil && local.Running()
-	}, in)
+	return (*Declaration[In, Out])(c).onLeader(ctx, p.r, p, in)
 }
 
 // CoordinatorCall runs on the leader of a coordinator. The methods of store.Coordinator check that it still leads.
@@ -57,10 +54,7 @@ func (c *CoordinatorCall[In, Out]) Call(ctx context.Context, to *Coordinator, in
 	if to == nil {
 		return out, wire.ErrTransientNotAccepted
 	}
-	return (*Declaration[In, Out])(c).onLeader(ctx, to.r, to, func() (Group, bool) {
-		local := to.Local()
-		return local, local != nil && local.Running()
-	}, in)
+	return (*Declaration[In, Out])(c).onLeader(ctx, to.r, to, in)
 }
 
 // MetadataCall runs on the metadata leader.
@@ -80,8 +74,7 @@ func (c *MetadataCall[In, Out]) Handle(r *Router, run func(context.Context, In) 
 
 // Call is like [PrimaryCall.Call].
 func (c *MetadataCall[In, Out]) Call(ctx context.Context, r *Router, in In) (Out, error) {
-	meta := r.cfg.Store.Metadata()
-	return (*Declaration[In, Out])(c).onLeader(ctx, r, meta, func() (Group, bool) { return meta, true }, in)
+	return (*Declaration[In, Out])(c).onLeader(ctx, r, r.cfg.Store.Metadata(), in)
 }
 
 // NodeCall runs on the nodes that its caller names, which may include this one. Each gets one attempt. ctx needs a deadline.

@@ -85,7 +85,7 @@ func withLoopback(t *testing.T, test func(ctx context.Context, t *testing.T, l *
 
 // callLedBy is [MetadataCall.Call] on a node that takes leader for the leader.
 func callLedBy[In, Out any](ctx context.Context, c *MetadataCall[In, Out], r *Router, leader uint64, in In) (Out, error) {
-	return (*Declaration[In, Out])(c).onLeader(ctx, r, new(ledBy(leader, 1)), func() (Group, bool) { return nil, true }, in)
+	return (*Declaration[In, Out])(c).onLeader(ctx, r, new(ledBy(leader, 1)), in)
 }
 
 func TestCallHasTheSameResultOnEveryNode(t *testing.T) {

@@ -44,23 +44,33 @@ func (codec Codec[T]) encode(v T, header *cluster.Request) ([]byte, error) {
 	if codec == nil {
 		return json.Marshal(v)
 	}
-	c := Coder{Header: header}
-	codec(&c, &v)
-	return c.buf, nil
+	// Both arguments of the codec escape. They share one allocation with the output, if that is as short as on the data path.
+	var s struct {
+		c     Coder
+		v     T
+		short [128]byte
+	}
+	s.c, s.v = Coder{Header: header, buf: s.short[:0]}, v
+	if codec(&s.c, &s.v); len(s.c.buf) == 0 {
+		return nil, nil
+	}
+	return s.c.buf, nil
 }
 
 func (codec Codec[T]) decode(b []byte, header *cluster.Request) (zero T, _ error) {
-	var v T
-	c := Coder{Header: header, buf: b, decoding: true}
+	s := struct { // one allocation
+		c Coder
+		v T
+	}{c: Coder{Header: header, buf: b, decoding: true}}
 	if codec == nil {
-		c.Require(json.Unmarshal(b, &v) == nil)
+		s.c.Require(json.Unmarshal(b, &s.v) == nil)
 	} else {
-		codec(&c, &v)
+		codec(&s.c, &s.v)
 	}
-	if c.failed {
+	if s.c.failed {
 		return zero, wire.ErrInvalidCommand
 	}
-	return v, nil
+	return s.v, nil
 }
 
 // Decoding reports the direction.
@@ -95,7 +105,7 @@ func (c *Coder) Bytes(b *[]byte) {
 	case c.failed:
 	case c.decoding:
 		*b, c.buf = c.buf, nil
-	case c.buf == nil:
+	case len(c.buf) == 0:
 		c.buf = slices.Clip(*b) // it may have megabytes
 	default:
 		c.buf = append(c.buf, *b...)

@@ -29,7 +29,7 @@ const (
 type markerBatch struct {
 	marker       txn.Marker
 	participants []txn.Participant
-	// On another node, deadline precedes the sender's, so that a slow participant does not cost the results of the others.
+	// Only another node has a deadline. It precedes the sender's, so that a slow participant does not cost the results of the others.
 	deadline time.Time
 }
 
@@ -151,8 +151,7 @@ func (s *Service) sendMarkers(ctx context.Context, node uint64, m txn.Marker, ta
 	for i, t := range targets {
 		participants[i] = t.Participant
 	}
-	deadline, _ := ctx.Deadline()
-	results, err := markersCall.Call(ctx, s.cfg.Router, node, markerBatch{m, participants, deadline})
+	results, err := markersCall.Call(ctx, s.cfg.Router, node, markerBatch{marker: m, participants: participants})
 	if err != nil || len(results) != len(targets) {
 		results = make([]markerResult, len(targets))
 	}
@@ -165,8 +164,11 @@ func (s *Service) sendMarkers(ctx context.Context, node uint64, m txn.Marker, ta
 
 // applyMarkers submits a marker to the local replicas of participants, and waits for all of them until ctx ends.
 func (s *Service) applyMarkers(ctx context.Context, b markerBatch) ([]markerResult, error) {
-	ctx, cancel := context.WithDeadline(ctx, b.deadline)
-	defer cancel()
+	if !b.deadline.IsZero() {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, b.deadline)
+		defer cancel()
+	}
 	m, participants := b.marker, b.participants
 	type outcome struct {
 		index int

@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// These commands are on the data path, although they pass through the command table and declared calls.
+func TestAllocationsOfTransactionsAndQueues(t *testing.T) {
+	virtualtime.Test(t, countCommandAllocations)
+}
+
+func countCommandAllocations(t *testing.T) {
+	const runs = 200
+	r := newRig(t)
+	r.raiseVersion(metadata.Newest)
+	p, ref := r.root(), wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "q"}
+	p.must(&wire.CreateStream{Name: "s"})
+	p.must(&wire.CreateTopic{Stream: ref.Stream, Name: "t", PartitionsCount: 1})
+	p.must(&wire.PutQueue{QueueRef: ref, Create: true, Configs: map[string]string{wire.QueueStart: "earliest"}})
+	get := func(q wire.Request) wire.Reply {
+		reply, err := p.conn.Get(q)
+		if err != nil {
+			t.Fatalf("%v: %v", q.Code(), err)
+		}
+		return reply
+	}
+	check := func(name string, limit float64, f func()) {
+		got := testalloc.PerRun(t, runs, f)
+		if t.Log(name, got); got > limit {
+			t.Errorf("%s: %v allocations, want at most %v", name, got, limit)
+		}
+	}
+
+	producer := get(&wire.InitTransactor{ID: "x"}).(*wire.TransactorReply).Producer
+	check("transaction", 199, func() {
+		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
+		sends := []wire.TransactionSend{{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch}}
+		result := get(&wire.CommitTransaction{ID: "x", Producer: producer, Sends: sends}).(*wire.TransactionResult)
+		if producer = result.Next; result.Outcome != wire.OutcomeCommitted {
+			t.Fatalf("%+v", result)
+		}
+	})
+
+	acks := make([]wire.Acknowledgement, 0, runs+1)
+	check("receive", 39, func() {
+		got := get(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}).(*Receive)
+		if len(got.Partitions) != 1 {
+			t.Fatalf("%+v", got.Deliveries)
+		}
+		part := got.Partitions[0]
+		acks = append(acks, wire.Acknowledgement{Receipt: part.Receipt(part.Ranges[0].Offset), Count: 1, Kind: wire.AckAccept})
+		got.Release()
+	})
+	check("acknowledgement", 39, func() {
+		got := get(&wire.AcknowledgeMessages{QueueRef: ref, Acks: acks[:1]}).(*wire.Deliveries)
+		if acks = acks[1:]; got.Refusal.Err() != nil || len(got.Failed) > 0 {
+			t.Fatalf("%+v", got)
+		}
+	})
+}
