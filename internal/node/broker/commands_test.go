@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -134,4 +135,28 @@ func TestRequestDoesNotInheritAReusedUserID(t *testing.T) {
 	if err := a.RequireCluster(metadata.ActionManageServers); !errors.Is(err, wire.ErrUnauthorized) {
 		t.Errorf("got %v", err)
 	}
+}
+
+func TestSnapshotsOfOneConnectionTakeTurns(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		p := newRigWith(t, metadata.Config{}, func(c *Config) {
+			c.Diagnostics.Config = func() ([]byte, error) {
+				time.Sleep(time.Second)
+				return nil, nil
+			}
+		}).root()
+		p.conn.peer.Cork = func(bool) {} // as a frame transport has
+		p.must(&wire.Capabilities{})
+		q := &wire.GetSnapshot{Compression: wire.SnapshotStored, Types: []wire.SnapshotType{wire.SnapshotServerConfig}}
+		done := make(chan error, 2)
+		for range 2 {
+			if _, err := p.conn.Detached.Get(q, func(_ wire.Reply, err error) { done <- err }); !errors.Is(err, ErrDetached) {
+				done <- err
+			}
+		}
+		if err := errors.Join(<-done, <-done); err != nil {
+			t.Error(err)
+		}
+	})
 }

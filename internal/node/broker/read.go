@@ -24,7 +24,8 @@ func (b *Broker) registerCommands() {
 
 		// The node and its users
 		Command{Run: Handle(getStats), Authorize: readServers},
-		Command{Run: Handle(getSnapshot), Authorize: readConfiguration, Catalog: Any, Timeout: snapshotWait},
+		// A node refuses a snapshot while it builds another, so those of one connection must take turns.
+		Command{Run: Handle(getSnapshot), Authorize: readConfiguration, Catalog: Any, Timeout: snapshotWait, mode: inline},
 		Command{Run: Handle(getClient), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getClients), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getUser), Authorize: ByHandler, mode: inline},
