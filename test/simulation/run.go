@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/cryptotest"
 	"time"
@@ -13,8 +14,11 @@ import (
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
-// standstill is for how many real seconds the virtual time may stand still while goroutines compute.
-const standstill = 30
+// The virtual time may stand still for this much CPU time, or real time. On a busy machine a run can wait long for the CPU.
+const (
+	standstillCPU  = 30 * time.Second
+	standstillReal = 10 * time.Minute
+)
 
 // Result is the outcome of a run.
 type Result struct {
@@ -46,7 +50,7 @@ func Run(t *testing.T, plan Plan, verbose bool) Result {
 		}()
 		virtualtime.Test(t, func(*testing.T) { newWorld(plan, rec).run() })
 	}()
-	stuck := !awaitEnd(ended, rec)
+	stuck := !awaitEnd(ended, rec, processCPU)
 	if stuck {
 		rec.abort("virtual time stands still: a goroutine waits for a mutex whose holder waits for a timer, or computes for ever")
 	}
@@ -55,22 +59,28 @@ func Run(t *testing.T, plan Plan, verbose bool) Result {
 
 // awaitEnd returns false if the virtual time stops before the run ends. It stops for good when a goroutine waits for a mutex whose holder
 // waits for a timer, which synctest does not notice.
-func awaitEnd(ended <-chan struct{}, rec *recorder) bool {
+func awaitEnd(ended <-chan struct{}, rec *recorder, cpu func() time.Duration) bool {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for last, still := int64(0), 0; still < standstill; still++ {
+	for last, used, still := int64(0), cpu(), time.Duration(0); cpu()-used < standstillCPU && still < standstillReal; still += time.Second {
 		select {
 		case <-ended:
 			return true
 		case <-tick.C:
 		}
 		if now := rec.elapsed.Load(); now != last {
-			last, still = now, 0
-		} else if still >= 3 && blockedOnMutex() {
+			last, used, still = now, cpu(), 0
+		} else if still >= 3*time.Second && blockedOnMutex() {
 			return false
 		}
 	}
 	return false
+}
+
+func processCPU() time.Duration {
+	var u syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u) // it fails only for an invalid argument
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // blockedOnMutex reports whether no goroutine of the simulation can run, and one waits for a mutex.
