@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/server"
 )
 
 // franz-go never adopts a topic's new id, so its consumers continue only if they fetch by name.
@@ -16,7 +18,7 @@ func TestFranzConsumerContinuesWithNewTopicID(t *testing.T) {
 	const pause = 10 * time.Millisecond
 	for name, change := range offsetRestarts {
 		t.Run(name, func(t *testing.T) {
-			n := start(t)
+			n := start(t, func(c *server.Config) { c.Kafka.AutoCreate = false }) // or a consumer could recreate the deleted topic first
 			c := n.coordinator(n.dial(), "consumer")
 			c.mustCreate("t", 2)
 			consumers := map[string]*kgo.Client{}
