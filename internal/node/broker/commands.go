@@ -141,10 +141,10 @@ func (c *Conn) Get(q wire.Request) (wire.Reply, error) {
 		return cmd.serve(c, bound, q)
 	}
 	serve := func() (wire.Reply, error) { return cmd.serve(c, bound, q) }
-	if cmd.mode == unlimited {
-		return c.Detached.await(serve)
+	if cmd.mode == detached {
+		return c.Detached.read(serve)
 	}
-	return c.Detached.read(serve)
+	return c.Detached.await(serve)
 }
 
 // admitCommand makes the checks that need the connection's goroutine.
