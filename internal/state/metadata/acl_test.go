@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -155,6 +156,7 @@ func manyACLs(count int) (all []acl.Binding) {
 }
 
 func TestLimitOfACLs(t *testing.T) {
+	testrace.SkipSequential(t)
 	r, _ := newACLRig(t)
 	all := manyACLs(acl.MaxBindings + 1)
 	last := all[acl.MaxBindings-1:]

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -40,6 +41,7 @@ func TestQueueResumesOnARecreatedTopic(t *testing.T) {
 }
 
 func TestOrphanedQueuesAreBounded(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newQueueRig(t)
 	for i := range maxOrphanedQueues + 1 {
 		checkCode(t, r.server(OpPutQueue, r.ensure("ann", fmt.Sprint(i), "shop.orders")), 0)

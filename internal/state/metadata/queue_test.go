@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -143,6 +144,7 @@ func TestQueueLifecycle(t *testing.T) {
 }
 
 func TestQueueLimits(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newQueueRig(t)
 	for i := range MaxQueues {
 		topic := ""
@@ -280,6 +282,7 @@ func TestAddingATopicNeedsTheDeadLetterPermission(t *testing.T) {
 }
 
 func TestOneUserCannotTakeAllQueues(t *testing.T) {
+	testrace.SkipSequential(t)
 	for topic, limit := range map[string]int{"": MaxQueues, "shop.orders": MaxQueuesPerTopic} {
 		r := newQueueRig(t)
 		for i := range limit / 2 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,6 +17,7 @@ func (r *rig) alterQuotas(by uint32, changes ...quota.Change) error {
 }
 
 func TestQuotasChangeCompletelyOrNotAtAll(t *testing.T) {
+	testrace.SkipSequential(t)
 	r, _ := newACLRig(t)
 	of := func(i int) quota.Change {
 		return quota.Change{Entity: quota.Entity{User: quota.Name(strconv.Itoa(i))}, Value: 1}

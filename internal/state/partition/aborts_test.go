@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // abortMany aborts n transactions of one message each.
@@ -33,6 +34,7 @@ func (s *shelf) applyAll(entries [][]byte) {
 }
 
 func TestManyAbortsThenASnapshot(t *testing.T) {
+	testrace.SkipSequential(t)
 	s := newShelfWith(t, segment.Options{SegmentBytes: 1 << 20, Cache: segment.NewCache(0)})
 	long := grantTo(s.p, 99, 0, 16)
 	s.run(sendUnder(long, 0, 2))

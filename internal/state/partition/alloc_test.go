@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -116,6 +117,7 @@ func heap() uint64 {
 }
 
 func TestIdlePartitionsAreSmall(t *testing.T) {
+	testrace.SkipSequential(t)
 	const n = 1000
 	c := clock.NewManual(rigStart)
 	ps := make([]*Replica, n)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // crowd lets new producers write one batch each.
@@ -45,6 +46,7 @@ func TestRetryIsRecognizedAmongManyProducers(t *testing.T) {
 }
 
 func TestProducerWithAnOpenTransactionIsNeverEvicted(t *testing.T) {
+	testrace.SkipSequential(t)
 	r := newRig(t, Config{})
 	g := grantTo(r.p, 1, 0, 16)
 	r.expect(sendUnder(g, 0, 1), 0)

@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -59,6 +60,7 @@ type transactionModel struct {
 }
 
 func TestTransactionModel(t *testing.T) {
+	testrace.SkipSequential(t)
 	statuses := map[wire.ErrorCode]int{}
 	for seed := range uint64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -217,6 +217,7 @@ func TestTornSectors(t *testing.T) {
 
 // TestBadIndex removes, cuts, garbles and swaps the index files.
 func TestBadIndex(t *testing.T) {
+	testrace.SkipSequential(t)
 	rng := rand.New(rand.NewPCG(9, 9))
 	e := newEnv(t, Options{SegmentBytes: 400 << 10})
 	var all []record.Entry

@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/recordtest"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // TestFormat checks every byte of a small file against docs/internals/storage-format.md.
@@ -608,6 +609,7 @@ func TestReapAfterAKilledReap(t *testing.T) {
 // The power goes while the newest segment is removed, and its index may stay without it. The next segment gets the same name and header:
 // that index must not vouch for what the new one has never had.
 func TestIndexOfARemovedSegment(t *testing.T) {
+	testrace.SkipSequential(t)
 	for _, by := range []string{"a cut", "the start"} {
 		t.Run(by, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(8, 8))

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/recordtest"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // foreignSegment is the segment file of another log whose indexes and offsets overlap those of the test's.
@@ -53,6 +54,7 @@ func overwrite(t *testing.T, fs vfs.FS, name string, pos int64, b []byte) {
 
 // The header of a batch that contains records is corrupt. Only that batch is lost, nothing of its payload is served, and it is repaired.
 func TestEmbeddedRecordsAreNotServed(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	foreign := foreignSegment(t)
 	payloads := map[string][]byte{"file": foreign, "truncated file": foreign[:len(foreign)-20], "end of a file": foreign[len(foreign)/2:]}

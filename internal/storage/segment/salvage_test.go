@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/recordtest"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 const salvageSource, salvageTarget = "/old", "/new"
@@ -100,6 +101,7 @@ func (r *salvageRig) expect(checkpoint, lostFrom, lostTo uint64) {
 }
 
 func TestSalvageKeepsEveryIntactBatch(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	for name, c := range map[string]struct {
 		damage   func(*salvageRig)
@@ -128,6 +130,7 @@ func TestSalvageKeepsEveryIntactBatch(t *testing.T) {
 }
 
 func TestSalvageSurvivesAPowerLoss(t *testing.T) {
+	testrace.SkipSequential(t)
 	t.Parallel()
 	for failAt, done := 0, false; !done; failAt++ {
 		r, ops := newSalvageRig(t), 0
