@@ -59,6 +59,87 @@ func TestQueueReadsOffloadedMessages(t *testing.T) {
 	})
 }
 
+// coldQueue is the queue of a coldTopic whose nodes cache about 1 MiB of its objects.
+type coldQueue struct {
+	*coldTopic
+
+	queue *client.Queue
+}
+
+// startColdQueue offloads released messages, and then fresh ones. Each has an object of its own, and all can be delivered.
+func startColdQueue(f *fleet, size, released, fresh int) coldQueue {
+	const delay = 30 * time.Second
+	c := coldQueue{coldTopic: startColdTopic(f, true, func(o *options) { o.memory = 32 << 20 })}
+	s, _ := c.s[c.entry].Catalog().Topic(c.stream, c.topic)
+	c.queue = c.admin.Queue(s.Name, "t", "q")
+	for i := range released + fresh {
+		if c.say(0, strings.Repeat("x", size)); i < released {
+			c.say(0, "accepted")
+			c.acknowledge(c.receive().Release(delay, nil), c.receive().Accept())
+		}
+		c.seal()
+	}
+	c.offload(int64(2*released + fresh))
+	time.Sleep(delay)
+	return c
+}
+
+func (c coldQueue) receive() client.Delivery {
+	c.t.Helper()
+	got, err := c.queue.Receive(c.t.Context(), 1, time.Minute)
+	if err != nil || len(got) != 1 {
+		c.t.Fatalf("received %d messages: %v", len(got), err)
+	}
+	return got[0]
+}
+
+func (c coldQueue) acknowledge(acks ...wire.Acknowledgement) {
+	c.t.Helper()
+	if err := c.queue.Acknowledge(c.t.Context(), acks...); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// startLoads asks for messages without waiting, which loads first their footers and then their blocks.
+func (c coldQueue) startLoads() {
+	c.t.Helper()
+	for range 2 {
+		if got, err := c.queue.Receive(c.t.Context(), 1, 0); err != nil || len(got) > 0 {
+			c.t.Fatalf("received %d messages before their load: %v", len(got), err)
+		}
+		time.Sleep(2 * coldLatency)
+	}
+}
+
+func TestScatteredRedeliveriesLeaveTheCacheToOtherReaders(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		const released = 8
+		c := startColdQueue(f, 200<<10, released, 0)
+		c.startLoads()
+		began := time.Now()
+		if got := c.fetch(-1, 2*released-1); len(got[0].RecordBatches) == 0 || time.Since(began) > time.Second {
+			t.Errorf("a consumer got %d bytes after %v", len(got[0].RecordBatches), time.Since(began))
+		}
+		for range released {
+			c.acknowledge(c.receive().Accept())
+		}
+	})
+}
+
+// The cache holds only one of the two messages.
+func TestLoadedRedeliveryDoesNotWaitForTheNextLoad(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		c := startColdQueue(f, 700<<10, 1, 1)
+		c.startLoads()
+		began := time.Now()
+		if first, second := c.receive(), c.receive(); first.Offset != 0 || time.Since(began) > time.Second {
+			t.Errorf("got the offsets %d and %d after %v", first.Offset, second.Offset, time.Since(began))
+		}
+	})
+}
+
 func TestQueueThatCannotFindItsStartReportsTheCause(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		m, ctx := offloadedMirror(a), t.Context()

@@ -38,6 +38,7 @@ type Queue struct {
 	timerAt     uint64
 	waiters     waitList
 	loading     *tier.Pending // of the next messages
+	rereadAt    uint64        // when the messages that were postponed for a load are due; 0 = there are none
 	pausedUntil uint64        // while the object store is unavailable
 	readError   error         // of the last read
 	oldest      datedOffset
@@ -83,6 +84,9 @@ func (q *Queue) refresh() error {
 	q.config.DeadLetters = q.config.DeadLetters || !s.meta.Sole()
 	q.config.Window = q.allowedWindow()
 	q.now = microseconds(s.cfg.Clock.Mono())
+	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
+		q.loading, q.rereadAt = nil, 0
+	}
 	q.dispatcher.Configure(q.config)
 	q.dispatcher.Advance(q.now, bounds)
 	return nil

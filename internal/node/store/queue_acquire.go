@@ -111,8 +111,9 @@ type acquisition struct {
 	maxBytes int
 	reader   *queueReader
 	records  []byte
-	scans    int  // since the last read of messages
-	full     bool // it takes no more messages
+	loads    []*tier.Pending // of the messages that it has postponed
+	scans    int             // since the last read of messages
+	full     bool            // it takes no more messages
 }
 
 func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
@@ -134,6 +135,14 @@ func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
 		if err := a.q.update(func(d *share.Dispatcher) { next, scan = d.Next(&a.Delivery) }); next.Len() == 0 {
 			return err
 		}
+		if a.exceedsCacheShare(next) {
+			if a.Count > 0 {
+				return nil
+			}
+			if !scan && a.q.postponeUnread(next) {
+				continue
+			}
+		}
 		if scan {
 			err = a.indexKeys(ctx, next.Head(keysPerRead))
 			a.scans++
@@ -145,9 +154,25 @@ func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
 			if postponed, err := a.q.handleReadError(err, next, scan); !postponed {
 				return err
 			}
+			if load, ok := errors.AsType[*tier.Pending](err); ok && !slices.Contains(a.loads, load) {
+				a.loads = append(a.loads, load)
+			}
 		}
 	}
 	return nil
+}
+
+// exceedsCacheShare reports whether a read would start a load too many. Redeliveries may be scattered over more blocks than the cache
+// holds, and no worker may come back for them soon. Locked messages count as one block, which the next ones with their keys may need.
+func (a *acquisition) exceedsCacheShare(s share.Span) bool {
+	p := a.q.Part
+	return len(a.loads)+int(min(a.Count, 1)) >= p.store.tierCache.LoadsPerReader() && p.machine.Offloaded().NeedsLoad(s.From)
+}
+
+// postponeUnread reports false if no later message has been delivered, or if the queue is closed.
+func (q *Queue) postponeUnread(s share.Span) (postponed bool) {
+	_ = q.update(func(d *share.Dispatcher) { postponed = d.Postpone(s, microseconds(loadDelay)) })
+	return postponed
 }
 
 // applyRead passes the result of the last read to the dispatcher.
@@ -239,6 +264,8 @@ func (q *Queue) handleReadError(cause error, s share.Span, scan bool) (postponed
 			q.readError = cause
 		}
 		switch postponed = !scan && d.Postpone(s, microseconds(delay)); {
+		case postponed && loading:
+			q.rereadAt = q.now + microseconds(delay)
 		case postponed:
 		case loading:
 			q.loading = pending

@@ -22,6 +22,8 @@ const (
 	maxQueued = 1 << 16
 	// footerShare is the fraction of the memory that holds footers.
 	footerShare = 8
+	// readerShare is the fraction of the blocks that one reader may demand at once.
+	readerShare = 8
 )
 
 var (
@@ -136,6 +138,15 @@ func (c *Cache) Stats() CacheStats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.stats
+}
+
+// LoadsPerReader returns how many loads a reader of scattered offsets may have pending. Each keeps its memory from other readers until
+// it is read or its protection ends. c may be nil.
+func (c *Cache) LoadsPerReader() int {
+	if c == nil {
+		return 1
+	}
+	return max(1, min(c.cfg.Requests, int(c.blocks.limit/blockSize/readerShare)))
 }
 
 func (c *Cache) poolOf(p *part) *pool {

@@ -112,6 +112,24 @@ func (l Log) View(dst *reader.View, from, offsets uint64, maxBytes int) error {
 	return nil
 }
 
+// NeedsLoad reports whether a read from an offset would have to wait for the store. It starts no load.
+func (l Log) NeedsLoad(from uint64) bool {
+	c := l.Cache
+	if c == nil || from >= l.End() {
+		return false
+	}
+	o := l.ObjectsFrom(from)[0]
+	footer := l.footerOf(o)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.footers.entries[footer.key()]
+	if e != nil && e.loaded() {
+		block := l.partOf(o, blocksFrom(e.layout, max(from, o.Base))[0])
+		e = c.blocks.entries[block.key()]
+	}
+	return e == nil || !e.loaded()
+}
+
 // EstimateTime interpolates the append time of an offset below End. It does not use the store.
 func (l Log) EstimateTime(offset uint64) uint64 {
 	o := l.ObjectsFrom(offset)[0]
