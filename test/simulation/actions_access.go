@@ -32,13 +32,18 @@ func deleteUser(s *step) bool {
 
 // denyAndRename revokes a user's access with an ACL, which must hold whether or not the user can then be renamed.
 func (s *step) denyAndRename(user model.Credential, login client.Option) bool {
+	requested := false
 	denied := s.revoke(user, login, func(ctx context.Context, c *client.Client) error {
+		requested = true
 		_, err := c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{{
 			ResourceType: "CLUSTER", PatternType: "LITERAL", Name: "kafka-cluster",
 			Principal: "User:" + user.Name, Host: "*", Operation: "ALL", Permission: "DENY",
 		}}})
 		return err
 	})
+	if !requested { // the model expects that the user can still log in with its name
+		return false
+	}
 	_ = s.operate("rename "+user.Name, func(ctx context.Context, c *client.Client) error {
 		return c.UpdateUser(ctx, user.Name, new("former-"+user.Name), nil)
 	})
