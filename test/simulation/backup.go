@@ -14,11 +14,14 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// backupLimit is how long the operator waits for a backup at first.
+const backupLimit = 2 * patience
+
 // backUp takes a backup through the target. If that succeeds, it is restored and read once the cluster has recovered.
 func backUp(s *step) bool {
 	vault, c := newVault(), s.newClientWith([]*node{s.node}, client.WithRouting(oneIn(s.rng, 2)))
 	defer s.closeClient(c)
-	verify, err := s.createBackup(s.ctx, c, vault, pick[uint64](s.rng, 0, 10<<10, 10<<10, 100<<10))
+	verify, err := s.createBackup(s.ctx, c, vault, pick[uint64](s.rng, 0, 10<<10, 10<<10, 100<<10), backupLimit)
 	if err != nil {
 		s.log("operator", "back up: %v", err)
 		s.saw("failed")
@@ -29,18 +32,26 @@ func backUp(s *step) bool {
 }
 
 // backUpRegularly adds backups to one location, each through any node. All must reach the end of their partitions, and a random one is
-// restored.
+// restored. One that runs out of time is repeated at full speed with twice the time: it may share a small cache with many readers.
 func backUpRegularly(a *actor) {
 	anyClient, closeAll := a.connectToEach()
 	defer closeAll()
-	vault, verify := newVault(), func() {}
+	vault, verify, limit := newVault(), func() {}, backupLimit
 	for count := 0; sleep(a.ctx, upTo(a.rng, 5*time.Second)); {
-		verifyThis, err := a.createBackup(a.ctx, anyClient(), vault, pick[uint64](a.rng, 0, 0, 100<<10))
+		c, rate, began := anyClient(), pick[uint64](a.rng, 0, 0, 100<<10), a.now()
+		if limit > backupLimit {
+			rate = 0
+		}
+		verifyThis, err := a.createBackup(a.ctx, c, vault, rate, limit)
 		if err != nil {
+			if a.now()-began >= limit {
+				limit *= 2
+			}
 			a.debug(a.name, "%v", err)
 			continue
 		}
 		a.succeeded()
+		limit = backupLimit
 		if count++; oneIn(a.rng, count) {
 			verify = verifyThis
 		}
@@ -53,8 +64,10 @@ func newVault() *backup.Vault {
 }
 
 // createBackup takes a backup at a rate in bytes per second, and records where its partitions end. verify restores and reads it.
-func (w *world) createBackup(ctx context.Context, c *client.Client, v *backup.Vault, rate uint64) (verify func(), err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*patience)
+func (w *world) createBackup(
+	ctx context.Context, c *client.Client, v *backup.Vault, rate uint64, limit time.Duration,
+) (verify func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	began := w.now()
 	if err := c.Connect(ctx); err != nil {

@@ -37,8 +37,12 @@ func (w *world) drainQueue() {
 func (w *world) acceptAvailable(ctx context.Context, c *client.Client) error {
 	const worker = "the last worker"
 	t := w.topics[0]
-	for q := c.Queue(stream, t.name, queueName); ; {
-		jobs, err := w.receiveJobs(ctx, q, worker, 1000, 0)
+	var wait time.Duration
+	if w.plan.Tiering != nil { // or it would pause twice for each object
+		wait = 500 * time.Millisecond
+	}
+	for q, began := c.Queue(stream, t.name, queueName), w.now(); w.now()-began < patience/2; {
+		jobs, err := w.receiveJobs(ctx, q, worker, 1000, wait)
 		if err != nil || len(jobs) == 0 { // the status tells whether an error matters
 			break
 		}

@@ -157,17 +157,20 @@ func scan(a *actor) {
 	for a.pause(time.Second) {
 		p, began := a.topic.partition(a.topic.anyPartition(a.rng)), a.now()
 		var records []model.Record
-		for from := uint64(0); ; {
+		for from, advanced := uint64(0), false; ; {
 			ctx, cancel := context.WithTimeout(a.ctx, 2*time.Second) // so that a node that refuses does not keep it from the others
 			r, err := a.poll(ctx, anyClient(), a.name, p, from, 50+a.rng.Uint32N(500))
 			cancel()
+			if advanced && errors.Is(err, context.DeadlineExceeded) { // a node may wait longer than that for the object store
+				advanced = false
+				continue
+			}
 			if err != nil {
 				break
 			}
 			a.history.Read(r)
 			records = append(records, r.Records...)
-			more := false
-			if from, more = next(r); more {
+			if from, advanced = next(r); advanced {
 				continue
 			}
 			if a.succeeded(); a.now()-began < tombstoneLife/3 && !a.realClock { // the compaction check assumes a bounded replica lag
