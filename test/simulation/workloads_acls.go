@@ -108,8 +108,10 @@ func (a *actor) writeACLs(t *tenant, n *node, permission kmsg.ACLPermissionType,
 			ResourceType: kmsg.ACLResourceTypeGroup, ResourceName: "*", ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
 			Principal: principal, Host: pick(a.rng, "*", a.machine.host), Operation: kmsg.ACLOperationAll, PermissionType: permission,
 		}
+		// A queue refuses a topic that, unlike its other one, is denied to a reader of its dead letters.
+		deniesQueue := permission == kmsg.ACLPermissionTypeDeny && a.plan.Queue != nil && a.plan.Queue.DeadLetters && a.topic == a.topics[0]
 		topic := group
-		if topic.ResourceType, topic.ResourceName = kmsg.ACLResourceTypeTopic, a.topic.kafkaName(); oneIn(a.rng, 2) {
+		if topic.ResourceType, topic.ResourceName = kmsg.ACLResourceTypeTopic, a.topic.kafkaName(); oneIn(a.rng, 2) || deniesQueue {
 			topic.ResourceName, topic.ResourcePatternType = stream, kmsg.ACLResourcePatternTypePrefixed
 		}
 		request = &kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{group, topic}}
