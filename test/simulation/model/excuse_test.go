@@ -78,6 +78,9 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"recovery reuses offsets": {func(s *script) { s.ack(0); s.Recover(only, nil); s.ack(0) }, OneHistory},
 		"sent after a recovery":   {func(s *script) { s.Recover(only, nil).Done(); s.ack(1000); s.readRecovered() }, NoLoss},
 
+		"salvaged offset was reused": {func(s *script) { s.ack(0); s.Reset(only); s.ack(0); s.salvageNothing(s.now()) }, NoLoss},
+		"only its former use is due": {func(s *script) { s.ack(0); s.Reset(only); due := s.now(); s.ack(0); s.salvageNothing(due) }, ""},
+
 		"stall beside small unread polls": {func(s *script) { s.leaveUnread(100); s.stallReader() }, NoStall},
 		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
 		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
@@ -196,4 +199,9 @@ func TestTally(t *testing.T) {
 	if got := s.Tally(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
+}
+
+// salvageNothing is an empty read of a copy that has offset 0. It must include what was committed before a time.
+func (s *script) salvageNothing(due Time) {
+	s.Read(Read{Partition: only, Span: Span{s.now(), s.now()}, EndAsOf: due, Checks: NoLoss, Demanded: map[uint64]bool{0: true}})
 }

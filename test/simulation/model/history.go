@@ -98,7 +98,7 @@ type Read struct {
 	// EndAsOf is not zero if the read reported the end of the partition. It must then include what was committed before that time.
 	EndAsOf Time
 	Checks  Invariant // what a missing message violates
-	// Demanded are offsets whose loss nothing excuses.
+	// Demanded are offsets whose loss nothing excuses. Of an offset that was used again, only the last message is demanded.
 	Demanded map[uint64]bool
 	// Uncommitted is set for Kafka's isolation level read_uncommitted, which includes open and aborted transactions.
 	Uncommitted bool

@@ -73,8 +73,11 @@ func (c *checker) checkRead(r Read) {
 		}
 		_, transactional := c.firstTransactional[r.Partition]
 		needsMarker := !r.Uncommitted && (e.Transaction != nil || transactional && e.at >= next && r.Span.From < c.allEnded)
+		demanded := r.Demanded[e.at] && !slices.ContainsFunc(log, func(later *entry) bool {
+			return later.at == e.at && e.stored.To < later.span.From && later.stored.To < r.Span.From
+		})
 		if !c.mayBeCleanedUp(e, r) &&
-			(r.Demanded[e.at] || c.lossOf(e, r, committed, span.union(e.stored), needsMarker) == nil || c.silentlyAborted(e, r)) {
+			(demanded || c.lossOf(e, r, committed, span.union(e.stored), needsMarker) == nil || c.silentlyAborted(e, r)) {
 			c.report(r.Checks, r.Span.To, "%v: %s read %d messages from offset %d at %v, but not %v at offset %d, committed by %v",
 				r.Partition, r.Reader, len(r.Records), r.From, r.Span.From, e, e.at, e.stored.To)
 			return
