@@ -99,6 +99,26 @@ func (r *badDiskRig) sendPersisted() *stallMeter {
 	})
 }
 
+func TestFollowerWithAHungDiskReturnsTheLatestOffset(t *testing.T) {
+	t.Parallel()
+	runBadDiskRig(t, func(r *badDiskRig) {
+		unrouted, consumer := r.fleet.connect(3, client.WithRouting(false)), wire.SingleConsumer(wire.Name("c"))
+		defer unrouted.Close()
+		for offset := range uint64(2) {
+			if _, err := r.admin.Send(r.ctx, "s", "p", wire.PartitionID(0), client.Message{Payload: []byte("m")}); err != nil {
+				r.t.Fatal(err)
+			}
+			if err := r.admin.StoreConsumerOffset(r.ctx, consumer, "s", "p", 0, offset); err != nil {
+				r.t.Fatal(err)
+			}
+			if got, err := unrouted.ConsumerOffset(r.ctx, consumer, "s", "p", 0); err != nil || got.StoredOffset != offset {
+				r.t.Errorf("after the commit of %d: %+v, %v", offset, got, err)
+			}
+			r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+		}
+	})
+}
+
 func TestClientsAreServedBesideABadDisk(t *testing.T) {
 	t.Parallel()
 	for name, delay := range map[string]*diskDelay{

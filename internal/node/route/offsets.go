@@ -57,14 +57,15 @@ func (r *Router) serveOffsetWrite(
 	return nil
 }
 
-// ReadOffset is [store.Consumer.ReadOffset] on the local replica, or else on the primary. q names the consumer.
-func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetConsumerOffset, allowStale bool) (wire.Reply, error) {
+// ReadOffset is [store.Consumer.ReadOffset] on the local replica, or else on the primary. q names the consumer. If the local replica
+// is behind, only proxy has the primary asked.
+func (r *Router) ReadOffset(ctx context.Context, c store.Consumer, q *wire.GetConsumerOffset, proxy bool) (wire.Reply, error) {
 	if r.lostHere(ctx, c.Key.GroupID()) {
 		return nil, ErrLost
 	}
 	if c.Part != nil {
-		offset, err := c.ReadOffset(ctx, allowStale)
-		if err == nil || c.Part.Serves() && (!allowStale || !r.supports(metadata.ProxiedRequests) || !r.primaryServesInstead(c.Key, err)) {
+		offset, err := c.ReadOffset(ctx)
+		if err == nil || c.Part.Serves() && (!proxy || !r.supports(metadata.ProxiedRequests) || !r.primaryServesInstead(c.Key, err)) {
 			return offset, plainStatus(err)
 		}
 	}
@@ -85,7 +86,7 @@ func (r *Router) serveOffsetRead(ctx context.Context, part *store.Partition, q *
 	if q.Consumer.Kind == wire.ConsumerGroup && r.cfg.Store.Catalog().Group(q.Stream, q.Topic, q.Consumer.ID) == nil {
 		return nil, nil // deleted since the sender looked
 	}
-	return c.ReadOffset(ctx, false)
+	return c.ReadOffset(ctx)
 }
 
 // offsetAnswer replies to a forwarded offset write.

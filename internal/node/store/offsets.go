@@ -125,14 +125,13 @@ func (op *offsetOp) complete(code wire.ErrorCode) {
 	to.Done(o)
 }
 
-// ReadOffset returns the committed offset, or nil if there is none. If the primary cannot be reached, it fails, unless allowStale is
-// set and the replica is behind by at most MaxStaleness.
-func (c *Consumer) ReadOffset(ctx context.Context, allowStale bool) (wire.Reply, error) {
+// ReadOffset returns the committed offset, or nil if there is none. A replica that cannot catch up fails with ErrNotCurrent.
+func (c *Consumer) ReadOffset(ctx context.Context) (wire.Reply, error) {
 	p := c.Part
 	if !p.AwaitStart(ctx, StartWait) || !p.Serves() {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	if recent := allowStale && p.recent(); !p.catchUp(ctx) && (!recent || !p.Serves()) {
+	if !p.catchUp(ctx) {
 		return nil, ErrNotCurrent
 	}
 	if !p.awaitPurge(ctx, c.topic) {
