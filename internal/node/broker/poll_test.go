@@ -26,8 +26,7 @@ func (u *unled) Self() uint64 {
 
 func (u *unled) Up(uint64) bool { return false }
 
-// A node that cannot find out what the primary has committed may know an older offset than its client was told before. One that can ask
-// other nodes is refused.
+// A node that cannot find out what the primary has committed may know an older offset than its client was told before, so it refuses.
 func TestStoredOffsetWithoutPrimary(t *testing.T) {
 	virtualtime.Prefer(t, testStoredOffsetWithoutPrimary)
 }
@@ -48,7 +47,7 @@ func testStoredOffsetWithoutPrimary(t *testing.T) {
 	for _, tt := range []struct {
 		follows, routes bool
 		want            error
-	}{{false, false, nil}, {false, true, nil}, {true, false, nil}, {true, true, wire.ErrTransientNotAccepted}} {
+	}{{false, false, nil}, {false, true, nil}, {true, false, wire.ErrTransientNotAccepted}, {true, true, wire.ErrTransientNotAccepted}} {
 		u.follows.Store(tt.follows)
 		p.conn.routing.Store(tt.routes)
 		got, err := p.do(&wire.GetConsumerOffset{Consumer: as, Stream: stream, Topic: topic, Partition: at})
