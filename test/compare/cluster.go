@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -30,6 +31,7 @@ type cluster struct {
 	native  []string     // the addresses for Whippet's own protocol; nil for Kafka
 	http    []string     // where Whippet's nodes serve HTTP if it is enabled
 	prefix  string       // of the next topic's name
+	tls     *tls.Config  // of clients; nil = plain TCP
 }
 
 // freeAddresses returns distinct loopback addresses: for each of several purposes, one per node.
@@ -49,8 +51,9 @@ func freeAddresses(ctx context.Context, purposes, nodes int) ([][]string, error)
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 
-// newWhippetCluster configures nodes with default settings. If profiles names a directory, each node writes a CPU profile there.
-func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes int) (*cluster, error) {
+// newWhippetCluster configures nodes with default settings, plus the given lines. If profiles names a directory, each node writes a CPU
+// profile there.
+func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes int, settings ...string) (*cluster, error) {
 	if profiles != "" {
 		if err := os.MkdirAll(profiles, 0o750); err != nil {
 			return nil, err
@@ -68,7 +71,7 @@ kafka.anonymous_user = "iggy"
 kafka.address = %q
 tcp.address = %q
 http.address = %q
-`, brokers[0], clients[0], web[0])
+`, brokers[0], clients[0], web[0]) + strings.Join(settings, "")
 	if nodes > 1 {
 		config += "cluster.enabled = true\ncluster.nodes = [\n"
 		for i := range nodes {
@@ -96,14 +99,14 @@ http.address = %q
 
 // newKafkaCluster configures and formats nodes that are both broker and controller. The two delays make Kafka remove a deleted topic's
 // files promptly, which bounds the disk use and keeps their writeback out of the next measurement.
-func newKafkaCluster(ctx context.Context, k *kafka, dir string, nodes int) (*cluster, error) {
+func newKafkaCluster(ctx context.Context, k *kafka, dir string, nodes int, settings ...string) (*cluster, error) {
 	free, err := freeAddresses(ctx, 2, nodes)
 	if err != nil {
 		return nil, err
 	}
 	c := apachekafka.Cluster{
 		Java: k.javaOptions("1g"), Dir: dir, Brokers: free[0], Controllers: free[1],
-		Settings: "log.segment.delete.delay.ms=200\nlog.initial.task.delay.ms=200\n",
+		Settings: "log.segment.delete.delay.ms=200\nlog.initial.task.delay.ms=200\n" + strings.Join(settings, ""),
 	}
 	if err := c.Format(ctx); err != nil {
 		return nil, err
@@ -143,6 +146,9 @@ func (c *cluster) stop(graceful bool) {
 }
 
 func (c *cluster) client(options ...kgo.Opt) (*kgo.Client, error) {
+	if c.tls != nil {
+		options = append(options, kgo.DialTLSConfig(c.tls))
+	}
 	return kgo.NewClient(append(options, kgo.SeedBrokers(c.addresses...))...)
 }
 

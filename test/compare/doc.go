@@ -29,6 +29,12 @@
 // on the path). Besides the servers' CPU time it reports that of the whole machine less the clients', so the machine must be otherwise
 // idle. In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
+//	go run . production [-systems kafka,whippet] [-only steady,catch-up,restart] [-rate N] [-chart FILE.svg] [-json FILE]
+//
+// The production comparison runs one cluster at a time, of three nodes with TLS. The Java client produces at half of Kafka's maximum, and
+// two groups read the tail. It reports their latency and the servers' CPU time: undisturbed, beside a consumer that catches up, and through
+// a rolling restart.
+//
 //	go run . mirror [-nodes 1,3] [-only copy,lag,forward,promote,memory] [-rounds 3] [-duration 1.5s] [-json FILE]
 //
 // The mirror comparison copies from one Kafka broker into Whippet, with a mirror and with MirrorMaker 2. It also measures forwarded writes,

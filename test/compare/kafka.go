@@ -12,7 +12,10 @@ import (
 )
 
 // kafka is an installation of Apache Kafka.
-type kafka struct{ jars string }
+type kafka struct {
+	jars    string
+	options []string // more for the JVM
+}
 
 func newKafka(ctx context.Context, bin string) (*kafka, error) {
 	return fetchJars(ctx, filepath.Join(bin, "kafka"), "kafka/pom.xml")
@@ -40,10 +43,10 @@ func (k *kafka) java(ctx context.Context, heap, class string, args ...string) *e
 
 // javaOptions are those that the scripts of the broker give.
 func (k *kafka) javaOptions(heap string) []string {
-	return []string{
+	return append([]string{
 		"-Xmx" + heap, "-Xms" + heap, "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
 		"-XX:+ExplicitGCInvokesConcurrent", "-Djava.awt.headless=true", "-cp", filepath.Join(k.jars, "*"),
-	}
+	}, k.options...)
 }
 
 // kafkaSystem drives Kafka with franz-go.

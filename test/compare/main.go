@@ -27,6 +27,8 @@ func main() {
 		err = runMirror(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "queues":
 		err = runQueues(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "production":
+		err = runProduction(ctx, os.Args[2:])
 	default:
 		err = runSystems(ctx, os.Args[1:])
 	}

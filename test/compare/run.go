@@ -30,17 +30,22 @@ type run struct {
 	failures []error
 }
 
-// parse adds the common flags to those of a comparison, and reads the command line.
-func (r *run) parse(flags *flag.FlagSet, args []string) error {
+// addProgramFlags adds the flags that do not describe the load.
+func (r *run) addProgramFlags(flags *flag.FlagSet) {
 	flags.StringVar(&r.program, "whippet", "", "the whippet program (default: built from the checkout)")
 	flags.StringVar(&r.bin, "bin", "", "directory that keeps the other servers between runs (default: a temporary directory)")
 	flags.StringVar(&r.jsonFile, "json", "", "write the rows, with every sample, to this file")
+	flags.DurationVar(&r.timeout, "timeout", 90*time.Second, "limit of each step, such as a start or a run beyond its length")
+}
+
+// parse adds the common flags to those of a comparison, and reads the command line.
+func (r *run) parse(flags *flag.FlagSet, args []string) error {
+	r.addProgramFlags(flags)
 	flags.StringVar(&r.nodeList, "nodes", "1,3", "cluster sizes, separated by commas")
 	flags.IntVar(&r.rounds, "rounds", 3, "runs of each measurement, in turns")
 	flags.IntVar(&r.megabytes, "megabytes", 1000, "most data that one run produces; each node stores that much")
 	flags.DurationVar(&r.duration, "duration", 1500*time.Millisecond, "length of a run")
 	flags.DurationVar(&r.warmUp, "warm-up", 12*time.Second, "time per node under load before Kafka is measured, for its JIT compiler")
-	flags.DurationVar(&r.timeout, "timeout", 90*time.Second, "limit of each step, such as a start or a run beyond its length")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +19,8 @@ import (
 // javaTools runs Kafka's performance tools in a JVM that it keeps between runs (kafka/Tools.java).
 type javaTools struct {
 	jars, logFile string
+	source        string   // another program in kafka/ that takes commands in the same way
+	options       []string // more for the JVM
 
 	jvm *process // nil before the first run, and after a failed one
 	in  io.Writer
@@ -27,7 +31,8 @@ type javaTools struct {
 func (j *javaTools) start(ctx context.Context) error {
 	cmd := exec.CommandContext(context.WithoutCancel(ctx), "java", "-Xmx512m", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
 		"-XX:InitiatingHeapOccupancyPercent=35", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Duser.language=en",
-		"-cp", filepath.Join(j.jars, "*"), filepath.Join("kafka", "Tools.java"))
+		"-cp", filepath.Join(j.jars, "*"), filepath.Join("kafka", cmp.Or(j.source, "Tools.java")))
+	cmd.Args = slices.Insert(cmd.Args, 1, j.options...)
 	log, err := os.Create(j.logFile)
 	if err != nil {
 		return err
@@ -42,6 +47,7 @@ func (j *javaTools) start(ctx context.Context) error {
 		return errors.Join(err, log.Close())
 	}
 	j.jvm, j.in, j.out = &process{cmd: cmd, log: log}, in, bufio.NewScanner(out)
+	j.out.Buffer(nil, 16<<20) // a histogram is one line
 	return nil
 }
 
