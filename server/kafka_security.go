@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/principal"
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/kafka"
 )
@@ -34,7 +35,8 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 	if err != nil {
 		return fmt.Errorf("the Kafka listener %q: %w", l.Name, err)
 	}
-	l.Listener, l.RequiresCertificate = tls.NewListener(l.Listener, secure), security.ClientAuth == config.ClientAuthRequired
+	l.Listener = tls.NewListener(socket.Gather(l.Listener), secure)
+	l.RequiresCertificate = security.ClientAuth == config.ClientAuthRequired
 	return nil
 }
 

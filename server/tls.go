@@ -13,9 +13,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/protocol/carrier"
 )
 
 // tlsOf makes the TLS configuration of a listener; nil when it is off.
@@ -49,7 +49,7 @@ func (s *Server) secured(ln net.Listener, key string, c config.TLS) (net.Listene
 	if secure == nil {
 		return ln, err
 	}
-	return tls.NewListener(carrier.Gather(ln), secure), nil
+	return tls.NewListener(socket.Gather(ln), secure), nil
 }
 
 // loopbackCertificate is valid for a year and for this run only.

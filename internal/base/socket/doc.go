@@ -1,5 +1,5 @@
-// Package socket reads and writes a node's connections. On Linux, small amounts on plain TCP go to the kernel without a word to Go's
-// scheduler; everything else takes the way of package net, and the caller cannot tell which it was.
+// Package socket reads and writes a node's connections. On Linux, small amounts on plain TCP, or on TLS over a [Gatherer], go to the
+// kernel without notifying Go's scheduler. Everything else goes through package net, and the caller cannot tell the difference.
 //
 // The scheduler takes every system call for one that may block. When the process has been idle, if only since the last request, the call
 // wakes the runtime's monitor thread, which then looks every 20 µs whether it has. With single messages in a cluster that thread made

@@ -139,21 +139,8 @@ func (w *Writer) Write(buffers *net.Buffers) (written int64, err error) {
 			return written, nil
 		}
 	}
-	n, err := buffers.WriteTo(w.conn)
+	n, err := writeBuffers(w.conn, buffers)
 	return written + n, err
-}
-
-// consume takes n bytes off the front.
-func consume(buffers *net.Buffers, n int) {
-	rest := *buffers
-	for len(rest) > 0 && len(rest[0]) <= n {
-		n -= len(rest[0])
-		rest = rest[1:]
-	}
-	if len(rest) > 0 {
-		rest[0] = rest[0][n:]
-	}
-	*buffers = rest
 }
 
 // hungUp reports whether the peer's FIN or reset has arrived, or this end is closed.

@@ -17,6 +17,6 @@ type Writer struct{ conn net.Conn }
 func NewWriter(conn net.Conn) *Writer { return &Writer{conn} }
 
 // Write is buffers.WriteTo.
-func (w *Writer) Write(buffers *net.Buffers) (int64, error) { return buffers.WriteTo(w.conn) }
+func (w *Writer) Write(buffers *net.Buffers) (int64, error) { return writeBuffers(w.conn, buffers) }
 
 func hungUp(*net.TCPConn) bool { return false }

@@ -167,7 +167,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport, switched *broker.
 			break
 		}
 		under = t.NetConn()
-		c.out.gather, _ = under.(*carrier.Gatherer)
+		c.out.gather, _ = under.(*socket.Gatherer)
 	}
 	c.out.wake = make(chan struct{}, 1)
 	g.wg.Add(1)

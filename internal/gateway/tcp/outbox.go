@@ -9,7 +9,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
-	"github.com/whippetmq/whippet/internal/protocol/carrier"
 )
 
 const (
@@ -41,9 +40,9 @@ type outbox struct {
 
 	writeUntil atomic.Int64 // when the present chunk has to be written; 0 = none is
 
-	gather   *carrier.Gatherer // below TLS; nil = there is none
-	segments [][]byte          // of the writer's turn
-	buffers  net.Buffers       // the part handed to writev
+	gather   *socket.Gatherer // below TLS; nil = there is none
+	segments [][]byte         // of the writer's turn
+	buffers  net.Buffers      // the part handed to writev
 }
 
 // put queues a reply. It never blocks.

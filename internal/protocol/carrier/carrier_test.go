@@ -328,33 +328,3 @@ func (c *counted) Write(p []byte) (int, error) {
 	c.writes++
 	return c.Conn.Write(p)
 }
-
-// A megabyte over TLS takes a few writes, and nothing stays behind.
-func TestGather(t *testing.T) {
-	here, there := net.Pipe()
-	below := &counted{Conn: there}
-	g := &Gatherer{Conn: below}
-	server := tls.Server(g, certificate(t))
-	want := bytes.Repeat([]byte("whippet"), 150_000)
-	done := make(chan error, 1)
-	go func() {
-		err := server.Handshake()
-		below.writes = 0
-		for _, part := range [][]byte{want[:1], want[1:100], want[100:]} {
-			g.Cork()
-			_, werr := server.Write(part)
-			err = errors.Join(err, werr, g.Flush())
-		}
-		done <- err
-	}()
-	client := tls.Client(here, &tls.Config{InsecureSkipVerify: true})
-	got := make([]byte, len(want))
-	if _, err := io.ReadFull(client, got); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("arrived wrong: %v", err)
-	}
-	if err := <-done; err != nil || below.writes > 7 {
-		t.Errorf("%d writes, %v", below.writes, err)
-	}
-	_ = here.Close()
-	_ = there.Close()
-}

@@ -1,6 +1,7 @@
-package carrier
+package socket
 
 import (
+	"io"
 	"net"
 	"sync"
 )
@@ -21,34 +22,62 @@ func (l gatherListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Gatherer{Conn: nc}, nil
+	return NewGatherer(nc), nil
 }
 
 // Gatherer is a connection of Gather.
 type Gatherer struct {
 	net.Conn
-	mu   sync.Mutex
-	room *[maxGathered + 32<<10]byte // nil = nothing is buffered
-	n    int                         // bytes in it
+	in io.Reader
+
+	mu      sync.Mutex
+	out     *Writer
+	one     [1][]byte // backs pending, so that a write allocates nothing
+	pending net.Buffers
+	last    bool                        // the next write ends Cork
+	room    *[maxGathered + 32<<10]byte // nil = nothing is buffered
+	n       int                         // bytes in it
 }
+
+// NewGatherer wraps one connection.
+func NewGatherer(conn net.Conn) *Gatherer {
+	return &Gatherer{Conn: conn, in: NewReader(conn), out: NewWriter(conn)}
+}
+
+// Read implements net.Conn, for one goroutine at a time.
+func (g *Gatherer) Read(p []byte) (int, error) { return g.in.Read(p) }
 
 // NetConn is the connection below.
 func (g *Gatherer) NetConn() net.Conn { return g.Conn }
 
-// Cork buffers writes until Flush, as far as the buffer allows.
-func (g *Gatherer) Cork() {
+// Cork buffers writes until Flush, as far as the buffer allows. It returns false if they are buffered already.
+func (g *Gatherer) Cork() bool {
 	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.room != nil {
+		return false
+	}
 	g.room = gathered.Get().(*[maxGathered + 32<<10]byte)
-	g.mu.Unlock()
+	return true
 }
 
 // Flush ends Cork.
 func (g *Gatherer) Flush() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	return g.uncork()
+}
+
+func (g *Gatherer) flushWithNextWrite() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.last = true
+}
+
+func (g *Gatherer) uncork() error {
 	err := g.flush()
 	gathered.Put(g.room)
-	g.room = nil
+	g.room, g.last = nil, false
 	return err
 }
 
@@ -56,9 +85,16 @@ func (g *Gatherer) flush() error {
 	if g.n == 0 {
 		return nil
 	}
-	_, err := g.Conn.Write(g.room[:g.n])
+	_, err := g.write(g.room[:g.n])
 	g.n = 0
 	return err
+}
+
+func (g *Gatherer) write(p []byte) (int, error) {
+	g.one[0], g.pending = p, g.one[:]
+	defer clear(g.one[:])
+	n, err := g.out.Write(&g.pending)
+	return int(n), err
 }
 
 // Write implements net.Conn.
@@ -66,7 +102,7 @@ func (g *Gatherer) Write(p []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.room == nil {
-		return g.Conn.Write(p)
+		return g.write(p)
 	}
 	if g.n+len(p) > len(g.room) {
 		if err := g.flush(); err != nil {
@@ -74,8 +110,10 @@ func (g *Gatherer) Write(p []byte) (int, error) {
 		}
 	}
 	if len(p) > len(g.room) {
-		return g.Conn.Write(p)
+		return g.write(p)
 	}
-	g.n += copy(g.room[g.n:], p)
+	if g.n += copy(g.room[g.n:], p); g.last {
+		return len(p), g.uncork()
+	}
 	return len(p), nil
 }
