@@ -148,6 +148,9 @@ func (s *Server) leave(ctx context.Context) {
 	}
 	s.log.Debug("forwarding", s.forwardCounters()...)
 	s.awaitGoodbye(ctx)
+	if s.kafka != nil {
+		s.kafka.Linger(ctx)
+	}
 }
 
 // awaitGoodbye waits until the other nodes have received the announcement of this one's shutdown, which closing the links could drop.

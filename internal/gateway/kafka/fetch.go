@@ -226,6 +226,7 @@ func (c *conn) answerPartition(
 	if round.resp.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
 		return
 	}
+	access.AwaitLeaderChange(p) // it may have begun during the read
 	if node, epoch, ok := c.otherLeader(p); ok {
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
 		round.addEndpoint(node)

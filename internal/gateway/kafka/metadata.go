@@ -162,6 +162,7 @@ func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) 
 			t, err = access.FindTopic(name, metadata.ActionRoute)
 		}
 		if err == nil {
+			awaitLeaderChanges(access, t)
 			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
 			continue
 		}
@@ -293,6 +294,16 @@ func (c *conn) awaitFailover(access *broker.Access, topics []kmsg.MetadataReques
 		}
 	}
 	access.Refresh()
+}
+
+// awaitLeaderChanges keeps a handover from showing as a new epoch without a leader. The Java client would then ignore the hints that name
+// the leader of that epoch.
+func awaitLeaderChanges(access *broker.Access, t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		if p, err := access.PartitionOf(t, int32(mp.ID)); err == nil {
+			access.AwaitLeaderChange(p)
+		}
+	}
 }
 
 func (c *conn) describeTopic(cat *metadata.Catalog, t *metadata.Topic, nodes []Node) kmsg.MetadataResponseTopic {

@@ -57,6 +57,7 @@ func (c *conn) ledPartitionOf(access *broker.Access, t *metadata.Topic, id, epoc
 	if err != nil {
 		return p, err
 	}
+	access.AwaitLeaderChange(p)
 	leader := p.Leader()
 	if leader.Replica != int32(c.g.cfg.Replica) {
 		err = wire.ErrTransientNotAccepted

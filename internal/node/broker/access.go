@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -27,6 +28,7 @@ type Access struct {
 	synced     bool
 	current    bool                        // the sync has succeeded
 	denied     map[coordinator.Denial]bool // the denials that the request has recorded
+	leaderWait time.Duration               // spent in AwaitLeaderChange
 }
 
 func (c *Conn) newAccess(bound *binding) *Access {

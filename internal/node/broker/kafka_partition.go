@@ -109,6 +109,20 @@ func (a *Access) PartitionOf(t *metadata.Topic, id int32) (KafkaPartition, error
 	return KafkaPartition{t, a.c, a.user, part}, nil
 }
 
+// leaderChangeWait is how long one request waits for changes of leaders. It is the backoff of Kafka's clients, which the wait saves.
+const leaderChangeWait = 100 * time.Millisecond
+
+// AwaitLeaderChange lets a handover finish, so that the request is served or can name the new leader. It does not wait for a partition
+// that has been without a leader for long.
+func (a *Access) AwaitLeaderChange(p KafkaPartition) {
+	if p.part == nil {
+		return
+	}
+	if local := p.part.Local(); local != nil && local.Running() {
+		a.leaderWait += local.AwaitLeaderChange(a.c.ctx, leaderChangeWait-a.leaderWait)
+	}
+}
+
 // AwaitRecords waits until a fetch may find more than it did at ends, or ctx ends.
 func (a *Access) AwaitRecords(ctx context.Context, ends []store.End) {
 	a.c.b.parking.await(ctx, ends)

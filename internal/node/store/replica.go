@@ -122,6 +122,19 @@ func (r *Replica) AwaitLeadership(ctx context.Context) Leadership {
 	return l
 }
 
+// AwaitLeaderChange waits for a leader that can serve, if the change began within the last period. It returns how long it waited, which
+// is at most that period.
+func (r *Replica) AwaitLeaderChange(ctx context.Context, period time.Duration) time.Duration {
+	if !r.raft.ChangingLeader(period) {
+		return 0
+	}
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, period)
+	defer cancel()
+	_ = r.raft.WaitReady(ctx) // the result is in the state
+	return time.Since(start)
+}
+
 // Follows reports whether the group has other replicas and this one is not the leader.
 func (r *Replica) Follows() bool {
 	return !r.Sole() && r.Leadership().Leader != r.store.cfg.Peers.Self()
