@@ -91,7 +91,7 @@ func (p *productionRun) parse(args []string) error {
 	only := flags.String("only", "steady,catch-up,restart", "scenarios, separated by commas")
 	flags.Float64Var(&p.rate, "rate", 0, "records per second (default: half of the first system's maximum)")
 	flags.DurationVar(&p.duration, "duration", 12*time.Second, "length of a scenario, and least time from one node's restart to the next")
-	flags.DurationVar(&p.warmUp, "warm-up", 2*time.Minute, "time at full load for the JIT compilers; Whippet gets a tenth if it follows Kafka")
+	flags.DurationVar(&p.warmUp, "warm-up", 100*time.Second, "time at full load for the JIT compilers; Whippet gets a tenth after Kafka")
 	flags.IntVar(&p.megabytes, "megabytes", 200, "backlog of the consumer that catches up")
 	flags.DurationVar(&p.slow, "slow", 0, "list the moments at which a record took longer than this")
 	flags.StringVar(&p.chart, "chart", "", "draw the latency percentiles into this SVG file")
