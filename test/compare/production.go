@@ -84,7 +84,7 @@ func (p *productionRun) payloadFile() string { return filepath.Join(p.dir, "payl
 
 func (p *productionRun) parse(args []string) error {
 	flags := flag.NewFlagSet("production", flag.ExitOnError)
-	describeUsage(flags, "Compares the end-to-end latency of Whippet and Kafka on three nodes with TLS, with the Java client at a fixed rate.\n"+
+	describeUsage(flags, "Compares the end-to-end latency of Whippet and Kafka on three nodes with TLS, at a fixed rate.\n"+
 		"It needs Linux, an idle machine, and java and mvn on the path.")
 	p.addProgramFlags(flags)
 	systems := flags.String("systems", "kafka,whippet", "systems, in the order of their runs")

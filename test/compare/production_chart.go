@@ -11,7 +11,7 @@ import (
 const (
 	chartWidth, chartHeight      = 880, 340
 	plotLeft, plotTop, plotFloor = 60, 64, 312
-	panelGap                     = 44
+	panelGap                     = 50
 	chartInk                     = "#768089"
 
 	// The horizontal axis counts the nines of a percentile: from p50 to p99.99.

@@ -77,6 +77,10 @@ func (p *productionRun) report() (err error) {
 			}
 		}
 	}
+	if r := p.results["steady"]["Kafka"]; r != nil && r.compilerCores > r.serverCores/10 {
+		fmt.Fprintf(os.Stderr, "warning: Kafka still spent %.0f %% of its CPU time compiling, which favours Whippet: raise -warm-up\n",
+			100*r.compilerCores/r.serverCores)
+	}
 	if p.chart == "" || len(p.results) == 0 {
 		return err
 	}
