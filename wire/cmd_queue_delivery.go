@@ -4,7 +4,7 @@ import "iter"
 
 // ReceiveMessages applies acknowledgements, and then locks and returns messages of a queue (9050). Any node serves it. Reply: Deliveries.
 //
-//	queue, count u32, wait u32, list of acknowledgements
+//	queue, count u32, wait u32, list of acknowledgements, and optionally routing u8, id of the primaries u64
 type ReceiveMessages struct {
 	QueueRef
 	// Count is the maximum number of messages, at least 1.
@@ -12,6 +12,9 @@ type ReceiveMessages struct {
 	// WaitMillis is how long to wait if no message is available. The server may reply earlier.
 	WaitMillis uint32
 	Acks       []Acknowledgement
+	Routing    ReceiveRouting
+	// PrimariesID is that of the last QueuePrimaries that the worker got, or 0.
+	PrimariesID uint64
 }
 
 // Code is CodeReceiveMessages.
@@ -19,13 +22,20 @@ func (*ReceiveMessages) Code() Code { return CodeReceiveMessages }
 
 // Append encodes the body.
 func (m *ReceiveMessages) Append(dst []byte) []byte {
-	return appendEach(le.AppendUint32(le.AppendUint32(m.append(dst), m.Count), m.WaitMillis), m.Acks, appendAcknowledgement)
+	dst = appendEach(le.AppendUint32(le.AppendUint32(m.append(dst), m.Count), m.WaitMillis), m.Acks, appendAcknowledgement)
+	if m.Routing != ReceiveUnrouted || m.PrimariesID != 0 {
+		dst = le.AppendUint64(append(dst, byte(m.Routing)), m.PrimariesID)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (m *ReceiveMessages) Decode(src []byte) error {
 	r := reader{b: src}
-	*m = ReceiveMessages{r.queueRef(), r.u32(), r.u32(), r.acknowledgements()}
+	*m = ReceiveMessages{QueueRef: r.queueRef(), Count: r.u32(), WaitMillis: r.u32(), Acks: r.acknowledgements()}
+	if r.left() > 0 {
+		m.Routing, m.PrimariesID = ReceiveRouting(r.u8()), r.u64()
+	}
 	return r.err()
 }
 
@@ -56,7 +66,7 @@ func (m *AcknowledgeMessages) Decode(src []byte) error {
 //
 //	refusal, lock duration u32, list of failed acknowledgements (index u32, refusal),
 //	list of partitions (id u32, incarnation u64, token u64, list of (offset u64, count u32, deliveries u32), length u32, records),
-//	and optionally isolate u8
+//	optionally isolate u8, and after that optionally the primaries
 type Deliveries struct {
 	Refusal Refusal
 	// LockMillis is the duration of the locks that the request has acquired or renewed.
@@ -64,6 +74,8 @@ type Deliveries struct {
 	// Failed lists the acknowledgements that were refused, or whose outcome is unknown. Without a Refusal, all others are committed.
 	Failed     []FailedAck
 	Partitions []DeliveredPartition
+	// Primaries is set only for ReceiveDiscover.
+	Primaries *QueuePrimaries
 }
 
 // FailedAck is the error of the request's acknowledgement at Index. After ErrTransientNotAccepted or ErrTransientNotCommitted it may be
@@ -126,8 +138,11 @@ func (d *Deliveries) Append(dst []byte) []byte {
 		})
 		return append(le.AppendUint32(dst, uint32(len(p.Records))), p.Records...)
 	})
-	if len(d.Partitions) == 1 && d.Partitions[0].Isolate {
-		dst = appendBool(dst, true)
+	if isolate := len(d.Partitions) == 1 && d.Partitions[0].Isolate; isolate || d.Primaries != nil {
+		dst = appendBool(dst, isolate)
+	}
+	if d.Primaries != nil {
+		dst = d.Primaries.append(dst)
 	}
 	return dst
 }
@@ -140,8 +155,11 @@ func (d *Deliveries) Decode(src []byte) error {
 		Failed:     readEach(&r, "failed acknowledgements", 12, func() FailedAck { return FailedAck{r.u32(), r.refusal()} }),
 		Partitions: readEach(&r, "partitions", 28, r.deliveredPartition),
 	}
-	if len(d.Partitions) == 1 && r.left() > 0 {
-		d.Partitions[0].Isolate = r.u8() == 1
+	if r.left() > 0 && r.u8() == 1 && len(d.Partitions) == 1 {
+		d.Partitions[0].Isolate = true
+	}
+	if r.left() > 0 {
+		d.Primaries = r.queuePrimaries()
 	}
 	return r.err()
 }

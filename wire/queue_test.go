@@ -1,9 +1,11 @@
 package wire
 
 import (
+	"encoding/hex"
 	"errors"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +24,7 @@ func TestQueueLayouts(t *testing.T) {
 	q, r, c := QueueRef{Name("s"), ID(7), "q"}, Refusal{ErrQueueNotFound, "r"}, map[string]string{"k": "v"}
 	a := []Acknowledgement{{Receipt{1, 2, 3, 4}, 5, AckRelease, 6, "e"}}
 	checkReplyLayouts(t, []replyLayout{
-		{queue + "08000000 09000000" + acks, &ReceiveMessages{q, 8, 9, a}},
+		{queue + "08000000 09000000" + acks, &ReceiveMessages{q, 8, 9, a, ReceiveUnrouted, 0}},
 		{queue + acks, &AcknowledgeMessages{q, a}},
 		{queue + "01", &GetQueues{q, true}},
 		{queue + "01 00" + configs, &PutQueue{q, true, false, c}},
@@ -34,9 +36,29 @@ func TestQueueLayouts(t *testing.T) {
 		{
 			refusal + "01000000 01000000 02000000" + refusal +
 				"01000000 03000000 0400000000000000 0500000000000000 01000000 0600000000000000 07000000 08000000 00000000",
-			&Deliveries{r, 1, []FailedAck{{2, r}}, []DeliveredPartition{{3, 4, 5, []DeliveredRange{{6, 7, 8}}, []byte{}, false}}},
+			&Deliveries{r, 1, []FailedAck{{2, r}}, []DeliveredPartition{{3, 4, 5, []DeliveredRange{{6, 7, 8}}, []byte{}, false}}, nil},
 		},
 	})
+}
+
+func TestQueueRoutingLayouts(t *testing.T) {
+	for text, want := range map[string]Reply{
+		"02 01 73 01 04 07000000 01000000 71 08000000 09000000 00000000 03 0500000000000000": &ReceiveMessages{
+			QueueRef{Name("s"), ID(7), "q"}, 8, 9, nil, ReceiveInParallel, 5,
+		},
+		"00000000 00000000 01000000 00000000 00000000 00 0500000000000000 01000000 01000000 6e 01000000 02000000": &Deliveries{
+			LockMillis: 1, Primaries: &QueuePrimaries{5, []QueuePrimary{{"n", []uint32{2}}}},
+		},
+	} {
+		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
+		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(Reply)
+		if err := got.Decode(data); err != nil || !reflect.DeepEqual(got, want) || !slices.Equal(want.Append(nil), data) {
+			t.Errorf("decoded %+v, %v; encoded %x", got, err, want.Append(nil))
+		}
+		if got.Decode(data[:len(data)-1]) == nil {
+			t.Errorf("%T: decoded a truncated body", got)
+		}
+	}
 }
 
 func TestOnlyLockedMessagesAreDelivered(t *testing.T) {

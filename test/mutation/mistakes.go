@@ -190,7 +190,7 @@ var mistakes = []bug{
 	// Waiting workers find a new primary only after ten seconds.
 	{"queue-keeps-primaries", []edit{
 		after("internal/node/queue/receivers.go", "g.turns++",
-			"if g.sources != nil && time.Now().Unix()%10 != 0 && planted { return g.sources, g.turns, true }"),
+			"if g.sources != nil && time.Now().Unix()%10 != 0 && planted { return g.primaries, g.turns, true }"),
 	}},
 	// A new primary takes seconds to continue a copy.
 	{"mirror-resumes-late", []edit{

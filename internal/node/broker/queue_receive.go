@@ -122,6 +122,7 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	defer endTurn()
 	// Half of the frame is left for the ranges and the failed acknowledgements.
 	want := queue.Receive{Count: r.request.Count, MaxBytes: c.Quotas(user).ReplyLimit(min(store.ShortPoll, c.maxPoll()/2)), Budget: c.budget}
+	want.Routing, want.PrimariesID = r.request.Routing, r.request.PrimariesID
 	if wait := time.Duration(r.request.WaitMillis) * time.Millisecond; wait > 0 && !throttled { // it must not wait while it has the turn
 		var unpark func()
 		want.Until, unpark = c.parkReceive(min(wait, maxReceiveWait))
@@ -129,6 +130,9 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	}
 	source := c.b.cfg.Queues.Queue(s)
 	got, err := source.Receive(ctx, want)
+	if want.Routing == wire.ReceiveDiscover {
+		r.Primaries = source.Primaries(want.PrimariesID)
+	}
 	if len(got) == 0 {
 		return err
 	}

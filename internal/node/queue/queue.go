@@ -19,6 +19,8 @@ type Queue struct {
 
 	s         *Service
 	receivers receivers
+	// parallel has the requests with wire.ReceiveInParallel, whose watches on other nodes only stand by.
+	parallel receivers
 }
 
 // queueKey identifies a subscription. Its id is a log index, so a later topic with the same ids never has it.

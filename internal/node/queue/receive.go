@@ -3,7 +3,7 @@ package queue
 import (
 	"context"
 	"errors"
-	"slices"
+	"fmt"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -20,24 +20,34 @@ type Receive struct {
 	Budget   *store.Budget
 	// Until is closed to end the wait for messages; nil = do not wait.
 	Until <-chan struct{}
+	// Routing and PrimariesID are those of the request.
+	Routing     wire.ReceiveRouting
+	PrimariesID uint64
 }
 
+// errPrimariesChanged refuses a routed request. Its worker might never ask some primary, while this node prefers its own partitions.
+var errPrimariesChanged = fmt.Errorf("the queue's primaries have changed: %w", wire.ErrTransientNotAccepted)
+
 // Receive asks the nodes with primaries in rotation, and returns the first messages that one of them locks. The caller charges them to
-// the budget. It fails with status 58 if no partition has answered, and with wire.ErrQueueNotFound.
+// the budget. It fails with status 58 if no partition has answered or a routed request is out of date, and with wire.ErrQueueNotFound.
 func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.DeliveredPartition, err error) {
-	defer func() { q.receivers.leave(errors.Is(err, wire.ErrQueueNotFound)) }()
+	g := &q.receivers
+	if want.Routing == wire.ReceiveInParallel {
+		g = &q.parallel
+	}
+	defer func() { g.leave(errors.Is(err, wire.ErrQueueNotFound) || errors.Is(err, errPrimariesChanged)) }()
 	for {
 		t := q.findTopic(q.s.cfg.Store.Catalog())
 		if t == nil {
 			return nil, wire.ErrQueueNotFound
 		}
-		if got, err = q.receiveRound(ctx, t, want); len(got) > 0 || err != nil {
+		if got, err = q.receiveRound(ctx, g, t, want); len(got) > 0 || err != nil {
 			return got, err
 		}
-		if want.Until != nil && q.receivers.await(want.Until, ctx.Done()) {
+		if want.Until != nil && g.await(want.Until, ctx.Done()) {
 			continue
 		}
-		if len(t.Partitions) > 0 && !q.receivers.anyAnswered() {
+		if len(t.Partitions) > 0 && !g.anyAnswered() {
 			return nil, wire.ErrTransientNotAccepted
 		}
 		return nil, nil
@@ -45,25 +55,30 @@ func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.Delivered
 }
 
 // receiveRound tries each source once. A request that cannot wait relies on no watch, so it finds every message that was sent before it.
-func (q *Queue) receiveRound(ctx context.Context, t *metadata.Topic, want Receive) ([]wire.DeliveredPartition, error) {
-	sources, turn, fresh := q.receivers.beginRound()
+func (q *Queue) receiveRound(ctx context.Context, g *receivers, t *metadata.Topic, want Receive) ([]wire.DeliveredPartition, error) {
+	p, turn, fresh := g.beginRound()
 	if !fresh || want.Until == nil {
-		sources = q.receivers.setSources(q.s.locateSources(t))
+		p = g.setPrimaries(q.s.locatePrimaries(t))
 	}
-	n := uint32(len(sources))
-	for i := range n {
-		s := sources[(turn%n+i)%n]
-		if want.Until != nil && q.receivers.isWatched(s) {
+	var first uint64
+	if want.Routing == wire.ReceiveInTurn || want.Routing == wire.ReceiveInParallel {
+		if first = q.s.cfg.Peers.Self(); want.PrimariesID != p.id {
+			return nil, errPrimariesChanged
+		}
+	}
+	n := uint32(len(p.sources))
+	for _, s := range p.rotate(make([]*queueSource, 0, 8), turn, first) {
+		if want.Until != nil && g.isWatched(s) {
 			continue
 		}
-		if ctx.Err() != nil || !q.awaitBudget(ctx, want.Budget) {
+		if ctx.Err() != nil || !awaitBudget(ctx, g, want.Budget) {
 			return nil, wire.ErrTransientNotAccepted
 		}
 		got, failures := q.acquireFrom(ctx, s.node, acquisition{want.Count, uint32(want.MaxBytes), turn / n, s.partitions}, want.Budget)
 		// After a short result, a watch spares the next request an empty call. It ends at once if messages remain.
 		drained := len(got) == 0 || failures == 0 && countLocked(got) < want.Count
-		if drained && q.receivers.beginWatch(s, failures == len(s.partitions)) {
-			q.watchSource(s, failures > 0)
+		if drained && g.beginWatch(s, failures == len(s.partitions)) {
+			q.watchSource(g, s, failures > 0)
 		}
 		if len(got) > 0 {
 			return got, nil
@@ -82,51 +97,36 @@ func countLocked(partitions []wire.DeliveredPartition) (n uint32) {
 }
 
 // awaitBudget waits while a client has too many unread replies. The other receivers take its turn meanwhile.
-func (q *Queue) awaitBudget(ctx context.Context, budget *store.Budget) bool {
+func awaitBudget(ctx context.Context, g *receivers, budget *store.Budget) bool {
 	if !budget.Exhausted() {
 		return true
 	}
-	q.receivers.leave(false)
+	g.leave(false)
 	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
 	return budget.Await(ctx)
 }
 
-// locateSources groups a topic's partitions by their primaries. It leaves out those without a reachable one.
-func (s *Service) locateSources(t *metadata.Topic) (sources []*queueSource) {
-	for _, mp := range t.Partitions {
-		part := s.cfg.Router.Partition(store.KeyOf(t, mp))
-		dest := s.cfg.Router.Resolve(part, route.ReadyLeader, new(route.Cursor))
-		if dest.Kind != route.Local && !s.cfg.Router.Reachable(dest.Node) {
-			part.PrioritizeStart()
-			continue
-		}
-		at := slices.IndexFunc(sources, func(source *queueSource) bool { return source.node == dest.Node })
-		if at < 0 {
-			at, sources = len(sources), append(sources, &queueSource{node: dest.Node})
-		}
-		sources[at].partitions = append(sources[at].partitions, mp.ID)
-	}
-	return sources
-}
-
 // watchSource ends the watch of a source when it may have messages. One with a failing partition is polled, since a message that cannot
 // be read would end every watch at once.
-func (q *Queue) watchSource(s *queueSource, failing bool) {
-	end := func() { q.receivers.endWatch(s) }
+func (q *Queue) watchSource(g *receivers, s *queueSource, failing bool) {
+	end := func() { g.endWatch(s) }
 	endLater := func() { time.AfterFunc(route.WatchRetry, end) }
 	switch {
 	case failing:
 		endLater()
 	case s.node == q.s.cfg.Peers.Self():
 		q.s.tasks.Go(func() {
-			if q.watchLocally(q.s.tasks.Context(), s.partitions, end) != nil {
+			if q.watchLocally(q.s.tasks.Context(), s.partitions, (*store.Queue).Wait, end) != nil {
 				endLater()
 			}
 		})
 	default:
 		req := q.newRequest(cluster.CodeWatchQueue)
 		req.Body = appendUint32s(req.Body, s.partitions...)
+		if g == &q.parallel {
+			req.Body = append(req.Body, 1)
+		}
 		q.s.cfg.Peers.Call(s.node, req, func(reply *cluster.Reply, err error) {
 			if err == nil && reply.Status == 0 {
 				end()
@@ -137,9 +137,12 @@ func (q *Queue) watchSource(s *queueSource, failing bool) {
 	}
 }
 
+// waitMethod is Wait or StandBy.
+type waitMethod func(*store.Queue, func()) *store.QueueWaiter
+
 // watchLocally has done called when one of some partitions may have messages or has closed the queue, at the latest after WatchTimeout.
 // It needs no goroutine until then. After an error, done is not called.
-func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, done func()) (err error) {
+func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, wait waitMethod, done func()) (err error) {
 	open := make([]*store.Queue, len(partitions))
 	for i, id := range partitions {
 		if open[i], err = q.openLocally(ctx, id); err != nil {
@@ -149,7 +152,7 @@ func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, done func
 	watching, end := context.WithTimeout(q.s.tasks.Context(), route.WatchTimeout)
 	waiters := make([]*store.QueueWaiter, len(open))
 	for i, local := range open {
-		waiters[i] = local.Wait(end)
+		waiters[i] = wait(local, end)
 	}
 	context.AfterFunc(watching, func() {
 		defer end()
@@ -161,13 +164,18 @@ func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, done func
 	return nil
 }
 
-// serveQueueWatch serves cluster.CodeWatchQueue, whose body lists partitions, u32 each.
+// serveQueueWatch serves cluster.CodeWatchQueue, whose body lists partitions, u32 each. One more byte, which version 0.3.0 ignores,
+// makes it a standby watch.
 func (s *Service) serveQueueWatch(ctx context.Context, req *cluster.Request, answer func(*cluster.Reply)) *cluster.Reply {
 	q, body, rejected := s.servedQueue(ctx, req)
 	if rejected != nil {
 		return rejected
 	}
-	if err := q.watchLocally(ctx, decodeUint32s(body), func() { answer(new(cluster.Reply)) }); err != nil {
+	wait := (*store.Queue).Wait
+	if len(body)%4 == 1 {
+		wait = (*store.Queue).StandBy
+	}
+	if err := q.watchLocally(ctx, decodeUint32s(body), wait, func() { answer(new(cluster.Reply)) }); err != nil {
 		return &cluster.Reply{Status: wire.StatusOf(err)}
 	}
 	return nil

@@ -25,34 +25,40 @@ type queueSource struct {
 //
 // Invariant: while some wait and a source is not watched, another one is awake. It acquires from that source, or wakes the next.
 type receivers struct {
-	mu      sync.Mutex
-	sources []*queueSource // replaced, never modified
+	mu sync.Mutex
+	primaries
 	located time.Time
 	turns   uint32
 	waiting list.List // of chan struct{} with capacity 1, oldest first
 	ticking bool
 }
 
-// beginRound returns the sources, and a number that rotates them. fresh is false if they must be located again.
-func (g *receivers) beginRound() (sources []*queueSource, turn uint32, fresh bool) {
+// beginRound returns the primaries, and a number that rotates them. fresh is false if they must be located again.
+func (g *receivers) beginRound() (p primaries, turn uint32, fresh bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.turns++
-	return g.sources, g.turns, time.Since(g.located) < locateInterval
+	return g.primaries, g.turns, time.Since(g.located) < locateInterval
 }
 
-// setSources takes newly located sources. Those that are unchanged keep their watch.
-func (g *receivers) setSources(sources []*queueSource) []*queueSource {
+// setPrimaries takes newly located primaries. Sources that are unchanged keep their watch.
+func (g *receivers) setPrimaries(p primaries) primaries {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for i, s := range sources {
+	for i, s := range p.sources {
 		same := func(old *queueSource) bool { return old.node == s.node && slices.Equal(old.partitions, s.partitions) }
 		if at := slices.IndexFunc(g.sources, same); at >= 0 {
-			sources[i] = g.sources[at]
+			p.sources[i] = g.sources[at]
 		}
 	}
-	g.sources, g.located = sources, time.Now()
-	return sources
+	g.primaries, g.located = p, time.Now()
+	return p
+}
+
+func (g *receivers) lastPrimaries() primaries {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.primaries
 }
 
 func (g *receivers) isWatched(s *queueSource) bool {
@@ -135,11 +141,12 @@ func (g *receivers) tick() {
 	}
 }
 
-// leave ends the turn of a receive request. It wakes two others, so that a burst reaches n workers in log n round trips.
-func (g *receivers) leave(queueDeleted bool) {
+// leave ends the turn of a receive request. It wakes two others, so that a burst reaches n workers in log n round trips. So does
+// a failure that they will share.
+func (g *receivers) leave(failed bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if queueDeleted || g.anyUnwatched() {
+	if failed || g.anyUnwatched() {
 		g.wake(2)
 	}
 }

@@ -37,6 +37,7 @@ type Queue struct {
 	timer       *time.Timer
 	timerAt     uint64
 	waiters     waitList
+	standby     standbyList
 	loading     *tier.Pending // of the next messages
 	rereadAt    uint64        // when the messages that were postponed for a load are due; 0 = there are none
 	pausedUntil uint64        // while the object store is unavailable
@@ -105,6 +106,7 @@ func (q *Queue) leave() {
 			q.schedule(q.waiters.wokenUntil)
 		}
 	}
+	q.checkStandby()
 	if q.now < q.pausedUntil {
 		q.schedule(q.pausedUntil)
 	}
@@ -161,7 +163,8 @@ func (q *Queue) close(cause error) {
 	}
 	q.charge(0)
 	q.Part.store.queues.remove(q)
-	q.waiters.wakeAll()
+	wakeAll(&q.waiters.List)
+	wakeAll(&q.standby.List)
 }
 
 func microseconds(d time.Duration) uint64 { return uint64(d.Microseconds()) }

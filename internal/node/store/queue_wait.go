@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"container/list"
 
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -9,10 +10,15 @@ import (
 // wakeGrace is how long a woken waiter has to acquire before the next one is woken, in µs. Its client may have gone.
 const wakeGrace = 10_000
 
+// standbyDelay is how long messages stay available before the standby waiters are woken, in µs. It gives a worker that has just received
+// from this node the time to ask again.
+const standbyDelay = 5_000
+
 // QueueWaiter waits for the messages of a queue. It has no goroutine. Its owner limits the number of waiters and their time.
 type QueueWaiter struct {
 	queue  *Queue
 	notify func()
+	list   *list.List
 	place  *list.Element // guarded by queue.mu
 }
 
@@ -24,11 +30,35 @@ type waitList struct {
 	wokenUntil uint64
 }
 
+// standbyList has the waiters of StandBy, which are other nodes and therefore few.
+type standbyList struct {
+	list.List
+
+	wakeAt uint64 // 0 = no messages are available
+}
+
+// StandBy is Wait for messages that no other worker takes within standbyDelay.
+func (q *Queue) StandBy(notify func()) *QueueWaiter { return q.addWaiter(&q.standby.List, notify) }
+
+// checkStandby requires q.mu.
+func (q *Queue) checkStandby() {
+	l := &q.standby
+	if l.Len() == 0 || !q.available() {
+		l.wakeAt = 0
+	} else if l.wakeAt = cmp.Or(l.wakeAt, q.now+standbyDelay); q.now < l.wakeAt {
+		q.schedule(l.wakeAt)
+	} else {
+		wakeAll(&l.List)
+	}
+}
+
 // Wait has notify called once when the waiter should try to acquire, which may be before Wait returns, or when the queue is closed.
 // notify must not block or call the queue.
-func (q *Queue) Wait(notify func()) *QueueWaiter {
-	w := &QueueWaiter{queue: q, notify: notify}
-	if q.update(func(*share.Dispatcher) { w.place = q.waiters.PushBack(w) }) != nil {
+func (q *Queue) Wait(notify func()) *QueueWaiter { return q.addWaiter(&q.waiters.List, notify) }
+
+func (q *Queue) addWaiter(l *list.List, notify func()) *QueueWaiter {
+	w := &QueueWaiter{queue: q, list: l, notify: notify}
+	if q.update(func(*share.Dispatcher) { w.place = l.PushBack(w) }) != nil {
 		notify()
 	}
 	return w
@@ -38,7 +68,7 @@ func (q *Queue) Wait(notify func()) *QueueWaiter {
 func (w *QueueWaiter) Cancel() {
 	l := &w.queue.waiters
 	_ = w.queue.update(func(*share.Dispatcher) { // a closed queue has no waiters
-		if l.Remove(w.place); l.woken == w {
+		if w.list.Remove(w.place); l.woken == w {
 			l.woken = nil
 		}
 	})
@@ -51,7 +81,7 @@ func (l *waitList) wakeOne(now uint64) {
 	}
 }
 
-func (l *waitList) wakeAll() {
+func wakeAll(l *list.List) {
 	for l.Len() > 0 {
 		l.Remove(l.Front()).(*QueueWaiter).notify()
 	}
