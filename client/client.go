@@ -28,7 +28,7 @@ type Client struct {
 	buffers bufferPool
 	sealer  *sealer
 
-	receives atomic.Int32 // requests of Queue.Receive that are under way
+	receives atomic.Int32 // requests of Queue.Receive that are under way on the session
 
 	ctx  context.Context // the lifetime of lanes, producers and consumers, ended by Close
 	stop context.CancelFunc

@@ -124,6 +124,8 @@ type call struct {
 	probe bool
 	// read is set for a read of a partition that went to its primary.
 	read overdueRead
+	// abandoned, if set, gets a call that roundTrip gives up while its reply may still come. It must not block.
+	abandoned func(*syncCall)
 
 	// The outcome: a whole reply (err nil), or why there is none.
 	reply wire.ReplyHeader
@@ -867,6 +869,9 @@ func (l *link) roundTrip(ctx context.Context, req call) (*syncCall, error) {
 	l.mu.Lock()
 	s.given = true
 	l.mu.Unlock()
+	if req.abandoned != nil {
+		req.abandoned(s)
+	}
 	// The link still owns s: report on a copy.
 	return &syncCall{call: call{wrote: wroteAll}}, context.Cause(ctx)
 }

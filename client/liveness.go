@@ -54,6 +54,8 @@ func (discardReply) complete(*call) {}
 type overdueRead struct {
 	route   *route
 	abandon context.CancelFunc
+	// anyNode means that the session can serve the request too, so it leaves a silent link whoever leads. It needs no route.
+	anyNode bool
 }
 
 // inspect pings a link that has gone quiet while requests wait, and returns its overdue reads. A long poll is overdue only when the
@@ -68,7 +70,9 @@ func (l *link) inspect(now time.Time) (overdue []overdueRead) {
 	for _, c := range l.pending {
 		waited := now.Sub(c.sent) >= suspectAfter
 		quiet = quiet || waited && now.Sub(l.heard) >= suspectAfter
-		if c.read.route != nil && !c.given && (lost || waited && !c.parked) {
+		if lost && c.read.anyNode {
+			c.read.abandon()
+		} else if c.read.route != nil && !c.given && (lost || waited && !c.parked) {
 			overdue = append(overdue, c.read)
 		}
 	}

@@ -22,6 +22,7 @@ type Queue struct {
 	cfg queueOptions
 	// existed is set once the queue is known to exist. If it is deleted afterwards, recreating it would process the whole topic again.
 	existed atomic.Bool
+	routes  queueRoutes
 }
 
 // QueueOption configures [Queue.Work].
@@ -79,7 +80,7 @@ type Delivery struct {
 //
 // If ctx ends during the wait, messages that arrive within the next second may stay locked until their locks expire.
 func (q *Queue) Receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
-	deliveries, err := q.receive(ctx, limit, wait)
+	deliveries, err := q.receive(ctx, q.routes.nextTarget(), limit, wait)
 	if err == nil {
 		err = q.decrypt(ctx, deliveries)
 	}
@@ -90,7 +91,7 @@ func (q *Queue) Receive(ctx context.Context, limit int, wait time.Duration) ([]D
 }
 
 // receive is Receive without decryption.
-func (q *Queue) receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
+func (q *Queue) receive(ctx context.Context, to receiveTarget, limit int, wait time.Duration) ([]Delivery, error) {
 	if limit < 1 || wait < 0 {
 		return nil, fmt.Errorf("receive: the limit must be positive and the wait not negative, got %d and %v: %w",
 			limit, wait, wire.ErrInvalidCommand)
@@ -98,7 +99,7 @@ func (q *Queue) receive(ctx context.Context, limit int, wait time.Duration) ([]D
 	end := time.Now().Add(wait)
 	for early := 0; ; {
 		began := time.Now()
-		deliveries, err := q.receiveOnce(ctx, uint32(min(limit, math.MaxInt32)), max(end.Sub(began), 0))
+		deliveries, err := q.receiveOnce(ctx, to, uint32(min(limit, math.MaxInt32)), end)
 		if err != nil || len(deliveries) > 0 || time.Until(end) < time.Millisecond {
 			return deliveries, err
 		}
@@ -111,42 +112,69 @@ func (q *Queue) receive(ctx context.Context, limit int, wait time.Duration) ([]D
 	}
 }
 
-// receiveOnce sends one request, and creates the queue if this is its first use.
-func (q *Queue) receiveOnce(ctx context.Context, count uint32, wait time.Duration) (deliveries []Delivery, err error) {
-	c, began, existed := q.c, time.Now(), q.existed.Load()
-	req := &wire.ReceiveMessages{QueueRef: q.ref, Count: count}
-	// Waiting requests must leave capacity for acknowledgements. The HTTP transport carries only one request at a time. The first request
-	// does not wait, so that a deletion during the wait is not mistaken for a queue that has yet to be created.
-	if int(c.receives.Add(1)) <= c.o.MaxPending/8 && c.o.Transport != HTTP && existed {
-		req.WaitMillis = uint32(min(wait, receiveWait, c.awaitWait()).Milliseconds())
+// receiveOnce makes one request, which waits until end at most.
+func (q *Queue) receiveOnce(ctx context.Context, to receiveTarget, count uint32, end time.Time) (deliveries []Delivery, err error) {
+	ctx, cancel := q.c.bound(ctx)
+	defer cancel()
+	began, size := time.Now(), 0
+	reply := q.receiveOnPrimary(ctx, to, count, end)
+	if reply == nil {
+		reply, err = q.receiveOnSession(ctx, count, end)
 	}
-	defer c.receives.Add(-1)
-	request := readOf(req)
-	request.awaits = req.WaitMillis > 0
-
-	reply, err := q.exchange(ctx, request)
-	if errors.Is(err, wire.ErrQueueNotFound) && !existed {
-		// With Update the request can be repeated, and resumes the queue of a recreated topic.
-		if err = c.changeQueue(ctx, q.ref.Name, &wire.PutQueue{QueueRef: q.ref, Create: true, Update: true}); err == nil {
-			reply, err = q.exchange(ctx, request)
-		}
-	}
-	size := 0
 	if err == nil {
-		q.existed.Store(true)
 		deliveries, size = deliveriesOf(reply)
 	}
-	c.h.onPoll(len(deliveries), size, time.Since(began), err)
+	q.c.h.onPoll(len(deliveries), size, time.Since(began), err)
 	return deliveries, err
 }
 
-// exchange sends a request whose reply is wire.Deliveries, and repeats it after a transient refusal.
+// receiveOnSession also asks for the primaries, and creates the queue if this is its first use.
+func (q *Queue) receiveOnSession(ctx context.Context, count uint32, end time.Time) (*wire.Deliveries, error) {
+	if ctx.Err() != nil { // nobody would read the reply
+		return nil, readError(wire.CodeReceiveMessages, context.Cause(ctx), nil)
+	}
+	req, wait, existed := &wire.ReceiveMessages{QueueRef: q.ref, Count: count}, time.Until(end), q.existed.Load()
+	if !existed { // a deletion during the wait would be mistaken for a queue that has yet to be created
+		wait = 0
+	}
+	if q.wantsPrimaries() {
+		req.Routing = wire.ReceiveDiscover
+	}
+	if p := q.routes.primaries.Load(); p != nil {
+		req.PrimariesID = p.id
+	}
+	defer q.c.receives.Add(-1)
+	request := q.receiveCall(req, wait, q.c.receives.Add(1))
+	reply, err := q.exchange(ctx, request)
+	if errors.Is(err, wire.ErrQueueNotFound) && !existed {
+		// With Update the request can be repeated, and resumes the queue of a recreated topic.
+		if err = q.c.changeQueue(ctx, q.ref.Name, &wire.PutQueue{QueueRef: q.ref, Create: true, Update: true}); err == nil {
+			reply, err = q.exchange(ctx, request)
+		}
+	}
+	if err == nil {
+		q.existed.Store(true)
+		q.learnPrimaries(reply.Primaries)
+	}
+	return reply, err
+}
+
+// receiveCall encodes a request, which is one of underWay on its link. Those that wait must leave capacity for acknowledgements, and the
+// HTTP transport carries only one request at a time.
+func (q *Queue) receiveCall(req *wire.ReceiveMessages, wait time.Duration, underWay int32) call {
+	if c := q.c; wait > 0 && int(underWay) <= c.o.MaxPending/8 && c.o.Transport != HTTP {
+		req.WaitMillis = uint32(min(wait, receiveWait, c.awaitWait()).Milliseconds())
+	}
+	request := readOf(req)
+	request.awaits = req.WaitMillis > 0
+	return request
+}
+
+// exchange sends a request whose reply is wire.Deliveries over the session, and repeats it after a transient refusal until ctx ends.
 func (q *Queue) exchange(ctx context.Context, request call) (*wire.Deliveries, error) {
 	if err := checkQueueName(q.ref.Name); err != nil {
 		return nil, err
 	}
-	ctx, cancel := q.c.bound(ctx)
-	defer cancel()
 	for attempt := 0; ; attempt++ {
 		got, err := q.c.readCall(ctx, request, needSession)
 		if err != nil {
@@ -202,10 +230,7 @@ func (q *Queue) decrypt(ctx context.Context, deliveries []Delivery) error {
 	}
 	for i := range deliveries {
 		if err := q.c.sealer.openMessage(&deliveries[i].MessageView, deliveries[i].Partition); err != nil {
-			acks := make([]wire.Acknowledgement, len(deliveries))
-			for j := range acks {
-				acks[j] = deliveries[j].Return()
-			}
+			acks := returnAll(deliveries)
 			acks[i] = deliveries[i].Release(0, err)
 			return errors.Join(err, q.Acknowledge(ctx, acks...))
 		}

@@ -37,6 +37,14 @@ func (d Delivery) Renew() wire.Acknowledgement { return newAck(d.Receipt, wire.A
 // Return returns the acknowledgement that unlocks an unprocessed message without counting the delivery.
 func (d Delivery) Return() wire.Acknowledgement { return newAck(d.Receipt, wire.AckReturn, nil) }
 
+func returnAll(deliveries []Delivery) []wire.Acknowledgement {
+	acks := make([]wire.Acknowledgement, len(deliveries))
+	for i := range acks {
+		acks[i] = deliveries[i].Return()
+	}
+	return acks
+}
+
 func newAck(receipt wire.Receipt, kind wire.AckKind, cause error) wire.Acknowledgement {
 	ack := wire.Acknowledgement{Receipt: receipt, Count: 1, Kind: kind}
 	if cause != nil {
@@ -107,9 +115,13 @@ func (q *Queue) acknowledge(ctx context.Context, acks []wire.Acknowledgement) (r
 
 // acknowledgeOnce adds the final failures of one request to result, and returns the acknowledgements that have no outcome yet.
 func (q *Queue) acknowledgeOnce(ctx context.Context, acks []wire.Acknowledgement, result *ackResult) ([]wire.Acknowledgement, error) {
-	reply, err := q.exchange(ctx, readOf(&wire.AcknowledgeMessages{QueueRef: q.ref, Acks: acks}))
-	if err != nil {
-		return acks, err
+	request := readOf(&wire.AcknowledgeMessages{QueueRef: q.ref, Acks: acks})
+	reply := q.acknowledgeOnPrimary(ctx, acks, request)
+	if reply == nil {
+		var err error
+		if reply, err = q.exchange(ctx, request); err != nil {
+			return acks, err
+		}
 	}
 	result.lock = time.Duration(reply.LockMillis) * time.Millisecond
 	var pending []wire.Acknowledgement

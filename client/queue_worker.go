@@ -43,12 +43,6 @@ type ackBatch struct {
 	ackResult
 }
 
-type receiveResult struct {
-	jobs []job
-	at   time.Time
-	err  error
-}
-
 // worker is the state of one call of Work. Only run's goroutine uses it. Handlers and requests run on other goroutines. Each
 // reports once on a channel, and run returns after the last report.
 //
@@ -70,8 +64,12 @@ type worker struct {
 	held      map[wire.Receipt]*job // whose locks are to be renewed
 	waiting   []*job
 	running   int
-	receiving bool
-	failures  int // consecutive failed receives
+	receiving map[*node]bool // the targets of the receives in flight; nil is the session
+	requested int            // the sum of their counts
+	turn      int            // index of the primary that was asked last
+	failures  int            // consecutive failed receives
+	// backlog means that the last reply was a full or large batch. Then one large request at a time costs less than several small ones.
+	backlog bool
 	// isolated is the last job that was received, if that must run alone and is unfinished. The worker receives nothing meanwhile.
 	isolated *job
 
@@ -90,7 +88,7 @@ func newWorker(q *Queue, handle func(context.Context, Delivery) error) *worker {
 		q: q, handle: handle, received: make(chan receiveResult, 1),
 		started: make(chan *job, q.cfg.concurrency), handled: make(chan *job, q.cfg.concurrency),
 		acknowledged: make(chan *ackBatch), lockCheck: time.NewTicker(time.Hour), shortestLock: lockChecks * time.Hour,
-		held: map[wire.Receipt]*job{}, unsent: map[uint32]*ackBatch{}, inFlight: map[uint32]bool{},
+		held: map[wire.Receipt]*job{}, unsent: map[uint32]*ackBatch{}, inFlight: map[uint32]bool{}, receiving: map[*node]bool{},
 	}
 }
 
@@ -116,7 +114,7 @@ func (w *worker) run(ctx context.Context) error {
 	for ctx.Err() == nil && w.err == nil {
 		w.startHandlers(ctx, handlers)
 		w.sendBatches(requests)
-		w.startReceive(requests)
+		w.startReceives(requests)
 		w.awaitEvent(ctx, ctx.Done())
 	}
 	if stop(w.err); errors.Is(context.Cause(ctx), ErrClosed) {
@@ -132,7 +130,7 @@ func (w *worker) run(ctx context.Context) error {
 	}
 	drainWhile(func() bool { return w.running > 0 })
 	defer time.AfterFunc(flushTimeout, func() { abort(errTimeout) }).Stop()
-	drainWhile(func() bool { return w.receiving || w.pending > 0 })
+	drainWhile(func() bool { return w.requested+w.pending > 0 })
 	return w.err
 }
 
@@ -153,68 +151,6 @@ func (w *worker) awaitEvent(ctx context.Context, interrupt <-chan struct{}) {
 	}
 }
 
-func (w *worker) startReceive(ctx context.Context) {
-	cfg := &w.q.cfg
-	free := cfg.concurrency + cfg.prefetch - w.running - len(w.waiting)
-	if w.receiving || w.isolated != nil || free == 0 || len(w.waiting) > cfg.prefetch/2 || w.pending >= maxWorkerMessages {
-		return
-	}
-	w.receiving = true
-	var pause time.Duration
-	if w.failures > 0 {
-		pause = backoff(w.failures-1, DefaultPollInterval, receiveWait)
-	}
-	go func() {
-		r := receiveResult{err: sleep(ctx, pause)}
-		if r.err == nil {
-			var deliveries []Delivery
-			deliveries, r.err = w.q.receive(ctx, free, receiveWait)
-			r.at = time.Now()
-			r.jobs = w.q.decryptJobs(deliveries)
-		}
-		w.received <- r
-	}()
-}
-
-func (w *worker) completeReceive(ctx context.Context, r receiveResult) {
-	w.receiving = false
-	switch {
-	case r.err == nil:
-		w.failures = 0
-	case ctx.Err() != nil:
-	case w.isFatal(r.err):
-		w.err = r.err
-	default:
-		w.failures++
-		w.report(r.err)
-	}
-	for i := range r.jobs {
-		j := &r.jobs[i]
-		w.recordLock(j, r.at, j.LockDuration)
-		w.held[j.Receipt] = j
-		if j.err != nil {
-			w.holdUndecrypted(j)
-			continue
-		}
-		w.confirmKey()
-		if w.waiting = append(w.waiting, j); j.Isolate {
-			w.isolated = j
-		}
-	}
-	if ctx.Err() == nil {
-		w.checkKey()
-	}
-}
-
-func (w *worker) isFatal(err error) bool {
-	switch codeOf(err) {
-	case wire.ErrInvalidQueue, wire.ErrTooManyQueues, wire.ErrQueueConflict:
-		return true
-	}
-	_, _, gaveUp := w.q.c.session.current()
-	return lasting(err) || gaveUp != nil
-}
-
 func (w *worker) report(err error) {
 	if w.q.cfg.onError != nil {
 		w.q.cfg.onError(err)
@@ -232,7 +168,7 @@ func (w *worker) reportOrLog(err error) {
 func (w *worker) startHandlers(ctx, parent context.Context) {
 	for now := time.Now(); len(w.waiting) > 0 && w.running < w.q.cfg.concurrency; {
 		j := w.waiting[0]
-		if j.Isolate && !j.lost && w.running+w.pending > 0 { // a crash would also lose the outcomes that are not committed
+		if j.Isolate && !j.lost && w.running+w.pending+w.requested > 0 { // a crash would also hit uncommitted outcomes and new messages
 			return
 		}
 		w.waiting[0], w.waiting = nil, w.waiting[1:]

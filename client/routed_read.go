@@ -68,7 +68,7 @@ func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readRe
 		}
 		actx, stop := context.WithTimeout(ctx, c.o.AttemptTimeout+time.Second)
 		got, err := l.roundTrip(actx, call{op: wire.OpNonReplicated, code: code, meta: m.body, pool: m.pool, awaits: m.awaits,
-			deadline: deadline, read: overdueRead{rt, stop}})
+			deadline: deadline, read: overdueRead{route: rt, abandon: stop}})
 		stop()
 		if err != nil {
 			if got.wrote == wroteAll && !a.raise(err) {

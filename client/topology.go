@@ -19,7 +19,7 @@ type class uint8
 
 const (
 	classWrite  class = iota // sends
-	classRead                // polls and offsets
+	classRead                // polls, offsets and queues
 	classLookup              // questions that the session could not answer; see advisers
 	classes
 )
@@ -39,6 +39,8 @@ type node struct {
 
 	refusesLogin atomic.Bool // the last attempt failed for outdated credentials
 	stuck        atomic.Bool // it answers pings, but completes no login or attachment, and the session can forward to it
+
+	receives atomic.Int32 // as Client.receives, for its read link
 }
 
 // topology is the table of nodes, by name. Routes name nodes that the roster does

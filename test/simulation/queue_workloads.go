@@ -95,13 +95,16 @@ func workWithReceipts(a *actor) {
 		a.fork(fmt.Sprint(i), func(a *actor) {
 			anyClient, closeAll := a.connectToEach()
 			defer closeAll()
-			c := anyClient()
+			c, queues := anyClient(), map[*client.Client]*client.Queue{} // a Queue routes from its second use
 			for a.pause(300 * time.Millisecond) {
 				a.workOnce(func() *client.Queue {
 					if oneIn(a.rng, 3) {
 						c = anyClient()
 					}
-					return c.Queue(stream, a.topic.name, queueName)
+					if queues[c] == nil || oneIn(a.rng, 16) {
+						queues[c] = c.Queue(stream, a.topic.name, queueName)
+					}
+					return queues[c]
 				})
 				if oneIn(a.rng, 8) {
 					_ = a.tryBriefly("status", func(ctx context.Context) error {
@@ -155,11 +158,11 @@ func (a *actor) workOnce(queue func() *client.Queue) {
 
 // workWithHandler runs Queue.Work, which does not tell when a verdict is confirmed.
 func workWithHandler(a *actor) {
-	c := a.connect()
+	c := a.connect(client.WithRouting(!oneIn(a.rng, 4)))
 	defer a.closeClient(c)
 	for a.pause(2 * time.Second) {
 		ctx, cancel := context.WithTimeout(a.ctx, upTo(a.rng, 10*time.Second))
-		began, q := a.now(), c.Queue(stream, a.topic.name, queueName, client.WithPrefetch(a.rng.IntN(3)))
+		began, q := a.now(), c.Queue(stream, a.topic.name, queueName, client.WithPrefetch(a.rng.IntN(5)))
 		err := q.Work(ctx, func(ctx context.Context, d client.Delivery) error {
 			recorded := a.history.Deliver(a.deliveryOf(d, a.name, began))
 			if a.succeeded(); !sleep(ctx, upTo(a.rng, pick(a.rng, time.Second, time.Second, 2*queueLock))) || oneIn(a.rng, 4) {
