@@ -25,7 +25,11 @@ const (
 var queuePayload = make([]byte, 100)
 
 // queueRun compares Whippet's queues with Kafka's share groups and NATS's work queues.
-type queueRun struct{ gatewayRun }
+type queueRun struct {
+	gatewayRun
+
+	interval time.Duration // between two sends of the latency measurement
+}
 
 // workQueue is a topic with a queue, and a producer.
 type workQueue interface {
@@ -43,6 +47,7 @@ func runQueues(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("queues", flag.ExitOnError)
 	withNATS := flags.Bool("nats", true, "measure NATS too")
 	only := flags.String("only", "share,native,latency", "measurements, separated by commas")
+	flags.DurationVar(&g.interval, "interval", 2*time.Millisecond, "time between two sends of the latency measurement")
 	if err := g.parse(flags, args); err != nil {
 		return err
 	}
@@ -52,6 +57,9 @@ func runQueues(ctx context.Context, args []string) error {
 			return fmt.Errorf("-only: unknown measurement %q (known: share, native, latency)", name)
 		}
 		selected[name] = true
+	}
+	if g.interval <= 0 {
+		return errors.New("-interval must be positive")
 	}
 	if g.before != "" {
 		return errors.New("queues does not support -before")
