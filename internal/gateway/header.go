@@ -19,6 +19,8 @@ type Header struct {
 	Stream *carrier.Stream
 	// PinsSize is the number of bytes at the end of the frame that are [wire.Pins].
 	PinsSize uint32
+	// Cohort is set by the transport, which gets it back with the reply.
+	Cohort uint32
 }
 
 // Decode reads a header. An error means that it is well-formed in no generation, and that the connection must be closed. An internal

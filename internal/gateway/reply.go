@@ -27,6 +27,7 @@ type Reply struct {
 	receive *broker.Receive // whose messages are in frame
 	route   *carrier.Stream // of the request; nil = the transport has no streams
 	cost    int             // what the request counted against the bounds of its connection
+	cohort  uint32
 	unasked bool
 	patient bool
 	last    bool
@@ -46,7 +47,7 @@ var replies = sync.Pool{New: func() any { return new(Reply) }}
 
 func newReply(c *conn, h *Header) *Reply {
 	r := takeReply(c, h.Reply())
-	r.cost, r.incarnation, r.route = int(h.Size), h.Context.Incarnation, h.Stream
+	r.cost, r.cohort, r.incarnation, r.route = int(h.Size), h.Cohort, h.Context.Incarnation, h.Stream
 	if c != nil {
 		r.version = c.version
 	}
@@ -89,6 +90,9 @@ func (r *Reply) Stream() *carrier.Stream { return r.route }
 // Cost is what the request that this answers counted against the bounds of its
 // connection: the size of its frame.
 func (r *Reply) Cost() int { return r.cost }
+
+// Cohort returns that of the request's Header.
+func (r *Reply) Cohort() uint32 { return r.cohort }
 
 // Unsolicited reports whether the frame is an eviction that answers no request.
 func (r *Reply) Unsolicited() bool { return r.unasked }

@@ -57,7 +57,8 @@ type conn struct {
 	mu       sync.Mutex
 	requests int
 	bytes    int
-	replies  uint32
+	cohort   uint32 // of new requests; see tickStuck
+	earlier  int    // the requests of the previous cohort
 	stuck    gateway.StuckCounter
 	crash    crashState
 	waiting  bool          // the reader is blocked at a limit
@@ -168,6 +169,7 @@ func (c *conn) admit(size int) error {
 	for {
 		c.mu.Lock()
 		if c.requests == 0 || c.requests < lim.MaxRequests && c.bytes+size <= lim.MaxRequestBytes {
+			c.header.Cohort = c.cohort
 			c.requests++
 			c.bytes += size
 			alone := c.requests == 1
@@ -202,7 +204,9 @@ func (c *conn) answered(r *gateway.Reply) {
 	}
 	c.mu.Lock()
 	c.requests--
-	c.replies++
+	if r.Cohort() != c.cohort {
+		c.earlier--
+	}
 	c.bytes -= r.Cost()
 	if c.crash != budgetReturned {
 		c.g.cfg.Memory[memory.Requests].Give(int64(r.Cost()))
