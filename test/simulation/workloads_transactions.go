@@ -129,8 +129,10 @@ func (k *kafkaTransactor) end(t *model.Transaction, commit bool, request func(co
 	case err == nil && commit:
 		k.history.End(t, model.Acknowledged)
 		k.succeeded()
-	case err == nil, commit && (errors.Is(err, kerr.InvalidTxnState) || errors.Is(err, kerr.TransactionAbortable)):
+	case err == nil, commit && errors.Is(err, kerr.InvalidTxnState):
 		k.history.End(t, model.Refused)
+	case commit && errors.Is(err, kerr.TransactionAbortable):
+		k.history.MustAbort(t)
 	}
 	return err == nil
 }

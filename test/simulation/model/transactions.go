@@ -103,6 +103,13 @@ func (h *History) End(t *Transaction, outcome Outcome) {
 	}
 }
 
+// MustAbort records that a commit was refused, which leaves the transaction open until it is aborted or times out.
+func (h *History) MustAbort(t *Transaction) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	t.outcome = Refused
+}
+
 // NotFenced records that the commit of a replaced producer has got another final answer than "fenced". nil means success.
 func (h *History) NotFenced(id string, answer error) {
 	h.mu.Lock()

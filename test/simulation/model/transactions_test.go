@@ -210,6 +210,19 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"a backup precedes a commit", KeepAll, func(s *script) { t := s.begin(); s.write(t, 0); s.backUp(); s.commit(t, Acknowledged) }, ""},
 		{"stall while open", KeepAll, heldBack(func(*script, *Transaction) {}), ""},
 		{"stall after the abort", KeepAll, heldBack(func(s *script, t *Transaction) { s.End(t, Refused) }), NoStall},
+		{"stall after a refused commit", KeepAll, heldBack(func(s *script, t *Transaction) { s.Commit(t); s.MustAbort(t) }), ""},
+		{"stall after a refused commit and the abort", KeepAll, heldBack(func(s *script, t *Transaction) {
+			s.Commit(t)
+			s.MustAbort(t)
+			s.End(t, Refused)
+		}), NoStall},
+		{"visible after a refused commit", KeepAll, func(s *script) {
+			t := s.begin()
+			m := s.write(t, 0)
+			s.Commit(t)
+			s.MustAbort(t)
+			s.readAll(m)
+		}, Atomicity},
 		{"stall after another reader has passed", KeepAll, heldBack(func(s *script, _ *Transaction) {
 			s.Read(Read{Partition: only, Span: Span{s.now(), s.now()}, Records: []Record{{1, 1}}})
 		}), NoStall},
