@@ -150,7 +150,9 @@ func (g *movingGroup) joinAndLeave() bool {
 // continueLocally expects the source's last commit, replaces it, and then watches that no copy overwrites its own.
 func (g *movingGroup) continueLocally(admin *kadm.Client) {
 	own := kadm.Offset{Topic: g.topic.kafkaName(), LeaderEpoch: -1, Metadata: "local"}
+	var stamped model.Span // of the last commit
 	commit := func(ctx context.Context) error {
+		defer func(began model.Time) { stamped = g.since(began) }(g.now())
 		return admin.CommitAllOffsets(ctx, g.name, kadm.Offsets{own.Topic: {0: own}})
 	}
 	for committed := false; g.pause(time.Second); {
@@ -160,6 +162,10 @@ func (g *movingGroup) continueLocally(admin *kadm.Client) {
 		case stored.Metadata == own.Metadata:
 			committed = true
 			g.wasServed(g.topic.partition(0), delivery)
+		case committed && stored.At < 0 && g.history.ClockMayHaveExpired(stamped):
+			for g.callKafka(g.ctx, g.name, "commit again", commit) != nil && g.pause(time.Second) {
+				g.refreshBrokers(g.client)
+			}
 		case committed && g.intact():
 			g.fail(model.MirrorOffsets, "the local commit of %s was replaced by %+v", g.name, stored)
 		case stored.At != g.lastCommit.Load() && g.handedOver():

@@ -53,6 +53,13 @@ func (h *History) ClockInDoubt() bool {
 	return h.clockInDoubt(Span{h.now(), forever})
 }
 
+// ClockMayHaveExpired reports whether a wrong clock may by now have expired a Kafka group's offset that was committed within a span.
+func (h *History) ClockMayHaveExpired(committed Span) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.mayHaveGained(24*time.Hour, committed, h.now()) // it is kept for a week
+}
+
 // Stamp records the timestamp with which the message of a send was read. It ignores an ID that no send has.
 func (h *History) Stamp(id int, timestamp Time) {
 	h.mu.Lock()
