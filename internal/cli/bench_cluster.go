@@ -12,7 +12,9 @@ type benchClusterCmd struct {
 
 	Rate     float64  `name:"rate" default:"45000" placeholder:"N" help:"Target rate in messages per second during transfers and failovers (${default})."`
 	InFlight int      `name:"in-flight" default:"1" placeholder:"N" help:"In-flight requests per producer in the throughput rows (${default})."`
-	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: transfer, kill, kill-1000, dead-node, in-flight, cpu, partitions, persisted, compression, idle."`
+	Only     []string `name:"only" placeholder:"ROW,..." help:"Measure only these rows: transfer, kill, kill-1000, dead-node, in-flight, cpu, partitions, persisted, compression, idle, scale."`
+
+	Partitions uint32 `name:"partitions" default:"10000" placeholder:"N" help:"Partitions of the scale row (${default})."`
 
 	benchFileFlags `embed:""`
 	nodeFlags      `embed:""`
@@ -26,7 +28,7 @@ func (c *benchClusterCmd) Run(inv *invocation) error {
 	}
 	f := &bench.ClusterSuite{
 		Dir: c.Data, Rounds: c.Rounds, Rate: c.Rate, InFlight: c.InFlight, Only: lowerCase(c.Only), Progress: inv.progress(),
-		Length: plan.length, WarmUp: plan.warmUp, Executable: plan.executable,
+		Length: plan.length, WarmUp: plan.warmUp, Executable: plan.executable, Partitions: c.Partitions,
 	}
 	if err := f.Check(); err != nil {
 		return badUsage("%v", err)

@@ -53,40 +53,36 @@ func (f *fixture) awaitPrimaries(ctx context.Context, topic string, partitions, 
 
 // awaitFollowers waits until every follower of a topic's partitions has what is committed.
 func (f *fixture) awaitFollowers(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, faultLimit)
+	ctx, cancel := context.WithTimeout(ctx, openLimit)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
+	done := map[[3]uint32]bool{} // while primaries are rebalanced, no single reply shows all
 	for {
+		begin := time.Now()
 		status, err := f.admin.ClusterStatus(ctx, true)
-		if err == nil && caughtUp(status) {
+		if err == nil && caughtUp(status, done) {
 			return nil
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		// The request visits every partition, and must leave most of the time to the work that it waits for.
+		if pause(ctx, 50*time.Millisecond+4*time.Since(begin)) != nil {
 			return fmt.Errorf("wait for the followers: %w", errors.Join(context.Cause(ctx), err))
 		}
 	}
 }
 
-func caughtUp(s *wire.ClusterStatusReply) bool {
+// caughtUp adds the partitions whose followers have caught up to done, and reports whether it has all.
+func caughtUp(s *wire.ClusterStatusReply, done map[[3]uint32]bool) bool {
 	for _, n := range s.Nodes {
 		if !n.Reachable {
 			return false
 		}
 	}
 	for _, g := range s.Groups {
-		if g.Primary == wire.NoNode || len(g.Followers) < len(s.Nodes)-1 {
-			return false
-		}
-		for _, fo := range g.Followers {
-			if fo.Match < g.Commit {
-				return false
-			}
+		lags := func(f wire.FollowerState) bool { return f.Match < g.Commit }
+		if g.Primary != wire.NoNode && len(g.Followers) >= len(s.Nodes)-1 && !slices.ContainsFunc(g.Followers, lags) {
+			done[[3]uint32{g.StreamID, g.TopicID, g.PartitionID}] = true
 		}
 	}
-	return true
+	return len(done) >= len(s.Groups)
 }
 
 // clients connects n clients that have looked for the primaries of a topic.

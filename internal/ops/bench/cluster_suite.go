@@ -22,6 +22,7 @@ type ClusterSuite struct {
 	WarmUp     time.Duration
 	Rate       float64 // messages per second offered while primaries move or a node dies
 	InFlight   int     // unanswered requests per producer of the throughput rows
+	Partitions uint32  // of the scale row
 	Only       []string
 	Progress   io.Writer // nil = none
 }
@@ -44,6 +45,7 @@ func clusterCases() []clusterCase {
 		{"persisted", "persisted compared with replicated", (*ClusterSuite).persisted},
 		{"compression", "batches compressed by the client, compared with plain ones", (*ClusterSuite).compression},
 		{"idle", "idle partitions", (*ClusterSuite).idle},
+		{"scale", "many partitions through the loss of a node", (*ClusterSuite).scale},
 	}
 }
 
@@ -70,6 +72,8 @@ func (c *ClusterSuite) Check() error {
 		return errors.New("a duration is required")
 	case c.InFlight < 1 || c.InFlight > 16:
 		return errors.New("in-flight requests per producer must be 1 to 16")
+	case c.Partitions < 1:
+		return errors.New("partitions must be 1 or more")
 	case c.Rate <= 0:
 		return errors.New("the rate must be positive")
 	}
