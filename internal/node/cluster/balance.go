@@ -41,7 +41,11 @@ type Balancer struct {
 	led   map[replica.GroupID]uint64
 	later map[replica.GroupID]time.Time // when a group that was refused may be tried again
 	leads bool
+	skip  int // looks until the next one that visits the groups
 }
+
+// groupsPerLook is how many groups a look visits on average, unless a node is draining. It bounds the cost for an idle node.
+const groupsPerLook = 2000
 
 // NewBalancer makes a balancer; Run runs it.
 func NewBalancer(cfg BalancerConfig) *Balancer {
@@ -101,6 +105,10 @@ func (b *Balancer) look(now time.Time) []move {
 	var evicted []metadata.Partition
 	cat := b.cfg.Metadata.Catalog()
 	draining := drainingNodes(cat.NodeTable())
+	if b.skip > 0 && b.leads == b.cfg.Leads() && len(draining) == 0 {
+		b.skip--
+		return nil
+	}
 	seen := make(map[replica.GroupID]uint64, len(b.led))
 	for p := range cat.Replicated() {
 		leader := b.cfg.Leader(p.Group()).Leader
@@ -121,7 +129,7 @@ func (b *Balancer) look(now time.Time) []move {
 			misplaced = append(misplaced, move{p.Group(), leader, want})
 		}
 	}
-	b.led = seen
+	b.led, b.skip = seen, len(seen)/groupsPerLook
 	maps.DeleteFunc(b.later, func(g replica.GroupID, _ time.Time) bool { return seen[g] == 0 })
 	leads := b.cfg.Leads()
 	if leads && !b.leads {
@@ -149,7 +157,9 @@ func (b *Balancer) look(now time.Time) []move {
 func drainingNodes(table *metadata.NodeTable) map[uint64]bool {
 	draining := map[uint64]bool{}
 	for _, n := range table.Nodes {
-		draining[NodeID(n.ID)] = n.State == metadata.NodeDraining
+		if n.State == metadata.NodeDraining {
+			draining[NodeID(n.ID)] = true
+		}
 	}
 	return draining
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"log/slog"
+	"maps"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/replica"
@@ -18,6 +19,8 @@ const (
 	electionLimit = 10
 	// maxElectionLines is how many partition elections of one observation are logged one by one.
 	maxElectionLines = 3
+	// partitionsPerObservation is how many partitions an observation visits on average, while all have leaders and no peer comes or goes.
+	partitionsPerObservation = 5000
 )
 
 // Observation is one node's view of the cluster.
@@ -66,6 +69,7 @@ type FailoverLog struct {
 
 	partitions map[replica.GroupID]*partitionState
 	stuck      bool // partitions without a leader are logged
+	skip       int  // observations until the next one that visits the partitions
 }
 
 type peerState uint8
@@ -103,9 +107,12 @@ func (f *FailoverLog) Observe(o Observation) {
 			r.liveVoters++
 		}
 	}
+	before := f.peers
 	f.observePeers(r)
 	f.observeMetadata(r, o.Leader, o.Term)
-	f.observePartitions(r, o.Partitions)
+	if f.skip--; f.skip < 0 || !maps.Equal(before, f.peers) {
+		f.observePartitions(r, o.Partitions)
+	}
 }
 
 // reachability says which nodes one node can reach.
@@ -206,6 +213,9 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 	}
 	if seen < len(f.partitions) {
 		f.forgetDeleted()
+	}
+	if f.skip = 0; !leaderless {
+		f.skip = seen / partitionsPerObservation
 	}
 	f.logElections(r, elected)
 	switch {
