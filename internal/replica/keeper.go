@@ -29,6 +29,8 @@ type keeper struct {
 	host     *Host
 	tasks    *backlog[keeperTask]
 	failures *loglimit.Limit // they are tried again soon, and the device is every group's
+
+	firstFlushes int // see expectFlushes
 }
 
 // keeperState is what a group knows of its checkpoints, flushes and deletions. While keeping or reaping another goroutine uses the
@@ -58,6 +60,7 @@ type keeperTask struct {
 	index    uint64
 	state    []byte
 	flush    bool
+	first    bool // background flush since the log was opened
 	appended uint64
 	removal  *segment.Removal
 	offer    *snapshot.Offer
@@ -69,7 +72,7 @@ func newKeeper(h *Host) *keeper {
 
 func (k *keeper) run(tasks []keeperTask) {
 	if k == k.host.keeper {
-		k.host.handles.ExpectFlushes(len(tasks))
+		k.expectFlushes(tasks)
 	}
 	if k.host.cfg.Manual {
 		for _, t := range tasks {
@@ -83,6 +86,21 @@ func (k *keeper) run(tasks []keeperTask) {
 		round.Go(func() error { t.run(); return nil })
 	}
 	_ = round.Wait() // each task has its own outcome
+}
+
+// expectFlushes lets many logs share a flush of the volume. First flushes add up across batches: each includes all directories above its
+// log, which slows the writers down so much that no single batch would become large enough.
+func (k *keeper) expectFlushes(tasks []keeperTask) {
+	if logs := k.firstFlushes + len(tasks); logs >= segment.ManyLogs {
+		k.host.handles.ExpectFlushes(logs)
+		k.firstFlushes = 0
+		return
+	}
+	for _, t := range tasks {
+		if t.first {
+			k.firstFlushes++
+		}
+	}
 }
 
 func (t keeperTask) run() {
@@ -229,7 +247,7 @@ func (g *Group) housekeep(idle bool) {
 	}
 	if appended := g.log.Appended(); g.unflushed && appended != g.flushed && (idle || now-g.flushedAt >= flushEvery) {
 		g.flushedAt, g.unflushed = now, false
-		g.toKeeper(keeperTask{g: g, flush: true, appended: appended})
+		g.toKeeper(keeperTask{g: g, flush: true, first: g.flushed == 0, appended: appended})
 	}
 }
 

@@ -56,12 +56,12 @@ func (v *volume) sync(round uint64) error {
 // UseVolume lets files on v be closed before they are flushed. Call it before any log is opened; Close closes v.
 func (h *Handles) UseVolume(v vfs.Volume) { h.volume.fs = v }
 
-// manyLogs is from how many logs on one round is less work than a flush of each file and its directories.
-const manyLogs = 128
+// ManyLogs is from how many logs on one round is less work than a flush of each file and its directories.
+const ManyLogs = 128
 
 // ExpectFlushes says that so many logs are about to be flushed, for which no request waits.
 func (h *Handles) ExpectFlushes(logs int) {
-	if v := &h.volume; logs >= manyLogs && v.fs != nil {
+	if v := &h.volume; logs >= ManyLogs && v.fs != nil {
 		_ = v.sync(v.next()) // the logs that it concerns hear of a failure when they are flushed
 	}
 }
