@@ -150,6 +150,37 @@ func (g *Group) restartCopy(node uint64) {
 	}
 }
 
+// progressBatch is how many groups a shard describes in one round.
+const progressBatch = 512
+
+// Progress is Group.Progress for many groups, which share their waits for a shard. It omits those that this node does not lead, and
+// returns what it has when ctx ends.
+func (h *Host) Progress(ctx context.Context, groups []*Group) map[GroupID][]Progress {
+	byShard, all := make([][]*Group, len(h.shards)), make(map[GroupID][]Progress, len(groups))
+	for _, g := range groups {
+		byShard[g.shard.number] = append(byShard[g.shard.number], g)
+	}
+	for _, own := range byShard {
+		for batch := range slices.Chunk(own, progressBatch) {
+			results, err := query(ctx, batch[0], "read progress", func() (results [][]Progress) {
+				for _, g := range batch {
+					results = append(results, g.progress())
+				}
+				return results
+			})
+			if err != nil {
+				return all
+			}
+			for i, ps := range results {
+				if ps != nil {
+					all[batch[i].cfg.ID] = ps
+				}
+			}
+		}
+	}
+	return all
+}
+
 // progress is nil when this node does not lead.
 func (g *Group) progress() []Progress {
 	if !g.phase.active() || g.state != raft.StateLeader {
@@ -160,8 +191,12 @@ func (g *Group) progress() []Progress {
 	}
 	var ps []Progress
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
+		active := pr.RecentActive
+		if g.presence.Asleep() { // raft's view is as old as the sleep
+			active = !g.down(membership.Node(id))
+		}
 		ps = append(ps, Progress{
-			Node: membership.Node(id), ID: id, Match: pr.Match, Active: pr.RecentActive, Replicating: pr.State == tracker.StateReplicate,
+			Node: membership.Node(id), ID: id, Match: pr.Match, Active: active, Replicating: pr.State == tracker.StateReplicate,
 			Learner: typ == raft.ProgressTypeLearner, Suspect: g.recovery.FollowerSuspect(id),
 		})
 	})

@@ -92,10 +92,11 @@
 //   - Terms and votes are flushed before anything that depends on them leaves the node.
 //   - While a replica is bound by a promise to its leader it grants no vote to another replica, and asks for none, unless the leader tells
 //     it to. A leader that may have told it to has no lease.
-//   - A leader sleeps only when every replica has answered that it sleeps. One that has woken since says so with its next answer.
+//   - A leader sleeps only when a quorum, and every replica that is up, has answered that it sleeps. One that has woken since says so with
+//     its next answer.
 //   - A sleeping replica is notified when its assumptions stop holding: followers when their leader steps down, and a leader when a
 //     follower stops following.
-//   - A group without work has no timer and no goroutine, and no heartbeat while all its nodes are up; its Machine is ticked now and
+//   - A group without work has no timer and no goroutine, and no heartbeat while a quorum is up; its Machine is ticked now and
 //     then, in turn with the others.
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only

@@ -64,7 +64,11 @@ type Host struct {
 
 	elected    atomic.Uint64 // leaderships that began here
 	leadership chan struct{} // capacity 1; see LeadershipChanged
-	flushes    metrics.Histogram
+	signaled   struct {
+		sync.Mutex
+		groups map[GroupID]struct{} // see TakeSignaled
+	}
+	flushes metrics.Histogram
 }
 
 // Open opens the node's directory and starts the shards. Errors about the directory are those of nodedir.Open.

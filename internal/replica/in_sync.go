@@ -14,8 +14,8 @@ import (
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
-// This file connects leaders to package lag. A group sleeps only while all its replicas run and have the whole log, so a sleeping group
-// needs no tracker.
+// This file connects leaders to package lag. A group sleeps only while all replicas that are up have the whole log, so a sleeping group
+// needs a tracker only for those that are down.
 
 // Location names a group's replica on a node.
 type Location struct {
@@ -88,12 +88,33 @@ func (o *OutOfSync) noteChange() {
 	}
 }
 
-// trackLag is called on each tick of a leader.
-func (g *Group) trackLag() {
+// startLag gives the group a tracker if it has none, and returns the end of its log.
+func (g *Group) startLag() lag.Mark {
 	end := lag.Mark{At: g.shard.lastTick, Index: g.last.Load(), Bytes: g.log.Appended()}
 	if g.lag == nil {
 		g.lag = lag.New(g.host.cfg.electionTimeout(), end)
 	}
+	return end
+}
+
+// SleepsWithout implements presence.Replica. Those replicas stay out of sync after their nodes return, until the leader has checked them.
+func (p *participant) SleepsWithout(nodes []uint64) {
+	g := (*Group)(p)
+	if len(nodes) == 0 {
+		g.forgetLag()
+		return
+	}
+	ids := make([]uint64, len(nodes))
+	for i, node := range nodes {
+		ids[i] = g.members.Load().OnNode(node)
+	}
+	g.startLag()
+	g.lag.SetOutOfSync(ids, g.reportLag)
+}
+
+// trackLag is called on each tick of a leader.
+func (g *Group) trackLag() {
+	end := g.startLag()
 	followers, self := make([]lag.Follower, 0, 4), g.members.Load().Self()
 	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {
 		if id == self {

@@ -47,8 +47,22 @@ func (h *Host) DiskHeadroom() (bytes uint64, known bool) {
 // LeadershipChanged is signaled after a group has become ready to lead here, or has ceased to. It has one receiver.
 func (h *Host) LeadershipChanged() <-chan struct{} { return h.leadership }
 
-// SignalLeadership signals LeadershipChanged.
-func (h *Host) SignalLeadership() {
+// TakeSignaled returns the groups for which LeadershipChanged was signaled since the previous call.
+func (h *Host) TakeSignaled() (groups map[GroupID]struct{}) {
+	h.signaled.Lock()
+	defer h.signaled.Unlock()
+	groups, h.signaled.groups = h.signaled.groups, nil
+	return groups
+}
+
+// SignalLeadership signals LeadershipChanged for a group.
+func (h *Host) SignalLeadership(id GroupID) {
+	h.signaled.Lock()
+	if h.signaled.groups == nil {
+		h.signaled.groups = map[GroupID]struct{}{}
+	}
+	h.signaled.groups[id] = struct{}{}
+	h.signaled.Unlock()
 	select {
 	case h.leadership <- struct{}{}:
 	default:

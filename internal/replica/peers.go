@@ -105,7 +105,7 @@ func (h *Host) Connected(p Peer) {
 // the node is dead.
 func (h *Host) Lost(node uint64) {
 	h.doOnShards(func(s *shard) {
-		for _, g := range s.groups {
+		for _, g := range s.ticking { // the others have nothing in flight
 			g.reportUnreachable(node)
 		}
 	})

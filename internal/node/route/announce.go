@@ -18,7 +18,7 @@ import (
 const (
 	// announcePause batches the changes of a failover, and of a new topic.
 	announcePause = 10 * time.Millisecond
-	// pausePerGroup adds to it, since each round looks at all replicas.
+	// pausePerGroup adds to it for a list that is always sent whole.
 	pausePerGroup = 2 * time.Microsecond
 	// announceRetry is how often nodes that have missed an announcement are checked.
 	announceRetry = 100 * time.Millisecond
@@ -71,6 +71,20 @@ func changedTerms(before, after map[group.ID]uint64) map[group.ID]uint64 {
 	return terms
 }
 
+// applyTerms updates led, and removes the changes that make no difference to it.
+func applyTerms(led, changes map[group.ID]uint64) {
+	for id, term := range changes {
+		switch term {
+		case led[id]:
+			delete(changes, id)
+		case 0:
+			delete(led, id)
+		default:
+			led[id] = term
+		}
+	}
+}
+
 // announcer keeps the directories of the other nodes up to date about the groups that this node leads.
 type announcer struct {
 	wake chan struct{} // capacity 1
@@ -110,23 +124,24 @@ func (r *Router) announceLoop() {
 			r.forgetDeleted()
 			stale = true
 		case <-r.cfg.Store.LeadershipChanged():
-			stale = true
 		case <-r.announcer.wake:
 		case <-retry:
 		}
-		others := r.cfg.Peers.Others()
+		others, changes := r.cfg.Peers.Others(), r.cfg.Store.TakeLeadershipChanges()
 		if retry = nil; len(others) == 0 || !r.supports(metadata.ProxiedRequests) {
+			stale = true
 			continue
 		}
-		var changes map[group.ID]uint64
 		if stale {
 			led := r.cfg.Store.Led()
 			changes, r.announcer.led, stale = changedTerms(r.announcer.led, led), led, false
+		} else {
+			applyTerms(r.announcer.led, changes)
 		}
 		if !r.announce(others, changes) {
 			retry = time.After(announceRetry)
 		}
-		clock.Sleep(r.tasks.Context(), announcePause+time.Duration(len(r.announcer.led))*pausePerGroup)
+		clock.Sleep(r.tasks.Context(), announcePause)
 	}
 }
 

@@ -24,3 +24,23 @@ func TestLeadershipIsSignaledWhenTheStartEnds(t *testing.T) {
 		t.Error("no signal")
 	}
 }
+
+func TestLeadershipChangesVisitOnlySignaledGroups(t *testing.T) {
+	r := newRig(t)
+	p := r.connect()
+	p.login()
+	_, topic := r.machine.Catalog().Topic(p.topicOf(1))
+	part := r.parts.Partition(topic, topic.Partitions[0])
+	if !part.AwaitStart(t.Context(), StartWait) {
+		t.Fatal("the partition has not started")
+	}
+	visits := 0
+	for range 10 {
+		if r.parts.TakeLeadershipChanges()[part.id] == part.Leadership().Term {
+			visits++
+		}
+	}
+	if visits < 1 || visits > 2 { // the election and the end of the start each signal it
+		t.Errorf("the partition was reported %d times", visits)
+	}
+}

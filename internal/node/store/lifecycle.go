@@ -228,7 +228,7 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 	}
 	close(r.started)
 	if err == nil && r.Leadership().Ready {
-		s.cfg.Host.SignalLeadership() // again: Led omitted the replica when it won its election, because it was still starting
+		s.cfg.Host.SignalLeadership(r.id) // again: Led omitted the replica when it won its election, because it was still starting
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/wire"
@@ -47,16 +48,18 @@ func (p *Partition) CaughtUp(ctx context.Context, commit uint64, reported bool) 
 
 // Reports describes the selected partitions that this node leads. Learners do not count as followers.
 func (s *Store) Reports(ctx context.Context, selected func(Key) bool) (reports []cluster.GroupReport) {
-	for _, part := range s.Running() {
-		if !selected(part.Key) || part.Follows() {
-			continue
-		}
-		r := cluster.GroupReport{Group: part.id, Term: part.Leadership().Term}
-		progress, err := part.raft.Progress(ctx)
-		if err != nil {
+	led := slices.DeleteFunc(s.Running(), func(part *Partition) bool { return part.Follows() || !selected(part.Key) })
+	groups, terms := make([]*replica.Group, len(led)), make([]uint64, len(led))
+	for i, part := range led {
+		groups[i], terms[i] = part.raft, part.Leadership().Term
+	}
+	byGroup := s.cfg.Host.Progress(ctx, groups)
+	for i, part := range led {
+		progress, leads := byGroup[part.id]
+		if !leads {
 			continue // it has just lost the leadership
 		}
-		r.Commit = part.CommitIndex()
+		r := cluster.GroupReport{Group: part.id, Term: terms[i], Commit: part.CommitIndex()}
 		for _, p := range progress {
 			if p.Node != s.cfg.Peers.Self() && !p.Learner {
 				r.Followers = append(r.Followers, wire.FollowerState{Node: uint32(p.Node - 1), Match: p.Match})

@@ -67,12 +67,8 @@ func (k Key) Find(cat *metadata.Catalog) (*metadata.Topic, metadata.Partition, b
 func (s *Store) Led() map[group.ID]uint64 {
 	led := map[group.ID]uint64{}
 	add := func(r *Replica) {
-		if !r.Running() {
-			return
-		}
-		// Leadership reads the term first: the second call confirms that this node has led in that term.
-		if l := r.Leadership(); l.Ready && r.Leadership() == l {
-			led[r.id] = l.Term
+		if term := r.ledTerm(); term != 0 {
+			led[r.id] = term
 		}
 	}
 	s.mu.RLock()
@@ -84,6 +80,30 @@ func (s *Store) Led() map[group.ID]uint64 {
 		add(&c.Replica)
 	}
 	return led
+}
+
+// ledTerm returns the term in which this node leads the group, or 0. r may be nil.
+func (r *Replica) ledTerm() uint64 {
+	if r == nil || !r.Running() {
+		return 0
+	}
+	// Leadership reads the term first: the second call confirms that this node has led in that term.
+	if l := r.Leadership(); l.Ready && r.Leadership() == l {
+		return l.Term
+	}
+	return 0
+}
+
+// TakeLeadershipChanges is Led for the groups that may have changed since the previous call, with 0 for those that this node does not
+// lead. The receiver of LeadershipChanged must call it after each signal.
+func (s *Store) TakeLeadershipChanges() map[group.ID]uint64 {
+	terms := map[group.ID]uint64{}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	for id := range s.cfg.Host.TakeSignaled() {
+		terms[id] = s.replica(id).ledTerm()
+	}
+	return terms
 }
 
 // LeadershipChanged is signaled when this node begins or ceases to lead a group. It has one receiver.

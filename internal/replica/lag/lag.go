@@ -31,7 +31,7 @@ type Follower struct {
 	Absent, Confirmed bool
 }
 
-// Tracker follows a group during one term, while that is awake.
+// Tracker follows a group during one term.
 type Tracker struct {
 	timeout time.Duration
 	now     time.Duration
@@ -78,6 +78,23 @@ func (t *Tracker) Observe(end Mark, followers []Follower, report func(id uint64,
 	}
 	for len(t.marks) > 1 && (t.marks[1].Index <= least || t.now-t.marks[1].At > inSyncTimeouts*t.timeout) {
 		t.marks = slices.Delete(t.marks, 0, 1)
+	}
+}
+
+// SetOutOfSync declares exactly these followers out of sync until the next Observe, and reports the changes.
+func (t *Tracker) SetOutOfSync(ids []uint64, report func(id uint64, out bool)) {
+	t.behind = slices.DeleteFunc(t.behind, func(s straggler) bool {
+		stays := s.out && slices.Contains(ids, s.id)
+		if s.out && !stays {
+			report(s.id, false)
+		}
+		return !stays
+	})
+	for _, id := range ids {
+		if t.find(id) == nil {
+			t.behind = append(t.behind, straggler{id: id, out: true})
+			report(id, true)
+		}
 	}
 }
 

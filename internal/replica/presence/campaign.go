@@ -88,9 +88,19 @@ func (g *Group) leaderLost(now time.Duration, leader *node) {
 	if !g.replica.State().Active {
 		return
 	}
-	g.Wake()
+	if g.asleep {
+		g.endSleep()
+		g.lostLeader = leader.id
+		g.wakeInTurn(now)
+	} else if g.lostLeader == 0 {
+		g.campaignInOrder(now, leader.id)
+	}
 	g.replica.Unfollow()
-	if turn := g.turn(leader.id); turn >= 0 {
+}
+
+// campaignInOrder lets this replica ask for votes after the survivors of higher rank.
+func (g *Group) campaignInOrder(now time.Duration, gone uint64) {
+	if turn := g.turn(gone); turn >= 0 {
 		g.campaignSoon(now+time.Duration(turn)*campaignStep, survivorTries, survivorEvery)
 	}
 }

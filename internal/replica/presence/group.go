@@ -32,11 +32,13 @@ func (s *State) follows(node, term uint64) bool {
 type Replica interface {
 	State() State
 	// Idle reports whether the replica has nothing to do and everything that there is: all that is in its log is committed and
-	// applied, and when it leads, all others have it too.
+	// applied, and when it leads, all others that are up have it too.
 	Idle() bool
 
 	// Woken says that the group does not sleep any more: from now on the replica needs raft's clock.
 	Woken()
+	// SleepsWithout names the nodes whose replicas a sleeping leader does not count on. The slice is valid during the call.
+	SleepsWithout(nodes []uint64)
 	// Heartbeat is one of the leader of a term. It also comes to a replica that takes no part.
 	Heartbeat(from, epoch, term, commit uint64)
 	// Acknowledged says that a replica has taken a heartbeat that this one sent as the leader. False: this one has met an error on the
@@ -75,6 +77,11 @@ type Group struct {
 	sleepSince time.Duration // when the first of them was made
 	sleepTerm  uint64        // whose end it must announce, as after telling its followers to sleep; 0 = none
 	untold     []*node       // to be told that it does not sleep; it is in their node.awake
+	absent     []uint64      // nodes that have been down since the leader fell asleep; their answers are no promises
+
+	// See backlog.go.
+	backlogged bool   // in backlog.waiting
+	lostLeader uint64 // the node whose loss calls for an election that has not begun; 0 = none
 
 	// See campaign.go.
 	queued   bool // in Table.candidates

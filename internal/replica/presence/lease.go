@@ -57,7 +57,7 @@ func (g *Group) EndLease() { g.dropLease() }
 func (g *Group) Deposed() {
 	g.dropLease()
 	g.released = 0
-	g.asleep, g.sleepy = false, false
+	g.asleep, g.sleepy, g.absent = false, false, nil
 }
 
 // TransferBegun is called before another replica is told to take over: it is about to be free of its promise.
@@ -156,8 +156,11 @@ func (t *Table) quorumOf(g *Group) *quorum {
 		if v == t.cfg.Node {
 			continue
 		}
-		n := t.node(v)
-		answered = append(answered, n.toShardOf(g.id).answered)
+		if slices.Contains(g.absent, v) {
+			answered = append(answered, &t.never)
+		} else {
+			answered = append(answered, t.node(v).toShardOf(g.id).answered)
+		}
 	}
 	for _, q := range t.quorums {
 		if q.voters == len(g.voters) && slices.Equal(q.answered, answered) {

@@ -310,8 +310,11 @@ func (n *actor) State() State {
 
 // Idle implements Replica.
 func (n *actor) Idle() bool {
-	return !n.leads || !slices.ContainsFunc(n.s.nodes, func(o *actor) bool { return o.last != n.last })
+	return !n.leads || !slices.ContainsFunc(n.s.nodes, func(o *actor) bool { return o.last != n.last && n.group.Up(o.id) })
 }
+
+// SleepsWithout implements Replica.
+func (n *actor) SleepsWithout([]uint64) {}
 
 // Woken implements Replica.
 func (n *actor) Woken() {

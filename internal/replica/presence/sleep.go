@@ -9,8 +9,9 @@ import (
 // nodes say that its leader is alive. The leader marks its heartbeats, each replica goes to sleep when it has all that the
 // leader has and says otherwise in its answer, and when all have answered the leader sleeps too. Anything that arrives for
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
-// group says so in every answer. A node that turns silent wakes what it has a part in. One that goes on and cannot lead a group any
-// more (its disk failed, or it has stepped down) says so in its pings, until they are answered. Why all this is safe: doc.go.
+// group says so in every answer. A node that goes on and cannot lead a group any more (its disk failed, or it has stepped down) says so
+// in its pings, until they are answered. While a quorum is up, a group sleeps without the followers that are down, and wakes when one
+// returns. Why all this is safe: doc.go.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
@@ -20,8 +21,29 @@ func (g *Group) Busy() { g.sleepy = false }
 
 // wantsSleep reports whether the group, which this node leads, has nothing to do.
 func (g *Group) wantsSleep() bool {
-	return !g.asleep && len(g.others) > 0 && g.released == 0 && g.replica.Idle() &&
-		!slices.ContainsFunc(g.others, func(id uint64) bool { return !g.Up(id) })
+	return !g.asleep && len(g.others) > 0 && g.released == 0 && g.replica.Idle() && g.quorumPresent()
+}
+
+// quorumPresent reports whether the leader can keep its lease with the voters that are up and not absent.
+func (g *Group) quorumPresent() bool {
+	present := 0
+	for _, v := range g.voters {
+		if v == g.table.cfg.Node || g.Up(v) && !slices.Contains(g.absent, v) {
+			present++
+		}
+	}
+	return present > len(g.voters)/2 && len(g.outgoing) == 0
+}
+
+// followerLost lets a sleeping leader go on without a node, if it can.
+func (g *Group) followerLost(now time.Duration, n *node) {
+	if !slices.Contains(g.absent, n.id) {
+		g.absent = append(g.absent, n.id)
+		g.replica.SleepsWithout(g.absent)
+	}
+	if !g.quorumPresent() {
+		g.wakeInTurn(now)
+	}
 }
 
 // TrySleep is called on every tick while the replica leads and the group is awake, before its heartbeats are made.
@@ -33,30 +55,46 @@ func (g *Group) TrySleep(now time.Duration) {
 	g.sleepy = wants
 }
 
-// maybeSleep lets the leader sleep when all replicas do.
+// maybeSleep lets the leader sleep when all replicas that are up do.
 func (g *Group) maybeSleep() {
 	if !g.sleepy || !g.wantsSleep() {
 		g.sleepy = false
 		return
 	}
+	var absent []uint64
 	for _, id := range g.others {
+		if !g.Up(id) {
+			absent = append(absent, id)
+			continue
+		}
 		// Before sleepSince it was not asked, or said that it does not sleep.
 		if a := g.ackOf(g.table.node(id)); a.since == 0 || a.sent <= g.sleepSince {
 			return
 		}
 	}
 	g.sleepy = false
-	g.asleep = true
+	g.asleep, g.absent = true, absent
 	g.quorum.Store(g.table.quorumOf(g))
 	g.acks = nil
+	g.replica.SleepsWithout(absent)
 }
 
-// Wake ends the group's sleep.
+// Wake ends the group's sleep, or its wait for an election.
 func (g *Group) Wake() {
+	if gone := g.lostLeader; gone != 0 {
+		g.lostLeader = 0
+		g.campaignInOrder(g.table.now, gone)
+		g.replica.Woken()
+	}
 	if !g.asleep {
 		g.sleepy = false
 		return
 	}
+	g.endSleep()
+	g.replica.Woken()
+}
+
+func (g *Group) endSleep() {
 	g.asleep = false
 	switch st := g.replica.State(); {
 	case st.Leads:
@@ -64,7 +102,7 @@ func (g *Group) Wake() {
 		g.quorum.Store(nil)
 		for _, id := range g.others {
 			n := g.table.node(id)
-			if n.shards == 0 {
+			if n.shards == 0 || slices.Contains(g.absent, id) {
 				continue
 			}
 			a := g.ackOf(n)
@@ -81,7 +119,7 @@ func (g *Group) Wake() {
 			n.awake = append(n.awake, g)
 		}
 	}
-	g.replica.Woken()
+	g.absent = nil
 }
 
 // told says that a node need not hear any more that the group is awake. The next answer takes it out of node.awake.

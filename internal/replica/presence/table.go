@@ -53,6 +53,9 @@ type Table struct {
 	unanswered []*Frame // heartbeats of this turn
 	answers    uint64   // answers received so far
 	quorums    []*quorum
+	never      atomic.Int64 // stands for outgoing.answered of an absent voter
+	backlog    backlog
+	now        time.Duration // when the backlog last advanced: at most a tick ago
 	frame      []byte
 	quietUntil time.Duration // bound by what it may have promised before it was started
 }
@@ -105,6 +108,7 @@ type incoming struct {
 	ever   bool          // one was
 	silent int           // ticks since then
 	down   bool          // silent for an election timeout, and the groups were told
+	noted  bool          // it is up, and the leaders that slept without it were told
 }
 
 func (t *Table) node(id uint64) *node {
@@ -183,15 +187,11 @@ func (t *Table) Connected(now time.Duration, p Peer) {
 		if g.promisedTo == n.id {
 			g.promisedTo = 0
 		}
-		if g.replica.State().Leader == n.id {
-			g.leaderLost(now, n)
-			continue
-		}
 		g.forgetAcks(n)
 		if g.released == n.id {
 			g.released = 0 // what it was told, it has forgotten
 		}
-		g.Wake()
+		g.lost(now, n)
 	}
 }
 
@@ -200,7 +200,7 @@ func (t *Table) Left(now time.Duration, from uint64) {
 	n := t.node(from)
 	n.left = true
 	for i := range n.from {
-		n.from[i].ever = false
+		n.from[i].ever, n.from[i].noted = false, false
 	}
 	for _, g := range t.sharedWith(n) {
 		g.forgetAcks(n)
@@ -223,10 +223,12 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 	if t.cfg.Links == nil {
 		return
 	}
+	t.advanceBacklog(now)
 	for _, n := range t.nodes {
 		if n.shards == 0 {
 			continue
 		}
+		t.noteReturn(now, n)
 		if got := t.cfg.Links.Received(n.id); got != n.received {
 			// A frame that is still arriving is a sign of life too: what is behind it cannot be here yet.
 			n.received = got
@@ -238,15 +240,30 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 				continue
 			}
 			if in.silent += ticks; in.silent >= t.cfg.ElectionTicks {
-				in.down = true
+				in.down, in.noted = true, false
 				t.silent(now, n, i)
 			}
 		}
 	}
 }
 
-// silent acts on a node, or one of its shards, that was not heard of for an election timeout: the groups that it led look
-// for another leader at once, and those that sleep here stay awake until it is back.
+// noteReturn wakes the leaders that sleep without a node, once their shard there is up.
+func (t *Table) noteReturn(now time.Duration, n *node) {
+	for i := range n.from {
+		in := &n.from[i]
+		if in.noted || !in.ever || in.down || n.left {
+			continue
+		}
+		in.noted = true
+		for _, g := range t.sharedWith(n) {
+			if g.id.Shard(n.shards) == i && slices.Contains(g.absent, n.id) {
+				g.wakeInTurn(now)
+			}
+		}
+	}
+}
+
+// silent acts on a node, or one of its shards, that was not heard of for an election timeout.
 func (t *Table) silent(now time.Duration, n *node, shard int) {
 	t.cfg.Logger.Debug("peer timed out", "node", n.id, "shard", shard)
 	for _, g := range t.sharedWith(n) {
@@ -258,10 +275,13 @@ func (t *Table) silent(now time.Duration, n *node, shard int) {
 
 // lost acts on the end of a node that has a replica of the group.
 func (g *Group) lost(now time.Duration, n *node) {
-	if g.replica.State().Leader == n.id {
+	switch st := g.replica.State(); {
+	case st.Leader == n.id:
 		g.leaderLost(now, n)
-	} else {
-		g.Wake()
+	case st.Leads && g.asleep:
+		g.followerLost(now, n)
+	default:
+		g.Busy()
 	}
 }
 
