@@ -31,7 +31,8 @@ func TestIdleBalancerVisitsFewGroups(t *testing.T) {
 	}
 	visits := 0
 	b := NewBalancer(BalancerConfig{
-		Nodes: func() []uint64 { return []uint64{1} }, Metadata: m, Leads: func() bool { return true }, Up: func(uint64) bool { return true },
+		Nodes: func() []uint64 { return []uint64{1} }, Metadata: m,
+		Leads: func() bool { return true }, Up: func(uint64) bool { return true },
 		Leader: func(replica.GroupID) Hint { visits++; return Hint{Leader: 1} },
 	})
 	for range looks {
