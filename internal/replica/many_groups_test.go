@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/whippetmq/whippet/internal/replica/presence"
 )
 
@@ -50,6 +52,11 @@ func TestLossAndReturnOfANodeWakeFewGroupsAtATime(t *testing.T) {
 		})
 	}
 	gone.kill()
+	// On a stage, an election is only visible while its messages are lost.
+	link := s.pipes[[2]uint64{survivor.id, s.nodes[2].id}]
+	link.drops = func(*raftpb.Message) bool { return true }
+	s.pass(13 * stageTick)
+	link.drops = nil
 	awaitSleep("elections",
 		func(g *Group) bool { return g.ticks && g.leader.Load() == 0 }, func(g *Group) bool { return g.leader.Load() == gone.id })
 	gone.start()

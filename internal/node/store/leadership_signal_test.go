@@ -29,7 +29,8 @@ func TestLeadershipChangesVisitOnlySignaledGroups(t *testing.T) {
 	r := newRig(t)
 	p := r.connect()
 	p.login()
-	_, topic := r.machine.Catalog().Topic(p.topicOf(1))
+	stream, id := p.topicOf(1)
+	_, topic := r.machine.Catalog().Topic(stream, id)
 	part := r.parts.Partition(topic, topic.Partitions[0])
 	if !part.AwaitStart(t.Context(), StartWait) {
 		t.Fatal("the partition has not started")
