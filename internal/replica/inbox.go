@@ -72,15 +72,16 @@ func (b *inbox) counted(bytes *int64) func() int64 {
 
 // submit adds a request, and waits for capacity unless ctx is nil. An error means that the request was not accepted.
 func (b *inbox) submit(ctx context.Context, g *Group, r Request) error {
-	run, err := b.put(ctx, g, r)
+	run, err := b.put(ctx, g, r, true)
 	if run {
 		b.signal()
 	}
 	return err
 }
 
-// put is submit that leaves the shard to the caller when run is true: to be run, or handed on with a signal.
-func (b *inbox) put(ctx context.Context, g *Group, r Request) (run bool, err error) {
+// put is submit that leaves the shard to the caller when run is true: to be run, or handed on with a signal. A request that is not
+// urgent waits for the shard's next round, which urge brings about.
+func (b *inbox) put(ctx context.Context, g *Group, r Request, urgent bool) (run bool, err error) {
 	size := int64(r.Size())
 	for {
 		b.mu.Lock()
@@ -96,7 +97,7 @@ func (b *inbox) put(ctx context.Context, g *Group, r Request) (run bool, err err
 			b.bytes += size
 			b.requests++
 			b.items = append(b.items, item{g: g, req: r, size: size})
-			run = b.claim()
+			run = urgent && b.claim()
 			b.mu.Unlock()
 			return run, nil
 		}
@@ -171,6 +172,13 @@ func (b *inbox) claim() bool {
 	was := b.busy
 	b.urgent, b.busy = true, true
 	return !was
+}
+
+// urge is claim for what has been put in before.
+func (b *inbox) urge() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return len(b.items) > 0 && b.claim()
 }
 
 // unlockAndWake hands the shard to the loop, unless a goroutine is running it.

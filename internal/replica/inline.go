@@ -17,7 +17,7 @@ func (g *Group) TrySubmitInline(r Request) error {
 		return err
 	}
 	var never context.Context // nil = do not wait
-	run, err := g.shard.inbox.put(never, g, r)
+	run, err := g.shard.inbox.put(never, g, r, true)
 	if run {
 		if !g.members.Load().Sole() {
 			// Other connections that can run put their requests in first: the followers then get them in one message. A sole voter

@@ -15,3 +15,15 @@ func PeerClosed(conn net.Conn) bool {
 	}
 	return false
 }
+
+// Unread returns how many bytes have arrived that the connection has not read, or 0 if that is unknown. Below TLS it counts encrypted
+// bytes. It does not block, and works only on Linux.
+func Unread(conn net.Conn) int {
+	switch c := conn.(type) {
+	case interface{ NetConn() net.Conn }:
+		return Unread(c.NetConn())
+	case *net.TCPConn:
+		return received(c)
+	}
+	return 0
+}

@@ -25,6 +25,7 @@ func TestPeerClosedBehindUnreadBytes(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer server.Close()
+	testwait.For(t, "the unread bytes", func() bool { return Unread(tls.Server(NewGatherer(server), nil)) == len("request") })
 	if PeerClosed(server) {
 		t.Error("an open connection is reported as closed")
 	}

@@ -154,3 +154,14 @@ func hungUp(conn *net.TCPConn) (closed bool) {
 	}
 	return closed || err != nil
 }
+
+// received returns the bytes in the receive queue.
+func received(conn *net.TCPConn) int {
+	var n int32 // stays 0 after an error
+	if raw, err := conn.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) {
+			_, _, _ = syscall.RawSyscall(unix.SYS_IOCTL, fd, unix.SIOCINQ, uintptr(unsafe.Pointer(&n)))
+		})
+	}
+	return int(n)
+}

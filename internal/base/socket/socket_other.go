@@ -20,3 +20,5 @@ func NewWriter(conn net.Conn) *Writer { return &Writer{conn} }
 func (w *Writer) Write(buffers *net.Buffers) (int64, error) { return writeBuffers(w.conn, buffers) }
 
 func hungUp(*net.TCPConn) bool { return false }
+
+func received(*net.TCPConn) int { return 0 }

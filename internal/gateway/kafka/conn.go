@@ -33,8 +33,6 @@ const (
 	// A request or response may take transferTimeout, plus a second for each minTransferRate bytes.
 	transferTimeout = 30 * time.Second
 	minTransferRate = 64 << 10
-	// writeGrace is how long a write may take before its connection counts as waiting for the client.
-	writeGrace = time.Second
 )
 
 // errRefused wraps the reasons for closing a connection that an operator needs to know.
@@ -52,6 +50,7 @@ type exchange struct {
 	correlation int32
 	cost        int64 // charged to the requests account
 	finish      finisher
+	produce     *produceCall // nil for other requests
 	throttle    throttle
 }
 
@@ -90,22 +89,24 @@ type conn struct {
 	authDeadline time.Time
 	switching    *broker.SwitchOptions
 	saslStep     saslStep
-	sessionEnd   time.Time // of a login with a bearer token, which must be repeated before then; zero for other logins
-	clientID     []byte    // of the request that is being started
-	throttle     throttle  // of the same request
-	identified   bool      // the broker has been told the client id
-	finishesNow  bool      // its finisher will not wait
-	retained     int64     // what it needs until it is answered; its handler may lower this
-	mutated      bool      // it has sent a change of topics that its quota could not refuse
-	largestBody  int       // of the requests that have arrived whole
+	sessionEnd   time.Time    // of a login with a bearer token, which must be repeated before then; zero for other logins
+	clientID     []byte       // of the request that is being started
+	throttle     throttle     // of the same request
+	identified   bool         // the broker has been told the client id
+	retained     int64        // what the request needs until it is answered; its handler may lower this
+	mutated      bool         // it has sent a change of topics that its quota could not refuse
+	largestBody  int          // of the requests that have arrived whole
+	produced     *produceCall // the request that is being started, if it is one
+	burst        burst
 
-	// Owned by the writer, or by the reader while queued is 0.
+	// Owned by the writer, or by dispatchBurst while queued is 0.
 	out           *socket.Writer
-	records       heldRecords   // of the current Fetch response
-	changeArrived time.Time     // of the current request, if it administers
-	listingBytes  int64         // charged to the listings account for the current response
-	slowWrite     *time.Timer   // calls awaitClient after writeGrace
-	slowWriteDone chan struct{} // receives when that call has returned
+	unsent        *gateway.Buffer // responses that leave with the next one
+	records       heldRecords     // of the current Fetch response
+	changeArrived time.Time       // of the current request, if it administers
+	listingBytes  int64           // charged to the listings account for the current response
+	slowWrite     *time.Timer     // calls awaitClient after writeGrace
+	slowWriteDone chan struct{}   // receives when that call has returned
 
 	ownsShareSessions bool // it has opened one. Owned by the writer
 }
@@ -149,11 +150,12 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	var reader sync.WaitGroup
 	reader.Go(func() {
 		defer close(c.queue)
+		defer c.endBurst()
 		defer stopReading()
 		c.logClose(c.explainTimeout(c.recovered(c.readRequests)))
 	})
 	for x := range c.queue {
-		c.answer(x)
+		c.answer(x, false)
 		// Only after the response is written: at 0 the reader may use the writer's fields.
 		c.queued.Add(-1)
 	}
@@ -164,30 +166,6 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	_ = nc.Close() // with the closing alert of TLS
 	c.abort()
 	<-closed
-}
-
-// enqueue passes a request to the writer. If the writer is idle and the result is known, the reader responds itself, which saves a wake-up.
-// That is safe because only the reader increments queued, so the writer stays idle until the reader is done.
-func (c *conn) enqueue(x exchange) {
-	if c.finishesNow && c.queued.Load() == 0 {
-		c.answer(x)
-	} else {
-		c.queued.Add(1)
-		c.queue <- x
-	}
-	c.finishesNow = false
-}
-
-// answer responds to a request unless the connection is closed, and releases its memory.
-func (c *conn) answer(x exchange) {
-	if c.ctx.Err() == nil {
-		if err := c.recovered(func() error { return c.respond(&x) }); err != nil {
-			c.logClose(err)
-			c.abort()
-		}
-	}
-	c.release(x)
-	c.progress.answered.Add(1)
 }
 
 // rawConn returns the connection below TLS. Closing that never blocks.
@@ -254,7 +232,7 @@ func (c *conn) readRequest() error {
 	if err := c.setReadDeadline(idleTimeout); err != nil {
 		return err
 	}
-	prefix, err := c.in.Peek(lengthSize + 2)
+	prefix, err := c.in.Peek(prefixSize)
 	if err != nil {
 		return err
 	}
@@ -267,6 +245,7 @@ func (c *conn) readRequest() error {
 	if err != nil {
 		return err
 	}
+	c.extendBurst(a.key, size)
 	if err := c.checkAuthenticated(a); err != nil {
 		return err
 	}
@@ -307,7 +286,11 @@ func (c *conn) readRequest() error {
 	// From here on the exchange owns the reservation, and only answer releases it, so it must be queued on every path.
 	defer func() { c.enqueue(x) }()
 	c.retained = cost
+	if a.key == kmsg.Produce {
+		c.beginBurst(size)
+	}
 	x.finish = c.start(a, h, payload, arrived)
+	x.produce, c.produced = c.produced, nil
 	x.cost = c.requests.shrink(cost, c.retained)
 	return nil
 }
@@ -368,69 +351,4 @@ func (c *conn) readBody(size int, share *gateway.BodyShare) (*gateway.Buffer, er
 
 func transferTime(size int) time.Duration {
 	return transferTimeout + time.Duration(size/minTransferRate)*time.Second
-}
-
-// release returns the memory of a request and its response.
-func (c *conn) release(x exchange) {
-	c.requests.release(x.cost)
-	c.records.release()
-	c.releaseListing()
-}
-
-// respond finishes a request and writes its response.
-func (c *conn) respond(x *exchange) error {
-	const slack = 4 << 10
-	resp, err := x.finish()
-	if x.finish = nil; resp == nil { // the decoded request can be freed
-		return err
-	}
-	x.throttle.report(resp, c.records.size)
-	if err := c.reserveGroupData(resp); err != nil {
-		return err
-	}
-	buf := gateway.GetBuffer(c.records.inlined + slack)
-	defer buf.Release()
-	var frame [][]byte
-	if fetched, ok := resp.(*kmsg.FetchResponse); ok {
-		frame = encodeFetchResponse(buf.B[:0], x.correlation, fetched, c.records.batches)
-	} else {
-		frame = [][]byte{appendResponse(buf.B[:0], x.correlation, resp)}
-	}
-	if x.cost > gateway.SmallBody { // only the encoded response remains, and the polls account has its records
-		x.cost = c.requests.shrink(x.cost, int64(totalSize(frame)-c.records.size))
-	}
-	return errors.Join(c.write(frame...), err)
-}
-
-// write sends one frame. A write that exceeds writeGrace counts as a wait for the client, so that a client that stops reading cannot hold
-// the memory that producers need.
-func (c *conn) write(frame ...[]byte) error {
-	if err := c.nc.SetWriteDeadline(time.Now().Add(transferTime(totalSize(frame)))); err != nil {
-		return err
-	}
-	if c.slowWrite == nil {
-		c.slowWriteDone = make(chan struct{}, 1)
-		c.slowWrite = time.AfterFunc(writeGrace, c.awaitClient)
-	} else {
-		c.slowWrite.Reset(writeGrace)
-	}
-	_, err := c.out.Write((*net.Buffers)(&frame))
-	if !c.slowWrite.Stop() {
-		// The timer has fired. Its beginWait must finish before endWait, or the connection would stay marked as waiting.
-		<-c.slowWriteDone
-		c.requests.endWait()
-	}
-	return err
-}
-
-// awaitClient lets a write continue that the client is slow to read, unless the connection holds too much memory for that.
-func (c *conn) awaitClient() {
-	disconnect := func() {
-		c.logClose(refuse("the client is not reading its responses, and its requests hold memory that others need (account requests)"))
-		c.abort()
-	}
-	if !c.requests.beginWait(disconnect) {
-		disconnect()
-	}
-	c.slowWriteDone <- struct{}{}
 }

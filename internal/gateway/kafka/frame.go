@@ -9,6 +9,8 @@ import (
 const (
 	// lengthSize is the size of the length that precedes each request and response.
 	lengthSize = 4
+	// prefixSize is the size of a request's length and API key.
+	prefixSize = lengthSize + 2
 	// maxProduceEntries limits the topics, partitions and tagged fields of a Produce request together.
 	maxProduceEntries = 1 << 16
 	// entrySize estimates the memory for one of them, from decoding until the response.

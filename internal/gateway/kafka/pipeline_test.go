@@ -1,6 +1,8 @@
 package kafka_test
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -25,6 +27,40 @@ func TestCompletedProduceDoesNotOvertakeAWaitingFetch(t *testing.T) {
 	}
 	for _, req := range requests {
 		c.receive(req) // checks the order
+	}
+}
+
+// On a real socket, bursts end by size, by count and by the timer, and their responses exceed what is written together.
+func TestBurstsOfProducesKeepTheirOrder(t *testing.T) {
+	const requests, partitions = 200, 20
+	n := start(t)
+	c := n.dial()
+	c.mustCreate("t", partitions)
+	c.awaitLeaders("t")
+	value := func(i int) string { return fmt.Sprint(i, strings.Repeat("x", i%40*i%40*10)) }
+	var frames []byte
+	for i := range requests {
+		req := produceRequest("t", slices.Repeat([][]byte{batch(nil, value(i))}, partitions)...)
+		c.sent++
+		frames = append(frames, kmsg.NewRequestFormatter().AppendRequest(nil, req, c.sent)...)
+	}
+	written := make(chan error, 1)
+	go func() {
+		_, err := c.Write(frames)
+		written <- err
+	}()
+	for i := range requests {
+		for _, p := range c.receive(produceRequest("t")).(*kmsg.ProduceResponse).Topics[0].Partitions {
+			if p.ErrorCode != 0 || p.BaseOffset != int64(i) {
+				t.Fatalf("request %d, partition %d: error %d, offset %d", i, p.Partition, p.ErrorCode, p.BaseOffset)
+			}
+		}
+	}
+	must(0, <-written)
+	for _, r := range n.consume("t", requests*partitions) {
+		if string(r.Value) != value(int(r.Offset)) {
+			t.Fatalf("partition %d has %.10q at offset %d", r.Partition, r.Value, r.Offset)
+		}
 	}
 }
 

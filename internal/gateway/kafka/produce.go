@@ -109,7 +109,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 			}
 		}
 	}
-	c.finishesNow = len(call.done) == call.inFlight // usually so in a group with one voter
+	c.produced = call
 	deadline, silent := time.Now().Add(requestTimeout(req.TimeoutMillis)), req.Acks == 0
 	return func() (kmsg.Response, error) {
 		call.await(deadline)
@@ -161,7 +161,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	if err := checkProducerID(access, b.producer.id); err != nil {
 		return err
 	}
-	how := store.Submit{Resumes: b.oldest}
+	how := store.Submit{Resumes: b.oldest, Burst: &b.call.c.burst.batches}
 	if batch.Transactional() {
 		// In version 2 of KIP-890 each transaction begins at sequence number 0. One that began later would commit without its first
 		// records, which is intended only after a purge.
@@ -245,6 +245,9 @@ func (call *produceCall) check(batch recordbatch.Batch) (recordbatch.Summary, er
 	}
 	return summary, err
 }
+
+// finished reports whether all batches have their outcomes. It is false for nil.
+func (call *produceCall) finished() bool { return call != nil && len(call.done) == call.inFlight }
 
 // await collects the outcomes of the batches in flight. Those that miss the deadline keep an unknown outcome.
 func (call *produceCall) await(deadline time.Time) {
