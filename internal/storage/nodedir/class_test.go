@@ -51,3 +51,26 @@ func TestUnwrittenAndRefusedBytesCount(t *testing.T) {
 		t.Error("still full after the entry was given up")
 	}
 }
+
+// The alert must not resolve because the producers have given up.
+func TestDiskStaysFullUntilSpaceIsFreed(t *testing.T) {
+	disk := &freeFS{FS: vfs.NewMem(1), free: 1<<20 + 80<<10}
+	cfg := testConfig(disk)
+	cfg.ReserveBytes = 1 << 20
+	s := openSpace(&cfg)
+	s.NoteRefused(500<<10, 0)
+	for _, now := range []time.Duration{time.Second, 2 * refusalMemory, time.Hour} {
+		if s.Tick(now); !s.Full() {
+			t.Errorf("not full after %v, although nothing was freed", now)
+		}
+	}
+	disk.free = 2 << 20
+	if s.Tick(2 * time.Hour); s.Full() {
+		t.Error("still full although the write would fit")
+	}
+	s.Tick(3 * time.Hour)
+	disk.free = 1<<20 + 80<<10
+	if s.Tick(4 * time.Hour); s.Full() {
+		t.Error("full because of a write from before the remedy")
+	}
+}

@@ -22,7 +22,7 @@ const (
 	// Startup writes a few small files. With less than startRoom free, the ballast shrinks by startStep for them.
 	startRoom = 256 << 10
 	startStep = 1 << 20
-	// refusalMemory is how long an entry that did not fit keeps the disk full.
+	// refusalMemory is how long a write that did not fit counts with its whole size.
 	refusalMemory = 10 * time.Second
 )
 
@@ -150,7 +150,11 @@ func (s *Space) Tick(now time.Duration) {
 	}
 	s.mu.Lock()
 	if now-s.refusedAt > refusalMemory {
-		s.refused = 0
+		// The disk stays full although producers have given up, until space is freed. The limit keeps one huge write from prolonging that.
+		s.refused = min(s.refused, s.reserve)
+		if !s.full.Load() {
+			s.refused = 0
+		}
 	}
 	s.mu.Unlock()
 	s.checkFreeSpace()
