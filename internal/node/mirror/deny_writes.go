@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -24,6 +25,9 @@ func topicsToDeny(ctx context.Context, to kmsg.Requestor, topics []string) (miss
 	}).RequestWith(ctx, to)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, command.Refusef(command.ErrMirrorSource, "cannot deny writes: the source has no authorizer; omit --deny-writes")
 	}
 	if err != nil {
 		return nil, command.Refusef(command.ErrMirrorSource, "cannot deny writes: list the source's ACLs: %v", err)
