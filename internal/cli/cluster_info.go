@@ -94,7 +94,10 @@ func (*clusterHealthCmd) Help() string {
 		"and no node reports a problem. Otherwise the exit code is 1."
 }
 
-var errUnhealthy = &advisedError{"the cluster is not healthy", "Run \"whippet cluster status\" for details."}
+var errUnhealthy = &advisedError{
+	"the cluster is not healthy",
+	`Run "whippet cluster status" for details, and "whippet cluster info NODE" for a node's free disk space.`,
+}
 
 var errOffline = &advisedError{
 	"the cluster is not healthy",

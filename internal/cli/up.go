@@ -83,8 +83,8 @@ func startWithConsole(ctx context.Context, cfg localnode.Config) (*localnode.Nod
 }
 
 // entrances tells where a single node can be reached, and by whom.
-func entrances(up *config.Up, info nodeInfo) string {
-	text := console(&info) + "\n" + kafkaBootstrap(info)
+func (c *upCmd) entrances(up *config.Up, info nodeInfo) string {
+	text := c.console(&info) + "\n" + kafkaBootstrap(info)
 	for _, l := range up.Config.Kafka.Listeners {
 		text += fmt.Sprintf("\nKafka listener %s: %s", l.Name, cmp.Or(strings.Join(l.Advertised, ","), l.Address))
 	}
@@ -95,9 +95,12 @@ func entrances(up *config.Up, info nodeInfo) string {
 }
 
 // console says where it is.
-func console(n *nodeInfo) string {
+func (c *upCmd) console(n *nodeInfo) string {
 	if n.HTTP == "" {
 		return "The console is unavailable: another process is using the HTTP port."
+	}
+	if c.customPassword {
+		return fmt.Sprintf("Console: http://%s/ui", n.HTTP)
 	}
 	return fmt.Sprintf("Console: http://%s/ui (user %s, password %s)", n.HTTP, upUser, upPassword)
 }
@@ -346,7 +349,7 @@ Send a first record, and read it back:
     echo 'hello, world' | %s topic produce greetings
     %s topic consume greetings -n 1
 
-Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, entrances(up, info),
+Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, c.entrances(up, info),
 		w, w, w, info.Data, logFile)
 }
 

@@ -82,5 +82,5 @@ To try a failover, kill a node, repeat those commands, and restart it:
     %[6]s
 
 Ctrl-C stops the cluster.`, plural(uint32(len(doc.Nodes)), "node"), nodes.String(), connect, w, last.PID, last.Restart,
-		console(&doc.Nodes[0])+"\n"+kafkaBootstrap(doc.Nodes...))
+		c.console(&doc.Nodes[0])+"\n"+kafkaBootstrap(doc.Nodes...))
 }

@@ -36,7 +36,8 @@ func (c *upCmd) runInImage(inv *invocation) error {
 		if err := c.announce(inv, up, &info, func(nodeInfo) {}); err != nil {
 			return err
 		}
-		inv.out.Done(readyDocument{Nodes: []nodeInfo{info}}, "Whippet is running.\n\n%s\n\nData is in %s.", entrances(up, info), info.Data)
+		inv.out.Done(readyDocument{Nodes: []nodeInfo{info}}, "Whippet is running.\n\n%s\n\nData is in %s.",
+			c.entrances(up, info), info.Data)
 		return nil
 	})
 }

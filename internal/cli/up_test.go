@@ -31,3 +31,9 @@ func TestUpHasAConsoleIfItsPortIsTakenDuringTheStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestUpShowsNoPasswordThatWasRefused(t *testing.T) {
+	if got := (&upCmd{customPassword: true}).console(&nodeInfo{Addresses: localnode.Addresses{HTTP: "h:1"}}); got != "Console: http://h:1/ui" {
+		t.Errorf("got %q", got)
+	}
+}
