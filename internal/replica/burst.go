@@ -6,20 +6,14 @@ import (
 	"sync"
 )
 
-// Burst lets shards take requests that have arrived together in one round, so that each log gets one write and each follower one message.
-// Between Begin and End its requests enter their inboxes without waking the shards. A shard that runs for another reason still takes them.
+// Burst lets a shard take inline requests that have arrived together in one round, so that each log gets one write. Between Begin and End
+// they enter their inboxes without running the shards. A shard that runs for another reason still takes them.
 //
-// One goroutine calls Begin and TrySubmit. End may run concurrently with TrySubmit. The zero value is ready to use.
+// End may run concurrently with TrySubmitInline. The zero value is ready to use.
 type Burst struct {
 	mu     sync.Mutex
 	open   bool
-	shards []deferredShard // only End reads it once open is false
-}
-
-// deferredShard is a shard that has not been woken for a request.
-type deferredShard struct {
-	shard  *shard
-	inline bool
+	shards []*shard // belongs to End once open is false
 }
 
 // Begin must not be called before the previous End has returned.
@@ -29,20 +23,16 @@ func (b *Burst) Begin() {
 	b.open = true
 }
 
-// TrySubmit is [Group.TrySubmit], or with inline [Group.TrySubmitInline], except that the shard's turn is deferred until End. A nil Burst
-// defers nothing.
-func (b *Burst) TrySubmit(g *Group, r Request, inline bool) error {
-	if deferred, err := b.tryDefer(g, r, inline); deferred {
+// TrySubmitInline is [Group.TrySubmitInline], except that an open burst defers the shard's round. b may be nil.
+func (b *Burst) TrySubmitInline(g *Group, r Request) error {
+	if deferred, err := b.tryDefer(g, r); deferred {
 		return err
 	}
-	if inline {
-		return g.TrySubmitInline(r)
-	}
-	return g.TrySubmit(r)
+	return g.TrySubmitInline(r)
 }
 
 // tryDefer reports false if the burst is not open.
-func (b *Burst) tryDefer(g *Group, r Request, inline bool) (bool, error) {
+func (b *Burst) tryDefer(g *Group, r Request) (bool, error) {
 	if b == nil {
 		return false, nil
 	}
@@ -54,27 +44,22 @@ func (b *Burst) tryDefer(g *Group, r Request, inline bool) (bool, error) {
 	if err := g.admissible(r); err != nil {
 		return true, err
 	}
-	if d := (deferredShard{g.shard, inline}); !slices.Contains(b.shards, d) {
-		b.shards = append(b.shards, d)
+	if !slices.Contains(b.shards, g.shard) {
+		b.shards = append(b.shards, g.shard)
 	}
 	var never context.Context // nil = do not wait
 	_, err := g.shard.inbox.put(never, g, r, false)
 	return true, err
 }
 
-// End wakes the shards. It runs the idle ones that have inline requests, under the conditions of [Group.TrySubmitInline].
+// End runs the shards that are idle, under the conditions of [Group.TrySubmitInline].
 func (b *Burst) End() {
 	b.mu.Lock()
 	b.open = false
 	b.mu.Unlock()
-	for _, d := range b.shards { // these first, because an inline run waits for the disk
-		if !d.inline && d.shard.inbox.urge() {
-			d.shard.inbox.signal()
-		}
-	}
-	for _, d := range b.shards {
-		if d.inline && d.shard.inbox.urge() {
-			d.shard.runInline()
+	for _, s := range b.shards {
+		if s.inbox.urge() {
+			s.runInline()
 		}
 	}
 	b.shards = b.shards[:0]

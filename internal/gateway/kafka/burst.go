@@ -25,6 +25,8 @@ type burst struct {
 	batches store.Burst
 	held    []exchange // started, and not yet dispatched
 
+	// useful says that the last batch had no followers. With them, the shard runs beside the reader and batches by itself.
+	useful   bool
 	bytes    int64     // of its requests; 0 = no burst is open
 	deadline time.Time // see maxBurstDelay
 	timer    *time.Timer
@@ -38,7 +40,7 @@ func (c *conn) unread() int64 { return int64(c.in.Buffered() + socket.Unread(c.n
 func (c *conn) beginBurst(size int64) {
 	b := &c.burst
 	drained := size < int64(c.in.Size()) && c.in.Buffered() == 0 // as of the last read, which saves a system call
-	if b.bytes > 0 || size > maxBurstBytes/2 || drained || c.unread() < prefixSize {
+	if !b.useful || b.bytes > 0 || size > maxBurstBytes/2 || drained || c.unread() < prefixSize {
 		return
 	}
 	b.bytes, b.deadline = size, time.Now().Add(maxBurstDelay)

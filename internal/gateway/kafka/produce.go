@@ -208,6 +208,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	// and Produce takes ownership of the buffer.
 	record := gateway.GetBuffer(store.RecordHeadroom + len(batch))
 	copy(record.B[store.RecordHeadroom:], batch)
+	b.call.c.burst.useful = b.partition.Unreplicated()
 	return b.partition.Produce(record, summary, received, how, b)
 }
 

@@ -142,6 +142,12 @@ func (a *Access) AwaitSignal(ctx context.Context, signal <-chan struct{}) {
 // Leader returns the partition's leader.
 func (p KafkaPartition) Leader() KafkaLeader { return kafkaLeader(p.part) }
 
+// Unreplicated reports whether this node is the partition's only voter. Produce then runs the shard on its caller.
+func (p KafkaPartition) Unreplicated() bool {
+	local := p.part.Local()
+	return local != nil && local.Sole()
+}
+
 // Produce appends a checked batch, in the order of the calls, and takes over the caller's reference to record. received is the size in
 // which the batch arrived. Unless it returns an error, to gets the outcome.
 func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summary, received int, how store.Submit, to Answer) error {

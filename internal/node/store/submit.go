@@ -47,7 +47,7 @@ type Submit struct {
 	NoWait bool // fail if the queue is full
 	// Inline lets the calling goroutine, which must hold no lock, run an idle shard. The outcome may arrive before the call returns.
 	Inline bool
-	// Burst, if set and open, defers waking or running the shard until its end.
+	// Burst, if set and open, defers that run until its end.
 	Burst *Burst
 	// Cork, if set, is told whether an inline call will return without waiting.
 	Cork func(on bool)
@@ -67,10 +67,13 @@ func (how Submit) SetCork(on bool) {
 
 // submit hands a request to the group. A status other than 0 means that the request was not accepted and its callbacks will not run.
 func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) wire.ErrorCode {
+	var err error
 	if how.Inline {
 		how.SetCork(true)
+		err = how.Burst.TrySubmitInline(r.raft, req)
+	} else {
+		err = r.raft.TrySubmit(req)
 	}
-	err := how.Burst.TrySubmit(r.raft, req, how.Inline)
 	if err != nil && errors.Is(err, replica.ErrBusy) && !how.NoWait {
 		how.SetCork(false)
 		ctx, cancel := context.WithTimeout(ctx, queueWait)
