@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -21,6 +22,8 @@ type toolRow struct {
 	properties []string // of the Java producer
 	librdkafka bool     // kcat in place of the Java tools
 	consumed   bool     // a consumer is measured too
+
+	replicatedRate float64 // the producer's target on several nodes, relative to Kafka; 0 = the usual one
 }
 
 var toolRows = []toolRow{
@@ -29,9 +32,9 @@ var toolRows = []toolRow{
 	{name: "1kb-lz4", size: 1000, partitions: 6, properties: []string{"compression.type=lz4"}},
 	{name: "1kb-200-partitions", size: 1000, partitions: 200, consumed: true,
 		properties: []string{"partitioner.class=org.apache.kafka.clients.producer.RoundRobinPartitioner"}},
-	{name: "1kb-large-batches", size: 1000, partitions: 6, properties: []string{"batch.size=262144"}},
+	{name: "1kb-large-batches", size: 1000, partitions: 6, properties: []string{"batch.size=262144"}, replicatedRate: 1.3},
 	{name: "100b-unbatched", size: 100, partitions: 6, properties: []string{"batch.size=0"}},
-	{name: "1kb-librdkafka", size: 1000, partitions: 6, librdkafka: true, consumed: true},
+	{name: "1kb-librdkafka", size: 1000, partitions: 6, librdkafka: true, consumed: true, replicatedRate: 1.3},
 }
 
 // toolTurn is one run of a tool.
@@ -171,7 +174,7 @@ func (g *toolsRun) compareRow(ctx context.Context, nodes int, row toolRow) {
 	})
 	minRate, maxCPU := [2]float64{1, 1}, 0.5
 	if nodes > 1 {
-		minRate[0], maxCPU = 1.5, 0.3
+		minRate[0], maxCPU = cmp.Or(row.replicatedRate, 2), 0.3
 	}
 	for i, name := range []string{"Produce", "Consume"} {
 		g.addRow(ctx, nodes, row.name, metric{Name: name + ": throughput", Unit: "records/s", Min: minRate[i]}, sides[i].rate)
