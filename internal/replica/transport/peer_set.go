@@ -3,7 +3,6 @@ package transport
 import (
 	"cmp"
 	"fmt"
-	"maps"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 )
@@ -24,27 +23,31 @@ func (t *Transport) SetPeers(peers []Peer) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.queueBytes.Store(cmp.Or(t.cfg.QueueBytes, t.cfg.Memory[memory.Links].Divide(len(peers))))
-	next := maps.Clone(*t.peers.Load())
-	for id, p := range next {
-		if w, ok := wanted[id]; !ok || w.Joined != p.joined {
+	former, next := *t.peers.Load(), make(map[uint64]*peer, len(wanted))
+	for id, w := range wanted {
+		if p := former[id]; p != nil && p.joined == w.Joined {
+			next[id] = p
+		} else {
+			next[id] = newPeer(t, w)
+		}
+	}
+	t.peers.Store(&next) // before any link starts, because handshakes are checked against this table
+	for id, p := range former {
+		if next[id] != p {
 			p.cancel()
-			delete(next, id)
 			delete(t.known, id)
 		}
 	}
-	for id, w := range wanted {
-		if p := next[id]; p != nil {
-			if before := p.listing.Swap(&w); before.Address != w.Address && (t.cfg.Alive == nil || !t.cfg.Alive(id)) {
-				p.redial()
+	for id, p := range next {
+		w := wanted[id]
+		if former[id] != p {
+			if t.started && t.ctx.Err() == nil {
+				t.wg.Go(p.run)
 			}
-			continue
-		}
-		next[id] = newPeer(t, w)
-		if t.started && t.ctx.Err() == nil {
-			t.wg.Go(next[id].run)
+		} else if before := p.listing.Swap(&w); before.Address != w.Address && (t.cfg.Alive == nil || !t.cfg.Alive(id)) {
+			p.redial()
 		}
 	}
-	t.peers.Store(&next)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -52,6 +53,57 @@ func testSetPeers(t *testing.T, nw *network) {
 	}
 	if err := a.SetPeers([]Peer{{NodeID: 1}}); err == nil {
 		t.Error("a node became its own peer")
+	}
+}
+
+func TestRemovalDuringHandshake(t *testing.T) { onEitherClock(t, testRemovalDuringHandshake) }
+
+func testRemovalDuringHandshake(t *testing.T, nw *network) {
+	la, lb := nw.listen(t), nw.listen(t)
+	admitting, removed := make(chan struct{}, 1), make(chan struct{})
+	a := nw.start(t, 1, nil, la, func(c *Config) {
+		c.Peers = []Peer{{NodeID: 2, Address: lb.Addr().String()}}
+		c.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("only node 2 dials") }
+		c.Admit = func(Hello) error {
+			admitting <- struct{}{}
+			<-removed
+			return nil
+		}
+	})
+	b := nw.start(t, 2, []string{a.address}, lb, nil)
+	receive(t, "handshake", admitting)
+	err := a.SetPeers(nil)
+	close(removed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the next dial", func() bool { return strings.Contains(b.log.String(), "is not in this node's cluster.nodes") })
+	if _, known := a.Known(2); known {
+		t.Error("the removed node is known again")
+	}
+}
+
+// A link that started before the table was replaced would accept the former occupant of its ID.
+func TestLinksStartWithTheNewTable(t *testing.T) { inVirtualTime(t, testLinksStartWithTheNewTable) }
+
+func testLinksStartWithTheNewTable(t *testing.T, nw *network) {
+	var a *node
+	a = nw.start(t, 1, nil, nw.listen(t), func(c *Config) {
+		c.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("nobody listens") }
+		c.Alive = func(uint64) bool { // called for a changed address, while links are being started
+			if p := a.peer(3); p == nil || p.joined != 9 {
+				t.Error("links are started before the new table is in use")
+			}
+			return true
+		}
+	})
+	for _, peers := range [][]Peer{
+		{{NodeID: 2, Address: "old"}, {NodeID: 3, Joined: 7}},
+		{{NodeID: 2, Address: "new"}, {NodeID: 3, Joined: 9}},
+	} {
+		if err := a.SetPeers(peers); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 

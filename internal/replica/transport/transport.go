@@ -339,6 +339,9 @@ func (t *Transport) admit(peer *Hello) error {
 func (t *Transport) remember(peer *Hello) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if p := t.peer(peer.NodeID); p == nil || p.joined != peer.Joined {
+		return &RefusedError{Reason: ReasonNode, Text: fmt.Sprintf("replica ID %d was removed during the handshake", peer.NodeID-1)}
+	}
 	before, seen := t.known[peer.NodeID]
 	if t.cfg.Admit == nil && seen && before.Directory == peer.Directory && peer.StartCount < before.StartCount {
 		return &RefusedError{Reason: ReasonIdentity, Text: fmt.Sprintf(
