@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -30,6 +31,7 @@ type surveyed struct {
 	lastTerm uint64
 	keys     []record.KeyID
 	damage   error
+	detour   int // 0 if intact objects lead from it to the recorded end of the uploads, else 1
 }
 
 // Survey finds the objects of a partition whose manifest is lost, in the newest generation and epoch that is not below a floor.
@@ -115,11 +117,27 @@ func fetchFooter(ctx context.Context, source Source, name Name, size int64) (*Fo
 	return f, err
 }
 
-// joinRuns chains objects that end after the log start. Of two with one base, the later primary's wins, and a placeholder loses.
-func joinRuns(found []surveyed, start, uploadedEnd uint64) (r Remains) {
+// sortByPreference orders objects by their base. Of two with one base, the one that leads to uploadedEnd comes first, because a copy of the
+// cluster may have uploaded the other, in any term. Otherwise it is the later primary's, and a placeholder comes last.
+func sortByPreference(found []surveyed, uploadedEnd uint64) {
+	slices.SortStableFunc(found, func(a, b surveyed) int { return cmp.Compare(a.name.Base, b.name.Base) })
+	newestTerm := map[uint64]uint64{uploadedEnd: math.MaxUint64} // by offset: of the objects that start there and lead to uploadedEnd
+	for i, s := range slices.Backward(found) {
+		if term, ok := newestTerm[s.name.Next]; ok && s.damage == nil && s.lastTerm <= term {
+			newestTerm[s.name.Base] = max(newestTerm[s.name.Base], s.lastTerm)
+		} else {
+			found[i].detour = 1
+		}
+	}
 	slices.SortStableFunc(found, func(a, b surveyed) int {
-		return cmp.Or(cmp.Compare(a.name.Base, b.name.Base), cmp.Compare(b.lastTerm, a.lastTerm), cmp.Compare(a.object.Flags, b.object.Flags))
+		return cmp.Or(cmp.Compare(a.name.Base, b.name.Base), cmp.Compare(a.detour, b.detour),
+			cmp.Compare(b.lastTerm, a.lastTerm), cmp.Compare(a.object.Flags, b.object.Flags))
 	})
+}
+
+// joinRuns chains objects that end after the log start.
+func joinRuns(found []surveyed, start, uploadedEnd uint64) (r Remains) {
+	sortByPreference(found, uploadedEnd)
 	next, cause := start, ""
 	if uploadedEnd == 0 && len(found) > 0 {
 		next = max(start, found[0].name.Base)

@@ -23,6 +23,14 @@ func putRun(t *testing.T, store *simstore.Store, generation uint64, bases ...uin
 
 func TestSurveyFindsRunsAndGaps(t *testing.T) {
 	lose := func(i int) func(*simstore.Store) { return func(s *simstore.Store) { s.Lose(s.Names("")[i]) } }
+	laterTerm := func(base uint64, count uint32) func(*simstore.Store) {
+		return func(s *simstore.Store) {
+			seg := newTestSegment(base)
+			seg.add(2, recordtest.Gap(base, 1, count))
+			u, content := seg.prepare(t, nil)
+			s.Restore("old/"+Run{Group: 5}.name(u.Object).String(), content)
+		}
+	}
 	for name, c := range map[string]struct {
 		change     func(*simstore.Store)
 		start, end uint64
@@ -37,12 +45,10 @@ func TestSurveyFindsRunsAndGaps(t *testing.T) {
 		"last is empty":        {func(s *simstore.Store) { s.Restore(s.Names("")[3], []byte{}) }, 0, 0, "run 0-30 gap 30-40 "},
 		"swapped":              {func(s *simstore.Store) { s.Restore(s.Names("")[0], s.Content(s.Names("")[1])) }, 0, 0, "run 10-40 gap 0-10 "},
 		"purged twice":         {func(s *simstore.Store) { putRun(t, s, 9, 0, 10); putRun(t, s, 10, 0) }, 15, 40, "run 0-10 "},
-		"a later primary": {func(s *simstore.Store) {
-			seg := newTestSegment(30)
-			seg.add(2, recordtest.Gap(30, 1, 12))
-			u, content := seg.prepare(t, nil)
-			s.Restore("old/"+Run{Group: 5}.name(u.Object).String(), content)
-		}, 0, 0, "run 0-42 "},
+		"a later primary":      {laterTerm(30, 12), 0, 0, "run 0-42 "},
+		"it continues the end": {laterTerm(30, 12), 0, 30, "run 0-42 "},
+		"a clone's object":     {laterTerm(10, 3), 0, 30, "run 0-40 "},
+		"of the same range":    {laterTerm(10, 10), 0, 30, "run 0-40 "},
 	} {
 		store, got := simstore.New(), ""
 		putRun(t, store, 0, 0, 10, 20, 30)
