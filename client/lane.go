@@ -49,6 +49,7 @@ type write struct {
 	lane  *lane
 	owner writeOwner
 	name  string // for errors and hooks
+	topic spelling
 	// decider is the producer that has to decide about the write when its outcome
 	// stays unknown. Nil: the lane goes on without a decision.
 	decider  *Producer
@@ -113,6 +114,7 @@ const (
 type step struct {
 	kind  stepKind
 	write *write    // with stepSend and stepCompress
+	topic spelling  // with stepLift and stepCheck
 	until time.Time // the deadline of what is to be done; zero = no limit, only with stepWait
 }
 
@@ -169,7 +171,8 @@ type effects struct {
 	released []*write
 	renew    *link // its session is gone
 	renewFor error
-	refresh  bool // what is known of the topic is stale
+	refresh  bool     // what is known of the topic is stale
+	topic    spelling // with refresh
 	refusals []wire.ErrorCode
 	refuser  *link
 	refused  *link // it did not admit a write (58)
@@ -213,9 +216,9 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 			}
 			return step{kind: stepWait, until: until}
 		case w.ambiguous && k.verify && !k.verified:
-			return step{kind: stepCheck, until: w.due}
+			return step{kind: stepCheck, topic: w.topic, until: w.due}
 		case slices.Contains(k.barred, l):
-			return step{kind: stepLift, until: w.due}
+			return step{kind: stepLift, topic: w.topic, until: w.due}
 		}
 		if w.forms != nil && !w.forms.compressTried && l.compression.offered.Load() {
 			w.forms.compressTried, k.compressing = true, w
@@ -483,7 +486,7 @@ func (k *laneCore) replied(w *write, now time.Time, fx *effects) {
 			k.reject(w, err, fx)
 			return
 		}
-		w.refreshed, fx.refresh = true, true
+		w.refreshed, fx.refresh, fx.topic = true, true, w.topic
 	default:
 		k.reject(w, err, fx)
 	}

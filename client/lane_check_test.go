@@ -16,8 +16,9 @@ func TestLanePausesAfterAFailedCheck(t *testing.T) {
 	}
 	_ = c.Close() // it has the same effect
 	now := time.Now()
-	ln := &lane{c: c, stream: wire.Name("s"), topic: wire.Name("t")}
-	if ln.check(now.Add(time.Minute), &link{}); !ln.core.pauseUntil.After(now) {
+	ln := &lane{c: c}
+	ln.check(step{topic: spelling{wire.Name("s"), wire.Name("t")}, until: now.Add(time.Minute)}, &link{})
+	if !ln.core.pauseUntil.After(now) {
 		t.Error("the lane would repeat the check without a pause")
 	}
 }

@@ -100,8 +100,9 @@ type lane struct {
 	c     *Client
 	key   laneKey
 	links links
-	// The spelling used on the wire, for asking 103.
-	stream, topic wire.Identifier
+
+	first     spelling    // of its first user
+	respelled atomic.Bool // another user has spelled the topic differently
 
 	mu      sync.Mutex
 	core    laneCore
@@ -114,7 +115,7 @@ type lane struct {
 }
 
 func newLane(c *Client, key laneKey, stream, topic wire.Identifier) *lane {
-	ln := &lane{c: c, key: key, links: sessionLinks{c.session}, stream: stream, topic: topic, wake: make(chan struct{}, 1)}
+	ln := &lane{c: c, key: key, links: sessionLinks{c.session}, first: spelling{stream, topic}, wake: make(chan struct{}, 1)}
 	ln.core.sends = key.kind == laneSend
 	ln.core.window = 1
 	if key.kind == laneSend && !key.anyPartition {
@@ -149,6 +150,8 @@ func (c *Client) lane(key laneKey, stream, topic wire.Identifier, pin bool) (*la
 		}
 		ln = newLane(c, key, stream, topic)
 		c.lanes[key] = ln
+	} else if ln.first != (spelling{stream, topic}) {
+		ln.respelled.Store(true)
 	}
 	if pin {
 		ln.mu.Lock()
@@ -269,7 +272,7 @@ func (ln *lane) apply(fx *effects) {
 		ln.doubt(fx.delta > 0)
 	}
 	if fx.refresh {
-		ln.c.topics.invalidate(ln.stream, ln.topic)
+		ln.c.topics.invalidate(fx.topic.stream, fx.topic.topic)
 		ln.links.missing(fx.refuser)
 	}
 	if fx.refused != nil {
@@ -371,9 +374,9 @@ func (ln *lane) run() {
 		case stepCompress:
 			ln.compress(next.write)
 		case stepLift:
-			ln.lift(next.until, l)
+			ln.lift(next, l)
 		case stepCheck:
-			ln.check(next.until, l)
+			ln.check(next, l)
 		case stepWait:
 			if l != nil {
 				changed = changes{l.closed}
@@ -421,8 +424,8 @@ func (ln *lane) queue(s step, l *link, place *roomWaiter) {
 
 // lift asks 103 on the barred link, which makes the server accept sends to the
 // partition again.
-func (ln *lane) lift(until time.Time, l *link) {
-	ctx, cancel := context.WithDeadline(ln.c.ctx, until)
+func (ln *lane) lift(s step, l *link) {
+	ctx, cancel := context.WithDeadline(ln.c.ctx, s.until)
 	defer cancel()
 	ctx, stop := context.WithTimeout(ctx, lookupTimeout)
 	defer stop()
@@ -432,7 +435,7 @@ func (ln *lane) lift(until time.Time, l *link) {
 		ln.links.renew(l, errBarred)
 		ok = true
 	} else {
-		req := routingQuery(ln.stream, ln.topic, ln.key.partition)
+		req := routingQuery(s.topic.stream, s.topic.topic, ln.key.partition)
 		got, err := l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)})
 		if err == nil {
 			var payload []byte
@@ -458,10 +461,10 @@ func (ln *lane) lift(until time.Time, l *link) {
 var errBarred = errors.New("send barrier cannot be lifted")
 
 // check finds out whether the lane's topic is still the one that was written to, as of the login of the link for the replay.
-func (ln *lane) check(until time.Time, l *link) {
-	ctx, cancel := context.WithDeadline(ln.c.ctx, until)
+func (ln *lane) check(s step, l *link) {
+	ctx, cancel := context.WithDeadline(ln.c.ctx, s.until)
 	defer cancel()
-	same, err := ln.c.topics.same(ctx, ln.stream, ln.topic, &ln.key, l.session)
+	same, err := ln.c.topics.same(ctx, s.topic.stream, s.topic.topic, &ln.key, l.session)
 	var fx effects
 	ln.mu.Lock()
 	if err == nil {

@@ -517,7 +517,7 @@ func (pp *producerPartition) push() {
 	req := wire.SendMessages{Stream: p.stream, Topic: p.topic, Partitioning: to, Batch: bulk}
 	b.prefix = req.AppendPrefix(b.prefix[:0])
 	b.op, b.meta, b.bulk, b.inline = wire.OpSendMessages, b.prefix, bulk, true
-	b.name, b.owner, b.messages = "SendMessages", b, b.builder.Len()
+	b.name, b.topic, b.owner, b.messages = "SendMessages", spelling{p.stream, p.topic}, b, b.builder.Len()
 	if !p.cfg.continueOnUnknown {
 		b.decider = p
 	}

@@ -182,7 +182,7 @@ func (c *Client) await(ctx context.Context, key laneKey, stream, topic wire.Iden
 		return fmt.Errorf("%s: not logged in: %w", w.name, wire.ErrUnauthenticated)
 	}
 	w.deadline, _ = ctx.Deadline()
-	w.start = time.Now()
+	w.start, w.topic = time.Now(), spelling{stream, topic}
 	if err := ln.push(w); err != nil {
 		return err
 	}

@@ -26,6 +26,9 @@ type routeKey struct {
 	partition     uint32
 }
 
+// spelling is how a request refers to a topic: by names, by ids, or by one of each.
+type spelling struct{ stream, topic wire.Identifier }
+
 // routeTable is an LRU cache of routes. An evicted route serves its current users until they are idle, so that every request makes progress
 // however small the table is.
 type routeTable struct {
@@ -41,6 +44,9 @@ func (t *routeTable) get(key routeKey, stream, topic wire.Identifier) *route {
 	defer t.mu.Unlock()
 	if rt := t.m[key]; rt != nil {
 		t.ll.MoveToFront(rt.elem)
+		if rt.stream != stream || rt.topic != topic {
+			rt.respelled.Store(true)
+		}
 		return rt
 	}
 	rt := &route{r: t.r, key: key, stream: stream, topic: topic, changed: make(chan struct{})}
@@ -75,6 +81,7 @@ type route struct {
 	at            atomic.Pointer[node]
 	sure          atomic.Bool // at was confirmed
 	evicted       atomic.Bool
+	respelled     atomic.Bool // a user has spelled the topic in another way than stream and topic
 	verifying     atomic.Bool
 
 	mu      sync.Mutex
@@ -85,6 +92,14 @@ type route struct {
 	turn    uint      // of the next link to ask
 	until   time.Time // the latest deadline of the waiting requests
 	unknown time.Time // since when nothing is confirmed, for the hook
+}
+
+// asked returns the spelling for lookups. If its users differ, the topic may have been renamed, and only the ids suit all of them.
+func (rt *route) asked() (stream, topic wire.Identifier) {
+	if rt.respelled.Load() {
+		return rt.key.stream, rt.key.topic
+	}
+	return rt.stream, rt.topic
 }
 
 // update runs a transition and tells who waits when it changed the node.

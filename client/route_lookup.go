@@ -178,12 +178,13 @@ func (rt *route) ask(l *link, src source) (n *node, err error) {
 	// No request waits this long. Until then the lookup is not repeated on this link, where the server may still have it queued.
 	ctx, cancel := context.WithTimeout(rt.r.c.ctx, 2*rt.r.c.o.AttemptTimeout)
 	defer cancel()
-	var req wire.Request = routingQuery(rt.stream, rt.topic, rt.key.partition)
+	stream, topic := rt.asked()
+	var req wire.Request = routingQuery(stream, topic, rt.key.partition)
 	at := rt.at.Load()
 	forwarded := l.node == nil && at != nil && rt.r.bypasses(at)
 	if forwarded { // 103 would lift the session's send barrier, and a later send could overtake one that was refused
 		req = &wire.GetConsumerOffsetRouting{GetConsumerOffset: wire.GetConsumerOffset{
-			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: rt.stream, Topic: rt.topic, Partition: wire.SomePartition(rt.key.partition),
+			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(rt.key.partition),
 		}}
 	}
 	lookup := readOf(req)

@@ -212,8 +212,11 @@ func (x *routedLinks) target() *route {
 	rt := x.route.Load()
 	if rt == nil {
 		k := &x.ln.key
-		rt = x.r.routes.get(routeKey{k.stream, k.topic, k.created, k.partition}, x.ln.stream, x.ln.topic)
+		rt = x.r.routes.get(routeKey{k.stream, k.topic, k.created, k.partition}, x.ln.first.stream, x.ln.first.topic)
 		x.route.Store(rt)
+	}
+	if x.ln.respelled.Load() {
+		rt.respelled.Store(true)
 	}
 	return rt
 }
