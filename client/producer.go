@@ -43,11 +43,12 @@ type Producer struct {
 	former  []*producerPartition // of topics that were deleted
 
 	resolving chan struct{} // held by Resolve
+	doubts    doubts
 
 	finished chan struct{} // wakes the callback goroutine
 	doneMu   sync.Mutex
 	done     []*batch
-	unheard  error         // the first of messages without a callback
+	unheard  failures      // of messages without a callback
 	settled  chan struct{} // ends the last epoch: closed, and nothing is without outcome or callback
 	stopped  chan struct{} // the callback goroutine has ended
 	ended    chan struct{} // Close has ended
@@ -105,6 +106,7 @@ func (p *Producer) Send(ctx context.Context, m Message) (Confirmation, error) {
 		p.waiters.Put(w)
 		return conf, err
 	case <-ctx.Done():
+		p.doubts.follow(w)
 		return Confirmation{}, &OutcomeUnknownError{Operation: "SendMessages", Cause: context.Cause(ctx)}
 	}
 }
@@ -573,7 +575,7 @@ func (b *batch) settle(p *Producer) {
 			w.ch <- struct{}{}
 		} else if b.result.err != nil && b.entries[i].callback == nil {
 			p.doneMu.Lock()
-			p.unheard = cmp.Or(p.unheard, b.result.err)
+			p.unheard.add(b.result.err)
 			p.doneMu.Unlock()
 		}
 	}
@@ -645,8 +647,8 @@ func (p *Producer) callbacks() {
 }
 
 // Flush sends the buffered messages without lingering, and waits until all previously enqueued messages have completed and their callbacks
-// have returned. It returns the first error, since the last Flush, of a message that was enqueued without a callback; nil means that all
-// such messages were acknowledged. If a callback calls Flush, it blocks until ctx is done.
+// have returned. It reports the messages without a callback that have failed since the last Flush: the first of unknown outcome, and the
+// first that was not written. nil means that all such messages were acknowledged. If a callback calls Flush, it blocks until ctx is done.
 func (p *Producer) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	old := p.epoch
@@ -662,13 +664,17 @@ func (p *Producer) Flush(ctx context.Context) error {
 	return p.heard()
 }
 
-// heard returns and clears the first error that no callback has received.
+// heard returns and clears the errors that no callback has received.
 func (p *Producer) heard() error {
 	p.doneMu.Lock()
-	defer p.doneMu.Unlock()
-	err := p.unheard
-	p.unheard = nil
-	return err
+	f := p.unheard
+	p.unheard = failures{}
+	p.doneMu.Unlock()
+	if f.unknown == nil || f.unwritten == nil {
+		return cmp.Or(f.unknown, f.unwritten)
+	}
+	p.doubts.fail(f.unwritten) // the caller may look no further than ErrOutcomeUnknown
+	return fmt.Errorf("%w; other messages were not written: %w", f.unknown, f.unwritten)
 }
 
 // pushOpen closes every open batch. It waits for calls that are adding a message.

@@ -11,7 +11,8 @@ var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does no
 
 // Resolve determines the outcomes of the writes of unknown outcome that block their partitions. It retries them, and also waits for the
 // producer's other pending writes, until ctx is done or, if ctx has no deadline, for the delivery timeout. It returns nil if all of them
-// were applied, now or earlier. It does not wait for writes that are blocked by another producer's unresolved write.
+// were applied, now or earlier, and so were all other messages that Send or Flush has reported with ErrOutcomeUnknown since the last
+// Resolve or Abandon. Apart from those, it does not wait for writes that are blocked by another producer's unresolved write.
 func (p *Producer) Resolve(ctx context.Context) error {
 	if p.cfg.continueOnUnknown {
 		return errNotRemembered
@@ -27,6 +28,7 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+	pending, unwritten := p.doubts.take()
 	p.pushOpen()
 	due, _ := ctx.Deadline()
 	parts := p.all()
@@ -34,7 +36,7 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	for _, pp := range parts {
 		list = append(list, pp.lane.resolve(p, due)...)
 	}
-	var errs []error
+	errs := []error{unwritten}
 	if p.closed.Load() {
 		errs = append(errs, ErrClosed) // which may have given up what was undecided
 	}
@@ -44,6 +46,7 @@ func (p *Producer) Resolve(ctx context.Context) error {
 			break
 		}
 	}
+	errs = append(errs, p.doubts.await(ctx, pending))
 	for _, pp := range parts {
 		pp.lane.unresolve(p)
 	}
@@ -60,6 +63,7 @@ func (p *Producer) Abandon() {
 	for _, pp := range p.all() {
 		pp.lane.abandon(p)
 	}
+	_, _ = p.doubts.take() // they are given up too
 }
 
 func (ln *lane) resolve(p *Producer, due time.Time) []*waiter {

@@ -429,3 +429,43 @@ func TestResolveContinue(t *testing.T) {
 		wantLog(t, s, 0, "second")
 	})
 }
+
+// A message that is reported with ErrOutcomeUnknown may end without having been written. Its lane then forgets it.
+func TestResolveReportsWhatWasNeverWritten(t *testing.T) {
+	t.Parallel()
+	for name, doubt := range map[string]func(*fakeCluster, *Producer) error{
+		"send": func(s *fakeCluster, p *Producer) error {
+			answerSends(s, verdict{kind: refuse, code: wire.ErrTransientNotAccepted})
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			_, err := p.Send(ctx, text("lost"))
+			time.Sleep(time.Minute) // beyond the delivery timeout
+			return err
+		},
+		"flush": func(s *fakeCluster, p *Producer) error {
+			answerSends(s, verdict{kind: execAs, code: wire.ErrTransientNotCommitted})
+			for _, payload := range []string{"written", "lost"} {
+				if err := p.Enqueue(context.Background(), text(payload), nil); err != nil {
+					return err
+				}
+				time.Sleep(time.Second) // one batch each
+			}
+			return p.Flush(context.Background())
+		},
+	} {
+		bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+			c, w := s.connect(0)
+			defer s.close(c, w)
+			p := c.Producer(stream, topic)
+			if err := doubt(s, p); !errors.Is(err, ErrOutcomeUnknown) {
+				t.Fatalf("%s: got %v", name, err)
+			}
+			s.on(nil)
+			resolves(t, p, ErrNotAdmitted)
+			resolves(t, p, nil)
+			if log := s.payloads(0); slices.Contains(log, "lost") {
+				t.Errorf("%s: the log has %v", name, log)
+			}
+		})
+	}
+}
