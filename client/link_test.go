@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -354,6 +355,28 @@ func TestLinkCancelled(t *testing.T) {
 		got, err := l.roundTrip(t.Context(), ping)
 		if err != nil || string(got.body) != "fresh" {
 			t.Fatalf("%q %v", got.body, err)
+		}
+	})
+}
+
+// A link that is retired stays open until the calls in flight are answered.
+func TestReadOnARetiringLinkEndsAtItsDeadline(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := newFake(t, 1)
+		c := s.connect(t, func(o *Options) { o.MaxPending = 1 })
+		s.on(func(*fakeRequest) verdict { return verdict{kind: ignore} })
+		l, _, _ := c.session.current()
+		var calls sync.WaitGroup
+		defer calls.Wait()
+		calls.Go(func() { _, _ = c.Stats(within(t, 5*time.Second)) })
+		synctest.Wait()
+		calls.Go(func() {
+			time.Sleep(time.Second / 2)
+			l.retire(3*time.Second, errRetired)
+		})
+		start := time.Now()
+		if _, err := c.Stats(within(t, time.Second)); !errors.Is(err, context.DeadlineExceeded) || time.Since(start) > time.Second {
+			t.Errorf("got %v after %v", err, time.Since(start))
 		}
 	})
 }

@@ -73,7 +73,9 @@ func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d 
 				return readReply{}, d.failure(joinCause(context.Cause(ctx), last))
 			}
 			last = err
-			<-l.done // the next link is published after this one has settled
+			if err := waitUntil(ctx, l.done); err != nil { // the next link is published after this one has settled
+				return readReply{}, d.failure(joinCause(err, last))
+			}
 			continue
 		}
 		payload, err := got.reply.Payload(got.body)
@@ -105,7 +107,9 @@ func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d 
 			}
 			renewed = true
 			c.session.renew(l, err)
-			<-l.done
+			if err := waitUntil(ctx, l.done); err != nil {
+				return readReply{}, d.failure(joinCause(err, last))
+			}
 		default:
 			return readReply{}, d.failure(explain(req.code, req.meta, code))
 		}
