@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"sync/atomic"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -29,6 +30,25 @@ func TestErrorOfAProxyLeavesTheOutcomeUnknown(t *testing.T) {
 		s := newSpeaker(url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, server.Client().Transport)
 		if _, err := s.do(t.Context(), exchange{method: http.MethodPost, path: "/", effect: tt.effect}); !errors.Is(err, tt.want) {
 			t.Errorf("effect %d, %s: got %v, want %v", tt.effect, tt.body, err, tt.want)
+		}
+		server.Close()
+	}
+}
+
+func TestProxyWithoutBackendIsNotAnAbsentObject(t *testing.T) {
+	for failures, want := range map[int32]error{1: nil, 2: wire.ErrTransientNotAccepted} {
+		var requests atomic.Int32
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if requests.Add(1) <= failures || r.URL.Path == "/unknown" {
+				http.NotFound(w, r)
+			}
+		}))
+		s := newSpeaker(url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, server.Client().Transport)
+		if _, err := s.do(t.Context(), exchange{method: http.MethodGet, path: "/streams/s"}); !errors.Is(err, want) {
+			t.Errorf("%d failures: got %v, want %v", failures, err, want)
+		}
+		if _, err := s.do(t.Context(), exchange{method: http.MethodGet, path: "/unknown"}); !errors.Is(err, errAbsent) {
+			t.Errorf("a route that the node lacks: %v", err)
 		}
 		server.Close()
 	}

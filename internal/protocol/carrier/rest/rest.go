@@ -33,7 +33,7 @@ func DialWith(ctx context.Context, address string, transport *http.Transport) (n
 	if transport.TLSClientConfig != nil {
 		s.base.Scheme = "https"
 	}
-	if _, err := s.do(ctx, exchange{method: http.MethodGet, path: "/ping", effect: command.Read}); err != nil {
+	if _, err := s.do(ctx, ping); err != nil {
 		transport.CloseIdleConnections()
 		return nil, err
 	}
@@ -201,8 +201,28 @@ type exchange struct {
 // errAbsent says that what was asked for does not exist.
 var errAbsent = errors.New("not found")
 
-// do sends one request. Its errors are protocol codes or errAbsent; any other means that the outcome is unknown.
+// errNoRoute is a 404 without a node's error: the node lacks the route, or a proxy lacks a backend.
+var errNoRoute = errors.New("404 Not Found")
+
+var ping = exchange{method: http.MethodGet, path: "/ping", effect: command.Read}
+
+// do sends a request. Its errors are protocol codes or errAbsent; any other means that the outcome is unknown.
 func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
+	answer, err := s.send(ctx, e)
+	if !errors.Is(err, errNoRoute) {
+		return answer, err
+	}
+	if _, err := s.send(ctx, ping); err != nil {
+		return nil, fmt.Errorf("%w: no node answers at %s: %v", wire.ErrTransientNotAccepted, s.base.Host, err)
+	}
+	if answer, err = s.send(ctx, e); errors.Is(err, errNoRoute) { // the backend may have returned before the ping
+		return nil, errAbsent
+	}
+	return answer, err
+}
+
+// send is one attempt of do, and may also return errNoRoute.
+func (s *speaker) send(ctx context.Context, e exchange) ([]byte, error) {
 	body, raw := e.body.([]byte)
 	if !raw && e.body != nil {
 		var err error
@@ -246,6 +266,9 @@ func (s *speaker) do(ctx context.Context, e exchange) ([]byte, error) {
 	}
 	if e.effect != command.Read && r.StatusCode >= http.StatusInternalServerError && !fromNode(answer) {
 		return nil, wire.ErrTransientNotCommitted // a proxy may have lost the reply
+	}
+	if r.StatusCode == http.StatusNotFound && !fromNode(answer) {
+		return nil, errNoRoute
 	}
 	if refused := refusalWithReason(r.StatusCode, answer); refused != nil && e.refused != nil {
 		return nil, refused
