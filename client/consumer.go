@@ -128,7 +128,8 @@ func (c *Client) Consumer(stream, topic, name string, opts ...ConsumerOption) *C
 //
 // After a purge the consumer continues at offset 0. If the server reports no epochs (Apache Iggy, an older release, any server over HTTP),
 // the consumer detects a purge only if it has fetched a message of the partition, and then polls while the partition ends before its
-// offset.
+// offset, or after a reconnection. In the same way it detects that a power failure has removed the end of a partition, and continues at
+// the first message that was written afterwards.
 func (k *Consumer) Messages(ctx context.Context) iter.Seq2[Received, error] {
 	return func(yield func(Received, error) bool) {
 		if k.err != nil {
@@ -438,8 +439,7 @@ func (it *iteration) done(p *position, m *Received) (again, more bool) {
 	k.letGo(p)
 	k.mu.Unlock()
 	it.count++
-	if policy.kind == commitEvery && it.count >= policy.n ||
-		policy.kind == commitInterval && it.count&63 == 0 && time.Since(it.committed) >= policy.interval {
+	if policy.kind == commitEvery && it.count >= policy.n || policy.kind == commitInterval && time.Since(it.committed) >= policy.interval {
 		return false, it.commit()
 	}
 	return false, true

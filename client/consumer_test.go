@@ -1111,3 +1111,60 @@ func TestReleasedReplyIsUsedAgain(t *testing.T) {
 		t.Errorf("%d polls used %d places", polls, len(places))
 	}
 }
+
+func TestSlowHandlerCommitsAtTheInterval(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := newFake(t, 1)
+		c := s.connect(t)
+		fill(t, c, 0, 0, 20)
+		for m, err := range c.Consumer(stream, topic, "me").Messages(within(t, hangLimit)) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if m.Offset == 10 {
+				if got := storedOffset(s, 0, "me"); got < 7 {
+					t.Errorf("offset %d is committed", got)
+				}
+				break
+			}
+			time.Sleep(DefaultCommitInterval / 2)
+		}
+	})
+}
+
+// The new messages arrive while the consumer waits beyond the end, or before it has reconnected.
+func TestConsumerGoesBackAfterTheLogLostItsEnd(t *testing.T) {
+	for _, pause := range []time.Duration{0, time.Second} {
+		virtualtime.Test(t, func(t *testing.T) {
+			s := newFake(t, 1)
+			c, writer := s.connect(t), s.connect(t)
+			fill(t, c, 0, 0, 4)
+			fill(t, c, 0, 4, 4)
+			var got []string
+			var writing sync.WaitGroup
+			for m, err := range c.Consumer(stream, topic, "me", WithoutPrefetch()).Messages(within(t, hangLimit)) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				if got = append(got, string(m.Payload)); string(m.Payload) == "15" {
+					break
+				} else if len(got) == 8 {
+					time.Sleep(time.Second)
+					s.set(func() { s.parts[0].log = s.parts[0].log[:4] })
+					s.kill()
+					writing.Go(func() {
+						time.Sleep(pause)
+						fill(t, writer, 0, 10, 6)
+					})
+					if pause == 0 {
+						writing.Wait()
+					}
+				}
+			}
+			writing.Wait()
+			if want := "[0 1 2 3 4 5 6 7 10 11 12 13 14 15]"; fmt.Sprint(got) != want {
+				t.Errorf("after %v: got %v, want %s", pause, got, want)
+			}
+		})
+	}
+}

@@ -612,6 +612,12 @@ func (c *fakeConn) pollReply(req *fakeRequest, h wire.ReplyHeader) []byte {
 	switch q.Strategy.Kind {
 	case wire.StrategyOffset:
 		from = q.Strategy.Value
+	case wire.StrategyTimestamp:
+		from = uint64(len(p.log))
+		newer := func(m fakeMessage) bool { return m.batch != nil && m.batch.BaseTimestamp() >= q.Strategy.Value }
+		if i := slices.IndexFunc(p.log, newer); i >= 0 {
+			from = uint64(i)
+		}
 	case wire.StrategyLast:
 		from = uint64(max(0, len(p.log)-int(q.Count)))
 	case wire.StrategyNext:

@@ -70,6 +70,8 @@ type cursor struct {
 	early  int  // waits in a row that ended before their time, with nothing
 
 	appended uint64 // timestamp of the last message fetched; 0 = none yet
+	fetched  uint64 // offset after that message
+	session  uint64 // generation of the session in which it was last known to be there
 
 	failures int  // in a row
 	missing  bool // it was not found; the topic is reloaded before that is reported
@@ -356,7 +358,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		req.Count, req.AutoCommit = 1, false
 	}
 	p := new(Polled)
-	asked := time.Now()
+	asked, session := time.Now(), k.c.session.generation()
 	position, err := k.c.poll(ctx, &req, pollMode{waits: waited, views: k.cfg.views, aligned: true}, p)
 	if k.group != nil && (err == nil && p.PartitionID == wire.PollResync || errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned)) {
 		// It goes to another member, or the one before has not ended.
@@ -394,16 +396,17 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		p.Release()
 		return chunk{}
 	}
-	if c.beyond && info.epoch == 0 && c.appended != 0 {
-		if purged, err := f.detectPurge(ctx, c, info); err != nil {
+	if c.appended != 0 && (c.beyond || c.session != k.c.session.generation()) {
+		session = k.c.session.generation()
+		if rewritten, err := f.detectRewrite(ctx, c); err != nil {
 			p.Release()
 			return f.failed(c, err)
-		} else if purged {
+		} else if rewritten {
 			p.Release()
 			return chunk{}
 		}
 	}
-	c.beyond = beyond
+	c.beyond, c.session = beyond, session
 	if p.Count == 0 {
 		p.Release()
 		if strategy.Kind == wire.StrategyLast {
@@ -436,7 +439,8 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		return chunk{}
 	}
 	for b := range p.Batches() {
-		c.next, c.known, c.appended = max(c.next, b.LastOffset()+1), true, b.BaseTimestamp()
+		c.fetched, c.appended = b.LastOffset()+1, b.BaseTimestamp()
+		c.next, c.known = max(c.next, c.fetched), true
 	}
 	c.waits = c.next > p.CurrentOffset && k.c.awaits()
 	return chunk{pos: c.pos, life: c.life, run: c.run, polled: p}

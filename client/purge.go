@@ -24,28 +24,41 @@ func (k *Consumer) restartAfterPurge(old *position, born incarnation) {
 	p.known = k.cfg.start.Kind != wire.StrategyTimestamp // a start time may still be in the future
 }
 
-// detectPurge is for servers that report no epoch. It is called for a cursor that was found beyond the end of its partition, and reports
-// whether the partition's offsets have started again, in which case the consumer does so too.
+// detectRewrite reports whether offsets that the cursor has fetched now hold other messages, in which case the consumer goes back to the
+// first of them. That follows a power failure which removes the end of a log, and a purge on a server that reports no epochs.
 //
-// A replica that lags ends before the cursor as well. The proof of a purge is a first message that has an offset below the cursor, and is
-// newer than the last message that was fetched.
-func (f *fetcher) detectPurge(ctx context.Context, c *cursor, info *topicInfo) (bool, error) {
+// A replica that lags ends before the cursor as well. The proof is a message that is newer than the last one fetched, but not after it.
+func (f *fetcher) detectRewrite(ctx context.Context, c *cursor) (bool, error) {
 	k := f.k
 	req := wire.PollMessages{
 		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(c.pos.partition),
-		Strategy: wire.FromFirst(), Count: 1,
+		Strategy: wire.FromTimestamp(c.appended + 1), Count: 1,
 	}
 	var first Polled
 	if _, err := k.c.poll(ctx, &req, pollMode{}, &first); err != nil {
 		return false, err
 	}
 	for m := range first.Messages() {
-		if m.Offset < c.next && m.Timestamp > c.appended {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			k.restartAfterPurge(c.pos, info.incarnation(c.pos.partition))
+		if m.Offset < c.fetched && m.Timestamp > c.appended {
+			k.goBack(c.pos, m.Offset)
 			return true, nil
 		}
 	}
 	return false, nil
+}
+
+// goBack replaces a position with one that is at most at an offset, and ignores the committed one. See restartAfterPurge.
+func (k *Consumer) goBack(old *position, offset uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	current := k.positions[old.partition] == old
+	k.leave(old)
+	if !current || old.unsure {
+		return
+	}
+	if old.known {
+		offset = min(offset, old.next) // fetched messages may not have been delivered yet
+	}
+	p := k.position(old.partition)
+	p.born, p.next, p.known, p.anew, p.sought = old.born, offset, true, true, true
 }
