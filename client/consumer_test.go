@@ -1168,3 +1168,24 @@ func TestConsumerGoesBackAfterTheLogLostItsEnd(t *testing.T) {
 		})
 	}
 }
+
+func TestMemberOutlivesADeletedPartitionOfItsAssignment(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		s := newFake(t, 2)
+		s.set(func() { s.assigned, s.generation = []uint32{0, 1}, 1 })
+		s.on(func(r *fakeRequest) verdict {
+			if q := new(wire.PollMessages); r.command == wire.CodePollMessages && q.Decode(r.body) == nil && q.Partition.ID == 1 {
+				return verdict{kind: refuse, code: wire.ErrPartitionNotFound}
+			}
+			return verdict{}
+		})
+		c := s.connect(t)
+		var writing sync.WaitGroup
+		defer writing.Wait()
+		writing.Go(func() {
+			time.Sleep(time.Second)
+			fill(t, c, 0, 0, 1)
+		})
+		take(t, c.Consumer(stream, topic, "me", InGroup()), 1)
+	})
+}

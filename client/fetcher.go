@@ -472,5 +472,9 @@ func (f *fetcher) failed(c *cursor, err error) chunk {
 	}
 	c.due = time.Now().Add(backoff(c.failures, k.cfg.pollInterval, maxErrorPause))
 	c.failures++
+	if k.group != nil && errors.Is(err, wire.ErrPartitionNotFound) { // it was deleted, and the next assignment will lack it
+		k.group.look()
+		return chunk{}
+	}
 	return chunk{err: fmt.Errorf("partition %d of topic %v of stream %v: %w", c.pos.partition, k.topic, k.stream, err)}
 }
