@@ -107,7 +107,7 @@ func (g *Group) handleCopyReport(m side.Message) {
 			g.planTransfer(to, make(chan error, 1)) // if this fails, the next report retries it
 		}
 	} else if m.Index > 0 {
-		g.sender.SetBytesLeft(m.From, int64(m.Index))
+		g.sender.SetBytesLeft(m.From, m.Nonce, int64(m.Index))
 	}
 	g.sender.Track(m.From)
 }

@@ -176,7 +176,7 @@ func extendDeadline(ctx context.Context, conn net.Conn) error {
 	return ctx.Err() // checked last, because interruptOnDone sets a deadline too
 }
 
-// openFile opens the requested checkpoint or segment. Segments stay pinned until done is called.
+// openFile opens the requested checkpoint or segment. An open file outlives its deletion, so retention need not wait for it.
 func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err error) {
 	log := s.cfg.Log(q.group)
 	if log == nil {
@@ -189,24 +189,22 @@ func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err erro
 		}
 		return nil, nil, errNotFound
 	}
-	unpin := log.Pin() // before the segments are listed, or one could be deleted in between
+	defer log.Pin()() // before the segments are listed, or one could be deleted in between
 	for _, seg := range log.Segments() {
 		if seg.FirstIndex != q.index || seg.Generation != q.generation {
 			continue
 		}
 		f, err := s.cfg.FS.OpenFile(seg.File, os.O_RDONLY)
 		if err != nil {
-			unpin()
 			return nil, nil, err
 		}
 		// Only the size is checked here. The receiver verifies the content against its manifest.
 		if size, err := f.Size(); err == nil && size >= q.to {
-			return f, func() { _ = f.Close(); unpin() }, nil
+			return f, func() { _ = f.Close() }, nil
 		}
 		_ = f.Close()
 		break
 	}
-	unpin()
 	return nil, nil, errNotFound
 }
 

@@ -142,3 +142,14 @@ func ManifestOf(snap *raftpb.Snapshot, id group.ID) (*Manifest, error) {
 	}
 	return m, err
 }
+
+// fetching returns the first entry of the segment that a download fetches or verifies when it has some bytes left.
+func (m *Manifest) fetching(left int64) (first uint64) {
+	later := m.segmentBytes()
+	for _, p := range m.Pieces {
+		if first, later = p.First, later-p.Length; later <= left {
+			break
+		}
+	}
+	return first
+}

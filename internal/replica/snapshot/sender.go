@@ -31,7 +31,7 @@ type Leader interface {
 
 // Log is the part of a segment.Log that a Sender uses.
 type Log interface {
-	Pin() (unpin func())
+	PinFrom(index uint64) (unpin func())
 	SnapshotFiles(index uint64) ([]segment.SnapshotFile, error)
 }
 
@@ -44,16 +44,18 @@ type Sender struct {
 	// After a snapshot raft sends a follower nothing until it learns the outcome, so each follower here must acknowledge or be failed.
 	lastHeard     map[uint64]time.Duration
 	bytesLeft     map[uint64]int64  // as reported by learners; counts while they are in lastHeard
+	fetched       map[uint64]uint64 // by learner: it has the segments of the offer before this entry
 	stalled       map[uint64]uint64 // match index by follower, as of stalledAt
 	stalledAt     time.Duration
 	failedSegment uint64 // first index of the last segment that a follower could not fetch
 }
 
-// Offer is a snapshot that followers may download. It holds a slot and pins the log.
+// Offer is a snapshot that followers may download. It holds a slot, and pins the segments that they have yet to fetch.
 type Offer struct {
 	log           Log
 	move          bool // it was made for a learner
 	unpin         func()
+	pinned        uint64 // the first entry that is pinned; 0 = all
 	manifest      Manifest
 	checkpoint    []byte
 	snapshot      *raftpb.Snapshot
@@ -69,10 +71,13 @@ func (s *Sender) Preparing() bool { return s.preparing }
 // Active reports whether the sender holds a slot. Only Tick releases it, so the group must not sleep.
 func (s *Sender) Active() bool { return s.preparing || s.offer != nil }
 
-// Snapshot returns the offered snapshot, or nil. It withdraws an offer that the log, which starts at firstIndex, no longer continues.
+// Snapshot returns the offered snapshot, or nil. It withdraws an offer that the log, which starts at firstIndex, no longer continues,
+// or whose oldest segments may be gone.
 func (s *Sender) Snapshot(firstIndex uint64) *raftpb.Snapshot {
-	if s.offer != nil && s.offer.manifest.Index+1 >= firstIndex {
-		return s.offer.snapshot
+	if o := s.offer; o != nil && o.manifest.Index+1 >= firstIndex && (o.pinned == 0 || o.manifest.Pieces[0].First >= firstIndex) {
+		s.fetched = nil // the follower that gets it may start again
+		o.pinFrom(0)
+		return o.snapshot
 	}
 	s.Withdraw()
 	return nil
@@ -86,7 +91,7 @@ func (s *Sender) Prepare(log Log, move bool) *Offer {
 	}
 	s.preparing = true
 	// Pin before the checkpoint is read, or its segments could be deleted in between.
-	return &Offer{log: log, move: move, unpin: log.Pin(), manifest: Manifest{Group: s.group}}
+	return &Offer{log: log, move: move, unpin: log.PinFrom(0), manifest: Manifest{Group: s.group}}
 }
 
 // Load reads the newest checkpoint. It must run on the goroutine that writes the group's checkpoints.
@@ -125,7 +130,7 @@ func (s *Sender) Publish(o *Offer, err error) error {
 // Withdraw ends the offer, if there is one.
 func (s *Sender) Withdraw() {
 	if o := s.offer; o != nil {
-		s.offer = nil
+		s.offer, s.fetched = nil, nil
 		s.service.offers.Delete(s.group)
 		o.unpin()
 		s.service.offerSlots.release(o.move)
@@ -140,12 +145,40 @@ func (s *Sender) Track(follower uint64) {
 	s.lastHeard[follower] = s.service.cfg.Clock.Mono()
 }
 
-// SetBytesLeft records what a follower has reported of its download.
-func (s *Sender) SetBytesLeft(follower uint64, n int64) {
+// SetBytesLeft records what a follower has reported of its download of the snapshot at an index.
+func (s *Sender) SetBytesLeft(follower, index uint64, n int64) {
 	if s.bytesLeft == nil {
 		s.bytesLeft = map[uint64]int64{}
 	}
 	s.bytesLeft[follower] = n
+	if s.offer == nil || s.offer.manifest.Index != index {
+		return
+	}
+	if s.fetched == nil {
+		s.fetched = map[uint64]uint64{}
+	}
+	s.fetched[follower] = s.offer.manifest.fetching(n)
+}
+
+// releaseFetched lets retention delete the segments that every download has passed. A full disk does not wait for the downloads: one that
+// misses a segment continues under a new offer.
+func (s *Sender) releaseFetched() {
+	m := &s.offer.manifest
+	needed := m.fetching(0)
+	if space := s.service.cfg.Space; space == nil || !space.Full() {
+		for id := range s.lastHeard {
+			needed = min(needed, s.fetched[id])
+		}
+	}
+	s.offer.pinFrom(needed)
+}
+
+func (o *Offer) pinFrom(index uint64) {
+	if index != o.pinned {
+		previous := o.unpin
+		o.unpin, o.pinned = o.log.PinFrom(index), index
+		previous()
+	}
 }
 
 // BytesLeft returns the sum of what the running downloads have reported.
@@ -207,6 +240,7 @@ func (s *Sender) Tick(leader Leader) {
 	case s.offer == nil:
 	case len(s.lastHeard) > 0:
 		s.offer.used = now
+		s.releaseFetched()
 	case silent: // its disk may be full, and retries of this offer would keep both logs from shrinking
 		s.Withdraw()
 	case expired || now-s.offer.used >= timeout: // it lingers, because a follower whose download failed asks again at once

@@ -25,14 +25,21 @@ type fakeLeader struct {
 	now                    time.Duration
 	follower               tracker.Progress
 	pins, failures, probes int
+	pinned                 uint64 // by the newest pin
 }
 
 func (l *fakeLeader) Mono() time.Duration { return l.now }
 
-func (l *fakeLeader) Pin() func() { l.pins++; return func() { l.pins-- } }
+func (l *fakeLeader) PinFrom(index uint64) func() {
+	l.pins, l.pinned = l.pins+1, index
+	return func() { l.pins-- }
+}
 
 func (l *fakeLeader) SnapshotFiles(index uint64) ([]segment.SnapshotFile, error) {
-	return []segment.SnapshotFile{{First: 1, Last: index, Length: record.SegmentHeaderSize}}, nil
+	const size = record.SegmentHeaderSize
+	return []segment.SnapshotFile{
+		{First: 1, Last: 3, Length: size}, {First: 4, Last: 6, Length: size}, {First: 7, Last: index, Length: size},
+	}, nil
 }
 
 func (l *fakeLeader) WithProgress(visit func(uint64, raft.ProgressType, tracker.Progress)) {
@@ -75,6 +82,31 @@ func TestOfferEndsWhenTheLogIsTrimmed(t *testing.T) {
 	}
 	if s.Snapshot(12) != nil || s.Active() || l.pins != 0 || service.Offers() != 0 {
 		t.Errorf("active %t, %d pins, %d offers", s.Active(), l.pins, service.Offers())
+	}
+}
+
+func TestOfferReleasesFetchedSegments(t *testing.T) {
+	service, l := newService()
+	s := publish(t, service, l)
+	l.follower.State = tracker.StateSnapshot
+	s.Track(2)
+	const size = record.SegmentHeaderSize
+	for _, step := range []struct {
+		snapshot uint64
+		left     int64
+		want     uint64
+	}{{9, 1, 0}, {10, 2 * size, 1}, {10, 2*size - 1, 4}, {10, 1, 7}} {
+		s.SetBytesLeft(2, step.snapshot, step.left)
+		if s.Tick(l); l.pinned != step.want || l.pins != 1 {
+			t.Errorf("%+v: %d pins, the newest from %d", step, l.pins, l.pinned)
+		}
+	}
+	if s.Snapshot(1) == nil || l.pinned != 0 {
+		t.Errorf("a complete offer is not pinned again for the next follower: %d", l.pinned)
+	}
+	s.SetBytesLeft(2, 10, 1)
+	if s.Tick(l); s.Snapshot(4) != nil || l.pins != 0 {
+		t.Errorf("an offer that lacks a segment is still made, or has %d pins", l.pins)
 	}
 }
 

@@ -215,10 +215,13 @@ func (r *Removal) remove() error {
 
 // Pin keeps all present segments from being deleted until the result is
 // called.
-func (l *Log) Pin() (unpin func()) {
+func (l *Log) Pin() (unpin func()) { return l.PinFrom(0) }
+
+// PinFrom is Pin for the segment that has an entry, and those after it.
+func (l *Log) PinFrom(index uint64) (unpin func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p := &pin{l.segs[0].firstIndex()}
+	p := &pin{index}
 	if l.pins == nil {
 		l.pins = map[*pin]struct{}{}
 	}
