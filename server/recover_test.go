@@ -252,6 +252,36 @@ func TestRecoverFromObjects(t *testing.T) {
 	})
 }
 
+func TestRecoverTakesHolesFromObjects(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.start(1, standalone)
+		a.configure("remote.storage.enable=true")
+		a.write(4)
+		a.awaitTiers(0, 0, 4, "")
+		a.stop(1)
+		a.must(a.disks[1].Remove(a.glob(1, segmentPattern)[1]))
+		a.start(1, standalone)
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4)
+		a.expectOffsets(1, 0, 0, 1, 2, 3, 4)
+	})
+}
+
+// The stopped node has the message that is corrupt on the other.
+func TestRecoveryWithALossWaitsForAnUnreachableCopy(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(2)
+		a.stop(3)
+		a.flipBits(2, a.glob(2, segmentPattern)[0], 5000, 1)
+		a.awaitFailureDetection()
+		a.await("the loss of the leader", func() bool { return a.replica(2).Status().Leader == 0 })
+		_, err := a.tryRecover(client.RecoverOptions{})
+		a.wantRefusal(err, "n3 may have a better copy")
+		start(3)
+		a.expectFrom(3, 0)
+	})
+}
+
 func TestRecoverOnAStandaloneNode(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		restart := func(damage func(segments []string)) {

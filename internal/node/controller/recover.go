@@ -163,8 +163,9 @@ func (r *recovery) anyNode() uint8 {
 }
 
 func (r *recovery) warnings() (all []string) {
+	complete := r.chosen.Current && !r.chosen.damaged()
 	for _, c := range r.Copies {
-		if n := r.cat.NodeTable().Node(c.Node); c.Problem != "" && !r.chosen.Current && (c.inObjects() || n == nil || !n.Dead) {
+		if n := r.cat.NodeTable().Node(c.Node); c.Problem != "" && !complete && (c.inObjects() || n == nil || !n.Dead) {
 			all = append(all, fmt.Sprintf("%s may have a better copy (%s)", sourceName(&c), c.Problem))
 		}
 	}

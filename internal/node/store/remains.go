@@ -203,7 +203,7 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 		log.covered.Term, _, log.state.Checkpoint, err = snapshot.DecodeCheckpoint(body, 0)
 	}
 	if err == nil && i.IsPartition() {
-		log.state, err = partition.SalvageState(log.state.Checkpoint)
+		log.state, err = partition.SalvageState(log.state.Checkpoint, 0)
 	}
 	if err != nil && !errors.Is(err, segment.ErrNoCheckpoint) {
 		return log, err
@@ -214,6 +214,11 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 	}
 	if err == nil && !i.IsPartition() { // it has no messages
 		log.TailLost = !log.EndsIntact
+	}
+	if err == nil && log.state.Uploaded > 0 { // readers would take a local gap for the truth, and never ask the object
+		if log.SkipHoles(log.state.Generation, log.state.Uploaded); log.Start.Generation == log.state.Generation {
+			log.state, err = partition.SalvageState(log.state.Checkpoint, log.Start.Offset)
+		}
 	}
 	return log, err
 }
@@ -229,6 +234,7 @@ func (l *logRemains) describe(generation uint64) controller.Copy {
 		c.First = min(l.Start.Offset, c.Next)
 	}
 	holes := l.Holes()
+	c.LostEntries = l.SkippedEntries
 	if s := l.state; s.Checkpoint != nil && s.Generation == generation {
 		for _, h := range append(l.Holes(), segment.Hole{Entries: l.Start.Index + 1}) {
 			first, next := s.CompactedIn(h.Index, h.Index+h.Entries)

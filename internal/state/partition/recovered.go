@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
@@ -13,19 +14,25 @@ type SalvagedState struct {
 	Generation, Start, Next uint64
 	// History is the offset up to which objects or an image have the messages, so that segments are not needed for them.
 	History uint64
+	// Uploaded is the offset up to which objects have them.
+	Uploaded uint64
 
 	image *Image
 }
 
-// SalvageState decodes a checkpoint.
-func SalvageState(checkpoint []byte) (SalvagedState, error) {
+// SalvageState decodes a checkpoint. The objects before localStart, where the salvaged log begins, count as offloaded.
+func SalvageState(checkpoint []byte, localStart uint64) (SalvagedState, error) {
 	p := New(Config{})
 	if err := p.Restore(nil, checkpoint, 0); err != nil {
 		return SalvagedState{}, err
 	}
 	p.transactionTable() // readers skip gaps only if it exists
 	s := &p.state
-	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(s.manifest.End(), s.image.Boundary()), s.image}, nil
+	if s.manifest != nil {
+		s.manifest = cmp.Or(s.manifest.offload(localStart), s.manifest)
+	}
+	uploaded := s.manifest.End()
+	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(uploaded, s.image.Boundary()), uploaded, s.image}, nil
 }
 
 // CompactedIn returns the range of offsets whose compacted messages are in the entries from one index up to another.

@@ -17,6 +17,8 @@ type Remains struct {
 	TailLost bool
 	// EndsIntact means that the last entry is intact. TailLost is still set if no message follows a hole, which may have had the last ones.
 	EndsIntact bool
+	// SkippedEntries were in the holes that SkipHoles has left out.
+	SkippedEntries uint64
 
 	dir       Dir
 	group     uint64
@@ -59,6 +61,25 @@ func (r *Remains) Holes() (holes []Hole) {
 		}
 	}
 	return holes
+}
+
+// SkipHoles makes the remains start after their holes, as far as the messages before an offset exist elsewhere, and the checkpoint covers
+// their entries.
+func (r *Remains) SkipHoles(generation, offset uint64) {
+	lost := uint64(0)
+	for i, all := 0, r.parts; i < len(all); i++ {
+		if f := all[i].file; lost > 0 && f != nil && f.reason == "" {
+			if f.start.Generation != generation || f.start.Offset > offset || f.start.Index > r.covered.Index {
+				return
+			}
+			r.Start, r.parts, r.SkippedEntries, lost = f.start, all[i:], r.SkippedEntries+lost, 0
+		}
+		for _, s := range all[i].spans {
+			if s.hole != nil {
+				lost += s.hole.Entries
+			}
+		}
+	}
 }
 
 // NoRemains returns those of a log without files that ends at a state.
