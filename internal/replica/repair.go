@@ -141,8 +141,10 @@ func (g *Group) yieldAfterFailedRepair(file string) {
 func (r *repairer) repairFile(ctx context.Context, log *segment.Log, file string) (int, error) {
 	found, err := log.Inspect(file, ctx.Err)
 	if err != nil {
-		if ctx.Err() == nil {
+		if !interrupted(ctx, err) {
 			r.files.logger().Error("failed to inspect a corrupt segment", "file", file, "error", err)
+			r.files.host.damage.record(r.files.cfg.ID, file, nil, err)
+			err = snapshot.Local(err)
 		}
 		return 0, fmt.Errorf("inspect corrupt segment: %w", err)
 	}

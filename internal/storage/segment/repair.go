@@ -58,7 +58,7 @@ func (l *Log) awaitRepair() {
 	defer l.repairing.Unlock()
 }
 
-// Inspect reads a segment whole and returns what is corrupt of it. A segment that is not there, or of a closed log, has no corruption.
+// Inspect reads a segment whole and returns what is corrupt of it. A deleted segment, or one of a closed log, has no corruption.
 // Entries in memory are left out. stop is asked now and then and ends the work with its error. Any goroutine.
 func (l *Log) Inspect(file string, stop func() error) ([]CorruptRange, error) {
 	l.mu.RLock()
@@ -68,10 +68,14 @@ func (l *Log) Inspect(file string, stop func() error) ([]CorruptRange, error) {
 		return nil, nil
 	}
 	in := inspection{log: l, cuts: l.cuts, file: file, Anchors: record.Anchors{Start: s.start, End: l.fileEnd(s)}, stop: stop}
+	final := l.final(s)
 	l.mu.RUnlock()
 	f, err := l.fs.OpenFile(file, os.O_RDONLY)
 	if vfs.IsNotExist(err) {
-		return nil, nil
+		if !final || l.reaped(s) || l.unchanged(in.cuts) != nil {
+			return nil, nil
+		}
+		return in.wholeFile(), nil
 	}
 	if err != nil {
 		return nil, err
@@ -98,6 +102,20 @@ type inspection struct {
 	file  string
 	stop  func() error
 	found []CorruptRange
+}
+
+// final reports whether a segment is no longer written, and no truncation can reach it. l.mu is held.
+func (l *Log) final(s *seg) bool {
+	return s != l.active() && s.entries == nil && s.end.Index <= l.checkpointed
+}
+
+// wholeFile returns the result for a file that is missing.
+func (in *inspection) wholeFile() []CorruptRange {
+	before := in.Start
+	before.Pos = 0
+	in.add(before, in.End)
+	in.found[0].missing = true
+	return in.found
 }
 
 func (in *inspection) run() ([]CorruptRange, error) {

@@ -26,7 +26,7 @@ func (l *Log) Scrub(file string, pace func(bytes int) error) (ScrubResult, error
 	}
 	in := inspection{log: l, cuts: cuts, file: file, Anchors: record.Anchors{Start: s.start, Index: s.entries, End: l.writtenEnd(s)}}
 	source, indexInFile := s.source, s != l.active() && s.entries == nil
-	final := indexInFile && s.end.Index <= l.checkpointed // no truncation can reach it
+	final := l.final(s)
 	l.mu.RUnlock()
 
 	var result ScrubResult
@@ -114,11 +114,7 @@ func (l *Log) scrubIndex(s *seg, end record.State) (_ record.Index, intact bool,
 func (in *inspection) runUncached(final bool, pace func(bytes int) error) ([]CorruptRange, error) {
 	f, err := in.log.fs.OpenFile(in.file, vfs.ReadUncached)
 	if vfs.IsNotExist(err) && final {
-		before := in.Start
-		before.Pos = 0
-		in.add(before, in.End)
-		in.found[0].missing = true
-		return in.found, nil
+		return in.wholeFile(), nil
 	} else if err != nil {
 		return nil, fmt.Errorf("open segment: %w", err)
 	}

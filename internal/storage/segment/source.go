@@ -3,9 +3,11 @@ package segment
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/reader"
@@ -32,6 +34,15 @@ func (s *source) unlessGone(err error) error {
 	return err
 }
 
+// unreadable is unlessGone for opening a file. It reports a fault of the file as corruption, so that it is repaired.
+func (s *source) unreadable(err error) error {
+	faults := [...]error{fs.ErrNotExist, fs.ErrPermission, syscall.EIO, syscall.ESTALE}
+	if err != nil && slices.ContainsFunc(faults[:], func(fault error) bool { return errors.Is(err, fault) }) {
+		err = &record.CorruptionError{File: s.Name(), Reason: "the segment cannot be opened", Err: err}
+	}
+	return s.unlessGone(err)
+}
+
 func (s *source) Name() string { return s.seg.path + logSuffix }
 
 func (s *source) Index(_ context.Context, rebuild bool) (index record.Index, err error) {
@@ -52,7 +63,7 @@ func (s *source) Index(_ context.Context, rebuild bool) (index record.Index, err
 		}
 	}
 	index, err = l.indexOf(s.seg)
-	return index, s.unlessGone(err)
+	return index, s.unreadable(err)
 }
 
 func (s *source) Open(context.Context) (reader.File, error) {
@@ -61,7 +72,7 @@ func (s *source) Open(context.Context) (reader.File, error) {
 	}
 	hd, err := s.log.o.Handles.acquire(s.log.fs, s.seg, false)
 	if err != nil {
-		return nil, s.unlessGone(err)
+		return nil, s.unreadable(err)
 	}
 	f := sourceFiles.Get().(*sourceFile)
 	f.source, f.handle = s, hd
