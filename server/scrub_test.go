@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -73,6 +74,49 @@ func TestScheduledScrubRepairsFromPeers(t *testing.T) {
 		if repaired, damaged := a.scrubNow(a.c); repaired != 4 || damaged != 0 || a.readFile(2, index)[3] != 0 {
 			t.Errorf("%d repairs and %d damaged segments, want 4 and 0, and an intact index", repaired, damaged)
 		}
+	})
+}
+
+func TestReaderRepairsAMissingSegment(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(3)
+		for _, i := range []int{2, 3} { // nothing is cached or open afterwards
+			a.stop(i)
+			start(i)
+		}
+		a.await("a leader", func() bool { return a.replica(2) != nil && a.replica(2).Status().Leader != 0 })
+		leader := int(a.replica(2).Status().Leader)
+		file := a.glob(leader, segmentPattern)[1]
+		intact := a.remember(leader, file)
+		a.must(a.disks[leader].Remove(file))
+		if a.expectFrom(leader, 0); !intact() {
+			t.Error("the segment was not restored")
+		}
+	})
+}
+
+// While it has one voter, a partition does not depend on the destination of its move.
+func TestDestinationFailsDuringTheVerification(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		for i := 1; i <= 3; i++ {
+			a.start(i, founder(i, 3), func(c *Config) { c.Cluster.MoveRate = 1 << 20 })
+		}
+		a.settle()
+		a.configure("")
+		one := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
+		a.must(a.c.UpdateTopic(t.Context(), metadata.KafkaStream, "archive", "archive", one))
+		a.awaitFactor(1)
+		a.write(8)
+		from := int(a.placed().Members[0]) + 1
+		to := 2
+		if from == 2 {
+			to = 3
+		}
+		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, fmt.Sprint("n", from), fmt.Sprint("n", to)))
+		a.await("the verification", func() bool { return a.replica(from).Mover().Status().Step.Action == membership.Verify })
+		a.kill(to)
+		a.write(1)
 	})
 }
 

@@ -14,7 +14,8 @@ import (
 
 // Before a voter is demoted, the voters that stay scrub their whole logs, and repair them while its copy still exists. The leader repeats
 // its request on every tick. A replica keeps its verdict for as long as it is asked, so one scrub serves all demotions of an assignment,
-// under any leader.
+// under any leader. If a new voter replaces the old one, the scrub precedes its promotion too: an even number of voters tolerates no more
+// failures than one fewer, and two of them may share a zone.
 
 const (
 	// verdictLife is how long a replica keeps a verdict, or works on one, without being asked.
@@ -61,15 +62,25 @@ type logCheck struct {
 	retryAt, pause time.Duration
 }
 
-// awaitIntactCopies returns the step that a leader takes in place of a demotion, or the step itself once it is safe. Replicas that are not
-// healthy are not waited for, provided that a majority of those that stay is verified.
+// awaitIntactCopies returns the step that a leader takes in place of a demotion or of the promotion before it, or the step itself once it
+// is safe. Replicas that are not healthy are not waited for, provided that a majority of those that stay is verified.
 func (m *Mover) awaitIntactCopies(step membership.Step, healthy []uint64) membership.Step {
-	g, members := m.g, m.Members()
-	enabled := g.host.cfg.VerifyCopies
-	if step.Action != membership.Demote || enabled == nil || !enabled() || slices.Contains(m.assignment.Load().Dead, step.Replica) {
+	members, dead := m.Members(), m.assignment.Load().Dead
+	var staying []uint64
+	switch enabled := m.g.host.cfg.VerifyCopies; {
+	case enabled == nil || !enabled():
+		return step
+	case step.Action == membership.Demote && !slices.Contains(dead, step.Replica):
+		staying = members.Staying(step.Replica)
+	case step.Action == membership.Promote && members.ReplacesVoter() && !slices.ContainsFunc(dead, members.IsVoter):
+		staying = members.TargetVoters()
+		copying := func(id uint64) bool { return members.IsLearner(id) && !slices.Contains(healthy, id) }
+		if i := slices.IndexFunc(staying, copying); i >= 0 {
+			return membership.Step{Action: membership.CatchUp, Replica: staying[i]}
+		}
+	default:
 		return step
 	}
-	staying := members.Staying(step.Replica)
 	needed := len(staying)/2 + 1
 	if staying = slices.DeleteFunc(staying, func(id uint64) bool { return !slices.Contains(healthy, id) }); len(staying) < needed {
 		return membership.Step{Action: membership.AwaitQuorum}

@@ -112,12 +112,21 @@ func (c *Config) demote(surplus, healthy []uint64, matches map[uint64]uint64) St
 
 // Staying returns the voters that the target keeps. If it keeps none of them, it returns all but the one that leaves next.
 func (c *Config) Staying(leaving uint64) []uint64 {
-	dropped := func(id uint64) bool { return !slices.Contains(c.target.Voters, id) }
-	if kept := slices.DeleteFunc(slices.Clone(c.state.Voters), dropped); len(kept) > 0 {
+	if kept := slices.DeleteFunc(slices.Clone(c.state.Voters), c.drops); len(kept) > 0 {
 		return kept
 	}
 	return without(c.state.Voters, leaving)
 }
+
+// ReplacesVoter reports whether the next promotion makes the number of voters even until a demotion follows.
+func (c *Config) ReplacesVoter() bool {
+	return len(c.state.Voters)%2 == 1 && slices.ContainsFunc(c.state.Voters, c.drops)
+}
+
+func (c *Config) drops(voter uint64) bool { return !slices.Contains(c.target.Voters, voter) }
+
+// TargetVoters returns a copy of the voters of the target.
+func (c *Config) TargetVoters() []uint64 { return slices.Clone(c.target.Voters) }
 
 // LowersRedundancy reports whether a quorum of the present voters may include less than a quorum of those that remain after a step.
 func (c *Config) LowersRedundancy(s Step) bool {
