@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -31,28 +28,8 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 				Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ReadStreams: true, ReadServers: true}}})
 			return err
 		})
-		web := &http.Client{Transport: &http.Transport{
-			DisableKeepAlives: true,
-			DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return f.dialer()(ctx, to) },
-		}}
-		call := func(method, path, token, body string) (status int, issued string) {
-			t.Helper()
-			q, _ := http.NewRequestWithContext(t.Context(), method, "http://"+hostOf(3)+":3000"+path, strings.NewReader(body))
-			q.Header.Set("Authorization", "Bearer "+token)
-			q.Header.Set("Content-Type", "application/json")
-			r, err := web.Do(q)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer func() { _ = r.Body.Close() }()
-			var reply struct {
-				Access struct{ Token string } `json:"access_token"`
-			}
-			_ = json.NewDecoder(r.Body).Decode(&reply)
-			return r.StatusCode, reply.Access.Token
-		}
 		const tenantLogin = `{"username": "tenant", "password": "password"}`
-		_, tenant := call("POST", "/users/login", "", tenantLogin)
+		_, tenant := f.callHTTP(3, "POST", "/users/login", "", tenantLogin)
 
 		f.stop(3)
 		old := f.disks[3].KillClone()
@@ -76,7 +53,7 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 		if metadata() == nil {
 			t.Error("a Kafka client was served")
 		}
-		_, root := call("POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
+		_, root := f.callHTTP(3, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
 		for _, c := range []struct {
 			method, path, token, body string
 			want                      int
@@ -89,14 +66,14 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 			{"GET", "/streams/s/topics/t/consumer-offsets?consumer_id=c", root, "", http.StatusServiceUnavailable},
 			{"GET", "/cluster/info", root, "", http.StatusOK},
 		} {
-			if status, _ := call(c.method, c.path, c.token, c.body); status != c.want {
+			if status, _ := f.callHTTP(3, c.method, c.path, c.token, c.body); status != c.want {
 				t.Errorf("%s %s: status %d, want %d", c.method, c.path, status, c.want)
 			}
 		}
 
 		f.cutLinks(false, 3, 1, 2)
 		f.awaitReady()
-		if status, _ := call("GET", "/streams", tenant, ""); status != http.StatusForbidden {
+		if status, _ := f.callHTTP(3, "GET", "/streams", tenant, ""); status != http.StatusForbidden {
 			t.Errorf("after catching up: status %d", status)
 		}
 		if err := metadata(); err != nil {

@@ -79,7 +79,7 @@ func (c *call) admit(pattern string) error {
 	if pattern == "" {
 		return c.authenticate()
 	}
-	if _, err := c.client.broker.AfterFirstSync(func() (broker.Identity, error) {
+	if _, err := c.client.broker.Admit(func() (broker.Identity, error) {
 		err := c.authenticate()
 		return c.who, err
 	}); err != nil {

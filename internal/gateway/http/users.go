@@ -50,7 +50,7 @@ func login(c *call) error {
 // logIn answers with a token for the user whom a password or an access token proves.
 func (c *call) logIn(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) error {
 	conn := c.client.broker
-	who, err := conn.AfterFirstSync(func() (broker.Identity, error) { return conn.Authenticate(pw, token) })
+	who, err := conn.Admit(func() (broker.Identity, error) { return conn.Authenticate(pw, token) })
 	if err != nil {
 		return signIn(err)
 	}
@@ -82,7 +82,7 @@ func refresh(c *call) error {
 		return wire.ErrInvalidAccessToken
 	}
 	conn := c.client.broker
-	if _, err := conn.AfterFirstSync(func() (broker.Identity, error) { return v.who, conn.CheckRenewable(v.who) }); err != nil {
+	if _, err := conn.Admit(func() (broker.Identity, error) { return v.who, conn.CheckRenewable(v.who) }); err != nil {
 		return err
 	}
 	return c.identity(v.who)

@@ -35,8 +35,18 @@ func (c *Conn) newAccess(bound *binding) *Access {
 	return &Access{Catalog: c.b.cfg.Metadata.Catalog(), c: c, bound: bound, user: bound.user}
 }
 
-// Access starts a request that is not in the command table. It includes [Access.CheckLogin].
+// Access starts a request that is not in the command table. It includes [Access.CheckLogin], and fails with
+// [wire.ErrTransientNotAccepted] if this node may have missed a revocation.
 func (c *Conn) Access() (*Access, error) {
+	a, err := c.activeAccess()
+	if err == nil && c.b.mayMissRevocation(a.bound.login) {
+		return nil, wire.ErrTransientNotAccepted
+	}
+	return a, err
+}
+
+// activeAccess starts a request after [Access.CheckLogin].
+func (c *Conn) activeAccess() (*Access, error) {
 	bound := c.bound.Load()
 	if bound == nil {
 		return nil, wire.ErrUnauthenticated

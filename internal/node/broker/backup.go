@@ -35,6 +35,9 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
+	if c.b.mayMissRevocation(bound.login) {
+		return wire.ErrTransientNotAccepted
+	}
 	if err := c.newAccess(bound).RequireBackup(); err != nil {
 		return err
 	}

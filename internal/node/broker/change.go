@@ -19,11 +19,13 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 		return err
 	}
 	c.quiet.reset()
-	if c.restricted() {
+	switch offset, isOffset := q.(store.OffsetRequest); {
+	case isOffset && !c.restricted():
+		return c.writeOffset(bound.withPins(c.pins), offset, number, to)
+	case c.b.mayMissRevocation(bound.login): // the entry is authorized when it is applied, but the login is not checked again
+		return wire.ErrTransientNotAccepted
+	case c.restricted():
 		return c.changeAnonymously(bound, q, to)
-	}
-	if q, ok := q.(store.OffsetRequest); ok {
-		return c.writeOffset(bound.withPins(c.pins), q, number, to)
 	}
 	return c.change(bound, q, number, stamp, to)
 }

@@ -38,7 +38,7 @@ type Freshness uint8
 const (
 	// Seen includes all changes that the connection has been told of.
 	Seen Freshness = iota
-	// Any is whatever this node has applied.
+	// Any is whatever this node has applied, even if it may have missed a revocation.
 	Any
 	// Current is the metadata leader's. It is for a change that is not authorized again where it is applied.
 	Current
@@ -160,7 +160,7 @@ func (c *Conn) admitCommand(code wire.Code) (*Command, *binding, error) {
 	switch {
 	case cmd == nil:
 		return nil, nil, wire.ErrFeatureUnavailable
-	case cmd.Catalog != Any && !c.caughtUp(c.watermark.Load()):
+	case cmd.Catalog != Any && (c.b.mayMissRevocation(bound.login) || !c.caughtUp(c.watermark.Load())):
 		return nil, nil, wire.ErrTransientNotAccepted
 	case c.b.cfg.Metadata.Catalog().CheckPins(c.pins) != nil: // a command that changes something checks them again when it does
 		return nil, nil, wire.ErrStalePin

@@ -310,6 +310,9 @@ func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metada
 		b.logoutIfRevoked(bound)
 		return from, nil, nil, err
 	}
+	if b.mayMissRevocation(current.login) {
+		return from, nil, nil, wire.ErrTransientNotAccepted
+	}
 	a := caller{c, cat, current.user}
 	if t, err = a.topic(metadata.ActionPoll, f.q.Stream, f.q.Topic); err == nil {
 		err = a.consumer(pollOperation(f.q.Consumer, f.q.AutoCommit), t, f.q.Consumer)

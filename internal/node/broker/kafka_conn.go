@@ -13,7 +13,7 @@ import (
 // be called from any goroutine.
 type KafkaConn struct {
 	c      *Conn
-	synced bool // when the login began: see [Conn.AfterFirstSync]
+	synced bool // when the login began: see afterFirstSync
 	proven bool // the login has checked a credential
 }
 

@@ -111,7 +111,7 @@ func (b *Broker) NodeFaults() (all []NodeFaults) {
 // retrying here.
 func (b *Broker) Stranded() bool { return b.cfg.Router.Stranded() }
 
-// CutOff reports whether the other nodes may have a metadata quorum without this one, which cannot reach them or whose disk hangs.
+// CutOff reports whether the other nodes may have a metadata quorum without this one, which cannot reach them or store their entries.
 func (b *Broker) CutOff() bool { return b.meta.CutOff() }
 
 // SeesQuorum reports whether this node hears from a majority of the metadata's voters. Otherwise its view of who is alive says more about

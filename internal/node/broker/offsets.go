@@ -130,7 +130,7 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 	switch {
 	case !q.Partition.Given:
 		return consumer, wire.ErrInvalidIdentifier
-	case !c.caughtUp(c.watermark.Load()):
+	case c.b.mayMissRevocation(bound.login), !c.caughtUp(c.watermark.Load()):
 		return consumer, wire.ErrTransientNotAccepted
 	}
 	member := bound.client
@@ -164,6 +164,9 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 // readOffset answers 120.
 func readOffset(ctx context.Context, a *Access, m *wire.GetConsumerOffset) (wire.Reply, error) {
 	c := a.c
+	if c.b.mayMissRevocation(a.bound.login) {
+		return nil, wire.ErrTransientNotAccepted
+	}
 	describe := metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
 	consumer, err := a.caller().resolveConsumer(a.bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
 	switch {

@@ -157,6 +157,9 @@ func (p *poll) resume(ctx context.Context) (later bool, err error) {
 // execute authorizes the poll and passes it to the router.
 func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, mayDetach bool) (later bool, err error) {
 	c, member := p.c, bound.client
+	if c.b.mayMissRevocation(bound.login) {
+		return false, wire.ErrTransientNotAccepted
+	}
 	if p.onPrimary {
 		if !c.caughtUp(c.watermark.Load()) {
 			return false, wire.ErrTransientNotAccepted

@@ -144,8 +144,11 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	return nil
 }
 
-// reauthorize repeats the checks if the catalog has changed during the wait.
+// reauthorize repeats the checks if the catalog has changed during the wait, or may have.
 func (r *Receive) reauthorize(s queue.Subscribed) error {
+	if r.access.c.b.mayMissRevocation(r.access.bound.login) {
+		return wire.ErrTransientNotAccepted
+	}
 	before := r.access.Catalog
 	if r.access.Refresh(); r.access.Catalog == before {
 		return nil

@@ -228,7 +228,7 @@ func (b *Broker) MetadataCondition() Condition {
 		return Leaderless
 	case !cat.Bootstrapped():
 		return Starting
-	case !b.recorded(cat):
+	case !b.recorded(cat), g.LeftBehind():
 		return Lagging
 	case g.Suspect():
 		return Suspect

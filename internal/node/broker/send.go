@@ -112,6 +112,9 @@ func (c *Conn) sendTarget(
 	if !allowed {
 		return part, wire.ErrUnauthorized
 	}
+	if c.b.mayMissRevocation(bound.login) {
+		return part, wire.ErrTransientNotAccepted
+	}
 	return part, wire.StatusOf(c.Routes.admit(c.Routes.expected, part, bound.client))
 }
 

@@ -28,9 +28,19 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 	return who, err
 }
 
-// AfterFirstSync runs identify once this node's users and ACLs are no older than before its restart. If the node cannot catch up, only
+// Admit is afterFirstSync for a node that is still current: it fails with [wire.ErrTransientNotAccepted] if this one may have missed a
+// revocation since.
+func (c *Conn) Admit(identify func() (Identity, error)) (Identity, error) {
+	who, err := c.afterFirstSync(identify)
+	if err == nil && c.b.mayMissRevocation(who) {
+		err = wire.ErrTransientNotAccepted
+	}
+	return who, err
+}
+
+// afterFirstSync runs identify once this node's users and ACLs are no older than before its restart. If the node cannot catch up, only
 // root passes, so that an operator can inspect a cluster without a quorum.
-func (c *Conn) AfterFirstSync(identify func() (Identity, error)) (Identity, error) {
+func (c *Conn) afterFirstSync(identify func() (Identity, error)) (Identity, error) {
 	synced := c.b.cfg.Store.AwaitFirstSync(c.ctx, followWait)
 	who, err := identify()
 	if err != nil {
@@ -149,7 +159,7 @@ func (c *Conn) ProbeHealth(pw *wire.LoginRegister, token *wire.LoginRegisterWith
 	if c.peer.Switched != nil {
 		return c.probeHealthSwitched()
 	}
-	who, err := c.AfterFirstSync(func() (Identity, error) { return c.Authenticate(pw, token) })
+	who, err := c.afterFirstSync(func() (Identity, error) { return c.Authenticate(pw, token) })
 	if err == nil {
 		err = c.AdmitUser(who)
 	}

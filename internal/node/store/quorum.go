@@ -17,9 +17,9 @@ func (r *Replica) QuorumLost() bool {
 }
 
 // CutOff reports whether a majority of the group's voters cannot be reached at all, and so may be working without this node. A node that
-// refuses connections or hangs is known not to be: it does not count. A hung disk cuts this node off too, if a majority works without it.
+// refuses connections or hangs is known not to be: it does not count. A replica that is LeftBehind is cut off too.
 func (r *Replica) CutOff() bool {
-	if r.store.Condition(r.store.cfg.Peers.Self()).Has(health.DiskHung) && r.quorumResponds() {
+	if r.LeftBehind() {
 		return true
 	}
 	peers, members, unreachable := r.store.cfg.Peers, r.raft.Mover().Members(), 0
@@ -30,6 +30,15 @@ func (r *Replica) CutOff() bool {
 	}
 	leader := r.Leadership().Leader
 	return unreachable >= members.Quorum() && (leader == 0 || leader == peers.Self() || !peers.Alive(leader))
+}
+
+// LeftBehind reports whether a majority of the group's voters works without this replica, because its disk hangs or is full. If the others
+// are full too, they commit nothing that it lacks.
+func (r *Replica) LeftBehind() bool {
+	if st := r.raft.Status(); st.DiskFull && st.Applied < st.Commit && !r.Sole() {
+		return true
+	}
+	return r.store.Condition(r.store.cfg.Peers.Self()).Has(health.DiskHung) && r.quorumResponds()
 }
 
 // quorumResponds reports whether a majority of the group's voters is connected, and has disks that keep up. It does not ask who is alive,
