@@ -31,6 +31,11 @@ func (s *Server) startDuties() {
 		if s.cfg.Cluster.Enabled { // a standalone node has done this during Start
 			recorded := s.completeStart(ctx)
 			s.duties.Run(func(ctx context.Context) { s.recordRenewals(ctx, recorded) })
+			for s.replaceDefaultPassword(ctx, s.commitAsNode) != nil {
+				if !clock.Sleep(ctx, dutyPause) {
+					return
+				}
+			}
 		}
 		s.watchRoot(ctx)
 	})

@@ -50,6 +50,36 @@ func (s *Server) resetRoot(ctx context.Context, commit committer) error {
 	return nil
 }
 
+// replaceDefaultPassword gives the root user the configured password if it has the default one, which is public. Otherwise a data
+// directory of "whippet up" would stay open although its operator has set credentials.
+func (s *Server) replaceDefaultPassword(ctx context.Context, commit committer) error {
+	password := s.cfg.Root.Password
+	if password == config.DefaultRootPassword || !credential.ValidPassword(password) {
+		return nil
+	}
+	if ctx.Err() != nil || !s.store.SyncMetadata(ctx) { // an older catalog may lack a change of the password
+		return ctx.Err()
+	}
+	defer s.hasher.releaseMemory()
+	root := s.machine.Catalog().UserByID(metadata.RootUser)
+	public, err := s.hasher.Verify(ctx, root.PasswordHash, config.DefaultRootPassword)
+	if err != nil {
+		return fmt.Errorf("check the root password: %w", err)
+	} else if !public {
+		return nil
+	}
+	hash, err := s.hasher.Hash(ctx, password)
+	if err == nil {
+		err = commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
+	}
+	if err != nil {
+		return fmt.Errorf("replace the default root password: %w", err)
+	}
+	s.log.Warn("default root password replaced by WHIPPET_ROOT_PASSWORD: review the users, ACLs and root's access tokens, "+
+		"which anyone could have created", "username", root.Name)
+	return nil
+}
+
 // rootCredentials are what was given, else a random password in a file. The file is flushed before anything depends on it; a
 // start that fails later leaves it to the next one.
 func (s *Server) rootCredentials(ctx context.Context, cluster bool) (user, hash string, err error) {
@@ -83,7 +113,8 @@ func (s *Server) filedPassword() string {
 }
 
 // watchRoot logs where the random root password is, and deletes that file once the password has been changed. It also warns if the
-// configured credentials are not the root user's. All this requires password hashes, which should not delay startup.
+// configured credentials are not the root user's, or the default password is in effect unasked. All this requires password hashes, which
+// should not delay startup.
 func (s *Server) watchRoot(ctx context.Context) {
 	changed := make(chan struct{}, 1)
 	s.machine.Subscribe(func(*metadata.Catalog) {
@@ -107,6 +138,9 @@ func (s *Server) watchRoot(ctx context.Context) {
 			"they take effect only at its creation, or with --reset-root-password")
 	}
 	if filed == "" {
+		if given.Password == "" && !given.Default && !s.differs(ctx, root, config.DefaultRootPassword) && ctx.Err() == nil {
+			s.log.Warn("the root user has the default password, which is public: set WHIPPET_ROOT_PASSWORD", "username", root.Name)
+		}
 		return
 	}
 	if !s.differs(ctx, root, filed) {

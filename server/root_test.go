@@ -167,6 +167,35 @@ func TestOtherRootCredentials(t *testing.T) {
 	}
 }
 
+func TestConfiguredRootPasswordReplacesTheDefault(t *testing.T) {
+	t.Parallel()
+	secure := func(c *Config) { c.Root.Default, c.Root.Username, c.Root.Password = false, "admin", "chosen" }
+	t.Run("standalone", func(t *testing.T) {
+		dir := t.TempDir()
+		stop(t, startIn(t, dir))
+		s, log := startWith(t, dir, nil)
+		eventually(t, func() bool { return strings.Contains(log.String(), "has the default password") })
+		stop(t, s)
+		s, _ = startWith(t, dir, secure)
+		defer stop(t, s)
+		if _, code := signIn(t, s, loginBody("iggy", "iggy")); code != wire.ErrInvalidCredentials {
+			t.Errorf("the default password: %v", code)
+		}
+		dial(t, s).login("iggy", "chosen")
+	})
+	t.Run("cluster", func(t *testing.T) {
+		inVirtualTime(t, func(t *testing.T, f *fleet) {
+			for i := 1; i <= 3; i++ {
+				f.start(i, founder(i, 3))
+			}
+			f.awaitReady()
+			f.stop(3)
+			f.start(3, founder(3, 3), secure)
+			f.await("the new password", func() bool { _, code := signIn(t, f.running[1], loginBody("iggy", "chosen")); return code == 0 })
+		})
+	})
+}
+
 func TestResetRootPassword(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -7,8 +7,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
-// Root holds what was given for the root user. It counts only for the first
-// start on an empty data directory, and with Reset.
+// Root holds what was given for the root user. It takes effect at the first start on an empty data directory, and with Reset. The password
+// also replaces [DefaultRootPassword].
 type Root struct {
 	Username string
 	Password string
@@ -25,6 +25,9 @@ const (
 )
 
 const defaultRoot = "iggy"
+
+// DefaultRootPassword is the public password of "whippet up" and --with-default-root-credentials.
+const DefaultRootPassword = "iggy"
 
 func rootFrom(env map[string]string, def bool, rep *Report) Root {
 	r := Root{Username: env["IGGY_ROOT_USERNAME"], Password: env["IGGY_ROOT_PASSWORD"], Default: def}
@@ -48,7 +51,7 @@ func (r Root) Credentials(cluster bool) (user, password string, err error) {
 			user = defaultRoot
 		}
 		if password == "" {
-			password = defaultRoot
+			password = DefaultRootPassword
 		}
 	}
 	switch {
