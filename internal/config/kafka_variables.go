@@ -162,9 +162,11 @@ func (t *translation) refuseSecurity() {
 	if p := t.given["ANONYMOUS_USER"]; p.value != "" && p.value != defaultRoot {
 		t.refuse(p, "which restricts anonymous clients, but "+securityRemedy)
 	}
-	// Anonymous clients act as the root user, whom no ACL binds.
-	open, _ := units.ParseBool(t.given["ALLOW_EVERYONE_IF_NO_ACL_FOUND"].value)
-	if p := t.given["AUTHORIZER_CLASS_NAME"]; p.value != "" && !open && !strings.Contains(t.given["SUPER_USERS"].value, "User:ANONYMOUS") {
+	// Anonymous clients act as the root user, whom no ACL binds. With allow.everyone.if.no.acl.found, Kafka still enforces those that exist.
+	exempt := slices.ContainsFunc(strings.Split(t.given["SUPER_USERS"].value, ";"), func(principal string) bool {
+		return strings.TrimSpace(principal) == "User:ANONYMOUS"
+	})
+	if p := t.given["AUTHORIZER_CLASS_NAME"]; p.value != "" && !exempt {
 		t.refuse(p, "which asks for ACLs, but "+securityRemedy)
 	}
 }

@@ -46,8 +46,7 @@ func TestTranslateKafka(t *testing.T) {
 		},
 		"unlimited hours": {"LOG_RETENTION_HOURS=-1 LOG_ROLL_HOURS=1", usual + " default_topic_configs=[retention.ms=-1 segment.ms=3600000]", ""},
 		"an open authorizer": {
-			"AUTHORIZER_CLASS_NAME=A ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", usual,
-			"KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND, KAFKA_AUTHORIZER_CLASS_NAME",
+			"AUTHORIZER_CLASS_NAME=A SUPER_USERS=User:admin;User:ANONYMOUS", usual, "KAFKA_AUTHORIZER_CLASS_NAME, KAFKA_SUPER_USERS",
 		},
 	} {
 		result := translated(c.variables)
@@ -71,6 +70,8 @@ func TestTranslateKafkaRefuses(t *testing.T) {
 		{"LISTENER_NAME_OUT_PLAIN_SASL_JAAS_CONFIG=hunter2", secure},
 		{"CLIENT_USERS=app", secure},
 		{"AUTHORIZER_CLASS_NAME=A", secure},
+		{"AUTHORIZER_CLASS_NAME=A ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", secure},
+		{"AUTHORIZER_CLASS_NAME=A SUPER_USERS=User:ANONYMOUS2", secure},
 		{"TLS_ENABLED=true", secure},
 		{"SCRAM=true", secure},
 		{"ANONYMOUS_USER=reader", secure},
