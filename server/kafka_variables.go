@@ -8,17 +8,21 @@ import (
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
-// markKafkaVariables records whether a new data directory is created with Kafka's variables. It runs under the directory's lock, before
-// the metadata exists, so a start that is interrupted leaves the decision to the next one.
+// markKafkaVariables records whether Kafka's variables have applied at every start of the data directory. After a start without them it
+// may hold data that needs a login, so the mark never returns. It runs under the directory's lock, before the metadata exists, so a first
+// start that is interrupted leaves the decision to the next one.
 func (s *Server) markKafkaVariables() error {
-	if !config.InImage(s.cfg) || s.initialised() {
+	mark, open := filepath.Join(s.cfg.Path, config.KafkaVariablesMark), config.UsesKafkaVariables(s.cfg)
+	switch {
+	case !config.InImage(s.cfg), open && s.initialised():
 		return nil
-	}
-	mark := filepath.Join(s.cfg.Path, config.KafkaVariablesMark)
-	if config.UsesKafkaVariables(s.cfg) {
+	case open:
 		return vfs.ReplaceFile(s.fs, mark, nil)
 	}
-	return s.fs.RemoveAll(mark)
+	if err := s.fs.RemoveAll(mark); err != nil {
+		return err
+	}
+	return s.fs.SyncDir(s.cfg.Path)
 }
 
 // checkTopicDefaults validates kafka.default_topic_configs, whose rules the configuration's package cannot import.

@@ -18,7 +18,7 @@ import (
 // imageKey is true in the defaults file of the container image. No other source can set it.
 const imageKey = "container_image"
 
-// KafkaVariablesMark is an empty file in a data directory that was created with Kafka's variables.
+// KafkaVariablesMark is an empty file in a data directory to which Kafka's variables have applied at every start.
 const KafkaVariablesMark = "kafka-variables"
 
 // InImage reports whether a configuration was loaded in the container image.
@@ -68,7 +68,7 @@ func (l *loader) reasonToIgnoreKafka(env map[string]string) string {
 	dir := l.text("path")
 	_, unmarked := os.Stat(filepath.Join(dir, KafkaVariablesMark))
 	if _, err := os.Stat(filepath.Join(dir, "metadata")); unmarked != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "the data directory " + dir + " was not created with them"
+		return "the data directory " + dir + " was not created with them, or has been used without them"
 	}
 	return ""
 }
