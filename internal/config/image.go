@@ -43,7 +43,7 @@ func (l *loader) applyKafkaVariables(env map[string]string) {
 		return
 	}
 	l.kafkaVariables = true
-	l.openKafka(translateKafka(given, kafkaNetwork{allInterfaces, defaultKafkaPort, hostname()}))
+	l.openKafka(translateKafka(given, kafkaNetwork{host: allInterfaces, port: defaultKafkaPort, hostname: hostname()}))
 	l.rep.note(slog.LevelWarn, "Kafka's variables apply: the Kafka listeners are open to anyone who can reach them, without a login")
 }
 

@@ -74,6 +74,8 @@ func TestUpListeners(t *testing.T) {
 		{"", UpOptions{Advertise: "localhost:1"}, "127.0.0.1:9092 localhost:1 false"},
 		{"", UpOptions{Host: "0.0.0.0"}, "0.0.0.0:9092 localhost:9092 true"},
 		{"", UpOptions{Listen: "a://127.0.0.1:1,b://:2,c://127.0.0.1:3"}, "127.0.0.1:1  true"},
+		{"", UpOptions{Host: "127.0.0.1", Listen: ":1"}, "127.0.0.1:1  false"},
+		{inImage + "KAFKA_LISTENERS=PLAINTEXT://:9092", UpOptions{Host: "127.0.0.1"}, "127.0.0.1:9092  false"},
 		{inImage, UpOptions{}, "0.0.0.0:9092 localhost:9092 true"},
 		{inImage + aBroker + "WHIPPET_KAFKA_AUTO_CREATE=false", UpOptions{}, "0.0.0.0:9092 my_kafka:9092 true"},
 		{inImage + aBroker, UpOptions{Advertise: "localhost:29092"}, "0.0.0.0:9092 localhost:29092 true"},

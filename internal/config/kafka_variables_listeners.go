@@ -20,6 +20,7 @@ const (
 type kafkaNetwork struct {
 	host, port string // of a listener that is not described; host also replaces a DNS name
 	hostname   string // advertised by a listener on all interfaces
+	anyHost    string // of a listener that names no host; empty = all interfaces
 }
 
 // endpoint is an element of the properties listeners and advertised.listeners.
@@ -78,6 +79,7 @@ func (t *translation) translateListeners(network kafkaNetwork) {
 
 // resolve returns the listen address and the advertised address of a listener. The latter is empty if it is the former.
 func (n kafkaNetwork) resolve(l endpoint, advertised []endpoint) (bound, told string) {
+	l.host = cmp.Or(l.host, n.anyHost)
 	a := l
 	if i := slices.IndexFunc(advertised, named(l.name)); i >= 0 {
 		a = advertised[i]

@@ -15,7 +15,7 @@ func translated(variables string) *translation {
 		name, value, _ := strings.Cut(variable, "=")
 		env[kafkaPrefix+name] = value
 	}
-	return translateKafka(propertiesOf(env), kafkaNetwork{"0.0.0.0", "9092", "box"})
+	return translateKafka(propertiesOf(env), kafkaNetwork{"0.0.0.0", "9092", "box", ""})
 }
 
 func TestTranslateKafka(t *testing.T) {

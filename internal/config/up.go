@@ -95,7 +95,7 @@ func (l *loader) applyUp(env map[string]string) {
 	u := l.up
 	own := map[string]any{"http.web_ui": true, "kafka.anonymous_admin": true, "kafka.anonymous_user": defaultRoot}
 	l.refuseUpConflicts(env, overlay(l.defaults, own))
-	given, network := properties{}, kafkaNetwork{cmp.Or(u.Host, "127.0.0.1"), strconv.Itoa(u.KafkaPort), "localhost"}
+	given, network := properties{}, kafkaNetwork{cmp.Or(u.Host, "127.0.0.1"), strconv.Itoa(u.KafkaPort), "localhost", u.Host}
 	if l.image {
 		given, network.host = propertiesOf(l.environment), cmp.Or(u.Host, allInterfaces)
 		if l.kafkaVariables = given.askForListener(); l.kafkaVariables {
