@@ -39,6 +39,8 @@ func (l *loader) readDotenv(file, text string, env map[string]string) {
 		}
 		if v = l.dotenvValue(name, v, n+1); v != "" {
 			env[name], l.inDotenv[name] = v, n+1
+		} else {
+			l.empty = append(l.empty, name)
 		}
 	}
 }

@@ -69,6 +69,8 @@ func (l *loader) environ() (map[string]string, error) {
 	for _, kv := range list {
 		if k, v, ok := strings.Cut(kv, "="); ok && v != "" {
 			env[k] = v
+		} else {
+			l.empty = append(l.empty, k)
 		}
 	}
 	name, must := cmp.Or(env[ours+"ENV_PATH"], env[theirs+"ENV_PATH"]), true
@@ -141,7 +143,7 @@ func (l *loader) variables(env map[string]string) {
 			continue
 		}
 		bare := strings.TrimPrefix(name, theirs)
-		if !isServiceLink(name, v) && l.refuseSecurityMistake(bare, spelled, "") {
+		if !isServiceLink(name, v) && (l.refuseRootMistake(name, env) || l.refuseSecurityMistake(bare, spelled, "")) {
 			continue
 		}
 		args := []any{"variable", spelled}

@@ -65,6 +65,17 @@ func (l *loader) reasonToIgnoreKafka(env map[string]string) string {
 			return o.Where + " is set"
 		}
 	}
+	// An operator who tries to secure the node must not get an open one because of a wrong name or a missing secret.
+	for _, name := range slices.Sorted(maps.Keys(env)) {
+		if strings.HasPrefix(name, theirs+kafkaPrefix) && !isServiceLink(name, env[name]) {
+			return l.spelled[name] + " is set"
+		}
+	}
+	for _, name := range l.empty {
+		if strings.HasPrefix(name, ours+"ROOT_") || strings.HasPrefix(name, theirs+"ROOT_") {
+			return name + " is present, although it is empty"
+		}
+	}
 	dir := l.text("path")
 	_, unmarked := os.Stat(filepath.Join(dir, KafkaVariablesMark))
 	if _, err := os.Stat(filepath.Join(dir, "metadata")); unmarked != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -187,6 +187,7 @@ type loader struct {
 
 	environment    map[string]string // all variables that are set, including those of .env
 	dotenv         string            // the name of that file
+	empty          []string          // the variables that are present without a value
 	inDotenv       map[string]int    // the line of each variable that comes from it
 	up             *UpOptions        // nil unless the command is "whippet up"
 	hasFile        bool              // a configuration file was named or found

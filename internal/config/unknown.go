@@ -100,6 +100,16 @@ func (l *loader) refuseSecurityMistake(name, shown, where string) bool {
 	return true
 }
 
+// refuseRootMistake reports a problem if an unknown variable was meant to give the root credentials. Beside a password it is harmless: an
+// entry point may have read that from the file that WHIPPET_ROOT_PASSWORD_FILE names.
+func (l *loader) refuseRootMistake(name string, env map[string]string) bool {
+	if !strings.HasPrefix(name, theirs+"ROOT_") || env["IGGY_ROOT_PASSWORD"] != "" {
+		return false
+	}
+	l.problem(&Problem{Key: l.spelled[name], Takes: unknownSecurityKey + ": use WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD"})
+	return true
+}
+
 // unknownKey reports a key of a file. nearest has the most similar known name, if there is one.
 func (l *loader) unknownKey(path, where string, nearest []string) {
 	if l.refuseSecurityMistake(path, path, where) {

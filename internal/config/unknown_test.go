@@ -17,6 +17,8 @@ func TestMistypedSecurityKeyIsRefused(t *testing.T) {
 		"websocket.tls.enable = true":                  "the closest is websocket.tls.enabled",
 		"cluster.auth = true":                          "the closest is cluster.auth.enabled",
 		"audit.enabled = true":                         "the closest is audit.file",
+		"WHIPPET_ROOT_PASSWORD_FILE=a":                 "use WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD",
+		"WHIPPET_ROOT_PASS=hunter2":                    "use WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD",
 		"WHIPPET_AUDIT_PATH=a":                         "the closest is WHIPPET_AUDIT_FILE",
 		"authorizer.class.name = 'a'":                  "ACLs are always enforced",
 		"encryption = true":                            "the closest is encryption.enabled",
