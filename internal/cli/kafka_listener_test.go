@@ -131,7 +131,9 @@ func TestKafkaListenerAnonymousRoot(t *testing.T) {
 	r.run(1, "not found", "topic describe t")
 	r.checkAudit(`"denied" "iggy" anonymous "main" "kafka" CreateUser needs.a.login`, `"admin" anonymous "main" whippet-cli DeleteTopic`)
 
-	newListenerRig(t, func(c *server.Config) { c.Kafka.AnonymousAdmin = true }).run(0, "", "user create bob secret")
+	r = newListenerRig(t, func(c *server.Config) { c.Kafka.AnonymousAdmin = true })
+	r.run(0, "", "user create bob secret")
+	r.run(1, "Unauthorized", "user token create lasting")
 }
 
 func TestKafkaListenerBehindAMappedPort(t *testing.T) {

@@ -27,7 +27,8 @@ type Identity struct {
 	Token string
 	// Login tells the logins with one access token apart: it identifies the connection or the HTTP token. Empty for a password.
 	Login string
-	// Delegated is set if the login used a certificate or an issuer's token. It cannot create access tokens, which would outlive it.
+	// Delegated is set if the login is anonymous, or used a certificate or an issuer's token. It cannot create access tokens, which would
+	// outlive it.
 	Delegated bool
 }
 

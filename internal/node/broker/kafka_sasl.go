@@ -66,7 +66,9 @@ func (k *KafkaConn) LoginAnonymous(name string) error {
 		return user != nil && user.Active
 	}, wire.ErrUnauthenticated)
 	if err == nil {
-		return k.completeLogin(mechanismAnonymous, identityOf(user, ""))
+		who := identityOf(user, "")
+		who.Delegated = true
+		return k.completeLogin(mechanismAnonymous, who)
 	}
 	if errors.Is(err, wire.ErrUnauthenticated) {
 		k.c.auth.recordLogin(mechanismAnonymous, name, "the user does not exist or is inactive")
