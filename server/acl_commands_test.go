@@ -251,6 +251,8 @@ func TestListsFollowACLs(t *testing.T) {
 		c.reset()
 		s, topic := wire.Name("s"), wire.Name("t")
 		c.root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
+		expiry := wire.Options{{Key: wire.OptMessageExpiry, Value: wire.Uint64Value(1 << 40)}}
+		c.root.must(&wire.UpdateTopic{Stream: s, Topic: topic, Name: "t", Options: expiry}, nil)
 		c.root.must(&wire.CreateTopic{Stream: s, Name: "secret", PartitionsCount: 1}, nil)
 		c.root.must(&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "secret"}, nil)
 		c.setACLs(bindingFor("topic read", acl.Allow, "*"), bindingFor("group read", acl.Allow, "*"),
@@ -276,6 +278,9 @@ func TestListsFollowACLs(t *testing.T) {
 			var details wire.TopicDetails
 			if user.must(&wire.GetTopic{Stream: s, Topic: topic}, &details); (len(details.Derived) > 0) != (user == c.mighty) {
 				t.Errorf("options %v", details.Derived)
+			}
+			if (details.MessageExpiry != wire.Never) != (user == c.mighty) {
+				t.Errorf("expiry %d", details.MessageExpiry)
 			}
 		}
 		if denied := c.node.broker.Metrics().Denied; denied != 0 {

@@ -49,6 +49,7 @@ func (a *Access) describeTopic(t *metadata.Topic, partitions bool) (wire.TopicDe
 	d, err := a.c.b.topic(t, partitions)
 	if !a.MayTopic(metadata.Action{Rule: metadata.RuleReadTopic, Operation: acl.DescribeConfigs}, t) {
 		d.Options, d.Derived = nil, nil
+		d.MessageExpiry, d.MaxTopicSize, d.Compression = wire.Never, wire.Unlimited, wire.CompressionNone
 	}
 	return d, err
 }
