@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -86,6 +87,35 @@ func TestAuditOfIggyClients(t *testing.T) {
 		`event=denied user=ann operation=READ resource=.t" result=failure reason=ACL`,
 		`event=denied user=ann operation=DELETE resource=.t"`,
 		`event=admin operation=Backup`,
+	)
+}
+
+func TestAuditOfSeeksNamesTheTopics(t *testing.T) {
+	t.Parallel()
+	file := newAuditFile(t)
+	s := start(t, file.configure)
+	root := login(t, s)
+	root.must(&wire.CreateStream{Name: "s"}, nil)
+	for _, name := range []string{"orders", "payroll"} {
+		root.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: name, PartitionsCount: 1}, nil)
+	}
+	root.must(&wire.CreateUser{Username: "ann", Password: "password"}, nil)
+	group := readACL("billing", "ann")
+	group.Type = acl.Group
+	if err := s.admin.CreateACLs(t.Context(), rootAccess(t, s), []acl.Binding{readACL("s.orders", "ann"), group}); err != nil {
+		t.Fatal(err)
+	}
+	ann := dial(t, s)
+	ann.login("ann", "password")
+	for _, topic := range []string{"s.orders", "s.payroll"} {
+		ann.do(&wire.SeekKafkaGroup{Name: "billing", To: wire.SeekEnd, Topics: []wire.KafkaPartitions{{Topic: topic}}})
+	}
+	ann.want(&wire.DeleteStream{Stream: wire.Name("s")}, wire.ErrUnauthorized)
+	stop(t, s)
+	file.want(t, []string{"UNKNOWN"},
+		`event=admin operation=SeekKafkaGroup resource=GROUP:billing details=["s.orders"] details=s.orders:0=0`,
+		`event=denied operation=READ resource=TOPIC:s.payroll`,
+		`event=denied resource=STREAM:s`,
 	)
 }
 

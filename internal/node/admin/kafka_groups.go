@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -66,10 +67,22 @@ func (s *Service) onGroupInTopic(
 	})
 }
 
-func (s *Service) recordGroupChange(a *broker.Access, q wire.Request, group, key string, value any) {
-	s.cfg.Logger.Info("Kafka group changed", "command", q.Code(), "user", a.UserName(), "group", group, key, value)
-	a.Audit(nil, 0, q.Code().String(), metadata.GroupResource(group), key, value)
+func (s *Service) recordGroupChange(a *broker.Access, q wire.Request, group string, details ...any) {
+	s.cfg.Logger.Info("Kafka group changed", append([]any{"command", q.Code(), "user", a.UserName(), "group", group}, details...)...)
+	a.Audit(nil, 0, q.Code().String(), metadata.GroupResource(group), details...)
 }
+
+// offsetDetails describes a change of a group's offsets for the logs.
+func offsetDetails(change *wire.KafkaGroupChange) []any {
+	topics := map[string]bool{}
+	for _, o := range change.Offsets {
+		topics[o.Topic] = true
+	}
+	return []any{"partitions", len(change.Offsets), "topics", slices.Sorted(maps.Keys(topics))}
+}
+
+// maxLoggedOffsets keeps the details of a seek within the audit log's limit.
+const maxLoggedOffsets = 100
 
 // TopicsWithKafkaGroups returns the topics in which Kafka groups have offsets, as pairs of stream id and topic id.
 func (s *Service) TopicsWithKafkaGroups(ctx context.Context) (map[[2]uint32]bool, error) {
@@ -163,10 +176,14 @@ func (s *Service) sumKafkaLags(ctx context.Context, groups []wire.KafkaGroupDeta
 func (s *Service) seekKafkaGroup(ctx context.Context, a *broker.Access, q *wire.SeekKafkaGroup) (wire.Reply, error) {
 	change, err := s.seek(ctx, a.Subject(), q)
 	if err != nil {
-		return nil, groupFailure(a, err, acl.Read, q.Name)
+		return nil, groupFailure(a, err, acl.Read, q.Name, slices.Concat(q.Topics, partitionsOf(q.Offsets)))
 	}
 	if !q.DryRun {
-		s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
+		var offsets []string
+		for _, o := range change.Offsets[:min(len(change.Offsets), maxLoggedOffsets)] {
+			offsets = append(offsets, fmt.Sprintf("%s:%d=%d", o.Topic, o.PartitionID, o.Offset))
+		}
+		s.recordGroupChange(a, q, q.Name, append(offsetDetails(change), "offsets", offsets)...)
 	}
 	return change, nil
 }
@@ -181,14 +198,23 @@ func (s *Service) removeKafkaGroup(ctx context.Context, a *broker.Access, q *wir
 	}
 	change := new(wire.KafkaGroupChange)
 	if err := cmp.Or(s.askCoordinator(ctx, a.Subject(), acl.Delete, q.Name, q, change), change.Err()); err != nil {
-		return nil, groupFailure(a, err, acl.Delete, q.Name)
+		return nil, groupFailure(a, err, acl.Delete, q.Name, q.Topics)
 	}
-	s.recordGroupChange(a, q, q.Name, "partitions", len(change.Offsets))
+	s.recordGroupChange(a, q, q.Name, offsetDetails(change)...)
 	return change, nil
 }
 
-// groupFailure records a denial, and adds the reason to the error of a change.
-func groupFailure(a *broker.Access, err error, op acl.Operation, group string) error {
+// groupFailure records a denial, and adds the reason to the error of a change. A coordinator reports only the status, so the checks of the
+// request's topics are repeated to find the resource.
+func groupFailure(a *broker.Access, err error, op acl.Operation, group string, topics []wire.KafkaPartitions) error {
+	if wire.StatusOf(err) == wire.ErrUnauthorized && a.May(metadata.Action{Operation: op}, metadata.GroupResource(group)) {
+		for _, named := range topics {
+			if t := a.Catalog.KafkaTopic(named.Topic); t != nil && !a.MayTopic(metadata.ActionPoll, t) {
+				_ = a.Require(metadata.ActionPoll, metadata.TopicResource(t)) // records the denial
+				return store.ExplainGroupError(err, group)
+			}
+		}
+	}
 	a.ObserveDenial(wire.StatusOf(err), op, metadata.GroupResource(group).Resource)
 	return store.ExplainGroupError(err, group)
 }

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -69,6 +70,9 @@ func (a *auditor) decision(user uint32, check metadata.Check) {
 	}
 	e := audit.Event{
 		Kind: kind, User: a.c.b.userName(user), Resource: check.Resource.String(), Result: resultOf(allowed), Reason: check.Decision.String(),
+	}
+	if check.Resource.Type == 0 { // streams are no ACL resource
+		e.Resource = "STREAM:" + cmp.Or(check.Resource.Name, "*")
 	}
 	if op := check.Action.Operation; op != 0 {
 		e.Operation = op.String()
