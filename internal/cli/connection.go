@@ -331,9 +331,10 @@ func (inv *invocation) fileServersWin(addressFlag string) bool {
 	return inv.given["command-config"] || inv.globals.Connect == "" && !inv.resolved[addressFlag]
 }
 
-// fileCredentialsWin reports whether the credentials of --command-config replace those of the base.
+// fileCredentialsWin reports whether the credentials of --command-config replace those of the base. A file that turns SASL off has none,
+// and its application must not run as the user of the base. One that is silent, such as a schema registry's, changes nothing.
 func (inv *invocation) fileCredentialsWin() bool {
-	return inv.given["command-config"] && inv.properties.namesUser() && inv.given.first(whoOptions) == ""
+	return inv.given["command-config"] && (inv.properties.namesUser() || inv.properties.withoutSASL) && inv.given.first(whoOptions) == ""
 }
 
 // listenerPrefix matches the security protocol that may precede an address in Kafka's bootstrap servers.

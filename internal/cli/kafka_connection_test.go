@@ -84,6 +84,8 @@ func TestKafkaConnectionOptions(t *testing.T) {
 		{"", "", inContext + "tcp_server_address = '127.0.0.1:8090'", "f:f@127.0.0.1:8090 tls=,ca"},
 		{"-u x -p y", "", inContext, "x:y@f:1 tls=,ca"},
 		{"", env, inContext, "env:env@env:1"},
+		{"--command-config " + savedProperties(t, "security.protocol=PLAINTEXT"), env, "", ":@env:1"},
+		{"--command-config " + savedProperties(t, "schema.registry.url=http://r"), env, "", "env:env@env:1"},
 	} {
 		o, err := optionsOf(t, "me "+strings.Replace(c.line, "FILE", file, 1), c.connect, c.context)
 		got := o.Token + o.Username + ":" + o.Password + "@" + strings.Join(o.Addresses, ",")
