@@ -86,7 +86,8 @@ func advice(node *kong.Node, err error) string {
 		return `Run "whippet cluster status" to find partitions without a leader, and "whippet tier verify" if the topic is tiered. ` +
 			`"whippet partition recover" saves what is left of a lost or corrupt partition.`
 	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
-		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a leader."
+		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a leader.\n" +
+			"If there are none, the user may be over a quota: see \"whippet quota list\", or raise --timeout."
 	}
 	return ""
 }

@@ -36,10 +36,11 @@ type messageSendCmd struct {
 	compressionFlag `embed:""`
 }
 
-// Limits of one batch of lines.
+// Limits of one batch of lines, and of the input that is read ahead. Under a quota, all of that must be sent within --timeout.
 const (
 	sendBatchMessages = 1000
 	sendBatchBytes    = 1 << 20
+	sendBufferBytes   = 2 * sendBatchBytes
 	sendLinger        = 5 * time.Millisecond
 	longestLine       = wire.MaxPayloadSize
 )
@@ -115,10 +116,7 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 	producer := conn.Producer(c.Stream.name(), c.Topic.name(), c.producerOptions(partitioner)...)
 	res := &sendResult{partitions: map[uint32]*sentRange{}}
 	sendErr := c.sendAll(inv.ctx, producer, src, res, headers)
-	// What was handed over is still sent after Ctrl-C: its lines have been read and are nowhere else.
-	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), 30*time.Second)
-	defer cancel()
-	if err := producer.Close(flushCtx); err != nil && sendErr == nil {
+	if err := inv.closeProducer(producer); err != nil && sendErr == nil {
 		sendErr = err
 	}
 	return c.report(inv, src, res, stats, sendErr)
@@ -126,13 +124,21 @@ func (c *messageSendCmd) Run(inv *invocation) error {
 
 func (c *messageSendCmd) producerOptions(partitioner client.Partitioner) []client.ProducerOption {
 	options := []client.ProducerOption{
-		client.WithPartitioner(partitioner), client.ContinueOnUnknown(),
+		client.WithPartitioner(partitioner), client.ContinueOnUnknown(), client.WithMaxBufferedBytes(sendBufferBytes),
 		client.WithLinger(sendLinger), client.WithBatchMessages(sendBatchMessages), client.WithBatchBytes(sendBatchBytes),
 	}
 	if c.StoreKey {
 		options = append(options, client.WithStoredKeys())
 	}
 	return options
+}
+
+// closeProducer sends what the producer holds, also after Ctrl-C: its lines have been read and are nowhere else. It outwaits the batches'
+// own deadlines, whose errors have the cause.
+func (inv *invocation) closeProducer(p *client.Producer) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), inv.dialed.RequestTimeout+time.Second)
+	defer cancel()
+	return p.Close(ctx)
 }
 
 // sendAll hands every message to the producer.

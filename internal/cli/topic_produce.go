@@ -3,7 +3,6 @@ package cli
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -78,10 +77,7 @@ func (c *topicProduceCmd) Run(inv *invocation) error {
 	}
 	res := &sendResult{partitions: map[uint32]*sentRange{}}
 	sendErr := send.sendAll(inv.ctx, producer, src, res, nil)
-	// What was handed over is still sent after Ctrl-C: its lines have been read and are nowhere else.
-	flushCtx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), 30*time.Second)
-	defer cancel()
-	if err := producer.Close(flushCtx); err != nil && sendErr == nil {
+	if err := inv.closeProducer(producer); err != nil && sendErr == nil {
 		sendErr = err
 	}
 	res.warning = router.warning
