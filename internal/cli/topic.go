@@ -291,7 +291,8 @@ func (inv *invocation) changes(was, is *wire.TopicDetails, configs []schema.Kafk
 	}
 	for _, o := range is.Options {
 		listed := slices.ContainsFunc(configs, func(c schema.KafkaConfig) bool { return c.Name == o.Key })
-		if old, _ := was.Options.Get(o.Key); !listed && metadata.IsSetting(o.Key) && string(old.Data) != string(o.Value.Data) {
+		textual := metadata.IsSetting(o.Key) || o.Key == metadata.OptKafkaName
+		if old, _ := was.Options.Get(o.Key); !listed && textual && string(old.Data) != string(o.Value.Data) {
 			list = append(list, fmt.Sprintf("%s is %s now", o.Key, o.Value.Data))
 		}
 	}
