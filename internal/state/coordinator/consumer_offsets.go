@@ -4,7 +4,8 @@ package coordinator
 // held since then, so that a commit does not fail because a heartbeat has overtaken it.
 //
 // It omits the offsets of partitions that the member got before they were purged, discarded or recreated. Clients commit by topic name
-// when those partitions are revoked, and the next owner would skip messages.
+// when those partitions are revoked, and the next owner would skip messages. A transaction is refused instead, and must abort: the member
+// may have read the new records by name, and the next owner would repeat their output.
 func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransaction bool) (valid []Offset, _ error) {
 	m, err := c.find(from.MemberID, from.Instance)
 	if err != nil {
@@ -35,6 +36,9 @@ func (c *consumerGroup) fenceCommit(from Membership, offsets []Offset, inTransac
 		if p.Topic.Incarnation == topic.Incarnation && (p.Topic.ID == topic.ID || !recent) {
 			valid = append(valid, o)
 		}
+	}
+	if inTransaction && len(valid) < len(offsets) {
+		return nil, stale
 	}
 	if m.IsClassic() {
 		c.touch(m)

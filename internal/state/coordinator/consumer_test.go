@@ -187,6 +187,40 @@ func TestOffsetFromBeforeAPurgeIsDropped(t *testing.T) {
 	}
 }
 
+func TestTransactionCommitsAllOffsetsOrNone(t *testing.T) {
+	for name, change := range map[string]func(*testCatalog){
+		"purged":  func(c *testCatalog) { c.purges["t"]++ },
+		"deleted": func(c *testCatalog) { delete(c.sizes, "t") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newConsumerRig(t)
+			r.catalog.sizes["u"] = 1
+			a := r.consumer("a")
+			a.Topics = []string{"t", "u"}
+			commit := func(topics ...uint32) error {
+				var offsets []Offset
+				for _, topic := range topics {
+					offsets = append(offsets, Offset{Key: Key{Partition: Partition{Stream: topic}}, Offset: 7})
+				}
+				return r.commitPending(a.Membership, 16, offsets...)
+			}
+			a.want("2: t0 t1 t2 t3 u0")
+			r.changeCatalog(change)
+			r.want(commit('t'), ErrIllegalGeneration)
+			a.want("2: u0")
+			r.want(commit('u', 't'), ErrIllegalGeneration)
+			if pending := r.leader.PendingTransactions(); len(pending) > 0 {
+				t.Errorf("offsets of %+v are pending", pending)
+			}
+			r.want(commit('u'), nil)
+			if a.adopt(); r.catalog.sizes["t"] > 0 {
+				a.want("3: t0 t1 t2 t3 u0")
+				r.want(commit('u', 't'), nil)
+			}
+		})
+	}
+}
+
 func TestPartitionHasOneOwnerAcrossTopicIDs(t *testing.T) {
 	r := newConsumerRig(t)
 	a := r.consumer("a")
