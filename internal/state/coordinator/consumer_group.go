@@ -13,6 +13,9 @@ type activeConsumer struct {
 	hasTarget bool // false until the first assignment of the term that includes the member
 	informed  bool // a reply of this term has had the current assignment
 
+	// unconfirmed has the partitions that it holds and that its latest list of owned ones lacks, as far as this term knows.
+	unconfirmed map[PartitionID]bool
+
 	subscribedAt uint64 // the version of the targets that first has its subscription; 0 = from an earlier term
 
 	expires  time.Duration

@@ -170,10 +170,6 @@ func (m *ConsumerMember) holdsAll(partitions map[PartitionID]bool) bool {
 }
 
 func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) {
-	report := ownership{epoch: h.Generation}
-	if h.Owned != nil {
-		report.owns = func(p AssignedPartition) bool { return h.Owned[p.id()] }
-	}
 	c.awaitTarget(m, func(err error) {
 		if err != nil {
 			reply(ConsumerReply{}, err)
@@ -182,7 +178,9 @@ func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat,
 		if c.isShare() {
 			c.reconcileShare(m, h.Generation)
 		} else {
-			c.reconcile(m, report)
+			before := m.ConsumerMember
+			c.reconcile(m, c.ownershipOf(m, h))
+			m.trackUnconfirmed(before, h.Owned)
 		}
 		result := ConsumerReply{Epoch: m.Epoch, Interval: c.heartbeatInterval(m)}
 		if !m.informed || h.isComplete() || h.Generation != m.Epoch {

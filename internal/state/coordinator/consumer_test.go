@@ -67,6 +67,54 @@ func TestPartitionsThatWereNeverTakenNeedNoRelease(t *testing.T) {
 	}
 }
 
+// librdkafka ignores the partitions of a topic id that it cannot resolve, so it sends no list when they are assigned or revoked.
+func TestUnresolvablePartitionsNeedNoRelease(t *testing.T) {
+	for name, c := range map[string]struct {
+		change func(*testCatalog)
+		want   string
+	}{
+		"deleted":   {func(c *testCatalog) { delete(c.sizes, "u") }, "4: t0 t1 t2 t3"},
+		"denied":    {func(c *testCatalog) { c.denied["/a u"] = true }, "4: t0 t1 t2 t3"},
+		"purged":    {func(c *testCatalog) { c.purges["u"]++ }, "4: t0 t1 t2 t3 u0"},
+		"discarded": {func(c *testCatalog) { c.discards++ }, "3:"}, // t has a new id too, and was confirmed
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, a := rigWithUnconfirmedPartition(t)
+			r.changeCatalog(c.change)
+			a.wantUnacknowledged(c.want)
+		})
+	}
+	t.Run("deleted after the revocation", func(t *testing.T) {
+		r, a := rigWithUnconfirmedPartition(t)
+		a.Pattern = new("")
+		a.wantUnacknowledged("3: t0 t1 t2 t3") // it may be about to take u0
+		r.changeCatalog(func(c *testCatalog) { delete(c.sizes, "u") })
+		a.wantUnacknowledged("4: t0 t1 t2 t3")
+	})
+	t.Run("confirmed", func(t *testing.T) {
+		r, a := rigWithUnconfirmedPartition(t)
+		a.want("3: t0 t1 t2 t3 u0")
+		a.Owned = nil
+		r.changeCatalog(func(c *testCatalog) { c.purges["u"]++ })
+		for range 2 {
+			a.wantUnacknowledged("3: t0 t1 t2 t3")
+		}
+	})
+}
+
+// rigWithUnconfirmedPartition has a member that has confirmed the partitions of t, has then been given u0, and sends no further list.
+func rigWithUnconfirmedPartition(t *testing.T) (*consumerRig, *consumer) {
+	r := newConsumerRig(t)
+	a := r.consumer("a")
+	a.Pattern = new("u")
+	a.want("2: t0 t1 t2 t3")
+	a.want("2: t0 t1 t2 t3")
+	a.Owned = nil
+	r.changeCatalog(func(c *testCatalog) { c.sizes["u"] = 1 })
+	a.wantUnacknowledged("3: t0 t1 t2 t3 u0")
+	return r, a
+}
+
 func TestMemberEpochs(t *testing.T) {
 	r := newConsumerRig(t)
 	a, _ := r.pair("")

@@ -1,17 +1,5 @@
 package coordinator
 
-import "slices"
-
-// ownership is what a request says about the partitions that its member consumes.
-type ownership struct {
-	epoch int32                        // the latest that the member has received; 0 in a join
-	owns  func(AssignedPartition) bool // nil = not reported
-}
-
-func (o ownership) hasReleased(partitions []AssignedPartition) bool {
-	return o.owns != nil && !slices.ContainsFunc(partitions, o.owns)
-}
-
 // reconcile takes a member one step towards its target:
 //
 //  1. While it has not released the partitions that were revoked, nothing changes.
