@@ -154,6 +154,15 @@ groups:
           description: |
             A memory account is exhausted, so clients are delayed or get retriable errors. Give the process more memory, or find the clients that
             produce or fetch too much at once. See docs/reference/settings.md#memory.
+      - alert: WhippetGroupMemoryLow
+        expr: whippet_memory_used_bytes{account="groups"} / whippet_memory_limit_bytes{account="groups"} > 0.4
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups, queues and transactional ids use {{ $value | humanizePercentage }} of their memory on {{ $labels.instance }}."
+          description: |
+            The memory account `groups` is 40 % full, and one user can take at most half of it. At that limit, new Kafka groups and offsets are refused.
+            Delete unused groups (`whippet group list`, `whippet group delete`), or give the process more memory. See docs/groups.md#limits.
       - alert: WhippetSlowFlushes
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_flush_duration_seconds_bucket[5m]))) > 0.5
         for: 10m

@@ -58,6 +58,25 @@ func TestCoordinatorsShareTheNodesBudget(t *testing.T) {
 	}
 }
 
+func TestIdleStateLeavesMemoryForMembers(t *testing.T) {
+	account := groupsAccount(64 << 10)
+	r := &consumerRig{newBudgetedRig(t, NewBudget(account)), &testCatalog{sizes: map[string]int32{"t": 4}}}
+	r.attachCatalog()
+	r.want(errors.Join(r.commit(outsider, offset(0, 1)), r.commitAs(alice, "classic", offset(0, 1))), nil)
+	for _, who := range []Caller{alice, bob} {
+		var err error
+		for i := 0; err == nil; i++ {
+			err = r.commitAs(who, fmt.Sprint(who.User.ID, "-abandoned-", i), offset(0, 1))
+		}
+		r.want(err, ErrOffsetsFull)
+	}
+	r.want(r.joinAs(alice, "classic", make([]byte, 1<<10)), errWaiting)
+	r.pair("")
+
+	free := int(account.Size - account.Used())
+	r.want(r.joinAs(alice, "classic", make([]byte, free/2)), ErrGroupFull) // members leave half of the rest to other users
+}
+
 func TestRebalanceTimeoutIsCapped(t *testing.T) {
 	r := newRig(t)
 	forever := func(j *Join) {

@@ -69,7 +69,7 @@ type transactionTerm struct {
 func newLeader(m *Machine, now time.Duration) *Leader {
 	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}, widening: map[string]int{}}
 	l.assignments.byOwner = map[User]*ownerQueue{}
-	l.activeSize.chargeTo(m.budget)
+	l.activeSize.chargeTo(m.budget.forMembers())
 	for id, stored := range l.state.groups {
 		if stored.memberCount() > 0 {
 			l.activate(id, stored.owner).account()

@@ -63,6 +63,9 @@ type Budget struct {
 	account      *memory.Account
 	limit        int
 	transactions *Budget // the part for transactional ids, which charges this budget in turn
+	// peer shares the limit, but counts each owner separately. One of the two is for stored state and the other for members, so that an
+	// owner's idle groups and ids cannot keep its running groups from rebalancing.
+	peer *Budget
 
 	mu   sync.Mutex
 	used usage
@@ -72,7 +75,15 @@ type Budget struct {
 func NewBudget(account *memory.Account) *Budget {
 	b := &Budget{account: account, limit: int(account.Size)}
 	b.transactions = &Budget{account: account, limit: b.limit / 2, used: usage{budget: b}}
+	b.peer = &Budget{account: account, limit: b.limit, peer: b}
 	return b
+}
+
+func (b *Budget) forMembers() *Budget {
+	if b == nil {
+		return nil
+	}
+	return b.peer
 }
 
 func (b *Budget) forTransactions() *Budget {
@@ -97,9 +108,19 @@ func (b *Budget) admits(owner User, growth int, s share) bool {
 	if b == nil {
 		return true
 	}
+	limit := b.limit - b.peer.total() // before b.mu, because the peer takes the two locks in the opposite order
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.used.admits(owner, growth, b.limit, s)
+	return b.used.admits(owner, growth, limit, s)
+}
+
+func (b *Budget) total() int {
+	if b == nil {
+		return 0
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used.total
 }
 
 // countRefusal records a refused request in the account, unless only the limit of its coordinator was in the way.
