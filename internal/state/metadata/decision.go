@@ -43,7 +43,7 @@ func (d Decision) String() string {
 	case ByPermission:
 		return "a permission of the user"
 	case ByOwnership:
-		return "the user's permissions, unless another user owns it"
+		return "the user's permissions, unless another user owns it or, for a group, it has offsets in a topic that the user may not poll"
 	}
 	return "no ACL or permission allows it"
 }
