@@ -98,6 +98,32 @@ func (u *kafkaUser) expectOffsets(group string, want ...int64) {
 	}
 }
 
+func TestNewTopicOnANodeWithDefaults(t *testing.T) {
+	t.Parallel()
+	b := launch(t)
+	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) {
+		c.HTTP.WebUI, c.Kafka.DefaultTopicConfigs = true, map[string]string{"retention.ms": "3000", "cleanup.policy": "compact"}
+	}))}
+	u.page, u.admin = b.open(t, u.node.URL()+"/ui", 1280, 900), kadm.NewClient(u.kafkaClient())
+	u.logIn(whippettest.Username, whippettest.Password)
+	u.click("New topic")
+	u.fill("Name", "orders")
+	u.fill("Retention time", "never")
+	u.choose("Cleanup policy", "Retention")
+	u.click("Create topic")
+	u.heading("orders")
+	u.expectConfig("retention.ms", "-1")
+	u.expectConfig("cleanup.policy", "delete")
+
+	u.click("Topics")
+	u.click("New topic")
+	u.fill("Name", "plain")
+	u.click("Create topic")
+	u.heading("plain")
+	u.click("Configuration")
+	u.wait(`row('cleanup.policy').innerText.includes('compact')`)
+}
+
 func (u *kafkaUser) createTopics() {
 	u.click("New topic")
 	u.fill("Name", "orders")

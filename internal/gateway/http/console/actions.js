@@ -18,8 +18,8 @@ export function newStream() {
   });
 }
 
-const retentionField = () => field({
-  name: 'message_expiry', title: 'Retention time', value: 'never', required: true, help: 'Older records are deleted. For example 12h, 7d or never.',
+const retentionField = (initial) => field({
+  name: 'message_expiry', title: 'Retention time', help: 'Older records are deleted. For example 12h, 7d or never.', ...initial,
 });
 
 const factorField = () => field({
@@ -27,10 +27,10 @@ const factorField = () => field({
   help: 'Number of nodes that hold each partition. The default is three, or all nodes if there are fewer.',
 });
 
-function cleanupField() {
+function cleanupField(...first) {
   return field({
     name: 'cleanup.policy', title: 'Cleanup policy', help: 'Compaction keeps only the newest record of each key.',
-    options: [['delete', 'Retention'], ['compact', 'Compaction'], ['compact,delete', 'Compaction and retention']],
+    options: [...first, ['delete', 'Retention'], ['compact', 'Compaction'], ['compact,delete', 'Compaction and retention']],
   });
 }
 
@@ -51,7 +51,7 @@ export function newTopic(stream) {
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
       factorField(),
-      retentionField(), cleanupField(), compressionField(),
+      retentionField({ value: 'never', required: true }), cleanupField(), compressionField(),
     ],
     async act(values) {
       const topic = await api.change('POST', `streams/${stream.id}/topics`, {
@@ -78,7 +78,7 @@ function parseConfigs(lines) {
   }));
 }
 
-// newKafkaTopic creates a topic as Kafka's CreateTopics does.
+// newKafkaTopic creates a topic as Kafka's CreateTopics does. A config that is not sent gets the node's default, which can be any value.
 export function newKafkaTopic() {
   dialog({
     title: 'New topic', action: 'Create topic',
@@ -88,7 +88,7 @@ export function newKafkaTopic() {
         name: 'partitions', title: 'Partitions', type: 'number', min: 1, placeholder: 'Default',
         help: 'Limits how many members of a consumer group can consume in parallel. You can add partitions later.',
       }),
-      factorField(), retentionField(), cleanupField(),
+      factorField(), retentionField({ placeholder: 'Default' }), cleanupField(['', 'Default']),
       field({ name: 'configs', title: 'Other configs', type: 'textarea', rows: 2, placeholder: 'retention.bytes=10GiB', help: 'One name=value per line.' }),
     ],
     async act(values) {
@@ -97,8 +97,8 @@ export function newKafkaTopic() {
       const topic = await api.change('POST', 'kafka/topics', {
         name: values.name.trim(), partitions_count: count(values.partitions), replication_factor: count(values.replication_factor),
         configs: {
-          'retention.ms': retention === 'never' ? undefined : retention,
-          'cleanup.policy': values['cleanup.policy'] === 'delete' ? undefined : values['cleanup.policy'],
+          'retention.ms': /^never$/i.test(retention) ? '-1' : retention || undefined,
+          'cleanup.policy': values['cleanup.policy'] || undefined,
           ...parseConfigs(values.configs),
         },
       });
