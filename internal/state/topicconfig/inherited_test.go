@@ -1,0 +1,43 @@
+package topicconfig
+
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+func TestTopicsFollowRaisedDefaults(t *testing.T) {
+	for name, c := range map[string]struct {
+		config         string
+		defaults       []string // at each start
+		value          string   // of the topic
+		raised, others int
+	}{
+		"first start":        {retentionMs, []string{"9"}, "5", 0, 0},
+		"raised":             {retentionMs, []string{"5", "9"}, "5", 1, 0},
+		"unlimited":          {retentionMs, []string{"5", "-1"}, "5", 1, 0},
+		"removed":            {metadata.KafkaRetentionBytes, []string{"5", ""}, "5", 1, 0},
+		"own value":          {retentionMs, []string{"5", "9"}, "7", 0, 0},
+		"set back since":     {retentionMs, []string{"5", "9", "9"}, "5", 0, 0},
+		"lowered":            {retentionMs, []string{"5", "3"}, "5", 0, 1},
+		"added":              {retentionMs, []string{"", "3"}, "-1", 0, 1},
+		"lowered and raised": {retentionMs, []string{"5", "3", "9"}, "5", 1, 0},
+		"policy":             {metadata.KafkaCleanupPolicy, []string{"", "compact"}, "delete", 0, 1},
+	} {
+		var before, history DefaultsHistory
+		var changed []Change
+		for _, value := range c.defaults {
+			before = history
+			history, changed = history.Record(map[string]string{c.config: value})
+		}
+		configs := anyCluster.Defaults()
+		for i := range configs {
+			if configs[i].Name == c.config {
+				configs[i].Value = c.value
+			}
+		}
+		if raised, others := before.Follow(configs, changed); len(raised) != c.raised || len(others) != c.others {
+			t.Errorf("%s: raised %v, others %v, after %v", name, raised, others, before)
+		}
+	}
+}
