@@ -102,10 +102,6 @@ func (l *loader) openKafka(t *translation) {
 			l.origins[key] = Origin{Source: "flag", Where: cmp.Or(source, "whippet up")}
 		}
 	}
-	if p := t.given["ZOOKEEPER_CONNECT"]; p.value != "" { // one of several brokers can have the same variables as a single one
-		l.rep.note(slog.LevelWarn, "this node is standalone, and forms no cluster with other brokers that name the same ZooKeeper",
-			"variable", p.source, "remedy", "run only one such service, or use Whippet's compose.yaml (docs/containers.md)")
-	}
 	if len(t.unused) > 0 {
 		l.rep.note(slog.LevelInfo, "Kafka variables without effect", "variables", t.unused.variables())
 	}

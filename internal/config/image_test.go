@@ -41,7 +41,7 @@ func TestWhereKafkaVariablesApply(t *testing.T) {
 		{inImage + aBroker, nil, true, `without effect" variables=KAFKA_HEAP_OPTS`},
 		{inImage + "ALLOW_PLAINTEXT_LISTENER=yes WHIPPET_LOGGING_LEVEL=warn", nil, true, "open to anyone"},
 		{inImage + aBroker, files{"metadata": "", KafkaVariablesMark: ""}, true, "open to anyone"},
-		{inImage + aBroker + "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181 KAFKA_TLS_ENABLED=false", nil, true, "forms no cluster"},
+		{inImage + aBroker + "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=1 KAFKA_TLS_ENABLED=false", nil, true, "open to anyone"},
 		{inImage + aBroker + "KAFKA_BROKER_ID=2", files{"metadata": ""}, false, "was not created with them"},
 		{inImage, files{"metadata": "", KafkaVariablesMark: ""}, false, "cannot connect"},
 		{inImage + "KAFKA_NUM_PARTITIONS=3 KAFKA_BROKERS=k:9092", nil, false, "WHIPPET_KAFKA_ADDRESS"},

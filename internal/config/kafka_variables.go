@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"math"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +19,7 @@ const (
 	kafkaPrefix    = "KAFKA_"
 	bitnamiPrefix  = "KAFKA_CFG_"
 	allowPlaintext = "ALLOW_PLAINTEXT_LISTENER" // Bitnami's request for a default listener
+	dynamicQuorum  = "CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"
 )
 
 // property is a broker property, with the variable or flag that set it. The zero value is an absent one.
@@ -177,7 +180,7 @@ func (t *translation) refuseCluster() {
 		t.refuse(t.given[name], "which implies several nodes, but Kafka's variables configure only a single one. If this is the only broker, "+
 			"remove the variable. For a cluster, use Whippet's compose.yaml (docs/containers.md)")
 	}
-	for _, name := range []string{"CONTROLLER_QUORUM_VOTERS", "CONTROLLER_QUORUM_BOOTSTRAP_SERVERS", "INITIAL_CONTROLLERS"} {
+	for _, name := range []string{"CONTROLLER_QUORUM_VOTERS", dynamicQuorum, "INITIAL_CONTROLLERS"} {
 		if len(units.SplitList(t.given[name].value)) > 1 {
 			refuse(name)
 		}
@@ -185,11 +188,16 @@ func (t *translation) refuseCluster() {
 	counts := []string{
 		"DEFAULT_REPLICATION_FACTOR", "OFFSETS_TOPIC_REPLICATION_FACTOR", "TRANSACTION_STATE_LOG_REPLICATION_FACTOR", "MIN_INSYNC_REPLICAS",
 	}
+	// With ZooKeeper or a dynamic quorum, one of several brokers looks like a single one. Their IDs differ, so only that with ID 1 starts.
+	first := cmp.Or(t.given["NODE_ID"].value, t.given["BROKER_ID"].value) == "1"
 	switch roles := len(units.SplitList(t.given["PROCESS_ROLES"].value)); {
 	case roles == 1:
 		refuse("PROCESS_ROLES")
-	case roles == 0, t.given["CONTROLLER_QUORUM_BOOTSTRAP_SERVERS"].value != "":
-		// With ZooKeeper or a dynamic quorum, a broker's number may be the only sign of the others.
+	case t.given["ZOOKEEPER_CONNECT"].value != "" && !first:
+		refuse("ZOOKEEPER_CONNECT")
+	case len(units.SplitList(t.given[dynamicQuorum].value)) == 1 && !first && !t.isOwnController():
+		refuse(dynamicQuorum)
+	case roles == 0:
 		counts = append(counts, "BROKER_ID", "NODE_ID")
 	}
 	for _, name := range counts {
@@ -197,4 +205,11 @@ func (t *translation) refuseCluster() {
 			refuse(name)
 		}
 	}
+}
+
+// isOwnController reports whether the dynamic quorum is one of the broker's own ports on loopback, which no other container can join.
+func (t *translation) isOwnController() bool {
+	host, port, _ := net.SplitHostPort(t.given[dynamicQuorum].value)
+	listens := func(listener string) bool { return strings.HasSuffix(listener, ":"+port) }
+	return Node{Host: host}.Loopback() && slices.ContainsFunc(units.SplitList(t.given["LISTENERS"].value), listens)
 }

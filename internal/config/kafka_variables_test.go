@@ -75,12 +75,17 @@ func TestTranslateKafkaRefuses(t *testing.T) {
 		{"TLS_ENABLED=true", secure},
 		{"SCRAM=true", secure},
 		{"ANONYMOUS_USER=reader", secure},
-		{"NODE_ID=3 PROCESS_ROLES=broker,controller CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093", cluster},
+		{"CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093 NODE_ID=3 PROCESS_ROLES=broker,controller", cluster},
+		{"CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093 NODE_ID=0 PROCESS_ROLES=broker,controller", cluster},
+		{"CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=localhost:9093 NODE_ID=0 LISTENERS=A://:9094,CONTROLLER://:9095", cluster},
 		{"CFG_CONTROLLER_QUORUM_VOTERS=0@a:9093,1@b:9093", cluster},
 		{"PROCESS_ROLES=broker", cluster},
 		{"PROCESS_ROLES=controller LISTENERS=CONTROLLER://:9093", cluster},
 		{"OFFSETS_TOPIC_REPLICATION_FACTOR=3", cluster},
-		{"BROKER_ID=2 ZOOKEEPER_CONNECT=z:2181", cluster},
+		{"ZOOKEEPER_CONNECT=z:2181 BROKER_ID=2", cluster},
+		{"ZOOKEEPER_CONNECT=z:2181 BROKER_ID=0", cluster},
+		{"ZOOKEEPER_CONNECT=z:2181", cluster},
+		{"BROKER_ID=2", cluster},
 		{"LISTENERS=PLAINTEXT://k", "HOST:PORT"},
 		{"LISTENERS=A://:1,A://:2", "different names"},
 		{"LISTENERS=CONTROLLER://:9093", "for clients"},
@@ -93,6 +98,19 @@ func TestTranslateKafkaRefuses(t *testing.T) {
 		got := fmt.Sprint(translated(c.variables).problems)
 		if !strings.HasPrefix(got, "[KAFKA_"+cause+":") || !strings.Contains(got, c.remedy) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: %s", c.variables, got)
+		}
+	}
+}
+
+func TestSingleBrokersAreAccepted(t *testing.T) {
+	for _, variables := range []string{
+		"BROKER_ID=1 ZOOKEEPER_CONNECT=z:2181",
+		"BROKER_ID=0",
+		"NODE_ID=1 PROCESS_ROLES=broker,controller CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=k:9093",
+		"NODE_ID=0 PROCESS_ROLES=broker,controller CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=localhost:9093 LISTENERS=A://:9092,CONTROLLER://:9093",
+	} {
+		if problems := translated(variables).problems; problems != nil {
+			t.Errorf("%s: %v", variables, problems)
 		}
 	}
 }
