@@ -262,15 +262,11 @@ func (inv *invocation) place() (o client.Options, err error) {
 	}
 	told := g.Connect == "" || inv.given["transport"] // the options say which transport, not the string
 	if told {
-		transports := map[string]client.Transport{"tcp": client.TCP, "quic": client.QUIC, "ws": client.WebSocket, "http": client.HTTP}
 		o.Transport = transports[g.Transport]
 	}
 	w := g.waysOf(o.Transport)
-	for _, t := range []client.Transport{client.TCP, client.QUIC, client.WebSocket, client.HTTP} {
-		if other := g.waysOf(t).address; !told && t != o.Transport && inv.given[other.flag] {
-			// To go on with the string's address might change what is on another server than was meant.
-			return o, badUsage("--%s does not match the transport of the connection string: add --transport", other.flag)
-		}
+	if err := inv.checkAddressFlags(o.Transport); err != nil {
+		return o, err
 	}
 	secure := false
 	switch {

@@ -158,3 +158,26 @@ func TestReconnectLevels(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressOfAnotherTransportIsRefused(t *testing.T) {
+	testrace.SkipSequential(t)
+	const http, quic = "transport = 'http'\nhttp_api_url = 'http://prod:1'", "transport = 'quic'\nquic_server_address = 'prod:1'"
+	file := savedProperties(t, "bootstrap.servers=dev:1")
+	for _, c := range []struct{ line, context, refused string }{
+		{"--brokers dev:1", http, "--brokers"},
+		{"--tcp-server-address dev:1", quic, "--tcp-server-address"},
+		{"--transport quic --tcp-server-address dev:1", quic, "--tcp-server-address"},
+		{"--transport ws --bootstrap-server dev:1", "", "--brokers"},
+		{"--command-config " + file, http, "--command-config"},
+		{"--http-api-url http://dev:1", "tcp_server_address = 'prod:1'", "--http-api-url"},
+		{"--transport tcp --brokers dev:1", http, ""},
+		{"--tcp-server-address dev:1 --http-api-url http://dev:2", "", ""},
+		{"--transport quic --tcp-server-address 127.0.0.1:8090", "", ""},
+	} {
+		o, err := optionsOf(t, "me "+c.line, "", c.context)
+		if c.refused == "" && (err != nil || o.Addresses[0] == "prod:1") ||
+			c.refused != "" && (!errors.As(err, new(*usageError)) || !strings.HasPrefix(err.Error(), c.refused+" ")) {
+			t.Errorf("%+v: %v, %v", c, o.Addresses, err)
+		}
+	}
+}
