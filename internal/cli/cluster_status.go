@@ -104,10 +104,9 @@ func (c *clusterStatusCmd) Run(inv *invocation) error {
 		switch {
 		case err == nil:
 			printStatus(inv.out, view)
-		case !c.Watch || inv.ctx.Err() != nil:
-			if c.Watch {
-				return nil
-			}
+		case c.Watch && inv.ctx.Err() != nil:
+			return nil
+		case !c.Watch, errors.Is(err, wire.ErrCannotEstablishConnection): // the latter: the retries are used up
 			return failed(err, "get the cluster's status")
 		default: // the next look may find another node
 			_, _ = fmt.Fprintf(inv.Stderr, "Status unavailable: %s\n", output.Escape(err.Error()))

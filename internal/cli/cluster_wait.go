@@ -20,13 +20,15 @@ func (c *clusterWaitCmd) Run(inv *invocation) error {
 		return badUsage("--limit must not be negative")
 	}
 	inv.out.Executing("wait until all nodes are ready")
+	deadline := time.Now().Add(c.Limit)
+	inv.awaitServer = c.Limit
 	conn, err := inv.connect()
 	if err != nil {
 		return err
 	}
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
-	for deadline := time.Now().Add(c.Limit); ; {
+	for {
 		ctx, cancel := context.WithTimeout(inv.ctx, statusLimit)
 		status, err := conn.ClusterStatus(ctx, true) // the nodes' conditions come with the groups
 		cancel()

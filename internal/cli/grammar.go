@@ -84,7 +84,7 @@ type Globals struct {
 
 	Transport            string `name:"transport" group:"connection" enum:"tcp,quic,http,ws" default:"tcp" help:"tcp, quic, ws or http (${default})."`
 	TCPServerAddress     string `name:"tcp-server-address" aliases:"bootstrap-server,brokers" group:"connection" default:"127.0.0.1:8090" placeholder:"HOST:PORT" help:"Comma-separated addresses of Kafka or TCP listeners (${default}). Also --bootstrap-server or --brokers."`
-	TCPReconnectRetries  string `name:"tcp-reconnection-max-retries" group:"connection" default:"10" placeholder:"N" help:"Maximum number of reconnection attempts, or unlimited (${default})."`
+	TCPReconnectRetries  string `name:"tcp-reconnection-max-retries" group:"connection" default:"10" placeholder:"N" help:"Maximum number of reconnection attempts, or unlimited. Default: ${default} for the first connection, then unlimited."`
 	TCPReconnectInterval string `name:"tcp-reconnection-interval" group:"connection" default:"1s" placeholder:"TIME" help:"Delay between reconnection attempts (${default})."`
 	TCPTLSEnabled        bool   `name:"tcp-tls-enabled" group:"connection" help:"Use TLS."`
 	TCPTLSDomain         string `name:"tcp-tls-domain" group:"connection" default:"localhost" placeholder:"NAME" help:"Expected name in the server's certificate (${default})."`

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 	"github.com/charmbracelet/x/term"
@@ -33,7 +34,8 @@ type invocation struct {
 	conn  *client.Client // nil until connect
 	trace *tracer        // nil without --debug
 
-	dialed client.Options // of conn
+	dialed      client.Options // of conn
+	awaitServer time.Duration  // how long connect tries at least, unless the user has limited the retries
 
 	pinned   map[wire.Object]bool // the objects whose pins ctx has
 	unpinned context.Context      // ctx before the first pin
@@ -202,10 +204,17 @@ func (inv *invocation) dialPort(o client.Options, kind portKind, open opener) (c
 			ctx: inv.ctx, w: inv.Stderr, all: len(o.Addresses), quiet: inv.globals.Quiet || inv.globals.JSON || o.Reconnect.Retries < 0,
 		})
 		if !inv.given[inv.globals.waysOf(o.Transport).retries.flag] {
+			limit := max(o.RequestTimeout, inv.awaitServer)
 			// The retry limit does not cover a reachable server that completes no login, such as a node that has lost its quorum.
 			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeoutCause(ctx, o.RequestTimeout, fmt.Errorf("%w after %v", errNoSignIn, o.RequestTimeout))
+			ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w after %v", errNoSignIn, limit))
 			defer cancel()
+		}
+		if !inv.setsRetries(o.Transport) {
+			var cancel context.CancelCauseFunc
+			ctx, cancel = context.WithCancelCause(ctx)
+			defer cancel(nil)
+			limitOnlyFirstConnection(&o, inv.awaitServer, cancel)
 		}
 		c, err = open(ctx, o)
 		return err

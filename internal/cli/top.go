@@ -122,7 +122,7 @@ func (c *topCmd) Run(inv *invocation) error {
 			return nil
 		case noExtension(err):
 			return errors.New("this server does not report activity; top requires a Whippet server, and a transport other than HTTP")
-		case err != nil && before == nil:
+		case err != nil && before == nil, errors.Is(err, wire.ErrCannotEstablishConnection): // the latter: the retries are used up
 			return failed(err, "get the cluster's activity")
 		case err != nil: // the next look may find another node
 			screen.sorry(err)
