@@ -119,6 +119,8 @@ func (c *Client) Consumer(stream, topic, name string, opts ...ConsumerOption) *C
 // iteration. A loop may therefore log errors and continue. The end of ctx is not an error. A later iteration resumes where this one
 // stopped. If the loop exited by break, return or a panic, its current message was not processed, and is delivered again.
 //
+// ErrUnavailable is fatal too once Reconnect.Retries is exhausted.
+//
 // A topic or partition that is deleted and recreated counts as a new one. The consumer starts over in it, after its committed offset or
 // else where the options say, and drops its uncommitted offsets of the old one. It detects this by the metadata position in poll replies:
 // after every metadata change, by any client, it reloads the topic once. It also reloads the topic before a commit, unless a reload or a

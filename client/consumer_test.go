@@ -321,6 +321,23 @@ func TestConsumerPrefetch(t *testing.T) {
 	}
 }
 
+func TestConsumerEndsWhenTheClientGivesUp(t *testing.T) {
+	t.Parallel()
+	s := newFake(t, 1)
+	c := s.connect(t, WithReconnect(Reconnect{Retries: 1, Interval: time.Millisecond}))
+	fill(t, c, 0, 0, 1)
+	ctx := within(t, hangLimit)
+	var last error
+	for _, last = range c.Consumer(stream, topic, "", WithPollInterval(time.Millisecond)).Messages(ctx) {
+		if last == nil {
+			s.close()
+		}
+	}
+	if ctx.Err() != nil || !errors.Is(last, ErrUnavailable) {
+		t.Errorf("the iteration ended with %v, and its context with %v", last, ctx.Err())
+	}
+}
+
 // TestConsumerOverReconnects: connections break in the middle of polls; nothing
 // is skipped and nothing comes twice.
 func TestConsumerOverReconnects(t *testing.T) {

@@ -196,7 +196,11 @@ const maxErrorPause = 5 * time.Second
 
 // fail yields an error, and returns false if the error ends the iteration.
 func (f *fetcher) fail(ctx context.Context, err error) bool {
-	return !over(ctx) && f.give(ctx, chunk{err: err}) && !lasting(err)
+	if over(ctx) || !f.give(ctx, chunk{err: err}) || lasting(err) {
+		return false
+	}
+	_, _, gaveUp := f.k.c.session.current()            // only now: the loop may have called Connect
+	return gaveUp == nil || f.k.c.o.Reconnect.Disabled // such a program reconnects by itself
 }
 
 // lasting reports whether an error is fatal, so that another poll will not help.
