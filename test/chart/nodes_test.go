@@ -27,7 +27,7 @@ func TestNodes(t *testing.T) {
 	}
 	pods := newPods(t)
 	pods.apply(render(t, map[string]any{
-		"backup": map[string]any{"place": filepath.Join(pods.dir, "backups")}, "upgradeCheck": map[string]any{"timeoutSeconds": 5},
+		"backup": map[string]any{"place": "s3://b/p"}, "upgradeCheck": map[string]any{"timeoutSeconds": 5},
 	}))
 	pods.whole(0)
 	pods.run(0, "stream", "create", "shop")
@@ -69,7 +69,9 @@ func TestNodes(t *testing.T) {
 			t.Errorf("%q is missing:\n%s", want, got)
 		}
 	}
-	if got, err := pods.job(pods.m.backup.Spec.JobTemplate.Spec.Template); err != nil || !strings.Contains(got, "is complete: 4 messages") {
+	backup := pods.m.backup.Spec.JobTemplate.Spec.Template
+	backup.Spec.Containers[0].Args[2] = filepath.Join(pods.dir, "backups") // in place of the bucket
+	if got, err := pods.job(backup); err != nil || !strings.Contains(got, "is complete: 4 messages") {
 		t.Errorf("the backup: %v\n%s", err, got)
 	}
 }

@@ -35,6 +35,7 @@ func TestValuesWithoutEffectAreRefused(t *testing.T) {
 		"replicas: 5":                            "replicas",
 		"persistence: {size: 1Ti}":               "persistence",
 		"resources: {memory: 1Gi}":               "memory",
+		"backup: {place: backups/whippet}":       "s3://",
 		"jobs: {labels: {a: b}}":                 "labels",
 		"drain: {timeoutSeconds: 6h}":            "timeoutSeconds",
 		"upgradeCheck: {enabled: 'false'}":       "enabled",

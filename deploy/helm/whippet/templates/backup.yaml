@@ -1,5 +1,6 @@
 {{- if .Values.backup.place }}
 {{- $backup := .Values.backup }}
+{{- if not (hasPrefix "s3://" (toString $backup.place)) }}{{ fail "backup.place must be s3://BUCKET/PREFIX: a directory would be deleted with the job's pod" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
