@@ -30,6 +30,11 @@ type bound struct {
 // offsetRange is the --offset of "topic consume". to is exclusive.
 type offsetRange struct{ from, to bound }
 
+// dependsOnEnd reports whether the range stops at, or counts back from, the end that a partition has when the command starts.
+func (r offsetRange) dependsOnEnd() bool {
+	return r.to.kind == beforeEnd || r.to.kind == atTime || r.from.kind == beforeEnd && r.from.n > 0
+}
+
 func parseOffsetRange(text string, now time.Time) (r offsetRange, err error) {
 	text = strings.TrimSpace(text)
 	if times, ok := strings.CutPrefix(text, "@"); ok {

@@ -97,6 +97,9 @@ func (c *topicConsumeCmd) Run(inv *invocation) (err error) {
 func (c *topicConsumeCmd) consumeAlone(inv *invocation, topics []*wire.KafkaTopic, wanted offsetRange, printer *recordPrinter) error {
 	filters := make([]*rangeFilter, len(topics))
 	for i, t := range topics {
+		if wanted.dependsOnEnd() {
+			c.warnOfHidden(inv, t) // first, since the transaction may end at any time
+		}
 		spans, err := c.findSpans(inv.ctx, inv.conn, t, wanted)
 		if err != nil {
 			return failed(err, "consume %s", t.Name)
@@ -206,6 +209,22 @@ func (c *topicConsumeCmd) follow(ctx context.Context, inv *invocation, topic top
 		return failed(last, "consume %s", topic.path())
 	}
 	return nil
+}
+
+// warnOfHidden reports the partitions whose end is, for a consumer, the start of an open transaction. It ignores failures.
+func (c *topicConsumeCmd) warnOfHidden(inv *invocation, t *wire.KafkaTopic) {
+	ctx, cancel := context.WithTimeout(inv.ctx, blockedCheckTimeout)
+	defer cancel()
+	blocked, err := inv.conn.BlockedPartitions(ctx, argsOf(t).Stream.name(), argsOf(t).Topic.name())
+	if err != nil {
+		return
+	}
+	for _, p := range blocked.Partitions {
+		if p.Blocked() > 0 && (len(c.Partitions) == 0 || slices.Contains(c.Partitions, p.PartitionID)) {
+			inv.warn(`partition %d of %s ends at offset %d for now: an open transaction hides the next %s; see "whippet transaction blocked"`,
+				p.PartitionID, t.Name, p.FirstOffset, plural(uint64(p.Blocked()), "offset"))
+		}
+	}
 }
 
 // findSpans resolves the range in each selected partition, and leaves out those in which it is empty.

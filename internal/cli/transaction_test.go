@@ -52,6 +52,7 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "transaction blocked --list-mode list", "a|t|0|0|6|6|")
 	prints(exitOK, "transaction blocked a --list-mode list", "a|t|0|0|6|6|")
 	prints(exitOK, "transaction blocked a.t --list-mode list", "a|t|0|0|6|6|")
+	prints(exitOK, "topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
 	prints(exitError, "transaction blocked a none", "not found")
 	prints(exitError, "transaction blocked a.none", "not found")
 	prints(exitError, "transaction delete 007", "a transaction is open")
@@ -68,6 +69,9 @@ func TestTransactionCommands(t *testing.T) {
 		prints(exitOK, "transaction abort -- "+id, "Aborted transaction")
 	}
 	testwait.For(t, "the markers", func() bool { return mustRun(t, connect, "transaction list --list-mode list") == "" })
+	if out := mustRun(t, connect, "topic consume a.t --offset :end"); strings.Contains(out, "open transaction") {
+		t.Errorf("markers are taken for an open transaction: %s", out)
+	}
 	prints(exitError, "transaction abort 007", "has no open transaction (its state is CompleteAbort)")
 	prints(exitOK, "__complete transaction get 0", "007\t")
 	prints(exitOK, "transaction delete 007", "Deleted transactional id 007")
