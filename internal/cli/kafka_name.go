@@ -56,6 +56,11 @@ func withKafkaName(app *kong.Application, args []string) ([]string, bool) {
 	line := scanArguments(app, args)
 	wanted := slices.DeleteFunc(slices.Clone(line.node.Positional), func(p *kong.Value) bool { return !p.Required })
 	at := slices.IndexFunc(wanted, func(p *kong.Value) bool { return p.Name == "topic" }) - 1
+	if last := len(wanted) - 1; at >= 0 && wanted[last].Name == "receipt" && len(line.words) > last {
+		if _, err := wire.ParseReceipt(args[line.words[last-1]]); err == nil {
+			line.words = line.words[:last] // the receipts begin in the place of the queue, and count as one argument
+		}
+	}
 	if at < 0 || wanted[at].Name != "stream" || len(line.words) != len(wanted)-1 || !metadata.ValidKafkaName(args[line.words[at]]) {
 		return args, false
 	}

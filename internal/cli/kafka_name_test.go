@@ -20,6 +20,8 @@ func TestKafkaNamesInArguments(t *testing.T) {
 		"message poll -m 5 orders":                     "message poll -m 5 kafka orders",
 		"offset set app orders 0 7":                    "offset set app kafka orders 0 7",
 		"segment delete orders 0 2":                    "segment delete kafka orders 0 2",
+		"queue ack jobs q 0-1-0-0 0-2-0-0":             "queue ack kafka jobs q 0-1-0-0 0-2-0-0",
+		"queue ack shop jobs q 0-1-0-0":                "",
 		"topic get shop orders":                        "",
 		"topic get shop/orders":                        "",
 		"message poll orders 0":                        "",
