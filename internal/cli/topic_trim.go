@@ -74,6 +74,9 @@ func parseTrimTarget(text string, now time.Time) (trimTarget, error) {
 		if err != nil {
 			return trimTarget{}, badUsage("--offset: %v", err)
 		}
+		if us > uint64(now.UnixMicro()) {
+			return trimTarget{}, badUsage("--offset %s is in the future; to delete all records, use --offset end", text)
+		}
 		return trimTarget{us, true}, nil
 	}
 	if slices.Contains([]string{"end", "latest", "-1"}, units.Keyword(text)) {
