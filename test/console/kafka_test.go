@@ -104,7 +104,8 @@ func TestNewTopicOnANodeWithDefaults(t *testing.T) {
 	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) {
 		c.HTTP.WebUI, c.Kafka.DefaultTopicConfigs = true, map[string]string{"retention.ms": "3000", "cleanup.policy": "compact"}
 	}))}
-	u.page, u.admin = b.open(t, u.node.URL()+"/ui", 1280, 900), kadm.NewClient(u.kafkaClient())
+	u.page = b.open(t, u.node.URL()+"/ui", 1280, 900)
+	u.admin = kadm.NewClient(u.kafkaClient())
 	u.logIn(whippettest.Username, whippettest.Password)
 	u.click("New topic")
 	u.fill("Name", "orders")
