@@ -7,7 +7,6 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli"
@@ -17,7 +16,7 @@ import (
 var version = client.Version
 
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	ctx, stop := signal.NotifyContext(context.Background(), cli.StopSignals...)
 	context.AfterFunc(ctx, stop) // a second signal does not wait for a command to end well
 	code := cli.Run(ctx, cli.Process{
 		Name:    strings.TrimSuffix(filepath.Base(os.Args[0]), ".exe"),

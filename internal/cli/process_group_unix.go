@@ -57,7 +57,7 @@ func endedByStopSignal(state *os.ProcessState) bool {
 	if status, ok := state.Sys().(syscall.WaitStatus); ok && status.Signaled() {
 		cause = status.Signal()
 	}
-	return slices.Contains(stopSignals, os.Signal(cause))
+	return slices.Contains(StopSignals, os.Signal(cause))
 }
 
 // groupGuard is a shell that kills a process group if its input ends early, as it does when this process dies. It also detects a

@@ -11,7 +11,6 @@ import (
 	"os/signal"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -38,13 +37,10 @@ var (
 	errWorkerStopping = errors.New("the worker is stopping")
 )
 
-// stopSignals are those that end the invocation's context.
-var stopSignals = []os.Signal{os.Interrupt, syscall.SIGTERM, syscall.SIGHUP}
-
 // commandEnd says what may have cut a command short.
 type commandEnd struct {
 	canceled bool // its context
-	signaled bool // one of stopSignals
+	signaled bool // one of StopSignals
 }
 
 type queueWorkCmd struct {
@@ -108,7 +104,7 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 func untilSecondSignal() (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, stopSignals...)
+	signal.Notify(signals, StopSignals...)
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		defer cancel()

@@ -51,12 +51,13 @@ func TestStoppingAQueueWorker(t *testing.T) {
 		"drain-timeout": {"--drain-timeout 10ms", exitsCleanly, func(worker, _ int) { terminate(worker) }, "returned"},
 		"second-signal": {"--drain-timeout 1h", exitsCleanly, func(worker, _ int) {
 			terminate(worker)
-			_ = syscall.Kill(worker, syscall.SIGHUP)
+			_ = syscall.Kill(worker, syscall.SIGINT)
 		}, "returned"},
 		"command-first": {"", `echo $$; (sleep 0.05; kill $PPID) & kill $$`, nil, "returned"},
 		"all-processes": {"", exitsCleanly, func(worker, command int) {
 			terminate(append(slices.DeleteFunc(childrenOf(worker), func(pid int) bool { return pid == command }), worker, command)...)
 		}, "returned"},
+		"nohup":           {"--count 1 --drain-timeout 0s", `kill -HUP $PPID; sleep 0.2`, nil, "accepted"},
 		"command-timeout": {"--count 1 --command-timeout 200ms", exitsCleanly, nil, "failed"},
 		"kill": {"", `cat >/dev/null; sleep 90 & echo $$; wait`, func(worker, _ int) {
 			_ = syscall.Kill(-worker, syscall.SIGKILL)
@@ -65,6 +66,9 @@ func TestStoppingAQueueWorker(t *testing.T) {
 		b.must(b.CreateQueue(b.ctx, "shop", "jobs", name, client.QueueConfig{Backoff: time.Minute}))
 		args := append(strings.Fields("queue work shop jobs "+name+" "+test.flags), "--", "sh", "-c", test.script)
 		worker := exec.CommandContext(b.ctx, whippet, args...)
+		if name == "nohup" {
+			worker = exec.CommandContext(b.ctx, "nohup", worker.Args...)
+		}
 		worker.Env, worker.SysProcAttr = append(os.Environ(), "WHIPPET_CONNECT="+b.connect, "HOME="+b.dir), &syscall.SysProcAttr{Setpgid: true}
 		stdout, err := worker.StdoutPipe()
 		b.must(err)
