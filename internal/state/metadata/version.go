@@ -248,6 +248,9 @@ const (
 
 	// Unordered queues log locks, but not their later renewals. An older node would expire such a lock early, and count a failed delivery.
 	LoggedLocks Feature = 12
+
+	// Queues isolate messages that may have crashed a worker. An older node knows neither their outcomes, a return with a delay nor the call.
+	IsolatedDeliveries Feature = 12
 )
 
 // Version returns the cluster version that introduces f.

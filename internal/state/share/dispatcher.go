@@ -20,6 +20,7 @@ type Config struct {
 	DeadLetters         bool // rejected messages become dead instead of finished
 	Ordered             bool // by key
 	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
+	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
 }
 
 // Counters count messages, except for DeadLetterFailures, which counts attempts.
@@ -60,15 +61,11 @@ func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
 	d := &Dispatcher{cfg: cfg, now: now}
 	for _, r := range p.ranges {
 		state, longest := r.value, uint64(r.value.DelayMillis)*1000
-		failures := state.Deliveries
 		if state.Token != 0 {
 			longest = cfg.LockDuration
-			if state.lock, failures = lockInherited, failures-1; !cfg.Ordered {
+			if state.lock = lockInherited; !cfg.Ordered {
 				state.Due = noEnd // later renewals were not logged, so the lock starts again
 			}
-		}
-		if failures > 0 && !state.Dead {
-			state.abandoned = 1 // the cause is unknown
 		}
 		if state.Due != 0 {
 			state.Due = max(1, now+min(state.Due-min(state.Due, wall), longest))
@@ -163,7 +160,7 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 			} else if state.Due != 0 {
 				state.Due = max(1, wall+state.Due-min(state.Due, d.now))
 			}
-			state.lock, state.abandoned = 0, 0
+			state.lock = 0
 			dst, at = append(dst, Outcome{Span: s, State: state}), s.To
 		}
 		finished(Span{at, changed.To})

@@ -79,7 +79,9 @@ func (d *Dispatcher) abandon(s Span, state State, reason string) {
 		const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing; each node has another token for the consumer
 		delay += (state.Token + d.now) * goldenRatio >> 32 % d.cfg.Jitter
 	}
-	state.abandoned = min(state.abandoned+1, isolateAfter)
+	if !d.cfg.NoIsolation {
+		state.abandoned = min(state.abandoned+1, isolateAfter)
+	}
 	d.release(s, state, delay, reason)
 }
 

@@ -19,8 +19,11 @@ func TestOnlyDeliveryGoesAlone(t *testing.T) {
 }
 
 func TestAbandonedMessagesAreIsolated(t *testing.T) {
-	// The deliveries end with a timeout (t), a disconnection (d), a release (r) or a return (u).
-	for ends, want := range map[string]bool{"t": false, "tt": true, "dt": true, "tutu": true, "ttr": false, "rrrr": false, "rrrt": true} {
+	// The deliveries end with a timeout (t), a disconnection (d), a release (r), a return (u) or a failover (f).
+	for ends, want := range map[string]bool{
+		"t": false, "tt": true, "dt": true, "tutu": true, "ttr": false, "rrrr": false, "rrrt": true,
+		"rrrrf": false, "rft": false, "tf": false, "ttf": true, "tft": true, "rrrtf": true,
+	} {
 		m := newModel(defaults)
 		m.append(message{})
 		for _, end := range ends {
@@ -33,6 +36,9 @@ func TestAbandonedMessagesAreIsolated(t *testing.T) {
 				m.d.ReleaseHeld(m.token)
 			case 'u':
 				m.d.Acknowledge(Ack{Span: Span{0, 1}, Token: m.token, Kind: wire.AckReturn})
+			case 'f':
+				m.Commit(nil)
+				m.Failover(nil)
 			}
 		}
 		m.append(message{})
@@ -83,5 +89,18 @@ func TestLocksAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
 	d.Acknowledge(renewal)
 	if got := d.TakeOutcomes(nil, second); len(got) != 1 {
 		t.Fatalf("after: %+v", got)
+	}
+}
+
+func TestAbandonedDeliveriesAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
+	for noIsolation, wantKind := range map[bool]byte{true: 1, false: 3} {
+		cfg := defaults
+		cfg.NoIsolation = noIsolation
+		d := withBacklog(cfg, 1)
+		lockNext(d, 1)
+		d.AbandonHeld(1)
+		if kind := d.TakeOutcomes(nil, second)[0].Append(nil)[16]; kind != wantKind {
+			t.Errorf("got kind %d, want %d", kind, wantKind)
+		}
 	}
 }

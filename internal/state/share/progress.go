@@ -15,9 +15,8 @@ type State struct {
 	DelayMillis uint32 // the length of its delay, which limits the effect of a wrong clock on Due
 	Dead        bool   // it waits to be sent to the dead-letter topic
 
-	// Only a dispatcher sets the remaining fields. They are not logged.
-	lock      lockKind
-	abandoned uint8 // consecutive deliveries that ended without an acknowledgement, up to isolateAfter
+	abandoned uint8    // consecutive deliveries that ended without an acknowledgement, up to isolateAfter; 0 if it is dead
+	lock      lockKind // set only in a dispatcher, and not logged
 }
 
 // idle reports whether only the order of its key can keep the message from being delivered.
@@ -68,6 +67,8 @@ const (
 	kindFinished = iota
 	kindPending
 	kindDead
+	// A pending message with n abandoned deliveries has the kind kindDead+n.
+	lastKind = kindDead + isolateAfter
 )
 
 var le = binary.LittleEndian
@@ -80,6 +81,8 @@ func (o Outcome) Append(dst []byte) []byte {
 		return append(dst, kindFinished)
 	case o.Dead:
 		dst = append(dst, kindDead)
+	case o.abandoned > 0:
+		dst = append(dst, kindDead+o.abandoned)
 	default:
 		dst = append(dst, kindPending)
 	}
@@ -92,8 +95,9 @@ func ReadOutcome(c *cursor.Cursor) Outcome {
 	kind := c.U8()
 	if o.Finished = kind == kindFinished; !o.Finished {
 		o.State = State{Deliveries: c.U32(), DelayMillis: c.U32(), Due: c.U64(), Token: c.U64(), Dead: kind == kindDead}
+		o.abandoned = max(kind, kindDead) - kindDead
 	}
-	if kind > kindDead || o.Len() == 0 || o.To == noEnd || o.Dead && o.Due != 0 || o.Token != 0 && (o.Due == 0 || o.Deliveries == 0) {
+	if kind > lastKind || o.Len() == 0 || o.To == noEnd || o.Dead && o.Due != 0 || o.Token != 0 && (o.Due == 0 || o.Deliveries == 0) {
 		c.Failf("invalid outcome of kind %d: %+v", kind, o)
 	}
 	return o
