@@ -48,8 +48,8 @@ func WithDrainTimeout(d time.Duration) QueueOption {
 }
 
 // WithErrorHandler reports the errors after which [Queue.Work] continues: an unavailable cluster, a lost lock, a failed acknowledgement,
-// a handler's panic or a message that cannot be decrypted. Without it, the last two go to the default logger of log/slog.
-// f runs on the goroutine of Work, and must not block.
+// a message that waits to run alone, a handler's panic or a message that cannot be decrypted. Without it, the last two go to the default
+// logger of log/slog. f runs on the goroutine of Work, and must not block.
 func WithErrorHandler(f func(error)) QueueOption { return func(o *queueOptions) { o.onError = f } }
 
 // Queue returns the queue with the given name on a topic. If it does not exist, its first use creates it with the default settings,

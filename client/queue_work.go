@@ -23,7 +23,8 @@ const maxWorkerMessages = 1 << 16
 // Work renews a message's lock for as long as its handler runs, so a handler that can hang needs its own timeout. If the lock is lost,
 // another worker may get the message, and the handler's context is canceled with a cause that matches [wire.ErrLockLost].
 //
-// A message that may have crashed earlier workers runs alone: Work stops receiving, and first completes its other messages.
+// A message that may have crashed earlier workers runs alone: Work stops receiving, and first completes its other messages. If they take
+// more than 5 s, it leaves the message to an idle worker and resumes, and waits longer once those messages have been completed.
 //
 // When ctx is done, Work stops receiving, and cancels the handlers' contexts after the time of [WithDrainTimeout]. It waits for the
 // handlers, sends their outcomes, and returns nil unless that fails. A handler that stops early must return an error. A plain error after

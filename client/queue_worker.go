@@ -28,10 +28,13 @@ type job struct {
 	lock     time.Duration
 	renewing bool
 	lost     bool
+	reserved bool                    // it is isolated, and waits for other jobs to end
 	ctx      context.Context         // of its handler
 	cancel   context.CancelCauseFunc // nil until its handler starts
 	outcome  wire.Acknowledgement    // set by the handler's goroutine
 	err      error                   // of its decryption, or its handler's panic
+
+	drainFailures int // those of the worker when its handler started
 }
 
 // ackBatch collects the acknowledgements of one request for one partition.
@@ -72,6 +75,7 @@ type worker struct {
 	backlog bool
 	// isolated is the last job that was received, if that must run alone and is unfinished. The worker receives nothing meanwhile.
 	isolated *job
+	drain    isolationDrain
 
 	undecrypted []*job // since the last message that was decrypted
 	keyWorks    bool   // a message has been decrypted
@@ -147,6 +151,8 @@ func (w *worker) awaitEvent(ctx context.Context, interrupt <-chan struct{}) {
 		w.completeBatch(ctx, b)
 	case <-w.lockCheck.C:
 		w.checkLocks(time.Now())
+	case <-w.drain.timeout:
+		w.expireDrain()
 	case <-interrupt:
 	}
 }
@@ -168,7 +174,7 @@ func (w *worker) reportOrLog(err error) {
 func (w *worker) startHandlers(ctx, parent context.Context) {
 	for now := time.Now(); len(w.waiting) > 0 && w.running < w.q.cfg.concurrency; {
 		j := w.waiting[0]
-		if j.Isolate && !j.lost && w.running+w.pending+w.requested > 0 { // a crash would also hit uncommitted outcomes and new messages
+		if j.Isolate && !j.lost && !w.prepareIsolated(j) {
 			return
 		}
 		w.waiting[0], w.waiting = nil, w.waiting[1:]
@@ -177,6 +183,7 @@ func (w *worker) startHandlers(ctx, parent context.Context) {
 			continue
 		}
 		j.ctx, j.cancel = context.WithCancelCause(parent)
+		j.drainFailures = w.drain.failures
 		if w.running++; w.running > w.poolSize {
 			w.poolSize++
 			w.pool.Go(func() { w.runHandlers(ctx) })
@@ -211,6 +218,7 @@ func (w *worker) runHandlers(ctx context.Context) {
 
 func (w *worker) completeJob(j *job) {
 	w.running--
+	w.drain.recordCompleted(j)
 	if j.cancel(nil); j.err != nil {
 		w.reportOrLog(j.err)
 	}
@@ -266,8 +274,9 @@ func (w *worker) completeBatch(ctx context.Context, b *ackBatch) {
 	w.pending -= len(b.acks)
 	for _, f := range b.failed {
 		refused := errors.Is(f, wire.ErrLockLost) || lasting(f)
+		renewal := f.Ack.Kind == wire.AckRenew || f.Ack.Kind == wire.AckReturn && f.Ack.DelayMillis > 0
 		switch j := w.held[f.Ack.Receipt]; {
-		case f.Ack.Kind != wire.AckRenew:
+		case !renewal:
 			if w.report(f); ctx.Err() != nil && w.err == nil && !errors.Is(f, wire.ErrLockLost) {
 				w.err = f
 			}
@@ -296,10 +305,14 @@ func (w *worker) recordLock(j *job, since time.Time, lock time.Duration) {
 func (w *worker) checkLocks(now time.Time) {
 	for _, j := range w.held {
 		if w.expireLock(j, now); !j.lost && !j.renewing && now.Sub(j.locked) >= j.lock/3 {
-			b := w.enqueueAck(j.Renew())
-			j.renewing, b.renewed = true, append(b.renewed, j)
+			w.renewLock(j)
 		}
 	}
+}
+
+func (w *worker) renewLock(j *job) {
+	b := w.enqueueAck(j.renewal())
+	j.renewing, b.renewed = true, append(b.renewed, j)
 }
 
 // expireLock gives a lock up if it would expire before the next check, so that its handler is canceled before another worker starts.

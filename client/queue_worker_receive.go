@@ -108,9 +108,10 @@ func (w *worker) completeReceive(ctx context.Context, r receiveResult) {
 			w.holdUndecrypted(j)
 			continue
 		}
-		w.confirmKey()
-		if w.waiting = append(w.waiting, j); j.Isolate {
-			w.isolated = j
+		if w.confirmKey(); j.Isolate {
+			w.admitIsolated(j)
+		} else {
+			w.waiting = append(w.waiting, j)
 		}
 	}
 	if ctx.Err() == nil {

@@ -1485,7 +1485,7 @@ components:
         receipt: {type: string}
         action: {type: string, enum: [accept, release, reject, renew, return]}
         count: {type: integer, minimum: 1, default: 1, description: Consecutive offsets of the same partition and response}
-        delay_ms: {type: integer, minimum: 0, maximum: 86400000, description: For release; 0 selects the queue's backoff}
+        delay_ms: {type: integer, minimum: 0, maximum: 86400000, description: "For release, where 0 selects the queue's backoff, or for return"}
         reason: {type: string, description: For release and reject; at most 255 bytes}
     Deliveries:
       type: object

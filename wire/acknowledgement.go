@@ -52,7 +52,8 @@ const (
 	AckReject AckKind = 3
 	// AckRenew restarts the lock's duration.
 	AckRenew AckKind = 4
-	// AckReturn unlocks a message that was not processed. The delivery is not counted, and there is no delay.
+	// AckReturn unlocks a message that was not processed. The delivery is not counted. From release 0.4.0 it can have a delay: the
+	// message then stays locked for that long, at most the lock duration, and AckRenew meanwhile withdraws the return.
 	AckReturn AckKind = 5
 )
 
@@ -85,7 +86,7 @@ type Acknowledgement struct {
 	Receipt Receipt
 	Count   uint32
 	Kind    AckKind
-	// DelayMillis is the delay of AckRelease; 0 = the queue's backoff.
+	// DelayMillis is the delay of AckRelease, where 0 selects the queue's backoff, or of AckReturn.
 	DelayMillis uint32
 	// Reason is the error of AckRelease or AckReject, for the dead letter.
 	Reason string
@@ -114,8 +115,8 @@ func (a *Acknowledgement) problem() string {
 		return "the offset is out of range"
 	case a.DelayMillis > MaxAckDelayMillis:
 		return "the delay exceeds one day"
-	case a.DelayMillis != 0 && a.Kind != AckRelease:
-		return "only a release can have a delay"
+	case a.DelayMillis != 0 && a.Kind != AckRelease && a.Kind != AckReturn:
+		return "only a release or a return can have a delay"
 	case len(a.Reason) > MaxAckReason:
 		return "the reason exceeds " + utoa(MaxAckReason) + " bytes"
 	case a.Reason != "" && a.Kind != AckRelease && a.Kind != AckReject:

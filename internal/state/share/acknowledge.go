@@ -21,7 +21,7 @@ type Ack struct {
 
 	Token  uint64
 	Kind   wire.AckKind
-	Delay  uint64 // of a release; 0 = the backoff
+	Delay  uint64 // of a release, where 0 is the backoff, or of a return
 	Reason string
 	// Counted means that State.Deliveries includes the token's delivery, because no failover can have lost it.
 	Counted bool
@@ -64,7 +64,7 @@ func (d *Dispatcher) Acknowledge(a Ack) bool {
 		case wire.AckRenew:
 			d.renew(s, state)
 		default:
-			d.update(s, state, state.returned())
+			d.returnAfter(s, state, a.Delay)
 		}
 	}
 	return held == a.Len()

@@ -11,6 +11,8 @@ const (
 	lockLogged
 	// lockInherited is from an earlier dispatcher, and has not been renewed since.
 	lockInherited
+	// lockReturning ends with a return, unless it is renewed. Its worker has not started the job.
+	lockReturning
 )
 
 // isolateAfter is the number of consecutive abandoned deliveries after which a message is suspected of crashing its workers. One is not
@@ -44,15 +46,32 @@ func (d *Dispatcher) LogLocks() {
 func (d *Dispatcher) renew(s Span, state State) {
 	renewed := state
 	renewed.Due = d.now + d.cfg.LockDuration
-	if state.lock == lockInherited || state.lock == lockUnlogged && !d.cfg.VolatileLocks {
+	if state.lock == lockReturning {
+		renewed.lock = lockUnlogged
+	}
+	if renewed.lock == lockInherited || renewed.lock == lockUnlogged && !d.cfg.VolatileLocks {
 		renewed.lock = lockLogged
 	}
 	d.update(s, state, renewed)
 }
 
+// returnAfter ends a lock without counting its delivery, at once or after a delay.
+func (d *Dispatcher) returnAfter(s Span, state State, delay uint64) {
+	next := state.returned()
+	if delay > 0 {
+		next = state
+		next.Due, next.lock = d.now+min(delay, d.cfg.LockDuration), lockReturning
+	}
+	d.update(s, state, next)
+}
+
 // expire ends a lock that has timed out. The worker of an inherited one may have given up because there was no primary, so that delivery
 // does not count. An ordered queue, whose late accepts rely on the count, makes this exception only to avoid a rejection.
 func (d *Dispatcher) expire(s Span, state State) {
+	if state.lock == lockReturning {
+		d.update(s, state, state.returned())
+		return
+	}
 	d.Counters.TimedOut += s.Len()
 	if state.lock == lockInherited && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
 		d.update(s, state, state.returned())

@@ -104,3 +104,22 @@ func TestAbandonedDeliveriesAreLoggedOnlyAfterTheUpgrade(t *testing.T) {
 		}
 	}
 }
+
+func TestDelayedReturnCountsOnlyIfItIsWithdrawn(t *testing.T) {
+	for withdrawn, want := range map[bool]uint32{false: 1, true: 2} {
+		m := newModel(defaults)
+		m.append(message{})
+		m.deliver(1, false)
+		ack := Ack{Span: Span{0, 1}, Token: m.token, Kind: wire.AckReturn, Delay: 2 * defaults.LockDuration}
+		if !m.d.Acknowledge(ack) || m.d.Available() {
+			t.Fatalf("%+v", m.d.Status())
+		}
+		if ack.Kind = wire.AckRenew; withdrawn {
+			m.d.Acknowledge(ack)
+		}
+		m.advance(defaults.LockDuration)
+		if v := m.deliver(1, false); v.Count != 1 || v.Ranges[0].Deliveries != want {
+			t.Errorf("withdrawn %t: %+v", withdrawn, v)
+		}
+	}
+}
