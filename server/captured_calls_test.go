@@ -19,6 +19,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
@@ -96,6 +97,9 @@ func (r *tour) visitApplications() {
 	link.write(fetch)            // s/t has one message, so both readers watch for more
 	r.must(errorOnly(r.admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
 	awaitParked(r.t, node, 1)
+	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	defer cancel()
+	node.queues.HoldsIsolatedElsewhere(ctx, queue.ShareMember{Group: "q", ID: "m"})
 	transactor, err := r.admin.Transactor(r.ctx, "id")
 	r.must(err)
 	send := func(tx *client.Tx) error {

@@ -105,6 +105,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	g.waits = newWaitBudget(&cfg.Memory[memory.Requests])
 	g.fetchSessions = &waitBudget{free: cfg.Memory[memory.Fetches].Size, byUser: map[uint32]int64{}}
 	g.shareSessions = newShareSessions(&cfg.Memory[memory.Fetches], g.fetchSessions, cfg.Broker.NewLockToken)
+	cfg.Broker.SetIsolationCheck(g.shareSessions.holdsIsolated)
 	g.apis.measure(cfg.Broker)
 	// Shutdown has two stages: the end of g.ctx stops reading, and the end of aborted also drops the requests in progress.
 	aborted, abort := context.WithCancel(context.Background())

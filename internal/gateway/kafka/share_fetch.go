@@ -38,8 +38,7 @@ func (r *shareRequest) fetch(maxBytes int) {
 		return
 	}
 	wait := r.session.limitWait(min(time.Duration(r.req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
-	if r.session.holdsIsolated() {
-		clock.Sleep(r.c.closing, min(wait, shortWait))
+	if r.awaitsIsolated(wait) {
 		return
 	}
 	idle := r.acquireRound(maxBytes)
@@ -113,7 +112,7 @@ func (r *shareRequest) acquireRound(maxBytes int) (idle []*store.Queue) {
 			idle = append(idle, q)
 		}
 	}
-	if len(idle) < len(partitions) || r.c.records.size > 0 {
+	if len(idle) < len(partitions) || r.c.records.size > 0 || r.session.yielding.Load() {
 		return nil
 	}
 	return idle
@@ -141,7 +140,7 @@ func (r *shareRequest) acquire(ctx context.Context, p sharePartition, index int,
 	}
 	// Only a response's first batch may exceed its size. A record on its last delivery goes alone, so that no other can make it fail.
 	unfit := held.size > 0 && (got.Alone || len(got.Records) > rest.MaxBytes)
-	if unfit || !r.session.recordDelivery(p, index, q, got) {
+	if unfit || !r.session.recordDelivery(p, index, q, got) || got.Isolate && !r.confirmIsolated() {
 		q.Return(got)
 		got.Release()
 		rest.Count = 0

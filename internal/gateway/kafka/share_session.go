@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
@@ -49,6 +50,8 @@ type shareSession struct {
 	shareMember
 	token uint64
 
+	yielding atomic.Bool // to an isolated record on another node
+
 	owner *conn // its end closes the session. Guarded by the lock of shareSessions
 
 	// mu guards the fields below. It is taken after the lock of shareSessions, and never held while a request waits.
@@ -63,12 +66,6 @@ type shareSession struct {
 	lastDelivery time.Time
 	isolated     isolatedRecord // the last one that was delivered
 	memory       waitShare
-}
-
-// isolatedRecord may crash its consumer, which therefore gets no other while it holds this one. The zero value is none.
-type isolatedRecord struct {
-	queue  *store.Queue
-	offset uint64
 }
 
 // shareSessions has the share sessions of a node.
@@ -218,13 +215,6 @@ func (s *shareSession) recordDelivery(p sharePartition, index int, q *store.Queu
 		}
 	}
 	return !s.closed
-}
-
-func (s *shareSession) holdsIsolated() bool {
-	s.mu.Lock()
-	r := s.isolated
-	s.mu.Unlock()
-	return r.queue != nil && r.queue.Holds(s.token, r.offset)
 }
 
 func (s *shareSession) recordAcknowledged(acks []wire.Acknowledgement) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -11,6 +12,19 @@ import (
 
 // NewLockToken is [store.Store.NewToken].
 func (b *Broker) NewLockToken() uint64 { return b.cfg.Store.NewToken() }
+
+// ShareMember is [queue.ShareMember].
+type ShareMember = queue.ShareMember
+
+// SetIsolationCheck is [queue.Service.SetIsolationCheck].
+func (b *Broker) SetIsolationCheck(holds func(ShareMember) bool) {
+	b.cfg.Queues.SetIsolationCheck(holds)
+}
+
+// HoldsIsolatedElsewhere is [queue.Service.HoldsIsolatedElsewhere].
+func (b *Broker) HoldsIsolatedElsewhere(ctx context.Context, m ShareMember) bool {
+	return b.cfg.Queues.HoldsIsolatedElsewhere(ctx, m)
+}
 
 // Budget limits the memory of the records that the connection has read and not yet written.
 func (k *KafkaConn) Budget() *store.Budget { return k.c.budget }

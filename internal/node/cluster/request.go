@@ -149,6 +149,8 @@ const (
 	CodeAcknowledge wire.Code = 9181
 	// CodeWatchQueue is answered when a queue may have messages on a node.
 	CodeWatchQueue wire.Code = 9182
+	// CodeHoldsIsolated asks whether a share consumer holds an isolated message on a node, from cluster version 12.
+	CodeHoldsIsolated wire.Code = 9183
 
 	// The following serve mirrors, from cluster version 11.
 

@@ -3,6 +3,7 @@ package queue
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -25,8 +26,9 @@ type Config struct {
 
 // Service serves the queues on one node. Its methods may be called from any goroutine.
 type Service struct {
-	cfg   Config
-	tasks *task.Group
+	cfg           Config
+	tasks         *task.Group
+	holdsIsolated atomic.Pointer[func(ShareMember) bool] // nil without a Kafka listener
 
 	mu     sync.Mutex
 	queues map[queueKey]*Queue // those that have been used on this node
@@ -38,6 +40,7 @@ func New(cfg Config) *Service {
 	cfg.Router.Handle(cluster.CodeAcquire, s.serveAcquire)
 	cfg.Router.HandleQueueWatches(s.serveQueueWatch)
 	acknowledgeCall.Handle(cfg.Router, s.serveAcknowledge)
+	holdsIsolatedCall.Handle(cfg.Router, s.serveHoldsIsolated)
 	progressQuery.Handle(cfg.Router, runProgress)
 	resetQuery.Handle(cfg.Router, runReset)
 	exportQuery.Handle(cfg.Router, runExport)

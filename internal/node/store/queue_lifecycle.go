@@ -40,8 +40,7 @@ func dispatcherConfig(cat *metadata.Catalog, s *metadata.QueueSettings) share.Co
 	return share.Config{
 		LockDuration: microseconds(s.LockDuration), Backoff: microseconds(s.Backoff), MaxBackoff: microseconds(s.MaxBackoff),
 		MaxLocks: uint64(s.MaxLocks), MaxDeliveries: s.MaxDeliveries, DeadLetters: s.DeadLetterTopic != "", Ordered: s.OrderByKey,
-		Jitter: microseconds(min(s.LockDuration, s.MaxBackoff)), VolatileLocks: !cat.Supports(metadata.LoggedLocks),
-		NoIsolation: !cat.Supports(metadata.IsolatedDeliveries),
+		VolatileLocks: !cat.Supports(metadata.LoggedLocks), NoIsolation: !cat.Supports(metadata.IsolatedDeliveries),
 	}
 }
 

@@ -13,7 +13,6 @@ const (
 type Config struct {
 	LockDuration        uint64
 	Backoff, MaxBackoff uint64
-	Jitter              uint64 // the most that is added to the backoff of an isolated message that a session has abandoned
 	MaxLocks            uint64 // locked messages
 	Window              uint64 // tracked messages: locked, delayed, dead, blocked by their key, or next in line
 	MaxDeliveries       uint32

@@ -90,18 +90,12 @@ func (d *Dispatcher) AbandonHeld(token uint64) {
 	}
 }
 
-// abandon ends a delivery whose worker has not answered. A Kafka consumer can get an isolated message from each node at once, so jitter
-// keeps those from being redelivered together.
+// abandon ends a delivery whose worker has not answered.
 func (d *Dispatcher) abandon(s Span, state State, reason string) {
-	delay := d.cfg.backoff(state.Deliveries)
-	if state.abandoned == isolateAfter && state.lock == lockOfSession && d.cfg.Jitter > 0 {
-		const goldenRatio = 0x9e3779b97f4a7c15 // Fibonacci hashing; each node has another token for the consumer
-		delay += (state.Token + d.now) * goldenRatio >> 32 % d.cfg.Jitter
-	}
 	if !d.cfg.NoIsolation {
 		state.abandoned = min(state.abandoned+1, isolateAfter)
 	}
-	d.release(s, state, delay, reason)
+	d.release(s, state, 0, reason)
 }
 
 func (d *Dispatcher) lastDelivery(s State) bool { return s.Deliveries+1 >= d.cfg.MaxDeliveries }

@@ -48,22 +48,6 @@ func TestAbandonedMessagesAreIsolated(t *testing.T) {
 	}
 }
 
-func TestIsolatedMessagesOfOneConsumerAreNotDueTogether(t *testing.T) {
-	cfg, due := defaults, map[uint64]bool{}
-	cfg.Jitter = 30 * second
-	for node := range uint64(3) {
-		d := withBacklog(cfg, 1)
-		for range isolateAfter + 1 {
-			d.Lock(&Delivery{Token: 1 + node, Limit: 1, Session: true}, Span{0, 1})
-			d.AbandonHeld(1 + node)
-		}
-		due[d.ranges[0].value.Due] = true
-	}
-	if len(due) != 3 {
-		t.Fatal(due)
-	}
-}
-
 func TestOnlyTheFirstRenewalIsLogged(t *testing.T) {
 	d := withBacklog(defaults, 1)
 	renewal := Ack{Span: lockNext(d, 1), Token: 1, Kind: wire.AckRenew}
