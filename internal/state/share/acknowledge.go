@@ -9,6 +9,8 @@ import (
 const (
 	// maxReasons limits the reasons of dead messages. They are not replicated, so a dead letter can lack its reason in any case.
 	maxReasons = 1024
+	// maxOvertaken limits Dispatcher.overtaken. The lowest offsets are forgotten first.
+	maxOvertaken = 1024
 	// maxRanges stops the accepts of untracked messages, which made-up receipts could scatter over the whole log.
 	maxRanges = 2 * MaxWindow
 
@@ -27,12 +29,17 @@ type Ack struct {
 	Counted bool
 }
 
-// Holds reports whether a token locks all offsets of s from the lowest unfinished one on.
+// Holds reports whether a token locks all offsets of s from the lowest unfinished one on, or lost them to another worker's late accept.
 func (d *Dispatcher) Holds(token uint64, s Span) bool {
 	s.From = max(s.From, d.ranges[0].From)
 	var held uint64
 	for part, state := range d.ranges.within(s) {
 		if state.heldBy(token) {
+			held += part.Len()
+		}
+	}
+	for part, holder := range d.overtaken.within(s) {
+		if holder == token {
 			held += part.Len()
 		}
 	}
@@ -79,6 +86,10 @@ func (d *Dispatcher) accept(a Ack) (all bool) {
 		if !d.mayAccept(a, state) || s.From > d.cursor && len(d.ranges) >= maxRanges {
 			all = false
 			continue
+		}
+		if state.lock == lockOfSession && state.Token != a.Token {
+			d.overtaken.set(s, state.Token)
+			d.overtaken = d.overtaken[max(0, len(d.overtaken)-maxOvertaken):]
 		}
 		d.Counters.Accepted += s.Len()
 		d.finish(s, state)

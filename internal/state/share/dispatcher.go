@@ -53,6 +53,8 @@ type Dispatcher struct {
 	dirty    offsetSet    // changed since TakeOutcomes
 	reasons  runs[string] // of dead messages; at most about maxReasons
 	skipped  []DeadRange  // since TakeSkipped; at most maxReasons
+	// overtaken has the tokens of the sessions that held messages when another worker accepted them.
+	overtaken runs[uint64]
 }
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
@@ -193,6 +195,6 @@ func (d *Dispatcher) Status() Status {
 // Bytes returns the approximate memory in use.
 func (d *Dispatcher) Bytes() int {
 	const spanBytes, reasonBytes = 16, 32 + wire.MaxAckReason
-	spans := cap(d.ready) + cap(d.dirty) + cap(d.parked)
+	spans := cap(d.ready) + cap(d.dirty) + cap(d.parked) + 2*cap(d.overtaken)
 	return cap(d.ranges)*rangeBytes + spans*spanBytes + (d.keys.peak+len(d.keys.hot))*keyBytes + len(d.reasons)*reasonBytes
 }

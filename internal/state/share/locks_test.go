@@ -107,3 +107,14 @@ func TestDelayedReturnCountsOnlyIfItIsWithdrawn(t *testing.T) {
 		}
 	}
 }
+
+func TestLateAcceptLeavesASessionItsOtherMessages(t *testing.T) {
+	d, all := withBacklog(defaults, 4), Span{0, 4}
+	d.Lock(&Delivery{Token: 2, Limit: 4, Session: true}, all)
+	if !d.Acknowledge(Ack{Span: Span{1, 2}, Token: 1, Kind: wire.AckAccept}) || !d.Holds(2, all) || d.Holds(3, Span{1, 2}) {
+		t.Fatalf("%+v", d.ranges)
+	}
+	if d.Acknowledge(Ack{Span: Span{2, 3}, Token: 2, Kind: wire.AckAccept}); d.Holds(2, all) {
+		t.Error("the session can acknowledge a message twice")
+	}
+}
