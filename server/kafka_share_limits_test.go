@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -48,6 +49,20 @@ func TestShareFetchFillsItsLimitWithSmallBatches(t *testing.T) {
 		resp := c.call(c.request(func(r *kmsg.ShareFetchRequest) { r.MaxBytes = limit })).(*kmsg.ShareFetchResponse)
 		if got := len(resp.Topics[0].Partitions[0].Records); got < limit*9/10 || got > limit {
 			t.Errorf("got %d of %d bytes", got, limit)
+		}
+	})
+}
+
+func TestShareFetchOmitsMostOfABatchThatIsNotLocked(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		_, k := startShareNode(f, wire.QueueOrderByKey+"=true")
+		f.produceJobs(0, slices.Concat([]string{"a1", "a2"}, slices.Repeat([]string{"a3"}, 50), slices.Repeat([]string{"b1"}, 50))...)
+		c := k.shareConsumer("m")
+		for _, resp := range []*kmsg.ShareFetchResponse{c.fetch("a1:1 b1:1"), c.fetch("a2:1", shareAcks(0, shareAccept))} {
+			if size := len(resp.Topics[0].Partitions[0].Records); size > 100 {
+				t.Errorf("the response has %d bytes of records", size)
+			}
 		}
 	})
 }

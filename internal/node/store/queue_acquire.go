@@ -10,6 +10,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -24,6 +25,8 @@ const (
 	keysPerRead = 512
 	// maxIdleScans is how many reads of keys in a row may delay messages that are locked already. The backlog of a hot key has no limit.
 	maxIdleScans = 8
+	// sparseShare is the part of a batch up to which Kafka's consumers get only its locked records, at the cost of decoding it.
+	sparseShare = 4
 	// loadDelay postpones old messages that are being loaded from the object store, and unreadableDelay those whose read has failed.
 	loadDelay       = 50 * time.Millisecond
 	unreadableDelay = time.Second
@@ -236,7 +239,7 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 	case a.form == reader.AsMessages:
 		a.records = append(a.records, b.Data...)
 	case record.IsPacked(b.Data):
-		a.records = append(a.records, b.Data[record.HeaderSize:]...)
+		a.appendRecordBatch(b.Data[record.HeaderSize:])
 	default:
 		if b.Len() < uint64(record.MessageCount(b.Data)) {
 			whole := wire.Batch(b.Data) // shared with the log, so wire.Slice must not be used
@@ -244,8 +247,29 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 			b.Data = slices.Clone(whole[r.Start-wire.BatchHeaderSize : r.End])
 			whole.PutSliceHeader(b.Data, r)
 		}
-		a.records = appendConverted(a.records, b.Record)
+		if a.isSparse(uint32(b.Len())) {
+			a.appendRecordBatch(appendConverted(nil, b.Record))
+		} else {
+			a.records = appendConverted(a.records, b.Record)
+		}
 	}
+}
+
+// isSparse reports whether the delivery has few messages for a batch of a size, as in an ordered queue with few keys.
+func (a *acquisition) isSparse(size uint32) bool { return a.Count <= size/sparseShare }
+
+func (a *acquisition) appendRecordBatch(b recordbatch.Batch) {
+	if !a.isSparse(uint32(b.Count())) {
+		a.records = append(a.records, b...)
+		return
+	}
+	ranges := a.Ranges
+	a.records = recordbatch.AppendSubset(a.records, b, func(offset uint64) bool {
+		for len(ranges) > 0 && offset >= ranges[0].Offset+uint64(ranges[0].Count) {
+			ranges = ranges[1:]
+		}
+		return len(ranges) > 0 && offset >= ranges[0].Offset
+	})
 }
 
 // handleReadError postpones the messages of a failed read if that lets later ones be delivered. Otherwise it returns the status of
