@@ -210,7 +210,8 @@ func (r *replayer) restore(m client.Received) (message client.Message, to destin
 		}
 		stored.Payload, stored.HeadersBytes = message.Payload, message.HeadersBytes
 	} else {
-		message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: deadletter.Strip(headers)}
+		message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload}
+		message.HeadersBytes = deadletter.Strip(headers).Append(nil) // Headers would be sorted
 	}
 	switch {
 	case r.ToStream.text != "":

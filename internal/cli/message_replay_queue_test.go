@@ -170,3 +170,16 @@ func TestQueueCreateSaysThatItJoinsAQueue(t *testing.T) {
 	r.expect("queue create s more q", exitOK, "joined the existing queue q, which has errors.deadletterqueue.topic.name=s/dead\n")
 	r.expect("queue update s more q --max-deliveries 2", exitOK, "also consumes s/jobs;")
 }
+
+func TestReplayKeepsTheOrderOfHeaders(t *testing.T) {
+	testrace.SkipSequential(t)
+	r := newReplayRig(t, 1)
+	headers := wire.Headers{wire.Header("z", wire.StringValue("1")), wire.Header("a", wire.StringValue("2"))}.Append(nil)
+	_, err := r.c.Send(r.Context(), "s", "jobs", wire.PartitionID(0), client.Message{Payload: []byte("job"), HeadersBytes: headers})
+	r.must(err)
+	r.reject(1)
+	r.run("message replay s dead")
+	if got := r.receive(1)[0].HeadersBytes; string(got) != string(headers) {
+		t.Errorf("got %q, want %q", got, headers)
+	}
+}

@@ -50,7 +50,10 @@ func (f *deadLetterFormat) forms(l *store.DeadLetter) (forms []wire.Message) {
 				_, replaced := provenance.Get(strings.TrimPrefix(string(h.Key.Data), kafkarecord.HeaderPrefix))
 				return replaced && h.Key.Kind == wire.KindString
 			})
-			forms = append(forms, form(l.Payload, append(headers, provenance...)))
+			provenance.Sort()
+			extended := form(l.Payload, nil)
+			extended.HeadersBytes = append(headers, provenance...).Append(nil) // Message.Headers would sort those of the message too
+			forms = append(forms, extended)
 		}
 		unchanged := form(l.Payload, nil)
 		unchanged.HeadersBytes, unchanged.Opaque = l.HeadersBytes, true
