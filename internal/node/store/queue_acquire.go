@@ -217,7 +217,9 @@ func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
 			batches, a.full = nil, true
 		}
 		for i := range batches {
+			before := a.Count
 			batches[i].Span = d.Lock(&a.Delivery, batches[i].Span)
+			batches[i].locked = a.Count - before
 		}
 	}); err != nil {
 		return err
@@ -239,7 +241,7 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 	case a.form == reader.AsMessages:
 		a.records = append(a.records, b.Data...)
 	case record.IsPacked(b.Data):
-		a.appendRecordBatch(b.Data[record.HeaderSize:])
+		a.appendRecordBatch(b.Data[record.HeaderSize:], b.locked)
 	default:
 		if b.Len() < uint64(record.MessageCount(b.Data)) {
 			whole := wire.Batch(b.Data) // shared with the log, so wire.Slice must not be used
@@ -247,19 +249,19 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 			b.Data = slices.Clone(whole[r.Start-wire.BatchHeaderSize : r.End])
 			whole.PutSliceHeader(b.Data, r)
 		}
-		if a.isSparse(uint32(b.Len())) {
-			a.appendRecordBatch(appendConverted(nil, b.Record))
+		if isSparse(b.locked, uint32(b.Len())) {
+			a.appendRecordBatch(appendConverted(nil, b.Record), b.locked)
 		} else {
 			a.records = appendConverted(a.records, b.Record)
 		}
 	}
 }
 
-// isSparse reports whether the delivery has few messages for a batch of a size, as in an ordered queue with few keys.
-func (a *acquisition) isSparse(size uint32) bool { return a.Count <= size/sparseShare }
+// isSparse reports whether few messages of a batch are locked, as in an ordered queue with few keys.
+func isSparse(locked, size uint32) bool { return locked <= size/sparseShare }
 
-func (a *acquisition) appendRecordBatch(b recordbatch.Batch) {
-	if !a.isSparse(uint32(b.Count())) {
+func (a *acquisition) appendRecordBatch(b recordbatch.Batch, locked uint32) {
+	if !isSparse(locked, uint32(b.Count())) {
 		a.records = append(a.records, b...)
 		return
 	}

@@ -29,6 +29,8 @@ type queueReader struct {
 type spannedBatch struct {
 	share.Span
 	reader.Record
+
+	locked uint32 // messages; set by an acquisition
 }
 
 func (p *Partition) newQueueReader(ctx context.Context, budget *Budget, maxBytes int) (*queueReader, error) {
@@ -61,7 +63,7 @@ func (r *queueReader) read(ctx context.Context, s share.Span, form reader.Form, 
 		return wire.ErrTransientNotAccepted // the log has been emptied since s was chosen
 	}
 	for _, stored := range r.result.Stored() {
-		r.batches = append(r.batches, spannedBatch{share.Span{From: max(stored.First(), s.From), To: stored.Next()}, stored})
+		r.batches = append(r.batches, spannedBatch{Span: share.Span{From: max(stored.First(), s.From), To: stored.Next()}, Record: stored})
 	}
 	for rest := r.join(); len(rest) > 0; {
 		b, after, err := wire.ParseBatch(rest)
@@ -69,7 +71,7 @@ func (r *queueReader) read(ctx context.Context, s share.Span, form reader.Form, 
 			return err
 		}
 		span := share.Span{From: b.FirstOffset(), To: b.FirstOffset() + uint64(b.Count())}
-		r.batches, rest = append(r.batches, spannedBatch{span, reader.Record{Data: b}}), after
+		r.batches, rest = append(r.batches, spannedBatch{Span: span, Record: reader.Record{Data: b}}), after
 	}
 	at := s.From
 	for _, b := range r.batches {
