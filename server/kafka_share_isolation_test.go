@@ -29,8 +29,7 @@ func TestShareConsumerHoldsOneIsolatedRecordAcrossNodes(t *testing.T) {
 		a, b := connect("crashing")
 		a.fetch("bad:1")
 		b.fetch("good:1", second)
-		n.check(a.Close())
-		n.check(b.Close())
+		_, _ = a.Close(), b.Close() // the crash
 		time.Sleep(time.Second)
 
 		a, b = connect("restarted")
