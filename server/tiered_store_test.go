@@ -274,3 +274,32 @@ func TestOtherClustersKeepTheObjects(t *testing.T) {
 		s.await("the collection", func() bool { return len(s.shared.Names("/data/")) == 0 })
 	})
 }
+
+// The metadata leader is elected while the store is full, and finds a foreign claim there.
+func TestFullStoreIsClaimedAndCollected(t *testing.T) {
+	withStores(t, func(t *testing.T, s *storeFixture) {
+		s.start(1, shortDeleteDelay)
+		c := s.connect(1)
+		s.must(errors.Join(s.createTiered(c, "kept"), s.createTiered(c, "deleted")))
+		kept := s.upload(c, "kept")
+		s.upload(c, "deleted")
+		s.shared.SetFaults(simstore.Faults{Before: func(_ context.Context, op simstore.Op, _ string) error {
+			if op == simstore.Put {
+				return errors.New("quota exceeded")
+			}
+			return nil
+		}})
+		s.shared.Restore(clusterIn(s.shared, s.running[1]).id+"/claims/foreign", []byte("x"))
+		s.stop(1)
+		s.start(1, shortDeleteDelay)
+		c = s.connect(1)
+		s.must(c.DeleteTopic(t.Context(), metadata.KafkaStream, "deleted"))
+		time.Sleep(3 * testDeleteDelay)
+		if slices.Equal(s.shared.Names("/data/"), kept) {
+			t.Fatal("objects were deleted despite the foreign claim")
+		}
+		s.must(errorOf(c.ClaimObjectStore(t.Context(), client.ClaimOptions{})))
+		s.await("the collection", func() bool { return slices.Equal(s.shared.Names("/data/"), kept) })
+		s.awaitStatus(c, "the error", func(status *wire.ObjectStoreStatus) bool { return strings.Contains(status.Error, "quota exceeded") })
+	})
+}

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -35,8 +36,10 @@ func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
 			return 0, command.Refusef(wire.ErrInvalidOptionValue, "%v", err)
 		}
 	}
-	if err := k.establish(ctx); err != nil {
-		return 0, err
+	if !k.hasMarker(ctx) { // the check writes, which a full store refuses
+		if err := k.establish(ctx); err != nil {
+			return 0, err
+		}
 	}
 	c := newClaims(k.bucket, clusterView{k.cfg}, k.cfg.Logger)
 	if d := k.duties.Load(); d != nil {
@@ -47,6 +50,13 @@ func (k *Keeper) serveClaim(ctx context.Context, allowEmpty bool) (int, error) {
 		return 0, command.Refusef(wire.ErrInvalidOptionValue, "cannot claim the object store: %v", err)
 	}
 	return removed, nil
+}
+
+func (k *Keeper) hasMarker(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	id := k.cfg.Store.Catalog().StoreIdentity()
+	return k.bucket != nil && id.Store != 0 && k.bucket.CheckMarker(ctx, id) == nil
 }
 
 func (k *Keeper) checkNotEmpty(ctx context.Context) error {
@@ -68,31 +78,31 @@ type tokenLog interface {
 
 // claims detects other clusters with the same prefix. A token is committed before it is written, so an unknown one is foreign.
 type claims struct {
-	store   objstore.Store
-	log     tokenLog
-	logger  *slog.Logger
-	written chan struct{} // closed after the first renewal
+	store  objstore.Store
+	log    tokenLog
+	logger *slog.Logger
+	listed chan struct{} // closed once a renewal has looked for foreign claims
 
 	// These belong to the caller of renew. A token is reused until it is written, or an outage would push the cluster's last claim out of
 	// the token log.
-	unwritten   uint64
-	markWritten func()
+	unwritten  uint64
+	markListed func()
 
 	listing *semaphore.Weighted // keeps an older listing from overwriting the result of a newer one
 
 	mu        sync.Mutex
 	foreign   int
-	soleSince time.Time // since when every renewal has succeeded, and no foreign claim was seen; zero = not at present
+	soleSince time.Time // since when every renewal has listed the claims, and seen no foreign one; zero = not at present
 }
 
 func newClaims(store objstore.Store, log tokenLog, logger *slog.Logger) *claims {
-	c := &claims{store: store, log: log, logger: logger, written: make(chan struct{}), listing: semaphore.NewWeighted(1)}
-	c.markWritten = sync.OnceFunc(func() { close(c.written) })
+	c := &claims{store: store, log: log, logger: logger, listed: make(chan struct{}), listing: semaphore.NewWeighted(1)}
+	c.markListed = sync.OnceFunc(func() { close(c.listed) })
 	return c
 }
 
-// soleFor reports whether this has been the only cluster for a period. A failed renewal starts the period again, because the outage may
-// also have kept another cluster from writing its claim.
+// soleFor reports whether this has been the only cluster for a period. An outage starts the period again, because it may also have kept
+// another cluster from writing its claim. A store that refuses only writes does not: it may be full, and then only deletions free it.
 func (c *claims) soleFor(period time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,40 +117,41 @@ func (c *claims) foreignCount() int {
 
 // renew replaces the cluster's claim, and looks for foreign ones.
 func (c *claims) renew(ctx context.Context) error {
-	err := c.replace(ctx)
+	listed, err := c.replace(ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil {
+	if !listed {
 		c.soleSince = time.Time{}
 		return err
 	}
 	if c.foreign == 0 && c.soleSince.IsZero() {
 		c.soleSince = time.Now()
 	}
-	c.markWritten()
-	return nil
+	c.markListed()
+	return err
 }
 
-func (c *claims) replace(ctx context.Context) error {
+// replace lists the claims even if the store refuses the new one. A write that hangs leaves no time for that, and so is an outage.
+func (c *claims) replace(ctx context.Context) (listed bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if c.unwritten == 0 {
 		token := randomID()
 		if err := c.log.addToken(ctx, token); err != nil {
-			return err
+			return false, err
 		}
 		c.unwritten = token
 	}
 	name := claimName(c.unwritten)
-	if err := objstore.Write(ctx, c.store, name, []byte(time.Now().UTC().Format(time.RFC3339)+"\n")); err != nil {
-		return err
+	refusal := objstore.Write(ctx, c.store, name, []byte(time.Now().UTC().Format(time.RFC3339)+"\n"))
+	if refusal == nil {
+		c.unwritten = 0
 	}
-	c.unwritten = 0
 	own, _, err := c.list(ctx)
-	if err != nil {
-		return err
+	if refusal != nil || err != nil {
+		return err == nil, cmp.Or(refusal, err)
 	}
-	return c.store.Delete(ctx, own[:max(0, slices.Index(own, name))]) // a later one belongs to this leader's successor
+	return true, c.store.Delete(ctx, own[:max(0, slices.Index(own, name))]) // a later one belongs to this leader's successor
 }
 
 // list returns the claims in the store, the cluster's own ones oldest first, and records the foreign ones.

@@ -39,7 +39,7 @@ func TestOutageRestartsTheDelayAndUsesOneToken(t *testing.T) {
 	withCluster(t, func(t *testing.T, f *fakeCluster) {
 		object := f.orphan(1)
 		f.roundAfter(0, object)
-		f.objects.SetFaults(simstore.Faults{LateWrites: 1, LateBy: 3 * delay})
+		f.objects.SetFaults(simstore.Faults{LateWrites: 1, LateBy: 3 * delay, Before: failing(simstore.List)})
 		for range 5 {
 			if f.claims.renew(t.Context()) == nil {
 				t.Fatal("renewed during the outage")

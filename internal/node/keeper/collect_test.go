@@ -103,13 +103,17 @@ func (f *fakeCluster) roundAfter(pause time.Duration, want ...string) {
 	}
 }
 
-func (f *fakeCluster) failOnly(failing simstore.Op) {
-	f.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, op simstore.Op, _ string) error {
-		if op == failing {
+func failing(kind simstore.Op) func(context.Context, simstore.Op, string) error {
+	return func(_ context.Context, op simstore.Op, _ string) error {
+		if op == kind {
 			return simstore.ErrInjected
 		}
 		return nil
-	}})
+	}
+}
+
+func (f *fakeCluster) failOnly(kind simstore.Op) {
+	f.objects.SetFaults(simstore.Faults{Before: failing(kind)})
 }
 
 func TestDeletionWaitsForTheDelay(t *testing.T) {

@@ -152,7 +152,7 @@ func (k *Keeper) lead(ctx context.Context) {
 	wg.Go(func() { k.repairLosses(ctx, d.collector) })
 	wg.Go(func() { k.writePoints(ctx, d) })
 	select {
-	case <-d.claims.written:
+	case <-d.claims.listed:
 		k.repeat(ctx, "garbage collection of the object store failed", d.collector.collect, &d.collectError, delay, interval)
 	case <-ctx.Done():
 	}

@@ -53,7 +53,7 @@ type pointWriter struct {
 // writePoints runs until ctx ends.
 func (k *Keeper) writePoints(ctx context.Context, d *duties) {
 	select {
-	case <-d.claims.written: // foreign claims are known from then on
+	case <-d.claims.listed:
 	case <-ctx.Done():
 		return
 	}
