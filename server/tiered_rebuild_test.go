@@ -325,6 +325,19 @@ func TestRebuildReportsMissingObjects(t *testing.T) {
 	})
 }
 
+func TestRebuildKeepsWhatAConsumerHoldsOfASegmentDeletion(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		ctx, lost := t.Context(), a.uploadOn(3, frequentPoints)
+		a.must(a.c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle}, metadata.KafkaStream, "archive", 0, 0))
+		a.must(a.c.DeleteSegments(ctx, metadata.KafkaStream, "archive", 0, 2))
+		a.awaitTiers(1, 1, 3, "")
+		lost.awaitSample(a.fleet)
+		a.loseDisk()
+		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.expectFrom(1, 1)
+	})
+}
+
 func TestRecoveryPointHasCredentialsOnlyOnRequest(t *testing.T) {
 	for _, optIn := range []bool{false, true} {
 		t.Run(fmt.Sprint(optIn), func(t *testing.T) {

@@ -91,16 +91,13 @@ func (l *LostCluster) PlanRebuild(ctx context.Context, key []byte, onDamage OnDa
 	})
 }
 
-// positionOf returns a partition's position, corrected by the purges and deletions in the catalog, which may be newer.
+// positionOf returns a partition's position, unless the catalog has a later purge. A segment deletion in the catalog is only a request,
+// which consumers and queues may be holding back, so it does not raise the log start.
 func positionOf(point *tier.Point, t *metadata.Topic, mp metadata.Partition) tier.Position {
-	at := tier.Position{Floor: tier.Floor{Generation: t.Generation(mp)}}
-	if known := point.Positions[mp.Group()]; known != nil && known.Floor.Generation >= at.Floor.Generation {
-		at = *known
+	if known := point.Positions[mp.Group()]; known != nil && known.Floor.Generation >= t.Generation(mp) {
+		return *known
 	}
-	if at.Floor.Generation == t.Generation(mp) {
-		at.Floor.Start = max(at.Floor.Start, mp.Frontier)
-	}
-	return at
+	return tier.Position{Floor: tier.Floor{Generation: t.Generation(mp)}}
 }
 
 // PlanImport plans the import of one topic, without a recovery point.
