@@ -21,6 +21,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -279,6 +280,25 @@ func TestRecoveryWithALossWaitsForAnUnreachableCopy(t *testing.T) {
 		a.wantRefusal(err, "n3 may have a better copy")
 		start(3)
 		a.expectFrom(3, 0)
+	})
+}
+
+// The periodic sample is ten minutes away.
+func TestTrimmedRecordsAreNotRecoveredFromObjects(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "remote.storage.enable=true local.retention.ms=1000", 2)
+		a.write(2)
+		a.awaitTiers(0, 2, 2, "")
+		time.Sleep(30 * time.Second) // for the samples that the changes of the topic cause
+		a.must(errorOf(a.c.DeleteRecords(t.Context(), "archive", 0, 1)))
+		clusterIn(a.objects, a.running[1]).awaitPoint(a.fleet, func(p *tier.Point) bool {
+			return p.PositionOf(a.placed().Group(), 0).Floor.Start == 1
+		})
+		a.wipe(2)
+		start(2)
+		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, 2, resumed)
+		a.expectOffsets(1, 0, 1, resumed)
 	})
 }
 

@@ -36,6 +36,7 @@ func (s *Server) tierConfig(maxBacklog uint64) store.TierConfig {
 	t := s.cfg.Tiered
 	return store.TierConfig{
 		Bucket: s.bucket, UploadRate: int64(t.UploadRate), Requests: int(t.Requests), ReadTimeout: t.ReadTimeout, MaxBacklog: maxBacklog,
+		PointKeys: s.secrets,
 	}
 }
 

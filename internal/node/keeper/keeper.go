@@ -77,6 +77,7 @@ type duties struct {
 	collector                  *collector
 	renewalError, collectError lastError
 	pointError                 lastError
+	trimmed                    atomic.Bool // a log start has been raised since the last sample of the positions
 }
 
 // New registers the keeper's calls with the router, which must not serve yet.
@@ -108,6 +109,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() { k.watchAccess(ctx) })
 	background.Go(func() { k.reportLosses(ctx) })
+	background.Go(func() { k.reportTrims(ctx) })
 	k.awaitFirstUse(ctx)
 	for meta := k.cfg.Store.Metadata(); ctx.Err() == nil; clock.Sleep(ctx, leaderInterval) {
 		if term := meta.Leadership(); term.Ready {

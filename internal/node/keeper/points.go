@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
@@ -59,13 +60,31 @@ func (k *Keeper) writePoints(ctx context.Context, d *duties) {
 	}
 	w := &pointWriter{cfg: k.cfg, bucket: k.bucket, claims: d.claims}
 	var wg sync.WaitGroup
-	wg.Go(func() { w.sampleLoop(ctx) })
+	wg.Go(func() { w.sampleLoop(ctx, &d.trimmed) })
 	k.repeat(ctx, "cannot write a recovery point", w.writeIfDue, &d.pointError, pointCheck, pointRetry)
 	wg.Wait()
 }
 
-// sampleLoop samples the positions once per interval, and sooner after a change to the catalog, which may have new partitions.
-func (w *pointWriter) sampleLoop(ctx context.Context) {
+// reportTrims asks the metadata leader for a sample after this node's trims, or a rebuild would restore the deleted records.
+func (k *Keeper) reportTrims(ctx context.Context) {
+	failed := func() bool {
+		ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
+		defer cancel()
+		_, err := callLeader(ctx, k, &reportCall, objectReport{Trimmed: true})
+		return err != nil
+	}
+	for ; ctx.Err() == nil; clock.Sleep(ctx, pointCheck) {
+		select {
+		case <-k.cfg.Store.TierTrimmed():
+			for k.cfg.Store.Catalog().Supports(metadata.ImportedObjects) && failed() && clock.Sleep(ctx, pointRetry) {
+			}
+		case <-ctx.Done():
+		}
+	}
+}
+
+// sampleLoop samples the positions once per interval, and sooner after a trim or a change to the catalog, which may have new partitions.
+func (w *pointWriter) sampleLoop(ctx context.Context, trimmed *atomic.Bool) {
 	var sampled *metadata.Catalog
 	var at time.Time
 	for interval := cmp.Or(w.cfg.Points.Interval, defaultPointInterval); clock.Sleep(ctx, pointCheck); {
@@ -73,7 +92,7 @@ func (w *pointWriter) sampleLoop(ctx context.Context) {
 		switch {
 		case previous == nil, age < min(interval, minSampleAge):
 			continue
-		case age >= interval || cat.OutdatesRecoveryPoint(sampled):
+		case trimmed.Swap(false) || age >= interval || cat.OutdatesRecoveryPoint(sampled):
 			at = time.Now()
 			w.positions.Store(new(samplePositions(ctx, &w.cfg, cat, *previous)))
 		}

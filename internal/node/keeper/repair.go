@@ -24,7 +24,10 @@ const (
 )
 
 // objectReport is what a node has found out about objects. Intact ones have been verified completely.
-type objectReport struct{ Lost, Intact []tier.Name }
+type objectReport struct {
+	Lost, Intact []tier.Name
+	Trimmed      bool `json:",omitempty"` // see store.Store.TierTrimmed
+}
 
 type replaceRequest struct {
 	Partition store.Key
@@ -69,6 +72,9 @@ func (k *Keeper) serveReport(_ context.Context, r objectReport) (route.None, err
 	}
 	for i, name := range slices.Concat(r.Lost, r.Intact) {
 		d.collector.lost.set(name, i < len(r.Lost))
+	}
+	if r.Trimmed {
+		d.trimmed.Store(true)
 	}
 	return route.None{}, nil
 }

@@ -30,6 +30,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 	if stats.Bytes >= reclaimAtOnce {
 		p.store.retention.schedule(p)
 	}
+	if t.Tiered() && uint64(offset) > stats.FirstOffset {
+		signal(p.store.tierTrimmed)
+	}
 	return p.machine.Stats().FirstOffset, nil
 }
 

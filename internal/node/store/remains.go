@@ -286,5 +286,13 @@ func (s *Store) findObjects(ref metadata.GroupRef) (tier.Remains, error) {
 	case s.Bucket() == nil:
 		return tier.Remains{}, errors.New("this node has no object store")
 	}
-	return tier.Survey(s.ctx, s.Bucket(), ref.Group(), floorOf(cat, ref), 0)
+	point, _, err := tier.NewestPoint(s.ctx, s.Bucket(), s.cfg.Tier.PointKeys)
+	if err != nil && !errors.As(err, new(*tier.PointKeyError)) { // a retired key must not prevent the recovery
+		return tier.Remains{}, err
+	}
+	if point != nil && point.Index > s.Catalog().Index() { // of a history that the cluster has lost
+		point = nil
+	}
+	at := point.PositionOf(ref.Group(), floorOf(cat, ref).Generation)
+	return tier.Survey(s.ctx, s.Bucket(), ref.Group(), at.Floor, at.UploadedEnd)
 }

@@ -144,8 +144,8 @@ func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partit
 		var err error
 		if cut.Kind == partition.TrimBelow && cut.Value > want.Below {
 			err = s.trimForLimits(t, part, cut)
-		} else {
-			err = s.commitCut(part, cut)
+		} else if err = s.commitCut(part, cut); cut.Kind == partition.TrimBelow && t.Tiered() {
+			signal(s.tierTrimmed)
 		}
 		if err == nil || clock.Sleep(s.ctx, cutRetry) {
 			part.cutting.Store(false)

@@ -69,6 +69,7 @@ type Store struct {
 	current                chan struct{}     // closed when the catalog is current: see Inventory.Current
 	moveStarted            chan struct{}     // wakes ReportMoves; capacity 1
 	superseded             chan struct{}     // see Superseded; capacity 1
+	tierTrimmed            chan struct{}     // see TierTrimmed; capacity 1
 	workers, urgentWorkers chan struct{}     // semaphores; the second is for partitions that a request waits for
 	dirs                   sync.Mutex        // held while the parents of partition directories are created or removed
 	durableParent          string            // guarded by dirs; a parent of replica directories whose own path has been flushed
@@ -113,6 +114,7 @@ func New(cfg Config) *Store {
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		keptDirs: map[Incarnation]bool{},
 		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
+		tierTrimmed: make(chan struct{}, 1),
 	}
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)

@@ -13,6 +13,7 @@ type TierConfig struct {
 	UploadRate  int64         // bytes per second; 0 = unlimited
 	Requests    int           // concurrent downloads
 	ReadTimeout time.Duration // how long a read waits for the object store
+	PointKeys   [][]byte      // with which recovery points may be encrypted
 	MaxBacklog  uint64        // replaces metadata.MaxUploadBacklog in tests; 0 = it does not
 }
 

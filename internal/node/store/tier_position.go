@@ -22,3 +22,7 @@ func (p *Partition) TierPosition() (tier.Position, bool) {
 	}
 	return at, p.machine.Generation() == at.Floor.Generation
 }
+
+// TierTrimmed is signalled when a user's request has raised the log start of a tiered partition that this node leads. The object store
+// knows a log start only from recovery points.
+func (s *Store) TierTrimmed() <-chan struct{} { return s.tierTrimmed }

@@ -87,17 +87,9 @@ func (l *LostCluster) PlanRebuild(ctx context.Context, key []byte, onDamage OnDa
 	return plan, inParallel(ctx, len(plan.Partitions), func(ctx context.Context, i int) error {
 		p := &plan.Partitions[i]
 		t := plan.catalog.StreamByID(p.place.stream).TopicByID(p.place.topic)
-		return plan.survey(ctx, p, t.Partitions[p.ID].Group(), positionOf(plan.Point, t, t.Partitions[p.ID]))
+		mp := t.Partitions[p.ID] // its Frontier is no log start, since consumers and queues may be holding that deletion back
+		return plan.survey(ctx, p, mp.Group(), plan.Point.PositionOf(mp.Group(), t.Generation(mp)))
 	})
-}
-
-// positionOf returns a partition's position, unless the catalog has a later purge. A segment deletion in the catalog is only a request,
-// which consumers and queues may be holding back, so it does not raise the log start.
-func positionOf(point *tier.Point, t *metadata.Topic, mp metadata.Partition) tier.Position {
-	if known := point.Positions[mp.Group()]; known != nil && known.Floor.Generation >= t.Generation(mp) {
-		return *known
-	}
-	return tier.Position{Floor: tier.Floor{Generation: t.Generation(mp)}}
 }
 
 // PlanImport plans the import of one topic, without a recovery point.

@@ -66,6 +66,16 @@ type Position struct {
 	Offsets           []wire.RestoredOffset `json:",omitempty"` // as in a backup
 }
 
+// PositionOf returns a partition's position, or an empty one if it has none from a purge generation on. p may be nil.
+func (p *Point) PositionOf(id group.ID, generation uint64) Position {
+	if p != nil {
+		if at := p.Positions[id]; at != nil && at.Floor.Generation >= generation {
+			return *at
+		}
+	}
+	return Position{Floor: Floor{Generation: generation}}
+}
+
 // PointKeyError means that a recovery point is encrypted with a key other than the given one.
 type PointKeyError struct{ Needed record.KeyID }
 
