@@ -338,6 +338,38 @@ func TestRebuildKeepsWhatAConsumerHoldsOfASegmentDeletion(t *testing.T) {
 	})
 }
 
+// The abandoned object has the same offsets as the real one and a later term, and the collector has not deleted it yet.
+func TestRebuildIgnoresUploadsFromBeforeARestoreOfSnapshots(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		ctx, lost := t.Context(), a.uploadOn(1, frequentPoints)
+		restart := func() {
+			a.start(1, frequentPoints)
+			a.c = a.connect(1)
+		}
+		a.stop(1)
+		snapshot := a.disks[1].KillClone()
+		restart()
+		a.stop(1)
+		restart()
+		a.must(errorOf(a.c.Send(ctx, metadata.KafkaStream, "archive", wire.PartitionID(0), client.Message{Payload: archived(9)})))
+		a.awaitTiers(0, 0, 2, "")
+		a.stop(1)
+		a.disks[1] = snapshot
+		restart()
+		a.await("the first collection", func() bool {
+			status, err := a.c.ObjectStore(ctx)
+			return err == nil && status.LastCollection != 0
+		})
+		a.must(errorOf(a.c.ClaimObjectStore(ctx, client.ClaimOptions{})))
+		a.write(1)
+		a.awaitTiers(0, 0, 2, "")
+		lost.awaitSample(a.fleet)
+		a.loseDisk()
+		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.expectFrom(1, 0)
+	})
+}
+
 func TestRecoveryPointHasCredentialsOnlyOnRequest(t *testing.T) {
 	for _, optIn := range []bool{false, true} {
 		t.Run(fmt.Sprint(optIn), func(t *testing.T) {

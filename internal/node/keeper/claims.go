@@ -5,8 +5,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -19,6 +21,9 @@ import (
 )
 
 const claimsPrefix = "claims/"
+
+// takeoverToken records an operator's claim in the token log, so that the next metadata leader knows of it too. It has no object.
+const takeoverToken = math.MaxUint64
 
 func claimName(token uint64) string { return fmt.Sprintf(claimsPrefix+"%016x", token) }
 
@@ -88,7 +93,8 @@ type claims struct {
 	unwritten  uint64
 	markListed func()
 
-	listing *semaphore.Weighted // keeps an older listing from overwriting the result of a newer one
+	listing   *semaphore.Weighted // keeps an older listing from overwriting the result of a newer one
+	takenOver atomic.Bool         // a listing has found takeoverToken
 
 	mu        sync.Mutex
 	foreign   int
@@ -172,6 +178,9 @@ func (c *claims) list(ctx context.Context) (own, foreign []string, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if slices.Contains(tokens, takeoverToken) {
+		c.takenOver.Store(true)
+	}
 	for _, token := range tokens {
 		if i := slices.Index(foreign, claimName(token)); i >= 0 {
 			own = append(own, foreign[i])
@@ -194,8 +203,12 @@ func (c *claims) setForeign(count int) (before int) {
 	return before
 }
 
-// removeForeign deletes the foreign claims. A cluster that still runs writes another before the delete delay has passed.
+// removeForeign deletes the foreign claims, and allows the deletion of abandoned objects. A cluster that still runs writes another claim
+// before the delete delay has passed.
 func (c *claims) removeForeign(ctx context.Context) (int, error) {
+	if err := c.log.addToken(ctx, takeoverToken); err != nil {
+		return 0, err
+	}
 	_, foreign, err := c.list(ctx)
 	if err != nil || len(foreign) == 0 {
 		return 0, err

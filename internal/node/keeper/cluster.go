@@ -63,3 +63,10 @@ func (v clusterView) inventory(ctx context.Context, p partition) (inventory, err
 	reply, err := inventoryQuery.One(ctx, v.Router, store.KeyOf(p.topic, p.Partition), route.None{})
 	return inventory{p, reply.Floor, reply.Objects}, err
 }
+
+func (v clusterView) logEnd(ctx context.Context, p partition) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
+	defer cancel()
+	status, err := statusQuery.One(ctx, v.Router, store.KeyOf(p.topic, p.Partition), route.None{})
+	return status.Next, err
+}

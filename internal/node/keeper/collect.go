@@ -45,6 +45,7 @@ type partitionSource interface {
 	// partitions returns all that exist at a committed index of the metadata.
 	partitions(ctx context.Context) (_ map[group.ID]partition, index uint64, _ error)
 	inventory(ctx context.Context, p partition) (inventory, error)
+	logEnd(ctx context.Context, p partition) (uint64, error)
 }
 
 // observedFloor is a floor that a partition had reached at a time.
@@ -73,14 +74,15 @@ type collector struct {
 	floors map[group.ID]observedFloor
 	lost   *lostObjects
 
-	mu       sync.Mutex
-	finished uint64 // the node time of the last complete round
+	mu        sync.Mutex
+	finished  uint64                               // the node time of the last complete round
+	abandoned map[group.ID]map[tier.Name]time.Time // see findAbandoned; the inner maps are immutable
 }
 
 func newCollector(store objstore.Store, source partitionSource, claims *claims, cfg Config) *collector {
 	return &collector{
 		store: store, source: source, claims: claims, delay: cfg.DeleteDelay, clock: cfg.Clock, logger: cfg.Logger,
-		floors: map[group.ID]observedFloor{}, lost: newLostObjects(),
+		floors: map[group.ID]observedFloor{}, lost: newLostObjects(), abandoned: map[group.ID]map[tier.Name]time.Time{},
 	}
 }
 
@@ -121,7 +123,9 @@ func (c *collector) collect(ctx context.Context) error {
 	maps.DeleteFunc(c.floors, func(id group.ID, _ observedFloor) bool { return !visited[id] })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.lost.forgetGroups(func(id group.ID) bool { return !visited[id] || partitions[id].topic == nil })
+	gone := func(id group.ID) bool { return !visited[id] || partitions[id].topic == nil }
+	c.lost.forgetGroups(gone)
+	maps.DeleteFunc(c.abandoned, func(id group.ID, _ map[tier.Name]time.Time) bool { return gone(id) })
 	if failure == nil {
 		c.finished = c.clock.Now()
 	}
@@ -135,7 +139,7 @@ func (c *collector) collectPartition(ctx context.Context, p partition, listed li
 	} else if err != nil {
 		return fmt.Errorf("partition %d of topic %s is unavailable: %w", p.ID, p.topic.Kafka.Name, err)
 	}
-	return cmp.Or(c.deleteDead(ctx, listed, v.floor), c.findMissing(ctx, listed, v))
+	return cmp.Or(c.deleteDead(ctx, listed, v.floor), c.collectAbandoned(ctx, listed, v), c.findMissing(ctx, listed, v))
 }
 
 // deleteDead deletes the objects that are below both the given floor and one from at least the delay ago. The delay lets reads and
@@ -152,23 +156,26 @@ func (c *collector) deleteDead(ctx context.Context, listed listing, floor tier.F
 			dead = append(dead, name.String())
 		}
 	}
-	slices.Sort(dead)
-	for batch := range slices.Chunk(dead, deleteBatch) {
-		if err := c.deleteIfSole(ctx, batch); err != nil {
-			return err
-		}
+	if err := c.deleteIfSole(ctx, dead); err != nil {
+		return err
 	}
 	c.floors[listed.group] = now
 	return nil
 }
 
 func (c *collector) deleteIfSole(ctx context.Context, names []string) error {
-	if !c.claims.soleFor(c.delay) {
-		return nil
+	slices.Sort(names)
+	for batch := range slices.Chunk(names, deleteBatch) {
+		if !c.claims.soleFor(c.delay) {
+			return nil
+		}
+		request, cancel := context.WithTimeout(ctx, requestTimeout)
+		err := c.store.Delete(request, batch)
+		if cancel(); err != nil {
+			return err
+		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	return c.store.Delete(ctx, names)
+	return nil
 }
 
 var errListingStalled = errors.New("the listing of the object store has stalled")

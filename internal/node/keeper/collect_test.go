@@ -31,6 +31,7 @@ type fakeCluster struct {
 	committed   []uint64
 	inventories map[uint64]*inventory
 	unavailable uint64
+	end         uint64 // of every log
 }
 
 func newFakeCluster(t *testing.T, objects *simstore.Store) *fakeCluster {
@@ -69,6 +70,8 @@ func (f *fakeCluster) inventory(_ context.Context, p partition) (inventory, erro
 	}
 	return *f.inventories[p.Created], nil
 }
+
+func (f *fakeCluster) logEnd(context.Context, partition) (uint64, error) { return f.end, nil }
 
 func (f *fakeCluster) addPartition(created uint64) *inventory {
 	topic := new(metadata.Topic)

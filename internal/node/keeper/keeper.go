@@ -5,6 +5,7 @@
 //     deletes while it sees the other's (claims.go).
 //   - It writes the recovery points from which a lost cluster is rebuilt (points.go).
 //   - It deletes the objects that have been below their partition's floor for the delete delay (collect.go).
+//   - It finds the objects of other histories, keeps them out of rebuilds, and deletes them after an operator's claim (abandoned.go).
 //   - It keeps the list of lost objects (lost.go), and has those replaced whose segments are still local (repair.go).
 //
 // A node that alone cannot use the store (access.go) reads and uploads through another one (relay.go).

@@ -39,16 +39,18 @@ type PointConfig struct {
 // pointWriter writes the recovery points of one term as the metadata leader. Positions are sampled on a goroutine of their own, so that
 // an unavailable partition never delays a revocation.
 type pointWriter struct {
-	cfg    Config
-	bucket *tier.Bucket
-	claims *claims
+	cfg       Config
+	bucket    *tier.Bucket
+	claims    *claims
+	collector *collector
 
 	positions atomic.Pointer[tier.Positions] // immutable; nil until the previous leader's have been read
 
 	// What the last point has. These belong to the caller of writeIfDue.
-	catalog *metadata.Catalog
-	written *tier.Positions
-	time    uint64
+	catalog   *metadata.Catalog
+	written   *tier.Positions
+	abandoned []string
+	time      uint64
 }
 
 // writePoints runs until ctx ends.
@@ -58,7 +60,7 @@ func (k *Keeper) writePoints(ctx context.Context, d *duties) {
 	case <-ctx.Done():
 		return
 	}
-	w := &pointWriter{cfg: k.cfg, bucket: k.bucket, claims: d.claims}
+	w := &pointWriter{cfg: k.cfg, bucket: k.bucket, claims: d.claims, collector: d.collector}
 	var wg sync.WaitGroup
 	wg.Go(func() { w.sampleLoop(ctx, &d.trimmed) })
 	k.repeat(ctx, "cannot write a recovery point", w.writeIfDue, &d.pointError, pointCheck, pointRetry)
@@ -110,17 +112,17 @@ func (w *pointWriter) writeIfDue(ctx context.Context) error {
 			return fmt.Errorf("read the last recovery point: %w", err)
 		}
 	}
-	positions := w.positions.Load()
-	if positions == w.written && !cat.OutdatesRecoveryPoint(w.catalog) {
+	positions, abandoned := w.positions.Load(), w.collector.abandonedNames()
+	if positions == w.written && slices.Equal(abandoned, w.abandoned) && !cat.OutdatesRecoveryPoint(w.catalog) {
 		w.catalog = cat // keeps the next comparison short
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := w.write(ctx, cat, *positions); err != nil {
+	if err := w.write(ctx, cat, *positions, abandoned); err != nil {
 		return fmt.Errorf("write a recovery point: %w", err)
 	}
-	w.catalog, w.written = cat, positions
+	w.catalog, w.written, w.abandoned = cat, positions, abandoned
 	if err := w.prune(ctx); err != nil {
 		return fmt.Errorf("delete old recovery points: %w", err)
 	}
@@ -137,10 +139,13 @@ func (w *pointWriter) inheritPositions(ctx context.Context) error {
 	return nil
 }
 
-func (w *pointWriter) write(ctx context.Context, cat *metadata.Catalog, positions tier.Positions) error {
+func (w *pointWriter) write(ctx context.Context, cat *metadata.Catalog, positions tier.Positions, abandoned []string) error {
 	cfg := w.cfg.Points
 	w.time = max(w.time+1, w.cfg.Clock.Now())
-	p := tier.Point{PointID: tier.PointID{Index: cat.Index(), Time: w.time}, Positions: positions, Credentials: cfg.Encrypt || cfg.Credentials}
+	p := tier.Point{
+		PointID: tier.PointID{Index: cat.Index(), Time: w.time}, Positions: positions, Abandoned: abandoned,
+		Credentials: cfg.Encrypt || cfg.Credentials,
+	}
 	if p.Credentials {
 		p.Catalog = cat.Backup()
 	} else {

@@ -294,5 +294,5 @@ func (s *Store) findObjects(ref metadata.GroupRef) (tier.Remains, error) {
 		point = nil
 	}
 	at := point.PositionOf(ref.Group(), floorOf(cat, ref).Generation)
-	return tier.Survey(s.ctx, s.Bucket(), ref.Group(), at.Floor, at.UploadedEnd)
+	return tier.Survey(s.ctx, point.WithoutAbandoned(s.Bucket()), ref.Group(), at.Floor, at.UploadedEnd)
 }

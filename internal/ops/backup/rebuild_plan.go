@@ -106,7 +106,7 @@ func (l *LostCluster) PlanImport(ctx context.Context, topic TopicImport, onDamag
 }
 
 func (plan *RebuildPlan) survey(ctx context.Context, p *PlannedPartition, id group.ID, at tier.Position) error {
-	remains, err := tier.Survey(ctx, plan.source.archive, id, at.Floor, at.UploadedEnd)
+	remains, err := tier.Survey(ctx, plan.Point.WithoutAbandoned(plan.source.archive), id, at.Floor, at.UploadedEnd)
 	if err != nil {
 		return fmt.Errorf("partition %d of topic %s: %w", p.ID, p.Topic, err)
 	}

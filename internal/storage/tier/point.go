@@ -35,6 +35,8 @@ type Point struct {
 
 	Catalog   []byte // as in a backup
 	Positions Positions
+	// Abandoned are the sorted names of objects that are from another history of their partitions.
+	Abandoned []string `json:",omitempty"`
 	// Credentials reports whether the catalog has password hashes and access tokens. Locked are the users who lack them otherwise.
 	Credentials bool
 	Locked      []string

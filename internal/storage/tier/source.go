@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"time"
 
@@ -52,6 +53,30 @@ func (a Archive) List(ctx context.Context, prefix string) iter.Seq2[objstore.Obj
 	return func(yield func(objstore.Object, error) bool) {
 		for object, err := range a.store.List(ctx, a.prefix+prefix) {
 			if object.Name = strings.TrimPrefix(object.Name, a.prefix); !yield(object, err) {
+				return
+			}
+		}
+	}
+}
+
+// WithoutAbandoned returns a source that does not list the point's abandoned objects. p may be nil.
+func (p *Point) WithoutAbandoned(source Source) Source {
+	if p == nil {
+		return source
+	}
+	return filteredSource{source, p.Abandoned}
+}
+
+type filteredSource struct {
+	Source
+
+	hidden []string // sorted
+}
+
+func (s filteredSource) List(ctx context.Context, prefix string) iter.Seq2[objstore.Object, error] {
+	return func(yield func(objstore.Object, error) bool) {
+		for object, err := range s.Source.List(ctx, prefix) {
+			if _, hidden := slices.BinarySearch(s.hidden, object.Name); (err != nil || !hidden) && !yield(object, err) {
 				return
 			}
 		}
