@@ -99,10 +99,10 @@ func (r *rebuilding) prepare(ctx context.Context, c *client.Client) error {
 		return err
 	}
 	return r.eachPartition(ctx, func(_ context.Context, p *PlannedPartition) error {
-		for _, id := range p.Run.Keys {
-			if !slices.Contains(target.Keys, id.String()) {
+		for _, key := range p.Run.Keys {
+			if !slices.Contains(target.Keys, key.ID.String()) {
 				return fmt.Errorf("the new cluster lacks the encryption key whose id is %s: "+
-					"set it as encryption.key or in encryption.previous_keys on every node", id)
+					"set it as encryption.key or in encryption.previous_keys on every node", key.ID)
 			}
 		}
 		if size := len(partition.AppendRun(nil, p.Run)); size > r.maxBytes {

@@ -26,17 +26,11 @@ type Manifest struct {
 	// LocalStart is the offset below which messages are only in the store. It is at a segment boundary, and may be below the log start.
 	LocalStart uint64
 	Objects    []tier.Object // contiguous; the first has the log start
-	Keys       []KeyUse      // in the order of their first use
+	Keys       []tier.KeyUse // in the order of their first use
 
 	Bytes          uint64 // the size of Objects
 	DataBytes      uint64 // of their batches
 	OffloadedBytes uint64 // of the batches below LocalStart
-}
-
-// KeyUse is an encryption key that objects need.
-type KeyUse struct {
-	ID   record.KeyID
-	Next uint64 // the end of the last such object
 }
 
 // Manifest returns the applied manifest, or nil. It may be called from any goroutine.
@@ -102,14 +96,7 @@ func (m *Manifest) with(o tier.Object, keys []record.KeyID, start uint64) *Manif
 		return nil
 	}
 	next.count(o, 1)
-	next.Keys = slices.Clone(m.Keys)
-	for _, id := range keys {
-		if i := slices.IndexFunc(next.Keys, func(k KeyUse) bool { return k.ID == id }); i >= 0 {
-			next.Keys[i].Next = max(next.Keys[i].Next, o.Next)
-		} else {
-			next.Keys = append(next.Keys, KeyUse{id, o.Next})
-		}
-	}
+	next.Keys = tier.AddKeyUses(slices.Clone(m.Keys), keys, o.Next)
 	return &next
 }
 
@@ -152,7 +139,7 @@ func (m *Manifest) trim(start uint64) *Manifest {
 	if next.Objects = m.Objects[n:]; n >= len(next.Objects) {
 		next.Objects = append([]tier.Object(nil), next.Objects...) // releases the array
 	}
-	next.Keys = slices.DeleteFunc(slices.Clone(m.Keys), func(k KeyUse) bool { return k.Next <= start })
+	next.Keys = slices.DeleteFunc(slices.Clone(m.Keys), func(k tier.KeyUse) bool { return k.Next <= start })
 	return &next
 }
 

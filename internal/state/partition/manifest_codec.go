@@ -115,7 +115,7 @@ func decodeTiered(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffse
 		m.count(o, 1)
 	}
 	for n := r.U32(); n > 0 && r.OK(); n-- {
-		m.Keys = append(m.Keys, KeyUse{readKeyID(&r), r.U64()})
+		m.Keys = append(m.Keys, tier.KeyUse{ID: readKeyID(&r), Next: r.U64()})
 	}
 	if !r.OK() {
 		return state{}, nil, r.Err()

@@ -30,8 +30,8 @@ func manifestOf(run tier.Run) *Manifest {
 	for _, o := range run.Objects {
 		m.count(o, 1)
 	}
-	for _, id := range run.Keys {
-		m.Keys = append(m.Keys, KeyUse{id, end})
+	for _, k := range run.Keys {
+		m.Keys = append(m.Keys, tier.KeyUse{ID: k.ID, Next: min(k.Next, end)}) // a recovery may use only the first objects of a run
 	}
 	return m
 }
@@ -51,15 +51,15 @@ func (p *Replica) applyImport(m *Manifest, run tier.Run) {
 
 // AppendRun encodes a run without the names of its source:
 //
-//	[start:8][readable end:8][last term:8][objects:4] objects, and [key id:8] up to the end
+//	[start:8][readable end:8][last term:8][objects:4] objects, and [key id:8][end of its last object:8] up to the end
 func AppendRun(dst []byte, run tier.Run) []byte {
 	dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, run.Start), run.Readable), run.LastTerm)
 	dst = le.AppendUint32(dst, uint32(len(run.Objects)))
 	for _, o := range run.Objects {
 		dst = appendObject(dst, o)
 	}
-	for _, id := range run.Keys {
-		dst = append(dst, id[:]...)
+	for _, k := range run.Keys {
+		dst = le.AppendUint64(append(dst, k.ID[:]...), k.Next)
 	}
 	return dst
 }
@@ -81,7 +81,7 @@ func readRun(r *cursor.Cursor) tier.Run {
 		run.Objects = append(run.Objects, o)
 	}
 	for r.OK() && len(r.Rest()) > 0 {
-		run.Keys = append(run.Keys, readKeyID(r))
+		run.Keys = append(run.Keys, tier.KeyUse{ID: readKeyID(r), Next: r.U64()})
 	}
 	if n := len(run.Objects); r.OK() && (n == 0 || run.Readable > run.End()) {
 		r.Failf("run of %d objects up to offset %d, readable up to %d", n, run.End(), run.Readable)

@@ -1,8 +1,10 @@
 package partition
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 )
 
@@ -27,6 +29,18 @@ func TestImportLowersTheLogStartOnce(t *testing.T) {
 		if apply(); s.tiers().Start != 4 {
 			t.Error("a repeated import has undone a trim")
 		}
+	}
+}
+
+func TestImportedKeyIsReleasedWithItsLastObject(t *testing.T) {
+	s := tieredShelf(t, 4, 0)
+	keys := []tier.KeyUse{{ID: record.KeyID{1}, Next: 2}, {ID: record.KeyID{2}, Next: 4}}
+	run := tier.Run{Objects: []tier.Object{{Next: 2}, {Base: 2, Next: 4}}, Keys: keys}
+	for _, entry := range [][]byte{trimEntry(4), tierEntry(TierChange{Op: TierImport, Run: run}), trimEntry(2)} {
+		s.applyEntry(s.place(entry, nil), nil)
+	}
+	if got := s.p.Manifest().Keys; !slices.Equal(got, keys[1:]) {
+		t.Errorf("keys: %v", got)
 	}
 }
 

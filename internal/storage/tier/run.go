@@ -2,6 +2,7 @@ package tier
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -23,7 +24,25 @@ type Run struct {
 	Readable uint64 // the offset after the last plain or committed message, or Start
 	LastTerm uint64
 	Objects  []Object
-	Keys     []record.KeyID // with which its batches are encrypted
+	Keys     []KeyUse
+}
+
+// KeyUse is an encryption key that objects need.
+type KeyUse struct {
+	ID   record.KeyID
+	Next uint64 // the end of the last such object
+}
+
+// AddKeyUses records the keys of an object that ends at next. It modifies uses.
+func AddKeyUses(uses []KeyUse, keys []record.KeyID, next uint64) []KeyUse {
+	for _, id := range keys {
+		if i := slices.IndexFunc(uses, func(k KeyUse) bool { return k.ID == id }); i >= 0 {
+			uses[i].Next = max(uses[i].Next, next)
+		} else {
+			uses = append(uses, KeyUse{id, next})
+		}
+	}
+	return uses
 }
 
 // End returns the offset after the last object, or Start if there is none.

@@ -160,11 +160,7 @@ func joinRuns(found []surveyed, start, uploadedEnd uint64) (r Remains) {
 		}
 		run := &r.Runs[len(r.Runs)-1]
 		run.Objects, run.LastTerm, next, cause = append(run.Objects, s.object), max(run.LastTerm, s.lastTerm), s.name.Next, ""
-		for _, id := range s.keys {
-			if !slices.Contains(run.Keys, id) {
-				run.Keys = append(run.Keys, id)
-			}
-		}
+		run.Keys = AddKeyUses(run.Keys, s.keys, next)
 	}
 	skipTo(uploadedEnd)
 	return r

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/recordtest"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 )
@@ -90,5 +91,17 @@ func TestSurveyedRunIsCopiedOnce(t *testing.T) {
 	copies := store.Names("/data/0000000000000009/0-1/")
 	if len(copies) != 3 || store.Requests(simstore.Put) != 3 || !bytes.Equal(store.Content(copies[2]), content) {
 		t.Errorf("%d uploads made %v", store.Requests(simstore.Put), copies)
+	}
+}
+
+func TestRunKnowsTheLastObjectOfEachKey(t *testing.T) {
+	old, current := record.KeyID{1}, record.KeyID{2}
+	found := []surveyed{
+		{name: Name{Next: 10}, keys: []record.KeyID{old}},
+		{name: Name{Base: 10, Next: 20}, keys: []record.KeyID{old, current}},
+		{name: Name{Base: 20, Next: 30}, keys: []record.KeyID{current}},
+	}
+	if got := joinRuns(found, 0, 0).Last().Keys; !reflect.DeepEqual(got, []KeyUse{{old, 20}, {current, 30}}) {
+		t.Errorf("keys: %v", got)
 	}
 }
