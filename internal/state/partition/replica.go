@@ -467,7 +467,8 @@ func (p *Replica) admitRestored(s *Send) []byte {
 	}
 	p.cfg.Keys.Encrypt(s.Batch)
 	p.admitNext += uint64(s.count)
-	p.admitTime, p.restoredTime = max(p.admitTime, s.Timestamp), s.Timestamp
+	p.admitTime = max(p.admitTime, s.Timestamp)
+	p.restored.Store(&restoredBatch{s.Timestamp, p.cfg.Clock.Mono()})
 	return s.Batch
 }
 

@@ -73,7 +73,8 @@ func (p *Replica) Due(r Retention) (*Cut, error) {
 		return seal, nil
 	}
 	age := r.Expiry
-	if r.SealAge > 0 {
+	// Restored messages are old on arrival, so each check would end a segment. A restore suspends the expiry itself.
+	if r.SealAge > 0 && !p.restoredWithin(max(r.SealAge, minSealAge)) {
 		age = min(age, r.SealAge)
 		expired = max(expired, ago(p.cfg.Clock.Now(), max(r.SealAge, minSealAge)))
 	}

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -29,10 +30,17 @@ func (p *Replica) idleCutoff(age uint64) uint64 {
 
 // primaryTimes is what a primary remembers in order to cope with steps of the wall clock. It belongs to the shard's goroutine.
 type primaryTimes struct {
-	leadsSince   time.Duration // monotonic
-	steppedFrom  uint64        // admitTime before the step back that is in flight; 0 = there is none
-	restoredTime uint64        // of the last batch that was admitted from a backup
-	idle         idleWatch
+	leadsSince  time.Duration // monotonic
+	steppedFrom uint64        // admitTime before the step back that is in flight; 0 = there is none
+	idle        idleWatch
+
+	restored atomic.Pointer[restoredBatch] // nil = none. Any goroutine may read it.
+}
+
+// restoredBatch is the last batch that was admitted from a backup.
+type restoredBatch struct {
+	timestamp uint64
+	admitted  time.Duration // monotonic
 }
 
 // idleWatch finds idle clients by the monotonic clock. The clock's cutoff can be held back indefinitely, and a full dedup table would
@@ -98,11 +106,25 @@ func (p *Replica) stepBack() []byte {
 
 // sealBeforeRestored returns a plain seal where the timestamps of a backup step back. Entry time stays: it dates the restored offsets.
 func (p *Replica) sealBeforeRestored(s *Send) []byte {
-	if !record.IsData(s.Batch) || record.IsKept(s.Batch) || s.Batch.BaseOffset() != p.admitNext ||
-		p.restoredTime <= clock.Horizon(s.Batch.BaseTimestamp()) {
+	last := p.restored.Load()
+	if last == nil || !record.IsData(s.Batch) || record.IsKept(s.Batch) || s.Batch.BaseOffset() != p.admitNext ||
+		last.timestamp <= clock.Horizon(s.Batch.BaseTimestamp()) {
 		return nil
 	}
 	return record.AppendControl(nil, record.KindSeal, nil)
+}
+
+// maxRestorePause is the longest pause between two batches that counts as part of a restore.
+const maxRestorePause = time.Minute
+
+// restoredWithin reports whether a restore has appended within an age in µs. It may be called from any goroutine.
+func (p *Replica) restoredWithin(age uint64) bool {
+	last := p.restored.Load()
+	if last == nil {
+		return false
+	}
+	pause := max(0, p.cfg.Clock.Mono()-last.admitted)
+	return pause < maxRestorePause && uint64(pause.Microseconds()) < age
 }
 
 // applySeal completes a seal, whose segment the log has ended. With a body it is the record of stepBack: whatever was last used after its
