@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -179,7 +180,16 @@ func (s *Service) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
 // withDefaultConfigs returns the configs of a new topic, with the node's defaults for what neither they nor its options set. The topic
 // stores them, so a later change of the defaults deletes no records.
 func (s *Service) withDefaultConfigs(cluster topicconfig.Cluster, t *NewKafkaTopic) []topicconfig.Change {
+	policy := s.cfg.KafkaTopicConfigs[metadata.KafkaCleanupPolicy]
+	for _, config := range t.Configs {
+		if config.Name == metadata.KafkaCleanupPolicy {
+			policy = config.Value
+		}
+	}
 	defaults := slices.DeleteFunc(topicconfig.Overrides(s.cfg.KafkaTopicConfigs), func(config topicconfig.Change) bool {
+		if metadata.IsTieringSetting(config.Name) && strings.Contains(policy, "compact") { // a compacted topic cannot be tiered
+			return true
+		}
 		if config.Name == metadata.KafkaRetentionBytes { // it implies no option, but would undercut the topic's own limit
 			_, limited := t.options.Get(wire.OptMaxTopicSize)
 			return limited

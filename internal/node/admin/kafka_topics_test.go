@@ -26,3 +26,14 @@ func TestOwnLimitsReplaceDefaultRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestCompactedTopicGetsNoTieringDefaults(t *testing.T) {
+	s := &Service{cfg: Config{KafkaTopicConfigs: map[string]string{"remote.storage.enable": "true", "local.retention.ms": "1000"}}}
+	cluster := topicconfig.Cluster{Factor: 1, Supports: func(metadata.Feature) bool { return true }}
+	for policy, tiered := range map[string]bool{"delete": true, "compact": false, "delete,compact": false} {
+		topic := NewKafkaTopic{Configs: []topicconfig.Change{{Name: "cleanup.policy", Value: policy}}}
+		if _, settings, err := cluster.Create(s.withDefaultConfigs(cluster, &topic)); err != nil || metadata.EnablesTiering(settings) != tiered {
+			t.Errorf("%s: %v, %v", policy, settings, err)
+		}
+	}
+}
