@@ -62,7 +62,7 @@ func (c *chosenBackup) find(inv *invocation) (*backup.Vault, *backup.Manifest, e
 // needsRights says what a user must be allowed to, when it is not.
 func needsRights(err error) error {
 	if errors.Is(err, wire.ErrUnauthorized) {
-		return fmt.Errorf("backups require the global permissions manage_users and manage_streams: %w", err)
+		return fmt.Errorf("backups require the global permissions manage_users and manage_streams, and no ACL that denies a topic: %w", err)
 	}
 	return err
 }

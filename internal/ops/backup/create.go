@@ -255,6 +255,9 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets
 				*p = Partition{Stream: s.ID, Topic: t.ID, ID: mp.ID, Group: mp.Group()}
 				g.Go(func() error {
 					err := r.partition(ctx, p, offsets[p.Group])
+					if t.Tiered() && errors.Is(err, wire.ErrTransientNotAccepted) { // the status of both causes
+						err = fmt.Errorf("its leader or the object store is unavailable (see `whippet tier status`): %w", err)
+					}
 					if err != nil {
 						err = fmt.Errorf("partition %d of topic %s of stream %s: %w", p.ID, t.Name, s.Name, err)
 					}
