@@ -62,6 +62,7 @@ type position struct {
 	due       time.Time     // of the next poll
 	attempts  int           // that failed to handle the message at next
 	tenure    tenure        // of a member, in which a message was handed out last
+	last      lastRead      // of the messages handed out
 
 	run     *run // with CommitManually
 	rewound bool // a transaction has failed, so none of its messages may be committed in another
@@ -239,7 +240,7 @@ func (k *Consumer) Seek(partition uint32, offset uint64) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	p := k.position(partition)
-	p.next, p.known, p.dirty, p.sought, p.unsure = offset, true, false, true, false
+	p.next, p.known, p.dirty, p.sought, p.unsure, p.last = offset, true, false, true, false, lastRead{}
 	k.beginRun(p)
 }
 
@@ -405,7 +406,7 @@ func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
 	if p.known && m.Offset < p.next {
 		return true, true
 	}
-	p.next, p.known, p.sought = m.Offset, true, false
+	p.next, p.known, p.sought, p.last = m.Offset, true, false, lastRead{m.Offset, m.Timestamp, ch.session}
 	if k.group != nil {
 		p.tenure = tenure{k.group.present(), k.group.followed.Load()}
 	}

@@ -1151,15 +1151,19 @@ func TestSlowHandlerCommitsAtTheInterval(t *testing.T) {
 
 // The new messages arrive while the consumer waits beyond the end, or before it has reconnected.
 func TestConsumerGoesBackAfterTheLogLostItsEnd(t *testing.T) {
-	for _, pause := range []time.Duration{0, time.Second} {
+	for _, tt := range []struct {
+		pause time.Duration
+		mode  ConsumerOption
+	}{{0, WithoutPrefetch()}, {time.Second, WithoutPrefetch()}, {0, InGroup()}, {10 * time.Second, InGroup()}} {
 		virtualtime.Test(t, func(t *testing.T) {
 			s := newFake(t, 1)
+			s.set(func() { s.assigned, s.generation = []uint32{0}, 1 })
 			c, writer := s.connect(t), s.connect(t)
 			fill(t, c, 0, 0, 4)
 			fill(t, c, 0, 4, 4)
 			var got []string
 			var writing sync.WaitGroup
-			for m, err := range c.Consumer(stream, topic, "me", WithoutPrefetch()).Messages(within(t, hangLimit)) {
+			for m, err := range c.Consumer(stream, topic, "me", tt.mode, WithoutPrefetch()).Messages(within(t, hangLimit)) {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -1167,20 +1171,23 @@ func TestConsumerGoesBackAfterTheLogLostItsEnd(t *testing.T) {
 					break
 				} else if len(got) == 8 {
 					time.Sleep(time.Second)
-					s.set(func() { s.parts[0].log = s.parts[0].log[:4] })
+					s.set(func() {
+						s.parts[0].log, s.parts[0].offsets["me"] = s.parts[0].log[:4], 3
+						clear(s.members)
+					})
 					s.kill()
 					writing.Go(func() {
-						time.Sleep(pause)
+						time.Sleep(tt.pause)
 						fill(t, writer, 0, 10, 6)
 					})
-					if pause == 0 {
+					if tt.pause == 0 {
 						writing.Wait()
 					}
 				}
 			}
 			writing.Wait()
 			if want := "[0 1 2 3 4 5 6 7 10 11 12 13 14 15]"; fmt.Sprint(got) != want {
-				t.Errorf("after %v: got %v, want %s", pause, got, want)
+				t.Errorf("after %v: got %v, want %s", tt.pause, got, want)
 			}
 		})
 	}

@@ -13,11 +13,12 @@ import (
 
 // chunk is what one poll brought, or an error, or nothing.
 type chunk struct {
-	pos    *position
-	life   int // of pos, when it was polled
-	run    *run
-	polled *Polled
-	err    error
+	pos     *position
+	life    int // of pos, when it was polled
+	run     *run
+	session uint64 // its generation, when the poll began
+	polled  *Polled
+	err     error
 }
 
 func (ch *chunk) release() {
@@ -69,9 +70,7 @@ type cursor struct {
 	waits  bool // the last one left nothing: the next waits for messages
 	early  int  // waits in a row that ended before their time, with nothing
 
-	appended uint64 // timestamp of the last message fetched; 0 = none yet
-	fetched  uint64 // offset after that message
-	session  uint64 // generation of the session in which it was last known to be there
+	last lastRead // of the messages fetched
 
 	failures int  // in a row
 	missing  bool // it was not found; the topic is reloaded before that is reported
@@ -293,7 +292,7 @@ func (f *fetcher) cursor(info *topicInfo, id uint32) *cursor {
 		if p.rests || f.k.givesUp(id) {
 			return nil
 		}
-		c = &cursor{pos: p, life: p.life, run: p.run, next: p.next, known: p.known && !p.unsure, anew: p.anew, due: p.due}
+		c = &cursor{pos: p, life: p.life, run: p.run, next: p.next, known: p.known && !p.unsure, anew: p.anew, due: p.due, last: p.last}
 		f.cursors[id] = c
 	}
 	if !c.busy && !c.known {
@@ -400,7 +399,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		p.Release()
 		return chunk{}
 	}
-	if c.appended != 0 && (c.beyond || c.session != k.c.session.generation()) {
+	if c.last.timestamp != 0 && (c.beyond || c.last.session != k.c.session.generation()) {
 		session = k.c.session.generation()
 		if rewritten, err := f.detectRewrite(ctx, c); err != nil {
 			p.Release()
@@ -410,7 +409,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 			return chunk{}
 		}
 	}
-	c.beyond, c.session = beyond, session
+	c.beyond, c.last.session = beyond, session
 	if p.Count == 0 {
 		p.Release()
 		if strategy.Kind == wire.StrategyLast {
@@ -443,11 +442,10 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		return chunk{}
 	}
 	for b := range p.Batches() {
-		c.fetched, c.appended = b.LastOffset()+1, b.BaseTimestamp()
-		c.next, c.known = max(c.next, c.fetched), true
+		c.next, c.known, c.last = max(c.next, b.LastOffset()+1), true, lastRead{b.LastOffset(), b.BaseTimestamp(), session}
 	}
 	c.waits = c.next > p.CurrentOffset && k.c.awaits()
-	return chunk{pos: c.pos, life: c.life, run: c.run, polled: p}
+	return chunk{pos: c.pos, life: c.life, run: c.run, session: session, polled: p}
 }
 
 // overtaken reports whether a group's committed offset has advanced between being read and the first poll that returned messages. The

@@ -24,6 +24,12 @@ func (k *Consumer) restartAfterPurge(old *position, born incarnation) {
 	p.known = k.cfg.start.Kind != wire.StrategyTimestamp // a start time may still be in the future
 }
 
+// lastRead is the newest message that was read from a partition. The zero value is none.
+type lastRead struct {
+	offset, timestamp uint64
+	session           uint64 // the generation of the last session in which it was known to be there
+}
+
 // detectRewrite reports whether offsets that the cursor has fetched now hold other messages, in which case the consumer goes back to the
 // first of them. That follows a power failure which removes the end of a log, and a purge on a server that reports no epochs.
 //
@@ -32,14 +38,14 @@ func (f *fetcher) detectRewrite(ctx context.Context, c *cursor) (bool, error) {
 	k := f.k
 	req := wire.PollMessages{
 		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(c.pos.partition),
-		Strategy: wire.FromTimestamp(c.appended + 1), Count: 1,
+		Strategy: wire.FromTimestamp(c.last.timestamp + 1), Count: 1,
 	}
 	var first Polled
 	if _, err := k.c.poll(ctx, &req, pollMode{}, &first); err != nil {
 		return false, err
 	}
 	for m := range first.Messages() {
-		if m.Offset < c.fetched && m.Timestamp > c.appended {
+		if m.Offset <= c.last.offset && m.Timestamp > c.last.timestamp {
 			k.goBack(c.pos, m.Offset)
 			return true, nil
 		}
