@@ -96,6 +96,36 @@ func TestReaderRepairsAMissingSegment(t *testing.T) {
 	})
 }
 
+// A consumer may get all its metadata from that node.
+func TestFencedReplicaNamesItsSuccessor(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		var broken atomic.Bool
+		for i := 1; i <= 3; i++ {
+			a.fault = func(op vfs.Op) error {
+				if i == 2 && broken.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/partitions/") {
+					return syscall.EIO
+				}
+				return nil
+			}
+			a.start(i, founder(i, 3))
+		}
+		a.settle()
+		a.configure("")
+		a.write(1)
+		id := a.placed().Group()
+		a.await("the transfer", func() bool {
+			leader, _ := a.running[1].router.TransferLeadership(t.Context(), id, 2)
+			return leader.Leader == 2
+		})
+		broken.Store(true)
+		a.write(1)
+		a.await("the new leader", func() bool {
+			leader := a.running[2].router.Leader(id)
+			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.running[1].router.Leader(id)
+		})
+	})
+}
+
 // While it has one voter, a partition does not depend on the destination of its move.
 func TestDestinationFailsDuringTheVerification(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {

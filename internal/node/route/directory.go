@@ -100,11 +100,17 @@ func (r *Router) Leader(id group.ID) cluster.Hint {
 func (r *Router) leaderOf(g placed) cluster.Hint { return r.leadership(g).Hint }
 
 // leadership asks a running local voter, and otherwise the directory. The entry of a silent node lapses, but keeps its term.
+// A fenced replica hears of no further election, so it counts only until the directory has a leader of its term or a later one.
 func (r *Router) leadership(g placed) store.Leadership {
-	if local := g.replica(); local != nil && local.Running() {
+	local := g.replica()
+	running := local != nil && local.Running()
+	if running && !local.Fenced() {
 		return local.Leadership()
 	}
 	h := r.directory.get(g.GroupID())
+	if running && (h.Term < local.Leadership().Term || h.Leader == 0 || h.Leader == r.cfg.Peers.Self()) {
+		return local.Leadership()
+	}
 	if h.Leader != 0 && !r.cfg.Peers.Alive(h.Leader) {
 		h.Leader = 0
 	}

@@ -66,8 +66,11 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 		if local == nil {
 			return r.resolveRemote(p, c)
 		}
-		if g = local; !local.Running() {
+		if !local.Running() {
 			return Destination{Kind: Wait}
+		}
+		if !local.Fenced() {
+			g = local
 		}
 	}
 	if need == AnyVoter || g.Sole() {
