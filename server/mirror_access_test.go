@@ -92,3 +92,29 @@ func TestRevokedACLStaysRevokedAfterAFailover(t *testing.T) {
 		m.must(m.admin.DeleteMirror(t.Context(), "m"))
 	})
 }
+
+func TestSecondMirrorLeavesPromotedTopicsAlone(t *testing.T) {
+	withScriptedSource(t, "after the first is deleted", func(t *testing.T, m scriptedMirror) {
+		m.copyAll(copyingACLs)
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		m.must(m.admin.DeleteMirror(t.Context(), "m"))
+		m.source.CreateTopic("u", 1)
+		m.source.SetACLs(denyAtSource("t", "*"), allowReadAtSource("t", "revoked"), allowReadAtSource(acl.Wildcard, "contractor"))
+		m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
+		m.awaitSynced("u")
+		if m.wantPrincipals("User:contractor"); m.certificateReads("contractor", "t") || !m.certificateReads("contractor", "u") {
+			t.Error("the wildcard must apply to the copied topic, and not to the promoted one")
+		}
+	})
+}
+
+func TestEmptiedSourceDeletesNoACL(t *testing.T) {
+	withScriptedSource(t, "with the same cluster id", func(_ *testing.T, m scriptedMirror) {
+		m.source.SetACLs(allowReadAtSource("t", "shop"))
+		m.copyAll(copyingACLs)
+		m.source.DeleteTopic("t")
+		m.source.SetACLs()
+		m.awaitStopped("t", "deleted")
+		m.wantPrincipals("User:shop")
+	})
+}

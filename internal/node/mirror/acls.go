@@ -38,6 +38,10 @@ func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
 	} else if err != nil {
 		return fmt.Errorf("list the source's ACLs: %w", err)
 	}
+	lost, err := s.findLostTopics(ctx) // after the ACLs, and it checks the cluster id, which their response lacks
+	if err != nil {
+		return fmt.Errorf("list the source's topics: %w", err)
+	}
 	bindings, problems, err := parseACLs(resources)
 	if err != nil {
 		return err
@@ -46,7 +50,7 @@ func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
 	if cat, m = s.mirror(); m == nil {
 		return nil
 	}
-	ops, err := newACLScope(cat, m, incoming).plan(bindings, &problems)
+	ops, err := newACLScope(cat, m, incoming).plan(bindings, lost, &problems)
 	if err != nil {
 		return err
 	}
@@ -61,6 +65,18 @@ func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
 	return nil
 }
 
+// findLostTopics returns the names of the unpromoted topics that the source has deleted or recreated.
+func (s *topicSync) findLostTopics(ctx context.Context) (lost []string, _ error) {
+	topics := s.topicsWhere((*metadata.Topic).ReadOnly)
+	found, err := s.source.Topics(ctx, namesOf(topics))
+	for _, t := range topics {
+		if why := checkTopic(t.Mirror, found[t.Kafka.Name]); errors.Is(why, kerr.UnknownTopicOrPartition) || isRecreated(why) {
+			lost = append(lost, t.Kafka.Name)
+		}
+	}
+	return lost, err
+}
+
 // describeACLs also returns the source's revoked users. Kafka and older releases do not tell, so the known ones then stay revoked.
 func (s *topicSync) describeACLs(ctx context.Context, known []string) (_ []kmsg.DescribeACLsResponseResource, revoked []string, _ error) {
 	req := &kmsg.DescribeACLsRequest{
@@ -69,9 +85,6 @@ func (s *topicSync) describeACLs(ctx context.Context, known []string) (_ []kmsg.
 	}
 	req.UnknownTags.Set(metadata.RevokedUsersTag, metadata.EncodeUserNames(known))
 	resp, err := req.RequestWith(ctx, s.source)
-	if err == nil {
-		_, err = s.source.Topics(ctx, nil) // checks the cluster id, which the response lacks
-	}
 	if err != nil {
 		return nil, nil, err
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -14,23 +15,27 @@ import (
 type localAccess interface {
 	KafkaTopic(name string) *metadata.Topic
 	Topics() iter.Seq[*metadata.Topic]
+	Mirrors() []*metadata.Mirror
 	ACLs() *acl.Set
 	MirrorAdopts(acl.Binding) bool
 }
 
-// aclScope decides which cluster owns an ACL. Until a mirror's first promotion, the source owns all that it has. Afterwards applications
-// run here, and the source may be locked or dismantled, so it decides only the access to the topics that are still being copied.
+// aclScope decides which cluster owns an ACL. The source never decides the access to a topic that any mirror has promoted. Until a mirror's
+// first promotion, it owns all other bindings. Afterwards applications run here, and the source may be locked or dismantled, so it decides
+// only the access to the topics that are still being copied.
 type aclScope struct {
 	cat    localAccess
 	mirror *metadata.Mirror
-	// The sorted names of the topics that are being copied, of all others, and of those together with the promoted ones that are gone.
+	// The sorted names of the topics that are being copied, of all others, and of those whose access the source must not change.
 	copied, own, protected []string
+	// restricted says when the source is limited to the copied topics, as the end of a sentence; "" = it is not.
+	restricted string
 }
 
 func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *aclScope {
-	s := &aclScope{cat: cat, mirror: m}
-	if s.sourceOwnsAll() {
-		return s
+	s := &aclScope{cat: cat, mirror: m, protected: slices.Clone(m.Promoted)}
+	if len(m.Promoted) > 0 {
+		s.restricted = "after a promotion"
 	}
 	for _, pair := range incoming {
 		s.copied = append(s.copied, pair.source.name)
@@ -38,38 +43,69 @@ func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *acl
 	for t := range cat.Topics() {
 		if t.ReadOnly() && t.Mirror.Mirror == m.ID {
 			s.copied = append(s.copied, t.Kafka.Name)
-		} else {
-			s.own = append(s.own, t.Kafka.Name)
+		} else if s.own = append(s.own, t.Kafka.Name); s.restricted != "" || wasPromoted(t) {
+			s.protected = append(s.protected, t.Kafka.Name)
 		}
 	}
-	s.protected = slices.Concat(s.own, m.Promoted)
-	for _, names := range [][]string{s.copied, s.own, s.protected} {
-		slices.Sort(names)
+	slices.Sort(s.copied)
+	for _, other := range cat.Mirrors() { // their promoted topics may be gone
+		s.protected = append(s.protected, withoutNames(other.Promoted, s.copied)...)
 	}
+	slices.Sort(s.own)
+	slices.Sort(s.protected)
 	return s
 }
 
-func (s *aclScope) sourceOwnsAll() bool { return len(s.mirror.Promoted) == 0 }
+// wasPromoted also recognizes the topics of a deleted mirror.
+func wasPromoted(t *metadata.Topic) bool {
+	return !t.ReadOnly() && (t.Mirror != nil || len(t.Partitions) > 0 && t.Partitions[0].Mirrored)
+}
+
+// withoutNames returns the names that are not among the sorted ones.
+func withoutNames(names, sorted []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, found := slices.BinarySearch(sorted, name)
+		return found
+	})
+}
+
+// forRemovals returns the scope of removals, given the copied topics that the source no longer has. It may have lost their bindings with
+// them, or all of its state, so those topics count as promoted.
+func (s *aclScope) forRemovals(lost []string) *aclScope {
+	if len(lost) == 0 {
+		return s
+	}
+	lost = slices.Sorted(slices.Values(lost))
+	r := &aclScope{cat: s.cat, mirror: s.mirror, copied: withoutNames(s.copied, lost), own: slices.Concat(s.own, lost)}
+	r.protected, r.restricted = slices.Concat(s.protected, r.own), cmp.Or(s.restricted, "while the source lacks topic "+lost[0])
+	slices.Sort(r.own)
+	slices.Sort(r.protected)
+	return r
+}
 
 // sourceOwns reports whether a binding is added and removed as it is at the source.
 func (s *aclScope) sourceOwns(b acl.Binding) bool {
-	return s.sourceOwnsAll() || b.Type == acl.Topic && len(coveredBy(b, s.copied)) > 0 && len(coveredBy(b, s.protected)) == 0
+	if b.Type != acl.Topic {
+		return s.restricted == ""
+	}
+	return len(coveredBy(b, s.protected)) == 0 && (s.restricted == "" || len(coveredBy(b, s.copied)) > 0)
 }
 
-// isPromotionDeny recognizes the deny that a promotion has added at the source, which is never copied.
+// isPromotionDeny recognizes the deny that the promotion of any mirror has added at the source, which is never copied.
 func (s *aclScope) isPromotionDeny(b acl.Binding) bool {
 	if b.Type != acl.Topic || b.Pattern != acl.Literal || b.Permission != acl.Deny || b.Operation != acl.Write ||
 		b.Principal != deniedPrincipal || b.Host != deniedHost {
 		return false
 	}
 	t := s.cat.KafkaTopic(b.Name)
-	return t != nil && t.Mirror != nil && t.Mirror.Mirror == s.mirror.ID && t.Mirror.DeniesWrites
+	return t != nil && t.Mirror != nil && t.Mirror.DeniesWrites
 }
 
 var errTooManyCopies = fmt.Errorf("the copies would exceed the limit of %d ACLs", acl.MaxBindings)
 
 // plan returns the operations that make the mirror's copies follow the source's bindings, and reports the changes that it leaves out.
-func (s *aclScope) plan(atSource []acl.Binding, problems *findings) ([]metadata.CopyACLs, error) {
+// For lost, see forRemovals.
+func (s *aclScope) plan(atSource []acl.Binding, lost []string, problems *findings) ([]metadata.CopyACLs, error) {
 	var changes aclChanges
 	local, wanted := s.cat.ACLs(), make(map[acl.Filter]bool, len(atSource))
 	follow := func(b acl.Binding) {
@@ -96,9 +132,10 @@ func (s *aclScope) plan(atSource []acl.Binding, problems *findings) ([]metadata.
 			return nil, errTooManyCopies
 		}
 	}
+	removals := s.forRemovals(lost)
 	for b := range local.All() {
 		if b.Origin == s.mirror.ID && !wanted[b.Filter()] {
-			s.planRemoval(b, &changes, problems)
+			removals.planRemoval(b, &changes, problems)
 		}
 		if len(changes.retain) > acl.MaxBindings {
 			return nil, errTooManyCopies
@@ -117,7 +154,7 @@ func (s *aclScope) planRemoval(b acl.Binding, changes *aclChanges, problems *fin
 		changes.retain = append(changes.retain, narrowTo(b, s.own)...)
 	default:
 		*problems = append(*problems, fmt.Sprintf(
-			"the source has removed the ACL %.300v, which stays after a promotion: remove it here, or add it here to keep it", b))
+			"the source has removed the ACL %.300v, which stays %s: remove it here, or add it here to keep it", b, s.restricted))
 		return
 	}
 	changes.remove[b.Permission] = append(changes.remove[b.Permission], b)

@@ -25,6 +25,7 @@ func (c accessCatalog) KafkaTopic(name string) *metadata.Topic {
 }
 
 func (c accessCatalog) Topics() iter.Seq[*metadata.Topic] { return slices.Values(c.topics) }
+func (accessCatalog) Mirrors() []*metadata.Mirror         { return nil }
 func (c accessCatalog) ACLs() *acl.Set                    { return c.acls }
 func (accessCatalog) MirrorAdopts(acl.Binding) bool       { return false }
 
@@ -50,10 +51,7 @@ func TestACLsOfAMoveInStages(t *testing.T) {
 		topic.Kafka.Name = name
 		topics = append(topics, topic)
 	}
-	for name, c := range map[string]struct {
-		copies, source, want string
-		problems             int
-	}{
+	for name, c := range map[string]aclCase{
 		"unchanged":               {"allow:topic:* allow:group:g", "allow:topic:* allow:group:g", "allow:topic:* allow:group:g", 0},
 		"only copied topics":      {"allow:topic:a2", "allow:topic:b...", "allow:topic:b...", 0},
 		"no copied topic":         {"allow:topic:a1", "allow:topic:c... deny:topic:d...", "allow:topic:a1", 0},
@@ -63,20 +61,59 @@ func TestACLsOfAMoveInStages(t *testing.T) {
 		"a shared deny is lifted": {"deny:topic:a...", "", "deny:topic:a...", 1},
 		"groups and transactions": {"allow:group:g", "allow:group:h allow:transactional_id:x", "allow:group:g", 3},
 	} {
-		cat := accessCatalog{topics, (*acl.Set)(nil).With(copiedACLs(c.copies)...)}
-		for pass := range 2 {
-			var problems findings
-			ops, err := newACLScope(cat, m, nil).plan(copiedACLs(c.source), &problems)
-			for _, op := range ops {
-				for _, b := range op.Remove {
-					cat.acls, _ = cat.acls.Without(b.Filter())
-				}
-				cat.acls = cat.acls.With(op.Add...)
+		c.check(t, name, m, topics)
+	}
+}
+
+// Another mirror has promoted a1, and has been deleted. This one copies a2, and has promoted nothing.
+func TestACLsOfASecondMirror(t *testing.T) {
+	promoted, copied := copyOfT(2, wire.MirrorPromoted), copyOfT(1, wire.MirrorMirroring)
+	promoted.Kafka.Name, promoted.Mirror, promoted.Partitions[0].Mirrored, copied.Kafka.Name = "a1", nil, true, "a2"
+	for name, c := range map[string]aclCase{
+		"the promoted topic": {"", "allow:topic:a1 deny:topic:a1", "", 0},
+		"a shared prefix":    {"", "allow:topic:a...", "allow:topic:a2", 0},
+		"all others":         {"allow:group:g", "allow:topic:b... allow:group:h", "allow:topic:b... allow:group:h", 0},
+	} {
+		c.check(t, name, &metadata.Mirror{ID: 1}, []*metadata.Topic{promoted, copied})
+	}
+}
+
+// The source has lost a1, and still has a2.
+func TestACLsOfALostTopicStay(t *testing.T) {
+	lost, copied := copyOfT(1, wire.MirrorMirroring), copyOfT(1, wire.MirrorMirroring)
+	lost.Kafka.Name, copied.Kafka.Name = "a1", "a2"
+	for name, c := range map[string]aclCase{
+		"its own":         {"allow:topic:a1 allow:topic:a2", "", "allow:topic:a1", 0},
+		"its deny":        {"deny:topic:a1", "", "deny:topic:a1", 0},
+		"a shared prefix": {"allow:topic:a...", "", "allow:topic:a1", 0},
+		"groups":          {"allow:group:g", "allow:group:h", "allow:group:g allow:group:h", 1},
+	} {
+		c.check(t, name, &metadata.Mirror{ID: 1}, []*metadata.Topic{lost, copied}, "a1")
+	}
+}
+
+// aclCase has bindings in the form of copiedACLs.
+type aclCase struct {
+	copies, source, want string
+	problems             int
+}
+
+// check also expects that a second pass changes nothing.
+func (c aclCase) check(t *testing.T, name string, m *metadata.Mirror, topics []*metadata.Topic, lost ...string) {
+	t.Helper()
+	cat := accessCatalog{topics, (*acl.Set)(nil).With(copiedACLs(c.copies)...)}
+	for pass := range 2 {
+		var problems findings
+		ops, err := newACLScope(cat, m, nil).plan(copiedACLs(c.source), lost, &problems)
+		for _, op := range ops {
+			for _, b := range op.Remove {
+				cat.acls, _ = cat.acls.Without(b.Filter())
 			}
-			got := slices.Collect(cat.acls.All())
-			if err != nil || !slices.Equal(got, copiedACLs(c.want)) || len(problems) != c.problems || pass > 0 && len(ops) > 0 {
-				t.Errorf("%s, pass %d: %v after %d operations, with %q and %v", name, pass, got, len(ops), problems, err)
-			}
+			cat.acls = cat.acls.With(op.Add...)
+		}
+		got := slices.Collect(cat.acls.All())
+		if err != nil || !slices.Equal(got, copiedACLs(c.want)) || len(problems) != c.problems || pass > 0 && len(ops) > 0 {
+			t.Errorf("%s, pass %d: %v after %d operations, with %q and %v", name, pass, got, len(ops), problems, err)
 		}
 	}
 }

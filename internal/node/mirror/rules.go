@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -47,6 +48,9 @@ func checkTopic(m *metadata.TopicMirror, found *kmsg.MetadataResponseTopic) erro
 	}
 	return nil
 }
+
+// isRecreated reports whether a result of checkTopic shows another topic of the same name.
+func isRecreated(err error) bool { return errors.Is(err, kerr.InconsistentTopicID) }
 
 // checkLeader fails unless a leader can have written the copy's last record, or is newer.
 func checkLeader(m *metadata.TopicMirror, local store.MirrorPosition, found *kmsg.MetadataResponseTopicPartition) error {

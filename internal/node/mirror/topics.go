@@ -87,11 +87,10 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 }
 
 func (s *topicSync) createTopics(ctx context.Context, m *metadata.Mirror, topics []topicPair, problems *findings) error {
-	promoted := len(m.Promoted) > 0 // syncACLs has then left out the new topics, which need their denies
-	copyACLs := sync.OnceValue(func() error { return s.copyACLs(ctx, topics...) })
+	copyACLs := sync.OnceValue(func() error { return s.copyACLs(ctx, topics...) }) // syncACLs may have left out the new topics' denies
 	return s.applyConfigs(ctx, topics, problems, func(pair topicPair, configs sourceConfigs) error {
 		op, err := planCreation(s.configCluster(nil), m, pair.source, configs)
-		if err == nil && promoted {
+		if err == nil {
 			err = copyACLs()
 		}
 		if err == nil {
