@@ -11,7 +11,8 @@ import (
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 )
 
-// longTransactionMemory is for how long one long transaction makes the next ones count as long: Kafka's transaction.max.timeout.ms.
+// longTransactionMemory is for how long one long transaction makes the next ones count as long, unless short ones follow:
+// Kafka's transaction.max.timeout.ms.
 const longTransactionMemory = 15 * time.Minute
 
 // logEnds are a partition's last stable offset and high watermark at the source. Nothing between them can be copied.
@@ -45,6 +46,9 @@ type transactions struct {
 	openSince time.Time // since when the stable offset has been held where it is
 	sawEnd    bool      // a transaction has ended
 	longEnded time.Time // when the last one ended that took more than maxLag
+	// shortTotal is for how long short ones have held the stable offset since then. Their number would prove nothing, because the long
+	// transactions of a checkpoint end in quick succession.
+	shortTotal time.Duration
 }
 
 // observe takes ends in any order, since they only grow during a session.
@@ -53,8 +57,10 @@ func (t *transactions) observe(ends logEnds, now time.Time) {
 	case !t.undecided():
 		t.openSince = now
 	case ends.stable > t.stable:
-		if now.Sub(t.openSince) > maxLag {
-			t.longEnded = now
+		if held := now.Sub(t.openSince); held > maxLag {
+			t.longEnded, t.shortTotal = now, 0
+		} else if t.shortTotal += held; t.shortTotal > maxLag {
+			t.longEnded = time.Time{}
 		}
 		t.sawEnd, t.openSince = true, now
 	}

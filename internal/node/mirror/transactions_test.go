@@ -22,6 +22,9 @@ func TestOnlyShortTransactionsLetWritesPass(t *testing.T) {
 		{"another task's ends", 60, logEnds{11, 13}, true},
 		{"all have ended", 61, logEnds{14, 14}, false},
 		{"much later", 1000, logEnds{14, 15}, false},
+		{"a stray long one ends", 1030, logEnds{16, 18}, true},
+		{"a short one", 1033, logEnds{18, 20}, true},
+		{"short ones have returned", 1036, logEnds{20, 22}, false},
 	} {
 		now := time.Unix(step.second, 0)
 		if txns.observe(step.ends, now); txns.delayWrites(now) != step.delayed {
