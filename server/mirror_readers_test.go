@@ -109,6 +109,13 @@ func TestHandoverIgnoresOpenTransactions(t *testing.T) {
 		time.Sleep(15 * time.Second) // three rounds, in which the waiting one must not bring its older offset back
 		m.wantOffset("g", 2)
 	})
+	withScriptedSource(t, "that the group has read past", func(_ *testing.T, s scriptedMirror) {
+		m := s.copyGroup()
+		s.log.Begin(sourcetest.Record{Value: "undecided"})
+		s.source.Commit("g", "t", 0, 3)
+		m.awaitAdmitted("g")
+		m.wantOffset("g", 2)
+	})
 }
 
 func TestGroupWithAnEmptyID(t *testing.T) {

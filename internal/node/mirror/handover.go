@@ -123,11 +123,11 @@ func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool,
 // checkHandover returns why a group has to wait.
 func (l *link) checkHandover(ctx context.Context, req handoverRequest) error {
 	if !req.Lenient {
-		return l.compareWithSource(ctx, req.Group, newSourceGroup(req.Share))
+		return l.compareWithSource(ctx, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, lenientTimeout)
 	defer cancel()
-	err := l.compareWithSource(ctx, req.Group, newSourceGroup(req.Share))
+	err := l.compareWithSource(ctx, req)
 	if errors.Is(err, errSourceMembers) || errors.Is(err, errOffsetsDiffer) || errors.Is(err, errUnstableOffset) ||
 		errors.Is(err, errLocalBehind) {
 		return err
@@ -135,7 +135,8 @@ func (l *link) checkHandover(ctx context.Context, req handoverRequest) error {
 	return nil
 }
 
-func (l *link) compareWithSource(ctx context.Context, name string, group *sourceGroup) error {
+func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error {
+	name, group := req.Group, newSourceGroup(req.Share)
 	cat, m := l.mirror()
 	if m == nil || group.queue != nil && lacksAPI(ctx, l.source, kmsg.DescribeShareGroupOffsets) {
 		return nil
@@ -163,8 +164,13 @@ func (l *link) compareWithSource(ctx context.Context, name string, group *source
 		return unstableOffset(unstable[0])
 	}
 	// Without an end, the offset has to be equal.
-	ends, _ := l.source.ListOffsets(ctx, slices.Collect(maps.Keys(group.offsets)), source.End)
-	expected, err := expectedOffsets(name, group, cat.KafkaTopic, ends)
+	partitions := slices.Collect(maps.Keys(group.offsets))
+	ends, _ := l.source.ListOffsets(ctx, partitions, source.End)
+	var stable map[source.Partition]int64
+	if !req.Lenient { // a group that has been used here ignores a clamped offset, and would repeat all that it has read at the source
+		stable, _ = l.source.ListOffsets(ctx, partitions, source.Stable)
+	}
+	expected, err := expectedOffsets(name, group, cat.KafkaTopic, ends, stable)
 	if err != nil {
 		return err
 	}
@@ -205,9 +211,10 @@ func (g *groupSync) storeHandovers(ctx context.Context, r *offsetRound) {
 	}
 }
 
-// expectedOffsets returns the offsets that a group must have before it gets a member. current finds a topic in the current catalog.
+// expectedOffsets returns the offsets that a group must have before it gets a member. current finds a topic in the current catalog. An
+// offset past the start of an open transaction is clamped to the stable offset, as its copy is, so the group repeats the later records.
 func expectedOffsets(
-	name string, g *sourceGroup, current func(string) *metadata.Topic, ends map[source.Partition]int64,
+	name string, g *sourceGroup, current func(string) *metadata.Topic, ends, stable map[source.Partition]int64,
 ) (coordinator.MirrorCommit, error) {
 	c := coordinator.MirrorCommit{Group: name, CompareOnly: true}
 	for p, committed := range g.offsets {
@@ -216,11 +223,14 @@ func expectedOffsets(
 			return c, fmt.Errorf("it has an offset in %v, which has not been created yet", p)
 		}
 		o, err := localOffset(t, p.ID, committed)
+		limit, limited := stable[p]
 		switch end, known := ends[p]; {
 		case err != nil:
 			return c, err
 		case known && o.Offset > end: // its copy is clamped, and would never be equal
 			c.Defaults = append(c.Defaults, o)
+		case limited:
+			c.Offsets = append(c.Offsets, o.ClampTo(limit))
 		default:
 			c.Offsets = append(c.Offsets, o)
 		}
