@@ -190,6 +190,8 @@ func TestMirrorOnAFullDisk(t *testing.T) {
 		if time.Sleep(20 * time.Second); fetches.Load() > 60 {
 			t.Errorf("%d fetches in 20 s", fetches.Load())
 		}
+		m.log.Trim(2)
+		m.await("the source's log start", func() bool { return m.firstLocalOffset() == 2 })
 		m.disks[1].SetCapacity(1 << 40)
 		m.awaitSynced("t")
 	})

@@ -289,8 +289,11 @@ func (f *fetcher) append(ctx context.Context, s *session, w write) {
 		err := wait(ctx)
 		if err != nil {
 			w.skipped = 0
-		} else if w.trim > 0 && !pc.part.MirrorPosition().Ended {
-			_, err = pc.part.DeleteRecords(ctx, topic, int64(w.trim))
+		}
+		// Also after a failure, since the disk may be full of these records.
+		if at := pc.part.MirrorPosition(); min(w.trim, at.End) > at.Start && !at.Ended {
+			_, untrimmed := pc.part.DeleteRecords(ctx, topic, int64(min(w.trim, at.End)))
+			err = cmp.Or(err, untrimmed)
 		}
 		if w.skipped > 0 {
 			f.c.Logger.Warn("the source deleted records before they were mirrored",
