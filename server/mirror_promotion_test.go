@@ -155,3 +155,14 @@ func TestMirrorPromotion(t *testing.T) {
 		m.wantRecords(1, "0:a", "1:b", "2:c")
 	})
 }
+
+func TestRecordsOfARecreatedTopicAreStranded(t *testing.T) {
+	withScriptedSource(t, "a forgotten producer", func(t *testing.T, m scriptedMirror) {
+		m.copyAll()
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		m.source.DeleteTopic("t")
+		m.source.CreateTopic("t", 1)
+		m.append("c")
+		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Stranded == 1 })
+	})
+}

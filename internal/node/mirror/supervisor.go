@@ -182,8 +182,11 @@ func (s *supervisor) countStranded(ctx context.Context) error {
 		return err
 	}
 	var partitions []source.Partition
+	recreated := map[string]bool{}
 	for _, t := range promoted {
-		if atSource := found[t.Kafka.Name]; checkTopic(t.Mirror, atSource) == nil {
+		atSource := found[t.Kafka.Name]
+		if err := checkTopic(t.Mirror, atSource); err == nil || isRecreated(err) {
+			recreated[t.Kafka.Name] = err != nil
 			for _, p := range atSource.Partitions {
 				partitions = append(partitions, source.Partition{Topic: t.Kafka.Name, ID: p.Partition})
 			}
@@ -194,7 +197,9 @@ func (s *supervisor) countStranded(ctx context.Context) error {
 	for p, end := range ends {
 		t := cat.KafkaTopic(p.Topic)
 		neverCopied := t != nil && (p.ID < 0 || int(p.ID) >= len(t.Partitions) || !t.Partitions[p.ID].Mirrored)
-		if reports[p].Ended || neverCopied {
+		if recreated[p.Topic] { // as by a forgotten producer, after the original was deleted
+			counts[p.Topic] += uint64(end)
+		} else if reports[p].Ended || neverCopied {
 			counts[p.Topic] += uint64(max(0, end-reports[p].End))
 		}
 	}
