@@ -107,3 +107,27 @@ func TestMirrorReportsAGroupThatItMayNotDescribe(t *testing.T) {
 		m.awaitProblems("lacks Describe")
 	})
 }
+
+func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
+	withScriptedSource(t, "its offset is below the log start", func(t *testing.T, m scriptedMirror) {
+		m.append("c")
+		m.copyGroup()
+		m.log.Trim(2)
+		m.await("the log start", func() bool { return m.firstLocalOffset() == 2 })
+		m.unobserved(m.source.Close)
+		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Partitions[0].End == 3 })
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		newGroupMirror(m.mirrorFixture).wantOffset("g", 2)
+	})
+	withScriptedSource(t, "its first offset is delayed", func(t *testing.T, m scriptedMirror) {
+		m.source.CreateTopic("sink", 1)
+		m.log.Trim(1)
+		groups := m.copyGroup()
+		m.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
+		m.source.Commit("late", "t", 0, 2)
+		groups.awaitMirror("a waiting round", reportsProblem("sink/0 is copied up to offset 0"))
+		m.source.Close()
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		groups.wantOffset("late", 1)
+	})
+}

@@ -56,6 +56,10 @@ func (a *actor) checkPipeline(admin *kadm.Client, t *topic, committed int64) {
 	if a.succeeded(); committed > ends[0].Offset {
 		a.fail(model.MirrorOffsets, "%v ends at %d, before the copied offset %d", t.partition(0), ends[0].Offset, committed)
 	}
+	var start int64
+	if a.mirror.update(t.partition(0), func(p *mirrorPartition) { start = p.Trimmed }); committed <= start {
+		return // it commits no input that is left, and may stand in for a delayed offset
+	}
 	if output := a.mirror.outputBefore(committed); output >= ends[1].Offset && !a.plan.Mirror.Late && !a.mirror.diverged(t) {
 		a.fail(model.MirrorOffsets, "the pipeline's offset %d was copied without its output at offset %d of %v, which ends at %d",
 			committed, output, t.partition(1), ends[1].Offset)

@@ -82,6 +82,7 @@ func (g *groupSync) advance(ctx context.Context, m *metadata.Mirror, waiting *of
 			g.report.setDelay(nil)
 			return nil
 		}
+		g.storeDefaults(ctx, r)
 	}
 	if waiting != nil {
 		if targets, err := g.awaitPassed(ctx, waiting, 0); err == nil {

@@ -96,6 +96,8 @@ type offsetTarget struct {
 	topic *metadata.Topic
 	end   int64 // of the copy
 	final bool  // it is being promoted, so no later round follows
+	// provisional means that end is the log start, which replaces no earlier copy.
+	provisional bool
 }
 
 // stopped means that the source's offsets may refer to other records by now, so they must replace no earlier copy.
@@ -123,7 +125,7 @@ func (r *offsetRound) targets(current func(name string) *metadata.Topic, reports
 				}
 			}
 			if known && (!copying(t) || r.hasEnd(p) && r.ends[p].verifiedBy(report)) {
-				targets[p] = offsetTarget{t, report.End, t.Mirror.State == wire.MirrorPromoting}
+				targets[p] = offsetTarget{topic: t, end: report.End, final: t.Mirror.State == wire.MirrorPromoting}
 			}
 		}
 	}
@@ -167,7 +169,7 @@ func (targets offsetTargets) commit(name string, g *sourceGroup) (coordinator.Mi
 		switch o, err := localOffset(target.topic, p.ID, committed); {
 		case err != nil:
 			return c, err
-		case target.stopped():
+		case target.stopped(), target.provisional:
 			c.Defaults = append(c.Defaults, o.ClampTo(target.end))
 		default:
 			c.Offsets = append(c.Offsets, o.ClampTo(target.end))

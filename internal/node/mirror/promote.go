@@ -106,6 +106,11 @@ func (p *promoter) failOver(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if unchecked := p.raiseOffsets(ctx, topics, reports); unchecked != nil { // a failover must not depend on the coordinators
+		for _, t := range topics {
+			p.attempts.note(t, unchecked.Error())
+		}
+	}
 	if err = p.raiseLimits(ctx, topics, reports); err == nil {
 		err = p.markPromoted(ctx, topics, reports)
 	}

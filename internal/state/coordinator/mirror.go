@@ -20,6 +20,9 @@ type MirrorCommit struct {
 	Defaults []Offset
 	// CompareOnly stores nothing.
 	CompareOnly bool
+	// LogStarts makes Offsets the log starts of their partitions, to which the lower copies of all groups are raised. It excludes the fields
+	// above, and needs cluster version 12.
+	LogStarts bool
 	// Repeatable allows the records with which a group can move again. It is not encoded: the coordinator's node sets it.
 	Repeatable bool
 }
@@ -85,6 +88,8 @@ func (l *Leader) KeepCopies(synced func(Key) (at time.Duration, mirrored bool)) 
 // Mirror stores the offsets that a group has at the source. It logs only those that have changed or need renewal.
 func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 	switch {
+	case c.LogStarts:
+		l.raiseCopies(c.Offsets, reply)
 	case l.isLocal(c.Group):
 		l.followSource(c, reply)
 	case c.Repeatable:
@@ -92,6 +97,36 @@ func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 	default:
 		l.logCopies(c, recordMirrorCommit, l.dueOffsets(c), MirrorStored, reply)
 	}
+}
+
+// raiseCopies leaves the groups alone that have been used in this cluster.
+func (l *Leader) raiseCopies(logStarts []Offset, reply func(MirrorOutcome)) {
+	starts, now := make(map[Key]int64, len(logStarts)), l.timestamp()
+	for _, o := range logStarts {
+		starts[o.Key] = o.Offset
+	}
+	outcome, pending := MirrorStored, 1
+	done := func(o MirrorOutcome) {
+		if o == MirrorUnknown {
+			outcome = o
+		}
+		if pending--; pending == 0 {
+			reply(outcome)
+		}
+	}
+	for id, g := range l.state.groups {
+		var raised []Offset
+		for _, o := range g.offsets {
+			if start, known := starts[o.Key]; known && 0 <= o.Offset && o.Offset < start {
+				raised = append(raised, Offset{Key: o.Key, Offset: start, LeaderEpoch: -1, Metadata: o.Metadata, committed: now})
+			}
+		}
+		if len(raised) > 0 && !l.isLocal(id) {
+			pending++
+			l.logCopies(MirrorCommit{Group: id}, recordMirrorCommit, raised, MirrorStored, done)
+		}
+	}
+	done(MirrorStored)
 }
 
 func (l *Leader) logCopies(c MirrorCommit, kind recordKind, offsets []Offset, success MirrorOutcome, reply func(MirrorOutcome)) {
@@ -167,19 +202,28 @@ func (l *Leader) Origin(who Caller, id string) (GroupOrigin, error) {
 	return origin, nil
 }
 
+// modeLogStarts takes the place of the flag CompareOnly in an encoded commit.
+const modeLogStarts = 2
+
 // Append encodes the commit for another node.
 func (c *MirrorCommit) Append(dst []byte) []byte {
-	dst = appendList(appendBytes(dst, c.Group), c.Offsets, appendOffset)
-	return appendFlag(appendList(dst, c.Defaults, appendOffset), c.CompareOnly)
+	dst = appendList(appendList(appendBytes(dst, c.Group), c.Offsets, appendOffset), c.Defaults, appendOffset)
+	if c.LogStarts {
+		return append(dst, modeLogStarts)
+	}
+	return appendFlag(dst, c.CompareOnly)
 }
 
 // DecodeMirrorCommits decodes a sequence of commits.
 func DecodeMirrorCommits(data []byte) (commits []MirrorCommit, _ error) {
 	d := newDecoder(data)
 	for d.OK() && len(d.Rest()) > 0 {
-		commits = append(commits, MirrorCommit{
-			Group: d.string(), Offsets: decodeList(d, d.offset), Defaults: decodeList(d, d.offset), CompareOnly: d.Flag(),
-		})
+		c := MirrorCommit{Group: d.string(), Offsets: decodeList(d, d.offset), Defaults: decodeList(d, d.offset)}
+		mode := d.U8()
+		if c.CompareOnly, c.LogStarts = mode == 1, mode == modeLogStarts; mode > modeLogStarts {
+			d.Failf("mirror commit of mode %d", mode)
+		}
+		commits = append(commits, c)
 	}
 	return commits, d.Err()
 }

@@ -127,3 +127,17 @@ func TestMirrorCommitEncoding(t *testing.T) {
 		t.Error("a truncated commit was accepted")
 	}
 }
+
+func TestOnlyCopiesAreRaisedToTheLogStart(t *testing.T) {
+	r, starts := newRig(t), MirrorCommit{Offsets: []Offset{offset(0, 5), offset(1, 5), offset(3, 5)}, LogStarts: true}
+	r.mirror(copyOf(offset(0, 3), offset(1, 8), offset(2, 1)), MirrorStored)
+	decoded, err := DecodeMirrorCommits(starts.Append(nil))
+	r.want(err, nil)
+	r.mirror(decoded[0], MirrorStored)
+	r.failover()
+	r.wantPositions(5, 8, 1)
+
+	r.want(r.commit(from("", -1), offset(0, 2)), nil)
+	r.mirror(starts, MirrorStored)
+	r.wantPositions(2, 8, 1)
+}
