@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -269,4 +270,22 @@ func TestPausedPromotionReadsTheOffsetsOnce(t *testing.T) {
 			t.Errorf("%d reads", reads.Load())
 		}
 	})
+}
+
+func TestLocalTrimBlocksNoPromotion(t *testing.T) {
+	for name, trim := range map[string]func(m scriptedMirror){
+		"Kafka's protocol": func(m scriptedMirror) {
+			m.mustReply(kadm.NewClient(m.producer(1)).DeleteRecords(m.t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 1}}}))
+		},
+		"Iggy's protocol": func(m scriptedMirror) { m.mustReply(m.admin.DeleteRecords(m.t.Context(), "t", 0, 1)) },
+	} {
+		withScriptedSource(t, name, func(_ *testing.T, m scriptedMirror) {
+			m.copyAll()
+			trim(m)
+			m.unobserved(func() {})
+			m.awaitSynced("t")
+			m.wantVerification("t", wire.MirrorVerification{From: 1, Next: 2, End: 2, Records: 1})
+			m.promote("t")
+		})
+	}
 }

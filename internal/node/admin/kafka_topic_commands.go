@@ -192,6 +192,7 @@ func (s *Service) deleteRecords(ctx context.Context, a *broker.Access, q *wire.D
 	case err != nil:
 		return nil, err
 	}
+	s.cfg.Mirrors.NoteTrim(ctx, t)
 	s.cfg.Logger.Info("records deleted", "user", a.UserName(), "topic", q.Name, "partition", q.Partition, "start", start)
 	return &wire.DeletedRecords{Start: start}, nil
 }
@@ -205,6 +206,7 @@ func (s *Service) DeleteLedRecords(ctx context.Context, a *broker.Access, t *met
 	}
 	start, err := local.DeleteRecords(ctx, t, before)
 	if err == nil {
+		s.cfg.Mirrors.NoteTrim(ctx, t)
 		s.cfg.Logger.Debug("records deleted", "user", a.UserName(), "topic", t.Kafka.Name, "partition", id, "start", start)
 	}
 	auditDeletedRecords(a, err, t, id, before, start)

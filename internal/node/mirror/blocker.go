@@ -58,7 +58,7 @@ func (inv inventory) blockersOf(t *metadata.Topic) (blockers []blocker) {
 	case !t.ReadOnly():
 		return nil
 	case t.Mirror.State == wire.MirrorStopped:
-		return []blocker{{topic: name, reason: "it is stopped: " + t.Mirror.Reason + "; resume it, fail it over, or delete the local topic"}}
+		return []blocker{{topic: name, reason: "it is stopped: " + t.Mirror.Reason + "; resume it, fail it over, or " + copyAgain}}
 	case inv.mirror.Paused:
 		return []blocker{{topic: name, reason: "the mirror is paused"}}
 	}

@@ -80,12 +80,27 @@ func (s *topicSync) raiseLimits(ctx context.Context, t *metadata.Topic, exceeded
 	return "the failover raised " + strings.Join(changes, " and ") + ", so that no record is deleted", s.configure(ctx, t, &op)
 }
 
-// lacksOldest describes the records that a copy has deleted and its source has not, unless the mirror's own limits may be the cause.
+// lacksOldest describes the records that a copy has deleted and its source has not, unless that may be intended: by the mirror's own
+// limits, or by a user.
 func lacksOldest(m *metadata.Mirror, t *metadata.Topic, start, sourceStart uint64) string {
-	if start <= sourceStart || !t.ReadOnly() || m.LimitsAge(t) || m.LimitsSize(t) {
+	if start <= sourceStart || !t.ReadOnly() || t.Mirror.Trimmed || m.LimitsAge(t) || m.LimitsSize(t) {
 		return ""
 	}
-	return fmt.Sprintf("starts at offset %d, and at %d in the source: delete the local topic to copy it again", start, sourceStart)
+	return fmt.Sprintf("starts at offset %d, and at %d in the source: if the earlier records are needed, %s", start, sourceStart, copyAgain)
+}
+
+// copyAgain is the remedy for an incomplete copy.
+const copyAgain = "delete the local topic to copy it again, which also deletes the offsets that groups have committed here"
+
+// NoteTrim records that a user has deleted records of a topic, as Kafka Streams does in its repartition topics. Otherwise a copy that
+// starts after its source would block the promotion. A failure is only logged, since the trim may be the remedy for a full disk.
+func (s *Service) NoteTrim(ctx context.Context, t *metadata.Topic) {
+	if !t.ReadOnly() || !s.Store.Catalog().Supports(metadata.TrimmedCopies) {
+		return
+	}
+	if err := s.changeTopics(ctx, []*metadata.Topic{t}, func(_ *metadata.Topic, m *metadata.TopicMirror) { m.Trimmed = true }); err != nil {
+		s.Logger.Warn("cannot record the trim of a mirror topic", "topic", t.Kafka.Name, "error", explainError(err))
+	}
 }
 
 // expiryNote announces the expired records that a promotion would delete. They are no blocker: the source may delete them at any time.

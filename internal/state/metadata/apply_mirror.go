@@ -126,6 +126,7 @@ func (o *SetMirrorTopics) apply(c *change) wire.ErrorCode {
 				promoted[next.Mirror] = append(promoted[next.Mirror], t.Kafka.Name)
 			}
 		}
+		next.Trimmed = next.Trimmed || t.Mirror.Trimmed // Next may be based on an earlier state of the same revision
 		c.putTopicMirror(t, &next)
 	}
 	c.rememberPromoted(promoted)

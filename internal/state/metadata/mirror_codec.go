@@ -12,7 +12,13 @@ import (
 //	mirrors: id u64, name, profile, patterns of topics, excluded topics, groups and excluded groups, source cluster, bootstrap addresses,
 //	         configs (name, value; by name), rate u64, flags forward, ACLs and paused, promoted names  by id
 //	topics that a mirror created: stream u32, topic u32, mirrored partitions u32, flag; state          by id
-//	  state: mirror u64, source id 16, state, reason, synced u64, gaps accepted u64, denies writes flag, revision u64
+//	  state: mirror u64, source id 16, state, reason, synced u64, gaps accepted u64, flags u8, revision u64
+
+// The flags of a topic's state.
+const (
+	mirrorDeniesWrites = 1 << iota
+	mirrorTrimmed
+)
 
 func (m *Mirror) texts() []*string {
 	return []*string{&m.Name, &m.Profile, &m.Topics, &m.ExcludeTopics, &m.Groups, &m.ExcludeGroups, &m.SourceCluster}
@@ -60,14 +66,25 @@ func (m *TopicMirror) append(dst []byte) []byte {
 	dst = append(le.AppendUint64(dst, m.Mirror), m.SourceID[:]...)
 	dst = appendText(appendText(dst, string(m.State)), strings.ToValidUTF8(m.Reason[:min(len(m.Reason), maxMirrorReason)], "?"))
 	dst = le.AppendUint64(le.AppendUint64(dst, m.Synced), m.GapsAccepted)
-	return le.AppendUint64(appendFlag(dst, m.DeniesWrites), m.Revision)
+	var flags byte
+	if m.DeniesWrites {
+		flags |= mirrorDeniesWrites
+	}
+	if m.Trimmed {
+		flags |= mirrorTrimmed
+	}
+	return le.AppendUint64(append(dst, flags), m.Revision)
 }
 
 func (m *TopicMirror) decode(r *reader) {
 	m.Mirror = r.U64()
 	copy(m.SourceID[:], r.Take(len(m.SourceID)))
 	m.State, m.Reason = wire.MirrorState(r.text()), r.text()
-	m.Synced, m.GapsAccepted, m.DeniesWrites, m.Revision = r.U64(), r.U64(), r.Flag(), r.U64()
+	var flags byte
+	if m.Synced, m.GapsAccepted, flags, m.Revision = r.U64(), r.U64(), r.U8(), r.U64(); flags > mirrorDeniesWrites|mirrorTrimmed {
+		r.Failf("mirror flags %d", flags)
+	}
+	m.DeniesWrites, m.Trimmed = flags&mirrorDeniesWrites != 0, flags&mirrorTrimmed != 0
 	states := []wire.MirrorState{wire.MirrorMirroring, wire.MirrorStopped, wire.MirrorPromoting, wire.MirrorPromoted}
 	if r.OK() && (!slices.Contains(states, m.State) || len(m.Reason) > maxMirrorReason) {
 		r.Failf("mirror state %.20q with a reason of %d bytes", m.State, len(m.Reason))

@@ -226,6 +226,9 @@ const (
 	// Coordinators remember the offsets of a mirror's source, so that a group can move again. An older node does not know the records.
 	RepeatedHandovers Feature = 12
 
+	// A mirror topic records that a user has deleted some of its records. An older node cannot read the flag.
+	TrimmedCopies Feature = 12
+
 	// A queue follows the rename of its dead-letter topic, and resumes with its settings on a recreated topic. An older node would do
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12
