@@ -131,3 +131,16 @@ func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
 		groups.wantOffset("late", 1)
 	})
 }
+
+func TestMirrorMetricsShowWhatIsNotCopied(t *testing.T) {
+	withScriptedSource(t, "after a restart", func(t *testing.T, m scriptedMirror) {
+		m.copyGroup()
+		m.unobserved(func() { m.log.Begin(sourcetest.Record{Value: "undecided"}) })
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
+		m.awaitPass()
+		m.await("the metrics", func() bool {
+			got := m.running[1].admin.MirrorMetrics()
+			return got.Problems["m"] == 1 && got.OffsetSyncAge["m"] > 10
+		})
+	})
+}

@@ -352,6 +352,14 @@ groups:
           description: |
             The copied group offsets are more than a minute old, and consumers would repeat that much after a failover. `whippet mirror status NAME`
             names the group that cannot be copied, or the partition that delays the offsets.
+      - alert: WhippetMirrorIncomplete
+        expr: max by (job, mirror) (whippet_mirror_problems) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has {{ $value }} problems."
+          description: |
+            A mirror cannot copy a topic, a config or an ACL, which a failover would therefore lack. `whippet mirror status NAME` lists the problems.
       - alert: WhippetMirrorStopped
         expr: max by (job, mirror, topic) (whippet_mirror_stopped) > 0
         labels: {severity: critical}

@@ -86,6 +86,9 @@ func (s series) mirrors(from *admin.Service) {
 		s.gauge("whippet_mirror_stranded_offsets", "Offsets of a promoted topic that only the source has.", float64(t.StrandedOffsets), of...)
 		s.gauge("whippet_mirror_stopped", "1 if the mirror topic cannot follow its source.", number(t.Stopped), of...)
 	}
+	for name, n := range m.Problems {
+		s.gauge("whippet_mirror_problems", "Topics, configs and ACLs that are not copied, and failing tasks.", float64(n), "mirror", name)
+	}
 	for name, age := range m.OffsetSyncAge {
 		s.gauge("whippet_mirror_offset_sync_age_seconds", "Age of the group offsets that were copied last.", age, "mirror", name)
 	}

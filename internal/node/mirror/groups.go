@@ -54,7 +54,7 @@ func (g *groupSync) run(ctx context.Context) {
 	var waiting *offsetRound
 	for ; ctx.Err() == nil; clock.Sleep(ctx, roundPause) {
 		switch _, m := g.mirror(); {
-		case m == nil, m.Groups == "", len(g.topicsWhere((*metadata.Topic).ReadOnly)) == 0:
+		case !g.hasWork(m):
 			waiting = nil
 			g.passed.Store(nil)
 			g.report.clear()
@@ -67,6 +67,11 @@ func (g *groupSync) run(ctx context.Context) {
 			awaitFor(ctx, g.hurry, time.Until(next))
 		}
 	}
+}
+
+// hasWork reports whether a mirror, which may be nil, has offsets to copy.
+func (g *groupSync) hasWork(m *metadata.Mirror) bool {
+	return m != nil && m.Groups != "" && len(g.topicsWhere((*metadata.Topic).ReadOnly)) > 0
 }
 
 // advance reads a round, and stores it if the mirror passes it in time. It returns the round that still waits, if any. That is the oldest

@@ -1,12 +1,18 @@
 package mirror
 
-import "github.com/whippetmq/whippet/wire"
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // Metrics describe the mirrors on one node.
 type Metrics struct {
 	Topics []TopicMetrics
 	// OffsetSyncAge is the age of the copied group offsets in seconds, by mirror. Only the metadata leader has it.
 	OffsetSyncAge map[string]float64
+	// Problems counts what is not copied, except records and offsets, by mirror. Only the metadata leader has it.
+	Problems map[string]int
 }
 
 // TopicMetrics describe the partitions of a mirror topic that the node leads. Only the metadata leader counts stranded offsets.
@@ -21,13 +27,15 @@ type TopicMetrics struct {
 
 // Metrics does no I/O.
 func (s *Service) Metrics() Metrics {
-	out, cat := Metrics{OffsetSyncAge: map[string]float64{}}, s.Store.Catalog()
+	out, cat := Metrics{OffsetSyncAge: map[string]float64{}, Problems: map[string]int{}}, s.Store.Catalog()
 	for id, m := range *s.mirrors.Load() {
 		var stranded map[uint64]uint64
 		if sup := m.supervisor.Load(); sup != nil {
-			stranded = sup.strandedOffsets()
+			stranded, out.Problems[sup.name] = sup.strandedOffsets(), len(sup.problems())
 			if _, millis, _ := sup.groups.status(); millis >= 0 {
 				out.OffsetSyncAge[sup.name] = float64(millis) / 1000
+			} else if sup.groups.hasWork(cat.MirrorByID(id)) { // the copies are at least that old
+				out.OffsetSyncAge[sup.name] = time.Since(sup.began).Seconds()
 			}
 		}
 		local := m.copier.metrics()

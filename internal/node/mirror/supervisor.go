@@ -28,6 +28,7 @@ const (
 type supervisor struct {
 	*link
 
+	began    time.Time
 	topics   *topicSync
 	groups   *groupSync
 	attempts attempts
@@ -55,7 +56,10 @@ func superviseWhileLeader(ctx context.Context, l *link, current *atomic.Pointer[
 		if !term.Ready {
 			continue
 		}
-		s := &supervisor{link: l, topics: newTopicSync(l), groups: newGroupSync(l), turn: make(chan struct{}, 1), failures: map[string]error{}}
+		s := &supervisor{
+			link: l, began: time.Now(), topics: newTopicSync(l), groups: newGroupSync(l),
+			turn: make(chan struct{}, 1), failures: map[string]error{},
+		}
 		leading, resign := context.WithCancel(ctx)
 		var workers sync.WaitGroup
 		workers.Go(func() { s.groups.run(leading) })
