@@ -117,6 +117,9 @@ func (c *conn) dispatchBurst() {
 		c.answer(x, i < known-1)
 	}
 	for _, x := range b.held[known:] {
+		if x.produce != nil && x.produce.forwarded {
+			c.widenQueue()
+		}
 		c.queued.Add(1)
 		c.queue <- x
 	}

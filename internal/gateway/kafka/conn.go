@@ -26,6 +26,9 @@ import (
 const (
 	// maxPipelined is how many requests of a connection may await their turn. Then the reader waits (backpressure).
 	maxPipelined = 32
+	// maxPipelinedForwards replaces it once a connection has written through a mirror. Such a request takes several round trips to the
+	// source, during which librdkafka sends another every 5 ms for each partition.
+	maxPipelinedForwards = 1000
 	// maxUnauthenticated is the size of the largest request before authentication.
 	maxUnauthenticated = 16 << 10
 	// idleTimeout closes a connection without requests. Kafka has the same, and clients expect it.
@@ -71,6 +74,7 @@ type conn struct {
 	abort   context.CancelFunc
 	closing context.Context // ends when no further request will be read; long polls then return
 	// The reader closes queue. The writer drains it even after an abort, because each exchange holds memory that it must release.
+	// widenQueue may replace it once.
 	queue    chan exchange
 	queued   atomic.Int32 // exchanges that the writer has not finished with
 	requests requestMemory
@@ -148,17 +152,15 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	defer g.conns.Delete(c)
 
 	var reader sync.WaitGroup
+	first := c.queue
 	reader.Go(func() {
-		defer close(c.queue)
+		defer func() { close(c.queue) }()
 		defer c.endBurst()
 		defer stopReading()
 		c.logClose(c.explainTimeout(c.recovered(c.readRequests)))
 	})
-	for x := range c.queue {
-		c.answer(x, false)
-		// Only after the response is written: at 0 the reader may use the writer's fields.
-		c.queued.Add(-1)
-	}
+	c.drain(first)
+	c.drain(c.queue) // its successor, if it has one
 	reader.Wait()
 	if c.ownsShareSessions {
 		g.shareSessions.closeOwnedBy(c)
@@ -166,6 +168,22 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	_ = nc.Close() // with the closing alert of TLS
 	c.abort()
 	<-closed
+}
+
+func (c *conn) drain(queue <-chan exchange) {
+	for x := range queue {
+		c.answer(x, false)
+		// Only after the response is written: at 0 the reader may use the writer's fields.
+		c.queued.Add(-1)
+	}
+}
+
+// widenQueue requires the right to dispatch exchanges. The writer reads c.queue only once the first queue is closed.
+func (c *conn) widenQueue() {
+	if narrow := c.queue; cap(narrow) < maxPipelinedForwards {
+		c.queue = make(chan exchange, maxPipelinedForwards)
+		close(narrow)
+	}
 }
 
 // rawConn returns the connection below TLS. Closing that never blocks.

@@ -39,6 +39,7 @@ type produceCall struct {
 	unpacked int // how many more bytes may be decompressed
 	named    int // how many refused records the response names
 
+	forwarded   bool           // a batch goes to the source of a mirror
 	transaction *requestGrants // nil unless the request has a transactional id
 }
 
@@ -194,6 +195,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 		return fmt.Errorf("%w: the topic is compacted, and %d of %d records have no key", recordbatch.ErrInvalid, summary.Keyless, batch.Count())
 	}
 	if topic.ReadOnly() {
+		b.call.forwarded = true
 		return b.partition.Forward(batch, how, b)
 	}
 	if err := b.checkTimestamps(access, batch, summary); err != nil {

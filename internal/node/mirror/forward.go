@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,13 +35,14 @@ type forward struct {
 	answer store.Answer
 	// unchecked means that it must wait for checkTransactions.
 	unchecked bool
+	separate  bool // it must not be merged
+	arrived   time.Time
 
 	stored     span // at the source
 	appendTime uint64
 
 	// An offset that was fetched before the batch was sent means a duplicate, or a source that has been truncated since. Produce carries no
 	// leader epoch, so only a later fetch of the session can tell which.
-	fetchedTo  uint64
 	afterFetch uint64 // that fetch, see session.planned; 0 = none is needed
 }
 
@@ -106,7 +109,7 @@ func whyNotForwarded(m *metadata.Mirror, pc *partitionCopy, batch recordbatch.Ba
 	return ""
 }
 
-// forwarder sends writes to one broker of the source. It has one request in flight, with the oldest batch of each partition.
+// forwarder sends writes to one broker of the source. It has one request in flight, with a shipment for each partition.
 type forwarder struct {
 	c      *copier
 	broker source.Broker
@@ -118,7 +121,7 @@ type forwarder struct {
 
 func (w *forwarder) enqueue(s *session, f *forward) {
 	s.unsent, w.ready[s] = append(s.unsent, f), struct{}{}
-	f.via, f.unchecked, w.queued = w, f.batch.ProducerID() < 0, w.queued+len(f.batch)
+	f.via, f.unchecked, f.arrived, w.queued = w, f.batch.ProducerID() < 0, time.Now(), w.queued+len(f.batch)
 	signal(w.wake)
 }
 
@@ -126,8 +129,8 @@ func (w *forwarder) run(ctx context.Context) {
 	for await(ctx, w.wake) {
 		for unchecked, busy := w.takeUnchecked(); busy; unchecked, busy = w.takeUnchecked() {
 			w.checkTransactions(ctx, unchecked)
-			if req, sent := w.nextRequest(); len(sent) > 0 {
-				w.produce(ctx, req, sent)
+			if sent := w.nextShipments(); len(sent) > 0 {
+				w.produce(ctx, sent)
 			}
 		}
 	}
@@ -171,9 +174,9 @@ func (w *forwarder) checkTransactions(ctx context.Context, sessions []*session) 
 	}
 }
 
-func (w *forwarder) produce(ctx context.Context, req *kmsg.ProduceRequest, sent map[*session]*forward) {
+func (w *forwarder) produce(ctx context.Context, sent map[*session]*shipment) {
 	answers := map[responseKey]*kmsg.ProduceResponseTopicPartition{}
-	resp, err := req.RequestWith(ctx, w.broker)
+	resp, err := produceRequest(sent).RequestWith(ctx, w.broker)
 	if err == nil { // otherwise the outcomes are unknown
 		for _, t := range resp.Topics {
 			for i := range t.Partitions {
@@ -184,11 +187,11 @@ func (w *forwarder) produce(ctx context.Context, req *kmsg.ProduceRequest, sent 
 	w.complete(sent, answers, err == nil && resp.ThrottleMillis > 0)
 }
 
-func (w *forwarder) nextRequest() (*kmsg.ProduceRequest, map[*session]*forward) {
+// nextShipments returns the content of the next request.
+func (w *forwarder) nextShipments() map[*session]*shipment {
 	w.c.mu.Lock()
 	defer w.c.mu.Unlock()
-	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(source.RequestTimeout.Milliseconds() / 2)}
-	sent, topics, bytes := map[*session]*forward{}, map[string]int{}, 0
+	sent, bytes := map[*session]*shipment{}, 0
 	for s := range w.ready {
 		f := takeUnsent(s)
 		if f == nil {
@@ -197,19 +200,12 @@ func (w *forwarder) nextRequest() (*kmsg.ProduceRequest, map[*session]*forward) 
 			}
 			continue
 		}
-		at, named := topics[s.copy.name.Topic]
-		if !named {
-			at, topics[s.copy.name.Topic] = len(req.Topics), len(req.Topics)
-			req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: s.copy.name.Topic, TopicID: s.topicID})
-		}
-		topic := &req.Topics[at]
-		topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: s.copy.name.ID, Records: f.batch})
-		sent[s], s.copy.writers.inFlight, f.fetchedTo = f, true, s.next
-		if bytes += len(f.batch); bytes >= maxProduceBytes {
+		sent[s], s.copy.writers.inFlight = newShipment(s, f, topicconfig.BatchLimit(s.copy.topic, maxMergedBytes)), true
+		if bytes += sent[s].size(); bytes >= maxProduceBytes {
 			break
 		}
 	}
-	return req, sent
+	return sent
 }
 
 // takeUnsent returns a session's next batch, or nil. Kafka accepts any first sequence number of a producer, and would then refuse the retry
@@ -229,35 +225,58 @@ func takeUnsent(s *session) *forward {
 	return nil
 }
 
-func (w *forwarder) complete(sent map[*session]*forward, answers map[responseKey]*kmsg.ProduceResponseTopicPartition, throttled bool) {
+func (w *forwarder) complete(sent map[*session]*shipment, answers map[responseKey]*kmsg.ProduceResponseTopicPartition, throttled bool) {
 	w.c.mu.Lock()
 	defer w.c.mu.Unlock()
-	for s, f := range sent {
+	for s, out := range sent {
 		answer := findAnswer(answers, s)
 		if answer != nil && s.copy.topic.Mirror.State == wire.MirrorMirroring { // a promotion may deny writes itself
 			w.noteProblem(s.copy, answer.ErrorCode, throttled)
 		}
-		err := f.outcomeOf(answer)
+		var stored span
+		err := out.parts[0].outcomeOf(answer)
 		if err == nil {
-			f.stored = span{uint64(answer.BaseOffset), uint64(answer.BaseOffset) + uint64(f.batch.Count())}
-			f.appendTime = uint64(max(0, answer.LogAppendTime)) * 1000
-			s.copy.totals.forwardedBytes += uint64(len(f.batch))
-			s.copy.writers.remember(f.batch.ProducerID())
+			stored = out.assignOffsets(answer)
+			s.copy.writers.remember(out.parts[0].batch.ProducerID())
 		}
-		switch s.copy.writers.answered(f.stored, s.next, time.Now()); {
-		case err != nil:
-			f.finish(err)
-		case s.phase == ended:
-			f.finish(wire.ErrTransientNotCommitted)
-		default:
-			f.release()
-			if f.stored.first < f.fetchedTo {
-				f.afterFetch = s.planned + 1
+		s.copy.writers.answered(stored, s.next, time.Now())
+		if len(out.parts) > 1 && (errors.Is(err, recordbatch.ErrTooLarge) || errors.Is(err, recordbatch.ErrInvalid)) {
+			w.resendSeparately(s, out)
+			continue
+		}
+		for _, f := range out.parts {
+			if err != nil {
+				f.finish(err)
+			} else {
+				s.awaitCopy(f, out.fetchedTo)
 			}
-			s.uncopied = append(s.uncopied, f)
+		}
+		if s.phase != ended {
 			s.observeApplied()
 		}
 	}
+}
+
+// resendSeparately keeps a batch that the source refuses for good from failing those that were merged with it. It requires c.mu.
+func (w *forwarder) resendSeparately(s *session, out *shipment) {
+	for _, f := range out.parts {
+		f.separate = true
+	}
+	if s.unsent, w.ready[s] = append(out.parts, s.unsent...), struct{}{}; s.phase == ended {
+		s.refuseUnsent(interrupted)
+	}
+}
+
+// awaitCopy takes a batch that the source has stored. fetchedTo is where the session's fetches had arrived when it was sent.
+func (s *session) awaitCopy(f *forward, fetchedTo uint64) {
+	if s.copy.totals.forwardedBytes += uint64(len(f.batch)); s.phase == ended {
+		f.finish(wire.ErrTransientNotCommitted)
+		return
+	}
+	if f.release(); f.stored.first < fetchedTo {
+		f.afterFetch = s.planned + 1
+	}
+	s.uncopied = append(s.uncopied, f)
 }
 
 // The problems of a partition whose producers retry in vain, or wait.
@@ -265,6 +284,7 @@ const (
 	writeDenied = "the source denied the last forwarded write: the profile's user needs Write on the topic, " +
 		"and before Kafka 2.8 IdempotentWrite on the cluster"
 	writeThrottled    = "the source throttled the last forwarded write: raise the quota of the profile's user, which all producers share"
+	writeBacklog      = "forwarded writes wait for more than 5 s for the source: raise the producers' linger.ms"
 	behindTransaction = "a transaction is open at the source: later records are not copied, and writes are not forwarded, until it ends"
 )
 

@@ -106,7 +106,9 @@ func (c *partitionCopy) progress(now uint64) progress {
 	} else if c.session != nil && c.session.transactions.delayWrites(time.Now()) {
 		p.Problem = behindTransaction
 	} else if copying(c.topic) {
-		p.Problem = c.writers.problem
+		if p.Problem = c.writers.problem; p.Problem == "" && c.session.hasBacklog() {
+			p.Problem = writeBacklog
+		}
 	}
 	if s := c.session; s != nil && s.phase == fetching {
 		if p.Verified, p.Epoch, p.Undecided = true, s.epoch, s.transactions.undecided(); at.End == s.next {

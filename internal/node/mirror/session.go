@@ -54,11 +54,18 @@ func (s *session) end(err error) {
 	if err != nil {
 		s.copy.fail(err)
 	}
-	s.refuseUnsent("the connection to the source was interrupted")
+	s.refuseUnsent(interrupted)
 	for _, f := range s.uncopied { // the source may yet lose them, and give their offsets to other records
 		f.finish(wire.ErrTransientNotCommitted)
 	}
 	s.uncopied = nil
+}
+
+const interrupted = "the connection to the source was interrupted"
+
+// hasBacklog reports whether a session, which may be nil, cannot keep up with its producers.
+func (s *session) hasBacklog() bool {
+	return s != nil && len(s.unsent) > 0 && time.Since(s.unsent[0].arrived) > maxLag
 }
 
 func (s *session) refuseUnsent(why any) {
