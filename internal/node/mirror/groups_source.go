@@ -10,13 +10,18 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
 
-// groupsPerRequest keeps the source's responses small.
-const groupsPerRequest = 200
+const (
+	// groupsPerRequest keeps the source's responses small.
+	groupsPerRequest = 200
+	// groupRequests is how many are in flight, so that the round trips to a distant source do not add up.
+	groupRequests = 16
+)
 
 var errGroupOmitted = errors.New("the source's response omits the group")
 
@@ -26,6 +31,7 @@ type sourceGroup struct {
 
 	queue      *sourceQueue // nil unless it is a share group
 	protocol   string       // its type, if its members are no consumers
+	notFound   bool         // by the last API that was asked for its members
 	members    int
 	subscribed []string // the members' topics, with repeats; empty while a classic group rebalances
 	offsets    map[source.Partition]sourceOffset
@@ -101,27 +107,47 @@ func listGroups(ctx context.Context, from kmsg.Requestor) (groups []kmsg.ListGro
 // groupAnswer records the error code that a response has for a group. It returns the group to fill in, or nil after an error.
 type groupAnswer func(name string, code int16) *sourceGroup
 
-// ask sends requests for the groups that have not failed. Each group without an answer gets the error of its request.
+// ask sends requests for the groups that have not failed. Each group without an answer gets the error of its request. The calls of
+// send are concurrent, and may change only the groups that answer returns.
 func (groups sourceGroups) ask(send func(names []string, answer groupAnswer) error) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(groups)), func(name string) bool { return groups[name].err != nil })
+	var requests errgroup.Group
+	requests.SetLimit(groupRequests)
 	for batch := range slices.Chunk(names, groupsPerRequest) {
-		answered := map[string]bool{}
-		err := send(batch, func(name string, code int16) *sourceGroup {
-			if _, asked := slices.BinarySearch(batch, name); !asked || answered[name] {
-				return nil
-			}
-			if answered[name] = true; code != 0 && code != kerr.GroupIDNotFound.Code {
-				groups[name].err = kerr.ErrorForCode(code)
-				return nil
-			}
-			return groups[name]
+		requests.Go(func() error {
+			groups.askBatch(batch, send)
+			return nil
 		})
-		for _, name := range batch {
-			if !answered[name] {
-				groups[name].err = cmp.Or(err, errGroupOmitted)
-			}
+	}
+	_ = requests.Wait() // the groups have the errors
+}
+
+func (groups sourceGroups) askBatch(batch []string, send func(names []string, answer groupAnswer) error) {
+	answered := map[string]bool{}
+	err := send(batch, func(name string, code int16) *sourceGroup {
+		if _, asked := slices.BinarySearch(batch, name); !asked || answered[name] {
+			return nil
+		}
+		if answered[name] = true; code != 0 && code != kerr.GroupIDNotFound.Code {
+			groups[name].err = kerr.ErrorForCode(code)
+			return nil
+		}
+		return groups[name]
+	})
+	for _, name := range batch {
+		if !answered[name] {
+			groups[name].err = cmp.Or(err, errGroupOmitted)
 		}
 	}
+}
+
+// takeNotFound returns the groups that the next API has to describe.
+func (groups sourceGroups) takeNotFound() sourceGroups {
+	left := groups.where(func(_ string, g *sourceGroup) bool { return g.notFound })
+	for _, g := range left {
+		g.notFound = false
+	}
+	return left
 }
 
 // readMembers tries each type of group in turn, because an API reports a group of another type as not found.
@@ -131,14 +157,13 @@ func (groups sourceGroups) readMembers(ctx context.Context, from kmsg.Requestor)
 }
 
 func (groups sourceGroups) describeClassic(ctx context.Context, from kmsg.Requestor) (notFound sourceGroups) {
-	notFound = sourceGroups{}
 	groups.ask(func(names []string, answer groupAnswer) error {
 		resp, err := (&kmsg.DescribeGroupsRequest{Groups: names}).RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.DescribeGroupsResponse)).Groups {
 			switch g := answer(d.Group, d.ErrorCode); {
 			case g == nil:
 			case d.ErrorCode != 0, d.State == "Dead":
-				notFound[d.Group] = g
+				g.notFound = true
 			default:
 				if g.members = len(d.Members); d.ProtocolType != "consumer" {
 					g.protocol = d.ProtocolType
@@ -152,7 +177,7 @@ func (groups sourceGroups) describeClassic(ctx context.Context, from kmsg.Reques
 		}
 		return err
 	})
-	return notFound
+	return groups.takeNotFound()
 }
 
 // describeConsumers reads groups of the consumer protocol (KIP-848). A source without that protocol has only classic groups.
@@ -160,19 +185,18 @@ func (groups sourceGroups) describeConsumers(ctx context.Context, from kmsg.Requ
 	if len(groups) == 0 || lacksAPI(ctx, from, kmsg.ConsumerGroupDescribe) {
 		return nil
 	}
-	notFound = sourceGroups{}
 	groups.ask(func(names []string, answer groupAnswer) error {
 		resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: names}).RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.ConsumerGroupDescribeResponse)).Groups {
 			if g := answer(d.Group, disabledAsNotFound(d.ErrorCode)); g != nil && d.ErrorCode != 0 {
-				notFound[d.Group] = g
+				g.notFound = true
 			} else if g != nil {
 				g.setConsumers(d.Members)
 			}
 		}
 		return err
 	})
-	return notFound
+	return groups.takeNotFound()
 }
 
 // disabledAsNotFound translates the error of a source that has disabled a type of groups.

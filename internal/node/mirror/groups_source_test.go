@@ -4,13 +4,16 @@ import (
 	"context"
 	"io"
 	"reflect"
+	"strconv"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -91,4 +94,24 @@ func TestReadConsumerOffsets(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", name, got, err)
 		}
 	}
+}
+
+func TestRoundTripsOfManyGroupsOverlap(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		groups, began := sourceGroups{}, time.Now()
+		for i := range groupRequests * groupsPerRequest {
+			groups[strconv.Itoa(i)] = new(sourceGroup)
+		}
+		groups.ask(func(names []string, answer groupAnswer) error {
+			time.Sleep(time.Second)
+			for _, name := range names {
+				answer(name, 0).members++
+			}
+			return nil
+		})
+		wrong := groups.where(func(_ string, g *sourceGroup) bool { return g.err != nil || g.members != 1 })
+		if took := time.Since(began); took != time.Second || len(wrong) > 0 {
+			t.Errorf("%d groups are wrong after %v", len(wrong), took)
+		}
+	})
 }
