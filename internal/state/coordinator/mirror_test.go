@@ -118,7 +118,7 @@ func TestMirrorCommitLimits(t *testing.T) {
 }
 
 func TestMirrorCommitEncoding(t *testing.T) {
-	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true, false}, {Group: "b"}}
+	want := []MirrorCommit{{"a", []Offset{offset(0, 1)}, []Offset{offset(1, 2)}, true, false, false}, {Group: "b"}}
 	data := want[1].Append(want[0].Append(nil))
 	if got, err := DecodeMirrorCommits(data); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded %+v, %v", got, err)
