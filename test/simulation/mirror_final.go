@@ -151,7 +151,10 @@ func (w *world) endMirroring(t *topic, status wire.MirrorTopic) bool {
 		w.failOver(t)
 	case status.State != wire.MirrorPromoted:
 		w.mirror.liftLimits(t)
-		if len(status.Blockers) > 0 || w.promote(t, w.plan.Seed%2 == 0) != nil {
+		// A group that has moved loses its offsets if the operator deletes a damaged copy. The blocker then names --force as a remedy.
+		force := !w.history.Intact(t.name) && len(status.Blockers) == 1 && strings.Contains(status.Blockers[0], "it has been used here")
+		options := client.PromoteMirrorOptions{DenyWrites: w.plan.Seed%2 == 0, Force: force}
+		if len(status.Blockers) > 0 && !force || w.promoteWith(t, options) != nil {
 			sleep(w.ctx, time.Second)
 		}
 	case !slices.ContainsFunc(status.Partitions, func(p wire.MirrorPartition) bool { return p.Problem != "" }):

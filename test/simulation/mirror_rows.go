@@ -71,13 +71,18 @@ func promoteTopic(s *step) bool {
 
 // promote promises that the topic keeps all that the source has now, unless an earlier attempt may have promoted it.
 func (w *world) promote(t *topic, denyWrites bool) error {
+	return w.promoteWith(t, client.PromoteMirrorOptions{DenyWrites: denyWrites})
+}
+
+func (w *world) promoteWith(t *topic, options client.PromoteMirrorOptions) error {
+	options.Topics = []string{t.kafkaName()}
 	if !w.mirror.happened(t, promotionTried) {
 		w.mirror.promiseAll(t)
 	}
 	w.mirror.note(t, promotionTried)
 	w.mirror.liftLimits(t)
 	return w.operate("promote "+t.name, func(ctx context.Context, c *client.Client) error {
-		_, err := c.PromoteMirror(ctx, mirrorName, client.PromoteMirrorOptions{Topics: []string{t.kafkaName()}, DenyWrites: denyWrites})
+		_, err := c.PromoteMirror(ctx, mirrorName, options)
 		return w.mirror.noteOutcome(t, err)
 	})
 }
