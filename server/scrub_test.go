@@ -144,7 +144,10 @@ func TestDestinationFailsDuringTheVerification(t *testing.T) {
 			to = 3
 		}
 		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, fmt.Sprint("n", from), fmt.Sprint("n", to)))
-		a.await("the verification", func() bool { return a.replica(from).Mover().Status().Step.Action == membership.Verify })
+		verifies := func(i int) bool {
+			return a.replica(i) != nil && a.replica(i).Mover().Status().Step.Action == membership.Verify
+		}
+		a.await("the verification", func() bool { return verifies(from) || verifies(to) })
 		a.kill(to)
 		a.write(1)
 	})
