@@ -36,6 +36,7 @@ func (*others) Self() uint64         { return 1 }
 func (*others) Others() []uint64     { return []uint64{2, 3} }
 func (*others) Alive(uint64) bool    { return true }
 func (*others) Starts(uint64) uint64 { return 1 }
+func (*others) Run(uint64) uint64    { return 1 }
 func (*others) Name(n uint64) string { return fmt.Sprint("n", n) }
 func (*others) Find(string) uint64   { return 0 }
 

@@ -230,13 +230,16 @@ func (m *Mesh) Version() uint16 {
 }
 
 // Starts is the start counter of a node as it said last; 0 = it never did.
-func (m *Mesh) Starts(node uint64) uint64 {
+func (m *Mesh) Starts(node uint64) uint64 { return m.lastHello(node).StartCount }
+
+// Run identifies the newest process of a node, also if its disk was replaced; 0 = it has never connected.
+func (m *Mesh) Run(node uint64) uint64 { return m.lastHello(node).Run }
+
+func (m *Mesh) lastHello(node uint64) (h transport.Hello) {
 	if t := m.t.Load(); t != nil {
-		if h, ok := t.Known(node); ok {
-			return h.StartCount
-		}
+		h, _ = t.Known(node)
 	}
-	return 0
+	return h
 }
 
 // Call asks a node. done is called once, on another goroutine or before Call

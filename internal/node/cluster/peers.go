@@ -16,6 +16,7 @@ type Peers interface {
 	AnsweredWithin(node uint64, period time.Duration) bool
 	Unreachable(node uint64) bool
 	Starts(node uint64) uint64
+	Run(node uint64) uint64
 	Name(node uint64) string
 	Find(name string) uint64
 	Call(to uint64, r *Request, done func(*Reply, error))

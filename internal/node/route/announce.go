@@ -186,7 +186,7 @@ func (r *Router) serveLeaders(from uint64, req *cluster.Request) *cluster.Reply 
 	if !m.decode(req.Body) {
 		return invalidRequest()
 	}
-	for _, id := range r.directory.apply(from, &m, r.cfg.Peers.Alive) {
+	for _, id := range r.directory.apply(from, r.cfg.Peers.Run(from), &m, r.cfg.Peers.Alive) {
 		if p := r.partitions.get(id); p != nil {
 			p.watch.leaderChanged(r.directory.get(id).Leader)
 		}

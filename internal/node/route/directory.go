@@ -15,17 +15,26 @@ import (
 type directory struct {
 	mu      sync.RWMutex
 	leaders map[group.ID]cluster.Hint
-	changed chan struct{} // closed and replaced by apply
+	runs    map[uint64]uint64 // by node: the process that sent its last complete announcement
+	changed chan struct{}     // closed and replaced by apply
 }
 
 func newDirectory() *directory {
-	return &directory{leaders: map[group.ID]cluster.Hint{}, changed: make(chan struct{})}
+	return &directory{leaders: map[group.ID]cluster.Hint{}, runs: map[uint64]uint64{}, changed: make(chan struct{})}
 }
 
 func (d *directory) get(id group.ID) cluster.Hint {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
 	return d.leaders[id]
+}
+
+// superseded reports whether a node's entries describe an earlier process than run.
+func (d *directory) superseded(node, run uint64) bool {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	announced, ok := d.runs[node]
+	return ok && announced != run
 }
 
 // learn takes what a third node says about a group's leader. The higher term wins.
@@ -39,10 +48,11 @@ func (d *directory) learn(id group.ID, h cluster.Hint) {
 
 // apply takes what a node says about itself, and returns the groups whose entry has changed. An announcement with a lower term replaces
 // only an entry whose leader is not alive.
-func (d *directory) apply(from uint64, a *announcement, alive func(node uint64) bool) (changed []group.ID) {
+func (d *directory) apply(from, run uint64, a *announcement, alive func(node uint64) bool) (changed []group.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if a.complete {
+		d.runs[from] = run
 		for id, h := range d.leaders {
 			if h.Leader == from && a.terms[id] == 0 {
 				delete(d.leaders, id)
@@ -99,7 +109,16 @@ func (r *Router) Leader(id group.ID) cluster.Hint {
 
 func (r *Router) leaderOf(g placed) cluster.Hint { return r.leadership(g).Hint }
 
-// leadership asks a running local voter, and otherwise the directory. The entry of a silent node lapses, but keeps its term.
+// announcedLeader returns the directory's entry. That of a silent or restarted node lapses, but keeps its term.
+func (r *Router) announcedLeader(id group.ID) cluster.Hint {
+	h, peers := r.directory.get(id), r.cfg.Peers
+	if h.Leader != 0 && (!peers.Alive(h.Leader) || r.directory.superseded(h.Leader, peers.Run(h.Leader))) {
+		h.Leader = 0
+	}
+	return h
+}
+
+// leadership asks a running local voter, and otherwise the directory.
 // A fenced replica hears of no further election, so it counts only until the directory has a leader of its term or a later one.
 func (r *Router) leadership(g placed) store.Leadership {
 	local := g.replica()
@@ -107,14 +126,10 @@ func (r *Router) leadership(g placed) store.Leadership {
 	if running && !local.Fenced() {
 		return local.Leadership()
 	}
-	h := r.directory.get(g.GroupID())
-	if running && (h.Term < local.Leadership().Term || h.Leader == 0 || h.Leader == r.cfg.Peers.Self()) {
+	if h := r.directory.get(g.GroupID()); running && (h.Term < local.Leadership().Term || h.Leader == 0 || h.Leader == r.cfg.Peers.Self()) {
 		return local.Leadership()
 	}
-	if h.Leader != 0 && !r.cfg.Peers.Alive(h.Leader) {
-		h.Leader = 0
-	}
-	return store.Leadership{Hint: h}
+	return store.Leadership{Hint: r.announcedLeader(g.GroupID())}
 }
 
 // learn adds the hint of another node to the directory. This node knows best whether it leads.
@@ -141,5 +156,5 @@ func (r *Router) LeadsAny(node uint64) bool {
 
 // HasLeader reports whether any live node is known to lead a group, even if the local replica does not follow it.
 func (r *Router) HasLeader(id group.ID) bool {
-	return r.Leader(id).Leader != 0 || r.Reachable(r.directory.get(id).Leader)
+	return r.Leader(id).Leader != 0 || r.Reachable(r.announcedLeader(id).Leader)
 }

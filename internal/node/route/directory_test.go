@@ -125,3 +125,22 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 		t.Errorf("changes %v, want %v", got, want)
 	}
 }
+
+// The node may have lost its disk, and Kafka's metadata lists a leader as in sync.
+func TestRestartedNodeLeadsNothingUntilItSaysSo(t *testing.T) {
+	peers, g := &fakePeers{run: 1}, new(absentGroup)
+	r := routerAt(t, 10, peers)
+	announce := func(term uint64) {
+		a := announcement{complete: true, terms: map[group.ID]uint64{7: term}}
+		r.serveLeaders(2, &cluster.Request{Body: a.encode()})
+	}
+	if announce(5); r.leaderOf(g) != hint(2, 5) {
+		t.Errorf("before the restart: %+v", r.leaderOf(g))
+	}
+	if peers.run++; r.leaderOf(g) != hint(0, 5) {
+		t.Errorf("after the restart: %+v", r.leaderOf(g))
+	}
+	if announce(6); r.leaderOf(g) != hint(2, 6) {
+		t.Errorf("after its announcement: %+v", r.leaderOf(g))
+	}
+}

@@ -30,6 +30,7 @@ type fakePeers struct {
 
 	script []result
 	called []uint64
+	run    uint64 // of every node
 }
 
 type result struct {
@@ -41,6 +42,7 @@ func (*fakePeers) Self() uint64        { return 1 }
 func (*fakePeers) Up(node uint64) bool { return node != 4 }
 
 func (*fakePeers) Alive(node uint64) bool { return node != 5 }
+func (p *fakePeers) Run(uint64) uint64    { return p.run }
 
 func (p *fakePeers) Call(to uint64, _ *cluster.Request, done func(*cluster.Reply, error)) {
 	if p.called = append(p.called, to); len(p.called) <= len(p.script) {
