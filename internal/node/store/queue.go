@@ -45,7 +45,7 @@ type Queue struct {
 	oldest      datedOffset
 
 	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
-	overdue            Commit      // a delivery has given up on it; none starts until it ends, so workers turn to other partitions
+	overdue            Commit      // was refused or is late; no delivery starts until it ends, so workers turn to other partitions
 	sendingDead        bool
 	deadLetterError    error
 }
@@ -88,6 +88,7 @@ func (q *Queue) refresh() error {
 	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
 		q.loading, q.rereadAt = nil, 0
 	}
+	q.checkWriteAge()
 	q.dispatcher.Configure(q.config)
 	q.dispatcher.Advance(q.now, bounds)
 	return nil

@@ -19,8 +19,9 @@ type Commit struct{ write *queueWrite }
 
 // queueWrite logs the changes of all requests that arrived during the previous write (group commit).
 type queueWrite struct {
-	done chan struct{}
-	err  error // set before done is closed
+	since uint64 // the time of its first change
+	done  chan struct{}
+	err   error // set before done is closed
 }
 
 func (w *queueWrite) complete(err error) {
@@ -65,11 +66,24 @@ func (q *Queue) commitChanges() Commit {
 		return Commit{q.writing}
 	}
 	if q.nextWrite == nil {
-		if q.nextWrite = (&queueWrite{done: make(chan struct{})}); q.writing == nil {
+		if q.nextWrite = (&queueWrite{since: q.now, done: make(chan struct{})}); q.writing == nil {
 			q.Part.store.queues.spawn(q.writeOutcomes) // fails only when the store closes, and with it the queue
 		}
 	}
 	return Commit{q.nextWrite}
+}
+
+// checkWriteAge keeps a write that does not commit from failing jobs. A worker has about half of a lock's duration for a renewal, which
+// can wait for its previous request and then for its own commit. It requires q.mu.
+func (q *Queue) checkWriteAge() {
+	var age uint64
+	if q.writing != nil {
+		age = q.now - q.writing.since
+	}
+	q.config.Stalled = age >= q.config.LockDuration/4
+	if age >= microseconds(CommitWait) && !q.overdue.pending() {
+		q.overdue = Commit{q.writing}
+	}
 }
 
 // writeOutcomes logs changes until there are none. Only one runs at a time, which keeps the outcomes in order.
@@ -96,7 +110,7 @@ func (q *Queue) logOutcomes(outcomes []share.Outcome) error {
 	for chunk := range slices.Chunk(outcomes, maxOutcomes) {
 		w := partition.ShareWrite{Op: partition.ShareOutcomes, ShareLease: q.lease, Outcomes: chunk}
 		for pause := RetryInterval; q.Part.commitShare(q.Part.store.ctx, w) != nil; pause = min(2*pause, time.Second) {
-			if q.recheck(); !clock.Sleep(q.ctx, pause) {
+			if q.update(func(*share.Dispatcher) { q.overdue = Commit{q.writing} }) != nil || !clock.Sleep(q.ctx, pause) {
 				return wire.ErrTransientNotCommitted
 			}
 		}

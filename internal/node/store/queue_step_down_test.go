@@ -36,7 +36,7 @@ func TestQueueThatCannotCommitStepsDownOrResumes(t *testing.T) {
 		k.expect(1, "0")
 		q, ready, woken, began := k.queue(), make(chan struct{}), make(chan struct{}), time.Now()
 		q.mu.Lock()
-		q.writing = &queueWrite{done: make(chan struct{})} // a write that hangs
+		q.writing = &queueWrite{since: q.now, done: make(chan struct{})} // a write that hangs
 		q.mu.Unlock()
 		k.part.machine.PrepareStepDown(func() { close(ready) })
 		q.Wait(func() { close(woken) })

@@ -82,6 +82,7 @@ func (d *Dispatcher) accept(a Ack) (all bool) {
 		return d.ranges.count(a.Span) == 0
 	}
 	all = true
+	a.Counted = a.Counted && (d.cfg.Ordered || a.To > d.uncountedEnd)
 	for s, state := range d.ranges.within(a.Span) {
 		if !d.mayAccept(a, state) || s.From > d.cursor && len(d.ranges) >= maxRanges {
 			all = false

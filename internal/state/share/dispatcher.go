@@ -20,6 +20,7 @@ type Config struct {
 	Ordered             bool // by key
 	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
 	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
+	Stalled             bool // commits are so slow that workers may lose their locks while they wait for a reply
 }
 
 // Counters count messages, except for DeadLetterFailures, which counts attempts.
@@ -55,6 +56,8 @@ type Dispatcher struct {
 	skipped  []DeadRange  // since TakeSkipped; at most maxReasons
 	// overtaken has the tokens of the sessions that held messages when another worker accepted them.
 	overtaken runs[uint64]
+	// Messages below uncountedEnd may have had a delivery that State.Deliveries omits because of a stall.
+	uncountedEnd uint64
 }
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
@@ -86,6 +89,9 @@ func (d *Dispatcher) Configure(cfg Config) {
 				d.dirty.set(r.Span, struct{}{})
 			}
 		}
+	}
+	if cfg.Stalled && !d.cfg.Stalled {
+		d.markStalled()
 	}
 	d.cfg = cfg
 }
@@ -161,7 +167,7 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 			} else if state.Due != 0 {
 				state.Due = max(1, wall+state.Due-min(state.Due, d.now))
 			}
-			state.lock = 0
+			state.lock, state.stalled = 0, false
 			dst, at = append(dst, Outcome{Span: s, State: state}), s.To
 		}
 		finished(Span{at, changed.To})

@@ -65,15 +65,28 @@ func (d *Dispatcher) returnAfter(s Span, state State, delay uint64) {
 	d.update(s, state, next)
 }
 
-// expire ends a lock that has timed out. The worker of an inherited one may have given up because there was no primary, so that delivery
-// does not count. An ordered queue, whose late accepts rely on the count, makes this exception only to avoid a rejection.
+// markStalled marks the current locks. A renewal keeps the mark, because it can arrive after its worker has given up.
+func (d *Dispatcher) markStalled() {
+	for s, state := range d.ranges.within(Span{0, noEnd}) {
+		if state.Token != 0 {
+			state.stalled = true
+			d.ranges.set(s, state)
+		}
+	}
+}
+
+// expire ends a lock that has timed out. The worker of an inherited or stalled one may have given up because no primary answered, so that
+// delivery does not count. An ordered queue, whose late accepts rely on the count, makes this exception only to avoid a rejection.
 func (d *Dispatcher) expire(s Span, state State) {
 	if state.lock == lockReturning {
 		d.update(s, state, state.returned())
 		return
 	}
 	d.Counters.TimedOut += s.Len()
-	if state.lock == lockInherited && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
+	if (state.lock == lockInherited || state.stalled) && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
+		if state.stalled {
+			d.uncountedEnd = max(d.uncountedEnd, s.To)
+		}
 		d.update(s, state, state.returned())
 		return
 	}

@@ -17,6 +17,7 @@ type State struct {
 
 	abandoned uint8    // consecutive deliveries that ended without an acknowledgement, up to isolateAfter; 0 if it is dead
 	lock      lockKind // set only in a dispatcher, and not logged
+	stalled   bool     // the lock has overlapped Config.Stalled; likewise not logged
 }
 
 // idle reports whether only the order of its key can keep the message from being delivered.

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// leaveFree sets the free disk space to some 32nds of the emergency space.
+func (k *queueRig) leaveFree(parts int64) {
+	k.pass(0)
+	k.fs.SetCapacity(k.fs.Used() + k.r.host.Metrics().Reserve*parts/32)
+	k.pass(time.Second)
+}
+
+func (k *queueRig) submitAck(from Acquired, offset uint64, kind wire.AckKind) Commit {
+	k.t.Helper()
+	failed, commit := k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: from.Receipt(offset), Count: 1, Kind: kind}})
+	if k.pass(0); len(failed) > 0 {
+		k.t.Fatalf("%v of offset %d: %v", kind, offset, failed)
+	}
+	return commit
+}
+
+func (k *queueRig) expectPaused() {
+	k.t.Helper()
+	if k.expect(9, ""); !strings.Contains(k.status().Problem, "cannot commit") {
+		k.t.Fatalf("%+v", k.status())
+	}
+}
+
+func TestFullDiskFailsNoDelivery(t *testing.T) {
+	for _, ordered := range []string{"false", "true"} {
+		for _, outage := range []time.Duration{20 * time.Second, time.Minute} { // ends before or after the locks
+			queueTest(t, func(k *queueRig) {
+				k.configure(wire.QueueOrderByKey, ordered, wire.QueueMaxDeliveries, "1")
+				k.sendKeys("abc")
+				first, second := k.expect(1, "0"), k.expect(1, "1")
+				k.leaveFree(4)
+				k.submitAck(first, 0, wire.AckRenew)
+				k.expectPaused()
+				k.pass(outage)
+				k.fs.SetCapacity(0)
+				k.pass(time.Minute)
+				if ordered == "false" {
+					k.ack(second, 1, wire.AckAccept, 0)
+				}
+				k.expect(1, "0")
+				k.pass(time.Minute)
+				if s := k.status(); s.Skipped != 1 || s.Problem != "" {
+					k.t.Fatalf("only the expiry after the outage should count: %+v", s)
+				}
+			})
+		}
+	}
+}
+
+func TestHungWriteFailsNoDelivery(t *testing.T) {
+	queueTest(t, func(k *queueRig) {
+		k.configure(wire.QueueMaxDeliveries, "1", wire.QueueLockDuration, "3000")
+		k.sendKeys("a")
+		q := k.queue()
+		q.mu.Lock()
+		q.writing = &queueWrite{since: microseconds(k.r.parts.cfg.Clock.Mono()), done: make(chan struct{})}
+		q.mu.Unlock()
+		k.pass(time.Second)
+		k.expect(1, "0")
+		k.pass(CommitWait)
+		if k.expectPaused(); k.status().Backlog != 1 {
+			k.t.Fatalf("%+v", k.status())
+		}
+	})
+}
