@@ -30,7 +30,7 @@ const logStartInterval = time.Second
 
 // spaceState is what a group knows about full disks.
 type spaceState struct {
-	level    nodedir.Class // of a leader
+	level    atomic.Uint32 // a nodedir.Class; of a leader
 	refusing atomic.Bool   // refused is not nil
 	refused  *refusedAppend
 	tail     *blockedTail
@@ -101,7 +101,7 @@ func (g *Group) newSpaceGate() spaceGate {
 		disk.NoteRefused(min(n, disk.Reserve()), g.host.cfg.Clock.Mono())
 		gate.lowest, gate.disk = max(gate.lowest, nodedir.Rewrite), disk
 	}
-	g.space.level = max(gate.lowest, disk.Level())
+	g.space.level.Store(uint32(max(gate.lowest, disk.Level())))
 	return gate
 }
 
@@ -136,8 +136,8 @@ func (u unwrittenBytes) total() int64 { return u.turn + u.writer }
 
 // stampLevel tells a follower the group's level, in a field that raft does not use in an append.
 func (g *Group) stampLevel(m *raftpb.Message) {
-	if g.space.level > nodedir.Ordinary {
-		level := uint64(g.space.level)
+	if class := g.SpaceLevel(); class > nodedir.Ordinary {
+		level := uint64(class)
 		m.RejectHint = &level
 	}
 }
@@ -156,7 +156,7 @@ func (g *Group) tickSpace() {
 		return
 	}
 	followers := g.followersLevel()
-	g.space.level = max(followers, g.host.dir.Space.Level())
+	g.space.level.Store(uint32(max(followers, g.host.dir.Space.Level())))
 	g.watchTail(followers > nodedir.Ordinary)
 	if now := g.shard.lastTick; now-g.space.toldAt >= logStartInterval && g.hasFullPeer() {
 		g.space.toldAt = now
@@ -198,6 +198,9 @@ func (g *Group) needsRecycling() bool {
 func (g *Group) isRecycling(data []byte) bool {
 	return g.stateOnly() && record.KindOf(data) == record.KindSeal
 }
+
+// SpaceLevel returns the lowest class of writes that a leader admitted at its last check. Any goroutine.
+func (g *Group) SpaceLevel() nodedir.Class { return nodedir.Class(g.space.level.Load()) }
 
 // SpaceLow reports whether this node or another replica of the group has a full disk. Any goroutine.
 func (g *Group) SpaceLow() bool { return g.host.dir.Space.Full() || g.hasFullPeer() }

@@ -8,11 +8,15 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // maxOutcomes limits the outcomes of one record.
 const maxOutcomes = 2048
+
+// maxWritePause must leave a step-down the time to log its locks (logLocksWait).
+const maxWritePause = 500 * time.Millisecond
 
 // Commit stands for changes of a queue that are on their way to the log. The zero value has none.
 type Commit struct{ write *queueWrite }
@@ -91,18 +95,29 @@ func (q *Queue) writeOutcomes() {
 	var outcomes []share.Outcome
 	for {
 		var w *queueWrite
+		var pause time.Duration
 		if q.update(func(d *share.Dispatcher) {
 			w, q.writing, q.nextWrite = q.nextWrite, q.nextWrite, nil
 			if w != nil {
-				outcomes = d.TakeOutcomes(outcomes[:0], q.Part.store.cfg.Clock.Now())
+				outcomes, pause = d.TakeOutcomes(outcomes[:0], q.Part.store.cfg.Clock.Now()), q.writePause()
 			}
 		}) != nil || w == nil {
 			return
 		}
-		if w.complete(q.logOutcomes(outcomes)); w.err != nil {
+		if w.complete(q.logOutcomes(outcomes)); w.err != nil || pause > 0 && !clock.Sleep(q.ctx, pause) {
 			return
 		}
 	}
+}
+
+// writePause spaces out the writes in the last disk space that outcomes may use. A drain frees nothing until it has finished a segment,
+// and adjacent accepts in one write cost as much as one. An ordered queue would gain nothing, since its deliveries wait for the write.
+// It requires q.mu.
+func (q *Queue) writePause() time.Duration {
+	if q.Part.raft.SpaceLevel() < nodedir.Progress || q.config.Ordered || q.suspended() {
+		return 0
+	}
+	return min(maxWritePause, time.Duration(q.config.LockDuration/20)*time.Microsecond) // too short to count as a stall
 }
 
 // logOutcomes fails only when the queue is closed: the dispatcher cannot undo the outcomes, and applying them twice is harmless.

@@ -73,3 +73,23 @@ func TestHungWriteFailsNoDelivery(t *testing.T) {
 		}
 	})
 }
+
+func TestAcceptsAreMergedInTheLastDiskSpace(t *testing.T) {
+	const jobs = 500
+	for free, wantMerged := range map[int64]bool{24: false, 14: true} {
+		queueTest(t, func(k *queueRig) {
+			k.sendKeys(strings.Repeat("-", jobs))
+			got := k.acquire(Acquire{Count: jobs})
+			k.leaveFree(free)
+			before, last := k.part.raft.Status().Commit, Commit{}
+			for offset := range uint64(jobs) {
+				last = k.submitAck(got, offset, wire.AckAccept)
+				k.pass(2 * time.Millisecond)
+			}
+			k.require(last.Wait(k.t.Context()))
+			if writes := k.part.raft.Status().Commit - before; writes < 10 != wantMerged {
+				k.t.Errorf("%d writes with %d/32 of the emergency space", writes, free)
+			}
+		})
+	}
+}
