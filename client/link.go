@@ -142,6 +142,9 @@ type call struct {
 	sent   time.Time
 	header [wire.HeaderSize]byte
 	copied [64]byte // body of an early inline reply
+
+	// The link's uploadTime and downloadTime when it took the call.
+	upload, downloaded time.Duration
 }
 
 func (c *call) size() int { return wire.HeaderSize + len(c.meta) + len(c.bulk) + len(c.pins) }
@@ -222,9 +225,11 @@ type link struct {
 	used     time.Time     // when the last call was taken
 	drained  chan struct{} // set by retire: closes when nothing is unanswered
 	replies  uint64        // counts signs of life
-	heard    time.Time     // of the last reply
+	heard    time.Time     // of the last reply, or part of one
 	probe    *call         // unanswered, or nil
 	over     atomic.Bool   // takes no more calls
+
+	downloading time.Duration // see downloadTime; guarded by mu
 
 	wake   chan struct{}
 	closed chan struct{}
@@ -441,6 +446,7 @@ func (l *link) admit(c *call) {
 	l.pending[c.id] = c
 	l.queue = append(l.queue, c)
 	l.bytes += c.size()
+	c.upload, c.downloaded = l.uploadTime(), l.downloading
 }
 
 // admitWaiting admits as many waiting calls as fit. It requires l.mu.
@@ -576,17 +582,12 @@ func (l *link) write() {
 	}
 }
 
-// writeTimeout bounds the writing of a gather: a data link gives up early, but not
-// on a large frame.
+// writeTimeout bounds the writing of a gather: a data link gives up early, unless many bytes are in transit.
 func (l *link) writeTimeout(batch []*call) time.Duration {
 	if l.attempt <= 0 {
 		return l.o.RequestTimeout
 	}
-	size := 0
-	for _, c := range batch {
-		size += c.size()
-	}
-	return min(l.attempt+time.Duration(size>>20)*time.Second, max(l.attempt, l.o.RequestTimeout))
+	return min(l.attempt+batch[len(batch)-1].upload, max(l.attempt, l.o.RequestTimeout))
 }
 
 func (l *link) takeQueued(batch []*call) []*call {
@@ -649,7 +650,7 @@ func (l *link) written(batch []*call, n int64, err error) {
 // call, or any call of a lockstep link, past its deadline; any other past twice
 // its time, which is how long a late reply is waited for, but not
 // before a server had time to answer: callers may be in a hurry. A data
-// link also ends when it says nothing at all while it is asked.
+// link also ends when it says nothing at all while it is asked. Time in transit does not count.
 func (l *link) checkSilence(now time.Time, quiet *silence) {
 	l.mu.Lock()
 	silent := false
@@ -657,7 +658,7 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 		quiet.replies, quiet.since = l.replies, now
 	}
 	for _, c := range l.pending {
-		if l.attempt > 0 && c.state == callWritten && now.Sub(c.sent) > l.attempt && now.Sub(quiet.since) > l.attempt {
+		if l.attempt > 0 && c.state == callWritten && now.Sub(later(c.sent, quiet.since)) > l.attempt+c.upload {
 			silent = true
 			break
 		}
@@ -665,7 +666,7 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 		if !c.hard && !l.lockstep {
 			limit = later(limit.Add(c.deadline.Sub(c.sent)), c.sent.Add(2*l.o.AttemptTimeout))
 		}
-		if c.state == callWritten && !c.early && now.After(limit) {
+		if c.state == callWritten && !c.early && now.Sub(limit) > c.upload+l.downloading-c.downloaded {
 			silent = true
 			break
 		}
@@ -727,11 +728,13 @@ func (e *evictedError) Unwrap() error { return e.err }
 
 // read is the reader goroutine; it returns why it stopped.
 func (l *link) read() error {
-	br := bufio.NewReaderSize(l.conn, 64<<10)
+	in := &progressReader{l: l}
+	br := bufio.NewReaderSize(in, 64<<10)
 	var head [wire.HeaderSize]byte
 	scratch := make([]byte, scratchSize)
 	var reply wire.ReplyHeader
 	for {
+		in.inBody = false
 		_, err := io.ReadFull(br, head[:])
 		if bytes.HasPrefix(head[:], []byte("HTTP/1.")) {
 			return errHTTP
@@ -759,6 +762,7 @@ func (l *link) read() error {
 		if reply.Operation.Watermark() {
 			raise(l.watermark, reply.Commit)
 		}
+		in.inBody = true
 		if err := l.readReply(br, &reply, int(size)-wire.HeaderSize, scratch); err != nil {
 			return err
 		}

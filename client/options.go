@@ -67,7 +67,8 @@ type Options struct {
 
 	// DialTimeout limits one dial, including the TLS handshake. While several addresses are known, the limit is at most 2 s.
 	DialTimeout time.Duration
-	// RequestTimeout limits one request, including retries and reconnects, unless the context has an earlier deadline.
+	// RequestTimeout limits one request, including retries and reconnects, unless the context has an earlier deadline. For a poll
+	// it pauses while replies are arriving, except over HTTP.
 	RequestTimeout time.Duration
 	// HeartbeatInterval is the time between pings.
 	HeartbeatInterval time.Duration
@@ -91,8 +92,8 @@ type Options struct {
 	// MaxLinks and MaxRoutes limit the number of data links and of cached routes. At these limits requests become slower, but do not fail.
 	MaxLinks  int
 	MaxRoutes int
-	// AttemptTimeout is how long a data link with pending requests may stay silent before it is closed. IdleTimeout is the time after which
-	// an unused data link is closed.
+	// AttemptTimeout is how long a data link with pending requests may stay silent before it is closed. Large requests get
+	// additional time to reach the server. IdleTimeout is the time after which an unused data link is closed.
 	AttemptTimeout time.Duration
 	IdleTimeout    time.Duration
 

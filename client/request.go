@@ -45,12 +45,12 @@ type readReply struct {
 
 // readCall is read for an encoded request.
 func (c *Client) readCall(ctx context.Context, req call, need sessionNeed) (readReply, error) {
-	return c.readInDoubt(ctx, req, need, doubt{code: req.code, effect: req.effect})
+	return c.readInDoubt(ctx, time.Now().Add(c.o.RequestTimeout), req, need, doubt{code: req.code, effect: req.effect})
 }
 
-// readInDoubt is readCall for a request that may have had attempts on other links.
-func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d doubt) (readReply, error) {
-	ctx, cancel := c.bound(ctx)
+// readInDoubt is readCall for a request that may have had attempts on other links. Its RequestTimeout ends at due.
+func (c *Client) readInDoubt(caller context.Context, due time.Time, req call, need sessionNeed, d doubt) (readReply, error) {
+	ctx, cancel := context.WithDeadlineCause(caller, due, errTimeout)
 	defer cancel()
 	req.deadline, _ = ctx.Deadline()
 	req.pins = pinsOf(ctx)
@@ -64,13 +64,13 @@ func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d 
 		if need && l.session == 0 {
 			return readReply{}, d.failure(fmt.Errorf("not logged in: %w", wire.ErrUnauthenticated))
 		}
-		got, err := l.roundTrip(ctx, req)
+		got, err := l.roundTripWithin(caller, time.Until(due), req)
 		if err != nil {
 			if got.wrote == wroteAll && !d.raise(err) {
 				return readReply{}, d.failure(joinCause(err, last))
 			}
-			if ctx.Err() != nil {
-				return readReply{}, d.failure(joinCause(context.Cause(ctx), last))
+			if cause := awaitCause(ctx); cause != nil {
+				return readReply{}, d.failure(joinCause(cause, last))
 			}
 			last = err
 			if err := waitUntil(ctx, l.done); err != nil { // the next link is published after this one has settled
@@ -117,6 +117,14 @@ func (c *Client) readInDoubt(ctx context.Context, req call, need sessionNeed, d 
 			return readReply{}, d.failure(joinCause(err, last))
 		}
 	}
+}
+
+// awaitCause is context.Cause, but waits for a context whose deadline has passed and whose timer has yet to fire.
+func awaitCause(ctx context.Context) error {
+	if over(ctx) {
+		<-ctx.Done()
+	}
+	return context.Cause(ctx)
 }
 
 func readError(code wire.Code, err, last error) error {

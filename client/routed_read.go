@@ -52,8 +52,8 @@ type readMode struct {
 }
 
 // readPrimary is readCall on the primary of a partition, which it follows when that moves.
-func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readReply, error) {
-	ctx, cancel := c.bound(ctx)
+func (c *Client) readPrimary(caller context.Context, rt *route, m readMode) (readReply, error) {
+	ctx, cancel := c.bound(caller)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	w := want{since: time.Now(), deadline: deadline}
@@ -61,21 +61,20 @@ func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readRe
 	for {
 		l, code, err := c.readLink(ctx, rt, w, &m)
 		if errors.Is(err, errUseSession) {
-			return c.readForwarded(ctx, rt, &m, a.doubt)
+			return c.readForwarded(caller, deadline, rt, &m, a.doubt)
 		}
 		if err != nil {
 			return readReply{}, a.failure(joinCause(err, cmp.Or(rt.at.Load().dialError(), a.last)))
 		}
-		actx, stop := context.WithTimeout(ctx, c.o.AttemptTimeout+time.Second)
-		got, err := l.roundTrip(actx, call{op: wire.OpNonReplicated, code: code, meta: m.body, pool: m.pool, awaits: m.awaits,
-			deadline: deadline, read: overdueRead{route: rt, abandon: stop}})
-		stop()
+		got, err := l.roundTripWithin(caller, min(c.o.AttemptTimeout+time.Second, time.Until(deadline)), call{
+			op: wire.OpNonReplicated, code: code, meta: m.body, pool: m.pool, awaits: m.awaits, deadline: deadline, read: overdueRead{route: rt},
+		})
 		if err != nil {
 			if got.wrote == wroteAll && !a.raise(err) {
 				return readReply{}, a.failure(err)
 			}
-			if ctx.Err() != nil {
-				return readReply{}, a.failure(joinCause(context.Cause(ctx), a.last))
+			if cause := awaitCause(ctx); cause != nil {
+				return readReply{}, a.failure(joinCause(cause, a.last))
 			}
 			a.last = err
 			if l.usable() { // it says nothing: perhaps another node leads
@@ -104,12 +103,12 @@ func (c *Client) readPrimary(ctx context.Context, rt *route, m readMode) (readRe
 }
 
 // readForwarded does a read over the session, because the primary is unreachable.
-func (c *Client) readForwarded(ctx context.Context, rt *route, m *readMode, d doubt) (readReply, error) {
+func (c *Client) readForwarded(ctx context.Context, deadline time.Time, rt *route, m *readMode, d doubt) (readReply, error) {
 	q := call{op: wire.OpNonReplicated, code: m.code, meta: m.body, pool: m.pool, awaits: m.awaits}
 	if q.code == wire.CodePollMessagesOnPrimary {
 		q.code, d.code = wire.CodePollMessages, wire.CodePollMessages
 	}
-	got, err := c.readInDoubt(ctx, q, needSession, d)
+	got, err := c.readInDoubt(ctx, deadline, q, needSession, d)
 	if errors.Is(err, ErrUnavailable) {
 		err = joinCause(err, rt.at.Load().dialError())
 	}

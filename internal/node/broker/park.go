@@ -22,7 +22,8 @@ type parked struct {
 // Await is an aligned poll that waits for messages when there are none.
 func (c *Conn) Await(q *wire.AwaitMessages, onPrimary bool, out *Polled, to Answer) (later bool, err error) {
 	p := c.newPoll(&q.PollMessages, onPrimary, out, to)
-	p.least, p.aligned = int(q.Least), true
+	p.least = int(q.Least)
+	p.align()
 	wait := min(time.Duration(q.Wait)*time.Millisecond, parkMost)
 	if later, err = p.start(); err == ErrDetached {
 		p.detach(func(p *poll, later bool, err error) (bool, error) { return p.parkIfEmpty(wait, later, err) })

@@ -36,13 +36,15 @@ func (c *Conn) Poll(q *wire.PollMessages, out *Polled, to Answer) (later bool, e
 // PollMode selects a variant of a poll.
 type PollMode struct {
 	OnPrimary bool // for the attached session, on the partition's primary
-	Aligned   bool // the reply may end early, before a compressed batch that does not fit whole
+	Aligned   bool // the reply may end early: at maxAlignedPoll, or before a compressed batch that does not fit whole
 }
 
 // PollWith is Poll in a mode.
 func (c *Conn) PollWith(q *wire.PollMessages, mode PollMode, out *Polled, to Answer) (later bool, err error) {
 	p := c.newPoll(q, mode.OnPrimary, out, to)
-	p.aligned = mode.Aligned
+	if mode.Aligned {
+		p.align()
+	}
 	if later, err = p.start(); err == ErrDetached {
 		p.detach((*poll).delayIfQuiet)
 		return true, nil
@@ -61,6 +63,13 @@ func (c *Conn) Read(q *wire.PollMessages, limit int, out *Polled) error {
 func (c *Conn) newPoll(q *wire.PollMessages, onPrimary bool, out *Polled, to Answer) poll {
 	return poll{c: c, q: *q, onPrimary: onPrimary, attached: c.attached, expected: c.Routes.expected, limit: c.maxPoll(), out: out, to: to}
 }
+
+// maxAlignedPoll limits the replies to a sequential reader. Each holds up the later replies of its connection, such as those to commits and
+// heartbeats.
+const maxAlignedPoll = 4 << 20
+
+// align lets the reply end early.
+func (p *poll) align() { p.aligned, p.limit = true, min(p.limit, max(maxAlignedPoll, p.least)) }
 
 // start makes the first attempt, on the connection's goroutine. ErrDetached means that the caller must call detach instead.
 func (p *poll) start() (later bool, err error) {
