@@ -16,6 +16,12 @@ import (
 // of the 64 request ids that a server remembers per client and partition.
 const maxInFlight = 16
 
+// replayWindow is how long after its first attempt a write of unknown outcome may be retried. A partition remembers a client's requests for
+// 10 minutes, and would apply a later retry again. The difference covers the retry's time in transit.
+const replayWindow = 8 * time.Minute
+
+var errTooOld = errors.New("the write is too old to retry, because the server may no longer recognize a duplicate")
+
 // writeOwner gets the outcome of a write. Both methods are called once, without
 // locks held, on a goroutine of the lane or the link; they must not block.
 type writeOwner interface {
@@ -69,7 +75,8 @@ type write struct {
 	renewed   bool // the one retry after "unauthenticated" is used up
 	cold      bool // it had to wait for a route or a link
 
-	on      *link // the link it was last written on
+	on      *link     // the link it was last written on
+	sentAt  time.Time // of the first attempt that may have been applied
 	ident   *identity
 	cluster wire.U128
 	last    error // the last refusal or loss, for the error at the deadline
@@ -82,6 +89,11 @@ func (w *write) complete(*call) { w.lane.answered(w) }
 
 // awaited reports whether a caller is waiting for the outcome.
 func (w *write) awaited() bool { return !w.isTold || w.again != nil }
+
+// tooOld reports whether the write's replayWindow has ended. It also asks the wall clock, which continues while the machine is suspended.
+func (w *write) tooOld(now time.Time) bool {
+	return max(now.Sub(w.sentAt), now.Round(0).Sub(w.sentAt.Round(0))) > replayWindow
+}
 
 // forsaken reports whether the outcome is no longer needed. The write may stay in the lane to preserve the order.
 func (w *write) forsaken() bool { return !w.awaited() && w.decider == nil }
@@ -207,6 +219,10 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		case w == nil || k.inFlight >= k.limit(l):
 			return step{kind: stepWait, until: k.attend(now, fx)}
 		case w.ambiguous && !replayable(w, l):
+			k.settleUnknown(w, fx)
+			continue
+		case w.ambiguous && w.op.Partition() && w.tooOld(now):
+			w.last = errTooOld
 			k.settleUnknown(w, fx)
 			continue
 		case now.Before(k.pauseUntil):
@@ -341,6 +357,9 @@ func (k *laneCore) sending(w *write, l *link, now time.Time) {
 		w.replayed = true
 	} else {
 		w.id = 0
+	}
+	if !w.ambiguous {
+		w.sentAt = now
 	}
 	if k.inFlight == 0 {
 		k.progress = now

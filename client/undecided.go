@@ -13,6 +13,8 @@ var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does no
 // producer's other pending writes, until ctx is done or, if ctx has no deadline, for the delivery timeout. It returns nil if all of them
 // were applied, now or earlier, and so were all other messages that Send or Flush has reported with ErrOutcomeUnknown since the last
 // Resolve or Abandon. Apart from those, it does not wait for writes that are blocked by another producer's unresolved write.
+//
+// A write can be retried for 8 minutes after it was sent. After that Resolve returns ErrOutcomeUnknown until [Producer.Abandon] is called.
 func (p *Producer) Resolve(ctx context.Context) error {
 	if p.cfg.continueOnUnknown {
 		return errNotRemembered

@@ -217,6 +217,36 @@ func TestUnknownIsUndecided(t *testing.T) {
 	}
 }
 
+// A partition forgets a client after 10 minutes, and would store its retry again. Retries in between do not renew that time.
+func TestOldWriteIsNotRetried(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		p := c.Producer(stream, topic, WithDeliveryTimeout(time.Second))
+		unknown := verdict{kind: refuse, code: wire.ErrTransientNotCommitted}
+		answerSends(s, unknown)
+		sends(t, p, "recent", ErrOutcomeUnknown)
+		time.Sleep(7 * time.Minute)
+		s.on(nil)
+		resolves(t, p, nil)
+
+		answerSends(s, unknown)
+		sends(t, p, "old", ErrOutcomeUnknown)
+		time.Sleep(5 * time.Minute)
+		if err := p.Resolve(t.Context()); !errors.Is(err, ErrOutcomeUnknown) {
+			t.Errorf("resolve: %v", err)
+		}
+		time.Sleep(5 * time.Minute)
+		s.on(nil)
+		resolves(t, p, ErrOutcomeUnknown)
+		sends(t, p, "blocked", ErrBlocked)
+		p.Abandon()
+		sends(t, p, "next", nil)
+		wantLog(t, s, 0, "recent", "next")
+	})
+}
+
 // TestAppliedLate: a late answer that says that the write was applied decides too.
 func TestAppliedLate(t *testing.T) {
 	t.Parallel()

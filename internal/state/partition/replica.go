@@ -23,6 +23,7 @@ import (
 // Defaults of Config.
 const (
 	// DefaultForgetAfter is how long the requests of an unused client are remembered, unless its session has ended and the table is crowded.
+	// The Go client's replayWindow must stay below it.
 	DefaultForgetAfter = 10 * time.Minute
 	// DefaultFolded bounds the offset writes of one loop turn, which go into one entry.
 	DefaultFolded = 1 << 16
