@@ -62,3 +62,31 @@ func TestClusterGroups(t *testing.T) {
 		}
 	})
 }
+
+// A client of Iggy 0.9 has its session on the metadata leader. When it loses that node, it rejoins elsewhere under a new client id.
+func TestMembersOfALostNodeReleaseTheirPartitions(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		lose  func(n *nodes, node int)
+		limit time.Duration
+	}{
+		"crashed": {(*nodes).crash, clientStallLimit},
+		"cut off": {func(n *nodes, node int) { n.cutLinks(true, node, (node+1)%3, (node+2)%3) }, 5 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				n := startNodes(f, func(*Config) {})
+				lost := n.leader()
+				stream, topic := n.login(lost).groupTopic(2, 1)
+				n.login(lost).join(stream, topic).wantAssigned(0, 1)
+				began := time.Now()
+				tt.lose(n, lost)
+				rejoined := n.login((lost+1)%3).join(stream, topic)
+				eventually(t, func() bool { got, _ := rejoined.assigned(); return len(got) == 2 })
+				if took := time.Since(began); took > tt.limit {
+					t.Errorf("the partitions were reassigned after %v", took)
+				}
+			})
+		})
+	}
+}

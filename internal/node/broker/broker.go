@@ -89,7 +89,7 @@ type Config struct {
 	// RebalanceTimeout is how long a member of a consumer group may take to commit what it has polled before a partition goes to
 	// another member without that; 0 = 30 s.
 	RebalanceTimeout time.Duration
-	// SessionTimeout is how long a node may be silent before its clients lose their memberships; 0 = 30 s.
+	// SessionTimeout is how long a node may hang before its clients lose their memberships; 0 = 30 s.
 	SessionTimeout time.Duration
 	// ListExpiredTokens is how long a personal access token is still listed after it has expired.
 	ListExpiredTokens time.Duration

@@ -41,6 +41,7 @@ func (*others) Name(n uint64) string { return fmt.Sprint("n", n) }
 func (*others) Find(string) uint64   { return 0 }
 
 func (*others) Unreachable(uint64) bool { return false }
+func (*others) Stopped(uint64) bool     { return false }
 
 func (*others) AnsweredWithin(uint64, time.Duration) bool { return true }
 

@@ -16,6 +16,8 @@ const (
 	handOverPace = 20 * time.Millisecond
 	// lostPace is how often members without a connection are expired.
 	lostPace = time.Second
+	// unreachableWait is how long the members of an unreachable node stay, so that a relay can replace a link that is cut.
+	unreachableWait = 2 * time.Second
 	// joinWait is how long the reply to a join waits for idle partitions: a client without an assignment asks again only with its
 	// next heartbeat.
 	joinWait = 200 * time.Millisecond
@@ -90,10 +92,17 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 		}
 		node := cluster.NodeID(s.Node)
 		since := silent[node]
-		if node == b.cfg.Peers.Self() && !connected[s.Client] || leads && !since.IsZero() && now.Sub(since) >= b.cfg.SessionTimeout {
+		if node == b.cfg.Peers.Self() && !connected[s.Client] || leads && !since.IsZero() && b.membersLost(node, now.Sub(since)) {
 			b.logoutLater(&binding{client: s.Client, session: s.ID, user: s.User})
 		}
 	}
+}
+
+// membersLost reports whether the members of a silent node should be logged out. The connections of a stopped node are gone, and one that
+// is cut off sends its clients away. Iggy 0.9's clients then rejoin under new ids, so their old memberships would only hold partitions.
+// A node that merely hangs may continue with its clients.
+func (b *Broker) membersLost(node uint64, silence time.Duration) bool {
+	return b.cfg.Peers.Stopped(node) || silence >= unreachableWait && b.cfg.Peers.Unreachable(node) || silence >= b.cfg.SessionTimeout
 }
 
 // afterJoin delays an answer by awaitAssignment.

@@ -210,6 +210,12 @@ func (m *Mesh) Unreachable(node uint64) bool {
 	return t != nil && t.Unreachable(node)
 }
 
+// Stopped is [transport.Transport.Stopped].
+func (m *Mesh) Stopped(node uint64) bool {
+	t := m.t.Load()
+	return t != nil && t.Stopped(node)
+}
+
 // newest is the highest cluster version that this node offers.
 func (m *Mesh) newest() uint16 { return cmp.Or(m.cfg.Transport.Hello.Newest, metadata.Newest) }
 

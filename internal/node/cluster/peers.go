@@ -15,6 +15,7 @@ type Peers interface {
 	Alive(node uint64) bool
 	AnsweredWithin(node uint64, period time.Duration) bool
 	Unreachable(node uint64) bool
+	Stopped(node uint64) bool
 	Starts(node uint64) uint64
 	Run(node uint64) uint64
 	Name(node uint64) string

@@ -33,6 +33,12 @@ func (t *Transport) Unreachable(node uint64) bool {
 	return p != nil && (p.unanswered.Load() && !p.up() || p.oneWay())
 }
 
+// Stopped reports whether there is no link to a node, and its machine refuses connections.
+func (t *Transport) Stopped(node uint64) bool {
+	p := t.peer(node)
+	return p != nil && p.refused.Load() && !p.up()
+}
+
 // relayedConn is a connection that leads through another node.
 type relayedConn struct {
 	net.Conn
@@ -58,6 +64,7 @@ func (p *peer) connect(ctx context.Context, purpose Purpose) (net.Conn, error) {
 	mayRelay, direct := p.mayRelay(purpose), make(chan dialResult, 1)
 	go func() {
 		conn, err := p.t.cfg.Dial(ctx, p.address())
+		p.refused.Store(errors.Is(err, syscall.ECONNREFUSED))
 		direct <- dialResult{conn, err}
 	}()
 	select {
