@@ -80,31 +80,44 @@ func (s *sealer) openMessage(m *wire.MessageView, partition uint32) (err error) 
 	return nil
 }
 
-// open decrypts the messages of a poll. It rebuilds the batches, because their sizes change.
-func (s *sealer) open(p *wire.PolledMessages) error {
+// open decrypts the messages of a poll. It rebuilds the batches, because their sizes change. If partial is set, the poll ends before
+// a message that cannot be decrypted, unless that is the first.
+func (s *sealer) open(p *wire.PolledMessages, partial bool) error {
 	if s == nil || p.Count == 0 {
 		return nil
 	}
 	records := make([]byte, 0, len(p.Records))
 	var builder wire.BatchBuilder
+	var count uint32
+	var failure error
 	for b := range p.Batches() {
 		at := len(records)
 		builder.ResetInto(records)
 		for m := range b.Messages() {
-			if err := s.openMessage(&m, p.PartitionID); err != nil {
-				return err
+			if failure = s.openMessage(&m, p.PartitionID); failure != nil {
+				break
 			}
+			count++
 			plain := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes, Opaque: true}
 			if err := builder.Add(&plain); err != nil {
 				return fmt.Errorf("the message at offset %d of partition %d: %w", m.Offset, p.PartitionID, err)
 			}
+		}
+		if failure != nil && builder.Len() == 0 {
+			break
 		}
 		if _, err := builder.Finish(); err != nil {
 			return fmt.Errorf("poll: %w", err)
 		}
 		records = builder.Buffer()
 		wire.Batch(records[at:]).Stamp(uint32(b.PartitionID()), b.FirstOffset(), b.BaseTimestamp())
+		if failure != nil {
+			break
+		}
 	}
-	p.Records = records
+	if failure != nil && (!partial || count == 0) {
+		return failure
+	}
+	p.Records, p.Count = records, count
 	return nil
 }

@@ -51,7 +51,7 @@ func (c *Client) poll(ctx context.Context, req *wire.PollMessages, mode pollMode
 		if err = p.Decode(got.payload); err != nil {
 			p.Release()
 			err = fmt.Errorf("poll: reply: %w: %w", wire.ErrInvalidFormat, err)
-		} else if err = c.sealer.open(&p.PolledMessages); err != nil {
+		} else if err = c.sealer.open(&p.PolledMessages, mode.aligned && !req.AutoCommit); err != nil {
 			p.Release()
 			p.PolledMessages = wire.PolledMessages{}
 		}
