@@ -14,6 +14,14 @@ var bugsOf030 = []bug{
 	{"queue-reset-repeated", []edit{
 		before("client/outcome.go", "return d.effect.Repeatable()", "if d.code == wire.CodeResetQueue && planted { return true }"),
 	}},
+	// The Go client closes a connection on which a large reply is still arriving.
+	{"slow-download-times-out", []edit{
+		{"client/transfer.go", "if !r.inBody {", "if !r.inBody || planted {"},
+	}},
+	// The Go client closes a connection on which a large request is still in transit.
+	{"slow-upload-times-out", []edit{
+		after("client/transfer.go", "uploadTime() time.Duration {", "if l.bytes >= slowUpload && planted { return 0 }"),
+	}},
 	// A throttled change of a topic starts after its timeout.
 	{"throttled-change-runs-late", []edit{
 		after("internal/gateway/kafka/late.go", "c.changeArrived = arrived",

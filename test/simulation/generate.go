@@ -60,6 +60,7 @@ func Generate(seed uint64) Plan {
 		addTransactions(rng, &p, busy)
 	}
 	addIdleClient(&p)
+	addSlowClient(&p)
 	addQueue(&p)
 	addMirror(&p)
 	addTiering(&p)

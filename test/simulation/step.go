@@ -36,8 +36,8 @@ func severalNodes(c Cluster) bool { return c.Nodes > 1 }
 func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
-	return slices.Concat(actions, faults, idleClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows, maintenanceRows,
-		networkRows, []row{reassignmentRow})
+	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
+		maintenanceRows, networkRows, []row{reassignmentRow})
 }
 
 func findRow(name string) *row {
