@@ -20,6 +20,7 @@ func (s *Server) startMonitor() {
 			Mesh: s.mesh, Host: s.host, Disk: s.disk, Tick: s.cfg.Cluster.HeartbeatTimeout / electionTicks, Logger: s.log,
 			Probe:   func() error { return nodedir.Probe(s.fs, s.cfg.Path) },
 			Enabled: func() bool { return s.machine.Catalog().Supports(metadata.NodeConditions) },
+			Leader:  func() uint64 { return s.metadata.Status().Leader },
 			Hung:    s.closeStuckConnections,
 		})
 	})

@@ -37,10 +37,10 @@ func (f *fleet) callHTTP(node int, method, path, token, body string) (status int
 	return r.StatusCode, reply.Access.Token
 }
 
-// A revocation succeeds without a node that cannot store it, and that node can still forward requests to the others.
+// A revocation succeeds without a node that cannot receive or store it, and that node can still forward requests to the others.
 func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []string{"full", "hung"} {
+	for _, fault := range []string{"full", "hung", "link"} {
 		t.Run(fault, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				ctx, cancel := context.WithCancel(t.Context())
@@ -55,6 +55,11 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 					if fault == "full" {
 						return f.fill(3, metadataDir)
 					}
+					if fault == "link" { // with an error that leads to no relay
+						block := func(on bool) { f.block(1, 3, on); f.block(3, 1, on) }
+						block(true)
+						return func() { block(false) }
+					}
 					r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 					return func() { r.delays[3].Store(nil) }
 				})
@@ -63,7 +68,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 	}
 }
 
-func testMissedRevocation(t *testing.T, f *fleet, breakDisk func() (repair func())) {
+func testMissedRevocation(t *testing.T, f *fleet, breakNode func() (repair func())) {
 	root, node := login(t, f.running[1]), f.running[3]
 	stream, topic := root.topic(1)
 	root.send(stream, topic, wire.PartitionID(0), "secret")
@@ -96,7 +101,7 @@ func testMissedRevocation(t *testing.T, f *fleet, breakDisk func() (repair func(
 		sessions = append(sessions, app)
 	}
 
-	repair := breakDisk()
+	repair := breakNode()
 	root.must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
 	root.must(&wire.DeletePersonalAccessToken{Name: "leaked"}, nil)
 	f.await("the node to notice", node.broker.CutOff)

@@ -13,7 +13,7 @@ var faults = []row{
 	{name: "shutdown", weight: 2, outage: true, run: shutDown},
 	{name: "hang", weight: 3, outage: true, run: hang},
 	{name: "isolation", weight: 3, outage: true, needs: severalNodes, run: isolate},
-	{name: "link cut", weight: 3, outage: true, needs: severalNodes, run: cutLink, sometimes: []string{"one way"}},
+	{name: "link cut", weight: 3, outage: true, needs: severalNodes, run: cutLink, sometimes: []string{"one way", "rejected"}},
 	{name: "slow network", weight: 2, needs: severalNodes, run: slowNetwork},
 	{name: "connection resets", weight: 2, run: resetConnections},
 	{name: "clock step", weight: 3, run: stepClock, sometimes: []string{"while down"}},
@@ -115,10 +115,17 @@ func cutLink(s *step) bool {
 	defer s.node.outages.Add(-1)
 	other.impaired.Add(1)
 	defer other.impaired.Add(-1)
-	defer s.cut(s.node.host, other.host)()
-	if oneIn(s.rng, 2) {
+	switch {
+	case oneIn(s.rng, 2):
 		s.saw("one way")
-	} else {
+		defer s.cut(s.node.host, other.host)()
+	case oneIn(s.rng, 2) && !s.links.rejected.Swap(true):
+		s.saw("rejected")
+		defer s.links.rejected.Store(false)
+		s.net.Reject(s.node.host, other.host, true)
+		defer s.net.Reject(s.node.host, other.host, false)
+	default:
+		defer s.cut(s.node.host, other.host)()
 		defer s.cut(other.host, s.node.host)()
 	}
 	s.last()

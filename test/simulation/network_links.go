@@ -22,7 +22,7 @@ const (
 var directions = []string{inbound, outbound}
 
 // linkFaults has the faults of which only one step runs at a time.
-type linkFaults struct{ narrow, firewall atomic.Bool }
+type linkFaults struct{ narrow, firewall, rejected atomic.Bool }
 
 // limitLinks sets the bandwidth between a node and all others, in KiB/s. 0 = unlimited.
 func (w *world) limitLinks(host string, rate int) {

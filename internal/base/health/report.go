@@ -5,13 +5,14 @@ import (
 	"time"
 )
 
-// Report is what a node tells its peers about itself: condition u8, flags u8 (1 = probed), latency in ns u64, space level u8, all
-// little-endian. A receiver ignores what follows.
+// Report is what a node tells its peers about itself: condition u8, flags u8 (1 = probed, 2 = has a leader), latency in ns u64, space
+// level u8, all little-endian. A receiver ignores what follows.
 type Report struct {
 	Condition  Condition
 	Probed     bool          // a probe has just succeeded, so a low latency does not merely mean that the disk is idle
 	Latency    time.Duration // the longest recent wait for the disk
 	SpaceLevel uint8         // the lowest class of writes that the disk takes
+	HasLeader  bool          // it leads the metadata, or hears from the node that does
 }
 
 const reportSize = 11
@@ -21,6 +22,9 @@ func (r Report) Append(dst []byte) []byte {
 	var flags byte
 	if r.Probed {
 		flags = 1
+	}
+	if r.HasLeader {
+		flags |= 2
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, byte(r.Condition), flags), uint64(r.Latency))
 	return append(dst, r.SpaceLevel)
@@ -32,5 +36,6 @@ func DecodeReport(b []byte) (Report, bool) {
 		return Report{}, false
 	}
 	r := Report{Condition: Condition(b[0]), Probed: b[1]&1 != 0, Latency: time.Duration(binary.LittleEndian.Uint64(b[2:])), SpaceLevel: b[10]}
+	r.HasLeader = b[1]&2 != 0
 	return r, r.Latency >= 0
 }

@@ -43,6 +43,8 @@ func (*others) Find(string) uint64   { return 0 }
 func (*others) Unreachable(uint64) bool { return false }
 func (*others) Stopped(uint64) bool     { return false }
 
+func (*others) MissesLeader() bool { return false }
+
 func (*others) AnsweredWithin(uint64, time.Duration) bool { return true }
 
 func (o *others) Up(node uint64) bool {

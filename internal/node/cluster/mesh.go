@@ -216,6 +216,13 @@ func (m *Mesh) Stopped(node uint64) bool {
 	return t != nil && t.Stopped(node)
 }
 
+// MissesLeader reports whether a peer has a metadata leader from which this node has not heard for two election timeouts. Whatever has
+// broken that link, the metadata can change without this node.
+func (m *Mesh) MissesLeader() bool {
+	monitor := m.monitor.Load()
+	return monitor != nil && monitor.leaderMissed.Load() >= missedLeaderTicks
+}
+
 // newest is the highest cluster version that this node offers.
 func (m *Mesh) newest() uint16 { return cmp.Or(m.cfg.Transport.Hello.Newest, metadata.Newest) }
 

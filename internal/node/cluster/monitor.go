@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/health"
@@ -15,14 +16,18 @@ import (
 // kindReport is the control frame that carries a health.Report.
 const kindReport = 16
 
+// missedLeaderTicks is how long only other nodes may have a metadata leader. It outlasts an election and the switch to a relay.
+const missedLeaderTicks = 20
+
 // MonitorConfig configures a Monitor. All fields are required.
 type MonitorConfig struct {
 	Mesh    *Mesh
 	Host    *replica.Host
 	Disk    *vfs.OpWatch
-	Probe   func() error // uses the disk
-	Enabled func() bool  // all nodes understand reports
-	Hung    func()       // is called at every tick while the disk hangs, and must not block
+	Probe   func() error  // uses the disk
+	Enabled func() bool   // all nodes understand reports
+	Hung    func()        // is called at every tick while the disk hangs, and must not block
+	Leader  func() uint64 // of the metadata, as this node knows it; 0 = none
 	Tick    time.Duration
 	Logger  *slog.Logger
 }
@@ -33,8 +38,11 @@ type MonitorConfig struct {
 type Monitor struct {
 	cfg MonitorConfig
 
-	mu       sync.Mutex
-	detector *health.Detector
+	mu         sync.Mutex
+	detector   *health.Detector
+	haveLeader map[uint64]bool // by peer, from its last report
+
+	leaderMissed atomic.Int64 // consecutive ticks in which only peers had a metadata leader
 
 	probe   chan struct{}      // unbuffered: one probe runs at a time
 	probed  chan time.Duration // capacity 1
@@ -50,7 +58,7 @@ type Monitor struct {
 // RunMonitor runs a Monitor until ctx ends and the last probe has returned.
 func RunMonitor(ctx context.Context, cfg MonitorConfig) {
 	m := &Monitor{
-		cfg: cfg, detector: health.NewDetector(cfg.Tick),
+		cfg: cfg, detector: health.NewDetector(cfg.Tick), haveLeader: map[uint64]bool{},
 		probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
 	}
 	cfg.Mesh.monitor.Store(m)
@@ -77,6 +85,7 @@ func (m *Monitor) receive(from uint64, body []byte) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.detector.Receive(from, r)
+		m.haveLeader[from] = r.HasLeader
 		m.cfg.Host.SetSpaceLevel(from, nodedir.Class(r.SpaceLevel))
 		m.cfg.Host.SetCondition(from, r.Condition)
 	}
@@ -87,8 +96,10 @@ func (m *Monitor) tick() {
 	m.mu.Lock()
 	for _, silent := range m.detector.Tick(sample) {
 		host.SetCondition(silent, 0)
+		delete(m.haveLeader, silent)
 	}
 	own, probing := m.detector.Report(), m.detector.Probing()
+	own.HasLeader = m.checkLeader()
 	m.mu.Unlock()
 
 	host.SetFault(own.Condition, true)
@@ -107,6 +118,20 @@ func (m *Monitor) tick() {
 	if own.Condition.Has(health.DiskHung) {
 		m.cfg.Hung()
 	}
+}
+
+// checkLeader reports whether this node hears from a metadata leader, and updates leaderMissed. It requires m.mu.
+func (m *Monitor) checkLeader() bool {
+	leader := m.cfg.Leader()
+	heard := leader != 0 && m.cfg.Mesh.Alive(leader)
+	for peer, has := range m.haveLeader {
+		if !heard && has && m.cfg.Mesh.Alive(peer) {
+			m.leaderMissed.Add(1)
+			return false
+		}
+	}
+	m.leaderMissed.Store(0)
+	return heard
 }
 
 func (m *Monitor) sample() health.Sample {

@@ -16,6 +16,7 @@ type Peers interface {
 	AnsweredWithin(node uint64, period time.Duration) bool
 	Unreachable(node uint64) bool
 	Stopped(node uint64) bool
+	MissesLeader() bool
 	Starts(node uint64) uint64
 	Run(node uint64) uint64
 	Name(node uint64) string

@@ -16,8 +16,8 @@ func (r *Replica) QuorumLost() bool {
 	return alive < members.Quorum()
 }
 
-// CutOff reports whether a majority of the group's voters cannot be reached at all, and so may be working without this node. A node that
-// refuses connections or hangs is known not to be: it does not count. A replica that is LeftBehind is cut off too.
+// CutOff reports whether the metadata group may be working without this node: a majority of its voters cannot be reached at all, a peer
+// has a leader that this node misses, or the replica is LeftBehind. A node that refuses connections or hangs is not unreachable.
 func (r *Replica) CutOff() bool {
 	if r.LeftBehind() {
 		return true
@@ -29,7 +29,7 @@ func (r *Replica) CutOff() bool {
 		}
 	}
 	leader := r.Leadership().Leader
-	return unreachable >= members.Quorum() && (leader == 0 || leader == peers.Self() || !peers.Alive(leader))
+	return (unreachable >= members.Quorum() || peers.MissesLeader()) && (leader == 0 || leader == peers.Self() || !peers.Alive(leader))
 }
 
 // LeftBehind reports whether a majority of the group's voters works without this replica, because its disk hangs or is full. If the others

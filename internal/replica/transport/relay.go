@@ -57,7 +57,7 @@ func noAnswer(err error) bool {
 	return ok && timeout.Timeout() || errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
 }
 
-// connect opens a byte stream to the peer: directly or, while that gets no answer, through a relay.
+// connect opens a byte stream to the peer: directly or, while that gets no answer or a refusal, through a relay.
 func (p *peer) connect(ctx context.Context, purpose Purpose) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.t.cfg.DialTimeout)
 	defer cancel()
@@ -71,6 +71,11 @@ func (p *peer) connect(ctx context.Context, purpose Purpose) (net.Conn, error) {
 	case r := <-direct:
 		if !noAnswer(r.err) {
 			p.unanswered.Store(false)
+			if mayRelay && errors.Is(r.err, syscall.ECONNREFUSED) { // only a third node can tell a firewall from a stopped peer
+				if relayed := p.connectRelayed(ctx, purpose); relayed != nil {
+					return relayed, nil
+				}
+			}
 			return r.conn, r.err
 		}
 		direct <- r

@@ -39,6 +39,7 @@ type Network struct {
 	delays    map[path]time.Duration
 	frozen    map[string]bool
 	blocks    map[path]bool
+	rejects   map[path]bool
 
 	capacities map[path]Capacity
 	busyUntil  map[path]time.Time // when the last queued packet has left
@@ -49,7 +50,7 @@ func New(seed uint64) *Network {
 	return &Network{
 		rng: rand.New(rand.NewPCG(seed, 1)), listeners: map[string]*listener{},
 		cuts: map[path]bool{}, delays: map[path]time.Duration{}, frozen: map[string]bool{},
-		blocks: map[path]bool{}, capacities: map[path]Capacity{}, busyUntil: map[path]time.Time{},
+		blocks: map[path]bool{}, rejects: map[path]bool{}, capacities: map[path]Capacity{}, busyUntil: map[path]time.Time{},
 	}
 }
 
@@ -89,11 +90,11 @@ func (n *Network) Dialer(from string) Dialer {
 	}
 }
 
-// connect returns nil if the listener is missing or closed, or if its backlog is full.
+// connect returns nil if the listener is missing or closed, if its backlog is full, or if a firewall rejects the connection.
 func (n *Network) connect(from string, l *listener) *Conn {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if l == nil || n.listeners[string(l.at)] != l || len(l.backlog) == cap(l.backlog) {
+	if l == nil || n.listeners[string(l.at)] != l || len(l.backlog) == cap(l.backlog) || n.rejects[path{from, l.at.host()}] {
 		return nil
 	}
 	near, far := newPair(n, address(from+":0"), l.at)
@@ -139,6 +140,19 @@ func (n *Network) Block(from, to string, on bool) {
 	for _, c := range n.conns {
 		if c.dialed == (path{from, to}) {
 			n.applyFaults(c)
+		}
+	}
+}
+
+// Reject is a firewall that resets the connections between two hosts and refuses new ones, in both directions.
+func (n *Network) Reject(a, b string, on bool) {
+	n.mu.Lock()
+	n.rejects[path{a, b}], n.rejects[path{b, a}] = on, on
+	n.mu.Unlock()
+	for _, c := range n.Conns(a) {
+		if on && c.inbound.from == b {
+			c.fail(syscall.ECONNRESET)
+			c.peer.fail(syscall.ECONNRESET)
 		}
 	}
 }
