@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -97,6 +98,42 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 			t.Errorf("a shutdown with a waiting request took %v", took)
 		}
 	})
+}
+
+// One batch of each producer takes longer than a request's timeout. The retries must not use up the quota.
+func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
+	const producers, batchTime = 12, 10 * time.Second
+	for name, closeArrives := range map[string]bool{"close arrives": true, "close is stuck": false} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				n := startTenants(f)
+				n.limit(ofTenant, quota.ProducerByteRate, 1000)
+				req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 9800))}},
+				}}}
+				var running sync.WaitGroup
+				deadline := time.Now().Add(producers * batchTime)
+				for i := range producers {
+					running.Go(func() {
+						for k := n.rawKafka("tenant"); time.Now().Before(deadline); {
+							c := k.connect(k.seed)
+							c.send(req)
+							timeout := time.AfterFunc(35*time.Second, func() { _ = c.SetReadDeadline(time.Now()) })
+							_, err := c.receive(req)
+							if timeout.Stop(); err == nil {
+								return
+							} else if closeArrives {
+								_ = c.Close()
+							}
+						}
+						t.Errorf("producer %d got no acknowledgement", i)
+					})
+				}
+				running.Wait()
+				n.wantMessagesLater(producers)
+			})
+		})
+	}
 }
 
 // quotaEntry parses "type=name,type key=value key": a type alone is the default, and a key alone a removal.

@@ -22,6 +22,8 @@ type bucket struct {
 	burst time.Duration
 	full  atomic.Int64  // on the limiter's clock
 	rate  atomic.Uint64 // the bits of a float64: tokens per second
+	// skipped is the total cost of the requests that were refunded after their turn had come. Each moves all waiting requests up.
+	skipped atomic.Int64
 
 	version uint64 // of the set that the rate is from; guarded by Limiter.mu
 }
@@ -43,17 +45,17 @@ func (b *bucket) deficit(now time.Duration) time.Duration {
 // debt returns the time until the next request may pass.
 func (b *bucket) debt(now time.Duration) time.Duration { return max(0, b.deficit(now)-b.burst) }
 
-// take removes n tokens unless the debt exceeds a limit. It returns the debt before the call.
-func (b *bucket) take(now time.Duration, n int, limit time.Duration) (debt time.Duration, taken bool) {
+// take removes n tokens unless the debt exceeds a limit. It returns the debt before the call, and the time that it has added.
+func (b *bucket) take(now time.Duration, n int, limit time.Duration) (debt, added time.Duration, taken bool) {
 	cost := time.Duration(min(math.Ceil(float64(n)*float64(time.Second)/b.perSecond()), float64(maxDebt)))
 	for {
 		full := b.full.Load()
 		deficit := max(0, time.Duration(full)-now)
 		if debt = max(0, deficit-b.burst); debt > limit {
-			return debt, false
+			return debt, 0, false
 		}
-		if b.full.CompareAndSwap(full, int64(now+min(deficit+cost, maxDebt))) {
-			return debt, true
+		if added = min(cost, maxDebt-deficit); b.full.CompareAndSwap(full, int64(now+deficit+added)) {
+			return debt, added, true
 		}
 	}
 }

@@ -80,7 +80,7 @@ func (c *Client) TryCharge(k Key, n int) bool {
 	if b == nil {
 		return true
 	}
-	_, taken := b.take(c.limiter.now(), n, 0)
+	_, _, taken := b.take(c.limiter.now(), n, 0)
 	return taken
 }
 
@@ -98,8 +98,23 @@ func (c *Client) ReplyLimit(limit int) int {
 // Turn is the position of a waiting request. A request is charged when it gets its turn, and passes when the earlier ones are paid off, so
 // the requests of all connections pass in their order of arrival. The zero value is a request that has no turn yet.
 type Turn struct {
-	at   time.Duration
-	rate float64 // at which at was computed
+	bucket   *bucket
+	at, cost time.Duration
+	rate     float64 // at which at and cost were computed
+	skipped  int64   // of the bucket, when at was computed
+	passed   bool
+}
+
+// Refund returns the charge of a request that will not be executed, and resets the turn. Otherwise the retries of clients that time out
+// would add debt faster than it is paid off. If the request has passed, all waiting ones are behind it, and move up.
+func (t *Turn) Refund() {
+	if b := t.bucket; b != nil {
+		cost := int64(scale(t.cost, min(1, t.rate/b.perSecond())))
+		if b.full.Add(-cost); t.passed {
+			b.skipped.Add(cost)
+		}
+	}
+	*t = Turn{}
 }
 
 // Advance returns 0 if a request of n tokens may pass, and otherwise when to call it again. A request that could not pass within the given
@@ -110,35 +125,41 @@ func (c *Client) Advance(t *Turn, k Key, n int, within time.Duration) (wait time
 		return 0
 	}
 	now, rate := c.limiter.now(), b.perSecond()
-	if t.rate == 0 {
-		debt, taken := b.take(now, n, max(0, within))
+	if t.bucket == nil {
+		debt, cost, taken := b.take(now, n, max(0, within))
 		if !taken {
 			return min(debt, recheck)
 		}
-		*t = Turn{now + debt, rate}
-	} else if rate > t.rate {
-		*t = Turn{now + scale(t.at-now, t.rate/rate), rate}
+		*t = Turn{bucket: b, at: now + debt, cost: cost, rate: rate, skipped: b.skipped.Load()}
 	}
+	if rate > t.rate {
+		t.at, t.cost, t.rate = now+scale(t.at-now, t.rate/rate), scale(t.cost, t.rate/rate), rate
+	}
+	skipped := t.bucket.skipped.Load()
+	t.at, t.skipped = t.at-time.Duration(skipped-t.skipped), skipped
+	t.passed = t.at <= now
 	return min(max(0, t.at-now), recheck)
 }
 
-// Await waits until a request of n tokens may pass, and charges it. It returns false if that takes longer than within, or if ctx ends or
-// proceed returns false first. proceed is called about ten times a second, and may be nil.
+// Await waits until a request of n tokens may pass, and charges it. It returns false, and charges nothing, if that takes longer than
+// within, or if ctx ends or proceed returns false first. proceed is called about ten times a second, and may be nil.
 func (c *Client) Await(ctx context.Context, k Key, n int, within time.Duration, proceed func() bool) bool {
-	if c.TryCharge(k, n) {
-		return true
-	}
-	var turn Turn
+	return c.TryCharge(k, n) || c.AwaitTurn(ctx, new(Turn), k, n, within, proceed)
+}
+
+// AwaitTurn is Await for a caller that may have to refund the turn after it has passed.
+func (c *Client) AwaitTurn(ctx context.Context, turn *Turn, k Key, n int, within time.Duration, proceed func() bool) bool {
 	for deadline := c.limiter.now() + within; ; {
 		left := deadline - c.limiter.now()
-		wait := c.Advance(&turn, k, n, left)
+		wait := c.Advance(turn, k, n, left)
 		if wait == 0 {
 			return true
 		}
-		if turn == (Turn{}) {
+		if turn.bucket == nil {
 			wait = min(wait, left)
 		}
 		if c.RecordThrottle(k, wait); wait <= 0 || !clock.Sleep(ctx, wait) || proceed != nil && !proceed() {
+			turn.Refund()
 			return false
 		}
 	}

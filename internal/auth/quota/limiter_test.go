@@ -151,3 +151,29 @@ func TestChargingAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations", got)
 	}
 }
+
+func TestRefundMovesUpOnlyLaterRequests(t *testing.T) {
+	n := newNode(Entity{User: Name("a")}, 1000)
+	c := n.Client("a", "")
+	c.Charge(ProducerByteRate, 3000)
+	var first, second, last Turn
+	passes := func(turn *Turn, size int) bool { return c.Advance(turn, ProducerByteRate, size, time.Minute) == 0 }
+	passes(&first, 5000)
+	passes(&second, 1000)
+	passes(&last, 1<<40) // above maxDebt
+	last.Refund()
+	last.Refund()
+	if wantDebt(t, "without the last request", c, 7*time.Second); passes(&first, 5000) {
+		t.Error("the refund of a later request has let the first one pass")
+	}
+	if n.time += time.Second; !passes(&first, 5000) || passes(&second, 1000) {
+		t.Error("only the first request should pass")
+	}
+	if first.Refund(); !passes(&second, 1000) {
+		t.Error("the second request waits for one that was dropped")
+	}
+	if c.Await(t.Context(), ProducerByteRate, 9000, time.Minute, func() bool { return false }) {
+		t.Error("an abandoned request has passed")
+	}
+	wantDebt(t, "only the second request stays charged", c, time.Second)
+}

@@ -284,6 +284,7 @@ func (c *conn) readRequest() error {
 	body, err := c.readBody(int(size), &share)
 	defer body.Release()
 	if err != nil {
+		c.throttle.refund()
 		return err
 	}
 	c.largestBody = max(c.largestBody, len(body.B))

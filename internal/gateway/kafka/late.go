@@ -13,6 +13,10 @@ import (
 // A request can wait for its quotas, for memory and for earlier requests. A client that has given up on it acts as if it had failed, so it
 // must not start afterwards.
 
+// minProduceWait is how long a Produce request may wait for its quotas even if its own timeout is shorter. Clients wait longer than they
+// ask the broker to, most of them for this long.
+const minProduceWait = 30 * time.Second
+
 var errClientLeft = errors.New("the client has left before its request could start")
 
 // clientLeft may be called from any goroutine.
@@ -35,10 +39,10 @@ func administers(key kmsg.Key) bool {
 // startInTime passes a request to its API, unless it has been throttled for longer than its client has waited. An operator's change is
 // checked again when its turn comes.
 func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher {
-	produce, _ := req.(*kmsg.ProduceRequest)
-	if c.throttle.waited > 0 && (produce == nil || produce.Acks != 0) && c.clientLeft() {
+	if err := c.checkAwaited(req); err != nil {
+		c.throttle.refund()
 		c.auth = failed // later requests must not overtake it
-		return completed(nil, errClientLeft)
+		return completed(nil, err)
 	}
 	finish := a.start(c, req)
 	if !administers(a.key) {
@@ -54,6 +58,20 @@ func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher
 		c.changeArrived = arrived
 		return finish()
 	}
+}
+
+// checkAwaited returns an error if the client of a throttled request has given up on it. A producer's close can be stuck behind its unread
+// requests, so its timeout counts too: a quota that is spent on requests whose responses nobody reads lets no producer make progress.
+func (c *conn) checkAwaited(req kmsg.Request) error {
+	produce, _ := req.(*kmsg.ProduceRequest)
+	switch waited := c.throttle.waited; {
+	case waited == 0, produce != nil && produce.Acks == 0:
+	case c.clientLeft():
+		return errClientLeft
+	case produce != nil && waited > max(minProduceWait, time.Duration(produce.TimeoutMillis)*time.Millisecond):
+		return refuse("Produce request has waited %v and was not executed; check the client's quotas", waited.Round(time.Second))
+	}
+	return nil
 }
 
 // changeContext applies the timeout of a request that administers. It counts from the request's arrival.

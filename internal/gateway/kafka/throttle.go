@@ -24,6 +24,14 @@ type throttle struct {
 	key     quota.Key     // that it draws on beside RequestPercentage, or that key itself
 	waited  time.Duration // before it was read
 	refused bool          // a Fetch that gets no records
+	turns   []quota.Turn  // that it has waited for
+}
+
+// refund is for a request that is dropped after it has waited.
+func (t *throttle) refund() {
+	for i := range t.turns {
+		t.turns[i].Refund()
+	}
 }
 
 // quotaOf returns the key of an API for [throttle]. It returns false if the API is exempt.
@@ -81,8 +89,10 @@ func (c *conn) awaitQuota(t *throttle, k quota.Key, n int, within time.Duration)
 		return true
 	}
 	defer func(began time.Time) { t.waited += time.Since(began) }(time.Now())
+	t.turns = append(t.turns, quota.Turn{})
 	// A producer with acks=0 does not wait for anything, so only the request itself tells whether it is still wanted.
-	return t.buckets.Await(c.closing, k, n, within, func() bool { return t.key == quota.ProducerByteRate || !c.clientLeft() })
+	wanted := func() bool { return t.key == quota.ProducerByteRate || !c.clientLeft() }
+	return t.buckets.AwaitTurn(c.closing, &t.turns[len(t.turns)-1], k, n, within, wanted)
 }
 
 // peekVersion returns the API version of the next request, once peekClientID has buffered it. A malformed header has version 0.

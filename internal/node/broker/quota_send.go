@@ -59,6 +59,9 @@ func (q *sendQueue) payQuotas(op *sendOp) bool {
 			q.c.markThrottled()
 			return false
 		}
+		if command.Abandoned(q.c.ctx) {
+			t.turn.Refund()
+		}
 	}
 	if command.Abandoned(q.c.ctx) {
 		op.until = 1 // it fails at the pacer's next check
@@ -71,6 +74,7 @@ func (q *sendQueue) payQuotas(op *sendOp) bool {
 
 // endThrottle requires q.mu, and a send with a throttle.
 func (q *sendQueue) endThrottle(op *sendOp) {
+	op.throttle.turn.Refund() // a send that has passed has no turn
 	if op.throttle.held {
 		q.c.b.releaseThrottled(op.User, op.throttle.size)
 	}
