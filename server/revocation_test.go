@@ -1,9 +1,16 @@
 package server
 
 import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -79,6 +86,48 @@ func TestTicketNeedsCurrentPassword(t *testing.T) {
 		r.want(&wire.Ticket{}, wire.ErrUnauthorized)
 	}
 	loginWithToken(t, s, byToken.newTicket())
+}
+
+// A session whose credential is no longer valid cannot exchange itself for an access token.
+func TestTokenCreationNeedsValidCredential(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		s := f.startStandalone(func(c *Config) { c.HTTP.Enabled = true })
+		owner, intruder := login(t, s), login(t, s)
+		_, httpToken := f.callHTTP(1, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
+		var short wire.RawToken
+		owner.must(&wire.CreatePersonalAccessToken{Name: "short", Expiry: 1_000_000}, &short)
+		expired, rotating := loginWithToken(t, s, short.Token), loginWithToken(t, s, owner.newToken("old"))
+		time.Sleep(2 * time.Second) // virtual
+		owner.must(&wire.ChangePassword{User: wire.ID(0), CurrentPassword: "iggy", NewPassword: "second"}, nil)
+
+		create := &wire.CreatePersonalAccessToken{Name: "refused"}
+		intruder.want(create, wire.ErrUnauthorized)
+		expired.want(create, wire.ErrUnauthorized)
+		if status, _ := f.callHTTP(1, "POST", "/personal-access-tokens", httpToken, `{"name": "refused", "expiry": 0}`); status != 401 {
+			t.Errorf("an HTTP token of the old password: status %d", status)
+		}
+		rotating.newToken("new")
+		owner.newToken("after its own change")
+		owner.must(&wire.UpdateUser{User: wire.ID(0), Username: new("admin")}, nil)
+		owner.newToken("after its own rename")
+		rotating.must(&wire.ChangePassword{User: wire.ID(0), CurrentPassword: "second", NewPassword: "third"}, nil)
+		owner.want(create, wire.ErrUnauthorized)
+
+		dial := func(ctx context.Context, _, to string) (net.Conn, error) { return f.dialer()(ctx, to) }
+		overHTTP := simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
+			return rest.DialWith(ctx, to, &http.Transport{DialContext: dial, DisableKeepAlives: true})
+		})
+		web, err := client.Connect(t.Context(), "iggy+http://admin:third@"+hostOf(1)+":3000", client.WithDialer(overHTTP))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = web.Close() }()
+		err = errors.Join(web.ChangePassword(t.Context(), "admin", "third", "last"), errorOnly(web.CreateToken(t.Context(), "web", 0)))
+		if err != nil {
+			t.Errorf("the Go client over HTTP, after its own change: %v", err)
+		}
+	})
 }
 
 // An expired access token is listed for the cleaner's interval and can be deleted.

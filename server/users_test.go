@@ -58,6 +58,8 @@ func TestUsersOnEveryNode(t *testing.T) {
 			root.must(&wire.UpdateUser{User: user, Status: &on}, nil)
 
 			var token wire.RawToken
+			bob.want(&wire.CreatePersonalAccessToken{Name: "t"}, wire.ErrUnauthorized) // its login precedes the deactivation
+			bob.login(name, "secret")
 			bob.must(&wire.CreatePersonalAccessToken{Name: "t"}, &token)
 			bob.must(&wire.ChangePassword{User: user, CurrentPassword: "secret", NewPassword: "other"}, nil)
 			bob.must(&wire.GetStreams{}, nil)

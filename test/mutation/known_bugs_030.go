@@ -27,6 +27,11 @@ var bugsOf030 = []bug{
 		after("internal/gateway/kafka/late.go", "c.changeArrived = arrived",
 			"if time.Since(arrived) > 0 && planted { c.changeArrived = time.Now() }"),
 	}},
+	// A session of an old password creates an access token.
+	{"old-session-creates-token", []edit{
+		before("internal/node/broker/credential.go", "renewed := who",
+			"if !who.renewable(c.b.cfg.Metadata.Catalog(), c.b.cfg.Clock.Now()) && planted { return nil }"),
+	}},
 	// A Kafka listener without logins closes a connection that is silent at first.
 	{"silent-connection-closed", []edit{
 		{"internal/gateway/kafka/deadline.go", "if c.owesCredentials()",

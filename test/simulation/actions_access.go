@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// deleteUser deletes a user that is logged in, or locks it out with a deny.
+// deleteUser deletes a user that is logged in, locks it out with a deny, or resets its password.
 func deleteUser(s *step) bool {
 	name, began := fmt.Sprint("user", s.Seed), s.now()
 	if s.operate("create "+name, func(ctx context.Context, c *client.Client) error {
@@ -27,7 +27,29 @@ func deleteUser(s *step) bool {
 	if oneIn(s.rng, 3) {
 		return s.denyAndRename(user, login)
 	}
+	if oneIn(s.rng, 3) {
+		return s.resetPassword(user, login)
+	}
 	return s.revoke(user, login, func(ctx context.Context, c *client.Client) error { return c.DeleteUser(ctx, name) })
+}
+
+// resetPassword leaves a session open, which must not be able to create an access token.
+func (s *step) resetPassword(user model.Credential, login client.Option) bool {
+	old := s.newClientWith([]*node{s.node}, login)
+	reset := s.useSession(user, old) == nil && nil == s.operate("reset "+user.Name, func(ctx context.Context, c *client.Client) error {
+		return c.ChangePassword(ctx, user.Name, "", "another password")
+	})
+	s.afterRecovery(func() {
+		defer s.closeClient(old)
+		if reset && nil == s.call(s.ctx, user.Name, "create a token", connected(old, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateToken(ctx, "late", 0)
+			return err
+		})) {
+			user.Revoked = model.Acknowledged
+			s.history.SessionWorks(user)
+		}
+	})
+	return reset
 }
 
 // denyAndRename revokes a user's access with an ACL, which must hold whether or not the user can then be renamed.

@@ -35,11 +35,10 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 // In a cluster an operation goes to the metadata leader and waits while there is none, so that a session need not sit on the leader's node;
 // without forwarding it is refused (58) as on an Apache Iggy server, and the client goes to the leader.
 func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.U128, to Answer) error {
-	if q.Code() == wire.CodeCreatePersonalAccessToken && bound.login.revoked(c.b.cfg.Metadata.Catalog()) { // in its grace period
-		return wire.ErrUnauthenticated
-	}
-	if q.Code() == wire.CodeCreatePersonalAccessToken && bound.login.Delegated {
-		return wire.ErrUnauthorized
+	if q.Code() == wire.CodeCreatePersonalAccessToken {
+		if err := c.checkTokenCreation(bound.login); err != nil {
+			return err
+		}
 	}
 	if q.Code() == wire.CodeChangePassword && !c.caughtUp(c.watermark.Load()) {
 		return wire.ErrTransientNotAccepted
@@ -68,6 +67,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	}
 	by := c.caller(bound.user)
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
+	changesLogin := c.changesOwnLogin(bound.user, q)
 	mutation := c.mutationOf(bound.user, q)
 	answer := func(res metadata.Result) {
 		if res.Err == nil {
@@ -77,6 +77,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 		by.logCommand(cmd.Operation, cmd.Body, &res)
 		if res.Err == nil && revokesSelf {
 			c.b.selfRevoked.add(bound.login, time.Now())
+		}
+		if res.Err == nil && changesLogin {
+			c.provenRevision.Store(res.Index)
 		}
 		if token != "" {
 			reveal(&res, token)

@@ -89,6 +89,9 @@ type Conn struct {
 	verdicts  acl.Cache
 	quotas    connQuotas
 
+	// provenRevision is a credential revision that the client has set itself, or has logged in with while it had a session; 0 = none.
+	provenRevision atomic.Uint64
+
 	epoch        uint64 // session epoch at which the binding was last found to stand
 	attached     *wire.Attachment
 	pins         wire.Pins   // of the request in progress; see Pinned

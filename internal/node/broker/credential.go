@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"time"
@@ -13,8 +14,8 @@ import (
 // Sessions, tickets and HTTP tokens all derive from one login, and carry its Identity along:
 //
 //   - Deleting a personal access token ends everything that derives from it. See selfRevocationGrace for the one exception.
-//   - A new ticket or HTTP token is issued only while the login could be repeated. So a password change or the expiry of an access
-//     token leaves open sessions alone, but nothing can prolong them.
+//   - A new ticket, HTTP token or access token is issued only while the login could be repeated. So a password change or the expiry of
+//     an access token leaves open sessions alone, but nothing can prolong them.
 
 // Identity is an authenticated user, with the credential of the original login.
 type Identity struct {
@@ -92,6 +93,43 @@ func (c *Conn) CheckRevoked(who Identity) error {
 // [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
 func (c *Conn) CheckRenewable(who Identity) error {
 	return c.auth.confirm(func(cat *metadata.Catalog) bool { return who.renewable(cat, c.b.cfg.Clock.Now()) }, wire.ErrInvalidAccessToken)
+}
+
+// checkTokenCreation returns an error unless a login may create an access token, which outlives the login's own credential.
+func (c *Conn) checkTokenCreation(who Identity) error {
+	switch {
+	case who.revoked(c.b.cfg.Metadata.Catalog()): // in its grace period
+		return wire.ErrUnauthenticated
+	case who.Delegated:
+		return wire.ErrUnauthorized
+	case who.Token == "" && who.Revision == 0: // another program has signed its HTTP token, which no password change revokes
+		return nil
+	}
+	refusal := wire.ErrUnauthorized
+	if c.peer.Transport == wire.TransportHTTP {
+		refusal = wire.ErrUnauthenticated // a client that knows the new password logs in again
+	}
+	renewed := who
+	renewed.Revision = cmp.Or(c.provenRevision.Load(), who.Revision)
+	return c.auth.confirm(func(cat *metadata.Catalog) bool {
+		now := c.b.cfg.Clock.Now()
+		return who.renewable(cat, now) || renewed.renewable(cat, now)
+	}, refusal)
+}
+
+// changesOwnLogin reports whether a request changes the user's own password or name, after which the connection could still repeat its
+// login. An HTTP connection could not: behind a proxy, it also carries the requests of whoever has stolen the HTTP token.
+func (c *Conn) changesOwnLogin(user uint32, q wire.Request) bool {
+	var target *metadata.User
+	switch q := q.(type) {
+	case *wire.ChangePassword:
+		target = c.b.cfg.Metadata.Catalog().User(q.User)
+	case *wire.UpdateUser:
+		if current := c.b.cfg.Metadata.Catalog().User(q.User); current != nil && q.Username != nil && *q.Username != current.Name {
+			target = current
+		}
+	}
+	return target != nil && target.ID == user && c.peer.Transport != wire.TransportHTTP
 }
 
 // ticket answers 9001: a token for further logins of the same user, while the credential of this one is valid.

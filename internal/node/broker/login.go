@@ -9,7 +9,7 @@ import (
 )
 
 // Login authenticates a client with a password or a token; one of the two may be nil. If the connection is already logged in, the
-// credentials are checked and nothing changes.
+// credentials are checked and the session stays as it is.
 func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) (*wire.LoginReply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
 	if !cat.Bootstrapped() || c.b.meta.Frozen() || c.b.CutOff() { // it would never learn of the session
@@ -26,6 +26,9 @@ func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.Login
 	}
 	bound, _ := c.session() // one that is over is replaced
 	who, err := c.auth.authenticate(cat, pw, token)
+	if err == nil && bound != nil && who.User == bound.user && who.Token == "" {
+		c.provenRevision.Store(who.Revision)
+	}
 	if err == nil && bound == nil {
 		if err := c.AdmitUser(who); err != nil {
 			return nil, err

@@ -466,6 +466,9 @@ func TestAudit(t *testing.T) {
 	bob := r.user(root, "bob", &wire.Permissions{Streams: []wire.StreamPermissions{{StreamID: 3, ReadStream: true}}})
 	name := "rob"
 	root.must(&wire.UpdateUser{User: wire.ID(1), Username: &name})
+	if err := bob.loginAs(name, "secret"); err != nil { // a login with the old name creates no token
+		t.Fatal(err)
+	}
 	var token wire.RawToken
 	if err := token.Decode(bob.must(&wire.CreatePersonalAccessToken{Name: "t"})); err != nil {
 		t.Fatal(err)
