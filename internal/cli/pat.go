@@ -3,8 +3,10 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
@@ -123,7 +125,28 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 	inv.out.Result(deleted{Deleted: true, Name: c.Name},
 		"Deleted token "+c.Name,
 		"Personal access token with name: %s deleted", c.Name)
+	if inv.Name != referenceName && !inv.globals.Quiet {
+		noteRemainingTokens(inv, conn)
+	}
 	return nil
+}
+
+// noteRemainingTokens warns that a deletion does not cascade: programs rotate a token by creating its successor with it.
+func noteRemainingTokens(inv *invocation, conn *client.Client) {
+	tokens, err := conn.Tokens(inv.unpinned)
+	if err == nil && len(tokens) == 0 {
+		return
+	}
+	names := make([]string, len(tokens))
+	for i, t := range tokens {
+		names[i] = fmt.Sprintf("%q", t.Name)
+	}
+	remaining := strings.Join(names, ", ")
+	if err != nil {
+		remaining = fmt.Sprintf("unknown (%v)", err)
+	}
+	_, _ = fmt.Fprintf(inv.Stderr, "Note: the user's remaining tokens: %s. If the deleted token has leaked, its holder may have created or "+
+		"replaced any of them. Delete them all, or delete and recreate the user, which also ends all its connections.\n", remaining)
 }
 
 type patListCmd struct {
