@@ -21,7 +21,8 @@ const (
 )
 
 // followKafkaRetention applies changes of Kafka's retention variables to existing topics, as Kafka does, unless that could delete records.
-// It is for a standalone node. The history is written last, so the next start completes an interrupted change.
+// It is for a standalone node, and must precede the store, whose retention would enforce the old limits. The history is written last, so
+// the next start completes an interrupted change.
 func (s *Server) followKafkaRetention(ctx context.Context) error {
 	// Under "up", these variables apply also without those of the listeners.
 	if !config.UsesKafkaVariables(s.cfg) && !strings.HasPrefix(s.cfg.Origin("kafka.default_topic_configs").Where, "KAFKA_") {
@@ -41,7 +42,7 @@ func (s *Server) followKafkaRetention(ctx context.Context) error {
 		if t.Kafka.Name == "" || t.ReadOnly() {
 			continue
 		}
-		raised, others := history.Follow(s.admin.TopicConfigs(t), changed)
+		raised, others := history.Follow(s.standaloneConfigs().Describe(t), changed)
 		if err := s.raiseRetention(ctx, t, raised); err != nil {
 			return fmt.Errorf("raise the retention of topic %s: %w", t.Kafka.Name, err)
 		}
@@ -53,12 +54,16 @@ func (s *Server) followKafkaRetention(ctx context.Context) error {
 	return vfs.ReplaceFile(s.fs, file, []byte(strings.Join(next, "\n")+"\n"))
 }
 
+func (s *Server) standaloneConfigs() topicconfig.Cluster {
+	return topicconfig.Cluster{Factor: 1, Supports: s.machine.Catalog().Supports}
+}
+
 func (s *Server) raiseRetention(ctx context.Context, t *metadata.Topic, changes []topicconfig.Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
 	cat := s.machine.Catalog()
-	op, err := topicconfig.Cluster{Factor: 1, Supports: cat.Supports}.Alter(t, changes, false)
+	op, err := s.standaloneConfigs().Alter(t, changes, false)
 	if err != nil {
 		return err
 	}
