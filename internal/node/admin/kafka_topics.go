@@ -21,7 +21,9 @@ const maxConfigAttempts = 5
 func (s *Service) KafkaPartitions() int { return max(1, s.cfg.KafkaPartitions) }
 
 func (s *Service) configCluster(factor int) topicconfig.Cluster {
-	return topicconfig.Cluster{Factor: factor, MaxBatch: s.cfg.Broker.KafkaBatchLimit(), Supports: s.cfg.Metadata.Catalog().Supports}
+	return topicconfig.Cluster{
+		Factor: factor, MaxBatch: s.cfg.Broker.KafkaBatchLimit(), Supports: s.cfg.Metadata.Catalog().Supports, Inherited: s.cfg.KafkaTopicConfigs,
+	}
 }
 
 // ReplicationFactor returns how many replicas each partition of a topic is to have.

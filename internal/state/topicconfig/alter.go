@@ -64,12 +64,24 @@ func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metad
 			return metadata.ConfigureKafkaTopic{}, err
 		}
 	}
+	c.inherit(before, after)
 	if seen[minISR] { // what is stored may differ from what is reported
 		before[minISR] = ""
 	}
 	p := plan{cluster: c, topic: t, change: metadata.ConfigureKafkaTopic{Settings: t.Kafka.Settings.Clone()}}
 	err := p.build(before, after)
 	return p.change, err
+}
+
+// inherit gives each deleted config the node's default, as in Kafka. The table's default could turn a compacted topic into one that
+// retention deletes. Durability and tiering are left out: a topic's durability is fixed, and a deletion must be able to end its tiering.
+func (c Cluster) inherit(before, after map[string]string) {
+	for name, value := range c.Inherited {
+		_, was := before[name]
+		if _, is := after[name]; was && !is && name != flushMessages && name != flushMs && !metadata.IsTieringSetting(name) {
+			after[name] = strings.TrimSpace(value)
+		}
+	}
 }
 
 // edit applies a change to the configs that are set. It validates the result.

@@ -20,6 +20,8 @@ type Cluster struct {
 	MaxBatch int
 	// Supports is [metadata.Catalog.Supports].
 	Supports func(metadata.Feature) bool
+	// Inherited has the node's defaults for new topics. A deleted config reverts to its value here, if it has one.
+	Inherited map[string]string
 }
 
 // Entry is a config of a topic.

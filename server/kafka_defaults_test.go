@@ -1,0 +1,45 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+func TestDeletedConfigRevertsToTheNodesDefault(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f, func(c *Config) {
+			c.Kafka.DefaultTopicConfigs = map[string]string{"cleanup.policy": "compact", "retention.ms": "3000"}
+		})
+		k := n.rawKafka("iggy")
+		c, topic := k.connect(k.seed), kmsg.ConfigResourceTypeTopic
+		create := topicCreation(5, 1, "deleted", "replaced")
+		create.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact,delete")}}
+		c.call(create)
+		c.call(&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: topic, ResourceName: "deleted",
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "cleanup.policy", Op: kmsg.IncrementalAlterConfigOpDelete}},
+		}}})
+		// s.t was created with Iggy's protocol, and has no config to revert.
+		for _, name := range []string{"replaced", "s.t"} {
+			c.call(&kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+				ResourceType: topic, ResourceName: name,
+				Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "segment.ms", Value: new("1000")}},
+			}}})
+		}
+		for name, want := range map[string]string{
+			"deleted": "compact 3000 604800000 ", "replaced": "compact 3000 1000 ", "s.t": "delete -1 1000 ",
+		} {
+			got, s := "", f.running[1]
+			for _, e := range s.admin.TopicConfigs(s.Catalog().KafkaTopic(name)) {
+				if e.Name == "cleanup.policy" || e.Name == "retention.ms" || e.Name == "segment.ms" {
+					got += e.Value + " "
+				}
+			}
+			if got != want {
+				t.Errorf("%s has %q, want %q", name, got, want)
+			}
+		}
+	})
+}
