@@ -106,12 +106,16 @@ func (p properties) variables() string {
 	return strings.Join(names, ", ")
 }
 
-// topicDefaults are the properties that decide what retention deletes. As in Kafka, the first one of a config wins.
+// topicDefaults are the properties that decide what retention and compaction delete. As in Kafka, the first one of a config wins.
 var topicDefaults = []struct {
 	name, config string
-	factor       int64 // 0 = not a number
+	factor       int64 // 0 = not an integer
 }{
 	{"LOG_CLEANUP_POLICY", "cleanup.policy", 0},
+	{"LOG_CLEANER_DELETE_RETENTION_MS", "delete.retention.ms", 1},
+	{"LOG_CLEANER_MAX_COMPACTION_LAG_MS", "max.compaction.lag.ms", 1},
+	{"LOG_CLEANER_MIN_CLEANABLE_RATIO", "min.cleanable.dirty.ratio", 0},
+	{"LOG_CLEANER_MIN_COMPACTION_LAG_MS", "min.compaction.lag.ms", 1},
 	{"LOG_RETENTION_BYTES", "retention.bytes", 1},
 	{"LOG_RETENTION_MS", "retention.ms", 1},
 	{"LOG_RETENTION_MINUTES", "retention.ms", 60_000},

@@ -45,6 +45,12 @@ func TestTranslateKafka(t *testing.T) {
 			usual + " default_topic_configs=[cleanup.policy=compact,delete retention.bytes=500 retention.ms=120000]", "KAFKA_LOG_RETENTION_HOURS",
 		},
 		"unlimited hours": {"LOG_RETENTION_HOURS=-1 LOG_ROLL_HOURS=1", usual + " default_topic_configs=[retention.ms=-1 segment.ms=3600000]", ""},
+		"compaction": {
+			"LOG_CLEANER_DELETE_RETENTION_MS=1 LOG_CLEANER_MAX_COMPACTION_LAG_MS=3 LOG_CLEANER_MIN_CLEANABLE_RATIO=0.1 " +
+				"LOG_CLEANER_MIN_COMPACTION_LAG_MS=2",
+			usual + " default_topic_configs=[delete.retention.ms=1 max.compaction.lag.ms=3 min.cleanable.dirty.ratio=0.1 min.compaction.lag.ms=2]",
+			"",
+		},
 		"an open authorizer": {
 			"AUTHORIZER_CLASS_NAME=A SUPER_USERS=User:admin;User:ANONYMOUS", usual, "KAFKA_AUTHORIZER_CLASS_NAME, KAFKA_SUPER_USERS",
 		},
