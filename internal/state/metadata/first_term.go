@@ -9,7 +9,7 @@ const (
 	maxElections = 1_000_000
 	// maxFirstTerm leaves half of Kafka's leader epochs for elections.
 	maxFirstTerm = 1 << 30
-	// maxRetiredNames is how many deletions of topics or partitions the catalog remembers.
+	// maxRetiredNames is how many deletions of topics or partitions, and renames, the catalog remembers.
 	maxRetiredNames = 1024
 )
 
@@ -31,7 +31,7 @@ type retiredName struct {
 	term uint32
 }
 
-// retirePartitions remembers the terms of partitions of t that are being deleted.
+// retirePartitions remembers the terms of partitions of t that are being deleted, or are losing their Kafka name.
 func (c *change) retirePartitions(t *Topic, deleted []Partition) {
 	var term uint32
 	for _, p := range deleted {

@@ -49,6 +49,16 @@ func TestReplacedPartitionBeginsInAHigherTerm(t *testing.T) {
 	}
 }
 
+func TestSuccessorOfARenamedTopicBeginsInAHigherTerm(t *testing.T) {
+	r, root := elasticRig(t, 3, Config{})
+	r.raise(RenamedKafkaIDs.Version())
+	root.topic("a", 1)
+	root.must(&wire.UpdateTopic{Stream: wire.ID(0), Topic: wire.Name("a"), Name: "old"})
+	if term := root.topic("a", 1).Partitions[0].FirstTerm(); term < minElections {
+		t.Errorf("the successor begins in term %d", term)
+	}
+}
+
 func TestFirstTermsAreBounded(t *testing.T) {
 	const day = 24 * 3600
 	c := &change{catalog: *newCatalog(), time: 100 * day * 1_000_000}

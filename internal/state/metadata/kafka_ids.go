@@ -11,9 +11,16 @@ func (c *Catalog) KafkaClusterID() [16]byte {
 
 // KafkaTopicID returns the id of a topic. It changes when the topic is purged or loses partitions: both restart offsets, which Kafka
 // clients expect only of a new topic.
+//
+// It also depends on the Kafka name, because clients fetch by id and commit by name, and assume that an id never has another name. Undoing
+// a rename restores the id, so that mirrors of the topic can resume.
 func (c *Catalog) KafkaTopicID(t *Topic) [16]byte {
 	cluster := c.KafkaClusterID()
-	sum := sha256.Sum256(le.AppendUint64(le.AppendUint64(cluster[:], t.Created), t.OffsetsRestarted()))
+	identity := le.AppendUint64(le.AppendUint64(cluster[:], t.Created), t.OffsetsRestarted())
+	if t.Kafka.originalName != "" && t.Kafka.originalName != t.Kafka.Name {
+		identity = append(identity, t.Kafka.Name...)
+	}
+	sum := sha256.Sum256(identity)
 	return [16]byte(sum[:16])
 }
 
@@ -32,7 +39,8 @@ func (c *Catalog) KafkaTopicByID(id [16]byte) *Topic {
 // indexKafkaIDs updates the index by id of a catalog that is not published yet, and has the index of since. That may be nil.
 func (c *Catalog) indexKafkaIDs(since *Catalog) {
 	for before, after := range c.ChangedTopics(since) {
-		if before != nil && after != nil && before.Created == after.Created && before.OffsetsRestarted() == after.OffsetsRestarted() {
+		if before != nil && after != nil && before.Created == after.Created && before.OffsetsRestarted() == after.OffsetsRestarted() &&
+			before.Kafka.Name == after.Kafka.Name {
 			continue
 		}
 		if before != nil {

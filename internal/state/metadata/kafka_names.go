@@ -29,7 +29,8 @@ type KafkaTopic struct {
 	// Settings are the topic configs that a Kafka client set and that have no topic option, as text, sorted by key.
 	Settings wire.Options
 
-	shrunk uint64 // log index of the last deletion of partitions
+	shrunk       uint64 // log index of the last deletion of partitions
+	originalName string // the Name before its first change from version [RenamedKafkaIDs] on, or ""
 }
 
 // Setting returns the value of one of the Settings.
@@ -116,12 +117,17 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 		name = preferred[:min(len(preferred), maxKafkaName-len(suffix))] + suffix
 		suffix = fmt.Sprintf("-%d-%d-%d", t.Stream, t.ID, attempt)
 	}
+	if t.Kafka.Name != "" && t.Kafka.Name != name && c.catalog.Supports(RenamedKafkaIDs) { // to clients, the old name's topic is deleted
+		c.retirePartitions(t, t.Partitions)
+		t.Kafka.originalName = cmp.Or(t.Kafka.originalName, t.Kafka.Name)
+	}
 	t.Kafka.Name = name
 	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
 }
 
+// releaseKafkaName frees the name of t, unless another topic has taken it since an earlier release.
 func (c *change) releaseKafkaName(t *Topic) {
-	if t.Kafka.Name != "" {
+	if ref := c.catalog.kafkaNames.get(t.Kafka.Name); ref != nil && *ref == (topicRef{t.Stream, t.ID}) {
 		c.catalog.kafkaNames = c.catalog.kafkaNames.remove(t.Kafka.Name)
 	}
 }
@@ -138,7 +144,6 @@ func (c *change) renameKafkaTopics(topics []*Topic) {
 	}
 	for _, t := range topics {
 		s, next := c.catalog.StreamByID(t.Stream), *t
-		next.Kafka.Name = ""
 		c.assignKafkaName(&next, NaturalKafkaName(s.Name, t.Name))
 		c.putStream(s.with(&next))
 	}
@@ -148,6 +153,9 @@ func (c *change) renameKafkaTopics(topics []*Topic) {
 func (d *restored) kafkaTopic(r *reader, t *Topic) {
 	c := d.catalog
 	t.Kafka.decode(r)
+	if c.Supports(RenamedKafkaIDs) {
+		t.Kafka.originalName = r.text()
+	}
 	t.cacheSendSettings()
 	d.entry(r, t.Kafka.shrunk)
 	if c.kafkaNames.get(t.Kafka.Name) != nil {

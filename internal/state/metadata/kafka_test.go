@@ -159,6 +159,60 @@ func TestKafkaTopicIDChangesWhenOffsetsRestart(t *testing.T) {
 	}
 }
 
+func TestKafkaTopicIDHasOneName(t *testing.T) {
+	stream, topic := wire.ID(0), wire.ID(0)
+	for what, rename := range map[string]func(to string) wire.Request{
+		"topic":  func(to string) wire.Request { return &wire.UpdateTopic{Stream: stream, Topic: topic, Name: to} },
+		"stream": func(to string) wire.Request { return &wire.UpdateStream{Stream: stream, Name: to} },
+		"pin": func(to string) wire.Request {
+			return &wire.UpdateTopic{Stream: stream, Topic: topic, Name: "t", Options: opt(OptKafkaName, to)}
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			r, root := elasticRig(t, 3, Config{})
+			r.seed()
+			r.raise(RenamedKafkaIDs.Version() - 1)
+			root.topic("t", 1)
+			idOf := func(c *Catalog) [16]byte { return c.KafkaTopicID(c.StreamByID(0).TopicByID(0)) }
+			original := idOf(r.m.Catalog())
+			root.must(rename("a"))
+			if r.raise(RenamedKafkaIDs.Version()); idOf(r.m.Catalog()) != original {
+				t.Fatal("the id differs from that on an older node")
+			}
+			ids := map[string][16]byte{"a": original}
+			for _, name := range []string{"b", "b", "c", "a", "b"} {
+				root.must(rename(name))
+				if _, seen := ids[name]; !seen {
+					ids[name] = idOf(r.m.Catalog())
+				}
+				for _, c := range []*Catalog{r.m.Catalog(), r.checkRestorable().Catalog()} {
+					for other, id := range ids {
+						if current, found := idOf(c) == id, c.KafkaTopicByID(id) != nil; current != (other == name) || found != current {
+							t.Fatalf("named %s: the id of %s is current: %t, and is found: %t", name, other, current, found)
+						}
+					}
+				}
+			}
+			if restarted := r.m.Catalog().StreamByID(0).TopicByID(0).OffsetsRestarted(); restarted != 0 {
+				t.Errorf("the offsets restarted at %d", restarted)
+			}
+			r.checkReplay()
+		})
+	}
+}
+
+func TestRenameKeepsTheIDOfAPinnedKafkaName(t *testing.T) {
+	r, root := elasticRig(t, 3, Config{})
+	r.raise(RenamedKafkaIDs.Version())
+	pinned := root.topic("t", 1, OptKafkaName, "pinned")
+	id := r.m.Catalog().KafkaTopicID(pinned)
+	root.must(&wire.UpdateTopic{Stream: wire.ID(0), Topic: wire.ID(0), Name: "u"})
+	root.must(&wire.UpdateStream{Stream: wire.ID(0), Name: "other"})
+	if r.m.Catalog().KafkaTopicByID(id) != r.topicNamed("u") {
+		t.Error("the id has changed")
+	}
+}
+
 func TestProducerIDsAreNeverReused(t *testing.T) {
 	r, _ := newRig(t, Config{})
 	r.raise(KafkaTopics.Version())

@@ -233,6 +233,9 @@ const (
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12
 
+	// A topic's Kafka id and leader epochs follow its Kafka name. An older node would keep the id, and cannot read the checkpoint field.
+	RenamedKafkaIDs Feature = 12
+
 	// Nodes scrub on request, and before a voter is demoted. An older node knows neither the call nor the messages between replicas.
 	Scrub Feature = 12
 
