@@ -95,6 +95,8 @@ func (c *call) transactionSend(b *schema.TransactionSend) (send wire.Transaction
 	if err := c.applyPartitioner(&q, &schema.Produce{Partitioning: b.Partitioning, Messages: b.Messages}); err != nil {
 		return send, err
 	}
+	// The transaction's digest covers Key but not ID, so it gets the key or the partition as the client sent it. Routing by ID ignores Key.
+	q.Partitioning.Key = b.Partitioning.Value
 	messages, size, err := wireMessages(b.Messages, c.g.cfg.Broker.Now())
 	if err != nil {
 		return send, err

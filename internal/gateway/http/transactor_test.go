@@ -60,3 +60,21 @@ func TestTransactorRoutes(t *testing.T) {
 	outcome(409, "fenced", "POST /transactions", last+send+`}`)
 	c.want(409, "POST /transactions/init", last+`}`)
 }
+
+func TestUsedEpochWithOtherPartitioningIsAConflict(t *testing.T) {
+	t.Parallel()
+	c := startAsRoot(t)
+	c.want(200, "POST /streams", `{"name":"s"}`)
+	c.want(200, "POST /streams/s/topics",
+		`{"name":"t","partitions_count":2,"compression_algorithm":"none","message_expiry":0,"max_topic_size":0}`)
+	for _, kind := range []string{`"kind":"partition_id"`, `"kind":"messages_key","partitioner":"murmur2"`} {
+		producer := c.want(200, "POST /transactions/init", `{"transactional_id":"x"}`)
+		body := func(value string) string {
+			return fmt.Sprintf(`{"transactional_id":"x","producer_id":%v,"epoch":%v,"sends":[{"stream_id":"s","topic_id":"t",`+
+				`"partitioning":{%s,"value":%q},"messages":[{"payload":"YQ=="}]}]}`, producer.at("producer_id"), producer.at("epoch"), kind, value)
+		}
+		c.want(200, "POST /transactions", body("AAAAAA=="))
+		c.want(200, "POST /transactions", body("AAAAAA=="))
+		c.want(409, "POST /transactions", body("AQAAAA=="))
+	}
+}
