@@ -66,6 +66,18 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 	})
 }
 
+// countBrokers returns how many brokers the first node lists to a client.
+func (f *fleet) countBrokers(software, version string) int {
+	f.t.Helper()
+	c := f.kafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
+	defer c.Close()
+	resp, err := (&kmsg.MetadataRequest{}).RequestWith(f.t.Context(), c.SeedBrokers()[0])
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return len(resp.Brokers)
+}
+
 // librdkafka finds a group's new coordinator only while Metadata still lists the old one.
 func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
 	t.Parallel()
@@ -74,24 +86,48 @@ func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
 			f.start(i, founder(i, 3), withKafka)
 		}
 		f.settle()
-		brokers := func(software, version string) int {
-			c := f.kafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
-			defer c.Close()
-			resp, err := (&kmsg.MetadataRequest{}).RequestWith(t.Context(), c.SeedBrokers()[0])
-			if err != nil {
-				t.Fatal(err)
-			}
-			return len(resp.Brokers)
-		}
 		f.stop(3)
-		eventually(t, func() bool { return brokers("apache-kafka-java", "4.4.0") == 2 })
+		eventually(t, func() bool { return f.countBrokers("apache-kafka-java", "4.4.0") == 2 })
 		for _, want := range []int{3, 3, 2} {
 			for software, version := range map[string]string{"librdkafka": "2.16.0", "confluent-kafka-go": "2.16.0", "binding": "1-rdkafka-2"} {
-				if got := brokers(software, version); got != want {
+				if got := f.countBrokers(software, version); got != want {
 					t.Errorf("%s sees %d brokers, want %d", software, got, want)
 				}
 			}
 			time.Sleep(20 * time.Second)
+		}
+	})
+}
+
+// A node that returns has a quorum before it has heard from all peers, and cannot know for how long the others have been down.
+func TestReturningNodeListsUnheardPeersForLibrdkafka(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		for i := 1; i <= 3; i++ {
+			f.start(i, founder(i, 3), withKafka)
+		}
+		f.settle()
+		check := func(after string) {
+			eventually(t, func() bool {
+				return f.running[1].broker.SeesQuorum() && f.countBrokers("apache-kafka-java", "4.4.0") == 2
+			})
+			if got := f.countBrokers("librdkafka", "2.16.0"); got != 3 {
+				t.Errorf("after %s: librdkafka sees %d brokers, want 3", after, got)
+			}
+		}
+		f.kill(1)
+		f.kill(3)
+		f.start(1, founder(1, 3), withKafka)
+		check("a restart")
+
+		f.cutLinks(true, 1, 2)
+		time.Sleep(35 * time.Second)
+		f.cutLinks(false, 1, 2)
+		check("an isolation")
+
+		time.Sleep(35 * time.Second)
+		if got := f.countBrokers("librdkafka", "2.16.0"); got != 2 {
+			t.Errorf("in the end librdkafka sees %d brokers, want 2", got)
 		}
 	})
 }

@@ -41,6 +41,7 @@ type others struct {
 		runs     map[uint64]uint64        // by node: Peer.Run of its newest link
 		departed map[uint64]bool          // by node: that run has announced its shutdown
 		returned map[uint64]time.Duration // by node, including this one: when a process took the place of an earlier one
+		regained time.Duration            // when this node started, or last heard from a peer that was not alive
 	}
 
 	outOfSync OutOfSync
@@ -50,7 +51,7 @@ func (h *Host) openOthers() {
 	h.controls, _ = h.cfg.Transport.(Controls)
 	h.alive.answered, h.alive.runs = map[uint64]time.Duration{}, map[uint64]uint64{}
 	h.alive.departed, h.outOfSync.changed = map[uint64]bool{}, make(chan struct{}, 1)
-	h.outOfSync.clock = h.cfg.Clock
+	h.outOfSync.clock, h.alive.regained = h.cfg.Clock, h.cfg.Clock.Mono()
 	if h.alive.returned = map[uint64]time.Duration{}; h.dir.Identity().Starts > 1 {
 		h.noteOwnReturn()
 	}
@@ -122,17 +123,22 @@ func (h *Host) ForgetPeer(node uint64) {
 }
 
 // Alive reports whether a node has answered within the last election timeout; always true for this one.
-func (h *Host) Alive(node uint64) bool { return h.AnsweredWithin(node, h.cfg.electionTimeout()) }
-
-// AnsweredWithin is [Host.Alive] for another period.
-func (h *Host) AnsweredWithin(node uint64, period time.Duration) bool {
+func (h *Host) Alive(node uint64) bool {
 	if node == h.cfg.NodeID {
 		return true
 	}
 	h.alive.Lock()
 	at, ever := h.alive.answered[node]
 	h.alive.Unlock()
-	return ever && h.cfg.Clock.Mono()-at < period
+	return ever && h.cfg.Clock.Mono()-at < h.cfg.electionTimeout()
+}
+
+// DownFor reports whether a peer is known to have been down for a period. The period restarts whenever another peer becomes alive: this
+// node may have been the one that was down or cut off, and its links return one at a time.
+func (h *Host) DownFor(node uint64, period time.Duration) bool {
+	h.alive.Lock()
+	defer h.alive.Unlock()
+	return node != h.cfg.NodeID && h.cfg.Clock.Mono()-max(h.alive.answered[node], h.alive.regained) >= period
 }
 
 // Departed reports whether a peer has announced its shutdown. It stays alive for a moment, to vote and to finish its requests.
@@ -159,7 +165,16 @@ func (h *Host) noteOwnReturn() {
 func (h *Host) answered(node uint64, sent time.Duration) {
 	h.alive.Lock()
 	defer h.alive.Unlock()
-	h.alive.answered[node] = max(sent, h.alive.answered[node])
+	h.recordAnswer(node, sent)
+}
+
+// recordAnswer requires h.alive to be locked.
+func (h *Host) recordAnswer(node uint64, sent time.Duration) {
+	at, ever := h.alive.answered[node]
+	if now := h.cfg.Clock.Mono(); !ever || now-at >= h.cfg.electionTimeout() {
+		h.alive.regained = now
+	}
+	h.alive.answered[node] = max(sent, at)
 }
 
 // countHandshake takes the first handshake of a process for an answer, because its first real one arrives up to three ticks later. Later
@@ -168,7 +183,8 @@ func (h *Host) countHandshake(p Peer) {
 	h.alive.Lock()
 	defer h.alive.Unlock()
 	if run, known := h.alive.runs[p.Node]; !known || run != p.Run {
-		h.alive.runs[p.Node], h.alive.answered[p.Node] = p.Run, h.cfg.Clock.Mono()
+		h.alive.runs[p.Node] = p.Run
+		h.recordAnswer(p.Node, h.cfg.Clock.Mono())
 		if delete(h.alive.departed, p.Node); known {
 			h.alive.returned[p.Node] = h.cfg.Clock.Mono()
 		}

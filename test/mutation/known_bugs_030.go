@@ -43,6 +43,11 @@ var bugsOf030 = []bug{
 		{"internal/state/coordinator/reconcile.go", "report.hasReleased(next.Revoking)",
 			"report.hasReleased(next.Revoking) && (report.epoch == 0 || !planted)"},
 	}},
+	// A restarted node omits the peers that it has not heard from yet from Metadata for librdkafka.
+	{"unheard-peer-omitted", []edit{
+		before("internal/replica/peers.go", "return node != h.cfg.NodeID && h.cfg.Clock.Mono()-max(",
+			"if _, heard := h.alive.answered[node]; !heard && node != h.cfg.NodeID && planted { return true }"),
+	}},
 	// Only the last two producer ids of a transactional id are told that they are fenced.
 	{"earlier-producer-unknown", []edit{
 		{"internal/state/coordinator/transaction.go", "case p.ID >= 0:",

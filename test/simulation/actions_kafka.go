@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
@@ -109,4 +110,28 @@ func (s *step) checkFounders(id uint32, assigned []int32) {
 		}
 		return nil
 	})
+}
+
+// checkListedBrokers checks that a node's Metadata has those nodes that it knows, and that were healthy less than 30 s ago. librdkafka's
+// transactional producer blocks if its group coordinator is omitted.
+func (s *step) checkListedBrokers(via *node, healthy []*node, since model.Time) {
+	ctx, cancel := context.WithTimeout(s.ctx, 200*time.Millisecond)
+	defer cancel()
+	c := s.newSeedClient(s.dialer(clientHost), via, kgo.WithContext(ctx), kgo.SoftwareNameAndVersion("librdkafka", "2"))
+	defer c.Close()
+	known, err := (&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeFencedBrokers: true}).RequestWith(ctx, c.SeedBrokers()[0])
+	if err != nil {
+		return
+	}
+	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c.SeedBrokers()[0])
+	if err != nil || s.now()-since > 25*time.Second {
+		return
+	}
+	for _, n := range healthy {
+		isKnown := slices.ContainsFunc(known.Brokers, func(b kmsg.DescribeClusterResponseBroker) bool { return b.Host == n.host })
+		isListed := slices.ContainsFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.Host == n.host })
+		if isKnown && !isListed && !n.leaving.Load() && !n.gone.Load() {
+			s.fail(model.ClientsRecover, "%s omits %s from Metadata for librdkafka, although it was healthy at %v", via.name, n.name, since)
+		}
+	}
 }

@@ -147,9 +147,11 @@ func (w *world) addSuccessor(old *node) *node {
 }
 
 func restartInTurn(s *step) bool {
+	healthy, since := s.reachable(), s.now()
 	for _, n := range s.members() {
 		n.stop()()
 		s.awaitReady(n, 3*time.Second)
+		s.checkListedBrokers(n, healthy, since)
 	}
 	return true
 }

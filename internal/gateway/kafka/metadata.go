@@ -43,7 +43,7 @@ func (c *conn) listedNodes(live []Node) []Node {
 	return c.nodes()
 }
 
-// metadataBrokers is listedNodes, plus the nodes that have just failed if the client is librdkafka.
+// metadataBrokers is listedNodes, plus the nodes that may have just failed if the client is librdkafka.
 //
 // Since version 2.10 its producer stops dialing a broker that Metadata omits, but keeps it as a group's coordinator. Only a failed dial
 // makes it look for the new one, so send_offsets_to_transaction would block until that node returns (librdkafka issue 5511). Other clients
@@ -55,7 +55,7 @@ func (c *conn) metadataBrokers(live []Node) []Node {
 	}
 	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool {
 		_, found := findNode(listed, n.ID)
-		return !found && !c.g.cfg.Broker.ReplicaAnsweredWithin(uint8(n.ID), failedNodeGrace)
+		return !found && c.g.cfg.Broker.ReplicaDownFor(uint8(n.ID), failedNodeGrace)
 	})
 }
 

@@ -45,7 +45,7 @@ func (*others) Stopped(uint64) bool     { return false }
 
 func (*others) MissesLeader() bool { return false }
 
-func (*others) AnsweredWithin(uint64, time.Duration) bool { return true }
+func (*others) DownFor(uint64, time.Duration) bool { return false }
 
 func (o *others) Up(node uint64) bool {
 	o.mu.Lock()

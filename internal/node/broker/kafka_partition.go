@@ -76,9 +76,9 @@ func (b *Broker) ReplicaAlive(replica uint8) bool {
 	return replica == b.cfg.Replica || b.cfg.Store.Serving(cluster.NodeID(replica))
 }
 
-// ReplicaAnsweredWithin reports whether a node was alive during the last period.
-func (b *Broker) ReplicaAnsweredWithin(replica uint8, period time.Duration) bool {
-	return b.cfg.Peers.AnsweredWithin(cluster.NodeID(replica), period)
+// ReplicaDownFor reports whether a node is known to have been down for a period.
+func (b *Broker) ReplicaDownFor(replica uint8, period time.Duration) bool {
+	return b.cfg.Peers.DownFor(cluster.NodeID(replica), period)
 }
 
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with

@@ -198,10 +198,10 @@ func (m *Mesh) Alive(node uint64) bool {
 	return h != nil && h.Alive(node)
 }
 
-// AnsweredWithin is [Mesh.Alive] for another period.
-func (m *Mesh) AnsweredWithin(node uint64, period time.Duration) bool {
+// DownFor is [replica.Host.DownFor].
+func (m *Mesh) DownFor(node uint64, period time.Duration) bool {
 	h := m.host.Load()
-	return node == m.self || h != nil && h.AnsweredWithin(node, period)
+	return h != nil && h.DownFor(node, period)
 }
 
 // Unreachable is [transport.Transport.Unreachable].

@@ -13,7 +13,7 @@ type Peers interface {
 	Others() []uint64
 	Up(node uint64) bool
 	Alive(node uint64) bool
-	AnsweredWithin(node uint64, period time.Duration) bool
+	DownFor(node uint64, period time.Duration) bool
 	Unreachable(node uint64) bool
 	Stopped(node uint64) bool
 	MissesLeader() bool
