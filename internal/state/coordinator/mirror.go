@@ -56,7 +56,13 @@ func (s *state) applyMirrorCommit(r *logRecord) error {
 		return errOwned
 	}
 	if len(r.offsets) > 0 {
-		s.applyToGroup(&logRecord{kind: recordCommit, group: r.group, time: r.time, offsets: r.offsets})
+		offsets := slices.Clone(r.offsets)
+		for i, o := range offsets {
+			if o.isClamped() {
+				offsets[i].LeaderEpoch, offsets[i].committed = -1, r.time
+			}
+		}
+		s.applyToGroup(&logRecord{kind: recordCommit, group: r.group, time: r.time, offsets: offsets})
 	} else if g := s.groups[r.group]; g != nil {
 		g.changed = r.time
 	}
@@ -145,7 +151,7 @@ func (l *Leader) logCopies(c MirrorCommit, kind recordKind, offsets []Offset, su
 	}
 }
 
-// dueOffsets returns the offsets that have to be logged. They have no leader epoch, since the source's epochs mean nothing here.
+// dueOffsets returns the offsets that have to be logged.
 func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
 	var stored map[Partition]Offset
 	if g := l.state.groups[c.Group]; g != nil {
@@ -155,12 +161,18 @@ func (l *Leader) dueOffsets(c MirrorCommit) (due []Offset) {
 	for i, o := range slices.Concat(c.Offsets, c.Defaults) {
 		old, exists := stored[o.Partition]
 		if exists = exists && old.Key == o.Key; exists && i >= len(c.Offsets) {
-			o = old
+			if o = old; o.source < 0 {
+				o.LeaderEpoch = clampedEpoch
+			}
 		}
-		renew := now-old.committed >= mirrorRenewal || c.Repeatable && old.source != markOf(o)
-		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || renew && !c.CompareOnly {
-			o.LeaderEpoch, o.committed = -1, now
-			due = append(due, o)
+		if !c.Repeatable {
+			o.LeaderEpoch, o.source = -1, 0
+		}
+		// A handover must await the mark of a clamped offset, or the source's last commit would later look like a change.
+		unmarked := c.Repeatable && old.source != markOf(o) && (!c.CompareOnly || o.isClamped())
+		renew := now-old.committed >= mirrorRenewal && !c.CompareOnly
+		if !exists || old.Offset != o.Offset || old.Metadata != o.Metadata || unmarked || renew {
+			due = append(due, o.asCopy(now))
 		}
 	}
 	return due
@@ -207,7 +219,7 @@ const modeLogStarts = 2
 
 // Append encodes the commit for another node.
 func (c *MirrorCommit) Append(dst []byte) []byte {
-	dst = appendList(appendList(appendBytes(dst, c.Group), c.Offsets, appendOffset), c.Defaults, appendOffset)
+	dst = appendList(appendList(appendBytes(dst, c.Group), c.Offsets, appendCopy), c.Defaults, appendCopy)
 	if c.LogStarts {
 		return append(dst, modeLogStarts)
 	}
@@ -218,7 +230,7 @@ func (c *MirrorCommit) Append(dst []byte) []byte {
 func DecodeMirrorCommits(data []byte) (commits []MirrorCommit, _ error) {
 	d := newDecoder(data)
 	for d.OK() && len(d.Rest()) > 0 {
-		c := MirrorCommit{Group: d.string(), Offsets: decodeList(d, d.offset), Defaults: decodeList(d, d.offset)}
+		c := MirrorCommit{Group: d.string(), Offsets: decodeList(d, d.copy), Defaults: decodeList(d, d.copy)}
 		mode := d.U8()
 		if c.CompareOnly, c.LogStarts = mode == 1, mode == modeLogStarts; mode > modeLogStarts {
 			d.Failf("mirror commit of mode %d", mode)

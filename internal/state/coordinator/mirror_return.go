@@ -8,21 +8,61 @@ import "time"
 // recentCommit is how long after a local commit a reader without membership counts as running.
 const recentCommit = 30 * time.Second
 
-// clampedEpoch marks an offset of a MirrorCommit, whose leader epoch is never stored.
+// clampedEpoch marks a clamped offset in a MirrorCommit or in a mirror's record. It never becomes a group's leader epoch.
 const clampedEpoch = -2
 
-// ClampTo limits an offset of a MirrorCommit to the end of a log. The result changes with that end, so a local group ignores it.
+// ClampTo limits an offset of a MirrorCommit to the end of a log. The result changes with that end, so it replaces no local offset.
 func (o Offset) ClampTo(end int64) Offset {
 	if o.Offset > end {
-		o.Offset, o.LeaderEpoch = end, clampedEpoch
+		o.Offset, o.LeaderEpoch, o.source = end, clampedEpoch, -markOf(o)
 	}
 	return o
 }
 
-// sourceMark is the offset that a mirror's source was last known to have, plus one; 0 = unknown.
+func (o Offset) isClamped() bool { return o.LeaderEpoch == clampedEpoch }
+
+// sourceMark is the offset that a mirror's source was last known to have, plus one; 0 = unknown. It is negated while the group's offset
+// is a clamped copy of that.
 type sourceMark int64
 
-func markOf(atSource Offset) sourceMark { return sourceMark(atSource.Offset + 1) }
+func markOf(atSource Offset) sourceMark {
+	if atSource.isClamped() {
+		return atSource.source
+	}
+	return sourceMark(atSource.Offset + 1)
+}
+
+// afterCommit returns the mark of an offset that has replaced the copy.
+func (m sourceMark) afterCommit() sourceMark { return max(m, -m) }
+
+// isCopy reports whether a group's offset is still the one that a mirror has stored.
+func (o Offset) isCopy() bool {
+	return o.source < 0 || o.source > 0 && o.source == sourceMark(o.Offset+1)
+}
+
+// asCopy returns an offset as a mirror's record has it. It has no leader epoch, since the source's epochs mean nothing here.
+func (o Offset) asCopy(now time.Duration) Offset {
+	if o.committed = now; !o.isClamped() {
+		o.LeaderEpoch = -1
+	}
+	return o
+}
+
+// appendCopy encodes an offset of a MirrorCommit or of a mirror's record. A clamped one has its mark in place of its time.
+func appendCopy(dst []byte, o Offset) []byte {
+	if o.isClamped() {
+		o.committed = time.Duration(o.source)
+	}
+	return appendOffset(dst, o)
+}
+
+func (d *decoder) copy() Offset {
+	o := d.offset()
+	if o.isClamped() {
+		o.source, o.committed = sourceMark(o.committed), 0
+	}
+	return o
+}
 
 // sourceChanges is what the offsets at the source mean for a local group.
 type sourceChanges struct {
@@ -39,12 +79,12 @@ func (l *Leader) compareWithSource(c MirrorCommit) (changes sourceChanges) {
 	inUse := l.active[c.Group].hasMembers() || len(g.pending) > 0 || g.isShare()
 	for _, o := range c.Offsets {
 		old, exists := g.offsets[o.Partition]
-		if exists = exists && old.Key == o.Key; o.LeaderEpoch == clampedEpoch || exists && old.source == markOf(o) {
+		if exists = exists && old.Key == o.Key; o.isClamped() || exists && old.source == markOf(o) {
 			continue
 		}
-		o.LeaderEpoch, o.committed = -1, now
+		o = o.asCopy(now)
 		ahead, keep := !exists || o.Offset > old.Offset, inUse || !c.Repeatable || exists && old.source == 0
-		switch committedHere := old.source != markOf(old) && now-old.committed < recentCommit; {
+		switch committedHere := !old.isCopy() && now-old.committed < recentCommit; {
 		case ahead && keep:
 			changes.behind = true
 		case ahead, !keep && !committedHere:
@@ -90,7 +130,9 @@ func (s *state) noteSource(r *logRecord) {
 func appendSourceMarks(dst []byte, group string, offsets []Offset) []byte {
 	r := logRecord{kind: recordSourceNoted, group: group}
 	for _, o := range offsets {
-		if o.source != 0 {
+		if o.source < 0 {
+			r.offsets = append(r.offsets, Offset{Key: o.Key, LeaderEpoch: clampedEpoch, source: o.source})
+		} else if o.source > 0 {
 			r.offsets = append(r.offsets, Offset{Key: o.Key, Offset: int64(o.source - 1)})
 		}
 	}

@@ -60,3 +60,41 @@ func TestCheckpointKeepsTheOffsetsOfTheSource(t *testing.T) {
 		t.Errorf("restored %+v", got)
 	}
 }
+
+// The source is at offset 111, and the copy of its log ends at 100.
+func TestClampedCopyRemembersTheSourcesOffset(t *testing.T) {
+	for name, c := range map[string]struct{ local, source, want int64 }{
+		"read on here": {612, 111, 612},
+		"rewound here": {50, 111, 50},
+		"gone back":    {612, 120, 120},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, clamped := newRig(t), repeatable(offset(0, 111).ClampTo(100))
+			decoded, err := DecodeMirrorCommits(clamped.Append(nil))
+			r.want(err, nil)
+			r.mirror(repeatable(offset(0, 100)), MirrorStored)
+			r.mirror(MirrorCommit{Group: "g", Offsets: decoded[0].Offsets, Repeatable: true, CompareOnly: true}, MirrorDiffers)
+			r.mirror(repeatable(decoded[0].Offsets...), MirrorStored)
+			r.failover()
+			if r.mirror(MirrorCommit{Group: "g", Defaults: []Offset{offset(0, 111).ClampTo(0)}, Repeatable: true}, MirrorStored) {
+				t.Error("a default has changed the copy")
+			}
+			r.want(r.commit(from("", -1), offset(0, c.local)), nil)
+			r.pass(2 * recentCommit)
+			r.mirror(repeatable(offset(0, c.source)), MirrorLocal)
+			r.wantPositions(c.want)
+		})
+	}
+}
+
+func TestCheckpointKeepsAClampedCopy(t *testing.T) {
+	s, o := newState(), offset(0, 111).ClampTo(100)
+	_ = s.apply(&logRecord{kind: recordSourceCopied, group: "g", time: 7, offsets: []Offset{o}})
+	restored, err := decodeCheckpoint(s.appendCheckpoint(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := restored.groups["g"].offsets[o.Partition], (Offset{o.Key, 100, -1, o.Metadata, 7, -112}); got != want {
+		t.Errorf("restored %+v, want %+v", got, want)
+	}
+}

@@ -83,8 +83,10 @@ func (r *logRecord) append(dst []byte) []byte {
 	switch r.kind {
 	case recordGeneration:
 		dst = appendGeneration(dst, &r.generation)
-	case recordCommit, recordMirrorCommit, recordSourceCopied, recordSourceAdopted, recordSourceNoted:
+	case recordCommit, recordMirrorCommit:
 		dst = appendList(dst, r.offsets, appendOffset)
+	case recordSourceCopied, recordSourceAdopted, recordSourceNoted:
+		dst = appendList(dst, r.offsets, appendCopy)
 	case recordDeleteOffsets:
 		dst = appendList(dst, r.keys, appendKey)
 	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
@@ -228,8 +230,10 @@ func (d *decoder) record() *logRecord {
 		d.Failf("kind 0")
 	case recordGeneration:
 		r.generation = Generation{int32(d.U32()), d.string(), d.string(), d.string(), d.Flag(), decodeList(d, d.member)}
-	case recordCommit, recordMirrorCommit, recordSourceCopied, recordSourceAdopted, recordSourceNoted:
+	case recordCommit, recordMirrorCommit:
 		r.offsets = decodeList(d, d.offset)
+	case recordSourceCopied, recordSourceAdopted, recordSourceNoted:
+		r.offsets = decodeList(d, d.copy)
 	case recordDeleteOffsets:
 		r.keys = decodeList(d, d.key)
 	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:

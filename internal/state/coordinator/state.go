@@ -259,7 +259,7 @@ func (s *state) putOffset(g *storedGroup, o Offset) {
 	t := g.topics[o.topic()]
 	if old, ok := g.offsets[o.Partition]; ok {
 		if s.grow(g, -old.size()); old.Key == o.Key {
-			o.source = old.source
+			o.source = old.source.afterCommit()
 		}
 	} else {
 		s.byTopic = nil
