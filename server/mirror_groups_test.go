@@ -215,7 +215,7 @@ func TestMirrorHoldsOnlyItsOwnGroups(t *testing.T) {
 		m.commitAt(sourceMachine, "active", "u", 0)
 		m.wantHeld("both", "u") // which does not exist here yet
 		m.awaitSynced("u")
-		if s := m.awaitRound(); !reportsProblem(`group "active": it has been used here, and has later offsets at the source`)(s) {
+		if s := m.awaitRound(); len(s.Problems) > 0 { // no member of "active" reads u
 			t.Errorf("problems %q", s.Problems)
 		}
 
@@ -227,7 +227,7 @@ func TestMirrorHoldsOnlyItsOwnGroups(t *testing.T) {
 		_, err := m.admin.FailOverMirror(t.Context(), "m", "t")
 		m.must(err)
 		m.awaitMirror("the reason", func(s *wire.MirrorStatus) bool {
-			m.wantHeld("both", "t")
+			m.wantHeld("both", "u")
 			return reportsProblem(`members of group "both" cannot join`)(s)
 		})
 		_, err = m.admin.FailOverMirror(t.Context(), "m")

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -328,6 +331,7 @@ func (r *tour) visitMirrors() {
 	m.commitAt(sourceMachine, "moved", "t", 2)
 	r.must(r.connect(sourceMachine).StoreConsumerOffset(r.ctx, wire.SingleConsumer(wire.ID(7)), "kafka", "t", 0, 1))
 	m.source.want("join", heartbeatAt(m.source, "moved", "t", 0), nil)
+	r.holdWholeGroup(m)
 	r.askTwice(create, new(wire.Mirrors))
 	r.awaitSynced("t")
 	r.arrange()
@@ -342,6 +346,19 @@ func (r *tour) visitMirrors() {
 	r.ask(control(wire.MirrorFailover), new(wire.Mirrors))
 	r.askTwice(control(wire.MirrorDelete), new(wire.Mirrors))
 	r.stop(sourceMachine)
+}
+
+// holdWholeGroup joins without topics while a mirror has none, which needs the handover of the whole group.
+func (r *tour) holdWholeGroup(m *groupMirror) {
+	r.create(func(s *wire.MirrorSettings) { s.Topics = "none" })
+	r.arrange()
+	req := &kmsg.JoinGroupRequest{
+		Version: 5, Group: "moved", ProtocolType: "consumer", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)}},
+	}
+	code := func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode }
+	m.target.want("join", code(routed(m.target, m.target.coordinator(groupKey, req.Group), req, code)), kerr.CoordinatorLoadInProgress)
+	r.must(r.admin.DeleteMirror(r.ctx, "m"))
 }
 
 // visitLostNode loses the only replicas of two topics.

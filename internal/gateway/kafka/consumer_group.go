@@ -79,7 +79,7 @@ func (c *conn) sendHeartbeat(
 	if err := checkHeartbeat(req); err != nil {
 		return none, err
 	}
-	if h.Generation == coordinator.JoinEpoch {
+	if h.Generation >= 0 && (h.Topics != nil || h.Pattern != nil) {
 		reads := func() coordinator.Interest {
 			return coordinator.Interest{Topics: h.Topics, Pattern: stringOf(h.Pattern)}
 		}

@@ -110,7 +110,7 @@ type Mirrors interface {
 	// Forward has the source append a batch; see [KafkaPartition.Forward].
 	Forward(t *metadata.Topic, part *store.Partition, batch recordbatch.Batch, resumes bool, to Answer) error
 	// HandOver takes a consumer group over from the source; see [Access.HandOver].
-	HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error
+	HandOver(ctx context.Context, group string, origin coordinator.GroupOrigin) error
 }
 
 // ObjectStore is what topic changes and readiness probes need to know about the store of tiered topics.

@@ -46,17 +46,18 @@ func (a *Access) EmptyStreams() []byte {
 	return metadata.EncodeEmptyStreams(names)
 }
 
-// GroupOrigin returns what [Access.HandOver] needs to know of a group. A group that no mirror selects is local.
-func (a *Access) GroupOrigin(group string) (coordinator.GroupOrigin, error) {
+// GroupOrigin returns what [Access.HandOver] needs to know of a group. A group that no mirror selects is local, and reads is not called.
+func (a *Access) GroupOrigin(group string, reads func() coordinator.Interest) (coordinator.GroupOrigin, error) {
 	if !slices.ContainsFunc(a.Catalog.Mirrors(), func(m *metadata.Mirror) bool { return m.MatchesGroup(group) }) {
 		return coordinator.GroupOrigin{Local: true}, nil
 	}
+	interest := reads()
 	return CallCoordinator(a.c.ctx, a, group, func(l *coordinator.Leader, who coordinator.Caller, reply func(coordinator.GroupOrigin, error)) {
-		reply(l.Origin(who, group))
+		reply(l.Origin(who, group, interest))
 	})
 }
 
 // HandOver returns [coordinator.ErrHandover] while the source of a mirror still has a group. It may wait for the source for some seconds.
-func (a *Access) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
-	return a.c.b.cfg.Mirrors.HandOver(ctx, group, reads, origin)
+func (a *Access) HandOver(ctx context.Context, group string, origin coordinator.GroupOrigin) error {
+	return a.c.b.cfg.Mirrors.HandOver(ctx, group, origin)
 }

@@ -25,8 +25,9 @@ func isOmission(err error) bool {
 const (
 	errQueueName   omission = "a queue in this cluster has its name: delete the queue"
 	errInvalidID   omission = "its id is empty, too long or not UTF-8, so it cannot exist here: delete it at the source"
-	errLocalBehind omission = "it has been used here, and has later offsets at the source: stop it and delete it here to get those"
-	errIggyBehind  omission = "it has been used here, and has a later offset at the source: stop it, and set or delete its offset here"
+	errLocalBehind omission = "it has been used here, and has later offsets at the source: stop it here, and if that is not enough, " +
+		"delete its offsets in the unpromoted topics here"
+	errIggyBehind omission = "it has been used here, and has a later offset at the source: stop it, and set or delete its offset here"
 )
 
 var errOffsetsDiffer = errors.New("its last offsets at the source have not been copied yet")

@@ -66,6 +66,22 @@ func (g *sourceGroup) topicsOfMembers() []string {
 	return slices.Compact(slices.Sorted(slices.Values(g.subscribed)))
 }
 
+// mayRead reports whether a member reads one of some topics, or the members do not tell.
+func (g *sourceGroup) mayRead(topics map[string]bool) bool {
+	return g.members > 0 && (len(g.subscribed) == 0 || slices.ContainsFunc(g.subscribed, func(name string) bool { return topics[name] }))
+}
+
+// withoutTopicsOfMembers returns a copy of the group without its offsets in the topics that its members read.
+func (g *sourceGroup) withoutTopicsOfMembers() *sourceGroup {
+	idle, read := *g, g.topicsOfMembers()
+	idle.offsets = maps.Clone(g.offsets)
+	maps.DeleteFunc(idle.offsets, func(p source.Partition, _ sourceOffset) bool {
+		_, found := slices.BinarySearch(read, p.Topic)
+		return found
+	})
+	return &idle
+}
+
 // readsUnknownTopics is true for a running schema registry or Connect cluster, which uses its group only to elect a leader.
 func (g *sourceGroup) readsUnknownTopics() bool {
 	return g.members > 0 && g.protocol != "" && len(g.offsets) == 0

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/zeebo/xxh3"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
@@ -17,12 +19,11 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/wire"
 )
 
-// A Kafka group may get its first member in this cluster only when it has none at the source, and its offsets here equal those that the
-// source has afterwards. Only rounds store offsets, so the mirror then also has all that a consumer at the source could read when the old
-// members left. The same applies whenever it starts here again, because it may have gone back meanwhile.
+// A Kafka group may get its first reader of a topic in this cluster only when it has none at the source, and its offsets in that topic
+// equal those that the source has afterwards. Only rounds store offsets, so the mirror then also has all that a consumer at the source
+// could read when the old members left. The same applies whenever it starts here again, because it may have gone back meanwhile.
 
 const (
 	// handoverTimeout limits how long a join waits for the answer.
@@ -33,30 +34,28 @@ const (
 
 var (
 	errSourceMembers = errors.New("it has members at the source")
+	errNotCreated    = errors.New("which has not been created yet")
 	errGroupDenied   = errors.New("the profile's user lacks Describe on it at the source: grant that, or exclude the group from the mirror")
 )
 
-// HandOver returns [coordinator.ErrHandover] while a group without members in this cluster must not get one.
-func (s *Service) HandOver(ctx context.Context, group string, reads coordinator.Interest, origin coordinator.GroupOrigin) error {
+// HandOver returns [coordinator.ErrHandover] while a group must not get a reader of the topics in origin.Added.
+func (s *Service) HandOver(ctx context.Context, group string, origin coordinator.GroupOrigin) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
-	cat := s.Store.Catalog()
-	req := handoverRequest{Group: group, Share: reads.Share, Lenient: origin.Used || reads.Opaque}
+	cat, reads := s.Store.Catalog(), origin.Added
+	repeatable, lenient := cat.Supports(metadata.RepeatedHandovers), origin.Used || reads.Opaque
 	localQueue := reads.Share && cat.Queue(group) != nil && !cat.Queue(group).IsCopy()
-	if localQueue || (req.Share || req.Lenient) && !cat.Supports(metadata.RepeatedHandovers) {
+	if localQueue || (reads.Share || lenient) && !repeatable {
 		return nil
-	}
-	reads.Topics = slices.Clone(reads.Topics)
-	for _, k := range origin.Topics {
-		if _, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic)); t != nil && t.Created <= k.Incarnation {
-			reads.Topics = append(reads.Topics, t.Kafka.Name)
-		}
 	}
 	for _, m := range cat.Mirrors() {
 		if !m.MatchesGroup(group) || !readsMirror(ctx, cat, m, reads) {
 			continue
 		}
-		req.Mirror = m.ID
+		req := handoverRequest{Mirror: m.ID, Group: group, Share: reads.Share, Lenient: lenient}
+		if repeatable { // otherwise the group gets no further offsets once it has a member
+			req.Topics, req.Pattern = reads.Topics, reads.Pattern
+		}
 		free, err := handoverCall.Call(ctx, s.Router, req)
 		if !free && (err == nil || !req.Lenient) {
 			return coordinator.ErrHandover
@@ -95,6 +94,32 @@ type handoverRequest struct {
 	Share  bool `json:",omitempty"`
 	// Lenient admits the group unless it is known to be in use at the source. An outage there must not stop what already runs here.
 	Lenient bool `json:",omitempty"`
+	// Topics, which are sorted, and Pattern select the topics that are handed over. Without both, the whole group is.
+	Topics  []string `json:",omitempty"`
+	Pattern string   `json:",omitempty"`
+}
+
+func (req handoverRequest) isWhole() bool { return len(req.Topics) == 0 && req.Pattern == "" }
+
+func (req handoverRequest) key() handoverKey {
+	return handoverKey{req.Group, xxh3.HashString(req.Pattern + "\x00" + strings.Join(req.Topics, "\x00"))}
+}
+
+// selectTopics returns those of a group's topics that are mirrored and handed over.
+func (req handoverRequest) selectTopics(ctx context.Context, g *sourceGroup, mirrored func(string) bool) (map[string]bool, error) {
+	topics, selected := g.topics(), map[string]bool{}
+	for _, p := range g.unstable {
+		topics = append(topics, p.Topic)
+	}
+	topics = slices.DeleteFunc(topics, func(name string) bool { return !mirrored(name) })
+	for _, name := range topics {
+		_, named := slices.BinarySearch(req.Topics, name)
+		selected[name] = named || req.isWhole()
+	}
+	for _, name := range coordinator.MatchTopics(ctx, slices.Values(topics), req.Pattern) {
+		selected[name] = true
+	}
+	return selected, ctx.Err()
 }
 
 var handoverCall = route.MetadataCall[handoverRequest, bool]{Code: cluster.CodeHandOverGroup, Effect: command.Idempotent}
@@ -104,15 +129,15 @@ func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool,
 	if sup == nil {
 		return false, nil // the client retries
 	}
-	g := sup.groups
-	if free, check := g.handovers.begin(req.Group, time.Now()); !check {
+	g, key := sup.groups, req.key()
+	if free, check := g.handovers.begin(key, time.Now()); !check {
 		return free, nil
 	}
 	err := g.checkHandover(ctx, req)
-	if errors.Is(err, errOffsetsDiffer) && !g.handovers.overdue(req.Group, time.Now()) {
+	if errors.Is(err, errOffsetsDiffer) && !g.handovers.overdue(key, time.Now()) {
 		signal(g.hurry)
 	}
-	if first, stuck := g.handovers.end(req.Group, err, time.Now()); stuck {
+	if first, stuck := g.handovers.end(key, err, time.Now()); stuck {
 		s.Logger.Warn("group cannot be handed over from the source", "mirror", g.name, "group", req.Group, "reason", err)
 	} else if first && err != nil {
 		s.Logger.Info("group waits for its handover from the source", "mirror", g.name, "group", req.Group, "reason", err)
@@ -129,7 +154,7 @@ func (l *link) checkHandover(ctx context.Context, req handoverRequest) error {
 	defer cancel()
 	err := l.compareWithSource(ctx, req)
 	if errors.Is(err, errSourceMembers) || errors.Is(err, errOffsetsDiffer) || errors.Is(err, errUnstableOffset) ||
-		errors.Is(err, errLocalBehind) {
+		errors.Is(err, errLocalBehind) || errors.Is(err, errNotCreated) {
 		return err
 	}
 	return nil
@@ -144,7 +169,10 @@ func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error
 	mirrored := func(topic string) bool { return getsOffsets(m, topic, cat.KafkaTopic(topic)) }
 	groups := sourceGroups{name: group}
 	if groups.readMembers(ctx, l.source); group.members > 0 {
-		return errSourceMembers
+		selected, err := req.selectTopics(ctx, group, mirrored)
+		if err != nil || req.isWhole() || group.mayRead(selected) {
+			return errSourceMembers
+		}
 	}
 	groups.readQueues(ctx, l.source, mirrored)
 	if groups.readOffsets(ctx, l.source, true); errors.Is(group.err, kerr.GroupAuthorizationFailed) {
@@ -155,10 +183,13 @@ func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error
 	if _, err := l.source.Topics(ctx, nil); err != nil { // checks the cluster id
 		return err
 	}
-	if group.queue != nil {
-		return l.compareQueue(ctx, name, group)
+	selected, err := req.selectTopics(ctx, group, mirrored)
+	if err != nil {
+		return err
+	} else if group.queue != nil {
+		return l.compareQueue(ctx, name, group, selected)
 	}
-	other := func(p source.Partition) bool { return !mirrored(p.Topic) }
+	other := func(p source.Partition) bool { return !selected[p.Topic] }
 	maps.DeleteFunc(group.offsets, func(p source.Partition, _ sourceOffset) bool { return other(p) })
 	if unstable := slices.DeleteFunc(group.unstable, other); len(unstable) > 0 {
 		return unstableOffset(unstable[0])
@@ -177,16 +208,19 @@ func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error
 	return resultOf(runCommits(ctx, l.Router, []coordinator.MirrorCommit{expected})[name]).err
 }
 
-// compareQueue returns nil once the copy of a share group has its settings and all of its progress.
-func (l *link) compareQueue(ctx context.Context, name string, group *sourceGroup) error {
-	if len(group.queue.workedOn) > 0 {
+// compareQueue returns nil once the copy of a share group has its settings and all of its progress in the selected topics.
+func (l *link) compareQueue(ctx context.Context, name string, group *sourceGroup, selected map[string]bool) error {
+	if slices.ContainsFunc(group.queue.workedOn, func(topic string) bool { return selected[topic] }) {
 		return errSourceMembers
 	}
 	groups, targets := sourceGroups{name: group}, offsetTargets{}
 	for p := range group.queue.progress {
+		if !selected[p.Topic] {
+			continue
+		}
 		t := l.Store.Catalog().KafkaTopic(p.Topic)
 		if t == nil || t.Mirror == nil || int(p.ID) >= len(t.Partitions) {
-			return fmt.Errorf("it has consumed %v, which has not been created yet", p)
+			return fmt.Errorf("it has consumed %v, %w", p, errNotCreated)
 		}
 		targets[p] = offsetTarget{topic: t}
 	}
@@ -194,14 +228,16 @@ func (l *link) compareQueue(ctx context.Context, name string, group *sourceGroup
 	return l.offerQueues(ctx, groups, targets, true)[name].err
 }
 
-// storeHandovers stores the offsets of the groups that have left the source and wait here, once the mirror has passed the source's last
-// stable offsets. The rest of the round also waits for open transactions, in case of a failover. These groups need not: the source is
-// alive, and a promotion checks every end.
+// storeHandovers stores the offsets of the groups that wait here, in the topics that they no longer read at the source, once the mirror has
+// passed the source's last stable offsets. The rest of the round also waits for open transactions, in case of a failover. These groups
+// need not: the source is alive, and a promotion checks every end.
 func (g *groupSync) storeHandovers(ctx context.Context, r *offsetRound) {
-	now := time.Now()
-	moved := r.groups.where(func(name string, group *sourceGroup) bool {
-		return group.members == 0 && g.handovers.awaitsOffsets(name, now)
-	})
+	moved := sourceGroups{}
+	for name := range g.handovers.awaitingOffsets(time.Now()) {
+		if group := r.groups[name]; group != nil && (group.members == 0 || group.queue == nil) {
+			moved[name] = group.withoutTopicsOfMembers()
+		}
+	}
 	early := &offsetRound{number: r.number, began: r.began, topics: r.topics, partial: true, handover: true, groups: moved}
 	if len(moved) == 0 || g.readEnds(ctx, early, source.Stable) != nil {
 		return
@@ -220,7 +256,7 @@ func expectedOffsets(
 	for p, committed := range g.offsets {
 		t := current(p.Topic)
 		if t == nil || int(p.ID) >= len(t.Partitions) {
-			return c, fmt.Errorf("it has an offset in %v, which has not been created yet", p)
+			return c, fmt.Errorf("it has an offset in %v, %w", p, errNotCreated)
 		}
 		o, err := localOffset(t, p.ID, committed)
 		limit, limited := stable[p]

@@ -24,9 +24,15 @@ const (
 // handovers remembers the groups that have recently asked to join. It limits the load on the source, and explains long waits.
 type handovers struct {
 	mu       sync.Mutex
-	groups   map[string]*handover
+	groups   map[handoverKey]*handover
 	checking int
 	swept    time.Time
+}
+
+// handoverKey identifies a group and, by a hash, the topics that a member adds to it.
+type handoverKey struct {
+	group  string
+	topics uint64
 }
 
 type handover struct {
@@ -49,14 +55,14 @@ func (h *handover) overdue(now time.Time) bool {
 }
 
 // begin returns whether a group may join, or that the caller has to check it and call end.
-func (t *handovers) begin(group string, now time.Time) (free, check bool) {
+func (t *handovers) begin(key handoverKey, now time.Time) (free, check bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if now.Sub(t.swept) > handoverInterval {
-		maps.DeleteFunc(t.groups, func(_ string, h *handover) bool { return h.abandoned(now) })
+		maps.DeleteFunc(t.groups, func(_ handoverKey, h *handover) bool { return h.abandoned(now) })
 		t.swept = now
 	}
-	h := t.groups[group]
+	h := t.groups[key]
 	switch {
 	case h != nil && now.Sub(h.checked) < handoverInterval:
 		return h.reason == nil, false
@@ -64,9 +70,9 @@ func (t *handovers) begin(group string, now time.Time) (free, check bool) {
 		return false, false
 	case h == nil:
 		if h = (&handover{since: now}); t.groups == nil {
-			t.groups = map[string]*handover{}
+			t.groups = map[handoverKey]*handover{}
 		}
-		t.groups[group] = h
+		t.groups[key] = h
 	}
 	h.checking = true
 	t.checking++
@@ -74,17 +80,17 @@ func (t *handovers) begin(group string, now time.Time) (free, check bool) {
 }
 
 // overdue reports whether a group that is being checked has waited for long.
-func (t *handovers) overdue(group string, now time.Time) bool {
+func (t *handovers) overdue(key handoverKey, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.groups[group].overdue(now)
+	return t.groups[key].overdue(now)
 }
 
 // end records the result of a check, and reports whether it is the group's first, and whether its wait has just become a problem.
-func (t *handovers) end(group string, reason error, now time.Time) (first, stuck bool) {
+func (t *handovers) end(key handoverKey, reason error, now time.Time) (first, stuck bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := t.groups[group]
+	h := t.groups[key]
 	reported := h.overdue(h.checked)
 	if first = h.checked.IsZero(); reason == nil || errors.Is(reason, errSourceMembers) {
 		h.since = now
@@ -97,18 +103,23 @@ func (t *handovers) end(group string, reason error, now time.Time) (first, stuck
 func (t *handovers) problems(now time.Time) (problems []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for name, h := range t.groups {
+	for key, h := range t.groups {
 		if h.overdue(h.checked) && !h.abandoned(now) {
-			problems = append(problems, fmt.Sprintf("members of group %.255q cannot join: %.500v", name, h.reason))
+			problems = append(problems, fmt.Sprintf("members of group %.255q cannot join: %.500v", key.group, h.reason))
 		}
 	}
 	return limitGroupProblems(problems)
 }
 
-// awaitsOffsets reports whether only the copy of its last offsets keeps a group from joining.
-func (t *handovers) awaitsOffsets(group string, now time.Time) bool {
+// awaitingOffsets returns the groups in which a member waits only for the copy of the last offsets.
+func (t *handovers) awaitingOffsets(now time.Time) map[string]bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	h := t.groups[group]
-	return h != nil && !h.abandoned(now) && errors.Is(h.reason, errOffsetsDiffer)
+	groups := map[string]bool{}
+	for key, h := range t.groups {
+		if !h.abandoned(now) && errors.Is(h.reason, errOffsetsDiffer) {
+			groups[key.group] = true
+		}
+	}
+	return groups
 }

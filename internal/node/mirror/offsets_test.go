@@ -104,7 +104,7 @@ func TestHandoverChecksAreLimited(t *testing.T) {
 	now := time.Now()
 	want := func(group string, free, check bool) {
 		t.Helper()
-		if f, c := table.begin(group, now); f != free || c != check {
+		if f, c := table.begin(handoverKey{group: group}, now); f != free || c != check {
 			t.Fatalf("group %s: free %v, check %v", group, f, c)
 		}
 	}
@@ -116,7 +116,7 @@ func TestHandoverChecksAreLimited(t *testing.T) {
 			now = now.Add(handoverPatience / 2)
 			want("g", false, true)
 			want("g", false, false)
-			table.end("g", c.reason, now)
+			table.end(handoverKey{group: "g"}, c.reason, now)
 			want("g", c.reason == nil, false)
 		}
 		if got := table.problems(now); len(got) != c.problems || len(table.problems(now.Add(2*handoverPatience))) > 0 {
@@ -127,7 +127,7 @@ func TestHandoverChecksAreLimited(t *testing.T) {
 	for i := range maxHandoverChecks + 1 {
 		want(fmt.Sprint(i), false, i < maxHandoverChecks)
 	}
-	if table.groups["g"] != nil {
+	if table.groups[handoverKey{group: "g"}] != nil {
 		t.Error("an abandoned group is remembered")
 	}
 }

@@ -105,7 +105,7 @@ func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 	}
 }
 
-// raiseCopies leaves the groups alone that have been used in this cluster.
+// raiseCopies leaves the offsets alone that have been committed in this cluster, or are in use here.
 func (l *Leader) raiseCopies(logStarts []Offset, reply func(MirrorOutcome)) {
 	starts, now := make(map[Key]int64, len(logStarts)), l.timestamp()
 	for _, o := range logStarts {
@@ -122,14 +122,19 @@ func (l *Leader) raiseCopies(logStarts []Offset, reply func(MirrorOutcome)) {
 	}
 	for id, g := range l.state.groups {
 		var raised []Offset
+		kind, local := recordMirrorCommit, l.isLocal(id)
 		for _, o := range g.offsets {
-			if start, known := starts[o.Key]; known && 0 <= o.Offset && o.Offset < start {
+			if start, known := starts[o.Key]; known && 0 <= o.Offset && o.Offset < start && (!local || o.isCopy()) {
 				raised = append(raised, Offset{Key: o.Key, Offset: start, LeaderEpoch: -1, Metadata: o.Metadata, committed: now})
 			}
 		}
-		if len(raised) > 0 && !l.isLocal(id) {
+		if local && len(raised) > 0 {
+			isInUse := l.topicsInUse(id)
+			kind, raised = recordSourceAdopted, slices.DeleteFunc(raised, func(o Offset) bool { return isInUse(o.Key) })
+		}
+		if len(raised) > 0 {
 			pending++
-			l.logCopies(MirrorCommit{Group: id}, recordMirrorCommit, raised, MirrorStored, done)
+			l.logCopies(MirrorCommit{Group: id}, kind, raised, MirrorStored, done)
 		}
 	}
 	done(MirrorStored)
@@ -190,28 +195,6 @@ func mirrorOutcome(err error, success MirrorOutcome) MirrorOutcome {
 		return MirrorInvalid
 	}
 	return MirrorUnknown
-}
-
-// GroupOrigin tells whether a join has to wait for a mirror.
-type GroupOrigin struct {
-	// Local means that the group has members in this cluster, and Used that it has ever had a member or a commit.
-	Local, Used bool
-	// Topics has, unless it is Local, a key of each topic in which it has offsets.
-	Topics []Key
-}
-
-// Origin authorizes a join, and returns the origin of its group.
-func (l *Leader) Origin(who Caller, id string) (GroupOrigin, error) {
-	if err := l.authorize(who, id); err != nil {
-		return GroupOrigin{}, err
-	}
-	origin := GroupOrigin{Local: l.active[id].hasMembers(), Used: l.isLocal(id)}
-	if g := l.state.groups[id]; g != nil && !origin.Local {
-		for topic, t := range g.topics {
-			origin.Topics = append(origin.Topics, t.key(topic))
-		}
-	}
-	return origin, nil
 }
 
 // modeLogStarts takes the place of the flag CompareOnly in an encoded commit.

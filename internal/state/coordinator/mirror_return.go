@@ -1,6 +1,9 @@
 package coordinator
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A group that has been used in this cluster can go back to the source of its mirror, and later move again. Each offset therefore
 // remembers the source's: only a change of that shows that the group has worked there. A mere difference may be a deliberate local reset.
@@ -76,14 +79,19 @@ func (l *Leader) compareWithSource(c MirrorCommit) (changes sourceChanges) {
 	if g == nil {
 		g = new(storedGroup)
 	}
-	inUse := l.active[c.Group].hasMembers() || len(g.pending) > 0 || g.isShare()
-	for _, o := range c.Offsets {
+	isInUse := l.topicsInUse(c.Group)
+	for i, o := range slices.Concat(c.Offsets, c.Defaults) {
 		old, exists := g.offsets[o.Partition]
-		if exists = exists && old.Key == o.Key; o.isClamped() || exists && old.source == markOf(o) {
+		exists = exists && old.Key == o.Key
+		provisional := o.isClamped() || i >= len(c.Offsets) // it stands in only for a missing offset
+		if exists && (provisional || old.source == markOf(o)) {
 			continue
 		}
 		o = o.asCopy(now)
-		ahead, keep := !exists || o.Offset > old.Offset, inUse || !c.Repeatable || exists && old.source == 0
+		ahead, keep := !exists || o.Offset > old.Offset, !c.Repeatable || exists && old.source == 0 || isInUse(o.Key)
+		if provisional && keep {
+			continue
+		}
 		switch committedHere := !old.isCopy() && now-old.committed < recentCommit; {
 		case ahead && keep:
 			changes.behind = true

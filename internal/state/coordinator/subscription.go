@@ -32,23 +32,25 @@ func (g *activeGroup) changesTopics(before, after *Member) bool {
 	return !slices.Equal(oldTopics, nextTopics)
 }
 
-// Interest is what a joining member is going to read.
+// Interest is what a member reads.
 type Interest struct {
 	Topics  []string
 	Pattern string // has passed [CheckPattern]
 	// Unresolved is set for a classic consumer without topics, whose own pattern may match some later.
 	Unresolved bool
-	// Opaque is set for a member that is not a consumer, such as a schema registry. It may use any topic.
+	// Opaque is set for a member that is not a consumer, such as a schema registry, or whose subscription is malformed. It may use any topic.
 	Opaque bool
 	// Share is set for a member of a share group.
 	Share bool
 }
 
 // Interest returns what the member is going to read.
-func (j *Join) Interest() Interest {
-	if j.ProtocolType != consumerProtocol || len(j.Member.Protocols) == 0 {
+func (j *Join) Interest() Interest { return j.Member.interest(j.ProtocolType) }
+
+func (m *Member) interest(protocolType string) Interest {
+	if protocolType != consumerProtocol || len(m.Protocols) == 0 {
 		return Interest{Opaque: true}
 	}
-	topics, _ := SubscribedTopics(j.Member.Protocols[0].Metadata)
-	return Interest{Topics: topics, Unresolved: len(topics) == 0}
+	topics, ok := SubscribedTopics(m.Protocols[0].Metadata)
+	return Interest{Topics: topics, Unresolved: ok && len(topics) == 0, Opaque: !ok}
 }

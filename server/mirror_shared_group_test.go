@@ -1,0 +1,73 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
+)
+
+// subscribe sends a heartbeat with topics for a member of the group "g".
+func (m *groupMirror) subscribe(member string, epoch int32, topics ...string) *kmsg.ConsumerGroupHeartbeatResponse {
+	req := &kmsg.ConsumerGroupHeartbeatRequest{
+		Version: 1, Group: "g", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 1000, SubscribedTopicNames: topics,
+		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}
+	code := func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode }
+	return routed(m.target, m.target.coordinator(groupKey, "g"), req, code)
+}
+
+// runSecondService lets the group "g" read a new topic "u" at the source, up to offset 1.
+func (m scriptedMirror) runSecondService() {
+	m.source.CreateTopic("u", 1)
+	m.source.Partition("u", 0).Append(sourcetest.Record{Value: "a"}, sourcetest.Record{Value: "b"})
+	m.source.Commit("g", "u", 0, 1)
+	m.source.SetMembers("g", 1, "u")
+}
+
+func TestServicesThatShareAGroupMoveSeparately(t *testing.T) {
+	for name, promote := range map[string]bool{"after its topic's promotion": true, "before it": false} {
+		withScriptedSource(t, "the first moves "+name, func(_ *testing.T, s scriptedMirror) {
+			s.runSecondService()
+			m := s.copyGroup()
+			if promote {
+				m.promote("t")
+			}
+			first := m.subscribe("first", 0, "t")
+			m.target.want("the first service", first.ErrorCode, nil)
+			m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+			m.target.want("a further topic", m.subscribe("first", first.MemberEpoch, "t", "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+			s.source.Commit("g", "u", 0, 2)
+			s.source.SetMembers("g", 0)
+			m.target.eventually("the handover", func() bool { return m.subscribe("second", 0, "u").ErrorCode == 0 })
+			(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 2)
+		})
+	}
+	withScriptedSource(t, "the second topic is not copied yet", func(t *testing.T, s scriptedMirror) {
+		m := s.copyGroup()
+		m.target.want("the first service", m.subscribe("first", 0, "t").ErrorCode, nil)
+		m.must(m.admin.PauseMirror(t.Context(), "m"))
+		s.runSecondService()
+		s.source.SetMembers("g", 0)
+		m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+	})
+	withScriptedSource(t, "the second topic fails over", func(t *testing.T, s scriptedMirror) {
+		m := s.copyGroup()
+		m.target.want("the first service", m.subscribe("first", 0, "t").ErrorCode, nil)
+		s.runSecondService()
+		m.awaitSynced("u")
+		m.awaitRound()
+		s.source.Partition("t", 0).Begin(sourcetest.Record{Value: "delays all offsets"})
+		s.source.Partition("u", 0).Trim(2)
+		admin := kadm.NewClient(m.producer(1))
+		m.await("the log start", func() bool {
+			starts, err := admin.ListStartOffsets(t.Context(), "u")
+			return err == nil && starts["u"][0].Offset == 2
+		})
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 2)
+	})
+}
