@@ -181,3 +181,29 @@ func TestMirrorTopicThatLacksPartitionsIsNotPromoted(t *testing.T) {
 		m.wantError(err, "metadata.partitions_max")
 	})
 }
+
+func TestTopicAtTheSourceDoesNotReopenACompletedMirror(t *testing.T) {
+	for name, topics := range map[string][]string{"whole": nil, "by name": {"t"}} {
+		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
+			m := s.copyGroup()
+			autoCreates := func(name string) bool {
+				m.mustReply(m.producer(1).Request(t.Context(), &kmsg.MetadataRequest{
+					AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}},
+				}))
+				return m.running[1].Catalog().KafkaTopic(name) != nil
+			}
+			m.mustReply(m.admin.FailOverMirror(t.Context(), "m", topics...))
+			s.unobserved(func() { s.source.CreateTopic("stray", 1) })
+			m.awaitProblems("topic stray was copied after the last promotion")
+			if !autoCreates("new") {
+				t.Error("automatic topic creation has stopped")
+			}
+			s.source.Hang(true)
+			m.wantAdmitted("archive", ".*")
+			m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.Topics = ".+" })))
+			if m.wantHeld("next", "stray"); autoCreates("later") {
+				t.Error("a new pattern has not begun another move")
+			}
+		})
+	}
+}

@@ -73,6 +73,7 @@ func (s *Service) servePromote(ctx context.Context, p promotion) (*wire.MirrorSt
 	if err != nil {
 		return nil, err
 	}
+	_ = sup.topics.complete(ctx, run.whole) // the topics are promoted, and the next pass repeats this
 	return run.result(ctx)
 }
 

@@ -31,6 +31,7 @@ type topicSync struct {
 	mu                          sync.Mutex
 	ofACLs, ofTopics, ofConfigs findings // of the last passes
 	listed                      []*sourceTopic
+	hasListing                  bool
 }
 
 func newTopicSync(l *link) *topicSync { return &topicSync{link: l} }
@@ -82,8 +83,8 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 		err = cmp.Or(err, s.extendTopic(ctx, m, pair))
 	}
 	err = cmp.Or(err, s.createTopics(ctx, m, plan.create, &plan.problems), s.stopLostTopics(ctx, listed, plan.missing, &plan.problems))
-	s.publish(&s.ofTopics, append(plan.problems, missingStreams(cat, m, listed.emptyStreams)...))
-	return err
+	s.publish(&s.ofTopics, slices.Concat(plan.problems, missingStreams(cat, m, listed.emptyStreams), lateTopics(s.Store.Catalog(), m)))
+	return cmp.Or(err, s.complete(ctx, false))
 }
 
 func (s *topicSync) createTopics(ctx context.Context, m *metadata.Mirror, topics []topicPair, problems *findings) error {

@@ -50,7 +50,7 @@ func isCopyOf(m *metadata.Mirror, t *metadata.Topic) bool {
 func (s *topicSync) setListed(topics []*sourceTopic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listed = topics
+	s.listed, s.hasListing = topics, true
 }
 
 // missing compares the last listing of the source with the current catalog and settings.

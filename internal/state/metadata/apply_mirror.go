@@ -24,12 +24,44 @@ func (o *PutMirror) apply(c *change) wire.ErrorCode {
 	case named != nil && named != old:
 		return command.ErrMirrorExists
 	case old != nil:
+		next.Completed = old.Completed && next.Topics == old.Topics && next.ExcludeTopics == old.ExcludeTopics
 		next.Promoted, mirrors[slices.Index(mirrors, old)] = old.Promoted, &next
 	case len(mirrors) >= MaxMirrors:
 		return command.ErrTooManyMirrors
 	default:
 		next.ID, mirrors = c.index, append(mirrors, &next)
 	}
+	c.catalog.mirrors, c.changed = mirrors, true
+	return 0
+}
+
+// CompleteMirror is the body of [OpCompleteMirror]. It fails with [command.ErrMirrorConflict] unless the mirror is finished, and still has
+// these patterns.
+type CompleteMirror struct {
+	ID                    uint64
+	Topics, ExcludeTopics string
+}
+
+// Append encodes the body of the command.
+func (o *CompleteMirror) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *CompleteMirror) append(dst []byte) []byte {
+	return appendText(appendText(le.AppendUint64(dst, o.ID), o.Topics), o.ExcludeTopics)
+}
+
+func (o *CompleteMirror) decode(r *reader) {
+	o.ID, o.Topics, o.ExcludeTopics = r.U64(), r.text(), r.text()
+}
+
+func (o *CompleteMirror) apply(c *change) wire.ErrorCode {
+	m := c.catalog.MirrorByID(o.ID)
+	if m == nil {
+		return command.ErrMirrorNotFound
+	} else if m.Topics != o.Topics || m.ExcludeTopics != o.ExcludeTopics || !c.catalog.MirrorFinished(m) {
+		return command.ErrMirrorConflict
+	}
+	next, mirrors := *m, slices.Clone(c.catalog.mirrors)
+	next.Completed, mirrors[slices.Index(mirrors, m)] = true, &next
 	c.catalog.mirrors, c.changed = mirrors, true
 	return 0
 }

@@ -39,6 +39,9 @@ type Mirror struct {
 	// Promoted has the sorted Kafka names of the topics that it has promoted, including those that were deleted or renamed since.
 	// [PutMirror] does not change it.
 	Promoted []string
+	// Completed means that all selected topics have moved. Those that appear at the source afterwards are still copied, but no client
+	// depends on the source for them. [PutMirror] clears it if the patterns for topics change.
+	Completed bool
 
 	selection *selection // compiled when the mirror is decoded
 }
@@ -196,7 +199,7 @@ func (c *Catalog) MirrorFinished(m *Mirror) bool {
 	return len(m.Promoted) > 0 && !slices.ContainsFunc(slices.Collect(c.MirrorTopics(m.ID)), (*Topic).ReadOnly)
 }
 
-// UnfinishedMirrors lists the mirrors that have an unpromoted topic, or no topic yet.
+// UnfinishedMirrors lists the mirrors that are not completed, and have an unpromoted topic or no topic yet.
 func (c *Catalog) UnfinishedMirrors() []*Mirror {
-	return slices.DeleteFunc(slices.Clone(c.mirrors), c.MirrorFinished)
+	return slices.DeleteFunc(slices.Clone(c.mirrors), func(m *Mirror) bool { return m.Completed || c.MirrorFinished(m) })
 }

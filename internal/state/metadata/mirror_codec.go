@@ -10,7 +10,8 @@ import (
 // The mirror section of a checkpoint:
 //
 //	mirrors: id u64, name, profile, patterns of topics, excluded topics, groups and excluded groups, source cluster, bootstrap addresses,
-//	         configs (name, value; by name), rate u64, flags forward, ACLs and paused, promoted names  by id
+//	         configs (name, value; by name), rate u64, flags forward, ACLs and paused, promoted names,
+//	         flag completed (from version 12)                                                          by id
 //	topics that a mirror created: stream u32, topic u32, mirrored partitions u32, flag; state          by id
 //	  state: mirror u64, source id 16, state, reason, synced u64, gaps accepted u64, flags u8, revision u64
 
@@ -109,7 +110,9 @@ func setMirrored(partitions []Partition, mirrored bool) {
 func (c *Catalog) appendMirrors(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(len(c.mirrors)))
 	for _, m := range c.mirrors {
-		dst = appendNames(m.append(dst), m.Promoted)
+		if dst = appendNames(m.append(dst), m.Promoted); c.Supports(CompletedMirrors) {
+			dst = appendFlag(dst, m.Completed)
+		}
 	}
 	var topics []*Topic
 	for t := range c.Topics() {
@@ -137,6 +140,7 @@ func (d *restored) mirrors(r *reader) {
 		if m.Promoted = r.names(); !slices.IsSorted(m.Promoted) {
 			r.Failf("promoted topics out of order")
 		}
+		m.Completed = c.Supports(CompletedMirrors) && r.Flag()
 		c.mirrors, last = append(c.mirrors, m), m.ID
 	}
 	for i, n := 0, r.count(13); i < n && r.OK(); i++ {

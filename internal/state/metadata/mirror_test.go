@@ -101,6 +101,26 @@ func TestPutMirror(t *testing.T) {
 	checkCode(t, r.server(OpPutMirror, &PutMirror{testMirror("more")}), command.ErrTooManyMirrors)
 }
 
+func TestMirrorStaysCompletedUntilItsPatternsChange(t *testing.T) {
+	r, _, id := mirrorRig(t)
+	m := *r.m.Catalog().MirrorByID(id)
+	complete := &CompleteMirror{id, m.Topics, m.ExcludeTopics}
+	checkCode(t, r.server(OpCompleteMirror, complete), wire.ErrFeatureUnavailable)
+	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{CompletedMirrors.Version()}), 0)
+	checkCode(t, r.server(OpCompleteMirror, complete), command.ErrMirrorConflict)
+	checkCode(t, r.setMirrorState(wire.MirrorPromoted, r.mirrorTopic()), 0)
+	checkCode(t, r.server(OpCompleteMirror, &CompleteMirror{id, "earlier", m.ExcludeTopics}), command.ErrMirrorConflict)
+	checkCode(t, r.server(OpCompleteMirror, complete), 0)
+	checkCode(t, r.createMirrorTopic(id, "stray", "", ""), 0)
+	for unfinished, topics := range []string{m.Topics, "wider"} {
+		m.Topics = topics
+		checkCode(t, r.server(OpPutMirror, &PutMirror{m}), 0)
+		if got := r.checkRestorable().Catalog().UnfinishedMirrors(); len(got) != unfinished {
+			t.Errorf("with the pattern %q, %d mirrors are unfinished", topics, len(got))
+		}
+	}
+}
+
 func TestMirrorTopicLifecycle(t *testing.T) {
 	r, root, id := mirrorRig(t)
 	checkCode(t, r.createMirrorTopic(id, "t", "", ""), wire.ErrTopicNameAlreadyExists)

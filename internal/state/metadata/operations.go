@@ -81,6 +81,8 @@ const (
 	OpCreateMirrorGroups wire.Operation = 224
 	// OpCopyACLs adds and removes a mirror's ACLs; body: [CopyACLs.Append].
 	OpCopyACLs wire.Operation = 225
+	// OpCompleteMirror sets [Mirror.Completed]; body: [CompleteMirror.Append].
+	OpCompleteMirror wire.Operation = 228
 	// OpSetStore records the marker of the object store; body: [SetStore.Append].
 	OpSetStore wire.Operation = 226
 	// OpClaimStore records a claim on the object store; body: [ClaimStore.Append].
@@ -139,6 +141,7 @@ var operations = [256]row{
 	OpDeleteMirror:    {new: func() operation { return new(DeleteMirror) }, server: true, class: remedy, since: Mirrors},
 	OpSetMirrorTopics: {new: func() operation { return new(SetMirrorTopics) }, server: true, class: remedy, since: Mirrors},
 	OpCopyACLs:        {new: func() operation { return new(CopyACLs) }, server: true, class: remedy, since: Mirrors},
+	OpCompleteMirror:  {new: func() operation { return new(CompleteMirror) }, server: true, class: remedy, since: CompletedMirrors},
 	OpCreateMirrorTopic: {
 		new: func() operation { return new(CreateMirrorTopic) }, server: true, mirror: true, action: actionCreateTopic, since: Mirrors,
 	},

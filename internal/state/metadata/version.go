@@ -226,6 +226,9 @@ const (
 	// Coordinators remember the offsets of a mirror's source, so that a group can move again. An older node does not know the records.
 	RepeatedHandovers Feature = 12
 
+	// The catalog records that a mirror has completed its move. An older node knows neither [OpCompleteMirror] nor the checkpoint field.
+	CompletedMirrors Feature = 12
+
 	// A mirror topic records that a user has deleted some of its records. An older node cannot read the flag.
 	TrimmedCopies Feature = 12
 
