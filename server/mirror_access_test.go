@@ -108,6 +108,28 @@ func TestSecondMirrorLeavesPromotedTopicsAlone(t *testing.T) {
 	})
 }
 
+func TestSecondMirrorRestoresNoRevokedGroupACL(t *testing.T) {
+	for name, deleted := range map[string]bool{"the first is kept": false, "the first is deleted": true} {
+		withScriptedSource(t, name, func(t *testing.T, m scriptedMirror) {
+			atSource, here := allowReadAtSource("g", "revoked"), allowRead("g", "revoked")
+			atSource.Resource, here.ResourceType = kmsg.ACLResourceTypeGroup, "GROUP"
+			m.source.SetACLs(atSource)
+			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Name, s.Topics = "first", "t" })
+			m.await("the copy", func() bool { return m.running[1].Catalog().KafkaTopic("t") != nil })
+			m.mustReply(m.admin.FailOverMirror(t.Context(), "first"))
+			m.mustReply(m.admin.DeleteACLs(t.Context(), here))
+			if deleted {
+				m.must(m.admin.DeleteMirror(t.Context(), "first"))
+			}
+			m.source.CreateTopic("u", 1)
+			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
+			m.awaitSynced("u")
+			m.wantPrincipals()
+			m.awaitProblems("is not copied after a promotion")
+		})
+	}
+}
+
 func TestEmptiedSourceDeletesNoACL(t *testing.T) {
 	withScriptedSource(t, "with the same cluster id", func(_ *testing.T, m scriptedMirror) {
 		m.source.SetACLs(allowReadAtSource("t", "shop"))

@@ -20,9 +20,9 @@ type localAccess interface {
 	MirrorAdopts(acl.Binding) bool
 }
 
-// aclScope decides which cluster owns an ACL. The source never decides the access to a topic that any mirror has promoted. Until a mirror's
-// first promotion, it owns all other bindings. Afterwards applications run here, and the source may be locked or dismantled, so it decides
-// only the access to the topics that are still being copied.
+// aclScope decides which cluster owns an ACL. The source never decides the access to a topic that any mirror has promoted. Until the first
+// promotion from it, by any mirror, it owns all other bindings. Afterwards applications run here, and the source may be locked or
+// dismantled, so it decides only the access to the topics that are still being copied.
 type aclScope struct {
 	cat    localAccess
 	mirror *metadata.Mirror
@@ -34,7 +34,7 @@ type aclScope struct {
 
 func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *aclScope {
 	s := &aclScope{cat: cat, mirror: m, protected: slices.Clone(m.Promoted)}
-	if len(m.Promoted) > 0 {
+	if len(m.Promoted) > 0 || hasTopicFrom(cat, m.SourceCluster) {
 		s.restricted = "after a promotion"
 	}
 	for _, pair := range incoming {
@@ -54,6 +54,20 @@ func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *acl
 	slices.Sort(s.own)
 	slices.Sort(s.protected)
 	return s
+}
+
+// hasTopicFrom reports whether a topic exists that was promoted from a cluster. Deleting them all, as for a failback, ends that move.
+func hasTopicFrom(cat localAccess, cluster string) bool {
+	sameSource := map[uint64]bool{}
+	for _, m := range cat.Mirrors() {
+		sameSource[m.ID] = m.SourceCluster == cluster
+	}
+	for t := range cat.Topics() {
+		if cluster != "" && t.PromotedFrom == cluster || t.Mirror != nil && !t.ReadOnly() && sameSource[t.Mirror.Mirror] {
+			return true
+		}
+	}
+	return false
 }
 
 // wasPromoted also recognizes the topics of a deleted mirror.

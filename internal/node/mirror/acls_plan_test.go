@@ -69,13 +69,19 @@ func TestACLsOfAMoveInStages(t *testing.T) {
 func TestACLsOfASecondMirror(t *testing.T) {
 	promoted, copied := copyOfT(2, wire.MirrorPromoted), copyOfT(1, wire.MirrorMirroring)
 	promoted.Kafka.Name, promoted.Mirror, promoted.Partitions[0].Mirrored, copied.Kafka.Name = "a1", nil, true, "a2"
+	promoted.PromotedFrom = "old"
+	topics := []*metadata.Topic{promoted, copied}
 	for name, c := range map[string]aclCase{
 		"the promoted topic": {"", "allow:topic:a1 deny:topic:a1", "", 0},
 		"a shared prefix":    {"", "allow:topic:a...", "allow:topic:a2", 0},
 		"all others":         {"allow:group:g", "allow:topic:b... allow:group:h", "allow:topic:b... allow:group:h", 0},
 	} {
-		c.check(t, name, &metadata.Mirror{ID: 1}, []*metadata.Topic{promoted, copied})
+		c.check(t, "another source: "+name, &metadata.Mirror{ID: 1, SourceCluster: "other"}, topics)
 	}
+	const source = "allow:topic:a... allow:topic:b... allow:group:g allow:transactional_id:x"
+	same := &metadata.Mirror{ID: 1, SourceCluster: "old"}
+	aclCase{"", source, "allow:topic:a2", 2}.check(t, "the same source", same, topics)
+	aclCase{"", source, source, 0}.check(t, "a failback, for which a1 was deleted", same, topics[1:])
 }
 
 // The source has lost a1, and still has a2.

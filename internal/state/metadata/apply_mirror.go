@@ -76,14 +76,19 @@ func (o *DeleteMirror) append(dst []byte) []byte { return le.AppendUint64(dst, o
 func (o *DeleteMirror) decode(r *reader)         { o.ID = r.U64() }
 
 func (o *DeleteMirror) apply(c *change) wire.ErrorCode {
-	if c.catalog.MirrorByID(o.ID) == nil {
+	deleted := c.catalog.MirrorByID(o.ID)
+	if deleted == nil {
 		return command.ErrMirrorNotFound
 	}
 	for _, t := range slices.Collect(c.catalog.MirrorTopics(o.ID)) {
 		if t.ReadOnly() {
 			return command.ErrMirrorConflict
 		}
-		c.putTopicMirror(t, nil)
+		ordinary := *t
+		if c.catalog.Supports(RememberedSources) {
+			ordinary.PromotedFrom = deleted.SourceCluster
+		}
+		c.putTopicMirror(&ordinary, nil)
 	}
 	c.catalog.acls = clearOrigins(c.catalog.acls, func(b acl.Binding) bool { return b.Origin == o.ID })
 	c.catalog.mirrors = slices.DeleteFunc(slices.Clone(c.catalog.mirrors), func(m *Mirror) bool { return m.ID == o.ID })

@@ -296,6 +296,8 @@ type Topic struct {
 	Kafka KafkaTopic
 	// Mirror is nil for an ordinary topic, and once the mirror that created the topic is deleted.
 	Mirror *TopicMirror
+	// PromotedFrom is the [Mirror.SourceCluster] of that mirror, once it is deleted.
+	PromotedFrom string
 
 	subscriptions []Subscription // by queue name
 

@@ -12,7 +12,8 @@ import (
 //	mirrors: id u64, name, profile, patterns of topics, excluded topics, groups and excluded groups, source cluster, bootstrap addresses,
 //	         configs (name, value; by name), rate u64, flags forward, ACLs and paused, promoted names,
 //	         flag completed (from version 12)                                                          by id
-//	topics that a mirror created: stream u32, topic u32, mirrored partitions u32, flag; state          by id
+//	topics that a mirror created: stream u32, topic u32, mirrored partitions u32, flag; state,
+//	         promoted from (from version 12)                                                           by id
 //	  state: mirror u64, source id 16, state, reason, synced u64, gaps accepted u64, flags u8, revision u64
 
 // The flags of a topic's state.
@@ -116,7 +117,7 @@ func (c *Catalog) appendMirrors(dst []byte) []byte {
 	}
 	var topics []*Topic
 	for t := range c.Topics() {
-		if t.Mirror != nil || t.mirroredPartitions() > 0 {
+		if t.Mirror != nil || t.mirroredPartitions() > 0 || t.PromotedFrom != "" {
 			topics = append(topics, t)
 		}
 	}
@@ -125,6 +126,9 @@ func (c *Catalog) appendMirrors(dst []byte) []byte {
 		dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, t.Stream), t.ID), uint32(t.mirroredPartitions()))
 		if dst = appendFlag(dst, t.Mirror != nil); t.Mirror != nil {
 			dst = t.Mirror.append(dst)
+		}
+		if c.Supports(RememberedSources) {
+			dst = appendText(dst, t.PromotedFrom)
 		}
 	}
 	return dst
@@ -157,6 +161,9 @@ func (d *restored) mirrors(r *reader) {
 				r.Failf("topic of the unknown mirror %d", t.Mirror.Mirror)
 			}
 			d.entry(r, t.Mirror.Revision)
+		}
+		if c.Supports(RememberedSources) {
+			t.PromotedFrom = r.text()
 		}
 	}
 }

@@ -121,6 +121,17 @@ func TestMirrorStaysCompletedUntilItsPatternsChange(t *testing.T) {
 	}
 }
 
+func TestTopicsOfADeletedMirrorRememberItsSource(t *testing.T) {
+	r, _, id := mirrorRig(t)
+	want := r.m.Catalog().MirrorByID(id).SourceCluster
+	checkCode(t, r.server(OpRaiseVersion, &RaiseVersion{RememberedSources.Version()}), 0)
+	checkCode(t, r.setMirrorState(wire.MirrorPromoted, r.mirrorTopic()), 0)
+	checkCode(t, r.server(OpDeleteMirror, &DeleteMirror{id}), 0)
+	if got := r.checkRestorable().Catalog().KafkaTopic("t").PromotedFrom; got == "" || got != want {
+		t.Errorf("promoted from %q, want %q", got, want)
+	}
+}
+
 func TestMirrorTopicLifecycle(t *testing.T) {
 	r, root, id := mirrorRig(t)
 	checkCode(t, r.createMirrorTopic(id, "t", "", ""), wire.ErrTopicNameAlreadyExists)

@@ -229,6 +229,9 @@ const (
 	// The catalog records that a mirror has completed its move. An older node knows neither [OpCompleteMirror] nor the checkpoint field.
 	CompletedMirrors Feature = 12
 
+	// The topics of a deleted mirror keep [Topic.PromotedFrom]. An older node would not set it, and cannot read the checkpoint field.
+	RememberedSources Feature = 12
+
 	// A mirror topic records that a user has deleted some of its records. An older node cannot read the flag.
 	TrimmedCopies Feature = 12
 
