@@ -140,3 +140,30 @@ func TestEmptiedSourceDeletesNoACL(t *testing.T) {
 		m.wantPrincipals("User:shop")
 	})
 }
+
+func TestRevocationAfterAPurge(t *testing.T) {
+	withScriptedSource(t, "another topic shows that the source is intact", func(_ *testing.T, m scriptedMirror) {
+		group := allowReadAtSource("g", "contractor")
+		group.Resource = kmsg.ACLResourceTypeGroup
+		m.source.CreateTopic("u", 1)
+		m.source.SetACLs(allowReadAtSource("t", "contractor"), group, denyAtSource("t", "denied"))
+		m.copyAll(copyingACLs)
+		m.source.CreateTopic("t", 1)
+		m.source.SetACLs()
+		m.awaitProblems("the source has removed the ACL")
+		m.wantPrincipals("User:denied")
+	})
+	withScriptedSource(t, "a later topic does not", func(_ *testing.T, m scriptedMirror) {
+		m.source.SetACLs(allowReadAtSource("t", "shop"))
+		m.copyAll(copyingACLs)
+		m.source.CreateTopic("t", 1)
+		m.source.SetACLs()
+		m.awaitStopped("t", "recreated")
+		m.source.CreateTopic("u", 1)
+		m.awaitSynced("u")
+		m.source.CreateTopic("v", 1) // for another pass
+		m.awaitSynced("v")
+		m.awaitProblems("the source has removed the ACL")
+		m.wantPrincipals("User:shop")
+	})
+}

@@ -82,6 +82,11 @@ func (c *mirrorFailoverCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "fail over", func(conn *client.Client) error {
 		if before, err := conn.Mirror(inv.ctx, c.Name); err == nil { // a failover must not depend on the status
 			warnOfMissingTopics(inv, before)
+			for _, problem := range before.Problems { // a finished mirror no longer compares the ACLs
+				if strings.Contains(problem, "the ACL ") {
+					inv.warn("%s", problem)
+				}
+			}
 			if groups := pendingGroups(before); len(groups) > 0 {
 				inv.warn("the offsets of %s may not have been copied, starting with %q. Consumers without offsets start at auto.offset.reset",
 					plural(uint64(len(groups)), "group"), groups[0])

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -65,13 +67,34 @@ func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
 	return nil
 }
 
-// findLostTopics returns the names of the unpromoted topics that the source has deleted or recreated.
-func (s *topicSync) findLostTopics(ctx context.Context) (lost []string, _ error) {
+// lostTopics has the names of the unpromoted topics that the source has deleted or recreated.
+type lostTopics struct {
+	all []string
+	// doubtful omits those that were purged or recreated while the source kept its other state, so that a missing allow is a revocation.
+	doubtful []string
+}
+
+// samePass is the time within which topics count as created together.
+const samePass = 5 * time.Second
+
+// findLostTopics takes an unchanged topic as proof that the source has kept its state, if that topic's copy predates the loss.
+func (s *topicSync) findLostTopics(ctx context.Context) (lost lostTopics, _ error) {
 	topics := s.topicsWhere((*metadata.Topic).ReadOnly)
 	found, err := s.source.Topics(ctx, namesOf(topics))
+	oldestUnchanged := uint64(math.MaxUint64)
 	for _, t := range topics {
-		if why := checkTopic(t.Mirror, found[t.Kafka.Name]); errors.Is(why, kerr.UnknownTopicOrPartition) || isRecreated(why) {
-			lost = append(lost, t.Kafka.Name)
+		if checkTopic(t.Mirror, found[t.Kafka.Name]) == nil {
+			oldestUnchanged = min(oldestUnchanged, t.CreatedAt)
+		}
+	}
+	for _, t := range topics {
+		why := checkTopic(t.Mirror, found[t.Kafka.Name])
+		if !errors.Is(why, kerr.UnknownTopicOrPartition) && !isRecreated(why) {
+			continue
+		}
+		lost.all = append(lost.all, t.Kafka.Name)
+		if existed := max(t.Mirror.Synced, t.CreatedAt+uint64(samePass.Microseconds())); !isRecreated(why) || oldestUnchanged > existed {
+			lost.doubtful = append(lost.doubtful, t.Kafka.Name)
 		}
 	}
 	return lost, err

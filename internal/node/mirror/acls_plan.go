@@ -30,6 +30,8 @@ type aclScope struct {
 	copied, own, protected []string
 	// restricted says when the source is limited to the copied topics, as the end of a sentence; "" = it is not.
 	restricted string
+	// regular is set in a result of forRemovals, and is the scope without lost topics.
+	regular *aclScope
 }
 
 func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *aclScope {
@@ -90,8 +92,9 @@ func (s *aclScope) forRemovals(lost []string) *aclScope {
 		return s
 	}
 	lost = slices.Sorted(slices.Values(lost))
-	r := &aclScope{cat: s.cat, mirror: s.mirror, copied: withoutNames(s.copied, lost), own: slices.Concat(s.own, lost)}
-	r.protected, r.restricted = slices.Concat(s.protected, r.own), cmp.Or(s.restricted, "while the source lacks topic "+lost[0])
+	r := &aclScope{cat: s.cat, mirror: s.mirror, copied: withoutNames(s.copied, lost), own: slices.Concat(s.own, lost), regular: s}
+	r.protected = slices.Concat(s.protected, r.own)
+	r.restricted = cmp.Or(s.restricted, "because the source has deleted or recreated topic "+lost[0])
 	slices.Sort(r.own)
 	slices.Sort(r.protected)
 	return r
@@ -119,7 +122,7 @@ var errTooManyCopies = fmt.Errorf("the copies would exceed the limit of %d ACLs"
 
 // plan returns the operations that make the mirror's copies follow the source's bindings, and reports the changes that it leaves out.
 // For lost, see forRemovals.
-func (s *aclScope) plan(atSource []acl.Binding, lost []string, problems *findings) ([]metadata.CopyACLs, error) {
+func (s *aclScope) plan(atSource []acl.Binding, lost lostTopics, problems *findings) ([]metadata.CopyACLs, error) {
 	var changes aclChanges
 	local, wanted := s.cat.ACLs(), make(map[acl.Filter]bool, len(atSource))
 	follow := func(b acl.Binding) {
@@ -146,10 +149,10 @@ func (s *aclScope) plan(atSource []acl.Binding, lost []string, problems *finding
 			return nil, errTooManyCopies
 		}
 	}
-	removals := s.forRemovals(lost)
+	removals := [...]*aclScope{acl.Allow: s.forRemovals(lost.doubtful), acl.Deny: s.forRemovals(lost.all)}
 	for b := range local.All() {
 		if b.Origin == s.mirror.ID && !wanted[b.Filter()] {
-			removals.planRemoval(b, &changes, problems)
+			removals[b.Permission].planRemoval(b, &changes, problems)
 		}
 		if len(changes.retain) > acl.MaxBindings {
 			return nil, errTooManyCopies
@@ -163,15 +166,30 @@ func (s *aclScope) planRemoval(b acl.Binding, changes *aclChanges, problems *fin
 	switch {
 	case s.sourceOwns(b), s.isPromotionDeny(b):
 	case b.Type == acl.Topic && len(coveredBy(b, s.copied)) == 0:
+		s.reportIfKeptForLoss(b, problems)
 		return
 	case b.Type == acl.Topic && b.Permission == acl.Allow:
-		changes.retain = append(changes.retain, narrowTo(b, s.own)...)
+		for _, literal := range narrowTo(b, s.own) {
+			changes.retain = append(changes.retain, literal)
+			s.reportIfKeptForLoss(literal, problems)
+		}
 	default:
-		*problems = append(*problems, fmt.Sprintf(
-			"the source has removed the ACL %.300v, which stays %s: remove it here, or add it here to keep it", b, s.restricted))
+		s.reportKept(b, problems)
 		return
 	}
 	changes.remove[b.Permission] = append(changes.remove[b.Permission], b)
+}
+
+// reportIfKeptForLoss reports a topic's binding that would follow the source if no topic were lost.
+func (s *aclScope) reportIfKeptForLoss(b acl.Binding, problems *findings) {
+	if r := s.regular; r != nil && (r.sourceOwns(b) || len(coveredBy(b, r.copied)) > 0) {
+		s.reportKept(b, problems)
+	}
+}
+
+func (s *aclScope) reportKept(b acl.Binding, problems *findings) {
+	*problems = append(*problems, fmt.Sprintf(
+		"the source has removed the ACL %.300v, which stays %s: remove it here, or add it here to keep it", b, s.restricted))
 }
 
 // coveredBy returns those of the sorted names that a binding covers, which are adjacent.

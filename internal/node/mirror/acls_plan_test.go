@@ -89,9 +89,9 @@ func TestACLsOfALostTopicStay(t *testing.T) {
 	lost, copied := copyOfT(1, wire.MirrorMirroring), copyOfT(1, wire.MirrorMirroring)
 	lost.Kafka.Name, copied.Kafka.Name = "a1", "a2"
 	for name, c := range map[string]aclCase{
-		"its own":         {"allow:topic:a1 allow:topic:a2", "", "allow:topic:a1", 0},
-		"its deny":        {"deny:topic:a1", "", "deny:topic:a1", 0},
-		"a shared prefix": {"allow:topic:a...", "", "allow:topic:a1", 0},
+		"its own":         {"allow:topic:a1 allow:topic:a2", "", "allow:topic:a1", 1},
+		"its deny":        {"deny:topic:a1", "", "deny:topic:a1", 1},
+		"a shared prefix": {"allow:topic:a...", "", "allow:topic:a1", 1},
 		"groups":          {"allow:group:g", "allow:group:h", "allow:group:g allow:group:h", 1},
 	} {
 		c.check(t, name, &metadata.Mirror{ID: 1}, []*metadata.Topic{lost, copied}, "a1")
@@ -110,7 +110,7 @@ func (c aclCase) check(t *testing.T, name string, m *metadata.Mirror, topics []*
 	cat := accessCatalog{topics, (*acl.Set)(nil).With(copiedACLs(c.copies)...)}
 	for pass := range 2 {
 		var problems findings
-		ops, err := newACLScope(cat, m, nil).plan(copiedACLs(c.source), lost, &problems)
+		ops, err := newACLScope(cat, m, nil).plan(copiedACLs(c.source), lostTopics{lost, lost}, &problems)
 		for _, op := range ops {
 			for _, b := range op.Remove {
 				cat.acls, _ = cat.acls.Without(b.Filter())

@@ -42,7 +42,7 @@ func TestPlanACLs(t *testing.T) {
 		}
 		local := (*acl.Set)(nil).With(writeACLs(c.local, 0)...).With(writeACLs(c.copies, 1)...)
 		cat := accessCatalog{[]*metadata.Topic{topic}, local}
-		ops, err := newACLScope(cat, m, nil).plan(writeACLs(c.source, 0), nil, new(findings))
+		ops, err := newACLScope(cat, m, nil).plan(writeACLs(c.source, 0), lostTopics{}, new(findings))
 		if err != nil {
 			t.Fatal(err)
 		}
