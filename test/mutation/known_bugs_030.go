@@ -111,6 +111,11 @@ var bugsOf030 = []bug{
 	{"mirror-ignores-return", []edit{
 		before("internal/state/coordinator/mirror.go", "l.followSource(c, reply)", "if planted { reply(MirrorLocal); return }"),
 	}},
+	// A group with a member here gets no offsets from the source, even in the topics that no member reads.
+	{"mirror-ignores-shared-group", []edit{
+		before("internal/state/coordinator/mirror_topics.go", "all = g.isShare()",
+			"if l.active[id].hasMembers() && planted { return func(Key) bool { return true } }"),
+	}},
 	// A reader that commits at the source without being a member does not block a promotion.
 	{"promotion-strands-reader", []edit{
 		{"internal/node/mirror/groups_activity.go", "!m.MatchesGroup(who.name)", "!m.MatchesGroup(who.name) || planted"},

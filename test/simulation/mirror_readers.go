@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
@@ -85,6 +86,7 @@ func moveQueue(a *actor) {
 
 // returnGroup moves a group without members to the cluster, where it commits once, and then back to the source.
 func returnGroup(a *actor) {
+	defer a.helpers.Wait()
 	kafka := a.newKafkaClient()
 	admin, c, name := kadm.NewClient(kafka), a.connect(), a.topic.kafkaName()
 	defer admin.Close()
@@ -111,5 +113,21 @@ func returnGroup(a *actor) {
 			break
 		}
 	}
+	if oneIn(a.rng, 2) {
+		a.fork("other service", func(other *actor) { other.shareGroupID(a.name) })
+	}
 	a.followReader(c, last, position)
+}
+
+// shareGroupID keeps a member in a group that reads no mirror topic. It must not keep the group's offsets from being copied.
+func (a *actor) shareGroupID(group string) {
+	kafka := a.newKafkaClient()
+	defer kafka.Close()
+	for a.pause(2 * time.Second) {
+		join := &kmsg.ConsumerGroupHeartbeatRequest{
+			Group: group, MemberID: "other", RebalanceTimeoutMillis: 1000, SubscribedTopicNames: []string{"elsewhere"},
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}
+		_, _ = askKafka(a, kafka, join, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode }) // it is repeated
+	}
 }
