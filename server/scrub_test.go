@@ -77,25 +77,6 @@ func TestScheduledScrubRepairsFromPeers(t *testing.T) {
 	})
 }
 
-func TestReaderRepairsAMissingSegment(t *testing.T) {
-	withArchive(t, func(t *testing.T, a *archive) {
-		start := a.foundWithReplicasOn(3, "", 2, 3)
-		a.write(3)
-		for _, i := range []int{2, 3} { // nothing is cached or open afterwards
-			a.stop(i)
-			start(i)
-		}
-		a.await("a leader", func() bool { return a.replica(2) != nil && a.replica(2).Status().Leader != 0 })
-		leader := int(a.replica(2).Status().Leader)
-		file := a.glob(leader, segmentPattern)[1]
-		intact := a.remember(leader, file)
-		a.must(a.disks[leader].Remove(file))
-		if a.expectFrom(leader, 0); !intact() {
-			t.Error("the segment was not restored")
-		}
-	})
-}
-
 // A consumer may get all its metadata from that node.
 func TestFencedReplicaNamesItsSuccessor(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {

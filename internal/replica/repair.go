@@ -114,9 +114,11 @@ func (r *repairer) start(file string) (*repairAttempt, error) {
 		defer func() { <-r.running }()
 		if _, a.err = r.repairFile(h.life, log, file); errors.Is(log.Err(), segment.ErrClosed) {
 			a.err = segment.ErrClosed // the inspection was incomplete
+		} else if a.err == nil {
+			a.err = r.checkExists(log, file)
 		}
 		a.ended = h.cfg.Clock.Mono()
-		if snapshot.IsLocal(a.err) {
+		if snapshot.IsLocal(a.err) && !interrupted(h.life, a.err) {
 			r.onDiskError(file)
 		}
 	})
@@ -125,6 +127,14 @@ func (r *repairer) start(file string) (*repairAttempt, error) {
 	}
 	r.attempts[file] = a
 	return a, nil
+}
+
+// checkExists returns a local error if a segment's file is still missing. One that may yet be written cannot be replaced.
+func (r *repairer) checkExists(log *segment.Log, file string) error {
+	if _, err := r.files.host.cfg.FS.Stat(file); vfs.IsNotExist(err) && log.HasSegment(file) {
+		return snapshot.Local(err)
+	}
+	return nil
 }
 
 // yieldAfterFailedRepair transfers the leadership, because consumer groups read only from the leader. Any goroutine.
@@ -279,11 +289,10 @@ func (r *repairer) repairWith(d *segment.CorruptRange, fetch func(to io.Writer) 
 		return err
 	}
 	err = d.Repair(fs, name)
-	var bad *segment.VerifyError
-	if err != nil && !errors.As(err, &bad) && !vfs.IsNotExist(err) {
-		return snapshot.Local(err)
+	if _, wrong := errors.AsType[*segment.VerifyError](err); wrong {
+		return err
 	}
-	return err
+	return snapshot.Local(err)
 }
 
 // repairSuspended repairs the log of a suspended group and opens it again. After an error it can be called again.

@@ -217,7 +217,7 @@ func (d *CorruptRange) RewriteHeader(fs vfs.FS) error {
 	return d.write(fs, bytes.NewReader(header))
 }
 
-// replaceFile moves a verified file into the place of a missing one.
+// replaceFile moves a verified file into the place of a missing one, whose directory may be missing too.
 func (d *CorruptRange) replaceFile(fs vfs.FS, source string) error {
 	if err := truncateDurably(fs, source, d.To); err != nil {
 		return err
@@ -228,16 +228,26 @@ func (d *CorruptRange) replaceFile(fs vfs.FS, source string) error {
 	if d.log.unchanged(d.cuts) != nil || !d.log.HasSegment(d.File) {
 		return ErrChanged
 	}
+	dir := filepath.Dir(d.File)
+	parents, err := vfs.MakeDirs(fs, dir)
+	if err != nil {
+		return err
+	}
 	if err := fs.Rename(source, d.File); err != nil {
 		return err
 	}
-	return fs.SyncDir(filepath.Dir(d.File))
+	for _, changed := range append(parents, dir) {
+		err = errors.Join(err, fs.SyncDir(changed))
+	}
+	return err
 }
 
 // write durably replaces the range with verified bytes.
 func (d *CorruptRange) write(fs vfs.FS, from io.ReaderAt) error {
 	to, err := fs.OpenFile(d.File, os.O_RDWR)
-	if err != nil {
+	if vfs.IsNotExist(err) && (d.log.unchanged(d.cuts) != nil || !d.log.HasSegment(d.File)) {
+		return ErrChanged
+	} else if err != nil {
 		return err
 	}
 	if err = d.overwrite(to, from); err == nil {
