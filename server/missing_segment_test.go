@@ -38,3 +38,19 @@ func TestReaderRepairsAMissingSegment(t *testing.T) {
 		a.await("the transfer", func() bool { return g.Status().Term > term })
 	})
 }
+
+func TestReplicationRepairsAMissingSegment(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 1, 2, 3)
+		a.write(1)
+		a.stop(3)
+		a.write(3)
+		leader := a.restartForLeader(start, 1, 2)
+		file := a.replica(leader).Log().Segments()[2].File
+		intact := a.remember(leader, file)
+		a.must(a.disks[leader].Remove(file))
+		start(3)
+		last := a.replica(leader).Status().LastIndex
+		a.await("the repair", func() bool { return intact() && a.replica(3) != nil && a.replica(3).Status().Applied >= last })
+	})
+}

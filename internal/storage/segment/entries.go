@@ -68,7 +68,7 @@ func (l *Log) readEntries(lo, hi uint64, maxBytes int) ([]record.Entry, error) {
 	hi = min(hi, s.end.Index+1)
 	sc, done, err := l.scanFrom(s, lo)
 	if err != nil {
-		return nil, err
+		return nil, s.openError(err)
 	}
 	defer done()
 	if sc, err = l.skipTo(s, sc, lo); err != nil {

@@ -34,13 +34,16 @@ func (s *source) unlessGone(err error) error {
 	return err
 }
 
-// unreadable is unlessGone for opening a file. It reports a fault of the file as corruption, so that it is repaired.
-func (s *source) unreadable(err error) error {
+// unreadable is unlessGone for opening a file.
+func (s *source) unreadable(err error) error { return s.unlessGone(s.seg.openError(err)) }
+
+// openError reports a fault of the segment's files as corruption, so that it is repaired.
+func (s *seg) openError(err error) error {
 	faults := [...]error{fs.ErrNotExist, fs.ErrPermission, syscall.EIO, syscall.ESTALE}
 	if err != nil && slices.ContainsFunc(faults[:], func(fault error) bool { return errors.Is(err, fault) }) {
-		err = &record.CorruptionError{File: s.Name(), Reason: "the segment cannot be opened", Err: err}
+		return &record.CorruptionError{File: s.path + logSuffix, Reason: "the segment cannot be opened", Err: err}
 	}
-	return s.unlessGone(err)
+	return err
 }
 
 func (s *source) Name() string { return s.seg.path + logSuffix }
