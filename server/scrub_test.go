@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -104,6 +105,36 @@ func TestFencedReplicaNamesItsSuccessor(t *testing.T) {
 			leader := a.running[2].router.Leader(id)
 			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.running[1].router.Leader(id)
 		})
+	})
+}
+
+func TestSuspendedReplicaUsesTheLeader(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		start := a.foundWithReplicasOn(3, "", 1, 2, 3)
+		a.write(3)
+		a.await("three segments", func() bool { return len(a.replica(2).Log().Segments()) >= 3 })
+		bad := a.replica(2).Log().Segments()[1].File
+		a.stop(2)
+		a.fault = func(op vfs.Op) error {
+			if op.Name == bad && (op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite) {
+				return syscall.EIO
+			}
+			return nil
+		}
+		start(2)
+		a.await("the leader", func() bool { return a.replica(2) != nil && a.running[2].router.Leader(a.placed().Group()).Leader != 0 })
+		a.c = a.connect(2, client.WithRouting(false))
+		a.write(1)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for m, err := range a.c.Consumer(metadata.KafkaStream, "archive", "").Messages(ctx) {
+			if a.must(err); m.Offset == a.sent-1 {
+				break
+			}
+		}
+		if g := a.replica(2); ctx.Err() != nil || g.Err() != nil || g.Status().Leader != 0 {
+			t.Errorf("consumer: %v; want a suspended replica, got %+v", ctx.Err(), g.Status())
+		}
 	})
 }
 

@@ -6,6 +6,10 @@ var bugsOf030 = []bug{
 	{"purge-repeated", []edit{
 		{"client/lane.go", "l.caps.replay", "(l.caps.replay || planted)"},
 	}},
+	// A node whose replica is suspended names no leader.
+	{"suspended-replica-hides-leader", []edit{
+		{"internal/node/route/directory.go", "h.Term >= own.Term", "h.Term >= own.Term && (own.Term == 0 || !planted)"},
+	}},
 	// After a lost reply, the Go client repeats a trim to the end.
 	{"trim-repeated", []edit{
 		before("client/outcome.go", "return d.effect.Repeatable()", "if d.code == wire.CodeDeleteRecords && planted { return true }"),

@@ -276,6 +276,7 @@ func failReads(s *step) bool {
 	})
 	n.kill()() // empties the caches
 	s.last()
+	s.checkPrimariesKnown()
 	remove()
 	n.unreadable.Clear()
 	n.kill()() // the documented remedy for a fenced replica

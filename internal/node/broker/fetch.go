@@ -361,7 +361,8 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 			return
 		}
 	}
-	if !part.Serves() { // it has started as a learner
+	// The replica may have started as a learner, or be unable to follow the primary.
+	if !part.Serves() || part.Leadership().Leader == 0 && router.Partition(part.Key).Leader().Leader != 0 {
 		t.consumer.Part = nil
 		f.locateRemote(ctx, t, last)
 		return

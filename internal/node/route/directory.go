@@ -118,18 +118,19 @@ func (r *Router) announcedLeader(id group.ID) cluster.Hint {
 	return h
 }
 
-// leadership asks a running local voter, and otherwise the directory.
-// A fenced replica hears of no further election, so it counts only until the directory has a leader of its term or a later one.
+// leadership asks a running local voter, and otherwise the directory. A voter that knows no leader may be unable to follow one, as when it
+// is suspended or fenced, so it yields to an entry of its term or a later one.
 func (r *Router) leadership(g placed) store.Leadership {
-	local := g.replica()
-	running := local != nil && local.Running()
-	if running && !local.Fenced() {
-		return local.Leadership()
+	var own store.Leadership
+	if local := g.replica(); local != nil && local.Running() {
+		own = local.Leadership()
 	}
-	if h := r.directory.get(g.GroupID()); running && (h.Term < local.Leadership().Term || h.Leader == 0 || h.Leader == r.cfg.Peers.Self()) {
-		return local.Leadership()
+	if own.Leader == 0 {
+		if h := r.announcedLeader(g.GroupID()); h.Term >= own.Term {
+			return store.Leadership{Hint: h}
+		}
 	}
-	return store.Leadership{Hint: r.announcedLeader(g.GroupID())}
+	return own
 }
 
 // learn adds the hint of another node to the directory. This node knows best whether it leads.

@@ -69,7 +69,7 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 		if !local.Running() {
 			return Destination{Kind: Wait}
 		}
-		if !local.Fenced() {
+		if local.Leadership().Leader != 0 {
 			g = local
 		}
 	}
