@@ -185,6 +185,39 @@ func TestScrubRetriesWhenAPeerReturns(t *testing.T) {
 	})
 }
 
+// Damage without a copy would not keep a move from deleting the other replica.
+func TestReplicaThatCannotOpenItsFilesMayHaveACopy(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		var broken atomic.Bool
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(1)
+		file, other := a.replica(2).Log().Segments()[0].File, a.replica(3).Log().Segments()[0].File
+		a.stop(3)
+		a.fault = func(op vfs.Op) error {
+			if broken.Load() && op.Kind == vfs.OpOpen && op.Name == other {
+				return syscall.EMFILE
+			}
+			return nil
+		}
+		expectRetry := func(peer string) {
+			host := a.running[2].host
+			host.Scrub(t.Context(), a.placed().Group(), file, func(int) error { return nil })
+			if damage := host.Damage(); len(damage) != 1 || damage[0].NoCopy {
+				t.Errorf("the other replica is %s: %+v", peer, damage)
+			}
+		}
+		start(3)
+		a.await("the replica", func() bool { return a.replica(3) != nil && a.replica(3).Status().Leader != 0 })
+		broken.Store(true)
+		a.flipBits(2, file, 500_000, 1)
+		expectRetry("running")
+		a.stop(3)
+		start(3)
+		a.await("the node", func() bool { return a.running[2].mesh.Alive(3) })
+		expectRetry("not running")
+	})
+}
+
 func TestDamageWithoutACopyIsReportedUntilItIsDeleted(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.start(1, standalone)

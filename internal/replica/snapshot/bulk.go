@@ -13,6 +13,8 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // The protocol of a transfer connection. The dialer sends any number of requests, one at a time.
@@ -27,7 +29,7 @@ import (
 //	              32  8  first byte wanted
 //	              40  8  end of the range (exclusive)
 //	response (16): 0  4  magic "WPB1"
-//	               4  1  0 = data follows, 1 = not found, 2 = busy
+//	               4  1  0 = data follows, 1 = not found, 2 = busy, or the log is not open
 //	               5  3  zero
 //	               8  8  number of bytes that follow
 //	chunk  (16+n): 0  4  length of the chunk, at most 64 KiB; 0 = the sender cannot read the file
@@ -57,7 +59,7 @@ const (
 var (
 	errBulk     = errors.New("snapshot: malformed message")
 	errNotFound = errors.New("snapshot: requested data not found on the peer")
-	errBusy     = errors.New("snapshot: peer is serving too many transfers")
+	errBusy     = errors.New("snapshot: peer is serving too many transfers, or its replica is not running")
 	errPeerDisk = errors.New("snapshot: peer cannot read the file")
 )
 
@@ -133,9 +135,14 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 	}
 	defer s.serveSlots.release(q.move)
 	source, done, err := s.openFile(q)
-	if err != nil {
-		s.cfg.Logger.Debug("requested snapshot data not found", "group", q.group, "index", q.index, "error", err)
+	switch {
+	case errors.Is(err, errBusy):
+		return respond(bulkBusy, 0)
+	case errors.Is(err, errNotFound):
+		s.cfg.Logger.Debug("requested snapshot data not found", "group", q.group, "index", q.index)
 		return respond(bulkNotFound, 0)
+	case err != nil:
+		return errors.Join(respond(bulkFollows, q.to-q.from), reportUnreadable(conn, err))
 	}
 	defer done()
 	if err := respond(bulkFollows, q.to-q.from); err != nil {
@@ -150,9 +157,7 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 		}
 		chunk := b[bulkChunk : bulkChunk+n]
 		if got, err := source.ReadAt(chunk, at); int64(got) < n {
-			clear(b[:bulkChunk])
-			_, _ = conn.Write(b[:bulkChunk]) // the connection is closed either way
-			return fmt.Errorf("snapshot: read file: %w", err)
+			return reportUnreadable(conn, err)
 		}
 		le.PutUint32(b, uint32(n))
 		le.PutUint32(b[4:], 0)
@@ -168,6 +173,12 @@ func (s *Service) serveRequest(ctx context.Context, conn net.Conn, b []byte) err
 	return nil
 }
 
+// reportUnreadable sends the empty chunk, and returns an error that ends the connection.
+func reportUnreadable(conn net.Conn, cause error) error {
+	_, _ = conn.Write(make([]byte, bulkChunk)) // the connection is closed either way
+	return fmt.Errorf("snapshot: read file: %w", cause)
+}
+
 // extendDeadline gives the peer time for its next step.
 func extendDeadline(ctx context.Context, conn net.Conn) error {
 	if err := conn.SetDeadline(time.Now().Add(bulkIdle)); err != nil {
@@ -177,10 +188,13 @@ func extendDeadline(ctx context.Context, conn net.Conn) error {
 }
 
 // openFile opens the requested checkpoint or segment. An open file outlives its deletion, so retention need not wait for it.
+//
+// errNotFound allows the peer to give up the data, and to remove this replica. So only an open log reports it: one that is starting,
+// fenced or being replaced may have the only intact copy.
 func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err error) {
 	log := s.cfg.Log(q.group)
 	if log == nil {
-		return nil, nil, errNotFound
+		return nil, nil, errBusy
 	}
 	if q.what == bulkCheckpoint {
 		published, _ := s.offers.Load(q.group)
@@ -195,15 +209,23 @@ func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err erro
 			continue
 		}
 		f, err := s.cfg.FS.OpenFile(seg.File, os.O_RDONLY)
-		if err != nil {
+		if vfs.IsNotExist(err) {
+			break
+		} else if err != nil {
 			return nil, nil, err
 		}
 		// Only the size is checked here. The receiver verifies the content against its manifest.
-		if size, err := f.Size(); err == nil && size >= q.to {
+		size, err := f.Size()
+		if err == nil && size >= q.to {
 			return f, func() { _ = f.Close() }, nil
 		}
-		_ = f.Close()
+		if _ = f.Close(); err != nil {
+			return nil, nil, err
+		}
 		break
+	}
+	if errors.Is(log.Err(), segment.ErrClosed) {
+		return nil, nil, errBusy
 	}
 	return nil, nil, errNotFound
 }
