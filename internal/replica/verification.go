@@ -74,10 +74,6 @@ func (m *Mover) awaitIntactCopies(step membership.Step, healthy []uint64) member
 		staying = members.Staying(step.Replica)
 	case step.Action == membership.Promote && members.ReplacesVoter() && !slices.ContainsFunc(dead, members.IsVoter):
 		staying = members.TargetVoters()
-		copying := func(id uint64) bool { return members.IsLearner(id) && !slices.Contains(healthy, id) }
-		if i := slices.IndexFunc(staying, copying); i >= 0 {
-			return membership.Step{Action: membership.CatchUp, Replica: staying[i]}
-		}
 	default:
 		return step
 	}

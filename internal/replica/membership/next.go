@@ -69,23 +69,30 @@ func (c *Config) Next(a *Assignment, healthy []uint64, matches map[uint64]uint64
 			return c.demote([]uint64{occupant}, healthy, matches)
 		}
 	}
-	var waiting Step
-	for _, id := range target.Voters {
-		switch {
-		case !c.IsLearner(id):
-		case !slices.Contains(healthy, id):
-			waiting = Step{CatchUp, id}
-		case hasQuorum(append(slices.Clone(c.state.Voters), id), healthy):
-			return Step{Promote, id}
-		default:
-			waiting = Step{Action: AwaitQuorum}
+	if learners := slices.DeleteFunc(slices.Clone(target.Voters), func(id uint64) bool { return !c.IsLearner(id) }); len(learners) > 0 {
+		return c.promote(learners, healthy)
+	}
+	return c.demote(slices.DeleteFunc(slices.Clone(c.state.Voters), c.keeps), healthy, matches)
+}
+
+// promote returns the step that promotes one of the learners. An even number of voters tolerates no more failures than one fewer, and
+// depends on one more node. So an odd number grows only by two healthy learners, or by the last one.
+func (c *Config) promote(learners, healthy []uint64) Step {
+	var ready, copying []uint64
+	for _, id := range learners {
+		if slices.Contains(healthy, id) {
+			ready = append(ready, id)
+		} else {
+			copying = append(copying, id)
 		}
 	}
-	if waiting.Action != None {
-		return waiting
+	switch {
+	case len(copying) > 0 && len(ready) <= len(c.state.Voters)%2:
+		return Step{CatchUp, copying[0]}
+	case hasQuorum(append(slices.Clone(c.state.Voters), ready[0]), healthy):
+		return Step{Promote, ready[0]}
 	}
-	surplus := slices.DeleteFunc(slices.Clone(c.state.Voters), func(id uint64) bool { return slices.Contains(target.Voters, id) })
-	return c.demote(surplus, healthy, matches)
+	return Step{Action: AwaitQuorum}
 }
 
 // demote returns the step that demotes one of the surplus voters. The leader is the last.
@@ -123,7 +130,8 @@ func (c *Config) ReplacesVoter() bool {
 	return len(c.state.Voters)%2 == 1 && slices.ContainsFunc(c.state.Voters, c.drops)
 }
 
-func (c *Config) drops(voter uint64) bool { return !slices.Contains(c.target.Voters, voter) }
+func (c *Config) keeps(voter uint64) bool { return slices.Contains(c.target.Voters, voter) }
+func (c *Config) drops(voter uint64) bool { return !c.keeps(voter) }
 
 // TargetVoters returns a copy of the voters of the target.
 func (c *Config) TargetVoters() []uint64 { return slices.Clone(c.target.Voters) }
