@@ -109,6 +109,8 @@ type incoming struct {
 	silent int           // ticks since then
 	down   bool          // silent for an election timeout, and the groups were told
 	noted  bool          // it is up, and the leaders that slept without it were told
+	// unaware counts the ticks in which it has answered pings but sent none.
+	unaware int
 }
 
 func (t *Table) node(id uint64) *node {
@@ -247,14 +249,22 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 	}
 }
 
-// noteReturn wakes the leaders that sleep without a node, once their shard there is up.
+// unawareTimeouts is for how many election timeouts a shard may answer pings without sending any, as it does until it has opened a group.
+const unawareTimeouts = 5
+
+// noteReturn wakes the leaders that sleep without a node, once their shard there is up. A shard that has missed a move does not know that
+// it shares a group with this one, and only answers its pings. It learns that from a leader that is awake.
 func (t *Table) noteReturn(now time.Duration, n *node) {
 	for i := range n.from {
-		in := &n.from[i]
-		if in.noted || !in.ever || in.down || n.left {
+		in, answered := &n.from[i], time.Duration(n.to[i].answered.Load())
+		up := in.ever && !in.down
+		if in.unaware++; up || answered == 0 || now-answered > t.cfg.promiseTime() {
+			in.unaware = 0
+		}
+		if n.left || (in.noted || !up) && in.unaware < unawareTimeouts*t.cfg.ElectionTicks {
 			continue
 		}
-		in.noted = true
+		in.noted, in.unaware = up, 0
 		for _, g := range t.sharedWith(n) {
 			if g.id.Shard(n.shards) == i && slices.Contains(g.absent, n.id) {
 				g.wakeInTurn(now)
