@@ -263,24 +263,42 @@ func failOperations(s *step) bool {
 	return true
 }
 
-// failReads makes the logs of all partitions unreadable from some position on, for a while.
+// failReads makes the logs of all partitions unreadable from some position on, for a while. Or one old segment also rejects its repair.
 func failReads(s *step) bool {
 	n, failed, readable := s.node, false, pick[int64](s.rng, 0, 512, 512, 4096)
+	fails, restart := func(op vfs.Op) bool {
+		return op.Kind == vfs.OpRead && op.Off+int64(op.Len) > readable && path.Ext(op.Name) == ".log" && PartitionFiles.includes(op.Name)
+	}, n.kill
+	if file := s.chooseInnerSegment(); file != "" && n.reachable() && oneIn(s.rng, 2) {
+		fails, restart = func(op vfs.Op) bool { return op.Name == file && (op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite) }, n.stop
+	}
 	remove := n.addDiskFault(func(op vfs.Op) (time.Duration, error) {
-		if op.Kind != vfs.OpRead || op.Off+int64(op.Len) <= readable || path.Ext(op.Name) != ".log" || !PartitionFiles.includes(op.Name) {
+		if !fails(op) {
 			return 0, nil
 		}
 		failed = true
 		n.unreadable.Store(op.Name, true)
 		return 0, syscall.EIO
 	})
-	n.kill()() // empties the caches
+	restart()() // empties the caches
 	s.last()
 	s.checkPrimariesKnown()
 	remove()
 	n.unreadable.Clear()
 	n.kill()() // the documented remedy for a fenced replica
 	return failed
+}
+
+// chooseInnerSegment returns a segment of the target that is neither the first nor the last of its log, or "".
+func (s *step) chooseInnerSegment() string {
+	var logs []string
+	if dir, _, found := s.chooseReplica(); found {
+		s.node.withDisk(func(disk *vfs.Mem) { logs = listFiles(disk, dir) })
+	}
+	if logs = slices.DeleteFunc(logs, func(file string) bool { return path.Ext(file) != ".log" }); len(logs) < 3 {
+		return ""
+	}
+	return pick(s.rng, logs[1:len(logs)-1]...)
 }
 
 func fillDisk(s *step) bool {

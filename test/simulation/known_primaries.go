@@ -18,7 +18,7 @@ func (s *step) checkPrimariesKnown() {
 		s.mu.Lock()
 		alone := len(s.active) == 1
 		s.mu.Unlock()
-		ctx, cancel := context.WithTimeout(s.ctx, s.stretch(time.Second))
+		ctx, cancel := context.WithTimeout(s.ctx, s.stretch(4*time.Second)) // the node waits for a primary
 		defer cancel()
 		if !alone || c.Connect(ctx) != nil {
 			return ""
@@ -30,7 +30,7 @@ func (s *step) checkPrimariesKnown() {
 		v := s.view.Load()
 		for _, p := range topic.Partitions {
 			primary := v.primaries[s.topic.partition(p.ID)]
-			if p.Leader == wire.NoNode && v.conditions[primary] == wire.NodeReady && primary != "" && s.now()-v.at < 3*time.Second {
+			if p.Leader == wire.NoNode && v.conditions[primary] == wire.NodeReady && primary != "" && s.now()-v.at < 10*time.Second {
 				return fmt.Sprintf("%v: %s names no primary, but %s leads", s.topic.partition(p.ID), s.node.name, primary)
 			}
 		}
