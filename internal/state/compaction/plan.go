@@ -1,9 +1,13 @@
 package compaction
 
 import (
+	"slices"
+
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Action is the next step of a partition's compaction.
@@ -19,14 +23,36 @@ const (
 // Decide returns the next step at a time in µs. As in Kafka, only sealed segments make a pass due. offsetAt is
 // partition.Replica.OffsetAtTime.
 func Decide(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt func(uint64) (uint64, error)) (Action, error) {
-	if l.Image != nil {
-		for _, r := range l.Image.Records {
-			if r.Tombstone != 0 && expired(policy, r.Tombstone, now) {
-				return Compact, nil
-			}
+	due, err := dueByTombstones(policy, l, now), error(nil)
+	if !due {
+		due, err = dueByMessages(policy, l, now, offsetAt)
+	}
+	last, age := l.Segments[len(l.Segments)-1], min(policy.SegmentAge, policy.MaxLag)
+	switch {
+	case err != nil:
+		return None, err
+	case due && !strandsImage(policy, l, now):
+		return Compact, nil
+	case last.Sealed:
+	case due && last.FirstIndex <= l.Image.LastIndex():
+		return Seal, nil // every further message would postpone the pass
+	case l.SealDelay.Over(age):
+		if old, err := aged(l, max(last.BaseOffset, l.Start), age, now, offsetAt); old || err != nil {
+			return Seal, err
 		}
 	}
-	return decideByMessages(policy, l, now, offsetAt)
+	return None, nil
+}
+
+// strandsImage reports whether a pass would leave the current image on disk, and free less than its size. Only a prefix of the log can be
+// deleted, so an image stays for as long as a message before it is too young or undecided. Every pass until then would add another.
+func strandsImage(policy metadata.Compaction, l partition.Layout, now uint64) bool {
+	if _, dirty := cleanable(policy, l, now); l.Image == nil || dirty+l.Image.Trimmed >= l.Image.Bytes {
+		return false
+	}
+	return slices.ContainsFunc(l.Segments, func(s segment.Info) bool {
+		return s.FirstIndex <= l.Image.LastIndex() && s.NextOffset > s.BaseOffset && protected(policy, l, s, now)
+	})
 }
 
 // OnlyTombstones reports whether a pass should leave the new messages alone, because they would not have made it due. Their tombstones
@@ -37,38 +63,38 @@ func OnlyTombstones(policy metadata.Compaction, l partition.Layout, now uint64, 
 	if l.Image == nil || 2*l.ControlBytes > 5*l.Image.Bytes {
 		return false, nil
 	}
-	action, err := decideByMessages(policy, l, now, offsetAt)
-	return action != Compact, err
+	due, err := dueByMessages(policy, l, now, offsetAt)
+	return !due, err
 }
 
-func decideByMessages(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt func(uint64) (uint64, error)) (Action, error) {
-	// aged reports whether the message at an offset has reached an age.
-	aged := func(offset, age uint64) (bool, error) {
-		if offset >= l.Next || age > now {
-			return false, nil
-		}
-		younger, err := offsetAt(now - age + 1)
-		return younger > offset, err
-	}
+func dueByTombstones(policy metadata.Compaction, l partition.Layout, now uint64) bool {
+	return l.Image != nil && slices.ContainsFunc(l.Image.Records, func(r reader.KeptRecord) bool {
+		return r.Tombstone != 0 && expired(policy, r.Tombstone, now)
+	})
+}
+
+func dueByMessages(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt func(uint64) (uint64, error)) (bool, error) {
 	boundary, dirty := cleanable(policy, l, now)
 	clean := uint64(0)
 	if l.Image != nil {
 		clean, dirty = l.Image.Bytes, dirty+l.Image.Trimmed
 	}
 	if dirty > 0 && float64(dirty) >= policy.MinDirtyRatio*float64(dirty+clean) {
-		return Compact, nil
+		return true, nil
 	}
-	if boundary > dirtyStart(l) {
-		if overdue, err := aged(dirtyStart(l), policy.MaxLag); overdue || err != nil {
-			return Compact, err
-		}
+	if boundary <= dirtyStart(l) {
+		return false, nil
 	}
-	if last := l.Segments[len(l.Segments)-1]; !last.Sealed && l.SealDelay.Over(min(policy.SegmentAge, policy.MaxLag)) {
-		if old, err := aged(max(last.BaseOffset, l.Start), min(policy.SegmentAge, policy.MaxLag)); old || err != nil {
-			return Seal, err
-		}
+	return aged(l, dirtyStart(l), policy.MaxLag, now, offsetAt)
+}
+
+// aged reports whether the message at an offset has reached an age.
+func aged(l partition.Layout, offset, age, now uint64, offsetAt func(uint64) (uint64, error)) (bool, error) {
+	if offset >= l.Next || age > now {
+		return false, nil
 	}
-	return None, nil
+	younger, err := offsetAt(now - age + 1)
+	return younger > offset, err
 }
 
 // SealCut returns the request that ends the active segment, or nil if that is empty or has been sealed already. Sealing before a pass
@@ -84,18 +110,22 @@ func SealCut(l partition.Layout) *partition.Cut {
 // dirtyStart is the first offset that no pass has seen.
 func dirtyStart(l partition.Layout) uint64 { return max(l.Start, l.Image.Boundary()) }
 
-// cleanable returns the end and the size of the sealed segments whose messages are all committed and old enough, and belong to no
-// open transaction.
+// cleanable returns the end and the size of the sealed segments before the first protected one.
 func cleanable(policy metadata.Compaction, l partition.Layout, now uint64) (boundary, bytes uint64) {
 	boundary = dirtyStart(l)
 	for _, s := range l.Segments {
-		// Without a lag the clock is not consulted: append times can be ahead of it.
-		if !s.Sealed || s.NextOffset > l.Stable || policy.MinLag > 0 && (s.LastTimestamp > now || now-s.LastTimestamp < policy.MinLag) {
+		if !s.Sealed || protected(policy, l, s, now) {
 			break
 		}
 		boundary, bytes = s.NextOffset, bytes+uint64(s.DataBytes)
 	}
 	return boundary, bytes
+}
+
+// protected reports whether a segment has a message that is uncommitted, too young, or not below the oldest open transaction.
+func protected(policy metadata.Compaction, l partition.Layout, s segment.Info, now uint64) bool {
+	// Without a lag the clock is not consulted: append times can be ahead of it.
+	return s.NextOffset > l.Stable || policy.MinLag > 0 && (s.LastTimestamp > now || now-s.LastTimestamp < policy.MinLag)
 }
 
 // expired reports whether a tombstone that entered an image at a time may be deleted.

@@ -27,6 +27,14 @@ func (m *Image) Boundary() uint64 {
 	return m.Records[len(m.Records)-1].Next
 }
 
+// LastIndex returns the index of the log entry with the last record; 0 = there is none.
+func (m *Image) LastIndex() uint64 {
+	if m == nil {
+		return 0
+	}
+	return m.Records[len(m.Records)-1].Index
+}
+
 // find returns the position of the record that covers an offset, or the number of records.
 func (m *Image) find(offset uint64) int {
 	return sort.Search(len(m.Records), func(i int) bool { return m.Records[i].Next > offset })
