@@ -265,7 +265,7 @@ type passHost struct {
 	term    uint64
 	account *memory.Account
 	held    int64
-	pending uint64    // the estimated bytes that are still to be written
+	pending uint64    // the reserved bytes that are still to be written
 	resumed time.Time // after the last pause
 }
 
@@ -300,13 +300,13 @@ func (h *passHost) Repair(err error) error {
 // Reserve refuses an image that does not fit: the space of the segments that it replaces is freed only afterwards. It may use the part of
 // the node's reserve that is meant for deletions, since it is the only way to free the space of a compacted topic.
 func (h *passHost) Reserve(bytes uint64) error {
-	h.pending = bytes + bytes/4
+	h.pending = bytes
 	return h.checkSpace(h.pending)
 }
 
 func (h *passHost) checkSpace(bytes uint64) error {
 	if spare, known := h.part.store.cfg.Host.DiskHeadroom(); known && spare < bytes {
-		return fmt.Errorf("not enough disk space: the pass needs %d bytes, and %d are available", bytes, spare)
+		return fmt.Errorf("%w: the pass needs %d bytes, and %d are available", compaction.ErrNoSpace, bytes, spare)
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ type Host interface {
 	Yield() error
 	// Repair is given the error of a read. After nil the read is repeated.
 	Repair(err error) error
-	// Reserve is told the estimated size of the new image before any of it is written.
+	// Reserve is told the most that the pass will write, before it writes anything. After ErrNoSpace it may be told a smaller size.
 	Reserve(bytes uint64) error
 	// Commit submits a kept record and waits until it is applied.
 	Commit(k *partition.Keep) error
@@ -59,6 +59,9 @@ type Result struct {
 // ErrPurged ends a pass whose partition was purged.
 var ErrPurged = errors.New("the partition was purged")
 
+// ErrNoSpace means that the new image does not fit.
+var ErrNoSpace = errors.New("not enough disk space")
+
 var errMapFull = errors.New("the key map is full")
 
 // pass is one run of Run. The image's messages are numbered in order, and so are the new ones.
@@ -77,7 +80,7 @@ type pass struct {
 	deadOld, deadNew   bitset
 	countOld, countNew uint64 // of the bits that are set
 	visibleNew         uint64 // number of new messages that are not hidden, by the last scan
-	holes              uint64 // positions in sparse records that have no message, by the last scan
+	plainBytes         uint64 // uncompressed size of the image's messages and the visible new ones, by the last scan
 
 	unpacked []byte
 }
@@ -96,9 +99,9 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 	if layout.Image != nil {
 		old = *layout.Image
 	}
-	end, dirty := cleanable(cfg.Policy, layout, cfg.Now)
+	end, _ := cleanable(cfg.Policy, layout, cfg.Now)
 	if cfg.OnlyTombstones {
-		end, dirty = p.start, 0
+		end = p.start
 	}
 	bits := min(cfg.Memory/4*8, math.MaxUint32-1)
 	if err := p.chooseBoundary(end, max(1, bits/2, bits-min(bits, old.Messages))); err != nil {
@@ -115,17 +118,46 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 		return p.Result, err
 	}
 	p.keys, p.Deleted = nil, p.countOld+p.countNew
-	stored := end - p.boundary + positions - p.holes
-	estimate := share(old.Bytes, old.Messages-p.countOld, old.Messages) + share(dirty, p.visibleNew-p.countNew, stored)
-	if err := host.Reserve(estimate); err != nil {
+	if err := p.reserve(old.Messages + p.visibleNew - p.Deleted); err != nil {
 		return p.Result, err
 	}
-	err = p.copySurvivors()
+	err = p.copySurvivors(p.commit)
 	return p.Result, err
 }
 
-func share(bytes, part, whole uint64) uint64 {
-	return uint64(float64(bytes) * float64(part) / float64(max(1, whole)))
+// recordOverhead is the most that a kept record with one message takes in the log besides its frame.
+const recordOverhead = record.ControlHeaderSize + record.KeptOverhead
+
+// reserve obtains the space for the whole image, because a part of one cannot be deleted. It first asks for the worst case, in which
+// nothing compresses and each survivor has its own record. If that is refused, it encodes the image once to measure it.
+func (p *pass) reserve(survivors uint64) error {
+	withMargin := func(bytes uint64) uint64 { return bytes + bytes/4 } // for the messages that arrive during the pass
+	records := survivors + (p.boundary-p.layout.Start)/record.MaxKeptSpan + 1
+	err := p.host.Reserve(withMargin(p.plainBytes + records*recordOverhead))
+	if !errors.Is(err, ErrNoSpace) {
+		return err
+	}
+	var size uint64
+	err = p.copySurvivors(func(entry []byte, _ record.Kept) error {
+		size += record.ControlHeaderSize + uint64(len(entry))
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.host.Reserve(withMargin(size))
+}
+
+// commit appends a record of the new image to the log.
+func (p *pass) commit(entry []byte, h record.Kept) error {
+	if err := p.host.Commit(p.machine.NewKeep(entry, p.Term, p.layout.Generation)); err != nil {
+		return err
+	}
+	p.Kept, p.Written = p.Kept+uint64(h.Messages), p.Written+uint64(len(entry))
+	if h.Last {
+		p.Boundary = p.boundary
+	}
+	return nil
 }
 
 // markDead finds the messages to delete. If the new keys do not fit into the map, it divides their hashes into ranges that do, and scans
@@ -149,12 +181,13 @@ func (p *pass) markDead() error {
 func (p *pass) markRange(low, high uint64) error {
 	p.Scans++
 	p.keys.reset()
-	p.visibleNew = 0
+	p.visibleNew, p.plainBytes = 0, 0
 	hash := func(key []byte) (h xxh3.Uint128, ok bool) {
 		h = xxh3.Hash128Seed(key, p.Now)
 		return h, key != nil && low <= h.Hi && h.Hi <= high
 	}
 	err := p.scanNew(func(r reader.Record) error {
+		p.plainBytes += plainSize(r)
 		return p.eachKey(r, func(offset uint64, key []byte) error {
 			if offset < p.start || offset >= p.boundary {
 				return nil
@@ -178,6 +211,7 @@ func (p *pass) markRange(low, high uint64) error {
 		return err
 	}
 	return p.scanImage(func(run *record.Run, position uint64) error {
+		p.plainBytes += uint64(len(run.Frames))
 		for m := range run.Messages() {
 			if position+1 == p.layout.Image.Messages {
 				p.visibleEnd = max(p.visibleEnd, m.Offset+1)
@@ -193,9 +227,9 @@ func (p *pass) markRange(low, high uint64) error {
 	})
 }
 
-// copySurvivors writes the new image.
-func (p *pass) copySurvivors() error {
-	w := writer{pass: p, header: record.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true}}
+// copySurvivors encodes the new image, and emits each record as a control entry.
+func (p *pass) copySurvivors(emit func([]byte, record.Kept) error) error {
+	w := writer{pass: p, emit: emit, header: record.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true}}
 	err := p.scanImage(func(run *record.Run, position uint64) error {
 		first := run.First()
 		return w.addRun(run, func(offset uint64) bool { return offset >= p.layout.Start && !p.deadOld.has(position+offset-first) })
@@ -237,17 +271,14 @@ func (p *pass) copySurvivors() error {
 		}
 	}
 	w.header.Last = true
-	if err := w.flush(); err != nil {
-		return err
-	}
-	p.Boundary = p.boundary
-	return nil
+	return w.flush()
 }
 
 // writer cuts the survivors into kept records.
 type writer struct {
 	*pass
 
+	emit    func([]byte, record.Kept) error
 	builder record.KeptBuilder
 	header  record.Kept // of the record in progress
 }
@@ -276,7 +307,6 @@ func (w *writer) addRun(run *record.Run, alive func(offset uint64) bool) error {
 		}
 		h.Next, h.Time, h.Messages = m.Offset+1, max(h.Time, run.Time), h.Messages+1
 		w.builder.Add(run, frame)
-		w.Kept++
 	}
 	return nil
 }
@@ -300,9 +330,5 @@ func (w *writer) flush() error {
 	h := w.header
 	entry := w.builder.Finish(record.AppendControl(nil, record.KindKept, nil), w.layout.Partition, h)
 	w.header = record.Kept{Base: h.Next, Next: h.Next, Pass: h.Pass, Time: h.Time}
-	if err := w.host.Commit(w.machine.NewKeep(entry, w.Term, w.layout.Generation)); err != nil {
-		return err
-	}
-	w.Written += uint64(len(entry))
-	return nil
+	return w.emit(entry, h)
 }

@@ -59,13 +59,8 @@ func (p *pass) scanImage(visit func(run *record.Run, position uint64) error) err
 
 // scanNew visits the batches that have visible messages from start up to the boundary.
 func (p *pass) scanNew(visit func(reader.Record) error) error {
-	next := p.start
-	p.holes = 0
 	return p.scanRecords(p.boundary, func(r reader.Record, hidden bool) error {
-		if r.Compacted {
-			p.holes += p.position(r.First()) - p.position(next)
-		}
-		if next = r.Next(); hidden {
+		if hidden {
 			return nil
 		}
 		return visit(r)
@@ -157,6 +152,14 @@ func (p *pass) eachKey(r reader.Record, visit func(offset uint64, key []byte) er
 		}
 	}
 	return nil
+}
+
+// plainSize bounds the size of the frames that runOf returns for a record.
+func plainSize(r reader.Record) uint64 {
+	if record.IsPacked(r.Data) {
+		return uint64(record.UnpackedLength(r.Data))
+	}
+	return uint64(len(r.Data))
 }
 
 // runOf converts a record of any kind to messages, which are valid until the next call.

@@ -1,9 +1,11 @@
 package compaction
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -76,5 +78,45 @@ func TestMinimumLagPostponesNoPassThatFreesSpace(t *testing.T) {
 		r.clock.Advance(3 * time.Second)
 		r.wantAction(Compact)
 		r.pass()
+	}
+}
+
+// smallDisk is a Host that refuses to reserve more than some bytes.
+type smallDisk struct {
+	*rig
+
+	free, reserved uint64
+}
+
+func (d *smallDisk) Reserve(bytes uint64) error {
+	if bytes > d.free {
+		return ErrNoSpace
+	}
+	d.reserved = bytes
+	return nil
+}
+
+func (d *smallDisk) tryPass() (Result, error) {
+	d.seal()
+	d.cfg.Now, d.cfg.Term = d.clock.Now(), d.term
+	return Run(d.p, d, d.cfg)
+}
+
+func TestPassWritesNoMoreThanItHasReserved(t *testing.T) {
+	t.Parallel()
+	for name, write := range map[string]func(*rig, ...string){"Iggy": (*rig).send, "Kafka": (*rig).produce} {
+		for _, free := range []uint64{15_000, 32_000, 1 << 20} {
+			d := &smallDisk{rig: newRig(t, nil), free: free}
+			for i := range 10 {
+				write(d.rig, fmt.Sprint(i), noise(i, 2000))
+			}
+			for range 2 { // the large values are new, and then in the image
+				write(d.rig, slices.Repeat([]string{"heartbeat", "v"}, 200)...)
+				result, err := d.tryPass()
+				if result.Written > d.reserved || errors.Is(err, ErrNoSpace) != (free < 20_000) {
+					t.Errorf("%s, %d bytes free, %d reserved: %+v, %v", name, free, d.reserved, result, err)
+				}
+			}
+		}
 	}
 }
