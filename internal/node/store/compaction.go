@@ -19,7 +19,7 @@ import (
 const (
 	// passDelay separates the seal from its pass, so that consumers at the end of the log see every message.
 	passDelay = time.Second
-	// maxPassRetry bounds the backoff after failed passes, each of which may leave records on disk until one succeeds.
+	// maxPassRetry bounds the backoff after failed passes.
 	maxPassRetry = 10 * time.Minute
 	// passSlice is how long a pass works before it pauses for twice as long. Each time it resumes it may delay a request, so shorter slices
 	// raise the p99 latency.
@@ -250,6 +250,7 @@ func (p *Partition) compact() (compaction.Result, error) {
 	result, err := compaction.Run(p.machine, host, compaction.Config{
 		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(account.Size),
 		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow(),
+		Resumable:      s.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})
 	if result.Scans > 1 {

@@ -4,10 +4,12 @@
 // A pass reads everything below a boundary, and appends the newest message of each key to the log as kept records, with its original
 // offset, timestamps and leader epoch. These records are the partition's new image. The last one makes every replica read from the
 // image and delete the segments below the boundary. No file is ever rewritten, so replicas stay byte-identical, and recovery, repair
-// and snapshots work as for any other entry. A pass that is interrupted has no effect; the next one starts again.
+// and snapshots work as for any other entry. Readers do not see an interrupted pass; the next one resumes it.
 //
 // Invariants:
 //
+//   - Only a complete image frees an earlier or unfinished one. So a pass writes nothing unless all of it fits, and waits while it would
+//     neither free the current image nor as many bytes of messages.
 //   - An image has at most one message per key. So a tombstone that has been in an image can be deleted without uncovering a value.
 //   - A pass sees decided transactions only. Markers and aborted messages neither survive nor supersede a key.
 //   - The last visible message below the boundary always survives, and the last kept record ends at the boundary. So every reader reaches

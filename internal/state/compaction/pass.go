@@ -46,6 +46,7 @@ type Config struct {
 	RecordBytes int // 0 = DefaultRecordBytes
 	// OnlyTombstones leaves the boundary where it is, so the pass only deletes from the image. See the function of that name.
 	OnlyTombstones bool
+	Resumable      bool // all nodes support metadata.ResumablePasses
 }
 
 // Result counts the work of a pass, whether it succeeded or not.
@@ -76,6 +77,9 @@ type pass struct {
 	gaps            gapList
 	visibleEnd      uint64 // the offset after the last visible message below the boundary, once markDead has found one
 
+	imageEnd    record.Kept // the last header of the image
+	interrupted record.Kept // the last header of the pass that this one resumes; zero = none
+
 	keys               *keyMap
 	deadOld, deadNew   bitset
 	countOld, countNew uint64 // of the bits that are set
@@ -98,9 +102,14 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 	var old partition.Image
 	if layout.Image != nil {
 		old = *layout.Image
+		if p.imageEnd, err = p.readHeader(old.Records[len(old.Records)-1]); err != nil {
+			return p.Result, err
+		}
 	}
 	end, _ := cleanable(cfg.Policy, layout, cfg.Now)
-	if cfg.OnlyTombstones {
+	if p.interrupted = p.findInterrupted(end); p.resumed() {
+		end = p.interrupted.Target
+	} else if cfg.OnlyTombstones {
 		end = p.start
 	}
 	bits := min(cfg.Memory/4*8, math.MaxUint32-1)
@@ -109,6 +118,9 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 	}
 	if p.boundary <= layout.Start {
 		return Result{}, nil
+	}
+	if p.boundary != p.interrupted.Target { // this node has less memory
+		p.interrupted = record.Kept{}
 	}
 	positions := p.position(p.boundary)
 	p.deadOld, p.deadNew = newBitset(old.Messages), newBitset(positions)
@@ -131,9 +143,8 @@ const recordOverhead = record.ControlHeaderSize + record.KeptOverhead
 // reserve obtains the space for the whole image, because a part of one cannot be deleted. It first asks for the worst case, in which
 // nothing compresses and each survivor has its own record. If that is refused, it encodes the image once to measure it.
 func (p *pass) reserve(survivors uint64) error {
-	withMargin := func(bytes uint64) uint64 { return bytes + bytes/4 } // for the messages that arrive during the pass
 	records := survivors + (p.boundary-p.layout.Start)/record.MaxKeptSpan + 1
-	err := p.host.Reserve(withMargin(p.plainBytes + records*recordOverhead))
+	err := p.host.Reserve(p.withMargin(p.plainBytes + records*recordOverhead))
 	if !errors.Is(err, ErrNoSpace) {
 		return err
 	}
@@ -145,12 +156,24 @@ func (p *pass) reserve(survivors uint64) error {
 	if err != nil {
 		return err
 	}
-	return p.host.Reserve(withMargin(size))
+	return p.host.Reserve(p.withMargin(size))
+}
+
+// withMargin adds space for the messages that arrive during the pass. A resumed one continues without: waiting would free nothing.
+func (p *pass) withMargin(bytes uint64) uint64 {
+	if p.resumed() {
+		return bytes
+	}
+	return bytes + bytes/4
 }
 
 // commit appends a record of the new image to the log.
 func (p *pass) commit(entry []byte, h record.Kept) error {
-	if err := p.host.Commit(p.machine.NewKeep(entry, p.Term, p.layout.Generation)); err != nil {
+	keep := p.machine.NewKeep(entry, p.Term, p.layout.Generation)
+	if p.resumed() && p.Written == 0 {
+		keep.Resumes = p.layout.Unfinished.LastIndex()
+	}
+	if err := p.host.Commit(keep); err != nil {
 		return err
 	}
 	p.Kept, p.Written = p.Kept+uint64(h.Messages), p.Written+uint64(len(entry))
@@ -229,16 +252,17 @@ func (p *pass) markRange(low, high uint64) error {
 
 // copySurvivors encodes the new image, and emits each record as a control entry.
 func (p *pass) copySurvivors(emit func([]byte, record.Kept) error) error {
-	w := writer{pass: p, emit: emit, header: record.Kept{Base: p.layout.Start, Next: p.layout.Start, Pass: p.Now, First: true}}
+	w := writer{pass: p, emit: emit, header: p.firstHeader()}
+	from := w.header.Base
 	err := p.scanImage(func(run *record.Run, position uint64) error {
 		first := run.First()
-		return w.addRun(run, func(offset uint64) bool { return offset >= p.layout.Start && !p.deadOld.has(position+offset-first) })
+		return w.addRun(run, func(offset uint64) bool { return offset >= from && !p.deadOld.has(position+offset-first) })
 	})
 	if err != nil {
 		return err
 	}
 	alive := func(offset uint64) bool {
-		return p.start <= offset && offset < p.boundary && !p.deadNew.has(p.position(offset))
+		return max(p.start, from) <= offset && offset < p.boundary && !p.deadNew.has(p.position(offset))
 	}
 	err = p.scanNew(func(r reader.Record) error {
 		base := r.First()
@@ -329,6 +353,6 @@ func (w *writer) addHiddenEnd(end record.Header) error {
 func (w *writer) flush() error {
 	h := w.header
 	entry := w.builder.Finish(record.AppendControl(nil, record.KindKept, nil), w.layout.Partition, h)
-	w.header = record.Kept{Base: h.Next, Next: h.Next, Pass: h.Pass, Time: h.Time}
+	w.header = record.Kept{Base: h.Next, Next: h.Next, Pass: h.Pass, Time: h.Time, Target: h.Target, Resumed: h.Resumed}
 	return w.emit(entry, h)
 }

@@ -47,6 +47,7 @@ func (p *pass) scanImage(visit func(run *record.Run, position uint64) error) err
 		p.Read += uint64(r.Bytes)
 		position := next
 		for run := range runs.All() {
+			run.Cleaned = cleanedAt(&run, p.imageEnd)
 			if err := visit(&run, position); err != nil {
 				return err
 			}

@@ -258,6 +258,9 @@ const (
 	// takes the seal for corruption.
 	EmergencySpace Feature = 12
 
+	// Kept records say how to resume their pass. An older node would delete the tombstones of a resumed pass early.
+	ResumablePasses Feature = 12
+
 	// Unordered queues log locks, but not their later renewals. An older node would expire such a lock early, and count a failed delivery.
 	LoggedLocks Feature = 12
 

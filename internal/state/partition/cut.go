@@ -166,6 +166,7 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 	}
 	p.publish()
 	p.state.building, p.state.manifest = nil, nil
+	p.unfinished.Store(nil)
 	p.manifest.Store(nil)
 	p.setImage(nil)
 	if log := p.log.Load(); log != nil {

@@ -80,6 +80,8 @@ type Keep struct {
 	// Done is called exactly once, on the shard's goroutine, when the record is applied here or failed. It must not block.
 	Done func(*Keep)
 	Err  error // result; see StatusOf
+	// Resumes is set in the first record of a resumed pass. It is the Image.LastIndex that the unfinished image must have.
+	Resumes uint64
 
 	entry            []byte
 	term, generation uint64
@@ -109,7 +111,8 @@ func (k *Keep) Fail(err error) {
 }
 
 func (p *Replica) admitKeep(k *Keep) []byte {
-	if !p.leading || k.term != p.term || p.purging || k.generation != p.state.generation {
+	if !p.leading || k.term != p.term || p.purging || k.generation != p.state.generation ||
+		k.Resumes != 0 && k.Resumes != p.state.building.LastIndex() {
 		k.Fail(replica.ErrNotAdmitted)
 		return nil
 	}
@@ -161,6 +164,7 @@ func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) er
 		}
 		s.building = nil
 	}
+	p.unfinished.Store(s.building)
 	p.checkKey(rec)
 	for _, r := range rs {
 		if keep, ok := r.(*Keep); ok {
@@ -202,6 +206,7 @@ type Layout struct {
 	Start, Next uint64 // the offsets of retained and committed messages are in this range
 	Stable      uint64 // all transactions below this offset are decided
 	Image       *Image
+	Unfinished  *Image // the records of a pass that is running or was interrupted
 	// Segments hold the messages from the boundary on. The last one has the next message to be committed.
 	Segments []segment.Info
 	// ControlBytes is the size of the control records, which include this and earlier images, in the segments that the image keeps.
@@ -214,7 +219,7 @@ type Layout struct {
 func (p *Replica) Layout() (Layout, error) {
 	log := p.log.Load()
 	l := Layout{Partition: p.cfg.Partition, Generation: p.generation.Load(), Start: p.keep.Load(), Image: p.image.Load()}
-	if log != nil {
+	if l.Unfinished = p.unfinished.Load(); log != nil {
 		l.Segments = p.segmentsFrom(log, l.Generation, l.Start, l.Image.Boundary())
 		l.ControlBytes = controlBytes(log, l.Generation, l.Image)
 	}
@@ -246,6 +251,15 @@ func (p *Replica) KeptRuns(r reader.KeptRecord) (record.Runs, error) {
 		return nil, ErrClosed
 	}
 	return p.logReader().KeptRuns(localReads, log, r.Index)
+}
+
+// KeptHeader is KeptRuns for the record's header.
+func (p *Replica) KeptHeader(r reader.KeptRecord) (record.Kept, error) {
+	log := p.log.Load()
+	if log == nil {
+		return record.Kept{}, ErrClosed
+	}
+	return p.logReader().KeptHeader(localReads, log, r.Index)
 }
 
 // LacksStart reports whether the log has deleted messages that the applied state still refers to. That happens to a replica that makes

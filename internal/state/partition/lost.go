@@ -22,6 +22,7 @@ func (p *Replica) applyLost(e record.Entry, body []byte) error {
 	}
 	// The entry may have begun a compaction pass, whose other records must not complete an abandoned one.
 	p.state.building, p.lostTerm = nil, e.Term
+	p.unfinished.Store(nil)
 	if next := le.Uint64(body); next > p.state.next {
 		p.forgetSourceEpoch()
 		if p.state.next = next; p.state.transactions != nil {

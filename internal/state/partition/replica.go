@@ -143,6 +143,7 @@ type Replica struct {
 	keep         atomic.Uint64 // lowest offset kept by trims
 	generation   atomic.Uint64 // stored after next, read before it: see readConsistently
 	image        atomic.Pointer[Image]
+	unfinished   atomic.Pointer[Image] // state.building
 	manifest     atomic.Pointer[Manifest]
 	transactions atomic.Pointer[transactionTable] // state.transactions; stored before next
 
@@ -252,6 +253,7 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	p.log.Store(nil)    // a poll must not look for the new image in the old log
 	p.reader.Store(nil) // its cursors would keep the old log in memory
 	p.image.Store(s.image)
+	p.unfinished.Store(s.building)
 	p.manifest.Store(s.manifest)
 	p.reportManifestKeys()
 	p.publish()

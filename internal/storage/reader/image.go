@@ -199,6 +199,18 @@ func (r *Reader) KeptRuns(ctx context.Context, source KeptSource, index uint64) 
 	return runs, err
 }
 
+// KeptHeader reads and verifies a kept record, and returns its header. That of a lost record is zero.
+func (r *Reader) KeptHeader(ctx context.Context, source KeptSource, index uint64) (record.Kept, error) {
+	switch kept, _, err := r.loadKept(ctx, source, index); {
+	case errors.Is(err, ErrLost):
+		return record.Kept{}, nil
+	case err != nil:
+		return record.Kept{}, err
+	default:
+		return record.KeptOf(kept), nil
+	}
+}
+
 // cachedRuns is KeptRuns through the cache. The result is shared.
 func (r *Reader) cachedRuns(ctx context.Context, v *View, index uint64) (record.IndexedRuns, error) {
 	key := cacheKey{v.Group, index}

@@ -24,6 +24,8 @@ const (
 	offKeptTombstone = 168
 	offKeptMessages  = 216
 	offKeptHidden    = 220
+	offKeptTarget    = 232
+	offKeptResumed   = 240
 
 	keptFirst      = 1 // flags
 	keptLast       = 2
@@ -64,6 +66,8 @@ type Kept struct {
 	// messages. If there are any, EndTerm is the term in which the image's last offset was appended.
 	Hidden  uint32
 	EndTerm uint64
+	Target  uint64 // the boundary at which the image will end; 0 = unknown
+	Resumed uint64 // when the pass was last resumed, µs; 0 = it was not interrupted before this record
 }
 
 // IsKept reports whether the header of a data record is that of a kept record.
@@ -77,6 +81,7 @@ func KeptOf(header []byte) Kept {
 		Time: BaseTimestamp(header), Tombstone: le.Uint64(header[offKeptTombstone:]),
 		Messages: le.Uint32(header[offKeptMessages:]), First: flags&keptFirst != 0, Last: flags&keptLast != 0,
 		Hidden: le.Uint32(header[offKeptHidden:]), EndTerm: le.Uint64(header[offKeptEndTerm:]),
+		Target: le.Uint64(header[offKeptTarget:]), Resumed: le.Uint64(header[offKeptResumed:]),
 	}
 }
 
@@ -242,6 +247,8 @@ func (w *KeptBuilder) Finish(dst []byte, partition uint32, k Kept) []byte {
 	le.PutUint32(record[offKeptMessages:], k.Messages)
 	le.PutUint32(record[offKeptHidden:], k.Hidden)
 	le.PutUint64(record[offKeptEndTerm:], k.EndTerm)
+	le.PutUint64(record[offKeptTarget:], k.Target)
+	le.PutUint64(record[offKeptResumed:], k.Resumed)
 	setKeptRange(record, k.Base, k.Next)
 	w.runs = w.runs[:0]
 	return dst

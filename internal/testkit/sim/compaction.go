@@ -206,7 +206,9 @@ func (r *keyedReplica) compact() {
 	r.passing = true
 	resume, stop := iter.Pull(func(yield func(struct{}) bool) {
 		g := r.g
-		cfg := compaction.Config{Policy: g.policy, Now: r.n.clock.Now(), Term: r.group.Status().Term, Memory: g.memory, RecordBytes: 600}
+		cfg := compaction.Config{
+			Policy: g.policy, Now: r.n.clock.Now(), Term: r.group.Status().Term, Memory: g.memory, RecordBytes: 600, Resumable: true,
+		}
 		result, err := compaction.Run(r.Replica, simulatedPass{r, yield}, cfg)
 		if r.n.say("a pass of group %s ends: %+v, %v", g.id, result, err); result.Boundary > 0 {
 			g.passes++
