@@ -75,6 +75,7 @@ func (r *tour) visitAllCalls() {
 	r.visitApplications()
 	r.visitStoreFaults()
 	r.visitSizeLimit()
+	r.visitCompaction()
 	r.misdirectCalls()
 	r.visitLostNode()
 	r.startNode(doomedMachine+1, joining(1))
@@ -162,6 +163,15 @@ func (r *tour) visitSizeLimit() {
 	for _, p := range []uint32{0, 0, 0, 1, 1} {
 		r.must(errorOnly(r.admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
 	}
+}
+
+// visitCompaction runs a pass on a replicated partition.
+func (r *tour) visitCompaction() {
+	lag := wire.Options{}.Set("max.compaction.lag.ms", wire.StringValue("1000"))
+	r.must(errorOnly(r.admin.CreateTopic(r.ctx, "s", "keyed", client.TopicConfig{Partitions: 1, Compacted: true, Options: lag})))
+	r.must(errorOnly(r.admin.Send(r.ctx, "s", "keyed", wire.PartitionID(0), client.Tombstone([]byte("k")))))
+	r.awaitCall(cluster.CodeClaimSpace)
+	r.must(r.admin.DeleteTopic(r.ctx, "s", "keyed"))
 }
 
 // visitLostCoordinator leaves a coordinator without a quorum, and a move without its destination.

@@ -66,6 +66,7 @@ func New(cfg Config) *Service {
 	s.registerMirrors()
 	s.registerTiering()
 	s.registerScrub()
+	s.registerCompaction()
 	s.registerPlacement()
 	s.registerBackup()
 	s.registerPins()

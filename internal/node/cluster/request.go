@@ -114,6 +114,9 @@ const (
 	// CodeSurveyLog asks what is left of a group's log on the node, from cluster version 12.
 	CodeSurveyLog wire.Code = 9172
 
+	// CodeClaimSpace asks a node for the disk space of a compaction pass, from cluster version 12.
+	CodeClaimSpace wire.Code = 9145
+
 	// CodeScrub asks a node for the state of its scrub, and may begin a pass.
 	CodeScrub wire.Code = 9174
 

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -237,6 +236,7 @@ func (p *Partition) compact() (compaction.Result, error) {
 	account := &s.cfg.Memory[memory.Compaction]
 	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, account: account, resumed: time.Now()}
 	defer func() { account.Give(host.held) }()
+	defer host.releaseClaims()
 	policy, now := p.compactionPolicy(t)
 	layout, err := p.machine.Layout()
 	if err != nil {
@@ -266,8 +266,11 @@ type passHost struct {
 	term    uint64
 	account *memory.Account
 	held    int64
-	pending uint64    // the reserved bytes that are still to be written
 	resumed time.Time // after the last pause
+
+	pending   uint64    // the reserved bytes that are still to be written
+	followers []uint64  // the nodes that were asked for them
+	claimed   time.Time // when that was
 }
 
 // Hold charges the node's account.
@@ -298,27 +301,13 @@ func (h *passHost) Repair(err error) error {
 	return h.part.raft.Repair(ctx, err)
 }
 
-// Reserve refuses an image that does not fit: the space of the segments that it replaces is freed only afterwards. It may use the part of
-// the node's reserve that is meant for deletions, since it is the only way to free the space of a compacted topic.
-func (h *passHost) Reserve(bytes uint64) error {
-	h.pending = bytes
-	return h.checkSpace(h.pending)
-}
-
-func (h *passHost) checkSpace(bytes uint64) error {
-	if spare, known := h.part.store.cfg.Host.DiskHeadroom(); known && spare < bytes {
-		return fmt.Errorf("%w: the pass needs %d bytes, and %d are available", compaction.ErrNoSpace, bytes, spare)
-	}
-	return nil
-}
-
 // Commit waits for the outcome, which a primary without a quorum reports when it steps down.
 func (h *passHost) Commit(k *partition.Keep) error {
 	if err := h.Yield(); err != nil {
 		return err
 	}
 	size := uint64(k.Size())
-	if err := h.checkSpace(max(size, h.pending)); err != nil { // sends may have taken the space meanwhile
+	if err := h.renewClaims(max(size, h.pending)); err != nil {
 		return err
 	}
 	h.pending -= min(size, h.pending)

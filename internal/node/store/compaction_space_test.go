@@ -17,3 +17,24 @@ func TestPassRelievesAFullDisk(t *testing.T) {
 		}
 	})
 }
+
+func TestPassesDoNotCountOnTheSameSpace(t *testing.T) {
+	var claims spaceClaims
+	for i, tt := range []struct {
+		claim          SpaceClaim
+		headroom, want uint64
+		now            time.Duration
+	}{
+		{SpaceClaim{1, 60}, 100, 100, 0},
+		{SpaceClaim{2, 60}, 100, 40, 0}, // refused
+		{SpaceClaim{3, 40}, 100, 40, 0},
+		{SpaceClaim{3, 30}, 70, 70, 0}, // node 1 has written 20 since its claim
+		{SpaceClaim{3, 0}, 70, 70, 0},
+		{SpaceClaim{2, 60}, 70, 10, 0},
+		{SpaceClaim{2, 60}, 70, 70, claimLifetime},
+	} {
+		if got := claims.claim(tt.claim, tt.headroom, tt.now); got != tt.want {
+			t.Errorf("claim %d: %d bytes are available, want %d", i, got, tt.want)
+		}
+	}
+}

@@ -84,6 +84,8 @@ type Store struct {
 	groupBudget            *coordinator.Budget
 	markerSender           atomic.Pointer[MarkerSender]
 	deadLetterSender       atomic.Pointer[DeadLetterSender]
+	spaceClaimer           atomic.Pointer[SpaceClaimer]
+	spaceClaims            spaceClaims
 	lostMarkers            atomic.Uint64
 
 	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog, skippedLog *loglimit.Limit

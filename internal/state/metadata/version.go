@@ -258,6 +258,9 @@ const (
 	// takes the seal for corruption.
 	EmergencySpace Feature = 12
 
+	// A compaction pass claims its disk space on the followers. An older node does not know the call.
+	SpaceClaims Feature = 12
+
 	// Kept records say how to resume their pass. An older node would delete the tombstones of a resumed pass early.
 	ResumablePasses Feature = 12
 

@@ -1,0 +1,143 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/state/compaction"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// A part of an image cannot be deleted, so a pass first claims the space for all of it on its own node and on a quorum. Claims keep the
+// passes of different primaries from counting on the same space. They do not hold back sends.
+//
+// A minority without space does not prevent a pass, which is the only way to free it: such a follower deletes what its leader has deleted.
+
+const (
+	claimRenewal  = time.Second
+	claimLifetime = 30 * time.Second // ends the claim of a node that has failed
+)
+
+var errUnansweredClaim = errors.New("too few followers have reported their disk space: check `whippet cluster health`")
+
+// SpaceClaim asks a node for the disk space of another node's pass, or of its own. A node runs one pass at a time.
+type SpaceClaim struct {
+	Node  uint64
+	Bytes uint64 // that are still to be written; 0 releases the claim
+}
+
+// SpaceClaimer calls [Store.ClaimSpace] on some nodes, and returns the results of those that answer.
+type SpaceClaimer func(ctx context.Context, nodes []uint64, c SpaceClaim) map[uint64]uint64
+
+// SetSpaceClaimer enables claims on other nodes.
+func (s *Store) SetSpaceClaimer(claim SpaceClaimer) { s.spaceClaimer.Store(&claim) }
+
+// ClaimSpace returns how many bytes are available to a claim, and grants it if that is enough. They include the part of the node's reserve
+// that is meant for deletions, since a pass is the only way to free the space of a compacted topic.
+func (s *Store) ClaimSpace(c SpaceClaim) (available uint64) {
+	headroom, known := s.cfg.Host.DiskHeadroom()
+	if !known {
+		headroom = math.MaxUint64
+	}
+	return s.spaceClaims.claim(c, headroom, s.cfg.Clock.Mono())
+}
+
+// spaceClaims are the claims that a node has granted. The zero value is ready to use.
+type spaceClaims struct {
+	mu     sync.Mutex
+	byNode map[uint64]grantedClaim
+}
+
+type grantedClaim struct {
+	bytes   uint64
+	expires time.Duration
+}
+
+func (t *spaceClaims) claim(c SpaceClaim, headroom uint64, now time.Duration) (available uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	previous := t.byNode[c.Node]
+	delete(t.byNode, c.Node)
+	// A renewal ignores the other claims: they still include what their passes have written since their own renewals.
+	if available = headroom; now >= previous.expires || c.Bytes > previous.bytes {
+		for _, other := range t.byNode {
+			if now < other.expires {
+				available -= min(available, other.bytes)
+			}
+		}
+	}
+	if c.Bytes > 0 && c.Bytes <= available {
+		if t.byNode == nil {
+			t.byNode = map[uint64]grantedClaim{}
+		}
+		t.byNode[c.Node] = grantedClaim{c.Bytes, now + claimLifetime}
+	}
+	return available
+}
+
+// Reserve implements compaction.Host.
+func (h *passHost) Reserve(bytes uint64) error {
+	h.pending, h.claimed = bytes, time.Time{}
+	err := h.renewClaims(bytes)
+	if err != nil {
+		h.releaseClaims()
+	}
+	return err
+}
+
+// renewClaims fails if the rest of the pass does not fit, as when sends have taken the space. It asks the followers once per claimRenewal.
+func (h *passHost) renewClaims(bytes uint64) error {
+	s := h.part.store
+	claim := SpaceClaim{Node: s.cfg.Peers.Self(), Bytes: bytes}
+	if available := s.ClaimSpace(claim); available < bytes {
+		return fmt.Errorf("%w: the pass needs %d bytes, and %d are available", compaction.ErrNoSpace, bytes, available)
+	}
+	claimer := s.spaceClaimer.Load()
+	if claimer == nil || time.Since(h.claimed) < claimRenewal || !s.Catalog().Supports(metadata.SpaceClaims) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, ReadWait)
+	defer cancel()
+	replicas, err := h.part.raft.Progress(ctx)
+	if err != nil {
+		return wire.ErrTransientNotAccepted
+	}
+	h.followers = nil
+	for _, r := range replicas {
+		if r.Node != claim.Node && !r.Learner {
+			h.followers = append(h.followers, r.Node)
+		}
+	}
+	results, granted := (*claimer)(ctx, h.followers, claim), 1
+	h.claimed, err = time.Now(), errUnansweredClaim
+	for _, node := range h.followers {
+		if available, ok := results[node]; available >= bytes {
+			granted++
+		} else if ok {
+			err = fmt.Errorf("%w: the pass needs %d bytes, and %d are available on the node with replica id %d",
+				compaction.ErrNoSpace, bytes, available, node-1)
+		}
+	}
+	if 2*granted > 1+len(h.followers) {
+		return nil
+	}
+	return err
+}
+
+// releaseClaims lets other passes have the space. A claim that it cannot reach expires.
+func (h *passHost) releaseClaims() {
+	s := h.part.store
+	release := SpaceClaim{Node: s.cfg.Peers.Self()}
+	if s.ClaimSpace(release); len(h.followers) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, SyncWait)
+	defer cancel()
+	(*s.spaceClaimer.Load())(ctx, h.followers, release)
+	h.followers = nil
+}
