@@ -32,7 +32,7 @@ const (
 	step = 1 << 20
 	// full is the size at which a segment is closed. The whole segment is held in memory.
 	full = 32 << 20
-	// passes limits how often a backup restarts because topics were deleted or purged, or partitions ended early.
+	// passes limits how often a backup restarts because topics or consumed messages were deleted, or partitions ended early.
 	passes = 10
 	// unfinished is the name of the manifest that records what the latest backup has copied so far. Each one replaces the previous one.
 	unfinished = "unfinished"
@@ -69,6 +69,10 @@ type copying struct {
 	transactions bool
 	// awaited has the stable offsets that awaitStable saw last. The copy of a partition must reach its own.
 	awaited map[replica.GroupID]uint64
+	// starts has the log starts that findUnstable saw last; none if the cluster does not report them.
+	starts map[replica.GroupID]uint64
+	// urgent partitions are copied first, because their messages are deleted soon after they are consumed.
+	urgent map[replica.GroupID]bool
 	// sawOpen says that a partition has reported an open transaction during this pass.
 	sawOpen atomic.Bool
 
@@ -112,7 +116,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 		Cluster: caps.ClusterID.Hex(), Encrypted: v.Seal != nil,
 	}
 	r := &copying{Options: o, client: c, vault: v, cluster: path.Join("data", m.Cluster), pace: pace{rate: o.Rate},
-		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}}
+		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}, urgent: map[replica.GroupID]bool{}}
 	if r.latest, _, err = export(ctx, c); err != nil {
 		return nil, err
 	}
@@ -247,13 +251,14 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	next := 0
+	var later []func() error
 	for s := range cat.Streams() {
 		for t := range s.Topics() {
 			for _, mp := range t.Partitions {
 				p := &all[next]
 				next++
 				*p = Partition{Stream: s.ID, Topic: t.ID, ID: mp.ID, Group: mp.Group()}
-				g.Go(func() error {
+				copyIt := func() error {
 					err := r.partition(ctx, p, offsets[p.Group])
 					if t.Tiered() && errors.Is(err, wire.ErrTransientNotAccepted) { // the status of both causes
 						err = fmt.Errorf("its leader or the object store is unavailable (see `whippet tier status`): %w", err)
@@ -262,9 +267,17 @@ func (r *copying) partitions(ctx context.Context, cat *metadata.Catalog, offsets
 						err = fmt.Errorf("partition %d of topic %s of stream %s: %w", p.ID, t.Name, s.Name, err)
 					}
 					return r.ignoreIfLost(ctx, r.deferAbsence(err, mp), t, mp)
-				})
+				}
+				if r.urgent[p.Group] {
+					g.Go(copyIt)
+				} else {
+					later = append(later, copyIt)
+				}
 			}
 		}
+	}
+	for _, copyIt := range later {
+		g.Go(copyIt)
 	}
 	if err := g.Wait(); err != nil {
 		return nil, err

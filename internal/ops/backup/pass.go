@@ -13,10 +13,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errChanged = errors.New("partitions were deleted or purged during the pass")
+var errChanged = errors.New("partitions or consumed messages were deleted during the pass")
 
 // copyCluster fills the manifest, and returns the catalog that it describes. A pass is repeated if partitions were deleted or purged
-// meanwhile. The last one records those as empty, so that short-lived topics cannot prevent the backup of all others.
+// meanwhile. The last one records those as empty, so that short-lived topics cannot prevent the backup of all others. It is also repeated
+// if consumed messages were deleted before they were copied, of which the last one warns.
 func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 	for n := 1; ; n++ {
 		cat, err := r.copyOnce(ctx, n == passes)
@@ -39,6 +40,7 @@ func (r *copying) copyOnce(ctx context.Context, last bool) (*metadata.Catalog, e
 	if err != nil {
 		return nil, err
 	}
+	starts := r.starts
 	offsets, err := r.allOffsets(ctx, r.latest)
 	if err != nil {
 		return nil, err
@@ -67,6 +69,16 @@ func (r *copying) copyOnce(ctx context.Context, last bool) (*metadata.Catalog, e
 			delete(r.awaited, p.Group)
 			r.warn(fmt.Sprintf("%s was deleted or purged during the backup, and is restored empty", p.describe(cat)))
 		}
+	}
+	warnings, err := r.findDeletedInput(ctx, cat, offsets, starts)
+	if err != nil {
+		return nil, err
+	}
+	if len(warnings) > 0 && !last {
+		return nil, errChanged
+	}
+	for _, warning := range warnings {
+		r.warn(warning)
 	}
 	m.ConcurrentTransactions = r.metTransactions(stable)
 	return cat, nil

@@ -106,3 +106,59 @@ func TestOutputTopicCreatedBeforeOffsetsAreRead(t *testing.T) {
 		t.Errorf("the restored output is %q, want %q", got, want)
 	}
 }
+
+// Each time the backup begins to copy the input, the application may first process ten more messages, and they are deleted.
+func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
+	t.Parallel()
+	commitIggy := func(ctx context.Context, c *client.Client, next uint64) error {
+		return c.StoreConsumerOffset(ctx, wire.SingleConsumer(wire.Name("app")), "shop", "in", 0, next-1)
+	}
+	commitKafka := func(ctx context.Context, c *client.Client, next uint64) error {
+		return c.SetKafkaOffsets(ctx, "shop", "in", "app", []wire.KafkaOffset{{Next: next}})
+	}
+	for name, tt := range map[string]struct {
+		commit                      func(context.Context, *client.Client, uint64) error
+		before                      uint64 // the position at the start
+		idle                        bool
+		deletions, passes, warnings int
+	}{
+		"Iggy consumer": {commit: commitIggy, before: 5, deletions: 1, passes: 2},
+		"Kafka group":   {commit: commitKafka, before: 9, deletions: 1, passes: 2},
+		"first commit":  {commit: commitKafka, deletions: 1, passes: 2},
+		"ahead":         {commit: commitIggy, before: 10, deletions: 1, passes: 1},
+		"idle consumer": {commit: commitIggy, before: 5, idle: true, deletions: passes, passes: 1},
+		"in every pass": {commit: commitIggy, before: 5, deletions: passes, passes: passes, warnings: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := connect(t, whippettest.Start(t))
+			_, err := c.EnsureTopic(t.Context(), "shop", "in", client.TopicConfig{Partitions: 1})
+			must(t, err)
+			send(t, c, "in", 0, passes+1)
+			if tt.before > 0 {
+				must(t, tt.commit(t.Context(), c, tt.before))
+			}
+			var copies, warnings int
+			o := Options{Warn: func(string) { warnings++ }}
+			o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
+				if q.Offset == 0 {
+					if copies++; copies <= tt.deletions {
+						if !tt.idle {
+							if err := tt.commit(ctx, c, uint64(10*copies+1)); err != nil {
+								return nil, err
+							}
+						}
+						if _, err := c.DeleteRecords(ctx, "shop.in", 0, uint64(10*copies)); err != nil {
+							return nil, err
+						}
+					}
+				}
+				return c.ExportMessages(ctx, q)
+			}
+			_, err = Create(t.Context(), c, inDirectory(t), o)
+			if must(t, err); copies != tt.passes || warnings != tt.warnings {
+				t.Errorf("%d passes and %d warnings", copies, warnings)
+			}
+		})
+	}
+}

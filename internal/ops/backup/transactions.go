@@ -76,7 +76,7 @@ func (r *copying) findUnstable(ctx context.Context, cat *metadata.Catalog) ([]un
 	if r.transactions = cat.Supports(metadata.Transactions); !r.transactions {
 		return nil, nil
 	}
-	r.awaited = map[replica.GroupID]uint64{}
+	r.awaited, r.starts = map[replica.GroupID]uint64{}, map[replica.GroupID]uint64{}
 	var waiting []unstable
 	for t, p := range cat.Partitions() {
 		waiting = append(waiting, unstable{Partition: Partition{Stream: t.Stream, Topic: t.ID, ID: p.ID, Group: p.Group()}, end: math.MaxUint64})
@@ -101,6 +101,7 @@ func (r *copying) stillUnstable(ctx context.Context, cat *metadata.Catalog, wait
 	}
 	err := g.Wait()
 	for _, u := range waiting {
+		r.starts[u.Group] = u.start
 		delete(r.awaited, u.Group)
 		if u.stable > max(u.start, 1) { // it has messages, and a read can tell its end from 0
 			r.awaited[u.Group] = u.stable

@@ -1,0 +1,69 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Between the read of a consumer's offset and the copy of its partition, the consumer may process messages that are then deleted, by
+// retention or by the application itself, as in Kafka Streams. The backup may have neither these messages nor their output.
+
+// findDeletedInput describes the partitions in which that has happened, and marks them as urgent. saved are the offsets of the pass,
+// and starts the log starts from before they were read.
+func (r *copying) findDeletedInput(
+	ctx context.Context, cat *metadata.Catalog, saved offsetsByPartition, starts map[replica.GroupID]uint64,
+) (warnings []string, err error) {
+	var topic *metadata.Topic
+	var current map[uint32][]wire.Lag // of topic
+	for _, p := range r.manifest.Partitions {
+		before, start := starts[p.Group], max(p.First, p.Start)
+		if start <= before {
+			continue
+		}
+		if t := cat.StreamByID(p.Stream).TopicByID(p.Topic); t != topic {
+			topic = t
+			if current, err = r.consumers(ctx, r.latest, t); err != nil && !gone(err) {
+				return nil, fmt.Errorf("offsets of %s: %w", p.describe(cat), err)
+			}
+		}
+		if first := max(before, firstConsumed(saved[p.Group], current[p.ID], start)); first < start {
+			r.urgent[p.Group] = true
+			warnings = append(warnings, fmt.Sprintf("%s: offsets %d to %d were consumed and deleted during the backup, "+
+				"so a restored consumer skips them", p.describe(cat), first, start-1))
+		}
+	}
+	return warnings, nil
+}
+
+// firstConsumed returns the lowest saved position below limit of a consumer that has moved since, or limit. A consumer that has not moved
+// has missed the deleted messages in the cluster too.
+func firstConsumed(saved, current []wire.Lag, limit uint64) uint64 {
+	type consumer struct {
+		kind wire.ConsumerKind
+		id   uint32
+		name string
+	}
+	positions := map[consumer][2]uint64{} // saved and current; 0 without a committed offset
+	for i, lags := range [...][]wire.Lag{saved, current} {
+		for _, l := range lags {
+			c, next := consumer{kind: l.Kind, id: l.ID}, l.Offset+1
+			if l.Kind == wire.ConsumerKafkaGroup || l.Kind == wire.ConsumerQueue {
+				c.name, next = l.Name, l.Offset
+			}
+			if p := positions[c]; l.Stored && l.Kind != wire.ConsumerExternalGroup {
+				p[i] = next
+				positions[c] = p
+			}
+		}
+	}
+	for _, p := range positions {
+		if p[0] != p[1] {
+			limit = min(limit, p[0])
+		}
+	}
+	return limit
+}
