@@ -77,6 +77,10 @@ var knownBugs = []bug{
 			}
 			err := r.partition(ctx, p, consumers)`},
 	}},
+	// A backup does not notice that input was consumed and deleted before its copy.
+	{"backup-skips-trimmed-input", []edit{
+		{"internal/ops/backup/deleted_input.go", "if start <= before {", "if start <= before || planted {"},
+	}},
 
 	// A client repeats a send over its session although that node does not forward it to the primary.
 	{"replay-without-forwarding", []edit{

@@ -73,9 +73,13 @@ func (w *world) createBackup(
 	if err := c.Connect(ctx); err != nil {
 		return nil, err
 	}
-	manifest, err := backup.Create(ctx, c, v, backup.Options{Rate: rate})
+	warned := false
+	manifest, err := backup.Create(ctx, c, v, backup.Options{Rate: rate, Warn: func(string) { warned = true }})
 	if err != nil {
 		return nil, err
+	}
+	if !warned {
+		w.checkTrimmedInput(manifest)
 	}
 	taken := w.since(began)
 	if !w.foundersEmptied() {
@@ -93,6 +97,17 @@ func (w *world) createBackup(
 			w.verifyBackup(v, manifest, taken)
 		}
 	}, nil
+}
+
+// checkTrimmedInput requires that a backup has the next message of a consumer which deletes only what it has committed.
+func (w *world) checkTrimmedInput(manifest *backup.Manifest) {
+	for _, p := range manifest.Partitions {
+		for _, o := range p.Offsets {
+			if o.Name == trimmingConsumer && o.Offset+1 < p.First {
+				w.fail(model.Backups, "backup %s has the committed offset %d, but its input starts at %d", manifest.ID, o.Offset, p.First)
+			}
+		}
+	}
 }
 
 // foundersEmptied reports whether enough founders have lost their disks to found a second cluster.

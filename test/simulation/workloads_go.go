@@ -229,6 +229,24 @@ func runPipeline(a *actor) {
 	}
 }
 
+const trimmingConsumer = "trimming"
+
+// consumeAndTrim deletes each message once it has committed it, as Kafka Streams does in a repartition topic.
+func consumeAndTrim(ctx context.Context, c *client.Client, stream, topic string) error {
+	for offset := uint64(0); offset < 6 && sleep(ctx, 250*time.Millisecond); offset++ {
+		if _, err := c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("short")}); err != nil {
+			return err
+		}
+		if err := c.StoreConsumerOffset(ctx, wire.SingleConsumer(wire.Name(trimmingConsumer)), stream, topic, 0, offset); err != nil {
+			return err
+		}
+		if _, err := c.DeleteRecords(ctx, stream+"."+topic, 0, offset+1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // churnTopics creates, uses and deletes topics of another stream, often while their partitions are still starting.
 func churnTopics(a *actor) {
 	const scratch = "scratch"
@@ -248,6 +266,8 @@ func churnTopics(a *actor) {
 				_, err = c.Lags(ctx, scratch, name)
 			case 2:
 				_, err = c.Stream(ctx, scratch)
+			case 3:
+				err = consumeAndTrim(ctx, c, scratch, name)
 			}
 			return err
 		})
