@@ -88,7 +88,7 @@ func (q *Queue) refresh() error {
 	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
 		q.loading, q.rereadAt = nil, 0
 	}
-	q.checkWriteAge()
+	q.checkStall()
 	q.dispatcher.Configure(q.config)
 	q.dispatcher.Advance(q.now, bounds)
 	return nil
@@ -113,6 +113,9 @@ func (q *Queue) leave() {
 	}
 	if at, ok := q.dispatcher.NextDue(); ok {
 		q.schedule(at)
+	}
+	if q.dispatcher.HasLocks() {
+		q.schedule(q.now + q.config.LockDuration/stallChecks)
 	}
 	q.charge(queueBytes + int64(q.dispatcher.Bytes()))
 }

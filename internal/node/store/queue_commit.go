@@ -77,14 +77,22 @@ func (q *Queue) commitChanges() Commit {
 	return Commit{q.nextWrite}
 }
 
-// checkWriteAge keeps a write that does not commit from failing jobs. A worker has about half of a lock's duration for a renewal, which
-// can wait for its previous request and then for its own commit. It requires q.mu.
-func (q *Queue) checkWriteAge() {
-	var age uint64
+// stallChecks is how often per lock duration the timer of a queue with locks fires, so that a pause of the process makes it late.
+const stallChecks = 8
+
+// checkStall keeps a write that does not commit, or a pause of the process, from failing jobs. A worker has about half of a lock's
+// duration for a renewal, which can wait for its previous request and then for its own commit. It requires q.mu.
+func (q *Queue) checkStall() {
+	var age, late uint64
 	if q.writing != nil {
 		age = q.now - q.writing.since
 	}
-	q.config.Stalled = age >= q.config.LockDuration/4
+	if q.timerAt != 0 {
+		late = q.now - min(q.timerAt, q.now)
+	}
+	if max(age, late) >= q.config.LockDuration/4 {
+		q.dispatcher.InterruptLocks()
+	}
 	if age >= microseconds(CommitWait) && !q.overdue.pending() {
 		q.overdue = Commit{q.writing}
 	}

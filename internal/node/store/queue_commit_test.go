@@ -57,6 +57,40 @@ func TestFullDiskFailsNoDelivery(t *testing.T) {
 	}
 }
 
+// The worker has given up during the outage, but its last renewal still arrives.
+func TestOutageFailsNoDelivery(t *testing.T) {
+	pause := func(d time.Duration) func(*queueRig) {
+		return func(k *queueRig) {
+			timer := k.queue().timer
+			timer.Stop()
+			k.pass(d)
+			timer.Reset(0)
+		}
+	}
+	for name, outage := range map[string]func(*queueRig){
+		"restart": (*queueRig).restart, "pause within the lock": pause(28 * time.Second), "pause beyond the lock": pause(31 * time.Second),
+	} {
+		for _, ordered := range []string{"false", "true"} {
+			t.Run(name+", ordered "+ordered, func(t *testing.T) {
+				queueTest(t, func(k *queueRig) {
+					k.configure(wire.QueueOrderByKey, ordered, wire.QueueMaxDeliveries, "1")
+					k.sendKeys("a")
+					job := k.expect(1, "0")
+					k.ack(job, 0, wire.AckRenew, 0)
+					k.pass(0)
+					outage(k)
+					k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: job.Receipt(0), Count: 1, Kind: wire.AckRenew}})
+					k.pass(time.Minute)
+					k.expect(1, "0")
+					if k.pass(time.Minute); k.status().Skipped != 1 {
+						k.t.Fatalf("the expiry after the outage should count: %+v", k.status())
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestHungWriteFailsNoDelivery(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.configure(wire.QueueMaxDeliveries, "1", wire.QueueLockDuration, "3000")

@@ -178,7 +178,7 @@ func (d *Dispatcher) extendWindow(end, n uint64) bool {
 
 func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
 	locked := State{Due: d.now + d.cfg.LockDuration, Token: v.Token, Deliveries: state.Deliveries + 1, abandoned: state.abandoned}
-	locked.stalled = d.cfg.Stalled
+	d.newLocks = true
 	if v.Session {
 		locked.lock = lockOfSession
 	}

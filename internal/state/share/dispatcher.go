@@ -20,7 +20,6 @@ type Config struct {
 	Ordered             bool // by key
 	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
 	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
-	Stalled             bool // commits are so slow that workers may lose their locks while they wait for a reply
 }
 
 // Counters count messages, except for DeadLetterFailures, which counts attempts.
@@ -56,8 +55,9 @@ type Dispatcher struct {
 	skipped  []DeadRange  // since TakeSkipped; at most maxReasons
 	// overtaken has the tokens of the sessions that held messages when another worker accepted them.
 	overtaken runs[uint64]
-	// Messages below uncountedEnd may have had a delivery that State.Deliveries omits because of a stall.
+	// Messages below uncountedEnd may have had a delivery that State.Deliveries omits because its lock was interrupted.
 	uncountedEnd uint64
+	newLocks     bool // since InterruptLocks
 }
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
@@ -67,7 +67,7 @@ func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
 		state, longest := r.value, uint64(r.value.DelayMillis)*1000
 		if state.Token != 0 {
 			longest = cfg.LockDuration
-			if state.lock = lockInherited; !cfg.Ordered {
+			if state.lock, state.interrupted = lockLogged, true; !cfg.Ordered {
 				state.Due = noEnd // later renewals were not logged, so the lock starts again
 			}
 		}
@@ -89,9 +89,6 @@ func (d *Dispatcher) Configure(cfg Config) {
 				d.dirty.set(r.Span, struct{}{})
 			}
 		}
-	}
-	if cfg.Stalled && !d.cfg.Stalled {
-		d.markStalled()
 	}
 	d.cfg = cfg
 }
@@ -124,6 +121,9 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 	}
 	d.nextDue = max(d.nextDue, now+timerResolution)
 }
+
+// HasLocks reports whether any message is locked.
+func (d *Dispatcher) HasLocks() bool { return d.locked > 0 }
 
 // NextDue returns when Advance should be called at the latest.
 func (d *Dispatcher) NextDue() (at uint64, ok bool) { return d.nextDue, d.locked+d.delayed > 0 }
@@ -167,7 +167,7 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 			} else if state.Due != 0 {
 				state.Due = max(1, wall+state.Due-min(state.Due, d.now))
 			}
-			state.lock, state.stalled = 0, false
+			state.lock, state.interrupted = 0, false
 			dst, at = append(dst, Outcome{Span: s, State: state}), s.To
 		}
 		finished(Span{at, changed.To})

@@ -9,8 +9,6 @@ const (
 	// lockOfSession is useless on another primary, where its worker cannot acknowledge it.
 	lockOfSession
 	lockLogged
-	// lockInherited is from an earlier dispatcher, and has not been renewed since.
-	lockInherited
 	// lockReturning ends with a return, unless it is renewed. Its worker has not started the job.
 	lockReturning
 )
@@ -23,7 +21,7 @@ const isolateAfter = 2
 func (s State) returned() State { return State{Deliveries: s.Deliveries - 1, abandoned: s.abandoned} }
 
 func (d *Dispatcher) logsLock(s State) bool {
-	return d.cfg.Ordered || s.lock == lockLogged || s.lock == lockInherited
+	return d.cfg.Ordered || s.lock == lockLogged
 }
 
 // LockedBy reports whether a token locks a message.
@@ -49,7 +47,7 @@ func (d *Dispatcher) renew(s Span, state State) {
 	if state.lock == lockReturning {
 		renewed.lock = lockUnlogged
 	}
-	if renewed.lock == lockInherited || renewed.lock == lockUnlogged && !d.cfg.VolatileLocks {
+	if renewed.lock == lockUnlogged && !d.cfg.VolatileLocks {
 		renewed.lock = lockLogged
 	}
 	d.update(s, state, renewed)
@@ -65,28 +63,31 @@ func (d *Dispatcher) returnAfter(s Span, state State, delay uint64) {
 	d.update(s, state, next)
 }
 
-// markStalled marks the current locks. A renewal keeps the mark, because it can arrive after its worker has given up.
-func (d *Dispatcher) markStalled() {
+// InterruptLocks records that the workers of the current locks may have given up because no primary answered them. A renewal keeps the
+// mark, because it can arrive after its worker has given up.
+func (d *Dispatcher) InterruptLocks() {
+	if !d.newLocks {
+		return
+	}
+	d.newLocks = false
 	for s, state := range d.ranges.within(Span{0, noEnd}) {
 		if state.Token != 0 {
-			state.stalled = true
+			state.interrupted = true
 			d.ranges.set(s, state)
 		}
 	}
 }
 
-// expire ends a lock that has timed out. The worker of an inherited or stalled one may have given up because no primary answered, so that
-// delivery does not count. An ordered queue, whose late accepts rely on the count, makes this exception only to avoid a rejection.
+// expire ends a lock that has timed out. The delivery of an interrupted one does not count. An ordered queue, whose late accepts rely on
+// the count, makes this exception only to avoid a rejection.
 func (d *Dispatcher) expire(s Span, state State) {
 	if state.lock == lockReturning {
 		d.update(s, state, state.returned())
 		return
 	}
 	d.Counters.TimedOut += s.Len()
-	if (state.lock == lockInherited || state.stalled) && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
-		if state.stalled {
-			d.uncountedEnd = max(d.uncountedEnd, s.To)
-		}
+	if state.interrupted && (!d.cfg.Ordered || state.Deliveries >= d.cfg.MaxDeliveries) {
+		d.uncountedEnd = max(d.uncountedEnd, s.To)
 		d.update(s, state, state.returned())
 		return
 	}

@@ -171,7 +171,7 @@ func (m *model) advance(by uint64) {
 		case uint64(i) < m.start:
 			x.finished = true
 		case x.finished, x.Due == 0, x.Due > m.now:
-		case x.Token != 0 && x.lock == lockInherited && (!m.cfg.Ordered || x.Deliveries == m.cfg.MaxDeliveries):
+		case x.Token != 0 && x.interrupted && (!m.cfg.Ordered || x.Deliveries == m.cfg.MaxDeliveries):
 			x.State = State{Deliveries: x.Deliveries - 1}
 		case x.Token != 0:
 			m.fail(x, false)
@@ -225,11 +225,18 @@ func (m *model) Failover(t *rapid.T) {
 	copy(m.messages, m.logged)
 	for i := range m.messages {
 		x := &m.messages[i]
-		if x.lock = lockInherited; x.Token != 0 && !m.cfg.Ordered {
+		if x.lock, x.interrupted = lockLogged, true; x.Token != 0 && !m.cfg.Ordered {
 			x.Due = m.now + m.cfg.LockDuration
 		}
 	}
 	m.advance(0)
+}
+
+func (m *model) Stall(*rapid.T) {
+	m.d.InterruptLocks()
+	for i := range m.messages {
+		m.messages[i].interrupted = true
+	}
 }
 
 func (m *model) Transfer(t *rapid.T) {

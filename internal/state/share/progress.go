@@ -15,9 +15,9 @@ type State struct {
 	DelayMillis uint32 // the length of its delay, which limits the effect of a wrong clock on Due
 	Dead        bool   // it waits to be sent to the dead-letter topic
 
-	abandoned uint8    // consecutive deliveries that ended without an acknowledgement, up to isolateAfter; 0 if it is dead
-	lock      lockKind // set only in a dispatcher, and not logged
-	stalled   bool     // the lock has overlapped Config.Stalled; likewise not logged
+	abandoned   uint8    // consecutive deliveries that ended without an acknowledgement, up to isolateAfter; 0 if it is dead
+	lock        lockKind // set only in a dispatcher, and not logged
+	interrupted bool     // the lock has overlapped a change or a stall of the primary; likewise not logged
 }
 
 // idle reports whether only the order of its key can keep the message from being delivered.
