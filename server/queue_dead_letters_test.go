@@ -78,3 +78,39 @@ func TestDeadLettersOutlastAForbiddenOrDeletedTopic(t *testing.T) {
 		awaitDead(0, "")
 	})
 }
+
+func TestDeadLetterIsFlushedBeforeItsMessageIsFinished(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		check := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		f.startStandalone()
+		ctx, c := t.Context(), f.connect(1)
+		check(c.CreateStream(ctx, "s"))
+		for _, topic := range []string{"dead", "t"} { // stored reads the first
+			check(c.CreateTopic(ctx, "s", topic, client.TopicConfig{Partitions: 1}))
+		}
+		check(nil, c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{DeadLetterTopic: "s/dead"}))
+		q := c.Queue("s", "t", "q")
+		for finished := uint32(1); finished <= 3; finished++ {
+			check(c.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("job")}))
+			got, err := q.Receive(ctx, 1, time.Second)
+			check(nil, err)
+			check(nil, q.Acknowledge(ctx, got[0].Reject(nil)))
+			f.await("an empty queue", func() bool {
+				s, err := c.QueueStatus(ctx, "s", "t", "q")
+				check(nil, err)
+				total, complete := s.Total()
+				return complete && total.Backlog == 0
+			})
+			for seed := range uint64(10) {
+				if n := stored(t, f.disks[1].CrashClone(seed), dataDir); n != finished {
+					t.Fatalf("%d of %d dead letters survive a power failure", n, finished)
+				}
+			}
+		}
+	})
+}

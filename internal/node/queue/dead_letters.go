@@ -46,10 +46,19 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 		return 0, fmt.Errorf("the dead-letter topic %q is compacted, and a dead letter has no key", queue.Settings.DeadLetterTopic)
 	}
 	part := s.cfg.Router.Partition(store.KeyOf(target, target.Partitions[int(from.ID)%len(target.Partitions)]))
+	failure := func(err error) error {
+		return fmt.Errorf("partition %d of the dead-letter topic %q: %w", part.ID, queue.Settings.DeadLetterTopic, err)
+	}
 	for _, batch := range batches {
 		send := route.Send{User: queue.DeadLetterSender.User, Batch: batch, DeadLetter: true}
 		if code := s.cfg.Router.SendAndWait(ctx, part, send); code != 0 {
-			return 0, fmt.Errorf("partition %d of the dead-letter topic %q: %w", part.ID, queue.Settings.DeadLetterTopic, code)
+			return 0, failure(code)
+		}
+	}
+	// The source's log, whatever its durability, can be flushed first. A power failure would then keep only the outcome that finishes them.
+	if target.Config.Durability != wire.DurabilityPersisted {
+		if err := s.cfg.Router.Flush(ctx, part); err != nil {
+			return 0, failure(err)
 		}
 	}
 	return len(letters), nil
