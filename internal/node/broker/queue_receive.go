@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -136,7 +135,10 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	if len(got) == 0 {
 		return err
 	}
-	if err := cmp.Or(r.reauthorize(s), ctx.Err()); err != nil {
+	if err = r.reauthorize(s); err == nil && ctx.Err() != nil {
+		err = wire.ErrTransientNotAccepted
+	}
+	if err != nil {
 		source.Return(got)
 		return err
 	}
