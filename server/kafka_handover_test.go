@@ -89,3 +89,38 @@ func TestHandoverRedirectsProducersBeforeItDisconnectsThem(t *testing.T) {
 		}
 	})
 }
+
+// A librdkafka consumer that loses its last connection while it logs in at the new leader can deadlock.
+func TestHandoverKeepsTheConnectionOfASilentLibrdkafka(t *testing.T) {
+	duringShutdown(t, func(k *rawKafka, old int, stop func()) {
+		c := k.at(kafkaAddressOf(old))
+		c.call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "librdkafka", ClientSoftwareVersion: "2.16.0"})
+		stop()
+		var p kmsg.FetchResponseTopicPartition
+		for p.ErrorCode == 0 {
+			p = fetchFirstPartition(c, 0)
+		}
+		redirected := time.Now()
+		time.Sleep(1900 * time.Millisecond)
+		k.seed = kafkaAddressOf(old)
+		if got := k.metadata("t").Topics[0].Partitions[0].Leader; got != p.CurrentLeader.LeaderID {
+			k.t.Errorf("the stopping node names leader %d, want %d", got, p.CurrentLeader.LeaderID)
+		}
+		_, _ = c.receive(new(kmsg.FetchRequest)) // returns when the connection is closed
+		if took := time.Since(redirected); took > 3*time.Second {
+			k.t.Errorf("the connection was closed after %v", took)
+		}
+	})
+}
+
+func TestHandoverDoesNotWaitForOtherSilentClients(t *testing.T) {
+	duringShutdown(t, func(k *rawKafka, old int, stop func()) {
+		c, began := k.at(kafkaAddressOf(old)), time.Now()
+		c.call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kgo", ClientSoftwareVersion: "1"})
+		stop()
+		_, _ = c.receive(new(kmsg.FetchRequest)) // returns when the connection is closed
+		if took := time.Since(began); took > time.Second {
+			k.t.Errorf("the connection was closed after %v", took)
+		}
+	})
+}

@@ -85,10 +85,20 @@ func (g *Group) holds() bool {
 	return g.transfer.holdUntil != 0 && g.leader.Load() == 0
 }
 
-// HandOver transfers all of this node's leaderships to nodes that can take over immediately, where there are any. It then announces that
-// this node is leaving, so that the others need not wait for a timeout. Afterwards its groups only follow, and requests fail with
-// ErrNotAdmitted. It returns how many groups were not transferred before ctx was done. Close calls it if it has not been called.
+// HandOver calls TransferLeaderships, and then announces that this node is leaving, so that the others need not wait for a timeout.
+// Afterwards its groups only follow, requests fail with ErrNotAdmitted, and within an election timeout it takes all peers for dead.
+// It returns how many groups were not transferred before ctx was done. Close calls it if it has not been called.
 func (h *Host) HandOver(ctx context.Context) (left int, err error) {
+	left = h.TransferLeaderships(ctx)
+	if h.goodbye(); left > 0 {
+		return left, fmt.Errorf("%w: leadership transfer failed for %d groups", ErrBehind, left)
+	}
+	return 0, nil
+}
+
+// TransferLeaderships transfers all of this node's leaderships to nodes that can take over immediately, where there are any. It returns
+// how many groups were not transferred before ctx was done. The node may become a leader again.
+func (h *Host) TransferLeaderships(ctx context.Context) (left int) {
 	h.mu.RLock()
 	var led []*Group
 	for _, g := range h.groups {
@@ -109,11 +119,7 @@ func (h *Host) HandOver(ctx context.Context) (left int, err error) {
 		})
 	}
 	_ = transfers.Wait() // failures are counted
-	h.goodbye()
-	if left = int(failed.Load()); left > 0 {
-		return left, fmt.Errorf("%w: leadership transfer failed for %d groups", ErrBehind, left)
-	}
-	return 0, nil
+	return int(failed.Load())
 }
 
 const handOverParallel = 256

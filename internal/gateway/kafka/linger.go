@@ -12,6 +12,9 @@ const (
 	lingerQuiet = 100 * time.Millisecond
 	// lingerLimit ends the wait for clients that stay, such as those of a partition with one replica.
 	lingerLimit = 500 * time.Millisecond
+	// librdkafkaGrace is the time that librdkafka gets to log in at the new leaders. Kafka's controlled shutdown usually keeps connections
+	// open as long: for one heartbeat interval after the leaders have moved.
+	librdkafkaGrace = 2 * time.Second
 )
 
 // Linger waits until producers and consumers have left a node that has handed over its partitions. A client follows a response that names
@@ -30,5 +33,31 @@ func (g *Gateway) Linger(ctx context.Context) {
 			return
 		}
 		before = requests
+	}
+}
+
+// ServesLibrdkafka reports whether such a client is connected.
+func (g *Gateway) ServesLibrdkafka() bool {
+	for key := range g.conns.Range {
+		if key.(*conn).librdkafka.Load() {
+			return true
+		}
+	}
+	return false
+}
+
+// AwaitLibrdkafka gives librdkafka time to connect to the new leaders of this node's partitions. It is silent here meanwhile, so Linger
+// would not wait for it.
+//
+// librdkafka counts a broker that has closed a connection as down until any new connection is ready, so after the other nodes have
+// restarted, this one may be its last. If all are down, it bootstraps again and cancels its pending OffsetForLeaderEpoch, which can
+// deadlock a consumer (librdkafka issue 5476).
+func (g *Gateway) AwaitLibrdkafka(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, librdkafkaGrace)
+	defer cancel()
+	for g.ServesLibrdkafka() {
+		if !clock.Sleep(ctx, lingerQuiet) {
+			return
+		}
 	}
 }
