@@ -103,6 +103,7 @@ func TestKafkaListenerAnonymousRoot(t *testing.T) {
 	for _, step := range [][2]string{
 		{"topic create u --retention 1h -m 1GB --replication-factor 1 -c cleanup.policy=delete,compression.type=lz4,segment.bytes=2097152", ""},
 		{"topic create t -p 2 -c retention.ms=1h", ""}, {"topic list", "t"}, {"topic produce t -k a", ""}, {"topic consume t -n 1", "hello"},
+		{"topic consume t --offset :end", "hello"}, // with the check for open transactions
 		{"topic add-partitions t --num 1", "Added"}, {"topic describe t", "retention.ms"}, {"group seek g --topic t --to start", ""},
 		{"group list", "g"}, {"group describe g", "t"}, {"group delete g", ""}, {"topic trim-prefix t -o end", ""},
 		{"acl add --allow-principal bob --operation read --topic t", ""}, {"acl list", "bob"}, {"acl remove --topic t --yes", ""},

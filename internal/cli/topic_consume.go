@@ -150,7 +150,7 @@ func (c *topicConsumeCmd) readPartition(inv *invocation, t topicArgs, id uint32,
 			if polled.CurrentOffset+1 < s.end {
 				return fmt.Errorf("it no longer reaches offset %d: it was purged or recreated", s.end-1)
 			}
-			inv.warn("offsets %d to %d of partition %d were deleted before they were read", next, s.end-1, id)
+			inv.warnAlways("offsets %d to %d of partition %d were deleted before they were read", next, s.end-1, id)
 			return nil
 		}
 		for m := range polled.Messages() {
@@ -211,17 +211,23 @@ func (c *topicConsumeCmd) follow(ctx context.Context, inv *invocation, topic top
 	return nil
 }
 
-// warnOfHidden reports the partitions whose end is, for a consumer, the start of an open transaction. It ignores failures.
+// warnOfHidden reports the partitions whose end is, for a consumer, the start of an open transaction.
 func (c *topicConsumeCmd) warnOfHidden(inv *invocation, t *wire.KafkaTopic) {
 	ctx, cancel := context.WithTimeout(inv.ctx, blockedCheckTimeout)
 	defer cancel()
 	blocked, err := inv.conn.BlockedPartitions(ctx, argsOf(t).Stream.name(), argsOf(t).Topic.name())
 	if err != nil {
+		if !noExtension(err) { // such a server has no transactions
+			inv.warnAlways("cannot tell whether an open transaction hides records of %s: %v", t.Name, err)
+		}
 		return
+	}
+	if unknown := blocked.Unavailable + blocked.Total - uint32(len(blocked.Partitions)); unknown > 0 {
+		inv.warnAlways("an open transaction may hide records in %s of %s", plural(unknown, "partition"), t.Name)
 	}
 	for _, p := range blocked.Partitions {
 		if p.Blocked() > 0 && (len(c.Partitions) == 0 || slices.Contains(c.Partitions, p.PartitionID)) {
-			inv.warn(`partition %d of %s ends at offset %d for now: an open transaction hides the next %s; see "whippet transaction blocked"`,
+			inv.warnAlways(`partition %d of %s ends at offset %d for now: an open transaction hides the next %s; see "whippet transaction blocked"`,
 				p.PartitionID, t.Name, p.FirstOffset, plural(uint64(p.Blocked()), "offset"))
 		}
 	}

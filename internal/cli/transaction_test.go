@@ -53,6 +53,7 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "transaction blocked a --list-mode list", "a|t|0|0|6|6|")
 	prints(exitOK, "transaction blocked a.t --list-mode list", "a|t|0|0|6|6|")
 	prints(exitOK, "topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
+	prints(exitOK, "--json topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
 	prints(exitError, "transaction blocked a none", "not found")
 	prints(exitError, "transaction blocked a.none", "not found")
 	prints(exitError, "transaction delete 007", "a transaction is open")

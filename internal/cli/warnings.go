@@ -19,8 +19,13 @@ import (
 // warn says on standard error how input was read that may have been meant differently. The modes for scripts print no warnings.
 func (inv *invocation) warn(format string, args ...any) {
 	if inv.Name != referenceName && !inv.globals.JSON && !inv.globals.Quiet {
-		_, _ = fmt.Fprintf(inv.Stderr, "Warning: %s\n", output.Escape(fmt.Sprintf(format, args...)))
+		inv.warnAlways(format, args...)
 	}
+}
+
+// warnAlways warns in the modes for scripts too. It is for records that are missing from output that cannot show the gap.
+func (inv *invocation) warnAlways(format string, args ...any) {
+	_, _ = fmt.Fprintf(inv.Stderr, "Warning: %s\n", output.Escape(fmt.Sprintf(format, args...)))
 }
 
 // tlsMeantOn matches values of the tls option that look like true, but turn TLS off as in Iggy's clients.

@@ -77,6 +77,11 @@ func kafkaCounterpart(cat *metadata.Catalog, q wire.Request) (topics []string, e
 		return topics, true
 	case *wire.IdentifyTopic:
 		return kafkaNameOf(cat, q.Stream, q.Topic), true
+	case *wire.GetBlockedPartitions: // DescribeProducers and ListTransactions
+		if q.Stream == nil || q.Topic == nil {
+			return nil, false
+		}
+		return kafkaNameOf(cat, *q.Stream, *q.Topic), true
 	case *wire.DeleteTopic:
 		return kafkaNameOf(cat, q.Stream, q.Topic), true
 	case *wire.CreatePartitions:
