@@ -278,8 +278,30 @@ func findSpan(ctx context.Context, conn *client.Client, t topicArgs, partition u
 	case atOffset, afterStart, beforeEnd:
 		s.end = r.to.offsetIn(start, end)
 	}
-	s.future = s.end > end
-	return s, nil
+	if s.future = s.end > end; s.future && r.to.kind != unbounded && isStable(ctx, conn, t, partition, s.end) {
+		// The range ends in markers or aborted records. A transaction may have committed since the end was read.
+		end, err = endOf(ctx, conn, t, partition)
+		s.end, s.future = min(s.end, end), false
+	}
+	return s, err
+}
+
+// isStable reports whether the last stable offset is known to have reached end, so that no more records can appear before it.
+func isStable(ctx context.Context, conn *client.Client, t topicArgs, partition uint32, end uint64) bool {
+	polled, err := conn.Poll(ctx, client.PollRequest{ // an empty reply has the last offset of the log, even if it is not a record's
+		Stream: t.Stream.name(), Topic: t.Topic.name(), Partition: partition, Strategy: wire.FromOffset(end + 1), Count: 1,
+	})
+	if err != nil {
+		return false
+	}
+	defer polled.Release()
+	if polled.CurrentOffset == 0 || polled.CurrentOffset+1 < end { // an empty log reports 0 too
+		return false
+	}
+	blocked, err := conn.BlockedPartitions(ctx, t.Stream.name(), t.Topic.name())
+	inRange := func(p wire.BlockedPartition) bool { return p.PartitionID == partition && uint64(p.FirstOffset) < end }
+	return err == nil && blocked.Unavailable == 0 && int(blocked.Total) == len(blocked.Partitions) &&
+		!slices.ContainsFunc(blocked.Partitions, inRange)
 }
 
 // rangeFilter decides which records are in a range. As in Kafka, a time stands for the first record with that timestamp or a later one.

@@ -54,6 +54,13 @@ func TestTransactionCommands(t *testing.T) {
 	prints(exitOK, "transaction blocked a.t --list-mode list", "a|t|0|0|6|6|")
 	prints(exitOK, "topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
 	prints(exitOK, "--json topic consume a.t --offset :end", "an open transaction hides the next 6 offsets")
+	c := connectClient(t, connect)
+	stable := func(end uint64) bool {
+		return isStable(t.Context(), c, topicArgs{streamArg{named("a")}, named("t")}, 0, end)
+	}
+	if stable(6) {
+		t.Error("the offsets of open transactions count as stable")
+	}
 	prints(exitError, "transaction blocked a none", "not found")
 	prints(exitError, "transaction blocked a.none", "not found")
 	prints(exitError, "transaction delete 007", "a transaction is open")
@@ -73,6 +80,10 @@ func TestTransactionCommands(t *testing.T) {
 	if out := mustRun(t, connect, "topic consume a.t --offset :end"); strings.Contains(out, "open transaction") {
 		t.Errorf("markers are taken for an open transaction: %s", out)
 	}
+	if !stable(12) || stable(13) {
+		t.Fatal("six aborted records and their markers should end at offset 12")
+	}
+	prints(exitOK, "topic consume a.t --offset 0:12", "")
 	prints(exitError, "transaction abort 007", "has no open transaction (its state is CompleteAbort)")
 	prints(exitOK, "__complete transaction get 0", "007\t")
 	prints(exitOK, "transaction delete 007", "Deleted transactional id 007")
