@@ -332,7 +332,7 @@ func (v *Vault) catalog(ctx context.Context, m *Manifest) (*metadata.Catalog, er
 func readCatalog(b []byte) (*metadata.Catalog, error) {
 	cat, err := metadata.ReadBackup(b)
 	if errors.Is(err, replica.ErrUnknownEntry) {
-		return nil, fmt.Errorf("it was created by a newer release: %w", err)
+		return nil, fmt.Errorf("it was created by a newer release; upgrade this CLI: %w", err)
 	}
 	return cat, err
 }
