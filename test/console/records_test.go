@@ -393,7 +393,7 @@ func (f *recordFixture) followTopic(t *testing.T) {
 	_, err := f.kafka.Request(t.Context(), &kmsg.DeleteRecordsRequest{Topics: []kmsg.DeleteRecordsRequestTopic{trim}, TimeoutMillis: 60000})
 	f.check(err)
 	f.click("Resume")
-	f.says("Missed 1 record that")
+	f.says("Found no record at 1 offset:")
 
 	f.node.Stop()
 	f.says("The tail is interrupted.")

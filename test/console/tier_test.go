@@ -30,6 +30,11 @@ func (u *kafkaUser) enableTiering() {
 		u.click("Edit " + limit)
 		u.click("Save")
 	}
+	u.click("Edit remote.storage.enable")
+	u.choose("Value", "false")
+	u.click("Save")
+	u.says("Not saved yet. Turning tiering off deletes")
+	u.click("Cancel")
 	u.click("Tiering")
 	u.says("Local retention time: 12h.")
 	u.cells("0", "Up to date", "0", "1", "1", "2")

@@ -112,7 +112,8 @@ export function newKafkaTopic() {
 // rename takes the live data of a stream or topic.
 export function rename(noun, path, target) {
   dialog({
-    title: `Rename ${noun}`, action: 'Rename', words: `Clients that use the old name will no longer find the ${noun}.`,
+    title: `Rename ${noun}`, action: 'Rename',
+    words: `Clients that use the old name will no longer find the ${noun}. ACLs that name it, including denies, will no longer apply.`,
     fields: [field({ name: 'name', title: 'Name', value: target.name, required: true })],
     async act(values) {
       if (values.name === target.name.replace(/[\r\n]/g, '')) return 'The name is unchanged.'; // an input drops line breaks

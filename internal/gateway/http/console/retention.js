@@ -48,11 +48,13 @@ async function describeLosses(path, before, after) {
     && !(has(before, 'delete') && (after[key] === before[key] || amount(after[key], units) >= amount(before[key], units)));
   const compacts = has(after, 'compact') && !has(before, 'compact');
   const sizeKeys = ['partitionSize', 'topicSize'].filter((key) => lowered(key, sizeUnits));
-  if (!compacts && !lowered('time', timeUnits) && sizeKeys.length === 0) return [];
+  const dropsTier = before.tiered && !after.tiered;
+  if (!compacts && !dropsTier && !lowered('time', timeUnits) && sizeKeys.length === 0) return [];
   const partitions = (await api.get(`${path}/partitions`)).filter((one) => one.end_offset === null || one.end_offset > one.start_offset);
   if (partitions.length === 0) return [];
   const sizes = partitions.map((partition) => partition.bytes ?? NaN);
   const losses = compacts ? ['Compaction deletes all but the newest record of each key.'] : [];
+  if (dropsTier) losses.push('Turning tiering off deletes the records that are only in the object store.');
   if (lowered('time', timeUnits)) {
     const age = amount(after.time, timeUnits);
     const count = Number.isNaN(age + sum(sizes)) ? null : await countOlder(path, partitions, age);
@@ -68,7 +70,7 @@ async function describeLosses(path, before, after) {
   return losses;
 }
 
-// lossReview is the part of a form that shows what new limits delete. Limits are the texts {policy, time, partitionSize, topicSize}.
+// lossReview is the part of a form that shows what new limits delete. Limits are what limitsOf returns.
 export function lossReview(path) {
   const element = h('div', { class: 'stack tight', hidden: true });
   let reviewed = null;

@@ -60,6 +60,6 @@ export function limitsOf(settings, changed) {
   const values = { ...Object.fromEntries(settings.map((one) => [one.name, one.value])), ...changed };
   return {
     policy: values['cleanup.policy'] ?? 'delete', time: values['retention.ms'] ?? values.message_expiry,
-    partitionSize: values['retention.bytes'], topicSize: values.max_topic_size,
+    partitionSize: values['retention.bytes'], topicSize: values.max_topic_size, tiered: values['remote.storage.enable'] === 'true',
   };
 }

@@ -38,7 +38,7 @@ export function tailBar({ path, list, prepare, trimmed }) {
     },
     deleted(count) {
       lost.deleted += count;
-      events.set('deleted', `Missed ${plural(lost.deleted, 'record')} that retention, compaction or a user had already deleted.`);
+      events.set('deleted', `Found no record at ${plural(lost.deleted, 'offset')}: deleted records, aborted ones or transaction markers.`);
     },
     purged(partition) {
       waiting = waiting.filter((message) => message.partition !== partition);
