@@ -80,14 +80,15 @@ type Conn struct {
 	budget *store.Budget
 	inline store.Submit // for requests that are submitted on the connection's goroutine
 
-	bound     atomic.Pointer[binding] // nil = not logged in; also cleared by the watch
-	watermark atomic.Uint64           // highest metadata position that was reported here
-	seen      atomic.Int64            // ns since the broker's start of the last request
-	parked    parkedSet               // under parking.mu
-	lease     leaseLink
-	info      clientInfo
-	verdicts  acl.Cache
-	quotas    connQuotas
+	bound      atomic.Pointer[binding] // nil = not logged in; also cleared by the watch
+	rosterRead atomic.Pointer[binding] // the login under which the roster was last read
+	watermark  atomic.Uint64           // highest metadata position that was reported here
+	seen       atomic.Int64            // ns since the broker's start of the last request
+	parked     parkedSet               // under parking.mu
+	lease      leaseLink
+	info       clientInfo
+	verdicts   acl.Cache
+	quotas     connQuotas
 
 	// provenRevision is a credential revision that the client has set itself, or has logged in with while it had a session; 0 = none.
 	provenRevision atomic.Uint64
