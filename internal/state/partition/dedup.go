@@ -79,6 +79,7 @@ type dedupRow struct {
 	used  uint64 // entry time of the last use, µs
 	kept  bool   // has applied state
 
+	retained bool         // has expired, but its client has a session; admission state
 	inflight []remembered // ascending by request; admission state
 }
 
@@ -144,11 +145,12 @@ type dedupTable struct {
 	newest  *dedupRow
 	kept    int    // rows with applied state
 	window  int    // ids a row remembers: RememberedIDs, fewer in tests
-	clients int    // bound of len(rows)
+	clients int    // bound of size()
 	idle    uint64 // µs after which an unused row may go
 	flying  int    // requests in flight over all rows
 
-	arrivals int // requests of clients without a row since the last check for rows to forget; admission state
+	arrivals int32 // requests of clients without a row since the last check for rows to forget; admission state
+	retained int32 // rows that are marked so; admission state
 }
 
 func newDedupTable(clients int, idle uint64) dedupTable {
@@ -205,21 +207,29 @@ func (t *dedupTable) row(id identity) *dedupRow {
 	return r
 }
 
+// size is the number of rows that count against the bound. Retained rows are bounded by the session table instead, so that idle clients
+// cannot lock out new ones.
+func (t *dedupTable) size() int { return len(t.rows) - int(t.retained) }
+
+// crowded reports whether rows without a session should be evicted early.
+func (t *dedupTable) crowded() bool { return t.kept-int(t.retained) >= t.clients-t.clients/4 }
+
 // room tells whether one more identity fits: below the bound, or covered by rows that are old enough to be forgotten by
 // the next tick.
 func (t *dedupTable) room(now uint64) bool {
-	over := len(t.rows) + 1 - t.clients
+	over := t.size() + 1 - t.clients
 	if over <= 0 {
 		return true
 	}
 	if over > maxOvershoot {
 		return false
 	}
-	r := t.oldest
-	for ; r != nil && over > 1; over-- {
-		r = r.next
+	for r := t.oldest; r != nil && over > 0 && t.expired(r, now); r = r.next {
+		if !r.retained {
+			over--
+		}
 	}
-	return r != nil && t.expired(r, now)
+	return over == 0
 }
 
 func (t *dedupTable) expired(r *dedupRow, now uint64) bool {
@@ -270,6 +280,7 @@ func (t *dedupTable) record(id identity, e remembered, at uint64) {
 	if r.kept {
 		r.used = max(r.used, at)
 		if t.newest == r {
+			t.setRetained(r, false)
 			return
 		}
 		t.unlink(r)
@@ -291,6 +302,7 @@ func (t *dedupTable) link(r *dedupRow) {
 }
 
 func (t *dedupTable) unlink(r *dedupRow) {
+	t.setRetained(r, false)
 	if r.prev != nil {
 		r.prev.next = r.next
 	} else {
@@ -323,16 +335,40 @@ func (t *dedupTable) forget(id identity, cutoff uint64) {
 	*r = dedupRow{id: id, inflight: r.inflight}
 }
 
+// retainSessions marks the expired rows that must stay. A client can retry a request for as long as its session lasts, and without its
+// row the retry would be executed again.
+func (t *dedupTable) retainSessions(now uint64, hasSession func(wire.U128) bool) {
+	marked := t.retained // some of them are no longer expired if time has stepped back
+	for r := t.oldest; r != nil && (marked > 0 || t.expired(r, now)); r = r.next {
+		if r.retained {
+			marked--
+		}
+		t.setRetained(r, t.expired(r, now) && hasSession(r.id.client))
+	}
+}
+
+func (t *dedupTable) setRetained(r *dedupRow, retained bool) {
+	switch {
+	case retained && !r.retained:
+		t.retained++
+	case !retained && r.retained:
+		t.retained--
+	}
+	r.retained = retained
+}
+
 // idleRows appends at most limit identities whose rows may go, oldest first.
 func (t *dedupTable) idleRows(dst []identity, now uint64, limit int) []identity {
 	for r := t.oldest; r != nil && len(dst) < limit && t.expired(r, now); r = r.next {
-		dst = append(dst, r.id)
+		if !r.retained {
+			dst = append(dst, r.id)
+		}
 	}
 	return dst
 }
 
-// evictableRows lists at most limit identities that a crowded table may forget, oldest first, and the cutoff for their record: those
-// that have expired, and those without a session.
+// evictableRows lists at most limit identities that a crowded table may forget, oldest first, and the cutoff for their record. None of
+// them has a session.
 //
 // A session also ends when its connection breaks, and then the client logs in again and retries. So a row without a session is spared
 // for reconnectGrace, unless its space is needed for the free rows that are wanted and newer rows without a session fill half of the table.
@@ -341,7 +377,7 @@ func (t *dedupTable) evictableRows(now uint64, hasSession func(wire.U128) bool, 
 	spare, overdue := (t.clients+1)/2, 0
 	for r := t.newest; r != nil; r = r.prev {
 		switch expired := t.expired(r, now); {
-		case !expired && (len(r.inflight) > 0 || hasSession(r.id.client)):
+		case r.retained, !expired && (len(r.inflight) > 0 || hasSession(r.id.client)):
 		case expired, r.used <= ago(now, reconnectGrace):
 			rows = append(rows, r)
 			overdue++
@@ -352,7 +388,7 @@ func (t *dedupTable) evictableRows(now uint64, hasSession func(wire.U128) bool, 
 		}
 	}
 	slices.Reverse(rows)
-	for _, r := range rows[:min(limit, len(rows), max(overdue, len(t.rows)+free-t.clients))] {
+	for _, r := range rows[:min(limit, len(rows), max(overdue, t.size()+free-t.clients))] {
 		ids, cutoff = append(ids, r.id), r.used
 	}
 	return ids, cutoff

@@ -82,3 +82,60 @@ func TestMassDisconnectDoesNotDuplicateRetries(t *testing.T) {
 		}
 	}
 }
+
+// idleFor ticks once a minute.
+func (r *rig) idleFor(d time.Duration) {
+	for range d / time.Minute {
+		r.clock.Advance(time.Minute)
+		r.tick()
+	}
+}
+
+func TestClientIsRememberedUntilItsSessionEnds(t *testing.T) {
+	t.Parallel()
+	for name, clients := range map[string]uint64{"uncrowded": 2, "full": 8} {
+		connected := true
+		r := newRig(t, Config{Clients: 8, HasSession: func(wire.U128) bool { return connected }})
+		for n := range clients {
+			r.send(client(1+n), 1, 1)
+		}
+		r.idleFor(time.Hour)
+		for n := range clients {
+			if !r.send(client(1+n), 1, 1).Duplicate {
+				t.Errorf("%s: the late retry of client %d was appended again", name, 1+n)
+			}
+		}
+		connected = false
+		if r.idleFor(time.Minute); len(r.p.dedup.rows) != 0 || r.p.dedup.retained != 0 {
+			t.Errorf("%s: %d rows are left, %d retained", name, len(r.p.dedup.rows), r.p.dedup.retained)
+		}
+	}
+}
+
+// Idle sessions neither lock out new clients nor shorten the time in which a disconnected client can retry.
+func TestIdleSessionsDoNotCrowdDedupTable(t *testing.T) {
+	t.Parallel()
+	const idle = 24
+	r := newEvictRig(t, idle)
+	for n := uint64(1); n <= idle; n++ {
+		if s := r.send(client(n), 1, 1); s.Err != nil {
+			t.Fatalf("client %d: %v", n, s.Err)
+		}
+		if n%8 == 0 {
+			r.idleFor(DefaultForgetAfter + time.Minute)
+		}
+	}
+	disconnected := client(idle + 1)
+	r.send(disconnected, 1, 1)
+	if r.idleFor(DefaultForgetAfter - time.Minute); !r.send(disconnected, 1, 1).Duplicate {
+		t.Error("a disconnected client was evicted early")
+	}
+	for n := uint64(1); n <= idle; n++ {
+		if !r.send(client(n), 1, 1).Duplicate || r.send(client(n), 2, 1).Err != nil {
+			t.Fatalf("client %d was forgotten or refused", n)
+		}
+	}
+	if got := StatusOf(r.send(client(idle+2), 1, 1).Err); got != wire.ErrTransientNotAccepted {
+		t.Errorf("a table full of active clients answers a new one with %d, want 58", got)
+	}
+}

@@ -22,7 +22,7 @@ import (
 
 // Defaults of Config.
 const (
-	// DefaultForgetAfter is how long the requests of an unused client are remembered, unless its session has ended and the table is crowded.
+	// DefaultForgetAfter is how long the requests of an idle client without a session are remembered, unless the table is crowded.
 	// The Go client's replayWindow must stay below it.
 	DefaultForgetAfter = 10 * time.Minute
 	// DefaultFolded bounds the offset writes of one loop turn, which go into one entry.
@@ -48,8 +48,8 @@ type Config struct {
 	// Position is how far this node has applied the metadata, whose log indexes Drained is given. Nil = nowhere.
 	Position func() uint64
 
-	// HasSession reports whether a client is logged in. Those that are not may be forgotten before ForgetAfter when the dedup table is
-	// crowded. On the shard's goroutine; it must not block. Nil = all are.
+	// HasSession reports whether a client is logged in. Those that are stay in the dedup table, and others may be forgotten before
+	// ForgetAfter when it is crowded. On the shard's goroutine; it must not block. Nil = every client is forgotten after ForgetAfter.
 	HasSession func(client wire.U128) bool
 
 	// StepsBack reports whether all replicas understand the record of stepBack. On the shard's goroutine; it must not block. Nil = no.
@@ -201,9 +201,6 @@ func New(cfg Config) *Replica {
 	}
 	if cfg.Position == nil {
 		cfg.Position = func() uint64 { return 0 }
-	}
-	if cfg.HasSession == nil {
-		cfg.HasSession = func(wire.U128) bool { return true }
 	}
 	if cfg.window <= 0 {
 		cfg.window = RememberedIDs
@@ -510,7 +507,7 @@ func contentOfBatch(b wire.Batch) content {
 // begin puts an admitted request in flight.
 func (p *Replica) begin(id identity, e remembered) {
 	p.dedup.begin(id, e)
-	if len(p.dedup.rows) > p.dedup.clients {
+	if p.dedup.size() > p.dedup.clients {
 		p.crowded = true
 	}
 }

@@ -51,10 +51,10 @@ func (p *Replica) tellRetain() {
 	}
 }
 
-// forgetIdle returns the record that forgets rows nobody has used for long or, in a crowded table, rows of clients that have logged
-// out; nil when there is none to be written now.
+// forgetIdle returns the record that forgets clients without a session: those that have expired and, in a crowded table, more recent
+// ones. It returns nil when there is none to be written now.
 func (p *Replica) forgetIdle(now uint64) []byte {
-	crowded := p.dedup.kept >= p.dedup.clients-p.dedup.clients/4
+	crowded := p.dedup.crowded()
 	if !crowded {
 		p.dedup.arrivals = 0
 	}
@@ -73,9 +73,12 @@ func (p *Replica) forgetIdle(now uint64) []byte {
 		return nil
 	}
 	p.forgotAt = now
+	if p.cfg.HasSession != nil {
+		p.dedup.retainSessions(idle, p.cfg.HasSession)
+	}
 	ids, cutoff := p.dedup.idleRows(nil, idle, maxForgetPerTick), ago(idle, p.forgetAfter())
-	if crowded {
-		ids, cutoff = p.dedup.evictableRows(idle, p.cfg.HasSession, rowsPerArrival*p.dedup.arrivals, maxForgetPerTick)
+	if p.cfg.HasSession != nil && p.dedup.crowded() {
+		ids, cutoff = p.dedup.evictableRows(idle, p.cfg.HasSession, rowsPerArrival*int(p.dedup.arrivals), maxForgetPerTick)
 		p.dedup.arrivals = 0
 	}
 	// A full record means that more rows may be waiting.

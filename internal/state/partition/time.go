@@ -68,7 +68,7 @@ func (p *Replica) idleTime() uint64 {
 
 // dedupTime is the time for dedupTable.judge, which needs one only if the table is full.
 func (p *Replica) dedupTime() uint64 {
-	if len(p.dedup.rows) < p.dedup.clients {
+	if p.dedup.size() < p.dedup.clients {
 		return 0
 	}
 	return p.idleTime()
