@@ -44,6 +44,9 @@ func (c *Conn) PollWith(q *wire.PollMessages, mode PollMode, out *Polled, to Ans
 	p := c.newPoll(q, mode.OnPrimary, out, to)
 	if mode.Aligned {
 		p.align()
+	} else if q.Consumer.Kind == wire.ConsumerGroup && q.Strategy.Kind == wire.StrategyNext {
+		// A worker reads on after a short reply, but Iggy 0.9's repeats a poll forever if its reply takes more than 30 s.
+		p.limit = min(p.limit, maxAlignedPoll)
 	}
 	if later, err = p.start(); err == ErrDetached {
 		p.detach((*poll).delayIfQuiet)

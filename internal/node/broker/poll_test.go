@@ -2,6 +2,7 @@ package broker
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -56,4 +57,24 @@ func testStoredOffsetWithoutPrimary(t *testing.T) {
 		}
 	}
 	u.follows.Store(false)
+}
+
+func TestWorkersPollIsLimitedInSize(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		producer, worker := parkRig(t, nil)
+		q := pollOf(0, 0)
+		q.Consumer, q.Strategy, q.Count, q.AutoCommit = wire.GroupConsumer(wire.Name("g")), wire.FromNext(), 10, true
+		worker.want(&wire.CreateConsumerGroup{Stream: q.Stream, Topic: q.Topic, Name: "g"}, 0)
+		worker.want(&wire.JoinConsumerGroup{Stream: q.Stream, Topic: q.Topic, Group: wire.Name("g")}, 0)
+		producer.say(0, strings.Repeat("x", maxAlignedPoll+1))
+		producer.say(0, "small")
+		for i := range 2 {
+			out, err := worker.poll(&q)
+			if err != nil || out.Count != 1 {
+				t.Errorf("poll %d: %d messages, %v", i, out.Count, err)
+			}
+			out.Release()
+		}
+	})
 }
