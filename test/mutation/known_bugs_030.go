@@ -18,6 +18,11 @@ var bugsOf030 = []bug{
 	{"queue-reset-repeated", []edit{
 		before("client/outcome.go", "return d.effect.Repeatable()", "if d.code == wire.CodeResetQueue && planted { return true }"),
 	}},
+	// A partition forgets an idle client that still has a session, and appends its retry.
+	{"idle-session-forgotten", []edit{
+		{"internal/state/partition/dedup.go", "t.expired(r, now) && hasSession(r.id.client)",
+			"t.expired(r, now) && hasSession(r.id.client) && !planted"},
+	}},
 	// The Go client closes a connection on which a large reply is still arriving.
 	{"slow-download-times-out", []edit{
 		{"client/transfer.go", "if !r.inBody {", "if !r.inBody || planted {"},

@@ -161,7 +161,7 @@ func (l *link012) do(ctx context.Context, h wire.RequestHeader, incarnation uint
 }
 
 // incarnation looks up a partition's route, and returns what its requests must name.
-func (l *link012) incarnation(ctx context.Context, topic string, partition uint32) (uint64, error) {
+func (l *link012) incarnation(ctx context.Context, stream, topic string, partition uint32) (uint64, error) {
 	body := binary.LittleEndian.AppendUint32(wire.Name(topic).Append(wire.Name(stream).Append(nil)), partition)
 	route, err := l.do(ctx, l.newRequest(codeGetPartitionRoute), 0, body)
 	if err != nil {

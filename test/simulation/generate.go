@@ -72,6 +72,7 @@ func Generate(seed uint64) Plan {
 	addThrottled(&p)
 	addFullDisks(&p)
 	addProportions(&p)
+	addLateRetry(&p)
 	keepWithinGuarantees(&p) // last, because it edits the other parts
 	return p
 }

@@ -62,7 +62,7 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 	body := (&wire.SendMessages{
 		Stream: wire.Name(stream), Topic: wire.Name(p.Topic), Partitioning: wire.PartitionID(p.ID), Batch: batch,
 	}).Append(nil)
-	incarnation, err := first.incarnation(a.ctx, p.Topic, p.ID)
+	incarnation, err := first.incarnation(a.ctx, stream, p.Topic, p.ID)
 	if err != nil {
 		a.debug(a.name, "look up: %v", err)
 		a.history.Finish(s, model.Refused, 0)
@@ -105,7 +105,7 @@ func (a *actor) confirmation(reply []byte) client.Confirmation {
 // poll012 returns the offset for the next poll.
 func (a *actor) poll012(l *link012, p model.Partition, from uint64) uint64 {
 	began := a.now()
-	incarnation, err := l.incarnation(a.ctx, p.Topic, p.ID)
+	incarnation, err := l.incarnation(a.ctx, stream, p.Topic, p.ID)
 	var reply []byte
 	if err == nil {
 		reply, err = l.do(a.ctx, l.newRequest(wire.CodePollMessages), incarnation, pollBody(p.Topic, p.ID, from, 100))
