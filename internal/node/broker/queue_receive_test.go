@@ -1,0 +1,59 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// expiringContext is canceled when Err has been called a number of times.
+type expiringContext struct {
+	context.Context
+
+	cancel context.CancelFunc
+	checks atomic.Int32
+}
+
+func (c *expiringContext) Err() error {
+	if c.checks.Add(-1) < 0 {
+		c.cancel()
+	}
+	return c.Context.Err()
+}
+
+// A node that stops cancels its requests. Workers retry only a transient status.
+func TestInterruptedReceiveFailsTransiently(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.raiseVersion(metadata.Newest)
+		p, ref := r.root(), wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "q"}
+		p.must(&wire.CreateStream{Name: "s"})
+		p.must(&wire.CreateTopic{Stream: ref.Stream, Name: "t", PartitionsCount: 1})
+		p.must(&wire.PutQueue{QueueRef: ref, Create: true, Configs: map[string]string{wire.QueueStart: "earliest"}})
+		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
+		p.must(&wire.SendMessages{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch})
+		for checks := range int32(100) {
+			ctx := new(expiringContext)
+			ctx.Context, ctx.cancel = context.WithCancel(t.Context())
+			ctx.checks.Store(checks)
+			receive, err := p.conn.PrepareReceive(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000})
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := receive.Run(ctx)
+			delivered := err == nil && len(got.Partitions) > 0
+			if receive.Release(); delivered {
+				return
+			}
+			if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) {
+				t.Fatalf("canceled after %d checks: %v", checks, err)
+			}
+		}
+		t.Fatal("the message was never delivered")
+	})
+}
