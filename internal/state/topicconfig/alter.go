@@ -74,14 +74,21 @@ func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metad
 }
 
 // inherit gives each deleted config the node's default, as in Kafka. The table's default could turn a compacted topic into one that
-// retention deletes. Durability and tiering are left out: a topic's durability is fixed, and a deletion must be able to end its tiering.
+// retention deletes.
 func (c Cluster) inherit(before, after map[string]string) {
-	for name, value := range c.Inherited {
-		_, was := before[name]
-		if _, is := after[name]; was && !is && name != flushMessages && name != flushMs && !metadata.IsTieringSetting(name) {
-			after[name] = strings.TrimSpace(value)
+	for name := range before {
+		_, kept := after[name]
+		if value, ok := c.inheritedValue(name); ok && !kept {
+			after[name] = value
 		}
 	}
+}
+
+// inheritedValue returns the node's default that replaces a deleted config. Durability and tiering have none: a topic's durability is
+// fixed, and a deletion must be able to end its tiering.
+func (c Cluster) inheritedValue(name string) (value string, ok bool) {
+	value, ok = c.Inherited[name]
+	return strings.TrimSpace(value), ok && name != flushMessages && name != flushMs && !metadata.IsTieringSetting(name)
 }
 
 // edit applies a change to the configs that are set. It validates the result.

@@ -27,7 +27,7 @@ type Cluster struct {
 // Entry is a config of a topic.
 type Entry struct {
 	Name, Value string
-	// Default is the value that it has, or would have, without being set.
+	// Default is the value that it has after a deletion.
 	Default string
 	// Explicit reports whether it was set for the topic, through any protocol.
 	Explicit bool
@@ -47,6 +47,8 @@ func (c Cluster) Describe(t *metadata.Topic) []Entry {
 		e := Entry{Name: row.name, Default: c.defaultOf(t, row), Type: row.kind, BrokerName: row.broker}
 		if e.Value, e.Explicit = c.explicitValue(t, row.name); !e.Explicit {
 			e.Value = e.Default
+		} else if value, ok := c.inheritedValue(row.name); ok {
+			e.Default = value
 		}
 		e.Effective, e.Doc = row.effect(e.Value)
 		if row.name == segmentBytes && metadata.SegmentSizeOf(uint64(number(e.Value))) > t.Config.SegmentSize {

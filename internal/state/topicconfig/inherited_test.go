@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
 )
 
 func TestTopicsFollowRaisedDefaults(t *testing.T) {
@@ -38,6 +39,29 @@ func TestTopicsFollowRaisedDefaults(t *testing.T) {
 		}
 		if raised, others := before.Follow(configs, changed); len(raised) != c.raised || len(others) != c.others {
 			t.Errorf("%s: raised %v, others %v, after %v", name, raised, others, before)
+		}
+	}
+}
+
+// The console names the default before a deletion, and warns of the records that it would delete.
+func TestDefaultIsTheValueAfterADeletion(t *testing.T) {
+	c := anyCluster
+	c.Inherited = map[string]string{
+		retentionMs: "5000", metadata.KafkaCleanupPolicy: "compact", metadata.KafkaRetentionBytes: "1", flushMs: "1",
+	}
+	options, settings, err := c.Create([]Change{
+		{Name: retentionMs, Value: "9000"}, {Name: metadata.KafkaCleanupPolicy, Value: "delete"}, {Name: flushMs, Value: "2"},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	topic := &metadata.Topic{Explicit: options, Config: wire.TopicOptionsOf(options, nil), Kafka: metadata.KafkaTopic{Settings: settings}}
+	want := map[string]string{
+		retentionMs: "5000", metadata.KafkaCleanupPolicy: "compact", metadata.KafkaRetentionBytes: "-1", flushMs: find(flushMs).fallback,
+	}
+	for _, e := range c.Describe(topic) {
+		if value, ok := want[e.Name]; ok && e.Default != value {
+			t.Errorf("%s has the default %s, want %s", e.Name, e.Default, value)
 		}
 	}
 }
