@@ -225,3 +225,52 @@ func TestQuotaAPIsOfKafka(t *testing.T) {
 		describe(root, ofClients, false, anyUser)
 	})
 }
+
+// Each producer always has a request outstanding, and one round of all takes longer than a request may wait.
+func TestRetriesKeepTheirPositionInAQuota(t *testing.T) {
+	const producers, round = 12, 12 * 7 * time.Second
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		n.limit(ofTenant, quota.ProducerByteRate, 1000)
+		var running sync.WaitGroup
+		end := time.Now().Add(3 * round)
+		repeat := func(who string, attempt func() bool) {
+			running.Go(func() {
+				for first := time.Now(); time.Now().Before(end); {
+					passed := attempt()
+					if waited := time.Since(first); waited > round*3/2 {
+						t.Errorf("%s has waited %v", who, waited)
+						return
+					}
+					if passed {
+						first = time.Now()
+					}
+				}
+			})
+		}
+		for i := range producers {
+			req := &kmsg.ProduceRequest{Version: 8 + int16(i%2), Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
+				Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 6800+i))}},
+			}}}
+			k := n.rawKafka("tenant")
+			c := k.connect(k.seed)
+			repeat(fmt.Sprint("producer ", i), func() bool {
+				c.send(req)
+				_, err := c.receive(req)
+				if err != nil {
+					c = k.connect(k.seed)
+				}
+				return err == nil
+			})
+		}
+		time.Sleep(time.Second)
+		iggy, do := n.frames("tenant"), n.http("tenant")
+		repeat("Iggy", func() bool { return iggy.do(iggy.sendRequest(0)).ok() })
+		repeat("HTTP", func() bool {
+			resp, _ := do("POST", "/streams/s/topics/t/messages", httpMessage(10))
+			return resp.StatusCode < 300
+		})
+		running.Wait()
+	})
+}

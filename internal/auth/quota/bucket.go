@@ -24,6 +24,7 @@ type bucket struct {
 	rate  atomic.Uint64 // the bits of a float64: tokens per second
 	// skipped is the total cost of the requests that were refunded after their turn had come. Each moves all waiting requests up.
 	skipped atomic.Int64
+	retries retries
 
 	version uint64 // of the set that the rate is from; guarded by Limiter.mu
 }
@@ -45,9 +46,14 @@ func (b *bucket) deficit(now time.Duration) time.Duration {
 // debt returns the time until the next request may pass.
 func (b *bucket) debt(now time.Duration) time.Duration { return max(0, b.deficit(now)-b.burst) }
 
+// cost returns the time that pays for n tokens.
+func (b *bucket) cost(n int) time.Duration {
+	return time.Duration(min(math.Ceil(float64(n)*float64(time.Second)/b.perSecond()), float64(maxDebt)))
+}
+
 // take removes n tokens unless the debt exceeds a limit. It returns the debt before the call, and the time that it has added.
 func (b *bucket) take(now time.Duration, n int, limit time.Duration) (debt, added time.Duration, taken bool) {
-	cost := time.Duration(min(math.Ceil(float64(n)*float64(time.Second)/b.perSecond()), float64(maxDebt)))
+	cost := b.cost(n)
 	for {
 		full := b.full.Load()
 		deficit := max(0, time.Duration(full)-now)
@@ -67,6 +73,7 @@ func (b *bucket) setRate(now time.Duration, rate float64) {
 	for old != 0 && rate > old {
 		full := b.full.Load()
 		if b.full.CompareAndSwap(full, int64(now+scale(max(0, time.Duration(full)-now), old/rate))) {
+			b.retries.resetSpacing()
 			return
 		}
 	}

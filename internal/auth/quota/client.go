@@ -26,6 +26,8 @@ type Client struct {
 
 	resolved       atomic.Pointer[resolution]
 	throttledUntil [ConnectionsMax]atomic.Int64 // how far the metric has counted
+	// served is whether the latest request has passed, so that the next one is no retry. A new connection may carry a retry.
+	served [ConnectionsMax]atomic.Bool
 }
 
 // Client returns the access for a user's connection.
@@ -81,6 +83,9 @@ func (c *Client) TryCharge(k Key, n int) bool {
 		return true
 	}
 	_, _, taken := b.take(c.limiter.now(), n, 0)
+	if taken && !c.served[k].Load() {
+		c.served[k].Store(true)
+	}
 	return taken
 }
 
@@ -93,52 +98,6 @@ func (c *Client) ReplyLimit(limit int) int {
 	}
 	share := max(minReply, (b.burst-b.deficit(c.limiter.now()))/4)
 	return int(min(float64(limit), max(1, b.perSecond()*share.Seconds())))
-}
-
-// Turn is the position of a waiting request. A request is charged when it gets its turn, and passes when the earlier ones are paid off, so
-// the requests of all connections pass in their order of arrival. The zero value is a request that has no turn yet.
-type Turn struct {
-	bucket   *bucket
-	at, cost time.Duration
-	rate     float64 // at which at and cost were computed
-	skipped  int64   // of the bucket, when at was computed
-	passed   bool
-}
-
-// Refund returns the charge of a request that will not be executed, and resets the turn. Otherwise the retries of clients that time out
-// would add debt faster than it is paid off. If the request has passed, all waiting ones are behind it, and move up.
-func (t *Turn) Refund() {
-	if b := t.bucket; b != nil {
-		cost := int64(scale(t.cost, min(1, t.rate/b.perSecond())))
-		if b.full.Add(-cost); t.passed {
-			b.skipped.Add(cost)
-		}
-	}
-	*t = Turn{}
-}
-
-// Advance returns 0 if a request of n tokens may pass, and otherwise when to call it again. A request that could not pass within the given
-// time gets no turn and is not charged.
-func (c *Client) Advance(t *Turn, k Key, n int, within time.Duration) (wait time.Duration) {
-	b := c.bucket(k)
-	if b == nil {
-		return 0
-	}
-	now, rate := c.limiter.now(), b.perSecond()
-	if t.bucket == nil {
-		debt, cost, taken := b.take(now, n, max(0, within))
-		if !taken {
-			return min(debt, recheck)
-		}
-		*t = Turn{bucket: b, at: now + debt, cost: cost, rate: rate, skipped: b.skipped.Load()}
-	}
-	if rate > t.rate {
-		t.at, t.cost, t.rate = now+scale(t.at-now, t.rate/rate), scale(t.cost, t.rate/rate), rate
-	}
-	skipped := t.bucket.skipped.Load()
-	t.at, t.skipped = t.at-time.Duration(skipped-t.skipped), skipped
-	t.passed = t.at <= now
-	return min(max(0, t.at-now), recheck)
 }
 
 // Await waits until a request of n tokens may pass, and charges it. It returns false, and charges nothing, if that takes longer than
@@ -155,7 +114,7 @@ func (c *Client) AwaitTurn(ctx context.Context, turn *Turn, k Key, n int, within
 		if wait == 0 {
 			return true
 		}
-		if turn.bucket == nil {
+		if !turn.charged {
 			wait = min(wait, left)
 		}
 		if c.RecordThrottle(k, wait); wait <= 0 || !clock.Sleep(ctx, wait) || proceed != nil && !proceed() {

@@ -39,7 +39,8 @@ func administers(key kmsg.Key) bool {
 // startInTime passes a request to its API, unless it has been throttled for longer than its client has waited. An operator's change is
 // checked again when its turn comes.
 func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher {
-	if err := c.checkAwaited(req); err != nil {
+	produce, _ := req.(*kmsg.ProduceRequest)
+	if err := c.checkAwaited(produce, c.throttle.waited); err != nil {
 		c.throttle.refund()
 		c.auth = failed // later requests must not overtake it
 		return completed(nil, err)
@@ -62,9 +63,9 @@ func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher
 
 // checkAwaited returns an error if the client of a throttled request has given up on it. A producer's close can be stuck behind its unread
 // requests, so its timeout counts too: a quota that is spent on requests whose responses nobody reads lets no producer make progress.
-func (c *conn) checkAwaited(req kmsg.Request) error {
-	produce, _ := req.(*kmsg.ProduceRequest)
-	switch waited := c.throttle.waited; {
+// produce is nil for other requests.
+func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration) error {
+	switch {
 	case waited == 0, produce != nil && produce.Acks == 0:
 	case c.clientLeft():
 		return errClientLeft

@@ -16,6 +16,8 @@ const (
 	fetchPause = 2 * time.Second
 	// clientIDAt is the position of the client id's length in a request: after the request's length, key, version and correlation id.
 	clientIDAt = lengthSize + 2 + 2 + 4
+	// produceHeadSize is how much of a waiting Produce request is searched for its acks and timeout.
+	produceHeadSize = 1 << 10
 )
 
 // throttle is how the quotas apply to one request. The zero value is that of a request without limits.
@@ -25,6 +27,7 @@ type throttle struct {
 	waited  time.Duration // before it was read
 	refused bool          // a Fetch that gets no records
 	turns   []quota.Turn  // that it has waited for
+	dropped error         // why it has stopped waiting, if its client has given up
 }
 
 // refund is for a request that is dropped after it has waited.
@@ -62,37 +65,70 @@ func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
 	if t.buckets, t.key = c.client.Quotas(clientID), key; t.buckets == nil {
 		return t, nil
 	}
-	passed := c.awaitQuota(&t, quota.RequestPercentage, 1, idleTimeout)
+	await := func(k quota.Key, n int, within time.Duration) bool {
+		return c.awaitQuota(&t, a, int(size), k, n, within)
+	}
+	passed := await(quota.RequestPercentage, 1, idleTimeout)
 	switch {
 	case !passed:
 	case key == quota.ProducerByteRate:
-		passed = c.awaitQuota(&t, key, int(size), idleTimeout)
+		passed = await(key, int(size), idleTimeout)
 	case key == quota.ControllerMutationRate && !refusable(a.key, c.peekVersion()):
-		passed = !c.mutated || c.awaitQuota(&t, key, 0, idleTimeout)
+		passed = !c.mutated || await(key, 0, idleTimeout)
 		c.mutated = true
 	case key == quota.ConsumerByteRate:
-		t.refused = !c.awaitQuota(&t, key, 0, fetchPause)
+		t.refused = !await(key, 0, fetchPause)
 	}
 	switch {
 	case c.closing.Err() != nil:
 		return t, net.ErrClosed
-	case !passed && c.clientLeft():
-		return t, errClientLeft
+	case !passed && t.dropped != nil:
+		return t, t.dropped
 	case !passed:
 		return t, refuse("%s request has waited %v for its quota", a.key.Name(), idleTimeout)
 	}
 	return t, nil
 }
 
-func (c *conn) awaitQuota(t *throttle, k quota.Key, n int, within time.Duration) bool {
+// awaitQuota drops a request as soon as its client has given up, so that its position is vacant when the retry arrives.
+func (c *conn) awaitQuota(t *throttle, a *api, size int, k quota.Key, n int, within time.Duration) bool {
 	if t.buckets.TryCharge(k, n) {
 		return true
 	}
-	defer func(began time.Time) { t.waited += time.Since(began) }(time.Now())
+	var produce *kmsg.ProduceRequest
+	if a.key == kmsg.Produce {
+		produce = c.peekProduce(a, size)
+	}
+	began := time.Now()
+	defer func() { t.waited += time.Since(began) }()
 	t.turns = append(t.turns, quota.Turn{})
-	// A producer with acks=0 does not wait for anything, so only the request itself tells whether it is still wanted.
-	wanted := func() bool { return t.key == quota.ProducerByteRate || !c.clientLeft() }
-	return t.buckets.AwaitTurn(c.closing, &t.turns[len(t.turns)-1], k, n, within, wanted)
+	return t.buckets.AwaitTurn(c.closing, &t.turns[len(t.turns)-1], k, n, within, func() bool {
+		t.dropped = c.checkAwaited(produce, t.waited+time.Since(began))
+		return t.dropped == nil
+	})
+}
+
+// peekProduce returns the acks and the timeout of the next request. If they are not in its first bytes, acks is 0, so that the request is
+// not dropped before it has been read.
+func (c *conn) peekProduce(a *api, size int) *kmsg.ProduceRequest {
+	req := new(kmsg.ProduceRequest)
+	head, err := c.in.Peek(min(lengthSize+size, c.in.Size(), produceHeadSize))
+	if err != nil {
+		return req
+	}
+	h, rest, err := decodeHeader(a, head[lengthSize:])
+	if err != nil {
+		return req
+	}
+	req.Version = h.version
+	s := scanner{data: rest, flexible: req.IsFlexible()}
+	if h.version >= 3 {
+		s.skipString() // the transactional id
+	}
+	if acks, timeout := s.int16(), s.int32(); !s.failed {
+		req.Acks, req.TimeoutMillis = acks, timeout
+	}
+	return req
 }
 
 // peekVersion returns the API version of the next request, once peekClientID has buffered it. A malformed header has version 0.
