@@ -24,8 +24,9 @@ const (
 // It is for a standalone node, and must precede the store, whose retention would enforce the old limits. The history is written last, so
 // the next start completes an interrupted change.
 func (s *Server) followKafkaRetention(ctx context.Context) error {
-	// Under "up", these variables apply also without those of the listeners.
-	if !config.UsesKafkaVariables(s.cfg) && !strings.HasPrefix(s.cfg.Origin("kafka.default_topic_configs").Where, "KAFKA_") {
+	origin := s.cfg.Origin("kafka.default_topic_configs")
+	ownVariable := origin.Source == "variable" && !strings.HasPrefix(origin.Where, "KAFKA_")
+	if !config.UsesKafkaVariables(s.cfg) && (!config.UpInImage(s.cfg) || ownVariable) {
 		return nil
 	}
 	file := filepath.Join(s.cfg.Path, retentionHistoryFile)
@@ -43,11 +44,13 @@ func (s *Server) followKafkaRetention(ctx context.Context) error {
 			continue
 		}
 		raised, others := history.Follow(s.standaloneConfigs().Describe(t), changed)
-		if err := s.raiseRetention(ctx, t, raised); err != nil {
+		if op, err := s.standaloneConfigs().Alter(t, raised, false); err != nil { // such as a minimum lag above the topic's own maximum
+			others = append(others, raised...)
+		} else if err := s.raiseRetention(ctx, t, op, raised); err != nil {
 			return fmt.Errorf("raise the retention of topic %s: %w", t.Kafka.Name, err)
 		}
 		for _, c := range others {
-			s.log.Warn("the topic keeps its retention config, because the new value of Kafka's variable could delete records",
+			s.log.Warn("the topic keeps its retention config, because the new value of Kafka's variable could delete records or is invalid for it",
 				"topic", t.Kafka.Name, "remedy", fmt.Sprintf("whippet topic alter-config %s --set %s=%s", t.Kafka.Name, c.Name, c.Value))
 		}
 	}
@@ -58,21 +61,19 @@ func (s *Server) standaloneConfigs() topicconfig.Cluster {
 	return topicconfig.Cluster{Factor: 1, Supports: s.machine.Catalog().Supports}
 }
 
-func (s *Server) raiseRetention(ctx context.Context, t *metadata.Topic, changes []topicconfig.Change) error {
-	if len(changes) == 0 {
+func (s *Server) raiseRetention(
+	ctx context.Context, t *metadata.Topic, op metadata.ConfigureKafkaTopic, raised []topicconfig.Change,
+) error {
+	if len(raised) == 0 {
 		return nil
 	}
 	cat := s.machine.Catalog()
-	op, err := s.standaloneConfigs().Alter(t, changes, false)
-	if err != nil {
-		return err
-	}
 	root := metadata.Actor{User: metadata.RootUser, CreatedAt: cat.UserByID(metadata.RootUser).CreatedAt}
 	op.KafkaTarget, op.Before = metadata.KafkaTarget{Actor: root, Name: t.Kafka.Name, Created: t.Created}, t.ConfigDigest()
 	if err := s.command(ctx, metadata.OpConfigureKafkaTopic, op.Append(nil)); err != nil {
 		return err
 	}
-	for _, c := range changes {
+	for _, c := range raised {
 		s.log.Info("topic retention raised with Kafka's variable", "topic", t.Kafka.Name, "config", c.Name, "value", c.Value)
 	}
 	return nil

@@ -8,20 +8,27 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// inImage gives a node the configuration that the container image derives from a retention variable.
-func inImage(t *testing.T, retentionMs string) func(*Config) {
+// inImage gives a node the configuration that the container image derives from variables: under "server" if they set the
+// listeners, and otherwise under "up".
+func inImage(t *testing.T, variables ...string) func(*Config) {
 	dir := t.TempDir()
 	defaults := filepath.Join(dir, "image.toml")
 	if err := os.WriteFile(defaults, []byte("container_image = true\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	loaded, _, err := LoadConfig(LoadOptions{Dir: dir, Data: filepath.Join(dir, "data"), Environ: []string{
-		"WHIPPET_DEFAULTS_PATH=" + defaults, "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092", "KAFKA_LOG_ROLL_MS=1000",
-		"KAFKA_LOG_RETENTION_MS=" + retentionMs,
-	}})
+	options := config.Options{Dir: dir, Data: filepath.Join(dir, "data"), Environ: append(variables, "WHIPPET_DEFAULTS_PATH="+defaults)}
+	loaded, _, err := config.Load(options)
+	if err == nil && !config.UsesKafkaVariables(loaded) {
+		var up *config.Up
+		if up, err = config.LoadUp(options, config.UpOptions{KafkaPort: 9092}); err == nil {
+			loaded = up.Config
+		}
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +41,8 @@ func inImage(t *testing.T, retentionMs string) func(*Config) {
 
 func TestRaisedRetentionAppliesBeforeTheOldLimit(t *testing.T) {
 	t.Parallel()
-	short, long := inImage(t, "15000"), inImage(t, "604800000")
+	const listeners, roll = "KAFKA_LISTENERS=PLAINTEXT://127.0.0.1:9092", "KAFKA_LOG_ROLL_MS=1000"
+	short, long := inImage(t, listeners, roll, "KAFKA_LOG_RETENTION_MS=15000"), inImage(t, listeners, roll, "KAFKA_LOG_RETENTION_MS=604800000")
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1, short)
 		n := &tenants{f, f.connect(1)}
@@ -52,5 +60,28 @@ func TestRaisedRetentionAppliesBeforeTheOldLimit(t *testing.T) {
 		if topic, err := f.connect(1).Topic(t.Context(), "kafka", "orders"); err != nil || topic.MessagesCount != 1 {
 			t.Errorf("want the topic with its message, got %+v, %v", topic, err)
 		}
+	})
+}
+
+func TestTopicsFollowTheVariablesOfUp(t *testing.T) {
+	t.Parallel()
+	limited, none := inImage(t, "KAFKA_LOG_RETENTION_MS=15000"), inImage(t)
+	conflicting := inImage(t, "KAFKA_LOG_CLEANER_MIN_COMPACTION_LAG_MS=9000")
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.start(1, limited)
+		n := &tenants{f, f.connect(1)}
+		n.check(errorOnly(n.root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
+		f.stop(1)
+		f.start(1, none)
+		if expiry := f.running[1].Catalog().KafkaTopic("orders").Config.MessageExpiry; expiry != wire.Never {
+			t.Errorf("messages expire after %d µs without a retention variable", expiry)
+		}
+		s := f.running[1]
+		topic, maxLag := s.Catalog().KafkaTopic("orders"), []topicconfig.Change{{Name: "max.compaction.lag.ms", Value: "5000"}}
+		op, err := s.standaloneConfigs().Alter(topic, maxLag, false)
+		n.check(err)
+		n.check(s.raiseRetention(t.Context(), topic, op, maxLag))
+		f.stop(1)
+		f.start(1, conflicting) // a topic that cannot follow must not prevent the start
 	})
 }

@@ -59,8 +59,8 @@ type Config struct {
 	// ReplicaID is the entry of cluster.nodes this process is; -1 = not given.
 	ReplicaID int
 
-	origins               map[string]Origin
-	image, kafkaVariables bool // see InImage and UsesKafkaVariables
+	origins                   map[string]Origin
+	image, up, kafkaVariables bool // see InImage, UpInImage and UsesKafkaVariables
 }
 
 // TLS of one listener.

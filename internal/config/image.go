@@ -24,6 +24,9 @@ const KafkaVariablesMark = "kafka-variables"
 // InImage reports whether a configuration was loaded in the container image.
 func InImage(c *Config) bool { return c.image }
 
+// UpInImage reports whether a configuration is that of "whippet up" in the image, which always reads Kafka's variables.
+func UpInImage(c *Config) bool { return c.image && c.up }
+
 // UsesKafkaVariables reports whether Kafka's variables have opened the listeners of a configuration.
 func UsesKafkaVariables(c *Config) bool { return c.kafkaVariables }
 

@@ -534,7 +534,7 @@ func (l *loader) flags() {
 
 // build converts the merged values.
 func (l *loader) build() *Config {
-	c := &Config{ReplicaID: -1, Fresh: l.o.Fresh, origins: l.origins, image: l.image, kafkaVariables: l.kafkaVariables}
+	c := &Config{ReplicaID: -1, Fresh: l.o.Fresh, origins: l.origins, image: l.image, up: l.up != nil, kafkaVariables: l.kafkaVariables}
 	if l.o.ReplicaID != nil {
 		c.ReplicaID = *l.o.ReplicaID
 		if c.ReplicaID < 0 || c.ReplicaID > 254 {

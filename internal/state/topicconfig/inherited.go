@@ -8,7 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
-// DefaultsHistory has the values that the defaults of retention have had, as name=value, oldest first.
+// DefaultsHistory has the values that the defaults of retention and compaction have had, as name=value, oldest first.
 //
 // A topic stores the defaults of its creation like its own configs, so a value that was once a default is only probably inherited. It may
 // therefore follow a new default that keeps more records, but never one that could delete any.
@@ -17,7 +17,10 @@ type DefaultsHistory []string
 // Record returns the history with the current defaults, and those of them that have changed. A missing one has the table's default.
 func (h DefaultsHistory) Record(defaults map[string]string) (next DefaultsHistory, changed []Change) {
 	next = slices.Clone(h)
-	for _, name := range []string{metadata.KafkaCleanupPolicy, metadata.KafkaRetentionBytes, retentionMs} {
+	for _, name := range []string{
+		metadata.KafkaCleanupPolicy, metadata.KafkaRetentionBytes, retentionMs,
+		metadata.KafkaDeleteRetention, metadata.KafkaMaxCompactionLag, metadata.KafkaMinCompactionLag,
+	} {
 		value, last := cmp.Or(defaults[name], find(name).fallback), ""
 		for _, entry := range h {
 			if old, ok := strings.CutPrefix(entry, name+"="); ok {

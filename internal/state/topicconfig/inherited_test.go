@@ -23,6 +23,8 @@ func TestTopicsFollowRaisedDefaults(t *testing.T) {
 		"lowered":            {retentionMs, []string{"5", "3"}, "5", 0, 1},
 		"added":              {retentionMs, []string{"", "3"}, "-1", 0, 1},
 		"lowered and raised": {retentionMs, []string{"5", "3", "9"}, "5", 1, 0},
+		"compaction lag":     {metadata.KafkaMinCompactionLag, []string{"5", "9"}, "5", 1, 0},
+		"tombstones":         {metadata.KafkaDeleteRetention, []string{"5", ""}, "5", 1, 0},
 		"policy":             {metadata.KafkaCleanupPolicy, []string{"", "compact"}, "delete", 0, 1},
 	} {
 		var before, history DefaultsHistory
