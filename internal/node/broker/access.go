@@ -107,6 +107,17 @@ func (a *Access) User() uint32 { return a.user }
 // UserName returns the user's name for logs.
 func (a *Access) UserName() string { return a.c.b.userName(a.user) }
 
+// observeDecision names the user of the login, even if it has been deactivated during the request.
+func (a *Access) observeDecision(check metadata.Check) {
+	user := a.user
+	if user == metadata.NoUser {
+		if u := a.bound.login.user(a.Catalog); u != nil {
+			user = u.ID
+		}
+	}
+	a.c.observeDecision(user, check)
+}
+
 // Address returns the client's address.
 func (a *Access) Address() netip.AddrPort { return a.c.peer.Address }
 
@@ -200,5 +211,5 @@ func (a *Access) ObserveDenial(err error, op acl.Operation, r acl.Resource) {
 	if d := a.c.b.cfg.Metadata.Catalog().Authorize(a.Subject(), check.Action, check.Resource); !d.Allowed() {
 		check.Decision = d // otherwise the rule on owners has denied it
 	}
-	a.c.observeDecision(a.user, check)
+	a.observeDecision(check)
 }

@@ -35,7 +35,7 @@ func (a *Access) confirm(check func() metadata.Check) metadata.Check {
 func (a *Access) enforce(check metadata.Check) error {
 	switch denial := (coordinator.Denial{Operation: check.Action.Operation, Resource: check.Resource.Resource}); {
 	case check.Decision.Allowed():
-		a.c.observeDecision(a.user, check)
+		a.observeDecision(check)
 		return nil
 	case !a.current:
 		return wire.ErrTransientNotAccepted
@@ -44,7 +44,7 @@ func (a *Access) enforce(check metadata.Check) error {
 			a.denied = map[coordinator.Denial]bool{}
 		}
 		a.denied[denial] = true
-		a.c.observeDecision(a.user, check)
+		a.observeDecision(check)
 	}
 	return wire.ErrUnauthorized
 }

@@ -60,7 +60,7 @@ func (a *Access) PreviewQueueChange(change metadata.QueueChange) (bool, error) {
 	}
 	changes, denial, err := a.Catalog.PreviewQueueChange(change, a.c.peer.Address.Addr())
 	if denial != nil {
-		a.c.observeDecision(a.user, *denial)
+		a.observeDecision(*denial)
 	}
 	return changes, err
 }
