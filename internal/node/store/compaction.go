@@ -23,6 +23,9 @@ const (
 	// passSlice is how long a pass works before it pauses for twice as long. Each time it resumes it may delay a request, so shorter slices
 	// raise the p99 latency.
 	passSlice = 20 * time.Millisecond
+	// A partition is checked whenever it has grown by a share of the headroom, so that it cannot outgrow the space for its pass unnoticed.
+	checksPerHeadroom = 64
+	minCheckedGrowth  = 64 << 10
 )
 
 var errPolicyChanged = errors.New("the topic's compaction settings have changed")
@@ -43,6 +46,8 @@ type compactor struct {
 	turn  chan struct{} // held by the running pass
 	jobs  map[*Partition]*compactionJob
 	stats CompactionStats
+
+	headrooms peerHeadrooms
 }
 
 // compactionJob is a partition that has a step in progress, or waits to retry one.
@@ -68,24 +73,27 @@ func (s *Store) CompactionStats() CompactionStats {
 	return stats
 }
 
-// checkCompaction starts the next step of a partition's compaction, if one is due. It belongs to retentionLoop.
-func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) {
+// checkCompaction starts the next step of a partition's compaction, if one is due. It returns the growth in bytes after which the
+// partition must be checked again; 0 = none. It belongs to retentionLoop.
+func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) (growth uint64) {
 	if !s.Catalog().Compacts(t) || !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
-		return
+		return 0
 	}
 	policy, interval := t.Kafka.Compaction(), uint64(s.cfg.Retention.Interval.Microseconds())
 	if min(policy.SegmentAge, policy.MaxLag, policy.DeleteRetention) < interval || policy.MinLag > 0 && policy.MinLag < interval {
 		s.retention.watched[part] = deletionPending // checked every second
 	}
+	headroom := part.passHeadroom(t)
+	growth = max(headroom/checksPerHeadroom, minCheckedGrowth)
 	c := &s.retention.compactor
 	c.mu.Lock()
 	running := c.jobs[part] != nil
 	c.mu.Unlock()
 	if running {
-		return
+		return growth
 	}
-	if action, _, err := part.nextCompaction(t); action == compaction.None && err == nil {
-		return
+	if action, _, err := part.nextCompaction(t, headroom); action == compaction.None && err == nil {
+		return growth
 	}
 	c.mu.Lock()
 	if c.jobs == nil {
@@ -97,16 +105,17 @@ func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	s.spawn(func() { c.run(part, job) })
+	return growth
 }
 
 // nextCompaction returns the step that is due for a partition of t.
-func (p *Partition) nextCompaction(t *metadata.Topic) (compaction.Action, partition.Layout, error) {
+func (p *Partition) nextCompaction(t *metadata.Topic, headroom uint64) (compaction.Action, partition.Layout, error) {
 	layout, err := p.machine.Layout()
 	if err != nil {
 		return compaction.None, layout, err
 	}
 	policy, now := p.compactionPolicy(t)
-	action, err := compaction.Decide(policy, layout, now, p.machine.OffsetAtTime)
+	action, err := compaction.Decide(policy, layout, now, headroom, p.machine.OffsetAtTime)
 	return action, layout, err
 }
 
@@ -181,7 +190,7 @@ func (c *compactor) step(part *Partition) error {
 	if !compacts {
 		return nil
 	}
-	action, layout, err := part.nextCompaction(t)
+	action, layout, err := part.nextCompaction(t, part.passHeadroom(t))
 	if err != nil || action == compaction.None {
 		return err
 	}

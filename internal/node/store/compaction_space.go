@@ -27,7 +27,7 @@ var errUnansweredClaim = errors.New("too few followers have reported their disk 
 
 // SpaceClaim asks a node for the disk space of another node's pass, or of its own. A node runs one pass at a time.
 type SpaceClaim struct {
-	Node  uint64
+	Node  uint64 // 0 only asks how many bytes are available
 	Bytes uint64 // that are still to be written; 0 releases the claim
 }
 

@@ -121,9 +121,12 @@ func (s *Store) checkRetention() (segments int) {
 // enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
 func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
 	part.checkQueues()
-	s.checkCompaction(t, part)
+	growth := s.checkCompaction(t, part)
 	s.checkTiering(t, part)
-	part.machine.ReportGrowth(want.SealAt / 4)
+	if quarter := want.SealAt / 4; growth == 0 || quarter > 0 && quarter < growth {
+		growth = quarter
+	}
+	part.machine.ReportGrowth(growth)
 	if !part.Leadership().Ready || part.cutting.Load() {
 		return
 	}

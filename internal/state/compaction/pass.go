@@ -164,7 +164,7 @@ func (p *pass) withMargin(bytes uint64) uint64 {
 	if p.resumed() {
 		return bytes
 	}
-	return bytes + bytes/4
+	return addMargin(bytes)
 }
 
 // commit appends a record of the new image to the log.

@@ -16,14 +16,17 @@ type Action uint8
 // Actions.
 const (
 	None    Action = iota
-	Seal           // end the active segment, whose oldest message has waited long enough
+	Seal           // end the active segment, so that its messages can be compacted
 	Compact        // seal, then run a pass
 )
 
-// Decide returns the next step at a time in µs. As in Kafka, only sealed segments make a pass due. offsetAt is
-// partition.Replica.OffsetAtTime.
-func Decide(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt func(uint64) (uint64, error)) (Action, error) {
-	due, err := dueByTombstones(policy, l, now), error(nil)
+// Decide returns the next step at a time in µs. As in Kafka, only sealed segments make a pass due. headroom is the disk space
+// that a pass could reserve, and offsetAt is partition.Replica.OffsetAtTime.
+func Decide(policy metadata.Compaction, l partition.Layout, now, headroom uint64, offsetAt func(uint64) (uint64, error)) (Action, error) {
+	space := measureSpace(l)
+	tight := headroom < space.safeHeadroom()
+	_, dirty := cleanable(policy, l, now)
+	due, err := dueByTombstones(policy, l, now) || tight && space.justifiesPass(dirty+space.obsolete), error(nil)
 	if !due {
 		due, err = dueByMessages(policy, l, now, offsetAt)
 	}
@@ -36,6 +39,8 @@ func Decide(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt
 	case last.Sealed:
 	case due && last.FirstIndex <= l.Image.LastIndex():
 		return Seal, nil // every further message would postpone the pass
+	case tight && space.justifiesPass(uint64(last.DataBytes)):
+		return Seal, nil
 	case l.SealDelay.Over(age):
 		if old, err := aged(l, max(last.BaseOffset, l.Start), age, now, offsetAt); old || err != nil {
 			return Seal, err

@@ -27,6 +27,8 @@ const (
 	logDir = "/p"
 	second = 1_000_000 // µs
 	null   = "<null>"  // as a key or a value
+
+	ampleSpace = math.MaxUint64
 )
 
 // keyValue is a message as a Kafka consumer sees it.

@@ -21,7 +21,7 @@ func noise(seed, size int) string {
 
 // takeDueStep does what the store does at each check, and reports whether that was a pass.
 func (r *rig) takeDueStep() bool {
-	action := must(Decide(r.cfg.Policy, must(r.p.Layout()), r.clock.Now(), r.p.OffsetAtTime))
+	action := must(Decide(r.cfg.Policy, must(r.p.Layout()), r.clock.Now(), ampleSpace, r.p.OffsetAtTime))
 	if action != None {
 		r.seal()
 	}
@@ -117,6 +117,38 @@ func TestPassWritesNoMoreThanItHasReserved(t *testing.T) {
 					t.Errorf("%s, %d bytes free, %d reserved: %+v, %v", name, free, d.reserved, result, err)
 				}
 			}
+		}
+	}
+}
+
+func TestPassStartsWhileItFits(t *testing.T) {
+	t.Parallel()
+	const keys, size = 100, 4000
+	for _, free := range []uint64{keys * size * 3 / 2, keys * size * 2} {
+		d := &smallDisk{rig: newRig(t, nil)}
+		d.cfg.RecordBytes = 64 << 10
+		for i := range keys {
+			d.send(fmt.Sprint(i), noise(i, size))
+		}
+		d.pass()
+		passes := 0
+		for i := range 2 * keys {
+			d.send(fmt.Sprint(i%keys), noise(keys+i, size))
+			l := must(d.p.Layout())
+			d.free = free - measureSpace(l).messages
+			switch must(Decide(d.cfg.Policy, l, d.clock.Now(), d.free, d.p.OffsetAtTime)) {
+			case None:
+			case Seal:
+				d.seal()
+			case Compact:
+				if _, err := d.tryPass(); err != nil {
+					t.Fatalf("%d bytes free, update %d: %v", free, i, err)
+				}
+				passes++
+			}
+		}
+		if passes < 2 || passes > 2*minGainShare+4 { // segment headers count as obsolete too
+			t.Errorf("%d bytes free: %d passes for twice the image", free, passes)
 		}
 	}
 }

@@ -181,7 +181,7 @@ func (r *keyedReplica) nextStep() (compaction.Action, partition.Layout) {
 	if err != nil {
 		return compaction.None, layout
 	}
-	action, err := compaction.Decide(r.g.policy, layout, r.n.clock.Now(), r.OffsetAtTime)
+	action, err := compaction.Decide(r.g.policy, layout, r.n.clock.Now(), math.MaxUint64, r.OffsetAtTime)
 	if err != nil {
 		_ = r.group.Repair(doNotWait, err)
 	}

@@ -1,0 +1,103 @@
+package store
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// headroomRefresh is the shortest time between two requests for a node's headroom.
+const headroomRefresh = time.Second
+
+// passHeadroom estimates how many bytes a pass of a partition of t could claim on this node and on a quorum. It does not wait: it uses the
+// followers' last answers, and requests new ones. Unknown space sets no limit.
+func (p *Partition) passHeadroom(t *metadata.Topic) uint64 {
+	s := p.store
+	headroom, known := s.cfg.Host.DiskHeadroom()
+	if !known {
+		headroom = math.MaxUint64
+	}
+	claimer := s.spaceClaimer.Load()
+	if claimer == nil || !s.Catalog().Supports(metadata.SpaceClaims) {
+		return headroom
+	}
+	var followers []uint64
+	for _, member := range t.Partitions[p.ID].Members {
+		if node := cluster.NodeID(member); node != s.cfg.Peers.Self() {
+			followers = append(followers, node)
+		}
+	}
+	peers := &s.retention.compactor.headrooms
+	if stale := peers.beginRefresh(followers, s.cfg.Clock.Mono()); len(stale) > 0 {
+		s.mu.RLock()
+		s.spawn(func() {
+			ctx, cancel := context.WithTimeout(s.ctx, ReadWait)
+			defer cancel()
+			answers := (*claimer)(ctx, stale, SpaceClaim{})
+			peers.endRefresh(stale, answers, s.cfg.Clock.Mono())
+		})
+		s.mu.RUnlock()
+	}
+	return min(headroom, peers.ofQuorum(followers))
+}
+
+// peerHeadrooms caches the space that other nodes have available for passes. The zero value is ready to use.
+type peerHeadrooms struct {
+	mu     sync.Mutex
+	byNode map[uint64]peerHeadroom
+}
+
+type peerHeadroom struct {
+	bytes      uint64
+	known      bool // the node answered the last request
+	refreshing bool
+	expires    time.Duration
+}
+
+// beginRefresh returns the nodes that the caller must ask, and then pass to endRefresh.
+func (h *peerHeadrooms) beginRefresh(nodes []uint64, now time.Duration) (stale []uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.byNode == nil {
+		h.byNode = map[uint64]peerHeadroom{}
+	}
+	for _, node := range nodes {
+		if peer := h.byNode[node]; !peer.refreshing && now >= peer.expires {
+			peer.refreshing = true
+			h.byNode[node], stale = peer, append(stale, node)
+		}
+	}
+	return stale
+}
+
+func (h *peerHeadrooms) endRefresh(nodes []uint64, answers map[uint64]uint64, now time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, node := range nodes {
+		bytes, known := answers[node]
+		h.byNode[node] = peerHeadroom{bytes: bytes, known: known, expires: now + headroomRefresh}
+	}
+}
+
+// ofQuorum returns the most that enough followers have available to form a quorum with their leader.
+func (h *peerHeadrooms) ofQuorum(followers []uint64) uint64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var known []uint64
+	for _, node := range followers {
+		if peer := h.byNode[node]; peer.known {
+			known = append(known, peer.bytes)
+		}
+	}
+	needed := (len(followers) + 1) / 2
+	if needed == 0 || len(known) < needed {
+		return math.MaxUint64
+	}
+	slices.Sort(known)
+	return known[len(known)-needed]
+}
