@@ -258,7 +258,7 @@ func (p *Partition) compact() (compaction.Result, error) {
 	expired := s.cfg.Clock.Cutoff(s.cfg.Retention.Policy(t, t.Partitions[p.ID]).Expiry)
 	result, err := compaction.Run(p.machine, host, compaction.Config{
 		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(account.Size),
-		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow(),
+		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow() && host.fits(compaction.TombstonePassHeadroom(layout)),
 		Resumable:      s.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})

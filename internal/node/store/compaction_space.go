@@ -90,6 +90,12 @@ func (h *passHost) Reserve(bytes uint64) error {
 	return err
 }
 
+// fits reports whether some bytes could be reserved now.
+func (h *passHost) fits(bytes uint64) bool {
+	defer h.releaseClaims()
+	return h.Reserve(bytes) == nil
+}
+
 // renewClaims fails if the rest of the pass does not fit, as when sends have taken the space. It asks the followers once per claimRenewal.
 func (h *passHost) renewClaims(bytes uint64) error {
 	s := h.part.store

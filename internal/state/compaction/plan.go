@@ -63,9 +63,10 @@ func strandsImage(policy metadata.Compaction, l partition.Layout, now uint64) bo
 // OnlyTombstones reports whether a pass should leave the new messages alone, because they would not have made it due. Their tombstones
 // would cause the next pass, and so on for as long as keys are deleted.
 //
-// Such a pass cannot free the previous image, which shares its segments with new messages. So at most two of those are left behind.
+// Such a pass cannot free the previous image, which shares its segments with new messages. So at most two of those are left behind,
+// and the caller must check TombstonePassHeadroom.
 func OnlyTombstones(policy metadata.Compaction, l partition.Layout, now uint64, offsetAt func(uint64) (uint64, error)) (bool, error) {
-	if l.Image == nil || 2*l.ControlBytes > 5*l.Image.Bytes {
+	if !dueByTombstones(policy, l, now) || 2*l.ControlBytes > 5*l.Image.Bytes {
 		return false, nil
 	}
 	due, err := dueByMessages(policy, l, now, offsetAt)

@@ -40,3 +40,11 @@ func (u spaceUsage) justifiesPass(bytes uint64) bool {
 
 // addMargin adds space for the messages that arrive during a pass.
 func addMargin(bytes uint64) uint64 { return bytes + bytes/4 }
+
+// TombstonePassHeadroom returns the free space that a pass with Config.OnlyTombstones requires. It frees nothing and makes the current
+// image obsolete, and a full pass must still fit safely afterwards.
+func TombstonePassHeadroom(l partition.Layout) uint64 {
+	u := measureSpace(l)
+	u.obsolete += u.image
+	return u.image + u.safeHeadroom()
+}
