@@ -130,6 +130,25 @@ func TestSecondMirrorRestoresNoRevokedGroupACL(t *testing.T) {
 	}
 }
 
+func TestSecondMirrorRevokesTheCopiesOfTheFirst(t *testing.T) {
+	for name, deleted := range map[string]bool{"the first is kept": false, "the first is deleted": true} {
+		withScriptedSource(t, name, func(t *testing.T, m scriptedMirror) {
+			m.source.CreateTopic("u", 1)
+			m.source.SetACLs(allowReadAtSource("t", "shop"), allowReadAtSource("u", "revoked"))
+			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Name, s.Topics = "first", "t" })
+			m.await("the copy", func() bool { return m.running[1].Catalog().KafkaTopic("t") != nil })
+			m.mustReply(m.admin.FailOverMirror(t.Context(), "first"))
+			if deleted {
+				m.must(m.admin.DeleteMirror(t.Context(), "first"))
+			}
+			m.source.SetACLs()
+			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
+			m.awaitSynced("u")
+			m.wantPrincipals("User:shop")
+		})
+	}
+}
+
 func TestEmptiedSourceDeletesNoACL(t *testing.T) {
 	withScriptedSource(t, "with the same cluster id", func(_ *testing.T, m scriptedMirror) {
 		m.source.SetACLs(allowReadAtSource("t", "shop"))

@@ -42,7 +42,7 @@ type Binding struct {
 	Host       string // "*", an address or a CIDR range; anything else never matches
 	Operation  Operation
 	Permission Permission
-	// Origin is 0, or the mirror that copied the binding. It is not part of the binding's identity.
+	// Origin is 0, the mirror that copied the binding, or the source of a deleted mirror. It is not part of the binding's identity.
 	Origin uint64
 }
 

@@ -18,6 +18,7 @@ type localAccess interface {
 	Mirrors() []*metadata.Mirror
 	ACLs() *acl.Set
 	MirrorAdopts(acl.Binding) bool
+	CopiedFromSourceOf(m *metadata.Mirror, origin uint64) bool
 }
 
 // aclScope decides which cluster owns an ACL. The source never decides the access to a topic that any mirror has promoted. Until the first
@@ -151,7 +152,7 @@ func (s *aclScope) plan(atSource []acl.Binding, lost lostTopics, problems *findi
 	}
 	removals := [...]*aclScope{acl.Allow: s.forRemovals(lost.doubtful), acl.Deny: s.forRemovals(lost.all)}
 	for b := range local.All() {
-		if b.Origin == s.mirror.ID && !wanted[b.Filter()] {
+		if !wanted[b.Filter()] && s.isResponsibleFor(b) {
 			removals[b.Permission].planRemoval(b, &changes, problems)
 		}
 		if len(changes.retain) > acl.MaxBindings {
@@ -159,6 +160,20 @@ func (s *aclScope) plan(atSource []acl.Binding, lost lostTopics, problems *findi
 		}
 	}
 	return changes.operations(s.mirror.ID), nil
+}
+
+// isResponsibleFor reports whether the mirror handles the removal of a local binding at the source. Another mirror of that source does not
+// follow the access to this one's topics, and follows nothing once it is finished or deleted.
+func (s *aclScope) isResponsibleFor(b acl.Binding) bool {
+	switch {
+	case b.Origin == s.mirror.ID:
+		return true
+	case !s.cat.CopiedFromSourceOf(s.mirror, b.Origin):
+		return false
+	case b.Type == acl.Topic:
+		return len(coveredBy(b, s.copied)) > 0
+	}
+	return s.restricted != ""
 }
 
 // planRemoval handles a copy that the source no longer has.

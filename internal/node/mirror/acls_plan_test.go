@@ -29,6 +29,10 @@ func (accessCatalog) Mirrors() []*metadata.Mirror         { return nil }
 func (c accessCatalog) ACLs() *acl.Set                    { return c.acls }
 func (accessCatalog) MirrorAdopts(acl.Binding) bool       { return false }
 
+func (accessCatalog) CopiedFromSourceOf(m *metadata.Mirror, origin uint64) bool {
+	return origin == m.ID
+}
+
 // copiedACLs returns a binding of mirror 1 for each word of the form permission:type:name. A name that ends in "..." is a prefix.
 func copiedACLs(text string) (bindings []acl.Binding) {
 	for word := range strings.FieldsSeq(text) {

@@ -66,7 +66,8 @@ func (o *CompleteMirror) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
-// DeleteMirror is the body of [OpDeleteMirror]. The mirror's topics, which must be promoted, and its ACLs become ordinary ones.
+// DeleteMirror is the body of [OpDeleteMirror]. The mirror's topics, which must be promoted, and its ACLs become ordinary ones that
+// remember its source.
 type DeleteMirror struct{ ID uint64 }
 
 // Append encodes the body of the command.
@@ -90,7 +91,11 @@ func (o *DeleteMirror) apply(c *change) wire.ErrorCode {
 		}
 		c.putTopicMirror(&ordinary, nil)
 	}
-	c.catalog.acls = clearOrigins(c.catalog.acls, func(b acl.Binding) bool { return b.Origin == o.ID })
+	var origin uint64
+	if c.catalog.Supports(RememberedSources) {
+		origin = sourceOrigin(deleted.SourceCluster)
+	}
+	c.catalog.acls = replaceOrigins(c.catalog.acls, origin, func(b acl.Binding) bool { return b.Origin == o.ID })
 	c.catalog.mirrors = slices.DeleteFunc(slices.Clone(c.catalog.mirrors), func(m *Mirror) bool { return m.ID == o.ID })
 	c.changed = true
 	return 0
@@ -98,16 +103,21 @@ func (o *DeleteMirror) apply(c *change) wire.ErrorCode {
 
 // clearOrigins turns the selected copies into ordinary bindings.
 func clearOrigins(set *acl.Set, selected func(acl.Binding) bool) *acl.Set {
+	return replaceOrigins(set, 0, selected)
+}
+
+// replaceOrigins gives the selected copies another origin.
+func replaceOrigins(set *acl.Set, origin uint64, selected func(acl.Binding) bool) *acl.Set {
 	var filters []acl.Filter
-	var ordinary []acl.Binding
+	var changed []acl.Binding
 	for b := range set.All() {
 		if b.Origin != 0 && selected(b) {
-			b.Origin = 0
-			filters, ordinary = append(filters, b.Filter()), append(ordinary, b)
+			b.Origin = origin
+			filters, changed = append(filters, b.Filter()), append(changed, b)
 		}
 	}
 	set, _ = set.Without(filters...)
-	return set.With(ordinary...)
+	return set.With(changed...)
 }
 
 func (c *change) putTopicMirror(t *Topic, state *TopicMirror) {

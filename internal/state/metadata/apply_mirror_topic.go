@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"crypto/sha256"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -127,8 +128,8 @@ func (o *CreateMirrorGroups) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
-// CopyACLs is the body of [OpCopyACLs]. It removes only the mirror's own bindings. Of the existing ones, it takes over those that
-// [Catalog.MirrorAdopts].
+// CopyACLs is the body of [OpCopyACLs]. It removes only the bindings that are [Catalog.CopiedFromSourceOf] the mirror. Of the existing
+// ones, it takes over those that [Catalog.MirrorAdopts].
 type CopyACLs struct {
 	Mirror      uint64
 	Add, Remove []acl.Binding
@@ -144,7 +145,8 @@ func (o *CopyACLs) append(dst []byte) []byte {
 func (o *CopyACLs) decode(r *reader) { o.Mirror, o.Add, o.Remove = r.U64(), r.bindings(), r.bindings() }
 
 func (o *CopyACLs) apply(c *change) wire.ErrorCode {
-	if c.catalog.MirrorByID(o.Mirror) == nil {
+	m := c.catalog.MirrorByID(o.Mirror)
+	if m == nil {
 		return command.ErrMirrorNotFound
 	}
 	added := slices.Clone(o.Add)
@@ -155,7 +157,7 @@ func (o *CopyACLs) apply(c *change) wire.ErrorCode {
 		}
 	}
 	next, _ := c.catalog.acls.Without(adopted...)
-	next = withoutCopies(next, o.Remove, func(origin uint64) bool { return origin == o.Mirror })
+	next = withoutCopies(next, o.Remove, func(origin uint64) bool { return c.catalog.CopiedFromSourceOf(m, origin) })
 	if next = next.With(added...); next.Len() > acl.MaxBindings {
 		return command.ErrTooManyACLs
 	}
@@ -166,7 +168,31 @@ func (o *CopyACLs) apply(c *change) wire.ErrorCode {
 // MirrorAdopts reports whether a user's binding becomes a copy if a mirror's source has it too. An allow does, or its revocation at the
 // source would have no effect here. A deny stays the user's.
 func (c *Catalog) MirrorAdopts(b acl.Binding) bool {
-	return c.Supports(LastingRevocations) && b.Permission == acl.Allow && c.acls.OriginOf(b) == 0
+	origin := c.acls.OriginOf(b)
+	return c.Supports(LastingRevocations) && b.Permission == acl.Allow && (origin == 0 || origin&sourceOriginFlag != 0)
+}
+
+// sourceOriginFlag marks the origin of a binding whose mirror has been deleted. No mirror's id has it.
+const sourceOriginFlag = 1 << 63
+
+// sourceOrigin returns the origin that the bindings of a source cluster have once their mirror is deleted.
+func sourceOrigin(cluster string) uint64 {
+	if cluster == "" {
+		return 0
+	}
+	sum := sha256.Sum256([]byte(cluster))
+	return le.Uint64(sum[:]) | sourceOriginFlag
+}
+
+// CopiedFromSourceOf reports whether the bindings with an origin were copied by m, or by another mirror of its source, even a deleted one.
+func (c *Catalog) CopiedFromSourceOf(m *Mirror, origin uint64) bool {
+	if origin == m.ID || origin == 0 || m.SourceCluster == "" || !c.Supports(RememberedSources) {
+		return origin == m.ID
+	}
+	if other := c.MirrorByID(origin); other != nil {
+		return other.SourceCluster == m.SourceCluster
+	}
+	return origin == sourceOrigin(m.SourceCluster)
 }
 
 // withoutCopies removes those of the bindings that the set has with a selected origin.

@@ -229,7 +229,8 @@ const (
 	// The catalog records that a mirror has completed its move. An older node knows neither [OpCompleteMirror] nor the checkpoint field.
 	CompletedMirrors Feature = 12
 
-	// The topics of a deleted mirror keep [Topic.PromotedFrom]. An older node would not set it, and cannot read the checkpoint field.
+	// The topics and ACLs of a deleted mirror remember its source, and a mirror can remove the ACLs that another has copied from the same
+	// source. An older node would do neither, and cannot read [Topic.PromotedFrom] in a checkpoint.
 	RememberedSources Feature = 12
 
 	// A mirror topic records that a user has deleted some of its records. An older node cannot read the flag.
