@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // subscribe sends a heartbeat with topics for a member of the group "g".
@@ -70,4 +71,32 @@ func TestServicesThatShareAGroupMoveSeparately(t *testing.T) {
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
 		(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 2)
 	})
+}
+
+func TestGroupWaitsForTheFirstCopyOfASecondStage(t *testing.T) {
+	withScriptedSource(t, "the first stage is promoted", func(t *testing.T, s scriptedMirror) {
+		m := s.promoteFirstStage()
+		s.source.Hang(true)
+		m.beginSecondStage()
+		m.wantHeld("g", "u")
+		s.source.Hang(false)
+		m.target.eventually("the handover", func() bool { return heartbeatAt(m.target, "g", "u", 0) == 0 })
+		(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 1)
+	})
+}
+
+// promoteFirstStage moves only "t". The group "g" has the offset 1 in "u" at the source, and no members.
+func (m scriptedMirror) promoteFirstStage() *groupMirror {
+	m.runSecondService()
+	m.source.SetMembers("g", 0)
+	m.create(func(s *wire.MirrorSettings) { s.Topics = "t" })
+	m.awaitSynced("t")
+	m.mustReply(m.admin.FailOverMirror(m.t.Context(), "m"))
+	target := newGroupMirror(m.mirrorFixture)
+	target.target.coordinator(groupKey, "g")()
+	return target
+}
+
+func (m *groupMirror) beginSecondStage() {
+	m.must(m.admin.UpdateMirror(m.t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.Topics = "t|u" })))
 }

@@ -69,7 +69,7 @@ func (s *Service) HandOver(ctx context.Context, group string, origin coordinator
 func readsMirror(ctx context.Context, cat *metadata.Catalog, m *metadata.Mirror, reads coordinator.Interest) bool {
 	unpromoted := namesOf(slices.DeleteFunc(slices.Collect(cat.MirrorTopics(m.ID)), func(t *metadata.Topic) bool { return !t.ReadOnly() }))
 	switch {
-	case cat.MirrorFinished(m), m.Completed && reads.Opaque:
+	case cat.MirrorIdle(m), m.Completed && reads.Opaque:
 		return false
 	case reads.Opaque, slices.ContainsFunc(reads.Topics, func(name string) bool { return getsOffsets(m, name, cat.KafkaTopic(name)) }):
 		return true

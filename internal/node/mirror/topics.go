@@ -84,6 +84,9 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 	}
 	err = cmp.Or(err, s.createTopics(ctx, m, plan.create, &plan.problems), s.stopLostTopics(ctx, listed, plan.missing, &plan.problems))
 	s.publish(&s.ofTopics, slices.Concat(plan.problems, missingStreams(cat, m, listed.emptyStreams), lateTopics(s.Store.Catalog(), m)))
+	if _, now := s.mirror(); now == nil || now.Topics != m.Topics || now.ExcludeTopics != m.ExcludeTopics {
+		return err // the listing is that of the old patterns
+	}
 	return cmp.Or(err, s.complete(ctx, false))
 }
 

@@ -24,7 +24,8 @@ func (o *PutMirror) apply(c *change) wire.ErrorCode {
 	case named != nil && named != old:
 		return command.ErrMirrorExists
 	case old != nil:
-		next.Completed = old.Completed && next.Topics == old.Topics && next.ExcludeTopics == old.ExcludeTopics
+		same := next.Topics == old.Topics && next.ExcludeTopics == old.ExcludeTopics
+		next.Completed, next.Reselected = old.Completed && same, old.Reselected || !same && c.catalog.Supports(CompletedMirrors)
 		next.Promoted, mirrors[slices.Index(mirrors, old)] = old.Promoted, &next
 	case len(mirrors) >= MaxMirrors:
 		return command.ErrTooManyMirrors
@@ -61,7 +62,7 @@ func (o *CompleteMirror) apply(c *change) wire.ErrorCode {
 		return command.ErrMirrorConflict
 	}
 	next, mirrors := *m, slices.Clone(c.catalog.mirrors)
-	next.Completed, mirrors[slices.Index(mirrors, m)] = true, &next
+	next.Completed, next.Reselected, mirrors[slices.Index(mirrors, m)] = true, false, &next
 	c.catalog.mirrors, c.changed = mirrors, true
 	return 0
 }
@@ -185,7 +186,7 @@ func (c *change) rememberPromoted(names map[uint64][]string) {
 	for i, m := range c.catalog.mirrors {
 		if added := names[m.ID]; len(added) > 0 {
 			next := *m
-			next.Promoted = slices.Concat(m.Promoted, added)
+			next.Promoted, next.Reselected = slices.Concat(m.Promoted, added), false
 			slices.Sort(next.Promoted)
 			c.catalog.mirrors = slices.Replace(slices.Clone(c.catalog.mirrors), i, i+1, &next)
 		}

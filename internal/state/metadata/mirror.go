@@ -42,6 +42,8 @@ type Mirror struct {
 	// Completed means that all selected topics have moved. Those that appear at the source afterwards are still copied, but no client
 	// depends on the source for them. [PutMirror] clears it if the patterns for topics change.
 	Completed bool
+	// Reselected means that the patterns for topics have changed since the last promotion, so further copies may be about to be created.
+	Reselected bool
 
 	selection *selection // compiled when the mirror is decoded
 }
@@ -199,7 +201,10 @@ func (c *Catalog) MirrorFinished(m *Mirror) bool {
 	return len(m.Promoted) > 0 && !slices.ContainsFunc(slices.Collect(c.MirrorTopics(m.ID)), (*Topic).ReadOnly)
 }
 
-// UnfinishedMirrors lists the mirrors that are not completed, and have an unpromoted topic or no topic yet.
+// MirrorIdle reports whether a mirror is finished, and no further stage of its move has begun.
+func (c *Catalog) MirrorIdle(m *Mirror) bool { return !m.Reselected && c.MirrorFinished(m) }
+
+// UnfinishedMirrors lists the mirrors that are neither completed nor idle.
 func (c *Catalog) UnfinishedMirrors() []*Mirror {
-	return slices.DeleteFunc(slices.Clone(c.mirrors), func(m *Mirror) bool { return m.Completed || c.MirrorFinished(m) })
+	return slices.DeleteFunc(slices.Clone(c.mirrors), func(m *Mirror) bool { return m.Completed || c.MirrorIdle(m) })
 }

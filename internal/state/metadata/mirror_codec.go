@@ -112,7 +112,7 @@ func (c *Catalog) appendMirrors(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(len(c.mirrors)))
 	for _, m := range c.mirrors {
 		if dst = appendNames(m.append(dst), m.Promoted); c.Supports(CompletedMirrors) {
-			dst = appendFlag(dst, m.Completed)
+			dst = appendFlag(appendFlag(dst, m.Completed), m.Reselected)
 		}
 	}
 	var topics []*Topic
@@ -145,6 +145,7 @@ func (d *restored) mirrors(r *reader) {
 			r.Failf("promoted topics out of order")
 		}
 		m.Completed = c.Supports(CompletedMirrors) && r.Flag()
+		m.Reselected = c.Supports(CompletedMirrors) && r.Flag()
 		c.mirrors, last = append(c.mirrors, m), m.ID
 	}
 	for i, n := 0, r.count(13); i < n && r.OK(); i++ {
