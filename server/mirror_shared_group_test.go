@@ -1,10 +1,13 @@
 package server
 
 import (
+	"context"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
@@ -40,7 +43,10 @@ func TestServicesThatShareAGroupMoveSeparately(t *testing.T) {
 			first := m.subscribe("first", 0, "t")
 			m.target.want("the first service", first.ErrorCode, nil)
 			m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
-			m.target.want("a further topic", m.subscribe("first", first.MemberEpoch, "t", "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+			further := m.subscribe("first", first.MemberEpoch, "t", "u")
+			if m.target.want("a further topic", further.ErrorCode, nil); len(further.Assignment.Topics) != 1 {
+				m.t.Errorf("assigned %v before the handover", further.Assignment.Topics)
+			}
 			s.source.Commit("g", "u", 0, 2)
 			s.source.SetMembers("g", 0)
 			m.target.eventually("the handover", func() bool { return m.subscribe("second", 0, "u").ErrorCode == 0 })
@@ -83,6 +89,52 @@ func TestGroupWaitsForTheFirstCopyOfASecondStage(t *testing.T) {
 		m.target.eventually("the handover", func() bool { return heartbeatAt(m.target, "g", "u", 0) == 0 })
 		(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 1)
 	})
+}
+
+func TestRunningGroupGetsANewCopyAfterItsHandover(t *testing.T) {
+	for name, options := range map[string][]kgo.Opt{
+		"classic, by name":              {kgo.ConsumeTopics("t", "u")},
+		"classic and eager, by pattern": {kgo.ConsumeTopics("^[tu]$"), kgo.ConsumeRegex(), kgo.Balancers(kgo.RangeBalancer())},
+		"consumer, by name":             {kgo.ConsumeTopics("t", "u"), kgo.ServerSideBalancer()},
+		"consumer, by pattern":          {kgo.ConsumeTopics("^[tu]$"), kgo.ConsumeRegex(), kgo.ServerSideBalancer()},
+	} {
+		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
+			m := s.promoteFirstStage()
+			service := m.kafkaClient(1, append(options, kgo.ConsumerGroup("g"), kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(time.Second))...)
+			defer service.Close()
+			wantNext := func(value string) {
+				t.Helper()
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				for ctx.Err() == nil {
+					for _, r := range service.PollFetches(ctx).Records() {
+						if string(r.Value) == value {
+							return
+						} else if r.Topic == "u" {
+							t.Fatalf("read %q of u, want %q", r.Value, value)
+						}
+					}
+				}
+				t.Fatalf("did not read %q", value)
+			}
+			producer := m.producer(1)
+			readsFirstTopic := func(value string) {
+				m.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte(value)}).FirstErr())
+				wantNext(value)
+			}
+			readsFirstTopic("before")
+			s.source.SetMembers("g", 1, "u")
+			m.beginSecondStage()
+			m.awaitSynced("u")
+			m.awaitRound()
+			m.awaitRound()
+			readsFirstTopic("during")
+			s.source.Partition("u", 0).Append(sourcetest.Record{Value: "c"})
+			s.source.Commit("g", "u", 0, 2)
+			s.source.SetMembers("g", 0)
+			wantNext("c")
+		})
+	}
 }
 
 // promoteFirstStage moves only "t". The group "g" has the offset 1 in "u" at the source, and no members.

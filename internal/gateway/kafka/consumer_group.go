@@ -31,6 +31,7 @@ func (c *conn) consumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) f
 		result, err := c.sendHeartbeat(access, req, clientID)
 		if result.Epoch > 0 {
 			c.client.SetMember(req.Group, req.MemberID)
+			c.releaseWithheld(access, req.Group, result.Withheld)
 		}
 		return heartbeatResponse(req, result, err)
 	})
@@ -81,9 +82,10 @@ func (c *conn) sendHeartbeat(
 	}
 	if h.Generation >= 0 && (h.Topics != nil || h.Pattern != nil) {
 		reads := func() coordinator.Interest {
-			return coordinator.Interest{Topics: h.Topics, Pattern: stringOf(h.Pattern)}
+			return coordinator.Interest{Topics: h.Topics, Pattern: stringOf(h.Pattern), Divisible: true}
 		}
-		if err := c.checkHandover(access, req.Group, reads); err != nil {
+		var err error
+		if h.HandedOver, err = c.checkHandover(access, req.Group, reads); err != nil {
 			return none, err
 		}
 	}

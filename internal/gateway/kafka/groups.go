@@ -97,7 +97,8 @@ func (c *conn) joinGroup(req *kmsg.JoinGroupRequest) finisher {
 	c.retained = int64(size) // the finisher must not refer to req
 	resp := req.ResponseKind().(*kmsg.JoinGroupResponse)
 	return c.withAccess(func(access *broker.Access) kmsg.Response {
-		if err := c.checkHandover(access, join.Group, join.Interest); err != nil {
+		var err error
+		if join.HandedOver, err = c.checkHandover(access, join.Group, join.Interest); err != nil {
 			return fillJoinResponse(resp, coordinator.Joined{MemberID: join.Member.ID}, err)
 		}
 		joined, err := awaitGroup(c, access, join.Group,
@@ -157,11 +158,16 @@ func membership(group, member string, instance *string, generation int32) coordi
 
 func (c *conn) heartbeat(access *broker.Access, req *kmsg.HeartbeatRequest) kmsg.Response {
 	resp := req.ResponseKind().(*kmsg.HeartbeatResponse)
-	resp.ErrorCode = codeOf(c.callGroup(access, req.Group, func(l *coordinator.Leader, who coordinator.Caller, reply func(error)) {
-		reply(l.Heartbeat(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation)))
-	}))
-	if resp.ErrorCode == 0 { // a member does not join again after it has reconnected
-		c.client.SetMember(req.Group, req.MemberID)
+	ctx, cancel := context.WithTimeout(c.ctx, coordinatorWait)
+	defer cancel()
+	withheld, err := broker.CallCoordinator(ctx, access, req.Group,
+		func(l *coordinator.Leader, who coordinator.Caller, reply func([]string, error)) {
+			err := l.Heartbeat(who, membership(req.Group, req.MemberID, req.InstanceID, req.Generation))
+			reply(l.Withheld(req.Group), err)
+		})
+	if resp.ErrorCode = codeOf(err); err == nil {
+		c.client.SetMember(req.Group, req.MemberID) // a member does not join again after it has reconnected
+		c.releaseWithheld(access, req.Group, withheld)
 	}
 	return resp
 }

@@ -82,7 +82,7 @@ func (c *conn) sendShareHeartbeat(
 	}
 	if h.Epoch >= 0 && h.Topics != nil {
 		reads := func() coordinator.Interest { return coordinator.Interest{Topics: h.Topics, Share: true} }
-		if err := c.checkHandover(access, h.Group, reads); err != nil {
+		if _, err := c.checkHandover(access, h.Group, reads); err != nil {
 			return none, err
 		}
 	}

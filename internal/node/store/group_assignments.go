@@ -84,3 +84,15 @@ func (g groupCatalog) authorizer(user coordinator.User, host string, action meta
 		return !deleted && g.cat.Authorize(who, action, g.cat.KafkaTopicResource(name)).Allowed()
 	}
 }
+
+// TopicState returns what the topic with a Kafka name has to do with the mirrors of a group.
+func TopicState(cat *metadata.Catalog, group, topic string) coordinator.TopicState {
+	switch t := cat.KafkaTopic(topic); {
+	case t == nil || len(t.Partitions) == 0 || !cat.Supports(metadata.RepeatedHandovers):
+	case t.ReadOnly() && cat.MirrorByID(t.Mirror.Mirror).MatchesGroup(group):
+		return coordinator.TopicFollowed
+	case t.Mirror != nil || t.Partitions[0].Mirrored:
+		return coordinator.TopicCopied
+	}
+	return coordinator.TopicLocal
+}

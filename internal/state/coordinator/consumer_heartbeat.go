@@ -29,6 +29,8 @@ type ConsumerHeartbeat struct {
 	ClientID, Host string
 	// CatalogSynced says that this node has caught up with the metadata for the request. Only then can it convert a classic group.
 	CatalogSynced bool
+	// HandedOver has the mirror topics whose handover this request has completed.
+	HandedOver []string
 
 	// The zero value of each of these means "unchanged", except in a join.
 	Rack, Assignor   string
@@ -50,6 +52,8 @@ type ConsumerReply struct {
 	// Assignment is valid if HasAssignment is set. Otherwise the member knows it already.
 	Assignment    []AssignedPartition
 	HasAssignment bool
+	// Withheld is the result of [Leader.Withheld].
+	Withheld []string
 }
 
 // ConsumerHeartbeat lets a member join or leave a consumer group, or takes it one step towards its target assignment. It replies when the
@@ -72,6 +76,7 @@ func (l *Leader) serveHeartbeat(who Caller, kind groupKind, h ConsumerHeartbeat,
 	}
 	g := l.activate(h.Group, who.User)
 	defer g.advance()
+	g.noteHandover(h.HandedOver...)
 	if kind == shareGroup && g.consumers == nil {
 		g.adoptConsumers(newConsumerTable()).table.share = true
 	}
@@ -182,7 +187,7 @@ func (c *consumerGroup) answerHeartbeat(m *activeConsumer, h *ConsumerHeartbeat,
 			c.reconcile(m, c.ownershipOf(m, h))
 			m.trackUnconfirmed(before, h.Owned)
 		}
-		result := ConsumerReply{Epoch: m.Epoch, Interval: c.heartbeatInterval(m)}
+		result := ConsumerReply{Epoch: m.Epoch, Interval: c.heartbeatInterval(m), Withheld: c.g.withheld}
 		if !m.informed || h.isComplete() || h.Generation != m.Epoch {
 			result.Assignment, result.HasAssignment, m.informed = m.Assigned, true, true
 		}

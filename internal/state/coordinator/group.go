@@ -68,6 +68,10 @@ type activeGroup struct {
 
 	consumers *consumerGroup // nil in a classic group
 
+	handedOver    map[string]bool // the mirror topics that members may read
+	withheld      []string        // the subscribed topics that the assignment omits; sorted, and replaced but never modified
+	knowsWithheld bool            // false until a classic group's assignment has been examined in this term
+
 	logging int // membership records without an outcome
 	logged  int // those with one
 	waiters []logWaiter

@@ -16,6 +16,8 @@ type Join struct {
 	RequireID bool
 	// CanSkipAssignment means that the client understands [Joined.SkipAssignment].
 	CanSkipAssignment bool
+	// HandedOver has the mirror topics whose handover this request has completed.
+	HandedOver []string
 }
 
 // Joined is the result of a join. With [ErrMemberIDRequired] it has only the MemberID.
@@ -35,12 +37,15 @@ func (l *Leader) Join(who Caller, j Join, reply func(Joined, error)) {
 	}
 	g := l.activate(j.Group, who.User)
 	defer g.advance()
+	g.noteHandover(j.HandedOver...)
 	if g.dropEmptyConsumers(); g.consumers != nil {
 		if err := g.consumers.joinClassic(who.User, &j, reply); err != nil {
 			reply(Joined{}, err)
 		}
 		return
 	}
+	answer := reply
+	reply = func(result Joined, err error) { answer(g.withholdFromLeader(result), err) }
 	m, err := g.admit(&j)
 	switch {
 	case err != nil:

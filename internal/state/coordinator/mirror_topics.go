@@ -9,14 +9,17 @@ import (
 // Several services may share a group id, and move from a mirror's source at different times. A group therefore moves topic by topic: the
 // mirror may replace its offsets in a topic until a member here reads that topic.
 
-// interests yields what each member of g reads. For a pattern, the topics are those that the member holds. g may be nil.
+// interests yields what each member of g reads. For a pattern, the topics are those that the member holds. A topic that still needs its
+// handover is not read. g may be nil.
 func (g *activeGroup) interests() iter.Seq[Interest] {
 	return func(yield func(Interest) bool) {
 		if g == nil {
 			return
 		}
+		needsHandover := g.handoverFilter()
 		for _, m := range g.members {
-			if !yield(m.interest(g.protocolType)) {
+			reads := m.interest(g.protocolType)
+			if reads.Topics = slices.DeleteFunc(reads.Topics, needsHandover); !yield(reads) {
 				return
 			}
 		}
@@ -24,7 +27,7 @@ func (g *activeGroup) interests() iter.Seq[Interest] {
 			return
 		}
 		for _, m := range g.consumers.byID {
-			reads := Interest{Topics: slices.Clip(m.Topics), Pattern: m.Pattern}
+			reads := Interest{Topics: slices.DeleteFunc(slices.Clone(m.Topics), needsHandover), Pattern: m.Pattern}
 			for p := range m.held() {
 				if n := len(reads.Topics); n == 0 || reads.Topics[n-1] != p.Topic.Name {
 					reads.Topics = append(reads.Topics, p.Topic.Name)
@@ -94,6 +97,9 @@ func (l *Leader) Origin(who Caller, id string, reads Interest) (GroupOrigin, err
 		if other.Opaque || len(added) == 0 && reads.Pattern == "" {
 			return GroupOrigin{Local: true, Used: true}, nil
 		}
+	}
+	if g := l.active[id]; g != nil { // the service that read them may have gone back to the source
+		maps.DeleteFunc(g.handedOver, func(topic string, _ bool) bool { return added[topic] })
 	}
 	reads.Topics = slices.Sorted(maps.Keys(added))
 	return GroupOrigin{Added: reads, Used: l.isLocal(id)}, nil

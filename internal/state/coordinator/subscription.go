@@ -42,6 +42,8 @@ type Interest struct {
 	Opaque bool
 	// Share is set for a member of a share group.
 	Share bool
+	// Divisible is set for a member from whose assignment a topic can be withheld.
+	Divisible bool
 }
 
 // Interest returns what the member is going to read.
@@ -52,5 +54,6 @@ func (m *Member) interest(protocolType string) Interest {
 		return Interest{Opaque: true}
 	}
 	topics, ok := SubscribedTopics(m.Protocols[0].Metadata)
-	return Interest{Topics: topics, Unresolved: ok && len(topics) == 0, Opaque: !ok}
+	divisible := ok && !slices.ContainsFunc(m.Protocols, func(p Protocol) bool { return !followsSubscriptions(p.Name) })
+	return Interest{Topics: topics, Unresolved: ok && len(topics) == 0, Opaque: !ok, Divisible: divisible}
 }

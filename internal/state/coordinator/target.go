@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -202,6 +203,10 @@ func (m *Machine) NextAssignment() *Assignment {
 func (c *consumerGroup) newAssignment(q *ownerQueue) *Assignment {
 	l := c.g.l
 	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, queue: q, version: c.version, began: l.now, share: c.isShare()}
+	if id := c.g.id; !a.share {
+		a.isFollowed = func(topic string) bool { return l.topicState(id, topic) == TopicFollowed }
+		a.handedOver = maps.Clone(c.g.handedOver)
+	}
 	for _, m := range c.byID {
 		previous := m.target
 		if !m.hasTarget {
@@ -246,6 +251,7 @@ func (c *consumerGroup) installTargets(a *Assignment) {
 		return
 	}
 	c.assignor, c.targetSize, c.fitted, c.tooLarge = a.assignor, a.size, a.version, false
+	c.g.withheld = a.withheld
 	for _, m := range a.members {
 		m.active.target, m.active.hasTarget = m.target, true
 	}

@@ -45,6 +45,10 @@ type Assignment struct {
 	share   bool
 	members []assignee
 
+	isFollowed func(topic string) bool // see [TopicFollowed]; nil for a share group
+	handedOver map[string]bool
+	withheld   []string
+
 	computed     bool
 	catalogIndex uint64
 	assignor     string
@@ -63,7 +67,7 @@ type assignee struct {
 // Compute resolves the subscriptions and runs the assignor. It gives up when ctx ends.
 func (a *Assignment) Compute(ctx context.Context, cat Catalog) {
 	slices.SortFunc(a.members, func(m, n assignee) int { return cmp.Compare(m.ID, n.ID) })
-	topics := resolveTopics(ctx, cat, a.members)
+	topics := resolveTopics(ctx, withholdingCatalog{cat, a}, a.members)
 	input := make([]assignor.Member, len(a.members))
 	for i, m := range a.members {
 		if ctx.Err() != nil {
