@@ -98,7 +98,7 @@ func lossOf(t *metadata.Topic, found *sourceTopic) string {
 		return "the topic was deleted or renamed at the source"
 	case found.err != nil:
 	case hasIDs && found.id != t.Mirror.SourceID:
-		return "the topic was recreated or purged at the source: it has another topic id"
+		return "the topic was recreated or purged at the source, or lost a partition there: it has another topic id"
 	case !hasIDs && found.partitions > 0 && found.partitions < len(t.Partitions):
 		return "the topic was recreated at the source: it has fewer partitions"
 	}
