@@ -187,6 +187,24 @@ func TestGrowAndShrink(t *testing.T) {
 	r.expect(1, 24)
 }
 
+func TestSecondJoinExtendsRunningMoves(t *testing.T) {
+	r := newRig(t, 1).seed()
+	r.topic("t", 8, 0)
+	r.must(Command{Operation: metadata.OpCreateCoordinators}, nil)
+	r.join(1)
+	r.finish()
+	r.decide()
+	r.join(1)
+	for r.decide(); r.finish(); r.decide() {
+		for p := range r.cat().Replicated() {
+			if len(p.Members) == 2 {
+				t.Fatalf("group %v has two voters", p.Group())
+			}
+		}
+	}
+	r.expect(3, 24, 24, 24)
+}
+
 func TestUpgradeMovesNothing(t *testing.T) {
 	for nodes := range uint8(7) {
 		r := newRig(t, nodes+1)

@@ -222,6 +222,16 @@ func TestPlan(t *testing.T) {
 			func(v *View, g *Group) { v.Nodes[2].Alive, v.Nodes[2].Leaving, g.Target = false, true, ids(0, 1, 2) },
 			[]Move{{0, ids(0, 1, 3), 0, Redirect}},
 		},
+		"a growing group gets another destination": {
+			func(v *View, g *Group) { v.Nodes[2].Alive, g.Members, g.Target = false, ids(0), ids(0, 1) }, []Move{{0, ids(0, 1, 3), 0, Extend}},
+		},
+		"but none that is down or full": {
+			change: func(v *View, g *Group) {
+				v.Nodes[2].Alive, v.Nodes[3].FreeBytes, g.Members, g.Target = false, 1, ids(0), ids(0, 1)
+			},
+		},
+		"a recovery is not extended": {change: func(_ *View, g *Group) { g.Members, g.Target = ids(0), ids(0) }},
+
 		"a new zone is used":   {func(v *View, _ *Group) { v.Nodes[3].Zone = "b" }, []Move{{0, ids(0, 2, 3), 0, Zone}}},
 		"unless it is pinned":  {change: func(v *View, g *Group) { v.Nodes[3].Zone, g.Pinned = "b", true }},
 		"or a node has failed": {change: func(v *View, _ *Group) { v.Nodes[3].Zone, v.RecentFailure = "b", true }},

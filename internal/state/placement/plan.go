@@ -59,6 +59,7 @@ type Reason string
 // Reasons, in the order in which moves are planned.
 const (
 	Redirect  Reason = "destination lost"
+	Extend    Reason = "too few destinations"
 	Repair    Reason = "under-replicated"
 	Drain     Reason = "drain"
 	Shrink    Reason = "over-replicated"
@@ -80,9 +81,13 @@ type Move struct {
 // Plan returns the moves to start now, at most one per group. Applied repeatedly it reaches a placement for which it returns none.
 func Plan(v *View, limits Limits) []Move {
 	p := newPlanner(v, limits)
-	for _, reason := range [...]Reason{Redirect, Repair, Drain, Shrink} {
+	for _, reason := range [...]Reason{Redirect, Extend, Repair, Drain, Shrink} {
 		for i := range p.groups {
-			if p.need(i) == reason {
+			switch {
+			case p.need(i) != reason:
+			case reason == Extend:
+				p.extend(i)
+			default:
 				p.reconcile(i, reason)
 			}
 		}
@@ -220,8 +225,12 @@ func (p *planner) lost(g *Group, id uint8) bool {
 func (p *planner) need(i int) Reason {
 	g := &p.groups[i]
 	if g.Target != nil {
-		if !p.planned[i] && slices.ContainsFunc(g.Target, func(id uint8) bool { return p.lost(g, id) }) {
+		switch {
+		case p.planned[i]:
+		case slices.ContainsFunc(g.Target, func(id uint8) bool { return p.lost(g, id) }):
 			return Redirect
+		case len(g.Target) < g.Factor && slices.ContainsFunc(g.Target, func(id uint8) bool { return !slices.Contains(g.Members, id) }):
+			return Extend // only a move that copies: a recovery must finish before its group grows
 		}
 		return ""
 	}
@@ -282,7 +291,28 @@ func (p *planner) reconcile(i int, reason Reason) {
 	}
 }
 
-// start plans a move unless that exceeds a limit.
+// extend adds destinations to a running move. With two successive moves, a group that grows from one replica to three would have two
+// voters, and tolerate no failure of either, throughout the second copy.
+func (p *planner) extend(i int) {
+	g := &p.groups[i]
+	if !p.hasQuorum(g) {
+		return
+	}
+	p.selectTopic(i)
+	voters := slices.Clone(g.Target)
+	for len(voters) < g.Factor {
+		id, ok := p.bestDestination(voters, g.ID, g.Size)
+		if !ok || !p.canReceive(id, g.Size) || p.receiving[id]+g.slots() > p.slots {
+			break
+		}
+		voters = append(voters, id)
+	}
+	if slices.Sort(voters); len(voters) > len(g.Target) {
+		p.start(i, voters, Extend)
+	}
+}
+
+// start plans a move unless that exceeds a limit. A running move needs no further slot of its sender.
 func (p *planner) start(i int, voters []uint8, reason Reason) bool {
 	p.selectTopic(i)
 	g := &p.groups[i]
@@ -291,7 +321,7 @@ func (p *planner) start(i int, voters []uint8, reason Reason) bool {
 	if !slices.Contains(voters, g.Preferred) || p.node[g.Preferred].Leaving {
 		next.Preferred = p.bestPrimary(voters)
 	}
-	if len(p.moves) >= maxMoves || reason != Redirect && p.sending[p.sender(&next)]+g.slots() > p.slots {
+	if len(p.moves) >= maxMoves || g.Target == nil && p.sending[p.sender(&next)]+g.slots() > p.slots {
 		return false
 	}
 	p.replace(i, next, reason)
