@@ -48,7 +48,7 @@ type Policy struct {
 	Balance bool
 	// KeepPrimaries exempts preferred primaries from balancing.
 	KeepPrimaries bool
-	// MetadataVoters bounds the voters of the metadata group; 0 = 3, or 5 for a cluster that was founded with at least 5 nodes.
+	// MetadataVoters bounds the voters of the metadata group; 0 = automatic, see metadataVoters.
 	MetadataVoters int
 	// MovesPerNode bounds the copies from and to each node; 0 = [placement.DefaultMovesPerNode].
 	MovesPerNode int
@@ -190,27 +190,50 @@ func discardTarget(nodes []placement.Node, ref metadata.GroupRef, p metadata.Par
 	return metadata.Target{Group: ref, Epoch: p.Epoch(), Voters: voters, Preferred: voters[int(p.ID)%len(voters)], Discard: true}
 }
 
-// metadataVoters returns the number of voters that the metadata group is to have. An even number would tolerate no more failures than
-// the odd one below it. Two nodes both vote nevertheless: a learner cannot be elected, so the loss of a sole voter's disk would be final.
+// metadataVoters returns the number of voters that the metadata group is to have. A configured limit takes precedence over zones.
 func metadataVoters(table *metadata.NodeTable, policy Policy) int {
-	founders, limit := len(table.Metadata.Founders()), policy.MetadataVoters
-	switch {
+	switch limit, active := policy.MetadataVoters, len(table.Active()); {
 	case limit != 0:
-	case !table.TopologyChanged(): // an upgrade by itself changes nothing
-		return len(table.Metadata.Members)
-	case founders >= 5:
-		limit = 5
+		return usefulVoters(min(limit, active))
+	case !table.TopologyChanged(): // the founders keep their votes, unless their zones require fewer
+		return zoneTolerantVoters(table, len(table.Metadata.Members))
+	case len(table.Metadata.Founders()) >= 5:
+		return zoneTolerantVoters(table, usefulVoters(min(5, active)))
 	default:
-		limit = 3
+		return usefulVoters(min(3, active))
 	}
-	voters := min(limit, len(table.Active()))
-	if voters == 2 {
-		return voters
-	}
-	return (voters - 1) | 1
 }
 
-// planMetadata moves the votes of the metadata group. A draining node gives up its vote last.
+// usefulVoters rounds down to an odd number, since an even one tolerates no more failures. Two nodes both vote nevertheless: a learner
+// cannot be elected, so the loss of a sole voter's disk would be final.
+func usefulVoters(nodes int) int {
+	if nodes == 2 {
+		return nodes
+	}
+	return (nodes - 1) | 1
+}
+
+// zoneTolerantVoters returns the largest number of voters, up to limit, that the active nodes can provide without giving half of the votes
+// to one zone. If there is no such number, it returns limit.
+func zoneTolerantVoters(table *metadata.NodeTable, limit int) int {
+	zones := map[string]int{}
+	for _, id := range table.Active() {
+		zones[table.Node(id).Zone]++
+	}
+	for voters := limit; voters >= 3; voters = usefulVoters(voters - 1) {
+		eligible := 0
+		for _, nodes := range zones {
+			eligible += min(nodes, (voters-1)/2)
+		}
+		if eligible >= voters {
+			return voters
+		}
+	}
+	return limit
+}
+
+// planMetadata moves the votes of the metadata group. A draining node gives up its vote last. Moving a vote copies nothing, so the
+// voters are spread over zones even if balancing is off.
 func planMetadata(cat *metadata.Catalog, view *View, policy Policy) []metadata.Target {
 	table := cat.NodeTable()
 	p := table.Metadata
@@ -218,11 +241,12 @@ func planMetadata(cat *metadata.Catalog, view *View, policy Policy) []metadata.T
 		return nil
 	}
 	g := placementGroup(table, p, metadataVoters(table, policy))
+	g.Pinned = false
 	v := placement.View{Nodes: placementNodes(table, view), Groups: []placement.Group{g}, RecentFailure: view.RecentFailure}
 	for i := range v.Nodes {
 		v.Nodes[i].FreeBytes = 0 // every node has a replica already
 	}
-	for _, m := range placement.Plan(&v, placement.Limits{BalanceReplicas: policy.Balance}) {
+	for _, m := range placement.Plan(&v, placement.Limits{BalanceReplicas: true}) {
 		if m.Reason == placement.Redirect || m.Reason != placement.Primary && len(m.Voters) == g.Factor {
 			return []metadata.Target{{Group: metadata.MetadataRef, Epoch: p.Epoch(), Voters: m.Voters, Preferred: m.Voters[0]}}
 		}
