@@ -162,7 +162,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	if err := checkProducerID(access, b.producer.id); err != nil {
 		return err
 	}
-	how := store.Submit{Resumes: b.oldest, Burst: &b.call.c.burst.batches}
+	how := store.Submit{Resumes: b.oldest, Naming: store.NamingOf(access.Catalog, b.partition.Topic, batch), Burst: &b.call.c.burst.batches}
 	if batch.Transactional() {
 		// In version 2 of KIP-890 each transaction begins at sequence number 0. One that began later would commit without its first
 		// records, which is intended only after a purge.

@@ -4,7 +4,10 @@ import (
 	"context"
 	"sync"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -44,13 +47,23 @@ func (p *Partition) Produce(
 		op = &produceOp{}
 		op.Owner, op.Done = op, func(s *partition.Send) { s.Owner.(*produceOp).complete() }
 	}
-	op.part, op.to, op.User, op.Memory, op.Resumes = p, to, user, rec, how.Resumes
+	op.part, op.to, op.User, op.Memory, op.Resumes, op.Naming = p, to, user, rec, how.Resumes, how.Naming
 	op.Pack(rec.Bytes(), packedSummary(sum))
 	code := p.Send(ctx, &op.Send, how)
 	if code != 0 {
 		op.recycle()
 	}
 	return code
+}
+
+// NamingOf returns the naming of a batch for t. The batch must be as its producer sent it, without an append time or another compression.
+func NamingOf(cat *metadata.Catalog, t *metadata.Topic, batch recordbatch.Batch) record.Naming {
+	if batch.ProducerID() < 0 || !cat.Supports(metadata.RenamedKafkaIDs) {
+		return record.Naming{}
+	}
+	const crcOffset = 17 // the CRC covers the records; a retry may differ in the leader epoch, which precedes it
+	fingerprint := xxh3.HashSeed(batch[crcOffset:recordbatch.HeaderSize], xxh3.HashString(t.Kafka.Name))
+	return record.Naming{Renames: t.Kafka.Renames, Fingerprint: uint32(fingerprint)}
 }
 
 func packedSummary(sum recordbatch.Summary) record.Summary {

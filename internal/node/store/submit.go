@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -53,6 +54,8 @@ type Submit struct {
 	Cork func(on bool)
 	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
 	Resumes bool
+	// Naming is [partition.Send.Naming] for [Partition.Produce]; see [NamingOf].
+	Naming record.Naming
 	// Grant and Sequence are those of [partition.Send], if Grant is not zero.
 	Grant    txn.Grant
 	Sequence int32

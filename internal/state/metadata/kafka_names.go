@@ -28,6 +28,8 @@ type KafkaTopic struct {
 	Name string
 	// Settings are the topic configs that a Kafka client set and that have no topic option, as text, sorted by key.
 	Settings wire.Options
+	// Renames counts the changes of Name from version [RenamedKafkaIDs] on.
+	Renames uint32
 
 	shrunk       uint64 // log index of the last deletion of partitions
 	originalName string // the Name before its first change from version [RenamedKafkaIDs] on, or ""
@@ -120,6 +122,7 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 	if t.Kafka.Name != "" && t.Kafka.Name != name && c.catalog.Supports(RenamedKafkaIDs) { // to clients, the old name's topic is deleted
 		c.retirePartitions(t, t.Partitions)
 		t.Kafka.originalName = cmp.Or(t.Kafka.originalName, t.Kafka.Name)
+		t.Kafka.Renames++
 	}
 	t.Kafka.Name = name
 	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
@@ -155,6 +158,9 @@ func (d *restored) kafkaTopic(r *reader, t *Topic) {
 	t.Kafka.decode(r)
 	if c.Supports(RenamedKafkaIDs) {
 		t.Kafka.originalName = r.text()
+	}
+	if t.Kafka.originalName != "" {
+		t.Kafka.Renames = r.U32()
 	}
 	t.cacheSendSettings()
 	d.entry(r, t.Kafka.shrunk)

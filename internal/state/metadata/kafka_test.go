@@ -180,8 +180,11 @@ func TestKafkaTopicIDHasOneName(t *testing.T) {
 				t.Fatal("the id differs from that on an older node")
 			}
 			ids := map[string][16]byte{"a": original}
-			for _, name := range []string{"b", "b", "c", "a", "b"} {
+			for i, name := range []string{"b", "b", "c", "a", "b"} {
 				root.must(rename(name))
+				if got := r.checkRestorable().Catalog().StreamByID(0).TopicByID(0).Kafka.Renames; got != uint32(max(i, 1)) {
+					t.Fatalf("step %d: %d renames", i, got)
+				}
 				if _, seen := ids[name]; !seen {
 					ids[name] = idOf(r.m.Catalog())
 				}

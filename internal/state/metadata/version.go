@@ -240,7 +240,8 @@ const (
 	// neither, and cannot read the checkpoint field.
 	StableQueueSettings Feature = 12
 
-	// A topic's Kafka id and leader epochs follow its Kafka name. An older node would keep the id, and cannot read the checkpoint field.
+	// A topic's Kafka id, leader epochs and producer sequences follow its Kafka name. An older node would keep them, and cannot read the
+	// checkpoint fields.
 	RenamedKafkaIDs Feature = 12
 
 	// Nodes scrub on request, and before a voter is demoted. An older node knows neither the call nor the messages between replicas.

@@ -2,6 +2,7 @@ package partition
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
@@ -11,13 +12,18 @@ var le = binary.LittleEndian
 // The producer tables in a checkpoint, Iggy's and then Kafka's:
 //
 //	[highest forgotten id + 1:8][rows:4, with checkpointRetains] then per row, longest idle first:
-//	[id:8][used:8][epoch:2][batches:2] and per batch, oldest first: [base offset:8][first sequence:4][count:4]
+//	[id:8][used:8][epoch:2][batches:2, with checkpointNamed] and per batch, oldest first: [base offset:8][first sequence:4][count:4]
+//	and, with checkpointNamed, [renames:4][fingerprint:4]
 const (
 	checkpointTable    = 12
 	checkpointProducer = 20
 	checkpointBatch    = 16
 	checkpointRetains  = 1 << 31 // producerTable.retains
+	checkpointNamed    = 1 << 15 // a batch of the row has a naming
+	checkpointNaming   = 8
 )
+
+func (b producerBatch) named() bool { return b.naming != record.Naming{} }
 
 // applied reports whether any table has applied state; ps may be nil.
 func (ps *producers) applied() bool {
@@ -42,9 +48,16 @@ func appendProducers(dst []byte, ps *producers) []byte {
 		for e := t.byUse.Front(); e != nil; e = e.Next() {
 			r := e.Value.(*producerRow)
 			dst = le.AppendUint64(le.AppendUint64(dst, r.id), r.used)
-			dst = le.AppendUint16(le.AppendUint16(dst, r.committed[0].epoch), uint16(len(r.committed)))
+			batches, named := uint16(len(r.committed)), slices.ContainsFunc(r.committed, producerBatch.named)
+			if named {
+				batches |= checkpointNamed
+			}
+			dst = le.AppendUint16(le.AppendUint16(dst, r.committed[0].epoch), batches)
 			for _, b := range r.committed {
 				dst = le.AppendUint32(le.AppendUint32(le.AppendUint64(dst, b.offset), b.first), b.count)
+				if named {
+					dst = le.AppendUint32(le.AppendUint32(dst, b.naming.Renames), b.naming.Fingerprint)
+				}
 			}
 		}
 	}
@@ -79,8 +92,12 @@ func (t *producerTable) decodeRow(b []byte, now uint64) ([]byte, error) {
 	}
 	id, used, epoch, batches := le.Uint64(b), le.Uint64(b[8:]), le.Uint16(b[16:]), int(le.Uint16(b[18:]))
 	b = b[checkpointProducer:]
+	named, size := batches&checkpointNamed != 0, checkpointBatch
+	if named {
+		batches, size = batches&^checkpointNamed, size+checkpointNaming
+	}
 	switch newest := t.byUse.Back(); {
-	case batches == 0 || batches > RememberedBatches || batches*checkpointBatch > len(b):
+	case batches == 0 || batches > RememberedBatches || batches*size > len(b):
 		return nil, corrupt("producer %d with %d batches in %d bytes", id, batches, len(b))
 	case t.rows[id] != nil:
 		return nil, corrupt("two rows of producer %d", id)
@@ -88,8 +105,15 @@ func (t *producerTable) decodeRow(b []byte, now uint64) ([]byte, error) {
 		return nil, corrupt("producers out of order of use")
 	}
 	for range batches {
-		t.record(sequenced{producerBatch: producerBatch{le.Uint64(b), le.Uint32(b[8:]), le.Uint32(b[12:]), epoch}, producer: id}, used)
-		b = b[checkpointBatch:]
+		batch := producerBatch{offset: le.Uint64(b), first: le.Uint32(b[8:]), count: le.Uint32(b[12:]), epoch: epoch}
+		if named {
+			batch.naming = record.Naming{Renames: le.Uint32(b[16:]), Fingerprint: le.Uint32(b[20:])}
+		}
+		t.record(sequenced{producerBatch: batch, producer: id}, used)
+		b = b[size:]
+	}
+	if named && !slices.ContainsFunc(t.rows[id].committed, producerBatch.named) {
+		return nil, corrupt("producer %d with empty namings", id)
 	}
 	return b, nil
 }

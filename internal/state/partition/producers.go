@@ -28,10 +28,13 @@ type producerBatch struct {
 	offset       uint64
 	first, count uint32 // sequence numbers
 	epoch        uint16
+	naming       record.Naming
 }
 
+// repeats reports whether b is a retry of other. Across a rename, equal sequence numbers do not prove that.
 func (b producerBatch) repeats(other producerBatch) bool {
-	return b.epoch == other.epoch && b.first == other.first && b.count == other.count
+	return b.epoch == other.epoch && b.first == other.first && b.count == other.count &&
+		(b.naming.Renames == other.naming.Renames || b.naming.Fingerprint == other.naming.Fingerprint)
 }
 
 // producerRow is what a partition knows of one producer.
@@ -74,7 +77,8 @@ func sequencedOf(header []byte) (sequenced, bool) {
 	if record.IsTransactional(header) {
 		protocol = record.Kafka
 	}
-	return sequenced{producerBatch{record.BaseOffset(header), s.First, record.MessageCount(header), s.Epoch}, protocol, s.Producer}, true
+	b := producerBatch{record.BaseOffset(header), s.First, record.MessageCount(header), s.Epoch, record.NamingOf(header)}
+	return sequenced{b, protocol, s.Producer}, true
 }
 
 // check decides whether a batch may be appended. If it was committed before, it returns the offset that it got then.
@@ -101,6 +105,11 @@ func (t *producerTable) check(b sequenced, resumes, transactional bool) (offset 
 		return 0, false, cmd.ErrProducerFenced
 	case b.epoch < newest.epoch:
 		return 0, false, wire.ErrTransientNotAccepted // fencing is final, so it waits until the newer epoch is committed
+	case b.naming.Renames != newest.naming.Renames: // the producer begins a sequence, or continues one from another topic
+		if b.first != 0 && !resumes {
+			return 0, false, cmd.ErrProducerUnknown
+		}
+		next = b.first
 	case b.epoch == newest.epoch:
 		next = (newest.first + newest.count) & sequenceMask
 	}
@@ -236,6 +245,7 @@ func (p *Replica) admitSequence(s *Send) bool {
 	if s.Grant.Number != 0 { // the ids of transactional producers come from the same source as Kafka's
 		b.protocol = record.Kafka
 	}
+	b.naming = s.Naming // the header gets it with the stamp
 	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes, s.Grant.Number != 0); {
 	case code != 0:
 		s.Fail(code)

@@ -115,6 +115,28 @@ func TestProducerSequences(t *testing.T) {
 	}
 }
 
+func TestProducerNamingsSurviveAFailover(t *testing.T) {
+	r := newRig(t, Config{Keys: testKeys(t, 'a')})
+	for i, step := range []struct {
+		naming record.Naming
+		offset uint64
+	}{
+		{record.Naming{}, 0},
+		{record.Naming{Fingerprint: 7}, 0}, // a retry across the upgrade
+		{record.Naming{Renames: 1, Fingerprint: 8}, 1},
+		{record.Naming{Renames: 1, Fingerprint: 9}, 1}, // without a rename, the sequence number decides
+		{record.Naming{Renames: 3, Fingerprint: 8}, 1},
+		{record.Naming{Renames: 3, Fingerprint: 9}, 2},
+	} {
+		s := sequencedSend(record.Kafka, 1, 0, 0, 1)
+		s.Naming = step.naming
+		if r.commit(s); s.Err != nil || s.BaseOffset != step.offset {
+			t.Fatalf("step %d: offset %d, %v; want %d", i, s.BaseOffset, s.Err, step.offset)
+		}
+		r.failOver()
+	}
+}
+
 func TestProducerSequenceWraps(t *testing.T) {
 	r := newRig(t, Config{})
 	wantStatus(t, r.commit(sequencedSend(record.Kafka, 7, 0, 0, math.MaxInt32-1)), 0)

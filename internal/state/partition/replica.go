@@ -440,6 +440,7 @@ func (p *Replica) receipt() uint64 { return max(p.applied, 1) }
 func (p *Replica) stampPacked(s *Send) {
 	at := record.Position{Partition: p.cfg.Partition, Offset: s.BaseOffset, Timestamp: s.Timestamp, Term: p.term}
 	record.StampPacked(s.Batch, s.digest, at, s.User)
+	record.PutNaming(s.Batch, s.Naming)
 }
 
 // admitRestored takes a batch that has its offset and time, if it continues the log. That it was once a request of somebody's counts no

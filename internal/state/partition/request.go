@@ -29,6 +29,8 @@ type Send struct {
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
 	Resumes bool
+	// Naming is that of a packed record with a producer, from metadata.RenamedKafkaIDs on.
+	Naming record.Naming
 	// DeadLetter says that a queue sends Batch for messages that it has rejected.
 	DeadLetter bool
 
