@@ -169,7 +169,7 @@ type GroupConfig struct {
 	SegmentBytes   int64    // size at which a segment is sealed; 0 = the log's default
 	ControlBytes   int64    // the same for control records; 0 = the log's default
 	FirstOffset    uint64   // of the messages, in a group that is new here; it never changes
-	FirstTerm      uint64   // in which a replica without a vote begins; the same on all replicas, and it never changes
+	FirstTerm      uint64   // in which a replica without a vote begins; if it rises, call Group.RaiseTerm
 	Persisted      bool     // every append is flushed before it is acknowledged
 	PersistControl bool     // appends that carry control entries of the Machine (consumer offsets) are
 	PersistSome    bool     // the Machine writes record.KindCoordinatorFlushed, so a start flushes what the last process may not have

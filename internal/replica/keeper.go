@@ -234,7 +234,7 @@ func (g *Group) housekeep(idle bool) {
 	if !g.phase.active() || g.closing() {
 		return
 	}
-	if g.phase == phaseSolo && g.mover.unfinished() {
+	if g.phase == phaseSolo && g.needsRaft() {
 		g.shard.touch(g) // it may have waited for a write that ended without another turn
 	}
 	g.reap()

@@ -21,7 +21,7 @@ func (g *Group) goSolo() {
 	if !g.admits || !g.leadsRaft() || !g.members.Load().Sole() || g.jobs.len() > 0 || g.waiters.len() > 0 {
 		return
 	}
-	if g.mover.unfinished() || g.sender.Active() || g.transfer.pending() {
+	if g.needsRaft() || g.sender.Active() || g.transfer.pending() {
 		return
 	}
 	last := g.log.LastIndex()
@@ -35,15 +35,18 @@ func (g *Group) goSolo() {
 	g.soloLast = last
 }
 
+// needsRaft reports whether a sole voter has a move or an election ahead.
+func (g *Group) needsRaft() bool { return g.mover.unfinished() || g.leadsBelowMinTerm() }
+
 // advanceSolo is advance without raft.
 func (g *Group) advanceSolo() {
 	// There is no other replica to exchange messages with.
 	clear(g.msgs)
 	g.msgs = g.msgs[:0]
-	if !g.mover.unfinished() || g.closing() {
+	if !g.needsRaft() || g.closing() {
 		g.transfer.endStepDown()
 	} else if g.prepareStepDown() {
-		// A move needs raft. Requests are held until the writes have drained and a new raft node has won the next term.
+		// Requests are held until the writes have drained and a new raft node has won the next term.
 		if g.jobs.len() > 0 && !g.stalled || slices.ContainsFunc(g.shard.writes, func(w storageWork) bool { return w.g == g }) {
 			return
 		}

@@ -49,3 +49,19 @@ func (n node) rename(from, to string) {
 	n.t.Helper()
 	must(0, n.iggy().UpdateTopic(n.ctx, "kafka", from, to, nil))
 }
+
+// librdkafka ignores a leader whose epoch is below one that it has seen under the same name.
+func TestLeaderEpochOfANameNeverFalls(t *testing.T) {
+	n := start(t)
+	c := n.dial()
+	epoch := func() int32 { return c.metadata("t").Topics[0].Partitions[0].LeaderEpoch }
+	c.mustCreate("t", 1)
+	wantCode(t, "Produce", c.produce("t", batch(nil, "a")).ErrorCode, nil)
+	n.rename("t", "mistake")
+	c.mustCreate("t", 1)
+	seen := epoch()
+	must(0, n.iggy().DeleteTopic(n.ctx, "kafka", "t"))
+	n.rename("mistake", "t")
+	n.eventually("a higher epoch", func() bool { return epoch() > seen })
+	n.eventually("a second record", func() bool { return c.produce("t", batch(nil, "b")).BaseOffset >= 1 })
+}

@@ -26,8 +26,8 @@ type Move struct {
 	replica.MoveStatus
 }
 
-// assign passes the catalog's assignment to a running replica. It requires s.mu, under which cat was read: assignments of the same epoch
-// must not be reordered.
+// assign passes the catalog's assignment and first term to a running replica. It requires s.mu, under which cat was read: assignments of
+// the same epoch must not be reordered.
 func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 	mp, exists := cat.Lookup(r.incarnation.GroupRef)
 	if !exists || !r.Running() || r.Deleted() {
@@ -36,6 +36,7 @@ func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 	if err := r.raft.Mover().Assign(AssignmentOf(cat, mp)); err != nil {
 		s.cfg.Logger.Error("invalid assignment", "error", err)
 	}
+	r.raft.RaiseTerm(mp.FirstTerm())
 	if !mp.Moving() {
 		delete(s.moving, r.id)
 		return

@@ -13,7 +13,7 @@ const (
 	maxRetiredNames = 1024
 )
 
-// FirstTerm returns the Raft term in which the partition's replicas begin. Its first leader has a later one.
+// FirstTerm returns the Raft term in which the partition's replicas begin. Its first leader has a later one. A rename can raise it.
 func (p Partition) FirstTerm() uint64 { return uint64(p.firstTerm) }
 
 // termAfter returns the first term of a partition that replaces p.
@@ -42,14 +42,31 @@ func (c *change) retirePartitions(t *Topic, deleted []Partition) {
 	}
 }
 
-// continueTerms sets the first term of new partitions of t, which are not published yet.
-func (c *change) continueTerms(t *Topic, added []Partition) {
-	var term uint32
-	for _, r := range c.catalog.retired {
-		if r.name == t.Kafka.Name {
+// retiredTerm returns a term above those that clients have seen under a Kafka name, or 0.
+func (c *Catalog) retiredTerm(name string) (term uint32) {
+	for _, r := range c.retired {
+		if r.name == name {
 			term = max(term, r.term)
 		}
 	}
+	return term
+}
+
+// raiseTerms lets the partitions of t, which is not published yet, continue the terms of its new Kafka name.
+func (c *change) raiseTerms(t *Topic, name string) {
+	term := c.catalog.retiredTerm(name)
+	if !slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.firstTerm < term }) {
+		return
+	}
+	t.Partitions = slices.Clone(t.Partitions)
+	for i, p := range t.Partitions {
+		t.Partitions[i].firstTerm = max(p.firstTerm, term)
+	}
+}
+
+// continueTerms sets the first term of new partitions of t, which are not published yet.
+func (c *change) continueTerms(t *Topic, added []Partition) {
+	term := c.catalog.retiredTerm(t.Kafka.Name)
 	for i := range added {
 		added[i].firstTerm = term
 	}

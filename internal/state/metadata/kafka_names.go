@@ -123,6 +123,7 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 		c.retirePartitions(t, t.Partitions)
 		t.Kafka.originalName = cmp.Or(t.Kafka.originalName, t.Kafka.Name)
 		t.Kafka.Renames++
+		c.raiseTerms(t, name)
 	}
 	t.Kafka.Name = name
 	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
