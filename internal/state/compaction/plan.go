@@ -7,7 +7,6 @@ import (
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/record"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // Action is the next step of a partition's compaction.
@@ -55,9 +54,12 @@ func strandsImage(policy metadata.Compaction, l partition.Layout, now uint64) bo
 	if _, dirty := cleanable(policy, l, now); l.Image == nil || dirty+l.Image.Trimmed >= l.Image.Bytes {
 		return false
 	}
-	return slices.ContainsFunc(l.Segments, func(s segment.Info) bool {
-		return s.FirstIndex <= l.Image.LastIndex() && s.NextOffset > s.BaseOffset && protected(policy, l, s, now)
-	})
+	for i, s := range l.Segments {
+		if s.FirstIndex <= l.Image.LastIndex() && s.NextOffset > s.BaseOffset && protected(policy, l, i, now) {
+			return true
+		}
+	}
+	return false
 }
 
 // OnlyTombstones reports whether a pass should leave the new messages alone, because they would not have made it due. Their tombstones
@@ -119,8 +121,8 @@ func dirtyStart(l partition.Layout) uint64 { return max(l.Start, l.Image.Boundar
 // cleanable returns the end and the size of the sealed segments before the first protected one.
 func cleanable(policy metadata.Compaction, l partition.Layout, now uint64) (boundary, bytes uint64) {
 	boundary = dirtyStart(l)
-	for _, s := range l.Segments {
-		if !s.Sealed || protected(policy, l, s, now) {
+	for i, s := range l.Segments {
+		if !s.Sealed || protected(policy, l, i, now) {
 			break
 		}
 		boundary, bytes = s.NextOffset, bytes+uint64(s.DataBytes)
@@ -128,8 +130,9 @@ func cleanable(policy metadata.Compaction, l partition.Layout, now uint64) (boun
 	return boundary, bytes
 }
 
-// protected reports whether a segment has a message that is uncommitted, too young, or not below the oldest open transaction.
-func protected(policy metadata.Compaction, l partition.Layout, s segment.Info, now uint64) bool {
+// protected reports whether segment i has a message that is uncommitted, too young, or not below the oldest open transaction.
+func protected(policy metadata.Compaction, l partition.Layout, i int, now uint64) bool {
+	s := &l.Segments[i]
 	// Without a lag the clock is not consulted: append times can be ahead of it.
 	return s.NextOffset > l.Stable || policy.MinLag > 0 && (s.LastTimestamp > now || now-s.LastTimestamp < policy.MinLag)
 }
