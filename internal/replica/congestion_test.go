@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 )
 
 // congest makes the links from a node busy with a large frame, or lets it arrive.
@@ -75,4 +77,81 @@ func TestLargeAppendIsNotRepeatedWithEveryHeartbeat(t *testing.T) {
 	}
 	link.drops = nil
 	s.until("the entry on the follower", 2*time.Second, func() bool { return len(n.ms[5].list()) == 2 })
+}
+
+// trickle delivers the oldest frame of a held link on every tick.
+func (s *stage) trickle(p *pipe, ticks int) {
+	for range ticks {
+		if len(p.queue) > 0 {
+			deliver := p.queue[0]
+			p.queue = p.queue[1:]
+			deliver()
+		}
+		s.pass(stageTick)
+	}
+}
+
+func TestProbeIsNotRepeatedWhileItIsOnTheLink(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	s.write(l, 5, 1)
+	n, sent := s.nodes[l.id%3], 0
+	link := s.pipes[[2]uint64{l.id, n.id}]
+	link.drops = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp }
+	s.write(l, 5, 2)
+	link.held, link.busy = true, true
+	s.pass(2 * time.Second)
+	link.drops = func(m *raftpb.Message) bool {
+		sent += min(1, len(m.Entries))
+		return false
+	}
+	l.groups[5].reportUnreachable(n.id)
+	s.trickle(link, 20)
+	if sent != 1 {
+		t.Errorf("sent %d times", sent)
+	}
+	link.held, link.busy = false, false
+	s.until("the entry on the follower", time.Second, func() bool { return len(n.ms[5].list()) == 2 })
+}
+
+func TestCongestionDoesNotRepeatTheProbeOfAnEmptyLog(t *testing.T) {
+	s := newStage(t, 3, 5)
+	n, sent := s.nodes[2], 0
+	s.isolate(n, true)
+	l := s.leader(5, n)
+	link := s.pipes[[2]uint64{l.id, n.id}]
+	link.busy, link.drops = true, func(m *raftpb.Message) bool {
+		sent += min(1, len(m.Entries))
+		return true
+	}
+	g := l.groups[5]
+	from, term := g.members.Load().OnNode(n.id), g.Status().Term
+	rejected := g.rn.Status().Progress[from].Next - 1
+	g.step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &from, Term: &term, Index: &rejected, Reject: new(true)})
+	for v := range uint64(10) {
+		s.write(l, 5, v+1)
+		s.pass(stageTick)
+	}
+	if sent != 1 {
+		t.Errorf("sent %d times", sent)
+	}
+}
+
+func TestSuspectKeepsItsGoalWhileTheLinkIsCongested(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	s.write(l, 5, 1)
+	n := s.nodes[l.id%3]
+	g, link := n.groups[5], s.pipes[[2]uint64{l.id, n.id}]
+	g.markSuspect(nodedir.VotesLost, "test")
+	s.until("the goal", time.Second, func() bool { return !g.recovery.Muted() })
+	link.drops = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp }
+	s.write(l, 5, 2)
+	link.held, link.busy = true, true
+	s.pass(1500 * time.Millisecond)
+	if g.recovery.Muted() {
+		t.Error("the goal was dropped while entries were arriving")
+	}
+	link.busy = false
+	s.until("the timeout of a silent leader", 1200*time.Millisecond, func() bool { return g.recovery.Leader() == 0 })
 }

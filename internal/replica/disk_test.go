@@ -152,7 +152,7 @@ func TestFlushErrorMetByRaft(t *testing.T) {
 		}},
 		{"in a frame of answers for many groups", func(r *rig) {
 			r.g.shard.inbox.post(item{ctl: controlFunc(func(*shard) {
-				if (*participant)(r.g).Acknowledged(three) {
+				if (*participant)(r.g).Acknowledged(three, r.h.cfg.Clock.Mono()+r.h.cfg.Tick) {
 					r.t.Error("it goes on")
 				}
 			})})

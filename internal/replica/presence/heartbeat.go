@@ -238,7 +238,7 @@ func (g *Group) acknowledged(n *node, sent time.Duration) {
 		return
 	}
 	a.sent, a.excepted = sent, 0
-	if !g.replica.Acknowledged(n.id) {
+	if !g.replica.Acknowledged(n.id, sent) {
 		return
 	}
 	g.renewLease()

@@ -337,7 +337,7 @@ func (n *actor) Heartbeat(from, _, term, commit uint64) {
 }
 
 // Acknowledged implements Replica.
-func (n *actor) Acknowledged(uint64) bool { return true }
+func (n *actor) Acknowledged(uint64, time.Duration) bool { return true }
 
 // Unfollow implements Replica.
 func (n *actor) Unfollow() {
