@@ -155,3 +155,54 @@ func TestSuspectKeepsItsGoalWhileTheLinkIsCongested(t *testing.T) {
 	link.busy = false
 	s.until("the timeout of a silent leader", 1200*time.Millisecond, func() bool { return g.recovery.Leader() == 0 })
 }
+
+func TestNodeOnACongestedLinkIsAliveUntilItHangs(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	n := s.nodes[l.id%3]
+	s.pass(time.Second)
+	s.congest(l, true)
+	for range 50 {
+		s.pass(stageTick)
+		if !l.h.Alive(n.id) || !n.h.Alive(l.id) {
+			t.Fatalf("the receiver is alive: %t, the sender: %t", l.h.Alive(n.id), n.h.Alive(l.id))
+		}
+	}
+	if l.groups[5].Leased() {
+		t.Error("the lease was renewed without an answer to a ping")
+	}
+	n.paused = true
+	s.until("the timeout of the hung receiver", time.Second, func() bool { return !l.h.Alive(n.id) })
+	n.paused = false
+	s.until("its return", time.Second, func() bool { return l.h.Alive(n.id) })
+	s.pipes[[2]uint64{l.id, n.id}].busy = false
+	s.until("the timeout of a link that carries nothing", 1100*time.Millisecond, func() bool { return !l.h.Alive(n.id) && !n.h.Alive(l.id) })
+}
+
+func TestLateAnswersKeepANodeAlive(t *testing.T) {
+	s := newStage(t, 3, 5)
+	s.leader(5)
+	link := s.pipes[[2]uint64{1, 2}]
+	link.held = true
+	s.pass(3 * time.Second)
+	s.trickle(link, 10)
+	if !s.nodes[0].h.Alive(2) || !s.nodes[1].h.Alive(1) {
+		t.Error("a node whose answers arrive late counts as dead")
+	}
+}
+
+func TestPausesOfACongestedLinkDoNotAddUp(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	n := s.nodes[l.id%3]
+	s.until("sleep", 10*time.Second, func() bool { return s.asleep(5) })
+	link := s.pipes[[2]uint64{l.id, n.id}]
+	link.held = true
+	for tick := range 40 {
+		link.busy = tick%5 == 0
+		s.pass(stageTick)
+	}
+	if leader := n.groups[5].Status().Leader; leader != l.id {
+		t.Errorf("the follower's leader is %d, want %d", leader, l.id)
+	}
+}

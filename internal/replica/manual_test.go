@@ -84,6 +84,11 @@ func (w *actorWire) Congested(node uint64) (from, to bool) {
 	return in != nil && in.busy, out != nil && out.busy
 }
 
+func (w *actorWire) Backlogged(node uint64) bool {
+	from, _ := w.Congested(node)
+	return from
+}
+
 func (s *stage) put(from, to uint64, f func(h *Host)) bool {
 	p := s.pipes[[2]uint64{from, to}]
 	if p == nil || p.cut {

@@ -37,7 +37,7 @@ type others struct {
 
 	alive struct {
 		sync.Mutex
-		answered map[uint64]time.Duration // by node: when the newest ping of the metadata's shard was sent that it answered
+		answered map[uint64]time.Duration // by node: its newest sign of life, see Host.answered
 		runs     map[uint64]uint64        // by node: Peer.Run of its newest link
 		departed map[uint64]bool          // by node: that run has announced its shutdown
 		returned map[uint64]time.Duration // by node, including this one: when a process took the place of an earlier one
@@ -122,7 +122,8 @@ func (h *Host) ForgetPeer(node uint64) {
 	h.doOnShards(func(s *shard) { s.presence.Forget(node) })
 }
 
-// Alive reports whether a node has answered within the last election timeout; always true for this one.
+// Alive reports whether a node has answered within the last election timeout; always true for this one. An answer may be to an
+// old ping, so nothing that needs a lease may rely on it.
 func (h *Host) Alive(node uint64) bool {
 	if node == h.cfg.NodeID {
 		return true
@@ -162,7 +163,9 @@ func (h *Host) noteOwnReturn() {
 	h.alive.returned[h.cfg.NodeID] = h.cfg.Clock.Mono()
 }
 
+// answered notes a sign of life. One that a slow link has delayed counts as if it had taken a quarter of the election timeout.
 func (h *Host) answered(node uint64, sent time.Duration) {
+	sent = max(sent, h.cfg.Clock.Mono()-h.cfg.electionTimeout()/4)
 	h.alive.Lock()
 	defer h.alive.Unlock()
 	h.recordAnswer(node, sent)

@@ -154,6 +154,12 @@ func (m *Mesh) Received(node uint64) uint64 {
 	return 0
 }
 
+// Backlogged implements replica.Congestion.
+func (m *Mesh) Backlogged(node uint64) bool {
+	t := m.t.Load()
+	return t != nil && t.Backlogged(node)
+}
+
 // Congested implements replica.Congestion.
 func (m *Mesh) Congested(node uint64) (from, to bool) {
 	if t := m.t.Load(); t != nil {

@@ -21,8 +21,10 @@ type Config struct {
 	Links         Links // nil = there are none, and no group ever sleeps or has a lease
 	Logger        *slog.Logger
 
-	// Answered, if not nil, is called with the send time of a ping that a node has answered.
+	// Answered, if not nil, is called with the send time of a ping that a node has answered, or with 0 for another sign of life.
 	Answered func(node uint64, sent time.Duration)
+	// Backlogged, if not nil, reports whether entries of a node arrive, and all its pings and answers wait behind them.
+	Backlogged func(node uint64) bool
 }
 
 // promiseTime is how long an answered ping binds: a tick less than raft's own election timeout, since ticks count only when
@@ -37,7 +39,7 @@ type Links interface {
 	// Control queues a frame for a node, in order behind everything that was sent to it before. A full queue does not drop
 	// it. body is copied. False = no link is up, and the frame is dropped. Must not block.
 	Control(to uint64, kind uint8, shard uint16, body []byte) bool
-	// Received is a number that grows while a large frame of a node arrives.
+	// Received is a number that grows while data of a node arrives that may delay its pings.
 	Received(node uint64) uint64
 }
 
@@ -234,6 +236,8 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 		if got := t.cfg.Links.Received(n.id); got != n.received {
 			// A frame that is still arriving is a sign of life too: what is behind it cannot be here yet.
 			n.received = got
+			t.acknowledgeData(n)
+			t.excuseBacklog(n)
 			continue
 		}
 		for i := range n.from {
@@ -246,6 +250,20 @@ func (t *Table) Tick(now time.Duration, ticks int) {
 				t.silent(now, n, i)
 			}
 		}
+	}
+}
+
+// excuseBacklog restarts the timeouts of a node whose pings wait behind its entries, or the pauses of a slow link would add up to one. If
+// its shards hang, the excuse ends when its queue is empty.
+func (t *Table) excuseBacklog(n *node) {
+	if t.cfg.Backlogged == nil || !t.cfg.Backlogged(n.id) {
+		return
+	}
+	for i := range n.from {
+		n.from[i].silent = 0
+	}
+	if t.cfg.Answered != nil {
+		t.cfg.Answered(n.id, 0)
 	}
 }
 

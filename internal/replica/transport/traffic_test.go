@@ -6,6 +6,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/whippetmq/whippet/internal/replica"
 )
 
 func TestCongestion(t *testing.T) {
@@ -78,4 +82,35 @@ func testBothEndsSeeASlowFrame(t *testing.T, nw *network) {
 		arrives, _ := b.Congested(1)
 		return leaves && arrives
 	})
+}
+
+func TestOnlyEntriesAreABacklog(t *testing.T) { inVirtualTime(t, testOnlyEntriesAreABacklog) }
+
+func testOnlyEntriesAreABacklog(t *testing.T, nw *network) {
+	a, b := nw.pair(t, nil, nil)
+	waitUp(t, a, 2)
+	waitUp(t, b, 1)
+	b.onCall.Store(new(func(_ []byte, answer func(Answer)) { b.calls <- ""; answer(Answer{}) }))
+	backloggedByAppend := func(size int) bool {
+		m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(uint64(1)), To: new(uint64(2))}
+		m.Entries = []*raftpb.Entry{{Index: new(uint64(1)), Data: make([]byte, size)}}
+		a.Send(2, []replica.Message{{Group: 5, Raft: m}})
+		receive(t, "append", b.messages)
+		return b.Backlogged(1)
+	}
+	for _, size := range []int{10, largeBody} {
+		a.Transport.Control(2, 0, 0, nil)
+		receive(t, "heartbeat", b.controls)
+		if backloggedByAppend(size) {
+			t.Errorf("an append of %d bytes is a backlog, although heartbeats arrive", size)
+		}
+		time.Sleep(b.cfg.SilentTimeout / 2)
+		a.Transport.Call(2, [][]byte{make([]byte, largeBody)}, func([]byte, error) {})
+		if receive(t, "call", b.calls); b.Backlogged(1) {
+			t.Error("a forwarded request is a backlog")
+		}
+		if !backloggedByAppend(size) {
+			t.Errorf("an append of %d bytes is no backlog, although heartbeats are overdue", size)
+		}
+	}
 }
