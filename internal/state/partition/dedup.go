@@ -144,11 +144,12 @@ type dedupTable struct {
 	oldest  *dedupRow
 	newest  *dedupRow
 	kept    int    // rows with applied state
-	window  int    // ids a row remembers: RememberedIDs, fewer in tests
 	clients int    // bound of size()
 	idle    uint64 // µs after which an unused row may go
-	flying  int    // requests in flight over all rows
 
+	// These are narrow, which keeps a Replica in a smaller size class.
+	window   int32 // ids a row remembers: RememberedIDs, fewer in tests
+	flying   int32 // requests in flight over all rows
 	arrivals int32 // requests of clients without a row since the last check for rows to forget; admission state
 	retained int32 // rows that are marked so; admission state
 }
@@ -276,7 +277,7 @@ func (t *dedupTable) record(id identity, e remembered, at uint64) {
 	if t.flying > 0 {
 		t.land(r, e.request, e.content)
 	}
-	r.add(e, t.window)
+	r.add(e, int(t.window))
 	if r.kept {
 		r.used = max(r.used, at)
 		if t.newest == r {

@@ -218,7 +218,7 @@ func (p *Replica) forgetAfter() uint64 { return uint64(p.cfg.ForgetAfter.Microse
 
 func (p *Replica) emptyTable() dedupTable {
 	t := newDedupTable(p.cfg.Clients, p.forgetAfter())
-	t.window = p.cfg.window
+	t.window = int32(p.cfg.window)
 	return t
 }
 
