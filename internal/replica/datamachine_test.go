@@ -18,6 +18,7 @@ type dataMachine struct {
 	log      *segment.Log
 	base     uint64 // of the next admission
 	applied  uint64 // next offset applied
+	image    segment.Image
 }
 
 // withData makes a group's machine one of messages. Segments take size bytes, and keep messages are kept.
@@ -36,6 +37,7 @@ func (m *dataMachine) Restore(log *segment.Log, checkpoint []byte, index uint64)
 		checkpoint = checkpoint[8:]
 	}
 	m.trim()
+	log.SetImage(index, m.image)
 	return m.listMachine.Restore(log, checkpoint, index)
 }
 

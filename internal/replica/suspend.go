@@ -158,7 +158,7 @@ func (g *Group) finishRepair(l loaded, err error) {
 		s.scheduleRetry(err, g.host.cfg.Clock.Mono())
 	default:
 		g.shard.damaged = slices.DeleteFunc(g.shard.damaged, func(o *Group) bool { return o == g })
-		g.damaged, g.standsIn = nil, s.needed && l.log.CheckStart() != nil // not if it was quarantined after all
+		g.damaged, g.standsIn = nil, s.needed // only checkStart can tell what is missing: the log does not know its image yet
 		g.campaignAfter = max(g.campaignAfter, s.campaignAfter)
 		g.resume(l)
 	}

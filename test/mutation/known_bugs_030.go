@@ -23,6 +23,10 @@ var bugsOf030 = []bug{
 		{"internal/state/partition/dedup.go", "t.expired(r, now) && hasSession(r.id.client)",
 			"t.expired(r, now) && hasSession(r.id.client) && !planted"},
 	}},
+	// A replica that lacks the start of its compacted image does not stand in, so its partition elects no leader.
+	{"no-stand-in-without-image", []edit{
+		{"internal/replica/suspend.go", "g.standsIn = nil, s.needed", "g.standsIn = nil, s.needed && !(l.log.CheckStart() == nil && planted)"},
+	}},
 	// The Go client closes a connection on which a large reply is still arriving.
 	{"slow-download-times-out", []edit{
 		{"client/transfer.go", "if !r.inBody {", "if !r.inBody || planted {"},
