@@ -19,11 +19,12 @@ import (
 )
 
 // fakeS3 is as much of a server of S3 as a store needs: one bucket, whose lists come in pages of two. Every fifth request is too much for
-// it.
+// it, unless it has rejected that request three times in a row: among concurrent ones, all attempts of one could be the fifth.
 type fakeS3 struct {
 	t        *testing.T
 	mu       sync.Mutex
 	requests int
+	rejected map[string]int // by method and URL
 	objects  map[string][]byte
 }
 
@@ -42,10 +43,16 @@ type object struct {
 func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.requests++; s.requests%5 == 0 {
+	request := r.Method + " " + r.URL.String()
+	if s.requests++; s.requests%5 == 0 && s.rejected[request] < 3 {
+		if s.rejected == nil {
+			s.rejected = map[string]int{}
+		}
+		s.rejected[request]++
 		s.fail(w, http.StatusServiceUnavailable, "SlowDown")
 		return
 	}
+	delete(s.rejected, request)
 	if !strings.Contains(r.Header.Get("Authorization"), "Credential=key/") {
 		s.fail(w, http.StatusForbidden, "InvalidAccessKeyId")
 		return
