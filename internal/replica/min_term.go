@@ -1,7 +1,5 @@
 package replica
 
-import "go.etcd.io/raft/v3/raftpb"
-
 // RaiseTerm makes this replica give up any leadership in a term below the given one, so that the next leader has a later term. It must be
 // called on every replica, and does not wait.
 func (g *Group) RaiseTerm(term uint64) {
@@ -13,12 +11,11 @@ func (g *Group) RaiseTerm(term uint64) {
 // leadsBelowMinTerm reports whether RaiseTerm requires an election.
 func (g *Group) leadsBelowMinTerm() bool { return g.leadTerm != 0 && g.leadTerm < g.minTerm }
 
-// skipToMinTerm turns a leader into a follower in minTerm, in the same way as stepDown, and lets it campaign from there.
+// skipToMinTerm turns a leader into a follower in minTerm, and lets it campaign from there.
 func (g *Group) skipToMinTerm() {
-	self, term := g.members.Load().Self(), g.minTerm
 	g.presence.Wake()
 	g.presence.AnnounceStepDown()
-	_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &self, To: &self, Term: &term})
+	g.enterTerm(g.minTerm, g.members.Load().Self())
 	g.collect()
 	g.transfer.holdFor(g.host.cfg.ElectionTicks)
 	if g.members.Load().Sole() {

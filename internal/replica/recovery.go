@@ -34,14 +34,19 @@ func (g *Group) markSuspect(more nodedir.Suspicion, reason string) {
 	}
 }
 
-// stepDown ends the leadership. Raft has no call for that, but a response from a newer term makes it a follower without a leader.
+// stepDown ends the leadership.
 func (g *Group) stepDown() {
-	members := g.members.Load()
-	if others := members.Peers(); len(others) > 0 {
-		from, to, term := others[0], members.Self(), g.term.Load()+1
-		_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &term})
+	if others := g.members.Load().Peers(); len(others) > 0 {
+		g.enterTerm(g.term.Load()+1, others[0])
 		g.shard.touch(g)
 	}
+}
+
+// enterTerm makes this replica a follower without a leader in a newer term. Raft has no call for that, but a member's response from that
+// term has the effect.
+func (g *Group) enterTerm(term, from uint64) {
+	to := g.members.Load().Self()
+	_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &term})
 }
 
 // recoveryPort implements recovery.Replica for a group.
