@@ -3,7 +3,6 @@ package broker
 import (
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/testalloc"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -16,12 +15,7 @@ func TestAllocationsOfTransactionsAndQueues(t *testing.T) {
 
 func countCommandAllocations(t *testing.T) {
 	const runs = 200
-	r := newRig(t)
-	r.raiseVersion(metadata.Newest)
-	p, ref := r.root(), wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "q"}
-	p.must(&wire.CreateStream{Name: "s"})
-	p.must(&wire.CreateTopic{Stream: ref.Stream, Name: "t", PartitionsCount: 1})
-	p.must(&wire.PutQueue{QueueRef: ref, Create: true, Configs: map[string]string{wire.QueueStart: "earliest"}})
+	p, ref := startWithQueue(t)
 	get := func(q wire.Request) wire.Reply {
 		reply, err := p.conn.Get(q)
 		if err != nil {

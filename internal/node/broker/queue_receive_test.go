@@ -11,6 +11,17 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// startWithQueue returns root's connection to a node with an empty queue.
+func startWithQueue(t *testing.T) (*peer, wire.QueueRef) {
+	r := newRig(t)
+	r.raiseVersion(metadata.Newest)
+	p, ref := r.root(), wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "q"}
+	p.must(&wire.CreateStream{Name: "s"})
+	p.must(&wire.CreateTopic{Stream: ref.Stream, Name: "t", PartitionsCount: 1})
+	p.must(&wire.PutQueue{QueueRef: ref, Create: true, Configs: map[string]string{wire.QueueStart: "earliest"}})
+	return p, ref
+}
+
 // expiringContext is canceled when Err has been called a number of times.
 type expiringContext struct {
 	context.Context
@@ -29,12 +40,7 @@ func (c *expiringContext) Err() error {
 // A node that stops cancels its requests. Workers retry only a transient status.
 func TestInterruptedReceiveFailsTransiently(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		r := newRig(t)
-		r.raiseVersion(metadata.Newest)
-		p, ref := r.root(), wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "q"}
-		p.must(&wire.CreateStream{Name: "s"})
-		p.must(&wire.CreateTopic{Stream: ref.Stream, Name: "t", PartitionsCount: 1})
-		p.must(&wire.PutQueue{QueueRef: ref, Create: true, Configs: map[string]string{wire.QueueStart: "earliest"}})
+		p, ref := startWithQueue(t)
 		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
 		p.must(&wire.SendMessages{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch})
 		for checks := range int32(100) {
