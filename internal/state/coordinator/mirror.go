@@ -18,7 +18,7 @@ type MirrorCommit struct {
 	Offsets []Offset
 	// Defaults apply only to partitions in which the group has no offset yet.
 	Defaults []Offset
-	// CompareOnly stores nothing.
+	// CompareOnly changes no offset.
 	CompareOnly bool
 	// LogStarts makes Offsets the log starts of their partitions, to which the lower copies of all groups are raised. It excludes the fields
 	// above, and needs cluster version 12.
@@ -98,6 +98,8 @@ func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 		l.raiseCopies(c.Offsets, reply)
 	case l.isLocal(c.Group):
 		l.followSource(c, reply)
+	case c.Repeatable && c.CompareOnly && len(l.dueOffsets(c)) == 0:
+		l.markCopies(c, reply)
 	case c.Repeatable:
 		l.logCopies(c, recordSourceCopied, l.dueOffsets(c), MirrorStored, reply)
 	default:

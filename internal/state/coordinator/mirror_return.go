@@ -120,6 +120,18 @@ func (l *Leader) followSource(c MirrorCommit, reply func(MirrorOutcome)) {
 	l.logCopies(c, recordSourceAdopted, changes.adopted, outcome, reply)
 }
 
+// markCopies marks the copies from before an upgrade, which a handover has found equal to the source's. Otherwise a rewind here would look
+// like progress at the source.
+func (l *Leader) markCopies(c MirrorCommit, reply func(MirrorOutcome)) {
+	var unmarked []Offset
+	for _, o := range c.Offsets {
+		if l.state.groups[c.Group].offsets[o.Partition].source == 0 {
+			unmarked = append(unmarked, o.asCopy(l.timestamp()))
+		}
+	}
+	l.logCopies(MirrorCommit{Group: c.Group}, recordSourceNoted, unmarked, MirrorStored, reply)
+}
+
 // noteSource marks the group's offsets with those of a record.
 func (s *state) noteSource(r *logRecord) {
 	g := s.groups[r.group]

@@ -98,3 +98,14 @@ func TestCheckpointKeepsAClampedCopy(t *testing.T) {
 		t.Errorf("restored %+v, want %+v", got, want)
 	}
 }
+
+func TestHandoverRightAfterAnUpgradeRemembersTheSourcesOffset(t *testing.T) {
+	r := newRig(t)
+	r.mirror(copyOf(offset(0, 100)), MirrorStored)
+	handover := repeatable(offset(0, 100))
+	handover.CompareOnly = true
+	r.mirror(handover, MirrorStored)
+	r.want(r.commit(from("", -1), offset(0, 50)), nil)
+	r.mirror(repeatable(offset(0, 100)), MirrorLocal)
+	r.wantPositions(50)
+}
