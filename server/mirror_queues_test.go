@@ -189,3 +189,37 @@ func TestRevokedDeadLetterSenderBlocksAPromotion(t *testing.T) {
 		m.promote("t")
 	})
 }
+
+func TestRunningShareConsumerGetsANewCopyAfterItsHandover(t *testing.T) {
+	withScriptedSource(t, "from Kafka", func(t *testing.T, s scriptedMirror) {
+		s.source.CreateTopic("u", 1)
+		s.source.Partition("u", 0).Append(sourcetest.Record{Value: "a"}, sourcetest.Record{Value: "b"})
+		s.source.SetGroupType("q", sourcetest.ShareProtocol, nil)
+		s.source.Commit("q", "t", 0, 1)
+		s.source.Commit("q", "u", 0, 0)
+		s.create(func(s *wire.MirrorSettings) { s.Topics = "t" })
+		s.awaitSynced("t")
+		worker := s.producer(1, kgo.ShareGroup("q"), kgo.ConsumeTopics("t", "u"), kgo.MetadataMaxAge(5*time.Second))
+		wantJobs := func(want string) {
+			t.Helper()
+			ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
+			defer cancel()
+			var got []string
+			for ctx.Err() == nil {
+				worker.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, fmt.Sprint(r.Topic, r.Offset)) })
+			}
+			if fmt.Sprint(got) != want {
+				t.Fatalf("got the jobs %v, want %s", got, want)
+			}
+		}
+		wantJobs("[t1]")
+		s.source.SetMembers("q", 1, "u")
+		newGroupMirror(s.mirrorFixture).beginSecondStage()
+		s.awaitSynced("u")
+		s.source.Partition("t", 0).Append(sourcetest.Record{Value: "c"})
+		wantJobs("[t2]")
+		s.source.Commit("q", "u", 0, 1)
+		s.source.SetMembers("q", 0)
+		wantJobs("[u1]")
+	})
+}

@@ -31,7 +31,7 @@ func (c *conn) consumerGroupHeartbeat(req *kmsg.ConsumerGroupHeartbeatRequest) f
 		result, err := c.sendHeartbeat(access, req, clientID)
 		if result.Epoch > 0 {
 			c.client.SetMember(req.Group, req.MemberID)
-			c.releaseWithheld(access, req.Group, result.Withheld)
+			c.releaseWithheld(access, req.Group, coordinator.Interest{Topics: result.Withheld})
 		}
 		return heartbeatResponse(req, result, err)
 	})

@@ -167,7 +167,7 @@ func (c *conn) heartbeat(access *broker.Access, req *kmsg.HeartbeatRequest) kmsg
 		})
 	if resp.ErrorCode = codeOf(err); err == nil {
 		c.client.SetMember(req.Group, req.MemberID) // a member does not join again after it has reconnected
-		c.releaseWithheld(access, req.Group, withheld)
+		c.releaseWithheld(access, req.Group, coordinator.Interest{Topics: withheld})
 	}
 	return resp
 }

@@ -59,13 +59,12 @@ func (c *conn) awaitHandover(access *broker.Access, group string, origin coordin
 }
 
 // releaseWithheld tries the handover of the topics that a group's assignment omits, after a successful heartbeat. The next one retries.
-func (c *conn) releaseWithheld(access *broker.Access, group string, withheld []string) {
-	origin := coordinator.GroupOrigin{Added: coordinator.Interest{Topics: withheld}, Used: true}
-	if len(withheld) == 0 || c.awaitHandover(access, group, origin) != nil {
+func (c *conn) releaseWithheld(access *broker.Access, group string, withheld coordinator.Interest) {
+	if len(withheld.Topics) == 0 || c.awaitHandover(access, group, coordinator.GroupOrigin{Added: withheld, Used: true}) != nil {
 		return
 	}
 	_ = c.callGroup(access, group, func(l *coordinator.Leader, _ coordinator.Caller, reply func(error)) {
-		l.Release(group, withheld)
+		l.Release(group, withheld.Topics)
 		reply(nil)
 	})
 }

@@ -45,6 +45,7 @@ func (c *conn) shareGroupHeartbeat(req *kmsg.ShareGroupHeartbeatRequest) finishe
 		}
 		if result.Epoch > 0 {
 			c.client.SetMember(req.GroupID, req.MemberID)
+			c.releaseWithheld(access, req.GroupID, coordinator.Interest{Topics: result.Withheld, Share: true})
 		}
 		resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &req.MemberID, result.Epoch, int32(result.Interval.Milliseconds())
 		if result.HasAssignment {
@@ -81,8 +82,9 @@ func (c *conn) sendShareHeartbeat(
 		}
 	}
 	if h.Epoch >= 0 && h.Topics != nil {
-		reads := func() coordinator.Interest { return coordinator.Interest{Topics: h.Topics, Share: true} }
-		if _, err := c.checkHandover(access, h.Group, reads); err != nil {
+		reads := func() coordinator.Interest { return coordinator.Interest{Topics: h.Topics, Share: true, Divisible: true} }
+		var err error
+		if h.HandedOver, err = c.checkHandover(access, h.Group, reads); err != nil {
 			return none, err
 		}
 	}

@@ -50,7 +50,7 @@ func (g *activeGroup) handoverFilter() func(topic string) bool {
 	maps.DeleteFunc(g.handedOver, func(topic string, _ bool) bool { return g.l.topicState(g.id, topic) != TopicFollowed })
 	var held map[string]bool
 	return func(topic string) bool {
-		if g.handedOver[topic] || g.consumers != nil && g.consumers.isShare() || g.l.topicState(g.id, topic) != TopicFollowed {
+		if g.handedOver[topic] || g.l.topicState(g.id, topic) != TopicFollowed {
 			return false
 		}
 		if held == nil {
@@ -171,7 +171,7 @@ func (c withholdingCatalog) Topic(name string) (*Topic, int32) {
 	holds := func(m assignee) bool {
 		return slices.ContainsFunc(m.previous, func(p AssignedPartition) bool { return p.Topic.Name == name })
 	}
-	if a.isFollowed != nil && a.isFollowed(name) && !a.handedOver[name] && !slices.ContainsFunc(a.members, holds) {
+	if a.isFollowed(name) && !a.handedOver[name] && !slices.ContainsFunc(a.members, holds) {
 		a.withheld = append(a.withheld, name)
 		return nil, 0
 	}

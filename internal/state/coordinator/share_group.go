@@ -81,13 +81,14 @@ type ShareHeartbeat struct {
 	ClientID, Host  string
 	Rack            string   // empty = unchanged
 	Topics          []string // sorted, without repeats; nil = unchanged
+	HandedOver      []string // see [ConsumerHeartbeat]
 }
 
 // ShareHeartbeat is [Leader.ConsumerHeartbeat] for a share group, whose members own no partition and so have nothing to release.
 func (l *Leader) ShareHeartbeat(who Caller, h ShareHeartbeat, reply func(ConsumerReply, error)) {
 	l.serveHeartbeat(who, shareGroup, ConsumerHeartbeat{
 		Membership: Membership{Group: h.Group, MemberID: h.MemberID, Generation: h.Epoch}, ClientID: h.ClientID, Host: h.Host, Rack: h.Rack,
-		Topics: h.Topics, RebalanceTimeout: ConsumerSessionTimeout, Owned: map[PartitionID]bool{},
+		Topics: h.Topics, HandedOver: h.HandedOver, RebalanceTimeout: ConsumerSessionTimeout, Owned: map[PartitionID]bool{},
 	}, reply)
 }
 

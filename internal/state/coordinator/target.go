@@ -203,10 +203,8 @@ func (m *Machine) NextAssignment() *Assignment {
 func (c *consumerGroup) newAssignment(q *ownerQueue) *Assignment {
 	l := c.g.l
 	a := &Assignment{NeedsSync: !l.assignments.synced, group: c, queue: q, version: c.version, began: l.now, share: c.isShare()}
-	if id := c.g.id; !a.share {
-		a.isFollowed = func(topic string) bool { return l.topicState(id, topic) == TopicFollowed }
-		a.handedOver = maps.Clone(c.g.handedOver)
-	}
+	a.isFollowed = func(topic string) bool { return l.topicState(c.g.id, topic) == TopicFollowed }
+	a.handedOver = maps.Clone(c.g.handedOver)
 	for _, m := range c.byID {
 		previous := m.target
 		if !m.hasTarget {
