@@ -186,3 +186,18 @@ func TestRevocationAfterAPurge(t *testing.T) {
 		m.wantPrincipals("User:shop")
 	})
 }
+
+func TestRevocationAfterAPurgeOfAllTopics(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m, ctx := startMirrorTarget(f, 1), t.Context()
+		m.startWhippetSource()
+		source, allow := f.connect(sourceMachine), allowRead("t", "CN=contractor")
+		m.mustReply(source.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{allow}}))
+		m.create(copyingACLs)
+		m.awaitSynced("t")
+		m.awaitReads("CN=contractor", "t", true)
+		m.must(source.PurgeStream(ctx, metadata.KafkaStream))
+		m.mustReply(source.DeleteACLs(ctx, allow))
+		m.awaitReads("CN=contractor", "t", false)
+	})
+}

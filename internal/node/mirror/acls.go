@@ -33,22 +33,22 @@ func (s *topicSync) copyACLs(ctx context.Context, incoming ...topicPair) error {
 		s.publish(&s.ofACLs, nil)
 		return nil
 	}
-	resources, revoked, err := s.describeACLs(ctx, revokedUsers(cat.ACLs(), m))
+	described, err := s.describeACLs(ctx, revokedUsers(cat.ACLs(), m))
 	if errors.Is(err, kerr.SecurityDisabled) {
 		s.publish(&s.ofACLs, findings{"no ACLs are copied: the source has no authorizer"})
 		return nil
 	} else if err != nil {
 		return fmt.Errorf("list the source's ACLs: %w", err)
 	}
-	lost, err := s.findLostTopics(ctx) // after the ACLs, and it checks the cluster id, which their response lacks
+	lost, err := s.findLostTopics(ctx, described.fromWhippet) // after the ACLs, and it checks the cluster id, which their response lacks
 	if err != nil {
 		return fmt.Errorf("list the source's topics: %w", err)
 	}
-	bindings, problems, err := parseACLs(resources)
+	bindings, problems, err := parseACLs(described.resources)
 	if err != nil {
 		return err
 	}
-	bindings = append(bindings, denyUsers(revoked, &problems)...)
+	bindings = append(bindings, denyUsers(described.revoked, &problems)...)
 	if cat, m = s.mirror(); m == nil {
 		return nil
 	}
@@ -77,8 +77,9 @@ type lostTopics struct {
 // samePass is the time within which topics count as created together.
 const samePass = 5 * time.Second
 
-// findLostTopics takes an unchanged topic as proof that the source has kept its state, if that topic's copy predates the loss.
-func (s *topicSync) findLostTopics(ctx context.Context) (lost lostTopics, _ error) {
+// findLostTopics takes an unchanged topic as proof that the source has kept its state, if that topic's copy predates the loss. Whippet
+// needs no such proof: unlike Kafka, it cannot lose its state and keep its cluster id.
+func (s *topicSync) findLostTopics(ctx context.Context, isWhippet bool) (lost lostTopics, _ error) {
 	topics := s.topicsWhere((*metadata.Topic).ReadOnly)
 	found, err := s.source.Topics(ctx, namesOf(topics))
 	oldestUnchanged := uint64(math.MaxUint64)
@@ -93,15 +94,23 @@ func (s *topicSync) findLostTopics(ctx context.Context) (lost lostTopics, _ erro
 			continue
 		}
 		lost.all = append(lost.all, t.Kafka.Name)
-		if existed := max(t.Mirror.Synced, t.CreatedAt+uint64(samePass.Microseconds())); !isRecreated(why) || oldestUnchanged > existed {
+		existed := max(t.Mirror.Synced, t.CreatedAt+uint64(samePass.Microseconds()))
+		if keptState := isWhippet || oldestUnchanged <= existed; !isRecreated(why) || !keptState {
 			lost.doubtful = append(lost.doubtful, t.Kafka.Name)
 		}
 	}
 	return lost, err
 }
 
+// sourceACLs is the source's response to DescribeAcls.
+type sourceACLs struct {
+	resources   []kmsg.DescribeACLsResponseResource
+	revoked     []string
+	fromWhippet bool // 0.4.0 or later
+}
+
 // describeACLs also returns the source's revoked users. Kafka and older releases do not tell, so the known ones then stay revoked.
-func (s *topicSync) describeACLs(ctx context.Context, known []string) (_ []kmsg.DescribeACLsResponseResource, revoked []string, _ error) {
+func (s *topicSync) describeACLs(ctx context.Context, known []string) (sourceACLs, error) {
 	req := &kmsg.DescribeACLsRequest{
 		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
 		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
@@ -109,15 +118,16 @@ func (s *topicSync) describeACLs(ctx context.Context, known []string) (_ []kmsg.
 	req.UnknownTags.Set(metadata.RevokedUsersTag, metadata.EncodeUserNames(known))
 	resp, err := req.RequestWith(ctx, s.source)
 	if err != nil {
-		return nil, nil, err
+		return sourceACLs{}, err
 	}
-	revoked = known
+	described := sourceACLs{resources: resp.Resources, revoked: known}
 	resp.UnknownTags.Each(func(tag uint32, field []byte) {
 		if tag == metadata.RevokedUsersTag {
-			revoked, err = metadata.DecodeUserNames(field)
+			described.fromWhippet = true
+			described.revoked, err = metadata.DecodeUserNames(field)
 		}
 	})
-	return resp.Resources, revoked, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
+	return described, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), err)
 }
 
 // denyUsers returns the bindings that stand for the deactivation of users at the source. They also bind a user that does not exist here
