@@ -103,13 +103,21 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 // One batch of each producer takes longer than a request's timeout. The retries must not use up the quota.
 func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 	const producers, batchTime = 12, 10 * time.Second
-	for name, closeArrives := range map[string]bool{"close arrives": true, "close is stuck": false} {
+	for name, tc := range map[string]struct {
+		timeout, patience time.Duration // in the request, and in the client
+		closeArrives      bool
+	}{
+		"close arrives":            {30 * time.Second, 35 * time.Second, true},
+		"close is stuck":           {30 * time.Second, 35 * time.Second, false},
+		"franz-go's timeouts":      {10 * time.Second, 20 * time.Second, false},
+		"short request.timeout.ms": {7 * time.Second, 7 * time.Second, false},
+	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				n := startTenants(f)
-				n.limit(ofTenant, quota.ProducerByteRate, 1000)
-				req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
-					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 9800))}},
+				n.limit(ofTenant, quota.ProducerByteRate, 10_000)
+				req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: int32(tc.timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
+					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 99_000))}},
 				}}}
 				var running sync.WaitGroup
 				deadline := time.Now().Add(producers * batchTime)
@@ -118,11 +126,11 @@ func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 						for k := n.rawKafka("tenant"); time.Now().Before(deadline); {
 							c := k.connect(k.seed)
 							c.send(req)
-							timeout := time.AfterFunc(35*time.Second, func() { _ = c.SetReadDeadline(time.Now()) })
+							timeout := time.AfterFunc(tc.patience, func() { _ = c.SetReadDeadline(time.Now()) })
 							_, err := c.receive(req)
 							if timeout.Stop(); err == nil {
 								return
-							} else if closeArrives {
+							} else if tc.closeArrives {
 								_ = c.Close()
 							}
 						}

@@ -13,9 +13,13 @@ import (
 // A request can wait for its quotas, for memory and for earlier requests. A client that has given up on it acts as if it had failed, so it
 // must not start afterwards.
 
-// minProduceWait is how long a Produce request may wait for its quotas even if its own timeout is shorter. Clients wait longer than they
-// ask the broker to, most of them for this long.
-const minProduceWait = 30 * time.Second
+const (
+	// minProduceWait is how long a Produce request may wait for its quotas even if its own timeout is shorter. Many clients wait longer
+	// than they ask the broker to, and the others close the connection.
+	minProduceWait = 30 * time.Second
+	// fullWindow is the amount of unread data that may fill a socket's receive window, so that the client's close cannot arrive.
+	fullWindow = 60 << 10
+)
 
 var errClientLeft = errors.New("the client has left before its request could start")
 
@@ -40,7 +44,7 @@ func administers(key kmsg.Key) bool {
 // checked again when its turn comes.
 func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher {
 	produce, _ := req.(*kmsg.ProduceRequest)
-	if err := c.checkAwaited(produce, c.throttle.waited); err != nil {
+	if err := c.checkAwaited(produce, c.throttle.waited, 0); err != nil {
 		c.throttle.refund()
 		c.auth = failed // later requests must not overtake it
 		return completed(nil, err)
@@ -63,13 +67,14 @@ func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher
 
 // checkAwaited returns an error if the client of a throttled request has given up on it. A producer's close can be stuck behind its unread
 // requests, so its timeout counts too: a quota that is spent on requests whose responses nobody reads lets no producer make progress.
-// produce is nil for other requests.
-func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration) error {
+// produce is nil for other requests, and unread is the size of a request that is still in the socket.
+func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration, unread int) error {
 	switch {
 	case waited == 0, produce != nil && produce.Acks == 0:
 	case c.clientLeft():
 		return errClientLeft
-	case produce != nil && waited > max(minProduceWait, time.Duration(produce.TimeoutMillis)*time.Millisecond):
+	case produce == nil, waited <= time.Duration(produce.TimeoutMillis)*time.Millisecond:
+	case waited > minProduceWait, produce.TimeoutMillis > 0 && max(unread, socket.Unread(c.nc)) >= fullWindow:
 		return refuse("Produce request has waited %v and was not executed; check the client's quotas", waited.Round(time.Second))
 	}
 	return nil

@@ -103,7 +103,7 @@ func (c *conn) awaitQuota(t *throttle, a *api, size int, k quota.Key, n int, wit
 	defer func() { t.waited += time.Since(began) }()
 	t.turns = append(t.turns, quota.Turn{})
 	return t.buckets.AwaitTurn(c.closing, &t.turns[len(t.turns)-1], k, n, within, func() bool {
-		t.dropped = c.checkAwaited(produce, t.waited+time.Since(began))
+		t.dropped = c.checkAwaited(produce, t.waited+time.Since(began), size)
 		return t.dropped == nil
 	})
 }
