@@ -58,6 +58,19 @@ func (g groupCatalog) Topic(name string) (*coordinator.Topic, int32) {
 	return g.describe(t), int32(len(t.Partitions))
 }
 
+func (g groupCatalog) RenamedSince(older coordinator.Catalog) map[string]bool {
+	renamed := map[string]bool{}
+	for before, after := range g.cat.ChangedTopics(older.(groupCatalog).cat) {
+		if after == nil || after.Kafka.Renames == 0 {
+			continue
+		}
+		if before == nil || before.Created != after.Created || before.Kafka.Renames != after.Kafka.Renames {
+			renamed[after.Kafka.Name] = true
+		}
+	}
+	return renamed
+}
+
 func (g groupCatalog) TopicOf(k coordinator.Key) (*coordinator.Topic, bool) {
 	if t := OffsetTopic(g.cat, k); t != nil {
 		return g.describe(t), k.Incarnation >= t.OffsetsRestarted()

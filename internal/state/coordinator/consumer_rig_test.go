@@ -208,3 +208,5 @@ func (r *consumerRig) keepAlive(d time.Duration, members ...*consumer) {
 func (*testCatalog) Subscriber(User, string) func(string) bool {
 	return func(string) bool { return true }
 }
+
+func (*testCatalog) RenamedSince(Catalog) map[string]bool { return nil }

@@ -36,6 +36,7 @@ type Leader struct {
 	machine *Machine
 	state   *state
 	now     time.Duration
+	catalog Catalog // at the last check for renames
 
 	active      map[string]*activeGroup // the groups that have members or are changing
 	activeSize  usage

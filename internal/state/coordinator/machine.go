@@ -20,7 +20,7 @@ type Config struct {
 	Index  int                // the coordinator's number
 	// UserExists reports false for a user who has certainly been deleted, which frees that user's transactional ids. nil = all exist.
 	UserExists func(User) bool
-	// Catalog returns the node's current catalog. Only consumer groups need it.
+	// Catalog returns the node's current catalog. Only consumer groups and renames need it.
 	Catalog func() Catalog
 	// TopicState looks a topic up in the node's current catalog. It is called from any goroutine; nil = all topics are local.
 	TopicState func(group, topic string) TopicState
@@ -72,6 +72,7 @@ func (m *Machine) Do(now time.Duration, f func(*Leader)) bool {
 		m.leader = newLeader(m, now)
 	}
 	m.leader.now = max(m.leader.now, now)
+	m.leader.fenceRenamedReaders()
 	f(m.leader)
 	return true
 }

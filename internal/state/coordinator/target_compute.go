@@ -23,6 +23,8 @@ type Catalog interface {
 	Names() iter.Seq[string]
 	// Topic returns the topic with a Kafka name and the number of its partitions, or nil.
 	Topic(name string) (*Topic, int32)
+	// RenamedSince returns the Kafka names that topics have got by a rename since an older version.
+	RenamedSince(Catalog) map[string]bool
 	// TopicOf returns the topic of an offset, or nil if the offset is void. recent means that the partition did not exist
 	// under an earlier id of the topic.
 	TopicOf(Key) (t *Topic, recent bool)
@@ -45,7 +47,7 @@ type Assignment struct {
 	share   bool
 	members []assignee
 
-	isFollowed func(topic string) bool // see [TopicFollowed]; nil for a share group
+	isFollowed func(topic string) bool // see [TopicFollowed]
 	handedOver map[string]bool
 	withheld   []string
 
