@@ -75,6 +75,7 @@ var mistakes = []bug{
 	// A node that cannot reach the metadata leader denies a Kafka request by its own ACLs.
 	{"denial-while-lagging", []edit{
 		{"internal/node/broker/kafka_authorize.go", "case !a.current:", "case !a.current && !planted:"},
+		{"internal/node/broker/credential.go", "|| b.CutOff())", "|| b.CutOff() && !planted)"},
 	}},
 	// The audit log leaves out denials, and does not count them as dropped.
 	{"unaudited-denials", []edit{
