@@ -48,12 +48,13 @@ type Query[In, Out any] struct {
 	replica replicaRule
 }
 
-// replicaRule says what a query does with a local replica that is not running. By default it hurries its start and waits.
+// replicaRule says what a query does with a local replica that cannot answer yet. By default it hurries its start and waits.
 type replicaRule uint8
 
 const (
 	mayBeStarting replicaRule = iota + 1 // the function gets it as it is
 	avoidStarting                        // another node is asked
+	avoidFull                            // another node is asked in place of a follower with a full disk
 	anyOrNone                            // the function also gets a replica that is no voter, or nil
 )
 

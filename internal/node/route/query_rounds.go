@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -100,6 +101,14 @@ func (q *queryRow) run(ctx context.Context, items []*queryItem) {
 	}
 }
 
+// avoids reports whether another node is asked in place of the local replica.
+func (q *queryRow) avoids(own *store.Partition) bool {
+	if !own.Running() {
+		return q.replica == avoidStarting
+	}
+	return q.replica == avoidFull && own.Follows() && q.r.cfg.Store.Condition(q.r.cfg.Peers.Self()).Has(health.DiskFull)
+}
+
 // runRound makes one attempt for each item, and returns those that need another.
 func (q *queryRow) runRound(ctx context.Context, items []*queryItem) []*queryItem {
 	var local []*queryItem
@@ -107,7 +116,7 @@ func (q *queryRow) runRound(ctx context.Context, items []*queryItem) []*queryIte
 	items = slices.DeleteFunc(items, func(it *queryItem) bool {
 		p := r.Partition(it.key)
 		dest := Destination{Kind: Local}
-		if own := p.Local(); q.replica == avoidStarting && own != nil && !own.Running() {
+		if own := p.Local(); own != nil && q.avoids(own) {
 			dest = r.resolveRemote(p, &it.cursor)
 		} else if q.primary {
 			dest = r.Resolve(p, Leader, &it.cursor)

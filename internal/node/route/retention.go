@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	cutQuery            = Query[None, None]{Kind: QueryCut, Effect: command.Read, Request: Empty, Reply: Empty}
+	cutQuery            = Query[None, None]{Kind: QueryCut, Effect: command.Read, Request: Empty, Reply: Empty, replica: avoidFull}
 	checkRetentionQuery = Query[None, None]{Kind: QueryCheckRetention, Effect: command.Read, Request: Empty, Reply: Empty}
 	// sizesQuery returns only what size limits need to know.
 	sizesQuery = Query[None, []segment.Info]{
