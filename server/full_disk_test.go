@@ -279,3 +279,45 @@ func TestLocalLimitsSealTheActiveSegment(t *testing.T) {
 		})
 	}
 }
+
+func TestRemediesFreeAQuarantinedLog(t *testing.T) {
+	for name, tt := range map[string]struct {
+		remedy func(*archive) error
+		kept   int
+	}{
+		"purge": {func(a *archive) error { return a.c.PurgeTopic(a.t.Context(), metadata.KafkaStream, "archive") }, 0},
+		"trim":  {func(a *archive) error { return a.c.DeleteSegments(a.t.Context(), metadata.KafkaStream, "archive", 0, 3) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.startSmall(3)
+				a.stop(3)
+				a.must(a.disks[3].Remove(a.glob(3, segmentPattern)[1]))
+				a.fillDisks(3)
+				a.start(3, founder(3, 3))
+				quarantined := func() int { return len(a.glob(3, "streams/*/topics/*/partitions/*/damaged/*/*.log")) }
+				a.await("the quarantine", func() bool { return quarantined() == 3 })
+				a.awaitFull(3)
+				a.must(tt.remedy(a))
+				a.await("the deletion", func() bool { return quarantined() <= tt.kept })
+			})
+		})
+	}
+}
+
+// The node's log is empty, so the purge frees nothing there, and the node cannot apply it.
+func TestPurgeIsAcknowledgedByAFollowerThatStaysFull(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.startSmall(3)
+		r := login(t, a.running[3])
+		a.createTopic(1)
+		a.settle()
+		a.fillDisks(3)
+		a.awaitFull(3)
+		a.await("a send", func() bool {
+			_, err := a.c.Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, 900<<10)})
+			return err == nil
+		})
+		r.must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")}, nil)
+	})
+}

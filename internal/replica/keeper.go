@@ -238,6 +238,7 @@ func (g *Group) housekeep(idle bool) {
 		g.shard.touch(g) // it may have waited for a write that ended without another turn
 	}
 	g.reap()
+	g.trimQuarantineToLog()
 	now := g.shard.lastTick
 	if g.checkpointDue && now-g.failedAt >= checkpointRetry {
 		g.guard(func(g *Group) { g.keep(false) })

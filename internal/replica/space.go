@@ -38,6 +38,9 @@ type spaceState struct {
 
 	grown         int64 // see admitGrowth
 	growthRefused bool  // and logged
+
+	trimming        atomic.Bool // the quarantine is being trimmed
+	quarantineStart logStart    // to which it was last trimmed
 }
 
 // SetSpaceLevel records the lowest class of writes that a peer's disk takes. Any goroutine.

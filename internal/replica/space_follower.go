@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -119,6 +120,17 @@ func (g *Group) setRefused(r *refusedAppend) {
 		g.logger().Warn("replication is waiting for free disk space")
 	}
 	g.changes.notify()
+}
+
+// handleLogStart frees on a full disk what the leader has deleted.
+func (g *Group) handleLogStart(m side.Message) {
+	if m.Term != g.term.Load() {
+		return
+	}
+	if g.Status().DiskFull {
+		g.trimAhead(m.Nonce, m.Index)
+	}
+	g.trimQuarantine(logStart{m.Nonce, m.Index})
 }
 
 // trimAhead deletes the segments before the start of the leader's log if the disk is full. The entry that deletes them is after messages

@@ -320,3 +320,21 @@ func (d Dir) SegmentAt(generation, offset uint64) (path string, err error) {
 	}
 	return path, err
 }
+
+// DeleteBefore deletes the segments that certainly end before a position. The directory must not be that of an open log.
+func (d Dir) DeleteBefore(generation, offset uint64) (deleted int, err error) {
+	files, err := d.segments()
+	for i, f := range files {
+		endsBefore := i+1 < len(files) && files[i+1].gen == generation && files[i+1].offset <= offset && f.offset < offset
+		if f.gen >= generation && !endsBefore {
+			break
+		}
+		for _, suffix := range [...]string{indexSuffix, logSuffix} {
+			if err := d.fs.Remove(f.path + suffix); err != nil && !vfs.IsNotExist(err) {
+				return deleted, err
+			}
+		}
+		deleted++
+	}
+	return deleted, err
+}
