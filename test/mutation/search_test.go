@@ -105,7 +105,7 @@ func (s *search) trySeed(seed uint64) (own verdict) {
 		}
 		name, alone := s.bisect(seed, together.reached)
 		if name == "" {
-			s.logf("seed %d fails, but no single bug was confirmed: %.300s", seed, together.violation)
+			s.logf("seed %d fails, but no single bug was confirmed: %.300s\n%s", seed, together.violation, together.replay)
 			break
 		}
 		if s.markFound(name) {
