@@ -534,3 +534,15 @@ func TestNamedTopicGoesToOtherMembersOnlyIfNoneMayReadIt(t *testing.T) {
 	a.want("3:")
 	b.want("3: t0 t1 t2 t3")
 }
+
+func TestConversionsDoNotKeepADeadClassicMemberAlive(t *testing.T) {
+	r := classicRig(t, "")
+	for range 3 {
+		z := r.consumer("z")
+		r.want(z.beat(), nil)
+		z.Generation = LeaveEpoch
+		r.want(z.beat(), nil)
+		r.pass(session / 2)
+	}
+	r.want(r.heartbeat(from("m1", 1)), ErrUnknownMember)
+}

@@ -21,10 +21,13 @@ func (g *activeGroup) convertToConsumers(joiner *ConsumerMember, catalogSynced b
 			return ErrGroupFull
 		}
 	}
+	g.adoptConsumers(table).unlogged = g.phase != Empty
 	for _, m := range g.members {
+		if m.join == nil && m.sync == nil { // or members that come and go would renew a dead one's session for ever
+			g.consumers.byID[m.ID].expires = m.expires
+		}
 		m.abort(ErrRebalancing)
 	}
-	g.adoptConsumers(table).unlogged = g.phase != Empty
 	g.phase, g.members, g.protocolType, g.protocol, g.leader = Empty, nil, consumerProtocol, "", ""
 	clear(g.byID)
 	clear(g.invited)
