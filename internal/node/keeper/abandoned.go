@@ -40,7 +40,7 @@ func (c *collector) findAbandoned(ctx context.Context, listed listing, v invento
 	c.mu.Unlock()
 	logEnd := sync.OnceValues(func() (uint64, error) { return c.source.logEnd(ctx, v.partition) })
 	found := map[tier.Name]time.Time{}
-	for name := range listed.sizes {
+	for name, size := range listed.sizes {
 		if v.floor.Dead(name) || v.accountsFor(name) {
 			continue
 		}
@@ -53,6 +53,13 @@ func (c *collector) findAbandoned(ctx context.Context, listed listing, v invento
 				return nil, err
 			} else if name.Next <= end {
 				continue // it may be an upload that is not in the manifest yet
+			}
+		}
+		if _, replaces := v.objectAt(name); replaces {
+			if placeholder, err := tier.IsPlaceholder(ctx, c.store, name, size); err != nil {
+				return nil, err
+			} else if placeholder {
+				continue // likewise; a rebuild that missed it would take the corrupt object
 			}
 		}
 		found[name] = time.Now()
@@ -69,8 +76,17 @@ func (v inventory) accountsFor(name tier.Name) bool {
 	if !v.sameEpoch(name) {
 		return v.First > 0 && name.Generation == 0 && name.Epoch == tier.ImportEpoch
 	}
+	o, listed := v.objectAt(name)
+	return listed && (o.Sum == name.Sum || o.IsPlaceholder())
+}
+
+// objectAt returns the partition's object with exactly the offsets of a name.
+func (v inventory) objectAt(name tier.Name) (tier.Object, bool) {
 	from := (tier.Log{Objects: v.objects}).ObjectsFrom(name.Base)
-	return len(from) > 0 && from[0].Base == name.Base && from[0].Next == name.Next && (from[0].Sum == name.Sum || from[0].IsPlaceholder())
+	if !v.sameEpoch(name) || len(from) == 0 {
+		return tier.Object{}, false
+	}
+	return from[0], from[0].Base == name.Base && from[0].Next == name.Next
 }
 
 // abandonedNames returns the sorted names of all abandoned objects.

@@ -42,3 +42,23 @@ func TestAbandonedObjectsAreDeletedOnlyAfterAClaim(t *testing.T) {
 		f.roundAfter(delay, kept...)
 	})
 }
+
+// A rebuild would not see the placeholder, and would take the corrupt object that it replaces.
+func TestPlaceholderIsNotAbandonedBeforeItsCommit(t *testing.T) {
+	withCluster(t, func(t *testing.T, f *fakeCluster) {
+		p := f.addPartition(1)
+		lost := f.upload(p, 0)
+		u, err := tier.Placeholder(t.Context(), p.name(p.objects[0]), 1, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		placeholder := p.name(u.Object).String()
+		if err := f.objects.Put(t.Context(), placeholder, u.Body, int64(u.Size), u.MD5); err != nil {
+			t.Fatal(err)
+		}
+		f.roundAfter(0, lost, placeholder)
+		if got := f.abandonedNames(); len(got) > 0 {
+			t.Errorf("abandoned: %q", got)
+		}
+	})
+}

@@ -33,6 +33,15 @@ func Placeholder(ctx context.Context, lost Name, lastTime, term uint64) (*Upload
 	return b.build(ctx, bytes.NewReader(data), lost.String(), start, end)
 }
 
+// IsPlaceholder reads the footer of a listed object. One that is missing or corrupt is no placeholder.
+func IsPlaceholder(ctx context.Context, source Opener, name Name, size int64) (bool, error) {
+	f, err := fetchFooter(ctx, source, name, size)
+	if IsLost(err) {
+		return false, nil
+	}
+	return err == nil && f.Flags&FlagPlaceholder != 0, err
+}
+
 // LastTerm reads the term of an object's last offset from its footer.
 func LastTerm(ctx context.Context, source Source, name Name, o Object) (uint64, error) {
 	f, err := fetchFooter(ctx, source, name, int64(o.Size))

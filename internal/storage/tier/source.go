@@ -19,10 +19,15 @@ const sourceTimeout = time.Minute
 // Source is read-only access to a cluster's part of a store: a [*Bucket] or an [Archive].
 type Source interface {
 	Lister
-	Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
+	Opener
 
 	// root returns the whole store, and the cluster's prefix in it.
 	root() (objstore.Store, string)
+}
+
+// Opener is the part of [objstore.Store] that reads.
+type Opener interface {
+	Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
 }
 
 // Lister is the part of [objstore.Store] that lists.
@@ -106,7 +111,7 @@ func transferTime(size int64) time.Duration {
 }
 
 // ReadRange returns length bytes of an object. It sets its own deadline.
-func ReadRange(ctx context.Context, source Source, name string, offset, length int64) ([]byte, error) {
+func ReadRange(ctx context.Context, source Opener, name string, offset, length int64) ([]byte, error) {
 	if length == 0 {
 		return nil, nil
 	}

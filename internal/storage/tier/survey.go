@@ -95,7 +95,7 @@ func (s *surveyed) describe(ctx context.Context, source Source) error {
 }
 
 // fetchFooter reads the footer of a listed object, and checks it against the name.
-func fetchFooter(ctx context.Context, source Source, name Name, size int64) (*Footer, error) {
+func fetchFooter(ctx context.Context, source Opener, name Name, size int64) (*Footer, error) {
 	tail := func(n int64) ([]byte, error) {
 		return ReadRange(ctx, source, name.String(), max(size-n, 0), min(n, size))
 	}
