@@ -29,7 +29,8 @@ type Receive struct {
 var errPrimariesChanged = fmt.Errorf("the queue's primaries have changed: %w", wire.ErrTransientNotAccepted)
 
 // Receive asks the nodes with primaries in rotation, and returns the first messages that one of them locks. The caller charges them to
-// the budget. It fails with status 58 if no partition has answered or a routed request is out of date, and with wire.ErrQueueNotFound.
+// the budget. It fails with status 58 if no partition has answered, a stranded node has nothing to deliver, or a routed request is out of
+// date, and with wire.ErrQueueNotFound.
 func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.DeliveredPartition, err error) {
 	g := &q.receivers
 	if want.Routing == wire.ReceiveInParallel {
@@ -43,6 +44,9 @@ func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.Delivered
 		}
 		if got, err = q.receiveRound(ctx, g, t, want); len(got) > 0 || err != nil {
 			return got, err
+		}
+		if g.lastPrimaries().id == 0 && q.s.cfg.Router.Stranded() {
+			return nil, errPrimariesChanged // an empty reply would keep the worker here, away from the other partitions
 		}
 		if want.Until != nil && g.await(want.Until, ctx.Done()) {
 			continue
