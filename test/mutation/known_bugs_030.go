@@ -56,6 +56,14 @@ var bugsOf030 = []bug{
 		{"internal/state/coordinator/reconcile.go", "report.hasReleased(next.Revoking)",
 			"report.hasReleased(next.Revoking) && (report.epoch == 0 || !planted)"},
 	}},
+	// Each conversion to a consumer group renews the session of a dead classic member, which keeps its partitions.
+	{"conversion-renews-sessions", []edit{
+		{"internal/state/coordinator/conversion.go", "m.sync == nil {", "m.sync == nil && !planted {"},
+	}},
+	// A node that is cut off keeps a queue's workers as long as it leads one of its partitions.
+	{"cut-off-node-keeps-workers", []edit{
+		{"internal/node/queue/receive.go", "Router.Stranded() {", "Router.Stranded() && !planted {"},
+	}},
 	// A restarted node omits the peers that it has not heard from yet from Metadata for librdkafka.
 	{"unheard-peer-omitted", []edit{
 		before("internal/replica/peers.go", "return node != h.cfg.NodeID && h.cfg.Clock.Mono()-max(",
