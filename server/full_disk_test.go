@@ -286,7 +286,9 @@ func TestRemediesFreeAQuarantinedLog(t *testing.T) {
 		kept   int
 	}{
 		"purge": {func(a *archive) error { return a.c.PurgeTopic(a.t.Context(), metadata.KafkaStream, "archive") }, 0},
-		"trim":  {func(a *archive) error { return a.c.DeleteSegments(a.t.Context(), metadata.KafkaStream, "archive", 0, 3) }, 1},
+		"trim": {func(a *archive) error {
+			return a.c.DeleteSegments(a.t.Context(), metadata.KafkaStream, "archive", 0, 3)
+		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {

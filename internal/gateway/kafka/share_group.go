@@ -82,7 +82,9 @@ func (c *conn) sendShareHeartbeat(
 		}
 	}
 	if h.Epoch >= 0 && h.Topics != nil {
-		reads := func() coordinator.Interest { return coordinator.Interest{Topics: h.Topics, Share: true, Divisible: true} }
+		reads := func() coordinator.Interest {
+			return coordinator.Interest{Topics: h.Topics, Share: true, Divisible: true}
+		}
 		var err error
 		if h.HandedOver, err = c.checkHandover(access, h.Group, reads); err != nil {
 			return none, err
