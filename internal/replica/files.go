@@ -253,5 +253,14 @@ func (f *groupFiles) install(old *segment.Log, index uint64) (loaded, error) {
 	if err := f.dir().Commit(index); err != nil {
 		return loaded{}, fmt.Errorf("install snapshot: %w", err)
 	}
-	return f.open()
+	return f.openInstalled()
+}
+
+// openInstalled opens a committed snapshot. Like a start, it can be repeated.
+func (f *groupFiles) openInstalled() (loaded, error) {
+	l, err := f.open()
+	if isDiskFull(err) {
+		err = fmt.Errorf("%w: %w", errNoSpaceToOpen, err)
+	}
+	return l, err
 }

@@ -6,11 +6,13 @@ import (
 	"io"
 	"net"
 	"slices"
+	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
@@ -244,10 +246,31 @@ func (g *Group) replaceFiles(replace func(old *segment.Log) (loaded, error), res
 	g.rn = nil
 	g.changes.notify()
 	old := g.log
+	g.awaitFiles(func() (loaded, error) { return replace(old) }, resumed)
+}
+
+// reopenPause is the time between attempts to open an installed snapshot on a full disk.
+const reopenPause = 500 * time.Millisecond
+
+// errNoSpaceToOpen means that a snapshot is installed, and only lacks the disk space to be opened.
+var errNoSpaceToOpen = errors.New("no disk space to open the snapshot")
+
+// awaitFiles continues with the log that load returns on another goroutine. A full disk does not fence the group, which would take a
+// restart to undo.
+func (g *Group) awaitFiles(load func() (loaded, error), resumed func()) {
 	g.host.background(func() {
 		defer g.host.damage.forget(g.cfg.ID)
-		l, err := replace(old)
+		l, err := load()
+		retry := errors.Is(err, errNoSpaceToOpen) && !g.host.cfg.Manual
+		if retry {
+			g.host.dir.Space.ReleaseBallast()
+			retry = clock.Sleep(g.host.life, reopenPause)
+		}
 		g.shard.doFor(g, func(g *Group) {
+			if retry && g.phase == phaseInstalling && !g.closing() {
+				g.awaitFiles(g.files.openInstalled, resumed)
+				return
+			}
 			g.receiver.Discard()
 			if err != nil {
 				g.fence(err)
