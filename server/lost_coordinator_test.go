@@ -22,7 +22,11 @@ func TestLostCoordinatorIsDiscarded(t *testing.T) {
 		id := metadata.CoordinatorOf("g")
 		discard := func(id uint32, want string) {
 			t.Helper()
-			err := f.connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", id)
+			var err error
+			f.await("the replicas' attempts to start", func() bool {
+				err = f.connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", id)
+				return strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(err), "its replica is starting")
+			})
 			if !strings.Contains(fmt.Sprint(err), want) {
 				t.Fatalf("got %v, want %q", err, want)
 			}
