@@ -106,18 +106,20 @@ func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 	for name, tc := range map[string]struct {
 		timeout, patience time.Duration // in the request, and in the client
 		closeArrives      bool
+		rate              float64
+		size              int
 	}{
-		"close arrives":            {30 * time.Second, 35 * time.Second, true},
-		"close is stuck":           {30 * time.Second, 35 * time.Second, false},
-		"franz-go's timeouts":      {10 * time.Second, 20 * time.Second, false},
-		"short request.timeout.ms": {7 * time.Second, 7 * time.Second, false},
+		"close arrives":            {30 * time.Second, 35 * time.Second, true, 1000, 9800},
+		"close is stuck":           {30 * time.Second, 35 * time.Second, false, 1000, 9800},
+		"franz-go's timeouts":      {10 * time.Second, 20 * time.Second, false, 10_000, 99_000},
+		"short request.timeout.ms": {7 * time.Second, 7 * time.Second, false, 10_000, 99_000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				n := startTenants(f)
-				n.limit(ofTenant, quota.ProducerByteRate, 10_000)
+				n.limit(ofTenant, quota.ProducerByteRate, tc.rate)
 				req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: int32(tc.timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
-					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 99_000))}},
+					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", tc.size))}},
 				}}}
 				var running sync.WaitGroup
 				deadline := time.Now().Add(producers * batchTime)
