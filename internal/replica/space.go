@@ -167,10 +167,13 @@ func (g *Group) tickSpace() {
 	}
 }
 
+// logStartIsIntact reports whether the log start may justify deleting other copies. Files that were lost here may survive only there.
+func (g *Group) logStartIsIntact() bool { return !g.log.StartLost() && g.log.CheckStart() == nil }
+
 // sendLogStart lets full followers delete what the leader has deleted. The entry that says so is after those that they cannot write.
 func (g *Group) sendLogStart() {
-	if !g.admits || g.stateOnly() || g.log.StartLost() || g.log.CheckStart() != nil {
-		return // files that were lost here may have their last copy there
+	if !g.admits || g.stateOnly() || !g.logStartIsIntact() {
+		return
 	}
 	first := g.log.Segments()[0]
 	g.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr tracker.Progress) {

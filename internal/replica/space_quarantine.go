@@ -15,7 +15,7 @@ type logStart struct{ generation, offset uint64 }
 
 // trimQuarantineToLog applies this replica's own log start, unless that comes from lost files.
 func (g *Group) trimQuarantineToLog() {
-	if g.host.dir.Space.Full() && !g.log.StartLost() && g.log.CheckStart() == nil {
+	if g.host.dir.Space.Full() && g.logStartIsIntact() {
 		extent := g.log.Extent()
 		g.trimQuarantine(logStart{extent.Generation, extent.FirstOffset})
 	}

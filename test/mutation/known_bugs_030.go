@@ -58,7 +58,7 @@ var bugsOf030 = []bug{
 	}},
 	// Each conversion to a consumer group renews the session of a dead classic member, which keeps its partitions.
 	{"conversion-renews-sessions", []edit{
-		{"internal/state/coordinator/conversion.go", "m.sync == nil {", "m.sync == nil && !planted {"},
+		{"internal/state/coordinator/conversion.go", "!m.isWaiting() {", "!m.isWaiting() && !planted {"},
 	}},
 	// A node that is cut off keeps a queue's workers as long as it leads one of its partitions.
 	{"cut-off-node-keeps-workers", []edit{

@@ -25,7 +25,7 @@ type Receive struct {
 	PrimariesID uint64
 }
 
-// errPrimariesChanged refuses a routed request. Its worker might never ask some primary, while this node prefers its own partitions.
+// errPrimariesChanged refuses a request whose worker might never reach some primary, while this node serves it its own partitions.
 var errPrimariesChanged = fmt.Errorf("the queue's primaries have changed: %w", wire.ErrTransientNotAccepted)
 
 // Receive asks the nodes with primaries in rotation, and returns the first messages that one of them locks. The caller charges them to

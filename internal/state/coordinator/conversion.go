@@ -23,7 +23,7 @@ func (g *activeGroup) convertToConsumers(joiner *ConsumerMember, catalogSynced b
 	}
 	g.adoptConsumers(table).unlogged = g.phase != Empty
 	for _, m := range g.members {
-		if m.join == nil && m.sync == nil { // or members that come and go would renew a dead one's session for ever
+		if !m.isWaiting() { // or members that come and go would renew a dead one's session for ever
 			g.consumers.byID[m.ID].expires = m.expires
 		}
 		m.abort(ErrRebalancing)

@@ -38,6 +38,8 @@ type activeMember struct {
 	sync    func(Synced, error)
 }
 
+func (m *activeMember) isWaiting() bool { return m.join != nil || m.sync != nil }
+
 // abort fails the member's waiting request.
 func (m *activeMember) abort(err error) {
 	if m.join != nil {
@@ -227,7 +229,7 @@ func (g *activeGroup) tick() {
 	now, invited := g.l.now, len(g.invited)
 	maps.DeleteFunc(g.invited, func(_ string, expires time.Duration) bool { return now >= expires })
 	unassigned := g.phase == CompletingRebalance && now >= g.deadline
-	evicted := g.evict(func(m *activeMember) bool { return m.join == nil && m.sync == nil && (now >= m.expires || unassigned) })
+	evicted := g.evict(func(m *activeMember) bool { return !m.isWaiting() && (now >= m.expires || unassigned) })
 	if evicted || invited != len(g.invited) || g.phase == PreparingRebalance {
 		g.advance()
 	}

@@ -98,10 +98,12 @@ func (l *Leader) Mirror(c MirrorCommit, reply func(MirrorOutcome)) {
 		l.raiseCopies(c.Offsets, reply)
 	case l.isLocal(c.Group):
 		l.followSource(c, reply)
-	case c.Repeatable && c.CompareOnly && len(l.dueOffsets(c)) == 0:
-		l.markCopies(c, reply)
 	case c.Repeatable:
-		l.logCopies(c, recordSourceCopied, l.dueOffsets(c), MirrorStored, reply)
+		if due := l.dueOffsets(c); c.CompareOnly && len(due) == 0 {
+			l.markCopies(c, reply)
+		} else {
+			l.logCopies(c, recordSourceCopied, due, MirrorStored, reply)
+		}
 	default:
 		l.logCopies(c, recordMirrorCommit, l.dueOffsets(c), MirrorStored, reply)
 	}
