@@ -3,6 +3,7 @@ package server
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -327,21 +328,25 @@ func TestPurgeIsAcknowledgedByAFollowerThatStaysFull(t *testing.T) {
 }
 
 func TestDiskFillsWhileASnapshotIsInstalled(t *testing.T) {
-	withArchive(t, func(t *testing.T, a *archive) {
-		a.startSmall(3)
-		a.stop(3)
-		a.write(2)
-		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 4))
-		a.awaitFiles(4)
-		var refusals atomic.Int32
-		a.fault = func(op vfs.Op) error {
-			if op.Kind == vfs.OpRename && strings.Contains(op.Name, "/incoming-complete/") && refusals.Add(1) <= 3 {
-				return syscall.ENOSPC
-			}
-			return nil
-		}
-		a.start(3, founder(3, 3))
-		a.await("further attempts", func() bool { return refusals.Load() > 3 })
-		a.awaitSpace()
-	})
+	for step, source := range map[string]string{"commit": `/incoming-\d+$`, "open": "/incoming-complete/"} {
+		t.Run(step, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				a.startSmall(3)
+				a.stop(3)
+				a.write(2)
+				a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 4))
+				a.awaitFiles(4)
+				var refusals atomic.Int32
+				a.fault = func(op vfs.Op) error {
+					if op.Kind == vfs.OpRename && regexp.MustCompile(source).MatchString(op.Name) && refusals.Add(1) <= 3 {
+						return syscall.ENOSPC
+					}
+					return nil
+				}
+				a.start(3, founder(3, 3))
+				a.await("further attempts", func() bool { return refusals.Load() > 3 })
+				a.awaitSpace()
+			})
+		})
+	}
 }

@@ -133,7 +133,10 @@ func (tt *installTest) run(t *testing.T) {
 			t.Fatalf("%d of %d segments stay, want %d", reused, len(man.Pieces), tt.reused)
 		}
 		fs.left = step
-		l, err := g.files.install(g.log, man.Index)
+		l, _, err := g.files.openAfter([]func() error{
+			func() error { return g.files.closeReplaced(g.log) },
+			func() error { return g.files.dir().Commit(man.Index) },
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -242,25 +242,23 @@ func (f *groupFiles) quarantine(cause error) (loaded, error) {
 	return f.load(f.list(), segment.Options{})
 }
 
-// install replaces a log with the downloaded snapshot at an index, and opens that. Whatever fails, the next start finds either the old
-// or the new files.
-func (f *groupFiles) install(old *segment.Log, index uint64) (loaded, error) {
+// closeReplaced closes a log whose files are about to be replaced.
+func (f *groupFiles) closeReplaced(old *segment.Log) error {
 	if err := old.Close(); errors.Is(err, segment.ErrSyncFailed) {
-		return loaded{}, fmt.Errorf("install snapshot: %w", err) // the journal's records of the old files are still valid
+		return err // the journal's records of the old files are still valid
 	} else if err != nil {
-		f.logger().Warn("failed to close the log before installing a snapshot", "error", err)
+		f.logger().Warn("failed to close the log before replacing it", "error", err)
 	}
-	if err := f.dir().Commit(index); err != nil {
-		return loaded{}, fmt.Errorf("install snapshot: %w", err)
-	}
-	return f.openInstalled()
+	return nil
 }
 
-// openInstalled opens a committed snapshot. Like a start, it can be repeated.
-func (f *groupFiles) openInstalled() (loaded, error) {
-	l, err := f.open()
-	if isDiskFull(err) {
-		err = fmt.Errorf("%w: %w", errNoSpaceToOpen, err)
+// openAfter takes some steps and then opens the files. With an error, it returns the steps that have not succeeded.
+func (f *groupFiles) openAfter(steps []func() error) (_ loaded, remaining []func() error, _ error) {
+	for i, step := range steps {
+		if err := step(); err != nil {
+			return loaded{}, steps[i:], fmt.Errorf("replace the log: %w", err)
+		}
 	}
-	return l, err
+	l, err := f.open()
+	return l, nil, err
 }

@@ -219,7 +219,7 @@ func (g *Group) advanceSnapshot() {
 }
 
 func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
-	g.replaceFiles(func(old *segment.Log) (loaded, error) { return g.files.install(old, index) }, func() {
+	g.replaceFiles(func() error { return g.files.dir().Commit(index) }, func() {
 		g.logger().Info("snapshot installed", "index", index)
 		if m.GetTerm() >= g.term.Load() {
 			_ = g.rn.Step(m) // raft acknowledges it
@@ -227,8 +227,9 @@ func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
 	})
 }
 
-// replaceFiles has another goroutine replace the files of a quiescent group, and resumes with them.
-func (g *Group) replaceFiles(replace func(old *segment.Log) (loaded, error), resumed func()) {
+// replaceFiles has another goroutine replace the files of a quiescent group, and resumes with them. replace must be repeatable
+// after a full disk. Whatever fails, the next start finds either the old or the new files.
+func (g *Group) replaceFiles(replace func() error, resumed func()) {
 	// Stalled writes were never acknowledged. The snapshot covers them, or they are sent again.
 	for g.jobs.len() > 0 {
 		j := g.jobs.pop()
@@ -246,29 +247,26 @@ func (g *Group) replaceFiles(replace func(old *segment.Log) (loaded, error), res
 	g.rn = nil
 	g.changes.notify()
 	old := g.log
-	g.awaitFiles(func() (loaded, error) { return replace(old) }, resumed)
+	g.awaitFiles([]func() error{func() error { return g.files.closeReplaced(old) }, replace}, resumed)
 }
 
-// reopenPause is the time between attempts to open an installed snapshot on a full disk.
+// reopenPause is the time between attempts to replace a group's files on a full disk.
 const reopenPause = 500 * time.Millisecond
 
-// errNoSpaceToOpen means that a snapshot is installed, and only lacks the disk space to be opened.
-var errNoSpaceToOpen = errors.New("no disk space to open the snapshot")
-
-// awaitFiles continues with the log that load returns on another goroutine. A full disk does not fence the group, which would take a
-// restart to undo.
-func (g *Group) awaitFiles(load func() (loaded, error), resumed func()) {
+// awaitFiles takes the steps and opens the files on another goroutine, and resumes with them. On a full disk it repeats what has failed,
+// because fencing the group would take a restart to undo.
+func (g *Group) awaitFiles(steps []func() error, resumed func()) {
 	g.host.background(func() {
 		defer g.host.damage.forget(g.cfg.ID)
-		l, err := load()
-		retry := errors.Is(err, errNoSpaceToOpen) && !g.host.cfg.Manual
+		l, remaining, err := g.files.openAfter(steps)
+		retry := isDiskFull(err) && !g.host.cfg.Manual
 		if retry {
 			g.host.dir.Space.ReleaseBallast()
 			retry = clock.Sleep(g.host.life, reopenPause)
 		}
 		g.shard.doFor(g, func(g *Group) {
 			if retry && g.phase == phaseInstalling && !g.closing() {
-				g.awaitFiles(g.files.openInstalled, resumed)
+				g.awaitFiles(remaining, resumed)
 				return
 			}
 			g.receiver.Discard()

@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"errors"
-	"fmt"
 	"path/filepath"
 
 	"go.etcd.io/raft/v3"
@@ -162,20 +160,13 @@ func (g *Group) deleteObsoleteLog() {
 	})
 }
 
-// deleteAll restarts the replica empty and suspect. It takes the steps of a quarantine, whose interruption the next start handles.
-func (f *groupFiles) deleteAll(old *segment.Log) (loaded, error) {
-	err := old.Close()
-	if !errors.Is(err, segment.ErrSyncFailed) { // else the journal's records of the old files are still valid
-		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
+// deleteAll leaves the replica empty and suspect. It takes the steps of a quarantine, whose interruption the next start handles.
+func (f *groupFiles) deleteAll() error {
+	if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
+		return err
 	}
-	if err == nil {
-		err = f.dir().Quarantine()
+	if err := f.dir().Quarantine(); err != nil {
+		return err
 	}
-	if err == nil {
-		err = f.host.cfg.FS.RemoveAll(filepath.Join(f.cfg.Dir, snapshot.QuarantineName))
-	}
-	if err != nil {
-		return loaded{}, fmt.Errorf("delete an obsolete log: %w", err)
-	}
-	return f.load(f.list(), segment.Options{})
+	return f.host.cfg.FS.RemoveAll(filepath.Join(f.cfg.Dir, snapshot.QuarantineName))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -47,6 +48,28 @@ func TestFullFollowerDeletesItsObsoleteActiveSegment(t *testing.T) {
 		f.c.start(full)
 		f.c.waitEqual(upTo(f.next))
 		waitFor(t, "its vote", func() bool { return !full.g.Suspect() })
+	})
+}
+
+func TestDiskFillsWhileAnObsoleteLogIsDeleted(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		f, full := fullFollower(t, 3<<20, 290)
+		f.c.kill(full)
+		f.send(130, 10_000)
+		var attempts atomic.Int32
+		tune := f.c.tune
+		f.c.tune = func(cfg *Config) {
+			tune(cfg)
+			cfg.FS = vfs.NewFaulty(cfg.FS, func(op vfs.Op) error {
+				if op.Kind == vfs.OpMkdir && filepath.Base(op.Name) == snapshot.QuarantineName && attempts.Add(1) <= 3 {
+					return syscall.ENOSPC
+				}
+				return nil
+			})
+		}
+		f.c.start(full)
+		waitFor(t, "further attempts", func() bool { return attempts.Load() > 3 })
+		f.c.waitEqual(upTo(f.next))
 	})
 }
 
