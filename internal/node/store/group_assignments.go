@@ -58,14 +58,12 @@ func (g groupCatalog) Topic(name string) (*coordinator.Topic, int32) {
 	return g.describe(t), int32(len(t.Partitions))
 }
 
-func (g groupCatalog) RenamedSince(older coordinator.Catalog) map[string]bool {
-	renamed := map[string]bool{}
-	for before, after := range g.cat.ChangedTopics(older.(groupCatalog).cat) {
-		if after == nil || after.Kafka.Renames == 0 {
-			continue
-		}
-		if before == nil || before.Created != after.Created || before.Kafka.Renames != after.Kafka.Renames {
-			renamed[after.Kafka.Name] = true
+func (g groupCatalog) RenamedSince(older coordinator.Catalog) map[string]uint64 {
+	since, _ := older.(groupCatalog)
+	renamed := map[string]uint64{}
+	for before, after := range g.cat.ChangedTopics(since.cat) {
+		if after != nil && after.Kafka.Renamed != 0 && (before == nil || before.Kafka.Renamed != after.Kafka.Renamed) {
+			renamed[after.Kafka.Name] = after.Kafka.Renamed
 		}
 	}
 	return renamed

@@ -209,4 +209,4 @@ func (*testCatalog) Subscriber(User, string) func(string) bool {
 	return func(string) bool { return true }
 }
 
-func (*testCatalog) RenamedSince(Catalog) map[string]bool { return nil }
+func (*testCatalog) RenamedSince(Catalog) map[string]uint64 { return nil }

@@ -319,7 +319,7 @@ func (g *activeGroup) snapshot() Generation {
 }
 
 func (g *activeGroup) logGeneration() {
-	g.log(logRecord{kind: recordGeneration, generation: g.snapshot()})
+	g.log(logRecord{kind: recordGeneration, generation: g.snapshot(), lastRename: g.l.lastRename})
 }
 
 // log logs a change of the membership. If that fails, the group is logged again as a whole, which for a classic one takes a rebalance.

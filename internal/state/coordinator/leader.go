@@ -36,7 +36,9 @@ type Leader struct {
 	machine *Machine
 	state   *state
 	now     time.Duration
-	catalog Catalog // at the last check for renames
+
+	catalog    Catalog // at the last check for renames
+	lastRename uint64  // the highest index that those checks have found
 
 	active      map[string]*activeGroup // the groups that have members or are changing
 	activeSize  usage

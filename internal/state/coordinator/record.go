@@ -41,8 +41,11 @@ const (
 	lastRecordKind = recordHole
 )
 
-// trackedFlag is set in the encoded kind of a record with transactionFields.tracked.
-const trackedFlag recordKind = 0x80
+// Flags in the encoded kind of a record.
+const (
+	trackedFlag recordKind = 0x80 // it has transactionFields.tracked
+	renameFlag  recordKind = 0x40 // it has logRecord.lastRename
+)
 
 const (
 	checkpointFormat = 1
@@ -67,6 +70,7 @@ type logRecord struct {
 	flush bool          // replicas flush the record before they acknowledge it; not part of its body
 
 	generation Generation // of recordGeneration
+	lastRename uint64     // of recordGeneration: the catalog index of the last rename for which members were fenced; 0 = none
 	offsets    []Offset   // of recordCommit, recordPendingOffsets and a mirror's records
 	keys       []Key      // of recordDeleteOffsets
 	transactionFields
@@ -78,11 +82,17 @@ func (r *logRecord) append(dst []byte) []byte {
 	if r.tracked {
 		kind |= trackedFlag
 	}
+	renamed := r.kind == recordGeneration && r.lastRename != 0
+	if renamed {
+		kind |= renameFlag
+	}
 	dst = appendBytes(append(dst, byte(kind)), r.group)
 	dst = appendTime(appendUser(dst, r.user), r.time)
 	switch r.kind {
 	case recordGeneration:
-		dst = appendGeneration(dst, &r.generation)
+		if dst = appendGeneration(dst, &r.generation); renamed {
+			dst = le.AppendUint64(dst, r.lastRename)
+		}
 	case recordCommit, recordMirrorCommit:
 		dst = appendList(dst, r.offsets, appendOffset)
 	case recordSourceCopied, recordSourceAdopted, recordSourceNoted:
@@ -155,12 +165,12 @@ func (s *state) appendCheckpoint(dst []byte) []byte {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
-		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, offsets: g.sortedOffsets()}
+		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, lastRename: g.lastRename}
 		if g.consumers != nil {
 			r.kind, r.epoch, r.consumers, r.share = recordConsumerGroup, g.generation.Number, g.consumers.sorted(), g.isShare()
 		}
 		dst = g.appendAccess(r.append(dst), id)
-		r.kind = recordCommit
+		r.kind, r.offsets = recordCommit, g.sortedOffsets()
 		dst = s.appendPending(appendSourceMarks(r.append(dst), id, r.offsets), id, g)
 	}
 	return dst
@@ -221,6 +231,10 @@ func (d *decoder) record() *logRecord {
 	if r.kind == recordAdd|trackedFlag || r.kind == recordForget|trackedFlag {
 		r.kind, r.tracked = r.kind&^trackedFlag, true
 	}
+	renamed := r.kind == recordGeneration|renameFlag
+	if renamed {
+		r.kind = recordGeneration
+	}
 	if r.kind > lastRecordKind {
 		d.Fail(fmt.Errorf("coordinator record kind %d: %w", r.kind, replica.ErrUnknownEntry))
 	}
@@ -230,6 +244,11 @@ func (d *decoder) record() *logRecord {
 		d.Failf("kind 0")
 	case recordGeneration:
 		r.generation = Generation{int32(d.U32()), d.string(), d.string(), d.string(), d.Flag(), decodeList(d, d.member)}
+		if renamed {
+			if r.lastRename = d.U64(); r.lastRename == 0 {
+				d.Failf("a rename at index 0")
+			}
+		}
 	case recordCommit, recordMirrorCommit:
 		r.offsets = decodeList(d, d.offset)
 	case recordSourceCopied, recordSourceAdopted, recordSourceNoted:

@@ -103,6 +103,7 @@ type storedGroup struct {
 	owner      User          // its first user
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
+	lastRename uint64         // see logRecord
 	consumers  *consumerTable // nil in a classic group
 	offsets    map[Partition]Offset
 	pending    map[Partition][]pendingOffset // in the order of the log; nil if there are none
@@ -199,6 +200,7 @@ func (s *state) applyToGroup(r *logRecord) {
 	switch r.kind {
 	case recordGeneration:
 		g.generation, g.consumers, g.changed, s.byAssignedTopic = r.generation, nil, r.time, nil
+		g.lastRename = r.lastRename
 	case recordConsumer, recordRemoveConsumers, recordConsumerGroup:
 		s.applyToConsumers(g, r)
 	case recordCommit:

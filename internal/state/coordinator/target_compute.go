@@ -23,8 +23,9 @@ type Catalog interface {
 	Names() iter.Seq[string]
 	// Topic returns the topic with a Kafka name and the number of its partitions, or nil.
 	Topic(name string) (*Topic, int32)
-	// RenamedSince returns the Kafka names that topics have got by a rename since an older version.
-	RenamedSince(Catalog) map[string]bool
+	// RenamedSince returns the Kafka names that topics have got by a rename since an older version, each with the rename's index.
+	// With nil, it returns all of them.
+	RenamedSince(Catalog) map[string]uint64
 	// TopicOf returns the topic of an offset, or nil if the offset is void. recent means that the partition did not exist
 	// under an earlier id of the topic.
 	TopicOf(Key) (t *Topic, recent bool)

@@ -30,6 +30,8 @@ type KafkaTopic struct {
 	Settings wire.Options
 	// Renames counts the changes of Name from version [RenamedKafkaIDs] on.
 	Renames uint32
+	// Renamed is the log index of the last of them.
+	Renamed uint64
 
 	shrunk       uint64 // log index of the last deletion of partitions
 	originalName string // the Name before its first change from version [RenamedKafkaIDs] on, or ""
@@ -122,7 +124,7 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 	if t.Kafka.Name != "" && t.Kafka.Name != name && c.catalog.Supports(RenamedKafkaIDs) { // to clients, the old name's topic is deleted
 		c.retirePartitions(t, t.Partitions)
 		t.Kafka.originalName = cmp.Or(t.Kafka.originalName, t.Kafka.Name)
-		t.Kafka.Renames++
+		t.Kafka.Renames, t.Kafka.Renamed = t.Kafka.Renames+1, c.index
 		c.raiseTerms(t, name)
 	}
 	t.Kafka.Name = name
@@ -161,10 +163,10 @@ func (d *restored) kafkaTopic(r *reader, t *Topic) {
 		t.Kafka.originalName = r.text()
 	}
 	if t.Kafka.originalName != "" {
-		t.Kafka.Renames = r.U32()
+		t.Kafka.Renames, t.Kafka.Renamed = r.U32(), r.U64()
 	}
 	t.cacheSendSettings()
-	d.entry(r, t.Kafka.shrunk)
+	d.entry(r, max(t.Kafka.shrunk, t.Kafka.Renamed))
 	if c.kafkaNames.get(t.Kafka.Name) != nil {
 		r.Failf("Kafka name %q twice", t.Kafka.Name)
 	}
