@@ -4,12 +4,10 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -39,9 +37,7 @@ func (s *step) crashAndDamageCoordinator() bool {
 	s.history.StopCoordinator()
 	if len(nodes) == 1 && !oneIn(s.rng, 3) {
 		s.saw("corrupt record")
-		at := victim.Position + s.rng.Int64N(victim.Bytes)
-		s.log(s.node.name, "has a flipped bit at byte %d of %s, in entry %d", at, victim.file, victim.Index)
-		s.node.withDisk(func(disk *vfs.Mem) { disk.Corrupt(victim.file, at, 1) })
+		s.corruptRecord(victim.storedRecord)
 		return true
 	}
 	s.saw("missing")
@@ -76,27 +72,19 @@ func coordinatorDirs(disk *vfs.Mem) (dirs []coordinatorDir) {
 }
 
 type coordinatorRecord struct {
-	segment.DumpRecord
+	storedRecord
 
 	coordinator uint32
-	file        string
 }
 
 // replayedCoordinatorRecords returns the records of clients that no checkpoint covers.
 func replayedCoordinatorRecords(disk *vfs.Mem) (records []coordinatorRecord) {
 	for _, dir := range coordinatorDirs(disk) {
-		checkpoint, file := newestCheckpoint(disk, dir.path), ""
-		_ = segment.Dump(disk, dir.path, func(item segment.DumpItem) error { // what it cannot read is corrupt already
-			switch item := item.(type) {
-			case *segment.DumpSegment:
-				file = path.Join(dir.path, item.File)
-			case *segment.DumpRecord:
-				if item.Index > checkpoint && slices.Contains([]string{"coordinator", "coordinator-flushed"}, item.Kind) {
-					records = append(records, coordinatorRecord{*item, dir.coordinator, file})
-				}
+		for _, r := range replayedRecords(disk, dir.path) {
+			if r.Kind == "coordinator" || r.Kind == "coordinator-flushed" {
+				records = append(records, coordinatorRecord{r, dir.coordinator})
 			}
-			return nil
-		})
+		}
 	}
 	return records
 }
