@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -35,4 +36,22 @@ func TestPrimaryBehindAnInboundFirewallIsReplaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The leader's heartbeats still arrive, so the follower keeps its leader, which it can ask nothing.
+func TestSessionLeavesAFollowerBehindAnOutboundFirewall(t *testing.T) {
+	t.Parallel()
+	runFailoverRig(t, 1, func(r *failoverRig) {
+		c := r.connect(2)
+		for _, to := range []int{1, 3} {
+			r.net.Block(hostOf(2), hostOf(to), true)
+			defer r.net.Block(hostOf(2), hostOf(to), false)
+		}
+		r.await("the cut", r.fleet.running[2].broker.CutOff)
+		ctx, cancel := context.WithTimeout(r.ctx, 2*time.Second)
+		defer cancel()
+		if _, err := c.CreateStream(ctx, "later"); err != nil {
+			r.t.Fatal(err)
+		}
+	})
 }

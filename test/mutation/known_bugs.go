@@ -6,6 +6,10 @@ var knownBugs = []bug{
 	{"inbound-firewall", []edit{
 		{"internal/replica/transport/one_way.go", "SilentTimeout) && p.silent()", "SilentTimeout) && p.silent() && !planted"},
 	}},
+	// A node behind an outbound firewall names a leader that it cannot reach, so Go clients stay on it.
+	{"outbound-firewall", []edit{
+		{"server/server.go", "&& !s.mesh.Up(leader)", "&& !s.mesh.Up(leader) && !planted"},
+	}},
 	// Over HTTP, the Go client never leaves a node that is gone.
 	{"http-keeps-dead-node", []edit{
 		{"client/session_check.go", "s.checkOverHTTP, len(s.o.Addresses) > 1", "s.checkOverHTTP, len(s.o.Addresses) > 1 && !planted"},
