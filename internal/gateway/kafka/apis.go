@@ -46,7 +46,7 @@ func newAPITable() apiTable {
 		// A node's zone is its rack. Every node names itself as the controller.
 		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, start: onWriter((*conn).offsetCommit)},
-		{key: kmsg.OffsetFetch, min: 1, max: 9, start: onWriter((*conn).offsetFetch), maxSize: allTopicsLimit},
+		{key: kmsg.OffsetFetch, min: 1, max: 9, start: retriedByLibrdkafka(onWriter((*conn).offsetFetch)), maxSize: allTopicsLimit},
 		{key: kmsg.FindCoordinator, min: 0, max: 6, start: onAnyNode(onWriter((*conn).findCoordinator)), maxSize: allTopicsLimit},
 		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
 		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
