@@ -36,6 +36,8 @@ type Process struct {
 	Stderr  io.Writer
 	Getenv  func(string) string
 	Version string // of the build, "dev" when empty
+
+	dialer client.Dialer // replaces the network for a login, so that a test can run in virtual time
 }
 
 // Run parses the arguments, runs the command and returns the exit code. The context ends a command early (Ctrl-C);

@@ -8,8 +8,10 @@ import (
 	"testing"
 	"unicode/utf16"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -25,9 +27,12 @@ var (
 type importer struct {
 	*testing.T
 	connect string
+	dialer  client.Dialer
 }
 
-func newImporter(t *testing.T) importer { return importer{t, whippettest.Start(t).ConnectionString()} }
+func newImporter(t *testing.T) importer {
+	return importer{t, whippettest.Start(t).ConnectionString(), nil}
+}
 
 // run checks the exit code and that the output has each of the texts, and returns the output.
 func (i importer) run(command, stdin string, code int, texts ...string) string {
@@ -35,7 +40,7 @@ func (i importer) run(command, stdin string, code int, texts ...string) string {
 	var out bytes.Buffer
 	got := Run(i.Context(), Process{
 		Name: "whippet", Args: append(strings.Fields(command), "--connect", i.connect, "--timeout", "5m"), Stdin: strings.NewReader(stdin),
-		Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" },
+		Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }, dialer: i.dialer,
 	})
 	for _, text := range append(texts, "") {
 		if got != code || !strings.Contains(out.String(), text) {
@@ -149,16 +154,19 @@ func TestImportOfTheMostACLs(t *testing.T) {
 		}
 		file.WriteString(strings.Replace(aclEntry, ":u", fmt.Sprint(":user-", n%10), 1))
 	}
-	i := newImporter(t)
-	i.run("acl import -", file.String(), exitOK, "Added 100000 ACLs\n")
-	i.run("acl import -", aclHeading+aclEntry, exitError, "at most 100000 ACLs")
-	rows := map[string]bool{}
-	list := i.run("acl list -l list", "", exitOK)
-	for row := range strings.Lines(list) {
-		rows[row] = true
-	}
-	if lines := strings.Count(list, "\n"); len(rows) != acl.MaxBindings || lines != acl.MaxBindings {
-		t.Errorf("the list has %d rows, of which %d differ", lines, len(rows))
-	}
-	i.run("acl check user-9 read topic:topic-9999", "", exitOK, "Allowed: ACL")
+	virtualtime.Test(t, func(t *testing.T) { // on a busy machine, the commit can exceed the node's deadline
+		c := whippettest.StartCluster(t, 1)
+		i := importer{t, c.ConnectionString(), c}
+		i.run("acl import -", file.String(), exitOK, "Added 100000 ACLs\n")
+		i.run("acl import -", aclHeading+aclEntry, exitError, "at most 100000 ACLs")
+		rows := map[string]bool{}
+		list := i.run("acl list -l list", "", exitOK)
+		for row := range strings.Lines(list) {
+			rows[row] = true
+		}
+		if lines := strings.Count(list, "\n"); len(rows) != acl.MaxBindings || lines != acl.MaxBindings {
+			t.Errorf("the list has %d rows, of which %d differ", lines, len(rows))
+		}
+		i.run("acl check user-9 read topic:topic-9999", "", exitOK, "Allowed: ACL")
+	})
 }

@@ -157,6 +157,9 @@ func (inv *invocation) connectAnonymous() (*client.Client, error) {
 
 // dial logs in. Only a Kafka listener may need no credentials.
 func (inv *invocation) dial(o client.Options) (*client.Client, error) {
+	if inv.dialer != nil {
+		o.Dialer = inv.dialer
+	}
 	expected := inv.expectedPort(&o)
 	if o.Token == "" && o.Username == "" && expected != portKafka {
 		if o.Transport != client.TCP || o.Addresses[0] == client.DefaultAddress {
