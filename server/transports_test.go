@@ -251,11 +251,12 @@ func TestIdleConnections(t *testing.T) {
 		c.TCP.TLS = config.TLS{Enabled: true, SelfSigned: true}
 		c.Bus.MaxConnections, c.Bus.HandshakeGrace = most+1, time.Hour
 	})
-	heap := func() uint64 {
+	heap := func() int64 {
 		runtime.GC()
+		runtime.GC() // what earlier tests have left in pools survives one collection
 		var m runtime.MemStats
 		runtime.ReadMemStats(&m)
-		return m.HeapInuse + m.StackInuse
+		return int64(m.HeapInuse + m.StackInuse)
 	}
 	before := heap()
 	dialTLS := &client.TCPDialer{TLS: &client.TLSOptions{InsecureSkipVerify: true}}
