@@ -78,7 +78,9 @@ stage-%:
 GATE = -vet=off -timeout 15m
 # Linking is a seventh of the gate's CPU time, and cheaper with less garbage collection. The tests keep the default.
 GOTEST = GOGC=800 $(GO) test -exec 'env -u GOGC'
-IDLE = $(CHECK) $(FIXED) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
+# Freed memory stays mapped, which halves the time that these tests spend in the kernel. Tests of real processes measure resident memory.
+KEEP_PAGES = GODEBUG=madvdontneed=0
+IDLE = $(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
 
 # The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
 .PHONY: test
@@ -103,11 +105,11 @@ test-processes: ## part of the gate: real processes, conformance, the command li
 
 .PHONY: test-virtual
 test-virtual: ## part of the gate: unit tests without the race detector, including those in virtual time and allocation counts
-	@$(CHECK) $(FIXED) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 $(UNITS)
+	@$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 $(UNITS)
 
 .PHONY: test-race
 test-race: ## part of the gate: the short unit tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(GOTEST) $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
+	@$(RACE) $(FIXED) $(KEEP_PAGES) $(GOTEST) $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
 
 .PHONY: test-exhaustive
 test-exhaustive: ## part of the gate: the simulations, the architecture rules and other tests that only compute
