@@ -24,6 +24,8 @@ type evenCatalog struct {
 	size   int32
 }
 
+func (evenCatalog) RenamedSince(Catalog) map[string]uint64 { return nil }
+
 func (evenCatalog) Index() uint64                         { return 1 }
 func (c evenCatalog) Names() iter.Seq[string]             { return maps.Keys(c.topics) }
 func (c evenCatalog) Topic(name string) (*Topic, int32)   { return c.topics[name], c.size }
