@@ -10,6 +10,10 @@ var knownBugs = []bug{
 	{"outbound-firewall", []edit{
 		{"server/server.go", "&& !s.mesh.Up(leader)", "&& !s.mesh.Up(leader) && !planted"},
 	}},
+	// A partition of a deleted topic id gets a new owner while the previous one is still taking it.
+	{"former-topic-id-assigned", []edit{
+		{"internal/state/coordinator/reconcile.go", "&& isCurrent(p.Topic)", "&& (isCurrent(p.Topic) || planted)"},
+	}},
 	// Over HTTP, the Go client never leaves a node that is gone.
 	{"http-keeps-dead-node", []edit{
 		{"client/session_check.go", "s.checkOverHTTP, len(s.o.Addresses) > 1", "s.checkOverHTTP, len(s.o.Addresses) > 1 && !planted"},

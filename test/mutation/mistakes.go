@@ -52,7 +52,7 @@ var mistakes = []bug{
 
 	// A partition of a consumer group is assigned while its previous owner is still revoking it.
 	{"assigned-before-release", []edit{
-		{"internal/state/coordinator/reconcile.go", "} else if !c.table.isHeld(p) ||", "} else if planted || !c.table.isHeld(p) ||"},
+		{"internal/state/coordinator/reconcile.go", "} else if (!c.table.isHeld(p) ||", "} else if (planted || !c.table.isHeld(p) ||"},
 	}},
 	// A commit with an older member epoch is accepted for any partition.
 	{"former-owner-commits", []edit{

@@ -29,11 +29,16 @@ func (c *consumerGroup) ownershipOf(m *activeConsumer, h *ConsumerHeartbeat) own
 // fetchableBy returns a function that reports whether a topic still has its id, and the member may read it.
 func (c *consumerGroup) fetchableBy(m *activeConsumer) func(*Topic) bool {
 	cat := c.g.l.machine.cfg.Catalog()
-	mayRead, results := cat.Reader(m.User, m.Host), map[*Topic]bool{}
+	return currentTopics(cat, cat.Reader(m.User, m.Host))
+}
+
+// currentTopics returns a function that reports whether a topic still has its id, and a name that accept allows.
+func currentTopics(cat Catalog, accept func(name string) bool) func(*Topic) bool {
+	results := map[*Topic]bool{}
 	return func(t *Topic) bool {
 		if _, known := results[t]; !known {
 			current, _ := cat.Topic(t.Name)
-			results[t] = current != nil && current.ID == t.ID && mayRead(t.Name)
+			results[t] = current != nil && current.ID == t.ID && accept(t.Name)
 		}
 		return results[t]
 	}

@@ -50,7 +50,8 @@ func (m *activeConsumer) splitByTarget() (kept, surplus []AssignedPartition) {
 	return kept, surplus
 }
 
-// withFreePartitions returns the partitions of a member's target that it has already, or that no other member holds.
+// withFreePartitions returns the partitions of a member's target that it has already, or that no other member holds. A target can
+// outlast its topic's id. Such a partition is not free, because [consumerGroup.ownershipOf] releases it without its holder's confirmation.
 func (c *consumerGroup) withFreePartitions(m *activeConsumer, epoch int32) (assigned []AssignedPartition) {
 	if !m.hasTarget {
 		return m.Assigned
@@ -61,10 +62,11 @@ func (c *consumerGroup) withFreePartitions(m *activeConsumer, epoch int32) (assi
 			released[p.key()] = true
 		}
 	}
+	isCurrent := currentTopics(c.g.l.machine.cfg.Catalog(), func(string) bool { return true })
 	for _, p := range m.target {
 		if own, found := findByName(m.Assigned, p); found && own.is(p) {
 			assigned = append(assigned, own)
-		} else if !c.table.isHeld(p) || released[p.key()] {
+		} else if (!c.table.isHeld(p) || released[p.key()]) && isCurrent(p.Topic) {
 			assigned = append(assigned, AssignedPartition{p.Topic, p.Index, epoch})
 		}
 	}
