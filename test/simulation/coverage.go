@@ -52,7 +52,7 @@ var loggedConditions = map[string]string{
 	"log: a torn write was truncated":      "torn write",
 	"log: a wall clock step was noticed":   "clock",
 	"log: a standalone node was clustered": "the standalone node is now the first node",
-	"log: an object was uploaded again":    "uploading it again",
+	"log: an object was uploaded again":    "was uploaded again",
 	"log: a disk has stalled":              stalledDiskMessage,
 	"log: a lost marker was replaced":      lostMarkerMessage,
 }
