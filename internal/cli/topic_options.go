@@ -12,10 +12,16 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// completeTopicCatalog adds the topic options that protocol 0.11 does not list, if the server has them. They were released together
-// with the placement command.
+// hasExtendedOptions reports whether the server has the topic options that protocol 0.11 does not list. They were released together with
+// the placement command. The client cannot send that over HTTP, where a later command gives the answer.
+func hasExtendedOptions(ctx context.Context, conn *client.Client) bool {
+	supported := func(_ any, err error) bool { return err == nil || errors.Is(err, wire.ErrUnauthorized) }
+	return supported(conn.Placement(ctx)) || supported(conn.TieredTopics(ctx))
+}
+
+// completeTopicCatalog adds the topic options that protocol 0.11 does not list, if the server has them.
 func completeTopicCatalog(ctx context.Context, conn *client.Client, listed []wire.OptionSpec) []wire.OptionSpec {
-	if _, err := conn.Placement(ctx); err != nil && !errors.Is(err, wire.ErrUnauthorized) {
+	if !hasExtendedOptions(ctx, conn) {
 		return listed
 	}
 	for _, o := range (metadata.OptionView{}).Catalog(wire.ScopeTopic) {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -31,10 +32,12 @@ func TestRefusalsNameTheCause(t *testing.T) {
 
 func TestOptionsListsEveryTopicOption(t *testing.T) {
 	t.Parallel()
-	out := mustRun(t, whippettest.Start(t).ConnectionString(), "options topic")
+	node := whippettest.Start(t)
+	out := mustRun(t, node.ConnectionString(), "options topic")
 	for _, key := range []string{"segment_size", "replication_factor", "kafka_name", "cleanup.policy", "partition_resize_policy"} {
 		if strings.Count(out, "\n| "+key+" ") != 1 {
 			t.Errorf("%s is not listed once in\n%s", key, out)
 		}
 	}
+	commandsOn(t, node, "http")("options topic", exitOK, regexp.QuoteMeta(out))
 }
