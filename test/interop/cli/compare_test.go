@@ -206,6 +206,7 @@ var onPurpose = []struct{ command, reason string }{
 	{"context create one --transport carrier-pigeon", "what a flag does not take is a usage error, whatever the flag"},
 	{"--transport carrier-pigeon stream list", "see above"},
 	{"message poll s t 1", "ours begins with the newest when nothing else is asked for"},
+	{"--transport http --http-api-url HTTP options topic", "ours lists the same options as over TCP, although the HTTP API has more"},
 }
 
 // varies is what no two runs have in common.
@@ -238,6 +239,7 @@ func (a answer) String() string { return fmt.Sprintf("exit code %d\n%s%s", a.cod
 
 // rows are the cells of tables and lists, without borders, and text all other lines.
 func (a answer) rows() (rows [][]string, text string) {
+	isHelp := strings.Contains("\n"+a.stdout, "\nUsage: ") // its bars separate alternatives, as in --by=id|name
 	for line := range strings.Lines(a.stdout) {
 		line = strings.TrimSpace(line)
 		for _, v := range varies {
@@ -245,7 +247,7 @@ func (a answer) rows() (rows [][]string, text string) {
 		}
 		switch {
 		case strings.Trim(line, "+-=| ") == "":
-		case !strings.Contains(line, "|"):
+		case isHelp || !strings.Contains(line, "|"):
 			text += line + "\n"
 		default:
 			var row []string
