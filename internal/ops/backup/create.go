@@ -34,6 +34,9 @@ const (
 	full = 32 << 20
 	// passes limits how often a backup restarts because topics or consumed messages were deleted, or partitions ended early.
 	passes = 10
+	// deletionPasses is the lower limit for partitions that are deleted or purged while messages are copied. Another pass saves no older
+	// message of theirs, and copies the last segment of every active partition again.
+	deletionPasses = 3
 	// unfinished is the name of the manifest that records what the latest backup has copied so far. Each one replaces the previous one.
 	unfinished = "unfinished"
 	// noteEvery is how much more is copied than the manifest is long before it is written again.

@@ -16,11 +16,11 @@ import (
 var errChanged = errors.New("partitions or consumed messages were deleted during the pass")
 
 // copyCluster fills the manifest, and returns the catalog that it describes. A pass is repeated if partitions were deleted or purged
-// meanwhile. The last one records those as empty, so that short-lived topics cannot prevent the backup of all others. It is also repeated
+// meanwhile. Later passes record those as empty, so that short-lived topics cannot prevent the backup of all others. It is also repeated
 // if consumed messages were deleted before they were copied, of which the last one warns.
 func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 	for n := 1; ; n++ {
-		cat, err := r.copyOnce(ctx, n == passes)
+		cat, warnings, err := r.copyOnce(ctx, n)
 		if errors.Is(err, errChanged) {
 			continue
 		}
@@ -28,6 +28,9 @@ func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 			return nil, err
 		}
 		if err = r.checkEnds(cat); err == nil || n == passes {
+			for _, warning := range warnings {
+				r.warn(warning)
+			}
 			return cat, err
 		}
 	}
@@ -35,64 +38,62 @@ func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 
 // copyOnce reads all offsets first, then the catalog, then the messages. So the backup has whatever a consumer had read, or had written to
 // any topic, when it committed. If it wrote in a transaction, that requires the wait for the stable offsets.
-func (r *copying) copyOnce(ctx context.Context, last bool) (*metadata.Catalog, error) {
+func (r *copying) copyOnce(ctx context.Context, pass int) (_ *metadata.Catalog, warnings []string, err error) {
+	last := pass == passes
 	stable, err := r.stableOffsets(ctx)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	starts := r.starts
 	offsets, err := r.allOffsets(ctx, r.latest)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	encoded, lost, err := r.refreshCatalog(ctx, last)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	maps.DeleteFunc(offsets, func(g replica.GroupID, _ []wire.Lag) bool { return lost[g] })
 	cat, m := r.latest, r.manifest
 	if err = r.awaitStable(ctx, cat); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if m.Catalog, err = r.vault.put(ctx, path.Join(r.cluster, "catalog")+"/", encoded); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if m.Partitions, err = r.partitions(ctx, cat, offsets); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if _, lost, err = r.refreshCatalog(ctx, last); err != nil {
-		return nil, err
+	if _, lost, err = r.refreshCatalog(ctx, pass >= deletionPasses); err != nil {
+		return nil, nil, err
 	}
 	for i, p := range m.Partitions {
 		if lost[p.Group] { // its copy may mix messages from before and after
 			m.Partitions[i] = Partition{Stream: p.Stream, Topic: p.Topic, ID: p.ID, Group: p.Group}
 			delete(r.awaited, p.Group)
-			r.warn(fmt.Sprintf("%s was deleted or purged during the backup, and is restored empty", p.describe(cat)))
+			warnings = append(warnings, fmt.Sprintf("%s was deleted or purged during the backup, and is restored empty", p.describe(cat)))
 		}
 	}
-	warnings, err := r.findDeletedInput(ctx, cat, offsets, starts)
+	deletedInput, err := r.findDeletedInput(ctx, cat, offsets, starts)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if len(warnings) > 0 && !last {
-		return nil, errChanged
-	}
-	for _, warning := range warnings {
-		r.warn(warning)
+	if len(deletedInput) > 0 && !last {
+		return nil, nil, errChanged
 	}
 	m.ConcurrentTransactions = r.metTransactions(stable)
-	return cat, nil
+	return cat, append(warnings, deletedInput...), nil
 }
 
 // refreshCatalog exports the catalog again, and returns the partitions that were deleted or purged since the previous export. If there are
-// any, it fails with errChanged, except in the last pass. It also fails if a partition that still exists was not found.
-func (r *copying) refreshCatalog(ctx context.Context, last bool) (encoded []byte, lost map[replica.GroupID]bool, err error) {
+// any, it fails with errChanged, unless allowLost is set. It also fails if a partition that still exists was not found.
+func (r *copying) refreshCatalog(ctx context.Context, allowLost bool) (encoded []byte, lost map[replica.GroupID]bool, err error) {
 	was := r.latest
 	if r.latest, encoded, err = exportAgain(ctx, r.client, was); err != nil {
 		return nil, nil, err
 	}
 	defer clear(r.absent)
-	if lost = r.forgetLost(was, r.latest); len(lost) > 0 && !last {
+	if lost = r.forgetLost(was, r.latest); len(lost) > 0 && !allowLost {
 		return nil, nil, errChanged
 	}
 	for group, err := range r.absent {
