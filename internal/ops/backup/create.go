@@ -314,6 +314,9 @@ func (r *copying) partition(ctx context.Context, p *Partition, consumers []wire.
 
 // segments gives p the segments for its messages: those of the previous backup that still apply, and new ones.
 func (r *copying) segments(ctx context.Context, p *Partition) error {
+	if done, err := r.extendPreviousPass(ctx, p); done || err != nil {
+		return err
+	}
 	kept, last, err := r.reuse(ctx, p)
 	if err != nil {
 		return err

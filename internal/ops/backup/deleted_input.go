@@ -39,6 +39,31 @@ func (r *copying) findDeletedInput(
 	return warnings, nil
 }
 
+// extendPreviousPass continues the copy of an urgent partition, if the log still has its last batch. The copy keeps the messages that
+// have been deleted since. One from the current log start would miss input again whenever a pass waits, as for an open transaction.
+func (r *copying) extendPreviousPass(ctx context.Context, p *Partition) (done bool, err error) {
+	if !r.urgent[p.Group] {
+		return false, nil
+	}
+	r.mu.Lock()
+	previous := r.stored[p.Group]
+	r.mu.Unlock()
+	longer := *p
+	longer.First = previous.First
+	kept, last, err := r.reuse(ctx, &longer)
+	if len(kept) == 0 {
+		return false, err
+	}
+	if err := r.extend(ctx, &longer, kept, last); err != nil {
+		return false, err
+	}
+	if longer.First == previous.First { // else a deletion has overtaken the copy
+		longer.Start, longer.firstEnd = previous.Start, 0
+	}
+	*p = longer
+	return true, nil
+}
+
 // firstConsumed returns the lowest saved position below limit of a consumer that has moved since, or limit. A consumer that has not moved
 // has missed the deleted messages in the cluster too.
 func firstConsumed(saved, current []wire.Lag, limit uint64) uint64 {

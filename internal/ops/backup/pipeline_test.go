@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"sync"
@@ -107,7 +108,7 @@ func TestOutputTopicCreatedBeforeOffsetsAreRead(t *testing.T) {
 	}
 }
 
-// Each time the backup begins to copy the input, the application may first process ten more messages, and they are deleted.
+// Each time the backup begins to copy the input, the application may first get and process ten more messages, and ten are deleted.
 func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
 	t.Parallel()
 	commitIggy := func(ctx context.Context, c *client.Client, next uint64) error {
@@ -120,6 +121,7 @@ func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
 		commit                      func(context.Context, *client.Client, uint64) error
 		before                      uint64 // the position at the start
 		idle                        bool
+		backlog                     bool // all input exists at the start
 		deletions, passes, warnings int
 	}{
 		"Iggy consumer": {commit: commitIggy, before: 5, deletions: 1, passes: 2},
@@ -128,13 +130,16 @@ func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
 		"ahead":         {commit: commitIggy, before: 10, deletions: 1, passes: 1},
 		"idle consumer": {commit: commitIggy, before: 5, idle: true, deletions: passes, passes: 1},
 		"in every pass": {commit: commitIggy, before: 5, deletions: passes, passes: passes, warnings: 1},
+		"backlog":       {commit: commitIggy, before: 5, backlog: true, deletions: passes, passes: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := connect(t, whippettest.Start(t))
 			_, err := c.EnsureTopic(t.Context(), "shop", "in", client.TopicConfig{Partitions: 1})
 			must(t, err)
-			send(t, c, "in", 0, passes+1)
+			if send(t, c, "in", 0, 1); tt.backlog {
+				send(t, c, "in", 0, passes)
+			}
 			if tt.before > 0 {
 				must(t, tt.commit(t.Context(), c, tt.before))
 			}
@@ -143,6 +148,10 @@ func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
 			o.export = func(ctx context.Context, q wire.ExportMessages) (*client.Polled, error) {
 				if q.Offset == 0 {
 					if copies++; copies <= tt.deletions {
+						input := slices.Repeat([]client.Message{{Payload: fmt.Append(nil, "pass ", copies)}}, 10)
+						if _, err := c.Send(ctx, "shop", "in", wire.PartitionID(0), input...); err != nil {
+							return nil, err
+						}
 						if !tt.idle {
 							if err := tt.commit(ctx, c, uint64(10*copies+1)); err != nil {
 								return nil, err
@@ -155,9 +164,19 @@ func TestInputThatIsDeletedDuringTheBackup(t *testing.T) {
 				}
 				return c.ExportMessages(ctx, q)
 			}
-			_, err = Create(t.Context(), c, inDirectory(t), o)
+			v := inDirectory(t)
+			m, err := Create(t.Context(), c, v, o)
 			if must(t, err); copies != tt.passes || warnings != tt.warnings {
 				t.Errorf("%d passes and %d warnings", copies, warnings)
+			}
+			if !tt.backlog {
+				return
+			}
+			restored := connect(t, whippettest.Start(t))
+			must(t, Restore(t.Context(), restored, v, m))
+			got, left := poll(t, restored, "in", 0), poll(t, c, "in", 0)
+			if len(got) != len(left)+10 || !slices.Equal(got[10:], left) || m.Messages != uint64(len(got)) {
+				t.Errorf("restored %d of %d messages, want the %d that are left after the 10 that were deleted last", len(got), m.Messages, len(left))
 			}
 		})
 	}
