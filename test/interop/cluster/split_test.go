@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -158,10 +159,10 @@ func TestLoad(t *testing.T) {
 				spread.Failures)
 		}
 		if spread.Max > float64(harness.Slack(250*time.Millisecond).Microseconds()) {
-			t.Errorf("spread, forwarding on: the slowest send took %.1f ms", spread.Max/1e3)
+			speed.Missed(t, "spread, forwarding on: the slowest send took %.1f ms", spread.Max/1e3)
 		}
 		if spread.Throughput < 0.8*one.Throughput {
-			t.Errorf("spread, forwarding on: %.0f messages/s, on one node %.0f", spread.Throughput, one.Throughput)
+			speed.Missed(t, "spread, forwarding on: %.0f messages/s, on one node %.0f", spread.Throughput, one.Throughput)
 		}
 		off := harness.New(t, harness.Options{Nodes: 3, Proxies: true, NoForwarding: true})
 		bounce, d := run(off, "forwarding off, spread 2-2-2", 0, 0, 1, 1, 2, 2)
