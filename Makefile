@@ -4,7 +4,9 @@ GO          ?= go
 STATICCHECK  = $(GO) tool -modfile=tools/go.mod staticcheck
 PACKAGES    ?= ./...
 VERSION     ?= $(shell sed -n 's/^[[:space:]]*Version = "\(.*\)"$$/\1/p' client/options.go)
-BUILD_FLAGS  = -trimpath -ldflags "-s -w -X main.version=$(VERSION)"
+# Every build uses these flags, so that all share one build cache. Debug information takes a quarter of the compile time.
+COMPILE      = -trimpath -gcflags=all=-dwarf=false
+BUILD_FLAGS  = $(COMPILE) -ldflags "-s -w -X main.version=$(VERSION)"
 
 .DEFAULT_GOAL := all
 
@@ -23,7 +25,7 @@ build: ## bin/whippet: one static binary
 PLATFORMS   = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
 IMAGE       = linux/amd64 linux/arm64
 HOST_IMAGE  = linux/$(shell $(GO) env GOHOSTARCH)
-PACK        = CGO_ENABLED=0 $(GO) run -trimpath ./deploy/pack -version $(VERSION) -time $(shell git log -1 --format=%ct) $(CA_BUNDLE:%=-certificates %)
+PACK        = CGO_ENABLED=0 $(GO) run $(COMPILE) ./deploy/pack -version $(VERSION) -time $(shell git log -1 --format=%ct) $(CA_BUNDLE:%=-certificates %)
 
 # The image trusts the certificate authorities of this machine. These are the paths on Debian, Fedora and macOS.
 CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem))
@@ -45,9 +47,9 @@ docker-image: dist/programs/$(HOST_IMAGE) ## load the image for this machine's a
 $(PLATFORMS:%=dist/programs/%): dist/programs/%:
 	CGO_ENABLED=0 GOOS=$(*D) GOARCH=$(*F) $(GO) build $(BUILD_FLAGS) -o $@/ ./cmd/whippet
 
-# Checks compile with the flags of a release build, so that they share its build cache. The race detector needs cgo.
-CHECK = CGO_ENABLED=0 GOFLAGS="$(shell $(GO) env GOFLAGS) -trimpath"
-RACE  = CGO_ENABLED=1 GOFLAGS="$(shell $(GO) env GOFLAGS) -trimpath" GORACE=atexit_sleep_ms=0
+# The race detector needs cgo.
+CHECK = CGO_ENABLED=0 GOFLAGS="$(shell $(GO) env GOFLAGS) $(COMPILE)"
+RACE  = CGO_ENABLED=1 GOFLAGS="$(shell $(GO) env GOFLAGS) $(COMPILE)" GORACE=atexit_sleep_ms=0
 
 # Tests are built in two configurations: with this tag, or with the race detector. The tag makes franz-go wait on channels in place of
 # mutexes; a goroutine that waits for a mutex stops virtual time.

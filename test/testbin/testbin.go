@@ -94,7 +94,8 @@ func (v Variant) build(dir, name string) (string, error) {
 	if v.Set != "" {
 		link += " -X " + module + "/" + v.Set
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-race="+strconv.FormatBool(v.Race), link, "-o", program)
+	race := "-race=" + strconv.FormatBool(v.Race)
+	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-gcflags=all=-dwarf=false", race, link, "-o", program)
 	cmd.Dir = filepath.Join(root, dir)          // some examples are modules of their own
 	cmd.Env = append(cmd.Environ(), "GOGC=800") // links faster
 	if !v.Race {
