@@ -6,6 +6,7 @@
 //   - Data directories and backups that the release wrote open with all their contents, and accept writes. From commit c6ffc5cf on
 //     they include a cluster that has grown, Kafka's groups and producers, compaction, compression and a journal that must be replayed.
 //     From 3208f408 on they also include transactions, both group protocols, ACLs, quotas, queues, mirrors and tiered topics.
+//     From 163dc45e on they also include renamed topics, recovered partitions, half-promoted mirrors and recovery points.
 //   - With WHIPPET_SLOW=1, a running cluster of the release is upgraded node by node under load. The release is built from the git
 //     history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
 //
@@ -16,6 +17,6 @@
 // On another file system than the tests', the nodes of a fixture assume a power loss on every machine, not only after a reboot.
 //
 // Commit 109f44d predates this package. It was recorded with the same command, after copying this package, internal/cli/syntax.go,
-// internal/config/known.go and the module's requirements into its tree. Commit c6ffc5cf was recorded after copying only this package,
-// and 3208f408 after copying it without flags_test.go, and test/cluster/harness.
+// internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf and 163dc45e were recorded after copying only
+// this package, and 3208f408 after copying it without flags_test.go, and test/cluster/harness.
 package compat

@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -24,6 +25,16 @@ var requiredFlags = map[string][]string{
 	"whippet queue reset":          {"--first"},
 	"whippet topic add-partitions": {"--num=1"},
 	"whippet topic trim-prefix":    {"--offset=1"},
+}
+
+// selectingFlags replace the arguments of their commands.
+var selectingFlags = map[string][]string{
+	"whippet group delete":   {"regex"},
+	"whippet group describe": {"regex"},
+	"whippet topic consume":  {"regex", "topic", "topics"},
+	"whippet topic create":   {"topic", "topics"},
+	"whippet topic delete":   {"regex", "topic", "topics"},
+	"whippet topic describe": {"regex", "topic", "topics"},
 }
 
 // finalFlags print something in place of running the command.
@@ -59,6 +70,9 @@ type releasedFlag struct {
 }
 
 func (r releasedCLI) checkCommand(command string, globals []releasedFlag) {
+	if err := r.parse(command, r.words(command), 0, nil); err != nil {
+		r.t.Error(err)
+	}
 	var ordinary []releasedFlag // they are passed together, which keeps the test quick
 	for _, f := range globals {
 		if !slices.Contains(finalFlags, f.name) {
@@ -78,8 +92,8 @@ func (r releasedCLI) checkCommand(command string, globals []releasedFlag) {
 
 // checkPositions inserts flags at each position of a command line from the given one on.
 func (r releasedCLI) checkPositions(command string, from int, flags ...releasedFlag) {
-	path := strings.Fields(command)
-	for at := from; at <= len(r.words(command)); at++ {
+	path, words := strings.Fields(command), r.words(command, flags...)
+	for at := from; at <= len(words); at++ {
 		var long, short, meant []string
 		scope := r.syntax[strings.Join(path[:min(at+1, len(path))], " ")] // a letter's meaning depends on the command before it
 		for _, f := range flags {
@@ -91,10 +105,12 @@ func (r releasedCLI) checkPositions(command string, from int, flags ...releasedF
 				}
 			}
 		}
-		for _, err := range []error{r.parse(command, at, long), r.parse(command, at, short, meant...)} {
-			if err != nil {
-				r.t.Error(err)
-			}
+		err := r.parse(command, words, at, long)
+		if len(short) > 0 {
+			err = errors.Join(err, r.parse(command, words, at, short, meant...))
+		}
+		if err != nil {
+			r.t.Error(err)
 		}
 	}
 }
@@ -111,7 +127,7 @@ func (r releasedCLI) flags(owner, command string) (flags []releasedFlag) {
 		if takesValue {
 			values := append(r.valuesOf(owner, entry), flagValues...)
 			accepted := slices.IndexFunc(values, func(value string) bool {
-				return r.parse(command, strings.Count(owner, " "), []string{entry + value}) == nil
+				return r.parse(command, r.words(command, f), strings.Count(owner, " "), []string{entry + value}) == nil
 			})
 			f.value = values[max(accepted, 0)] // if there is none, the check reports the error
 		}
@@ -130,9 +146,12 @@ func (r releasedCLI) valuesOf(command, prefix string) (values []string) {
 	return values
 }
 
-// words returns a command with its required arguments.
-func (r releasedCLI) words(command string) []string {
+// words returns a command with the arguments that it requires beside the flags.
+func (r releasedCLI) words(command string, flags ...releasedFlag) []string {
 	words := strings.Fields(command)[1:]
+	if slices.ContainsFunc(flags, func(f releasedFlag) bool { return slices.Contains(selectingFlags[command], f.name) }) {
+		return words
+	}
 	required, err := strconv.Atoi(r.valuesOf(command, "arguments=")[0])
 	must(r.t, err)
 	for i := range required {
@@ -142,8 +161,8 @@ func (r releasedCLI) words(command string) []string {
 }
 
 // parse checks that a command with flags at a position selects that command, and sets the flags that were meant.
-func (r releasedCLI) parse(command string, at int, flags []string, meant ...string) error {
-	args := slices.Insert(r.words(command), at, flags...)
+func (r releasedCLI) parse(command string, words []string, at int, flags []string, meant ...string) error {
+	args := slices.Concat(words[:at], flags, words[at:])
 	key := fmt.Sprint(args, meant)
 	if err, ok := r.parsed[key]; ok {
 		return err

@@ -244,7 +244,7 @@ func checkKafka(t *testing.T, address, files string) string {
 	awaitKafka(t, address, kafkaContents, recorded)
 	if identity := filepath.Join(files, kafkaIdentityFile); exists(t, identity) {
 		awaitKafka(t, address, kafkaIdentity, string(readFile(t, identity)))
-		retryEachBatch(t, address)
+		retryEachBatch(t, address, batchesTopic, 0)
 	}
 	added := &kgo.Record{Topic: batchesTopic, Value: []byte("new record")}
 	producer := produce(t, address, kgo.NoCompression(), added)
@@ -258,20 +258,20 @@ func checkKafka(t *testing.T, address, files string) string {
 	return describeKafka(t, address, kafkaContents)
 }
 
-// retryEachBatch sends every batch of batchesTopic again. The partition must remember its producer, and answer with the first offset.
-func retryEachBatch(t *testing.T, address string) {
+// retryEachBatch resends a topic's batches from an offset on. The partition must remember each producer, and answer with the first offset.
+func retryEachBatch(t *testing.T, address, name string, first int64) {
 	cl := kafkaClient(t, address)
 	defer cl.Close()
 	harness.Eventually(t, harness.Patience, "the retried batches", func(ctx context.Context) error {
-		topics, err := kadm.NewClient(cl).ListTopics(ctx, batchesTopic)
+		topics, err := kadm.NewClient(cl).ListTopics(ctx, name)
 		if err != nil {
 			return err
 		}
-		topic := topics[batchesTopic]
+		topic := topics[name]
 		leader := cl.Broker(int(topic.Partitions[0].Leader))
 		fetch, from := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-		from.PartitionMaxBytes = 1 << 20
-		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: batchesTopic, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
+		from.FetchOffset, from.PartitionMaxBytes = first, 1<<20
+		fetch.Topics = []kmsg.FetchRequestTopic{{Topic: name, TopicID: topic.ID, Partitions: []kmsg.FetchRequestTopicPartition{from}}}
 		fetched, err := fetch.RequestWith(ctx, leader)
 		if err != nil {
 			return err
@@ -287,7 +287,7 @@ func retryEachBatch(t *testing.T, address string) {
 			rest = rest[size:]
 			retry := kmsg.NewPtrProduceRequest()
 			retry.Topics = []kmsg.ProduceRequestTopic{
-				{Topic: batchesTopic, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
+				{Topic: name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
 			}
 			produced, err := retry.RequestWith(ctx, leader)
 			if err != nil {

@@ -20,6 +20,8 @@ const (
 	firstRelease = "109f44d"
 	// secondRelease has no transactions, ACLs, quotas, queues, mirrors or tiered storage.
 	secondRelease = "c6ffc5cf"
+	// thirdRelease recovers no partitions, writes no recovery points, and keeps a topic's Kafka id in a rename.
+	thirdRelease = "3208f408"
 )
 
 var record = flag.String("record", "", "record this checkout as the release with the given commit")
@@ -57,6 +59,8 @@ func eachRelease(t *testing.T, test func(t *testing.T, dir string)) {
 func isFirstRelease(dir string) bool { return filepath.Base(dir) == firstRelease }
 
 func hasServices(dir string) bool { return !isFirstRelease(dir) && filepath.Base(dir) != secondRelease }
+
+func hasOperations(dir string) bool { return hasServices(dir) && filepath.Base(dir) != thirdRelease }
 
 func must(t *testing.T, err error) {
 	t.Helper()

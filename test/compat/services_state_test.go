@@ -139,9 +139,12 @@ func writeQueue(t *testing.T, s *site, name string) {
 func checkQueue(t *testing.T, s *site, name string) {
 	queue := s.client.Queue("kafka", "jobs-"+name, name)
 	var locked wire.Receipt
-	if s.restored() { // backup format 5 has only the lowest unfinished offset
+	switch {
+	case s.restored() && s.release == thirdRelease: // its backups have only the lowest unfinished offset
 		locked = receive(t, queue, "b1", "c1", "d1")[0]
-	} else {
+	case s.restored():
+		locked = receive(t, queue, "b1", "d1")[0]
+	default:
 		receive(t, queue, "d1")
 		s.load(t, "receipt-"+name, &locked)
 	}
@@ -206,7 +209,7 @@ func (s *site) commit(t *testing.T, topic string, offset int64) {
 	must(t, s.admin.CommitAllOffsets(bounded(t), topic, offsets))
 }
 
-// writeTiered leaves two objects that are the only copies of their messages.
+// writeTiered leaves two objects that are the only copies of their messages, and a committed offset.
 func writeTiered(t *testing.T, s *site, name string) {
 	topic := s.createTopic(t, "tiered-"+name, map[string]*string{
 		"remote.storage.enable": new("true"), "local.retention.ms": new("1000"), "segment.ms": new("1000"),
@@ -221,6 +224,7 @@ func writeTiered(t *testing.T, s *site, name string) {
 			return err
 		})
 	}
+	s.commit(t, topic, 1)
 }
 
 func checkTiered(t *testing.T, s *site, name string) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -46,6 +47,13 @@ var services = []service{
 	{"tiering", writeTiered, checkTiered},
 }
 
+func servicesOf(dir string) []service {
+	if hasOperations(dir) {
+		return slices.Concat(services, operations)
+	}
+	return services
+}
+
 // A site is a running node of the services fixture.
 type site struct {
 	cluster *harness.Cluster
@@ -53,7 +61,8 @@ type site struct {
 	kafka   *kgo.Client
 	admin   *kadm.Client
 	files   string
-	source  *site // of its mirrors; nil if it was restored from the backup
+	release string // that has recorded the files
+	source  *site  // of its mirrors; nil if it was restored from the backup
 }
 
 func (s *site) restored() bool  { return s.source == nil }
@@ -71,6 +80,7 @@ func startSite(t *testing.T, files, name string, settings map[string]string, sou
 	for key, value := range map[string]string{
 		"tiered.location": "../" + name + "-objects", "mirror.profiles_dir": "../" + name + "-profiles",
 		"kafka.transaction_max_timeout": "24 h", "data_maintenance.messages.interval": "1 s", "http.metrics.token": metricsToken,
+		"tiered.recovery_interval": "10 s",
 	} {
 		settings[key] = strconv.Quote(value)
 	}
@@ -93,14 +103,18 @@ func (s *site) metrics(t *testing.T) surface {
 func recordServices(t *testing.T, dir string) {
 	files := t.TempDir()
 	s := startSite(t, files, "node", map[string]string{}, startSite(t, files, "source", map[string]string{}, nil))
-	for _, service := range services {
+	for _, service := range servicesOf(dir) {
 		service.write(t, s, inCheckpoint)
 	}
 	s.cluster.Node(0).Set = encryption()
 	restart(t, s.cluster)
-	for _, service := range services {
+	for _, service := range servicesOf(dir) {
 		service.write(t, s, inLog)
 	}
+	for _, name := range []string{inCheckpoint, inLog} {
+		writeTiered(t, s.source, name) // for recovery points without encryption
+	}
+	// The backup waits a minute for the open transactions. Meanwhile both nodes write recovery points with all of the above.
 	runCommand(t, s.cluster, "backup", "create", filepath.Join(files, "backup"))
 	writeFile(t, filepath.Join(dir, servicesMetrics), []byte(s.metrics(t).String()))
 	writeFile(t, filepath.Join(files, timeFile), []byte(time.Now().UTC().Format(time.RFC3339Nano)))
@@ -111,8 +125,9 @@ func recordServices(t *testing.T, dir string) {
 
 func TestServices(t *testing.T) {
 	t.Parallel()
-	check := func(t *testing.T, s *site) {
-		for _, service := range services {
+	check := func(t *testing.T, s *site, dir string) {
+		s.release = filepath.Base(dir)
+		for _, service := range servicesOf(dir) {
 			for _, name := range []string{inCheckpoint, inLog} {
 				t.Run(service.name+"/"+name, func(t *testing.T) { service.check(t, s, name) })
 			}
@@ -137,7 +152,7 @@ func TestServices(t *testing.T) {
 				}
 				return nil
 			})
-			check(t, s)
+			check(t, s, dir)
 		})
 		t.Run("backup", func(t *testing.T) {
 			t.Parallel()
@@ -146,7 +161,7 @@ func TestServices(t *testing.T) {
 			for _, command := range []string{"verify", "restore"} {
 				runCommand(t, s.cluster, "backup", command, filepath.Join(files, "backup"))
 			}
-			check(t, s)
+			check(t, s, dir)
 		})
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10) and 0.3.0 (11). Add the versions of each release;
-// never edit a row.
+// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10), 0.3.0 (11) and 0.4.0 (12). Add the versions of each
+// release; never edit a row.
 var releasedFeatures = map[uint16][]string{
 	5: {"EncryptedBatches"},
 	6: {"Restorable"},
@@ -29,6 +29,13 @@ var releasedFeatures = map[uint16][]string{
 		"ACLs", "AnnouncedSettings", "AssignedReplicas", "ConsumerProtocol", "ExternalUsers", "KafkaNamespaces", "LargeStreams",
 		"Mirrors", "Quotas", "ReducedSegments", "RelayedLinks", "RisingTerms", "ShareGroups", "TieredStorage", "TimeSteps",
 		"Transactions", "WholeKafkaGroups",
+	},
+	12: {
+		"CompletedMirrors", "EmergencySpace", "ImportedObjects", "IsolatedDeliveries", "KafkaTools", "LastingRevocations",
+		"LoggedLocks", "NodeConditions", "PinnedRequests", "PlaceholderObjects", "PortableQueues", "QueueIsolation",
+		"RecoveredGroups", "RememberedSources", "RenamedKafkaIDs", "RepeatedHandovers", "ReplicaHealth", "ResumablePasses",
+		"RetainedProducers", "Scrub", "SkippedCounts", "SpaceClaims", "StableQueueSettings", "TierRepair", "TrackedTransactions",
+		"TrimmedCopies",
 	},
 }
 
