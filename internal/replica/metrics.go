@@ -20,7 +20,7 @@ type Metrics struct {
 
 // Metrics may be called from any goroutine.
 func (h *Host) Metrics() Metrics {
-	f := Metrics{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Reserve(), DiskFull: h.dir.Space.Full()}
+	f := Metrics{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Threshold(), DiskFull: h.dir.Space.Full()}
 	f.Offers = h.snapshots.Offers()
 	if h.journal.Journal != nil {
 		f.Journal = h.journal.Stats()

@@ -14,6 +14,9 @@ import (
 // Where the system cannot do that, it equals os.O_RDONLY.
 const ReadUncached = os.O_RDONLY | 1<<30
 
+// MaxDiskBytes is the largest size that FS.Free reports: 8 PiB. Sums over all nodes, and percentages, then fit into an int64.
+const MaxDiskBytes = 1 << 53
+
 // FS is a file system. Names are paths in the form of path/filepath; all
 // methods may be called from any goroutine.
 type FS interface {
@@ -42,7 +45,7 @@ type FS interface {
 	// the result is closed. It does not wait: a lock that is held elsewhere is
 	// a *LockedError.
 	Lock(name string) (io.Closer, error)
-	// Free returns the free and the total bytes of the file system of dir.
+	// Free returns the free and the total bytes of the file system of dir, up to MaxDiskBytes. It fails if that has no size.
 	Free(dir string) (free, total uint64, err error)
 	// OpenVolume returns the whole file system of dir, or errors.ErrUnsupported if that cannot provide the guarantees of Volume.
 	OpenVolume(dir string) (Volume, error)
@@ -112,6 +115,8 @@ type DirEntry struct {
 type FileInfo struct {
 	// Size is the length in bytes, 0 for a directory.
 	Size int64
+	// Unallocated is how much of Size takes no disk space, because of holes or compression.
+	Unallocated int64
 	// Dir tells a directory from a file.
 	Dir bool
 }

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 )
 
@@ -68,7 +69,7 @@ func (osFS) Stat(name string) (FileInfo, error) {
 	if fi.IsDir() {
 		return FileInfo{Dir: true}, nil
 	}
-	return FileInfo{Size: fi.Size()}, nil
+	return FileInfo{Size: fi.Size(), Unallocated: unallocated(fi)}, nil
 }
 
 func (osFS) SyncDir(dir string) error {
@@ -88,13 +89,23 @@ func (osFS) SyncDir(dir string) error {
 type osFile struct {
 	f  *os.File
 	fd int
+
+	prepared atomic.Int64 // prepareWrite has nothing to do below this position
 }
 
-func (f *osFile) ReadAt(p []byte, off int64) (int, error)  { return f.f.ReadAt(p, off) }
-func (f *osFile) WriteAt(p []byte, off int64) (int, error) { return f.f.WriteAt(p, off) }
-func (f *osFile) Truncate(size int64) error                { return f.f.Truncate(size) }
-func (f *osFile) Sync() error                              { return f.f.Sync() }
-func (f *osFile) Close() error                             { return f.f.Close() }
+func (f *osFile) ReadAt(p []byte, off int64) (int, error) { return f.f.ReadAt(p, off) }
+func (f *osFile) Sync() error                             { return f.f.Sync() }
+func (f *osFile) Close() error                            { return f.f.Close() }
+
+func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
+	f.prepareWrite(off, int64(len(p)))
+	return f.f.WriteAt(p, off)
+}
+
+func (f *osFile) Truncate(size int64) error {
+	defer f.prepared.Store(0) // the blocks beyond the size are freed
+	return f.f.Truncate(size)
+}
 
 func (f *osFile) Size() (int64, error) {
 	fi, err := f.f.Stat()

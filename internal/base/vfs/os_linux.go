@@ -33,6 +33,11 @@ func open(name string, flag int) (*os.File, error) {
 }
 
 func (f *osFile) WritevAt(bufs [][]byte, off int64) (int, error) {
+	var size int64
+	for _, b := range bufs {
+		size += int64(len(b))
+	}
+	f.prepareWrite(off, size)
 	n, err := writevLoop(bufs, off, maxIovecs, func(b [][]byte, off int64) (int, error) {
 		if len(b) == 1 {
 			return unix.Pwrite(f.fd, b[0], off)

@@ -31,3 +31,4 @@ func (f *osFile) StartWriteback(_, _ int64) error { return nil }
 func (f *osFile) AwaitWriteback(_, _ int64) error { return nil }
 func (f *osFile) DropCache(_, _ int64) error      { return nil }
 func (f *osFile) AdviseWillNeed(_, _ int64)       {}
+func (f *osFile) prepareWrite(_, _ int64)         {}

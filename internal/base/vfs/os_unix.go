@@ -39,11 +39,3 @@ type fileLock struct{ f *os.File }
 func (l fileLock) Close() error {
 	return errors.Join(unix.Flock(int(l.f.Fd()), unix.LOCK_UN), l.f.Close())
 }
-
-func (osFS) Free(dir string) (free, total uint64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	return st.Bavail * blockSize(&st), st.Blocks * blockSize(&st), nil
-}

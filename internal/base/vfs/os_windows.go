@@ -15,3 +15,5 @@ func (osFS) Lock(name string) (io.Closer, error) {
 func (osFS) Free(dir string) (free, total uint64, err error) {
 	return 0, 0, &os.PathError{Op: "free space", Path: dir, Err: errors.ErrUnsupported}
 }
+
+func unallocated(os.FileInfo) int64 { return 0 }

@@ -59,8 +59,8 @@ func (s *Space) updateLevel(free int64) {
 func (s *Space) Available(c Class) (bytes uint64, known bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	free, _, err := s.fs.Free(s.dir)
-	return uint64(max(0, int64(free)+s.have-s.floor(c))), err == nil
+	free, err := s.free()
+	return uint64(max(0, free+s.have-s.floor(c))), err == nil
 }
 
 // AdmitAs reports whether n bytes of a class may be written although Admit refused them. It releases the ballast before the disk runs
@@ -68,14 +68,14 @@ func (s *Space) Available(c Class) (bytes uint64, known bool) {
 func (s *Space) AdmitAs(c Class, n int64) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	free, _, err := s.fs.Free(s.dir)
+	free, err := s.free()
 	if err != nil {
 		return c > Ordinary
 	}
-	if c < Start && int64(free)+s.have-n < s.floor(c) {
+	if c < Start && free+s.have-n < s.floor(c) {
 		return false
 	}
-	if int64(free)-n < s.reserve/8 {
+	if free-n < s.reserve/8 {
 		s.releaseBallast()
 	}
 	return true

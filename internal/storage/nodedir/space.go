@@ -33,6 +33,9 @@ const (
 //	free ≥ reserve:    requests are admitted
 //	free < reserve:    the disk is full, and admits writes by their [Class]
 //	nothing is free:   the ballast is deleted; the disk counts as full until it is recreated
+//
+// Some file systems cannot preallocate. The part of the ballast that has no blocks is deducted from the free space, so all limits hold
+// there too, although other programs can take that space.
 type Space struct {
 	fs       vfs.FS
 	dir      string
@@ -45,6 +48,7 @@ type Space struct {
 	full   atomic.Bool
 	level  atomic.Uint32 // a Class; counts while full
 	next   atomic.Int64  // monotonic time of the next look
+	hole   atomic.Int64  // the part of have that takes no disk space; written under mu
 
 	mu        sync.Mutex
 	have      int64 // bytes of the ballast that are there
@@ -63,9 +67,22 @@ func openSpace(cfg *Config) *Space {
 	}
 	s.reserve = sizeOr(cfg.ReserveBytes, min(16<<20, int64(total)/32))
 	s.ballast = sizeOr(cfg.BallastBytes, min(64<<20, int64(total)/8))
-	s.have = ballastSize(cfg)
+	s.measureBallast()
 	s.checkFreeSpace()
 	return s
+}
+
+// measureBallast requires s.mu once s is shared. A ballast that cannot be examined counts as missing.
+func (s *Space) measureBallast() {
+	st, _ := s.fs.Stat(filepath.Join(s.dir, ballastName))
+	s.have = st.Size
+	s.hole.Store(st.Unallocated)
+}
+
+// free returns the free space that the disk would have if all of the ballast were allocated. It may be negative.
+func (s *Space) free() (int64, error) {
+	free, _, err := s.fs.Free(s.dir)
+	return int64(free) - s.hole.Load(), err
 }
 
 // ballastSize is how much ballast an earlier run has left.
@@ -138,8 +155,8 @@ func (s *Space) NoteRefused(n int64, now time.Duration) {
 
 // HasHeadroom reports whether a write of n bytes leaves half of the reserve.
 func (s *Space) HasHeadroom(n int64) bool {
-	free, _, err := s.fs.Free(s.dir)
-	return err == nil && int64(free)-n >= s.reserve/2
+	free, err := s.free()
+	return err == nil && free-n >= s.reserve/2
 }
 
 // Tick checks the free space periodically. now is a monotonic time.
@@ -163,36 +180,38 @@ func (s *Space) Tick(now time.Duration) {
 // Full reports whether requests are refused.
 func (s *Space) Full() bool { return s.full.Load() }
 
-// Reserve is the free space below which they are; negative = the free space is not known.
+// Threshold is the free space, as the file system reports it, below which they are; negative = the free space is not known.
+func (s *Space) Threshold() int64 { return s.reserve + s.hole.Load() }
+
+// Reserve is the emergency space without the ballast; negative = the free space is not known.
 func (s *Space) Reserve() int64 { return s.reserve }
 
 // checkFreeSpace measures the free space, and returns how many bytes may be admitted.
 func (s *Space) checkFreeSpace() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	free, _, err := s.fs.Free(s.dir)
+	free, err := s.free()
 	if err != nil {
 		s.budget.Store(spaceStep) // unknown; a write will report a full disk
 		return spaceStep
 	}
-	left := int64(free) - s.reserve
+	left := free - s.reserve
 	if lacks := s.ballast - s.have; lacks > 0 && left >= lacks+s.ballast {
 		if err := s.createBallast(); err != nil {
 			s.log.Warn("failed to create the ballast file", "error", err)
-			s.have = 0
 		} else {
-			s.have = s.ballast
 			left -= lacks
 		}
+		s.measureBallast()
 	}
 	s.updateLevel(left + s.reserve)
 	full := left <= s.refused || s.have < s.ballast/2
 	if full != s.full.Swap(full) {
 		if full {
 			s.log.Warn("disk is full; rejecting writes: add capacity or reduce topic retention",
-				"dir", s.dir, "free", free, "reserve", s.reserve)
+				"dir", s.dir, "free", free+s.hole.Load(), "reserve", s.Threshold())
 		} else {
-			s.log.Info("disk space is available again", "dir", s.dir, "free", free)
+			s.log.Info("disk space is available again", "dir", s.dir, "free", free+s.hole.Load())
 		}
 	}
 	s.budget.Store(min(left, spaceStep))
@@ -226,11 +245,12 @@ func (s *Space) ReleaseBallast() bool {
 }
 
 func (s *Space) releaseBallast() bool {
-	s.full.Store(true)
+	s.full.Store(s.reserve >= 0) // only a measurement could reset it
 	if s.have <= 0 {
 		return false
 	}
 	s.log.Warn("disk is full; releasing the ballast file", "dir", s.dir, "bytes", s.have)
 	s.have = 0
+	s.hole.Store(0)
 	return s.fs.Remove(filepath.Join(s.dir, ballastName)) == nil
 }

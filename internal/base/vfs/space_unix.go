@@ -1,0 +1,41 @@
+//go:build unix
+
+package vfs
+
+import (
+	"errors"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+var errNoSize = errors.New("the file system reports no size")
+
+func (osFS) Free(dir string) (free, total uint64, err error) {
+	var st unix.Statfs_t
+	if err = unix.Statfs(dir, &st); err == nil {
+		free, total, err = diskSpace(st.Bavail, st.Blocks, blockSize(&st))
+	}
+	if err != nil {
+		return 0, 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	return free, total, nil
+}
+
+// diskSpace converts the block counts of statfs. File systems without a fixed size report either 8 EiB and more, or zero.
+func diskSpace(freeBlocks, blocks, blockSize uint64) (free, total uint64, err error) {
+	if total = diskBytes(blocks, blockSize); total == 0 {
+		return 0, 0, errNoSize
+	}
+	return min(diskBytes(freeBlocks, blockSize), total), total, nil
+}
+
+func diskBytes(blocks, blockSize uint64) uint64 {
+	return min(blocks, MaxDiskBytes/max(blockSize, 1)) * blockSize
+}
+
+// unallocated returns FileInfo.Unallocated. The unit of Stat_t.Blocks is the same on all file systems.
+func unallocated(fi os.FileInfo) int64 {
+	return max(0, fi.Size()-fi.Sys().(*syscall.Stat_t).Blocks*512)
+}
