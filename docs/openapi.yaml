@@ -2435,6 +2435,7 @@ components:
         start_offset: {type: integer, nullable: true, minimum: 0, description: "Null without a leader, or without the permission to poll"}
         end_offset: {type: integer, nullable: true, minimum: 0, description: "Null without a leader, or without the permission to poll"}
         bytes: {type: integer, nullable: true, minimum: 0, description: "Null without a leader, or without the permission to poll"}
+        file_bytes: {type: integer, nullable: true, minimum: 0, description: "One replica's segment files, with control records; null if unknown"}
     NewKafkaTopic:
       type: object
       example: {name: orders, partitions_count: 6, configs: {retention.ms: 7d}}

@@ -50,7 +50,7 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 		}
 		current := func() bool {
 			return !slices.ContainsFunc(topic.Partitions, func(p wire.KafkaPartition) bool {
-				return !p.Known || p.Start != nodes || p.End != nodes+1
+				return !p.Known || p.Start != nodes || p.End != nodes+1 || p.FileBytes <= p.Bytes
 			})
 		}
 		f.await("a healthy cluster", func() bool { return look().Healthy && current() && info.Details != nil })

@@ -105,7 +105,7 @@ type KafkaConfig struct {
 // KafkaPartition describes a partition. Nodes are Kafka's broker IDs.
 //
 //	id u32, leader u32, replicas, in-sync replicas and offline replicas (each count u32, node u32...),
-//	known u8, start u64, end u64, bytes u64
+//	known u8, start u64, end u64, bytes u64, and file bytes u64 unless that is 0
 type KafkaPartition struct {
 	ID     uint32
 	Leader uint32 // NoNode = none
@@ -115,6 +115,9 @@ type KafkaPartition struct {
 	Known bool
 	// Start is the offset of the oldest record, and End that of the next one to be appended.
 	Start, End, Bytes uint64
+	// FileBytes is the size of one replica's segment files. Unlike Bytes, it includes control records such as a queue's acknowledgements,
+	// and excludes offloaded segments. 0 = unknown, as from a node before 0.5.0.
+	FileBytes uint64
 }
 
 func appendKafkaTopic(dst []byte, t *KafkaTopic) []byte {
@@ -128,7 +131,11 @@ func appendKafkaTopic(dst []byte, t *KafkaTopic) []byte {
 	dst = appendRecords(dst, t.Partitions, func(dst []byte, p *KafkaPartition) []byte {
 		dst = le.AppendUint32(le.AppendUint32(dst, p.ID), p.Leader)
 		dst = appendBool(appendU32s(appendU32s(appendU32s(dst, p.Replicas), p.InSync), p.Offline), p.Known)
-		return le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, p.Start), p.End), p.Bytes)
+		dst = le.AppendUint64(le.AppendUint64(le.AppendUint64(dst, p.Start), p.End), p.Bytes)
+		if p.FileBytes > 0 {
+			dst = le.AppendUint64(dst, p.FileBytes)
+		}
+		return dst
 	})
 	return appendTexts(dst, t.Mirror, string(t.MirrorState))
 }
@@ -144,10 +151,14 @@ func readKafkaTopic(r *reader) KafkaTopic {
 			}
 		}),
 		Partitions: readRecords(r, "partitions", func(r *reader) KafkaPartition {
-			return KafkaPartition{
+			p := KafkaPartition{
 				ID: r.u32(), Leader: r.u32(), Replicas: r.u32s("replicas"), InSync: r.u32s("in-sync replicas"), Offline: r.u32s("offline replicas"),
 				Known: r.bool(), Start: r.u64(), End: r.u64(), Bytes: r.u64(),
 			}
+			if r.left() > 0 {
+				p.FileBytes = r.u64()
+			}
+			return p
 		}),
 		Mirror: r.str32("mirror name"), MirrorState: MirrorState(r.str32("mirror state")),
 	}

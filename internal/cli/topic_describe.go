@@ -133,16 +133,19 @@ func configText(c schema.KafkaConfig) string {
 
 func kafkaPartitionSheet(partitions []schema.KafkaPartition) output.Sheet {
 	s := output.Sheet{
-		Header: []string{"Partition", "Leader", "Replicas", "In sync", "Start offset", "End offset", "Size"},
+		Header: []string{"Partition", "Leader", "Replicas", "In sync", "Start offset", "End offset", "Size", "On disk"},
 		None:   "The topic has no partitions.",
 	}
 	for _, p := range partitions {
-		row := []string{fmt.Sprint(p.ID), "none", brokerList(p.Replicas), brokerList(p.InSync), "unknown", "unknown", "unknown"}
+		row := []string{fmt.Sprint(p.ID), "none", brokerList(p.Replicas), brokerList(p.InSync), "unknown", "unknown", "unknown", "unknown"}
 		if p.Leader != nil {
 			row[1] = fmt.Sprint(*p.Leader)
 		}
 		if p.Start != nil {
 			row[4], row[5], row[6] = fmt.Sprint(*p.Start), fmt.Sprint(*p.End), units.Size(*p.Bytes)
+		}
+		if p.FileBytes != nil {
+			row[7] = units.Size(*p.FileBytes)
 		}
 		s.Rows = append(s.Rows, row)
 	}

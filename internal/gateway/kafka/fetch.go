@@ -281,7 +281,7 @@ func (c *conn) readPartition(
 	}
 	fetched := fetchedPool.Get().(*store.Fetched)
 	defer func() { releaseFetched(fetched) }()
-	fetched.Wrapped = round.wrapped
+	fetched.Wrapped, fetched.Compress = round.wrapped, true
 	err := p.Fetch(uint64(asked.FetchOffset), limit, round.level, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
@@ -302,7 +302,8 @@ func (c *conn) readPartition(
 	if err != nil {
 		return err
 	}
-	if round.read += fetched.Size; round.resp.SessionID == 0 {
+	// Compacted records count with their plain size, which bounds the work of one request.
+	if round.read += fetched.Size + fetched.Saved; round.resp.SessionID == 0 {
 		round.ends = append(round.ends, fetched.End)
 	}
 	if fetched.Size == 0 || round.size > 0 && fetched.Size > limit {
@@ -317,7 +318,7 @@ func (c *conn) readPartition(
 	}
 	round.read += len(fetched.Aborts) * abortEntrySize
 	round.count += countMessages(fetched.Batches, asked.FetchOffset)
-	end := endOffset(fetched.Batches[len(fetched.Batches)-1])
+	end := recordbatch.Batch(fetched.Batches[len(fetched.Batches)-1]).NextOffset()
 	fetched = c.records.take(out, fetched)
 	round.ready = round.ready || end < readable
 	return nil
@@ -337,11 +338,8 @@ func (g *Gateway) decompressZstd(fetched *store.Fetched, maxBytes int) error {
 func countMessages(batches [][]byte, from int64) (n uint32) {
 	for _, data := range batches {
 		if b := recordbatch.Batch(data); !b.Control() {
-			n += uint32(endOffset(b) - max(b.BaseOffset(), from))
+			n += uint32(int64(b.Count()) - max(0, from-b.BaseOffset()))
 		}
 	}
 	return n
 }
-
-// endOffset returns the offset after a batch.
-func endOffset(b recordbatch.Batch) int64 { return b.BaseOffset() + int64(b.Count()) }

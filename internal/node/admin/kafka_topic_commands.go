@@ -20,6 +20,7 @@ import (
 // Iggy's clients and the HTTP API manage topics by their Kafka names with these commands, under the permissions of Kafka's admin API.
 
 func (s *Service) registerKafkaTopics() {
+	fileBytesQuery.Handle(s.cfg.Router, runFileBytes)
 	deleteRecordsCall.Handle(s.cfg.Router, s.serveDeleteRecords)
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
@@ -101,6 +102,8 @@ func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *m
 		s.partition(t, mp).PrioritizeStart()
 	}
 	_ = s.cfg.Router.AwaitStats(ctx, slices.Values([]*metadata.Topic{t})) // a partition without statistics is reported as such
+	// Sizes are hidden as in DescribeLogDirs.
+	showSizes := !a.Anonymous() || a.May(metadata.ActionReadServers, metadata.ClusterResource())
 	showOffsets := a.May(metadata.ActionReadOffsets, metadata.TopicResource(t))
 	for _, mp := range t.Partitions {
 		part := s.partition(t, mp)
@@ -108,10 +111,13 @@ func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *m
 		if st, err := part.Stats(); err == nil && showOffsets && p.Leader != wire.NoNode {
 			p.Known, p.Start, p.End, p.Bytes = true, st.FirstOffset, st.NextOffset, st.Bytes
 		}
-		if a.Anonymous() && !a.May(metadata.ActionReadServers, metadata.ClusterResource()) { // as for DescribeLogDirs
+		if !showSizes {
 			p.Bytes = 0
 		}
 		all = append(all, p)
+	}
+	if showSizes {
+		s.measureFiles(ctx, t, all)
 	}
 	return all
 }

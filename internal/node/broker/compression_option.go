@@ -11,9 +11,6 @@ import (
 // The topic option wire.OptCompressionType is applied where a batch enters the cluster, on its connection's goroutine. So no lock is held,
 // the order of sends is kept, and a forwarded send is already compressed. The result replaces the batch in the request's buffer.
 
-// encoderMemory is an estimate of the state of one encoder. In addition it needs scratch space of up to twice the batch.
-const encoderMemory = 2 << 20
-
 // CompressionStats are the sizes of the batches that this node tried to compress, before and after. One that stayed plain counts in both.
 type CompressionStats struct{ InputBytes, OutputBytes uint64 }
 
@@ -52,7 +49,7 @@ func (p KafkaPartition) Compress(batch recordbatch.Batch) (recordbatch.Batch, wi
 
 // runEncoder calls encode within the node's memory budget. If no memory is free in time, it returns plain and a transient refusal.
 func runEncoder[B ~[]byte](c *Conn, plain B, encode func() B) (B, wire.ErrorCode) {
-	need := encoderMemory + 2*int64(len(plain))
+	need := recordbatch.EncoderMemory + 2*int64(len(plain))
 	if !c.b.takeCompressionMemory(c.ctx, need) {
 		return plain, wire.ErrTransientNotAccepted
 	}

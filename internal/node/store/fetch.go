@@ -28,10 +28,14 @@ const (
 type Fetched struct {
 	// Wrapped is set by the caller to get each record in a recordbatch.Wrapper. Release does not change it.
 	Wrapped bool
+	// Compress is set likewise by a caller that sends the batches over the network. It applies to compacted records.
+	Compress bool
 
 	// Batches are whole Kafka batches. The first has the first message from the requested offset on, and may begin before it.
+	// Batches of compacted records have offset gaps, and never begin before it.
 	Batches [][]byte
 	Size    int // of all batches
+	Saved   int // by compressing compacted records
 	// LogStart is the offset of the oldest message, and HighWatermark that of the next one to be committed.
 	LogStart, HighWatermark uint64
 	// LastStable is the first offset of the oldest open transaction, or HighWatermark.
@@ -48,7 +52,7 @@ func (f *Fetched) Release() {
 	f.read.Release()
 	clear(f.Batches)
 	f.Batches, f.Size, f.LogStart, f.HighWatermark, f.End = f.Batches[:0], 0, 0, 0, End{}
-	f.LastStable, f.Aborts = 0, nil
+	f.Saved, f.LastStable, f.Aborts = 0, 0, nil
 }
 
 // Fetch reads committed messages on the primary as Kafka batches: up to maxBytes, but at least one batch. It does not wait for messages.
@@ -71,6 +75,9 @@ func (p *Partition) Fetch(
 	// One request reads many partitions before its reply is written, so waiting for the client's own budget would never end.
 	case offset >= out.End.next, maxBytes <= 0, budget.held.Load() >= MaxUnwritten:
 		return nil
+	}
+	if out.Compress && !out.Wrapped {
+		p.sampleCodec(ctx, offset, budget)
 	}
 	maxBytes = min(maxBytes, MaxUnwritten)
 	res, err := budget.Reserve(ctx, maxBytes+out.headerAllowance(maxBytes, budget))
@@ -100,7 +107,7 @@ func (p *Partition) Fetch(
 	}
 	out.HighWatermark, out.LastStable, out.Aborts = read.NextOffset, read.Stable, read.Aborts
 	res.Charge(read, false) // the caller counts what it delivers: it may discard the result, or read again
-	converted := int64(out.convert())
+	converted := int64(out.convert(p.compactedCodec(t, out)))
 	if read.Count == 0 && read.Next > offset { // a consumer advances only by what it gets
 		gap := recordbatch.AppendMarker(nil, recordbatch.Marker{Offset: int64(read.Next - 1), Timestamp: -1, LeaderEpoch: -1, Commit: true})
 		out.Batches, out.Size = append(out.Batches, gap), len(gap)
@@ -121,24 +128,28 @@ func (f *Fetched) headerAllowance(maxBytes int, budget *Budget) int {
 }
 
 // convert fills Batches from the stored records, and returns how much memory that took. Packed records are not copied.
-func (f *Fetched) convert() int {
+func (f *Fetched) convert(compacted recordbatch.Codec) int {
 	if f.Wrapped {
 		return f.wrap()
 	}
-	var converted []byte
-	for _, r := range f.read.Stored() {
-		batch := r.Data[record.HeaderSize:]
-		if !record.IsPacked(r.Data) {
-			if converted == nil {
-				converted = make([]byte, 0, f.unpackedBytes()) // usually enough: they have the larger headers
-			}
-			at := len(converted)
-			converted = appendConverted(converted, r)
-			batch = converted[at:]
+	converted := make([]byte, 0, f.unpackedBytes()) // usually enough: they have the larger headers
+	for stored := f.read.Stored(); len(stored) > 0; {
+		switch r, at := stored[0], len(converted); {
+		case r.Compacted:
+			converted, stored = f.joinCompacted(converted, stored, compacted)
+		case record.IsPacked(r.Data):
+			stored = stored[1:]
+			f.addBatch(r.Data[record.HeaderSize:])
+		default:
+			converted, stored = appendConverted(converted, r), stored[1:]
+			f.addBatch(converted[at:])
 		}
-		f.Batches, f.Size = append(f.Batches, batch), f.Size+len(batch)
 	}
 	return cap(converted)
+}
+
+func (f *Fetched) addBatch(batch []byte) {
+	f.Batches, f.Size = append(f.Batches, batch), f.Size+len(batch)
 }
 
 // unpackedBytes returns the length of the stored records that are not Kafka batches.

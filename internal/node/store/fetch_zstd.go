@@ -24,7 +24,7 @@ func (f *Fetched) DecompressZstd(maxBytes int) error {
 		return f.read.budget.busyError()
 	}
 	clear(f.Batches[count:])
-	f.Batches, f.Size = f.Batches[:count], size
+	f.Batches, f.Size, f.Saved = f.Batches[:count], size, max(0, f.Saved-max(0, size-f.Size))
 	return nil
 }
 

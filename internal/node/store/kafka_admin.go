@@ -43,11 +43,30 @@ func (p *Partition) commitCut(ctx context.Context, cut *partition.Cut) error {
 	return p.submitAndWait(ctx, cut, Submit{}, done)
 }
 
-// LogSize returns the size of the local log in bytes; ok is false unless the replica is running.
+// FileBytes returns the size of a running replica's segment files, with acknowledgements, offsets and all other control records.
+func (p *Partition) FileBytes() (size uint64) {
+	for _, s := range p.raft.Log().Segments() {
+		size += uint64(s.FileBytes)
+	}
+	return size
+}
+
+// emptyLogBytes covers the segment header and the entries of elections, which a log has even without records.
+const emptyLogBytes = 16 << 10
+
+// LogSize is FileBytes, but 0 for an empty log, by which Kafka's tools find unused topics. ok is false unless the replica is running.
 func (p *Partition) LogSize() (size uint64, ok bool) {
 	if !p.Running() {
 		return 0, false
 	}
-	size = p.machine.Stats().Bytes
-	return size - min(size, p.OffloadedBytes()), true
+	if size = p.FileBytes(); size <= emptyLogBytes && p.localRecordBytes() == 0 {
+		return 0, true
+	}
+	return size, true
+}
+
+// localRecordBytes returns the size of the retained records that have not been offloaded.
+func (p *Partition) localRecordBytes() uint64 {
+	size := p.machine.Stats().Bytes
+	return size - min(size, p.OffloadedBytes())
 }

@@ -35,6 +35,7 @@ type Partition struct {
 	readIndex     readIndexBatch
 	fresh         freshness
 	times         recordTimes
+	codec         recentCodec
 	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
 	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded

@@ -26,8 +26,9 @@ type RecordBuffer interface {
 type produceOp struct {
 	partition.Send
 
-	part *Partition
-	to   Answer
+	part  *Partition
+	to    Answer
+	codec recordbatch.Codec
 }
 
 var produceOps sync.Pool
@@ -48,6 +49,7 @@ func (p *Partition) Produce(
 		op.Owner, op.Done = op, func(s *partition.Send) { s.Owner.(*produceOp).complete() }
 	}
 	op.part, op.to, op.User, op.Memory, op.Resumes, op.Naming = p, to, user, rec, how.Resumes, how.Naming
+	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))
 	code := p.Send(ctx, &op.Send, how)
 	if code != 0 {
@@ -73,6 +75,9 @@ func packedSummary(sum recordbatch.Summary) record.Summary {
 // complete may run on the group's goroutine.
 func (op *produceOp) complete() {
 	part, to, o, code := op.part, op.to, op.part.SendOutcome(&op.Send), partition.StatusOf(op.Err)
+	if code == 0 {
+		part.codec.observe(op.codec)
+	}
 	op.recycle()
 	switch {
 	case part.NeedsConfirmation(code):

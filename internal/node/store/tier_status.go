@@ -98,7 +98,7 @@ func (p *Partition) TierStatus() (TierStatus, bool) {
 		return TierStatus{}, false
 	}
 	status := p.tierState().observe(plan)
-	status.LocalBytes, _ = p.LogSize()
+	status.LocalBytes = p.localRecordBytes()
 	if plan.policy.Enabled && p.store.Bucket() == nil {
 		status.Error = errNoStore.Error()
 	}

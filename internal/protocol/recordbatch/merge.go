@@ -41,7 +41,7 @@ func (m *Merger) Add(b Batch, limit int) bool {
 // Size returns the bytes of the merged batch before compression.
 func (m *Merger) Size() int { return len(m.merged) }
 
-// Finish returns the merged batch, after at least one successful Add. It is compressed if one of its parts had a codec of [Compress].
+// Finish returns the merged batch, after at least one successful Add. It is compressed if one of its parts had [LZ4] or [Zstd].
 func (m *Merger) Finish() Batch {
 	b := m.merged
 	be.PutUint32(b[offLastOffsetDelta:], uint32(m.count-1))

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
@@ -17,11 +19,17 @@ const (
 	minSavingShare = 16
 	// zstdWindow bounds the memory of the encoder and of the consumers' decoders.
 	zstdWindow = 512 << 10
+	// snappyBlock is the block size of Java's snappy library.
+	snappyBlock = 32 << 10
+
+	// EncoderMemory is an estimate of the state of one encoder. In addition it needs scratch space of up to twice the batch.
+	EncoderMemory = 2 << 20
 )
 
 // compressor holds a buffer and the state of each codec for reuse.
 type compressor struct {
 	buf  bytes.Buffer
+	gzip *gzip.Writer
 	lz4  *lz4.Writer
 	zstd *zstd.Encoder
 
@@ -30,7 +38,7 @@ type compressor struct {
 
 var compressors = sync.Pool{New: func() any { return new(compressor) }}
 
-// Compress compresses the records of an uncompressed batch in place, with [LZ4] or [Zstd], and returns the shorter batch. Only the length,
+// Compress compresses the records of an uncompressed batch in place, and returns the shorter batch. Only the length,
 // the CRC and the codec change in its header. It returns b unchanged if that saves too little. b must have passed [Check].
 func Compress(b Batch, codec Codec) Batch {
 	c := compressors.Get().(*compressor)
@@ -77,8 +85,13 @@ func (c *compressor) release() {
 // compress returns one frame, which is valid until c is released.
 func (c *compressor) compress(data []byte, codec Codec) (frame []byte, err error) {
 	c.buf.Reset()
-	c.buf.Grow(lz4.CompressBlockBound(len(data)) + HeaderSize) // enough for either frame
+	c.buf.Grow(lz4.CompressBlockBound(len(data)) + HeaderSize) // enough for any frame that saves space
 	switch codec {
+	case Gzip:
+		err = c.encodeGzip(data)
+		return c.buf.Bytes(), err
+	case Snappy:
+		return appendSnappy(c.buf.AvailableBuffer(), data), nil
 	case LZ4:
 		err = c.encodeLZ4(data)
 		return c.buf.Bytes(), err
@@ -94,6 +107,29 @@ func (c *compressor) compress(data []byte, codec Codec) (frame []byte, err error
 		return c.zstd.EncodeAll(data, c.buf.AvailableBuffer()), nil
 	}
 	return nil, fmt.Errorf("cannot compress with codec %d", codec)
+}
+
+func (c *compressor) encodeGzip(data []byte) error {
+	if c.gzip == nil {
+		c.gzip = gzip.NewWriter(nil)
+	}
+	c.gzip.Reset(&c.buf)
+	if _, err := c.gzip.Write(data); err != nil {
+		return err
+	}
+	return c.gzip.Close()
+}
+
+// appendSnappy uses the framing of Java's library, which every consumer reads.
+func appendSnappy(dst, data []byte) []byte {
+	const version = 1
+	dst = be.AppendUint32(be.AppendUint32(append(dst, xerialPrefix...), version), version)
+	var packed []byte
+	for block := range slices.Chunk(data, snappyBlock) {
+		packed = snappy.Encode(packed[:cap(packed)], block)
+		dst = append(be.AppendUint32(dst, uint32(len(packed))), packed...)
+	}
+	return dst
 }
 
 // encodeLZ4 writes independent blocks of 64 KiB, as Kafka does. The batch's CRC makes a content checksum redundant.

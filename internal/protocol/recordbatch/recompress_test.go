@@ -31,7 +31,7 @@ func sealBatch(b *kmsg.RecordBatch) Batch {
 
 func TestCompressChangesOnlyTheCodec(t *testing.T) {
 	t.Parallel()
-	for _, codec := range []Codec{LZ4, Zstd, LZ4} { // the last one reuses an encoder
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd, Gzip, LZ4} { // the last two reuse an encoder
 		want, plain := encodeWithValue(bytes.Repeat([]byte("several blocks "), 10_000))
 		packed := Compress(slices.Clone(plain), codec)
 		var got kmsg.RecordBatch
@@ -56,7 +56,7 @@ func TestCompressKeepsRandomDataPlain(t *testing.T) {
 	t.Parallel()
 	noise := make([]byte, 5000)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(noise)
-	for _, codec := range []Codec{LZ4, Zstd} {
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
 		if _, plain := encodeWithValue(noise); !bytes.Equal(Compress(slices.Clone(plain), codec), plain) {
 			t.Errorf("codec %d changed the batch", codec)
 		}

@@ -63,14 +63,15 @@ func KafkaConfigsOf(t *wire.KafkaTopic) []KafkaConfig {
 
 // KafkaPartition is a partition with its replicas, by broker ID. nil is none or unknown.
 type KafkaPartition struct {
-	ID       uint32   `json:"id"`
-	Leader   *uint32  `json:"leader"`
-	Replicas []uint32 `json:"replicas"`
-	InSync   []uint32 `json:"in_sync_replicas"`
-	Offline  []uint32 `json:"offline_replicas"`
-	Start    *uint64  `json:"start_offset"`
-	End      *uint64  `json:"end_offset"`
-	Bytes    *uint64  `json:"bytes"`
+	ID        uint32   `json:"id"`
+	Leader    *uint32  `json:"leader"`
+	Replicas  []uint32 `json:"replicas"`
+	InSync    []uint32 `json:"in_sync_replicas"`
+	Offline   []uint32 `json:"offline_replicas"`
+	Start     *uint64  `json:"start_offset"`
+	End       *uint64  `json:"end_offset"`
+	Bytes     *uint64  `json:"bytes"`
+	FileBytes *uint64  `json:"file_bytes"`
 }
 
 func kafkaPartitionOf(p *wire.KafkaPartition) KafkaPartition {
@@ -81,6 +82,9 @@ func kafkaPartitionOf(p *wire.KafkaPartition) KafkaPartition {
 	}
 	if p.Known {
 		v.Start, v.End, v.Bytes = &p.Start, &p.End, &p.Bytes
+	}
+	if p.FileBytes > 0 {
+		v.FileBytes = &p.FileBytes
 	}
 	return v
 }
