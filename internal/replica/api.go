@@ -158,7 +158,7 @@ type Message struct {
 // Transport carries messages to the other nodes.
 type Transport interface {
 	// Send queues the messages of one turn for a node. It must not block; it may drop messages, and tells the host of it
-	// by Host.Unreachable. It keeps no reference to the slice, only to the messages in it. Called on shard goroutines,
-	// concurrently for different shards.
+	// by Host.Lost or Host.Dropped. Appends keep their order only within their group. It keeps no reference to the slice, only to
+	// the messages in it. Called on shard goroutines, concurrently for different shards.
 	Send(to uint64, messages []Message)
 }

@@ -148,15 +148,16 @@ func TestFlushErrorMetByRaft(t *testing.T) {
 		meet func(r *rig)
 	}{
 		{"in a message", func(r *rig) {
-			r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &three, Term: ptr(r.g.Status().Term)})
+			r.step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &three, Term: ptr(r.g.Status().Term)})
 		}},
 		{"in a frame of answers for many groups", func(r *rig) {
 			r.g.shard.inbox.post(item{ctl: controlFunc(func(*shard) {
-				if (*participant)(r.g).Acknowledged(three, r.h.cfg.Clock.Mono()+r.h.cfg.Tick) {
-					r.t.Error("it goes on")
-				}
+				_ = r.g.rn.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &three, Term: ptr(r.g.Status().Term)}) // ends the probe
+				(*participant)(r.g).Acknowledged(three)
 			})})
-			turns(r.h)
+			if turns(r.h); r.g.phase.active() {
+				r.t.Error("it goes on")
+			}
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -196,7 +197,7 @@ func TestReadErrorMetByRaft(t *testing.T) {
 	r.step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: ptr(uint64(2)), Term: &st.Term, Index: &st.LastIndex})
 	r.g.Log().Evict()
 	broken.Store(true)
-	r.step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: ptr(uint64(3)), Term: &st.Term})
+	r.step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: ptr(uint64(3)), Term: &st.Term}) // accepts the probe
 	if r.g.damaged == nil || !errors.Is(r.g.damaged.cause, syscall.EIO) || r.g.Err() != nil {
 		t.Fatalf("waits for a repair: %t, fenced: %v", r.g.damaged != nil, r.g.Err())
 	}

@@ -36,7 +36,7 @@
 // sleep, who may answer reads without asking, and who asks for votes when a leader is gone; presence.go joins the groups to it. A node that
 // answers a ping promises to stay out of elections for a while, and the promises of a quorum are the leader's lease; presence/doc.go tells
 // why that makes a sleeping group safe. Rules for campaigning are in presence/campaign.go; how leadership is handed on is in handover.go.
-// While entries delay the heartbeats on a link, neither a replica nor Host.Alive treats that as a failure (congestion.go).
+// Appends travel apart from all this, and a leader reads for a lagging follower only what its node can take (catchup.go).
 // A node that answers pings may still be unable to write; its replicas then leave the leadership to others (unfit.go).
 //
 // # Parts of a group

@@ -73,13 +73,6 @@ func (r *relay) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
 	return t != nil && t.Control(to, kind, shard, body)
 }
 
-func (r *relay) Received(from uint64) uint64 {
-	if t := r.t.Load(); t != nil {
-		return t.Received(from)
-	}
-	return 0
-}
-
 func (r *relay) Messages(from uint64, ms []replica.Message) { r.h.Load().Step(from, ms) }
 
 func (r *relay) Call(uint64, []byte, func(transport.Answer)) {}
@@ -96,6 +89,8 @@ func (r *relay) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 }
 
 func (r *relay) Lost(n uint64) { r.h.Load().Lost(n) }
+
+func (r *relay) Dropped(n uint64, g replica.GroupID) { r.h.Load().Dropped(n, g) }
 
 func (r *relay) Connected(p transport.Hello) {
 	r.h.Load().Connected(peerOf(p))
@@ -258,6 +253,7 @@ func (n *node) start() {
 	identity := n.h.Identity()
 	tc := transport.Config{
 		Hello: transport.Hello{
+			Newest: 10, // the first version with data connections
 			NodeID: n.id, ClusterID: cfg.ClusterID, Directory: identity.Directory, StartCount: identity.Starts, Shards: uint16(n.h.Shards()),
 		},
 		Handler: handler{n.relay}, Secret: []byte("a secret of at least thirty-two bytes"),

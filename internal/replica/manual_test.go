@@ -44,10 +44,10 @@ type pipe struct {
 	queue []func()
 	cut   bool // what is sent is lost
 	held  bool // what is sent waits
-	busy  bool // and a large frame is on its way
 
-	received uint64
-	drops    func(*raftpb.Message) bool // nil = none
+	saturated bool // appends wait, and everything else overtakes them
+	appends   []Message
+	drops     func(*raftpb.Message) bool // nil = none
 }
 
 // actorWire is a node's transport.
@@ -62,31 +62,23 @@ func (w *actorWire) Send(to uint64, ms []Message) {
 			continue
 		}
 		m := Message{m.Group, proto.Clone(m.Raft).(*raftpb.Message)}
+		if p := w.s.pipes[[2]uint64{w.from, to}]; p != nil && p.saturated && m.Raft.GetType() == raftpb.MsgApp {
+			p.appends = append(p.appends, m)
+			continue
+		}
 		w.s.put(w.from, to, func(h *Host) { h.Step(w.from, []Message{m}) })
 	}
+}
+
+func (w *actorWire) Queued(to uint64, group GroupID) bool {
+	return slices.ContainsFunc(w.s.pipes[[2]uint64{w.from, to}].appends, func(m Message) bool {
+		return m.Group == group && len(m.Raft.Entries) > 0
+	})
 }
 
 func (w *actorWire) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
 	body = slices.Clone(body)
 	return w.s.put(w.from, to, func(h *Host) { h.Control(w.from, kind, shard, body) })
-}
-
-func (w *actorWire) Received(node uint64) uint64 {
-	p := w.s.pipes[[2]uint64{node, w.from}]
-	if p.busy {
-		p.received++
-	}
-	return p.received
-}
-
-func (w *actorWire) Congested(node uint64) (from, to bool) {
-	in, out := w.s.pipes[[2]uint64{node, w.from}], w.s.pipes[[2]uint64{w.from, node}]
-	return in != nil && in.busy, out != nil && out.busy
-}
-
-func (w *actorWire) Backlogged(node uint64) bool {
-	from, _ := w.Congested(node)
-	return from
 }
 
 func (s *stage) put(from, to uint64, f func(h *Host)) bool {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -34,6 +35,7 @@ type others struct {
 
 	conditions  conditions
 	spaceLevels [len(conditions{}.byNode)]atomic.Uint32 // a nodedir.Class for each node ID
+	windows     [len(conditions{}.byNode)]peerWindows
 
 	alive struct {
 		sync.Mutex
@@ -60,7 +62,7 @@ func (h *Host) openOthers() {
 // Shards is the number of shards for partitions.
 func (h *Host) Shards() int { return h.cfg.Shards }
 
-// Control takes a control frame of another node. body is only read during the call. Frames and messages of one node must be
+// Control takes a control frame of another node. body is only read during the call. Frames and messages of one connection must be
 // handed over in the order in which they arrived.
 func (h *Host) Control(from uint64, kind uint8, number uint16, body []byte) {
 	if h.controls == nil || int(number) >= len(h.shards) || from == h.cfg.NodeID {
@@ -108,6 +110,15 @@ func (h *Host) Lost(node uint64) {
 	h.doOnShards(func(s *shard) {
 		for _, g := range s.ticking { // the others have nothing in flight
 			g.reportUnreachable(node)
+		}
+	})
+}
+
+// Dropped is Lost for the appends of one group.
+func (h *Host) Dropped(node uint64, id GroupID) {
+	h.shardOf(id).do(func(s *shard) {
+		if at, found := slices.BinarySearchFunc(s.groups, id, compareGroup); found {
+			s.groups[at].reportUnreachable(node)
 		}
 	})
 }

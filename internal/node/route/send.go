@@ -93,7 +93,7 @@ func (r *Router) sendRequest(part *Partition, from store.Origin, number uint64, 
 	m := wire.SendMessages{Stream: wire.ID(part.Stream), Topic: wire.ID(part.Topic), Partitioning: wire.PartitionID(part.ID), Batch: batch}
 	req := r.clientRequest(part, from, wire.CodeSendMessages, number, m.AppendPrefix(nil))
 	req.Position, req.Batch = part.Created, batch
-	req.Large = r.supports(metadata.ProxiedRequests) // on a saturated link it would wait behind entries until its deadline
+	req.Large = r.supports(metadata.ProxiedRequests) // it must not delay heartbeats
 	return req
 }
 

@@ -9,7 +9,6 @@ import (
 type idleLinks struct{}
 
 func (idleLinks) Control(uint64, uint8, uint16, []byte) bool { return true }
-func (idleLinks) Received(uint64) uint64                     { return 0 }
 
 // Otherwise the followers of a metadata leader that fails before its first heartbeat are left to Raft's random timeouts and split votes.
 func TestSilenceCountsFromTheFirstLink(t *testing.T) {

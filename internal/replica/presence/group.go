@@ -41,9 +41,9 @@ type Replica interface {
 	SleepsWithout(nodes []uint64)
 	// Heartbeat is one of the leader of a term. It also comes to a replica that takes no part.
 	Heartbeat(from, epoch, term, commit uint64)
-	// Acknowledged says that a replica has taken a heartbeat that this one sent as the leader, at the given time. False: this one has
-	// met an error on the way, and takes no part any more.
-	Acknowledged(by uint64, sent time.Duration) bool
+	// Acknowledged says that a replica has taken a heartbeat that this one sent as the leader. False: this one has met an error on the
+	// way, and takes no part any more.
+	Acknowledged(by uint64) bool
 	// Unfollow says that the leader is gone: the replica may follow another one.
 	Unfollow()
 	// Campaign requests votes unless an election without a split vote is in progress, and reports whether it does.

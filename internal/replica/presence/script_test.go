@@ -298,8 +298,6 @@ func (l links) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
 	return true
 }
 
-func (l links) Received(uint64) uint64 { return 0 }
-
 // State implements Replica.
 func (n *actor) State() State {
 	return State{
@@ -337,7 +335,7 @@ func (n *actor) Heartbeat(from, _, term, commit uint64) {
 }
 
 // Acknowledged implements Replica.
-func (n *actor) Acknowledged(uint64, time.Duration) bool { return true }
+func (n *actor) Acknowledged(uint64) bool { return true }
 
 // Unfollow implements Replica.
 func (n *actor) Unfollow() {

@@ -1,10 +1,15 @@
 // Package transport is the peer link: it carries raft messages, control frames and forwarded requests between the nodes of
 // a cluster, over TCP.
 //
-// Each node dials each of its peers; what a node has to say to a peer leaves on the link that it dialled, so that order holds
-// and a lost link is known to the side that lost something by it. Only answers to calls come back on the same link. Calls that may
-// be large have a second connection, which is opened on demand ([Transport.CallLarge]). If a peer's machine does not answer, the
-// connections to it go through a third node that reaches both (relay.go).
+// Each node dials a link to each of its peers, and sends on that one, so a lost link is known to the side that has lost something by it.
+// Only answers to calls come back on the same link. A link has three connections, which fail together (link.go):
+//
+//   - The control connection has heartbeats, votes, acknowledgements and small calls. Leases rely on their order.
+//   - One data connection has every append, also an empty one, from a queue per group (appends.go). An append can therefore arrive
+//     before or after any other frame, but not after the next link has come up.
+//   - The other has the calls that may be large ([Transport.CallLarge]).
+//
+// If a peer's machine does not answer, the connections to it go through a third node that reaches both (relay.go).
 //
 // # Hello
 //
@@ -25,6 +30,6 @@
 //
 // # Bounds
 //
-// At most Config.QueueBytes wait for a peer. Above it, append messages are dropped and the host is told (raft sends them
-// again); control frames are never dropped; calls are refused as not sent.
+// At most Config.QueueBytes wait for a connection. Above that, calls are refused as not sent. A group that adds to a backlog of appends
+// loses its queue, and the host is told; short queues may go on to twice the limit. Other frames are never dropped while the link is up.
 package transport

@@ -29,7 +29,7 @@ const (
 	Bulk Purpose = 2 // copying of segments: a byte stream that the receiver of the connection serves
 	// Exchange is one request and its reply, between processes that know the secret. The dialer's hello does not identify it.
 	Exchange Purpose = 3
-	// Proxy carries only calls, those that may be large. It exists from version 10.
+	// Proxy is a data connection of a link, for appends or for calls that may be large. It exists from version 10.
 	Proxy Purpose = 4
 	// Relay carries another connection to a third node (relay.go). It exists from version 11.
 	Relay Purpose = 5

@@ -10,6 +10,14 @@ import (
 // peer returns nil if the node is not a peer.
 func (t *Transport) peer(node uint64) *peer { return (*t.peers.Load())[node] }
 
+// linkTo returns nil if no link to the node is up.
+func (t *Transport) linkTo(node uint64) *link {
+	if p := t.peer(node); p != nil {
+		return p.link.Load()
+	}
+	return nil
+}
+
 // SetPeers replaces the set of peers. It cuts all connections of a peer that is gone, or whose ID now has another occupant. A peer with a
 // new address is dialed again, unless it is alive on its present link.
 func (t *Transport) SetPeers(peers []Peer) error {
@@ -54,7 +62,11 @@ func (t *Transport) SetPeers(peers []Peer) error {
 // queued returns the bytes that wait for all peers.
 func (t *Transport) queued() (bytes int64) {
 	for _, p := range *t.peers.Load() {
-		bytes += p.queued() + p.proxy.queued()
+		if l := p.link.Load(); l != nil {
+			for _, c := range l.all {
+				bytes += c.queued()
+			}
+		}
 	}
 	return bytes
 }

@@ -43,12 +43,7 @@ func testLargeCallsDoNotDelayOthers(t *testing.T, nw *network) {
 		call(2, [][]byte{[]byte("x")}, func(_ []byte, err error) { ended <- err })
 		return ended
 	}
-	eventually(t, "the second connection", func() bool {
-		if err := <-begin(a.CallLarge); err != nil && !errors.Is(err, ErrNotSent) {
-			t.Fatalf("while the second connection opens: %v", err)
-		}
-		return a.peer(2).proxy.up()
-	})
+	waitUp(t, a, 2)
 	release := make(chan struct{})
 	hold.Store(&release)
 	large := begin(a.CallLarge)
@@ -62,10 +57,7 @@ func testLargeCallsDoNotDelayOthers(t *testing.T, nw *network) {
 
 	b.onCall.Store(new(func([]byte, func(Answer)) {}))
 	large = begin(a.CallLarge)
-	p := a.peer(2)
-	p.mu.Lock()
-	_ = p.conn.Close()
-	p.mu.Unlock()
+	_ = a.linkTo(2).control.conn.Close()
 	if err := <-large; !errors.Is(err, ErrLinkLost) && !errors.Is(err, ErrNotSent) {
 		t.Errorf("a large call after the link has broken: %v", err)
 	}

@@ -139,7 +139,7 @@ func (p *peer) requestRelay(ctx context.Context, target uint64, purpose Purpose)
 	if err != nil {
 		return nil, err
 	}
-	p.t.limitSilence(raw, purpose)
+	p.t.tuneSocket(raw, purpose)
 	conn, _, err := p.t.open(ctx, raw, p.id, Relay)
 	if err != nil {
 		return nil, err
@@ -177,8 +177,8 @@ func (t *Transport) serveRelay(raw, conn net.Conn) {
 	closeBoth := func() { _, _ = onward.Close(), raw.Close() }
 	defer closeBoth()
 	defer context.AfterFunc(target.ctx, closeBoth)()
-	t.limitSilence(raw, purpose)
-	t.limitSilence(onward, purpose)
+	t.tuneSocket(raw, purpose)
+	t.tuneSocket(onward, purpose)
 	if _, err := conn.Write([]byte{0}); err != nil || conn.SetDeadline(time.Time{}) != nil {
 		return
 	}

@@ -24,7 +24,7 @@ type Answer struct {
 	Written func()   // optional; called once when the bytes are written or dropped
 }
 
-// Handler takes what peers send. Its methods are called on the goroutine that reads from that peer: in order for one peer,
+// Handler takes what peers send. Its methods are called on the goroutine that reads from that peer: in order for one connection,
 // concurrently for different ones. They must not block for long, since everything behind waits.
 type Handler interface {
 	// Messages takes raft messages. The slice is only valid during the call, the messages belong to the receiver.
@@ -40,6 +40,8 @@ type Handler interface {
 	Connected(peer Hello)
 	// Lost says that messages to a node were or may have been lost.
 	Lost(node uint64)
+	// Dropped says that the appends of one group to a node were dropped, because the queue was full.
+	Dropped(node uint64, group replica.GroupID)
 }
 
 // Peer is another node of the cluster.
@@ -216,40 +218,49 @@ func (t *Transport) Close() {
 	t.cancel()
 	t.mu.Unlock()
 	t.wg.Wait()
-	for _, p := range *t.peers.Load() {
-		p.drop()
-	}
 }
 
 // Send queues raft messages for a node (replica.Transport).
 func (t *Transport) Send(to uint64, messages []replica.Message) {
-	p := t.peer(to)
-	if p == nil {
-		return
+	if p := t.peer(to); p != nil {
+		p.send(messages)
 	}
-	if !p.send(messages) {
-		t.cfg.Handler.Lost(to)
-	}
+}
+
+// Queued implements replica.AppendQueues.
+func (t *Transport) Queued(to uint64, group replica.GroupID) bool {
+	l := t.linkTo(to)
+	return l != nil && l.appends.hasEntries(group)
 }
 
 // Control queues a control frame for a node; body is copied. It reports false when no link is up, in which case the frame
 // is dropped: what control frames say is said again.
 func (t *Transport) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
-	p := t.peer(to)
-	return p != nil && p.control(kind, shard, body)
+	l := t.linkTo(to)
+	return l != nil && l.control.control(kind, shard, body)
 }
 
 // Call sends a request to a node. pieces must not change until done was called. done is called once, on another goroutine or before Call
 // returns, and must not block; an error wraps ErrNotSent, ErrLinkLost or ErrNotAccepted. Calls to one node arrive there in the order in
 // which they were made.
 func (t *Transport) Call(to uint64, pieces [][]byte, done func(reply []byte, err error)) {
-	p := t.peer(to)
-	if p == nil {
-		done(nil, fmt.Errorf("%w: node %d is not a peer", ErrNotSent, to))
-		return
+	if l := t.linkTo(to); l != nil {
+		l.control.call(pieces, done)
+	} else {
+		done(nil, errNoLink(to))
 	}
-	p.call(pieces, done)
 }
+
+// CallLarge is Call over a data connection, so that a request or a reply of many megabytes delays neither heartbeats nor other calls.
+func (t *Transport) CallLarge(to uint64, pieces [][]byte, done func(reply []byte, err error)) {
+	if l := t.linkTo(to); l != nil {
+		l.largeCalls.call(pieces, done)
+	} else {
+		done(nil, errNoLink(to))
+	}
+}
+
+func errNoLink(node uint64) error { return fmt.Errorf("%w: no link to node %d", ErrNotSent, node) }
 
 // DialBulk opens a connection for copying to a node.
 func (t *Transport) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
@@ -257,15 +268,12 @@ func (t *Transport) DialBulk(ctx context.Context, to uint64) (net.Conn, error) {
 	if p == nil {
 		return nil, fmt.Errorf("transport: node %d is not a peer", to)
 	}
-	conn, _, err := p.dial(ctx, Bulk)
+	conn, _, _, err := p.dial(ctx, Bulk)
 	return conn, err
 }
 
 // Up reports whether a link to the node is up.
-func (t *Transport) Up(node uint64) bool {
-	p := t.peer(node)
-	return p != nil && p.up()
-}
+func (t *Transport) Up(node uint64) bool { return t.linkTo(node) != nil }
 
 // Newest is the newest version that a node speaks; 0 = no link to it is up.
 func (t *Transport) Newest(node uint64) uint16 {

@@ -37,6 +37,7 @@ type node struct {
 	calls    chan string
 	joined   chan Hello
 	lost     chan uint64
+	dropped  chan replica.GroupID
 	onCall   atomic.Pointer[func(request []byte, answer func(Answer))]
 	onBulk   atomic.Pointer[func(conn net.Conn)]
 }
@@ -71,6 +72,13 @@ func (n *node) Lost(id uint64) {
 	}
 }
 
+func (n *node) Dropped(_ uint64, group replica.GroupID) {
+	select {
+	case n.dropped <- group:
+	default:
+	}
+}
+
 type logs struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -94,10 +102,10 @@ func (nw *network) start(t *testing.T, id uint64, addresses []string, listener n
 	n := &node{
 		address: listener.Addr().String(), log: &logs{},
 		messages: make(chan replica.Message, 4096), controls: make(chan string, 64), calls: make(chan string, 64),
-		joined: make(chan Hello, 8), lost: make(chan uint64, 8),
+		joined: make(chan Hello, 8), lost: make(chan uint64, 8), dropped: make(chan replica.GroupID, 8),
 	}
 	cfg := Config{
-		Hello:   Hello{NodeID: id, ClusterID: [16]byte{1}, StartCount: 1, Directory: [16]byte{byte(id)}},
+		Hello:   Hello{NodeID: id, ClusterID: [16]byte{1}, StartCount: 1, Directory: [16]byte{byte(id)}, Newest: proxyVersion},
 		Handler: n, Secret: []byte("a secret of at least thirty-two bytes"),
 		Logger:    slog.New(slog.NewTextHandler(n.log, nil)),
 		RedialMin: time.Millisecond, RedialMax: 20 * time.Millisecond, Dial: nw.dial,
@@ -185,14 +193,16 @@ func testMessagesArriveWholeAndInOrder(t *testing.T, nw *network) {
 		Reject: proto.Bool(false), RejectHint: proto.Uint64(0),
 		Snapshot: &raftpb.Snapshot{Data: []byte("manifest"), Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(5), Term: proto.Uint64(2)}}}
 	sent = append(sent, context, snapshot)
+	byGroup := map[replica.GroupID][]*raftpb.Message{} // four with appends, and one with the others
 	for i, m := range sent {
-		a.Send(2, []replica.Message{{Group: replica.GroupID(i), Raft: m}})
+		group := replica.GroupID(i / 50)
+		byGroup[group] = append(byGroup[group], m)
+		a.Send(2, []replica.Message{{Group: group, Raft: m}})
 	}
-	for i, want := range sent {
+	for i := range sent {
 		got := receive(t, "message", b.messages)
-		if got.Group != replica.GroupID(i) {
-			t.Fatalf("message %d of group %d", i, got.Group)
-		}
+		want := byGroup[got.Group][0]
+		byGroup[got.Group] = byGroup[got.Group][1:]
 		for _, e := range want.Entries {
 			if len(e.Data) == 0 {
 				e.Data = nil
@@ -516,19 +526,15 @@ func testAStuckPeerBoundsTheQueue(t *testing.T, nw *network) {
 	for i := range uint64(256) { // far more than socket buffers and the queue take
 		a.Send(2, []replica.Message{{Group: 1, Raft: appendMessage(1, 2, i, data)}})
 	}
-	if node := receive(t, "word of dropped messages", a.lost); node != 2 {
-		t.Fatalf("lost to node %d", node)
+	if group := receive(t, "word of dropped messages", a.dropped); group != 1 || len(a.lost) > 0 {
+		t.Fatalf("dropped in group %d; %d losses of the whole link", group, len(a.lost))
 	}
-	p := a.peer(2)
-	p.mu.Lock()
-	queued := p.filling.bytes
-	p.mu.Unlock()
-	if queued > 2<<20 {
+	if queued := a.queued(); queued > 2<<20 {
 		t.Fatalf("%d bytes are queued, the bound is 1 MiB and one message", queued)
 	}
 	// The writer may have taken one queue more meanwhile, as long as the socket's buffers still grow.
 	eventually(t, "a call above the bound is refused", func() bool {
-		a.Send(2, []replica.Message{{Group: 1, Raft: appendMessage(1, 2, 1, data)}})
+		a.Transport.Call(2, [][]byte{data}, func([]byte, error) {})
 		refused := make(chan error, 1)
 		a.Transport.Call(2, [][]byte{{1}}, func(_ []byte, err error) { refused <- err })
 		select {
@@ -544,6 +550,10 @@ func testAStuckPeerBoundsTheQueue(t *testing.T, nw *network) {
 	if !a.Transport.Control(2, 1, 1, []byte("still goes")) {
 		t.Fatal("a control frame was refused by a full queue")
 	}
+	for range 2 * maxControlBytes / len(data) {
+		a.Transport.Control(2, 1, 1, data)
+	}
+	receive(t, "the end of a link whose control frames pile up", a.lost)
 }
 
 func TestBulkConnection(t *testing.T) { onEitherClock(t, testBulkConnection) }

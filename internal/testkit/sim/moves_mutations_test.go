@@ -15,7 +15,7 @@ var moveMutations = []struct {
 		"				l.members = l.logged\n", ""}},
 	{"TestMoveNeedsNoVoteOfDeletedReplica", mutation{"write configuration entries like any other", "replica/store.go",
 		"	}) || reconfigures\n", "	})\n"}},
-	{"TestMoveFillsLearnerByCopy", mutation{"fill a learner by log replay", "replica/storage.go", "sends && lo == 1 &&", "false &&"}},
+	{"TestMoveFillsLearnerByCopy", mutation{"fill a learner by log replay", "replica/storage.go", "if lo == 1 &&", "if false &&"}},
 	{"TestMoveKeepsWipedFounderFromLeading", mutation{"trust an emptied sole founder", "replica/members.go",
 		"	l.members = l.members.AsProvisional()\n", ""}},
 	{"TestMoveReplacesOfferThatPredatesLearner", mutation{"offer a snapshot that predates the learner", "replica/storage.go",

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"math"
 	"net"
+	"slices"
 	"syscall"
 	"time"
 
@@ -17,15 +18,17 @@ import (
 )
 
 // pipe is one direction between two nodes: a connection that one has dialled and the other reads. What is sent arrives in
-// order or, when the connection breaks, not at all; both sides learn of that in their own time.
+// order or, when the connection breaks, not at all; both sides learn of that in their own time. Appends have an order of their own.
 type pipe struct {
-	from, to *node
-	open     bool
-	number   int           // of the connection
-	last     time.Duration // when the newest frame arrives
-	cut      bool          // nothing gets through
-	stalled  []func()      // what waits for that, until the connection is given up
-	lossy    int           // one message of so many is lost, late, or comes twice; 0 = none
+	from, to   *node
+	ends       [2]*replica.Host // the processes that have opened the connection; their successors cannot use it
+	open       bool
+	number     int           // of the connection
+	last       time.Duration // when the newest frame arrives
+	lastAppend time.Duration // and the newest append
+	cut        bool          // nothing gets through
+	stalled    []func()      // what waits for that, until the connection is given up
+	lossy      int           // one message of so many is lost, late, or comes twice; 0 = none
 }
 
 const (
@@ -57,7 +60,7 @@ func (p *pipe) dial() {
 	if !admit(p.to, p.from, from) || !admit(p.from, p.to, to) {
 		return
 	}
-	p.open, p.stalled = true, nil
+	p.open, p.stalled, p.ends = true, nil, [2]*replica.Host{p.from.host, p.to.host}
 	p.number++
 	p.to.host.Connected(from)
 	p.to.stir()
@@ -128,19 +131,33 @@ func (p *pipe) block(cut bool) {
 }
 
 // send has something arrive. It reports false when there is no connection.
-func (p *pipe) send(arrive func()) bool {
-	if !p.open {
+func (p *pipe) send(arrive func()) bool { return p.sendAfter(&p.last, arrive) }
+
+// sendMessages delays the appends independently of the other messages.
+func (p *pipe) sendMessages(ms []replica.Message) {
+	for _, last := range []*time.Duration{&p.last, &p.lastAppend} {
+		part := slices.DeleteFunc(slices.Clone(ms), func(m replica.Message) bool {
+			return (m.Raft.GetType() == raftpb.MsgApp) != (last == &p.lastAppend)
+		})
+		if len(part) > 0 {
+			p.sendAfter(last, func() { p.to.host.Step(p.from.id, part) })
+		}
+	}
+}
+
+func (p *pipe) sendAfter(last *time.Duration, arrive func()) bool {
+	if !p.open || p.from.host != p.ends[0] {
 		return false
 	}
 	w, number := p.from.w, p.number
-	p.last = max(p.last+time.Microsecond, w.now+w.delay())
-	w.at(p.last, func() { p.arrive(number, arrive) })
+	*last = max(*last+time.Microsecond, w.now+w.delay())
+	w.at(*last, func() { p.arrive(number, arrive) })
 	return true
 }
 
 func (p *pipe) arrive(number int, f func()) {
 	switch {
-	case p.number != number || !p.to.up():
+	case p.number != number || !p.to.up() || p.to.host != p.ends[1]:
 	case p.cut:
 		p.stalled = append(p.stalled, func() { p.arrive(number, f) })
 	default:
@@ -179,12 +196,13 @@ func (t port) Send(to uint64, ms []replica.Message) {
 			if t.n.w.chance(2) {
 				sent = append(sent, late[0]) // it arrives twice
 			}
-			t.n.w.after(t.n.w.between(0, 50*time.Millisecond), func() {
-				p.send(func() { p.to.host.Step(p.from.id, late) })
-			})
+			t.n.w.after(t.n.w.between(0, 50*time.Millisecond), func() { p.sendMessages(late) })
 		}
 	}
-	p.send(func() { p.to.host.Step(p.from.id, sent) })
+	if w := t.n.w; p.lossy != 0 && w.chance(20*p.lossy) {
+		p.lastAppend = max(p.lastAppend, w.now+w.between(0, 2*silentAfter)) // a backlog
+	}
+	p.sendMessages(sent)
 }
 
 // lose tells the sender that a queue was full, and that something was dropped.
@@ -223,9 +241,6 @@ func (t port) Control(to uint64, kind uint8, shard uint16, body []byte) bool {
 	body = append([]byte(nil), body...)
 	return p.send(func() { p.to.host.Control(p.from.id, kind, shard, body) })
 }
-
-// Received implements replica.Controls.
-func (t port) Received(uint64) uint64 { return 0 }
 
 // DialBulk implements replica.Bulk. The other side is a coroutine that runs while this one waits for it.
 func (t port) DialBulk(_ context.Context, to uint64) (net.Conn, error) {
