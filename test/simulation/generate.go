@@ -67,6 +67,7 @@ func Generate(seed uint64) Plan {
 	addBadDisks(&p)
 	addOperations(&p)
 	addNetwork(&p)
+	addPressure(&p)
 	addCorruptRecords(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)

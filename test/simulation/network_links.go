@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,8 +22,11 @@ const (
 
 var directions = []string{inbound, outbound}
 
-// linkFaults has the faults of which only one step runs at a time.
-type linkFaults struct{ narrow, firewall, rejected atomic.Bool }
+// linkFaults is the state of the rows that act on links.
+type linkFaults struct {
+	narrow, firewall, rejected atomic.Bool // only one step of each runs at a time
+	withAppends                sync.Map    // its keys are the connections that have carried an append
+}
 
 // limitLinks sets the bandwidth between a node and all others, in KiB/s. 0 = unlimited.
 func (w *world) limitLinks(host string, rate int) {
@@ -30,6 +34,10 @@ func (w *world) limitLinks(host string, rate int) {
 	if rate > 0 && replayable {
 		c = simnet.Capacity{Rate: rate << 10, Window: linkWindow}
 	}
+	w.setCapacity(host, c)
+}
+
+func (w *world) setCapacity(host string, c simnet.Capacity) {
 	for i := range maxNodes {
 		w.net.Limit(host, nodeHost(i), c)
 		w.net.Limit(nodeHost(i), host, c)

@@ -124,7 +124,8 @@ func (n *node) readyIn(v *view) bool {
 func (n *node) machine(p *process, clustered bool) machine.Machine {
 	network := n.w.net
 	m := machine.Machine{
-		FS: p.Mount(n.disk, p.interceptDisk), Dial: p.Dial, BootID: fmt.Sprint(n.boots), Workers: 1 + n.rng.IntN(8), Memory: n.w.memory(),
+		FS: p.Mount(n.disk, p.interceptDisk), Dial: n.w.watchPeerConns(p.Dial), BootID: fmt.Sprint(n.boots),
+		Workers: 1 + n.rng.IntN(8), Memory: n.w.memory(),
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
 	}

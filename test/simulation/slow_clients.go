@@ -2,7 +2,6 @@ package simulation
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
@@ -34,12 +33,7 @@ func transferSlowly(s *step) bool {
 		if s.ctx.Err() != nil || s.realClock {
 			return
 		}
-		defer s.insist("delete the slow client's stream", func(ctx context.Context, c *client.Client) error {
-			if err := c.DeleteStream(ctx, slowStream); !errors.Is(err, client.ErrNotFound) {
-				return err
-			}
-			return nil
-		})
+		defer s.deleteOwnStream(slowStream)
 		if s.transferAt(0) != nil {
 			return
 		}

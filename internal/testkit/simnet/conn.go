@@ -24,6 +24,10 @@ type Conn struct {
 	writing       chan struct{} // a lock that keeps writes whole, and whose waiters let virtual time advance
 	writable      chan struct{} // wakes a blocked writer
 
+	// Faults of this connection alone, under Network.mu.
+	severed bool
+	lag     time.Duration // of the packets to this end
+
 	mu            sync.Mutex
 	arrival       sync.Cond
 	packets       []packet  // in transit to this end, or unread
@@ -67,6 +71,23 @@ func (c *Conn) LimitWindow(bytes int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.window = bytes
+}
+
+// Cut drops all further packets of this connection, in both directions.
+func (c *Conn) Cut() {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	for _, end := range []*Conn{c, c.peer} {
+		end.severed = true
+		c.n.applyFaults(end)
+	}
+}
+
+// Delay adds to the transit time of what this end writes from now on.
+func (c *Conn) Delay(d time.Duration) {
+	c.n.mu.Lock()
+	defer c.n.mu.Unlock()
+	c.peer.lag = d.Truncate(Tick)
 }
 
 // Read implements net.Conn.
@@ -163,7 +184,7 @@ func (c *Conn) windowFull(pathWindow int) bool {
 // deliver puts a packet in transit to this end.
 func (c *Conn) deliver(b []byte) {
 	c.n.mu.Lock()
-	at := time.Now().Add(c.n.transmit(c.inbound, len(b)) + c.n.delay(c.inbound))
+	at := time.Now().Add(c.n.transmit(c.inbound, len(b)) + c.n.delay(c.inbound) + c.lag)
 	c.n.mu.Unlock()
 	c.deliverAt(b, at)
 }

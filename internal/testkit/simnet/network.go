@@ -117,7 +117,7 @@ func (n *Network) delay(p path) time.Duration {
 
 // applyFaults requires n.mu.
 func (n *Network) applyFaults(c *Conn) {
-	c.setFaults(n.cuts[c.inbound] || n.blocks[c.dialed], n.frozen[c.inbound.from] || n.frozen[c.inbound.to])
+	c.setFaults(c.severed || n.cuts[c.inbound] || n.blocks[c.dialed], n.frozen[c.inbound.from] || n.frozen[c.inbound.to])
 }
 
 // Cut drops, or again delivers, the packets from one host to another. A connection with unacknowledged bytes breaks after a second.

@@ -1,0 +1,15 @@
+package mutation
+
+// linkBugs let a backlog, or the loss of one connection, stall other partitions.
+var linkBugs = []bug{
+	// Heartbeats, acknowledgements and all groups' appends wait in one queue.
+	{"one-queue-per-peer", []edit{
+		before("internal/replica/transport/peer.go", "for _, group := range l.appends.sendAppends", "if planted { return }"),
+		{"internal/replica/transport/connection.go", "== raftpb.MsgApp {", "== raftpb.MsgApp && !(planted) {"},
+	}},
+	// The link stays up without its connection for appends.
+	{"link-outlives-appends", []edit{
+		before("internal/replica/transport/link.go", "l.all = append(l.all, c)",
+			"fail := fail; if len(l.all) == 1 && planted { fail = func(error) {} }"),
+	}},
+}
