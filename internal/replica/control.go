@@ -76,6 +76,8 @@ func (g *Group) join(damage foundDamage) {
 	switch {
 	case g.members.Load().Sole():
 		g.campaign()
+	case g.log.LastIndex() > 0 && g.cfg.ID != MetadataGroup && !g.cfg.StateOnly: // coordinators are few, and urgent
+		g.presence.Reopened(g.host.cfg.Clock.Mono(), g.cfg.Preferred)
 	case g.cfg.Preferred:
 		g.presence.Prefer(g.host.cfg.Clock.Mono(), g.log.LastIndex() == 0 && g.vote.Term == g.cfg.FirstTerm)
 	}

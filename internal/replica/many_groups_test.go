@@ -101,3 +101,43 @@ func TestGroupSleepsWithoutAFollower(t *testing.T) {
 	other.kill()
 	s.until("step down", 5*time.Second, func() bool { return g.leadTerm == 0 })
 }
+
+// The returning node takes longer than an election timeout to write what it has missed.
+func TestSlowlyReturningNodeWakesFewGroups(t *testing.T) {
+	s := newCrowdedStage(t, 3*presence.MaxWaking)
+	leader, back := s.nodes[0], s.nodes[2]
+	back.kill()
+	for _, id := range s.ids {
+		s.write(leader, id, 1)
+	}
+	s.until("sleep", 10*time.Second, s.allAsleep)
+	s.pipes[[2]uint64{leader.id, back.id}].saturated = true
+	back.start()
+	s.pass(2500 * time.Millisecond)
+	for _, n := range s.nodes {
+		if awake := n.count(func(g *Group) bool { return g.ticks }); awake != presence.MaxWaking {
+			t.Errorf("%d groups are awake on node %d", awake, n.id)
+		}
+	}
+	s.congest(leader, false)
+	s.until("catch-up", 3*time.Second, func() bool {
+		return back.count(func(g *Group) bool { return len(back.ms[g.cfg.ID].list()) == 0 }) == 0
+	})
+}
+
+func TestReopenedReplicasElectLeadersInTurnOrOnRequest(t *testing.T) {
+	s := newCrowdedStage(t, 3*presence.MaxWaking)
+	for _, n := range s.nodes {
+		n.kill()
+	}
+	for _, n := range s.nodes {
+		n.start()
+	}
+	n := s.nodes[0]
+	last := n.groups[s.ids[len(s.ids)-1]]
+	submit(t, last, 1)
+	if s.settle(); !last.ticks {
+		t.Error("a request has not woken its replica")
+	}
+	s.until("leaders", 10*time.Second, func() bool { return n.count(func(g *Group) bool { return g.leader.Load() == 0 }) == 0 })
+}

@@ -91,7 +91,7 @@ func (g *Group) leaderLost(now time.Duration, leader *node) {
 	if g.asleep {
 		g.endSleep()
 		g.lostLeader = leader.id
-		g.wakeInTurn(now)
+		g.wakeInTurn(now, failovers)
 	} else if g.lostLeader == 0 {
 		g.campaignInOrder(now, leader.id)
 	}

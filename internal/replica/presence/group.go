@@ -80,8 +80,10 @@ type Group struct {
 	absent     []uint64      // nodes that have been down since the leader fell asleep; their answers are no promises
 
 	// See backlog.go.
-	backlogged bool   // in backlog.waiting
-	lostLeader uint64 // the node whose loss calls for an election that has not begun; 0 = none
+	backlogged [backlogs]bool // in backlog.waiting
+	reopened   bool           // it has not been awake since its replica was opened
+	preferred  bool           // and then campaigns
+	lostLeader uint64         // the node whose loss calls for an election that has not begun; 0 = none
 
 	// See campaign.go.
 	queued   bool // in Table.candidates

@@ -42,7 +42,7 @@ func (g *Group) followerLost(now time.Duration, n *node) {
 		g.replica.SleepsWithout(g.absent)
 	}
 	if !g.quorumPresent() {
-		g.wakeInTurn(now)
+		g.wakeInTurn(now, failovers)
 	}
 }
 
@@ -79,8 +79,14 @@ func (g *Group) maybeSleep() {
 	g.replica.SleepsWithout(absent)
 }
 
-// Wake ends the group's sleep, or its wait for an election.
+// Wake ends the group's sleep, or its wait in a backlog.
 func (g *Group) Wake() {
+	if g.reopened {
+		if g.reopened = false; g.preferred {
+			g.Prefer(g.table.now, false)
+		}
+		g.replica.Woken()
+	}
 	if gone := g.lostLeader; gone != 0 {
 		g.lostLeader = 0
 		g.campaignInOrder(g.table.now, gone)
