@@ -242,9 +242,8 @@ func (p *Partition) compact() (compaction.Result, error) {
 	if !compacts {
 		return compaction.Result{}, errPolicyChanged
 	}
-	account := &s.cfg.Memory[memory.Compaction]
-	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, account: account, resumed: time.Now()}
-	defer func() { account.Give(host.held) }()
+	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, releaseMemory: func() {}, resumed: time.Now()}
+	defer func() { host.releaseMemory() }()
 	defer host.releaseClaims()
 	policy, now := p.compactionPolicy(t)
 	layout, err := p.machine.Layout()
@@ -257,35 +256,33 @@ func (p *Partition) compact() (compaction.Result, error) {
 	}
 	expired := s.cfg.Clock.Cutoff(s.cfg.Retention.Policy(t, t.Partitions[p.ID]).Expiry)
 	result, err := compaction.Run(p.machine, host, compaction.Config{
-		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(account.Size),
+		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(memory.CompactionLimit(s.cfg.Memory)),
 		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow() && host.fits(compaction.TombstonePassHeadroom(layout)),
 		Resumable:      s.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})
 	if result.Scans > 1 {
-		account.Refuse()
+		s.cfg.Memory[memory.Compaction].Refuse()
 	}
 	return result, err
 }
 
 // passHost implements compaction.Host.
 type passHost struct {
-	part    *Partition
-	policy  metadata.Compaction
-	term    uint64
-	account *memory.Account
-	held    int64
-	resumed time.Time // after the last pause
+	part          *Partition
+	policy        metadata.Compaction
+	term          uint64
+	releaseMemory func()
+	resumed       time.Time // after the last pause
 
 	pending   uint64    // the reserved bytes that are still to be written
 	followers []uint64  // the nodes that were asked for them
 	claimed   time.Time // when that was
 }
 
-// Hold charges the node's account.
+// Hold charges the node's accounts.
 func (h *passHost) Hold(bytes uint64) {
-	h.held += int64(bytes)
-	h.account.Add(int64(bytes))
+	h.releaseMemory = memory.ChargeCompaction(h.part.store.cfg.Memory, int64(bytes))
 }
 
 // Yield limits a pass to a third of a core, and ends it when it has become pointless.

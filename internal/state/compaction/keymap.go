@@ -22,7 +22,14 @@ func newKeyMap(keys, limit uint64) *keyMap {
 
 func (m *keyMap) reset() {
 	clear(m.positions)
-	m.free = len(m.positions) - len(m.positions)/6 - 1
+	m.free = m.capacity()
+}
+
+func (m *keyMap) capacity() int { return len(m.positions) - len(m.positions)/6 - 1 }
+
+// load returns the used share of the capacity. It is never 0.
+func (m *keyMap) load() float64 {
+	return max(0.5, float64(m.capacity()-m.free)) / float64(m.capacity())
 }
 
 // find returns the slot of a hash, or the free slot in which it belongs.

@@ -21,7 +21,7 @@ const DefaultRecordBytes = 512 << 10
 
 // Host performs the effects of a pass. An error of any method ends the pass.
 type Host interface {
-	// Hold is told how much memory the pass holds until it ends.
+	// Hold is told once how much memory the pass holds until it ends.
 	Hold(bytes uint64)
 	// Yield is called before each read, and may wait to pace the pass.
 	Yield() error
@@ -81,6 +81,7 @@ type pass struct {
 	interrupted record.Kept // the last header of the pass that this one resumes; zero = none
 
 	keys               *keyMap
+	overflowAt         uint64 // the position of the message at which keys was last full
 	deadOld, deadNew   bitset
 	countOld, countNew uint64 // of the bits that are set
 	visibleNew         uint64 // number of new messages that are not hidden, by the last scan
@@ -185,19 +186,32 @@ func (p *pass) commit(entry []byte, h record.Kept) error {
 
 // markDead finds the messages to delete. If the new keys do not fit into the map, it divides their hashes into ranges that do, and scans
 // once per range. The image is still written only once.
+//
+// After an overflow, the range shrinks to the share of the messages that were scanned. That is too narrow if keys repeat, so each complete
+// range widens the next by the space that it left in the map.
 func (p *pass) markDead() error {
 	for low, width := uint64(0), uint64(math.MaxUint64); ; {
 		high := low + min(width, math.MaxUint64-low)
 		err := p.markRange(low, high)
 		switch {
 		case errors.Is(err, errMapFull) && width > 0:
-			width /= 2
+			width = scaleWidth(width, targetLoad*float64(p.overflowAt)/float64(p.position(p.boundary)))
 		case err != nil || high == math.MaxUint64:
 			return err
 		default:
-			low = high + 1
+			low, width = high+1, scaleWidth(width, max(1, targetLoad/p.keys.load()))
 		}
 	}
+}
+
+// targetLoad is the share of the key map that a range of hashes should fill. The rest absorbs the error of the estimate.
+const targetLoad = 0.9
+
+func scaleWidth(width uint64, factor float64) uint64 {
+	if scaled := (float64(width) + 1) * factor; scaled < math.MaxUint64 {
+		return uint64(max(0, scaled-1))
+	}
+	return math.MaxUint64
 }
 
 // markRange marks the superseded messages whose key has a hash in a range, and the expired tombstones.
@@ -222,6 +236,7 @@ func (p *pass) markRange(low, high uint64) error {
 			}
 			previous, ok := p.keys.put(h, uint32(p.position(offset)))
 			if !ok {
+				p.overflowAt = p.position(offset)
 				return errMapFull
 			}
 			if previous >= 0 {

@@ -131,6 +131,18 @@ func TestMoreKeysThanFitIntoMemory(t *testing.T) {
 	}
 }
 
+func TestScansAreProportionalToTheKeys(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ messages, keys, maxScans int }{{2500, 2500, 8}, {5000, 600, 4}} {
+		r := newRig(t, nil)
+		r.cfg.Memory, r.cfg.RecordBytes = 16_000, DefaultRecordBytes // 500 keys
+		r.fill(tt.messages, tt.keys)
+		if result := r.pass(); result.Scans > tt.maxScans || result.Kept != uint64(tt.keys) {
+			t.Errorf("%+v: %+v", tt, result)
+		}
+	}
+}
+
 var errStop = errors.New("stopped")
 
 // atEachStep runs a second pass once for each of its steps, with an action before that step.
