@@ -136,6 +136,15 @@ groups:
           description: |
             Writes and metadata changes are rejected; reads, logins and deletions continue. Lower the retention of the largest topic, delete records
             or topics, or enlarge the disk. Writes resume automatically. See docs/operations/troubleshoot.md#full-disk.
+      - alert: WhippetCompactionFailing
+        expr: whippet_compaction_failing_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot compact {{ $value }} partitions."
+          description: |
+            These partitions grow until the disk is full. `whippet cluster health` names them, and any disk space that is missing. See
+            docs/operations/troubleshoot.md#full-disk.
       - alert: WhippetDiskFillsUp
         expr: predict_linear(whippet_disk_free_bytes[6h], 24 * 3600) < whippet_disk_reserve_bytes and whippet_disk_free_bytes / whippet_disk_size_bytes < 0.4
         for: 1h

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -17,4 +18,17 @@ func (s *Service) registerCompaction() {
 	s.cfg.Store.SetSpaceClaimer(func(ctx context.Context, nodes []uint64, c store.SpaceClaim) map[uint64]uint64 {
 		return claimSpaceCall.Among(ctx, s.cfg.Router, nodes, c)
 	})
+}
+
+// compactionFindings reports the partitions that this node leads and cannot compact. They grow until the disk is full.
+func (s *Service) compactionFindings(context.Context) (found []finding) {
+	for _, f := range s.cfg.Store.CompactionFailures() {
+		problem := `compaction is failing: see "compaction failed" in the node's log`
+		if short := f.Shortage; short != nil {
+			problem = fmt.Sprintf("compaction needs %d more bytes of disk space on %s: free space there, or enlarge the disk",
+				short.Needed-short.Available, s.cfg.Peers.Name(short.Node))
+		}
+		found = append(found, finding{Group: f.Group, Problem: problem})
+	}
+	return found
 }

@@ -34,6 +34,7 @@ func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding,
 		s.coordinatorFindings,
 		s.faultFindings,
 		s.tierFindings,
+		s.compactionFindings,
 	} {
 		found := check(ctx)
 		all = append(all, found[:min(len(found), wire.MaxListedPartitions)]...)

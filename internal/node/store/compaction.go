@@ -4,22 +4,21 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/wire"
 )
 
 const (
 	// passDelay separates the seal from its pass, so that consumers at the end of the log see every message.
 	passDelay = time.Second
-	// maxPassRetry bounds the backoff after failed passes.
-	maxPassRetry = 10 * time.Minute
 	// passSlice is how long a pass works before it pauses for twice as long. Each time it resumes it may delay a request, so shorter slices
 	// raise the p99 latency.
 	passSlice = 20 * time.Millisecond
@@ -35,38 +34,49 @@ type CompactionStats struct {
 	Passes, Failures        uint64
 	ReadBytes, WrittenBytes uint64
 	DeletedMessages         uint64
+	HeldSends               uint64 // refused to keep the disk space of a pass
 	LastPass                time.Duration
 	Pending                 int // partitions whose pass is running or waiting for its turn
 	Failing                 int // partitions whose last pass failed
 }
 
-// compactor runs the passes of the partitions that this node leads, one at a time. The zero value is ready to use.
+// compactor runs the passes of the partitions that this node leads, one at a time, and holds back producers for them.
 type compactor struct {
-	mu    sync.Mutex
-	turn  chan struct{} // held by the running pass
-	jobs  map[*Partition]*compactionJob
-	stats CompactionStats
-
+	turn      passTurn
 	headrooms peerHeadrooms
+
+	wake      chan struct{} // of holdLoop; capacity 1
+	budget    appendBudget  // of the sends to all compacted partitions
+	rewritten atomic.Uint64 // bytes that passes have submitted
+	urgent    atomic.Bool   // space is short, so passes are neither delayed nor paced
+	heldSends atomic.Uint64
+	holdLog   *loglimit.Limit
+
+	mu      sync.Mutex
+	tracked map[*Partition]struct{} // those with an appendBudget
+	jobs    map[*Partition]*compactionJob
+	stats   CompactionStats
 }
 
-// compactionJob is a partition that has a step in progress, or waits to retry one.
-type compactionJob struct {
-	busy    bool
-	backoff time.Duration
+func newCompactor() *compactor {
+	return &compactor{
+		wake: make(chan struct{}, 1), holdLog: loglimit.New(1, time.Minute),
+		tracked: map[*Partition]struct{}{}, jobs: map[*Partition]*compactionJob{},
+	}
 }
 
 // CompactionStats returns the node's totals.
 func (s *Store) CompactionStats() CompactionStats {
-	c := &s.retention.compactor
+	c := s.retention.compactor
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	stats := c.stats
+	stats.HeldSends = c.heldSends.Load()
 	for _, job := range c.jobs {
 		if job.busy {
 			stats.Pending++
 		}
-		if job.backoff > 0 {
+		if job.failure != nil {
 			stats.Failing++
 		}
 	}
@@ -76,7 +86,11 @@ func (s *Store) CompactionStats() CompactionStats {
 // checkCompaction starts the next step of a partition's compaction, if one is due. It returns the growth in bytes after which the
 // partition must be checked again; 0 = none. It belongs to retentionLoop.
 func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) (growth uint64) {
-	if !s.Catalog().Compacts(t) || !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
+	c := s.retention.compactor
+	if !s.Catalog().Compacts(t) {
+		return 0
+	}
+	if c.track(part); !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
 		return 0
 	}
 	policy, interval := t.Kafka.Compaction(), uint64(s.cfg.Retention.Interval.Microseconds())
@@ -84,29 +98,23 @@ func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) (growth uint
 		s.retention.watched[part] = deletionPending // checked every second
 	}
 	headroom := part.passHeadroom(t)
-	growth = max(headroom/checksPerHeadroom, minCheckedGrowth)
-	c := &s.retention.compactor
-	c.mu.Lock()
-	running := c.jobs[part] != nil
-	c.mu.Unlock()
-	if running {
+	if growth = checkedGrowth(headroom); c.hasJob(part) {
 		return growth
 	}
 	if action, _, err := part.nextCompaction(t, headroom); action == compaction.None && err == nil {
 		return growth
 	}
 	c.mu.Lock()
-	if c.jobs == nil {
-		c.jobs, c.turn = map[*Partition]*compactionJob{}, make(chan struct{}, 1)
-	}
-	job := &compactionJob{busy: true}
+	job := &compactionJob{part: part, busy: true}
 	c.jobs[part] = job
 	c.mu.Unlock()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	s.spawn(func() { c.run(part, job) })
+	s.spawn(func() { c.run(job) })
 	return growth
 }
+
+func checkedGrowth(headroom uint64) uint64 { return max(headroom/checksPerHeadroom, minCheckedGrowth) }
 
 // nextCompaction returns the step that is due for a partition of t.
 func (p *Partition) nextCompaction(t *metadata.Topic, headroom uint64) (compaction.Action, partition.Layout, error) {
@@ -137,55 +145,9 @@ func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compact
 	return policy, now
 }
 
-// run takes the step that is due, and retries it for as long as this node leads the partition.
-func (c *compactor) run(part *Partition, job *compactionJob) {
-	s := part.store
-	defer s.retention.schedule(part)
-	for {
-		err := c.step(part)
-		failed := err != nil && !interrupted(err) && s.ctx.Err() == nil
-		c.mu.Lock()
-		if job.busy = false; failed {
-			c.stats.Failures++
-			job.backoff = min(max(2*job.backoff, cutRetry), maxPassRetry)
-		}
-		c.mu.Unlock()
-		if failed {
-			s.retentionLog.Log(s.cfg.Logger.Warn, "compaction failed", part.labels("error", err, "retry_in", job.backoff)...)
-		}
-		retry := err != nil && c.pause(part, job.backoff)
-		c.mu.Lock()
-		if job.busy = retry; !retry {
-			delete(c.jobs, part)
-		}
-		c.mu.Unlock()
-		if !retry {
-			return
-		}
-	}
-}
-
-// pause waits before a retry. It returns false once this node no longer leads the partition.
-func (*compactor) pause(part *Partition, backoff time.Duration) bool {
-	for left := max(backoff, cutRetry); left > 0; left -= cutRetry {
-		if !clock.Sleep(part.store.ctx, cutRetry) || part.deleted.Load() || !part.Leadership().Ready {
-			return false
-		}
-	}
-	return true
-}
-
-// interrupted reports whether a pass ended because of a failover or a change to its topic, rather than a fault.
-func interrupted(err error) bool {
-	var code wire.ErrorCode
-	return errors.As(err, &code) && (code == wire.ErrTransientNotAccepted || code == wire.ErrTransientNotCommitted) ||
-		errors.Is(err, partition.ErrClosed) || errors.Is(err, segment.ErrClosed) || errors.Is(err, compaction.ErrPurged) ||
-		errors.Is(err, errPolicyChanged) || errors.Is(err, errMetadataBehind)
-}
-
 // step seals the active segment, and runs a pass if one is due.
-func (c *compactor) step(part *Partition) error {
-	s := part.store
+func (c *compactor) step(job *compactionJob) error {
+	part, s := job.part, job.part.store
 	t, compacts := part.compactedTopic()
 	if !compacts {
 		return nil
@@ -202,17 +164,23 @@ func (c *compactor) step(part *Partition) error {
 	if action == compaction.Seal {
 		return nil
 	}
-	clock.Sleep(s.ctx, passDelay)
-	select {
-	case c.turn <- struct{}{}:
-		defer func() { <-c.turn }()
-	case <-s.ctx.Done():
-		return s.ctx.Err()
+	// A pass that new messages do not justify is always delayed: it may free nothing, and be due again at once.
+	demand, _ := c.demandOf(t, part)
+	for left := passDelay; left > 0 && !(demand.Pending && c.urgent.Load()); left -= spacePoll {
+		clock.Sleep(s.ctx, spacePoll)
 	}
+	if err := c.turn.take(s.ctx, demand.Gain); err != nil {
+		return err
+	}
+	defer func() { c.turn.release(c.urgent.Load()) }()
 	began := time.Now()
-	result, err := part.compact()
+	result, err := part.compact(job)
+	if result.Written > 0 {
+		job.blockedAt = time.Time{}
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	job.overestimate = 0
 	c.stats.ReadBytes += result.Read
 	c.stats.WrittenBytes += result.Written
 	if result.Boundary > 0 {
@@ -231,7 +199,7 @@ func (p *Partition) compactedTopic() (*metadata.Topic, bool) {
 }
 
 // compact runs one pass. A node can lead a partition while its metadata is stale, so it first confirms that the topic is still compacted.
-func (p *Partition) compact() (compaction.Result, error) {
+func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
 	s := p.store
 	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
 	defer cancel()
@@ -242,7 +210,7 @@ func (p *Partition) compact() (compaction.Result, error) {
 	if !compacts {
 		return compaction.Result{}, errPolicyChanged
 	}
-	host := &passHost{part: p, policy: t.Kafka.Compaction(), term: p.Leadership().Term, releaseMemory: func() {}, resumed: time.Now()}
+	host := &passHost{part: p, job: job, policy: t.Kafka.Compaction(), term: p.Leadership().Term, releaseMemory: func() {}, resumed: time.Now()}
 	defer func() { host.releaseMemory() }()
 	defer host.releaseClaims()
 	policy, now := p.compactionPolicy(t)
@@ -250,6 +218,13 @@ func (p *Partition) compact() (compaction.Result, error) {
 	if err != nil {
 		return compaction.Result{}, err
 	}
+	if job.awaited > 0 {
+		if err := host.claim(job.awaited); err != nil { // before the scan, which costs far more
+			return compaction.Result{}, err
+		}
+		s.retention.compactor.update(func() { job.stalled = false })
+	}
+	host.estimate = compaction.DemandOf(policy, layout, now).Need
 	onlyTombstones, err := compaction.OnlyTombstones(policy, layout, now, p.machine.OffsetAtTime)
 	if err != nil {
 		return compaction.Result{}, err
@@ -269,12 +244,14 @@ func (p *Partition) compact() (compaction.Result, error) {
 
 // passHost implements compaction.Host.
 type passHost struct {
+	job           *compactionJob
 	part          *Partition
 	policy        metadata.Compaction
 	term          uint64
 	releaseMemory func()
 	resumed       time.Time // after the last pause
 
+	estimate  uint64    // of the space that the pass needs, at its start
 	pending   uint64    // the reserved bytes that are still to be written
 	followers []uint64  // the nodes that were asked for them
 	claimed   time.Time // when that was
@@ -285,9 +262,11 @@ func (h *passHost) Hold(bytes uint64) {
 	h.releaseMemory = memory.ChargeCompaction(h.part.store.cfg.Memory, int64(bytes))
 }
 
-// Yield limits a pass to a third of a core, and ends it when it has become pointless.
+// Yield limits a pass to a third of a core unless space is short, and ends it when it has become pointless.
 func (h *passHost) Yield() error {
-	if worked := time.Since(h.resumed); worked >= passSlice {
+	if h.part.store.retention.compactor.urgent.Load() {
+		h.resumed = time.Now()
+	} else if worked := time.Since(h.resumed); worked >= passSlice {
 		clock.Sleep(h.part.store.ctx, min(2*worked, time.Second))
 		h.resumed = time.Now()
 	}
@@ -313,10 +292,13 @@ func (h *passHost) Commit(k *partition.Keep) error {
 		return err
 	}
 	size := uint64(k.Size())
-	if err := h.renewClaims(max(size, h.pending)); err != nil {
+	if err := h.renewClaims(max(size, h.pending)); errors.Is(err, compaction.ErrNoSpace) {
+		return errSpaceTaken
+	} else if err != nil {
 		return err
 	}
 	h.pending -= min(size, h.pending)
+	h.part.store.retention.compactor.rewritten.Add(size)
 	ctx, done := h.part.store.ctx, make(chan struct{})
 	k.Done = func(*partition.Keep) { close(done) }
 	if code := h.part.submit(ctx, k, Submit{}); code != 0 {

@@ -12,19 +12,26 @@ import (
 )
 
 // headroomRefresh is the shortest time between two requests for a node's headroom.
-const headroomRefresh = time.Second
+const headroomRefresh = spacePoll / 2
 
 // passHeadroom estimates how many bytes a pass of a partition of t could claim on this node and on a quorum. It does not wait: it uses the
 // followers' last answers, and requests new ones. Unknown space sets no limit.
 func (p *Partition) passHeadroom(t *metadata.Topic) uint64 {
-	s := p.store
-	headroom, known := s.cfg.Host.DiskHeadroom()
-	if !known {
-		headroom = math.MaxUint64
+	return min(p.store.localHeadroom(), p.followersHeadroom(t))
+}
+
+func (s *Store) localHeadroom() uint64 {
+	if headroom, known := s.cfg.Host.DiskHeadroom(); known {
+		return headroom
 	}
+	return math.MaxUint64
+}
+
+func (p *Partition) followersHeadroom(t *metadata.Topic) uint64 {
+	s, c := p.store, p.store.retention.compactor
 	claimer := s.spaceClaimer.Load()
 	if claimer == nil || !s.Catalog().Supports(metadata.SpaceClaims) {
-		return headroom
+		return math.MaxUint64
 	}
 	var followers []uint64
 	for _, member := range t.Partitions[p.ID].Members {
@@ -32,18 +39,18 @@ func (p *Partition) passHeadroom(t *metadata.Topic) uint64 {
 			followers = append(followers, node)
 		}
 	}
-	peers := &s.retention.compactor.headrooms
+	peers, appended := &c.headrooms, c.budget.used.Load()+c.rewritten.Load()
 	if stale := peers.beginRefresh(followers, s.cfg.Clock.Mono()); len(stale) > 0 {
 		s.mu.RLock()
 		s.spawn(func() {
 			ctx, cancel := context.WithTimeout(s.ctx, ReadWait)
 			defer cancel()
 			answers := (*claimer)(ctx, stale, SpaceClaim{})
-			peers.endRefresh(stale, answers, s.cfg.Clock.Mono())
+			peers.endRefresh(stale, answers, appended, s.cfg.Clock.Mono())
 		})
 		s.mu.RUnlock()
 	}
-	return min(headroom, peers.ofQuorum(followers))
+	return peers.ofQuorum(followers, appended)
 }
 
 // peerHeadrooms caches the space that other nodes have available for passes. The zero value is ready to use.
@@ -54,7 +61,8 @@ type peerHeadrooms struct {
 
 type peerHeadroom struct {
 	bytes      uint64
-	known      bool // the node answered the last request
+	appended   uint64 // the total that this node had appended to compacted partitions when it asked
+	known      bool   // the node answered the last request
 	refreshing bool
 	expires    time.Duration
 }
@@ -75,23 +83,25 @@ func (h *peerHeadrooms) beginRefresh(nodes []uint64, now time.Duration) (stale [
 	return stale
 }
 
-func (h *peerHeadrooms) endRefresh(nodes []uint64, answers map[uint64]uint64, now time.Duration) {
+func (h *peerHeadrooms) endRefresh(nodes []uint64, answers map[uint64]uint64, appended uint64, now time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, node := range nodes {
 		bytes, known := answers[node]
-		h.byNode[node] = peerHeadroom{bytes: bytes, known: known, expires: now + headroomRefresh}
+		h.byNode[node] = peerHeadroom{bytes: bytes, appended: appended, known: known, expires: now + headroomRefresh}
 	}
 }
 
-// ofQuorum returns the most that enough followers have available to form a quorum with their leader.
-func (h *peerHeadrooms) ofQuorum(followers []uint64) uint64 {
+// ofQuorum returns the most that enough followers have available to form a quorum with their leader. It deducts what was appended since
+// their answers, because a burst can fill a disk between two of them.
+func (h *peerHeadrooms) ofQuorum(followers []uint64, appended uint64) uint64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var known []uint64
 	for _, node := range followers {
 		if peer := h.byNode[node]; peer.known {
-			known = append(known, peer.bytes)
+			since := appended - min(appended, peer.appended)
+			known = append(known, peer.bytes-min(peer.bytes, since))
 		}
 	}
 	needed := (len(followers) + 1) / 2

@@ -34,15 +34,18 @@ func TestHeadroomOfAQuorum(t *testing.T) {
 	if len(peers.beginRefresh(nodes, 0)) != 4 || len(peers.beginRefresh(nodes, time.Hour)) != 0 {
 		t.Error("want one request per node at a time")
 	}
-	peers.endRefresh(nodes, map[uint64]uint64{1: 10, 2: 30, 3: 20}, 0)
+	peers.endRefresh(nodes, map[uint64]uint64{1: 10, 2: 30, 3: 20}, 100, 0)
 	if len(peers.beginRefresh(nodes, headroomRefresh-1)) != 0 || len(peers.beginRefresh(nodes, headroomRefresh)) != 4 {
 		t.Error("want one request per node and interval")
+	}
+	if got := peers.ofQuorum(nodes, 105); got != 15 {
+		t.Errorf("%d of 20 bytes are left after 5 were appended", got)
 	}
 	for _, tt := range []struct {
 		followers []uint64
 		want      uint64
 	}{{nil, math.MaxUint64}, {[]uint64{4}, math.MaxUint64}, {[]uint64{1, 2}, 30}, {[]uint64{1, 4}, 10}, {nodes, 20}} {
-		if got := peers.ofQuorum(tt.followers); got != tt.want {
+		if got := peers.ofQuorum(tt.followers, 100); got != tt.want {
 			t.Errorf("followers %v: %d bytes, want %d", tt.followers, got, tt.want)
 		}
 	}

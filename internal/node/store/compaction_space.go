@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"maps"
 	"sync"
 	"time"
 
@@ -14,20 +14,36 @@ import (
 )
 
 // A part of an image cannot be deleted, so a pass first claims the space for all of it on its own node and on a quorum. Claims keep the
-// passes of different primaries from counting on the same space. They do not hold back sends.
+// passes of different primaries from counting on the same space. They hold back only sends to compacted topics.
 //
 // A minority without space does not prevent a pass, which is the only way to free it: such a follower deletes what its leader has deleted.
 
 const (
 	claimRenewal  = time.Second
-	claimLifetime = 30 * time.Second // ends the claim of a node that has failed
+	claimLifetime = 30 * time.Second // ends the claim of a node that has restarted, or could not release it
 )
 
 var errUnansweredClaim = errors.New("too few followers have reported their disk space: check `whippet cluster health`")
 
+// errSpaceTaken interrupts a pass. The next one measures what is left of it, which is less than the claim.
+var errSpaceTaken = errors.New("other writes have taken the disk space of the pass")
+
+// ShortageError means that a node has refused the claim of a pass. It wraps compaction.ErrNoSpace.
+type ShortageError struct {
+	Node              uint64
+	Needed, Available uint64 // bytes
+}
+
+func (e *ShortageError) Error() string {
+	return fmt.Sprintf("%v: the pass needs %d bytes, and %d are available on the node with replica id %d",
+		e.Unwrap(), e.Needed, e.Available, e.Node-1)
+}
+
+func (e *ShortageError) Unwrap() error { return compaction.ErrNoSpace }
+
 // SpaceClaim asks a node for the disk space of another node's pass, or of its own. A node runs one pass at a time.
 type SpaceClaim struct {
-	Node  uint64 // 0 only asks how many bytes are available
+	Node  uint64 // 0 only asks for the headroom, including what is claimed
 	Bytes uint64 // that are still to be written; 0 releases the claim
 }
 
@@ -40,11 +56,24 @@ func (s *Store) SetSpaceClaimer(claim SpaceClaimer) { s.spaceClaimer.Store(&clai
 // ClaimSpace returns how many bytes are available to a claim, and grants it if that is enough. They include the part of the node's reserve
 // that is meant for deletions, since a pass is the only way to free the space of a compacted topic.
 func (s *Store) ClaimSpace(c SpaceClaim) (available uint64) {
-	headroom, known := s.cfg.Host.DiskHeadroom()
-	if !known {
-		headroom = math.MaxUint64
+	if c.Node == 0 {
+		return s.localHeadroom()
 	}
-	return s.spaceClaims.claim(c, headroom, s.cfg.Clock.Mono())
+	defer signal(s.retention.compactor.wake)
+	s.spaceClaims.expire(s.cfg.Clock.Mono(), s.cfg.Peers.Alive)
+	return s.spaceClaims.claim(c, s.localHeadroom(), s.cfg.Clock.Mono())
+}
+
+// claimedSpace returns how many bytes the running passes may still write to this node, and how many they were granted at their start.
+func (s *Store) claimedSpace() (claimed, granted uint64) {
+	t := &s.spaceClaims
+	t.expire(s.cfg.Clock.Mono(), s.cfg.Peers.Alive)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, c := range t.byNode {
+		claimed, granted = claimed+c.bytes, granted+c.initial
+	}
+	return claimed, granted
 }
 
 // spaceClaims are the claims that a node has granted. The zero value is ready to use.
@@ -54,8 +83,15 @@ type spaceClaims struct {
 }
 
 type grantedClaim struct {
-	bytes   uint64
-	expires time.Duration
+	bytes, initial uint64
+	expires        time.Duration
+}
+
+// expire drops old claims, and those of nodes that are down: the new primary needs their space to resume the pass.
+func (t *spaceClaims) expire(now time.Duration, alive func(node uint64) bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.byNode, func(node uint64, c grantedClaim) bool { return now >= c.expires || !alive(node) })
 }
 
 func (t *spaceClaims) claim(c SpaceClaim, headroom uint64, now time.Duration) (available uint64) {
@@ -75,13 +111,22 @@ func (t *spaceClaims) claim(c SpaceClaim, headroom uint64, now time.Duration) (a
 		if t.byNode == nil {
 			t.byNode = map[uint64]grantedClaim{}
 		}
-		t.byNode[c.Node] = grantedClaim{c.Bytes, now + claimLifetime}
+		t.byNode[c.Node] = grantedClaim{c.Bytes, max(c.Bytes, previous.initial), now + claimLifetime}
 	}
 	return available
 }
 
 // Reserve implements compaction.Host.
 func (h *passHost) Reserve(bytes uint64) error {
+	if err := h.claim(bytes); err != nil {
+		return err
+	}
+	h.part.store.retention.compactor.update(func() { h.job.stalled, h.job.overestimate = false, h.estimate-min(h.estimate, bytes) })
+	return nil
+}
+
+// claim replaces the pass's claims. After an error it has none.
+func (h *passHost) claim(bytes uint64) error {
 	h.pending, h.claimed = bytes, time.Time{}
 	err := h.renewClaims(bytes)
 	if err != nil {
@@ -93,7 +138,7 @@ func (h *passHost) Reserve(bytes uint64) error {
 // fits reports whether some bytes could be reserved now.
 func (h *passHost) fits(bytes uint64) bool {
 	defer h.releaseClaims()
-	return h.Reserve(bytes) == nil
+	return h.claim(bytes) == nil
 }
 
 // renewClaims fails if the rest of the pass does not fit, as when sends have taken the space. It asks the followers once per claimRenewal.
@@ -101,7 +146,7 @@ func (h *passHost) renewClaims(bytes uint64) error {
 	s := h.part.store
 	claim := SpaceClaim{Node: s.cfg.Peers.Self(), Bytes: bytes}
 	if available := s.ClaimSpace(claim); available < bytes {
-		return fmt.Errorf("%w: the pass needs %d bytes, and %d are available", compaction.ErrNoSpace, bytes, available)
+		return &ShortageError{claim.Node, bytes, available}
 	}
 	claimer := s.spaceClaimer.Load()
 	if claimer == nil || time.Since(h.claimed) < claimRenewal || !s.Catalog().Supports(metadata.SpaceClaims) {
@@ -125,8 +170,7 @@ func (h *passHost) renewClaims(bytes uint64) error {
 		if available, ok := results[node]; available >= bytes {
 			granted++
 		} else if ok {
-			err = fmt.Errorf("%w: the pass needs %d bytes, and %d are available on the node with replica id %d",
-				compaction.ErrNoSpace, bytes, available, node-1)
+			err = &ShortageError{node, bytes, available}
 		}
 	}
 	if 2*granted > 1+len(h.followers) {

@@ -254,7 +254,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.labels()...)
 		},
 		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher, Shares: shareHost{part},
-		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker,
+		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
 		OnSuperseded: func() { signal(s.superseded) },
 		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
 

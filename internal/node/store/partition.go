@@ -29,7 +29,8 @@ type Partition struct {
 	urgentOnce sync.Once
 
 	watcher       atomic.Pointer[func(*Partition)]
-	tiering       atomic.Pointer[tierState] // nil until it is needed
+	tiering       atomic.Pointer[tierState]    // nil until it is needed
+	appendBudget  atomic.Pointer[appendBudget] // nil unless the topic is compacted
 	subscriptions subscriptions
 	queues        partitionQueues
 	readIndex     readIndexBatch

@@ -35,7 +35,7 @@ type retention struct {
 	mu  sync.Mutex
 	due map[*Partition]struct{}
 
-	compactor compactor
+	compactor *compactor
 
 	// watched belongs to retentionLoop. It has the partitions of topics with a size limit, led here or not, with the applied index at
 	// their last check: when one grows, another may have to shrink. Those where a consumer blocks a segment deletion have

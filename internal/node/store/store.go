@@ -112,7 +112,8 @@ func New(cfg Config) *Store {
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(), queueLog: limit(),
 		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
 		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
-		retention: retention{wake: make(chan struct{}, 1)}, parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
+		retention: retention{wake: make(chan struct{}, 1), compactor: newCompactor()},
+		parts:     map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		keptDirs: map[Incarnation]bool{},
 		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
@@ -134,6 +135,7 @@ func New(cfg Config) *Store {
 	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
 	s.wg.Go(s.retentionLoop)
+	s.wg.Go(s.holdLoop)
 	return s
 }
 

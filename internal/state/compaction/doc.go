@@ -10,7 +10,8 @@
 //
 //   - Only a complete image frees an earlier or unfinished one. So a pass writes nothing unless all of it fits, and waits while it would
 //     neither free the current image nor as many bytes of messages.
-//   - A pass needs space to free space. So it starts while it still fits, whatever the dirty ratio.
+//   - A pass needs space to free space. So it starts while it still fits, whatever the dirty ratio, and producers wait before they take
+//     that space (Demand).
 //   - An image has at most one message per key. So a tombstone that has been in an image can be deleted without uncovering a value.
 //   - A pass sees decided transactions only. Markers and aborted messages neither survive nor supersede a key.
 //   - The last visible message below the boundary always survives, and the last kept record ends at the boundary. So every reader reaches

@@ -30,6 +30,7 @@ func Decide(policy metadata.Compaction, l partition.Layout, now, headroom uint64
 		due, err = dueByMessages(policy, l, now, offsetAt)
 	}
 	last, age := l.Segments[len(l.Segments)-1], min(policy.SegmentAge, policy.MaxLag)
+	sealable, _ := cleanableAfterSeal(policy, l, now)
 	switch {
 	case err != nil:
 		return None, err
@@ -38,7 +39,7 @@ func Decide(policy metadata.Compaction, l partition.Layout, now, headroom uint64
 	case last.Sealed:
 	case due && last.FirstIndex <= l.Image.LastIndex():
 		return Seal, nil // every further message would postpone the pass
-	case tight && space.justifiesPass(uint64(last.DataBytes)):
+	case tight && (space.justifiesPass(uint64(last.DataBytes)) || !due && space.justifiesPass(sealable)):
 		return Seal, nil
 	case l.SealDelay.Over(age):
 		if old, err := aged(l, max(last.BaseOffset, l.Start), age, now, offsetAt); old || err != nil {

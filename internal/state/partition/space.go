@@ -1,6 +1,10 @@
 package partition
 
-import "github.com/whippetmq/whippet/internal/storage/nodedir"
+import (
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/record"
+)
 
 // This file ranks the requests for a full disk (replica.Vital). None that a client can repeat without sending messages is a remedy,
 // because its records stay for as long as the messages before them.
@@ -11,6 +15,18 @@ func (s *Send) Class() nodedir.Class {
 		return nodedir.Rewrite
 	}
 	return nodedir.Ordinary
+}
+
+// admitWithinBudget asks Config.AdmitBytes last, so that the retry of a stored batch is never refused. Markers and dead letters are exempt
+// because they let space be freed, and a restore because it does not retry.
+func (p *Replica) admitWithinBudget(s *Send) []byte {
+	data := p.admitSend(s)
+	if len(data) == 0 || s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || record.IsMarker(data) || p.cfg.AdmitBytes(len(data)) {
+		return data
+	}
+	p.Rejected([]replica.Request{s})
+	s.Fail(replica.ErrDiskFull)
+	return nil
 }
 
 // Class admits the records of an image. Their pass must check that the rest of it fits.

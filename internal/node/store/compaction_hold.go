@@ -1,0 +1,156 @@
+package store
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/state/compaction"
+)
+
+// A pass needs free space, and nothing else can shrink a compacted partition. So a primary refuses sends to compacted partitions before
+// they take the space of a pending pass. holdLoop publishes byte budgets, and a send only compares and adds to counters:
+//
+//   - The node's budget protects the largest pending need, and the claims that it has granted, since all partitions share the disk.
+//   - A partition's budget ends where its own pass would be pending and lack space, in case sends outrun holdLoop.
+//
+// A pass that cannot run holds back nothing: see compactionJob.stalled.
+
+const (
+	// spacePoll is how often the free space is checked while a producer or a pass waits for it.
+	spacePoll = 100 * time.Millisecond
+	// pausePerBudget limits the CPU time of holdLoop on a node with many partitions.
+	pausePerBudget = 100 * time.Microsecond
+	// A budget is recomputed once this share of it is used, and at the latest after maxUncheckedBytes.
+	checksPerBudget   = 8
+	maxUncheckedBytes = 16 << 20
+)
+
+// appendBudget limits a running total of appended bytes. The send that reaches the limit may exceed it, so no batch is too large for good.
+// The zero value has no limit, and is due for a check.
+type appendBudget struct {
+	used    atomic.Uint64
+	limit   atomic.Pointer[uint64] // nil = none
+	checkAt atomic.Uint64
+}
+
+// allow sets the limit. from is the total at a time before the allowance was computed.
+func (b *appendBudget) allow(from, allowance, checkAfter uint64) {
+	b.limit.Store(new(from + min(allowance, math.MaxUint64-from)))
+	b.checkAt.Store(from + min(allowance/checksPerBudget, checkAfter))
+}
+
+func (b *appendBudget) exhausted() bool {
+	limit := b.limit.Load()
+	return limit != nil && b.used.Load() >= *limit
+}
+
+// charge reports whether the budget should be recomputed.
+func (b *appendBudget) charge(bytes uint64) bool { return b.used.Add(bytes) > b.checkAt.Load() }
+
+// admitBytes implements partition.Config.AdmitBytes.
+func (p *Partition) admitBytes(bytes int) bool {
+	s, own := p.store, p.appendBudget.Load()
+	if own == nil {
+		return true
+	}
+	c := s.retention.compactor
+	if own.exhausted() || c.budget.exhausted() {
+		c.heldSends.Add(1)
+		c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; rejecting sends to compacted topics until compaction has caught up", p.labels()...)
+		return false
+	}
+	if ownDue, nodeDue := own.charge(uint64(bytes)), c.budget.charge(uint64(bytes)); ownDue || nodeDue {
+		signal(c.wake)
+	}
+	return true
+}
+
+// track gives a compacted partition a budget. Followers have one too, so that a new primary counts its first send.
+func (c *compactor) track(part *Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if part.appendBudget.CompareAndSwap(nil, &appendBudget{}) {
+		c.tracked[part] = struct{}{}
+	}
+	if !c.urgent.Load() { // otherwise holdLoop polls, and may have scheduled this check
+		signal(c.wake)
+	}
+}
+
+// trackedPartitions returns the partitions with a budget, after dropping those that are deleted or no longer compacted.
+func (c *compactor) trackedPartitions() []*Partition {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for part := range c.tracked {
+		if _, compacts := part.compactedTopic(); !compacts || part.deleted.Load() {
+			part.appendBudget.Store(nil)
+			delete(c.tracked, part)
+		}
+	}
+	return slices.Collect(maps.Keys(c.tracked))
+}
+
+// holdLoop keeps the budgets current. It sleeps while no send arrives and no pass is short of space.
+func (s *Store) holdLoop() {
+	c := s.retention.compactor
+	var poll <-chan time.Time
+	for {
+		select {
+		case <-s.ctx.Done():
+			return
+		case <-c.wake:
+		case <-poll:
+		}
+		parts := c.trackedPartitions()
+		if poll = nil; s.updateBudgets(parts) {
+			poll = time.After(spacePoll)
+		}
+		clock.Sleep(s.ctx, min(watchInterval, time.Duration(len(parts))*pausePerBudget))
+	}
+}
+
+// updateBudgets reports whether space is short.
+func (s *Store) updateBudgets(parts []*Partition) (short bool) {
+	c := s.retention.compactor
+	from, local, shared := c.budget.used.Load(), s.localHeadroom(), uint64(compaction.Unlimited)
+	if claimed, _ := s.claimedSpace(); claimed > 0 {
+		shared = local - min(local, claimed+claimed/8) // a pass ends if sends exceed their budget and reach its claim
+	}
+	for _, part := range parts {
+		own := part.appendBudget.Load()
+		ownFrom := own.used.Load()
+		t, compacts := part.compactedTopic()
+		if !compacts || !part.Leadership().Ready {
+			own.allow(ownFrom, compaction.Unlimited, 0)
+			continue
+		}
+		demand, runs := c.demandOf(t, part)
+		if !runs {
+			own.allow(ownFrom, compaction.Unlimited, maxUncheckedBytes)
+			continue
+		}
+		headroom := min(local, part.followersHeadroom(t))
+		allowance := demand.Allowance(headroom)
+		own.allow(ownFrom, allowance, checkedGrowth(headroom))
+		if demand.Pending {
+			shared = min(shared, allowance)
+		}
+		if demand.Urgent(headroom) {
+			short = true
+			if !c.hasJob(part) {
+				s.retention.schedule(part)
+			}
+		}
+		if own.exhausted() && allowance > 0 { // by sends that the previous budget admitted meanwhile
+			signal(c.wake)
+		}
+	}
+	c.budget.allow(from, shared, maxUncheckedBytes)
+	short = short || c.budget.exhausted()
+	c.urgent.Store(short)
+	return short
+}
