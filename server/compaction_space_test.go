@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
@@ -32,9 +33,22 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 		if stats := primary.CompactionStats(); stats.WrittenBytes > 0 {
 			t.Fatalf("the image fits on no follower: %+v", stats)
 		}
+		reported := func() bool {
+			info, err := a.c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+			a.must(err)
+			return slices.ContainsFunc(info.Health.Findings, func(f wire.HealthFinding) bool {
+				var missing, node int
+				_, err := fmt.Sscanf(f.Problem, "compaction needs %d more bytes of disk space on n%d", &missing, &node)
+				return err == nil && f.Partition.Topic == "s.t" && missing>>19 == 1 && slices.Contains(followers, node)
+			})
+		}
+		if !reported() {
+			t.Error("no health finding says that a follower lacks between 0.5 and 1 MiB")
+		}
 
 		a.disks[followers[0]].SetCapacity(0)
 		a.await("a pass", func() bool { return primary.CompactionStats().Passes > 0 })
+		a.await("the end of the finding", func() bool { return !reported() })
 		a.await("the full follower", func() bool { return applied(followers[1]) && !a.running[followers[1]].host.SpaceLow() })
 	})
 }

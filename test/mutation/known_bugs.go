@@ -138,6 +138,10 @@ var knownBugs = []bug{
 			}`),
 	}},
 
+	// Producers take the disk space that compaction needs.
+	{"burst-outruns-compaction", []edit{
+		before("internal/node/store/compaction_hold.go", "c.heldSends.Add(1)", "if planted { return true }"),
+	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
 		{"internal/node/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},

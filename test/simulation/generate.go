@@ -73,6 +73,7 @@ func Generate(seed uint64) Plan {
 	useReassignments(&p)
 	addThrottled(&p)
 	addFullDisks(&p)
+	addTableBurst(&p)
 	addProportions(&p)
 	addLateRetry(&p)
 	keepWithinGuarantees(&p) // last, because it edits the other parts

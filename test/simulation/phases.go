@@ -78,6 +78,9 @@ func (w *world) run() {
 	if w.plan.DiskRemedy != "" {
 		w.phase("4: full disks", w.recoverFromFullDisks)
 	}
+	if w.plan.TableBurst != nil {
+		w.phase("4: table burst", w.rewriteTable)
+	}
 	w.phase("4: deletion", w.deleteEverything)
 	if w.bucket != nil {
 		w.phase("4: garbage collection", w.awaitEmptyBucket)

@@ -31,6 +31,8 @@ type Plan struct {
 	WithinGuarantees bool `json:",omitzero"`
 	// DiskRemedy, if set, must free the disks that fill up after the final reads: delete, purge, trim or retention.
 	DiskRemedy string `json:",omitzero"`
+	// TableBurst, if set, runs after the final reads.
+	TableBurst *TableBurst `json:",omitzero"`
 	// Scale reduces the limits of all nodes: 1 = small tables, 2 = also short expiry of producers, transactional ids and offsets.
 	Scale scale.Level `json:",omitzero"`
 }
@@ -80,6 +82,14 @@ type Queue struct {
 	DeadLetters   bool `json:",omitzero"` // it has a dead-letter topic, and a low delivery limit
 	HoldRetention bool `json:",omitzero"`
 	MaxLocks      int  `json:",omitzero"` // 0 = the default
+}
+
+// TableBurst fills a third of each disk with a compacted table, and rewrites that at full speed.
+type TableBurst struct {
+	Partitions int
+	Writers    int
+	Rewrites   int
+	Restart    bool `json:",omitzero"` // a node is killed at the first refused update
 }
 
 // Workload is a client that runs a row of the table workloads.
@@ -155,6 +165,9 @@ func (p Plan) validate() error {
 	}
 	if len(p.Topics) == 0 || slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Partitions < 1 || t.Factor > p.Cluster.Nodes }) {
 		return errors.New("want at least one topic, each with partitions and with no more replicas than nodes")
+	}
+	if b := p.TableBurst; b != nil && min(b.Partitions, b.Writers, b.Rewrites) < 1 {
+		return errors.New("a TableBurst needs partitions, writers and rewrites")
 	}
 	for _, w := range p.Workloads {
 		if findWorkload(w.Row) == nil {

@@ -21,6 +21,7 @@ func simplifications(p Plan) []func(*Plan) {
 		func(p *Plan) { p.Steps = nil },
 		func(p *Plan) { p.Outage = nil },
 		func(p *Plan) { p.Scale = 0 },
+		func(p *Plan) { p.TableBurst = nil },
 		func(p *Plan) { p.Network = Network{} },
 	}
 	for _, w := range p.Workloads {

@@ -28,8 +28,7 @@ func optionsOf(pairs ...string) (o wire.Options) {
 	return o
 }
 
-func newCompacted(t *testing.T, options ...string) compacted {
-	fs := vfs.NewMem(1)
+func newEmptyCompacted(t *testing.T, fs *vfs.Mem, options ...string) compacted {
 	r := newRigOn(t, fs, "", metadata.Config{}, nil)
 	raise := metadata.RaiseVersion{Version: metadata.CompactedTopics.Version()}
 	r.commit(&metadata.Command{Operation: metadata.OpRaiseVersion, Body: raise.Append(nil)})
@@ -37,6 +36,11 @@ func newCompacted(t *testing.T, options ...string) compacted {
 	c.login()
 	c.must(&wire.CreateStream{Name: "s"})
 	c.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1, Options: optionsOf(options...)})
+	return c
+}
+
+func newCompacted(t *testing.T, options ...string) compacted {
+	c := newEmptyCompacted(t, vfs.NewMem(1), options...)
 	for i := range 20 {
 		value := make([]byte, 32<<10)
 		_, _ = rand.Read(value)

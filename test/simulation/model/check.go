@@ -49,6 +49,7 @@ const (
 	TieringProgress Invariant = "L6 tiering progress"
 	QueuesDrain     Invariant = "L7 queues drain"
 	DisksAreFreed   Invariant = "L8 disks are freed"
+	WritableTables  Invariant = "L9 writable tables"
 	ResourcesReturn Invariant = "R1 resources return"
 	NoPanic         Invariant = "R2 no panic or deadlock"
 )

@@ -1,0 +1,110 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
+)
+
+// The table takes a third of a disk.
+const (
+	tableDisk = 6 << 20
+	tableKeys = 120
+)
+
+// tableRecord returns the nth update of the table, which does not compress.
+func tableRecord(n, partitions int) *kgo.Record {
+	value := make([]byte, tableDisk/3/tableKeys)
+	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8)}).Read(value)
+	return &kgo.Record{Topic: "s.t", Partition: int32(n % partitions), Key: fmt.Append(nil, n%tableKeys), Value: value}
+}
+
+// holdingNode returns a node that has refused a send for a pass, or 0.
+func (f *fleet) holdingNode() int {
+	for i, s := range f.running {
+		if s.CompactionStats().HeldSends > 0 {
+			return i
+		}
+	}
+	return 0
+}
+
+func TestBurstWaitsForCompaction(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		nodes, partitions      int
+		failover, largePrimary bool
+	}{
+		"one node":        {nodes: 1, partitions: 1},
+		"six partitions":  {nodes: 3, partitions: 6},
+		"small followers": {nodes: 3, partitions: 1, largePrimary: true},
+		"failover":        {nodes: 3, partitions: 1, failover: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, func(t *testing.T, a *archive) {
+				for i := 1; i <= tt.nodes; i++ {
+					a.disks[i] = vfs.NewMem(uint64(i))
+					a.disks[i].SetCapacity(tableDisk)
+					a.start(i, founder(i, tt.nodes), withKafka)
+				}
+				a.settle()
+				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+				defer cancel()
+				a.must(errorOnly(a.connect(1).EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: uint32(tt.partitions), Compacted: true})))
+				producer := a.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(40<<10),
+					kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(250*time.Millisecond))
+				defer producer.Close()
+				a.must(producer.ProduceSync(ctx, tableRecord(0, tt.partitions)).FirstErr())
+				if s := a.running[1]; tt.largePrimary {
+					a.disks[int(s.Primary(s.Catalog().KafkaTopic("s.t").Partitions[0]))].SetCapacity(0)
+				}
+
+				const updates = 4 * tableKeys
+				for n := 1; n < updates; n++ {
+					producer.Produce(ctx, tableRecord(n, tt.partitions), func(r *kgo.Record, err error) {
+						if err != nil || r.Offset != int64(n/tt.partitions) {
+							t.Errorf("update %d has offset %d: %v", n, r.Offset, err)
+						}
+					})
+				}
+				reader := 1
+				if tt.failover {
+					poller := testwait.Poller{MinPause: time.Millisecond, MaxPause: time.Millisecond}
+					if !poller.Holds(time.Minute, func() bool { return a.holdingNode() != 0 }) {
+						t.Fatal("no send was held")
+					}
+					reader = a.holdingNode()%3 + 1
+					a.kill(a.holdingNode())
+				}
+				a.must(producer.Flush(ctx))
+				for i, s := range a.running {
+					if stats := s.CompactionStats(); stats.Failures > 0 {
+						t.Errorf("n%d: %+v", i, stats)
+					}
+				}
+
+				consumer := a.kafkaClient(reader, kgo.ConsumeTopics("s.t"))
+				defer consumer.Close()
+				for current := 0; current < tableKeys; {
+					fetches := consumer.PollFetches(ctx)
+					a.must(fetches.Err())
+					for r := range fetches.RecordsAll() {
+						if key, _ := strconv.Atoi(string(r.Key)); bytes.Equal(r.Value, tableRecord(updates-tableKeys+key, tt.partitions).Value) {
+							current++
+						}
+					}
+				}
+			})
+		})
+	}
+}
