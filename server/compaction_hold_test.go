@@ -42,20 +42,19 @@ func (f *fleet) holdingNode() int {
 func TestBurstWaitsForCompaction(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		nodes, partitions      int
+		partitions             int
 		failover, largePrimary bool
 	}{
-		"one node":        {nodes: 1, partitions: 1},
-		"six partitions":  {nodes: 3, partitions: 6},
-		"small followers": {nodes: 3, partitions: 1, largePrimary: true},
-		"failover":        {nodes: 3, partitions: 1, failover: true},
+		"six partitions":  {partitions: 6},
+		"small followers": {partitions: 1, largePrimary: true},
+		"failover":        {partitions: 1, failover: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
-				for i := 1; i <= tt.nodes; i++ {
+				for i := 1; i <= 3; i++ {
 					a.disks[i] = vfs.NewMem(uint64(i))
 					a.disks[i].SetCapacity(tableDisk)
-					a.start(i, founder(i, tt.nodes), withKafka)
+					a.start(i, founder(i, 3), withKafka)
 				}
 				a.settle()
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -123,6 +124,9 @@ func (p *Partition) nextCompaction(t *metadata.Topic, headroom uint64) (compacti
 		return compaction.None, layout, err
 	}
 	policy, now := p.compactionPolicy(t)
+	if p.store.cfg.Host.SpaceLow() || p.raft.SpaceLevel() > nodedir.Ordinary {
+		headroom = 0 // sends are refused, so the dirty ratio would never be reached
+	}
 	action, err := compaction.Decide(policy, layout, now, headroom, p.machine.OffsetAtTime)
 	return action, layout, err
 }

@@ -124,3 +124,17 @@ func TestClaimEndsWithItsNode(t *testing.T) {
 		t.Errorf("%d bytes are available, want 90", got)
 	}
 }
+
+// The disk has space for the pass, but takes no message that could make it due.
+func TestFullDiskIgnoresTheDirtyRatio(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		c := newCompacted(t, "cleanup.policy", "compact", "segment.ms", "1000")
+		c.after(5*time.Second, 10)
+		c.put("t", 0)
+		c.after(5*time.Second, 11)
+		c.fs.SetCapacity(c.fs.Used() + c.r.host.Metrics().Reserve - 1<<10)
+		if c.put("t", 0); c.after(2*time.Minute, 10).Failures != 0 || !c.put("t", 0) {
+			t.Errorf("the disk stays full: %+v", c.r.parts.CompactionStats())
+		}
+	})
+}
