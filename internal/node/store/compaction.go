@@ -214,7 +214,9 @@ func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
 	if !compacts {
 		return compaction.Result{}, errPolicyChanged
 	}
-	host := &passHost{part: p, job: job, policy: t.Kafka.Compaction(), term: p.Leadership().Term, releaseMemory: func() {}, resumed: time.Now()}
+	host := &passHost{
+		part: p, job: job, policy: t.Kafka.Compaction(), term: p.Leadership().Term, releaseMemory: func() {}, resumed: time.Now(),
+	}
 	defer func() { host.releaseMemory() }()
 	defer host.releaseClaims()
 	policy, now := p.compactionPolicy(t)

@@ -175,7 +175,6 @@ type Replica struct {
 	admitTime uint64 // newest entry time given
 	writing   int    // offset writes in flight or kept for Fold: while there are any, the applied offsets do not decide
 	forgotAt  uint64 // entry time of the last forget record that this primary proposed
-	expiredAt uint64 // the same for producers
 	told      uint64 // last index of the newest sealed segment that OnRetentionDue was told of, notTold = of none in this term
 
 	unreported uint64 // bytes, see ReportGrowth

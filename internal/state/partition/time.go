@@ -35,6 +35,8 @@ type primaryTimes struct {
 	idle        idleWatch
 
 	restored atomic.Pointer[restoredBatch] // nil = none. Any goroutine may read it.
+
+	expiredAt uint64 // entry time at which this primary last proposed to forget producers
 }
 
 // restoredBatch is the last batch that was admitted from a backup.
