@@ -130,9 +130,11 @@ func TestFullDiskIgnoresTheDirtyRatio(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := newCompacted(t, "cleanup.policy", "compact", "segment.ms", "1000")
 		c.after(5*time.Second, 10)
-		c.put("t", 0)
-		c.put("t", 1)
-		c.after(5*time.Second, 12)
+		c.configure("min.cleanable.dirty.ratio", "0.9")
+		for range 20 {
+			c.put("t", 0)
+		}
+		c.after(5*time.Second, 30)
 		c.fs.SetCapacity(c.fs.Used() + c.r.host.Metrics().Reserve - 1<<10)
 		if c.put("t", 0); c.after(2*time.Minute, 10).Failures != 0 || !c.put("t", 0) {
 			t.Errorf("the disk stays full: %+v", c.r.parts.CompactionStats())
