@@ -175,6 +175,7 @@ func TestDeletionReachesAFullLearnerOfTheMetadata(t *testing.T) {
 		a.awaitReady()
 		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n3", "n4"))
 		a.await("the move", func() bool { return !a.placed().Moving() })
+		a.await("the deletion on n3", func() bool { return a.disks[3].Used() < 1<<20 })
 		a.cutLinks(true, 4, 1, 2, 3)
 		a.fillDisks(1, 2, 3)
 		a.disks[4].SetCapacity(a.disks[4].Used() + 400<<10) // below its reserve, but it keeps its ballast
