@@ -127,6 +127,7 @@ func TestCutOffNodeNeverClaimsToBeTheOnlyBroker(t *testing.T) {
 	})
 }
 
+// Only Kafka's discovery requests close their connections.
 func TestConnectionsStayWithoutAnyQuorum(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
@@ -143,6 +144,40 @@ func TestConnectionsStayWithoutAnyQuorum(t *testing.T) {
 		if reply := c.do(stored); !reply.ok() {
 			t.Errorf("poll: %v", reply)
 		}
+		if brokers := f.askForBrokers(1); brokers != -1 {
+			t.Errorf("a node that leads nothing lists %d brokers, want a closed connection", brokers)
+		}
+	})
+}
+
+// The node cannot tell rejected connections from stopped peers, so it is not cut off.
+func TestNodeWithRejectedLinksSendsKafkaClientsAway(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startWithTopic(client.TopicConfig{Partitions: 3}, withKafka)
+		reject := func(on bool) {
+			f.net.Reject(hostOf(1), hostOf(2), on)
+			f.net.Reject(hostOf(1), hostOf(3), on)
+		}
+		time.Sleep(time.Minute) // virtual; the idle partitions fall asleep
+		reject(true)
+		time.Sleep(stallBound)
+		if alone, others := f.askForBrokers(1), f.askForBrokers(2); alone != -1 || others != 2 {
+			t.Errorf("n1 lists %d brokers and n2 %d, want a closed connection and 2", alone, others)
+		}
+		reject(false)
+		f.await("the node to answer again", func() bool { return f.askForBrokers(1) == 3 })
+	})
+}
+
+func TestNodeWithoutQuorumAnswersKafkaClientsWhileItLeads(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		single := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
+		f.startWithTopic(client.TopicConfig{Partitions: 3, Options: single}, withKafka)
+		f.stop(2)
+		f.stop(3)
+		time.Sleep(5 * time.Second) // virtual
 		if brokers := f.askForBrokers(1); brokers != 3 {
 			t.Errorf("%d brokers", brokers)
 		}
