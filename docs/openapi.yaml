@@ -2535,7 +2535,7 @@ components:
     ClusterHealth:
       type: object
       additionalProperties: false
-      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated, findings]
+      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated, findings, warnings]
       properties:
         healthy: {type: boolean}
         controller: {type: string, nullable: true}
@@ -2547,6 +2547,7 @@ components:
         offline: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         under_replicated: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         findings: {type: array, items: {$ref: "#/components/schemas/HealthFinding"}, description: "Other problems that need an operator; at most 1,000"}
+        warnings: {type: array, items: {type: string}, description: "Risks that leave the cluster healthy"}
     HealthFinding:
       type: object
       additionalProperties: false

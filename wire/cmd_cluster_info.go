@@ -71,7 +71,8 @@ const CoordinatorTopic = "__consumer_offsets"
 // ClusterHealth counts the partitions that are not fully available. The coordinators of Kafka's groups count as partitions.
 //
 //	partitions u32, offline u32, under-replicated u32, two lists of records (topic str32, partition u32),
-//	records of (node str32, reason str32), and records of findings unless there are none
+//	records of (node str32, reason str32), records of findings, and records of (warning str32); of the last two lists,
+//	those that are empty and at the end are omitted
 type ClusterHealth struct {
 	PartitionsCount, OfflineCount, UnderReplicatedCount uint32
 	// An Offline partition has no leader, or has lost its majority. An UnderReplicated one has fewer in-sync replicas than its factor.
@@ -80,6 +81,8 @@ type ClusterHealth struct {
 	NotReady []NodeProblem
 	// Findings are all other problems that need an operator. Servers before 0.4.0 report none.
 	Findings []HealthFinding
+	// Warnings describe risks that leave the cluster healthy. Servers before 0.5.0 report none.
+	Warnings []string
 }
 
 // HealthFinding is a problem that a node has found, such as corrupt data.
@@ -162,12 +165,16 @@ func appendHealth(dst []byte, h *ClusterHealth) []byte {
 	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, h.PartitionsCount), h.OfflineCount), h.UnderReplicatedCount)
 	dst = appendRecords(appendRecords(dst, h.Offline, partition), h.UnderReplicated, partition)
 	dst = appendRecords(dst, h.NotReady, func(dst []byte, p *NodeProblem) []byte { return appendStr32(appendStr32(dst, p.Node), p.Reason) })
-	if len(h.Findings) == 0 {
+	if len(h.Findings)+len(h.Warnings) == 0 {
 		return dst
 	}
-	return appendRecords(dst, h.Findings, func(dst []byte, f *HealthFinding) []byte {
+	dst = appendRecords(dst, h.Findings, func(dst []byte, f *HealthFinding) []byte {
 		return appendStr32(appendOptionalRecord(appendStr32(dst, f.Node), f.Partition, partition), f.Problem)
 	})
+	if len(h.Warnings) == 0 {
+		return dst
+	}
+	return appendRecords(dst, h.Warnings, func(dst []byte, w *string) []byte { return appendStr32(dst, *w) })
 }
 
 func readHealth(r *reader) ClusterHealth {
@@ -183,6 +190,9 @@ func readHealth(r *reader) ClusterHealth {
 		h.Findings = readRecords(r, "findings", func(r *reader) HealthFinding {
 			return HealthFinding{r.str32("node name"), readOptionalRecord(r, "partition", partition), r.str32("problem")}
 		})
+	}
+	if r.left() > 0 {
+		h.Warnings = readRecords(r, "warnings", func(r *reader) string { return r.str32("warning") })
 	}
 	return h
 }

@@ -40,6 +40,8 @@ func TestKafkaTopicLayouts(t *testing.T) {
 			"01000000 1b000000 01000000 6e 01000000 09000000 01000000 74 02000000 01000000 70 00000000": &ClusterInfo{
 			Health: &ClusterHealth{Findings: []HealthFinding{{"n", &NamedPartition{"t", 2}, "p"}}},
 		},
+		"00000000 00000000 00000000 01000000 29000000 00000000 00000000 00000000 00000000 00000000 00000000" +
+			"00000000 01000000 05000000 01000000 77 00000000": &ClusterInfo{Health: &ClusterHealth{Warnings: []string{"w"}}},
 	} {
 		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))
 		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(codec)

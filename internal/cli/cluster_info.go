@@ -120,6 +120,9 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	for _, line := range findingLines(v.Findings) {
 		inv.out.Line("%s", line)
 	}
+	for _, warning := range v.Warnings {
+		inv.out.Line("Warning: %s", warning)
+	}
 	switch {
 	case v.Controller == nil:
 		return errNoController

@@ -63,6 +63,7 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 		}
 	}
 	h.Findings = s.collectFindings(ctx, a, order)
+	h.Warnings = s.healthWarnings()
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
 		countHealth(h, topic, s.describeReplicas(mp, int32(leader)-1), factor)
 	}
