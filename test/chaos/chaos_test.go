@@ -1,6 +1,7 @@
 // Package chaos grows and shrinks a cluster of real processes under load, while nodes are killed and paused at random.
 //
-// The short form is part of the gate. "make chaos" runs the long form, which adds Iggy's Python client and librdkafka.
+// "make test-full" runs the short form. "make chaos" runs the long form, which adds Iggy's Python client and librdkafka. With MBIT=n it
+// keeps three nodes instead, and saturates limited links between them.
 package chaos
 
 import (
@@ -23,7 +24,7 @@ import (
 )
 
 var (
-	minutes = flag.Float64("minutes", 0, "repeat growing and shrinking for this long; 0 = the short form")
+	minutes = flag.Float64("minutes", 0, "repeat the faults for this long; 0 = the short form")
 	python  = flag.String("python", "", "a Python interpreter with apache-iggy and confluent-kafka; empty = Go clients only")
 )
 
@@ -50,10 +51,10 @@ func TestScaling(t *testing.T) {
 		harness.RequireFullLoad(t, "the simulation adds and removes nodes under faults")
 	}
 	r := start(t)
-	load := startWorkload(t, r.cluster)
+	load := startWorkload(t, r.cluster, "")
 	r.progress = load.awaitProgress
 	load.awaitProgress()
-	deadline := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
+	deadline := endOfRun()
 
 	first := r.cluster.Node(0)
 	r.logf("%s becomes the first node of a cluster", first.Name)
@@ -79,8 +80,11 @@ func TestScaling(t *testing.T) {
 		r.await("balanced primaries", r.primariesBalanced)
 	}
 	load.awaitProgress()
-	load.verify()
+	load.stop()
+	load.verify(fixturePayloads)
 }
+
+func endOfRun() time.Time { return time.Now().Add(time.Duration(*minutes * float64(time.Minute))) }
 
 // run is a cluster and the random choices that are applied to it, one at a time.
 type run struct {
@@ -93,14 +97,17 @@ type run struct {
 	progress      func() // waits until every producer has had another message acknowledged
 }
 
+func newRun(t *testing.T) *run {
+	return &run{t: t, random: rand.New(rand.NewPCG(testseed.Get(t), 0)), began: time.Now(), faultsPerStep: 1}
+}
+
 func start(t *testing.T) *run {
-	r := &run{t: t, began: time.Now(), faultsPerStep: 1}
+	r := newRun(t)
 	settings := map[string]string{"encryption.enabled": "true", "encryption.key": encryptionKey, "logging.level": `"info"`}
 	if *minutes > 0 {
 		r.faultsPerStep = 3
 		settings["cluster.move_rate"] = `"1 MiB"` // copies last long enough to be interrupted
 	}
-	r.random = rand.New(rand.NewPCG(testseed.Get(t), 0))
 
 	dir := filepath.Join(t.ArtifactDir(), "cluster")
 	archive, err := zip.OpenReader(fixture)

@@ -4,9 +4,11 @@ Usage: clients.py iggy-producer|iggy-consumer|librdkafka-producer|librdkafka-con
 
 A producer reads lines "PARTITION HEX" and answers each with the message's offset, or with -1 if its client does not report one.
 A consumer joins a group and prints a line "PARTITION OFFSET HEX" for each message.
+If CA_FILE is set in the environment, the clients use TLS and trust that certificate.
 """
 
 import asyncio
+import os
 import random
 import sys
 
@@ -14,10 +16,13 @@ from apache_iggy import AutoCommit, AutoCommitAfter, IggyClient, PollingStrategy
 from confluent_kafka import Consumer, KafkaError, KafkaException, Message, Producer
 
 TIMEOUT = 30
+CA_FILE = os.environ.get("CA_FILE")
+IGGY_TLS = f"?tls=true&tls_domain=localhost&tls_ca_file={CA_FILE}" if CA_FILE else ""
+KAFKA_TLS = {"security.protocol": "ssl", "ssl.ca.location": CA_FILE} if CA_FILE else {}
 
 
 async def connect(addresses: str) -> IggyClient:
-    client = IggyClient.from_connection_string(f"iggy://iggy:iggy@{random.choice(addresses.split(','))}")
+    client = IggyClient.from_connection_string(f"iggy://iggy:iggy@{random.choice(addresses.split(','))}{IGGY_TLS}")
     await asyncio.wait_for(client.connect(), TIMEOUT)
     return client
 
@@ -51,7 +56,7 @@ def librdkafka_producer(addresses: str, topic: str) -> None:
         offset = message.offset()
         print(-1 if offset is None else offset, flush=True)
 
-    producer = Producer({"bootstrap.servers": addresses, "enable.idempotence": True, "message.timeout.ms": 2 * TIMEOUT * 1000})
+    producer = Producer({"bootstrap.servers": addresses, "enable.idempotence": True, "message.timeout.ms": 2 * TIMEOUT * 1000, **KAFKA_TLS})
     for line in sys.stdin:
         partition, payload = line.split()
         producer.produce(topic, bytes.fromhex(payload), partition=int(partition), on_delivery=report)
@@ -59,7 +64,7 @@ def librdkafka_producer(addresses: str, topic: str) -> None:
 
 
 def librdkafka_consumer(addresses: str, topic: str) -> None:
-    member = Consumer({"bootstrap.servers": addresses, "group.id": "librdkafka", "auto.offset.reset": "earliest"})
+    member = Consumer({"bootstrap.servers": addresses, "group.id": "librdkafka", "auto.offset.reset": "earliest", **KAFKA_TLS})
     member.subscribe([topic])
     while True:
         if (message := member.poll(1)) is None:

@@ -31,19 +31,7 @@ func (w *workload) startGoClient() {
 		done(s.Confirm(synchronous.Send(w.t.Context(), stream, topic, wire.PartitionID(partition), s.ClientMessages()...)))
 	})
 
-	pipelined, _ := w.cluster.Client(w.t, 0)
-	var producers []*client.Producer
-	for partition := range uint32(partitions) {
-		p := pipelined.Producer(stream, topic, client.WithPartitioner(client.FixedPartition(partition)), client.ContinueOnUnknown())
-		w.t.Cleanup(func() { _ = p.Close(context.Background()) }) // the checker has the outcomes
-		producers = append(producers, p)
-	}
-	w.produce("go-pipelined", sendWindow, func(partition uint32, s *harness.Send, done func(harness.Record)) {
-		confirm := func(c client.Confirmation, err error) { done(s.Confirm(c, err)) }
-		if err := producers[partition].Enqueue(w.t.Context(), s.ClientMessages()[0], confirm); err != nil {
-			done(s.End(harness.Refused, false, 0, err))
-		}
-	})
+	w.produce("go-pipelined", sendWindow, w.pipelinedSender(topic, partitions))
 
 	g := w.newGroup("go")
 	for range groupMembers {
@@ -57,6 +45,22 @@ func (w *workload) startGoClient() {
 			}
 			return nil
 		})
+	}
+}
+
+func (w *workload) pipelinedSender(topic string, partitions uint32) sendFunc {
+	pipelined, _ := w.cluster.Client(w.t, 0)
+	var producers []*client.Producer
+	for partition := range partitions {
+		p := pipelined.Producer(stream, topic, client.WithPartitioner(client.FixedPartition(partition)), client.ContinueOnUnknown())
+		w.t.Cleanup(func() { _ = p.Close(context.Background()) }) // the checker has the outcomes
+		producers = append(producers, p)
+	}
+	return func(partition uint32, s *harness.Send, done func(harness.Record)) {
+		confirm := func(c client.Confirmation, err error) { done(s.Confirm(c, err)) }
+		if err := producers[partition].Enqueue(w.t.Context(), s.ClientMessages()[0], confirm); err != nil {
+			done(s.End(harness.Refused, false, 0, err))
+		}
 	}
 }
 
@@ -75,35 +79,43 @@ func (w *workload) supervise(name string, consume func() error) {
 
 // startFranz starts an idempotent producer and a consumer group of franz-go.
 func (w *workload) startFranz() {
-	connect := func(options ...kgo.Opt) *kgo.Client {
-		c, err := kgo.NewClient(append(options,
-			kgo.SeedBrokers(w.addresses((*harness.Node).KafkaAddr, false)...), kgo.MetadataMinAge(100*time.Millisecond),
-			kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.WithContext(w.t.Context()))...)
-		must(w.t, err)
-		w.t.Cleanup(c.Close)
-		return c
-	}
-	producer := connect(kgo.DefaultProduceTopic(kafkaTopic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.RecordDeliveryTimeout(stepLimit))
-	context.AfterFunc(w.t.Context(), producer.Close) // fails the records in flight
-	w.produce("franz-go", sendWindow, func(partition uint32, s *harness.Send, done func(harness.Record)) {
-		record := &kgo.Record{Partition: int32(partition), Value: s.Messages[0].Payload}
-		producer.Produce(w.t.Context(), record, func(r *kgo.Record, err error) { done(endSend(s, r.Offset, err)) })
-	})
+	w.produce("franz-go", sendWindow, w.franzSender(kafkaTopic))
 
 	g := w.newGroup("franz-go")
 	for range groupMembers {
-		member := connect(kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(kafkaTopic), kgo.HeartbeatInterval(500*time.Millisecond),
+		member := w.connectFranz(kgo.ConsumerGroup(g.name), kgo.ConsumeTopics(kafkaTopic), kgo.HeartbeatInterval(500*time.Millisecond),
 			kgo.FetchMaxWait(500*time.Millisecond))
-		w.supervise("a member of group franz-go", func() error {
-			for {
-				fetches := member.PollFetches(w.consuming)
-				fetches.EachRecord(func(r *kgo.Record) { g.receive(position{uint32(r.Partition), uint64(r.Offset)}, r.Value) })
-				if err := fetches.Err(); err != nil {
-					return err
-				}
-			}
-		})
+		w.supervise("a member of group franz-go", func() error { return pollFranz(w.consuming, member, g.receive) })
+	}
+}
+
+func (w *workload) connectFranz(options ...kgo.Opt) *kgo.Client {
+	c, err := kgo.NewClient(append(options, kgo.DialTLSConfig(w.cluster.Options.ClientTLS),
+		kgo.SeedBrokers(w.addresses((*harness.Node).KafkaAddr, false)...), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }), kgo.WithContext(w.t.Context()))...)
+	must(w.t, err)
+	w.t.Cleanup(c.Close)
+	return c
+}
+
+func (w *workload) franzSender(topic string, options ...kgo.Opt) sendFunc {
+	producer := w.connectFranz(append(options, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.RecordDeliveryTimeout(stepLimit))...)
+	context.AfterFunc(w.t.Context(), producer.Close) // fails the records in flight
+	return func(partition uint32, s *harness.Send, done func(harness.Record)) {
+		record := &kgo.Record{Partition: int32(partition), Value: s.Messages[0].Payload}
+		producer.Produce(w.t.Context(), record, func(r *kgo.Record, err error) { done(endSend(s, r.Offset, err)) })
+	}
+}
+
+// pollFranz consumes until the first error.
+func pollFranz(ctx context.Context, c *kgo.Client, receive func(position, []byte)) error {
+	for {
+		fetches := c.PollFetches(ctx)
+		fetches.EachRecord(func(r *kgo.Record) { receive(position{uint32(r.Partition), uint64(r.Offset)}, r.Value) })
+		if err := fetches.Err(); err != nil {
+			return err
+		}
 	}
 }
 
@@ -132,8 +144,9 @@ type script struct {
 	stderr strings.Builder
 }
 
-func startScript(ctx context.Context, role string, addresses []string) (*script, error) {
+func (w *workload) startScript(ctx context.Context, role string, addresses []string) (*script, error) {
 	s := &script{cmd: exec.CommandContext(ctx, *python, "clients.py", role, strings.Join(addresses, ","), stream, topic)}
+	s.cmd.Env = append(s.cmd.Environ(), "CA_FILE="+w.caFile)
 	s.cmd.Stderr = &s.stderr
 	input, inErr := s.cmd.StdinPipe()
 	output, outErr := s.cmd.StdoutPipe()
@@ -164,7 +177,7 @@ func (w *workload) startPython(name string, address func(*harness.Node) string) 
 		var offset int64
 		var err error
 		if producer == nil {
-			if producer, err = startScript(w.t.Context(), name+"-producer", w.addresses(address, true)); err != nil {
+			if producer, err = w.startScript(w.t.Context(), name+"-producer", w.addresses(address, true)); err != nil {
 				producer = nil
 				done(s.End(harness.Refused, false, 0, err))
 				return
@@ -181,7 +194,7 @@ func (w *workload) startPython(name string, address func(*harness.Node) string) 
 
 	g := w.newGroup(name)
 	w.supervise("the member of group "+name, func() error {
-		member, err := startScript(w.consuming, name+"-consumer", w.addresses(address, true))
+		member, err := w.startScript(w.consuming, name+"-consumer", w.addresses(address, true))
 		if err != nil {
 			return err
 		}

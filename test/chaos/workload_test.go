@@ -26,6 +26,7 @@ type workload struct {
 	t       *testing.T
 	cluster *harness.Cluster
 	checker *harness.Checker
+	caFile  string // for the Python clients; empty = no TLS
 
 	producing, consuming context.Context
 	stopProducing        context.CancelFunc
@@ -36,8 +37,8 @@ type workload struct {
 	groups    []*group
 }
 
-func startWorkload(t *testing.T, c *harness.Cluster) *workload {
-	w := &workload{t: t, cluster: c, checker: harness.NewChecker(), consuming: t.Context()}
+func startWorkload(t *testing.T, c *harness.Cluster, caFile string) *workload {
+	w := &workload{t: t, cluster: c, checker: harness.NewChecker(), caFile: caFile, consuming: t.Context()}
 	w.producing, w.stopProducing = context.WithCancel(t.Context())
 	w.startGoClient()
 	w.startFranz()
@@ -160,10 +161,15 @@ func (g *group) compare(logs [][]harness.Logged) error {
 	return nil
 }
 
-// verify stops the producers, and compares the replicas, the acknowledgements and what the groups have received.
-func (w *workload) verify() {
+// stop ends the producers, and waits for the outcomes of their sends.
+func (w *workload) stop() {
 	w.stopProducing()
 	w.producerTasks.Wait()
+}
+
+// verify compares the replicas, the acknowledgements and what the groups have received. existing has the messages that preceded the
+// workload, by partition.
+func (w *workload) verify(existing [][]string) {
 	for _, p := range w.producers {
 		w.t.Logf("producer %d, %s: %s", p.id, p.name, w.checker.Summarise(func(r *harness.Record) bool { return r.Producer == p.id }))
 	}
@@ -177,7 +183,7 @@ func (w *workload) verify() {
 			logs[id], err = w.cluster.ReadReplicas(ctx, p)
 			return err
 		})
-		if err := w.checkLog(p.ID, logs[id]); err != nil {
+		if err := w.checkLog(p.ID, logs[id], existing); err != nil {
 			w.t.Errorf("partition %d: %v", id, err)
 		}
 	}
@@ -186,10 +192,10 @@ func (w *workload) verify() {
 	}
 }
 
-func (w *workload) checkLog(partition uint32, log []harness.Logged) error {
+func (w *workload) checkLog(partition uint32, log []harness.Logged, existing [][]string) error {
 	var old []string
-	if int(partition) < len(fixturePayloads) {
-		old = fixturePayloads[partition]
+	if int(partition) < len(existing) {
+		old = existing[partition]
 	}
 	for i := range log {
 		if log[i].Offset != uint64(i) || i < len(old) && string(log[i].Payload) != old[i] {

@@ -185,7 +185,7 @@ func (n *Node) WaitReady(ctx context.Context, limit time.Duration) error {
 	signIn := func(ctx context.Context) error {
 		attempt, cancel := context.WithTimeout(ctx, Patience)
 		defer cancel()
-		r, err := LoginRaw(attempt, n.direct)
+		r, err := n.login(attempt)
 		if err != nil {
 			return err
 		}

@@ -140,7 +140,7 @@ func (m Logged) equal(other Logged) bool {
 
 // readReplica reads over a routing link, on which a node never forwards a poll.
 func (n *Node) readReplica(ctx context.Context, p Partition) (log []Logged, held bool, err error) {
-	link, err := LoginRaw(ctx, n.direct)
+	link, err := n.login(ctx)
 	if err != nil {
 		return nil, false, err
 	}

@@ -384,7 +384,7 @@ func (n *Node) Call(ctx context.Context, req wire.Request, into wire.Reply) erro
 	for attempt := 0; ; attempt++ {
 		fresh := n.admin == nil
 		if fresh {
-			r, err := LoginRaw(ctx, n.direct)
+			r, err := n.login(ctx)
 			if err != nil {
 				return fmt.Errorf("sign in to %s: %w", n.Name, err)
 			}

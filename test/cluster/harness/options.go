@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"os"
@@ -36,6 +37,8 @@ type Options struct {
 	Kafka bool
 	// KafkaFounders extends Kafka to the founders.
 	KafkaFounders bool
+	// ClientTLS is what the harness and its clients connect with, if Set enables tcp.tls.
+	ClientTLS *tls.Config
 	// Network ("10.0.0.0/8") has clients that are told NetworkHost instead of a node's own address.
 	Network, NetworkHost string
 

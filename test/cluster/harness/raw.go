@@ -3,6 +3,7 @@ package harness
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -66,10 +67,25 @@ func DialRaw(ctx context.Context, address string) (*Raw, error) {
 }
 
 // LoginRaw connects and logs in as the root user.
-func LoginRaw(ctx context.Context, address string) (*Raw, error) {
+func LoginRaw(ctx context.Context, address string) (*Raw, error) { return loginRaw(ctx, address, nil) }
+
+// login bypasses the node's proxy.
+func (n *Node) login(ctx context.Context) (*Raw, error) {
+	return loginRaw(ctx, n.direct, n.cluster.Options.ClientTLS)
+}
+
+func loginRaw(ctx context.Context, address string, config *tls.Config) (*Raw, error) {
 	r, err := DialRaw(ctx, address)
 	if err != nil {
 		return nil, err
+	}
+	if config != nil {
+		conn := tls.Client(r.conn, config)
+		if err := errors.Join(conn.SetDeadline(deadline(ctx)), conn.HandshakeContext(ctx)); err != nil {
+			r.Close()
+			return nil, err
+		}
+		r.conn = conn
 	}
 	if err := r.Login(ctx, Username, Password); err != nil {
 		r.Close()

@@ -41,7 +41,7 @@ func (c *Cluster) splitPrimaries(ctx context.Context) (Split, error) {
 	if s.X, err = c.MetadataLeader(ctx); err != nil {
 		return s, err
 	}
-	x, err := LoginRaw(ctx, c.nodes[s.X].direct)
+	x, err := c.nodes[s.X].login(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -110,7 +110,7 @@ func (c *Cluster) startedOn(ctx context.Context, p Partition, node int) (Group, 
 
 // checkSplit asks as a client does who leads the two partitions.
 func (c *Cluster) checkSplit(ctx context.Context, s Split) error {
-	y, err := LoginRaw(ctx, c.nodes[s.Y].direct)
+	y, err := c.nodes[s.Y].login(ctx)
 	if err != nil {
 		return err
 	}

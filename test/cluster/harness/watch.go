@@ -118,6 +118,9 @@ func (c *Cluster) ConnectTo(ctx context.Context, node int, opts ...client.Option
 		addrs = append(addrs, c.nodes[(node+i)%len(c.nodes)].Addr())
 	}
 	o := client.Options{Addresses: addrs, Username: Username, Password: Password}
+	if config := c.Options.ClientTLS; config != nil {
+		o.TLS = &client.TLSOptions{Config: config}
+	}
 	for _, f := range opts {
 		f(&o)
 	}
