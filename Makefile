@@ -1,4 +1,4 @@
-# `make` without a target builds and runs the checks that take seconds; `make help` lists every target.
+# `make` without a target builds and runs the quick checks; `make help` lists every target.
 
 GO          ?= go
 STATICCHECK  = $(GO) tool -modfile=tools/go.mod staticcheck
@@ -11,7 +11,7 @@ BUILD_FLAGS  = $(COMPILE) -ldflags "-s -w -X main.version=$(VERSION)"
 .DEFAULT_GOAL := all
 
 .PHONY: all
-all: build lint test-short ## build, lint, and the tests that take seconds
+all: build lint test ## build, lint, and the quick tests
 
 .PHONY: help
 help: ## this list
@@ -84,9 +84,27 @@ GOTEST = GOGC=800 $(GO) test -exec 'env -u GOGC'
 KEEP_PAGES = GODEBUG=madvdontneed=0
 IDLE = $(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
 
-# The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
+# The quick set: the formats, the log, Raft and the state machines, and whole clusters through whippettest. Most of a first run is
+# compiling, so it leaves out the AWS SDK and the command line, and links the server only once.
+QUICK = ./whippettest/... $(patsubst %,./internal/%/...,replica storage state config auth protocol base) ./objstore ./wire/...
+
 .PHONY: test
-test: stage-lint stage-test-compile ## the gate: lint, all packages, the race detector, the simulation, and real processes under faults
+test: PACKAGES = $(QUICK)
+test: ## the quick tests, which need only Go (PACKAGES=./server for others)
+	$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -short $(PACKAGES)
+	@echo 'The quick tests passed. "make check" runs all, including those of node, gateway, client, server, ops, cli and test/.'
+
+.PHONY: test-short
+test-short: test
+
+# test/architecture checks this list.
+.PHONY: quick-dependencies
+quick-dependencies:
+	@$(CHECK) $(GO) list $(SYNCTEST) -deps -test $(QUICK)
+
+# The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
+.PHONY: check
+check: stage-lint stage-test-compile ## the gate: lint, all packages, the race detector, the simulation, and real processes under faults
 	$(MAKE) --no-print-directory -j2 test-timed stage-test-exhaustive
 
 .PHONY: test-timed
@@ -123,10 +141,6 @@ test-full: ## every test in its long version and with fresh seeds, also under th
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(COMPUTE) $(UNITS)
 	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m ./test/simulation $(filter-out ./test/%,$(ALL_PACKAGES))
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(PROCESSES)
-
-.PHONY: test-short
-test-short: ## the tests that take seconds, without the race detector
-	@$(CHECK) $(FIXED) $(GO) test $(SYNCTEST) -short $(filter-out ./test/%,$(ALL_PACKAGES))
 
 RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/crash)))
 
@@ -178,8 +192,8 @@ fuzz: test-random ## test-random, and each decoder's fuzz target for FUZZ_TIME (
 	./test/fuzz $(or $(FUZZ_TIME),10s)
 
 .PHONY: chaos
-chaos: ## grow and shrink a cluster under Iggy and Kafka clients, with random kills and pauses (MINUTES=10, SEED=n)
-	$(CHECK) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
+chaos: ## grow and shrink a cluster under Iggy and Kafka clients, with random kills and pauses (MINUTES=10, SEED=n; MBIT=100 saturates limited links instead)
+	$(CHECK) MBIT=$(MBIT) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
 sim: ## simulated clusters under new seeds, on all cores (SEEDS=500; docs/internals/simulation.md)

@@ -27,3 +27,18 @@ func TestClientDoesNotImportFranzGo(t *testing.T) {
 		t.Fatalf("go list: %v\n%s", err, deps)
 	}
 }
+
+// Either would add minutes to the first run of "make test".
+func TestQuickSetImportsNeitherTheAWSSDKNorTheCLI(t *testing.T) {
+	list := exec.CommandContext(t.Context(), "make", "-s", "--no-print-directory", "-C", root, "quick-dependencies")
+	list.Stderr = t.Output()
+	deps, err := list.Output()
+	if err != nil || !strings.Contains(string(deps), module+"whippettest.test") {
+		t.Fatalf("%v: %v\n%s", list, err, deps)
+	}
+	for path := range strings.FieldsSeq(string(deps)) {
+		if strings.HasPrefix(path, "github.com/aws/") || strings.HasPrefix(path+"/", module+"internal/cli/") {
+			t.Fatalf("the quick set imports %s", path)
+		}
+	}
+}

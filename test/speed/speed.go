@@ -1,7 +1,7 @@
 // Package speed separates the speed targets of a test from its other assertions.
 //
 // Throughput, latency and ratios of durations depend on what else the machine is doing. make bench runs such tests one at a time and
-// enforces their targets. make test runs them in parallel and checks everything else.
+// enforces their targets. make check runs them in parallel and checks everything else.
 package speed
 
 import (
