@@ -83,7 +83,6 @@ func Connect(ctx context.Context, connection string, opts ...Option) (*Client, e
 	for _, f := range opts {
 		f(&o)
 	}
-	warnOfDisabledTLS(connection, o.Hooks)
 	c, err := New(o)
 	if err != nil {
 		return nil, err

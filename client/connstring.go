@@ -40,8 +40,8 @@ var schemes = map[string]struct {
 // tls_ca_file. All except QUIC accept tls. TCP accepts nodelay, which defaults to true. QUIC also accepts reconnection_max_retries for
 // reconnection_retries and reconnection_reestablish_after for reestablish_after, and HTTP accepts retries for reconnection_retries.
 //
-// As in Iggy's clients, a boolean option is true only if its value is exactly "true": tls=TRUE and tls=1
-// turn TLS off. [Connect] logs a warning for such a value.
+// A boolean option takes true, yes, on or 1, and false, no, off or 0, in any case. Any other value is an error. Iggy's clients read
+// everything except "true" as false.
 //
 // As in Iggy's clients, "iggy+quic" and "iggy+ws" with tls=true accept any certificate unless there is a tls_ca_file, or
 // tls_validate_certificate=true (validate_certificate for QUIC). Their options for buffer and window sizes are accepted and ignored.
@@ -154,7 +154,7 @@ func (o *Options) parseQuery(query string) error {
 	secure := o.TLS != nil
 	tls := TLSOptions{InsecureSkipVerify: o.Transport == QUIC || o.Transport == WebSocket && !secure}
 	own := [...][]string{TCP: onlyTCP, QUIC: onlyQUIC, WebSocket: onlyWebSocket, HTTP: onlyHTTP}[o.Transport]
-	verify := ""
+	var verify, verifyGiven bool
 	for pair := range strings.SplitSeq(query, "&") {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok || strings.Contains(value, "=") {
@@ -169,15 +169,18 @@ func (o *Options) parseQuery(query string) error {
 		var err error
 		switch key {
 		case "tls":
-			secure = value == "true"
+			secure, err = parseBool(key, value)
 		case "tls_domain":
 			tls.Domain = value
 		case "tls_ca_file":
 			tls.CAFile, tls.InsecureSkipVerify = value, false
 		case "tls_validate_certificate", "validate_certificate":
-			verify = value
+			verify, err = parseBool(key, value)
+			verifyGiven = true
 		case "nodelay":
-			o.Nagle = value != "true"
+			var noDelay bool
+			noDelay, err = parseBool(key, value)
+			o.Nagle = !noDelay
 		case "reconnection_retries", "reconnection_max_retries", "retries":
 			o.Reconnect.Retries, err = parseRetries(value)
 		case "reconnection_interval":
@@ -193,8 +196,8 @@ func (o *Options) parseQuery(query string) error {
 			return err
 		}
 	}
-	if verify != "" {
-		tls.InsecureSkipVerify = verify != "true"
+	if verifyGiven {
+		tls.InsecureSkipVerify = !verify
 	}
 	if o.TLS = nil; secure {
 		o.TLS = &tls
@@ -202,10 +205,18 @@ func (o *Options) parseQuery(query string) error {
 	return nil
 }
 
+func parseBool(key, value string) (bool, error) {
+	on, err := units.ParseBool(value)
+	if err != nil {
+		return false, badConnString(key + " must be true or false")
+	}
+	return on, nil
+}
+
 // parseRetries reads "unlimited" or a u32. Options count the other way round:
 // 0 is unlimited there and none is negative.
 func parseRetries(value string) (int, error) {
-	if value == "unlimited" {
+	if units.IsUnlimited(value) {
 		return 0, nil
 	}
 	n, err := strconv.ParseUint(value, 10, 32)

@@ -30,7 +30,8 @@ func TestParseConnectionString(t *testing.T) {
 			o.TLS = &TLSOptions{Domain: "example.com", CAFile: "/ca.pem"}
 		})},
 		{"iggy://user:secret@localhost:8090?tls=false&tls_domain=example.com", base},
-		{"iggy://user:secret@localhost:8090?tls=TRUE", base},
+		{"iggy://user:secret@localhost:8090?tls=TRUE", with(func(o *Options) { o.TLS = &TLSOptions{} })},
+		{"iggy://user:secret@localhost:8090?reconnection_retries=Unlimited", base},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=5", with(func(o *Options) { o.Reconnect.Retries = 5 })},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=0", with(func(o *Options) { o.Reconnect.Retries = -1 })},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=unlimited", base},
@@ -106,7 +107,7 @@ func TestParseConnectionString(t *testing.T) {
 		{"iggy://user:secret@localhost:8090?heartbeat_interval=5", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?heartbeat_interval=", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=many", wire.ErrInvalidNumberValue},
-		{"iggy://user:secret@localhost:8090?reconnection_retries=-1", wire.ErrInvalidNumberValue},
+		{"iggy://user:secret@localhost:8090?reconnection_retries=-2", wire.ErrInvalidNumberValue},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=4294967296", wire.ErrInvalidNumberValue},
 	}
 	for _, tt := range bad {
@@ -130,6 +131,26 @@ func TestHumanDurations(t *testing.T) {
 	for _, in := range []string{"", "5", "s", "5 parsecs", "1h -3m", "99999999999999999999s", "9999999999 weeks"} {
 		if got, ok := parseHumanDuration(in); ok {
 			t.Errorf("%q: %v", in, got)
+		}
+	}
+}
+
+func TestConnectionStringBooleans(t *testing.T) {
+	for prefix, enabled := range map[string]func(Options) bool{
+		"iggy://u:p@host?tls=":                          func(o Options) bool { return o.TLS != nil },
+		"iggy://u:p@host?nodelay=":                      func(o Options) bool { return !o.Nagle },
+		"iggy+wss://u:p@host?tls_validate_certificate=": func(o Options) bool { return !o.TLS.InsecureSkipVerify },
+		"iggy+quic://u:p@host?validate_certificate=":    func(o Options) bool { return !o.TLS.InsecureSkipVerify },
+	} {
+		for value, want := range map[string]bool{"True": true, "1": true, "yes": true, "ON": true, "False": false, "0": false, "off": false} {
+			if o, err := ParseConnectionString(prefix + value); err != nil || enabled(o) != want {
+				t.Errorf("%s%s: %+v, %v", prefix, value, o, err)
+			}
+		}
+		for _, value := range []string{"", "required", "ture"} {
+			if _, err := ParseConnectionString(prefix + value); !errors.Is(err, wire.ErrInvalidConnectionString) {
+				t.Errorf("%s%s: %v", prefix, value, err)
+			}
 		}
 	}
 }

@@ -109,6 +109,31 @@ func decodeDuration(ctx *kong.DecodeContext, target reflect.Value) error {
 	return err
 }
 
+// boolMapper reads the value of --flag=VALUE like every other boolean.
+type boolMapper struct{}
+
+// IsBool implements kong.BoolMapper.
+func (boolMapper) IsBool() bool { return true }
+
+// Decode implements kong.Mapper.
+func (boolMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) (err error) {
+	on := true
+	if ctx.Scan.Peek().Type == kong.FlagValueToken {
+		on, err = units.ParseBool(fmt.Sprint(ctx.Scan.Pop().Value))
+	}
+	target.SetBool(on)
+	return err
+}
+
+// boolVariable reads an environment variable, which is false if it is empty.
+func (inv *invocation) boolVariable(name string) (bool, error) {
+	on, err := units.ParseBool(cmp.Or(inv.Getenv(name), "false"))
+	if err != nil {
+		return false, badUsage("%s: %v", name, err)
+	}
+	return on, nil
+}
+
 // moment is a point in time in microseconds since 1970.
 type moment uint64
 

@@ -444,7 +444,7 @@ func parseConnect(connect string) (client.Options, error) {
 func retries(o option) (int, error) {
 	n, err := strconv.ParseUint(o.value, 10, 31)
 	switch {
-	case sameKeyword(o.value, "unlimited"), o.value == "-1":
+	case units.IsUnlimited(o.value):
 		return math.MaxInt, nil
 	case err != nil:
 		return 0, badUsage("--%s %q must be a number or unlimited", o.flag, o.value)

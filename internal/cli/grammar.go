@@ -152,6 +152,7 @@ func newParser(g *grammar, p Process, more ...kong.Option) (*kong.Kong, error) {
 		}),
 		kong.Resolvers(&baseResolver{getenv: p.Getenv, stderr: p.Stderr}),
 		kong.KindMapper(reflect.String, kong.MapperFunc(decodeText)),
+		kong.KindMapper(reflect.Bool, boolMapper{}),
 		kong.TypeMapper(reflect.TypeFor[time.Duration](), kong.MapperFunc(decodeDuration)),
 		kong.Bind(&p),
 		kong.BindTo(context.Background(), (*context.Context)(nil)),

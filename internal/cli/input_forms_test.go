@@ -53,8 +53,21 @@ func TestInputForms(t *testing.T) {
 	run(0, "1M: M is read as months", "message poll s t 0 --timestamp 1M")
 	run(0, "", "cluster wait --limit 1d")
 	run(0, "password ends with a newline", "user create bob secret\n")
-	run(0, "tls=TRUE turns TLS off", "me --connect "+node.ConnectionString()+"?tls=TRUE")
-	run(2, "certificate=1 turns certificate verification off", "me --connect "+node.ConnectionString()+"?tls_validate_certificate=1")
+	run(0, "", "me --connect "+node.ConnectionString()+"?tls=Off")
+	run(2, "tls must be true or false", "me --connect "+node.ConnectionString()+"?tls=required")
+	run(0, "", "me --json=On --quiet=off")
+	run(2, "not true or false", "me --json=maybe")
+	env["WHIPPET_KEYRING"] = "of"
+	run(2, "WHIPPET_KEYRING", "me")
+	env["WHIPPET_KEYRING"] = "False"
+	run(0, "", "topic create times")
+	stdin = strings.NewReader(`{"value":"a","timestamp":1700000000}`)
+	run(0, "line 1: the timestamp 1700000000 looks like seconds", "topic produce times -f json")
+	stdin = strings.NewReader(`{"value":"b","timestamp":1700000000000}` + "\n" + `{"value":"c"}`)
+	run(0, "", "topic produce times -f json")
+	if got := run(0, "", "topic consume times -n 1 -f %d"); got != "1700000000" {
+		t.Errorf("stored timestamp %q", got)
+	}
 	run(2, "takes the partition as an argument", "message poll s t -p 0")
 
 	run(0, "", "message send s t --lines", saved("utf16", "\xFF\xFEa\x00\r\x00\n\x00\xE9\x00").Name())

@@ -55,6 +55,9 @@ func (inv *invocation) start(kctx *kong.Context) error {
 	if err != nil {
 		return err
 	}
+	if _, err := inv.boolVariable("WHIPPET_KEYRING"); err != nil {
+		return err
+	}
 	if inv.properties, err = readClientProperties(inv.globals.CommandConfig); err != nil {
 		return err
 	}

@@ -65,7 +65,9 @@ func (f *mirrorFlags) applyTo(s *wire.MirrorSettings) (err error) {
 		s.Bootstrap = units.SplitList(strings.Join(f.Bootstrap, ","))
 	}
 	if f.Rate != nil {
-		if s.Rate, err = units.ParseSize(strings.TrimSuffix(*f.Rate, "/s")); err != nil {
+		if units.IsUnlimited(*f.Rate) {
+			s.Rate = 0
+		} else if s.Rate, err = units.ParseSize(strings.TrimSuffix(*f.Rate, "/s")); err != nil {
 			return badUsage("--rate: %v", err)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -100,7 +99,11 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 		return err
 	}
 	report.Log(slog.New(server.LogHandler(cfg, inv.Stdout)))
-	if display, _ := units.ParseBool(inv.Getenv("IGGY_DISPLAY_CONFIG")); display { // any other value is false
+	display, err := inv.boolVariable("IGGY_DISPLAY_CONFIG")
+	if err != nil {
+		return err
+	}
+	if display {
 		_, _ = fmt.Fprintln(inv.Stdout, cfg.Show())
 	}
 	if err = serve(inv, cfg, c.writeReadyFile); errors.Is(err, cluster.ErrSuperseded) {

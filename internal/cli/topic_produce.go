@@ -93,6 +93,8 @@ type recordInput struct {
 	format  recordFormat // nil = JSON
 	headers []client.RecordHeader
 	line    int
+
+	warnedOfSeconds bool
 }
 
 func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error) {
@@ -155,6 +157,7 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 		if err != nil {
 			return r, nil, fmt.Errorf("line %d: %w", in.line, err)
 		}
+		in.warnOfSeconds(r.Timestamp)
 		if r.Key == nil && in.Key != nil {
 			r.Key = append([]byte{}, *in.Key...)
 		}
@@ -173,6 +176,15 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 		return r, nil, fmt.Errorf("read lines: %w", err)
 	}
 	return r, nil, io.EOF
+}
+
+// warnOfSeconds warns once of a timestamp with nine or ten digits: in seconds, those are the years 1973 to 2286.
+func (in *recordInput) warnOfSeconds(timestamp time.Time) {
+	if ms := timestamp.UnixMilli(); ms >= 1e8 && ms < 1e10 && !in.warnedOfSeconds {
+		in.warnedOfSeconds = true
+		in.inv.warn("line %d: the timestamp %d looks like seconds, but is stored as milliseconds (%s); multiply seconds by 1000",
+			in.line, ms, timestamp.UTC().Format(time.DateOnly))
+	}
 }
 
 // stickyRecords is how many consecutive records without a key go to one partition, so that they share batches.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -28,24 +27,12 @@ func (inv *invocation) warnAlways(format string, args ...any) {
 	_, _ = fmt.Fprintf(inv.Stderr, "Warning: %s\n", output.Escape(fmt.Sprintf(format, args...)))
 }
 
-// tlsMeantOn matches values of the tls option that look like true, but turn TLS off as in Iggy's clients.
-var tlsMeantOn = regexp.MustCompile(`[?&](tls=(?:True|TRUE|1|yes|on))(?:&|$)`)
-
-// verifyMeantOn is like tlsMeantOn for certificate verification.
-var verifyMeantOn = regexp.MustCompile(`[?&]((?:tls_)?validate_certificate)=(True|TRUE|1|yes|on)(?:&|$)`)
-
 // warnOfAmbiguities checks the arguments of any command.
 func (inv *invocation) warnOfAmbiguities(kctx *kong.Context) {
 	for _, text := range inv.durationArgs(kctx) {
 		if units.AmbiguousM(text) {
 			inv.warn("%s: %s", text, units.MonthWarning)
 		}
-	}
-	if m := tlsMeantOn.FindStringSubmatch(inv.globals.Connect); m != nil {
-		inv.warn("%s turns TLS off; write tls=true to turn it on", m[1])
-	}
-	if m := verifyMeantOn.FindStringSubmatch(inv.globals.Connect); m != nil {
-		inv.warn("%s=%s turns certificate verification off; write %[1]s=true to turn it on", m[1], m[2])
 	}
 }
 

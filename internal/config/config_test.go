@@ -269,7 +269,7 @@ func TestDurationsAndSizes(t *testing.T) {
 			t.Errorf("%q = %v, %v", s, got, err)
 		}
 	}
-	for _, s := range []string{"", "MiB", "-1", "1 XB", "99999999999999999999", "9999999999 GiB"} {
+	for _, s := range []string{"", "MiB", "-2", "1 XB", "99999999999999999999", "9999999999 GiB"} {
 		if got, err := ParseSize(s); err == nil {
 			t.Errorf("%q accepted as %v", s, got)
 		}

@@ -35,10 +35,6 @@ func (l *loader) assign(c *Config, k key, v any) error {
 	if l.origins[k.path].Source == "file" && bracedReference.MatchString(text) {
 		l.rep.note(slog.LevelWarn, "${...} is literal in the configuration file: variables are not expanded", "key", k.path, "where", where)
 	}
-	if k.path == "data_maintenance.messages.keep_unread_for" && units.Keyword(text) == "unlimited" {
-		l.rep.note(slog.LevelWarn, "unlimited is read as 0, so retention deletes unread messages: write a long duration, such as 100 years",
-			"key", k.path, "where", where)
-	}
 	if k.duration && units.AmbiguousM(text) {
 		l.rep.note(slog.LevelWarn, "M is read as minutes in the configuration; write min, or months", "key", k.path, "where", where)
 	}

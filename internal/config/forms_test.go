@@ -115,8 +115,7 @@ func TestKeywordsAndQuotes(t *testing.T) {
 		c.Kafka.DefaultPartitions != 6 {
 		t.Errorf("%+v", c)
 	}
-	if got := notes(report); strings.Count(got, "level=WARN") != 2 || !strings.Contains(got, "not expanded") ||
-		!strings.Contains(got, "deletes unread") {
+	if got := notes(report); strings.Count(got, "level=WARN") != 1 || !strings.Contains(got, "not expanded") {
 		t.Error(got)
 	}
 	c, _, err = Load(Options{Dir: t.TempDir(), Environ: []string{}, Join: []string{"a:1, b:2", ""}})
@@ -137,6 +136,41 @@ func TestForeignSyntaxIsNamed(t *testing.T) {
 	} {
 		if _, _, err := load(t, text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestUnlimitedIsNoLimitOrRefused(t *testing.T) {
+	for _, value := range []string{"'unlimited'", "'Forever'", "'-1'", "-1"} {
+		var text string
+		for _, key := range []string{
+			"data_maintenance.messages.keep_unread_for", "logging.retention", "logging.max_total_size", "metadata.partitions_max",
+		} {
+			text += key + " = " + value + "\n"
+		}
+		c, _, err := load(t, text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.Cleaner.KeepUnread != forever || c.Logging.Retention != 0 || c.Logging.MaxTotalSize != 0 || c.Metadata.MaxPartitions != 0 {
+			t.Errorf("%s: %+v", value, c)
+		}
+		for _, key := range []string{"http.jwt.clock_skew", "http.jwt.not_before", "scrub.rate", "heartbeat.interval"} {
+			if _, _, err := load(t, key+" = "+value); err == nil || !strings.Contains(err.Error(), key) {
+				t.Errorf("%s = %s: %v", key, value, err)
+			}
+		}
+	}
+	c, _, err := load(t, "data_maintenance.messages.keep_unread_for = 0\nmessage_bus.connections_max = -1")
+	if err != nil || c.Cleaner.KeepUnread != 0 || c.Bus.MaxConnections != -1 {
+		t.Errorf("0 or -1 has lost its own meaning: %+v, %v", c, err)
+	}
+}
+
+func TestUnknownBooleanIsNotFalse(t *testing.T) {
+	for _, key := range append([]string{"tcp.tls.enabled"}, mustBeFalse...) {
+		if _, _, err := load(t, key+" = 'enabled'"); err == nil || !strings.Contains(err.Error(), key) {
+			t.Errorf("%s: %v", key, err)
 		}
 	}
 }

@@ -78,8 +78,8 @@ func inertVariable(name string) (path string, ok bool) {
 // useless takes a value that has no effect.
 func (l *loader) useless(path string, v any, where string, usual ...string) {
 	if slices.Contains(mustBeFalse, path) {
-		if b, err := toBool(v); err == nil && b {
-			l.problem(&Problem{Key: path, Given: "true", Takes: "expected false: the feature is not supported", Where: where})
+		if b, err := toBool(v); err != nil || b {
+			l.problem(&Problem{Key: path, Given: fmt.Sprint(v), Takes: "expected false: the feature is not supported", Where: where})
 			return
 		}
 	}

@@ -35,7 +35,7 @@ func clientAuthRule() rule[string] {
 func kafkaSecurityKeys() []key {
 	return []key{
 		row("kafka.mechanisms", takesMechanisms, toMechanisms, showMechanisms, func(c *Config) *[]string { return &c.Kafka.Mechanisms }),
-		num("kafka.connections_max", func(c *Config) *int64 { return &c.Kafka.ConnectionsMax }, 0, maxConnections),
+		num("kafka.connections_max", func(c *Config) *int64 { return &c.Kafka.ConnectionsMax }, 0, maxConnections).zeroIsUnlimited(),
 		str("kafka.tls.client_auth", "", func(c *Config) *string { return &c.Kafka.ClientAuth }, clientAuthRule()),
 		str("kafka.tls.client_ca_file", "a file", func(c *Config) *string { return &c.Kafka.ClientCAFile }),
 		str("kafka.tls.principal_rules", takesRules, func(c *Config) *string { return &c.Kafka.PrincipalRules }),

@@ -162,7 +162,7 @@ func (t *translation) refuseSecurity() {
 	}
 	// Whippet's own variables look like Kafka's if their prefix is forgotten.
 	for _, name := range []string{"TLS_ENABLED", "SCRAM"} {
-		if on, _ := units.ParseBool(t.given[name].value); on {
+		if on, err := units.ParseBool(t.given[name].value); on || err != nil && t.given[name].value != "" {
 			t.refuse(t.given[name], "which asks for SASL or TLS, but "+securityRemedy)
 		}
 	}

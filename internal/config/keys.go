@@ -203,8 +203,8 @@ func table() []key {
 		list("http.jwt.valid_issuers", "a list of issuers", func(c *Config) *[]string { return &c.HTTP.JWT.ValidIssuers }),
 		list("http.jwt.valid_audiences", "a list of audiences", func(c *Config) *[]string { return &c.HTTP.JWT.ValidAudiences }),
 		jwtExpiry(),
-		dur("http.jwt.clock_skew", func(c *Config) *time.Duration { return &c.HTTP.JWT.ClockSkew }),
-		dur("http.jwt.not_before", func(c *Config) *time.Duration { return &c.HTTP.JWT.NotBefore }),
+		dur("http.jwt.clock_skew", func(c *Config) *time.Duration { return &c.HTTP.JWT.ClockSkew }).finite(),
+		dur("http.jwt.not_before", func(c *Config) *time.Duration { return &c.HTTP.JWT.NotBefore }).finite(),
 		str("http.jwt.encoding_secret", "a string", func(c *Config) *string { return &c.HTTP.JWT.EncodingSecret }).secretly(),
 		str("http.jwt.decoding_secret", "a string", func(c *Config) *string { return &c.HTTP.JWT.DecodingSecret }).secretly(),
 		flag("http.jwt.use_base64_secret", func(c *Config) *bool { return &c.HTTP.JWT.UseBase64Secret }),
@@ -241,7 +241,7 @@ func table() []key {
 	add(schemaRegistryKeys()...)
 	add(
 		size("message_bus.max_message_size", func(c *Config) *ByteSize { return &c.Bus.MaxMessage }, 64<<10, 256<<20),
-		num("message_bus.connections_max", func(c *Config) *int64 { return &c.Bus.MaxConnections }, -1, 1<<24),
+		num("message_bus.connections_max", func(c *Config) *int64 { return &c.Bus.MaxConnections }, -1, 1<<24).zeroIsUnlimited(),
 		num("message_bus.client_queue_capacity", func(c *Config) *int64 { return &c.Bus.ClientQueue }, 1, 1<<20),
 		dur("message_bus.handshake_grace", func(c *Config) *time.Duration { return &c.Bus.HandshakeGrace }, above()),
 		dur("message_bus.close_grace", func(c *Config) *time.Duration { return &c.Bus.CloseGrace }, above()).idly(),
@@ -254,7 +254,7 @@ func table() []key {
 		dur("consumer_group.heartbeat_interval", func(c *Config) *time.Duration { return &c.Groups.HeartbeatInterval }, above()).idly(),
 		flag("data_maintenance.messages.cleaner_enabled", func(c *Config) *bool { return &c.Cleaner.Enabled }),
 		dur("data_maintenance.messages.interval", func(c *Config) *time.Duration { return &c.Cleaner.Interval }),
-		dur("data_maintenance.messages.keep_unread_for", func(c *Config) *time.Duration { return &c.Cleaner.KeepUnread }),
+		durOrForever("data_maintenance.messages.keep_unread_for", func(c *Config) *time.Duration { return &c.Cleaner.KeepUnread }),
 		flag("scrub.enabled", func(c *Config) *bool { return &c.Scrub.Enabled }),
 		dur("scrub.interval", func(c *Config) *time.Duration { return &c.Scrub.Interval }, above()),
 		size("scrub.rate", func(c *Config) *ByteSize { return &c.Scrub.Rate }, 64<<10, 1<<40),
@@ -263,7 +263,7 @@ func table() []key {
 		flag("personal_access_token.cleaner.enabled", func(c *Config) *bool { return &c.Tokens.CleanerEnabled }),
 		dur("personal_access_token.cleaner.interval", func(c *Config) *time.Duration { return &c.Tokens.CleanerInterval }),
 		num("metadata.clients_table_max", func(c *Config) *int64 { return &c.Metadata.MaxClients }, 2, 65536),
-		num("metadata.partitions_max", func(c *Config) *int64 { return &c.Metadata.MaxPartitions }, 0, 1<<30),
+		num("metadata.partitions_max", func(c *Config) *int64 { return &c.Metadata.MaxPartitions }, 0, 1<<30).zeroIsUnlimited(),
 		flag("partition.validate_checksum", func(c *Config) *bool { return &c.Partition.ValidateChecksum }).idly().
 			formerly("system.partition.validate_checksum"),
 		num("partition.consumer_offsets_max", func(c *Config) *int64 { return &c.Partition.MaxConsumerOffsets }, 1, 262144),

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -201,7 +202,14 @@ func (l *loader) applyOTel(c *Config) {
 	if !c.Telemetry.Enabled {
 		return
 	}
-	if off, _ := strconv.ParseBool(l.otel[disabled]); off {
+	off, err := toBool(cmp.Or(l.otel[disabled], "false"))
+	if err != nil {
+		off, err = strconv.ParseBool(l.otel[disabled]) // also takes t and f
+	}
+	if err != nil {
+		l.rep.note(slog.LevelWarn, "invalid OpenTelemetry variable ignored", "variable", disabled, "takes", "true or false")
+	}
+	if off {
 		c.Telemetry.Enabled, l.origins["telemetry.enabled"] = false, Origin{Source: "variable", Where: disabled}
 		l.rep.note(slog.LevelInfo, "telemetry is disabled by "+disabled)
 		return

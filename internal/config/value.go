@@ -34,8 +34,7 @@ var errNotDuration = errors.New("not a duration")
 // "disabled" and "0" are zero. A number without a unit other than 0 is refused. Case does not matter, so M is a minute.
 func ParseDuration(s string) (time.Duration, error) {
 	t := strings.ToLower(strings.TrimSpace(s))
-	switch t {
-	case "none", "unlimited", "disabled":
+	if t == "none" || t == "disabled" || units.IsUnlimited(t) {
 		return 0, nil
 	}
 	return units.ParseInterval(t)
@@ -63,8 +62,7 @@ var errNotSize = errors.New("not a size")
 // ParseSize reads "64 MiB", "2 MB", "1.5 Gi" or a number of bytes; "none",
 // "unlimited" and "0" are zero.
 func ParseSize(s string) (ByteSize, error) {
-	switch strings.ToLower(strings.TrimSpace(s)) {
-	case "none", "unlimited":
+	if units.Keyword(s) == "none" || units.IsUnlimited(s) {
 		return 0, nil
 	}
 	n, err := units.ParseSize(s)
@@ -112,7 +110,7 @@ func toDuration(v any) (time.Duration, error) {
 	case string:
 		return ParseDuration(x)
 	case int64:
-		if x == 0 {
+		if x == 0 || isUnlimited(x) {
 			return 0, nil
 		}
 	}
@@ -124,8 +122,8 @@ func toSize(v any) (ByteSize, error) {
 	case string:
 		return ParseSize(x)
 	case int64:
-		if x >= 0 {
-			return ByteSize(x), nil
+		if x >= 0 || isUnlimited(x) {
+			return ByteSize(max(x, 0)), nil
 		}
 	}
 	return 0, errNotSize

@@ -100,7 +100,7 @@ func ParseExpiry(words []string) (uint64, error) {
 		return ServerDefault, nil
 	}
 	text := strings.Join(words, " ")
-	if isUnlimited(text) {
+	if IsUnlimited(text) {
 		return Unlimited, nil
 	}
 	if n, err := strconv.ParseUint(text, 10, 64); err == nil && n > 0 {

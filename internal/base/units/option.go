@@ -48,8 +48,8 @@ func KafkaConfigValue(key, text string) string {
 		return "CreateTime"
 	case key == "message.timestamp.type" && word == "logappendtime":
 		return "LogAppendTime"
-	case (key == wire.OptLocalRetentionMs || key == wire.OptLocalRetentionBytes) && isUnlimited(word),
-		(key == "retention.ms" || key == "retention.bytes") && isUnlimited(word):
+	case (key == wire.OptLocalRetentionMs || key == wire.OptLocalRetentionBytes) && IsUnlimited(word),
+		(key == "retention.ms" || key == "retention.bytes") && IsUnlimited(word):
 		return "-1"
 	case strings.HasSuffix(key, ".ms"):
 		if ns, ok := parseNanos(text); ok && ns%1e6 == 0 && !AmbiguousM(text) {

@@ -55,7 +55,7 @@ func ParseSizeLimit(s string) (uint64, error) {
 	if n, ok := parseBytes(s); ok {
 		return n, nil
 	}
-	if isUnlimited(s) {
+	if IsUnlimited(s) {
 		return Unlimited, nil
 	}
 	n, err := wire.ParseLimit(s)

@@ -29,8 +29,8 @@ func SplitList(text string) (elements []string) {
 	return elements
 }
 
-// isUnlimited reports whether text means "no limit" to us or to Kafka, which writes -1.
-func isUnlimited(text string) bool {
+// IsUnlimited reports whether text means "no limit" to us or to Kafka, which writes -1.
+func IsUnlimited(text string) bool {
 	switch Keyword(text) {
 	case "-1", "unlimited", "infinite", "forever":
 		return true

@@ -5,15 +5,16 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 
 	"github.com/zalando/go-keyring"
+
+	"github.com/whippetmq/whippet/internal/base/units"
 )
 
 // HasKeyring reports whether the system may have a keyring for this user. WHIPPET_KEYRING=off says that it has none.
 func HasKeyring(getenv func(string) string) bool {
-	switch {
-	case strings.EqualFold(getenv("WHIPPET_KEYRING"), "off"):
+	switch on, err := units.ParseBool(getenv("WHIPPET_KEYRING")); {
+	case err == nil && !on:
 		return false
 	case runtime.GOOS == "darwin", runtime.GOOS == "windows":
 		return true
