@@ -162,9 +162,11 @@ func (a *api) newRequest(version int16) kmsg.Request {
 	return req
 }
 
-// sizeLimit is checked before the body is read. Public APIs have the lowest limit, because their senders may be unauthenticated.
+// sizeLimit is checked before the body is read. Public APIs have the lowest limits, because their senders may be unauthenticated.
 func (a *api) sizeLimit(maxRequest int) int64 {
 	switch {
+	case a.key == kmsg.SASLAuthenticate:
+		return maxSASLMessage
 	case a.public:
 		return maxUnauthenticated
 	case a.key == kmsg.Produce:

@@ -29,8 +29,10 @@ const (
 	// maxPipelinedForwards replaces it once a connection has written through a mirror. Such a request takes several round trips to the
 	// source, during which librdkafka sends another every 5 ms for each partition.
 	maxPipelinedForwards = 1000
-	// maxUnauthenticated is the size of the largest request before authentication.
+	// maxUnauthenticated is the size of the largest request before authentication, except for SASL messages.
 	maxUnauthenticated = 16 << 10
+	// maxSASLMessage fits the tokens that fit an HTTP header. A larger body would let unauthenticated clients hold the shared budget.
+	maxSASLMessage = gateway.SmallBody
 	// idleTimeout closes a connection without requests. Kafka has the same, and clients expect it.
 	idleTimeout = 10 * time.Minute
 	// A request or response may take transferTimeout, plus a second for each minTransferRate bytes.

@@ -105,8 +105,8 @@ func (c *conn) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) finisher {
 
 // readBareToken reads a token that is framed only by its length, and answers in the same way.
 func (c *conn) readBareToken(size int64) error {
-	if size > maxUnauthenticated {
-		return refuse("SASL token of %d bytes exceeds the limit of %d", size, maxUnauthenticated)
+	if size > maxSASLMessage {
+		return refuse("SASL token of %d bytes exceeds the limit of %d", size, maxSASLMessage)
 	}
 	token, err := c.readBody(int(size), new(gateway.BodyShare))
 	defer token.Release()

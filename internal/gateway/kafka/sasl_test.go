@@ -150,6 +150,10 @@ func TestBearerTokens(t *testing.T) {
 	if _ = reply.Body.Close(); reply.StatusCode != http.StatusOK || fetches.Load() != 1 {
 		t.Errorf("HTTP does not share the cached keys: status %d after %d fetches", reply.StatusCode, fetches.Load())
 	}
+	large := must(jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{
+		"iss": "https://sso.test", "aud": "alice", "exp": time.Now().Add(time.Hour).Unix(), "roles": strings.Repeat("r", 45_000),
+	}).SignedString(key))
+	wantCode(t, "a token of 60 KB", login(n.dial(), "", large).ErrorCode, nil)
 	wantCode(t, "another key", login(n.dial(), "", sign(other, "alice", time.Hour)).ErrorCode, kerr.SaslAuthenticationFailed)
 	wantCode(t, "expired", login(n.dial(), "", sign(key, "alice", -time.Hour)).ErrorCode, kerr.SaslAuthenticationFailed)
 	wantCode(t, "as another user", login(n.dial(), "a=bob", valid).ErrorCode, kerr.SaslAuthenticationFailed)
