@@ -67,6 +67,9 @@ func (b bucket) List(ctx context.Context, below string) (map[string]int64, error
 			return nil, err
 		}
 		sizes[object.Name] = object.Size
+		if object.Archived {
+			sizes[object.Name] = archivedSize
+		}
 	}
 	return sizes, nil
 }

@@ -26,6 +26,7 @@ type fakeS3 struct {
 	requests int
 	rejected map[string]int // by method and URL
 	objects  map[string][]byte
+	classes  map[string]string // the storage classes of archived objects
 }
 
 type listing struct {
@@ -36,8 +37,9 @@ type listing struct {
 }
 
 type object struct {
-	Key  string
-	Size int
+	Key          string
+	Size         int
+	StorageClass string `xml:",omitempty"`
 }
 
 func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -68,6 +70,9 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.t.Errorf("%d of %d bytes, %v", len(body), r.ContentLength, err)
 		}
 		s.objects[key] = body
+		delete(s.classes, key)
+	case s.classes[key] != "":
+		s.fail(w, http.StatusForbidden, "InvalidObjectState")
 	case r.Method == http.MethodGet && key == "":
 		s.list(w, r)
 	case r.Method == http.MethodGet && there:
@@ -84,7 +89,7 @@ func (s *fakeS3) list(w http.ResponseWriter, r *http.Request) {
 	var l listing
 	for key, content := range s.objects {
 		if strings.HasPrefix(key, q.Get("prefix")) && key > q.Get("continuation-token") {
-			l.Objects = append(l.Objects, object{key, len(content)})
+			l.Objects = append(l.Objects, object{key, len(content), s.classes[key]})
 		}
 	}
 	slices.SortFunc(l.Objects, func(a, b object) int { return strings.Compare(a.Key, b.Key) })
@@ -166,4 +171,37 @@ func TestBucket(t *testing.T) {
 			t.Errorf("%q: %v", target, err)
 		}
 	}
+}
+
+func TestArchivedFilesAreNotReused(t *testing.T) {
+	server := &fakeS3{t: t, objects: map[string][]byte{}, classes: map[string]string{}}
+	web := httptest.NewServer(server)
+	defer web.Close()
+	useS3(t, web.URL)
+	v, c := &Vault{Store: quickBucket(t, "shop", time.Minute)}, connect(t, whippettest.Start(t))
+	shop(t, c)
+	send(t, c, "orders", 0, 40)
+	first := create(t, c, v)
+	server.mu.Lock()
+	for _, p := range first.Partitions {
+		if len(p.Segments) > 0 {
+			server.classes[p.Segments[0].Name] = "GLACIER"
+		}
+	}
+	server.mu.Unlock()
+	o, warnings := small, ""
+	o.Warn = func(message string) { warnings += message }
+	second, err := Create(t.Context(), c, v, o)
+	must(t, err)
+	must(t, Verify(t.Context(), v, second))
+	if strings.Count(warnings, "archived") != 1 {
+		t.Errorf("warnings: %q", warnings)
+	}
+
+	server.mu.Lock()
+	for key := range server.objects { // manifests and catalogs too
+		server.classes[key] = "DEEP_ARCHIVE"
+	}
+	server.mu.Unlock()
+	must(t, Verify(t.Context(), v, create(t, c, v)))
 }

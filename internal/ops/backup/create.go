@@ -49,7 +49,8 @@ var errOtherCluster = errors.New("a different cluster has begun to answer during
 type Options struct {
 	Release string
 	Rate    uint64 // bytes per second that are read from the cluster, for the sake of its users; 0 = as fast as it goes
-	// Warn is told of each partition whose messages are omitted because of an open transaction, a deletion or a purge. It may be nil.
+	// Warn is told of each partition whose messages are omitted because of an open transaction, a deletion or a purge, and of archived
+	// files. It may be nil.
 	Warn func(message string)
 
 	full   int                                                                // tests have smaller segments
@@ -136,7 +137,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	return m, incomplete(m, cat)
 }
 
-// survey finds the segments that need not be copied: those that still exist from the newest backup, complete or interrupted, of the same
+// survey finds the segments that need not be copied: those that are readable from the newest backup, complete or interrupted, of the same
 // cluster with the same key. Only [Verify] detects corruption that keeps an object's size, because reading all segments each time would
 // take as long as copying them.
 func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
@@ -163,6 +164,7 @@ func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 		if err != nil {
 			return err
 		}
+		r.warnOfArchived(last, sizes)
 		for _, p := range last.Partitions {
 			p.Segments = slices.DeleteFunc(p.Segments, func(s Segment) bool { return sizes[s.Name] != s.Size })
 			p.Offsets, p.SealedOffsets = nil, nil // format 1 has them in plain text, which note must not repeat
@@ -175,6 +177,16 @@ func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 		return nil
 	}
 	return nil
+}
+
+func (r *copying) warnOfArchived(last *Manifest, sizes map[string]int64) {
+	for _, p := range last.Partitions {
+		if slices.ContainsFunc(p.Segments, func(s Segment) bool { return sizes[s.Name] == archivedSize }) {
+			r.warn("files of the previous backup are archived, so their records are copied again; backups share files, so exclude " +
+				r.vault.Store.String() + " from the bucket's lifecycle rules")
+			return
+		}
+	}
 }
 
 // forgetUnsound reads the segments of a backup in format 1, which may hold a batch in slices, and has each partition with a bad

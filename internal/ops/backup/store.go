@@ -16,13 +16,16 @@ import (
 	"github.com/whippetmq/whippet/objstore/s3"
 )
 
+// archivedSize is listed as the size of an object that must be restored from an archive before it can be read.
+const archivedSize = -1
+
 // Store keeps objects under names with slashes. Its methods may be called from any goroutine.
 type Store interface {
 	// Put stores an object, durably, and as a whole or not at all.
 	Put(ctx context.Context, name string, content []byte) error
 	// Get reads an object. The error of one that is not there is fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
-	// List returns the sizes of all objects under a name, which may be none. A directory store must exist.
+	// List returns the size, or archivedSize, of all objects under a name, which may be none. A directory store must exist.
 	List(ctx context.Context, below string) (map[string]int64, error)
 	// Lock excludes other backups from a directory until the result is closed. In a bucket they cannot interfere: objects are written
 	// atomically, and a name always has the same content.
