@@ -3,7 +3,7 @@ groups:
   - name: whippet
     rules:
       - alert: WhippetDown
-        expr: up{job="whippet"} == 0
+        expr: up{job=~"whippet.*"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:

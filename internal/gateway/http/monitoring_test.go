@@ -128,3 +128,20 @@ func TestMonitoringNamesWhatThereIs(t *testing.T) {
 		}
 	}
 }
+
+// Each cluster has a job of its own, and a healthy cluster must not hide the alerts of another.
+func TestAlertsKeepClustersApart(t *testing.T) {
+	aggregation := regexp.MustCompile(`\b(?:sum|min|max|avg|count)\b(?: by \(([^)]*)\))?`)
+	for _, a := range readAlerts(t) {
+		for _, m := range matcher.FindAllStringSubmatch(a.Expr, -1) {
+			if m[1] == "job" && (m[2] != "=~" || !regexp.MustCompile("^(?:"+m[3]+")$").MatchString("whippet-standby")) {
+				t.Errorf("%s: %s misses a second cluster", a.Alert, m[0])
+			}
+		}
+		for _, m := range aggregation.FindAllStringSubmatch(a.Expr, -1) {
+			if !strings.Contains(m[1], "job") && !strings.Contains(m[1], "instance") {
+				t.Errorf("%s: %s merges clusters", a.Alert, m[0])
+			}
+		}
+	}
+}
