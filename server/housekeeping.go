@@ -36,7 +36,7 @@ func (i *idleness) trim(frames uint64, connections int64, resident uint64) bool 
 
 // housekeep logs resource usage while the node is active, and returns memory to the operating system when it becomes idle, because the
 // garbage collector (TuneRuntime) would keep what logins and large frames allocated. It also reports a failure of the metadata group. It
-// runs until stop is closed.
+// checks the certificates too, and runs until stop is closed.
 func (s *Server) housekeep() {
 	defer s.keeper.Done()
 	look := time.NewTicker(lookEvery)
@@ -68,6 +68,7 @@ func (s *Server) housekeep() {
 			}
 		case <-look.C:
 			s.logFull(&full)
+			s.certificates.check(s.log)
 			if idle.trim(frames(), connections(), resident()) {
 				// The first collection empties the free lists, the second finds what was in them.
 				runtime.GC()

@@ -12,17 +12,20 @@ import (
 const reloadRetry = time.Second
 
 // reloader holds certificates that are loaded again when their files change. Every handshake checks the files, which takes a thousandth of
-// its time, so no signal is needed and an idle node does nothing.
+// its time, so no signal is needed.
 type reloader[T any] struct {
 	key   string // in the configuration
 	files []string
 	load  func() (T, error)
 	log   *slog.Logger
+	// checks protect a working value: a new one must pass each check that the current one passes. Set them before the first use.
+	checks []func(T) error
 
 	mu    sync.Mutex
 	seen  []fileVersion // at the last attempt to load, successful or not
 	value T
-	retry time.Time // zero unless the last attempt has failed
+	err   error     // of the last attempt
+	retry time.Time // of a failed attempt
 }
 
 // fileVersion identifies one version of a file's content.
@@ -50,22 +53,39 @@ func (r *reloader[T]) statFiles() []fileVersion {
 
 // current returns the newest value that could be loaded.
 func (r *reloader[T]) current() T {
+	value, _ := r.refresh() // the error is logged
+	return value
+}
+
+// refresh is like current, and also returns why the files' content is not in use.
+func (r *reloader[T]) refresh() (T, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	versions := r.statFiles()
 	changed := !slices.Equal(versions, r.seen)
-	if !changed && (r.retry.IsZero() || time.Now().Before(r.retry)) {
-		return r.value
+	if !changed && (r.err == nil || time.Now().Before(r.retry)) {
+		return r.value, r.err
 	}
-	r.seen = versions
-	if value, err := r.load(); err != nil {
-		r.retry = time.Now().Add(reloadRetry)
-		if changed {
-			r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", err)
-		}
-	} else {
-		r.value, r.retry = value, time.Time{}
+	r.seen, r.retry = versions, time.Now().Add(reloadRetry)
+	if r.err = r.replaceValue(); r.err == nil {
 		r.log.Info("certificate reloaded", "key", r.key, "file", r.files[0])
+	} else if changed {
+		r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", r.err)
 	}
-	return r.value
+	return r.value, r.err
+}
+
+// replaceValue requires r.mu to be held.
+func (r *reloader[T]) replaceValue() error {
+	value, err := r.load()
+	if err != nil {
+		return err
+	}
+	for _, check := range r.checks {
+		if err := check(value); err != nil && check(r.value) == nil {
+			return err
+		}
+	}
+	r.value = value
+	return nil
 }

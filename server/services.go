@@ -36,6 +36,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Broker: s.broker, Transactions: s.transactions, Queues: s.queues, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
 		KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
+		Certificates: s.certificates.statuses,
 	})
 	if o.extend != nil {
 		o.extend(s)

@@ -20,6 +20,11 @@ import (
 
 // tlsOf makes the TLS configuration of a listener; nil when it is off.
 func (s *Server) tlsOf(key string, c config.TLS) (*tls.Config, error) {
+	return s.tlsFor(key, c, &certificateRules{usage: x509.ExtKeyUsageServerAuth, purpose: "server authentication"})
+}
+
+// tlsFor is tlsOf for a certificate that the other side verifies by rules, or not at all if they are nil.
+func (s *Server) tlsFor(key string, c config.TLS, rules *certificateRules) (*tls.Config, error) {
 	if !c.Enabled {
 		return nil, nil
 	}
@@ -35,6 +40,9 @@ func (s *Server) tlsOf(key string, c config.TLS) (*tls.Config, error) {
 	}, c.CertFile, c.KeyFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s.cert_file, %s.key_file: %w", key, key, err)
+	}
+	if rules != nil {
+		s.certificates.add(cert, rules)
 	}
 	return &tls.Config{
 		GetCertificate:       func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return cert.current(), nil },
@@ -85,7 +93,16 @@ func (s *Server) peerTLS(c config.ClusterTLS) (server, client *tls.Config, err e
 	if !c.Enabled {
 		return nil, nil, nil
 	}
-	server, err = s.tlsOf("cluster.tls", config.TLS{Enabled: true, SelfSigned: c.SelfSigned, CertFile: c.CertFile, KeyFile: c.KeyFile})
+	var rules *certificateRules
+	if c.CAFile != "" {
+		roots, err := newReloader(s.log, "cluster.tls.ca_file", func() (*x509.CertPool, error) { return loadCAs(c.CAFile) }, c.CAFile)
+		if err != nil {
+			return nil, nil, fmt.Errorf("cluster.tls.ca_file: %w", err)
+		}
+		rules = &certificateRules{usage: x509.ExtKeyUsageClientAuth, purpose: "client authentication between nodes", roots: roots}
+	}
+	own := config.TLS{Enabled: true, SelfSigned: c.SelfSigned, CertFile: c.CertFile, KeyFile: c.KeyFile}
+	server, err = s.tlsFor("cluster.tls", own, rules)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,13 +110,10 @@ func (s *Server) peerTLS(c config.ClusterTLS) (server, client *tls.Config, err e
 		MinVersion: tls.VersionTLS12, Certificates: server.Certificates, GetClientCertificate: server.GetClientCertificate,
 		InsecureSkipVerify: true,
 	}
-	if c.CAFile == "" {
+	if rules == nil {
 		return server, client, nil
 	}
-	roots, err := newReloader(s.log, "cluster.tls.ca_file", func() (*x509.CertPool, error) { return loadCAs(c.CAFile) }, c.CAFile)
-	if err != nil {
-		return nil, nil, fmt.Errorf("cluster.tls.ca_file: %w", err)
-	}
+	roots := rules.roots
 	// ClientCAs and RootCAs would be fixed for the life of the process. VerifyConnection also runs for resumed sessions.
 	server.ClientAuth = tls.RequireAnyClientCert
 	server.VerifyConnection = func(cs tls.ConnectionState) error { return verifyPeer(cs, roots.current(), x509.ExtKeyUsageClientAuth) }
@@ -124,11 +138,15 @@ func verifyPeer(cs tls.ConnectionState, roots *x509.CertPool, usage x509.ExtKeyU
 	if len(cs.PeerCertificates) == 0 {
 		return errors.New("tls: the peer sent no certificate")
 	}
+	_, err := verifyChain(cs.PeerCertificates, roots, usage)
+	return err
+}
+
+// verifyChain returns the valid paths from the first certificate to the roots.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
-	for _, cert := range cs.PeerCertificates[1:] {
+	for _, cert := range chain[1:] {
 		intermediates.AddCert(cert)
 	}
-	opts := x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}}
-	_, err := cs.PeerCertificates[0].Verify(opts)
-	return err
+	return chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}})
 }

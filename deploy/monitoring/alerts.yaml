@@ -412,3 +412,12 @@ groups:
             The node has lost audit events. If it logs "cannot write the audit log", free space or repair the volume of `audit.file`. Otherwise the
             events came faster than the file took them: look for a flood of failed logins or denials, or use a faster volume. See
             docs/operations/secure.md#audit-log.
+      - alert: WhippetCertificateExpiring
+        expr: whippet_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The certificate of {{ $labels.setting }} on {{ $labels.instance }} expires within 14 days, or has expired."
+          description: |
+            New connections fail once the certificate or its CA has expired. Replace the files; no restart is needed. If the alert continues,
+            `whippet cluster health` shows why the node refuses the new certificate. Lower the threshold for short-lived certificates.

@@ -50,7 +50,7 @@ var metricSections = []struct{ name, pattern string }{
 	{"Consumer lag", "_lag_"},
 	{"Memory", "_memory_"},
 	{"Disk", "_(disk|flush|journal|scrub|segments?)_"},
-	{"Security", "_(sign_ins|audit|authorization|quota)_"},
+	{"Security", "_(certificate|sign_ins|audit|authorization|quota)_"},
 	{"Health", "_(ready|replicas|under_replicated|offline|unreachable|fault|metadata_leader|elections|clock|build)"},
 	{"Placement", "_(move|nodes|primaries|copy)"},
 	{"Traffic", "_(received|delivered|request|compression|polls|sessions|reads)|^[a-z]+$"},

@@ -138,6 +138,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 	out.count("whippet_audit_dropped_total", "Events missing from the audit log, because its file was too slow or failed.", f.AuditDropped)
 	out.count("whippet_authorization_denied_total", "Requests denied by an ACL or for lack of a permission.", f.Denied)
+	for _, cert := range c.g.cfg.Admin.Certificates() {
+		out.gauge("whippet_certificate_expiry_timestamp_seconds", "Expiry of a certificate in use; for cluster.tls, of its CA if earlier.",
+			float64(cert.Expiry.Unix()), "setting", cert.Key)
+	}
 
 	out.durations("whippet_flush_duration_seconds", "Latency of disk flushes that acknowledgements wait for.", f.Flushes)
 	out.gauge("whippet_journal_active", "1 while small writes to persisted topics share the journal's flushes.", number(f.Journal.Active))

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -43,7 +45,10 @@ func (a always) Partition(*client.Message, uint32) uint32 { return uint32(a) }
 func inUse(t *testing.T, more ...func(*whippettest.Server)) *caller {
 	t.Helper()
 	srv := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.MetricsToken = scrapeToken }),
-		whippettest.WithConfig(withLoopbackProfile(t)))
+		whippettest.WithConfig(withLoopbackProfile(t)), whippettest.WithConfig(func(c *server.Config) {
+			cert := testca.New(t, "node")
+			c.WebSocket.Enabled, c.WebSocket.TLS = true, config.TLS{Enabled: true, CertFile: cert.CertFile, KeyFile: cert.KeyFile}
+		}))
 	c, err := client.Connect(t.Context(), srv.ConnectionString())
 	if err != nil {
 		t.Fatal(err)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -21,6 +22,7 @@ var detailsCall = route.NodeCall[route.None, *wire.NodeDetails]{
 func (s *Service) registerClusterInfo() {
 	detailsCall.Handle(s.cfg.Router, report(s.cfg.Broker.LocalDetails))
 	findingsCall.Handle(s.cfg.Router, s.ownFindings)
+	warningsCall.Handle(s.cfg.Router, s.ownWarnings)
 	s.cfg.Broker.Register(broker.Command{Run: broker.Handle(s.getClusterInfo), Authorize: broker.ByHandler})
 }
 
@@ -62,8 +64,10 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: s.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
 		}
 	}
+	var warnings sync.WaitGroup // concurrent, so that a silent node costs no further timeout
+	warnings.Go(func() { h.Warnings = s.healthWarnings(ctx, order) })
 	h.Findings = s.collectFindings(ctx, a, order)
-	h.Warnings = s.healthWarnings()
+	warnings.Wait()
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
 		countHealth(h, topic, s.describeReplicas(mp, int32(leader)-1), factor)
 	}

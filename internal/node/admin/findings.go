@@ -30,6 +30,7 @@ type finding struct {
 // the metadata leader.
 func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding, _ error) {
 	for _, check := range []func(context.Context) []finding{
+		s.certificateFindings,
 		s.segmentFindings,
 		s.coordinatorFindings,
 		s.faultFindings,

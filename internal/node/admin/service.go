@@ -41,6 +41,8 @@ type Config struct {
 	KafkaPartitions int
 	// KafkaTopicConfigs are the default configs of such a topic.
 	KafkaTopicConfigs map[string]string
+	// Certificates returns the state of this node's certificates without blocking; nil = it has none.
+	Certificates func() []Certificate
 }
 
 // Service has the operations. Its methods may be called from any goroutine.
