@@ -183,7 +183,8 @@ const (
 	peerProof   = 32
 	peerVerdict = 2
 	peerPurpose = 6 // offset of the purpose in a hello
-	peerLink    = 1 // the purpose of a link with frames
+	peerLink    = 1 // the purposes of the connections with frames
+	peerData    = 4
 	peerHeader  = 16
 )
 
@@ -249,7 +250,7 @@ func (p *peerFrames) dialled(r io.Reader, buf []byte) (f Frame, prefix []byte, r
 	defer g.mu.Unlock()
 	if !g.answered {
 		if first {
-			g.link = prefix[peerPurpose] == peerLink
+			g.link = prefix[peerPurpose] == peerLink || prefix[peerPurpose] == peerData
 		}
 		g.hello += n
 		return f, prefix, 0, true, nil
