@@ -203,11 +203,6 @@ func testMessagesArriveWholeAndInOrder(t *testing.T, nw *network) {
 		got := receive(t, "message", b.messages)
 		want := byGroup[got.Group][0]
 		byGroup[got.Group] = byGroup[got.Group][1:]
-		for _, e := range want.Entries {
-			if len(e.Data) == 0 {
-				e.Data = nil
-			}
-		}
 		if !proto.Equal(want, got.Raft) {
 			t.Fatalf("message %d arrived altered:\n%v\n%v", i, want.String()[:80], got.Raft.String()[:80])
 		}
