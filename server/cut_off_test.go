@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
@@ -180,6 +181,19 @@ func TestNodeWithoutQuorumAnswersKafkaClientsWhileItLeads(t *testing.T) {
 		time.Sleep(5 * time.Second) // virtual
 		if brokers := f.askForBrokers(1); brokers != 3 {
 			t.Errorf("%d brokers", brokers)
+		}
+		// It may have missed the creation of a topic, so it must not deny that one exists.
+		k := f.kafkaClient(1)
+		defer k.Close()
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("missed")}, {TopicID: [16]byte{1}}}}
+		resp, err := req.RequestWith(t.Context(), k.SeedBrokers()[0])
+		if err != nil || len(resp.Topics) != 2 {
+			t.Fatalf("got %+v, %v", resp, err)
+		}
+		for _, got := range resp.Topics {
+			if got.ErrorCode != kerr.LeaderNotAvailable.Code {
+				t.Errorf("Metadata: %v", kerr.ErrorForCode(got.ErrorCode))
+			}
 		}
 	})
 }

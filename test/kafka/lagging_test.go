@@ -38,17 +38,13 @@ func TestLaggingNodeDoesNotDenyThatATopicExists(t *testing.T) {
 		})
 		return resp
 	}
-	described := ask(&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}, {TopicID: id}}}).(*kmsg.MetadataResponse)
-	if len(described.Topics) != 2 {
-		t.Errorf("got %+v", described.Topics)
-	}
-	for _, got := range described.Topics {
-		if got.ErrorCode != kerr.LeaderNotAvailable.Code {
-			t.Errorf("Metadata: %v", kerr.ErrorForCode(got.ErrorCode))
-		}
-	}
 	deleted := ask(&kmsg.DeleteTopicsRequest{TopicNames: []string{topic}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(topic)}}})
 	if code := deleted.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode; code != kerr.RequestTimedOut.Code {
 		t.Errorf("DeleteTopics: %v", kerr.ErrorForCode(code))
+	}
+	// It leads nothing, so it sends clients to another node.
+	describe := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}, {TopicID: id}}}
+	if resp, err := lagging.Request(r.ctx, describe); err == nil {
+		t.Errorf("Metadata: got %+v, want a closed connection", resp)
 	}
 }
