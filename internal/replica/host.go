@@ -364,7 +364,7 @@ func (h *Host) Step(from uint64, messages []Message) {
 		}
 		size := int64(64)
 		for _, e := range m.Raft.Entries {
-			size += int64(len(e.Data)) + 32
+			size += int64(len(e.Data)) + entryOverhead
 		}
 		if m.Raft.Snapshot != nil {
 			size += int64(len(m.Raft.Snapshot.Data))
