@@ -186,6 +186,7 @@ func (c *topicCreateCmd) createInStream(
 	if inv.out.Terse && compression == wire.CompressionGzip && serverCompression(options) == metadata.NoCompression {
 		inv.warn("gzip is only a hint for clients; %s", metadata.UseServerCompression)
 	}
+	inv.warnOfFactor(fmt.Sprintf("%s/%s", c.Stream, c.Name), factorIn(t.Options))
 	inv.out.Result(viewTopicDetails(t),
 		fmt.Sprintf("Created topic %s/%s (%s)", c.Stream, c.Name, plural(*c.Partitions, "partition")),
 		"T%s created", what[1:])
@@ -386,6 +387,7 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	if err != nil {
 		return failed(err, "set the Kafka configs of %s", c.topicArgs)
 	}
+	inv.warnOfFactor(c.path(), factorIn(options))
 	changed := ""
 	if is, err := conn.Topic(inv.ctx, c.Stream.name(), string(c.Name)); !released && errors.Join(wasErr, err) == nil {
 		changed = ": " + inv.changes(was, is, configured)

@@ -22,24 +22,8 @@ type topicAlterConfigCmd struct {
 	Append        optionPairs `name:"append" sep:"none" placeholder:"KEY=VALUE" help:"Add an item to a list, such as cleanup.policy=compact. Repeatable."`
 	Subtract      optionPairs `name:"subtract" sep:"none" placeholder:"KEY=VALUE" help:"Remove an item from a list. Repeatable."`
 	DryRun        bool        `name:"dry-run" aliases:"dry" help:"Check the changes without making them."`
-	Factor        *uint32     `name:"replication-factor" placeholder:"N" help:"Change the number of replicas. It cannot be combined with other flags."`
-}
-
-// changeFactor is a request of its own, so it could not be applied together with configs, all or none.
-func (c *topicAlterConfigCmd) changeFactor(inv *invocation) error {
-	if other := inv.given.first([]string{"set", "delete", "append", "subtract", "dry-run"}); other != "" {
-		return badUsage("--replication-factor and --%s are mutually exclusive", other)
-	}
-	t, err := c.resolve(inv)
-	if err == nil {
-		err = inv.pin(t.object())
-	}
-	if err != nil {
-		return err
-	}
-	inv.out.Unannounced = true
-	unchanged := topicLimits{Compression: "none", MaxSize: "server_default"}
-	return (&topicUpdateCmd{topicArgs: t, topicLimits: unchanged, factorFlag: factorFlag{c.Factor}}).Run(inv)
+	Factor        *uint32     `name:"replication-factor" placeholder:"N" help:"Change the number of replicas. It cannot be combined with changes of configs."`
+	FromFactor    *uint32     `name:"from-factor" selects:"" placeholder:"N" help:"Apply --replication-factor to all topics with N replicas."`
 }
 
 type alteredView struct {
@@ -50,7 +34,7 @@ type alteredView struct {
 
 // Run changes the configs, all or none.
 func (c *topicAlterConfigCmd) Run(inv *invocation) error {
-	if c.Factor != nil {
+	if c.Factor != nil || c.FromFactor != nil {
 		return c.changeFactor(inv)
 	}
 	changes, err := c.changes()
@@ -218,6 +202,7 @@ func (c *topicCreateCmd) createOne(inv *invocation, conn *client.Client, q wire.
 		verb = "Would create"
 	}
 	inv.warnOfIdleConfigs(changedConfigs(t, q.Configs))
+	inv.warnOfFactor(q.Name, t.ReplicationFactor)
 	inv.out.Done(createdView{schema.KafkaTopicOf(t), !c.DryRun}, "%s topic %s (%s, %s)",
 		verb, q.Name, plural(t.PartitionsCount, "partition"), plural(t.ReplicationFactor, "replica"))
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,6 +51,71 @@ func explainFactor(ctx context.Context, conn *client.Client, err error) error {
 	}
 	active := slices.DeleteFunc(p.Nodes, func(n wire.NodePlacement) bool { return n.State != "active" })
 	return fmt.Errorf("%w; the cluster has %s", err, plural(uint32(len(active)), "active node"))
+}
+
+// warnOfFactor warns of two replicas in a cluster that could hold three.
+func (inv *invocation) warnOfFactor(topic string, factor uint32) {
+	if factor != 2 {
+		return
+	}
+	if info, err := inv.conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{}); err != nil || len(info.Nodes) >= 3 {
+		inv.warn("%s", topicconfig.FactorWarning(topic))
+	}
+}
+
+// factorIn returns the replication factor among options, or 0.
+func factorIn(options wire.Options) uint32 {
+	v, _ := options.Get(metadata.OptReplicationFactor)
+	factor, _ := strconv.ParseUint(v.String(), 10, 32)
+	return uint32(factor)
+}
+
+// changeFactor is a request of its own, so it could not be applied together with configs, all or none.
+func (c *topicAlterConfigCmd) changeFactor(inv *invocation) error {
+	if c.Factor == nil {
+		return badUsage("--from-factor needs --replication-factor")
+	}
+	if other := inv.given.first([]string{"set", "delete", "append", "subtract", "dry-run"}); other != "" {
+		return badUsage("--replication-factor and --%s are mutually exclusive", other)
+	}
+	inv.out.Unannounced = true
+	topics, err := c.selectByFactor(inv)
+	if err != nil {
+		return err
+	}
+	return forEach(inv.ctx, topics, func(t topicArgs) error {
+		defer inv.unpin()
+		if err := inv.pin(t.object()); err != nil {
+			return err
+		}
+		unchanged := topicLimits{Compression: "none", MaxSize: "server_default"}
+		return (&topicUpdateCmd{topicArgs: t, topicLimits: unchanged, factorFlag: factorFlag{c.Factor}}).Run(inv)
+	})
+}
+
+// selectByFactor returns the topics of --from-factor, or else that of the argument.
+func (c *topicAlterConfigCmd) selectByFactor(inv *invocation) (topics []topicArgs, _ error) {
+	if c.FromFactor == nil {
+		t, err := c.resolve(inv)
+		return []topicArgs{t}, err
+	}
+	conn, err := inv.connect()
+	if err != nil {
+		return nil, err
+	}
+	all, err := conn.KafkaTopics(inv.ctx)
+	if err != nil {
+		return nil, failed(needsKafkaNames(err), "list the topics")
+	}
+	for _, t := range all {
+		if t.ReplicationFactor == *c.FromFactor {
+			topics = append(topics, argsOf(&t))
+		}
+	}
+	if len(topics) == 0 {
+		inv.warn("no topic has replication factor %d", *c.FromFactor)
+	}
+	return topics, nil
 }
 
 // topicPlacement returns nil if the server does not report placement, or the user may not see it.

@@ -68,6 +68,7 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 	warnings.Go(func() { h.Warnings = s.healthWarnings(ctx, order) })
 	h.Findings = s.collectFindings(ctx, a, order)
 	warnings.Wait()
+	h.Warnings = append(h.Warnings, factorWarnings(a)...)
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
 		countHealth(h, topic, s.describeReplicas(mp, int32(leader)-1), factor)
 	}

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
 // warningsCall needs no cluster version: an older node refuses it, and has no warnings.
@@ -37,4 +40,22 @@ func (s *Service) healthWarnings(ctx context.Context, nodes cluster.Order) (warn
 		}
 	}
 	return warnings
+}
+
+// factorWarnings names only the topics that the user may see.
+func factorWarnings(a *broker.Access) []string {
+	var names []string
+	for t := range a.Catalog.Topics() {
+		switch {
+		case !topicconfig.NeedsBothReplicas(a.Catalog, t):
+		case a.MayTopic(metadata.ActionRoute, t):
+			names = append(names, t.Kafka.Name)
+		default:
+			names = append(names, "")
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{topicconfig.FactorWarning(names...)}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,8 +17,14 @@ var ErrAssignmentNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "rep
 // CreateTopic creates a topic by its Kafka name.
 func (a *Access) CreateTopic(ctx context.Context, body metadata.CreateKafkaTopic) error {
 	body.Actor = a.Actor()
-	return a.commitAs(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
+	err := a.commitAs(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
 		kafkaCreation{&wire.CreateTopic{Name: body.Topic.Name, PartitionsCount: body.Partitions, Options: body.Options}})
+	if t := a.Catalog.KafkaTopic(body.Topic.Name); err == nil && t != nil && topicconfig.NeedsBothReplicas(a.Catalog, t) {
+		// Kafka's response has no field for a warning.
+		a.c.b.cfg.Logger.Warn("the new topic has replication factor 2, so one stopped node stops its reads and writes",
+			"topic", t.Kafka.Name, "remedy", topicconfig.RaiseFactors)
+	}
+	return err
 }
 
 // DeleteTopic deletes a topic.

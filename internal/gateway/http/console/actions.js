@@ -5,6 +5,7 @@ import { dialog, field, sentence } from './form.js';
 import { live, poll } from './live.js';
 import { kafkaTopicLink, namedTopicLink, streamLink } from './page.js';
 import { requireUnit } from './retention.js';
+import { withFactorWarning } from './warnings.js';
 
 export function newStream() {
   dialog({
@@ -22,10 +23,10 @@ const retentionField = (initial) => field({
   name: 'message_expiry', title: 'Retention time', help: 'Older records are deleted. For example 12h, 7d or never.', ...initial,
 });
 
-const factorField = () => field({
+const factorField = () => withFactorWarning(field({
   name: 'replication_factor', title: 'Replication factor', type: 'number', min: 1, placeholder: 'Default',
   help: 'Number of nodes that hold each partition. The default is three, or all nodes if there are fewer.',
-});
+}));
 
 function cleanupField(...first) {
   return field({

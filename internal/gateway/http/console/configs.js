@@ -12,6 +12,7 @@ import { resource } from './resource.js';
 import { lossReview, requireUnit } from './retention.js';
 import { choicesOf, isLimit, keywordsOf, limitsOf, listSettings, readable } from './settings.js';
 import { table } from './table.js';
+import { withFactorWarning } from './warnings.js';
 
 // withUnit is readable, unless that adds nothing to the number.
 const withUnit = (setting, value) => (readable(setting, value).startsWith(value) ? '' : readable(setting, value));
@@ -89,9 +90,10 @@ export function configs(topicPath, find) {
   function edit(setting) {
     const review = lossReview(topicPath);
     const shown = (isLimit(setting) && setting.value !== '-2' && readable(setting, setting.value)) || setting.value;
+    const input = field({ name: 'value', title: 'Value', value: shown, help: helpOf(setting), options: choicesOf(setting) });
     dialog({
       title: `Edit ${setting.name}`, action: 'Save', words: setting.description,
-      fields: [field({ name: 'value', title: 'Value', value: shown, help: helpOf(setting), options: choicesOf(setting) }), review.element],
+      fields: [setting.name === 'replication_factor' ? withFactorWarning(input) : input, review.element],
       act: ({ value }) => save(setting, isLimit(setting) && value !== shown ? requireUnit(setting.name, value) : value.trim(), review),
     });
   }

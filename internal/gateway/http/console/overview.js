@@ -8,6 +8,7 @@ import { nodeLink, placeholder, section } from './page.js';
 import { table } from './table.js';
 import { tierWarnings } from './tier.js';
 import { topicList } from './topics.js';
+import { healthWarnings } from './warnings.js';
 import { timeOfDay, zone } from './zone.js';
 
 function createCharts() {
@@ -38,7 +39,7 @@ export function overview() {
   const eventsPart = h('section', null, h('header', null, h('h2', null, 'Events', h('small', null, zone()))), events);
   const list = topicList();
   const identity = clusterIdentity();
-  const warnings = tierWarnings();
+  const warnings = [healthWarnings(), tierWarnings()];
 
   function update() {
     showHealth(health);
@@ -54,14 +55,14 @@ export function overview() {
     }));
     eventsPart.hidden = live.events.length === 0;
     identity.update();
-    warnings.update();
+    for (const one of warnings) one.update();
     list.update();
   }
 
   return {
     title: 'Overview',
     element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Overview'), health),
-      warnings.element,
+      warnings.map((one) => one.element),
       h('div', { class: 'charts' }, charts.map((one) => one.element)),
       h('div', { class: 'beside' }, section('Nodes', [nodesState.element, nodes.element], identity.element), eventsPart),
       running.element,
