@@ -62,7 +62,7 @@ func (b *Broker) reconcileGroups() {
 // ownerScanPause spaces the calls of SyncNewOwners, which visits every replica. Each new partition holds an election, so the cost of
 // creating one would otherwise grow with their number.
 func ownerScanPause(partitions int) time.Duration {
-	return time.Duration(partitions/500) * 5 * time.Millisecond
+	return time.Duration(partitions/500) * 25 * time.Millisecond
 }
 
 // expireMembers logs out members whose connection is gone or whose access token was deleted. Each node handles its own, also after a

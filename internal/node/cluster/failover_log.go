@@ -21,6 +21,8 @@ const (
 	maxElectionLines = 3
 	// partitionsPerObservation is how many partitions an observation visits on average, while all have leaders and no peer comes or goes.
 	partitionsPerObservation = 5000
+	// partitionsPerUrgentObservation is the same while some have no leader. Their elections need the CPU more than this log does.
+	partitionsPerUrgentObservation = 5 * partitionsPerObservation
 )
 
 // Observation is one node's view of the cluster.
@@ -194,6 +196,10 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 			s = &partitionState{}
 			f.partitions[p.Group] = s
 		}
+		observations := 1
+		if s.leaderless > 0 {
+			observations = int(f.round - s.round) // those that were skipped count too
+		}
 		s.round = f.round
 		seen++
 		if r.working(p.Leader) {
@@ -204,7 +210,7 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 			continue
 		}
 		leaderless = true
-		if s.leaderless++; f.leaderless > 0 { // "quorum lost" covers all partitions
+		if s.leaderless += observations; f.leaderless > 0 { // "quorum lost" covers all partitions
 			s.leaderless = 0
 		}
 		if s.leaderless >= electionLimit {
@@ -214,7 +220,7 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 	if seen < len(f.partitions) {
 		f.forgetDeleted()
 	}
-	if f.skip = 0; !leaderless {
+	if f.skip = seen / partitionsPerUrgentObservation; !leaderless {
 		f.skip = seen / partitionsPerObservation
 	}
 	f.logElections(r, elected)

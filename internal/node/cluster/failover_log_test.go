@@ -85,3 +85,26 @@ func TestFailoverLog(t *testing.T) {
 		}
 	}
 }
+
+func TestFailoverLogVisitsManyPartitionsRarelyDuringElections(t *testing.T) {
+	var out strings.Builder
+	f, visits := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1), 0
+	o := Observation{Leader: 1, Term: 1, Nodes: []ObservedNode{{ID: 1, Name: "a", Alive: true, Voter: true}}}
+	o.Partitions = func(yield func(PartitionLeader) bool) {
+		visits++
+		for id := range uint64(2 * partitionsPerUrgentObservation) {
+			if !yield(PartitionLeader{Group: replica.GroupID(id), Leader: min(id, 1)}) {
+				return
+			}
+		}
+	}
+	for i := 1; i <= electionLimit; i++ {
+		f.Observe(o)
+		if lost := strings.Contains(out.String(), "partition quorum lost"); lost != (i == electionLimit) {
+			t.Fatalf("after %d observations: %s", i, &out)
+		}
+	}
+	if visits != 4 {
+		t.Errorf("%d of %d observations visited the partitions, want every third", visits, electionLimit)
+	}
+}
