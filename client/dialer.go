@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/protocol/carrier"
 	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
@@ -56,8 +57,7 @@ type TCPDialer struct {
 
 // Dial implements [Dialer].
 func (d *TCPDialer) Dial(ctx context.Context, address string) (net.Conn, error) {
-	var nd net.Dialer
-	conn, err := nd.DialContext(ctx, "tcp", address)
+	conn, err := dial.TCP(ctx, address)
 	if err != nil {
 		return nil, err
 	}

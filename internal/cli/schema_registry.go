@@ -27,7 +27,7 @@ type registryFlags struct {
 }
 
 const (
-	registryTimeout = 5 * time.Second // unless --timeout is given
+	registryTimeout = 10 * time.Second // unless --timeout is given; a silent name server takes half of it
 	// pageWait is how long the records of one table may wait for the registry.
 	pageWait = 5 * time.Second
 )

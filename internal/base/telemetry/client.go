@@ -14,6 +14,8 @@ import (
 	"net/url"
 	"strconv"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/base/dial"
 )
 
 const (
@@ -38,6 +40,7 @@ func newClient(cfg Config) *client {
 	return &client{gzip: cfg.Gzip, http: http.Client{
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: cfg.TLS, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second,
+			DialContext: dial.Context,
 		},
 		Timeout: cmp.Or(cfg.Timeout, defaultTimeout),
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {

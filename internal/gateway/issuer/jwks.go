@@ -16,6 +16,8 @@ import (
 	"github.com/MicahParks/jwkset"
 	"github.com/MicahParks/keyfunc/v3"
 	"golang.org/x/sync/singleflight"
+
+	"github.com/whippetmq/whippet/internal/base/dial"
 )
 
 const (
@@ -45,7 +47,7 @@ func newKeySet(url string, log *slog.Logger) (*keySet, error) {
 	keys, err := keyfunc.New(keyfunc.Options{Storage: jwkset.NewMemoryStorage()})
 	return &keySet{url: url, log: log, keys: keys, client: http.Client{
 		Timeout:       keysTimeout,
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true},
+		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // only the configured URL is trusted
 	}}, err
 }

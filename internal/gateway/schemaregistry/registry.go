@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/config"
 )
 
@@ -43,7 +44,9 @@ func New(cfg config.SchemaRegistry) (*Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, MaxConnsPerHost: 8, IdleConnTimeout: time.Minute}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, MaxConnsPerHost: 8, IdleConnTimeout: time.Minute,
+	}
 	return &Registry{cfg: cfg, urls: urls, http: http.Client{Transport: transport}}, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -150,11 +151,14 @@ func resolveSeeds(ctx context.Context, seeds []string) (addresses []string, notF
 		host, port, _ := net.SplitHostPort(config.SeedAddress(seed)) // the configuration was validated
 		hosts := []string{host}
 		if _, err := netip.ParseAddr(host); err != nil && !strings.EqualFold(host, "localhost") {
-			found, err := net.DefaultResolver.LookupHost(ctx, host)
+			found, err := dial.Lookup(ctx, host)
 			if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 				hosts, notFound = nil, err
 			} else if len(found) > 1 {
-				hosts = found
+				hosts = nil
+				for _, ip := range found {
+					hosts = append(hosts, ip.String())
+				}
 			}
 		}
 		for _, h := range hosts {

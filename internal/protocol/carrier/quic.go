@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/whippetmq/whippet/internal/base/dial"
 )
 
 // QUICConfig of a node.
@@ -163,7 +165,7 @@ func resolveUDP(ctx context.Context, address string) (*net.UDPAddr, error) {
 	if err != nil || host == "" {
 		return &net.UDPAddr{Port: port}, err
 	}
-	found, err := net.DefaultResolver.LookupIPAddr(ctx, host)
+	found, err := dial.Lookup(ctx, host)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/base/dial"
 )
 
 // RequestTimeout limits every request.
@@ -49,9 +51,7 @@ type Client struct {
 // New returns a client, which must be closed.
 func New(cfg Config) *Client {
 	if cfg.Dial == nil {
-		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return new(net.Dialer).DialContext(ctx, "tcp", address)
-		}
+		cfg.Dial = dial.TCP
 	}
 	return &Client{cfg: cfg}
 }

@@ -15,6 +15,7 @@ import (
 	"net/url"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -23,7 +24,9 @@ import (
 func Dial(ctx context.Context, address string, secure *tls.Config) (net.Conn, error) {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, Protocols: protocols, DisableCompression: true}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, Protocols: protocols, DisableCompression: true,
+	}
 	return DialWith(ctx, address, transport)
 }
 
