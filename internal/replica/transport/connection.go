@@ -45,6 +45,7 @@ type connection struct {
 	filling   *queue
 	callBytes int // in filling
 	appends   appendQueue
+	large     largeFrames                    // calls, which get their numbers when they are released
 	calls     map[uint64]func([]byte, error) // without an answer
 	lastCall  uint64
 	written   uint64 // calls up to here were handed to the kernel, or may have been
@@ -53,7 +54,7 @@ type connection struct {
 func (c *connection) queued() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return int64(c.filling.bytes) + c.appends.bytes
+	return int64(c.filling.bytes+c.large.bytes) + c.appends.bytes
 }
 
 func (c *connection) hasEntries(group replica.GroupID) bool {
@@ -101,13 +102,14 @@ func (c *connection) control(kind uint8, shard uint16, body []byte) bool {
 	return !c.closed
 }
 
-func (c *connection) call(pieces [][]byte, done func([]byte, error)) {
-	length := 0
-	for _, piece := range pieces {
-		length += len(piece)
-	}
+// call queues a call. Later ones may overtake it if it is large.
+func (c *connection) call(pieces [][]byte, large bool, done func([]byte, error)) {
 	c.mu.Lock()
-	full := int64(c.filling.bytes) >= c.t.queueBytes.Load()
+	ahead := c.filling.bytes
+	if large {
+		ahead += c.large.bytes
+	}
+	full := int64(ahead) >= c.t.queueBytes.Load()
 	if c.closed || full {
 		c.mu.Unlock()
 		if full {
@@ -116,6 +118,19 @@ func (c *connection) call(pieces [][]byte, done func([]byte, error)) {
 		done(nil, fmt.Errorf("%w: the link to node %d is down or full", ErrNotSent, c.node))
 		return
 	}
+	if large {
+		held := slices.Clone(pieces)
+		c.large.put(totalLength(held), func() { c.queueCall(held, done) })
+	} else {
+		c.queueCall(pieces, done)
+	}
+	c.signal()
+	c.mu.Unlock()
+}
+
+// queueCall requires c.mu.
+func (c *connection) queueCall(pieces [][]byte, done func([]byte, error)) {
+	length := totalLength(pieces)
 	c.lastCall++
 	c.calls[c.lastCall] = done
 	q := c.filling
@@ -124,8 +139,6 @@ func (c *connection) call(pieces [][]byte, done func([]byte, error)) {
 		q.piece(piece)
 	}
 	c.callBytes += frameHeader + length
-	c.signal()
-	c.mu.Unlock()
 }
 
 // signal wakes the writer if anything is queued. It requires c.mu.
@@ -133,7 +146,7 @@ func (c *connection) signal() {
 	if c.filling.bytes-c.callBytes > maxControlBytes {
 		c.fail(errNotReading)
 	}
-	if c.filling.bytes > 0 || c.appends.bytes > 0 {
+	if c.filling.bytes > 0 || c.appends.bytes > 0 || c.large.bytes > 0 {
 		select {
 		case c.wake <- struct{}{}:
 		default:
@@ -155,10 +168,11 @@ func (c *connection) write(ctx context.Context) error {
 		runtime.Gosched()
 		for more := true; more; {
 			c.mu.Lock()
+			c.large.release(turnBytes)
 			full := c.filling
 			c.filling, c.callBytes, c.written = spare, 0, c.lastCall
 			c.appends.take(full)
-			more = c.appends.bytes > 0
+			more = c.appends.bytes > 0 || c.large.bytes > 0
 			c.mu.Unlock()
 			buffers = full.buffers
 			if _, err := out.Write(&buffers); err != nil {
@@ -203,6 +217,7 @@ func (c *connection) readAnswers() error {
 // endCalls refuses further calls, and ends those without an answer. The writer and the reader must have returned.
 func (c *connection) endCalls() {
 	c.mu.Lock()
+	c.large.release(c.large.bytes)
 	calls, written := c.calls, c.written
 	c.calls, c.closed = nil, true
 	c.mu.Unlock()

@@ -7,7 +7,7 @@
 //   - The control connection has heartbeats, votes, acknowledgements and small calls. Leases rely on their order.
 //   - One data connection has every append, also an empty one, from a queue per group (appends.go). An append can therefore arrive
 //     before or after any other frame, but not after the next link has come up.
-//   - The other has the calls that may be large ([Transport.CallLarge]).
+//   - The other has the calls that may be large ([Transport.CallLarge]). Small calls and answers overtake large ones (large_frames.go).
 //
 // If a peer's machine does not answer, the connections to it go through a third node that reaches both (relay.go).
 //

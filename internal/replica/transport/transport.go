@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -116,9 +117,7 @@ func (c *Config) setDefaults() {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Dial == nil {
-		c.Dial = func(ctx context.Context, address string) (net.Conn, error) {
-			return (&net.Dialer{}).DialContext(ctx, "tcp", address)
-		}
+		c.Dial = dial.TCP
 	}
 }
 
@@ -245,16 +244,17 @@ func (t *Transport) Control(to uint64, kind uint8, shard uint16, body []byte) bo
 // which they were made.
 func (t *Transport) Call(to uint64, pieces [][]byte, done func(reply []byte, err error)) {
 	if l := t.linkTo(to); l != nil {
-		l.control.call(pieces, done)
+		l.control.call(pieces, false, done)
 	} else {
 		done(nil, errNoLink(to))
 	}
 }
 
 // CallLarge is Call over a data connection, so that a request or a reply of many megabytes delays neither heartbeats nor other calls.
+// These calls have no order.
 func (t *Transport) CallLarge(to uint64, pieces [][]byte, done func(reply []byte, err error)) {
 	if l := t.linkTo(to); l != nil {
-		l.largeCalls.call(pieces, done)
+		l.largeCalls.call(pieces, totalLength(pieces) > lightBytes, done)
 	} else {
 		done(nil, errNoLink(to))
 	}
