@@ -80,9 +80,11 @@ func (l *loader) environ() (map[string]string, error) {
 	if !filepath.IsAbs(name) {
 		name = filepath.Join(l.o.Dir, name)
 	}
-	text, err := os.ReadFile(name)
-	switch {
+	text, err := textfile.Read(name)
+	switch _, unreadable := errors.AsType[*fs.PathError](err); {
 	case err == nil:
+	case !unreadable: // to ignore a file that is too large or not text would silently drop its settings
+		return nil, err
 	case !must && (errors.Is(err, fs.ErrNotExist) || l.o.Dir == os.DevNull):
 		return l.fold(env), nil
 	case !must:
@@ -90,10 +92,6 @@ func (l *loader) environ() (map[string]string, error) {
 		return l.fold(env), nil
 	default:
 		return nil, fmt.Errorf("WHIPPET_ENV_PATH: %w", err)
-	}
-	// To ignore a file that was read but is not text would silently drop its settings.
-	if text, err = textfile.Decode(text); err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	l.readDotenv(name, string(text), env)
 	return l.fold(env), nil

@@ -105,6 +105,10 @@ func (l *loader) openKafka(t *translation) {
 			l.origins[key] = Origin{Source: "flag", Where: cmp.Or(source, "whippet up")}
 		}
 	}
+	if p := t.use("CREATE_TOPICS"); p.value != "" {
+		l.rep.note(slog.LevelWarn, p.source+" creates no topics, so clients may create them with the default settings",
+			"remedy", "add an init step that runs: whippet topic create NAME --partitions N --if-not-exists (docs/containers.md)")
+	}
 	if len(t.unused) > 0 {
 		l.rep.note(slog.LevelInfo, "Kafka variables without effect", "variables", t.unused.variables())
 	}

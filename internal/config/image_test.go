@@ -39,6 +39,7 @@ func TestWhereKafkaVariablesApply(t *testing.T) {
 		logged    string
 	}{
 		{inImage + aBroker, nil, true, `without effect" variables=KAFKA_HEAP_OPTS`},
+		{inImage + aBroker + "KAFKA_CREATE_TOPICS=orders:3:1", nil, true, `WARN msg="KAFKA_CREATE_TOPICS creates no topics`},
 		{inImage + "ALLOW_PLAINTEXT_LISTENER=yes WHIPPET_LOGGING_LEVEL=warn", nil, true, "open to anyone"},
 		{inImage + aBroker, files{"metadata": "", KafkaVariablesMark: ""}, true, "open to anyone"},
 		{inImage + aBroker + "KAFKA_CFG_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=1 KAFKA_TLS_ENABLED=false", nil, true, "open to anyone"},
@@ -179,6 +180,18 @@ func TestMissedVolume(t *testing.T) {
 		mounts := "overlay / overlay rw 0 0\n/dev/a /data ext4 rw 0 0\n/dev/a " + c.mount + " ext4 rw 0 0\n"
 		if got := missedVolume(mounts, c.data, properties{"LOG_DIRS": {value: c.logDirs}}); got != c.want {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestOversizedFilesAreRefused(t *testing.T) {
+	for _, name := range []string{".env", DefaultFile, "defaults.toml"} {
+		o := inDirectory(t, map[string]string{name: ""}, "IGGY_DEFAULTS_PATH=defaults.toml")
+		if err := os.Truncate(filepath.Join(o.Dir, name), 17<<20); err != nil {
+			t.Fatal(err)
+		}
+		if _, _, err := Load(o); err == nil || !strings.Contains(err.Error(), name+": the file exceeds 16 MiB") {
+			t.Errorf("%s: %.200v", name, err)
 		}
 	}
 }

@@ -79,6 +79,8 @@ func TestTranslateKafkaRefuses(t *testing.T) {
 		{"AUTHORIZER_CLASS_NAME=A ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", secure},
 		{"AUTHORIZER_CLASS_NAME=A SUPER_USERS=User:ANONYMOUS2", secure},
 		{"TLS_ENABLED=true", secure},
+		{"TLS_ENABLED=On", secure},
+		{"TLS_ENABLED=required", secure},
 		{"SCRAM=true", secure},
 		{"ANONYMOUS_USER=reader", secure},
 		{"CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:9093 NODE_ID=3 PROCESS_ROLES=broker,controller", cluster},

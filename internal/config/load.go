@@ -244,13 +244,13 @@ func (l *loader) file(env map[string]string) error {
 	}
 	text, err := textfile.Read(full)
 	l.hasFile = err == nil || !implicit
-	switch {
+	switch _, unreadable := errors.AsType[*fs.PathError](err); {
 	case err == nil:
 		l.rep.note(slog.LevelInfo, "configuration file loaded", "file", full)
 		return l.layer(text, name, "file")
 	case implicit && (errors.Is(err, fs.ErrNotExist) || l.o.Dir == os.DevNull):
 		return nil
-	case implicit:
+	case implicit && unreadable:
 		dir, _ := filepath.Abs(l.o.Dir)
 		remedy := "give the node's user access to it, or name another file with --config"
 		if l.image && errors.Is(err, fs.ErrPermission) {

@@ -17,13 +17,24 @@ import (
 // BOM is the byte order mark in UTF-8.
 const BOM = "\uFEFF"
 
+// maxFileBytes is far above any settings file or certificate bundle, and keeps a file that was named by mistake out of memory.
+const maxFileBytes = 16 << 20
+
 var errNUL = errors.New("the text contains NUL bytes, as UTF-16 without a byte order mark does: save it as UTF-8")
 
-// Read returns the decoded contents of a file.
+// Read returns the decoded contents of a file. If it cannot be opened or read, the error is an [os.PathError].
 func Read(name string) ([]byte, error) {
-	raw, err := os.ReadFile(name)
+	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
+	}
+	defer func() { _ = f.Close() }() // read only
+	raw, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	if len(raw) > maxFileBytes {
+		return nil, fmt.Errorf("%s: the file exceeds %d MiB, the limit for settings and certificates", name, maxFileBytes>>20)
 	}
 	text, err := Decode(raw)
 	if err != nil {
