@@ -41,7 +41,7 @@ var schemes = map[string]struct {
 // reconnection_retries and reconnection_reestablish_after for reestablish_after, and HTTP accepts retries for reconnection_retries.
 //
 // A boolean option takes true, yes, on or 1, and false, no, off or 0, in any case. Any other value is an error. Iggy's clients read
-// everything except "true" as false.
+// everything except "true" as false. A tls_ca_file without TLS is an error too, unless tls=false is explicit.
 //
 // As in Iggy's clients, "iggy+quic" and "iggy+ws" with tls=true accept any certificate unless there is a tls_ca_file, or
 // tls_validate_certificate=true (validate_certificate for QUIC). Their options for buffer and window sizes are accepted and ignored.
@@ -154,7 +154,7 @@ func (o *Options) parseQuery(query string) error {
 	secure := o.TLS != nil
 	tls := TLSOptions{InsecureSkipVerify: o.Transport == QUIC || o.Transport == WebSocket && !secure}
 	own := [...][]string{TCP: onlyTCP, QUIC: onlyQUIC, WebSocket: onlyWebSocket, HTTP: onlyHTTP}[o.Transport]
-	var verify, verifyGiven bool
+	var verify, verifyGiven, secureGiven bool
 	for pair := range strings.SplitSeq(query, "&") {
 		key, value, ok := strings.Cut(pair, "=")
 		if !ok || strings.Contains(value, "=") {
@@ -170,6 +170,7 @@ func (o *Options) parseQuery(query string) error {
 		switch key {
 		case "tls":
 			secure, err = parseBool(key, value)
+			secureGiven = true
 		case "tls_domain":
 			tls.Domain = value
 		case "tls_ca_file":
@@ -195,6 +196,9 @@ func (o *Options) parseQuery(query string) error {
 		if err != nil {
 			return err
 		}
+	}
+	if !secure && !secureGiven && tls.CAFile != "" {
+		return badConnString("tls_ca_file is set, but TLS is off: add tls=true, or use a scheme with +tls, +wss or +https")
 	}
 	if verifyGiven {
 		tls.InsecureSkipVerify = !verify

@@ -30,6 +30,7 @@ func TestParseConnectionString(t *testing.T) {
 			o.TLS = &TLSOptions{Domain: "example.com", CAFile: "/ca.pem"}
 		})},
 		{"iggy://user:secret@localhost:8090?tls=false&tls_domain=example.com", base},
+		{"iggy://user:secret@localhost:8090?tls=false&tls_ca_file=/ca.pem", base},
 		{"iggy://user:secret@localhost:8090?tls=TRUE", with(func(o *Options) { o.TLS = &TLSOptions{} })},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=Unlimited", base},
 		{"iggy://user:secret@localhost:8090?reconnection_retries=5", with(func(o *Options) { o.Reconnect.Retries = 5 })},
@@ -99,6 +100,8 @@ func TestParseConnectionString(t *testing.T) {
 		{"iggy://user:secret@localhost:65536", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:-1", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?", wire.ErrInvalidConnectionString},
+		{"iggy://user:secret@localhost:8090?tls_ca_file=/ca.pem", wire.ErrInvalidConnectionString},
+		{"iggy+http://user:secret@localhost:3000?tls_ca_file=/ca.pem", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?tls", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?tls=true=x", wire.ErrInvalidConnectionString},
 		{"iggy://user:secret@localhost:8090?tls=true?x=y", wire.ErrInvalidConnectionString},
