@@ -9,7 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -89,14 +89,15 @@ func usePathStyle(endpoint *string) (bool, error) {
 		}
 	}
 	text := os.Getenv("AWS_S3_FORCE_PATH_STYLE")
-	if text == "" {
+	switch strings.ToLower(strings.TrimSpace(text)) {
+	case "":
 		return endpoint != nil, nil
+	case "true", "t", "yes", "on", "1":
+		return true, nil
+	case "false", "f", "no", "off", "0":
+		return false, nil
 	}
-	force, err := strconv.ParseBool(text)
-	if err != nil {
-		return false, fmt.Errorf("AWS_S3_FORCE_PATH_STYLE must be true or false, not %q", text)
-	}
-	return force, nil
+	return false, fmt.Errorf("AWS_S3_FORCE_PATH_STYLE must be true or false, not %q", text)
 }
 
 // httpClient adds the stall timeout to the SDK's transport, which has the CA bundle and the proxy. It follows no redirect: the answer

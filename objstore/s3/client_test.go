@@ -12,7 +12,7 @@ func TestUsePathStyle(t *testing.T) {
 		endpoint *string
 		force    string
 		want     bool
-	}{{nil, "", false}, {custom, "", true}, {custom, "false", false}, {nil, "true", true}} {
+	}{{nil, "", false}, {custom, "", true}, {custom, "false", false}, {nil, "true", true}, {nil, "Yes", true}, {custom, "off", false}} {
 		t.Setenv("AWS_S3_FORCE_PATH_STYLE", c.force)
 		if got, err := usePathStyle(c.endpoint); err != nil || got != c.want {
 			t.Errorf("endpoint %q, forced %q: %v, %v", aws.ToString(c.endpoint), c.force, got, err)

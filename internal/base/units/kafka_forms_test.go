@@ -77,6 +77,7 @@ func TestOptionForms(t *testing.T) {
 		{"retention.ms", "7d", "604800000"}, {"retention.bytes", "-1", "-1"}, {"segment.bytes", "64 MiB", "67108864"},
 		{"cleanup.policy", "Compact, Delete", "compact, delete"}, {"durability", " Persisted", "persisted"},
 		{"preallocate_segments", "Yes", "true"}, {"preallocate_segments", "maybe", "maybe"}, {"kafka_name", "Orders", "Orders"},
+		{"remote.storage.enable", "On", "true"}, {"whippet.order.by.key", "0", "false"}, {"remote.log.copy.disable", "maybe", "maybe"},
 	} {
 		if got := OptionValue(c[0], c[1]); got.Kind != wire.KindString || string(got.Data) != c[2] {
 			t.Errorf("%s=%s is sent as %q", c[0], c[1], got.Data)

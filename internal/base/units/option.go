@@ -36,7 +36,7 @@ func OptionValue(key, text string) wire.Value {
 }
 
 // KafkaConfigValue converts the text of one of Kafka's topic configs to Kafka's own form: "1h" becomes "3600000" for a key that ends in
-// ".ms", "1GiB" a number of bytes for one that ends in ".bytes", "unlimited" becomes "-1" for retention, and "Compact" becomes "compact".
+// ".ms", "1GiB" a number of bytes for one that ends in ".bytes", "unlimited" "-1" for retention, "Compact" "compact", and "on" "true".
 // Any other text is returned unchanged for the server to judge, also a duration with the unit M, which could be minutes or months.
 func KafkaConfigValue(key, text string) string {
 	word := Keyword(text)
@@ -51,6 +51,11 @@ func KafkaConfigValue(key, text string) string {
 	case (key == wire.OptLocalRetentionMs || key == wire.OptLocalRetentionBytes) && IsUnlimited(word),
 		(key == "retention.ms" || key == "retention.bytes") && IsUnlimited(word):
 		return "-1"
+	case strings.HasSuffix(key, ".enable"), strings.HasSuffix(key, ".disable"),
+		key == "preallocate", key == wire.QueueHoldRetention, key == wire.QueueOrderByKey:
+		if on, err := ParseBool(text); err == nil {
+			return strconv.FormatBool(on)
+		}
 	case strings.HasSuffix(key, ".ms"):
 		if ns, ok := parseNanos(text); ok && ns%1e6 == 0 && !AmbiguousM(text) {
 			return strconv.FormatUint(ns/1e6, 10)

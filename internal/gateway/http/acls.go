@@ -81,7 +81,7 @@ func createACLs(c *call) error {
 func deleteACLs(c *call) error {
 	filter := c.aclFilter("all")
 	parsed, err := acl.ParseFilter(filter)
-	if all := c.values.Get("all") == "true"; err == nil && all != parsed.SelectsAll() {
+	if all := c.boolQuery("all", false); err == nil && all != parsed.SelectsAll() {
 		c.badRequest("give either a filter, or all=true to delete every ACL")
 	}
 	return answerAccess(c, &wire.DeleteACLs{Filters: []wire.ACL{filter}}, func(r *wire.AccessChange) (any, wire.Refusal) {

@@ -20,7 +20,7 @@ type searchFilter struct {
 // searchFilter reads the filters of the query.
 func (c *call) searchFilter() (f searchFilter) {
 	f.text = []byte(c.values.Get("text"))
-	f.record.AlsoHex = c.values.Get("also_hex") == "true"
+	f.record.AlsoHex = c.boolQuery("also_hex", false)
 	if c.values.Has("hex") {
 		f.text = c.hexQuery("hex")
 	} else if f.record.AlsoHex {

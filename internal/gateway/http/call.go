@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
@@ -131,6 +132,19 @@ func (c *call) refuse(err error) {
 	if c.err == nil {
 		c.err = err
 	}
+}
+
+// boolQuery reads a boolean parameter. An empty value, as a form sends it, is valid only if the default is false.
+func (c *call) boolQuery(name string, fallback bool) bool {
+	text := c.values.Get(name)
+	if !c.values.Has(name) || text == "" && !fallback {
+		return fallback
+	}
+	on, err := units.ParseBool(text)
+	if err != nil {
+		c.badRequest("%s must be true or false, got %q", name, text)
+	}
+	return on
 }
 
 func (c *call) badRequest(format string, a ...any) {

@@ -53,11 +53,7 @@ func createQueue(c *call) error {
 }
 
 func putQueue(c *call) error {
-	create := c.values.Get("create")
-	q := &wire.PutQueue{QueueRef: c.queue("create"), Create: create != "false", Update: true}
-	if c.values.Has("create") && create != "true" && create != "false" {
-		c.badRequest("create must be true or false, got %q", create)
-	}
+	q := &wire.PutQueue{QueueRef: c.queue("create"), Create: c.boolQuery("create", true), Update: true}
 	b := schema.QueueSettings{Name: q.Name}
 	if c.r.ContentLength != 0 {
 		c.body(&b)

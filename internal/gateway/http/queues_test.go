@@ -31,6 +31,7 @@ func TestQueueRoutes(t *testing.T) {
 		request, body, want string
 	}{
 		{404, "POST" + queue + "/receive", "", "queue_not_found"},
+		{404, "PUT" + queue + "?create=False", "", "queue_not_found"},
 		{404, "PUT" + queue + "?create=false", "", "queue_not_found"},
 		{400, "PUT" + queue, `{"max_deliveries":3}`, "unknown field"},
 		{400, "PUT" + queue, `{"configs":{"share.delivery.count.limit":"many"}}`, "share.delivery.count.limit"},

@@ -8,11 +8,8 @@ import (
 
 func getObjectStore(c *call) error {
 	c.refuseUnknown("unreferenced")
-	count := c.values.Get("unreferenced")
-	if count != "" && count != "true" && count != "false" {
-		c.badRequest("unreferenced must be true or false")
-	}
-	return answerAccess(c, &wire.GetObjectStore{CountUnreferenced: count == "true"}, func(r *wire.ObjectStore) (any, wire.Refusal) {
+	count := c.boolQuery("unreferenced", false)
+	return answerAccess(c, &wire.GetObjectStore{CountUnreferenced: count}, func(r *wire.ObjectStore) (any, wire.Refusal) {
 		return schema.CountedStore{
 			ObjectStore: schema.ObjectStore(r.ObjectStoreStatus), Unreferenced: (*schema.UnreferencedObjects)(r.Unreferenced),
 		}, r.Refusal
