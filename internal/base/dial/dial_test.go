@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 func addresses(list string) (ips []net.IPAddr) {
@@ -19,7 +21,7 @@ func addresses(list string) (ips []net.IPAddr) {
 }
 
 func TestLookupOutlivesItsAttempt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		const silent = 5 * time.Second
 		var r resolver
 		for i, step := range []struct {
@@ -51,7 +53,7 @@ func TestLookupOutlivesItsAttempt(t *testing.T) {
 }
 
 func TestSilentAndRefusingAddressesAreSkipped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		refused := errors.New("refused")
 		connect := func(ctx context.Context, ip net.IPAddr) (net.Conn, error) {
 			switch ip.String() {

@@ -46,8 +46,10 @@ type keySet struct {
 func newKeySet(url string, log *slog.Logger) (*keySet, error) {
 	keys, err := keyfunc.New(keyfunc.Options{Storage: jwkset.NewMemoryStorage()})
 	return &keySet{url: url, log: log, keys: keys, client: http.Client{
-		Timeout:       keysTimeout,
-		Transport:     &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true},
+		Timeout: keysTimeout,
+		Transport: &http.Transport{
+			Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true,
+		},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // only the configured URL is trusted
 	}}, err
 }
