@@ -196,7 +196,7 @@ func TestWaitingReadsOverQUIC(t *testing.T) {
 		a.body = frame[min(len(frame), wire.HeaderSize):]
 		return a
 	}
-	register := f.frame(wire.OpRegister, 0, slices.Concat([]byte(leasedVersionBlock), f.secret[:], []byte(rootCredentials)))
+	register := f.frame(wire.OpRegister, 0, slices.Concat(f.versionBlock(), f.secret[:], []byte(rootCredentials)))
 	f.session = binary.LittleEndian.Uint64(reply(begin(register)).body[8:])
 
 	silentFrame, committingFrame := f.pollFrame(false), f.fetchFrame(1, 0)

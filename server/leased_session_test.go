@@ -13,6 +13,7 @@ import (
 
 // leasedSession is a client of protocol 0.12.2 that builds its frames by hand.
 type leasedSession struct {
+	sdk     string
 	t       testing.TB
 	client  wire.U128
 	secret  [32]byte
@@ -21,12 +22,16 @@ type leasedSession struct {
 }
 
 const (
-	leasedVersionBlock = "\x02\x30\x00\x00\x03raw\x011" // 12290, SDK name, SDK version
-	rootCredentials    = "\x04iggy\x04iggy\x00\x00\x00\x00"
+	rootCredentials = "\x04iggy\x04iggy\x00\x00\x00\x00"
 )
 
 func newLeasedSession(t testing.TB) *leasedSession {
-	return &leasedSession{t: t, client: wire.NewID(), secret: [32]byte{1, 2, 3}}
+	return &leasedSession{t: t, sdk: "rust-sdk", client: wire.NewID(), secret: [32]byte{1, 2, 3}}
+}
+
+// versionBlock has the protocol version 12290, and the SDK's name and version.
+func (s *leasedSession) versionBlock() []byte {
+	return wire.ClientVersion{Protocol: 12290, SDKName: s.sdk, SDKVersion: "1"}.Append(nil)
 }
 
 // frame builds the next request.
@@ -95,7 +100,7 @@ func (s *leasedSession) must(link *raw, q wire.Request) []byte {
 }
 
 func (s *leasedSession) tryLogin(link *raw, credentials string) answer {
-	return s.exchange(link, s.frame(wire.OpRegister, 0, slices.Concat([]byte(leasedVersionBlock), s.secret[:], []byte(credentials))))
+	return s.exchange(link, s.frame(wire.OpRegister, 0, slices.Concat(s.versionBlock(), s.secret[:], []byte(credentials))))
 }
 
 func (s *leasedSession) login(node *Server, credentials string) *raw {
@@ -111,7 +116,7 @@ func (s *leasedSession) login(node *Server, credentials string) *raw {
 }
 
 func (s *leasedSession) tryBind(link *raw, session, position uint64) answer {
-	body := binary.LittleEndian.AppendUint64(wire.AppendU128([]byte(leasedVersionBlock), s.client), session)
+	body := binary.LittleEndian.AppendUint64(wire.AppendU128(s.versionBlock(), s.client), session)
 	return s.exchange(link, s.frame(wire.OpNonReplicated, 15, append(binary.LittleEndian.AppendUint64(body, position), s.secret[:]...)))
 }
 
@@ -312,6 +317,27 @@ func TestStaleOwnerGeneration(t *testing.T) {
 			if stale, current := as(joined, q).code(), as(returned, q).code(); stale != wire.ErrConsumerGroupPartitionNotOwned || current != 0 {
 				t.Errorf("%v: stale %v, current %v", q.Code(), stale, current)
 			}
+		}
+	})
+}
+
+func TestExpiryWithoutAUnitIsInMicroseconds(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		node, s := startNodes(f, nil).s[0], newLeasedSession(t)
+		link := s.login(node, rootCredentials)
+		expiry := func(text string) wire.Options {
+			return wire.Options{{Key: wire.OptMessageExpiry, Value: wire.StringValue(text)}}
+		}
+		stored := func() uint64 { return node.Catalog().KafkaTopic("s.t").Config.MessageExpiry }
+		s.must(link, &wire.CreateStream{Name: "s"})
+		s.must(link, &wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1, Options: expiry("3600000000")})
+		if stored() != 3600e6 {
+			t.Errorf("created with %d", stored())
+		}
+		update := expiry("60000000").Append([]byte("\x01\x02\x01s\x02\x01t\x00")) // the scope, both names, and no resets
+		if code := s.exchange(link, s.frame(150, 0, update)).code(); code != 0 || stored() != 60e6 {
+			t.Errorf("updated to %d: %v", stored(), code)
 		}
 	})
 }

@@ -186,3 +186,21 @@ func TestProtocol012RefusesCommandsOf011(t *testing.T) {
 	}
 	s.must(link, &wire.GetStreams{})
 }
+
+func TestOnlyTheRustSDKGetsProxyRoutes(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startNodes(f, nil)
+		stream, topic := n.topicOn(n.login(0), 1)
+		n.move(stream, topic, 0, 1)
+		for sdk, want := range map[string][2]uint8{"rust-sdk": {0, 2}, "go-sdk": {1, 1}, "unknown": {1, 1}} {
+			s := newLeasedSession(t)
+			s.sdk = sdk
+			for i, link := range []*raw{s.login(n.s[0], rootCredentials), s.bind(n.s[2])} {
+				if r := s.route(link, stream, topic); r.Replica != want[i] || (r.MetadataPosition >= s.session) != (want[i] == 1) {
+					t.Errorf("%s, link %d of session %d: %+v", sdk, i, s.session, r)
+				}
+			}
+		}
+	})
+}

@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"strconv"
+
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -25,6 +27,7 @@ func decodeChange012(h *Header, body []byte) (wire.Request, error) {
 		if err != nil {
 			return nil, err
 		}
+		readBareExpiry(q.Set)
 		return metadata.NewUpdate(&q)
 	}
 	q, _ := wire.NewRequest(h.command())
@@ -33,6 +36,7 @@ func decodeChange012(h *Header, body []byte) (wire.Request, error) {
 	}
 	switch q := q.(type) {
 	case *wire.CreateTopic:
+		readBareExpiry(q.Options)
 		return q, metadata.CheckCreateOptions(wire.ScopeTopic, q.Options)
 	case *wire.CreateStream:
 		return q, metadata.CheckCreateOptions(wire.ScopeStream, q.Options)
@@ -40,4 +44,17 @@ func decodeChange012(h *Header, body []byte) (wire.Request, error) {
 		return q, metadata.CheckCreateOptions(wire.ScopeUser, q.Options)
 	}
 	return q, nil
+}
+
+// readBareExpiry converts an expiry that is text without a unit to microseconds, the form in which protocol 0.12 reports it. That happens
+// before the log, so that older nodes apply the same entry.
+func readBareExpiry(options wire.Options) {
+	for i, o := range options {
+		if o.Key != wire.OptMessageExpiry || o.Value.Kind != wire.KindString {
+			continue
+		}
+		if micros, err := strconv.ParseUint(string(o.Value.Data), 10, 64); err == nil {
+			options[i].Value = wire.Uint64Value(micros)
+		}
+	}
 }

@@ -88,7 +88,9 @@ func (c *conn) openSession(h *Header, body []byte, r *Reply) error {
 		err = c.bind012(h, body, r)
 	}
 	if err == nil {
-		c.version = client.Protocol
+		if c.version = client.Protocol; is012(c.version) {
+			c.identify(client)
+		}
 	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 
 // The parts of protocol 0.12.2 that package wire does not have. docs/internals/protocol/protocol-0.12.md specifies them.
 const (
-	versionBlock012       = "\x02\x30\x00\x00\x03raw\x011" // version, SDK name, SDK version
+	versionBlock012       = "\x02\x30\x00\x00\x08rust-sdk\x011" // version, SDK name, SDK version
 	codeGetPartitionRoute = 105
 	offsetSize            = 48 // in the header of a request
 	offsetIncarnation     = 200

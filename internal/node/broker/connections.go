@@ -35,6 +35,9 @@ func (i *clientInfo) setSoftware(name, version string) {
 	i.software, i.version = clientText(name), clientText(version)
 }
 
+// SetSoftware records the name and version that the client gives.
+func (c *Conn) SetSoftware(name, version string) { c.info.setSoftware(name, version) }
+
 // SetSoftware records the client's library, for the list of connections.
 func (k *KafkaConn) SetSoftware(name, version string) { k.c.info.setSoftware(name, version) }
 

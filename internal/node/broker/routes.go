@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -16,12 +17,13 @@ import (
 // Routes serves a client that has a link to each node, looks up a route for each partition, and names the partition's incarnation in its
 // requests. Its methods run on the connection's goroutine, unless they say otherwise.
 //
-// Such a client opens its further links only after a random pause, and a request whose route names a node without a link waits for it.
-// So until the session has a link to the primary, this node names itself as a proxy and forwards. A proxy route has a metadata position
+// Some clients open their further links only after a random pause, and a request whose route names a node without a link waits for it.
+// Until such a session has a link to the primary, this node names itself as a proxy and forwards. A proxy route has a metadata position
 // below the client's, which keeps the client from caching it: its next lookup can name the primary, and no request has to be refused.
 type Routes struct {
 	c        *Conn
 	expected expectation
+	proxies  atomic.Bool // the client can use proxy routes
 
 	mu      sync.Mutex
 	links   map[uint64]linkState     // by node
@@ -73,6 +75,9 @@ const (
 	// proxyRouteAge is how long requests are forwarded after a proxy route was given, even if the link to the primary has opened since.
 	proxyRouteAge = time.Second
 )
+
+// AllowProxies says whether the client can use proxy routes. Otherwise every route names the primary.
+func (r *Routes) AllowProxies(allowed bool) { r.proxies.Store(allowed) }
 
 // Expect sets the context of the next request, and waits until this node has applied the metadata that it refers to.
 func (r *Routes) Expect(want command.Context) error {
@@ -137,10 +142,10 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 		l.Leader = self
 	}
 	found.View = uint32(2*l.Term + 1) // each term has two views, so that its primary supersedes its proxies
-	switch {
-	case l.Leader == self, r.reaches(l.Leader, client):
+	switch proxies := r.proxies.Load() && c.forwards(); {
+	case l.Leader == self, l.Leader != 0 && !proxies, r.reaches(l.Leader, client):
 		found.Replica = uint8(l.Leader - 1)
-	case !c.forwards(), l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
+	case !proxies, l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
 		return command.Route{}, wire.ErrTransientNotAccepted
 	case part.QuorumLost(): // held requests would only use up the link's limit of requests in flight
 		return command.Route{}, wire.ErrTransientNotAccepted
