@@ -18,7 +18,7 @@ import (
 const firstVersion = 4
 
 // Newest is the highest cluster version that this build supports. It is constant once the package is initialized.
-var Newest uint16 = 12
+var Newest uint16 = 13
 
 // A Feature is a change that older nodes would misread. Its value is the cluster version that introduces it. An operation names its
 // feature in its row of the operations table; other code asks [Catalog.Supports].
@@ -271,6 +271,15 @@ const (
 
 	// Queues isolate messages that may have crashed a worker. An older node knows neither their outcomes, a return with a delay nor the call.
 	IsolatedDeliveries Feature = 12
+
+	// Version 13
+
+	// Topics remember their former Kafka names, which [OpAutoCreateKafkaTopic] refuses, and no rename takes a topic out of a deny ACL. An
+	// older node cannot read such a checkpoint, and would apply the rename.
+	GuardedRenames Feature = 13
+
+	// [OpDeleteTokens] exists.
+	TokenRevocation Feature = 13
 )
 
 // Version returns the cluster version that introduces f.
