@@ -100,6 +100,32 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 	})
 }
 
+func TestFirstSmallProducePassesADebt(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n := startTenants(f)
+		n.limit(ofTenant, quota.ProducerByteRate, 10_000)
+		k := n.rawKafka("tenant")
+		produce := func(what string, c *kafkaConn, size int, took time.Duration) (throttleMillis int32) {
+			t.Helper()
+			records, began := oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", size)), time.Now()
+			resp := c.call(&kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+				{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
+			}}).(*kmsg.ProduceResponse)
+			k.want(what, resp.Topics[0].Partitions[0].ErrorCode, nil)
+			wantTook(t, what, began, took)
+			return resp.ThrottleMillis
+		}
+		worker, job, largerJob := k.connect(k.seed), k.connect(k.seed), k.connect(k.seed)
+		produce("the backlog", worker, 50_000, 0)
+		produce("the first request", job, 3800, 0)
+		produce("the second request", job, 3800, 3400*time.Millisecond)
+		produce("a larger first request", largerJob, 5000, 400*time.Millisecond)
+		if millis := produce("a debt of 50 s", worker, 500_000, 500*time.Millisecond); millis != 25_000 {
+			t.Errorf("a throttle time of %d ms, want 25 s", millis)
+		}
+	})
+}
+
 // One batch of each producer takes longer than a request's timeout. The retries must not use up the quota.
 func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 	const producers, batchTime = 12, 10 * time.Second

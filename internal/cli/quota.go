@@ -90,9 +90,17 @@ func (inv *invocation) alterQuotas(changes []quota.Change, dryRun bool) error {
 	return nil
 }
 
+// lowByteRate is the quota below which a unit was probably forgotten.
+const lowByteRate = 1 << 10
+
 func (inv *invocation) setQuotas(changes []quota.Change, dryRun bool) error {
 	if err := inv.alterQuotas(changes, dryRun); err != nil {
 		return err
+	}
+	for _, c := range changes {
+		if (c.Key == quota.ProducerByteRate || c.Key == quota.ConsumerByteRate) && c.Value < lowByteRate {
+			inv.warn("%s is only %g bytes per second, at which most clients time out; for more, add a unit such as KiB or MiB", c.Key, c.Value)
+		}
 	}
 	verb := "Set"
 	if dryRun {

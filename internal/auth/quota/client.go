@@ -89,14 +89,14 @@ func (c *Client) TryCharge(k Key, n int) bool {
 	return taken
 }
 
-// ReplyLimit lowers the size limit of a reply to a consumer. A reply gets only a part of the saved quota, because replies are charged
-// afterwards, and several may be read at once. The result is at least 1, unless limit is lower.
+// ReplyLimit lowers the size limit of a reply to a consumer's saved quota. Replies are charged afterwards, so concurrent ones can each get
+// all of it, which adds debt. The result is at least 1, unless limit is lower.
 func (c *Client) ReplyLimit(limit int) int {
 	b := c.bucket(ConsumerByteRate)
 	if b == nil {
 		return limit
 	}
-	share := max(minReply, (b.burst-b.deficit(c.limiter.now()))/4)
+	share := max(minReply, b.burst-b.deficit(c.limiter.now()))
 	return int(min(float64(limit), max(1, b.perSecond()*share.Seconds())))
 }
 

@@ -80,6 +80,16 @@ func TestWaitingRequestsPassInOrderAndFollowChanges(t *testing.T) {
 	}
 }
 
+func TestAReplyMayUseTheSavedBurst(t *testing.T) {
+	c := newNode(Entity{User: byDefault}, 1000).Client("a", "")
+	for _, want := range []int{2000, 500, 100} {
+		if got := c.ReplyLimit(1 << 20); got != want {
+			t.Errorf("a reply of %d bytes, want %d", got, want)
+		}
+		c.Charge(ConsumerByteRate, 1500)
+	}
+}
+
 func TestExtremeRates(t *testing.T) {
 	user := Entity{User: Name("a")}
 	n := newNode(user, 1e-300)

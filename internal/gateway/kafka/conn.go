@@ -101,6 +101,7 @@ type conn struct {
 	identified   bool         // the broker has been told the client id
 	retained     int64        // what the request needs until it is answered; its handler may lower this
 	mutated      bool         // it has sent a change of topics that its quota could not refuse
+	hasProduced  bool         // it has sent a Produce request
 	largestBody  int          // of the requests that have arrived whole
 	produced     *produceCall // the request that is being started, if it is one
 	burst        burst

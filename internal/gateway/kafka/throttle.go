@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"math"
 	"net"
 	"time"
 
@@ -18,6 +17,11 @@ const (
 	clientIDAt = lengthSize + 2 + 2 + 4
 	// produceHeadSize is how much of a waiting Produce request is searched for its acks and timeout.
 	produceHeadSize = 1 << 10
+	// smallProduce is the size up to which a connection's first Produce does not wait for bytes, so that a short job is not stuck behind
+	// its tenant's backlog. A larger one waits: producers that time out reconnect, and their retries would pass without a limit.
+	smallProduce = 4 << 10
+	// maxThrottleTime limits the pause that a client is told. The Java client completes it even if the quota is raised meanwhile.
+	maxThrottleTime = 25 * time.Second
 )
 
 // throttle is how the quotas apply to one request. The zero value is that of a request without limits.
@@ -55,6 +59,8 @@ func quotaOf(a *api) (quota.Key, bool) {
 // awaitQuotas waits until the next request may be read. Until then it stays in the socket, where it holds no memory.
 func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
 	key, charged := quotaOf(a)
+	firstProduce := a.key == kmsg.Produce && !c.hasProduced
+	c.hasProduced = c.hasProduced || firstProduce
 	if !charged || !c.g.cfg.Broker.HasQuotas() {
 		return t, nil
 	}
@@ -71,6 +77,8 @@ func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
 	passed := await(quota.RequestPercentage, 1, idleTimeout)
 	switch {
 	case !passed:
+	case firstProduce && size <= smallProduce:
+		t.buckets.Charge(key, int(size))
 	case key == quota.ProducerByteRate:
 		passed = await(key, int(size), idleTimeout)
 	case key == quota.ControllerMutationRate && !refusable(a.key, c.peekVersion()):
@@ -182,11 +190,11 @@ func (t *throttle) report(resp kmsg.Response, recordBytes int) {
 				continue
 			}
 			debt := t.buckets.Debt(k)
-			t.buckets.RecordThrottle(k, debt)
+			t.buckets.RecordThrottle(k, min(debt, maxThrottleTime))
 			pause = max(pause, debt)
 		}
 	}
-	millis := min(pause.Milliseconds(), math.MaxInt32)
+	millis := min(pause, maxThrottleTime).Milliseconds()
 	if t.refused {
 		millis = max(millis, 1) // clients accept a response without topics only with a throttle time
 	}
