@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -83,10 +84,12 @@ type OutcomeUnknownError struct {
 
 // Error describes the write.
 func (e *OutcomeUnknownError) Error() string {
+	// The text of status 58 calls a retry safe, but it is the answer to only one of the attempts.
+	cause := strings.ReplaceAll(fmt.Sprint(e.Cause), wire.ErrTransientNotAccepted.Text(), "the node did not accept one of the attempts")
 	if e.Client.IsZero() && e.Request == 0 {
-		return fmt.Sprintf("%s: outcome unknown: %v", e.Operation, e.Cause)
+		return fmt.Sprintf("%s: outcome unknown: %v", e.Operation, cause)
 	}
-	return fmt.Sprintf("%s (request %d of client %s): outcome unknown: %v", e.Operation, e.Request, e.Client.Hex(), e.Cause)
+	return fmt.Sprintf("%s (request %d of client %s): outcome unknown: %v", e.Operation, e.Request, e.Client.Hex(), cause)
 }
 
 // Is reports whether target is ErrOutcomeUnknown or matches the cause.

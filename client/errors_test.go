@@ -146,3 +146,10 @@ func TestNames(t *testing.T) {
 		t.Errorf("no name is %v to a server", id)
 	}
 }
+
+func TestUnknownOutcomeDoesNotSayNotApplied(t *testing.T) {
+	err := &OutcomeUnknownError{Cause: joinCause(errTimeout, wire.ErrTransientNotAccepted)}
+	if text := err.Error(); strings.Contains(text, "not applied") || !strings.Contains(text, "code 58") {
+		t.Error(text)
+	}
+}

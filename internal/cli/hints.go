@@ -21,11 +21,16 @@ import (
 
 const aclHint = `If the cluster has ACLs, "whippet acl check" names the deciding rule.`
 
+const unavailableHint = "Run \"whippet cluster status\" to find nodes that are down and partitions without a leader.\n" +
+	"If there are none, the user may be over a quota: see \"whippet quota list\", or raise --timeout."
+
 // advice is what a user can do about an error of the command of node, or nothing.
 func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
 	var wrongPort *wrongPortError
 	switch {
+	case errors.Is(err, client.ErrOutcomeUnknown) && node != nil && (node.Name == "produce" || node.Name == "send"):
+		return "It may have taken effect. Check the current state before you repeat the command.\n" + unavailableHint
 	case errors.Is(err, client.ErrOutcomeUnknown):
 		return "It may have taken effect. Check the current state before you repeat the command.\n" +
 			"Run \"whippet cluster status\" to find nodes that are down and partitions without a leader. " +
@@ -86,8 +91,7 @@ func advice(node *kong.Node, err error) string {
 		return `Run "whippet cluster status" to find partitions without a leader, and "whippet tier verify" if the topic is tiered. ` +
 			`"whippet partition recover" saves what is left of a lost or corrupt partition.`
 	case errors.Is(err, client.ErrUnavailable) && node != nil && !strings.HasPrefix(pathOf(node), "whippet cluster"):
-		return "Run \"whippet cluster status\" to find nodes that are down and partitions without a leader.\n" +
-			"If there are none, the user may be over a quota: see \"whippet quota list\", or raise --timeout."
+		return unavailableHint
 	}
 	return ""
 }

@@ -36,7 +36,7 @@ type messageSendCmd struct {
 	compressionFlag `embed:""`
 }
 
-// Limits of one batch of lines, and of the input that is read ahead. Under a quota, all of that must be sent within --timeout.
+// Limits of one batch of lines, and of the input that is read ahead. See readAhead for a slow server.
 const (
 	sendBatchMessages = 1000
 	sendBatchBytes    = 1 << 20
@@ -143,8 +143,9 @@ func (inv *invocation) closeProducer(p *client.Producer) error {
 
 // sendAll hands every message to the producer.
 func (c *messageSendCmd) sendAll(ctx context.Context, p *client.Producer, src *source, res *sendResult, headers wire.Headers) error {
+	ahead := newReadAhead()
 	for {
-		if ctx.Err() != nil {
+		if ahead.await(ctx) != nil {
 			return errInterrupted
 		}
 		m, err := src.next()
@@ -164,7 +165,12 @@ func (c *messageSendCmd) sendAll(ctx context.Context, p *client.Producer, src *s
 		if c.Key != nil {
 			m.Key = []byte(*c.Key)
 		}
-		err = p.Enqueue(ctx, m, func(conf client.Confirmation, err error) { res.done(conf, size, err) })
+		encoded := wire.MessageHeaderSize + len(m.Payload) + len(m.Key) + len(m.HeadersBytes) + headers.Size()
+		ahead.add(encoded)
+		err = p.Enqueue(ctx, m, func(conf client.Confirmation, err error) {
+			res.done(conf, size, err)
+			ahead.release(encoded)
+		})
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return errInterrupted
