@@ -108,7 +108,7 @@ func aclRows(t *testing.T) map[string][]wire.Request {
 		"cluster describe, topic read":               {&wire.VerifyMirror{Name: "m", Topic: "s.t"}, &wire.VerifyTier{Stream: s, Topic: topic}},
 		"cluster alter, cluster create":              {&wire.PutMirror{}, &wire.ControlMirror{Name: "m", Action: wire.MirrorPromote}},
 		"cluster alter": {
-			&wire.ClaimObjectStore{}, &wire.StartScrub{},
+			&wire.ClaimObjectStore{}, &wire.StartScrub{}, &wire.GetUserTokens{User: victim}, &wire.DeleteUserTokens{User: &victim},
 			&wire.TransferLeader{Target: "none"}, &wire.MoveReplica{Stream: s, Topic: topic}, &wire.RemoveNode{},
 			&wire.CreateUser{Username: "new", Password: "password"}, &wire.UpdateUser{User: victim}, &wire.UpdatePermissions{User: victim},
 			&wire.ChangePassword{User: victim, CurrentPassword: "password", NewPassword: "password"}, &wire.DeleteUser{User: victim},

@@ -227,6 +227,9 @@ func accessLosses() []lossCase {
 	password := func(from, to string) lossStep {
 		return func(r *lossRig, c *client.Client) error { return c.ChangePassword(r.ctx, "bob", from, to) }
 	}
+	issue := func(name string) lossStep {
+		return func(r *lossRig, c *client.Client) error { return errorOnly(c.CreateToken(r.ctx, name, 0)) }
+	}
 	limit := func(rate float64) lossStep {
 		return func(r *lossRig, c *client.Client) error {
 			return c.AlterQuotas(r.ctx, wire.AlterQuotas{Changes: []wire.QuotaChange{
@@ -258,6 +261,8 @@ func accessLosses() []lossCase {
 			{code: wire.CodeChangePassword, effect: effect, prepare: createLossUser,
 				run: password("first", "second"), meanwhile: password("second", "first")},
 			{code: wire.CodeAlterQuotas, run: limit(1000), meanwhile: limit(2000)},
+			{code: wire.CodeDeleteUserTokens, prepare: issue("old"), meanwhile: issue("new"),
+				run: func(r *lossRig, c *client.Client) error { return errorOnly(c.DeleteTokens(r.ctx)) }},
 			{code: wire.CodeLogoutUser, effect: command.Idempotent, run: func(r *lossRig, c *client.Client) error { return c.Logout(r.ctx) }},
 		})
 }

@@ -106,6 +106,8 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 		&wire.CheckAccess{},
 		&wire.ListQuotas{},
 		&wire.AlterQuotas{},
+		&wire.GetUserTokens{User: wire.Name("none")},
+		&wire.DeleteUserTokens{User: new(wire.Name("none"))},
 		&wire.GetObjectStore{},
 		&wire.GetTieredTopic{Stream: stream, Topic: topic},
 		&wire.GetScrub{},

@@ -131,6 +131,8 @@ func (r *tour) visitAccess() {
 	r.askTwice(&wire.CreatePersonalAccessToken{Name: "token"}, new(wire.RawToken), "Token")
 	r.ask(&wire.GetPersonalAccessTokens{}, new(wire.Tokens))
 	r.askTwice(&wire.DeletePersonalAccessToken{Name: "token"}, nil)
+	r.ask(&wire.GetUserTokens{User: bob}, new(wire.Tokens))
+	r.ask(&wire.DeleteUserTokens{User: &bob}, new(wire.AccessChange))
 
 	r.askTwice(&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("topic read", acl.Deny, "*").Wire()}}, new(wire.AccessChange))
 	r.askInVain(&wire.CreateACLs{ACLs: []wire.ACL{{}}}, new(wire.AccessChange))

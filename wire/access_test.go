@@ -30,6 +30,9 @@ func TestACLAndQuotaLayouts(t *testing.T) {
 		{entity + page, &ListQuotas{e, p}},
 		{refusal + "09000000 00000000 01000000" + entity + "01000000" + value, &Quotas{r, 9, "", []Quota{{e, []QuotaValue{v}}}}},
 		{"00 01000000" + entity + value + "01", &AlterQuotas{false, []QuotaChange{{e, v, true}}}},
+		{"02 01 75", &GetUserTokens{Name("u")}},
+		{"01 02 01 75", &DeleteUserTokens{new(Name("u"))}},
+		{"00", &DeleteUserTokens{}},
 	})
 }
 

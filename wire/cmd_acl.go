@@ -145,7 +145,7 @@ func (d *DeleteACLs) Decode(src []byte) error {
 	return r.err()
 }
 
-// AccessChange is the reply to CreateACLs, DeleteACLs and AlterQuotas.
+// AccessChange is the reply to CreateACLs, DeleteACLs, AlterQuotas and DeleteUserTokens.
 //
 //	refusal, count u32
 type AccessChange struct {

@@ -118,6 +118,8 @@ const (
 	CodeCheckAccess            Code = 9063
 	CodeListQuotas             Code = 9064
 	CodeAlterQuotas            Code = 9065
+	CodeGetUserTokens          Code = 9066
+	CodeDeleteUserTokens       Code = 9067
 	CodeGetMirrors             Code = 9070
 	CodePutMirror              Code = 9071
 	CodeControlMirror          Code = 9072

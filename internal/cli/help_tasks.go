@@ -141,6 +141,7 @@ var examples = []string{
 	"user token create deploy 30d",
 	"user token list",
 	"user token delete deploy",
+	"user token delete --all --user alice",
 	"user delete alice",
 
 	"acl add --allow-principal alice --consumer --topic orders --group app",

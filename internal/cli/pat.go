@@ -1,9 +1,9 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -16,8 +16,8 @@ import (
 // patCmd groups the commands about personal access tokens.
 type patCmd struct {
 	Create patCreateCmd `cmd:"" name:"create" aliases:"c" help:"Create a token. Its secret is shown only once."`
-	Delete patDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a token."`
-	List   patListCmd   `cmd:"" name:"list" aliases:"l" help:"List your tokens."`
+	Delete patDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a token, or all tokens of a user."`
+	List   patListCmd   `cmd:"" name:"list" aliases:"l" help:"List your tokens, or another user's."`
 }
 
 type patCreateCmd struct {
@@ -95,12 +95,25 @@ func (c *patCreateCmd) Run(inv *invocation) error {
 }
 
 type patDeleteCmd struct {
-	Name        string `arg:"" name:"name" help:"Token name."`
+	Name        string  `arg:"" optional:"" name:"name" help:"Token name."`
+	All         bool    `name:"all" help:"Delete all tokens in one step, and end their connections."`
+	User        newName `name:"user" placeholder:"NAME" help:"With --all: delete the tokens of this user instead of yours. Needs manage_users."`
 	confirmFlag `embed:""`
 }
 
-// Run deletes the token.
+// leakedTokenNote says that a deletion does not cascade: programs rotate a token by creating its successor with it.
+const leakedTokenNote = `Note: tokens that were created with this one stay valid. If it has leaked, run "whippet user token delete --all".`
+
+// Run deletes one token or all.
 func (c *patDeleteCmd) Run(inv *invocation) error {
+	switch {
+	case c.All == (c.Name != ""):
+		return badUsage("specify either a token name or --all")
+	case c.All:
+		return c.deleteAll(inv)
+	case c.User != "":
+		return badUsage("--user requires --all")
+	}
 	inv.out.Executing("delete personal access tokens with name: %s", c.Name)
 	conn, err := inv.connect()
 	if err != nil {
@@ -126,41 +139,71 @@ func (c *patDeleteCmd) Run(inv *invocation) error {
 		"Deleted token "+c.Name,
 		"Personal access token with name: %s deleted", c.Name)
 	if inv.Name != referenceName && !inv.globals.Quiet {
-		noteRemainingTokens(inv, conn)
+		_, _ = fmt.Fprintln(inv.Stderr, leakedTokenNote)
 	}
 	return nil
 }
 
-// noteRemainingTokens warns that a deletion does not cascade: programs rotate a token by creating its successor with it.
-func noteRemainingTokens(inv *invocation, conn *client.Client) {
-	tokens, err := conn.Tokens(inv.unpinned)
-	if err == nil && len(tokens) == 0 {
-		return
-	}
-	names := make([]string, len(tokens))
-	for i, t := range tokens {
-		names[i] = fmt.Sprintf("%q", t.Name)
-	}
-	remaining := strings.Join(names, ", ")
+func (c *patDeleteCmd) deleteAll(inv *invocation) error {
+	conn, err := inv.connect()
 	if err != nil {
-		remaining = fmt.Sprintf("unknown (%v)", err)
+		return err
 	}
-	_, _ = fmt.Fprintf(inv.Stderr, "Note: the user's remaining tokens: %s. If the deleted token has leaked, its holder may have created or "+
-		"replaced any of them. Delete them all, or delete and recreate the user, which also ends all its connections.\n", remaining)
+	what, deleteTokens := "all your tokens", conn.DeleteTokens
+	if c.User != "" {
+		what = "all tokens of user " + string(c.User)
+		deleteTokens = func(ctx context.Context) (int, error) { return conn.DeleteUserTokens(ctx, string(c.User)) }
+		if err := inv.pin(wire.Object{Kind: wire.ObjectUser, Name: wire.Name(string(c.User))}); err != nil {
+			return err
+		}
+	}
+	if err := c.confirm(inv, "Delete %s?", what); err != nil {
+		return err
+	}
+	count, err := deleteTokens(inv.ctx)
+	if err != nil {
+		return failed(explainUserTokens(err), "delete %s", what)
+	}
+	inv.out.Done(struct {
+		Deleted bool `json:"deleted"`
+		Count   int  `json:"count"`
+	}{true, count}, "Deleted %s", plural(uint32(count), "token"))
+	return nil
+}
+
+// explainUserTokens explains an error of the commands for all tokens of a user.
+func explainUserTokens(err error) error {
+	switch refusal, refused := errors.AsType[*wire.Refusal](err); {
+	case errors.Is(err, client.ErrOutcomeUnknown):
+	case refused:
+		return errors.New(refusal.Reason) // the general advice for its code would mislead
+	case errors.Is(err, client.ErrNotFound):
+		return &advisedError{"the user does not exist", `Run "whippet user list" to see what exists.`}
+	case noExtension(err):
+		return fmt.Errorf("this needs a TCP, QUIC or WebSocket connection to Whippet 0.5 or later (%w)", err)
+	}
+	return err
 }
 
 type patListCmd struct {
+	User     newName `name:"user" placeholder:"NAME" help:"List the tokens of this user, including expired ones. Needs manage_users."`
 	listMode `embed:""`
 }
 
-// Run lists the caller's tokens.
+// Run lists the tokens.
 func (c *patListCmd) Run(inv *invocation) error {
 	inv.out.Executing("list personal access tokens in %s mode", c.Mode)
 	conn, err := inv.connect()
 	if err != nil {
 		return err
 	}
-	tokens, err := conn.Tokens(inv.ctx)
+	var tokens []wire.Token
+	if c.User == "" {
+		tokens, err = conn.Tokens(inv.ctx)
+	} else {
+		tokens, err = conn.UserTokens(inv.ctx, string(c.User))
+		err = explainUserTokens(err)
+	}
 	if err != nil {
 		return failed(err, "list personal access tokens")
 	}

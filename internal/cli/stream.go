@@ -86,8 +86,9 @@ func (c *streamUpdateCmd) Run(inv *invocation) (err error) {
 	if err != nil {
 		return err
 	}
+	defer inv.watchKafkaNames(c.Stream, ident{})()
 	if err := conn.UpdateStream(inv.ctx, c.Stream.name(), string(c.Name)); err != nil {
-		return failed(err, "update stream %s", c.Stream)
+		return failed(explainTopicRename(err), "update stream %s", c.Stream)
 	}
 	inv.out.Result(updated{Updated: true, Stream: c.Stream.String(), Name: string(c.Name)},
 		fmt.Sprintf("Renamed stream %s to %s", c.Stream, c.Name),

@@ -374,11 +374,14 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	if _, err := inv.applyConfigs(c.Stream.name(), c.Topic.name(), configs, true); err != nil {
 		return failed(err, "update %s", c.topicArgs)
 	}
+	if _, pins := options.Get(metadata.OptKafkaName); pins || wasErr != nil || was.Name != string(c.Name) {
+		defer inv.watchKafkaNames(c.Stream, c.Topic)()
+	}
 	if err := conn.UpdateTopic(inv.ctx, c.Stream.name(), c.Topic.name(), string(c.Name), options); err != nil {
 		if wasErr == nil {
 			err = explainOptionConflict(inv.explainTiering(err, c.Stream, was, options), options, was.Options)
 		}
-		return failed(explainFactor(inv.ctx, conn, err), "update %s", c.topicArgs)
+		return failed(explainFactor(inv.ctx, conn, explainTopicRename(err)), "update %s", c.topicArgs)
 	}
 	if c.Topic.IsName() && c.Topic.String() != string(c.Name) {
 		inv.unpin()

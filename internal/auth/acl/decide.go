@@ -163,6 +163,29 @@ func (s *Set) DeniesOnly(t ResourceType, name, other string) bool {
 	return found
 }
 
+// KeepsDenies reports whether each deny binding that covers a name has a counterpart that covers another name, for at least the same users,
+// hosts and operations.
+func (s *Set) KeepsDenies(t ResourceType, name, other string) bool {
+	kept := true
+	s.visitResource(Resource{Type: t, Name: name}, func(deny *entry) bool {
+		if !kept || deny.Covers(other) {
+			return false
+		}
+		if deny.Permission == Deny {
+			kept = false
+			s.visitUser(deny.user, Resource{Type: t, Name: other}, func(e *entry) {
+				kept = kept || e.Permission == Deny && e.decides(deny.Operation) && e.includesHosts(deny)
+			})
+		}
+		return kept
+	})
+	return kept
+}
+
+func (e *entry) includesHosts(other *entry) bool {
+	return e.Host == Wildcard || e.Host == other.Host || e.hosts.Contains(other.hosts.Addr()) && e.hosts.Bits() <= other.hosts.Bits()
+}
+
 // ofUser iterates over the bindings of a user and of all users that have a resource type.
 func (s *Set) ofUser(user string, t ResourceType) iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {

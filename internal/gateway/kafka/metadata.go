@@ -223,7 +223,7 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 			break
 		}
 		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || metadata.ReservedKafkaName(*t.Topic) ||
-			access.Catalog.KafkaTopic(*t.Topic) != nil {
+			access.Catalog.KafkaTopic(*t.Topic) != nil || access.Catalog.RenamedKafkaTopic(*t.Topic) != nil {
 			continue
 		}
 		if slices.ContainsFunc(mirrors(), func(m *metadata.Mirror) bool { return m.MatchesTopic(*t.Topic) }) {
@@ -241,7 +241,10 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 			continue
 		}
 		attempted = append(attempted, *t.Topic)
-		err := c.g.cfg.Admin.CreateNamedTopic(c.ctx, access, admin.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
+		plan, err := c.g.cfg.Admin.PlanTopic(c.ctx, access, admin.NewKafkaTopic{Name: *t.Topic, Partitions: -1, Factor: -1})
+		if err == nil {
+			err = access.AutoCreateTopic(c.ctx, plan.Body)
+		}
 		if errors.Is(err, wire.ErrTopicNameAlreadyExists) || errors.Is(err, wire.ErrTransientNotCommitted) {
 			err = wire.ErrTransientNotAccepted // the client will ask again
 		}

@@ -61,6 +61,7 @@ func New(cfg Config) *Service {
 	s := &Service{cfg: cfg}
 	s.registerACLs()
 	s.registerQuotas()
+	s.registerTokens()
 	s.registerKafkaTopics()
 	s.registerKafkaGroups()
 	s.registerTransactions()

@@ -35,8 +35,13 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 // In a cluster an operation goes to the metadata leader and waits while there is none, so that a session need not sit on the leader's node;
 // without forwarding it is refused (58) as on an Apache Iggy server, and the client goes to the leader.
 func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.U128, to Answer) error {
+	var loginPin wire.Pins
 	if q.Code() == wire.CodeCreatePersonalAccessToken {
-		if err := c.checkTokenCreation(bound.login); err != nil {
+		err := c.checkTokenCreation(bound.login)
+		if err == nil {
+			loginPin, err = bound.login.pinToken(c.b.cfg.Metadata.Catalog())
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -53,7 +58,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	cmd := &metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user,
 		Node: c.b.cfg.Replica, Operation: metadata.OperationFor(q), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
-		Address: c.peer.Address.Addr(), Pins: c.pins,
+		Address: c.peer.Address.Addr(), Pins: loginPin + c.pins,
 	}
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
@@ -70,6 +75,9 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	changesLogin := c.changesOwnLogin(bound.user, q)
 	mutation := c.mutationOf(bound.user, q)
 	answer := func(res metadata.Result) {
+		if cmd.Pins == loginPin && errors.Is(res.Err, wire.ErrStalePin) { // the client has sent no pin, and may not know the code
+			res.Err = wire.ErrUnauthorized
+		}
 		if res.Err == nil {
 			mutation.charge()
 		}

@@ -117,6 +117,19 @@ func (c *Conn) checkTokenCreation(who Identity) error {
 	}, refusal)
 }
 
+// pinToken returns the pin of the login's access token, if it has one. The creation of another token carries it, so that it fails if it is
+// applied after the deletion of the user's tokens.
+func (who Identity) pinToken(cat *metadata.Catalog) (wire.Pins, error) {
+	if who.Token == "" {
+		return "", nil
+	}
+	token := cat.TokenByHash(who.Token)
+	if token == nil {
+		return "", wire.ErrUnauthenticated
+	}
+	return cat.Pin(token.User, wire.Object{Kind: wire.ObjectToken, Name: wire.Name(token.Name)}), nil
+}
+
 // changesOwnLogin reports whether a request changes the user's own password or name, after which the connection could still repeat its
 // login. An HTTP connection could not: behind a proxy, it also carries the requests of whoever has stolen the HTTP token.
 func (c *Conn) changesOwnLogin(user uint32, q wire.Request) bool {

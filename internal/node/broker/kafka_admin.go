@@ -16,8 +16,21 @@ var ErrAssignmentNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "rep
 
 // CreateTopic creates a topic by its Kafka name.
 func (a *Access) CreateTopic(ctx context.Context, body metadata.CreateKafkaTopic) error {
+	return a.createTopic(ctx, metadata.OpCreateKafkaTopic, body)
+}
+
+// AutoCreateTopic creates a topic on first use. It fails with [wire.ErrTopicNameAlreadyExists] for the former name of a topic, even if this
+// node has not applied the rename.
+func (a *Access) AutoCreateTopic(ctx context.Context, body metadata.CreateKafkaTopic) error {
+	if !a.Catalog.Supports(metadata.GuardedRenames) {
+		return a.CreateTopic(ctx, body)
+	}
+	return a.createTopic(ctx, metadata.OpAutoCreateKafkaTopic, body)
+}
+
+func (a *Access) createTopic(ctx context.Context, op wire.Operation, body metadata.CreateKafkaTopic) error {
 	body.Actor = a.Actor()
-	err := a.commitAs(ctx, metadata.OpCreateKafkaTopic, body.Append(nil),
+	err := a.commitAs(ctx, op, body.Append(nil),
 		kafkaCreation{&wire.CreateTopic{Name: body.Topic.Name, PartitionsCount: body.Partitions, Options: body.Options}})
 	if t := a.Catalog.KafkaTopic(body.Topic.Name); err == nil && t != nil && topicconfig.NeedsBothReplicas(a.Catalog, t) {
 		// Kafka's response has no field for a warning.

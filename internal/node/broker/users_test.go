@@ -124,6 +124,9 @@ func TestEveryCommandAsksForItsRight(t *testing.T) {
 		{users, &wire.CreateACLs{}},
 		{users, &wire.DeleteACLs{}},
 		{users, &wire.AlterQuotas{}},
+		{users, &wire.GetUserTokens{User: wire.Name("none")}},
+		{needs{}, &wire.GetUserTokens{User: wire.ID(0)}}, // only root
+		{users, &wire.DeleteUserTokens{User: new(wire.Name("none"))}},
 		{servers, &wire.GetScrub{}},
 		{servers, &wire.GetObjectStore{}},
 		{read, &wire.GetTieredTopic{Stream: s, Topic: tp}},

@@ -183,7 +183,7 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			}
 			t := *as(t)
 			t.Partitions = slices.Clone(t.Partitions)
-			op := metadata.RestoreTopic{Stream: *s, Topic: &t}
+			op := metadata.RestoreTopic{Stream: *s, Topic: &t, FormerNames: cat.FormerKafkaNames(&t)}
 			for i := range t.Partitions {
 				p := r.partitions[place{s.ID, t.ID, uint32(i)}]
 				t.Partitions[i].First, op.AfterTerm = p.First, max(op.AfterTerm, p.term)
@@ -193,6 +193,10 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 				return fmt.Errorf("topic %s of stream %s: its metadata has %d bytes; %s", t.Name, s.Name, len(entry), raiseLimit(int64(len(entry))))
 			}
 			err := r.client.RestoreTopic(ctx, entry)
+			if len(op.FormerNames) > 0 && (errors.Is(err, wire.ErrFeatureUnavailable) || errors.Is(err, wire.ErrInvalidCommand)) {
+				err = fmt.Errorf("its former Kafka names need cluster version %d; upgrade every node and repeat the restore: %w",
+					metadata.GuardedRenames.Version(), err)
+			}
 			if errors.Is(err, wire.ErrInvalidOptionValue) && t.Tiered() {
 				err = r.explainStoreRefusal(ctx, err)
 			}

@@ -98,7 +98,7 @@ func effectOfCode(code wire.Code) Effect {
 	case wire.CodeLoginRegister, wire.CodeLoginRegisterWithPat, wire.CodeAttachConsumerSession, wire.CodeCapabilities, wire.CodeTicket,
 		wire.CodePing, wire.CodeGetStats, wire.CodeGetSnapshot, wire.CodeGetClusterMetadata, wire.CodeDescribeOptions,
 		wire.CodeGetMe, wire.CodeGetClient, wire.CodeGetClients, wire.CodeGetConnections, wire.CodeGetPin, wire.CodeGetScrub,
-		wire.CodeGetImportTarget,
+		wire.CodeGetImportTarget, wire.CodeGetUserTokens,
 		wire.CodeGetUser, wire.CodeGetUsers, wire.CodeGetPersonalAccessTokens, wire.CodeListACLs, wire.CodeCheckAccess, wire.CodeListQuotas,
 		wire.CodeGetStream, wire.CodeGetStreams, wire.CodeGetTopic, wire.CodeGetTopics, wire.CodeIdentifyTopic, wire.CodeGetKafkaTopics,
 		wire.CodeGetPollRouting, wire.CodeGetConsumerOffsetRouting, wire.CodeGetConsumerOffset, wire.CodeFlushUnsavedBuffer,

@@ -58,7 +58,7 @@ const (
 	ErrInvalidACL wire.ErrorCode = 9210
 	// ErrTooManyACLs means that the cluster or the request would exceed its limit of ACLs.
 	ErrTooManyACLs wire.ErrorCode = 9211
-	// ErrRenameLiftsRevocation means that a user's new name would take it out of a deny ACL or a deactivation.
+	// ErrRenameLiftsRevocation means that the new name of a user or topic would take it out of a deny ACL or a deactivation.
 	ErrRenameLiftsRevocation wire.ErrorCode = 9212
 
 	// ErrInvalidQuota means that a quota or a filter is malformed.

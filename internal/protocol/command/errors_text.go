@@ -3,7 +3,7 @@ package command
 import "github.com/whippetmq/whippet/wire"
 
 const renameLiftsRevocation = "the rename would lift a revocation: " +
-	"add the user's deny ACLs for the new name first, and let an inactive user keep its name"
+	"add the deny ACLs of the user or topic for its new name first, and let an inactive user keep its name"
 
 // errorTexts has the name and the description of the codes that package wire does not define.
 var errorTexts = map[wire.ErrorCode][2]string{

@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -55,23 +56,28 @@ func (c *change) mayTakeKafkaName(s *Stream, name string) bool {
 	return c.catalog.mayUseKafkaName(c.user, s, name) || c.accept(c.catalog.checkCreate(c.subject(), noID, name))
 }
 
-// mayRename authorizes the new names of topics, which are given with their stream as they were before. A name under other ACLs could
-// escape a deny, so it takes the permission to change ACLs. If the result is true, the operation must succeed.
-func (c *change) mayRename(s *Stream, before ...*Topic) bool {
-	stream := c.catalog.StreamByID(s.ID)
+// checkRename authorizes the new names of topics, which are given with their stream as they were before. A name under other ACLs takes the
+// permission to change ACLs, and not even root may take a topic out of a deny. If the result is 0, the operation must succeed.
+func (c *change) checkRename(s *Stream, before ...*Topic) wire.ErrorCode {
+	stream, otherACLs := c.catalog.StreamByID(s.ID), false
 	for _, t := range before {
 		now := stream.TopicByID(t.ID)
 		moved := stream.Name != s.Name || now.Name != t.Name
 		if !c.catalog.acls.SameForNames(acl.Topic, t.Kafka.Name, now.Kafka.Name) ||
 			moved && c.escapesDeny(NaturalKafkaName(stream.Name, now.Name), now.Kafka.Name) {
 			if !c.mayChangeACLs() {
-				return false
+				return wire.ErrUnauthorized
 			}
-			c.leaveAllForbiddenGroups()
-			break
+			if c.catalog.Supports(GuardedRenames) && !c.catalog.acls.KeepsDenies(acl.Topic, t.Kafka.Name, now.Kafka.Name) {
+				return command.ErrRenameLiftsRevocation
+			}
+			otherACLs = true
 		}
 	}
-	return true
+	if otherACLs {
+		c.leaveAllForbiddenGroups()
+	}
+	return 0
 }
 
 // mayEmptyStream authorizes the deletion or purge of a stream, which a deny on any of its topics prevents. Its deletion also needs what

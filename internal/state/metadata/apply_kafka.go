@@ -43,7 +43,7 @@ func (c *Catalog) locateKafkaTopic(name string) (*Stream, string) {
 	return c.streamNames.get(KafkaStream), name
 }
 
-// CreateKafkaTopic is the body of [OpCreateKafkaTopic].
+// CreateKafkaTopic is the body of [OpCreateKafkaTopic] and [OpAutoCreateKafkaTopic].
 type CreateKafkaTopic struct {
 	Actor Actor
 	// Topic has the Kafka name, which must be valid, and the settings.
@@ -100,7 +100,7 @@ func (o *CreateKafkaTopic) createAt(c *change, stream, name string, mirror *Topi
 	switch {
 	case o.create == nil:
 		return wire.ErrInvalidCommand
-	case c.catalog.KafkaTopic(o.Topic.Name) != nil:
+	case c.catalog.KafkaTopic(o.Topic.Name) != nil, c.op == OpAutoCreateKafkaTopic && c.catalog.RenamedKafkaTopic(o.Topic.Name) != nil:
 		return wire.ErrTopicNameAlreadyExists
 	}
 	s := c.catalog.streamNames.get(stream)

@@ -97,6 +97,8 @@ type RestoreTopic struct {
 	Topic *Topic
 	// AfterTerm is a term that the original partitions had reached. The new ones begin in a later one. It needs [ImportedObjects]; 0 = none.
 	AfterTerm uint32
+	// FormerNames are the [Catalog.FormerKafkaNames] of the topic. They need [GuardedRenames]. Those that are taken are skipped.
+	FormerNames []string
 
 	layout layout
 }
@@ -117,6 +119,9 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 	if o.hasKafkaPart() {
 		dst = o.Topic.Kafka.append(dst)
 	}
+	if len(o.FormerNames) > 0 {
+		dst = appendFormerNames(dst, o.FormerNames)
+	}
 	if o.AfterTerm != 0 {
 		dst = le.AppendUint32(dst, min(o.AfterTerm, maxFirstTerm))
 	}
@@ -127,7 +132,7 @@ func (o *RestoreTopic) append(dst []byte) []byte {
 func (o *RestoreTopic) hasKafkaPart() bool {
 	t := o.Topic
 	return t != nil && t.Kafka.Name != "" &&
-		(o.AfterTerm != 0 || len(t.Kafka.Settings) > 0 || t.Kafka.Name != NaturalKafkaName(o.Stream.Name, t.Name))
+		(o.AfterTerm != 0 || len(o.FormerNames) > 0 || len(t.Kafka.Settings) > 0 || t.Kafka.Name != NaturalKafkaName(o.Stream.Name, t.Name))
 }
 
 func (o *RestoreTopic) decode(r *reader) {
@@ -150,6 +155,11 @@ func (o *RestoreTopic) decode(r *reader) {
 	if o.Topic != nil && r.OK() && len(r.Rest()) > 0 {
 		o.Topic.Kafka.decode(r)
 	}
+	if o.Topic != nil && r.OK() && len(r.Rest()) > 4 { // more than a term
+		if o.FormerNames = r.formerNames(); len(o.FormerNames) == 0 {
+			r.Failf("empty list of former Kafka names")
+		}
+	}
 	if o.Topic != nil && r.OK() && len(r.Rest()) > 0 {
 		o.AfterTerm = r.firstTerm()
 	}
@@ -161,7 +171,7 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 		return nil
 	}
 	if o.hasKafkaPart() && !m.current.Supports(KafkaTopics) || o.Topic.ID >= m.current.topicIDLimit() ||
-		o.AfterTerm != 0 && !m.current.Supports(ImportedObjects) {
+		o.AfterTerm != 0 && !m.current.Supports(ImportedObjects) || len(o.FormerNames) > 0 && !m.current.Supports(GuardedRenames) {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	if err := m.current.checkStore(o.Topic); err != nil {
@@ -201,6 +211,9 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		next.Created, next.Purged, next.defaultFactor = c.index, 0, o.layout.defaultFactor
 		next.Kafka = KafkaTopic{Settings: o.Topic.Kafka.Settings}
 		c.assignKafkaName(&next, cmp.Or(o.Topic.Kafka.Name, NaturalKafkaName(s.Name, next.Name)))
+		for _, name := range o.FormerNames {
+			c.catalog.addFormerName(&next, name)
+		}
 		next.Partitions = o.layout.place(nil, uint32(len(o.Topic.Partitions)), c.preferred, c.index, 0)
 		c.continueTerms(&next, next.Partitions)
 		for i, p := range o.Topic.Partitions {

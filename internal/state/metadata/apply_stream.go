@@ -100,8 +100,8 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	c.putStream(&next)
 	if next.Name != s.Name {
 		c.renameKafkaTopics(slices.Collect(s.Topics()))
-		if !c.mayRename(s, slices.Collect(s.Topics())...) {
-			return wire.ErrUnauthorized
+		if code := c.checkRename(s, slices.Collect(s.Topics())...); code != 0 {
+			return code
 		}
 		c.followRenames(&before)
 	}

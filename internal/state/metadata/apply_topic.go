@@ -224,8 +224,9 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	if code := c.updateKafkaName(s, &next, next.Name != t.Name); code != 0 {
 		return code
 	}
-	if c.putStream(s.with(&next)); !c.mayRename(s, t) {
-		return wire.ErrUnauthorized
+	c.putStream(s.with(&next))
+	if code := c.checkRename(s, t); code != 0 {
+		return code
 	}
 	if next.Name != t.Name || next.Kafka.Name != t.Kafka.Name {
 		c.followRenames(&before)
@@ -262,6 +263,7 @@ func (c *change) forgetTopic(t *Topic) {
 	}
 	c.retirePartitions(t, t.Partitions)
 	c.releaseKafkaName(t)
+	c.releaseFormerNames(t)
 	c.forgetSubscriptions(t)
 	c.catalog.topicCount--
 	c.catalog.partitionCount -= len(t.Partitions)

@@ -61,6 +61,7 @@ type Catalog struct {
 	usedUserIDs uint32 // a free id below it may have had a user
 
 	kafkaNames     index[topicRef]
+	formerNames    index[topicRef] // see kafka_former_names.go
 	kafkaIDs       index[topicRef] // derived; see indexKafkaIDs
 	nextProducerID uint64
 	retired        []retiredName // oldest first
@@ -75,7 +76,7 @@ type Catalog struct {
 func newCatalog() *Catalog {
 	seed := maphash.MakeSeed()
 	return &Catalog{version: firstVersion, streamNames: newIndex[Stream](seed), userNames: newIndex[User](seed), tokens: newIndex[Token](seed),
-		kafkaNames: newIndex[topicRef](seed), kafkaIDs: newIndex[topicRef](seed), table: new(NodeTable)}
+		kafkaNames: newIndex[topicRef](seed), formerNames: newIndex[topicRef](seed), kafkaIDs: newIndex[topicRef](seed), table: new(NodeTable)}
 }
 
 // Index is the log index of the latest change.

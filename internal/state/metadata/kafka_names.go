@@ -35,6 +35,8 @@ type KafkaTopic struct {
 
 	shrunk       uint64 // log index of the last deletion of partitions
 	originalName string // the Name before its first change from version [RenamedKafkaIDs] on, or ""
+
+	former []string // read it with [Catalog.FormerKafkaNames]
 }
 
 // Setting returns the value of one of the Settings.
@@ -127,8 +129,12 @@ func (c *change) assignKafkaName(t *Topic, preferred string) {
 		t.Kafka.Renames, t.Kafka.Renamed = t.Kafka.Renames+1, c.index
 		c.raiseTerms(t, name)
 	}
-	t.Kafka.Name = name
 	c.catalog.kafkaNames = c.catalog.kafkaNames.set(name, &topicRef{t.Stream, t.ID})
+	c.catalog.formerNames = c.catalog.formerNames.remove(name)
+	if t.Kafka.Name != "" && c.catalog.Supports(GuardedRenames) {
+		c.catalog.addFormerName(t, t.Kafka.Name)
+	}
+	t.Kafka.Name = name
 }
 
 // releaseKafkaName frees the name of t, unless another topic has taken it since an earlier release.
@@ -167,8 +173,15 @@ func (d *restored) kafkaTopic(r *reader, t *Topic) {
 	}
 	t.cacheSendSettings()
 	d.entry(r, max(t.Kafka.shrunk, t.Kafka.Renamed))
-	if c.kafkaNames.get(t.Kafka.Name) != nil {
+	if c.kafkaNames.get(t.Kafka.Name) != nil || c.formerNames.get(t.Kafka.Name) != nil {
 		r.Failf("Kafka name %q twice", t.Kafka.Name)
 	}
 	c.kafkaNames = c.kafkaNames.set(t.Kafka.Name, &topicRef{t.Stream, t.ID})
+	if c.Supports(GuardedRenames) {
+		for _, name := range r.formerNames() {
+			if !c.addFormerName(t, name) {
+				r.Failf("Kafka name %q twice", name)
+			}
+		}
+	}
 }

@@ -95,6 +95,10 @@ const (
 	OpRestoreQueue wire.Operation = 234
 	// OpCopyQueue creates or updates a mirror's copy of a queue; body: [CopyQueue.Append].
 	OpCopyQueue wire.Operation = 235
+	// OpAutoCreateKafkaTopic is [OpCreateKafkaTopic] on first use. It treats the former name of a topic as taken.
+	OpAutoCreateKafkaTopic wire.Operation = 236
+	// OpDeleteTokens deletes all access tokens of a user; body: [DeleteTokens.Append].
+	OpDeleteTokens wire.Operation = 237
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -112,6 +116,9 @@ var operations = [256]row{
 
 	OpCreateKafkaTopic: {
 		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: KafkaTopics,
+	},
+	OpAutoCreateKafkaTopic: {
+		new: func() operation { return new(CreateKafkaTopic) }, server: true, action: actionCreateTopic, since: GuardedRenames,
 	},
 	OpGrowKafkaTopic:     {new: func() operation { return new(GrowKafkaTopic) }, server: true, action: ActionGrowTopic, since: KafkaTopics},
 	OpReserveProducerIDs: {new: func() operation { return new(reserveProducerIDs) }, server: true, class: traffic, since: KafkaTopics},
@@ -131,6 +138,9 @@ var operations = [256]row{
 	OpDeleteACLs: {new: func() operation { return new(DeleteACLs) }, server: true, action: ActionManageUsers, class: remedy, since: ACLs},
 
 	OpEnsureUser: {new: func() operation { return new(EnsureUser) }, server: true, class: traffic, since: ExternalUsers},
+	OpDeleteTokens: {
+		new: func() operation { return new(DeleteTokens) }, server: true, action: ActionManageUsers, class: remedy, since: TokenRevocation,
+	},
 
 	OpAlterQuotas: {new: func() operation { return new(AlterQuotas) }, server: true, action: ActionManageQuotas, class: remedy, since: Quotas},
 

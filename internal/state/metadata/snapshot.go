@@ -24,7 +24,8 @@ import (
 //	    group: id u32, name, generation u64, members, owner generations u64 each (from version 9)    by id
 //	      member slot: flag; client 16, joined u64, partitions u32 each, revocations (partition u32, target u32, created at u64, created u64)
 //	    after each topic's groups (from version 9): Kafka name, Kafka settings as options, last deletion of partitions u64,
-//	      original Kafka name (from version 12) and, unless that is empty, renames u32, last rename u64
+//	      original Kafka name (from version 12) and, unless that is empty, renames u32, last rename u64;
+//	      former Kafka names (from version 13)                              oldest first
 //	next Kafka producer id u64 (from version 9)
 //	Kafka names that have lost partitions (from version 11): name, first term of the next ones u32    oldest first
 //	coordinators exist u8 (from version 9); if so, 16 times: time u64, creation index u64, preferred u8, members
@@ -91,6 +92,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 				if dst = appendText(dst, t.Kafka.originalName); t.Kafka.originalName != "" {
 					dst = le.AppendUint64(le.AppendUint32(dst, t.Kafka.Renames), t.Kafka.Renamed)
 				}
+			}
+			if c.Supports(GuardedRenames) {
+				dst = appendFormerNames(dst, c.FormerKafkaNames(t))
 			}
 		}
 	}

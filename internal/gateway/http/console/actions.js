@@ -114,7 +114,7 @@ export function newKafkaTopic() {
 export function rename(noun, path, target) {
   dialog({
     title: `Rename ${noun}`, action: 'Rename',
-    words: `Clients that use the old name will no longer find the ${noun}. ACLs that name it, including denies, will no longer apply.`,
+    words: `Clients that use the old name will no longer find the ${noun}. ACLs stay with the old name, so add any denies for the new one first.`,
     fields: [field({ name: 'name', title: 'Name', value: target.name, required: true })],
     async act(values) {
       if (values.name === target.name.replace(/[\r\n]/g, '')) return 'The name is unchanged.'; // an input drops line breaks
