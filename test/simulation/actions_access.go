@@ -11,16 +11,21 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// deleteUser deletes a user that is logged in, locks it out with a deny, or resets its password.
-func deleteUser(s *step) bool {
-	name, began := fmt.Sprint("user", s.Seed), s.now()
-	if s.operate("create "+name, func(ctx context.Context, c *client.Client) error {
+// createUser creates a user whose password is its name, with the permission that useSession needs.
+func (s *step) createUser(name string) error {
+	return s.operate("create "+name, func(ctx context.Context, c *client.Client) error {
 		_, err := c.CreateUser(ctx, wire.CreateUser{
 			Username: name, Password: name, Status: wire.UserActive,
 			Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ReadUsers: true}},
 		})
 		return err
-	}) != nil {
+	})
+}
+
+// deleteUser deletes a user that is logged in, locks it out with a deny, or resets its password.
+func deleteUser(s *step) bool {
+	name, began := fmt.Sprint("user", s.Seed), s.now()
+	if s.createUser(name) != nil {
 		return false
 	}
 	user, login := model.Credential{Name: name, Created: s.since(began)}, client.WithCredentials(name, name)

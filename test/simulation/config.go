@@ -64,7 +64,7 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	c.Path, c.Root.Default, c.NodeName, c.TCP.Address = dataDir, true, n.name, address(n.host, clientPort)
 	c.QUIC.Enabled, c.WebSocket.Enabled = false, false
 	n.configureListeners(c)
-	c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Kafka.AutoCreate = true, rootUser, false
+	c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Kafka.AutoCreate = true, rootUser, true
 	c.Audit.File, c.Mirror.ProfilesDir = "audit.jsonl", profilesDir
 	c.Sharding.Shards, c.Cleaner.Interval = 1+n.rng.IntN(2), 5*time.Second
 	c.Partition.MaxConsumerOffsets, c.Partition.MaxDedupClients = 20+n.rng.Int64N(1000), 200+n.rng.Int64N(1000)

@@ -69,6 +69,7 @@ func Generate(seed uint64) Plan {
 	addNetwork(&p)
 	addPressure(&p)
 	addCorruptRecords(&p)
+	addGuards(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)
 	addThrottled(&p)

@@ -154,9 +154,6 @@ func (g *movingGroup) joinAndLeave() bool {
 // continueLocally expects the source's last commit, replaces it, and then watches that no copy overwrites its own.
 func (g *movingGroup) continueLocally(admin *kadm.Client) {
 	own := kadm.Offset{Topic: g.topic.kafkaName(), LeaderEpoch: -1, Metadata: "local"}
-	if g.plan.Cluster.Version != 0 && g.upgraded.Load() == 0 {
-		own.At = g.lastCommit.Load() // the previous version keeps nothing that tells a rewind here from progress at the source
-	}
 	var stamped model.Span // of the last commit
 	commit := func(ctx context.Context) error {
 		defer func(began model.Time) { stamped = g.since(began) }(g.now())

@@ -64,13 +64,6 @@ func (w *world) receiveJobs(ctx context.Context, q *client.Queue, worker string,
 	return jobs, err
 }
 
-// recordRenewal omits a renewal that need not survive a failover: before cluster version 12, an unordered queue logs no locks.
-func (w *world) recordRenewal(j job, requested model.Time) {
-	if upgraded := model.Time(w.upgraded.Load()); w.plan.Queue.Ordered || w.plan.Cluster.Version == 0 || 0 < upgraded && upgraded < requested {
-		w.history.Renewed(j.recorded, requested)
-	}
-}
-
 // endJobs sends a verdict on each job.
 func (w *world) endJobs(ctx context.Context, q *client.Queue, jobs []job, choose func() (model.Verdict, time.Duration)) error {
 	var acks []wire.Acknowledgement
@@ -143,7 +136,7 @@ func (a *actor) workOnce(queue func() *client.Queue) {
 		sleep(a.ctx, upTo(a.rng, 2*queueLock))
 	case 3, 4:
 		if a.tryBriefly("renew", func(ctx context.Context) error { return queue().Acknowledge(ctx, jobs[0].Renew()) }) == nil {
-			a.recordRenewal(jobs[0], began)
+			a.history.Renewed(jobs[0].recorded, began)
 			a.saw("renewal")
 			jobs = jobs[a.rng.IntN(2):] // sometimes the renewed lock runs out
 		}

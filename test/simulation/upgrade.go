@@ -48,7 +48,6 @@ func upgrade(s *step) bool {
 	for _, n := range nodes {
 		s.expectVersion(n, metadata.Newest)
 	}
-	s.upgraded.Store(int64(s.now()))
 	return true
 }
 

@@ -158,7 +158,7 @@ func (a *actor) renewFor(q *client.Queue, j job, d time.Duration) bool {
 		sent := a.now()
 		switch err := a.tryBriefly("renew", func(ctx context.Context) error { return q.Acknowledge(ctx, j.Renew()) }); {
 		case err == nil:
-			if a.recordRenewal(j, sent); sent > began+longTime/2 {
+			if a.history.Renewed(j.recorded, sent); sent > began+longTime/2 {
 				a.saw(outlasted)
 			}
 		case errors.Is(err, wire.ErrLockLost), errors.Is(err, wire.ErrStaleReceipt):

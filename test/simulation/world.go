@@ -51,7 +51,6 @@ type world struct {
 	// recreating is set while an action changes which topics and partitions exist.
 	recreating  atomic.Bool
 	recovered   atomic.Int64 // the time at which the cluster recovered; 0 = not yet
-	upgraded    atomic.Int64 // the time at which all nodes had the newest cluster version; 0 = not yet, or from the start
 	rotating    atomic.Bool  // an action changes the encryption keys
 	clientHosts atomic.Int32 // how many machines the workloads have used
 

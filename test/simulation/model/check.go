@@ -117,6 +117,7 @@ func (h *History) Check() *Violation {
 	for _, d := range h.discards {
 		c.checkDiscard(d)
 	}
+	c.checkRenames()
 	for _, u := range h.uses {
 		c.checkUse(u)
 	}

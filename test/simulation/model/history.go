@@ -134,6 +134,7 @@ type History struct {
 	timedReaders []timedReader
 	discards     []discard
 	uses         []use
+	renameHarms  []renameHarm
 	tenants      []*Tenant
 	promise
 	transactions
