@@ -77,6 +77,11 @@ var mistakes = []bug{
 		{"internal/node/broker/kafka_authorize.go", "case !a.current:", "case !a.current && !planted:"},
 		{"internal/node/broker/credential.go", "|| b.CutOff())", "|| b.CutOff() && !planted)"},
 	}},
+	// A producer creates the former Kafka name of a renamed topic.
+	{"former-name-created", []edit{
+		{"internal/gateway/kafka/metadata.go", "RenamedKafkaTopic(*t.Topic) != nil", "RenamedKafkaTopic(*t.Topic) != nil && !planted"},
+		{"internal/node/broker/kafka_admin.go", "Supports(metadata.GuardedRenames)", "Supports(metadata.GuardedRenames) || planted"},
+	}},
 	// The audit log leaves out denials, and does not count them as dropped.
 	{"unaudited-denials", []edit{
 		{"internal/auth/audit/log.go", "if !l.Wants(e.Kind) {", "if !l.Wants(e.Kind) || e.Kind == Denied && planted {"},
