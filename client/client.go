@@ -119,7 +119,7 @@ func (c *Client) Connect(ctx context.Context) error {
 		defer cancel()
 	}
 	if _, err := c.session.ready(ctx); err != nil {
-		if errors.Is(err, wire.ErrInvalidCredentials) {
+		if errors.Is(err, wire.ErrInvalidCredentials) && c.o.CredentialsFunc == nil {
 			err = fmt.Errorf("%w%s", err, credentialsHint(c.o.Username, c.o.Password))
 		}
 		return fmt.Errorf("connect to %s: %w", strings.Join(c.o.Addresses, ", "), err)
@@ -226,53 +226,6 @@ func (c *Client) Session(ctx context.Context) (SessionInfo, error) {
 		return SessionInfo{}, err
 	}
 	return SessionInfo{Address: l.address, ClientID: l.ident.client, Session: l.session, UserID: l.user, Generation: l.gen}, nil
-}
-
-// Login logs in with a user name and password, and keeps them for reconnects. An existing session is logged out first, and the client gets
-// a new client ID.
-func (c *Client) Login(ctx context.Context, username, password string) error {
-	return c.login(ctx, credentials{username: username, password: password})
-}
-
-// LoginWithToken is like Login, but uses a personal access token.
-func (c *Client) LoginWithToken(ctx context.Context, token string) error {
-	return c.login(ctx, credentials{token: token})
-}
-
-func (c *Client) login(ctx context.Context, creds credentials) error {
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	if err := c.signOut(ctx); err != nil {
-		return err
-	}
-	c.session.become(creds)
-	return c.Connect(ctx)
-}
-
-// Logout ends the session on the server. The client stays connected without a
-// session; see Login.
-func (c *Client) Logout(ctx context.Context) error {
-	ctx, cancel := c.bound(ctx)
-	defer cancel()
-	if err := c.signOut(ctx); err != nil {
-		return err
-	}
-	c.session.become(credentials{})
-	return c.Connect(ctx)
-}
-
-// signOut sends a logout when there is a session to end. A session that is gone
-// already is no error.
-func (c *Client) signOut(ctx context.Context) error {
-	l, _, _ := c.session.current()
-	if l == nil || l.session == 0 {
-		return nil
-	}
-	_, _, err := c.write(ctx, laneKey{kind: laneMetadata}, &wire.LogoutUser{})
-	if classifyErr(err) == reactReconnect {
-		return nil
-	}
-	return err
 }
 
 // run starts a goroutine that Shutdown waits for; false when it is too late.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ type Consumer struct {
 	err           error // of the configuration
 	busy          atomic.Bool
 	group         *membership
+	firstInfo     atomic.Pointer[topicInfo] // the topic before the first poll
 
 	mu        sync.Mutex
 	positions map[uint32]*position
@@ -56,6 +58,7 @@ type position struct {
 	anew      bool        // the committed offset is ignored
 	unsure    bool        // another member of the group may have advanced since
 	sought    bool        // next was set by Seek, and overrides the committed offset
+	soughtIn  int         // the life that the last Seek began
 	storing   bool
 	rests     bool          // paused until the commit ends
 	stores    chan struct{} // held during a commit, so that an older offset cannot overwrite a newer one
@@ -234,16 +237,6 @@ func (k *Consumer) storeOffset(ctx context.Context, partition uint32, offset uin
 	return k.c.storeOffset(ctx, k.as, k.stream, k.topic, partition, offset, 0)
 }
 
-// Seek sets the offset at which the next iteration starts in a partition. The committed offset follows as messages are processed. In a
-// group it moves backwards only if the group has not rebalanced since the message was delivered, as with [Consumer.Commit].
-func (k *Consumer) Seek(partition uint32, offset uint64) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	p := k.position(partition)
-	p.next, p.known, p.dirty, p.sought, p.unsure, p.last = offset, true, false, true, false, lastRead{}
-	k.beginRun(p)
-}
-
 // lately is how old what is known of the topic may be when an offset is stored.
 func (k *Consumer) lately() time.Time { return time.Now().Add(-k.cfg.pollInterval) }
 
@@ -298,6 +291,9 @@ func (k *Consumer) leave(p *position) {
 
 // Close leaves the consumer group, if any. The consumer keeps its assigned partitions until it or the client is closed, even while no
 // iteration is running.
+//
+// Close ends a member's running iteration with ErrClosed. It has no effect on a standalone consumer, which holds nothing between
+// iterations: cancel the context of [Consumer.Messages] to end its loop.
 func (k *Consumer) Close(ctx context.Context) error {
 	if k.group == nil {
 		return nil
@@ -378,7 +374,7 @@ func (it *iteration) chunk(ch chunk) bool {
 		}
 		// The position passes the message when it is handled: one at which the loop
 		// is left, in whatever way, comes again.
-		if over(it.ctx) || !it.yield(m, nil) {
+		if over(it.ctx) || !it.deliver(&m) {
 			return false
 		}
 		if again, more := it.done(ch.pos, &m); again || !more {
@@ -391,6 +387,26 @@ func (it *iteration) chunk(ch chunk) bool {
 	return true
 }
 
+// deliver runs the loop's body, and reports whether the loop continues.
+func (it *iteration) deliver(m *Received) (more bool) {
+	k := it.k
+	if m.ctx = it.ctx; len(k.c.h.delivery) == 0 {
+		return it.yield(*m, nil)
+	}
+	_ = k.c.h.aroundDelivery(k.stream, k.topic, m, func() error { // only the hooks need the result
+		if more = it.yield(*m, nil); !more {
+			return errInterrupted
+		}
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		if k.failed != nil {
+			return cmp.Or(k.failed.cause, errRetryRequested)
+		}
+		return nil
+	})
+	return more
+}
+
 // take makes a message the loop's current one, unless it was already processed or its partition is no longer assigned to this consumer. A
 // message that was committed with its poll is delivered anyway, because no other member will get it.
 func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
@@ -400,7 +416,7 @@ func (it *iteration) take(ch *chunk, m *Received) (passed, ours bool) {
 	if k.group != nil && !k.group.valid() && ch.life == p.life {
 		p.life++ // if it is ours after all it is polled again from here
 	}
-	if !p.live || ch.life != p.life && k.cfg.commit.kind != commitOnPoll {
+	if !p.live || ch.life < p.soughtIn || ch.life != p.life && k.cfg.commit.kind != commitOnPoll {
 		return false, false
 	}
 	if p.known && m.Offset < p.next {
@@ -433,7 +449,7 @@ func (it *iteration) done(p *position, m *Received) (again, more bool) {
 	if m.Offset >= p.retried {
 		p.attempts = 0
 	}
-	if p.next <= m.Offset { // else it was committed by the program
+	if p.next <= m.Offset && !p.sought { // else the program has committed it, or called Seek
 		p.next = m.Offset + 1
 		if k.named && policy.kind != commitOnPoll {
 			p.handled, p.dirty = m.Offset, true

@@ -21,6 +21,7 @@ type consumerConfig struct {
 	group        bool
 	partitions   []uint32 // nil = all
 	start        wire.PollingStrategy
+	fromEnd      bool // overrides start
 	commit       commitPolicy
 	pollInterval time.Duration
 	pollMessages uint32
@@ -66,11 +67,20 @@ func WithPartitions(ids ...uint32) ConsumerOption {
 // FromTime starts at the first batch appended at or after t, in partitions without a committed offset. The default is to start at the first
 // message.
 func FromTime(t time.Time) ConsumerOption {
-	return func(o *consumerConfig) { o.start = wire.FromTimestamp(uint64(max(t.UnixMicro(), 0))) }
+	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromTimestamp(uint64(max(t.UnixMicro(), 0))), false }
 }
 
 // FromLast starts with the newest messages, as many as one poll requests, in partitions without a committed offset.
-func FromLast() ConsumerOption { return func(o *consumerConfig) { o.start = wire.FromLast() } }
+// [FromEnd] delivers no old messages.
+func FromLast() ConsumerOption {
+	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromLast(), false }
+}
+
+// FromEnd skips the messages that a partition without a committed offset has when the consumer first reads it. Partitions that are created
+// later are read from their start. Until an offset is committed, a restarted consumer or another member of its group skips again.
+func FromEnd() ConsumerOption {
+	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromFirst(), true }
+}
 
 // CommitInterval commits offsets at the given interval, and when the iteration ends. It is the default, with an interval of one second.
 func CommitInterval(d time.Duration) ConsumerOption {

@@ -3,7 +3,8 @@
 //	c, err := client.Connect(ctx, "iggy://iggy:iggy@127.0.0.1:8090")
 //	if err != nil { … }
 //	defer c.Close()
-//	_, err = c.Producer("shop", "orders").Send(ctx, client.Message{Payload: []byte("hello")})
+//	producer := c.Producer("shop", "orders") // all goroutines can share it
+//	_, err = producer.Send(ctx, client.Message{Payload: []byte("hello")})
 //	for message, err := range c.Consumer("shop", "orders", "billing").Messages(ctx) { … }
 //
 // It also works with Apache Iggy 0.9 (protocol 0.11.0), because it uses Whippet's extensions only if the server advertises them.
@@ -11,6 +12,20 @@
 // The examples are complete programs for common tasks. Streams, topics, groups and users are identified by name; use [ID] for a numeric ID.
 // Match errors with errors.Is: by category ([ErrNotFound], [ErrAlreadyExists], [ErrUnauthorized], [ErrUnavailable]), by the outcome of a
 // write ([ErrNotAdmitted], [ErrOutcomeUnknown]), or by the server's code ([wire.ErrorCode]).
+//
+// # Tasks
+//
+//   - Connect: [Connect], once per process, and once more for each further member of the same group. Rotate a token with
+//     [WithCredentialsFunc] or [Client.LoginWithToken].
+//   - Create topics and queues at startup: [Client.EnsureTopic], [Client.EnsureQueue].
+//   - Send: [Producer.Send], or [Producer.Enqueue] and [Producer.Flush] for throughput.
+//   - Read in order: [Consumer.Messages], with [InGroup] to share the partitions. [FromEnd], [FromTime] and [Consumer.Seek] choose where.
+//   - Run jobs: [Queue.Work], whose handler can return [RetryAfter], [Snooze] or [Reject].
+//   - Process exactly once: [Transactor.Do].
+//   - Exchange records with Kafka's clients: [Received.Record], [Received.Header], [Record.Message], [Murmur2Partitioner].
+//   - Observe: [WithLogger], [WithHooks]; for tracing, [HookMessageSend] and [HookMessageDelivery].
+//
+// Most other methods of [Client] administer a cluster, and applications do not need them.
 //
 // # Parts
 //
@@ -34,6 +49,7 @@
 //     send or commit whose reply was lost can be retried without creating a duplicate.
 //   - A write of unknown outcome is retried only with its original client ID and request ID. If that is impossible, the caller gets
 //     [ErrOutcomeUnknown]; the client never guesses.
+//   - After an outage, producers, consumers and workers continue by themselves. The one exception is [ErrBlocked].
 //   - A command whose second execution could do harm, such as a purge, a deletion or a change of settings, runs at most once. If its
 //     reply is lost, the caller gets [ErrOutcomeUnknown], and should read the current state before it repeats the command.
 //   - A request that was never admitted is retried, which cannot create a duplicate.

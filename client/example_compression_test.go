@@ -26,16 +26,19 @@ func ExampleWithCompression() {
 	for i := range 1000 {
 		view := client.Message{Payload: fmt.Appendf(nil, `{"page":"/products/%d","referrer":"https://example.com/search"}`, i)}
 		if err := producer.Enqueue(ctx, view, nil); err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			return
 		}
 	}
 	if err := producer.Close(ctx); err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 
 	polled, err := c.Poll(ctx, client.PollRequest{Stream: "shop", Topic: "views", Count: 1})
 	if err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 	for message := range polled.Messages() {
 		fmt.Printf("%s\n", message.Payload)

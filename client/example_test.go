@@ -5,15 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/signal"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // Each example is a whole program. WHIPPET_CONNECT is the connection string that
-// `whippet up` prints.
+// `whippet up` prints. Only the startup may end the process, and no loop retries without a limit, so
+// that the rest can be copied into a request handler.
 
 // A worker that sends and reads. Ctrl-C ends it after the message that it handles; the
 // next run goes on behind that one.
@@ -29,15 +33,17 @@ func Example() {
 		log.Fatal(err)
 	}
 
-	producer := c.Producer("shop", "orders")
+	producer := c.Producer("shop", "orders") // all goroutines can share it
 	if _, err := producer.Send(ctx, client.Message{Payload: []byte("hello")}); err != nil {
-		log.Fatal(err)
+		log.Print(err)
+		return
 	}
 
 	consumer := c.Consumer("shop", "orders", "billing") // offsets are committed under this name
 	for message, err := range consumer.Messages(ctx) {
 		if err != nil {
-			log.Fatal(err)
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
+			continue
 		}
 		fmt.Printf("%s\n", message.Payload)
 		stop() // a real worker would continue until Ctrl-C
@@ -45,10 +51,44 @@ func Example() {
 	// Output: hello
 }
 
-// One message, and many in batches. Messages with one key stay in order.
+// All requests of a service share one producer. After an outage it resumes by itself.
 func ExampleProducer() {
 	ctx := context.Background()
-	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT"))
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT")) // once, at startup
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.EnsureTopic(ctx, "shop", "signups", client.TopicConfig{Partitions: 3}); err != nil {
+		log.Fatal(err)
+	}
+	producer := c.Producer("shop", "signups")
+
+	signUp := func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), 10*time.Second)
+		defer cancel()
+		_, err := producer.Send(ctx, client.Message{Payload: []byte("signed up: " + r.FormValue("name"))})
+		if errors.Is(err, client.ErrBlocked) {
+			producer.Abandon() // the outcome of an earlier send will never be known; continue without it
+		}
+		if err != nil {
+			log.Print(err) // with ErrOutcomeUnknown, the message may still be written
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		w.WriteHeader(http.StatusAccepted)
+	}
+
+	response := httptest.NewRecorder()
+	signUp(response, httptest.NewRequest(http.MethodPost, "/?name=Ada", nil))
+	fmt.Println(response.Code)
+	// Output: 202
+}
+
+// Many messages in batches. Messages with one key stay in order.
+func ExampleProducer_Enqueue() {
+	ctx := context.Background()
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT")) // once, at startup
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -57,21 +97,16 @@ func ExampleProducer() {
 		log.Fatal(err)
 	}
 
-	producer := c.Producer("shop", "clicks")
-	if _, err := producer.Send(ctx, client.Message{Payload: []byte("one")}); err != nil {
-		log.Fatal(err)
-	}
-	for i := range 1000 {
-		click := client.Message{Key: []byte("customer-7"), Payload: fmt.Appendf(nil, "click %d", i)}
-		if err := producer.Enqueue(ctx, click, nil); err != nil {
-			log.Fatal(err)
+	sendClicks := func(ctx context.Context) (err error) {
+		producer := c.Producer("shop", "clicks") // not shared, so that Close reports the failures of this call only
+		for i := 0; i < 1000 && err == nil; i++ {
+			err = producer.Enqueue(ctx, client.Message{Key: []byte("customer-7"), Payload: fmt.Appendf(nil, "click %d", i)}, nil)
 		}
+		return errors.Join(err, producer.Close(ctx)) // nil: all were acknowledged
 	}
-	if err := producer.Flush(ctx); err != nil { // nil: all of them were acknowledged
-		log.Fatal(err)
-	}
-	fmt.Println("sent")
-	// Output: sent
+
+	fmt.Println(sendClicks(ctx))
+	// Output: <nil>
 }
 
 // A consumer goes on where the last one of its name stopped.
@@ -88,14 +123,16 @@ func ExampleConsumer() {
 	producer := c.Producer("shop", "invoices")
 	for _, invoice := range []string{"first", "second", "third"} {
 		if _, err := producer.Send(ctx, client.Message{Payload: []byte(invoice)}); err != nil {
-			log.Fatal(err)
+			log.Print(err)
+			return
 		}
 	}
 
 	for range 2 {
 		for message, err := range c.Consumer("shop", "invoices", "accounting").Messages(ctx) {
 			if err != nil {
-				log.Fatal(err)
+				log.Print(err) // a transient error is retried; a fatal one ends the loop
+				continue
 			}
 			if string(message.Payload) == "second" {
 				fmt.Println("the second is not handled yet")
@@ -157,14 +194,16 @@ func ExampleFromTime() {
 	if _, err := c.EnsureTopic(ctx, "shop", "visits", client.TopicConfig{Partitions: 1}); err != nil {
 		log.Fatal(err)
 	}
-	if _, err := c.Producer("shop", "visits").Send(ctx, client.Message{Payload: []byte("a visit")}); err != nil {
-		log.Fatal(err)
+	if _, err := c.Send(ctx, "shop", "visits", wire.Balanced(), client.Message{Payload: []byte("a visit")}); err != nil {
+		log.Print(err)
+		return
 	}
 
 	hourAgo := time.Now().Add(-time.Hour)
 	for message, err := range c.Consumer("shop", "visits", "", client.FromTime(hourAgo)).Messages(ctx) {
 		if err != nil {
-			log.Fatal(err)
+			log.Print(err) // a transient error is retried; a fatal one ends the loop
+			continue
 		}
 		fmt.Printf("%s\n", message.Payload)
 		break
@@ -194,12 +233,10 @@ func ExampleClient_EnsureTopic() {
 	// Output: payments 6
 }
 
-// Lost answers are found out about by the client: a message that was sent again is there
-// once. What is left is a write whose outcome was not known in time. Resolve asks again,
-// and sends only what is not there.
+// A caller that needs a definite answer can wait longer for a send whose outcome was not known in time.
 func ExampleProducer_Resolve() {
 	ctx := context.Background()
-	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT"))
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT")) // once, at startup
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -208,14 +245,96 @@ func ExampleProducer_Resolve() {
 		log.Fatal(err)
 	}
 
-	producer := c.Producer("shop", "transfers")
-	_, err = producer.Send(ctx, client.Message{Payload: []byte("100 to Ada")})
-	for errors.Is(err, client.ErrOutcomeUnknown) {
-		err = producer.Resolve(ctx)
+	transfer := func(ctx context.Context) string {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+		defer cancel()
+		producer := c.Producer("shop", "transfers") // not shared, because Resolve reports on all messages of its producer
+		defer producer.Close(ctx)
+		_, err := producer.Send(ctx, client.Message{Payload: []byte("100 to Ada")})
+		if errors.Is(err, client.ErrOutcomeUnknown) {
+			if err = producer.Resolve(ctx); err != nil && !errors.Is(err, client.ErrNotAdmitted) {
+				return "perhaps written"
+			}
+		}
+		if err != nil {
+			return "not written"
+		}
+		return "written once"
 	}
+
+	fmt.Println(transfer(ctx))
+	// Output: written once
+}
+
+// Any number of workers share a queue's messages, and each message is retried separately.
+func ExampleQueue_Work() {
+	ctx := context.Background()
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT")) // once, at startup
 	if err != nil {
-		log.Fatal(err) // it is not there, and will not be
+		log.Fatal(err)
 	}
-	fmt.Println("there, once")
-	// Output: there, once
+	defer c.Close()
+	if _, err := c.EnsureTopic(ctx, "shop", "emails", client.TopicConfig{Partitions: 1}); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := c.Send(ctx, "shop", "emails", wire.Balanced(), client.Message{Payload: []byte("welcome")}); err != nil {
+		log.Print(err)
+		return
+	}
+
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
+	defer stop()
+	err = c.Queue("shop", "emails", "senders", client.WithConcurrency(8)).Work(ctx, func(_ context.Context, email client.Delivery) error {
+		defer stop() // a real worker would continue until Ctrl-C
+		_, err := fmt.Printf("sent %s\n", email.Payload)
+		return err // nil accepts the message, and an error retries it; see also Snooze and Reject
+	})
+	if err != nil {
+		log.Print(err) // a fatal error, such as a deleted topic
+	}
+	// Output: sent welcome
+}
+
+// A transaction writes to several topics, or to none of them.
+func ExampleTransactor() {
+	ctx := context.Background()
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT")) // once, at startup
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
+	if _, err := c.EnsureTopic(ctx, "shop", "sales", client.TopicConfig{Partitions: 1}); err != nil {
+		log.Fatal(err)
+	}
+	if _, err := c.EnsureTopic(ctx, "shop", "stock", client.TopicConfig{Partitions: 1}); err != nil {
+		log.Fatal(err)
+	}
+	transactor, err := c.Transactor(ctx, "checkout-1") // once per process: it fences an earlier transactor with this id
+	if err != nil {
+		log.Fatal(err)
+	}
+
+	checkOut := func(ctx context.Context) error {
+		return transactor.Do(ctx, func(tx *client.Tx) error {
+			tx.Send("shop", "sales", client.Message{Payload: []byte("sold a book")})
+			tx.Send("shop", "stock", client.Message{Payload: []byte("one book less")})
+			return nil
+		})
+	}
+
+	fmt.Println(checkOut(ctx))
+	// Output: <nil>
+}
+
+// The client reads its token from a file that another process replaces.
+func ExampleWithCredentialsFunc() {
+	readToken := func(context.Context) (client.Credentials, error) {
+		token, err := os.ReadFile("/run/secrets/whippet-token")
+		return client.Credentials{Token: string(token)}, err
+	}
+	c, err := client.Connect(context.Background(), "whippet://unused@127.0.0.1:8090", client.WithCredentialsFunc(readToken))
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer c.Close()
 }

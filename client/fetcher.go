@@ -204,6 +204,9 @@ func (f *fetcher) fail(ctx context.Context, err error) bool {
 
 // lasting reports whether an error is fatal, so that another poll will not help.
 func lasting(err error) bool {
+	if (errors.Is(err, errTimeout) || errors.Is(err, ErrAutoCommitLost)) && !errors.Is(err, ErrClosed) && !rejectsLogin(err) {
+		return false // its other causes, such as an ended session, are those of attempts that could be repeated
+	}
 	for _, e := range [...]error{ErrClosed, ErrNotFound, ErrUnauthorized, wire.ErrFeatureUnavailable, wire.ErrInvalidCommand,
 		wire.ErrCannotDecryptData} {
 		if errors.Is(err, e) {
@@ -230,6 +233,7 @@ func (f *fetcher) assigned(ctx context.Context) (*topicInfo, []uint32, error) {
 		return nil, nil, fmt.Errorf("topic %v of stream %v: %w", k.topic, k.stream, err)
 	}
 	k.startOver(info)
+	k.firstInfo.CompareAndSwap(nil, info)
 	f.listed = list
 	return info, list, nil
 }
@@ -336,6 +340,11 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 		f.k.rebaseRun(c, committed)
 		f.k.resume(c)
 		c.anew, c.reread = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
+	}
+	if !c.known && f.k.cfg.fromEnd {
+		if err := f.k.startAtEnd(ctx, c); err != nil {
+			return wire.PollingStrategy{}, err
+		}
 	}
 	if start := f.k.cfg.start; !c.known && start.Kind != wire.StrategyFirst {
 		return start, nil

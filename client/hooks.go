@@ -1,11 +1,17 @@
 package client
 
-import "time"
+import (
+	"cmp"
+	"log/slog"
+	"reflect"
+	"time"
+)
 
 // Hook observes the client. A hook implements any of the small interfaces below, and receives the calls of those that it implements. Calls
 // come from the client's goroutines, sometimes with locks held, so a hook must return quickly and must not call the client.
 //
-// The comment on each interface names the metrics that it is meant for.
+// The comment on each interface names the metrics that it is meant for. [HookMessageSend] and [HookMessageDelivery] are for tracing.
+// The client logs a warning for a hook that implements none, or has a method with the wrong signature.
 type Hook any
 
 // HookLinkDial observes connection attempts: links_open, link_dials_total, registrations_total{role}.
@@ -113,32 +119,69 @@ type hooks struct {
 	confirm      []HookRouteConfirm
 	attach       []HookAttach
 	blocked      []HookLaneBlocked
+	messageSend  []HookMessageSend
+	delivery     []HookMessageDelivery
+
+	log *slog.Logger // of WithLogger, or nil
 }
+
+// logger returns the logger for events that must not go unnoticed.
+func (h *hooks) logger() *slog.Logger { return cmp.Or(h.log, slog.Default()) }
 
 func sortHooks(list []Hook) *hooks {
 	h := new(hooks)
 	for _, v := range list {
-		keep(&h.dial, v)
-		keep(&h.linkClose, v)
-		keep(&h.move, v)
-		keep(&h.refusal, v)
-		keep(&h.send, v)
-		keep(&h.compression, v)
-		keep(&h.lane, v)
-		keep(&h.backpressure, v)
-		keep(&h.late, v)
-		keep(&h.poll, v)
-		keep(&h.lookup, v)
-		keep(&h.confirm, v)
-		keep(&h.attach, v)
-		keep(&h.blocked, v)
+		if l, ok := v.(*linkLog); ok {
+			h.log = l.log
+		}
+	}
+	for _, v := range list {
+		if v != nil {
+			h.add(v)
+		}
 	}
 	return h
 }
 
-func keep[T any](list *[]T, v Hook) {
-	if t, ok := v.(T); ok {
-		*list = append(*list, t)
+// add registers a hook, and warns of methods that will never be called.
+func (h *hooks) add(v Hook) {
+	// The names are constants, because otherwise the linker would keep every exported method of the program.
+	m, value := &hookMatch{hook: v}, reflect.ValueOf(v)
+	keep(&h.dial, m, value.MethodByName("OnLinkDial"))
+	keep(&h.linkClose, m, value.MethodByName("OnLinkClose"))
+	keep(&h.move, m, value.MethodByName("OnSessionMove"))
+	keep(&h.refusal, m, value.MethodByName("OnRefusal"))
+	keep(&h.send, m, value.MethodByName("OnSend"))
+	keep(&h.compression, m, value.MethodByName("OnCompression"))
+	keep(&h.lane, m, value.MethodByName("OnLaneAmbiguous"))
+	keep(&h.backpressure, m, value.MethodByName("OnBackpressure"))
+	keep(&h.late, m, value.MethodByName("OnLateReply"))
+	keep(&h.poll, m, value.MethodByName("OnPoll"))
+	keep(&h.lookup, m, value.MethodByName("OnRouteLookup"))
+	keep(&h.confirm, m, value.MethodByName("OnRouteConfirm"))
+	keep(&h.attach, m, value.MethodByName("OnAttach"))
+	keep(&h.blocked, m, value.MethodByName("OnLaneBlocked"))
+	keep(&h.messageSend, m, value.MethodByName("OnMessageSend"))
+	keep(&h.delivery, m, value.MethodByName("OnMessageDelivery"))
+	if len(m.mismatched) > 0 {
+		h.logger().Warn("a hook's method has the wrong signature, and is ignored", "hook", value.Type().String(), "interfaces", m.mismatched)
+	} else if !m.used {
+		h.logger().Warn("a hook implements no hook interface, and is ignored", "hook", value.Type().String())
+	}
+}
+
+// hookMatch is the result of comparing a hook with the interfaces.
+type hookMatch struct {
+	hook       Hook
+	used       bool
+	mismatched []string // interfaces whose method it has by name only
+}
+
+func keep[T any](list *[]T, m *hookMatch, method reflect.Value) {
+	if t, ok := m.hook.(T); ok {
+		*list, m.used = append(*list, t), true
+	} else if method.IsValid() {
+		m.mismatched = append(m.mismatched, reflect.TypeFor[T]().Name())
 	}
 }
 

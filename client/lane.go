@@ -20,7 +20,10 @@ const maxInFlight = 16
 // 10 minutes, and would apply a later retry again. The difference covers the retry's time in transit.
 const replayWindow = 8 * time.Minute
 
-var errTooOld = errors.New("the write is too old to retry, because the server may no longer recognize a duplicate")
+var (
+	errTooOld        = errors.New("the write is too old to retry, because the server may no longer recognize a duplicate")
+	errNotReplayable = errors.New("the server would not recognize a retry on a new connection")
+)
 
 // writeOwner gets the outcome of a write. Both methods are called once, without
 // locks held, on a goroutine of the lane or the link; they must not block.
@@ -82,13 +85,16 @@ type write struct {
 	last    error // the last refusal or loss, for the error at the deadline
 
 	again *waiter // of a Resolve that wants the outcome too
+
+	retrying bool  // the lane itself wants the outcome, until due
+	stuck    error // why it cannot be retried any more, with the remedy; matches ErrBlocked
 }
 
 // complete hands the link's outcome to the lane.
 func (w *write) complete(*call) { w.lane.answered(w) }
 
-// awaited reports whether a caller is waiting for the outcome.
-func (w *write) awaited() bool { return !w.isTold || w.again != nil }
+// awaited reports whether a caller or the lane is waiting for the outcome.
+func (w *write) awaited() bool { return !w.isTold || w.again != nil || w.retrying }
 
 // tooOld reports whether the write's replayWindow has ended. It also asks the wall clock, which continues while the machine is suspended.
 func (w *write) tooOld(now time.Time) bool {
@@ -148,8 +154,8 @@ type step struct {
 // everything is sent again from the oldest: ambiguous writes under their own
 // identity, the others under new numbers.
 //
-// Undecided: a producer was told that the outcome is unknown, and wants to decide (undecided.go). The write stays where it is, and nothing
-// new is sent after it.
+// Undecided: a producer was told that the outcome is unknown (undecided.go). The write stays where it is, and nothing new is sent after
+// it. The lane retries it in rounds, until it has an outcome or is stuck.
 //
 // The writes in flight are therefore a prefix of the list, except while the lane drains, and apart from undecided writes and their retries.
 type laneCore struct {
@@ -191,6 +197,7 @@ type effects struct {
 	admitted *link // of a write
 	suspect  *link // it is silent
 	delta    int   // change in the number of lanes with ambiguous writes
+	notices  []notice
 }
 
 func (k *laneCore) push(w *write) {
@@ -200,7 +207,7 @@ func (k *laneCore) push(w *write) {
 
 // resting reports whether the lane has nothing to do until a producer decides.
 func (k *laneCore) resting() bool {
-	return k.inFlight == 0 && !slices.ContainsFunc(k.list, func(w *write) bool { return !w.undecided() })
+	return k.inFlight == 0 && !slices.ContainsFunc(k.list, func(w *write) bool { return !w.undecided() }) && k.nextRetry().IsZero()
 }
 
 // next says what to do. l is the usable link, or nil.
@@ -219,11 +226,10 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		case w == nil || k.inFlight >= k.limit(l):
 			return step{kind: stepWait, until: k.attend(now, fx)}
 		case w.ambiguous && !replayable(w, l):
-			k.settleUnknown(w, fx)
+			k.settleUnknown(w, errNotReplayable, fx)
 			continue
 		case w.ambiguous && w.op.Partition() && w.tooOld(now):
-			w.last = errTooOld
-			k.settleUnknown(w, fx)
+			k.settleUnknown(w, errTooOld, fx)
 			continue
 		case now.Before(k.pauseUntil):
 			until := k.pauseUntil
@@ -296,8 +302,7 @@ func (k *laneCore) checked(same bool, fx *effects) {
 	}
 	// The topic was deleted: the outcome of these writes will never be known, and they must not reach a recreated topic.
 	for w := k.pending(); w != nil && !w.inFlight; w = k.pending() {
-		w.last = joinCause(errRecreated, w.last)
-		k.settleUnknown(w, fx)
+		k.settleUnknown(w, errRecreated, fx)
 	}
 }
 
@@ -337,9 +342,9 @@ func (k *laneCore) firstUnsent() *write {
 	return nil
 }
 
-// deadline is the next moment at which something expires.
+// deadline is the next moment at which something expires or is retried.
 func (k *laneCore) deadline() time.Time {
-	var d time.Time
+	d := k.nextRetry()
 	for _, w := range k.list {
 		if w.expires() && (d.IsZero() || w.due.Before(d)) {
 			d = w.due
@@ -548,7 +553,7 @@ func (k *laneCore) unknown(w *write) error {
 	if cause == nil {
 		cause = context.DeadlineExceeded
 	}
-	e := &OutcomeUnknownError{Operation: w.name, Request: w.id, Cause: cause}
+	e := &OutcomeUnknownError{Operation: w.name, Request: w.id, Cause: withBlock(cause, k.block())}
 	switch {
 	case w.ident != nil:
 		e.Client = w.ident.client
@@ -567,8 +572,13 @@ func (k *laneCore) giveUp(w *write, fx *effects) {
 }
 
 // settleUnknown gives up a write that cannot be sent again.
-func (k *laneCore) settleUnknown(w *write, fx *effects) {
+func (k *laneCore) settleUnknown(w *write, why error, fx *effects) {
 	before := k.anyAmbiguous()
+	if w.decider != nil {
+		w.markStuck(why, fx)
+	} else {
+		w.last = joinCause(why, w.last)
+	}
 	k.giveUp(w, fx)
 	fx.delta += k.anyAmbiguous() - before
 }
@@ -582,6 +592,9 @@ func (k *laneCore) finish(w *write, o outcome, fx *effects) {
 
 // tell delivers the outcome to all callers that wait for it.
 func (k *laneCore) tell(w *write, o outcome, fx *effects) {
+	if w.retrying {
+		w.endRetry(o.err, fx)
+	}
 	if !w.isTold {
 		o.path = w.path()
 		w.isTold = true
@@ -614,7 +627,8 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 		return
 	}
 	before := k.anyAmbiguous()
-	for w, blocked := range k.writes {
+	block := k.block()
+	for w := range k.writes {
 		if now.Before(w.due) || !w.expires() {
 			continue
 		}
@@ -630,11 +644,7 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 		case w.ambiguous:
 			k.giveUp(w, fx)
 		default:
-			cause := errTimeout
-			if blocked {
-				cause = ErrBlocked
-			}
-			k.tell(w, outcome{err: notAdmitted(w.name, joinCause(cause, cmp.Or(k.dialErr, w.last)))}, fx)
+			k.tell(w, outcome{err: notAdmitted(w.name, joinCause(cmp.Or(block, errTimeout), cmp.Or(k.dialErr, w.last)))}, fx)
 			k.remove(w, fx)
 		}
 	}
@@ -653,7 +663,7 @@ func (k *laneCore) cancel(w *write, cause error, withdraw func(*write) bool, fx 
 	}
 	w.isTold = true // by the error returned here
 	w.last = joinCause(cause, cmp.Or(k.dialErr, w.last))
-	err := notAdmitted(w.name, w.last)
+	err := notAdmitted(w.name, withBlock(w.last, k.block()))
 	if w.inFlight || w.ambiguous {
 		err = k.unknown(w)
 	} else {
@@ -670,10 +680,15 @@ func (k *laneCore) abort(cause error, fx *effects) {
 		switch {
 		case w.inFlight, w.undecided(): // its link is about to settle it, or its producer decides
 		case w.ambiguous:
-			w.last = joinCause(cause, w.last)
+			if w.retrying { // each round would lengthen the chain
+				w.last = nil
+			}
+			if w.last = joinCause(cause, w.last); errors.Is(cause, ErrClosed) {
+				w.decider = nil // Shutdown waits for the lane
+			}
 			k.giveUp(w, fx)
 		default:
-			k.tell(w, outcome{err: notAdmitted(w.name, joinCause(cause, w.last))}, fx)
+			k.tell(w, outcome{err: notAdmitted(w.name, withBlock(joinCause(cause, w.last), k.block()))}, fx)
 			k.remove(w, fx)
 		}
 	}

@@ -287,6 +287,9 @@ func (ln *lane) apply(fx *effects) {
 	if fx.renew != nil {
 		ln.links.renew(fx.renew, fx.renewFor)
 	}
+	for _, n := range fx.notices {
+		ln.log(n)
+	}
 	for i := range fx.told {
 		fx.told[i].who.told(fx.told[i].write, fx.told[i].outcome)
 	}
@@ -330,10 +333,12 @@ func (ln *lane) run() {
 		var place *roomWaiter
 		ln.mu.Lock()
 		now := time.Now()
+		ln.core.retry(now, &fx)
 		if due := ln.core.want(); due.carry != want.carry || due.nothing() != want.nothing() {
 			// An answer or a write came meanwhile: another link may be due.
 			want = due
 			ln.mu.Unlock()
+			ln.apply(&fx)
 			continue
 		}
 		if ln.core.dialErr = nil; l == nil {

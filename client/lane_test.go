@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -47,6 +48,7 @@ type modelWrite struct {
 	freed     int
 	asked     []*waiter // of every Resolve
 	abandoned bool
+	lateErr   error // of a retry by the lane
 }
 
 func (m *modelWrite) told(_ *write, o outcome) {
@@ -86,6 +88,11 @@ func (m *laneModel) fail(format string, args ...any) {
 func (m *laneModel) apply(fx *effects) {
 	for _, w := range fx.told {
 		w.who.told(w.write, w.outcome)
+	}
+	for _, n := range fx.notices {
+		if i, _ := n.topic.topic.Number(); n.level == slog.LevelWarn {
+			m.writes[i].lateErr = n.err
+		}
 	}
 	for _, w := range fx.released {
 		w.owner.released(w)
@@ -149,6 +156,7 @@ func (m *laneModel) drive() {
 			return
 		}
 		var fx effects
+		m.core.retry(m.now, &fx)
 		m.core.expire(m.now, m.withdraw, &fx)
 		s := m.core.next(m.now, m.link, &fx)
 		if s.kind == stepSend {
@@ -274,7 +282,7 @@ func (m *laneModel) event() {
 		w.owner, w.name, w.op, w.start = w, "send", wire.OpSendMessages, m.now
 		w.deadline = m.now.Add(time.Duration(1+m.rnd.IntN(60)) * time.Second)
 		w.by = m.producers[m.rnd.IntN(len(m.producers))]
-		w.decider = w.by
+		w.decider, w.topic.topic = w.by, wire.ID(uint32(w.n)) // the topic identifies it in notices
 		m.writes = append(m.writes, w)
 		m.core.push(&w.write)
 		m.say("push %d", w.n)
@@ -349,6 +357,10 @@ func (m *laneModel) check() {
 			m.truth(w, a.result.err, there)
 			known = known || !errors.Is(a.result.err, ErrOutcomeUnknown)
 		}
+		if w.by != nil && w.lateErr != nil {
+			m.truth(w, w.lateErr, there)
+			known = w.by.doubts.unwritten != nil
+		}
 		if !known && !there && w.by != nil && !w.abandoned {
 			m.fail("write %d is not in the log, and its producer never heard of it", w.n)
 		}
@@ -401,8 +413,12 @@ func TestLaneWant(t *testing.T) {
 	}
 	var k laneCore
 	k.push(decided(new(Producer), 0))
+	if w := k.want(); w != (want{}) || k.resting() {
+		t.Errorf("between two rounds: %+v", w)
+	}
+	k.list[0].markStuck(errTooOld, new(effects))
 	if w := k.want(); w != (want{}) || !k.resting() {
-		t.Errorf("undecided: %+v", w)
+		t.Errorf("stuck: %+v", w)
 	}
 	k.push(decided(nil, 10))
 	k.push(decided(new(Producer), 1))

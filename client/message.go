@@ -60,6 +60,16 @@ type Received struct {
 	born   incarnation // of the partition that a Consumer read it from
 	tenure tenure      // of a member of a group, in which it did
 	run    *run        // of a consumer with CommitManually
+	ctx    context.Context
+}
+
+// Context returns the context of [Consumer.Messages] or of the queue's handler, as extended by any [HookMessageDelivery]. For a message
+// from another source it returns the background context.
+func (r Received) Context() context.Context {
+	if r.ctx == nil {
+		return context.Background()
+	}
+	return r.ctx
 }
 
 // Clone returns a copy of the message that does not point into the reply.
@@ -141,7 +151,13 @@ func (c *Client) Poll(ctx context.Context, r PollRequest) (*Polled, error) {
 // An error that matches ErrNotAdmitted, or any server error, means that nothing was appended. ErrOutcomeUnknown means that the messages may
 // have been appended.
 func (c *Client) Send(ctx context.Context, stream, topic string, p wire.Partitioning, msgs ...Message) (Confirmation, error) {
-	return c.send(ctx, ident(stream), ident(topic), p, msgs)
+	if len(c.h.messageSend) == 0 {
+		return c.send(ctx, ident(stream), ident(topic), p, msgs)
+	}
+	msgs, done := c.h.onBatchSend(ctx, ident(stream), ident(topic), msgs)
+	conf, err := c.send(ctx, ident(stream), ident(topic), p, msgs)
+	done(conf, err)
+	return conf, err
 }
 
 func nowMicros() uint64 { return uint64(time.Now().UnixMicro()) }

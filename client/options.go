@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/tls"
 	"log/slog"
 	"time"
@@ -39,6 +40,10 @@ type Options struct {
 	// Username and Password, or Token (a personal access token), are used to log in after every connect. Without them the client connects
 	// without logging in, and only [Client.Ping] and [Client.Login] work.
 	Username, Password, Token string
+	// CredentialsFunc, if set, replaces those three. It is called for each login, possibly concurrently, so it should cache what is
+	// expensive to get. It must return by the end of ctx, must not use this client, and must always name the same user. After an error
+	// the client tries again. Once it has been connected, it also does so if the server rejects the credentials.
+	CredentialsFunc func(ctx context.Context) (Credentials, error)
 
 	// Transport is the transport for all connections. Addresses must use its port.
 	Transport Transport
@@ -135,7 +140,8 @@ type Option func(*Options)
 // WithHooks adds observers.
 func WithHooks(h ...Hook) Option { return func(o *Options) { o.Hooks = append(o.Hooks, h...) } }
 
-// WithLogger logs established, lost and failed connections.
+// WithLogger logs established, lost and failed connections. It also receives what otherwise goes to the default logger of log/slog:
+// blocked partitions, ignored hooks, and the failures of a queue's handlers.
 func WithLogger(log *slog.Logger) Option { return WithHooks(&linkLog{log: log}) }
 
 // WithDialer sets the dialer.
@@ -155,6 +161,12 @@ func WithCredentials(username, password string) Option {
 // WithToken sets a personal access token.
 func WithToken(token string) Option {
 	return func(o *Options) { o.Username, o.Password, o.Token = "", "", token }
+}
+
+// WithCredentialsFunc supplies the credentials for each login, such as a token that is rotated; see [Options.CredentialsFunc]. Those of
+// the connection string are ignored.
+func WithCredentialsFunc(f func(context.Context) (Credentials, error)) Option {
+	return func(o *Options) { o.CredentialsFunc = f }
 }
 
 // WithEncryption encrypts messages with a key of 32 bytes; see [Options.EncryptionKey].

@@ -20,17 +20,28 @@ type batchObserver interface {
 }
 
 // BalancedPartitioner assigns partitions round-robin, one batch at a time: all messages go to one partition until its batch is closed.
-func BalancedPartitioner() Partitioner { return BalancedFrom(0) }
+// A client's first producer for a topic starts at partition 0, and each further one at the next partition.
+func BalancedPartitioner() Partitioner { return new(balanced) }
 
 // BalancedFrom is like BalancedPartitioner, but starts at the given partition, modulo the number of partitions. Short-lived programs that
 // send few messages should start at a random one.
 func BalancedFrom(turn uint32) Partitioner {
 	b := new(balanced)
-	b.current.Store(turn)
+	b.startAt(turn)
 	return b
 }
 
-type balanced struct{ current atomic.Uint32 }
+type balanced struct {
+	current atomic.Uint32
+	started atomic.Bool
+}
+
+// startAt sets the first turn. Only the first call has an effect.
+func (b *balanced) startAt(turn uint32) {
+	if !b.started.Swap(true) {
+		b.current.Add(turn)
+	}
+}
 
 func (b *balanced) Partition(_ *Message, count uint32) uint32 { return b.current.Load() % count }
 

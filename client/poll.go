@@ -37,6 +37,7 @@ type pollMode struct {
 	// aligned lets the reply end early at a batch boundary, so that the server need not decompress a batch that two polls would share.
 	// It is for callers that continue after the last message. A poll that waits is always aligned.
 	aligned bool
+	sealed  bool // the messages are not decrypted
 }
 
 // poll does one poll. position is the metadata position that the messages are no newer than, 0 when it is not told.
@@ -46,12 +47,16 @@ func (c *Client) poll(ctx context.Context, req *wire.PollMessages, mode pollMode
 	if err == nil && compressed.InPoll(got.payload) {
 		got, err = c.decompressPoll(got)
 	}
+	sealer := c.sealer
+	if mode.sealed {
+		sealer = nil
+	}
 	if err == nil {
 		p.buf = got.buf
 		if err = p.Decode(got.payload); err != nil {
 			p.Release()
 			err = fmt.Errorf("poll: reply: %w: %w", wire.ErrInvalidFormat, err)
-		} else if err = c.sealer.open(&p.PolledMessages, mode.aligned && !req.AutoCommit); err != nil {
+		} else if err = sealer.open(&p.PolledMessages, mode.aligned && !req.AutoCommit); err != nil {
 			p.Release()
 			p.PolledMessages = wire.PolledMessages{}
 		}

@@ -410,8 +410,9 @@ func (s *slot) watchAttempt(ctx context.Context) {
 func (s *slot) prepareLink(ctx context.Context) error {
 	l := s.peek()
 	if l != nil && l.wanted != int(s.r.c.session.credsNow.Load()) {
-		// The client has logged in as another user, and this link still acts as the old one.
-		l.retire(drainGrace, errRetired)
+		// The link has the previous credentials, which may be another user's.
+		l.drain(ctx)
+		l.retire(0, errRetired)
 		l = nil
 		s.mu.Lock()
 		s.ident, s.tried = newIdentity(), false
@@ -442,6 +443,7 @@ func (s *slot) connect(ctx context.Context) (*link, error) {
 	defer hangUp()
 	s.dialing, s.hangUp = dialing, hangUp
 	s.mu.Unlock()
+	wanted := int(s.r.c.session.credsNow.Load()) // a rejection must not be held against credentials that arrive during the dial
 	l, err := s.r.dial(ctx, s.node, ident, s.class.String())
 	if s.class != classLookup && ctx.Err() == nil {
 		s.node.recordDial(err)
@@ -462,7 +464,7 @@ func (s *slot) connect(ctx context.Context) (*link, error) {
 		var ev *evictedError
 		switch {
 		case rejectsLogin(err):
-			s.fault, s.faultFor = err, int(s.r.c.session.credsNow.Load())
+			s.fault, s.faultFor = err, wanted
 		case errors.As(err, &ev) && s.ident == ident:
 			s.ident, s.tried = newIdentity(), false // it cannot be registered
 		}

@@ -37,24 +37,25 @@ type Producer struct {
 	any    atomic.Pointer[producerPartition]
 	closed atomic.Bool // set under mu
 
-	mu      sync.Mutex
-	started bool
-	epoch   *epoch
-	former  []*producerPartition // of topics that were deleted
+	mu     sync.Mutex
+	live   int // batches that have been begun and not recycled
+	epoch  *epoch
+	former []*producerPartition // of topics that were deleted
 
 	resolving chan struct{} // held by Resolve
 	doubts    doubts
 
-	finished chan struct{} // wakes the callback goroutine
-	doneMu   sync.Mutex
-	done     []*batch
-	unheard  failures      // of messages without a callback
-	settled  chan struct{} // ends the last epoch: closed, and nothing is without outcome or callback
-	stopped  chan struct{} // the callback goroutine has ended
-	ended    chan struct{} // Close has ended
+	doneMu  sync.Mutex
+	done    []*batch      // whose callbacks are due
+	spare   []*batch      // the memory of the previous list
+	calling bool          // the callback goroutine is running
+	unheard failures      // of messages without a callback
+	settled chan struct{} // ends the last epoch: closed, and nothing is without outcome or callback
+	ended   chan struct{} // Close has ended
 }
 
-// Producer creates a producer for a topic. The caller must close either the producer or the client.
+// Producer creates a producer for a topic. Closing the client also closes it. An idle producer has no goroutine and can be garbage
+// collected, but a shared one is faster than one per request, because it batches concurrent sends.
 func (c *Client) Producer(stream, topic string, opts ...ProducerOption) *Producer {
 	var cfg producerConfig
 	for _, f := range opts {
@@ -71,26 +72,26 @@ func (c *Client) Producer(stream, topic string, opts ...ProducerOption) *Produce
 	}
 	p := &Producer{
 		c: c, stream: ident(stream), topic: ident(topic), cfg: cfg, idHi: rand.Uint64() | 1,
-		epoch: newEpoch(), resolving: make(chan struct{}, 1), finished: make(chan struct{}, 1),
-		settled: make(chan struct{}), stopped: make(chan struct{}), ended: make(chan struct{}),
+		epoch: newEpoch(), resolving: make(chan struct{}, 1),
+		settled: make(chan struct{}), ended: make(chan struct{}),
 	}
 	p.observer, _ = cfg.partitioner.(batchObserver)
 	p.budget.limit, p.budget.h = int64(cfg.maxBufferedBytes), c.h
 	p.parts.Store(new([]*producerPartition))
-	c.mu.Lock()
-	if c.closed {
-		p.closed.Store(true)
-		close(p.ended)
-	} else {
-		c.producers[p] = struct{}{}
+	if b, ok := cfg.partitioner.(interface{ startAt(turn uint32) }); ok {
+		b.startAt(c.topics.entry(topicKey{p.stream, p.topic}).producers.Add(1) - 1)
 	}
-	c.mu.Unlock()
 	return p
 }
 
 // Send sends one message and waits for its acknowledgement. If ctx is done first, the message may still be sent. The error then matches
 // ErrOutcomeUnknown, and Resolve waits for the outcome.
-func (p *Producer) Send(ctx context.Context, m Message) (Confirmation, error) {
+func (p *Producer) Send(ctx context.Context, m Message) (conf Confirmation, err error) {
+	if len(p.c.h.messageSend) > 0 {
+		var done func(Confirmation, error)
+		m, done = p.c.h.onMessageSend(ctx, p.stream, p.topic, m)
+		defer func() { done(conf, err) }()
+	}
 	w, ok := p.waiters.Get().(*sendWaiter)
 	if !ok {
 		w = &sendWaiter{ch: make(chan struct{}, 1)}
@@ -101,13 +102,13 @@ func (p *Producer) Send(ctx context.Context, m Message) (Confirmation, error) {
 	}
 	select {
 	case <-w.ch:
-		conf, err := w.conf, w.err
+		conf, err = w.conf, w.err
 		w.conf, w.err = Confirmation{}, nil
 		p.waiters.Put(w)
 		return conf, err
 	case <-ctx.Done():
 		p.doubts.follow(w)
-		return Confirmation{}, &OutcomeUnknownError{Operation: "SendMessages", Cause: context.Cause(ctx)}
+		return Confirmation{}, &OutcomeUnknownError{Operation: "SendMessages", Cause: withBlock(context.Cause(ctx), w.lane.block())}
 	}
 }
 
@@ -118,8 +119,24 @@ func (p *Producer) Send(ctx context.Context, m Message) (Confirmation, error) {
 // acknowledgement, so a slow one delays the rest. A callback may use the producer, but Flush, Close and [Client.Close] wait for the
 // callback that calls them, and so block until their context is done. If Enqueue returns an error, f is not called. If f is nil, the next
 // Flush or Close reports a failure of the message.
+//
+// A failed message does not stop later ones, which may be written after it. If that is unacceptable, use Send or a [Transactor].
 func (p *Producer) Enqueue(ctx context.Context, m Message, f func(Confirmation, error)) error {
-	return p.enqueue(ctx, &m, entry{callback: f})
+	if len(p.c.h.messageSend) == 0 {
+		return p.enqueue(ctx, &m, entry{callback: f})
+	}
+	m, done := p.c.h.onMessageSend(ctx, p.stream, p.topic, m)
+	err := p.enqueue(ctx, &m, entry{callback: func(conf Confirmation, err error) {
+		if done(conf, err); f != nil {
+			f(conf, err)
+		} else if err != nil {
+			p.keepForFlush(err)
+		}
+	}})
+	if err != nil {
+		done(Confirmation{}, err)
+	}
+	return err
 }
 
 // entry is the receiver of a message's outcome.
@@ -129,6 +146,7 @@ type entry struct {
 }
 
 type sendWaiter struct {
+	lane *lane
 	ch   chan struct{}
 	conf Confirmation
 	err  error
@@ -200,7 +218,10 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 		return err
 	}
 	if err := p.budget.take(ctx, size, p.hurry); err != nil {
-		return notAdmitted("SendMessages", err)
+		return notAdmitted("SendMessages", withBlock(err, p.block()))
+	}
+	if e.waiter != nil {
+		e.waiter.lane = pp.lane
 	}
 	err = pp.add(&wm, m.Key, size, e)
 	if err != nil {
@@ -227,7 +248,7 @@ func (c *Client) maxBody() int {
 
 // route finds the partition of a message.
 func (p *Producer) route(ctx context.Context, m *Message) (*producerPartition, error) {
-	if p.closed.Load() {
+	if p.isClosed() {
 		return nil, ErrClosed
 	}
 	info, err := p.topicInfo(ctx)
@@ -388,10 +409,6 @@ func (p *Producer) newPartition(info *topicInfo, id uint32, to wire.Partitioning
 		return nil, err
 	}
 	ln.widen(p.cfg.maxInFlight)
-	if !p.started {
-		p.started = true
-		go p.callbacks()
-	}
 	pp := &producerPartition{p: p, id: id, partition: to, lane: ln}
 	pp.timer = time.AfterFunc(time.Hour, pp.lingered)
 	pp.timer.Stop()
@@ -417,7 +434,9 @@ func (pp *producerPartition) add(m *wire.Message, key []byte, size int64, e entr
 	for {
 		b := pp.open
 		if b == nil {
-			b = pp.begin()
+			if b = pp.begin(); b == nil {
+				return ErrClosed
+			}
 			if serverChosen {
 				b.key = append(b.key[:0], key...)
 			}
@@ -445,9 +464,13 @@ func (pp *producerPartition) add(m *wire.Message, key []byte, size int64, e entr
 	}
 }
 
-// begin opens a batch; pp.mu is held.
+// begin opens a batch, or returns nil if the client is closed; pp.mu is held.
 func (pp *producerPartition) begin() *batch {
 	p := pp.p
+	epoch := p.enter()
+	if epoch == nil {
+		return nil
+	}
 	b, ok := p.batches.Get().(*batch)
 	if ok {
 		b.builder.Reset()
@@ -457,7 +480,7 @@ func (pp *producerPartition) begin() *batch {
 		b.builder.ResetInto(make([]byte, 0, max(p.lastSize.Load(), 4<<10)))
 	}
 	b.pp = pp
-	b.epoch = p.enter()
+	b.epoch = epoch
 	p.refreshOld()
 	pp.open = b
 	pp.due = p.cfg.linger <= 0
@@ -574,9 +597,7 @@ func (b *batch) settle(p *Producer) {
 			b.entries[i].waiter = nil
 			w.ch <- struct{}{}
 		} else if b.result.err != nil && b.entries[i].callback == nil {
-			p.doneMu.Lock()
-			p.unheard.add(b.result.err)
-			p.doneMu.Unlock()
+			p.keepForFlush(b.result.err)
 		}
 	}
 	if !b.hooked {
@@ -585,12 +606,18 @@ func (b *batch) settle(p *Producer) {
 		return
 	}
 	p.doneMu.Lock()
-	p.done = append(p.done, b)
-	p.doneMu.Unlock()
-	select {
-	case p.finished <- struct{}{}:
-	default:
+	defer p.doneMu.Unlock()
+	if p.done = append(p.done, b); !p.calling {
+		p.calling = true
+		go p.callbacks()
 	}
+}
+
+// keepForFlush records the failure of a message without a callback.
+func (p *Producer) keepForFlush(err error) {
+	p.doneMu.Lock()
+	defer p.doneMu.Unlock()
+	p.unheard.add(err)
 }
 
 func (b *batch) confirmationAt(i int) Confirmation {
@@ -613,37 +640,31 @@ func (p *Producer) recycle(b *batch) {
 	b.write, b.result = write{}, outcome{}
 	b.hooked, b.bytes, b.epoch, b.pp, b.key = false, 0, nil, nil, b.key[:0]
 	p.batches.Put(b)
+	p.release(1)
 }
 
-// callbacks is the goroutine that calls the callers' functions.
+// callbacks is the goroutine that calls the callers' functions. It runs while any are due, and Close waits for them through their epochs.
 func (p *Producer) callbacks() {
-	defer close(p.stopped)
-	var list []*batch
-	for {
-		select {
-		case <-p.finished:
-		case <-p.settled:
-			return
-		}
-		for {
-			p.doneMu.Lock()
-			list, p.done = p.done, list[:0]
-			p.doneMu.Unlock()
-			if len(list) == 0 {
-				break
-			}
-			for _, b := range list {
-				for i := range b.entries {
-					if f := b.entries[i].callback; f != nil {
-						f(b.confirmationAt(i), b.result.err)
-					}
+	p.doneMu.Lock()
+	for len(p.done) > 0 {
+		list := p.done
+		p.done = p.spare
+		p.doneMu.Unlock()
+		for _, b := range list {
+			for i := range b.entries {
+				if f := b.entries[i].callback; f != nil {
+					f(b.confirmationAt(i), b.result.err)
 				}
-				b.epoch.leave()
-				b.unref(p)
 			}
-			clear(list)
+			b.epoch.leave()
+			b.unref(p)
 		}
+		clear(list)
+		p.doneMu.Lock()
+		p.spare = list[:0]
 	}
+	p.calling = false
+	p.doneMu.Unlock()
 }
 
 // Flush sends the buffered messages without lingering, and waits until all previously enqueued messages have completed and their callbacks
@@ -659,9 +680,20 @@ func (p *Producer) Flush(ctx context.Context) error {
 	old.close()
 	p.pushOpen()
 	if err := waitUntil(ctx, old.done); err != nil {
-		return err
+		return withBlock(err, p.block())
 	}
+	defer p.release(0)
 	return p.heard()
+}
+
+// block returns the error of one of the producer's blocked partitions, or nil.
+func (p *Producer) block() error {
+	for _, pp := range p.all() {
+		if err := pp.lane.block(); err != nil && !errors.Is(err, errRecreated) {
+			return err
+		}
+	}
+	return nil
 }
 
 // heard returns and clears the errors that no callback has received.
@@ -752,12 +784,7 @@ func (p *Producer) Close(ctx context.Context) error {
 	}
 	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), callbackGrace)
 	defer cancel()
-	p.mu.Lock()
-	started := p.started
-	p.mu.Unlock()
-	if waitUntil(grace, p.settled) == nil && started {
-		<-p.stopped // no callback runs any more
-	}
+	_ = waitUntil(grace, p.settled) // err already reports the timeout
 	p.c.mu.Lock()
 	delete(p.c.producers, p)
 	p.c.mu.Unlock()
@@ -812,13 +839,6 @@ func (e *epoch) turn(next *epoch) *epoch {
 	next.n.Store(2)
 	e.next = next
 	return next
-}
-
-func (p *Producer) enter() *epoch {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.epoch.n.Add(1)
-	return p.epoch
 }
 
 // leave counts a batch out.

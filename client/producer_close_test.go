@@ -168,7 +168,7 @@ func TestProducerCallbackCalls(t *testing.T) {
 	if errs[0] != nil || errs[1] != nil || !errors.Is(errs[2], context.DeadlineExceeded) || !errors.Is(errs[3], context.DeadlineExceeded) {
 		t.Fatalf("Send: %v, Enqueue: %v, Flush: %v, Close: %v", errs[0], errs[1], errs[2], errs[3])
 	}
-	<-p.stopped
+	<-p.settled
 	if n := told.Load(); n != 5 {
 		t.Fatalf("%d told", n)
 	}

@@ -56,10 +56,9 @@ func WithDeliveryTimeout(d time.Duration) ProducerOption {
 	return func(o *producerConfig) { o.deliveryTimeout = d }
 }
 
-// ContinueOnUnknown makes the producer continue after a write whose outcome remains unknown. That outcome can then no longer be resolved.
-// By default the partition is blocked until [Producer.Resolve] or [Producer.Abandon], because strict ordering and exactly-once delivery
-// require that nothing is sent after a write that may or may not have been applied. Messages that wait meanwhile fail with ErrBlocked at
-// their own deadline.
+// ContinueOnUnknown makes the producer give up a write whose outcome is unknown at the delivery timeout, so it never blocks a partition.
+// By default the client retries such a write for 8 minutes, and later messages wait for it until their own deadlines. If the outcome is
+// still unknown then, they fail with [ErrBlocked] until [Producer.Abandon] is called.
 func ContinueOnUnknown() ProducerOption {
 	return func(o *producerConfig) { o.continueOnUnknown = true }
 }

@@ -14,6 +14,9 @@ import (
 // receiveWait limits the wait of one request. A request cannot be withdrawn, so this is also how long an idle worker takes to stop.
 const receiveWait = time.Second
 
+// replyMargin is the most that Receive reserves of its context's time for the last reply.
+const replyMargin = 100 * time.Millisecond
+
 // Queue consumes a topic as a work queue: any number of workers share its messages, and acknowledge each one separately. Delivery is at
 // least once. Kafka's share consumers see the queue as the share group of the same name. A Queue is safe for concurrent use.
 type Queue struct {
@@ -48,8 +51,9 @@ func WithDrainTimeout(d time.Duration) QueueOption {
 }
 
 // WithErrorHandler reports the errors after which [Queue.Work] continues: an unavailable cluster, a lost lock, a failed acknowledgement,
-// a message that waits to run alone, a handler's panic or a message that cannot be decrypted. Without it, the last two go to the default
-// logger of log/slog. f runs on the goroutine of Work, and must not block.
+// a message that waits to run alone, a handler's error or panic, or a message that cannot be decrypted. The deliberate results of
+// [RetryAfter] and [Reject] are left out. Without it, all failed deliveries are logged; see [WithLogger]. f runs on the goroutine of Work,
+// and must not block.
 func WithErrorHandler(f func(error)) QueueOption { return func(o *queueOptions) { o.onError = f } }
 
 // Queue returns the queue with the given name on a topic. If it does not exist, its first use creates it with the default settings,
@@ -78,9 +82,19 @@ type Delivery struct {
 // Receive locks and returns up to limit messages as soon as there are any, or none after wait. The caller must pass each to
 // [Queue.Acknowledge] before its lock expires; [Queue.Work] does that automatically.
 //
-// If ctx ends during the wait, messages that arrive within the next second may stay locked until their locks expire.
+// If ctx ends first, Receive returns its error. Messages that still arrive are returned to the queue, and their deliveries do not count.
 func (q *Queue) Receive(ctx context.Context, limit int, wait time.Duration) ([]Delivery, error) {
-	deliveries, err := q.receive(ctx, q.routes.nextTarget(), limit, wait)
+	began, usable := time.Now(), wait
+	if deadline, ok := ctx.Deadline(); ok { // a request that outlasts its caller takes messages from those that do not
+		left := max(deadline.Sub(began), 0)
+		usable = min(wait, left-min(left/4, replyMargin))
+	}
+	deliveries, err := q.receive(ctx, q.routes.nextTarget(), limit, usable)
+	if err == nil && len(deliveries) == 0 && usable < wait {
+		if err := sleep(ctx, wait-time.Since(began)); err != nil {
+			return nil, readError(wire.CodeReceiveMessages, err, nil)
+		}
+	}
 	if err == nil {
 		err = q.decrypt(ctx, deliveries)
 	}
@@ -167,6 +181,7 @@ func (q *Queue) receiveCall(req *wire.ReceiveMessages, wait time.Duration, under
 	}
 	request := readOf(req)
 	request.awaits = req.WaitMillis > 0
+	request.abandoned = func(s *syncCall) { q.c.run(func() { q.returnLate(s) }) }
 	return request
 }
 

@@ -115,7 +115,6 @@ func (q *Queue) receiveOnPrimary(ctx context.Context, to receiveTarget, count ui
 	defer to.node.receives.Add(-1)
 	req := &wire.ReceiveMessages{QueueRef: q.ref, Count: count, Routing: to.routing, PrimariesID: to.primaries.id}
 	request := q.receiveCall(req, time.Until(end), to.node.receives.Add(1))
-	request.abandoned = func(s *syncCall) { q.c.run(func() { q.returnLate(s) }) }
 	return q.exchangeOn(ctx, to.primaries, l, request)
 }
 

@@ -19,6 +19,9 @@ const maxWorkerMessages = 1 << 16
 //   - nil accepts it.
 //   - An error or a panic releases it. It is delivered again after the queue's backoff, or rejected at the delivery limit.
 //   - [RetryAfter] releases it with another delay, and [Reject] rejects it at once.
+//   - [Snooze] postpones it without counting the delivery.
+//
+// Each failed delivery is logged, unless [WithErrorHandler] is set.
 //
 // Work renews a message's lock for as long as its handler runs, so a handler that can hang needs its own timeout. If the lock is lost,
 // another worker may get the message, and the handler's context is canceled with a cause that matches [wire.ErrLockLost].
@@ -43,7 +46,7 @@ func (q *Queue) Work(ctx context.Context, handle func(context.Context, Delivery)
 // RetryAfter returns the error with which a handler has its message delivered again after a delay of up to a day; 0 selects the
 // queue's backoff. The delivery counts towards the queue's limit. cause may be nil.
 func RetryAfter(delay time.Duration, cause error) error {
-	return &handlerVerdict{delay: delay, cause: cmp.Or(cause, errors.New("retry requested"))}
+	return &handlerVerdict{delay: delay, cause: cmp.Or(cause, errRetryRequested)}
 }
 
 // Reject returns the error with which a handler gives its message up: it goes to the dead-letter topic, if the queue has one, and is not
@@ -52,7 +55,14 @@ func Reject(cause error) error {
 	return &handlerVerdict{reject: true, cause: cmp.Or(cause, errors.New("rejected"))}
 }
 
+// Snooze returns the error with which a handler postpones its message, for example at a rate limit. Unlike with [RetryAfter], the delivery
+// does not count, so it can be repeated without limit. The message stays locked for the delay, but at most for the queue's lock duration.
+func Snooze(delay time.Duration) error {
+	return &handlerVerdict{snooze: true, delay: max(delay, 0), cause: errors.New("snoozed")}
+}
+
 type handlerVerdict struct {
+	snooze bool
 	reject bool
 	delay  time.Duration
 	cause  error
@@ -69,6 +79,8 @@ func ackForResult(ctx context.Context, d *Delivery, err error) wire.Acknowledgem
 	switch v, explicit := errors.AsType[*handlerVerdict](err); {
 	case explicit && v.reject:
 		return d.Reject(err)
+	case explicit && v.snooze:
+		return d.returnAfter(min(v.delay, d.LockDuration))
 	case explicit:
 		return d.Release(v.delay, err)
 	case over(ctx):

@@ -33,6 +33,7 @@ type job struct {
 	cancel   context.CancelCauseFunc // nil until its handler starts
 	outcome  wire.Acknowledgement    // set by the handler's goroutine
 	err      error                   // of its decryption, or its handler's panic
+	result   error                   // of its handler
 
 	drainFailures int // those of the worker when its handler started
 }
@@ -164,9 +165,9 @@ func (w *worker) report(err error) {
 }
 
 // reportOrLog is report for errors that must not go unnoticed.
-func (w *worker) reportOrLog(err error) {
+func (w *worker) reportOrLog(level slog.Level, err error) {
 	if w.report(err); w.q.cfg.onError == nil {
-		slog.Error("cannot process a message", "queue", w.q.ref.Name, "error", err)
+		w.q.c.h.logger().Log(w.q.c.ctx, level, "cannot process a message", "queue", w.q.ref.Name, "error", err)
 	}
 }
 
@@ -210,7 +211,10 @@ func (w *worker) runHandlers(ctx context.Context) {
 		w.handled <- current
 	}()
 	for current = range w.started {
-		current.outcome = ackForResult(ctx, current.Delivery, w.handle(current.ctx, *current.Delivery))
+		d := *current.Delivery
+		d.ctx = current.ctx
+		current.result = w.q.c.h.aroundDelivery(w.q.ref.Stream, w.q.ref.Topic, &d.Received, func() error { return w.handle(d.ctx, d) })
+		current.outcome = ackForResult(ctx, current.Delivery, current.result)
 		w.handled <- current
 	}
 	current = nil
@@ -220,9 +224,19 @@ func (w *worker) completeJob(j *job) {
 	w.running--
 	w.drain.recordCompleted(j)
 	if j.cancel(nil); j.err != nil {
-		w.reportOrLog(j.err)
+		w.reportOrLog(slog.LevelError, j.err)
+	} else if j.result != nil && j.outcome.Kind != wire.AckReturn && !j.lost { // a lost lock has been reported
+		w.reportResult(j)
 	}
 	w.finishJob(j, j.outcome)
+}
+
+// reportResult reports the error of a handler.
+func (w *worker) reportResult(j *job) {
+	if _, deliberate := errors.AsType[*handlerVerdict](j.result); !deliberate || w.q.cfg.onError == nil {
+		err := fmt.Errorf("delivery %d of offset %d of partition %d failed: %w", j.Deliveries, j.Offset, j.Partition, j.result)
+		w.reportOrLog(slog.LevelWarn, err)
+	}
 }
 
 func (w *worker) returnWaiting() {
@@ -274,7 +288,7 @@ func (w *worker) completeBatch(ctx context.Context, b *ackBatch) {
 	w.pending -= len(b.acks)
 	for _, f := range b.failed {
 		refused := errors.Is(f, wire.ErrLockLost) || lasting(f)
-		renewal := f.Ack.Kind == wire.AckRenew || f.Ack.Kind == wire.AckReturn && f.Ack.DelayMillis > 0
+		renewal := f.Ack.Kind == wire.AckRenew || f.Ack.Kind == wire.AckReturn && f.Ack.DelayMillis == wire.MaxAckDelayMillis
 		switch j := w.held[f.Ack.Receipt]; {
 		case !renewal:
 			if w.report(f); ctx.Err() != nil && w.err == nil && !errors.Is(f, wire.ErrLockLost) {

@@ -1,6 +1,9 @@
 package client
 
-import "fmt"
+import (
+	"fmt"
+	"log/slog"
+)
 
 // A message that cannot be decrypted is either bad, or the worker has the wrong key and would fail every delivery of the whole backlog. So
 // the worker keeps it locked until later messages show which is the case.
@@ -21,7 +24,8 @@ func (q *Queue) decryptJobs(deliveries []Delivery) []job {
 }
 
 func (w *worker) holdUndecrypted(j *job) {
-	if w.reportOrLog(j.err); w.keyWorks && j.Deliveries > 1 { // redeliveries come in a row, even if the bad messages were far apart
+	w.reportOrLog(slog.LevelError, j.err)
+	if w.keyWorks && j.Deliveries > 1 { // redeliveries come in a row, even if the bad messages were far apart
 		w.finishJob(j, j.Release(0, j.err))
 		return
 	}

@@ -44,8 +44,8 @@ func (d *isolationDrain) recordCompleted(j *job) {
 }
 
 // returnAfter returns the message after a delay, or at the end of a lock duration if that is earlier.
-func (j *job) returnAfter(delay time.Duration) wire.Acknowledgement {
-	ack := j.Return()
+func (d Delivery) returnAfter(delay time.Duration) wire.Acknowledgement {
+	ack := d.Return()
 	ack.DelayMillis = uint32(delay.Milliseconds())
 	return ack
 }

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -24,11 +23,6 @@ const (
 )
 
 const roleCoordinator = "coordinator"
-
-// credentials authenticate a session.
-type credentials struct{ username, password, token string }
-
-func (c credentials) empty() bool { return c == credentials{} }
 
 // session keeps one link to the server alive: it dials, logs in, asks for the capabilities, pings, and starts again when the link is lost.
 //
@@ -71,6 +65,8 @@ type session struct {
 	lastAddress string
 	shunned     string // the address of the last link, if its node was silent or cut off
 	lastStart   time.Time
+	lastIdent   *identity // of the last successful login
+	lastUser    uint32
 
 	kick chan struct{} // wakes run out of a fault
 	stop context.CancelFunc
@@ -81,7 +77,7 @@ type session struct {
 func newSession(o *Options, h *hooks) *session {
 	s := &session{
 		o: o, h: h, ident: newIdentity(), changed: make(chan struct{}), kick: make(chan struct{}, 1),
-		creds: credentials{o.Username, o.Password, textfile.Trim(o.Token)}, done: make(chan struct{}),
+		creds: credentialsOf(o), done: make(chan struct{}),
 	}
 	s.anonymous.Store(s.creds.empty())
 	s.ctx, s.stop = context.WithCancel(context.Background())
@@ -165,18 +161,19 @@ func (s *session) retry() {
 	}
 }
 
-// become takes other credentials and a new client id, and drops the link.
-func (s *session) become(creds credentials) {
+// become takes other credentials, and returns the link that the caller must end, or nil. The client ID stays unless the user changes, so
+// that writes of unknown outcome can still be retried.
+func (s *session) become(creds credentials) *link {
 	s.mu.Lock()
-	s.creds, s.ident = creds, newIdentity()
+	defer s.mu.Unlock()
+	if !s.creds.mayShareUser(creds) {
+		s.ident = newIdentity()
+	}
+	s.creds = creds
 	s.wanted++
 	s.credsNow.Store(int64(s.wanted))
 	s.anonymous.Store(creds.empty())
-	l := s.link
-	s.mu.Unlock()
-	if l != nil {
-		l.fail("sign out", errSignedOut)
-	}
+	return s.link
 }
 
 var errSignedOut = errors.New("logged out")
@@ -233,10 +230,12 @@ func (s *session) run() {
 		if s.shunned = ""; errors.Is(l.reason(), errNoReply) || errors.Is(l.reason(), errCutOff) {
 			s.lastAddress, s.shunned = "", l.address // it may accept connections and say nothing: others first
 		}
-		if time.Since(l.started) >= s.o.Reconnect.Interval {
+		_, wanted := s.credentials()
+		replaced := l.wanted != wanted // by Login or Logout
+		if replaced || time.Since(l.started) >= s.o.Reconnect.Interval {
 			attempt = 0 // it worked for a while: try again at once
 		}
-		if s.o.Reconnect.Disabled && s.ctx.Err() == nil {
+		if s.o.Reconnect.Disabled && !replaced && s.ctx.Err() == nil {
 			s.set(nil, l.reason())
 			select {
 			case <-s.kick:
@@ -349,7 +348,7 @@ func (s *session) sweep(attempt *int) (*link, error) {
 			if err == nil {
 				return l, nil
 			}
-			if errors.Is(err, errRedirect) {
+			if errors.Is(err, errRedirect) || errors.Is(err, errLoginAgain) {
 				*attempt, again = 0, true
 				break
 			}
@@ -467,14 +466,9 @@ func (s *session) connect(address string, others []string) (l *link, err error) 
 	if err == nil {
 		err = s.readRoster(ctx, l)
 	}
-	if err != nil {
+	if err = s.checkLogin(l, err); err != nil {
 		l.fail("sign in", err)
 		<-l.done
-		var ev *evictedError
-		if errors.As(err, &ev) && !rejectsLogin(err) {
-			// The client id belongs to another user or cannot be registered, so the outcomes of its writes stay unknown.
-			s.forget(ident)
-		}
 		return nil, err
 	}
 	s.lastAddress, s.lastStart, s.lastCaps = address, start, l.caps
@@ -506,6 +500,9 @@ func (s *session) signIn(ctx context.Context, l *link, creds credentials, flags 
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	if creds.supplied {
+		return s.signInSupplied(ctx, l, flags)
+	}
 	what := "login"
 	if creds.token != "" {
 		what = "login with an access token (a connection string without a password is read as a token)"

@@ -165,8 +165,8 @@ func TestWithoutCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	after, err := c.Session(ctx)
-	if err != nil || after.ClientID == before.ClientID {
-		t.Fatalf("a new sign-in is a new client: %+v %+v %v", before, after, err)
+	if err != nil || after.ClientID != before.ClientID || after.Generation == before.Generation {
+		t.Fatalf("the same user keeps its client ID on a new connection: %+v %+v %v", before, after, err)
 	}
 	if err := c.Logout(ctx); err != nil {
 		t.Fatal(err)

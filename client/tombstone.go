@@ -25,7 +25,7 @@ func compacts(options wire.Options) bool {
 
 // storesKeys reports whether keys are stored with messages: on request, and in a compacted topic.
 func (p *Producer) storesKeys(ctx context.Context) (bool, error) {
-	if p.cfg.storeKeys || p.closed.Load() {
+	if p.cfg.storeKeys || p.isClosed() {
 		return p.cfg.storeKeys, nil
 	}
 	info, err := p.topicInfo(ctx)

@@ -94,6 +94,8 @@ type topicEntry struct {
 	sem  chan struct{} // held while the topic is being loaded
 	next atomic.Uint32 // the round robin of balanced sends, one step a request
 	busy atomic.Bool   // it is being reloaded in the background
+
+	producers atomic.Uint32 // how many were created; each starts its round robin at the next partition
 }
 
 func (t *topicCache) entry(key topicKey) *topicEntry {

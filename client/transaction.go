@@ -23,6 +23,7 @@ type Tx struct {
 	balancers []txBalancer
 	offsets   []*txOffset
 	byInput   map[txInput]*txOffset
+	observers []func(Confirmation, error) // of HookMessageSend
 }
 
 type txBalancer struct {
@@ -72,6 +73,11 @@ func (tx *Tx) SendWith(p Partitioner, stream, topic string, msgs ...Message) {
 	tx.checkOpen()
 	if tx.err != nil || len(msgs) == 0 {
 		return
+	}
+	if h := tx.t.c.h; len(h.messageSend) > 0 {
+		var done func(Confirmation, error)
+		msgs, done = h.onBatchSend(tx.ctx, ident(stream), ident(topic), msgs)
+		tx.observers = append(tx.observers, done)
 	}
 	to, err := tx.topic(topicKey{ident(stream), ident(topic)})
 	for i := 0; i < len(msgs) && err == nil; i++ {

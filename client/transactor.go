@@ -106,7 +106,17 @@ func (t *Transactor) initProducer(ctx context.Context, current *wire.Transaction
 // after the committed offset. So a processing loop can log the error and continue, and no message is skipped or duplicated, provided that
 // fn calls Commit before anything that can fail. [Consumer.Retry] adds a backoff and a dead-letter topic for a message that keeps failing.
 func (t *Transactor) Do(ctx context.Context, fn func(tx *Tx) error) error {
-	tx := &Tx{t: t, ctx: ctx}
+	tx, err := &Tx{t: t, ctx: ctx}, errInterrupted
+	defer func() { // also when fn panics
+		for _, done := range tx.observers {
+			done(Confirmation{}, err)
+		}
+	}()
+	err = t.run(ctx, tx, fn)
+	return err
+}
+
+func (t *Transactor) run(ctx context.Context, tx *Tx, fn func(tx *Tx) error) error {
 	err := tx.collect(fn)
 	if err != nil {
 		return err

@@ -9,12 +9,16 @@ import (
 
 var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
 
-// Resolve determines the outcomes of the writes of unknown outcome that block their partitions. It retries them, and also waits for the
-// producer's other pending writes, until ctx is done or, if ctx has no deadline, for the delivery timeout. It returns nil if all of them
-// were applied, now or earlier, and so were all other messages that Send or Flush has reported with ErrOutcomeUnknown since the last
-// Resolve or Abandon. Apart from those, it does not wait for writes that are blocked by another producer's unresolved write.
+// Resolve reports what has become of the producer's writes of unknown outcome. Calling it is optional: the client retries such a write by
+// itself for 8 minutes after it was sent, and its partition resumes once the outcome is known.
 //
-// A write can be retried for 8 minutes after it was sent. After that Resolve returns ErrOutcomeUnknown until [Producer.Abandon] is called.
+// Resolve waits for those writes and the producer's other pending ones, until ctx is done or, if ctx has no deadline, for the delivery
+// timeout. It returns nil if all of them were applied, now or earlier, and so were all other messages that were reported with
+// ErrOutcomeUnknown since the last Resolve or Abandon. Apart from those, it does not wait for writes that another producer's write blocks.
+// If a write cannot be retried any more, the error matches both ErrOutcomeUnknown and [ErrBlocked] until [Producer.Abandon] is called.
+//
+// A retry is stored once, with one exception: a partition with more than about 6,000 recent writers may forget a client whose session has
+// ended after only a minute, or after 4,096 newer writers have left, and then stores its retry again.
 func (p *Producer) Resolve(ctx context.Context) error {
 	if p.cfg.continueOnUnknown {
 		return errNotRemembered
@@ -30,7 +34,6 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
-	pending, unwritten := p.doubts.take()
 	p.pushOpen()
 	due, _ := ctx.Deadline()
 	parts := p.all()
@@ -38,8 +41,9 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	for _, pp := range parts {
 		list = append(list, pp.lane.resolve(p, due)...)
 	}
+	pending, unwritten := p.doubts.take() // only now: a write that has left its lane is recorded here
 	errs := []error{unwritten}
-	if p.closed.Load() {
+	if p.isClosed() {
 		errs = append(errs, ErrClosed) // which may have given up what was undecided
 	}
 	for _, w := range list {
@@ -91,14 +95,15 @@ func (ln *lane) unresolve(p *Producer) {
 func (ln *lane) abandon(p *Producer) {
 	var fx effects
 	ln.mu.Lock()
-	ln.core.abandon(p, &fx)
+	if ln.core.abandon(p, &fx); !ln.core.resting() {
+		ln.start() // another producer's write can be retried now
+	}
 	ln.mu.Unlock()
 	ln.apply(&fx)
 	ln.notify()
 }
 
-// undecided: its owner was told that the outcome is unknown, and has to decide. Only
-// the owner's decision ends that, or an answer that says that it was applied.
+// undecided reports whether its producer was told that the outcome is unknown, and neither the lane nor Resolve is retrying it now.
 func (w *write) undecided() bool { return !w.awaited() && w.decider != nil }
 
 // writes yields every write and whether it is blocked. The caller may remove the write. An undecided write blocks all later ones, except
@@ -132,7 +137,7 @@ func (k *laneCore) resolve(p *Producer, now, due time.Time) (list []*waiter) {
 			w.since, w.due = now, due
 			k.verified = false // the topic may have been recreated since
 		}
-		w.again = &waiter{done: make(chan struct{})}
+		w.again, w.retrying = &waiter{done: make(chan struct{})}, false
 		list = append(list, w.again)
 	}
 	return list

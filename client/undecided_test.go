@@ -12,6 +12,9 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// diskFull leaves the outcome of a retry unknown, with fewer requests than status 57.
+var diskFull = verdict{kind: refuse, code: wire.ErrCannotAppendMessage}
+
 // answerSends has every send answered in one way.
 func answerSends(s *fakeCluster, v verdict) {
 	s.on(func(r *clusterRequest) verdict {
@@ -77,11 +80,12 @@ func TestResolveOfTwo(t *testing.T) {
 			answerSends(s, verdict{kind: refuse, code: wire.ErrTransientNotCommitted})
 			s.cut(0)
 			senders.Wait()
+			synctest.Wait()
 			s.on(nil)
 			resolves(t, list[first], nil)
 			resolves(t, list[1-first], nil)
-			wantLog(t, s, 0, names[first], names[first], names[1-first], names[1-first])
-			synctest.Wait() // the callbacks have returned
+			wantLog(t, s, 0, "a", "a", "b", "b") // the lane retries both, whoever asks
+			synctest.Wait()                      // the callbacks have returned
 			for i, p := range list {
 				if used := p.budget.used.Load(); told[i] != 1 || used != 0 {
 					t.Errorf("producer %d: told %d times, %d bytes are taken", i, told[i], used)
@@ -108,11 +112,11 @@ func TestOthersDoNotDecide(t *testing.T) {
 				sends(t, other, "first", nil)
 				answerSends(s, verdict{kind: refuse, code: wire.ErrTransientNotCommitted})
 				sends(t, mine, "second", ErrOutcomeUnknown)
-				s.on(nil)
 				if err := decide(other); err != nil {
 					t.Error(err)
 				}
-				sends(t, mine, "third", ErrBlocked)
+				resolves(t, mine, ErrOutcomeUnknown)
+				s.on(nil)
 				resolves(t, mine, nil)
 				sends(t, mine, "fourth", nil)
 				wantLog(t, s, 0, "first", "second", "fourth")
@@ -164,7 +168,7 @@ func TestResolveUnanswered(t *testing.T) {
 }
 
 // TestUnknownIsUndecided: however it comes that nobody knows the outcome of a write,
-// nothing is sent behind it until its producer decides, and Resolve does not say that
+// nothing is sent behind it until a retry has found out, and Resolve does not say that
 // it was applied when it was not.
 func TestUnknownIsUndecided(t *testing.T) {
 	t.Parallel()
@@ -206,7 +210,12 @@ func TestUnknownIsUndecided(t *testing.T) {
 				sends(t, p, "second", ErrOutcomeUnknown)
 				time.Sleep(2 * time.Second)
 				s.on(nil)
-				sends(t, p, "third", ErrBlocked)
+				if tt.resolve == nil {
+					sends(t, p, "third", nil)
+					tt.log = append(tt.log, "third")
+				} else {
+					sends(t, p, "third", ErrBlocked)
+				}
 				resolves(t, p, tt.resolve)
 				wantLog(t, s, 0, tt.log...)
 				p.Abandon()
@@ -227,12 +236,14 @@ func TestOldWriteIsNotRetried(t *testing.T) {
 		unknown := verdict{kind: refuse, code: wire.ErrTransientNotCommitted}
 		answerSends(s, unknown)
 		sends(t, p, "recent", ErrOutcomeUnknown)
+		answerSends(s, diskFull)
 		time.Sleep(7 * time.Minute)
 		s.on(nil)
 		resolves(t, p, nil)
 
 		answerSends(s, unknown)
 		sends(t, p, "old", ErrOutcomeUnknown)
+		answerSends(s, diskFull)
 		time.Sleep(5 * time.Minute)
 		if err := p.Resolve(t.Context()); !errors.Is(err, ErrOutcomeUnknown) {
 			t.Errorf("resolve: %v", err)
@@ -279,9 +290,9 @@ func TestUnknownWithoutLink(t *testing.T) {
 		if err := c.Connect(context.Background()); err != nil {
 			t.Fatal(err)
 		}
-		sends(t, p, "third", ErrBlocked)
+		sends(t, p, "third", nil)
 		resolves(t, p, nil)
-		wantLog(t, s, 0, "first", "second")
+		wantLog(t, s, 0, "first", "second", "third")
 	})
 }
 
@@ -345,11 +356,11 @@ func TestResolveElsewhere(t *testing.T) {
 		senders.Wait()
 		s.on(nil)
 		s.move(0, 2)
-		sends(t, p, "fourth", ErrBlocked)
+		sends(t, p, "fourth", nil)
 		resolves(t, p, nil)
 		resolves(t, other, nil)
 		sends(t, p, "fifth", nil)
-		wantLog(t, s, 0, "first", "second", "third", "fifth")
+		wantLog(t, s, 0, "first", "second", "third", "fourth", "fifth")
 	})
 }
 
@@ -409,13 +420,14 @@ func TestResolvePartitions(t *testing.T) {
 		sends(t, p, "b", ErrOutcomeUnknown)
 		s.on(func(r *clusterRequest) verdict {
 			if r.command == wire.CodeSendMessages && r.part == 0 {
-				return verdict{kind: refuse, code: wire.ErrTransientNotCommitted}
+				return diskFull
 			}
 			return verdict{}
 		})
 		resolves(t, p, ErrOutcomeUnknown)
 		wantLog(t, s, 0)
 		wantLog(t, s, 1, "b")
+		time.Sleep(replayWindow)
 		sends(t, p, "c", ErrBlocked)
 		sends(t, p, "d", nil)
 	})

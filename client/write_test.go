@@ -490,7 +490,7 @@ func TestCancellation(t *testing.T) {
 }
 
 // TestUnknownBlocks: behind a write of unknown outcome nothing is sent until
-// somebody decides.
+// its outcome is known or it is abandoned.
 func TestUnknownBlocks(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"resolve", "abandon"} {
@@ -511,10 +511,10 @@ func TestUnknownBlocks(t *testing.T) {
 			if _, err := p.Send(ctx, text("second")); !errors.Is(err, ErrOutcomeUnknown) {
 				t.Fatalf("got %v", err)
 			}
-			s.on(nil)
-			if _, err := p.Send(ctx, text("third")); !errors.Is(err, ErrBlocked) || !errors.Is(err, ErrNotAdmitted) {
+			if _, err := p.Send(ctx, text("third")); errors.Is(err, ErrBlocked) || !errors.Is(err, ErrNotAdmitted) {
 				t.Fatalf("got %v", err)
 			}
+			s.on(nil)
 			if how == "resolve" {
 				if err := p.Resolve(ctx); err != nil {
 					t.Fatal(err)

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -14,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // The table takes a third of a disk.
@@ -106,4 +108,37 @@ func TestBurstWaitsForCompaction(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The Go producer reports each held message, and continues. The offsets prove that exactly the acknowledged ones are stored, in order.
+func TestGoProducerContinuesAfterAHold(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.disks[1] = vfs.NewMem(1)
+		a.disks[1].SetCapacity(tableDisk)
+		a.start(1, founder(1, 1))
+		a.settle()
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		c := a.connect(1)
+		a.must(errorOnly(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
+		producer := c.Producer("s", "t", client.WithBatchMessages(2))
+		var sent, stored, refused int
+		for ; stored < 4*tableKeys; time.Sleep(100 * time.Millisecond) {
+			for range tableKeys {
+				r := tableRecord(sent, 1)
+				sent++
+				a.must(producer.Enqueue(ctx, client.Message{Key: r.Key, Payload: r.Value}, func(conf client.Confirmation, err error) {
+					if errors.Is(err, wire.ErrCannotAppendMessage) && !errors.Is(err, client.ErrOutcomeUnknown) {
+						refused++
+					} else if stored++; err != nil || conf.Offset != uint64(stored-1) {
+						t.Errorf("acknowledgement %d has offset %d: %v", stored-1, conf.Offset, err)
+					}
+				}))
+			}
+			a.must(producer.Flush(ctx))
+		}
+		if a.holdingNode() == 0 || refused == 0 || stored+refused != sent {
+			t.Errorf("%d sent, %d stored, %d refused; %+v", sent, stored, refused, a.running[1].CompactionStats())
+		}
+	})
 }

@@ -1,0 +1,124 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func logTo(b *bytes.Buffer) Option { return WithLogger(slog.New(slog.NewTextHandler(b, nil))) }
+
+// outage kills the primary of partition 0 after it has stored a send, and restarts it later.
+func outage(t *testing.T, s *fakeCluster, p *Producer, length time.Duration) {
+	sends(t, p, "first", nil)
+	answerSends(s, verdict{kind: swallow})
+	time.AfterFunc(100*time.Millisecond, func() { s.kill(0) })
+	sends(t, p, "unknown", ErrOutcomeUnknown)
+	sends(t, p, "refused", ErrNotAdmitted)
+	time.Sleep(length - 2*DefaultRequestTimeout)
+	s.on(nil)
+	s.restart(0)
+}
+
+func TestProducerResumesWithinTheReplayWindow(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		bubble(t, nodes, 1, func(t *testing.T, s *fakeCluster) {
+			c, w := s.connect(nodes - 1)
+			defer s.close(c, w)
+			p := c.Producer(stream, topic)
+			outage(t, s, p, replayWindow-10*time.Second)
+			time.Sleep(time.Minute) // the retry does not wait for another send
+			sends(t, p, "next", nil)
+			resolves(t, p, nil)
+			wantLog(t, s, 0, "first", "unknown", "next")
+		})
+	}
+}
+
+func TestBlockedPartitionNamesTheRemedy(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		var log bytes.Buffer
+		c, w := s.connect(0, logTo(&log))
+		p := c.Producer(stream, topic, WithMaxBufferedBytes(1))
+		outage(t, s, p, replayWindow+time.Minute)
+		blocked := func(what string, err, own error) {
+			if !errors.Is(err, ErrBlocked) || !errors.Is(err, own) || !strings.Contains(err.Error(), "Abandon") {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+		short := func() context.Context { return within(t, 3*time.Second) }
+		_, err := p.Send(short(), text("waits"))
+		blocked("Send with a deadline", err, ErrOutcomeUnknown)
+		blocked("Enqueue into a full buffer", p.Enqueue(short(), text("x"), nil), ErrNotAdmitted)
+		blocked("Flush", p.Flush(short()), context.DeadlineExceeded)
+		_, err = c.Send(short(), stream, topic, wire.PartitionID(0), text("x"))
+		blocked("Client.Send", err, ErrNotAdmitted)
+		_, err = c.Producer(stream, topic).Send(t.Context(), text("x"))
+		blocked("another producer", err, ErrNotAdmitted)
+		blocked("Resolve", p.Resolve(short()), ErrOutcomeUnknown)
+		p.Abandon()
+		sends(t, p, "next", nil)
+		wantLog(t, s, 0, "first", "unknown", "next")
+		if s.close(c, w); strings.Count(log.String(), "call Abandon") != 1 {
+			t.Errorf("log:\n%s", &log)
+		}
+	})
+}
+
+func TestRetryThatFailsIsReported(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		var log bytes.Buffer
+		c, w := s.connect(0, logTo(&log))
+		p := c.Producer(stream, topic, WithDeliveryTimeout(5*time.Second))
+		sends(t, p, "first", nil)
+		answerSends(s, diskFull)
+		time.AfterFunc(6*time.Second, s.hang(0))
+		sends(t, p, "unknown", ErrOutcomeUnknown)
+		sends(t, p, "refused", wire.ErrCannotAppendMessage)
+		s.on(nil)
+		sends(t, p, "next", nil)
+		resolves(t, p, wire.ErrCannotAppendMessage)
+		wantLog(t, s, 0, "first", "next")
+		if s.close(c, w); strings.Count(log.String(), "was not written") != 1 {
+			t.Errorf("log:\n%s", &log)
+		}
+	})
+}
+
+// A full disk says nothing about the original of a retry.
+func TestRetryOutlastsAFullDisk(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		p := c.Producer(stream, topic, WithDeliveryTimeout(5*time.Second))
+		answerSends(s, verdict{kind: refuse, code: wire.ErrTransientNotCommitted})
+		sends(t, p, "unknown", ErrOutcomeUnknown)
+		answerSends(s, diskFull)
+		synctest.Wait()
+		before := s.counted(wire.CodeSendMessages)
+		time.Sleep(time.Minute)
+		if n := s.counted(wire.CodeSendMessages) - before; n > 61 {
+			t.Errorf("%d retries in a minute", n)
+		}
+		s.on(nil)
+		sends(t, p, "next", nil)
+		wantLog(t, s, 0, "unknown", "next")
+	})
+}
+
+func TestTimeoutAfterAnEndedSessionIsTransient(t *testing.T) {
+	if lasting(joinCause(errTimeout, wire.ErrUnauthenticated)) || !lasting(joinCause(errTimeout, wire.ErrInvalidCredentials)) {
+		t.Error("only a rejected login makes a timeout fatal")
+	}
+}
