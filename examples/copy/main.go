@@ -1,6 +1,9 @@
 // Copy copies one topic to another exactly once, even if it is stopped or killed. The ID of each copy holds the offset of its original,
 // so the latest copy determines where to resume, and there is no separate checkpoint that could disagree with it.
 //
+// That requires a copy without gaps, so it sends one message at a time, and stops at the first that fails. With Enqueue, later messages
+// could be written after a failed one. For more throughput use transactions, as in examples/invoices.
+//
 // Run only one instance at a time: two would copy the same messages.
 //
 //	WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run ./examples/copy
@@ -14,7 +17,6 @@ import (
 	"log"
 	"os"
 	"os/signal"
-	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
@@ -25,7 +27,7 @@ const stream, from, to = "shop", "orders", "orders-copy"
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx); err != nil && ctx.Err() == nil {
+	if err := run(ctx); err != nil && !errors.Is(err, context.Canceled) {
 		log.Fatal(err)
 	}
 }
@@ -63,24 +65,18 @@ func run(ctx context.Context) error {
 			Key: binary.LittleEndian.AppendUint32(nil, message.Partition), Payload: message.Payload,
 			HeadersBytes: message.HeadersBytes, OriginTimestamp: message.OriginTimestamp,
 		}
-		if err := writer.Enqueue(ctx, original, nil); err != nil {
-			break
+		sending := context.WithoutCancel(ctx) // Ctrl-C waits for the outcome, so that the next run sees every stored copy
+		if _, err = writer.Send(sending, original); errors.Is(err, client.ErrOutcomeUnknown) {
+			err = writer.Resolve(sending)
+		}
+		if err != nil {
+			return fmt.Errorf("copy offset %d of partition %d: %w", message.Offset, message.Partition, err)
 		}
 	}
-
-	ended := ctx.Err() == nil // by a fatal error, not by Ctrl-C
-
-	// Wait for the outcome of in-flight sends, so that the next run sees every copy that was stored.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	err = writer.Flush(ctx)
-	for errors.Is(err, client.ErrOutcomeUnknown) {
-		err = writer.Resolve(ctx)
+	if ctx.Err() == nil {
+		return errors.New("stopped by a fatal error")
 	}
-	if err == nil && ended {
-		err = errors.New("stopped by a fatal error")
-	}
-	return err
+	return nil
 }
 
 // resumeOffset returns the offset of the first message in a partition that has not been copied.

@@ -1,11 +1,13 @@
-// Opentelemetry traces an order from producer to consumer by propagating the trace context in the message headers.
-// Client hooks record metrics. Traces and metrics are printed to standard output; use the OTLP exporters to send them to a collector.
+// Opentelemetry follows an order in one trace from a Kafka producer to a Go worker, and on to the invoice that the worker sends. The hooks
+// in tracing.go do the client's part, and another hook records a metric. Both are printed to standard output; use the OTLP exporters to
+// send them to a collector. KAFKA_BROKERS is the address of the Kafka listener, by default 127.0.0.1:9092.
 // This is a separate module, so that the client does not depend on OpenTelemetry.
 //
 //	cd examples/opentelemetry && WHIPPET_CONNECT=iggy://iggy:iggy@127.0.0.1:8090 go run .
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,43 +15,17 @@ import (
 	"os"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/exporters/stdout/stdoutmetric"
 	"go.opentelemetry.io/otel/exporters/stdout/stdouttrace"
 	"go.opentelemetry.io/otel/metric"
-	"go.opentelemetry.io/otel/propagation"
 	sdkmetric "go.opentelemetry.io/otel/sdk/metric"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/wire"
 )
-
-// headers carries the trace context in the user headers of a message.
-type headers wire.Headers
-
-func (h *headers) Get(key string) string {
-	v, _ := wire.Headers(*h).Get(key)
-	text, err := v.AsString()
-	if err != nil {
-		return ""
-	}
-	return text
-}
-
-func (h *headers) Set(key, value string) {
-	*h = append(*h, wire.Header(key, wire.StringValue(value)))
-}
-
-func (h *headers) Keys() (keys []string) {
-	for _, kv := range *h {
-		if key, err := kv.Key.AsString(); err == nil {
-			keys = append(keys, key)
-		}
-	}
-	return keys
-}
 
 // sends implements client.HookSend.
 type sends struct{ seconds metric.Float64Histogram }
@@ -71,7 +47,7 @@ func run(ctx context.Context) (err error) {
 	}
 	traces := sdktrace.NewTracerProvider(sdktrace.WithBatcher(spans))
 	defer func() { err = errors.Join(err, traces.Shutdown(ctx)) }()
-	tracer, format := traces.Tracer("shop"), propagation.TraceContext{}
+	tracer := traces.Tracer("shop")
 
 	figures, err := stdoutmetric.New()
 	if err != nil {
@@ -84,37 +60,44 @@ func run(ctx context.Context) (err error) {
 		return err
 	}
 
-	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT"), client.WithHooks(sends{seconds}))
+	c, err := client.Connect(ctx, os.Getenv("WHIPPET_CONNECT"), client.WithHooks(tracing{tracer}, sends{seconds}))
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if _, err := c.EnsureTopic(ctx, "shop", "traced-orders", client.TopicConfig{Partitions: 1}); err != nil {
+	for _, topic := range []string{"traced-orders", "traced-invoices"} {
+		if _, err := c.EnsureTopic(ctx, "shop", topic, client.TopicConfig{Partitions: 1}); err != nil {
+			return err
+		}
+	}
+	if err := placeOrder(ctx, tracer); err != nil {
 		return err
 	}
 
-	sending, span := tracer.Start(ctx, "send order", trace.WithSpanKind(trace.SpanKindProducer))
-	var carried headers
-	format.Inject(sending, &carried)
-	_, err = c.Producer("shop", "traced-orders").Send(sending, client.Message{Payload: []byte("a book"), Headers: wire.Headers(carried)})
-	span.End()
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+	invoices := c.Producer("shop", "traced-invoices")
+	return c.Queue("shop", "traced-orders", "billing").Work(working, func(ctx context.Context, order client.Delivery) error {
+		defer stop() // a real worker would continue
+		_, err := invoices.Send(ctx, client.Message{Payload: fmt.Appendf(nil, "invoice for %s", order.Record().Value)})
+		return err
+	})
+}
+
+// placeOrder stands for another service, which uses a Kafka client.
+func placeOrder(ctx context.Context, tracer trace.Tracer) error {
+	producer, err := kgo.NewClient(kgo.SeedBrokers(cmp.Or(os.Getenv("KAFKA_BROKERS"), "127.0.0.1:9092")))
 	if err != nil {
 		return err
 	}
-
-	billing := c.Consumer("shop", "traced-orders", "billing")
-	for order, err := range billing.Messages(ctx) {
-		if err != nil {
-			return err
-		}
-		received, err := order.Headers()
-		if err != nil {
-			return err
-		}
-		_, span := tracer.Start(format.Extract(ctx, (*headers)(&received)), "bill order", trace.WithSpanKind(trace.SpanKindConsumer))
-		fmt.Printf("billing %s\n", order.Payload)
-		span.End()
-		return billing.Commit(ctx, order) // without this, the message at which the loop exits is redelivered
+	defer producer.Close()
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	ctx, span := tracer.Start(ctx, "place order", trace.WithSpanKind(trace.SpanKindProducer))
+	defer span.End()
+	order := &kgo.Record{Topic: "shop.traced-orders", Key: []byte("customer-7"), Value: []byte("a book")}
+	for name, value := range traceHeaders(ctx) {
+		order.Headers = append(order.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	return nil
+	return producer.ProduceSync(ctx, order).FirstErr()
 }

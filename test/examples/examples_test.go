@@ -29,9 +29,9 @@ const patience = 2 * time.Minute
 type bench struct {
 	*testing.T
 	*client.Client
-	ctx          context.Context
-	program, dir string
-	connect      string
+	ctx            context.Context
+	program, dir   string
+	connect, kafka string
 }
 
 func example(t *testing.T, name string) *bench {
@@ -43,7 +43,8 @@ func example(t *testing.T, name string) *bench {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	t.Cleanup(cancel)
-	b := &bench{T: t, ctx: ctx, program: program, dir: t.TempDir(), connect: whippettest.Start(t).ConnectionString()}
+	node := whippettest.Start(t)
+	b := &bench{T: t, ctx: ctx, program: program, dir: t.TempDir(), connect: node.ConnectionString(), kafka: node.KafkaAddr()}
 	c, err := client.Connect(ctx, b.connect)
 	b.must(err)
 	t.Cleanup(func() { _ = c.Close() })
@@ -85,7 +86,7 @@ type process struct {
 func (b *bench) start(args ...string) *process {
 	b.Helper()
 	p := &process{Cmd: exec.CommandContext(b.ctx, b.program, args...), b: b, read: make(chan struct{})}
-	p.Dir, p.Env = b.dir, append(os.Environ(), "WHIPPET_CONNECT="+b.connect)
+	p.Dir, p.Env = b.dir, append(os.Environ(), "WHIPPET_CONNECT="+b.connect, "KAFKA_BROKERS="+b.kafka)
 	out, err := p.StdoutPipe()
 	b.must(err)
 	p.Stderr = b.Output()
@@ -293,6 +294,21 @@ func TestCopy(t *testing.T) {
 	}
 }
 
+func TestCopyStopsAtAFailedMessage(t *testing.T) {
+	b := example(t, "copy")
+	b.topic("orders", 1)
+	b.topic("orders-copy", 1)
+	p := b.start()
+	b.send("orders", "copied")
+	b.until("the first copy", func() bool { return len(b.contents("orders-copy", 0)) == 1 })
+	b.must(b.DeleteTopic(b.ctx, "shop", "orders-copy"))
+	b.send("orders", "fails")
+	<-p.read
+	if err := p.Wait(); p.ProcessState.ExitCode() != 1 {
+		t.Errorf("got %v, want exit status 1", err)
+	}
+}
+
 func (b *bench) contents(topic string, partition uint32) (out []string) {
 	b.Helper()
 	polled, err := b.Poll(b.ctx, client.PollRequest{Stream: "shop", Topic: topic, Partition: partition, Strategy: wire.FromFirst(),
@@ -363,7 +379,7 @@ func TestOpenTelemetry(t *testing.T) {
 		t.Errorf("traces %v, measured: %v\n%s", traces, measured, strings.Join(p.printed(), "\n"))
 	}
 	for _, spans := range traces {
-		if !slices.Equal(spans, []string{"send order", "bill order"}) {
+		if !slices.Equal(spans, []string{"place order", "send shop.traced-invoices", "process shop.traced-orders"}) {
 			t.Errorf("spans %q", spans)
 		}
 	}
