@@ -179,6 +179,10 @@ var knownBugs = []bug{
 	{"barrier-refused", []edit{
 		{"client/lane_run.go", "if ok = liftDone(err); !ok {", "if ok = liftDone(err); !ok && !planted {"},
 	}},
+	// The Go client retries a write of unknown outcome only in Resolve.
+	{"producer-never-resumes", []edit{
+		{"client/lane_retry.go", "if w.stuck != nil || w.inFlight {", "if w.stuck != nil || w.inFlight || planted {"},
+	}},
 	// The Go client reports the target of a seek, although the server has raised it to the log start.
 	{"seek-reports-target", []edit{
 		{"client/kafka_whole_groups.go", "if !o.Clamped {", "if !o.Clamped || planted {"},

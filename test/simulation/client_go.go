@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net"
 	"slices"
 	"strings"
@@ -32,6 +33,7 @@ func (w *world) newClient(preferred ...*node) *client.Client { return w.newClien
 
 func (w *world) newClientWith(preferred []*node, options ...client.Option) *client.Client {
 	o := client.Options{Username: rootUser, Password: rootPassword, Dialer: w.dialer(clientHost), RequestTimeout: w.stretch(patience)}
+	client.WithLogger(slog.New(slog.DiscardHandler))(&o) // instead of the default logger
 	for _, n := range preferred {
 		o.Addresses = append(o.Addresses, address(n.host, clientPort))
 	}

@@ -62,6 +62,10 @@ func (w *world) expectedServices() (expected []service) {
 	for _, p := range w.partitions() {
 		if !w.history.MayFail(p) {
 			expected = append(expected, service{probes.name, p, acknowledgement})
+			logging := service{loggingProducer, p, acknowledgement}
+			if _, runs := w.served[logging]; runs {
+				expected = append(expected, logging)
+			}
 		}
 		if w.history.Untouched(p.Topic) {
 			expected = append(expected, service{probes.name, p, delivery})

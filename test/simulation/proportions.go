@@ -33,6 +33,7 @@ var proportionWorkloads = []workload{
 	{name: "long jobs", run: workSlowly, queued: true, follows: true, sometimes: []string{outlasted}},
 	{name: "queue probe", run: probeQueue, queued: true, follows: true},
 	{name: "mirror stall probe", run: probeMirrorStalls, mirrored: true, sometimes: []string{"copied", "written"}},
+	{name: loggingProducer, run: produceAndLog, sometimes: []string{resumed}},
 }
 
 func allWorkloads() []workload { return slices.Concat(workloads, proportionWorkloads) }
@@ -81,6 +82,7 @@ func addProportions(p *Plan) {
 	add("long jobs", p.Queue != nil, 2)
 	add("queue probe", p.Queue != nil, 1)
 	add("mirror stall probe", p.Mirror != nil, 1)
+	add(loggingProducer, true, 2)
 }
 
 // declareExpiry tells the model what expires. The operator lifts the expiry of messages before the final checks, which need logs at rest.
