@@ -35,8 +35,10 @@ type Config struct {
 	Profiles  Profiles
 	Profile   string
 	Bootstrap []string
-	ClusterID string // empty = any
-	Dial      Dialer // nil = the machine's network
+	ClusterID string      // empty = any
+	Dial      Dialer      // nil = the machine's network
+	Logins    *Logins     // nil = only its clones share the client's tokens
+	AWS       AWSProvider // nil = AWS_MSK_IAM fails
 }
 
 // Client reaches one source. It connects on first use, and its methods may be called from any goroutine.
@@ -52,6 +54,9 @@ type Client struct {
 func New(cfg Config) *Client {
 	if cfg.Dial == nil {
 		cfg.Dial = dial.TCP
+	}
+	if cfg.Logins == nil {
+		cfg.Logins = new(Logins)
 	}
 	return &Client{cfg: cfg}
 }
@@ -181,12 +186,13 @@ func (c *Client) Topics(ctx context.Context, names []string) (map[string]*kmsg.M
 
 // Check logs in to every broker of the source, and returns its cluster id.
 func (c *Client) Check(ctx context.Context) (string, error) {
-	if _, err := c.cfg.permit(c.cfg.Bootstrap...); err != nil {
+	p, err := c.cfg.permit(c.cfg.Bootstrap...)
+	if err != nil {
 		return "", err
 	}
 	resp, err := c.Metadata(ctx, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
 	if err != nil {
-		return "", withAdvice(err)
+		return "", withAdvice(err, p.SASL.Mechanism)
 	}
 	const metadataOfKafka24 = 9
 	if resp.Version < metadataOfKafka24 {

@@ -23,13 +23,6 @@ import (
 // maxFileSize limits a profile and each file that it names.
 const maxFileSize = 4 << 20
 
-// The SASL mechanisms of a profile.
-const (
-	mechanismPlain  = "PLAIN"
-	mechanismSHA256 = "SCRAM-SHA-256"
-	mechanismSHA512 = "SCRAM-SHA-512"
-)
-
 var errNoFile = errors.New("the file does not exist")
 
 // Profiles is a node's directory of profiles.
@@ -55,13 +48,6 @@ type tlsSettings struct {
 	KeyFile  string `toml:"key_file"`
 
 	VerifyHostname *bool `toml:"verify_hostname"` // nil = true
-}
-
-type saslSettings struct {
-	Mechanism    string `toml:"mechanism"`
-	Username     string `toml:"username"`
-	Password     string `toml:"password"`
-	PasswordFile string `toml:"password_file"`
 }
 
 // load reads and validates a profile. Its errors reach API users, so they never quote the file, in which any word may be a password.
@@ -107,7 +93,7 @@ func (p *profile) parse(text []byte) error {
 	if unknown, ok := errors.AsType[*toml.StrictMissingError](err); ok {
 		line, _ := unknown.Errors[0].Position()
 		return fmt.Errorf("line %d has an unknown key; the keys are hosts and insecure, then enabled, ca_file, cert_file, key_file and "+
-			"verify_hostname in [tls], and mechanism, username, password and password_file in [sasl]", line)
+			"verify_hostname in [tls], and mechanism in [sasl], where %s", line, saslKeys)
 	}
 	if invalid, ok := errors.AsType[*toml.DecodeError](err); ok {
 		line, column := invalid.Position()
@@ -159,16 +145,11 @@ func (p *profile) loadTLS(d Profiles) error {
 	case (s.CertFile == "") != (s.KeyFile == ""):
 		return errors.New("tls.cert_file and tls.key_file must be set together")
 	}
-	p.tls = &tls.Config{MinVersion: tls.VersionTLS12}
-	if p.TLS.CAFile != "" {
-		pem, err := d.read(p.TLS.CAFile)
-		if err != nil {
-			return fmt.Errorf("tls.ca_file: %w", err)
-		}
-		if p.tls.RootCAs = x509.NewCertPool(); !p.tls.RootCAs.AppendCertsFromPEM(pem) {
-			return errors.New("tls.ca_file has no certificate in PEM format")
-		}
+	roots, err := d.readCAs("tls.ca_file", p.TLS.CAFile)
+	if err != nil {
+		return err
 	}
+	p.tls = &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}
 	if verify := p.TLS.VerifyHostname; verify != nil && !*verify {
 		if p.tls.RootCAs == nil {
 			return errors.New("tls.verify_hostname = false needs tls.ca_file: anyone can get a certificate from one of the system's CAs")
@@ -206,26 +187,18 @@ func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
 	}
 }
 
-func (p *profile) loadSASL(d Profiles) error {
-	s := &p.SASL
-	switch s.Mechanism = strings.ToUpper(s.Mechanism); {
-	case *s == saslSettings{}:
-		return nil
-	case s.Mechanism != mechanismPlain && s.Mechanism != mechanismSHA256 && s.Mechanism != mechanismSHA512:
-		return errors.New("sasl.mechanism must be PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
-	case s.Username == "" || (s.Password == "") == (s.PasswordFile == ""):
-		return errors.New("[sasl] needs a username, and either a password or a password_file")
-	case s.Mechanism == mechanismPlain && !p.TLS.Enabled && !p.Insecure:
-		return errors.New("PLAIN without TLS sends the password unencrypted: set tls.enabled = true, or insecure = true")
-	case s.PasswordFile == "":
-		return nil
+// readCAs returns the certificates in the file that a key names. Without a name it returns nil, which means the system's.
+func (d Profiles) readCAs(key, name string) (*x509.CertPool, error) {
+	if name == "" {
+		return nil, nil
 	}
-	text, err := d.read(s.PasswordFile)
+	pem, err := d.read(name)
 	if err != nil {
-		return fmt.Errorf("sasl.password_file: %w", err)
+		return nil, fmt.Errorf("%s: %w", key, err)
 	}
-	if s.Password = strings.TrimRight(string(text), "\r\n"); s.Password == "" {
-		return errors.New("sasl.password_file is empty")
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no certificate in PEM format", key)
 	}
-	return nil
+	return roots, nil
 }

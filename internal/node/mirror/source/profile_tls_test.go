@@ -39,7 +39,7 @@ func TestProfileThatVerifiesOnlyTheChain(t *testing.T) {
 		}).load("p")
 		if err == nil {
 			p.tls.ServerName = name.CommonName
-			err = withAdvice(handshake(t, p.tls, c.certificate))
+			err = withAdvice(handshake(t, p.tls, c.certificate), "")
 		}
 		if !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%q: got %v, want %s", c.keys, err, c.want)

@@ -106,7 +106,7 @@ func TestAdviceNamesTheSetting(t *testing.T) {
 		"tls.ca_file": x509.UnknownAuthorityError{}, "sasl.username": kerr.SaslAuthenticationFailed,
 		"sasl.mechanism": kerr.UnsupportedSaslMechanism, "Kafka listener": io.EOF,
 	} {
-		if err := withAdvice(fmt.Errorf("dial: %w", cause)); !errors.Is(err, cause) || !strings.Contains(err.Error(), want) {
+		if err := withAdvice(fmt.Errorf("dial: %w", cause), mechanismPlain); !errors.Is(err, cause) || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}

@@ -12,9 +12,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/sasl"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const (
@@ -26,6 +23,9 @@ const (
 	// maxGreeting limits the first response of a connection, that to ApiVersions.
 	maxGreeting = 64 << 10
 )
+
+// clientID names the mirror in the source's logs and quotas.
+const clientID = "whippet-mirror"
 
 var errProfileChanged = errors.New("the login of the profile has changed")
 
@@ -46,23 +46,11 @@ func newTransport(cfg *Config) (*transport, error) {
 	}
 	t := &transport{cfg: cfg, login: p.SASL}
 	t.Client, err = kgo.NewClient(
-		kgo.SeedBrokers(cfg.Bootstrap...), kgo.Dialer(t.dial), kgo.SASL(p.SASL.mechanisms()...), kgo.ClientID("whippet-mirror"),
+		kgo.SeedBrokers(cfg.Bootstrap...), kgo.Dialer(t.dial), kgo.SASL(cfg.Logins.mechanisms(cfg, p.SASL)...), kgo.ClientID(clientID),
 		kgo.DisableClientMetrics(), kgo.RetryTimeout(retryTimeout), kgo.RequestTimeoutOverhead(RequestTimeout), kgo.ConnIdleTimeout(idleTimeout),
 		kgo.MetadataMinAge(time.Second),
 	)
 	return t, err
-}
-
-func (s saslSettings) mechanisms() []sasl.Mechanism {
-	switch s.Mechanism {
-	case mechanismPlain:
-		return []sasl.Mechanism{plain.Auth{User: s.Username, Pass: s.Password}.AsMechanism()}
-	case mechanismSHA256:
-		return []sasl.Mechanism{scram.Auth{User: s.Username, Pass: s.Password}.AsSha256Mechanism()}
-	case mechanismSHA512:
-		return []sasl.Mechanism{scram.Auth{User: s.Username, Pass: s.Password}.AsSha512Mechanism()}
-	}
-	return nil
 }
 
 // dial opens every connection to a source, whether a user or the source has named the address.
@@ -71,7 +59,7 @@ func (t *transport) dial(ctx context.Context, _, address string) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	if p.SASL != t.login {
+	if !p.SASL.equal(t.login) {
 		t.outdated.Store(true)
 		return nil, errProfileChanged
 	}

@@ -1,0 +1,154 @@
+package source
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
+)
+
+const (
+	// maxTokenResponse limits the body of a token endpoint's response.
+	maxTokenResponse = 1 << 20
+	// assumedLifetime is that of a token whose response states none, and maxLifetime the longest that is believed.
+	assumedLifetime, maxLifetime = 10 * time.Second, 24 * time.Hour
+)
+
+// The syntax of RFC 6750, section 2.1, and RFC 7628, section 3.1.
+var (
+	bearerToken    = regexp.MustCompile(`^[\w.~+/-]+=*$`)
+	extensionKey   = regexp.MustCompile(`^[A-Za-z]+$`)
+	extensionValue = regexp.MustCompile(`^[ -~]+$`)
+)
+
+// tokenErrors are the codes of RFC 6749, section 5.2. Nothing else of a response is quoted, since it may repeat the secret.
+var tokenErrors = []string{
+	"invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope",
+}
+
+type oauthSettings struct {
+	TokenFile  string            `toml:"token_file"`
+	Extensions map[string]string `toml:"extensions"`
+	tokenEndpoint
+}
+
+// tokenEndpoint issues tokens by the client credentials grant. Only the profile names it, so it need not be among the hosts.
+type tokenEndpoint struct {
+	TokenURL         string `toml:"token_url"`
+	TokenCAFile      string `toml:"token_ca_file"`
+	ClientID         string `toml:"client_id"`
+	ClientSecret     string `toml:"client_secret"`
+	ClientSecretFile string `toml:"client_secret_file"`
+	Scope            string `toml:"scope"`
+}
+
+func (s *oauthSettings) load(d Profiles) (err error) {
+	for key, value := range s.Extensions {
+		if key == "auth" || !extensionKey.MatchString(key) || !extensionValue.MatchString(value) {
+			return errors.New("sasl.extensions needs names of only letters, other than auth, and values of printable ASCII")
+		}
+	}
+	switch u, invalid := url.Parse(s.TokenURL); {
+	case s.TokenFile != "" && s.tokenEndpoint == tokenEndpoint{}:
+		_, err = s.readToken(d)
+	case s.TokenFile != "", s.TokenURL == "", s.ClientID == "", (s.ClientSecret == "") == (s.ClientSecretFile == ""):
+		err = errors.New("OAUTHBEARER needs either only a token_file, or a token_url, a client_id, and a client_secret or client_secret_file")
+	case invalid != nil || u.Scheme != "https" || u.Hostname() == "" || u.User != nil:
+		err = errors.New("sasl.token_url must be an https:// URL without a login")
+	case s.ClientSecretFile != "":
+		s.ClientSecret, err = d.readSecret("sasl.client_secret_file", s.ClientSecretFile)
+	}
+	return err
+}
+
+func (s oauthSettings) readToken(d Profiles) (string, error) {
+	token, err := d.readSecret("sasl.token_file", s.TokenFile)
+	if token = strings.TrimSpace(token); err == nil && !bearerToken.MatchString(token) {
+		return "", errors.New(`sasl.token_file must contain only the token, without JSON, quotes or "Bearer"`)
+	}
+	return token, err
+}
+
+func (s oauthSettings) newMechanism(d Profiles, dial Dialer) sasl.Mechanism {
+	getToken := func(context.Context) (string, error) { return s.readToken(d) }
+	if s.TokenFile == "" {
+		getToken = newCredentialCache(func(ctx context.Context) (string, time.Time, error) {
+			began := time.Now()
+			token, lifetime, err := s.requestToken(ctx, d, dial)
+			if err != nil { // not wrapped, or the advice for a broker's errors would be added
+				err = fmt.Errorf("get a token from sasl.token_url: %v", err)
+			}
+			return token, began.Add(lifetime), err
+		}).get
+	}
+	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+		token, err := getToken(ctx)
+		return oauth.Auth{Token: token, Extensions: s.Extensions}, err
+	})
+}
+
+// requestToken follows no redirect, which could lead the secret elsewhere.
+func (e tokenEndpoint) requestToken(ctx context.Context, d Profiles, dial Dialer) (token string, lifetime time.Duration, _ error) {
+	roots, err := d.readCAs("sasl.token_ca_file", e.TokenCAFile)
+	if err != nil {
+		return "", 0, err
+	}
+	form := url.Values{"grant_type": {"client_credentials"}}
+	if e.Scope != "" {
+		form.Set("scope", e.Scope)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.TokenURL, strings.NewReader(form.Encode()))
+	if err != nil {
+		return "", 0, errors.New("the URL is invalid")
+	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	req.Header.Set("Accept", "application/json")
+	req.SetBasicAuth(url.QueryEscape(e.ClientID), url.QueryEscape(e.ClientSecret))
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: issueTimeout,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
+		DialContext:     func(_ context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
+	}
+	defer transport.CloseIdleConnections()
+	resp, err := transport.RoundTrip(req)
+	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
+		return "", 0, fmt.Errorf("%w (set sasl.token_ca_file to the endpoint's CA certificate)", err)
+	} else if err != nil {
+		return "", 0, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	return parseToken(resp.StatusCode, io.LimitReader(resp.Body, maxTokenResponse))
+}
+
+func parseToken(status int, body io.Reader) (token string, lifetime time.Duration, _ error) {
+	var reply struct {
+		AccessToken string      `json:"access_token"`
+		ExpiresIn   json.Number `json:"expires_in"` // some issuers quote it
+		Error       string      `json:"error"`
+	}
+	switch err := json.NewDecoder(body).Decode(&reply); {
+	case slices.Contains(tokenErrors, reply.Error):
+		return "", 0, fmt.Errorf("HTTP status %d, %s: check sasl.client_id, the secret and sasl.scope", status, reply.Error)
+	case status != http.StatusOK:
+		return "", 0, fmt.Errorf("HTTP status %d %s", status, http.StatusText(status))
+	case err != nil || !bearerToken.MatchString(reply.AccessToken):
+		return "", 0, errors.New("the response is not JSON with a valid access_token")
+	}
+	if seconds, err := reply.ExpiresIn.Float64(); err == nil && seconds > 0 {
+		return reply.AccessToken, time.Duration(min(seconds, maxLifetime.Seconds()) * float64(time.Second)), nil
+	}
+	return reply.AccessToken, assumedLifetime, nil
+}
