@@ -30,6 +30,12 @@ func (c *Client) CreateACLs(ctx context.Context, req wire.CreateACLs) (int, erro
 	return c.changeAccess(ctx, &req)
 }
 
+// ImportACLs is CreateACLs for the ACLs of a Kafka cluster, with [wire.CreateACLs.Lenient] and [wire.CreateACLs.SkipPromotionDenies].
+func (c *Client) ImportACLs(ctx context.Context, req wire.CreateACLs) (wire.AccessChange, error) {
+	req.Lenient, req.SkipPromotionDenies = true, true
+	return c.requestAccessChange(ctx, &req)
+}
+
 // DeleteACLs deletes the ACLs that any filter selects, and returns their number. The zero filter selects all.
 func (c *Client) DeleteACLs(ctx context.Context, filters ...wire.ACL) (int, error) {
 	return c.changeAccess(ctx, &wire.DeleteACLs{Filters: filters})
@@ -70,12 +76,17 @@ func (c *Client) AlterQuotas(ctx context.Context, req wire.AlterQuotas) error {
 }
 
 func (c *Client) changeAccess(ctx context.Context, req wire.Request) (int, error) {
+	change, err := c.requestAccessChange(ctx, req)
+	return int(change.Count), err
+}
+
+func (c *Client) requestAccessChange(ctx context.Context, req wire.Request) (none wire.AccessChange, _ error) {
 	if size, limit := len(req.Append(nil)), c.maxBody(); size > limit {
-		return 0, fmt.Errorf("the request has %d bytes, and message_bus.max_message_size allows %d: %w", size, limit, ErrMessageTooLarge)
+		return none, fmt.Errorf("the request has %d bytes, and message_bus.max_message_size allows %d: %w", size, limit, ErrMessageTooLarge)
 	}
 	change, err := get(ctx, c, req, new(wire.AccessChange))
 	if err != nil {
-		return 0, err
+		return none, err
 	}
-	return int(change.Count), change.Refusal.Err()
+	return *change, change.Refusal.Err()
 }

@@ -21,9 +21,9 @@ func TestACLAndQuotaLayouts(t *testing.T) {
 	checkReplyLayouts(t, []replyLayout{
 		{binding + page, &ListACLs{a, p}},
 		{refusal + "09000000 01000000 6e 01000000" + binding, &ACLs{r, 9, "n", []ACL{a}}},
-		{"00 01 01000000" + binding, &CreateACLs{false, true, []ACL{a}}},
+		{"00 01 01000000" + binding, &CreateACLs{false, true, []ACL{a}, false}},
 		{"01000000" + binding, &DeleteACLs{[]ACL{a}}},
-		{refusal + "07000000", &AccessChange{r, 7}},
+		{refusal + "07000000", &AccessChange{Refusal: r, Count: 7}},
 		{"01000000 75 00000000 01000000 6f 01000000 74 01000000 6e", &CheckAccess{"u", "", "o", "t", "n"}},
 		{refusal + "01 01000000 79 01000000 01000000 7a 01" + binding, &AccessDecision{r, true, "y", []string{"z"}, &a}},
 		{refusal + "00 00000000 00000000 00", &AccessDecision{Refusal: r}},

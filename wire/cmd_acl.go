@@ -103,13 +103,16 @@ func (l *ACLs) Decode(src []byte) error {
 
 // CreateACLs adds all of its ACLs or none, and skips those that exist (9061). Reply: AccessChange.
 //
-//	dry run u8, lenient u8, list of ACLs
+//	dry run u8, lenient u8, list of ACLs, optionally skip promotion denies u8
 type CreateACLs struct {
 	DryRun bool
 	// Lenient also accepts ACLs that can never match, as Kafka does: one for a host name, say, or for a principal that is no user.
 	// It is meant for imports, and leaves the ACLs that a mirror has copied to that mirror.
 	Lenient bool
 	ACLs    []ACL
+	// SkipPromotionDenies omits each ACL that denies everyone's writes to a promoted topic, as a mirror's promotion does at its source.
+	// Servers before 0.5.0 ignore it.
+	SkipPromotionDenies bool
 }
 
 // Code is CodeCreateACLs.
@@ -117,13 +120,16 @@ func (*CreateACLs) Code() Code { return CodeCreateACLs }
 
 // Append encodes the body.
 func (c *CreateACLs) Append(dst []byte) []byte {
-	return appendACLs(appendBool(appendBool(dst, c.DryRun), c.Lenient), c.ACLs)
+	if dst = appendACLs(appendBool(appendBool(dst, c.DryRun), c.Lenient), c.ACLs); c.SkipPromotionDenies {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (c *CreateACLs) Decode(src []byte) error {
 	r := reader{b: src}
-	*c = CreateACLs{r.bool(), r.bool(), r.acls()}
+	*c = CreateACLs{r.bool(), r.bool(), r.acls(), r.left() > 0 && r.bool()}
 	return r.err()
 }
 
@@ -147,21 +153,32 @@ func (d *DeleteACLs) Decode(src []byte) error {
 
 // AccessChange is the reply to CreateACLs, DeleteACLs, AlterQuotas and DeleteUserTokens.
 //
-//	refusal, count u32
+//	refusal, count u32, unless none were skipped: skipped u32, note str32
 type AccessChange struct {
 	Refusal Refusal
 	Count   uint32 // of the ACLs that were created or deleted; 0 for quotas
+	// Skipped counts the ACLs that [CreateACLs.SkipPromotionDenies] has omitted, and Note describes them.
+	Skipped uint32
+	Note    string
 }
 
 // Append encodes the payload.
 func (c *AccessChange) Append(dst []byte) []byte {
-	return le.AppendUint32(c.Refusal.append(dst), c.Count)
+	if dst = le.AppendUint32(c.Refusal.append(dst), c.Count); c.Skipped > 0 {
+		dst = appendStr32(le.AppendUint32(dst, c.Skipped), c.Note)
+	}
+	return dst
 }
 
 // Decode reads the payload.
 func (c *AccessChange) Decode(src []byte) error {
 	r := reader{b: src}
-	*c = AccessChange{r.refusal(), r.u32()}
+	*c = AccessChange{Refusal: r.refusal(), Count: r.u32()}
+	if r.left() > 0 {
+		if c.Skipped = r.u32(); c.Skipped > 0 {
+			c.Note = r.str32("note")
+		}
+	}
 	return r.err()
 }
 

@@ -24,17 +24,21 @@ func readMirrorSettings(r *reader) MirrorSettings {
 //
 //	settings, source cluster str32, paused u8, list of problems str32, offset sync age i64, topics: records,
 //	groups: records of (name str32, list of topics str32, source members u32, local u8, pending u8),
-//	unless there are none, missing topics: records of (name and reason str32)
+//	unless the rest is empty, missing topics: records of (name and reason str32), unless there are none: list of notes str32
 func appendMirrorStatus(dst []byte, m *MirrorStatus) []byte {
 	dst = appendBool(appendStr32(appendMirrorSettings(dst, &m.Settings), m.SourceCluster), m.Paused)
 	dst = appendI64(appendEach(dst, m.Problems, appendStr32), m.OffsetSyncAgeMillis)
 	dst = appendRecords(appendRecords(dst, m.Topics, appendMirrorTopic), m.Groups, func(dst []byte, g *MirrorGroup) []byte {
 		return appendBools(le.AppendUint32(appendEach(appendStr32(dst, g.Name), g.Topics, appendStr32), g.SourceMembers), g.Local, g.Pending)
 	})
-	if len(m.Missing) == 0 {
+	if len(m.Missing)+len(m.Notes) == 0 {
 		return dst
 	}
-	return appendRecords(dst, m.Missing, func(dst []byte, t *MirrorMissingTopic) []byte { return appendTexts(dst, t.Name, t.Reason) })
+	dst = appendRecords(dst, m.Missing, func(dst []byte, t *MirrorMissingTopic) []byte { return appendTexts(dst, t.Name, t.Reason) })
+	if len(m.Notes) == 0 {
+		return dst
+	}
+	return appendEach(dst, m.Notes, appendStr32)
 }
 
 func readMirrorStatus(r *reader) MirrorStatus {
@@ -49,6 +53,9 @@ func readMirrorStatus(r *reader) MirrorStatus {
 		m.Missing = readRecords(r, "missing topics", func(r *reader) MirrorMissingTopic {
 			return MirrorMissingTopic{Name: r.str32("topic name"), Reason: r.str32("reason")}
 		})
+	}
+	if r.left() > 0 {
+		m.Notes = r.texts("notes")
 	}
 	return m
 }

@@ -25,7 +25,7 @@ func TestMirrorLayouts(t *testing.T) {
 			s, "c", true, []string{"x"}, 8,
 			[]MirrorTopic{{"t", "s", "r", 1, 2, -1, 3, 4, []string{"b"}, []MirrorPartition{{5, 6, 7, "p"}}, nil}},
 			[]MirrorGroup{{"g", []string{"t"}, 2, true, false}},
-			nil,
+			nil, nil,
 		}}}},
 		{"01000000 6d 01000000 74 02000000 0300000000000000", &VerifyMirror{"m", "t", 2, 3}},
 		{
@@ -38,6 +38,9 @@ func TestMirrorLayouts(t *testing.T) {
 func TestMirrorOptionalFields(t *testing.T) {
 	for _, want := range []Reply{
 		&ControlMirror{Name: "m", Action: MirrorPromote, Force: true},
+		&Mirrors{Mirrors: []MirrorStatus{{Notes: []string{"n"}}, {}}},
+		&CreateACLs{ACLs: []ACL{{}}, SkipPromotionDenies: true},
+		&AccessChange{Count: 1, Skipped: 2, Note: "n"},
 		&Mirrors{Mirrors: []MirrorStatus{{Topics: []MirrorTopic{{Notes: []string{"n"}}, {}}, Missing: []MirrorMissingTopic{{"t", "r"}}}, {}}},
 	} {
 		got := reflect.New(reflect.TypeOf(want).Elem()).Interface().(Reply)

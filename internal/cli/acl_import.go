@@ -17,7 +17,7 @@ type aclImportCmd struct {
 // Help says what an import changes.
 func (*aclImportCmd) Help() string {
 	return "It adds all ACLs of the file or none, and keeps those that exist, so it can be repeated. " +
-		"Those that a mirror copies keep following its source."
+		"Those that a mirror copies keep following its source. The denies of \"mirror promote --deny-writes\" are skipped."
 }
 
 // Run imports the ACLs.
@@ -26,11 +26,19 @@ func (c *aclImportCmd) Run(inv *invocation) error {
 	if err := c.read(inv, &p); err != nil {
 		return err
 	}
-	created, err := inv.createACLs(wire.CreateACLs{ACLs: p.acls, DryRun: c.DryRun, Lenient: true})
-	if err == nil {
-		inv.reportCreatedACLs(created, len(p.acls), c.DryRun)
+	conn, err := inv.connect()
+	if err != nil {
+		return err
 	}
-	return err
+	change, err := conn.ImportACLs(inv.ctx, wire.CreateACLs{ACLs: p.acls, DryRun: c.DryRun})
+	if err != nil {
+		return accessFailed(err, "add the ACLs")
+	}
+	if change.Skipped > 0 {
+		inv.warn(`%s. If you want it here too, use "whippet acl add"`, change.Note)
+	}
+	inv.reportCreatedACLs(int(change.Count), len(p.acls)-int(change.Skipped), c.DryRun)
+	return nil
 }
 
 // Kafka does not quote names, which may contain commas and parentheses, so a name extends to the last field that can follow it.

@@ -64,8 +64,9 @@ func pageACLs(_ context.Context, a *broker.Access, q *wire.ListACLs) (wire.Reply
 
 // createWireACLs returns the number of ACLs that did not exist when the request arrived.
 func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.CreateACLs) (wire.Reply, error) {
-	bindings := make([]acl.Binding, len(q.ACLs))
+	bindings := make([]acl.Binding, 0, len(q.ACLs))
 	added := map[acl.Binding]bool{}
+	var skipped []string // topics
 	for i, given := range q.ACLs {
 		b, err := acl.ParseBinding(given)
 		if err == nil && !q.Lenient {
@@ -77,7 +78,10 @@ func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.
 		if err != nil {
 			return nil, invalidAccessRequest(err)
 		}
-		if bindings[i] = b; !a.Catalog.ACLs().Contains(b) {
+		isNew := !a.Catalog.ACLs().Contains(b)
+		if isNew && q.SkipPromotionDenies && a.Catalog.LocksOriginal(b) {
+			skipped = append(skipped, b.Name)
+		} else if bindings = append(bindings, b); isNew {
 			added[b] = true
 		}
 	}
@@ -92,7 +96,12 @@ func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.
 			return nil, err
 		}
 	}
-	return &wire.AccessChange{Count: uint32(len(added))}, nil
+	reply := &wire.AccessChange{Count: uint32(len(added)), Skipped: uint32(len(skipped))}
+	if len(skipped) > 0 {
+		reply.Note = "skipped the deny of Write for User:*, which would stop the producers of these promoted topics: " +
+			strings.Join(skipped, ", ")
+	}
+	return reply, nil
 }
 
 func (s *Service) deleteWireACLs(ctx context.Context, a *broker.Access, q *wire.DeleteACLs) (wire.Reply, error) {

@@ -54,6 +54,9 @@ func (m *Mirror) MatchesTopic(name string) bool {
 	return !ReservedKafkaName(name) && s.topics.matches(name) && !s.excludeTopics.matches(name) && !m.HasPromoted(name)
 }
 
+// ExcludesTopic reports whether the pattern of excluded topics matches a Kafka name.
+func (m *Mirror) ExcludesTopic(name string) bool { return m.compiled().excludeTopics.matches(name) }
+
 // HasPromoted reports whether the mirror has ever promoted a topic with a Kafka name.
 func (m *Mirror) HasPromoted(name string) bool {
 	_, found := slices.BinarySearch(m.Promoted, name)
