@@ -129,6 +129,10 @@ func TestRunningGroupGetsANewCopyAfterItsHandover(t *testing.T) {
 			m.awaitRound()
 			m.awaitRound()
 			readsFirstTopic("during")
+			s.source.Hang(true)
+			time.Sleep(20 * time.Second) // several heartbeats, none of which may release "u"
+			readsFirstTopic("without the source")
+			s.source.Hang(false)
 			s.source.Partition("u", 0).Append(sourcetest.Record{Value: "c"})
 			s.source.Commit("g", "u", 0, 2)
 			s.source.SetMembers("g", 0)

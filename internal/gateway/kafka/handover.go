@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,14 +24,55 @@ func (c *conn) checkHandover(access *broker.Access, group string, reads func() c
 	followed := slices.DeleteFunc(c.existingTopics(cat, origin.Added), func(topic string) bool {
 		return store.TopicState(cat, group, topic) != coordinator.TopicFollowed
 	})
-	switch err = c.awaitHandover(access, group, origin); {
-	case err == nil:
-		return followed, nil
-	case errors.Is(err, coordinator.ErrHandover) && origin.Used && origin.Added.Divisible && cat.Supports(metadata.RepeatedHandovers) &&
-		len(c.existingTopics(cat, reads())) > len(followed):
-		return nil, nil
+	handedOver, err = c.handOverTopics(access, group, origin, followed)
+	if errors.Is(err, coordinator.ErrHandover) && origin.Used && origin.Added.Divisible && cat.Supports(metadata.RepeatedHandovers) &&
+		(len(handedOver) > 0 || len(c.existingTopics(cat, reads())) > len(followed)) {
+		err = nil
 	}
-	return nil, err
+	return handedOver, err
+}
+
+// handOverTopics returns those of the sorted topics of origin.Added that the group may read, and an error unless it may read all. A group
+// passes an unreachable source only in the topics that it has read here, so those are handed over separately.
+func (c *conn) handOverTopics(
+	access *broker.Access, group string, origin coordinator.GroupOrigin, topics []string,
+) (handedOver []string, err error) {
+	var read, unread []string
+	if origin.Used && len(topics) > 0 {
+		if read, unread, err = c.splitByProgress(access, group, topics, origin.Added.Share); err != nil {
+			return nil, err
+		}
+	}
+	try := func(reads coordinator.Interest, topics []string, firstRead bool) {
+		refusal := c.awaitHandover(access, group, coordinator.GroupOrigin{Added: reads, Used: origin.Used, FirstRead: firstRead})
+		if err = cmp.Or(err, refusal); refusal == nil {
+			handedOver = append(handedOver, topics...)
+		}
+	}
+	if len(read) == 0 || len(unread) == 0 {
+		try(origin.Added, topics, len(unread) > 0)
+	} else {
+		try(coordinator.Interest{Topics: read, Share: origin.Added.Share}, read, false)
+		try(coordinator.Interest{Topics: unread, Share: origin.Added.Share}, unread, true)
+	}
+	return handedOver, err
+}
+
+// splitByProgress divides sorted topics by [coordinator.Leader.UnreadTopics]. The coordinator forgets what it has withheld from a share
+// group once that is empty, so for those a topic in its first copy is unread too.
+func (c *conn) splitByProgress(access *broker.Access, group string, topics []string, share bool) (read, unread []string, _ error) {
+	known, err := askGroup(c, access, group, func(l *coordinator.Leader, _ coordinator.Caller, id string) ([]string, error) {
+		return l.UnreadTopics(id, topics), nil
+	})
+	for _, name := range topics {
+		t := access.Catalog.KafkaTopic(name)
+		if _, found := slices.BinarySearch(known, name); found || share && t != nil && t.ReadOnly() && t.Mirror.Synced == 0 {
+			unread = append(unread, name)
+		} else {
+			read = append(read, name)
+		}
+	}
+	return read, unread, err
 }
 
 // existingTopics resolves a subscription.
@@ -60,11 +102,15 @@ func (c *conn) awaitHandover(access *broker.Access, group string, origin coordin
 
 // releaseWithheld tries the handover of the topics that a group's assignment omits, after a successful heartbeat. The next one retries.
 func (c *conn) releaseWithheld(access *broker.Access, group string, withheld coordinator.Interest) {
-	if len(withheld.Topics) == 0 || c.awaitHandover(access, group, coordinator.GroupOrigin{Added: withheld, Used: true}) != nil {
+	if len(withheld.Topics) == 0 {
+		return
+	}
+	handedOver, _ := c.handOverTopics(access, group, coordinator.GroupOrigin{Added: withheld, Used: true}, withheld.Topics)
+	if len(handedOver) == 0 {
 		return
 	}
 	_ = c.callGroup(access, group, func(l *coordinator.Leader, _ coordinator.Caller, reply func(error)) {
-		l.Release(group, withheld.Topics)
+		l.Release(group, handedOver)
 		reply(nil)
 	})
 }

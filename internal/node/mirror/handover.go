@@ -43,7 +43,7 @@ func (s *Service) HandOver(ctx context.Context, group string, origin coordinator
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	cat, reads := s.Store.Catalog(), origin.Added
-	repeatable, lenient := cat.Supports(metadata.RepeatedHandovers), origin.Used || reads.Opaque
+	repeatable, lenient := cat.Supports(metadata.RepeatedHandovers), origin.Used && !origin.FirstRead || reads.Opaque
 	localQueue := reads.Share && cat.Queue(group) != nil && !cat.Queue(group).IsCopy()
 	if localQueue || (reads.Share || lenient) && !repeatable {
 		return nil
@@ -52,7 +52,7 @@ func (s *Service) HandOver(ctx context.Context, group string, origin coordinator
 		if !m.MatchesGroup(group) || !readsMirror(ctx, cat, m, reads) {
 			continue
 		}
-		req := handoverRequest{Mirror: m.ID, Group: group, Share: reads.Share, Lenient: lenient || m.Completed}
+		req := handoverRequest{Mirror: m.ID, Group: group, Share: reads.Share, Used: origin.Used, Lenient: lenient || m.Completed}
 		if repeatable { // otherwise the group gets no further offsets once it has a member
 			req.Topics, req.Pattern = reads.Topics, reads.Pattern
 		}
@@ -92,6 +92,7 @@ type handoverRequest struct {
 	Mirror uint64
 	Group  string
 	Share  bool `json:",omitempty"`
+	Used   bool `json:",omitempty"` // see [coordinator.GroupOrigin]
 	// Lenient admits the group unless it is known to be in use at the source. An outage there must not stop what already runs here.
 	Lenient bool `json:",omitempty"`
 	// Topics, which are sorted, and Pattern select the topics that are handed over. Without both, the whole group is.
@@ -198,7 +199,8 @@ func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error
 	partitions := slices.Collect(maps.Keys(group.offsets))
 	ends, _ := l.source.ListOffsets(ctx, partitions, source.End)
 	var stable map[source.Partition]int64
-	if !req.Lenient { // a group that has been used here ignores a clamped offset, and would repeat all that it has read at the source
+	// A group that has been used here ignores a clamped offset, and would repeat all that it has read at the source.
+	if !req.Lenient && !req.Used {
 		stable, _ = l.source.ListOffsets(ctx, partitions, source.Stable)
 	}
 	expected, err := expectedOffsets(name, group, cat.KafkaTopic, ends, stable)

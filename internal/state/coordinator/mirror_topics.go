@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -76,6 +77,23 @@ type GroupOrigin struct {
 	Added Interest
 	// Used means that the group has ever had a member or a commit in this cluster.
 	Used bool
+	// FirstRead means that Added has [Leader.UnreadTopics], for which even a used group needs an answer of the source. The caller sets it.
+	FirstRead bool
+}
+
+// UnreadTopics returns those of the topics that a mirror follows, and in which the group has committed no progress in this cluster. A share
+// group commits nothing, so for it they are the withheld ones. The caller authorizes the request.
+func (l *Leader) UnreadTopics(id string, topics []string) []string {
+	g, read := cmp.Or(l.state.groups[id], new(storedGroup)), map[string]bool{}
+	cat := l.machine.cfg.Catalog()
+	for _, o := range g.offsets {
+		if topic, _ := cat.TopicOf(o.Key); topic != nil && !o.isCopy() {
+			read[topic.Name] = true
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(topics), func(topic string) bool {
+		return read[topic] || l.topicState(id, topic) != TopicFollowed || g.isShare() && !l.active[id].withholds(topic)
+	})
 }
 
 // Origin authorizes a member that joins or changes its subscription, and returns the origin of its group.

@@ -99,10 +99,18 @@ func (g *activeGroup) selectSubscribed(match func(topic string) bool) []string {
 	return slices.Sorted(maps.Keys(selected))
 }
 
-// Release assigns the result of [Leader.Withheld] after its handover. The caller authorizes the request.
+// withholds reports whether the assignment of g, which may be nil, omits a topic.
+func (g *activeGroup) withholds(topic string) (found bool) {
+	if g != nil {
+		_, found = slices.BinarySearch(g.withheld, topic)
+	}
+	return found
+}
+
+// Release assigns topics of [Leader.Withheld] after their handover. The caller authorizes the request.
 func (l *Leader) Release(group string, topics []string) {
 	g := l.active[group]
-	if !g.hasMembers() || !slices.Equal(g.withheld, topics) {
+	if !g.hasMembers() || slices.ContainsFunc(topics, func(topic string) bool { return !g.withholds(topic) }) {
 		return
 	}
 	defer g.advance()

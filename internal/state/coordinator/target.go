@@ -249,7 +249,7 @@ func (c *consumerGroup) installTargets(a *Assignment) {
 		return
 	}
 	c.assignor, c.targetSize, c.fitted, c.tooLarge = a.assignor, a.size, a.version, false
-	c.g.withheld = a.withheld
+	c.g.withheld = slices.Sorted(slices.Values(a.withheld))
 	for _, m := range a.members {
 		m.active.target, m.active.hasTarget = m.target, true
 	}
