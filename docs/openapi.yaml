@@ -2312,6 +2312,7 @@ components:
         topics: {type: array, items: {$ref: "#/components/schemas/MirrorTopic"}}
         groups: {type: array, items: {$ref: "#/components/schemas/MirrorGroup"}}
         missing_topics: {type: array, items: {$ref: "#/components/schemas/MirrorMissingTopic"}, description: "Up to 1000 selected topics without a copy"}
+        notes: {type: array, items: {type: string}, description: "What may be intended, and blocks nothing"}
     MirrorMissingTopic:
       type: object
       additionalProperties: false

@@ -19,7 +19,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.queues = queue.New(queue.Config{Store: s.store, Router: s.router, Peers: bc.Peers})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
-		Queues: s.queues, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit,
+		Queues: s.queues, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit, AWS: o.aws,
 	}
 	if dir := c.Mirror.ProfilesDir; dir != "" {
 		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.dial

@@ -113,11 +113,31 @@ func (c *mirrorCreateCmd) Run(inv *invocation) error {
 	if s.Profile == "" || s.Topics == "" {
 		return badUsage("--profile, --bootstrap and --topics are required; --topics '.*' selects all topics")
 	}
-	err := c.withClient(inv, "create", func(conn *client.Client) error { return conn.CreateMirror(inv.ctx, s) })
+	err := c.withClient(inv, "create", func(conn *client.Client) error {
+		err := conn.CreateMirror(inv.ctx, s)
+		if err == nil {
+			c.suggestUpdate(inv, conn)
+		}
+		return err
+	})
 	if err == nil {
 		inv.out.Done(schema.MirrorSettingsOf(s), `Created mirror %s. Follow it with "whippet mirror status %[1]s --wait".`, c.Name)
 	}
 	return err
+}
+
+// suggestUpdate names an older mirror of the same source. Only the created mirror knows which cluster that is.
+func (c *mirrorCreateCmd) suggestUpdate(inv *invocation, conn *client.Client) {
+	mirrors, _ := conn.Mirrors(inv.ctx) // the advice is optional
+	oldest := map[string]string{}
+	for _, m := range mirrors {
+		if other, found := oldest[m.SourceCluster]; !found {
+			oldest[m.SourceCluster] = m.Settings.Name
+		} else if m.Settings.Name == c.Name {
+			inv.warn(`mirror %s has the same source, and keeps its topics. One mirror is enough for a move in stages: `+
+				`"whippet mirror update %[1]s --topics REGEX" adds topics to it`, other)
+		}
+	}
 }
 
 type mirrorUpdateCmd struct {

@@ -120,6 +120,8 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 	}
 	if problems := mirrorProblems(m); len(problems) > 0 {
 		progress += "; " + problems[0]
+	} else if total == 0 && len(m.Notes) > 0 {
+		progress += "; " + m.Notes[0]
 	}
 	return progress, nil
 }

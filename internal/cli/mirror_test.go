@@ -38,6 +38,12 @@ func TestMirrorCommands(t *testing.T) {
 	expectOutput(t, "topic create orders --connect "+source.ConnectionString(), 0, "")
 	expectOutput(t, "topic produce orders --connect "+source.ConnectionString(), 0, "")
 	expectOutput(t, "group seek billing --to end --topics orders --connect "+source.ConnectionString(), 0, "")
+	exported := filepath.Join(profiles, "acls.txt")
+	const deny = "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)`:\n" +
+		"(principal=User:*, host=*, operation=WRITE, permissionType=DENY)\n"
+	if err := os.WriteFile(exported, []byte(deny), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	for _, transport := range []string{"tcp", "http"} {
 		t.Run(transport, func(t *testing.T) {
 			t.Parallel()
@@ -62,6 +68,12 @@ func TestMirrorCommands(t *testing.T) {
 			expectOutput(t, "stream purge kafka"+connect[transport], 1, map[string]string{"tcp": "read-only", "http": "code 5"}[transport])
 			mirror("verify 007", 0, "No differences in 3 records of 1 partition")
 			mirror("verify 007 other", 1, `no topic "other"`)
+			for _, none := range []string{"unlimited", "Unlimited", "0"} {
+				mirror("update 007 --rate 1KiB --json", 0, `"rate":1024,`)
+				mirror("update 007 --rate "+none, 0, "Updated")
+				mirror("status 007 --json", 0, `"rate":0,`)
+			}
+			mirror("update 007 --rate unlimitd", 2, "--rate")
 			mirror("update 007 --rate 1MiB/s --groups= --json", 0, `"groups":"".*"3600000".*"rate":1048576,"forward":true`)
 			mirror("update 007 --no-forward --reset retention.ms", 0, "Updated")
 			mirror("update 007 --reset retention.ms", 1, "does not override")
@@ -76,6 +88,10 @@ func TestMirrorCommands(t *testing.T) {
 			mirror("failover 007", 0, `orders +\| 0 +\| 3 .*Failed over 1 topic.*may be missing`)
 			mirror("promote 007 --wait --json", 0, `^\{.*"state":"promoted"`)
 			mirror("delete 007", 0, "Deleted")
+			mirror(create+" --profile old", 0, "Created")
+			mirror("promote 007", 1, "has no topics")
+			mirror("status 007", 0, "Note: orders: promoted earlier")
+			expectOutput(t, "acl import "+exported+direct, 0, `promoted topics: orders\. .*acl add.*Added 0 ACLs\n`)
 		})
 	}
 }

@@ -66,7 +66,7 @@ func mirrorNotes(m *wire.MirrorStatus) []string {
 			notes.add(t.Name, note)
 		}
 	}
-	return notes.lines(": ")
+	return append(notes.lines(": "), m.Notes...)
 }
 
 // topicsByReason keeps an outage of the source from printing the same line for every topic.

@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/mirror/awslogin"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/objstore/s3"
 	"github.com/whippetmq/whippet/server"
@@ -169,7 +170,7 @@ func serve(inv *invocation, cfg *server.Config, started func(nodeInfo) error) er
 const takeOver = 2 * time.Second
 
 func startServer(ctx context.Context, cfg *server.Config, release string) (*server.Server, error) {
-	options := []server.Option{server.WithRelease(release)}
+	options := []server.Option{server.WithRelease(release), server.WithAWSCredentials(awslogin.Credentials)}
 	if cfg.Tiered.InS3() {
 		objects, err := s3.Open(ctx, cfg.Tiered.Location, s3.Options{})
 		if err != nil {

@@ -262,12 +262,16 @@ func (w *world) setUpMirror() {
 }
 
 func (w *world) createMirror(ctx context.Context, c *client.Client) error {
+	return w.createMirrorNamed(ctx, c, mirrorName)
+}
+
+func (w *world) createMirrorNamed(ctx context.Context, c *client.Client, name string) error {
 	var configs map[string]string
 	if t := w.plan.Tiering; t != nil && !t.Late {
 		configs = t.configs()
 	}
 	err := c.CreateMirror(ctx, wire.MirrorSettings{
-		Name: mirrorName, Profile: mirrorName, Bootstrap: []string{address(sourceHost, kafkaPort)}, Topics: `.*mirror\d\..*`, Groups: ".*",
+		Name: name, Profile: mirrorName, Bootstrap: []string{address(sourceHost, kafkaPort)}, Topics: `.*mirror\d\..*`, Groups: ".*",
 		Forward: !w.plan.Mirror.ReadOnly, Configs: configs,
 	})
 	if errors.Is(err, wire.ErrMirrorExists) {

@@ -190,5 +190,27 @@ func (w *world) checkMirror() {
 			w.rec.violated(w.history.CheckMirror(p, &state.MirrorPartition))
 		})
 	}
+	w.checkNextStage()
 	w.insist("delete the mirror", func(ctx context.Context, c *client.Client) error { return c.DeleteMirror(ctx, mirrorName) })
+}
+
+// checkNextStage creates a second mirror of the promoted topics, which must neither copy nor miss them.
+func (w *world) checkNextStage() {
+	if slices.ContainsFunc(w.mirror.topics, func(t *topic) bool { return !w.history.Intact(t.name) }) {
+		return // a remedy may have deleted it
+	}
+	const name = "next-stage"
+	w.insist("create a second mirror", func(ctx context.Context, c *client.Client) error { return w.createMirrorNamed(ctx, c, name) })
+	w.insist("await the second mirror's listing", func(ctx context.Context, c *client.Client) error {
+		switch status, err := c.Mirror(ctx, name); {
+		case err != nil:
+			return err
+		case len(status.Topics)+len(status.Missing) > 0:
+			w.fail(model.MirrorsProgress, "a second mirror wants promoted topics: %+v", status)
+		case len(status.Notes) == 0:
+			return fmt.Errorf("it does not name the promoted topics: %+v", status)
+		}
+		return nil
+	})
+	w.insist("delete the second mirror", func(ctx context.Context, c *client.Client) error { return c.DeleteMirror(ctx, name) })
 }

@@ -16,6 +16,7 @@ type localAccess interface {
 	KafkaTopic(name string) *metadata.Topic
 	Topics() iter.Seq[*metadata.Topic]
 	Mirrors() []*metadata.Mirror
+	Move(source string) metadata.Move
 	ACLs() *acl.Set
 	MirrorAdopts(acl.Binding) bool
 	CopiedFromSourceOf(m *metadata.Mirror, origin uint64) bool
@@ -37,7 +38,9 @@ type aclScope struct {
 
 func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *aclScope {
 	s := &aclScope{cat: cat, mirror: m, protected: slices.Clone(m.Promoted)}
-	if len(m.Promoted) > 0 || hasTopicFrom(cat, m.SourceCluster) {
+	move := cat.Move(m.SourceCluster)
+	hasMoved := func(t *metadata.Topic) bool { return move.Stage(t) == metadata.StageMoved }
+	if len(m.Promoted) > 0 || slices.ContainsFunc(slices.Collect(cat.Topics()), hasMoved) {
 		s.restricted = "after a promotion"
 	}
 	for _, pair := range incoming {
@@ -46,7 +49,7 @@ func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *acl
 	for t := range cat.Topics() {
 		if t.ReadOnly() && t.Mirror.Mirror == m.ID {
 			s.copied = append(s.copied, t.Kafka.Name)
-		} else if s.own = append(s.own, t.Kafka.Name); s.restricted != "" || wasPromoted(t) {
+		} else if s.own = append(s.own, t.Kafka.Name); s.restricted != "" || t.WasPromoted() {
 			s.protected = append(s.protected, t.Kafka.Name)
 		}
 	}
@@ -57,25 +60,6 @@ func newACLScope(cat localAccess, m *metadata.Mirror, incoming []topicPair) *acl
 	slices.Sort(s.own)
 	slices.Sort(s.protected)
 	return s
-}
-
-// hasTopicFrom reports whether a topic exists that was promoted from a cluster. Deleting them all, as for a failback, ends that move.
-func hasTopicFrom(cat localAccess, cluster string) bool {
-	sameSource := map[uint64]bool{}
-	for _, m := range cat.Mirrors() {
-		sameSource[m.ID] = m.SourceCluster == cluster
-	}
-	for t := range cat.Topics() {
-		if cluster != "" && t.PromotedFrom == cluster || t.Mirror != nil && !t.ReadOnly() && sameSource[t.Mirror.Mirror] {
-			return true
-		}
-	}
-	return false
-}
-
-// wasPromoted also recognizes the topics of a deleted mirror.
-func wasPromoted(t *metadata.Topic) bool {
-	return !t.ReadOnly() && (t.Mirror != nil || len(t.Partitions) > 0 && t.Partitions[0].Mirrored)
 }
 
 // withoutNames returns the names that are not among the sorted ones.
@@ -111,12 +95,8 @@ func (s *aclScope) sourceOwns(b acl.Binding) bool {
 
 // isPromotionDeny recognizes the deny that the promotion of any mirror has added at the source, which is never copied.
 func (s *aclScope) isPromotionDeny(b acl.Binding) bool {
-	if b.Type != acl.Topic || b.Pattern != acl.Literal || b.Permission != acl.Deny || b.Operation != acl.Write ||
-		b.Principal != deniedPrincipal || b.Host != deniedHost {
-		return false
-	}
 	t := s.cat.KafkaTopic(b.Name)
-	return t != nil && t.Mirror != nil && t.Mirror.DeniesWrites
+	return metadata.DeniesAllWrites(b) && t != nil && t.Mirror != nil && t.Mirror.DeniesWrites
 }
 
 var errTooManyCopies = fmt.Errorf("the copies would exceed the limit of %d ACLs", acl.MaxBindings)

@@ -29,6 +29,8 @@ func (accessCatalog) Mirrors() []*metadata.Mirror         { return nil }
 func (c accessCatalog) ACLs() *acl.Set                    { return c.acls }
 func (accessCatalog) MirrorAdopts(acl.Binding) bool       { return false }
 
+func (accessCatalog) Move(source string) metadata.Move { return metadata.Move{Source: source} }
+
 func (accessCatalog) CopiedFromSourceOf(m *metadata.Mirror, origin uint64) bool {
 	return origin == m.ID
 }

@@ -229,7 +229,7 @@ func (s *Service) serveCheck(ctx context.Context, check sourceCheck) (string, er
 	defer cancel()
 	client := s.connect(&metadata.Mirror{
 		MirrorSettings: wire.MirrorSettings{Profile: check.Profile, Bootstrap: check.Bootstrap}, SourceCluster: check.ClusterID,
-	})
+	}, nil)
 	defer client.Close()
 	id, err := client.Check(ctx)
 	if err != nil {

@@ -10,11 +10,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 )
 
 // A promotion can deny Write on its topics to these at the source.
 const deniedPrincipal, deniedHost = "User:*", "*"
+
+// checkACLsApply refuses a source that might store the deny without enforcing it.
+func checkACLsApply(c *source.Client) error {
+	iam, err := c.UsesIAM()
+	if iam {
+		err = errors.New("ACLs do not bind clients that use AWS IAM; omit --deny-writes, and revoke kafka-cluster:WriteData afterwards")
+	}
+	if err != nil {
+		return command.Refusef(command.ErrMirrorSource, "cannot deny writes: %v", err)
+	}
+	return nil
+}
 
 // topicsToDeny returns the topics that lack the deny ACL. It refuses a topic without any ACL: with allow.everyone.if.no.acl.found, its
 // first one would also deny all reads, including the mirror's.

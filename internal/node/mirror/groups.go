@@ -81,6 +81,7 @@ func (g *groupSync) advance(ctx context.Context, m *metadata.Mirror, waiting *of
 	if delay == nil {
 		g.report.setRead(m, r)
 		g.storeHandovers(ctx, r)
+		r.siblings = g.readSiblings(ctx, m)
 		var targets offsetTargets
 		if targets, delay = g.awaitPassed(ctx, r, roundInterval-roundPause); delay == nil {
 			_ = g.store(ctx, r, targets) // the report has the failures
@@ -103,12 +104,15 @@ func (g *groupSync) advance(ctx context.Context, m *metadata.Mirror, waiting *of
 	return cmp.Or(waiting, r)
 }
 
-// awaitPassed waits for at most limit until the mirror has passed a round's ends. Otherwise it returns the reason.
+// awaitPassed waits for at most limit until the mirror and its siblings have passed a round's ends. Otherwise it returns the reason.
 func (g *groupSync) awaitPassed(ctx context.Context, r *offsetRound, limit time.Duration) (offsetTargets, error) {
 	deadline := time.Now().Add(limit)
 	for pause := pollInterval; ; pause = min(2*pause, roundPause) {
 		reports := g.progress(ctx)
 		targets, err := r.targets(g.Store.Catalog().KafkaTopic, reports)
+		if err == nil {
+			err = r.checkSiblings(ctx)
+		}
 		if err == nil || errors.Is(err, errUnknownEnd) || time.Until(deadline) < pause || !clock.Sleep(ctx, pause) {
 			return targets, err
 		}
@@ -136,14 +140,20 @@ func (g *groupSync) storeLast(ctx context.Context, r *offsetRound) error {
 	}
 }
 
-// readLastRound reads a round for the topics that are being promoted. It includes the other topics only if there is a new commit, whose
-// output they may have to hold.
+// readLastRound reads a round for the topics that are being promoted. It includes the other topics and the siblings only if there is a new
+// commit, whose output they may have to hold.
 func (g *groupSync) readLastRound(ctx context.Context, m *metadata.Mirror, promoted func(*metadata.Topic) bool) (*offsetRound, error) {
 	r, err := g.readRound(ctx, m, promoted, true)
-	if err != nil || !r.partial || r.repeats(cmp.Or(g.passed.Load(), new(offsetRound))) {
+	if err != nil || r.repeats(cmp.Or(g.passed.Load(), new(offsetRound))) {
 		return r, err
 	}
-	return g.readRound(ctx, m, (*metadata.Topic).ReadOnly, true)
+	if r.partial {
+		r, err = g.readRound(ctx, m, (*metadata.Topic).ReadOnly, true)
+	}
+	if err == nil {
+		r.siblings = g.readSiblings(ctx, m)
+	}
+	return r, err
 }
 
 // store stores what it can of a round that the mirror has passed. It reports all failures, and returns the first.

@@ -36,7 +36,7 @@ func (g *groupSync) blockers(ctx context.Context, topics []*metadata.Topic) ([]b
 	excluded, err := g.excludedMembers(ctx, r.excluded)
 	result := g.offer(ctx, m, r, r.groups, r.finalTargets(promoted), true)
 	all := slices.Concat(r.inUse(), excluded, g.activity.blockers(m, time.Now()), result.blockers(r))
-	if len(r.topics) > len(topics) && m.Groups != "" {
+	if (len(r.topics) > len(topics) || len(r.siblings) > 0) && m.Groups != "" {
 		if _, err := g.awaitPassed(ctx, r, otherTopicsWait); err != nil {
 			all = append(all, blocker{reason: fmt.Sprintf("the last offsets wait for a topic that may have their output: %v", err)})
 		}

@@ -30,8 +30,9 @@ type Config struct {
 	Logger   *slog.Logger
 	MaxBatch int // bytes of the largest batch, packed or unpacked
 	Profiles source.Profiles
-	Dial     source.Dialer // nil = the machine's network
-	Audit    *audit.Log    // nil = none
+	Dial     source.Dialer      // nil = the machine's network
+	AWS      source.AWSProvider // nil = none
+	Audit    *audit.Log         // nil = none
 }
 
 // commit commits a metadata operation, and waits until this node has applied it.
@@ -78,10 +79,10 @@ func (c *Config) liveNodes() []uint64 {
 	return nodes
 }
 
-// connect returns a new client of a mirror's source.
-func (c *Config) connect(m *metadata.Mirror) *source.Client {
+// connect returns a new client of a mirror's source. With nil logins, it requests tokens of its own.
+func (c *Config) connect(m *metadata.Mirror, logins *source.Logins) *source.Client {
 	return source.New(source.Config{
-		Profiles: c.Profiles, Profile: m.Profile, Bootstrap: m.Bootstrap, ClusterID: m.SourceCluster, Dial: c.Dial,
+		Profiles: c.Profiles, Profile: m.Profile, Bootstrap: m.Bootstrap, ClusterID: m.SourceCluster, Dial: c.Dial, Logins: logins, AWS: c.AWS,
 	})
 }
 
@@ -89,9 +90,10 @@ func (c *Config) connect(m *metadata.Mirror) *source.Client {
 type link struct {
 	*Config
 
-	id     uint64
-	name   string
-	source *source.Client
+	id      uint64
+	name    string
+	source  *source.Client
+	running func(id uint64) *runningMirror // finds the node's other mirrors
 }
 
 // mirror returns the current catalog and the mirror in it, which is nil once it has been deleted.

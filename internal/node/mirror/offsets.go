@@ -32,7 +32,8 @@ type offsetRound struct {
 	incomplete error // why some groups or consumers may be missing
 
 	ends        map[source.Partition]sourceEnd
-	unknownEnds error // why some are missing
+	unknownEnds error         // why some are missing
+	siblings    []siblingEnds // set before the round is first awaited
 }
 
 // sourceEnd is the high watermark of a partition in a leader epoch. In another epoch the offsets before it may have other records.

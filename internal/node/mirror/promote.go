@@ -148,6 +148,11 @@ func (p *promoter) markPromoted(ctx context.Context, topics []*metadata.Topic, r
 }
 
 func (p *promoter) promote(ctx context.Context) error {
+	if p.DenyWrites {
+		if err := checkACLsApply(p.source); err != nil {
+			return err
+		}
+	}
 	checking, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if !p.takeTurn(checking) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -32,6 +33,7 @@ type Service struct {
 	*Config
 
 	budget  budget
+	logins  source.Logins
 	wake    chan struct{}                             // capacity 1
 	mirrors atomic.Pointer[map[uint64]*runningMirror] // by id; replaced, never modified
 	stop    context.CancelFunc
@@ -177,7 +179,7 @@ func sameSource(a, b wire.MirrorSettings) bool {
 
 func (s *Service) startMirror(ctx context.Context, m *metadata.Mirror) *runningMirror {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &link{Config: s.Config, id: m.ID, name: m.Name, source: s.connect(m)}
+	l := &link{Config: s.Config, id: m.ID, name: m.Name, source: s.connect(m, &s.logins), running: s.running}
 	r := &runningMirror{began: m, copier: newCopier(l, m, &s.budget), stop: cancel}
 	s.workers.Go(func() { r.copier.run(ctx) })
 	s.workers.Go(func() {

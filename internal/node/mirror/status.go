@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -60,7 +61,7 @@ func (s *supervisor) status(ctx context.Context) (*wire.MirrorStatus, error) {
 	out := &wire.MirrorStatus{Settings: m.MirrorSettings, SourceCluster: m.SourceCluster, Paused: m.Paused}
 	out.Groups, out.OffsetSyncAgeMillis, out.Problems = s.groups.status()
 	out.Problems = append(s.problems(), out.Problems...)
-	out.Missing = s.topics.missing()
+	out.Missing, out.Notes = s.topics.missing(), append(s.topics.notes(), factorNotes(cat, m)...)
 	out.Missing = out.Missing[:min(len(out.Missing), maxMissing)]
 	inv, stranded := s.inventory(m, reports, s.groups.knownBlockers()), s.strandedOffsets()
 	for t := range cat.MirrorTopics(m.ID) {
@@ -78,6 +79,20 @@ func (s *supervisor) status(ctx context.Context) (*wire.MirrorStatus, error) {
 	}
 	slices.SortFunc(out.Topics, func(a, b wire.MirrorTopic) int { return cmp.Compare(a.Name, b.Name) })
 	return out, nil
+}
+
+// factorNotes warns of the mirror's topics with two replicas.
+func factorNotes(cat *metadata.Catalog, m *metadata.Mirror) []string {
+	var names []string
+	for t := range cat.MirrorTopics(m.ID) {
+		if topicconfig.NeedsBothReplicas(cat, t) {
+			names = append(names, t.Kafka.Name)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{topicconfig.FactorWarning(names...)}
 }
 
 func namesOf(topics []*metadata.Topic) []string {

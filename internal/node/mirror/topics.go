@@ -31,6 +31,7 @@ type topicSync struct {
 	mu                          sync.Mutex
 	ofACLs, ofTopics, ofConfigs findings // of the last passes
 	listed                      []*sourceTopic
+	noted                       []string
 	hasListing                  bool
 }
 
@@ -48,6 +49,13 @@ func (s *topicSync) problems() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Concat(s.ofACLs, s.ofTopics, s.ofConfigs)
+}
+
+// notes returns what the operator should know, but may have intended.
+func (s *topicSync) notes() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.noted)
 }
 
 // publish replaces the findings of a kind of pass, and logs the new ones.
@@ -78,12 +86,14 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 		return err
 	}
 	plan := planTopics(cat, m, listed.topics)
-	s.setListed(listed.topics)
+	s.refuseTaken(ctx, plan.taken, &plan.problems)
+	split, notes := reportNamesakes(cat, m, listed.topics)
+	s.setListed(listed.topics, notes)
 	for _, pair := range plan.follow {
 		err = cmp.Or(err, s.extendTopic(ctx, m, pair))
 	}
 	err = cmp.Or(err, s.createTopics(ctx, m, plan.create, &plan.problems), s.stopLostTopics(ctx, listed, plan.missing, &plan.problems))
-	s.publish(&s.ofTopics, slices.Concat(plan.problems, missingStreams(cat, m, listed.emptyStreams), lateTopics(s.Store.Catalog(), m)))
+	s.publish(&s.ofTopics, slices.Concat(plan.problems, split, missingStreams(cat, m, listed.emptyStreams), lateTopics(s.Store.Catalog(), m)))
 	if _, now := s.mirror(); now == nil || now.Topics != m.Topics || now.ExcludeTopics != m.ExcludeTopics {
 		return err // the listing is that of the old patterns
 	}

@@ -15,11 +15,12 @@ import (
 // maxMissing is how many missing topics a status lists.
 const maxMissing = 1000
 
-// missingTopics returns the listed topics that a mirror selects and has no copy of, whatever the cause. Those with a reason come first.
+// missingTopics returns the listed topics that need a copy and have none, whatever the cause. Those with a reason come first.
 func missingTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (missing []wire.MirrorMissingTopic) {
 	var pending []wire.MirrorMissingTopic
+	move := cat.Move(m.SourceCluster)
 	for _, found := range listed {
-		if isCopyOf(m, cat.KafkaTopic(found.name)) || !m.MatchesTopic(found.name) {
+		if !needsCopy(cat, move, m, found) {
 			continue
 		}
 		why := cmp.Or(found.refused, found.err)
@@ -46,11 +47,11 @@ func isCopyOf(m *metadata.Mirror, t *metadata.Topic) bool {
 	return t != nil && t.Mirror != nil && t.Mirror.Mirror == m.ID
 }
 
-// setListed publishes a listing. From then on, only refuse modifies it.
-func (s *topicSync) setListed(topics []*sourceTopic) {
+// setListed publishes a listing and the notes on it. From then on, only refuse modifies the listing.
+func (s *topicSync) setListed(topics []*sourceTopic, notes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listed, s.hasListing = topics, true
+	s.listed, s.hasListing, s.noted = topics, true, notes
 }
 
 // missing compares the last listing of the source with the current catalog and settings.

@@ -15,6 +15,7 @@ import (
 // localTopics is the part of the catalog that planning reads.
 type localTopics interface {
 	KafkaTopic(name string) *metadata.Topic
+	Move(source string) metadata.Move
 	MirrorTopics(id uint64) iter.Seq[*metadata.Topic]
 	Topic(stream, topic wire.Identifier) (*metadata.Stream, *metadata.Topic)
 }
@@ -43,23 +44,20 @@ func (p topicPair) missingGroups(m *metadata.Mirror) []string {
 type topicPlan struct {
 	create   []topicPair
 	follow   []topicPair       // both sides have the same topic
+	taken    []topicPair       // the local topic is unrelated
 	missing  []*metadata.Topic // the listing lacks them, or has another topic of their name
 	problems findings
 }
 
-var errNameTaken = errors.New("not copied, because a local topic has its name; delete that topic, or add it to --exclude-topics")
-
-// planTopics leaves stopped and promoted topics alone. The patterns only select new topics: an existing copy continues without them. It
-// marks the listed topics whose names are taken as refused.
+// planTopics leaves stopped and promoted topics alone. The patterns only select new topics: an existing copy continues without them.
 func planTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (plan topicPlan) {
-	byName := make(map[string]*sourceTopic, len(listed))
+	byName, move := make(map[string]*sourceTopic, len(listed)), cat.Move(m.SourceCluster)
 	for _, found := range listed {
 		byName[found.name] = found
-		switch t := cat.KafkaTopic(found.name); {
-		case isCopyOf(m, t), !m.MatchesTopic(found.name):
-		case t != nil, namesake(cat, found) != nil:
-			found.refused = errNameTaken
-			plan.problems.addTopic(found.name, errNameTaken)
+		switch t := occupant(cat, found); {
+		case !needsCopy(cat, move, m, found):
+		case t != nil:
+			plan.taken = append(plan.taken, topicPair{found, t})
 		case found.err != nil:
 			plan.problems.addTopic(found.name, found.err)
 		case found.partitions > 0 || found.native != nil: // only Whippet has topics without partitions

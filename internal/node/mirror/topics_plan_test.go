@@ -22,6 +22,11 @@ func (c oneTopic) KafkaTopic(name string) *metadata.Topic {
 	return c.topic
 }
 
+// Move has the mirrors 1 and 3. The latter has promoted "u".
+func (oneTopic) Move(source string) metadata.Move {
+	return metadata.Move{Source: source, Mirrors: []*metadata.Mirror{{ID: 1}, {ID: 3, Promoted: []string{"u"}}}}
+}
+
 func (c oneTopic) MirrorTopics(id uint64) iter.Seq[*metadata.Topic] {
 	return func(yield func(*metadata.Topic) bool) {
 		if c.topic != nil && c.topic.Mirror != nil && c.topic.Mirror.Mirror == id {
@@ -44,7 +49,7 @@ func copyOfT(mirror uint64, state wire.MirrorState) *metadata.Topic {
 }
 
 func TestPlanTopics(t *testing.T) {
-	m := &metadata.Mirror{ID: 1, MirrorSettings: wire.MirrorSettings{Topics: "t|u"}}
+	m := &metadata.Mirror{ID: 1, SourceCluster: "old", MirrorSettings: wire.MirrorSettings{Topics: "t|u"}}
 	same, copied := sourceTopic{name: "t", id: [16]byte{1}, partitions: 2}, copyOfT(1, wire.MirrorMirroring)
 	ordinary := &metadata.Topic{Kafka: copied.Kafka}
 	for name, c := range map[string]struct {
@@ -59,7 +64,13 @@ func TestPlanTopics(t *testing.T) {
 		"unreadable":         {nil, sourceTopic{name: "t", partitions: 1, err: kerr.TopicAuthorizationFailed}, "report"},
 		"name taken":         {ordinary, same, "report"},
 		"Iggy name taken":    {ordinary, sourceTopic{name: "u", native: &metadata.NativeTopic{Name: "t"}}, "report"},
-		"of another mirror":  {copyOfT(2, wire.MirrorMirroring), same, "report"},
+		"of a sibling":       {copyOfT(3, wire.MirrorMirroring), same, ""},
+		"moved":              {copyOfT(3, wire.MirrorPromoted), same, ""},
+		"moved, no mirror":   {&metadata.Topic{Kafka: copied.Kafka, PromotedFrom: "old"}, same, ""},
+		"moved, recreated":   {&metadata.Topic{Kafka: metadata.KafkaTopic{Name: "u"}}, sourceTopic{name: "u", partitions: 1}, ""},
+		"moved, deleted":     {nil, sourceTopic{name: "u", partitions: 1}, "create"},
+		"from elsewhere":     {&metadata.Topic{Kafka: copied.Kafka, PromotedFrom: "other"}, same, "report"},
+		"of another source":  {copyOfT(2, wire.MirrorMirroring), same, "report"},
 		"unchanged":          {copied, same, "follow"},
 		"stale partitions":   {copied, sourceTopic{name: "t", id: same.id, partitions: 1}, "follow"},
 		"broker without ids": {copied, sourceTopic{name: "t", partitions: 2}, "follow"},
@@ -73,7 +84,7 @@ func TestPlanTopics(t *testing.T) {
 	} {
 		p := planTopics(oneTopic{c.local}, m, []*sourceTopic{&c.source})
 		got := strings.Repeat("create ", len(p.create)) + strings.Repeat("follow ", len(p.follow)) +
-			strings.Repeat("confirm ", len(p.missing)) + strings.Repeat("report ", len(p.problems))
+			strings.Repeat("confirm ", len(p.missing)) + strings.Repeat("report ", len(p.problems)+len(p.taken))
 		if strings.TrimSpace(got) != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}

@@ -88,7 +88,7 @@ func (s *Service) serveVerify(ctx context.Context, _ *store.Partition, step veri
 	}
 	defer reserved.Cancel()
 	position := local.part.MirrorPosition() // before the source's end, which can then be lower only after a truncation
-	remote := sourceLog{client: s.connect(m), name: source.Partition{Topic: step.Topic, ID: int32(step.Partition)}}
+	remote := sourceLog{client: s.connect(m, &s.logins), name: source.Partition{Topic: step.Topic, ID: int32(step.Partition)}}
 	defer remote.client.Close()
 	if err := remote.locate(ctx, t.Mirror); err != nil {
 		return nil, remote.refusal(err)

@@ -50,6 +50,7 @@ type Mirror struct {
 	Topics        []mirrorTopic  `json:"topics"`
 	Groups        []mirrorGroup  `json:"groups"`
 	Missing       []missingTopic `json:"missing_topics,omitempty"`
+	Notes         []string       `json:"notes,omitempty"`
 }
 
 type missingTopic struct {
@@ -64,7 +65,7 @@ func MirrorOf(m *wire.MirrorStatus) Mirror {
 		each(m.Groups, func(g *wire.MirrorGroup) mirrorGroup {
 			return mirrorGroup{g.Name, nonNil(g.Topics), g.SourceMembers, g.Local, g.Pending}
 		}),
-		each(m.Missing, func(t *wire.MirrorMissingTopic) missingTopic { return missingTopic(*t) }),
+		each(m.Missing, func(t *wire.MirrorMissingTopic) missingTopic { return missingTopic(*t) }), m.Notes,
 	}
 }
 
@@ -85,6 +86,7 @@ func (list Mirrors) Reply() wire.Reply {
 			OffsetSyncAgeMillis: or(m.OffsetSyncAge, -1), Topics: each(m.Topics, (*mirrorTopic).toWire),
 			Groups:  each(m.Groups, func(g *mirrorGroup) wire.MirrorGroup { return wire.MirrorGroup(*g) }),
 			Missing: each(m.Missing, func(t *missingTopic) wire.MirrorMissingTopic { return wire.MirrorMissingTopic(*t) }),
+			Notes:   m.Notes,
 		}
 	})}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
@@ -37,9 +39,10 @@ func shellFunction(name string, command ...string) string {
 	return definition + ` "$@"; }` + "\n"
 }
 
-// TestMirroringGuide runs the commands of the migration guide. It has a Kafka of its own, because they apply to all topics and ACLs.
-func TestMirroringGuide(t *testing.T) {
-	m := &mirror{startClusterPair(t, startMirrorSource(t)), "orders"}
+// startGuide returns the topic "orders", and a function that runs the commands of a section of the migration guide. It starts a Kafka of
+// its own, because they apply to all topics and ACLs.
+func startGuide(t *testing.T) (m *mirror, follow func(heading string)) {
+	m = &mirror{startClusterPair(t, startMirrorSource(t)), "orders"}
 	allowWrites(t, m.from.cluster, m.name, "shop")
 	m.from.createTopic(t, m.name, 1)
 	m.from.produce(t, m.name, numbered("order-%d", 0, 10)...)
@@ -63,11 +66,14 @@ func TestMirroringGuide(t *testing.T) {
 		shellFunction("whippet", "env", "WHIPPET_CONNECT="+m.to.connection(), executable) +
 		shellFunction("bin/kafka-acls.sh", java(t, "kafka", "org.apache.kafka.tools.AclCommand")...) +
 		shellFunction("bin/kafka-configs.sh", java(t, "kafka", "org.apache.kafka.tools.ConfigCommand")...)
-	follow := func(heading string) {
+	return m, func(heading string) {
 		t.Helper()
 		t.Log(run(t, "", "bash", "-eu", "-c", prelude+codeBlocks(t, page, heading, "sh")))
 	}
+}
 
+func TestMirroringGuide(t *testing.T) {
+	m, follow := startGuide(t)
 	follow("Start the mirror")
 	check(t, sameLines(m.to.dump(t, m.name), m.from.dump(t, m.name)))
 	follow("Copy users, ACLs and quotas")
@@ -80,5 +86,46 @@ func TestMirroringGuide(t *testing.T) {
 	m.expectNextOffset(t, 11)
 	if err := m.sendAsShop(t); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		t.Errorf("a write to Kafka: %v", err)
+	}
+}
+
+// The shop moves first. It writes to "orders", and to "invoices", whose other producer and whose group move in the second stage.
+func TestMirroringGuideInStages(t *testing.T) {
+	orders, follow := startGuide(t)
+	invoices, from, to := &mirror{orders.clusterPair, "invoices"}, orders.from, orders.to
+	allowWrites(t, from.cluster, invoices.name, "shop")
+	from.createTopic(t, invoices.name, 1)
+	from.produce(t, invoices.name, numbered("invoice-%d", 0, 10)...)
+	follow("Start the mirror")
+	to.createTenant(t, "shop")
+	shop := to.open(t, kgo.SASL(plain.Auth{User: "shop", Pass: tenantPassword}.AsMechanism()))
+	sell := func(orderOffset, invoiceOffset int64) {
+		t.Helper()
+		order, invoice := &kgo.Record{Topic: orders.name}, &kgo.Record{Topic: invoices.name}
+		if check(t, shop.ProduceSync(deadline(t), order, invoice).FirstErr()); order.Offset != orderOffset || invoice.Offset != invoiceOffset {
+			t.Fatalf("got the offsets %d and %d, want %d and %d", order.Offset, invoice.Offset, orderOffset, invoiceOffset)
+		}
+	}
+	sell(10, 10)
+
+	follow("Move in stages")
+	to.awaitOffset(t, "billing", orders.name, 4)
+	if err := orders.sendAsShop(t); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		t.Errorf("a write to the promoted topic in Kafka: %v", err)
+	}
+	check(t, invoices.sendAsShop(t))
+	from.commit(t, "billing", invoices.name, 12)
+	follow("Copy users, ACLs and quotas") // the export has the first stage's deny
+	sell(11, 12)
+
+	follow("Promote")
+	to.awaitOffset(t, "billing", invoices.name, 12)
+	sell(12, 13)
+	for topic, want := range map[string]struct{ shared, all int }{orders.name: {11, 13}, invoices.name: {13, 14}} {
+		moved := to.dump(t, topic)
+		if len(moved) != want.all {
+			t.Fatalf("%s has %d records, want %d", topic, len(moved), want.all)
+		}
+		check(t, sameLines(from.dump(t, topic), moved[:want.shared]))
 	}
 }

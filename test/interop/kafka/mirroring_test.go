@@ -29,6 +29,7 @@ func TestMirroring(t *testing.T) {
 	}{
 		{"copy", testCopy},
 		{"security", testSourceSecurity},
+		{"oauth", testSourceOAuth},
 		{"events", testSourceEvents},
 		{"promotion", testPromotion},
 		{"clients", testClientsMove},
@@ -56,6 +57,7 @@ func startMirrorSource(t *testing.T) *mirrorSource {
 	var listeners, protocols []string
 	for name, protocol := range map[string]string{
 		"PLAINTEXT": "PLAINTEXT", "CONTROLLER": "PLAINTEXT", "TLS": "SSL", "MUTUAL": "SSL", "LOGIN": "SASL_PLAINTEXT", "SECURE": "SASL_SSL",
+		"OAUTH": "SASL_SSL",
 	} {
 		s.listeners[name] = testport.Reserve(t)
 		listeners, protocols = append(listeners, name+"://"+s.listeners[name]), append(protocols, name+":"+protocol)
@@ -69,6 +71,9 @@ func startMirrorSource(t *testing.T) *mirrorSource {
 		"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1",
 		"group.initial.rebalance.delay.ms=0", "log.cleaner.backoff.ms=500", "log.cleaner.dedupe.buffer.size=4194304",
 		"broker.session.timeout.ms=30000", // a broker can register again only after that time
+		"listener.name.oauth.sasl.enabled.mechanisms=OAUTHBEARER", "listener.name.oauth.oauthbearer.connections.max.reauth.ms=3600000",
+		"listener.name.oauth.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required " +
+			`unsecuredLoginStringClaim_sub="kafka" unsecuredValidatorRequiredScope="kafka";`,
 	}
 	for _, listener := range []string{"login", "secure"} {
 		const module = "listener.name.%s.%s.sasl.jaas.config=org.apache.kafka.common.security.%s required %s;"

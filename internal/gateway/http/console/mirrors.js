@@ -168,7 +168,8 @@ export function mirrorPage({ name: wanted }) {
     actions.update(mirror);
     const pending = unpromoted(mirror);
     redraw(state, mirrorState(mirror), () => badge(...mirrorState(mirror)));
-    redraw(warning, problems(mirror), () => lines(problems(mirror)));
+    const remarks = [...problems(mirror), ...mirror.notes ?? []];
+    redraw(warning, remarks, () => lines(remarks));
     totals.update([
       ['Topics', number(mirror.topics.length)], ['Ready to promote', number(pending.filter((topic) => topic.blockers.length === 0).length)],
       ['Promoted', number(mirror.topics.length - pending.length)], ['Lag', lag(pending)], ['Lag time', lagTime(pending)],

@@ -1,0 +1,177 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func selecting(topics string) func(*wire.MirrorSettings) {
+	return func(s *wire.MirrorSettings) { s.Topics = topics }
+}
+
+func reportsNote(text string) func(*wire.MirrorStatus) bool {
+	return func(s *wire.MirrorStatus) bool { return strings.Contains(fmt.Sprint(s.Notes), text) }
+}
+
+// copyWithSibling waits until a new mirror named "sibling" has copied a topic.
+func (m scriptedMirror) copyWithSibling(topic string) *groupMirror {
+	m.create(func(s *wire.MirrorSettings) { s.Name, s.Topics = "sibling", topic })
+	m.await("the sibling's copy", func() bool {
+		status, err := m.admin.Mirror(m.t.Context(), "sibling")
+		return err == nil && len(status.Topics) == 1 && status.Topics[0].Synced != 0
+	})
+	return newGroupMirror(m.mirrorFixture)
+}
+
+func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
+	withScriptedSource(t, "at each stage", func(t *testing.T, s scriptedMirror) {
+		m := s.copyWithSibling("t")
+		s.source.CreateTopic("u", 1)
+		m.create()
+		wantSkipped := func(why string) {
+			t.Helper()
+			m.promote("u")
+			status, err := m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}) // it lists the source again
+			if m.must(err); len(status.Topics) != 1 || len(status.Problems)+len(status.Missing) > 0 || !reportsNote(why)(status) {
+				t.Errorf("want only u, and the note %q: %+v", why, status)
+			}
+		}
+		wantSkipped("t: copied by another mirror")
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
+		wantSkipped("t: promoted earlier")
+		m.must(m.admin.DeleteMirror(t.Context(), "sibling"))
+		wantSkipped("t: promoted earlier")
+		m.must(m.admin.DeleteTopic(t.Context(), metadata.KafkaStream, "t")) // as for a failback
+		m.awaitSynced("t")
+	})
+}
+
+func TestMirrorAdvisesDeletingOnlyAnEmptyTopic(t *testing.T) {
+	withScriptedSource(t, "until its first record", func(t *testing.T, m scriptedMirror) {
+		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "t", 1))
+		m.create()
+		m.awaitProblems("delete")
+		m.produce(m.producer(1), "local")
+		m.awaitProblems("rename that topic")
+		if status, err := m.admin.Mirror(t.Context(), "m"); err != nil || strings.Contains(fmt.Sprint(status), "delete") {
+			t.Errorf("got %+v, %v", status, err)
+		}
+	})
+}
+
+func TestMirrorReportsASplitTopic(t *testing.T) {
+	withScriptedSource(t, "until it is excluded", func(t *testing.T, s scriptedMirror) {
+		s.source.CreateTopic("audit", 1)
+		m := s.copyWithSibling("t")
+		m.create(selecting("u"))
+		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "audit", 1))
+		m.awaitProblems("topic audit: it exists in both clusters")
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "audit" })))
+		m.awaitProblems()
+		m.awaitMirror("the note", reportsNote("audit: in both clusters"))
+	})
+}
+
+func TestImportSkipsTheDenyOfAPromotion(t *testing.T) {
+	withScriptedSource(t, "also once the mirror is deleted", func(t *testing.T, m scriptedMirror) {
+		deny := func(topic, user string) wire.ACL {
+			a := allowRead(topic, user)
+			a.Operation, a.Permission = "WRITE", "DENY"
+			return a
+		}
+		exported := []wire.ACL{deny("t", "*"), deny("t", "ann"), deny("u", "*")}
+		want := func(dryRun bool, created, skipped uint32) {
+			t.Helper()
+			got, err := m.admin.ImportACLs(t.Context(), wire.CreateACLs{ACLs: exported, DryRun: dryRun})
+			if err != nil || got.Count != created || got.Skipped != skipped || strings.HasSuffix(got.Note, ": t") != (skipped > 0) {
+				t.Errorf("got %+v, %v; want %d created and %d skipped", got, err, created, skipped)
+			}
+		}
+		m.copyAll()
+		want(true, 3, 0)
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		want(true, 2, 1)
+		m.must(m.admin.DeleteMirror(t.Context(), "m"))
+		want(false, 2, 1)
+		m.wantPrincipals("User:ann", "User:*")
+		m.mustReply(m.admin.CreateACLs(t.Context(), wire.CreateACLs{ACLs: exported, Lenient: true})) // as a restore does
+		want(false, 0, 0)
+	})
+}
+
+func TestOffsetsWaitForTheOutputInASibling(t *testing.T) {
+	for name, release := range map[string]func(*groupMirror, *sourcetest.Transaction){
+		"until it is copied":          func(_ *groupMirror, output *sourcetest.Transaction) { output.Commit() },
+		"until the sibling is paused": func(m *groupMirror, _ *sourcetest.Transaction) { m.must(m.admin.PauseMirror(m.t.Context(), "sibling")) },
+	} {
+		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
+			s.source.CreateTopic("sink", 1)
+			s.copyWithSibling("sink")
+			m := s.copyGroup()
+			output := s.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
+			s.source.Commit("g", "t", 0, 2)
+			s.source.Commit("moving", "t", 0, 2)
+			const why = "mirror sibling of the same source: sink/0 is copied up to offset 0"
+			m.awaitMirror("a waiting round", reportsProblem(why))
+			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})), why)
+			m.awaitAdmitted("moving")
+			m.wantOffset("g", 1)
+			release(m, output)
+			m.awaitRound()
+			m.wantOffset("g", 2)
+		})
+	}
+}
+
+func TestOutageAdmitsAGroupOnlyToTopicsThatItHasRead(t *testing.T) {
+	withScriptedSource(t, "restart", func(t *testing.T, s scriptedMirror) {
+		s.runSecondService()
+		m := s.copyGroup()
+		m.commitAt(1, "g", "t", 2)
+		s.source.Hang(true)
+		m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+		var epoch int32
+		var assigned []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic
+		heartbeat := func() int {
+			reply := m.subscribe("first", epoch, "t", "u")
+			m.target.want("heartbeat", reply.ErrorCode, nil)
+			if epoch = reply.MemberEpoch; reply.Assignment != nil {
+				assigned = reply.Assignment.Topics
+			}
+			return len(assigned)
+		}
+		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(time.Second) {
+			if heartbeat() != 1 || m.running[1].Catalog().KafkaTopicByID(assigned[0].TopicID) != m.localTopic() {
+				t.Fatalf("assigned %v, want only t", assigned)
+			}
+		}
+		s.source.SetMembers("g", 0)
+		s.source.Hang(false)
+		m.target.eventually("the handover", func() bool { return heartbeat() == 2 })
+	})
+}
+
+func TestMirrorWarnsOfFactorTwo(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m := startGroupMirror(f, 3)
+		m.create()
+		m.awaitSynced("t")
+		for _, factor := range []uint32{2, 3} {
+			options := wire.Options{}.Set(metadata.OptReplicationFactor, wire.Uint32Value(factor))
+			m.must(m.admin.UpdateTopic(t.Context(), metadata.KafkaStream, "t", "t", options))
+			if status := m.awaitRound(); reportsNote("replication factor 2 (t)")(status) != (factor == 2) || len(status.Problems) > 0 {
+				t.Errorf("with factor %d: notes %q, problems %q", factor, status.Notes, status.Problems)
+			}
+		}
+	})
+}
