@@ -51,7 +51,9 @@ func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 		wantSkipped("t: promoted earlier")
 		m.must(m.admin.DeleteMirror(t.Context(), "sibling"))
 		wantSkipped("t: promoted earlier")
-		m.must(m.admin.DeleteTopic(t.Context(), metadata.KafkaStream, "t")) // as for a failback
+		m.must(m.admin.UpdateTopic(t.Context(), metadata.KafkaStream, "t", "renamed", nil))
+		wantSkipped("t: promoted earlier")
+		m.must(m.admin.DeleteTopic(t.Context(), metadata.KafkaStream, "renamed")) // as for a failback
 		m.awaitSynced("t")
 	})
 }

@@ -71,7 +71,7 @@ func readsMirror(ctx context.Context, cat *metadata.Catalog, m *metadata.Mirror,
 	switch {
 	case cat.MirrorIdle(m), m.Completed && reads.Opaque:
 		return false
-	case reads.Opaque, slices.ContainsFunc(reads.Topics, func(name string) bool { return getsOffsets(m, name, cat.KafkaTopic(name)) }):
+	case reads.Opaque, slices.ContainsFunc(reads.Topics, func(name string) bool { return getsOffsets(cat, m, name) }):
 		return true
 	case len(unpromoted) == 0: // a pattern cannot match yet
 		return reads.Unresolved || reads.Pattern != ""
@@ -79,10 +79,11 @@ func readsMirror(ctx context.Context, cat *metadata.Catalog, m *metadata.Mirror,
 	return len(coordinator.MatchTopics(ctx, slices.Values(unpromoted), reads.Pattern)) > 0 || ctx.Err() != nil
 }
 
-// getsOffsets reports whether a mirror copies the offsets of a topic. t is the local topic of that name, or nil.
-func getsOffsets(m *metadata.Mirror, name string, t *metadata.Topic) bool {
+// getsOffsets reports whether a mirror copies the offsets of a topic.
+func getsOffsets(cat *metadata.Catalog, m *metadata.Mirror, name string) bool {
+	t := cat.KafkaTopic(name)
 	if t == nil {
-		return m.MatchesTopic(name)
+		return needsCopy(cat, cat.Move(m.SourceCluster), m, name)
 	}
 	return t.ReadOnly() && t.Mirror.Mirror == m.ID
 }
@@ -167,7 +168,7 @@ func (l *link) compareWithSource(ctx context.Context, req handoverRequest) error
 	if m == nil || group.queue != nil && lacksAPI(ctx, l.source, kmsg.DescribeShareGroupOffsets) {
 		return nil
 	}
-	mirrored := func(topic string) bool { return getsOffsets(m, topic, cat.KafkaTopic(topic)) }
+	mirrored := func(topic string) bool { return getsOffsets(cat, m, topic) }
 	groups := sourceGroups{name: group}
 	if groups.readMembers(ctx, l.source); group.members > 0 {
 		selected, err := req.selectTopics(ctx, group, mirrored)

@@ -20,7 +20,7 @@ func missingTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (
 	var pending []wire.MirrorMissingTopic
 	move := cat.Move(m.SourceCluster)
 	for _, found := range listed {
-		if !needsCopy(cat, move, m, found) {
+		if !needsCopy(cat, move, m, found.name) {
 			continue
 		}
 		why := cmp.Or(found.refused, found.err)

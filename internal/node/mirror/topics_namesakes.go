@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,14 +39,14 @@ func occupant(cat localTopics, found *sourceTopic) *metadata.Topic {
 	return namesake(cat, found)
 }
 
-// stageOf returns the stage of a source's topic.
-func stageOf(cat localTopics, move metadata.Move, found *sourceTopic) metadata.Stage {
-	return move.Stage(cat.KafkaTopic(found.name))
+// stageOf returns the stage of a source's topic, which may have been renamed here since its promotion.
+func stageOf(cat localTopics, move metadata.Move, name string) metadata.Stage {
+	return move.Stage(cmp.Or(cat.KafkaTopic(name), cat.RenamedKafkaTopic(name)))
 }
 
 // needsCopy reports whether a mirror selects a topic that no mirror of its source copies or has moved.
-func needsCopy(cat localTopics, move metadata.Move, m *metadata.Mirror, found *sourceTopic) bool {
-	return stageOf(cat, move, found) == metadata.StageUnrelated && m.MatchesTopic(found.name)
+func needsCopy(cat localTopics, move metadata.Move, m *metadata.Mirror, name string) bool {
+	return stageOf(cat, move, name) == metadata.StageUnrelated && m.MatchesTopic(name)
 }
 
 // reportNamesakes describes the topics that exist on both sides, and that the mirror does not try to copy.
@@ -53,7 +54,7 @@ func reportNamesakes(cat localTopics, m *metadata.Mirror, listed []*sourceTopic)
 	var moved, copied, split []string
 	move := cat.Move(m.SourceCluster)
 	for _, found := range listed {
-		t, stage := cat.KafkaTopic(found.name), stageOf(cat, move, found)
+		t, stage := cat.KafkaTopic(found.name), stageOf(cat, move, found.name)
 		if isCopyOf(m, t) || metadata.ReservedKafkaName(found.name) {
 			continue
 		}

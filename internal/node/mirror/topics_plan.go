@@ -15,6 +15,7 @@ import (
 // localTopics is the part of the catalog that planning reads.
 type localTopics interface {
 	KafkaTopic(name string) *metadata.Topic
+	RenamedKafkaTopic(name string) *metadata.Topic
 	Move(source string) metadata.Move
 	MirrorTopics(id uint64) iter.Seq[*metadata.Topic]
 	Topic(stream, topic wire.Identifier) (*metadata.Stream, *metadata.Topic)
@@ -55,7 +56,7 @@ func planTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (pla
 	for _, found := range listed {
 		byName[found.name] = found
 		switch t := occupant(cat, found); {
-		case !needsCopy(cat, move, m, found):
+		case !needsCopy(cat, move, m, found.name):
 		case t != nil:
 			plan.taken = append(plan.taken, topicPair{found, t})
 		case found.err != nil:

@@ -22,6 +22,8 @@ func (c oneTopic) KafkaTopic(name string) *metadata.Topic {
 	return c.topic
 }
 
+func (oneTopic) RenamedKafkaTopic(string) *metadata.Topic { return nil }
+
 // Move has the mirrors 1 and 3. The latter has promoted "u".
 func (oneTopic) Move(source string) metadata.Move {
 	return metadata.Move{Source: source, Mirrors: []*metadata.Mirror{{ID: 1}, {ID: 3, Promoted: []string{"u"}}}}
