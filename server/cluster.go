@@ -140,8 +140,8 @@ func (s *Server) leave(ctx context.Context) {
 	s.gateway.StopAccepting()
 	ctx, cancel := context.WithTimeout(ctx, min(leaveLimit, until(ctx)/2))
 	defer cancel()
-	if s.kafka != nil && s.kafka.ServesLibrdkafka() {
-		s.redirectLibrdkafka(ctx)
+	if s.kafka != nil && s.kafka.NeedsShutdownDelay() {
+		s.redirectKafkaClients(ctx)
 	}
 	left, _ := s.host.HandOver(ctx) // groups that were not transferred in time hold an election
 	if left > 0 {
@@ -156,13 +156,13 @@ func (s *Server) leave(ctx context.Context) {
 	}
 }
 
-// redirectLibrdkafka moves the leaderships early, and waits for librdkafka to follow. That must precede the announcement of the shutdown,
+// redirectKafkaClients moves the leaderships early, and waits for clients to follow. That must precede the announcement of the shutdown,
 // after which this node soon knows no leader to name in Metadata. It leaves part of the time for the rest of the handover.
-func (s *Server) redirectLibrdkafka(ctx context.Context) {
+func (s *Server) redirectKafkaClients(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, until(ctx)*3/4)
 	defer cancel()
 	s.host.TransferLeaderships(ctx) // HandOver tries the remaining ones again
-	s.kafka.AwaitLibrdkafka(ctx)
+	s.kafka.AwaitReconnects(ctx)
 }
 
 // awaitGoodbye waits until the other nodes have received the announcement of this one's shutdown, which closing the links could drop.

@@ -14,9 +14,6 @@ const defaultSizeLimit = 1 << 20
 // allTopicsLimit is the size of the largest request in which tools name every topic or group of the cluster.
 const allTopicsLimit = 4 << 20
 
-// javaSoftware is the name that Apache Kafka's client sends in ApiVersions.
-const javaSoftware = "apache-kafka-java"
-
 // api is a row of the API table.
 type api struct {
 	key      kmsg.Key
@@ -39,14 +36,14 @@ func newAPITable() apiTable {
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
 		// Version 13 is offered to the same clients as Fetch 13.
 		{key: kmsg.Produce, min: 0, max: 13, start: onReader((*conn).produce)},
-		// Versions from 13 address topics by id, and are offered only to Java, librdkafka and clients without a software name. Versions below
-		// 10 get zstd batches uncompressed.
+		// Versions from 13 address topics by id, and are offered only to Java, librdkafka, @platformatic/kafka 1 and clients without a
+		// software name. Versions below 10 get zstd batches uncompressed.
 		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch), maxSize: allTopicsLimit},
 		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
 		// A node's zone is its rack. Every node names itself as the controller.
 		{key: kmsg.Metadata, min: 0, max: 13, start: onAnyNode(onListing(metadataSize, (*conn).metadata)), maxSize: allTopicsLimit},
 		{key: kmsg.OffsetCommit, min: 2, max: 9, start: onWriter((*conn).offsetCommit)},
-		{key: kmsg.OffsetFetch, min: 1, max: 9, start: retriedByLibrdkafka(onWriter((*conn).offsetFetch)), maxSize: allTopicsLimit},
+		{key: kmsg.OffsetFetch, min: 1, max: 9, start: retriedAfterDisconnect(onWriter((*conn).offsetFetch)), maxSize: allTopicsLimit},
 		{key: kmsg.FindCoordinator, min: 0, max: 6, start: onAnyNode(onWriter((*conn).findCoordinator)), maxSize: allTopicsLimit},
 		{key: kmsg.JoinGroup, min: 0, max: 9, start: onReader((*conn).joinGroup)},
 		{key: kmsg.Heartbeat, min: 0, max: 4, start: onWriter((*conn).heartbeat)},
@@ -184,23 +181,15 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 	}
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
-		c.java.Store(req.ClientSoftwareName == javaSoftware)
-		c.librdkafka.Store(isLibrdkafka(req.ClientSoftwareName, req.ClientSoftwareVersion))
+		c.workarounds.Store(uint32(workaroundsFor(req.ClientSoftwareName, req.ClientSoftwareVersion)))
 	}
 	resp := c.g.apis.versions(req.Version)
-	if !adoptsTopicIDs(req.ClientSoftwareName, req.ClientSoftwareVersion) {
+	if c.needs(addressByName) {
 		limitVersion(resp, kmsg.Fetch, fetchByIDSince-1)
 		limitVersion(resp, kmsg.Produce, produceByIDSince-1)
 	}
 	announceFeatures(resp, c.g.cfg.Broker.KafkaCatalog())
 	return completed(resp, nil)
-}
-
-// adoptsTopicIDs reports whether a client is offered the versions of Fetch and Produce that address topics by id. A purge or a recreation
-// changes the id. Java and librdkafka adopt the new one; franz-go never does, but continues if it fetches by name. Applications can
-// replace the name of franz-go, so unknown software uses names too. Only old libraries and probes send no name.
-func adoptsTopicIDs(software, version string) bool {
-	return software == "" || software == javaSoftware || isLibrdkafka(software, version)
 }
 
 func limitVersion(resp *kmsg.ApiVersionsResponse, key kmsg.Key, newest int16) {

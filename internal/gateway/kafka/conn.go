@@ -82,9 +82,8 @@ type conn struct {
 	requests requestMemory
 	progress progress
 
-	carriesData  atomic.Bool // it has sent a Produce or Fetch request
-	librdkafka   atomic.Bool // its ApiVersions request named that library
-	java         atomic.Bool // the client is Apache Kafka's
+	carriesData  atomic.Bool   // it has sent a Produce or Fetch request
+	workarounds  atomic.Uint32 // see needs
 	unknown      unknownProducers
 	grants       grantCache
 	fetchSession sessionSlot

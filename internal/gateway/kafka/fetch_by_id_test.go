@@ -72,9 +72,12 @@ func TestFetchSessionByTopicID(t *testing.T) {
 }
 
 func TestFetchByIDIsOfferedToClientsThatAdoptNewIDs(t *testing.T) {
-	c := start(t).dial()
-	for software, want := range map[string]int16{"": 16, "apache-kafka-java": 16, "confluent-kafka-python": 16, "kgo": 12, "billing": 12} {
-		req := &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: software, ClientSoftwareVersion: "1"}
+	n := start(t)
+	for software, want := range map[[2]string]int16{
+		{}: 16, {"apache-kafka-java", "1"}: 16, {"confluent-kafka-python", "1"}: 16, {"kgo", "1"}: 12, {"billing", "1"}: 12,
+		{"platformatic-kafka", "1.35.0"}: 16, {"platformatic-kafka", "2.12.1"}: 12,
+	} {
+		c, req := n.dial(), &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: software[0], ClientSoftwareVersion: software[1]}
 		if got := call[*kmsg.ApiVersionsResponse](c, req).ApiKeys[kmsg.Fetch]; got.MaxVersion != want {
 			t.Errorf("%q is offered %+v, want Fetch %d", software, got, want)
 		}

@@ -12,9 +12,9 @@ const (
 	lingerQuiet = 100 * time.Millisecond
 	// lingerLimit ends the wait for clients that stay, such as those of a partition with one replica.
 	lingerLimit = 500 * time.Millisecond
-	// librdkafkaGrace is the time that librdkafka gets to log in at the new leaders. Kafka's controlled shutdown usually keeps connections
+	// reconnectGrace is the time that a client gets to log in at the new leaders. Kafka's controlled shutdown usually keeps connections
 	// open as long: for one heartbeat interval after the leaders have moved.
-	librdkafkaGrace = 2 * time.Second
+	reconnectGrace = 2 * time.Second
 )
 
 // Linger waits until producers and consumers have left a node that has handed over its partitions. A client follows a response that names
@@ -36,26 +36,22 @@ func (g *Gateway) Linger(ctx context.Context) {
 	}
 }
 
-// ServesLibrdkafka reports whether such a client is connected.
-func (g *Gateway) ServesLibrdkafka() bool {
+// NeedsShutdownDelay reports whether a connected client must reach the new leaders before this node stops.
+func (g *Gateway) NeedsShutdownDelay() bool {
 	for key := range g.conns.Range {
-		if key.(*conn).librdkafka.Load() {
+		if key.(*conn).needs(delayShutdown) {
 			return true
 		}
 	}
 	return false
 }
 
-// AwaitLibrdkafka gives librdkafka time to connect to the new leaders of this node's partitions. It is silent here meanwhile, so Linger
-// would not wait for it.
-//
-// librdkafka counts a broker that has closed a connection as down until any new connection is ready, so after the other nodes have
-// restarted, this one may be its last. If all are down, it bootstraps again and cancels its pending OffsetForLeaderEpoch, which can
-// deadlock a consumer (librdkafka issue 5476).
-func (g *Gateway) AwaitLibrdkafka(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, librdkafkaGrace)
+// AwaitReconnects gives such clients time to connect to the new leaders of this node's partitions. They are silent here meanwhile, so
+// Linger would not wait for them.
+func (g *Gateway) AwaitReconnects(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reconnectGrace)
 	defer cancel()
-	for g.ServesLibrdkafka() {
+	for g.NeedsShutdownDelay() {
 		if !clock.Sleep(ctx, lingerQuiet) {
 			return
 		}

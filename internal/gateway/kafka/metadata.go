@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -23,7 +22,7 @@ const (
 	maxAutoCreated = 16
 	// electionWait is how long a request waits for the leaders of new or failed partitions. Without one a client backs off for much longer.
 	electionWait = 2 * time.Second
-	// failedNodeGrace is how long Metadata lists a failed node for librdkafka; see metadataBrokers.
+	// failedNodeGrace is how long Metadata lists a failed node; see listFailedNodes.
 	failedNodeGrace = 30 * time.Second
 	// nullNamesSince is the first version of Metadata whose response can omit the name of an unknown topic id.
 	nullNamesSince = 12
@@ -43,14 +42,11 @@ func (c *conn) listedNodes(live []Node) []Node {
 	return c.nodes()
 }
 
-// metadataBrokers is listedNodes, plus the nodes that may have just failed if the client is librdkafka.
-//
-// Since version 2.10 its producer stops dialing a broker that Metadata omits, but keeps it as a group's coordinator. Only a failed dial
-// makes it look for the new one, so send_offsets_to_transaction would block until that node returns (librdkafka issue 5511). Other clients
-// are better off without the node, because requests to all brokers would fail or wait.
+// metadataBrokers is listedNodes, plus the nodes that may have just failed if the client needs them. Other clients are better off without
+// them, because requests to all brokers would fail or wait.
 func (c *conn) metadataBrokers(live []Node) []Node {
 	listed := c.listedNodes(live)
-	if !c.librdkafka.Load() {
+	if !c.needs(listFailedNodes) {
 		return listed
 	}
 	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool {
@@ -66,11 +62,6 @@ func (c *conn) controllerID(listed []Node) int32 {
 		return self
 	}
 	return listed[0].ID
-}
-
-// isLibrdkafka recognizes the library, and the bindings that report a software name of their own.
-func isLibrdkafka(name, version string) bool {
-	return strings.Contains(name, "rdkafka") || strings.Contains(version, "rdkafka") || strings.HasPrefix(name, "confluent-kafka-")
 }
 
 func findNode(nodes []Node, id int32) (Node, bool) {
@@ -171,8 +162,7 @@ func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) 
 		}
 		missing := kmsg.NewMetadataResponseTopic()
 		missing.Topic, missing.TopicID, missing.ErrorCode = &name, asked.TopicID, codeOf(err)
-		// A Java consumer with a regular expression asks by id. After a null name it throws, and never updates its metadata again.
-		if name == "" && asked.TopicID != [16]byte{} && req.Version >= nullNamesSince && !c.java.Load() {
+		if name == "" && asked.TopicID != [16]byte{} && req.Version >= nullNamesSince && !c.needs(nameUnknownTopics) {
 			missing.Topic = nil
 		}
 		if errors.Is(err, wire.ErrTransientNotAccepted) {

@@ -9,14 +9,13 @@ import (
 // errCoordinatorMoved closes a connection.
 var errCoordinatorMoved = errors.New("this node cannot serve the group's offsets")
 
-// retriedByLibrdkafka wraps the start of OffsetFetch. librdkafka does not repeat that request after an error that sends it to another
-// coordinator, and then never reads the assigned partitions (librdkafka issue 5586). It does repeat it after a disconnect.
+// retriedAfterDisconnect wraps the start of OffsetFetch with the workaround disconnectOffsetFetch.
 //
 // A request for all offsets comes from an admin client, which passes the error to its application.
-func retriedByLibrdkafka(start func(*conn, kmsg.Request) finisher) func(*conn, kmsg.Request) finisher {
+func retriedAfterDisconnect(start func(*conn, kmsg.Request) finisher) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
 		finish := start(c, req)
-		if !c.librdkafka.Load() || !namesPartitions(req.(*kmsg.OffsetFetchRequest)) {
+		if !c.needs(disconnectOffsetFetch) || !namesPartitions(req.(*kmsg.OffsetFetchRequest)) {
 			return finish
 		}
 		return func() (kmsg.Response, error) {

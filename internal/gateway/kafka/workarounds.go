@@ -1,0 +1,52 @@
+package kafka
+
+import "strings"
+
+// workarounds is a set of departures from Kafka's behavior, each for a fault of some client. Only this file looks at a client's name.
+type workarounds uint32
+
+const (
+	// addressByName withholds the versions of Fetch and Produce that address topics by id.
+	addressByName workarounds = 1 << iota
+	// nameUnknownTopics gives an unknown topic id in Metadata an empty name instead of a null one.
+	nameUnknownTopics
+	// listFailedNodes keeps a failed node in Metadata for failedNodeGrace.
+	listFailedNodes
+	// disconnectOffsetFetch closes the connection instead of sending a consumer's OffsetFetch to another coordinator.
+	disconnectOffsetFetch
+	// delayShutdown keeps a stopping node connected for reconnectGrace after its leaders have moved.
+	delayShutdown
+)
+
+// workaroundsFor is the table of rules by the software name and version in ApiVersions. Such a rule is a last resort. Each states the
+// affected versions, the fault, and the test in test/interop/kafka that runs the client. A client without a name gets none.
+func workaroundsFor(name, version string) workarounds {
+	switch {
+	// Seen in 4.4.0. A consumer with a regular expression asks for metadata by id. After a null name it throws, and never updates its
+	// metadata again. TestConsumersContinueWithNewTopicID.
+	case name == "apache-kafka-java":
+		return nameUnknownTopics
+
+	// librdkafka, and the bindings that report a name of their own. Seen in 2.16.
+	//   - Since 2.10 a producer stops dialing a broker that Metadata omits, but keeps it as a group's coordinator, so
+	//     send_offsets_to_transaction blocks until that node returns (librdkafka issue 5511). An admin client sends the same Metadata
+	//     requests, so its listing of groups waits for the node. TestTransactionFaults.
+	//   - A consumer does not repeat an OffsetFetch after NOT_COORDINATOR, and never reads its partitions (5586). TestConsumerGroupChurn.
+	//   - A broker that has closed a connection counts as down until any new connection is ready, so a rolling restart can leave none up.
+	//     The client then cancels its pending OffsetForLeaderEpoch, which can deadlock a consumer (5476). TestConsumerGroupChurn.
+	case strings.Contains(name, "rdkafka"), strings.Contains(version, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
+		return listFailedNodes | disconnectOffsetFetch | delayShutdown
+
+	// Seen in 1.35.0. With Fetch 12 it sends the topic's id as the name, and reads nothing. TestPlatformaticConsumes.
+	case name == "platformatic-kafka" && strings.HasPrefix(version, "1."):
+		return 0
+
+	// franz-go, by design, never adopts the id that a purge or a recreation gives a topic, but continues if it uses names. Its applications
+	// can report any name and version, so the rule has to cover unknown software. TestConsumersContinueWithNewTopicID.
+	default:
+		return addressByName
+	}
+}
+
+// needs reports whether the client gets a workaround. It may be called from any goroutine.
+func (c *conn) needs(w workarounds) bool { return workarounds(c.workarounds.Load())&w != 0 }
