@@ -496,6 +496,15 @@ paths:
         "200": {description: Success, content: {application/json: {schema: {type: array, items: {$ref: "#/components/schemas/KafkaConfig"}}}}}
         "204": {description: The dry run succeeded}
         default: {$ref: "#/components/responses/Error"}
+  /kafka/topics/{name}/configs/preview:
+    parameters:
+      - {name: name, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Report which stored records a change of limits would delete, and change nothing.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/LimitChanges"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Deletion"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /kafka/topics/{name}/partitions/{partition_id}/records:
     parameters:
       - {name: name, in: path, required: true, schema: {type: string}}
@@ -2454,6 +2463,28 @@ components:
         set: {type: object, additionalProperties: true, description: "Strings, numbers or booleans by config name. Sizes and durations may have units, such as 1GiB or 7d"}
         delete: {type: array, items: {type: string}, description: "Configs that return to their defaults"}
         dry_run: {type: boolean}
+    LimitChanges:
+      type: object
+      example: {set: {retention.ms: 1d}, options: {max_topic_size: 5GB}}
+      properties:
+        set: {type: object, additionalProperties: true, description: "As in KafkaConfigChanges"}
+        delete: {type: array, items: {type: string}}
+        options: {type: object, additionalProperties: true, description: "Topic options, such as max_topic_size"}
+        queue: {type: string, description: "The configs belong to this queue on the topic"}
+    Deletion:
+      type: object
+      description: All numbers are 0 if the change lowers no limit.
+      additionalProperties: false
+      required: [stored_records, records, bytes, later_records, emptied_partitions, unknown_partitions, compacts, summary]
+      properties:
+        stored_records: {type: integer, minimum: 0}
+        records: {type: integer, minimum: 0, description: "Deleted at once"}
+        bytes: {type: integer, minimum: 0}
+        later_records: {type: integer, minimum: 0, description: "Beyond the limits, but in a segment that is held or not yet due"}
+        emptied_partitions: {type: integer, minimum: 0, description: "In which a size limit leaves no record"}
+        unknown_partitions: {type: integer, minimum: 0, description: "Which did not report. The other numbers are then lower bounds"}
+        compacts: {type: boolean, description: "Compaction begins, or deletes sooner. What it deletes is not counted"}
+        summary: {type: string, description: "Empty only if the change is known to delete nothing"}
     LogStart:
       type: object
       additionalProperties: false

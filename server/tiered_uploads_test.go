@@ -47,12 +47,26 @@ func (a *archive) configure(configs string) {
 	if q.Create {
 		a.c, configs = a.connect(1), configs+" segment.bytes=1048576"
 	}
-	for field := range strings.FieldsSeq(configs) {
-		name, value, _ := strings.Cut(field, "=")
-		q.Configs = append(q.Configs, wire.ConfigChange{Name: name, Value: value})
-	}
+	q.Configs = parseChanges(configs)
 	_, err := a.c.ConfigureKafkaTopic(a.t.Context(), q)
 	a.must(err)
+}
+
+func parseChanges(configs string) (changes []wire.ConfigChange) {
+	for field := range strings.FieldsSeq(configs) {
+		name, value, _ := strings.Cut(field, "=")
+		changes = append(changes, wire.ConfigChange{Name: name, Value: value})
+	}
+	return changes
+}
+
+func (a *archive) expectPreview(configs string, deleted uint64) {
+	a.t.Helper()
+	q := wire.ConfigureKafkaTopic{Name: "archive", DryRun: true, Preview: &wire.Preview{}, Configs: parseChanges(configs)}
+	reply, err := a.c.ConfigureKafkaTopic(a.t.Context(), q)
+	if a.must(err); reply.Deletion.Records != deleted {
+		a.t.Errorf("the preview of %s is %+v, want %d records", configs, reply.Deletion, deleted)
+	}
 }
 
 func archived(offset uint64) []byte { return bytes.Repeat([]byte{byte(offset)}, 1<<20) }
@@ -161,8 +175,10 @@ func TestLifeOfATieredPartition(t *testing.T) {
 
 		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 1))
 		a.awaitTiers(1, 4, 6, "")
+		a.expectPreview("retention.bytes=4000000", 1)
 		a.configure("retention.bytes=4000000")
 		a.awaitTiers(2, 4, 6, "")
+		a.expectPreview("remote.storage.enable=false remote.log.delete.on.disable=true", 2)
 		a.configure("remote.storage.enable=false remote.log.delete.on.disable=true")
 		a.awaitTiers(4, 4, 4, "")
 		a.expectFrom(2, 4)

@@ -90,6 +90,8 @@ type KafkaTopic struct {
 	// Mirror names the mirror that created the topic, until that is deleted. Both fields are empty for other topics.
 	Mirror      string
 	MirrorState MirrorState
+	// Deletion answers a [Preview]. It is nil if the server is older than 0.5.0, which means that the amount is unknown.
+	Deletion *Deletion
 }
 
 // KafkaConfig is a topic config by Kafka's name.
@@ -184,7 +186,7 @@ type ConfigChange struct {
 // ConfigureKafkaTopic creates a topic by its Kafka name, or changes its configs, all or none (9034). Reply: KafkaTopicChange.
 //
 //	name str32, create u8, dry run u8, partition count u32, replication factor u32,
-//	records of (operation u8, name str32, value str32), options
+//	records of (operation u8, name str32, value str32), options, optionally a preview
 type ConfigureKafkaTopic struct {
 	Name           string
 	Create, DryRun bool
@@ -193,6 +195,8 @@ type ConfigureKafkaTopic struct {
 	Configs                            []ConfigChange
 	// Options of a new topic, as in CreateTopic.
 	Options Options
+	// Preview is optional, and needs DryRun without Create.
+	Preview *Preview
 }
 
 // Code is CodeConfigureKafkaTopic.
@@ -205,7 +209,7 @@ func (c *ConfigureKafkaTopic) Append(dst []byte) []byte {
 	dst = appendRecords(dst, c.Configs, func(dst []byte, c *ConfigChange) []byte {
 		return appendStr32(appendStr32(append(dst, uint8(c.Op)), c.Name), c.Value)
 	})
-	return appendSized(dst, c.Options.Append)
+	return appendPreview(appendSized(dst, c.Options.Append), c.Preview)
 }
 
 // Decode reads the body.
@@ -216,7 +220,7 @@ func (c *ConfigureKafkaTopic) Decode(src []byte) error {
 		Configs: readRecords(&r, "configs", func(r *reader) ConfigChange {
 			return ConfigChange{Op: ConfigOp(r.u8()), Name: r.str32("config name"), Value: r.str32("config value")}
 		}),
-		Options: r.options32(),
+		Options: r.options32(), Preview: readPreview(&r),
 	}
 	return r.err()
 }
@@ -253,7 +257,7 @@ func (r *reader) refusal() Refusal {
 
 // KafkaTopicChange is the reply to ConfigureKafkaTopic.
 //
-//	refusal, topic
+//	refusal, topic, and after a preview the deletion
 type KafkaTopicChange struct {
 	Refusal Refusal
 	// Topic has the configs after the change, and no partitions. After a dry run it has only its name and, if it is new, its counts.
@@ -262,13 +266,14 @@ type KafkaTopicChange struct {
 
 // Append encodes the payload.
 func (c *KafkaTopicChange) Append(dst []byte) []byte {
-	return appendKafkaTopic(c.Refusal.append(dst), &c.Topic)
+	return appendDeletion(appendKafkaTopic(c.Refusal.append(dst), &c.Topic), c.Topic.Deletion)
 }
 
 // Decode reads the payload.
 func (c *KafkaTopicChange) Decode(src []byte) error {
 	r := reader{b: src}
 	*c = KafkaTopicChange{Refusal: r.refusal(), Topic: readKafkaTopic(&r)}
+	c.Topic.Deletion = readDeletion(&r)
 	return r.err()
 }
 

@@ -29,7 +29,7 @@ func TestKafkaTopicLayouts(t *testing.T) {
 			"01000000 39000000 00000000 04000000 02000000 04000000 05000000 01000000 04000000 00000000" +
 			"01 0600000000000000 0700000000000000 0800000000000000 01000000 6d 01000000 73": &KafkaTopicChange{Topic: KafkaTopic{
 			"k", 1, 2, "s", "t", 1, 3, "i", []KafkaConfig{{"n", "v", "d", true, false, "y", "e"}},
-			[]KafkaPartition{{0, 4, []uint32{4, 5}, []uint32{4}, nil, true, 6, 7, 8, 0}}, "m", "s",
+			[]KafkaPartition{{0, 4, []uint32{4, 5}, []uint32{4}, nil, true, 6, 7, 8, 0}}, "m", "s", nil,
 		}},
 		"01000000 63 01000000 69 01000000 26000000 01000000 6e 02000000 01000000 72 01 00 01000000 61 01000000 09000000 00000000 01000000 6b" +
 			"01000000 25000000 03000000 01000000 00000000 01000000 09000000 01000000 74 02000000 00000000 00000000 00000000": &ClusterInfo{
@@ -52,6 +52,22 @@ func TestKafkaTopicLayouts(t *testing.T) {
 			if got.Decode(data[:end]) == nil {
 				t.Errorf("%T: %d of %d bytes are accepted", want, end, len(data))
 			}
+		}
+	}
+}
+
+// Both are appended to the released layouts, whose decoders ignore them.
+func TestPreviewLayouts(t *testing.T) {
+	for suffix, pair := range map[string][2]Reply{
+		"01 01000000 71": {&ConfigureKafkaTopic{}, &ConfigureKafkaTopic{Preview: &Preview{true, "q"}}},
+		"0100000000000000 0200000000000000 0300000000000000 0400000000000000 05000000 06000000 01": {
+			&KafkaTopicChange{}, &KafkaTopicChange{Topic: KafkaTopic{Deletion: &Deletion{1, 2, 3, 4, 5, 6, true}}},
+		},
+	} {
+		got, want := pair[0], pair[1]
+		data, _ := hex.AppendDecode(got.Append(nil), []byte(strings.ReplaceAll(suffix, " ", "")))
+		if err := got.Decode(data); err != nil || !bytes.Equal(got.Append(nil), data) || !bytes.Equal(want.Append(nil), data) {
+			t.Errorf("decoded %+v, %v; encoded %x", got, err, want.Append(nil))
 		}
 	}
 }

@@ -144,6 +144,7 @@ type mirrorUpdateCmd struct {
 	mirrorArg   `embed:""`
 	mirrorFlags `embed:""`
 	Reset       []string `name:"reset" placeholder:"KEY" help:"Remove the override of a topic config. Repeatable."`
+	limitFlags  `embed:""`
 }
 
 // Run reads the mirror's settings, and replaces them with a changed copy.
@@ -163,6 +164,9 @@ func (c *mirrorUpdateCmd) Run(inv *invocation) error {
 			delete(m.Settings.Configs, units.Keyword(key))
 		}
 		if err := cmp.Or(c.checkPatterns(inv), c.applyTo(&m.Settings)); err != nil {
+			return err
+		}
+		if err := c.reviewLimits(inv, m); err != nil {
 			return err
 		}
 		if err = conn.UpdateMirror(inv.ctx, m.Settings); err == nil {

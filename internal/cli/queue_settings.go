@@ -101,6 +101,7 @@ func (c *queueCreateCmd) Run(inv *invocation) error {
 type queueUpdateCmd struct {
 	queueArgs  `embed:""`
 	queueFlags `embed:""`
+	limitFlags `embed:""`
 }
 
 // Run changes the settings.
@@ -111,6 +112,9 @@ func (c *queueUpdateCmd) Run(inv *invocation) error {
 	}
 	if len(configs) == 0 {
 		return badUsage("nothing to update: specify a setting, such as --max-deliveries or --dead-letter")
+	}
+	if err := c.reviewLimits(inv, configs); err != nil {
+		return err
 	}
 	err = c.withClient(inv, "update", func(conn *client.Client, stream, topic string) error {
 		return conn.UpdateQueue(inv.ctx, stream, topic, c.Name, client.QueueConfig{Configs: configs})

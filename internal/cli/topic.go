@@ -242,6 +242,7 @@ type topicUpdateCmd struct {
 	factorFlag    `embed:""`
 	tieringFlags  `embed:""`
 	updateFlags   `embed:""`
+	limitFlags    `embed:""`
 }
 
 // checkName rejects a limit that was given as the new name, which would rename the topic by accident.
@@ -373,6 +374,9 @@ func (c *topicUpdateCmd) Run(inv *invocation) error {
 	}
 	if _, err := inv.applyConfigs(c.Stream.name(), c.Topic.name(), configs, true); err != nil {
 		return failed(err, "update %s", c.topicArgs)
+	}
+	if err := c.reviewLimits(inv, options, configs); err != nil {
+		return err
 	}
 	if _, pins := options.Get(metadata.OptKafkaName); pins || wasErr != nil || was.Name != string(c.Name) {
 		defer inv.watchKafkaNames(c.Stream, c.Topic)()

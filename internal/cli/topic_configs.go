@@ -21,15 +21,18 @@ type topicAlterConfigCmd struct {
 	Delete        []string    `name:"delete" short:"d" aliases:"delete-config" placeholder:"KEY" help:"Restore the default of a config. Repeatable."`
 	Append        optionPairs `name:"append" sep:"none" placeholder:"KEY=VALUE" help:"Add an item to a list, such as cleanup.policy=compact. Repeatable."`
 	Subtract      optionPairs `name:"subtract" sep:"none" placeholder:"KEY=VALUE" help:"Remove an item from a list. Repeatable."`
-	DryRun        bool        `name:"dry-run" aliases:"dry" help:"Check the changes without making them."`
+	DryRun        bool        `name:"dry-run" aliases:"dry" help:"Check the changes and show what they would delete."`
 	Factor        *uint32     `name:"replication-factor" placeholder:"N" help:"Change the number of replicas. It cannot be combined with changes of configs."`
 	FromFactor    *uint32     `name:"from-factor" selects:"" placeholder:"N" help:"Apply --replication-factor to all topics with N replicas."`
+	limitFlags    `embed:""`
 }
 
 type alteredView struct {
 	Name    string               `json:"name"`
 	DryRun  bool                 `json:"dry_run"`
 	Configs []schema.KafkaConfig `json:"configs"` // those that were named, as they are now; empty after a dry run
+	// Deletion is absent if the changes cannot delete records, or the server cannot tell.
+	Deletion *schema.Deletion `json:"deletion,omitempty"`
 }
 
 // Run changes the configs, all or none.
@@ -45,11 +48,15 @@ func (c *topicAlterConfigCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	deletion, err := c.reviewLimits(inv, changes)
+	if err != nil {
+		return err
+	}
 	t, err := conn.ConfigureKafkaTopic(inv.ctx, wire.ConfigureKafkaTopic{Name: c.Name, Configs: changes, DryRun: c.DryRun})
 	if err != nil {
 		return inv.kafkaTopicFailed(err, "configure", c.Name)
 	}
-	v := alteredView{c.Name, c.DryRun, changedConfigs(t, changes)}
+	v := alteredView{c.Name, c.DryRun, changedConfigs(t, changes), deletion}
 	if c.DryRun {
 		inv.out.Done(v, "The changes to topic %s are valid; nothing was changed", c.Name)
 		return nil

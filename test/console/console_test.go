@@ -170,6 +170,7 @@ func TestConsole(t *testing.T) {
 	p.shot("no groups")
 
 	slowAndLostConnection(p)
+	warnOfFactorTwo(t, c, p)
 	createTopic(p)
 	browseMessages(t, c, p)
 	consumerGroups(t, c, p)
@@ -236,6 +237,22 @@ func slowAndLostConnection(p *page) {
 	p.shot("offline")
 	p.do("Network.setBlockedURLs", map[string]any{"urls": []string{}})
 	p.wait(`!says('No node is reachable') && says('No consumer groups')`)
+}
+
+func warnOfFactorTwo(t *testing.T, c *localnode.Cluster, p *page) {
+	p.click("Topics")
+	p.click("New topic")
+	p.fill("Name", "pair")
+	p.fill("Replication factor", "2")
+	p.says("one stopped node stops reads and writes")
+	p.shot("new topic with factor 2")
+	p.click("Create topic")
+	p.heading("pair")
+	p.click("Overview")
+	p.says("1 topic has replication factor 2 (pair)")
+	p.shot("overview with factor 2")
+	p.check(connect(t, c.Options()).DeleteStream(t.Context(), "kafka"))
+	p.says("No topics yet")
 }
 
 func createTopic(p *page) {

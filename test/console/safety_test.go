@@ -104,7 +104,7 @@ func (u safetyUser) lowerRetention() {
 	u.visit("#/topics/orders/configuration")
 	u.click("Edit retention.ms")
 	u.fill("Value", "1 ms")
-	u.expectRefusal("Save", "This deletes up to 2 records older than 1 ms.")
+	u.expectRefusal("Save", "This deletes 2 of 2 records")
 	u.expectConfig("retention.ms", "-1")
 
 	u.setConfig("retention.ms", "1 week") // which deletes nothing
@@ -113,13 +113,36 @@ func (u safetyUser) lowerRetention() {
 	u.says("needs a unit")
 	u.fill("Value", "10 B")
 	u.click("Save")
-	u.says("Not saved yet. A limit of 10 B deletes the oldest records")
-	u.expectConfig("retention.bytes", "-1")
+	u.says("retention.bytes saved.") // it spares the only segment
+	u.expectConfig("retention.bytes", "10")
+
+	ctx := u.t.Context()
+	u.must(u.admin.CreateTopic(ctx, 1, 1, nil, "large"))
+	u.must(u.c.Producer("kafka", "large").Send(ctx, client.Message{Payload: make([]byte, 3e6)}))
+	u.check(u.c.CreateQueue(ctx, "kafka", "large", "jobs", client.QueueConfig{}))
+	u.visit("#/topics/large/configuration")
+	u.wait(`says('large') && !says('orders')`)
+	u.setConfig("max_topic_size", "2 MB")
+	u.says("Not saved yet. 1 record beyond the limit will be deleted later")
+	u.says("The size limit empties 1 partition")
 	u.shot("lower limit")
 	u.clickOn(`field('Delete these records')`)
 	u.click("Save")
-	u.says("retention.bytes saved.")
-	u.expectConfig("retention.bytes", "10")
+	u.says("max_topic_size saved.")
+	u.click("Queues")
+	u.click("jobs")
+	u.click("Edit whippet.hold.retention")
+	u.fill("Value", "false")
+	u.expectRefusal("Save", "Topic large: This deletes 1 of 1 record")
+
+	u.visit("#/topics/orders/configuration")
+	u.check(u.eval(`(() => { // as on an older node
+		const real = window.fetch;
+		window.fetch = (url, options) => real(String(url).replace('/preview', '/missing'), options);
+	})()`, nil))
+	u.click("Edit retention.ms")
+	u.fill("Value", "1 day")
+	u.expectRefusal("Save", "the cluster cannot tell how many")
 }
 
 func (u safetyUser) emptyTopics() {

@@ -33,7 +33,7 @@ func (u *kafkaUser) enableTiering() {
 	u.click("Edit remote.storage.enable")
 	u.choose("Value", "false")
 	u.click("Save")
-	u.says("Not saved yet. Turning tiering off deletes")
+	u.says("off deletes the offloaded messages")
 	u.click("Cancel")
 	u.click("Tiering")
 	u.says("Local retention time: 12h.")

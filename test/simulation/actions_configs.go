@@ -54,7 +54,22 @@ func alterConfigs(s *step) bool {
 		})
 	})
 	operators.Wait()
+	s.previewExpiry()
 	return done.Load()
+}
+
+// previewExpiry asks what the shortest retention would delete. The model is not told, so it reports any record that the preview deletes.
+func (s *step) previewExpiry() {
+	q := wire.ConfigureKafkaTopic{
+		Name: s.topic.kafkaName(), DryRun: true, Preview: &wire.Preview{}, Configs: []wire.ConfigChange{{Name: "retention.ms", Value: "7"}},
+	}
+	_ = s.operate("preview a retention", func(ctx context.Context, c *client.Client) error {
+		t, err := c.ConfigureKafkaTopic(ctx, q)
+		if err == nil && (t.Deletion == nil || t.Deletion.Records+t.Deletion.Later > t.Deletion.Stored) {
+			s.fail(model.NoSilentLoss, "the preview of %s is %+v", q.Name, t.Deletion)
+		}
+		return err
+	})
 }
 
 // expectConfig has every node report a config after the recovery. To the model it is a value that rises from 0 to 1, and must not go back.

@@ -82,6 +82,7 @@ var aclRoutes = map[string][]string{
 	},
 	"topic alter_configs": {
 		"PUT" + aclTopic + ` {"name":"t"}`, `PUT /kafka/topics/{name}/configs {"set":{"retention.ms":100000}}`,
+		`POST /kafka/topics/{name}/configs/preview {"set":{"retention.ms":1}}`,
 	},
 	"topic alter": {"POST" + aclTopic + `/partitions {"partitions_count":1}`},
 	"topic delete": {

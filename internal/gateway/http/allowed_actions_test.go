@@ -40,6 +40,7 @@ var actionOfRequest = map[string][2]string{
 	"POST" + testTopic + "/records":             {"produce", onTopic},
 	"GET" + testTopic + "/messages/search":      {"consume", onTopic},
 
+	"POST /kafka/topics/s.t/configs/preview":                 {"configure_topic", onTopic},
 	"PUT /kafka/topics/s.t/configs":                          {"configure_topic", onTopic},
 	"DELETE /kafka/topics/s.t/partitions/0/records?before=0": {"delete_records", onTopic},
 

@@ -61,6 +61,14 @@ func setConfigs(given map[string]optionText) (changes []wire.ConfigChange) {
 	return changes
 }
 
+func changeConfigs(set map[string]optionText, deleted []string) []wire.ConfigChange {
+	changes := setConfigs(set)
+	for _, name := range deleted {
+		changes = append(changes, wire.ConfigChange{Op: wire.ConfigDelete, Name: name})
+	}
+	return changes
+}
+
 func createKafkaTopic(c *call) error {
 	var b struct {
 		Name       string
@@ -103,10 +111,7 @@ func alterKafkaConfigs(c *call) error {
 	}
 	c.refuseUnknown()
 	c.body(&b)
-	q := wire.ConfigureKafkaTopic{Name: c.r.PathValue("name"), DryRun: b.DryRun, Configs: setConfigs(b.Set)}
-	for _, name := range b.Delete {
-		q.Configs = append(q.Configs, wire.ConfigChange{Op: wire.ConfigDelete, Name: name})
-	}
+	q := wire.ConfigureKafkaTopic{Name: c.r.PathValue("name"), DryRun: b.DryRun, Configs: changeConfigs(b.Set, b.Delete)}
 	if len(q.Configs) == 0 {
 		c.unprocessable("set", "or `delete` must name a config")
 	}
@@ -118,6 +123,27 @@ func alterKafkaConfigs(c *call) error {
 		return c.empty(http.StatusNoContent)
 	}
 	return c.json(schema.KafkaConfigsOf(t))
+}
+
+func previewKafkaConfigs(c *call) error {
+	var b struct {
+		Set, Options map[string]optionText
+		Delete       []string
+		Queue        string
+	}
+	c.refuseUnknown()
+	c.body(&b)
+	q := wire.ConfigureKafkaTopic{
+		Name: c.r.PathValue("name"), DryRun: true, Configs: changeConfigs(b.Set, b.Delete), Preview: &wire.Preview{Queue: b.Queue},
+	}
+	for _, key := range slices.Sorted(maps.Keys(b.Options)) {
+		q.Options = append(q.Options, wire.Option{Key: key, Value: c.textValue(key, string(b.Options[key]))})
+	}
+	t, err := c.configure(q)
+	if err != nil {
+		return err
+	}
+	return c.json(schema.DeletionOf(t.Deletion))
 }
 
 func deleteKafkaTopic(c *call) error {

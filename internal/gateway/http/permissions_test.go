@@ -147,6 +147,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /kafka/topics/{name}", "", "", 403},
 		{"DELETE /kafka/topics/{name}", "", "", 403},
 		{"GET /kafka/topics/{name}/configs", "", "", 403},
+		{"POST /kafka/topics/{name}/configs/preview", "", `{"set":{"retention.ms":1}}`, 403},
 		{"PUT /kafka/topics/{name}/configs", "", `{"set":{"retention.ms":1}}`, 403},
 		{"DELETE /kafka/topics/{name}/partitions/{partition_id}/records", "?before=1", "", 403},
 		{"PUT" + topic, "", `{"retention.bytes":1}`, 403},

@@ -116,6 +116,7 @@ var routes = []route{
 	{"DELETE " + ofKafkaTopic, deleteKafkaTopic, false},
 	{"GET " + ofKafkaTopic + "/configs", getKafkaConfigs, false},
 	{"PUT " + ofKafkaTopic + "/configs", alterKafkaConfigs, false},
+	{"POST " + ofKafkaTopic + "/configs/preview", previewKafkaConfigs, false},
 	{"DELETE " + ofKafkaTopic + "/partitions/{partition_id}/records", deleteRecords, false},
 
 	{"GET /streams", read(func(*call) *wire.GetStreams { return &wire.GetStreams{} }, schema.StreamsOf), false},

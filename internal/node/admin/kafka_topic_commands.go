@@ -21,6 +21,7 @@ import (
 
 func (s *Service) registerKafkaTopics() {
 	fileBytesQuery.Handle(s.cfg.Router, runFileBytes)
+	outlookQuery.Handle(s.cfg.Router, runOutlook)
 	deleteRecordsCall.Handle(s.cfg.Router, s.serveDeleteRecords)
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
@@ -124,6 +125,9 @@ func (s *Service) describePartitions(ctx context.Context, a *broker.Access, t *m
 
 // configureKafkaTopic answers 9034.
 func (s *Service) configureKafkaTopic(ctx context.Context, a *broker.Access, q *wire.ConfigureKafkaTopic) (wire.Reply, error) {
+	if q.Preview != nil {
+		return s.previewDeletion(ctx, a, q)
+	}
 	reply := &wire.KafkaTopicChange{Topic: wire.KafkaTopic{Name: q.Name}}
 	changes, err := topicconfig.Changes(q.Configs)
 	switch {

@@ -34,6 +34,7 @@ const (
 	QueryTierImport    // from cluster version 12
 	QueryTierPosition  // from cluster version 12
 	QueryFileBytes     // from release 0.5.0
+	QueryOutlook       // from release 0.5.0
 )
 
 // Query is an operation on many partitions, which takes one call per node. It runs on the local replica of each partition, or else on

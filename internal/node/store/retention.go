@@ -100,6 +100,10 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 // Excess returns, by partition, the offset below which the size limits of a topic delete, given the [Partition.Sizes] of its partitions.
 func (s *Store) Excess(t *metadata.Topic, sizes [][]segment.Info) []uint64 {
 	topic, each := s.cfg.Retention.sizeLimits(t)
+	return excessOf(topic, each, sizes)
+}
+
+func excessOf(topic, each uint64, sizes [][]segment.Info) []uint64 {
 	excess := partition.Excess(topic, sizes)
 	for i := range excess {
 		excess[i] = max(excess[i], partition.ExcessBeyond(each, sizes[i]))

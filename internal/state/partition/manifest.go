@@ -145,11 +145,13 @@ func (m *Manifest) trim(start uint64) *Manifest {
 
 // segments describes the objects as sealed segments, which is how retention treats them. Those after the first listedObjects are merged
 // into one.
-func (m *Manifest) segments() (segs []segment.Info) {
+func (m *Manifest) segments() []segment.Info { return m.segmentsUpTo(listedObjects) }
+
+func (m *Manifest) segmentsUpTo(listed int) (segs []segment.Info) {
 	rest := int64(m.DataBytes)
 	for i, o := range m.Objects {
 		s := segment.Info{BaseOffset: o.Base, NextOffset: o.Next, LastTimestamp: o.LastTime, DataBytes: int64(o.DataBytes), Sealed: true}
-		if i == listedObjects {
+		if i == listed {
 			s.NextOffset, s.LastTimestamp, s.DataBytes = m.End(), m.Objects[len(m.Objects)-1].LastTime, rest
 			return append(segs, s)
 		}

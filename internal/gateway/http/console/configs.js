@@ -9,8 +9,8 @@ import { dialog, field } from './form.js';
 import { inKafkaStream, kafkaTopicPath } from './names.js';
 import { button, filterInput, streamLink } from './page.js';
 import { resource } from './resource.js';
-import { lossReview, requireUnit } from './retention.js';
-import { choicesOf, isLimit, keywordsOf, limitsOf, listSettings, readable } from './settings.js';
+import { lossReview, previewLoss, requireUnit } from './retention.js';
+import { canDelete, choicesOf, isLimit, keywordsOf, listSettings, readable } from './settings.js';
 import { table } from './table.js';
 import { withFactorWarning } from './warnings.js';
 
@@ -55,6 +55,7 @@ export function configs(topicPath, find) {
   let all = [];
   let catalog = null;
   const path = () => `${kafkaTopicPath(find().kafka_name)}/configs`;
+  const preview = (change) => previewLoss(find().kafka_name, change);
   const parent = () => (inKafkaStream(find()) ? '#/topics' : streamLink(find().stream));
   const offer = (action, ...control) => ifAllowed(action, button(...control), onTopic(find()));
   const list = settingTable((setting) => [
@@ -79,16 +80,16 @@ export function configs(topicPath, find) {
 
   // save restores the default if value is undefined. It returns false while the user has not accepted what the change deletes.
   async function save(setting, value, review) {
-    const changed = { [setting.name]: value ?? setting.default };
-    if (!await review.accepted(limitsOf(all), limitsOf(all, changed))) return false;
-    if (setting.option) await api.change('PUT', topicPath, { name: find().name, options: changed }, [find().pin]);
-    else await api.change('PUT', path(), value === undefined ? { delete: [setting.name] } : { set: changed }, [find().kafka_pin]);
+    const change = value === undefined ? { delete: [setting.name] } : { [setting.option ? 'options' : 'set']: { [setting.name]: value } };
+    if (canDelete(setting) && !await review.accepted(change)) return false;
+    if (setting.option) await api.change('PUT', topicPath, { name: find().name, ...change }, [find().pin]);
+    else await api.change('PUT', path(), change, [find().kafka_pin]);
     await source.reload();
     return `${setting.name} ${value === undefined ? 'reset' : 'saved'}.`;
   }
 
   function edit(setting) {
-    const review = lossReview(topicPath);
+    const review = lossReview(preview);
     const shown = (isLimit(setting) && setting.value !== '-2' && readable(setting, setting.value)) || setting.value;
     const input = field({ name: 'value', title: 'Value', value: shown, help: helpOf(setting), options: choicesOf(setting) });
     dialog({
@@ -99,7 +100,7 @@ export function configs(topicPath, find) {
   }
 
   function reset(setting) {
-    const review = lossReview(topicPath);
+    const review = lossReview(preview);
     dialog({
       title: `Reset ${setting.name}?`, action: 'Reset', fields: [review.element], act: () => save(setting, undefined, review),
       words: ['It changes from ', name(describeValue(setting, setting.value)), ' to its default, ', name(describeValue(setting, setting.default)), '.'],

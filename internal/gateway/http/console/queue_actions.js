@@ -4,6 +4,8 @@ import * as api from './api.js';
 import { name } from './dom.js';
 import { dialog, field } from './form.js';
 import { plural } from './format.js';
+import { findTopic } from './live.js';
+import { lossReview, previewLoss } from './retention.js';
 import { parseTime, zone } from './zone.js';
 
 // addressable is false for the names that a browser removes from a path, which would then be that of the topic.
@@ -27,13 +29,27 @@ export function newQueue(path, topic, reload) {
   });
 }
 
+// previewRelease says what retention deletes from each topic of a queue after a change of its configs.
+async function previewRelease(change) {
+  const subscriptions = (await api.get('queues')).filter((queue) => queue.name === change.queue);
+  const losses = await Promise.all(subscriptions.map(async (queue) => {
+    const kafkaName = findTopic(queue.stream_id, queue.topic_id)?.kafka_name;
+    const loss = await previewLoss(kafkaName, change);
+    return loss && `Topic ${kafkaName ?? queue.topic}: ${loss}`;
+  }));
+  return losses.filter(Boolean).join(' ');
+}
+
 export function configureQueue(queue, key, reload) {
+  const review = lossReview(previewRelease);
   const units = key.endsWith('.ms') ? 'Milliseconds, or for example 30s or 5min. ' : '';
   dialog({
     title: `Edit ${key}`, action: 'Save', words: ['This applies to ', name(queue.name), ' on all of its topics.'],
-    fields: [field({ name: 'value', title: 'Value', value: queue.configs[key], help: `${units}Leave empty for the default.` })],
+    fields: [field({ name: 'value', title: 'Value', value: queue.configs[key], help: `${units}Leave empty for the default.` }), review.element],
     async act({ value }) {
-      await api.change('PUT', `${pathOf(queue)}?create=false`, { configs: { [key]: value.trim() } }, queue.pins);
+      const configs = { [key]: value.trim() };
+      if (key === 'whippet.hold.retention' && !await review.accepted({ queue: queue.name, set: configs })) return false;
+      await api.change('PUT', `${pathOf(queue)}?create=false`, { configs }, queue.pins);
       await reload();
       return `${key} saved.`;
     },

@@ -16,6 +16,11 @@ const descriptions = {
 // isLimit reports whether a setting limits what is retained, so that a number needs a unit.
 export const isLimit = ({ name }) => retentionLimits.includes(name.replace(/^local\./, ''));
 
+// canDelete reports whether a change of a setting can delete records.
+export const canDelete = ({ name }) => [
+  ...retentionLimits, 'cleanup.policy', 'delete.retention.ms', 'min.compaction.lag.ms', 'remote.storage.enable',
+].includes(name);
+
 // tieringKeyword makes the filter select the settings of tiered storage.
 export const tieringKeyword = 'tiering';
 export const keywordsOf = ({ name }) => (/^(remote|local)\./.test(name) ? [name, tieringKeyword] : [name]);
@@ -48,18 +53,9 @@ function optionsOf(topic, catalog) {
 export function listSettings(configs, topic, catalog) {
   const hasConfig = ({ name }) => configs.some((config) => config.name === (configOfOption[name] ?? name));
   const all = [...configs, ...(topic ? optionsOf(topic, catalog) : []).filter((option) => !hasConfig(option))];
-  const deletes = limitsOf(all).policy.includes('delete');
+  const deletes = all.find(({ name }) => name === 'cleanup.policy')?.value.includes('delete') ?? true;
   const rank = (one) => (common.includes(one.name) ? common.indexOf(one.name) - common.length
     : [one.source === 'topic', one.effective && !one.readOnly, one.effective, true].indexOf(true));
   return all.sort((a, b) => rank(a) - rank(b)).map((one) => (deletes || !retentionLimits.includes(one.name) ? one
     : { ...one, effective: false, description: `No effect while cleanup.policy lacks delete. ${one.description}` }));
-}
-
-// limitsOf returns what lossReview takes, after a change of some settings.
-export function limitsOf(settings, changed) {
-  const values = { ...Object.fromEntries(settings.map((one) => [one.name, one.value])), ...changed };
-  return {
-    policy: values['cleanup.policy'] ?? 'delete', time: values['retention.ms'] ?? values.message_expiry,
-    partitionSize: values['retention.bytes'], topicSize: values.max_topic_size, tiered: values['remote.storage.enable'] === 'true',
-  };
 }
