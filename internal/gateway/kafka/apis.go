@@ -36,7 +36,7 @@ func newAPITable() apiTable {
 		// Versions 0 to 2 carry message formats that are rejected, but librdkafka compresses only if they are offered.
 		// Version 13 is offered to the same clients as Fetch 13.
 		{key: kmsg.Produce, min: 0, max: 13, start: onReader((*conn).produce)},
-		// Versions from 13 address topics by id, and are offered only to Java, librdkafka, @platformatic/kafka 1 and clients without a
+		// Versions from 13 address topics by id, and are offered only to Java, librdkafka, @platformatic/kafka and clients without a
 		// software name. Versions below 10 get zstd batches uncompressed.
 		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch), maxSize: allTopicsLimit},
 		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},

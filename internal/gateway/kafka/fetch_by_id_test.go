@@ -75,7 +75,7 @@ func TestFetchByIDIsOfferedToClientsThatAdoptNewIDs(t *testing.T) {
 	n := start(t)
 	for software, want := range map[[2]string]int16{
 		{}: 16, {"apache-kafka-java", "1"}: 16, {"confluent-kafka-python", "1"}: 16, {"kgo", "1"}: 12, {"billing", "1"}: 12,
-		{"platformatic-kafka", "1.35.0"}: 16, {"platformatic-kafka", "2.12.1"}: 12,
+		{"platformatic-kafka", "1.35.0"}: 16,
 	} {
 		c, req := n.dial(), &kmsg.ApiVersionsRequest{Version: 4, ClientSoftwareName: software[0], ClientSoftwareVersion: software[1]}
 		if got := call[*kmsg.ApiVersionsResponse](c, req).ApiKeys[kmsg.Fetch]; got.MaxVersion != want {

@@ -37,8 +37,9 @@ func workaroundsFor(name, version string) workarounds {
 	case strings.Contains(name, "rdkafka"), strings.Contains(version, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
 		return listFailedNodes | disconnectOffsetFetch | delayShutdown
 
-	// Seen in 1.35.0. With Fetch 12 it sends the topic's id as the name, and reads nothing. TestPlatformaticConsumes.
-	case name == "platformatic-kafka" && strings.HasPrefix(version, "1."):
+	// With Fetch 12, 1.35.0 sends the topic's id as the name, and reads nothing. 2.12.1 reads, but fails after a purge with names too.
+	// TestPlatformaticConsumes.
+	case name == "platformatic-kafka":
 		return 0
 
 	// franz-go, by design, never adopts the id that a purge or a recreation gives a topic, but continues if it uses names. Its applications
