@@ -139,6 +139,7 @@ func previewKafkaConfigs(c *call) error {
 	for _, key := range slices.Sorted(maps.Keys(b.Options)) {
 		q.Options = append(q.Options, wire.Option{Key: key, Value: c.textValue(key, string(b.Options[key]))})
 	}
+	c.options = q.Options // for the error's field
 	t, err := c.configure(q)
 	if err != nil {
 		return err
