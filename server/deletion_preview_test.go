@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -28,7 +29,7 @@ func TestPreviewCoversRemotePartitionsAndReportsUnreachableOnes(t *testing.T) {
 			f.with(1, func(ctx context.Context, c *client.Client) error {
 				reply, err := c.ConfigureKafkaTopic(ctx, q)
 				for _, want := range texts {
-					if err == nil && !strings.Contains(schema.DeletionOf(reply.Deletion).Summary, want) {
+					if err == nil && !strings.Contains(schema.DeletionOf(reply.Deletion, units.Size).Summary, want) {
 						t.Errorf("want %q, got %+v", want, reply.Deletion)
 					}
 				}

@@ -65,7 +65,7 @@ func (inv *invocation) previewLoss(name string, of wire.Preview, options wire.Op
 	if err != nil || t.Deletion == nil {
 		return unknownLoss(name, err)
 	}
-	return topicLoss{topic: name, deletion: new(schema.DeletionOf(t.Deletion))}
+	return topicLoss{topic: name, deletion: new(schema.DeletionOf(t.Deletion, units.Size))}
 }
 
 // limitFlags are the flags of a command that can lower a limit.

@@ -144,7 +144,7 @@ func previewKafkaConfigs(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.json(schema.DeletionOf(t.Deletion))
+	return c.json(schema.DeletionOf(t.Deletion, units.Size))
 }
 
 func deleteKafkaTopic(c *call) error {

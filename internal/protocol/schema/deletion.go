@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -22,7 +21,7 @@ type Deletion struct {
 }
 
 // DeletionOf converts the reply to a preview.
-func DeletionOf(d *wire.Deletion) Deletion {
+func DeletionOf(d *wire.Deletion, formatSize func(uint64) string) Deletion {
 	count := func(n uint64, noun string) string {
 		if n != 1 {
 			noun += "s"
@@ -35,8 +34,8 @@ func DeletionOf(d *wire.Deletion) Deletion {
 			sentences = append(sentences, fmt.Sprintf(format, args...))
 		}
 	}
-	say(d.Records > 0 && d.Unknown == 0, "This deletes %d of %s (%s).", d.Records, count(d.Stored, "record"), units.Size(d.Bytes))
-	say(d.Records > 0 && d.Unknown > 0, "This deletes at least %s (%s).", count(d.Records, "record"), units.Size(d.Bytes))
+	say(d.Records > 0 && d.Unknown == 0, "This deletes %d of %s (%s).", d.Records, count(d.Stored, "record"), formatSize(d.Bytes))
+	say(d.Records > 0 && d.Unknown > 0, "This deletes at least %s (%s).", count(d.Records, "record"), formatSize(d.Bytes))
 	say(d.Later > 0, "%s beyond the limit will be deleted later, when the whole segment is due and no consumer or transaction holds it.",
 		count(d.Later, "record"))
 	say(d.Emptied > 0, "The size limit empties %s, including the newest records, because segments are deleted whole.",

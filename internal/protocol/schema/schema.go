@@ -50,7 +50,7 @@ func named[T fmt.Stringer](text string, values ...T) T {
 // size is a number of bytes, written with the largest unit that needs at most three decimals: "1.555 MB".
 type size uint64
 
-var sizeUnits = []struct {
+var units = []struct {
 	name  string
 	bytes uint64
 }{
@@ -60,7 +60,7 @@ var sizeUnits = []struct {
 
 // MarshalText implements encoding.TextMarshaler.
 func (s size) MarshalText() ([]byte, error) {
-	for _, u := range sizeUnits {
+	for _, u := range units {
 		whole, rest := uint64(s)/u.bytes, uint64(s)%u.bytes
 		hi, lo := bits.Mul64(rest, 1000)
 		thousandths, left := bits.Div64(hi, lo, u.bytes)
