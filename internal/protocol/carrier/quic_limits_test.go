@@ -93,14 +93,14 @@ func TestQUICHandshakesAreBounded(t *testing.T) {
 }
 
 // Not parallel: it replaces the process's resolver.
-func TestDialQUICCancelsTheNameLookup(t *testing.T) {
+func TestDialQUICIsCanceledDuringTheNameLookup(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	usual := net.DefaultResolver
 	defer func() { net.DefaultResolver = usual }()
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(lookup context.Context, _, _ string) (net.Conn, error) {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(_ context.Context, _, _ string) (net.Conn, error) {
 		cancel()
-		<-lookup.Done()
+		<-t.Context().Done() // the lookup outlives the attempt, which must not wait for it
 		return nil, errors.New("the name server is silent")
 	}}
 	if _, err := DialQUIC(ctx, "node.invalid.:8080", &tls.Config{MinVersion: tls.VersionTLS13}); !errors.Is(err, context.Canceled) {
