@@ -114,6 +114,9 @@ func (c *topicUpdateCmd) reviewLimits(inv *invocation, options wire.Options, con
 		first = inv.previewLoss(t.Name, wire.Preview{}, options, nil).deletion
 	}
 	loss := inv.previewLoss(t.Name, wire.Preview{}, options, configs)
+	if errors.Is(loss.cause, wire.ErrInvalidTopicSize) { // with its code, as the update itself would report it
+		return failed(wire.ErrInvalidTopicSize, "update %s", c.topicArgs)
+	}
 	if _, invalid := errors.AsType[*wire.Refusal](loss.cause); invalid || errors.Is(loss.cause, wire.ErrUnauthorized) {
 		return failed(loss.cause, "update %s", c.topicArgs)
 	}
