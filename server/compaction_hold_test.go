@@ -121,9 +121,13 @@ func TestGoProducerContinuesAfterAHold(t *testing.T) {
 		defer cancel()
 		c := a.connect(1)
 		a.must(errorOnly(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
-		producer := c.Producer("s", "t", client.WithBatchMessages(2))
-		var sent, stored, refused int
-		for ; stored < 4*tableKeys; time.Sleep(100 * time.Millisecond) {
+		producer := c.Producer("s", "t", client.WithBatchMessages(4))
+		var sent, stored, refused, storedBeforeHold int
+		// A pass takes no virtual time, and may keep up with a burst. The bursts continue until one has outrun it.
+		for ; refused == 0 || stored < storedBeforeHold+2*tableKeys; time.Sleep(100 * time.Millisecond) {
+			if refused == 0 {
+				storedBeforeHold = stored + tableKeys // at most
+			}
 			for range tableKeys {
 				r := tableRecord(sent, 1)
 				sent++
@@ -137,7 +141,7 @@ func TestGoProducerContinuesAfterAHold(t *testing.T) {
 			}
 			a.must(producer.Flush(ctx))
 		}
-		if a.holdingNode() == 0 || refused == 0 || stored+refused != sent {
+		if a.holdingNode() == 0 || stored+refused != sent {
 			t.Errorf("%d sent, %d stored, %d refused; %+v", sent, stored, refused, a.running[1].CompactionStats())
 		}
 	})
