@@ -107,6 +107,9 @@ func (r *tour) visitTopics() {
 		return &wire.ConfigureKafkaTopic{Name: topic, Configs: []wire.ConfigChange{{Name: "retention.ms", Value: millis}}}
 	}
 	r.ask(retain("s.t", "3600000"), new(wire.KafkaTopicChange), "ID")
+	preview := retain("s.t", "1800000")
+	preview.DryRun, preview.Preview = true, new(wire.Preview)
+	r.ask(preview, new(wire.KafkaTopicChange))
 	r.askInVain(retain("s.t", "soon"), new(wire.KafkaTopicChange))
 	r.askInVain(retain("none", "1"), new(wire.KafkaTopicChange))
 	time.Sleep(2 * time.Second) // the statistics of other nodes' partitions expire

@@ -47,7 +47,7 @@ type MirrorStatus struct {
 	// Missing lists up to 1000 selected topics of the source that have no copy. They block the promotion of the whole mirror.
 	Missing []MirrorMissingTopic
 	// Notes lists what may be intended, and blocks nothing, such as selected topics that another mirror has already moved.
-	Notes []string
+	Notes []string `json:",omitempty"`
 }
 
 // MirrorMissingTopic is a topic that a mirror selects and has no copy of.
