@@ -118,9 +118,10 @@ func heap() uint64 {
 
 func TestIdlePartitionsAreSmall(t *testing.T) {
 	testrace.SkipSequential(t)
-	const n = 1000
+	// The runtime's own allocations, such as a few KB for a new thread, must amount to less than a byte per unused partition.
+	const unused, n = 50_000, 1000
 	c := clock.NewManual(rigStart)
-	ps := make([]*Replica, n)
+	ps := make([]*Replica, unused)
 	start := heap()
 	for i := range ps {
 		ps[i] = New(Config{Partition: uint32(i), Clock: c})
@@ -129,10 +130,13 @@ func TestIdlePartitionsAreSmall(t *testing.T) {
 		}
 		ps[i].Lead(1, true)
 	}
-	never := (heap() - start) / n
+	never := (heap() - start) / unused
 	if never > 768 {
 		t.Errorf("a partition that was never used takes %d bytes", never)
 	}
+
+	clear(ps[n:])
+	ps = ps[:n]
 
 	// A hundred clients each, some offsets, then silence.
 	batches := make([]wire.Batch, 1)
