@@ -44,7 +44,9 @@ type topicTotals struct{ bytes, forwardedBytes, skipped uint64 }
 
 // setTopic adopts a newer version of the topic, and ends the session unless the topic is to be copied.
 func (c *partitionCopy) setTopic(t *metadata.Topic, paused bool) {
-	if c.topic.Mirror.Revision != t.Mirror.Revision && (c.topic.Mirror.State == wire.MirrorStopped || !copying(t)) {
+	// A new revision with the same state may hide a stop and its resumption. If the problem persists, the next session finds it again.
+	was, is := c.topic.Mirror, t.Mirror
+	if was.Revision != is.Revision && (was.State == wire.MirrorStopped || was.State == is.State || !copying(t)) {
 		c.problem = nil
 	}
 	if c.topic = t; paused || !copying(t) {
