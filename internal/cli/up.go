@@ -55,33 +55,6 @@ func (c *upCmd) prepareSettings() (string, error) {
 	return settings, nil
 }
 
-// httpAddress is the usual one, which many programs want: when it is taken, the console comes on another.
-func httpAddress(usual string) string {
-	ln, err := net.Listen("tcp", usual)
-	if err != nil {
-		host, _, _ := net.SplitHostPort(usual)
-		return net.JoinHostPort(host, "0")
-	}
-	_ = ln.Close() // it was only a look
-	if usual == config.Default().HTTP.Address {
-		return ""
-	}
-	return usual
-}
-
-// startWithConsole starts a node. If another process takes the default HTTP port first, it restarts the node with a free one.
-func startWithConsole(ctx context.Context, cfg localnode.Config) (*localnode.Node, error) {
-	node, err := localnode.Start(ctx, cfg)
-	if err != nil || node.Addresses().HTTP != "" {
-		return node, err
-	}
-	if err := node.Stop(); err != nil {
-		return nil, err
-	}
-	cfg.HTTP = "127.0.0.1:0"
-	return localnode.Start(ctx, cfg)
-}
-
 // entrances tells where a single node can be reached, and by whom.
 func (c *upCmd) entrances(up *config.Up, info nodeInfo) string {
 	text := c.console(&info) + "\n" + kafkaBootstrap(info)

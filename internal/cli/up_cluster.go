@@ -17,7 +17,7 @@ func (c *upCmd) cluster(inv *invocation, cfg localnode.ClusterConfig) error {
 		cfg.Settings += fmt.Sprintf("\ncluster.heartbeat_timeout = %q", upHeartbeatTimeout)
 	}
 	cfg.Dir, cfg.Nodes, cfg.Growth, cfg.BasePort = c.Data, c.founders, c.growth, c.BasePort
-	started, err := localnode.StartCluster(inv.ctx, cfg)
+	started, err := startClusterWithConsole(inv.ctx, cfg)
 	if err != nil {
 		return err
 	}

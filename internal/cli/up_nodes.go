@@ -2,12 +2,10 @@ package cli
 
 import (
 	"fmt"
-	"net/netip"
 	"path/filepath"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -48,7 +46,7 @@ func (c *upCmd) planNodes() error {
 	if !clustered && c.Nodes == held {
 		return nil
 	}
-	c.growth = &localnode.Growth{Members: members, HTTP: int(netip.MustParseAddrPort(config.Default().HTTP.Address).Port())}
+	c.growth = &localnode.Growth{Members: members, HTTP: freeDefaultHTTPPort()}
 	// A name is not used again: the directory of a removed node may still exist.
 	for i := slices.Max(slices.Concat(used, members, []int{held - 1})) + 1; len(members)+len(c.growth.Joining) < c.Nodes; i++ {
 		c.growth.Joining = append(c.growth.Joining, i)

@@ -16,7 +16,7 @@ import (
 type Growth struct {
 	Members []int // the nodes that are in the cluster already, or the standalone node that it grows from
 	Joining []int // the nodes to add
-	// HTTP is the port that a node that used to be standalone keeps if it is free.
+	// HTTP is the port that a node that used to be standalone keeps; 0 = a reserved one.
 	HTTP int
 }
 
@@ -41,10 +41,11 @@ func Used(dir string) (numbers []int) {
 // ownPorts are the ports of a node that is not a founder; 0 = the server's default.
 type ownPorts struct{ TCP, Peer, HTTP, QUIC, WebSocket int }
 
-// reservePorts returns the ports that the node had last time if they are free, and otherwise new ones, which g then reserves.
+// reservePorts returns the ports that the node had last time if they are free, and otherwise new ones. g reserves them.
 func (n *Node) reservePorts(g *guards) (p ownPorts, err error) {
 	if b, err := os.ReadFile(n.path(".ports")); err == nil && json.Unmarshal(b, &p) == nil {
-		if !slices.ContainsFunc([]int{p.TCP, p.Peer, p.HTTP, p.QUIC, p.WebSocket}, func(port int) bool { return port == 0 || !portFree(port) }) {
+		unusable := func(port int) bool { return port == 0 || !portFree(port) }
+		if g.reclaim(p.TCP) && !slices.ContainsFunc([]int{p.TCP, p.Peer, p.HTTP, p.QUIC, p.WebSocket}, unusable) {
 			return p, nil
 		}
 	}
@@ -66,7 +67,7 @@ func (p *ownPorts) keepStandalonePorts(tcp uint16, http int) {
 	if tcp != 0 {
 		p.TCP = int(tcp)
 	}
-	if http != 0 && portFree(http) {
+	if http != 0 {
 		p.HTTP = http
 	}
 }

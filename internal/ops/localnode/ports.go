@@ -44,6 +44,16 @@ func (g *guards) reserve(n int) (base int, err error) {
 	return 0, fmt.Errorf("no %d consecutive free ports between %d and %d: choose a base port", n, freeFrom, freeTo)
 }
 
+// reclaim reserves the cell for which an earlier reserve returned base, and reports false if it is reserved already.
+// Ports that 0.2.0 chose need not begin a cell, and then have no guard.
+func (g *guards) reclaim(base int) bool {
+	cell := (base - firstCell) / cellSize
+	if cell < 0 || cell >= cells || base != firstCell+cell*cellSize {
+		return true
+	}
+	return g.claim(cell, 1, 0)
+}
+
 // claim takes the guards of count cells, and reports whether it got all of them and the first n ports of the cells are free.
 func (g *guards) claim(cell, count, n int) bool {
 	for i := range count {

@@ -20,3 +20,22 @@ func TestReservedPortsDoNotOverlap(t *testing.T) {
 		}
 	}
 }
+
+func TestPortsOfAnEarlierStartAreReservedAgain(t *testing.T) {
+	n := &Node{cfg: Config{Name: "n"}, dir: t.TempDir()}
+	start := func(g *guards) ownPorts {
+		t.Cleanup(g.release)
+		p, err := n.reservePorts(g)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	var first, second, third guards
+	start(&first)
+	first.release()
+	// Nothing listens on the ports, so only their guard keeps them from the third start.
+	if held, other := start(&second), start(&third); held == other {
+		t.Errorf("two starts both got %v", held)
+	}
+}
