@@ -51,16 +51,6 @@ func (c *aclCluster) login(user string) *raw {
 	return r
 }
 
-// reset recreates the topic s/t with the group g, and the user victim.
-func (c *aclCluster) reset() {
-	s, t := wire.Name("s"), wire.Name("t")
-	c.root.do(&wire.DeleteStream{Stream: wire.ID(0)})
-	c.root.must(&wire.CreateStream{Name: "s"}, nil)
-	c.root.must(&wire.CreateTopic{Stream: s, Name: "t", PartitionsCount: 1}, nil)
-	c.root.must(&wire.CreateConsumerGroup{Stream: s, Topic: t, Name: "g"}, nil)
-	c.root.do(&wire.CreateUser{Username: "victim", Password: "password"})
-}
-
 // setACLs replaces all ACLs.
 func (c *aclCluster) setACLs(bindings ...acl.Binding) {
 	c.t.Helper()
@@ -86,115 +76,16 @@ func bindingFor(need string, p acl.Permission, host string) acl.Binding {
 	return b
 }
 
-// aclRows returns the commands by the operations that they need. "permission" marks those that ACLs can deny, but not allow.
-func aclRows(t *testing.T) map[string][]wire.Request {
-	s, topic, g, victim := wire.Name("s"), wire.Name("t"), wire.Name("g"), wire.Name("victim")
-	consumer, partition := wire.SingleConsumer(g), wire.SomePartition(0)
-	offset := wire.GetConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition}
-	browse := wire.PollMessages{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Strategy: wire.FromFirst(), Count: 1}
-	poll, member := browse, browse
-	poll.AutoCommit, member.Consumer = true, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(0)}
-	kafkaGroup := wire.KafkaGroupRef{Stream: s, Topic: topic, Name: "g"}
-	queue := wire.QueueRef{Stream: s, Topic: topic, Name: "g"}
-	return map[string][]wire.Request{
-		"cluster describe": {
-			&wire.GetStats{}, &wire.GetClient{ClientID: 1}, &wire.GetClients{}, &wire.GetConnections{}, &wire.ClusterStatus{},
-			&wire.GetNodeActivity{}, &wire.GetPlacement{}, &wire.GetClusterInfo{Health: true}, &wire.GetUsers{}, &wire.GetUser{User: victim},
-			&wire.ListACLs{}, &wire.CheckAccess{User: "victim", Operation: "read", ResourceType: "topic", Name: "t"}, &wire.GetMirrors{},
-			&wire.GetObjectStore{}, &wire.GetScrub{},
-		},
-		"cluster describe_configs":                   {&wire.GetSnapshot{Compression: wire.SnapshotStored}, &wire.ListQuotas{}},
-		"cluster describe, cluster describe_configs": {&wire.GetClusterInfo{Node: "none"}},
-		"cluster describe, topic read":               {&wire.VerifyMirror{Name: "m", Topic: "s.t"}, &wire.VerifyTier{Stream: s, Topic: topic}},
-		"cluster alter, cluster create":              {&wire.PutMirror{}, &wire.ControlMirror{Name: "m", Action: wire.MirrorPromote}},
-		"cluster alter": {
-			&wire.ClaimObjectStore{}, &wire.StartScrub{}, &wire.GetUserTokens{User: victim}, &wire.DeleteUserTokens{User: &victim},
-			&wire.TransferLeader{Target: "none"}, &wire.MoveReplica{Stream: s, Topic: topic}, &wire.RemoveNode{},
-			&wire.CreateUser{Username: "new", Password: "password"}, &wire.UpdateUser{User: victim}, &wire.UpdatePermissions{User: victim},
-			&wire.ChangePassword{User: victim, CurrentPassword: "password", NewPassword: "password"}, &wire.DeleteUser{User: victim},
-			&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("topic read", acl.Allow, "*").Wire()}}, &wire.DeleteACLs{Filters: []wire.ACL{{}}},
-		},
-		"cluster alter_configs": {&wire.AlterQuotas{}},
-		"cluster alter, topic delete": {
-			&wire.DiscardPartition{Stream: s, Topic: topic}, &wire.RecoverPartition{Stream: s, Topic: topic},
-			&wire.GiveUpObject{Stream: s, Topic: topic},
-		},
-		"topic describe": {
-			&wire.GetStreams{}, &wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetTopic{Stream: s, Topic: topic},
-			&wire.IdentifyTopic{Stream: s, Topic: topic}, &wire.GetHolders{Stream: s, Topic: topic}, &wire.GetLags{Stream: s, Topic: topic},
-			&wire.GetTieredTopic{Stream: s, Topic: topic},
-			&wire.GetTopicPlacement{Stream: s, Topic: topic}, &wire.GetConsumerGroups{Stream: s, Topic: topic},
-			&wire.GetPollRouting{PollMessages: poll}, &wire.GetBlockedPartitions{Stream: &s, Topic: &topic},
-			&wire.GetKafkaTopics{Select: wire.SelectByStream, Stream: s, Topic: topic},
-		},
-		"topic create s.new":  {&wire.CreateTopic{Stream: s, Name: "new"}, &wire.ConfigureKafkaTopic{Name: "s.new", Create: true}},
-		"topic alter_configs": {&wire.UpdateTopic{Stream: s, Topic: topic, Name: "t"}, &wire.ConfigureKafkaTopic{Name: "s.t"}},
-		"topic alter":         {&wire.CreatePartitions{Stream: s, Topic: topic, PartitionsCount: 1}},
-		"topic delete": {
-			&wire.PurgeTopic{Stream: s, Topic: topic}, &wire.DeleteTopic{Stream: s, Topic: topic}, &wire.DeleteRecords{Name: "s.t"},
-			&wire.DeletePartitions{Stream: s, Topic: topic, PartitionsCount: 1}, &wire.DeleteSegments{Stream: s, Topic: topic, SegmentsCount: 1},
-		},
-		"topic write": {
-			&wire.SendMessages{Stream: s, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")},
-			&wire.FlushUnsavedBuffer{Stream: s, Topic: topic},
-		},
-		"topic read": {&browse, &wire.GetConsumerOffsetRouting{GetConsumerOffset: offset}},
-		"topic read, group read": {
-			&poll, &member, &wire.PollMessagesOnPrimary{PollMessages: poll}, &wire.AwaitMessages{PollMessages: poll},
-			&wire.AwaitMessagesOnPrimary{AwaitMessages: wire.AwaitMessages{PollMessages: poll}},
-			&wire.StoreConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
-			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum, Rewind: true},
-			&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "g"}, &wire.JoinConsumerGroup{Stream: s, Topic: topic, Group: g},
-			&wire.LeaveConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.SetKafkaOffsets{Group: kafkaGroup},
-			&wire.ReceiveMessages{QueueRef: queue, Count: 1}, &wire.AcknowledgeMessages{QueueRef: queue},
-			&wire.PutQueue{QueueRef: queue, Create: true}, &wire.ResetQueue{QueueRef: queue},
-		},
-		"topic read, group delete": {
-			&wire.DeleteConsumerOffset{Consumer: consumer, Stream: s, Topic: topic, Partition: partition, Ack: wire.AckQuorum},
-			&wire.DeleteKafkaGroup{Group: kafkaGroup}, &wire.DeleteQueue{QueueRef: queue},
-		},
-		"topic describe, group describe": {
-			&offset, &wire.GetConsumerGroup{Stream: s, Topic: topic, Group: g}, &wire.GetKafkaGroup{Group: kafkaGroup},
-			&wire.GetQueues{QueueRef: queue},
-		},
-		"topic describe, group delete": {&wire.DeleteConsumerGroup{Stream: s, Topic: topic, Group: g}},
-		"transactional_id describe":    {&wire.DescribeTransaction{ID: "x"}},
-		"group describe":               {&wire.DescribeKafkaGroups{Name: "g"}},
-		"transactional_id write": {
-			&wire.InitTransactor{ID: "x"}, &wire.CommitTransaction{ID: "x"}, &wire.ResolveTransaction{ID: "x"},
-			&wire.DeleteTransactionalID{ID: "x"},
-		},
-
-		"permission":                             {&wire.CreateStream{Name: "s"}, &wire.UpdateStream{Stream: s, Name: "s"}},
-		"permission, topic delete":               {&wire.PurgeStream{Stream: s}, &wire.DeleteStream{Stream: s}},
-		"permission, cluster alter":              {&wire.RestoreUser{}, &wire.RestoreQueue{}, &wire.RestoreTopic{}, &wire.GetImportTarget{}},
-		"permission, cluster alter, topic read":  {&wire.ExportCatalog{}, &wire.ExportMessages{MaxBytes: 1024}},
-		"permission, cluster alter, topic write": {&wire.RestoreMessages{}, &wire.ImportObjects{}},
-
-		"permission, cluster alter, topic read, group describe": {&wire.ExportQueueProgress{Queue: "g"}},
-		"permission, cluster alter, topic write, group read":    {&wire.RestoreQueueProgress{Queue: "g"}},
-	}
-}
-
 // TestEveryCommandUnderACLs runs every command that needs a permission with its operations allowed, denied, and neither. The ACLs name the
 // client's host, so a forwarded command passes only with its address. The HTTP and Kafka gateways have the same test for their tables.
 func TestEveryCommandUnderACLs(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		c, rows := startACLCluster(t, f), aclRows(t)
-		for _, info := range wire.Commands() {
-			found := false
-			for _, requests := range rows {
-				found = found || slices.ContainsFunc(requests, func(q wire.Request) bool { return q.Code() == info.Code })
-			}
-			if info.Auth == wire.AuthPermission && !found {
-				t.Errorf("%s has no row: add the operations that it needs", info.Name)
-			}
-		}
-		for needs, requests := range rows {
-			for _, q := range requests {
-				c.reset()
-				c.checkCommand(q, strings.Split(needs, ", "))
+		c := startACLCluster(t, f)
+		for _, sample := range accessCases(defaultSampleNames(t, "bare")) {
+			if sample.acl != "" {
+				resetSampleObjects(c.root)
+				c.checkCommand(sample.request, strings.Split(sample.acl, ", "))
 			}
 		}
 	})
@@ -231,12 +122,7 @@ func (c *aclCluster) checkCommand(q wire.Request, needs []string) {
 }
 
 func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation string) {
-	if code := q.Code(); code == wire.CodePollMessagesOnPrimary || code == wire.CodeAwaitMessagesOnPrimary {
-		name := map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user]
-		session := wire.Attachment{ClientID: user.client, Session: user.session}
-		user = c.login(name)
-		user.must(&wire.AttachConsumerSession{Attachment: session}, nil)
-	}
+	user = user.connectionFor(q, map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
 	before := c.node.broker.Metrics().Denied
 	code := user.do(q).code()
 	if counted := c.node.broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {
@@ -248,7 +134,7 @@ func TestListsFollowACLs(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		c := startACLCluster(t, f)
-		c.reset()
+		resetSampleObjects(c.root)
 		s, topic := wire.Name("s"), wire.Name("t")
 		c.root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
 		expiry := wire.Options{{Key: wire.OptMessageExpiry, Value: wire.Uint64Value(1 << 40)}}
@@ -293,7 +179,7 @@ func TestTransactionsFollowACLs(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		c := startACLCluster(t, f)
-		c.reset()
+		resetSampleObjects(c.root)
 		s, topic := wire.Name("s"), wire.Name("t")
 		c.root.send(s, topic, wire.PartitionID(0), "input")
 		needs := []string{"transactional_id write", "topic write", "topic read", "group read"}

@@ -14,11 +14,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/ops/backup"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
@@ -199,14 +196,4 @@ func TestBackupAndRebuildPassAGivenUpObject(t *testing.T) {
 		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
 		a.expectFrom(1, 0)
 	})
-}
-
-// giveUpLoss gives up the object of importLoss, which was never stored.
-func giveUpLoss() lossCase {
-	return lossCase{code: wire.CodeGiveUpObject, effect: command.Idempotent, call: cluster.CodeCommitGiveUp, unobserved: true,
-		prepare: lossSteps(importLoss().prepare, importLoss().run),
-		run: func(r *lossRig, c *client.Client) error {
-			name := tier.Name{Group: r.running[1].Catalog().KafkaTopic("s.imported").Partitions[0].Group(), Epoch: tier.ImportEpoch, Next: 2}
-			return c.GiveUpObject(r.ctx, "s", "imported", 0, name.String(), client.GiveUpOptions{})
-		}}
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,11 +13,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/ops/backup"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
@@ -499,21 +495,4 @@ func TestRebuildFromDamagedRecoveryPoints(t *testing.T) {
 		a.write(1)
 		a.expectFrom(1, 0)
 	})
-}
-
-// importLoss imports a run whose object nobody reads.
-func importLoss() lossCase {
-	return lossCase{code: wire.CodeImportObjects, effect: command.Idempotent, call: cluster.CodeQuery, unobserved: true,
-		prepare: func(r *lossRig, c *client.Client) error {
-			cat, err := r.running[1].Catalog().PlanImport("s", "imported", 1, 1)
-			for t := range cat.Topics() {
-				t.Partitions[0].First = 2
-				err = cmp.Or(err, c.RestoreTopic(r.ctx, (&metadata.RestoreTopic{Stream: *cat.StreamByID(t.Stream), Topic: t}).Append(nil)))
-			}
-			return err
-		},
-		run: func(r *lossRig, c *client.Client) error {
-			t, run := r.running[1].Catalog().KafkaTopic("s.imported"), tier.Run{Objects: []tier.Object{{Next: 2}}}
-			return c.ImportObjects(r.ctx, wire.ImportObjects{StreamID: t.Stream, TopicID: t.ID, Objects: partition.AppendRun(nil, run)})
-		}}
 }

@@ -254,3 +254,30 @@ func (r *tour) auditEvents() (events []string) {
 	}
 	return events
 }
+
+// The topic s/t has the IDs 1/0, and one partition.
+var tourStream, tourTopic = wire.Name("s"), wire.Name("t")
+
+func (r *tour) write(topic string, sizes ...int) {
+	r.t.Helper()
+	for _, size := range sizes {
+		r.must(errorOnly(r.admin.Send(r.ctx, "s", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})))
+	}
+}
+
+func (r *tour) configure(topic string, factor uint32, configs ...string) {
+	r.t.Helper()
+	q := &wire.ConfigureKafkaTopic{Name: "s." + topic, Create: true, PartitionsCount: 1, ReplicationFactor: factor}
+	for _, config := range configs {
+		name, value, _ := strings.Cut(config, "=")
+		q.Configs = append(q.Configs, wire.ConfigChange{Name: name, Value: value})
+	}
+	r.askTwice(q, new(wire.KafkaTopicChange), "ID")
+}
+
+func (r *tour) kafka() *rawKafka { return newGroupMirror(r.mirrorFixture).target }
+
+func (r *tour) groupOf(topic string) metadata.GroupRef {
+	t := r.running[1].Catalog().KafkaTopic("s." + topic)
+	return t.Ref(t.Partitions[0])
+}

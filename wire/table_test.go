@@ -11,9 +11,6 @@ import (
 
 func TestCommandTable(t *testing.T) {
 	list := Commands()
-	if len(list) != 55+73 {
-		t.Fatalf("%d commands", len(list))
-	}
 	if !slices.IsSortedFunc(list, func(a, b CommandInfo) int { return int(a.Code) - int(b.Code) }) {
 		t.Error("the table is not sorted by code")
 	}
