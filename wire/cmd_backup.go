@@ -14,6 +14,8 @@ func (*ExportCatalog) Append(dst []byte) []byte { return dst }
 func (*ExportCatalog) Decode([]byte) error { return nil }
 
 // CatalogExport is the reply to ExportCatalog. It is opaque to clients.
+//
+//	streams, topics, consumer groups and users, in the server's internal format
 type CatalogExport struct {
 	Catalog []byte
 }
@@ -29,6 +31,8 @@ func (e *CatalogExport) Decode(src []byte) error {
 
 // ExportMessages reads whole batches of a partition (9009). It starts with the batch that contains Offset, or with the oldest retained
 // batch, and returns about MaxBytes, but at least one batch. Reply: PolledMessages.
+//
+//	stream u32, topic u32, partition u32, offset u64, max bytes u32, optional byte 1, optional flags u8
 type ExportMessages struct {
 	StreamID, TopicID, PartitionID uint32
 	Offset                         uint64
@@ -123,6 +127,8 @@ func (b *PartitionBounds) Decode(src []byte) error {
 }
 
 // RestoreUser restores a user from a backup (9010). Entry is the encoded metadata entry. The reply is empty.
+//
+//	a user of a CatalogExport
 type RestoreUser struct {
 	Entry []byte
 }
@@ -141,6 +147,8 @@ func (u *RestoreUser) Decode(src []byte) error {
 
 // RestoreTopic restores a stream, or a topic with its consumer groups, from a backup (9011). Entry is the encoded metadata entry. The reply
 // is empty.
+//
+//	a stream or topic of a CatalogExport
 type RestoreTopic struct {
 	Entry []byte
 }
@@ -159,6 +167,8 @@ func (t *RestoreTopic) Decode(src []byte) error {
 
 // RestoreQueue restores a queue and its subscriptions from a backup (9056). Entry is the encoded metadata entry. Reply: Queues, with an
 // empty list.
+//
+//	a queue of a CatalogExport
 type RestoreQueue struct {
 	Entry []byte
 }
@@ -190,6 +200,8 @@ type RestoredOffset struct {
 // RestoreMessages appends batches from a backup to a partition, with their original offsets and timestamps, and then commits consumer
 // offsets (9012). It is idempotent: batches that the partition already has are skipped. It fails with ErrInvalidOffset if the partition has
 // different messages at those offsets. Reply: MessagesRestored.
+//
+//	stream u32, topic u32, partition u32, count u32, (kind u8, consumer u32, offset u64, name str32)..., batches
 type RestoreMessages struct {
 	StreamID, TopicID, PartitionID uint32
 	Offsets                        []RestoredOffset
@@ -230,6 +242,8 @@ func (m *RestoreMessages) Decode(src []byte) error {
 }
 
 // MessagesRestored is the reply to RestoreMessages.
+//
+//	next offset of the partition u64
 type MessagesRestored struct {
 	Next uint64 // offset of the partition's next message
 }

@@ -35,6 +35,8 @@ const (
 
 // Capabilities requests the server's features beyond the Iggy protocol (9000). An Apache Iggy server returns ErrInvalidCommand. Reply:
 // CapabilitiesReply.
+//
+//	version u32 = 1, requested flags u64
 type Capabilities struct {
 	Version uint32
 	Flags   uint64
@@ -56,6 +58,8 @@ func (c *Capabilities) Decode(src []byte) error {
 }
 
 // CapabilitiesReply is the reply to Capabilities.
+//
+//	version u32, supported flags u64, max in flight u16, remembered requests u16, max frame size u32, cluster id u128, node name str32
 type CapabilitiesReply struct {
 	Version       uint32
 	Flags         uint64
@@ -99,6 +103,8 @@ func (*Ticket) Append(dst []byte) []byte { return dst }
 func (*Ticket) Decode([]byte) error { return nil }
 
 // TicketReply is the reply to Ticket. The token goes into LoginRegisterWithPat.
+//
+//	token name, validity u64
 type TicketReply struct {
 	Token string
 	Valid uint64 // microseconds
@@ -127,6 +133,8 @@ const (
 
 // TransferLeader transfers the leadership of a group to another node (9002). Stream, topic and partition are ignored for TransferMetadata.
 // Reply: TransferLeaderReply.
+//
+//	kind u8, stream id, topic id, partition u32, target str32, keep bool
 type TransferLeader struct {
 	Kind          TransferKind
 	Stream, Topic Identifier
@@ -159,6 +167,8 @@ func (t *TransferLeader) Decode(src []byte) error {
 }
 
 // TransferLeaderReply is the reply to TransferLeader.
+//
+//	term u64, node str32
 type TransferLeaderReply struct {
 	Term uint64
 	Node string
@@ -180,6 +190,8 @@ func (t *TransferLeaderReply) Decode(src []byte) error {
 const ClusterStatusGroups uint8 = 1
 
 // ClusterStatus requests the state of nodes and groups (9003). Reply: ClusterStatusReply.
+//
+//	flags u8 (1 = include groups)
 type ClusterStatus struct {
 	Flags uint8
 }
@@ -345,6 +357,8 @@ func (c *ClusterStatusReply) Decode(src []byte) error {
 
 // GetHolders requests the consumers that keep messages of a topic from being deleted by retention or by DeleteSegments (9004). Reply:
 // Holders.
+//
+//	stream id, topic id
 type GetHolders struct {
 	Stream, Topic Identifier
 }
@@ -373,7 +387,9 @@ type Holder struct {
 	Bytes       uint64 // retained for it, and for other lagging consumers
 }
 
-// Holders is the reply to GetHolders: count u32 and the holders, by partition, the slowest first.
+// Holders is the reply to GetHolders: the holders by partition, the slowest first.
+//
+//	count u32, (partition u32, kind u8, consumer u32, offset u64, bytes u64)...
 type Holders struct {
 	Holders []Holder
 }
@@ -403,6 +419,8 @@ func (h *Holders) Decode(src []byte) error {
 }
 
 // GetLags requests the consumer lag in a topic's partitions, starting at partition First (9005). Reply: Lags.
+//
+//	stream id, topic id, first partition u32, optional byte 1 or 2
 type GetLags struct {
 	Stream, Topic Identifier
 	First         uint32
@@ -564,6 +582,8 @@ func (l *Lags) Decode(src []byte) error {
 // the wait time, or earlier if the server has reached its limit of long polls. Reply: PolledMessages.
 //
 // A server without this command accepts the same body as a PollMessages request.
+//
+//	poll, max wait u32, min bytes u32
 type AwaitMessages struct {
 	PollMessages
 	Wait uint32 // maximum, in milliseconds
@@ -588,7 +608,9 @@ func (a *AwaitMessages) Decode(src []byte) error {
 	return r.err()
 }
 
-// AwaitMessagesOnPrimary is AwaitMessages for PollMessagesOnPrimary (9007).
+// AwaitMessagesOnPrimary is AwaitMessages for PollMessagesOnPrimary (9007). Reply: PolledMessages.
+//
+//	poll, max wait u32, min bytes u32
 type AwaitMessagesOnPrimary struct {
 	AwaitMessages
 }
@@ -598,6 +620,8 @@ func (*AwaitMessagesOnPrimary) Code() Code { return CodeAwaitMessagesOnPrimary }
 
 // IdentifyTopic requests the details that a client needs for routing (9015). Unlike GetTopic and GetStream it does not count messages, so
 // it never waits for a partition. Reply: TopicIdentity, or an empty payload if the topic does not exist.
+//
+//	stream id, topic id
 type IdentifyTopic GetTopic
 
 // Code is CodeIdentifyTopic.
@@ -611,6 +635,8 @@ func (c *IdentifyTopic) Decode(src []byte) error { return (*GetTopic)(c).Decode(
 
 // TopicIdentity is the reply to IdentifyTopic. IDs are reused, so the creation times, in microseconds, distinguish a recreated topic or
 // partition from its predecessor.
+//
+//	stream u32, topic u32, created u64, count u32, (partition created u64)..., epoch u64
 type TopicIdentity struct {
 	StreamID, TopicID uint32
 	CreatedAt         uint64

@@ -17,6 +17,8 @@ func (r *reader) kafkaGroupRef() KafkaGroupRef {
 }
 
 // GetKafkaGroup requests the state and the members of a Kafka group (9030). Reply: KafkaGroup.
+//
+//	stream id, topic id, group str32
 type GetKafkaGroup struct{ Group KafkaGroupRef }
 
 // Code is CodeGetKafkaGroup.
@@ -82,7 +84,7 @@ type KafkaOffset struct {
 // SetKafkaOffsets commits offsets of a Kafka group, all or none, and creates the group if necessary (9031). It fails with
 // ErrConsumerGroupPartitionNotOwned while the group has members. The reply is empty.
 //
-//	group, count u32, (partition u32, next offset u64)...
+//	stream id, topic id, group str32, count u32, (partition u32, next offset u64)...
 type SetKafkaOffsets struct {
 	Group   KafkaGroupRef
 	Offsets []KafkaOffset
@@ -112,6 +114,8 @@ func (s *SetKafkaOffsets) Decode(src []byte) error {
 
 // DeleteKafkaGroup deletes the offsets that a Kafka group has in a topic, and the group unless it has others (9032). It fails with
 // ErrConsumerGroupPartitionNotOwned while the group has members. The reply is empty.
+//
+//	stream id, topic id, group str32
 type DeleteKafkaGroup GetKafkaGroup
 
 // Code is CodeDeleteKafkaGroup.

@@ -17,7 +17,7 @@ const (
 
 // GetKafkaTopics requests topics as Kafka's clients see them (9033). Reply: KafkaTopics.
 //
-//	selector u8, configs u8, partitions u8; then nothing, name str32, or stream id and topic id
+//	selector u8, configs u8, partitions u8; then nothing (0), Kafka name str32 (1), or stream id and topic id (2)
 type GetKafkaTopics struct {
 	Select TopicSelector
 	// Configs and Partitions request those lists of a single topic.
@@ -186,7 +186,7 @@ type ConfigChange struct {
 // ConfigureKafkaTopic creates a topic by its Kafka name, or changes its configs, all or none (9034). Reply: KafkaTopicChange.
 //
 //	name str32, create u8, dry run u8, partition count u32, replication factor u32,
-//	records of (operation u8, name str32, value str32), options, optionally a preview
+//	records of (operation u8, name str32, value str32), length u32, options, optionally a preview
 type ConfigureKafkaTopic struct {
 	Name           string
 	Create, DryRun bool
@@ -282,7 +282,7 @@ const EndOffset uint64 = math.MaxUint64
 
 // DeleteRecords deletes the records of a partition below an offset, even if consumers have not read them (9035). Reply: DeletedRecords.
 //
-//	Kafka name str32, partition u32, before u64
+//	Kafka name str32, partition u32, before u64 (2^64-1 = the end)
 type DeleteRecords struct {
 	Name      string
 	Partition uint32

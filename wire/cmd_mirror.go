@@ -72,7 +72,8 @@ const (
 // ControlMirror changes the state of a mirror or of its topics (9072). Reply: Mirrors, which after a promotion or failover has the mirror
 // with the selected topics. An option that does not apply to the action is refused.
 //
-//	name str32, action str32, list of topics str32, accept gaps u8, deny writes u8, only if set: force u8
+//	name str32, action str32 (pause, resume, promote, failover or delete), list of topics str32,
+//	accept gaps u8, deny writes u8, only if set: force u8
 type ControlMirror struct {
 	Name   string
 	Action MirrorAction

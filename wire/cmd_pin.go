@@ -35,6 +35,8 @@ type Object struct {
 }
 
 // GetPin requests the pin of an object (9090). Reply: Pins, which are empty if the object does not exist or the user may not see it.
+//
+//	kind str32, stream id, topic id, name id
 type GetPin struct{ Object }
 
 // Code is CodeGetPin.

@@ -41,7 +41,9 @@ type Move struct {
 	Stalled           bool // there has been no progress for a minute
 }
 
-// Placement is the reply to GetPlacement: the nodes, the moves, and UnderReplicated u32.
+// Placement is the reply to GetPlacement.
+//
+//	nodes: records, moves: records, under-replicated partitions u32
 type Placement struct {
 	Nodes []NodePlacement
 	Moves []Move
@@ -84,6 +86,8 @@ func (p *Placement) Decode(src []byte) error {
 }
 
 // GetTopicPlacement asks which nodes hold the partitions of a topic (9017). Reply: TopicPlacement.
+//
+//	stream id, topic id
 type GetTopicPlacement GetTopic
 
 // Code is CodeGetTopicPlacement.
@@ -105,7 +109,9 @@ type PartitionPlacement struct {
 	Adding, Removing []string
 }
 
-// TopicPlacement is the reply to GetTopicPlacement: the replication factor u32, and the partitions.
+// TopicPlacement is the reply to GetTopicPlacement.
+//
+//	replication factor u32, partitions: records
 type TopicPlacement struct {
 	ReplicationFactor uint32 // the topic's option, or the default for the current number of nodes
 	Partitions        []PartitionPlacement
@@ -130,6 +136,8 @@ func (t *TopicPlacement) Decode(src []byte) error {
 
 // MoveReplica starts to move a partition's replica from one node to another, or cancels the partition's move (9018). Reply:
 // PlacementChange.
+//
+//	stream id, topic id, partition u32, from str32, to str32, cancel bool
 type MoveReplica struct {
 	Stream, Topic Identifier
 	Partition     uint32
@@ -157,6 +165,8 @@ func (m *MoveReplica) Decode(src []byte) error {
 }
 
 // RemoveNode starts to drain a node, which leaves the cluster when it holds no more replicas (9019). Reply: PlacementChange.
+//
+//	name str32, dead bool, discard bool, undo bool
 type RemoveNode struct {
 	Name string
 	// Dead declares that the node is down and will not return. Its replicas are rebuilt from the other nodes.
@@ -184,6 +194,8 @@ func (n *RemoveNode) Decode(src []byte) error {
 
 // DiscardPartition replaces a partition that has lost its replicas by an empty one, and so deletes its messages and offsets (9020). Reply:
 // PlacementChange.
+//
+//	stream id, topic id, partition u32, optionally force bool
 type DiscardPartition struct {
 	Stream, Topic Identifier
 	Partition     uint32
@@ -210,7 +222,9 @@ func (d *DiscardPartition) Decode(src []byte) error {
 	return r.err()
 }
 
-// PlacementChange is the reply to MoveReplica, RemoveNode and DiscardPartition: refusal str32.
+// PlacementChange is the reply to MoveReplica, RemoveNode and DiscardPartition.
+//
+//	refusal str32
 type PlacementChange struct {
 	Refusal string // why nothing was changed; empty if the change has started
 }

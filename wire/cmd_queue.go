@@ -106,7 +106,7 @@ type QueuePosition struct {
 
 // ResetQueue restarts a queue at a position, and drops its locks, delays and delivery counts (9054). Reply: Queues, with an empty list.
 //
-//	queue, target str32, value u64, optional partition
+//	queue, target str32 (earliest, latest, offset or time), value u64, optional partition
 type ResetQueue struct {
 	QueueRef
 	QueuePosition

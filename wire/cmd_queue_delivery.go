@@ -4,7 +4,7 @@ import "iter"
 
 // ReceiveMessages applies acknowledgements, and then locks and returns messages of a queue (9050). Any node serves it. Reply: Deliveries.
 //
-//	queue, count u32, wait u32, list of acknowledgements, and optionally routing u8, id of the primaries u64
+//	queue, count u32, wait in ms u32, list of acknowledgements, and optionally routing u8, id of the primaries u64
 type ReceiveMessages struct {
 	QueueRef
 	// Count is the maximum number of messages, at least 1.
@@ -64,7 +64,7 @@ func (m *AcknowledgeMessages) Decode(src []byte) error {
 
 // Deliveries is the reply to ReceiveMessages and AcknowledgeMessages. Decoded records alias the input.
 //
-//	refusal, lock duration u32, list of failed acknowledgements (index u32, refusal),
+//	refusal, lock duration in ms u32, list of failed acknowledgements (index u32, refusal),
 //	list of partitions (id u32, incarnation u64, token u64, list of (offset u64, count u32, deliveries u32), length u32, records),
 //	optionally isolate u8, and after that optionally the primaries
 type Deliveries struct {

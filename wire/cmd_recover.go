@@ -7,6 +7,8 @@ const ObjectsSource = "(objects)"
 const StepRecover = "recover"
 
 // RecoverPartition resumes a partition without a quorum from the best copy that is left (9021). Reply: PartitionRecovery.
+//
+//	stream id, topic id, partition u32, source str32, resume offset u64, least kept offsets u64, force bool, dry run bool
 type RecoverPartition struct {
 	Stream, Topic Identifier
 	Partition     uint32
@@ -66,6 +68,10 @@ func (c *PartitionCopy) Kept() uint64 {
 }
 
 // PartitionRecovery is the reply to RecoverPartition.
+//
+//	refusal str32, scanning bool (repeat the request), records of copies (source and problem str32, first and next offset u64, records
+//	of lost first and next offset u64, entries and lost entries u64, state lost and current bool), source str32, resume offset u64, list
+//	of warnings str32
 type PartitionRecovery struct {
 	Refusal string // why nothing was changed
 	// Scanning means that nothing was changed because a copy is still being read. Repeat the request.

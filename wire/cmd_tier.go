@@ -244,6 +244,8 @@ func (q *GiveUpObject) Decode(src []byte) error {
 }
 
 // GivenUpObject is the reply to GiveUpObject.
+//
+//	refusal
 type GivenUpObject struct{ Refusal Refusal }
 
 // Append encodes the payload.

@@ -49,6 +49,9 @@ func TestDocsOfCommands(t *testing.T) {
 		said[cells[0]] = cells
 	}
 	for _, c := range Commands() {
+		if c.Code.Extension() { // "make docs" generates their table
+			continue
+		}
 		code, need := strconv.Itoa(int(c.Code)), needs[c.Auth]
 		if c.Self {
 			need += ", own"
