@@ -16,7 +16,9 @@ import (
 func (s *Server) startServices(bc broker.Config, o options) {
 	c := s.cfg
 	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Logger: s.log})
-	s.queues = queue.New(queue.Config{Store: s.store, Router: s.router, Peers: bc.Peers})
+	s.queues = queue.New(queue.Config{
+		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
+	})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Queues: s.queues, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit, AWS: o.aws,
@@ -42,6 +44,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		o.extend(s)
 	}
 
+	s.store.Start(s.queues.Observer())
 	s.transactions.Start()
 	s.queues.Start()
 	s.broker.Start()

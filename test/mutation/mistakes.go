@@ -170,7 +170,7 @@ var mistakes = []bug{
 	}},
 	// A rejected message is finished although its dead letter could not be sent.
 	{"dead-letter-dropped", []edit{
-		after("internal/node/store/queue_dead_letters.go", "q.lease.Queue, letters)", "if err != nil && planted { err = nil }"),
+		after("internal/node/queue/local_dead_letters.go", "q.lease.Queue, letters)", "if err != nil && planted { err = nil }"),
 	}},
 
 	// Retention deletes the messages of an open transaction.

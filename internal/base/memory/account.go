@@ -205,6 +205,15 @@ func (a *Account) TakeWhenFree(n int64, gone <-chan struct{}) bool {
 	return a.Take(n) || a.Wait(gone, func() bool { return a.take(n) })
 }
 
+// Adjust is Add for a positive delta, and Give for a negative one.
+func (a *Account) Adjust(delta int64) {
+	if delta > 0 {
+		a.Add(delta)
+	} else if delta < 0 {
+		a.Give(-delta)
+	}
+}
+
 // Give returns n bytes to the account.
 func (a *Account) Give(n int64) {
 	a.used.Add(-n)

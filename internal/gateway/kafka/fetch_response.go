@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 )
 
@@ -31,7 +32,7 @@ type heldRecords struct {
 	inlined int // how many of those bytes the encoded response will copy
 
 	borrowed []*store.Fetched  // these are charged through the connection's budget
-	acquired []*store.Acquired // and so are these
+	acquired []*queue.Acquired // and so are these
 	copies   []*gateway.Buffer
 	charged  int64
 }
@@ -74,7 +75,7 @@ func (h *heldRecords) take(partition *kmsg.FetchResponseTopicPartition, fetched 
 }
 
 // takeAcquired holds the records of one partition of a ShareFetch response, whose encoding copies them.
-func (h *heldRecords) takeAcquired(a *store.Acquired) {
+func (h *heldRecords) takeAcquired(a *queue.Acquired) {
 	size := len(a.Records)
 	h.acquired, h.size, h.inlined, h.charged = append(h.acquired, a), h.size+size, h.inlined+size, h.charged+int64(size)
 	h.account.Add(int64(size))

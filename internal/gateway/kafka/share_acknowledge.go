@@ -10,7 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,7 +28,7 @@ type ackBatch = kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
 
 // pendingCommit is the acknowledgements of one partition on their way into its log.
 type pendingCommit struct {
-	store.Commit
+	queue.Commit
 	result *sharePartitionResult
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -21,7 +21,7 @@ const (
 	partitionsPerExport = 16
 )
 
-// progressExporter answers store.QueueProgressTag in one DescribeShareGroupOffsets request.
+// progressExporter answers queue.ProgressTag in one DescribeShareGroupOffsets request.
 type progressExporter struct {
 	admin  *admin.Service
 	access *broker.Access
@@ -33,7 +33,7 @@ func (e *progressExporter) export(
 	ctx context.Context, asked *kmsg.DescribeShareGroupOffsetsRequestGroup, topics []describedShareTopic,
 ) error {
 	wanted := false
-	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == store.QueueProgressTag })
+	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == queue.ProgressTag })
 	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 	}
 	if q := e.access.Catalog.Queue(group); q != nil {
 		if _, err := e.access.Catalog.DeadLetterTarget(q, t); err == nil {
-			described.UnknownTags.Set(store.QueueDeadLettersTag, nil)
+			described.UnknownTags.Set(queue.DeadLettersTag, nil)
 		}
 	}
 	for partitions := range slices.Chunk(described.Partitions, partitionsPerExport) {
@@ -70,8 +70,8 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 		}
 		for i, export := range exports {
 			e.bytes += len(export.Progress)
-			if partitions[i].UnknownTags.Set(store.QueueProgressTag, export.Progress); export.HasWorkers {
-				partitions[i].UnknownTags.Set(store.QueueWorkersTag, nil)
+			if partitions[i].UnknownTags.Set(queue.ProgressTag, export.Progress); export.HasWorkers {
+				partitions[i].UnknownTags.Set(queue.WorkersTag, nil)
 			}
 		}
 	}

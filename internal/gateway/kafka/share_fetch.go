@@ -10,7 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -64,7 +64,7 @@ func (r *shareRequest) fetch(maxBytes int) {
 
 // watchQueues returns a channel that receives when one of the queues may have records. A queue wakes only one of its waiters, and stop
 // passes that on to the next if records remain, so it must follow the attempt to acquire them.
-func watchQueues(queues []*store.Queue) (_ <-chan struct{}, stop func()) {
+func watchQueues(queues []*queue.Local) (_ <-chan struct{}, stop func()) {
 	wake := make(chan struct{}, 1)
 	notify := func() {
 		select {
@@ -72,7 +72,7 @@ func watchQueues(queues []*store.Queue) (_ <-chan struct{}, stop func()) {
 		default:
 		}
 	}
-	waiters := make([]*store.QueueWaiter, len(queues))
+	waiters := make([]*queue.Waiter, len(queues))
 	for i, q := range queues {
 		waiters[i] = q.Wait(notify)
 	}
@@ -85,10 +85,10 @@ func watchQueues(queues []*store.Queue) (_ <-chan struct{}, stop func()) {
 
 // acquireRound tries the session's partitions until the response is full. It returns their queues if the request should wait for them,
 // which it should not once it has records or an error to report.
-func (r *shareRequest) acquireRound(maxBytes int) (idle []*store.Queue) {
+func (r *shareRequest) acquireRound(maxBytes int) (idle []*queue.Local) {
 	ctx, cancel := context.WithTimeout(r.c.ctx, shareWait)
 	defer cancel()
-	rest := store.Acquire{
+	rest := queue.Acquire{
 		Token: r.session.token, Count: uint32(r.req.MaxRecords), MaxBytes: max(maxBytes, 1), Budget: r.c.client.Budget(),
 		Kafka: true, WholeBatches: r.req.ShareAcquireMode == acquireWholeBatches,
 	}
@@ -107,7 +107,7 @@ func (r *shareRequest) acquireRound(maxBytes int) (idle []*store.Queue) {
 			result := r.result(partitions[index])
 			result.ErrorCode, result.ErrorMessage = describeError(shareFetchError(err))
 		case !held && r.c.records.size > 0:
-			defer time.AfterFunc(store.GatherWait, cancel).Stop()
+			defer time.AfterFunc(queue.GatherWait, cancel).Stop()
 		default:
 			idle = append(idle, q)
 		}
@@ -119,7 +119,7 @@ func (r *shareRequest) acquireRound(maxBytes int) (idle []*store.Queue) {
 }
 
 // subscribedQueue returns the group's queue in a partition. The first fetch of a topic commits the group's subscription.
-func (r *shareRequest) subscribedQueue(ctx context.Context, p sharePartition) (*store.Queue, error) {
+func (r *shareRequest) subscribedQueue(ctx context.Context, p sharePartition) (*queue.Local, error) {
 	part, err := r.partition(p)
 	if err != nil {
 		return nil, err
@@ -132,8 +132,8 @@ func (r *shareRequest) subscribedQueue(ctx context.Context, p sharePartition) (*
 }
 
 // acquire adds records of one partition to the response, and deducts them from rest.
-func (r *shareRequest) acquire(ctx context.Context, p sharePartition, index int, q *store.Queue, rest *store.Acquire) error {
-	held, got := &r.c.records, new(store.Acquired)
+func (r *shareRequest) acquire(ctx context.Context, p sharePartition, index int, q *queue.Local, rest *queue.Acquire) error {
+	held, got := &r.c.records, new(queue.Acquired)
 	if err := q.Acquire(ctx, *rest, got); err != nil || got.Count == 0 {
 		got.Release()
 		return err

@@ -7,7 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 )
 
 // A consumer fetches from all nodes at once, and must not hold isolated records of two: one could use up the last delivery of the other.
@@ -16,7 +16,7 @@ import (
 
 // isolatedRecord may crash its consumer, which therefore gets no other while it holds this one. The zero value is none.
 type isolatedRecord struct {
-	queue  *store.Queue
+	queue  *queue.Local
 	offset uint64
 }
 

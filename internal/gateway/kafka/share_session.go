@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -61,7 +61,7 @@ type shareSession struct {
 	partitions   []sharePartition // replaced, never modified
 	included     map[sharePartition]bool
 	turn         int                             // the index of the partition that the next fetch tries first
-	held         map[sharePartition]*store.Queue // where it may hold locks, which outlive a partition's removal from the session
+	held         map[sharePartition]*queue.Local // where it may hold locks, which outlive a partition's removal from the session
 	owed         int64                           // records that were delivered and not acknowledged
 	lastDelivery time.Time
 	isolated     isolatedRecord // the last one that was delivered
@@ -93,7 +93,7 @@ func (t *shareSessions) open(member shareMember, owner *conn) (*shareSession, er
 		if !t.slots.replace(waitShare{}, waitShare{member.user, 1}) {
 			return nil, errShareSessionLimit
 		}
-		s = &shareSession{shareMember: member, token: t.newToken(), held: map[sharePartition]*store.Queue{}}
+		s = &shareSession{shareMember: member, token: t.newToken(), held: map[sharePartition]*queue.Local{}}
 		t.byMember[member] = s
 	}
 	s.mu.Lock()
@@ -137,7 +137,7 @@ func (t *shareSessions) update(s *shareSession, cat *metadata.Catalog, added, fo
 			delete(s.included, p)
 		}
 		s.partitions = slices.DeleteFunc(slices.Clone(s.partitions), func(p sharePartition) bool { return !s.included[p] })
-		maps.DeleteFunc(s.held, func(p sharePartition, _ *store.Queue) bool { return cat.KafkaTopicByID(p.topic) == nil })
+		maps.DeleteFunc(s.held, func(p sharePartition, _ *queue.Local) bool { return cat.KafkaTopicByID(p.topic) == nil })
 	}
 	// The charge is the session's largest size so far, since its maps do not shrink.
 	entries := max(len(s.partitions), len(s.held), len(added))
@@ -162,7 +162,7 @@ func (t *shareSessions) close(s *shareSession) {
 	}
 	t.mu.Unlock()
 	if open {
-		t.release(s, (*store.Queue).ReleaseHeld)
+		t.release(s, (*queue.Local).ReleaseHeld)
 	}
 }
 
@@ -178,12 +178,12 @@ func (t *shareSessions) closeOwnedBy(c *conn) {
 	}
 	t.mu.Unlock()
 	for _, s := range owned {
-		t.release(s, (*store.Queue).AbandonHeld)
+		t.release(s, (*queue.Local).AbandonHeld)
 	}
 }
 
 // release frees the memory and the locks of a session that has left the table. The deliveries of the locked records count.
-func (t *shareSessions) release(s *shareSession, unlock func(q *store.Queue, token uint64)) {
+func (t *shareSessions) release(s *shareSession, unlock func(q *queue.Local, token uint64)) {
 	s.mu.Lock()
 	held, charged := s.held, s.memory
 	s.closed, s.held, s.partitions = true, nil, nil
@@ -205,7 +205,7 @@ func (s *shareSession) rotation() (partitions []sharePartition, first int) {
 
 // recordDelivery notes records that were locked in the partition with an index of the rotation. It reports false if the session has been
 // closed meanwhile, in which case nothing would release them.
-func (s *shareSession) recordDelivery(p sharePartition, index int, q *store.Queue, got *store.Acquired) bool {
+func (s *shareSession) recordDelivery(p sharePartition, index int, q *queue.Local, got *queue.Acquired) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {

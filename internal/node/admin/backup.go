@@ -6,6 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -122,7 +123,7 @@ func (s *Service) restoreQueueProgress(ctx context.Context, a *broker.Access, q 
 	if err != nil {
 		return nil, &wire.Refusal{Code: wire.ErrInvalidQueue, Reason: err.Error()}
 	}
-	_, err = s.cfg.Queues.Import(ctx, sub, store.ImportRestore, map[uint32]store.QueueImport{q.PartitionID: {Progress: progress}})
+	_, err = s.cfg.Queues.Import(ctx, sub, queue.ImportRestore, map[uint32]queue.Import{q.PartitionID: {Progress: progress}})
 	return new(wire.Queues), err
 }
 

@@ -26,8 +26,8 @@ func (s *Service) QueueMetrics() (queues []QueueMetrics, events share.Counters) 
 	ctx, cancel := context.WithTimeout(context.Background(), store.SyncWait)
 	defer cancel()
 	cat, indexes := s.cfg.Metadata.Catalog(), map[QueueMetrics]int{}
-	for _, q := range s.cfg.Store.Queues() {
-		t, _, exists := q.Part.Key.Find(cat)
+	for _, q := range s.cfg.Queues.Led() {
+		t, _, exists := q.Key().Find(cat)
 		status := q.Status(ctx)
 		if !exists || status.Unavailable {
 			continue
@@ -42,5 +42,5 @@ func (s *Service) QueueMetrics() (queues []QueueMetrics, events share.Counters) 
 		}
 	}
 	slices.SortFunc(queues, func(x, y QueueMetrics) int { return cmp.Compare(y.Backlog, x.Backlog) })
-	return queues[:min(len(queues), maxReportedQueues)], s.cfg.Store.QueueCounters()
+	return queues[:min(len(queues), maxReportedQueues)], s.cfg.Queues.Counters()
 }

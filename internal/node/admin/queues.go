@@ -10,7 +10,6 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/queue"
-	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -272,7 +271,7 @@ func (s *Service) recordQueueEvent(a *broker.Access, e queueEvent, index uint64,
 // ExportQueue returns the state of a queue in some partitions of a topic.
 func (s *Service) ExportQueue(
 	ctx context.Context, a *broker.Access, name string, t *metadata.Topic, partitions ...uint32,
-) ([]store.QueueExport, error) {
+) ([]queue.Export, error) {
 	sub, err := a.AuthorizedSubscription(acl.Describe, name, t)
 	if err != nil {
 		return nil, err

@@ -10,8 +10,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// NewLockToken is [store.Store.NewToken].
-func (b *Broker) NewLockToken() uint64 { return b.cfg.Store.NewToken() }
+// NewLockToken is [queue.Service.NewToken].
+func (b *Broker) NewLockToken() uint64 { return b.cfg.Queues.NewToken() }
 
 // ShareMember is [queue.ShareMember].
 type ShareMember = queue.ShareMember
@@ -34,10 +34,10 @@ func (a *Access) MayUseQueue(op acl.Operation, name string) bool {
 	return a.Catalog.CheckQueue(a.Subject(), op, name, nil).Decision.Allowed()
 }
 
-// Queue is [store.Partition.Queue].
-func (p KafkaPartition) Queue(ctx context.Context, s metadata.Subscription) (*store.Queue, error) {
+// Queue is [queue.Service.Open].
+func (p KafkaPartition) Queue(ctx context.Context, s metadata.Subscription) (*queue.Local, error) {
 	if local := p.part.Local(); local != nil {
-		return local.Queue(ctx, s.ID)
+		return p.c.b.cfg.Queues.Open(ctx, local, s.ID)
 	}
 	return nil, wire.ErrTransientNotAccepted
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/queue"
-	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -99,9 +98,9 @@ func checkDeadLetters(q *metadata.Queue) error {
 // offerQueues imports the progress of the share groups.
 func (l *link) offerQueues(ctx context.Context, groups sourceGroups, targets offsetTargets, compareOnly bool) map[string]groupResult {
 	var mu sync.Mutex
-	results, mode := map[string]groupResult{}, store.ImportCopy
+	results, mode := map[string]groupResult{}, queue.ImportCopy
 	if compareOnly {
-		mode = store.ImportCompare
+		mode = queue.ImportCompare
 	}
 	groups.eachQueue(func(name string, q *sourceQueue) {
 		result := groupResult{err: q.refusal}
@@ -115,11 +114,11 @@ func (l *link) offerQueues(ctx context.Context, groups sourceGroups, targets off
 	return results
 }
 
-func (l *link) importQueue(ctx context.Context, name string, q *sourceQueue, targets offsetTargets, mode store.ImportMode) groupResult {
+func (l *link) importQueue(ctx context.Context, name string, q *sourceQueue, targets offsetTargets, mode queue.ImportMode) groupResult {
 	var result groupResult
 	for topic, imports := range q.byTopic() {
 		t := l.Store.Catalog().KafkaTopic(topic)
-		maps.DeleteFunc(imports, func(id uint32, _ store.QueueImport) bool {
+		maps.DeleteFunc(imports, func(id uint32, _ queue.Import) bool {
 			target, ok := targets[source.Partition{Topic: topic, ID: int32(id)}]
 			return !ok || t == nil || target.topic.Created != t.Created || target.stopped()
 		})

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
 )
@@ -21,7 +21,7 @@ const shareProtocol = "share"
 
 // sourceQueue is what a share group has in place of offsets.
 type sourceQueue struct {
-	progress map[source.Partition]store.QueueImport
+	progress map[source.Partition]queue.Import
 	// unstarted has the partitions with records for which Kafka has stored no start offset. It does so at the first acknowledgement.
 	unstarted []source.Partition
 	// drained has the partitions for which Kafka reports no lag, with the progress of their start offset.
@@ -29,7 +29,7 @@ type sourceQueue struct {
 	// workedOn has, with repeats, the topics in which workers hold locks or wait. Those of Whippet's own protocols are no members.
 	workedOn []string
 	configs  map[string]metadata.SourceConfig // nil = the profile's user may not describe them
-	// sendsDeadLetters means that every selected topic has store.QueueDeadLettersTag.
+	// sendsDeadLetters means that every selected topic has queue.DeadLettersTag.
 	sendsDeadLetters bool
 
 	defined bool  // the catalog has its copy
@@ -97,7 +97,7 @@ func (groups sourceGroups) readProgress(ctx context.Context, from kmsg.Requestor
 		req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: make([]kmsg.DescribeShareGroupOffsetsRequestGroup, len(names))}
 		for i, name := range names {
 			req.Groups[i].GroupID = name
-			req.Groups[i].UnknownTags.Set(store.QueueProgressTag, nil)
+			req.Groups[i].UnknownTags.Set(queue.ProgressTag, nil)
 		}
 		resp, err := req.RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.DescribeShareGroupOffsetsResponse)).Groups {
@@ -110,14 +110,14 @@ func (groups sourceGroups) readProgress(ctx context.Context, from kmsg.Requestor
 }
 
 func (q *sourceQueue) setProgress(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic, selected func(topic string) bool) error {
-	*q = sourceQueue{progress: map[source.Partition]store.QueueImport{}, drained: map[source.Partition]share.Progress{}}
+	*q = sourceQueue{progress: map[source.Partition]queue.Import{}, drained: map[source.Partition]share.Progress{}}
 	q.sendsDeadLetters = true
 	for _, t := range topics {
 		if !selected(t.Topic) {
 			continue
 		}
 		sends := false
-		t.UnknownTags.Each(func(tag uint32, _ []byte) { sends = sends || tag == store.QueueDeadLettersTag })
+		t.UnknownTags.Each(func(tag uint32, _ []byte) { sends = sends || tag == queue.DeadLettersTag })
 		q.sendsDeadLetters = q.sendsDeadLetters && sends
 		for _, p := range t.Partitions {
 			partition := source.Partition{Topic: t.Topic, ID: p.Partition}
@@ -142,14 +142,14 @@ func (q *sourceQueue) setPartition(p source.Partition, d *kmsg.DescribeShareGrou
 	progress := share.StartAt(uint64(max(0, d.StartOffset)))
 	d.UnknownTags.Each(func(tag uint32, value []byte) {
 		switch tag {
-		case store.QueueProgressTag:
+		case queue.ProgressTag:
 			progress, err = share.ParseProgress(value)
-		case store.QueueWorkersTag:
+		case queue.WorkersTag:
 			q.workedOn = append(q.workedOn, p.Topic)
 		}
 	})
 	if err == nil {
-		q.progress[p] = store.QueueImport{Progress: progress}
+		q.progress[p] = queue.Import{Progress: progress}
 	}
 	return err
 }
@@ -190,7 +190,7 @@ func (groups sourceGroups) readLogStarts(ctx context.Context, from *source.Clien
 	for _, g := range groups {
 		for p, in := range g.queue.progress {
 			if start, known := starts[p]; known {
-				g.queue.progress[p] = store.QueueImport{Progress: in.Progress, LogStart: uint64(start)}
+				g.queue.progress[p] = queue.Import{Progress: in.Progress, LogStart: uint64(start)}
 			} else {
 				g.err = cmp.Or(g.err, err)
 			}
@@ -199,7 +199,7 @@ func (groups sourceGroups) readLogStarts(ctx context.Context, from *source.Clien
 }
 
 // partitions returns the progress of q, which may be nil.
-func (q *sourceQueue) partitions() map[source.Partition]store.QueueImport {
+func (q *sourceQueue) partitions() map[source.Partition]queue.Import {
 	if q == nil {
 		return nil
 	}
@@ -207,11 +207,11 @@ func (q *sourceQueue) partitions() map[source.Partition]store.QueueImport {
 }
 
 // byTopic returns the progress by topic and partition.
-func (q *sourceQueue) byTopic() map[string]map[uint32]store.QueueImport {
-	topics := map[string]map[uint32]store.QueueImport{}
+func (q *sourceQueue) byTopic() map[string]map[uint32]queue.Import {
+	topics := map[string]map[uint32]queue.Import{}
 	for p, in := range q.progress {
 		if topics[p.Topic] == nil {
-			topics[p.Topic] = map[uint32]store.QueueImport{}
+			topics[p.Topic] = map[uint32]queue.Import{}
 		}
 		topics[p.Topic][uint32(p.ID)] = in
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// gatherTime is how long an acquisition that has messages goes on to further partitions. See also store.GatherWait.
+// gatherTime is how long an acquisition that has messages goes on to further partitions. See also GatherWait.
 const gatherTime = 10 * time.Millisecond
 
 // acquisition asks one node for messages. As the body of cluster.CodeAcquire, its fields are u32 each. The reply is a wire.Deliveries,
@@ -44,8 +44,8 @@ func (q *Queue) acquireFrom(
 const remoteReserveShare = 8
 
 func (q *Queue) acquireLocally(ctx context.Context, a acquisition, budget *store.Budget) (got []wire.DeliveredPartition, failures int) {
-	want, n := store.Acquire{Count: a.count, MaxBytes: int(a.maxBytes), Budget: budget}, uint32(len(a.partitions))
-	var out store.Acquired
+	want, n := Acquire{Count: a.count, MaxBytes: int(a.maxBytes), Budget: budget}, uint32(len(a.partitions))
+	var out Acquired
 	defer out.Release()
 	var first time.Time
 	for i := uint32(0); i < n && (len(got) == 0 || time.Since(first) < gatherTime); i++ {
@@ -62,7 +62,7 @@ func (q *Queue) acquireLocally(ctx context.Context, a acquisition, budget *store
 		case len(got) == 0:
 			var cancel context.CancelFunc
 			first = time.Now()
-			ctx, cancel = context.WithTimeout(ctx, store.GatherWait)
+			ctx, cancel = context.WithTimeout(ctx, GatherWait)
 			defer cancel()
 		case out.Alone || len(out.Records) > want.MaxBytes: // it must be the first of a reply
 			local.Return(&out)

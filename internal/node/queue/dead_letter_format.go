@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/deadletter"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/wire"
@@ -22,7 +21,7 @@ type deadLetterFormat struct {
 	maxBatch          int
 }
 
-func (f *deadLetterFormat) provenance(l *store.DeadLetter) wire.Headers {
+func (f *deadLetterFormat) provenance(l *DeadLetter) wire.Headers {
 	text := func(name, value string) wire.KeyValue { return deadletter.Text(deadletter.KafkaPrefix+name, value) }
 	decimal := func(name string, n uint64) wire.KeyValue { return text(name, strconv.FormatUint(n, 10)) }
 	origin := f.origin
@@ -39,7 +38,7 @@ func (f *deadLetterFormat) provenance(l *store.DeadLetter) wire.Headers {
 
 // forms returns the forms of a dead letter, the preferred one first: the message with its provenance, if its headers can be extended;
 // the unchanged message; the provenance alone, which is a record without key and value to Kafka's consumers.
-func (f *deadLetterFormat) forms(l *store.DeadLetter) (forms []wire.Message) {
+func (f *deadLetterFormat) forms(l *DeadLetter) (forms []wire.Message) {
 	provenance := f.provenance(l)
 	form := func(payload []byte, headers wire.Headers) wire.Message {
 		return wire.Message{ID: l.ID, OriginTimestamp: cmp.Or(l.OriginTimestamp, l.Timestamp), Payload: payload, Headers: headers}
@@ -66,7 +65,7 @@ func (f *deadLetterFormat) forms(l *store.DeadLetter) (forms []wire.Message) {
 }
 
 // batches returns one batch, unless the sizes or timestamps of the letters need more.
-func (f *deadLetterFormat) batches(letters []store.DeadLetter) ([]wire.Batch, error) {
+func (f *deadLetterFormat) batches(letters []DeadLetter) ([]wire.Batch, error) {
 	if len(letters) == 1 {
 		for _, form := range f.forms(&letters[0]) {
 			if batch, ok := f.build(form); ok {

@@ -5,21 +5,20 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func deadRecord(key, value []byte, headers ...kafkarecord.Header) store.DeadLetter {
+func deadRecord(key, value []byte, headers ...kafkarecord.Header) DeadLetter {
 	payload, encoded := kafkarecord.Encode(key, value, headers)
-	return store.DeadLetter{MessageView: wire.MessageView{Offset: 7, Timestamp: 1, Payload: payload, HeadersBytes: encoded}, Deliveries: 5}
+	return DeadLetter{MessageView: wire.MessageView{Offset: 7, Timestamp: 1, Payload: payload, HeadersBytes: encoded}, Deliveries: 5}
 }
 
 func TestFormsOfDeadLetters(t *testing.T) {
 	k, v := []byte("k"), []byte("v")
 	earlier := kafkarecord.Header{Name: []byte("__dlq.errors.offset"), Value: []byte("1")}
 	for name, c := range map[string]struct {
-		letter       store.DeadLetter
+		letter       DeadLetter
 		copies, kept bool
 		offsets      string // the values of __dlq.errors.offset
 	}{
@@ -27,7 +26,7 @@ func TestFormsOfDeadLetters(t *testing.T) {
 		"tombstone":            {deadRecord(k, nil), true, true, "7"},
 		"envelope":             {deadRecord(bytes.Repeat(k, 300), v), true, true, "7"},
 		"dead twice":           {deadRecord(k, v, earlier), true, true, "7"},
-		"encrypted headers":    {store.DeadLetter{MessageView: wire.MessageView{Payload: v, HeadersBytes: []byte("???")}}, true, true, ""},
+		"encrypted headers":    {DeadLetter{MessageView: wire.MessageView{Payload: v, HeadersBytes: []byte("???")}}, true, true, ""},
 		"no space for headers": {deadRecord(k, make([]byte, 3600)), true, true, ""},
 		"too large":            {deadRecord(k, make([]byte, 5000)), true, false, "7"},
 		"copying is off":       {deadRecord(k, v), false, false, "7"},
@@ -35,7 +34,7 @@ func TestFormsOfDeadLetters(t *testing.T) {
 		format := deadLetterFormat{queue: strings.Repeat("日", 85), copies: c.copies, maxBatch: 4096}
 		muchLater := c.letter
 		muchLater.Timestamp += 1 << 40
-		batches, err := format.batches([]store.DeadLetter{c.letter, muchLater})
+		batches, err := format.batches([]DeadLetter{c.letter, muchLater})
 		if err != nil || len(batches) != 2 {
 			t.Fatalf("%s: %d batches, %v", name, len(batches), err)
 		}

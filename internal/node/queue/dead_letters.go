@@ -13,10 +13,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// sendDeadLetters is the [store.DeadLetterSender]. The letters of one partition go to the same partition, which keeps their order.
-func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscription uint64, letters []store.DeadLetter) (int, error) {
+// sendDeadLetters appends messages to the dead-letter topic of a subscription's queue. It returns their number, or 0 if the queue no
+// longer has such a topic. The letters of one partition go to the same partition, which keeps their order.
+func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscription uint64, letters []DeadLetter) (int, error) {
 	cat := s.cfg.Store.Catalog()
-	source, queue := from.FindQueue(cat, subscription)
+	source, queue := findQueue(from, cat, subscription)
 	if queue == nil {
 		return 0, wire.ErrQueueNotFound
 	}
@@ -67,7 +68,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 // confirmNoDeadLetterTopic keeps a new primary with a stale catalog from discarding its predecessor's dead messages.
 func (s *Service) confirmNoDeadLetterTopic(ctx context.Context, from store.Key, subscription uint64) error {
 	if s.cfg.Store.SyncMetadata(ctx) {
-		if _, queue := from.FindQueue(s.cfg.Store.Catalog(), subscription); queue != nil && queue.Settings.DeadLetterTopic == "" {
+		if _, queue := findQueue(from, s.cfg.Store.Catalog(), subscription); queue != nil && queue.Settings.DeadLetterTopic == "" {
 			return nil
 		}
 	}

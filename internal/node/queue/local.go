@@ -1,10 +1,11 @@
-package store
+package queue
 
 import (
 	"context"
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -12,11 +13,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Queue serves one queue on a partition's primary. It is closed when its lease ends or the queue is deleted, so callers get it from
-// [Partition.Queue] for each request. Its methods may be called from any goroutine.
-type Queue struct {
-	Part *Partition
-
+// Local serves one queue on a partition's primary. It is closed when its lease ends or the queue is deleted, so callers get it from
+// [Service.Open] for each request. Its methods may be called from any goroutine.
+type Local struct {
+	s           *Service
+	part        localPartition
 	name        string
 	owner       metadata.Actor // whose share of the memory it uses
 	lease       partition.ShareLease
@@ -51,10 +52,13 @@ type Queue struct {
 }
 
 // Name returns the name of the queue.
-func (q *Queue) Name() string { return q.name }
+func (q *Local) Name() string { return q.name }
+
+// Key identifies its partition.
+func (q *Local) Key() store.Key { return q.part.Key }
 
 // enter locks the queue and brings the dispatcher up to date. If the queue is closed, it returns the cause and does not lock.
-func (q *Queue) enter() error {
+func (q *Local) enter() error {
 	q.mu.Lock()
 	if q.closed == nil {
 		if err := q.refresh(); err != nil {
@@ -68,21 +72,21 @@ func (q *Queue) enter() error {
 	return err
 }
 
-func (q *Queue) refresh() error {
-	s := q.Part.store
-	if cat := s.Catalog(); cat != q.catalog {
-		_, queue := q.Part.FindQueue(cat, q.lease.Queue)
+func (q *Local) refresh() error {
+	s := q.s
+	if cat := s.cfg.Store.Catalog(); cat != q.catalog {
+		_, queue := findQueue(q.part.Key, cat, q.lease.Queue)
 		if queue == nil {
-			return q.Part.missingQueue(cat, q.lease.Queue)
+			return missingQueue(q.part.Key, cat, q.lease.Queue)
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 	}
-	bounds, ok := q.Part.machine.ShareBounds(q.lease)
-	if !ok || q.Part.Deleted() || s.ctx.Err() != nil {
+	bounds, ok := q.part.Machine().ShareBounds(q.lease)
+	if !ok || q.part.Deleted() || s.tasks.Context().Err() != nil {
 		return wire.ErrTransientNotAccepted
 	}
 	// In a cluster the catalog can be stale, so only discardDead may conclude that there is no dead-letter topic.
-	q.config.DeadLetters = q.config.DeadLetters || !s.meta.Sole()
+	q.config.DeadLetters = q.config.DeadLetters || !s.cfg.Store.Metadata().Sole()
 	q.config.Window = q.allowedWindow()
 	q.now = microseconds(s.cfg.Clock.Mono())
 	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
@@ -95,12 +99,12 @@ func (q *Queue) refresh() error {
 }
 
 // leave starts the work that the dispatcher's state calls for, and unlocks the queue.
-func (q *Queue) leave() {
+func (q *Local) leave() {
 	defer q.logSkipped(q.dispatcher.TakeSkipped())
 	defer q.mu.Unlock()
 	q.commitChanges()
 	if q.dispatcher.HasDead() && !q.sendingDead {
-		q.sendingDead = q.Part.store.queues.spawn(q.sendDeadLetters)
+		q.sendingDead = q.s.tasks.Go(q.sendDeadLetters)
 	}
 	if q.waiters.Len() > 0 && q.available() {
 		if q.waiters.wakeOne(q.now); q.waiters.Len() > 0 {
@@ -121,7 +125,7 @@ func (q *Queue) leave() {
 }
 
 // update runs f between enter and leave.
-func (q *Queue) update(f func(*share.Dispatcher)) error {
+func (q *Local) update(f func(*share.Dispatcher)) error {
 	if err := q.enter(); err != nil {
 		return err
 	}
@@ -131,19 +135,19 @@ func (q *Queue) update(f func(*share.Dispatcher)) error {
 }
 
 // recheck reacts to a change of the time, the log, the leadership or the catalog.
-func (q *Queue) recheck() {
+func (q *Local) recheck() {
 	if q.enter() == nil {
 		q.leave()
 	}
 }
 
-func (q *Queue) available() bool {
+func (q *Local) available() bool {
 	paused := q.now < q.pausedUntil || q.loading != nil && !q.loading.Ended() || q.overdue.pending() || q.suspended()
 	return !paused && q.dispatcher.Available()
 }
 
 // schedule has the queue rechecked at a time, or earlier.
-func (q *Queue) schedule(at uint64) {
+func (q *Local) schedule(at uint64) {
 	if q.timerAt != 0 && q.timerAt <= at {
 		return
 	}
@@ -156,7 +160,7 @@ func (q *Queue) schedule(at uint64) {
 }
 
 // close requires q.mu. Changes that have not been logged are lost, as in a failover.
-func (q *Queue) close(cause error) {
+func (q *Local) close(cause error) {
 	q.closed, q.catalog = cause, nil
 	q.cancel()
 	if q.timer != nil {
@@ -166,7 +170,7 @@ func (q *Queue) close(cause error) {
 		q.nextWrite.complete(wire.ErrTransientNotAccepted)
 	}
 	q.charge(0)
-	q.Part.store.queues.remove(q)
+	q.s.registry.remove(q)
 	wakeAll(&q.waiters.List)
 	wakeAll(&q.standby.List)
 }

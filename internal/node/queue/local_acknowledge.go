@@ -1,9 +1,10 @@
-package store
+package queue
 
 import (
 	"context"
 	"errors"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -23,19 +24,19 @@ var (
 	lockLost     = wire.Refusal{Code: wire.ErrLockLost, Reason: "the message is not locked under this receipt; the lock may have timed out"}
 )
 
-func (q *Queue) newToken() uint64 {
-	return max(1, q.lease.Term<<termShift|q.Part.store.NewToken()>>(64-termShift))
+func (q *Local) newToken() uint64 {
+	return max(1, q.lease.Term<<termShift|q.s.NewToken()>>(64-termShift))
 }
 
 // hasCounted reports whether the dispatcher knows of all deliveries under a token. It requires q.mu.
-func (q *Queue) hasCounted(token uint64) bool {
+func (q *Local) hasCounted(token uint64) bool {
 	term := token >> termShift
 	return q.config.Ordered || term == 0 || term >= q.lease.Term
 }
 
 // termEnds returns the offsets at which the earlier terms of accepts ended. After a power loss, later offsets can belong to other messages
 // than were delivered in that term. An end that cannot be read is 0, so those messages are delivered again.
-func (q *Queue) termEnds(acks []wire.Acknowledgement) (ends map[uint64]uint64, _ error) {
+func (q *Local) termEnds(acks []wire.Acknowledgement) (ends map[uint64]uint64, _ error) {
 	for i := range acks {
 		if term := acks[i].Receipt.Token >> termShift; acks[i].Kind == wire.AckAccept && 0 < term && term < q.lease.Term {
 			if ends == nil {
@@ -47,16 +48,16 @@ func (q *Queue) termEnds(acks []wire.Acknowledgement) (ends map[uint64]uint64, _
 	if ends == nil {
 		return nil, nil
 	}
-	p := q.Part
-	ctx, cancel := context.WithTimeout(q.ctx, ReadWait)
+	p := q.part
+	ctx, cancel := context.WithTimeout(q.ctx, store.ReadWait)
 	defer cancel()
-	t, _, exists := p.find(p.store.Catalog())
+	t, _, exists := p.Find(p.s.cfg.Store.Catalog())
 	for term := range ends {
 		if !exists || ctx.Err() != nil {
 			return nil, wire.ErrTransientNotAccepted
 		}
-		err := AwaitLoads(ctx, SyncWait, func() (err error) {
-			ends[term], err = p.EndOfEpoch(ctx, t, record.LeaderEpoch(term), p.store.NewBudget(nil))
+		err := store.AwaitLoads(ctx, store.SyncWait, func() (err error) {
+			ends[term], err = p.EndOfEpoch(ctx, t, record.LeaderEpoch(term), p.s.cfg.Store.NewBudget(nil))
 			return err
 		})
 		if errors.Is(err, wire.ErrTransientNotAccepted) {
@@ -76,7 +77,7 @@ func ackOf(a *wire.Acknowledgement, token uint64) share.Ack {
 }
 
 // Acknowledge applies validated acknowledgements. They take effect at once, and survive a failover after the commit.
-func (q *Queue) Acknowledge(acks []wire.Acknowledgement) (failed []wire.FailedAck, commit Commit) {
+func (q *Local) Acknowledge(acks []wire.Acknowledgement) (failed []wire.FailedAck, commit Commit) {
 	fail := func(i int, r wire.Refusal) { failed = append(failed, wire.FailedAck{Index: uint32(i), Refusal: r}) }
 	ends, err := q.termEnds(acks)
 	if err == nil {
@@ -110,7 +111,7 @@ func (q *Queue) Acknowledge(acks []wire.Acknowledgement) (failed []wire.FailedAc
 
 // AcknowledgeHeld is Acknowledge by Kafka's rules. The acknowledgements must not overlap, and their receipts need only an offset. It
 // applies none, and returns wire.ErrLockLost, unless the token locks all their offsets from the queue's start on.
-func (q *Queue) AcknowledgeHeld(token uint64, acks []wire.Acknowledgement) (Commit, error) {
+func (q *Local) AcknowledgeHeld(token uint64, acks []wire.Acknowledgement) (Commit, error) {
 	if err := q.enter(); err != nil {
 		return Commit{}, err
 	}
@@ -127,28 +128,28 @@ func (q *Queue) AcknowledgeHeld(token uint64, acks []wire.Acknowledgement) (Comm
 }
 
 // Holds reports whether a token locks a message.
-func (q *Queue) Holds(token, offset uint64) (held bool) {
+func (q *Local) Holds(token, offset uint64) (held bool) {
 	_ = q.update(func(d *share.Dispatcher) { held = d.LockedBy(token, offset) }) // a closed queue has no locks
 	return held
 }
 
 // ReleaseHeld releases all messages that a token locks. Their delivery counts.
-func (q *Queue) ReleaseHeld(token uint64) {
+func (q *Local) ReleaseHeld(token uint64) {
 	_ = q.update(func(d *share.Dispatcher) { d.ReleaseHeld(token) }) // a closed queue has no locks
 }
 
 // AbandonHeld is ReleaseHeld for a worker that has lost its connection and may still be busy. An ordered queue lets its locks expire.
 // If this node has closed the connection in order to stop, the delivery does not count.
-func (q *Queue) AbandonHeld(token uint64) {
+func (q *Local) AbandonHeld(token uint64) {
 	_ = q.update(func(d *share.Dispatcher) {
-		if !q.config.Ordered && !q.Part.store.queues.stopping.Load() {
+		if !q.config.Ordered && !q.s.stopping.Load() {
 			d.AbandonHeld(token)
 		}
 	})
 }
 
 // Return unlocks messages that have not reached their worker. Their delivery does not count.
-func (q *Queue) Return(a *Acquired) {
+func (q *Local) Return(a *Acquired) {
 	_ = q.update(func(d *share.Dispatcher) {
 		for _, r := range a.Ranges {
 			d.Acknowledge(share.Ack{Span: share.Span{From: r.Offset, To: r.Offset + uint64(r.Count)}, Token: a.Token, Kind: wire.AckReturn})

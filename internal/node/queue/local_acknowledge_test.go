@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"math"
@@ -17,7 +17,7 @@ func TestAcceptNeedsADelivery(t *testing.T) {
 			mine, other := k.expect(1, "0"), k.expect(1, "1")
 			failed, _ := k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: mine.Receipt(0), Count: 4, Kind: wire.AckAccept}})
 			if s := k.status(); len(failed) != 1 || s.Backlog != 3 {
-				k.t.Fatalf("one receipt left a backlog of %d, with the failures %v", s.Backlog, failed)
+				k.T.Fatalf("one receipt left a backlog of %d, with the failures %v", s.Backlog, failed)
 			}
 			k.pass(0)
 			k.restart()
@@ -37,26 +37,25 @@ func TestOverlappingAcknowledgementsAreDeferred(t *testing.T) {
 		wide := []wire.Acknowledgement{{Receipt: got.Receipt(0), Count: math.MaxUint32, Kind: wire.AckRenew}}
 		failed, _ := k.queue().Acknowledge(slices.Repeat(wide, wire.MaxAcknowledgements))
 		if failed[0].Refusal.Code != wire.ErrLockLost || failed[1].Refusal.Code != wire.ErrTransientNotAccepted {
-			k.t.Fatalf("%v", failed[:2])
+			k.T.Fatalf("%v", failed[:2])
 		}
 	})
 }
 
 func TestRejectionOfACompactedMessageIsCounted(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
-		k.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "dead", PartitionsCount: 1})
+		k.Must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "dead", PartitionsCount: 1})
 		k.configure(wire.QueueDeadLetterTopic, "s/dead", wire.QueueLockDuration, "3600000")
 		k.sendKeys("aab")
 		got := k.expect(2, "0 1")
-		k.configureTopic("cleanup.policy", "compact", "segment.ms", "1000")
+		k.ConfigureTopic("cleanup.policy", "compact", "segment.ms", "1000")
 		for k.part.Stats().Messages > 2 {
 			k.pass(time.Second)
 		}
-		k.r.parts.SetDeadLetterSender(new(deadLetterSink).send)
 		k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: got.Receipt(0), Count: 2, Kind: wire.AckReject}})
 		k.pass(0)
-		if c := k.r.parts.QueueCounters(); c.Trimmed != 1 || c.DeadLettered != 1 {
-			k.t.Fatalf("%+v", c)
+		if c := k.s.Counters(); c.Trimmed != 1 || c.DeadLettered != 1 {
+			k.T.Fatalf("%+v", c)
 		}
 	})
 }

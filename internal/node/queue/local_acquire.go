@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -37,12 +38,12 @@ const GatherWait = 250 * time.Millisecond
 
 // Acquire asks a queue for messages.
 type Acquire struct {
-	Token    uint64 // from [Store.NewToken]; 0 = a new one
+	Token    uint64 // from [Service.NewToken]; 0 = a new one
 	Count    uint32
 	MaxBytes int // at most ShortPoll, which is also the default; only a first batch exceeds it
 	// Kafka selects Kafka's record batches, and WholeBatches then exceeds Count up to the end of one.
 	Kafka, WholeBatches bool
-	Budget              *Budget
+	Budget              *store.Budget
 }
 
 // Acquired has the messages that were locked. They count against the budget until Release, but stay valid after it.
@@ -53,12 +54,12 @@ type Acquired struct {
 	// Alone means that the message is on its last delivery or isolated, so the reply should have no others.
 	Alone bool
 
-	res Reservation
+	res store.Reservation
 }
 
 // Release returns the memory to the budget, and empties the result. The locks stay.
 func (a *Acquired) Release() {
-	if a.res.budget != nil {
+	if a.res.Bytes > 0 {
 		a.res.Cancel()
 	}
 	*a = Acquired{}
@@ -66,7 +67,7 @@ func (a *Acquired) Release() {
 
 // Acquire locks and returns the lowest messages that can be delivered. It does not wait for messages, and after an error none is locked.
 // The caller counts the result as delivered.
-func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error {
+func (q *Local) Acquire(ctx context.Context, want Acquire, out *Acquired) error {
 	out.Release()
 	var available bool
 	err := q.update(func(*share.Dispatcher) {
@@ -77,7 +78,7 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 	if !available || want.Count == 0 {
 		return err
 	}
-	a := acquisition{q: q, maxBytes: min(cmp.Or(max(want.MaxBytes, 0), ShortPoll), ShortPoll)}
+	a := localAcquisition{q: q, maxBytes: min(cmp.Or(max(want.MaxBytes, 0), store.ShortPoll), store.ShortPoll)}
 	if a.Delivery = (share.Delivery{Token: want.Token, Limit: want.Count, WholeBatches: want.WholeBatches}); a.Token == 0 {
 		a.Token = q.newToken()
 	}
@@ -92,11 +93,10 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 	}); err != nil || a.Count == 0 {
 		return cmp.Or(err, readErr)
 	}
-	out.ID, out.Incarnation, out.Token, out.Ranges, out.Records = q.Part.ID, q.incarnation, a.Token, a.Ranges, a.records
-	out.Count, out.Alone, out.Isolate, out.res = a.Count, a.Alone, a.Isolate, Reservation{cap(a.records), want.Budget}
-	want.Budget.add(int64(out.res.Bytes))
+	out.ID, out.Incarnation, out.Token, out.Ranges, out.Records = q.part.ID, q.incarnation, a.Token, a.Ranges, a.records
+	out.Count, out.Alone, out.Isolate, out.res = a.Count, a.Alone, a.Isolate, *want.Budget.Hold(cap(a.records))
 	// A lock that expired during the wait would count as a failed delivery, although no worker has seen the message.
-	if a.NeedsCommit && commit.waitUpTo(ctx, min(CommitWait, lock*3/4)) != nil {
+	if a.NeedsCommit && commit.waitUpTo(ctx, min(store.CommitWait, lock*3/4)) != nil {
 		_ = q.update(func(*share.Dispatcher) { q.overdue = commit }) // a closed queue delivers nothing
 		q.Return(out)
 		out.Release()
@@ -105,11 +105,11 @@ func (q *Queue) Acquire(ctx context.Context, want Acquire, out *Acquired) error 
 	return nil
 }
 
-// acquisition is one call of Acquire.
-type acquisition struct {
+// localAcquisition is one call of Acquire.
+type localAcquisition struct {
 	share.Delivery
 
-	q        *Queue
+	q        *Local
 	form     reader.Form
 	maxBytes int
 	reader   *queueReader
@@ -119,10 +119,10 @@ type acquisition struct {
 	full     bool            // it takes no more messages
 }
 
-func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, ReadWait)
+func (a *localAcquisition) run(ctx context.Context, budget *store.Budget) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
-	if a.reader, err = a.q.Part.newQueueReader(ctx, budget, a.maxBytes); err != nil {
+	if a.reader, err = a.q.part.newQueueReader(ctx, budget, a.maxBytes); err != nil {
 		return err
 	}
 	defer a.reader.close()
@@ -167,19 +167,19 @@ func (a *acquisition) run(ctx context.Context, budget *Budget) (err error) {
 
 // exceedsCacheShare reports whether a read would start a load too many. Redeliveries may be scattered over more blocks than the cache
 // holds, and no worker may come back for them soon. Locked messages count as one block, which the next ones with their keys may need.
-func (a *acquisition) exceedsCacheShare(s share.Span) bool {
-	p := a.q.Part
-	return len(a.loads)+int(min(a.Count, 1)) >= p.store.tierCache.LoadsPerReader() && p.machine.Offloaded().NeedsLoad(s.From)
+func (a *localAcquisition) exceedsCacheShare(s share.Span) bool {
+	remote := a.q.part.Machine().Offloaded()
+	return len(a.loads)+int(min(a.Count, 1)) >= remote.Cache.LoadsPerReader() && remote.NeedsLoad(s.From)
 }
 
 // postponeUnread reports false if no later message has been delivered, or if the queue is closed.
-func (q *Queue) postponeUnread(s share.Span) (postponed bool) {
+func (q *Local) postponeUnread(s share.Span) (postponed bool) {
 	_ = q.update(func(d *share.Dispatcher) { postponed = d.Postpone(s, microseconds(loadDelay)) })
 	return postponed
 }
 
 // applyRead passes the result of the last read to the dispatcher.
-func (a *acquisition) applyRead(apply func(*share.Dispatcher)) error {
+func (a *localAcquisition) applyRead(apply func(*share.Dispatcher)) error {
 	return a.q.update(func(d *share.Dispatcher) {
 		a.q.readError = nil
 		for _, s := range a.reader.absent {
@@ -189,7 +189,7 @@ func (a *acquisition) applyRead(apply func(*share.Dispatcher)) error {
 	})
 }
 
-func (a *acquisition) indexKeys(ctx context.Context, s share.Span) error {
+func (a *localAcquisition) indexKeys(ctx context.Context, s share.Span) error {
 	if err := a.reader.read(ctx, s, reader.AsMessages, a.maxBytes); err != nil {
 		return err
 	}
@@ -203,7 +203,7 @@ func (a *acquisition) indexKeys(ctx context.Context, s share.Span) error {
 	return a.applyRead(func(d *share.Dispatcher) { d.Index(share.Span{From: s.From, To: a.reader.result.Next}, keys) })
 }
 
-func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
+func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error {
 	space := a.maxBytes - len(a.records)
 	if err := a.reader.read(ctx, s, a.form, space); err != nil {
 		return err
@@ -235,7 +235,7 @@ func (a *acquisition) lockMessages(ctx context.Context, s share.Span) error {
 }
 
 // appendLocked adds a batch whose span has been narrowed to the locked messages.
-func (a *acquisition) appendLocked(b spannedBatch) {
+func (a *localAcquisition) appendLocked(b spannedBatch) {
 	switch {
 	case b.Len() == 0:
 	case a.form == reader.AsMessages:
@@ -250,9 +250,9 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 			whole.PutSliceHeader(b.Data, r)
 		}
 		if isSparse(b.locked, uint32(b.Len())) {
-			a.appendRecordBatch(appendConverted(nil, b.Record), b.locked)
+			a.appendRecordBatch(store.AppendConverted(nil, b.Record), b.locked)
 		} else {
-			a.records = appendConverted(a.records, b.Record)
+			a.records = store.AppendConverted(a.records, b.Record)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (a *acquisition) appendLocked(b spannedBatch) {
 // isSparse reports whether few messages of a batch are locked, as in an ordered queue with few keys.
 func isSparse(locked, size uint32) bool { return locked <= size/sparseShare }
 
-func (a *acquisition) appendRecordBatch(b recordbatch.Batch, locked uint32) {
+func (a *localAcquisition) appendRecordBatch(b recordbatch.Batch, locked uint32) {
 	if !isSparse(locked, uint32(b.Count())) {
 		a.records = append(a.records, b...)
 		return
@@ -276,14 +276,14 @@ func (a *acquisition) appendRecordBatch(b recordbatch.Batch, locked uint32) {
 
 // handleReadError postpones the messages of a failed read if that lets later ones be delivered. Otherwise it returns the status of
 // the acquisition, which is nil while it waits for the object store. Messages whose keys are unknown cannot be postponed.
-func (q *Queue) handleReadError(cause error, s share.Span, scan bool) (postponed bool, status error) {
+func (q *Local) handleReadError(cause error, s share.Span, scan bool) (postponed bool, status error) {
 	if code, ok := errors.AsType[wire.ErrorCode](cause); ok && (code == wire.ErrTransientNotAccepted || code == wire.ErrQueueNotFound) {
 		return false, cause
 	}
 	pending, loading := errors.AsType[*tier.Pending](cause)
 	delay := loadDelay
 	if !loading {
-		delay, status = unreadableDelay, q.Part.readError(cause)
+		delay, status = unreadableDelay, q.part.ReadStatus(cause)
 	}
 	err := q.update(func(d *share.Dispatcher) {
 		if !loading {
@@ -295,7 +295,7 @@ func (q *Queue) handleReadError(cause error, s share.Span, scan bool) (postponed
 		case postponed:
 		case loading:
 			q.loading = pending
-		case errors.Is(status, ErrStoreUnavailable):
+		case errors.Is(status, store.ErrStoreUnavailable):
 			q.pausedUntil, status = q.now+microseconds(delay), nil
 		}
 	})

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -46,7 +47,7 @@ func (c Commit) pending() bool {
 }
 
 // Wait returns nil once the changes are committed, for which it waits at most CommitWait. Its error is status 57 or 58.
-func (c Commit) Wait(ctx context.Context) error { return c.waitUpTo(ctx, CommitWait) }
+func (c Commit) Wait(ctx context.Context) error { return c.waitUpTo(ctx, store.CommitWait) }
 
 func (c Commit) waitUpTo(ctx context.Context, limit time.Duration) error {
 	if c.write == nil {
@@ -65,13 +66,13 @@ func (c Commit) waitUpTo(ctx context.Context, limit time.Duration) error {
 
 // commitChanges returns the commit of all changes so far, also those of other requests: a repeated accept changes nothing, but must
 // not succeed before the first. It requires q.mu.
-func (q *Queue) commitChanges() Commit {
+func (q *Local) commitChanges() Commit {
 	if !q.dispatcher.Dirty() {
 		return Commit{q.writing}
 	}
 	if q.nextWrite == nil {
 		if q.nextWrite = (&queueWrite{since: q.now, done: make(chan struct{})}); q.writing == nil {
-			q.Part.store.queues.spawn(q.writeOutcomes) // fails only when the store closes, and with it the queue
+			q.s.tasks.Go(q.writeOutcomes) // fails only when the service closes, and with it the queue
 		}
 	}
 	return Commit{q.nextWrite}
@@ -82,7 +83,7 @@ const stallChecks = 8
 
 // checkStall keeps a write that does not commit, or a pause of the process, from failing jobs. A worker has about half of a lock's
 // duration for a renewal, which can wait for its previous request and then for its own commit. It requires q.mu.
-func (q *Queue) checkStall() {
+func (q *Local) checkStall() {
 	var age, late uint64
 	if q.writing != nil {
 		age = q.now - q.writing.since
@@ -93,13 +94,13 @@ func (q *Queue) checkStall() {
 	if max(age, late) >= q.config.LockDuration/4 {
 		q.dispatcher.InterruptLocks()
 	}
-	if age >= microseconds(CommitWait) && !q.overdue.pending() {
+	if age >= microseconds(store.CommitWait) && !q.overdue.pending() {
 		q.overdue = Commit{q.writing}
 	}
 }
 
 // writeOutcomes logs changes until there are none. Only one runs at a time, which keeps the outcomes in order.
-func (q *Queue) writeOutcomes() {
+func (q *Local) writeOutcomes() {
 	var outcomes []share.Outcome
 	for {
 		var w *queueWrite
@@ -107,7 +108,7 @@ func (q *Queue) writeOutcomes() {
 		if q.update(func(d *share.Dispatcher) {
 			w, q.writing, q.nextWrite = q.nextWrite, q.nextWrite, nil
 			if w != nil {
-				outcomes, pause = d.TakeOutcomes(outcomes[:0], q.Part.store.cfg.Clock.Now()), q.writePause()
+				outcomes, pause = d.TakeOutcomes(outcomes[:0], q.s.cfg.Clock.Now()), q.writePause()
 			}
 		}) != nil || w == nil {
 			return
@@ -121,18 +122,18 @@ func (q *Queue) writeOutcomes() {
 // writePause spaces out the writes in the last disk space that outcomes may use. A drain frees nothing until it has finished a segment,
 // and adjacent accepts in one write cost as much as one. An ordered queue would gain nothing, since its deliveries wait for the write.
 // It requires q.mu.
-func (q *Queue) writePause() time.Duration {
-	if q.Part.raft.SpaceLevel() < nodedir.Progress || q.config.Ordered || q.suspended() {
+func (q *Local) writePause() time.Duration {
+	if q.part.Log().SpaceLevel() < nodedir.Progress || q.config.Ordered || q.suspended() {
 		return 0
 	}
 	return min(maxWritePause, time.Duration(q.config.LockDuration/20)*time.Microsecond) // too short to count as a stall
 }
 
 // logOutcomes fails only when the queue is closed: the dispatcher cannot undo the outcomes, and applying them twice is harmless.
-func (q *Queue) logOutcomes(outcomes []share.Outcome) error {
+func (q *Local) logOutcomes(outcomes []share.Outcome) error {
 	for chunk := range slices.Chunk(outcomes, maxOutcomes) {
 		w := partition.ShareWrite{Op: partition.ShareOutcomes, ShareLease: q.lease, Outcomes: chunk}
-		for pause := RetryInterval; q.Part.commitShare(q.Part.store.ctx, w) != nil; pause = min(2*pause, time.Second) {
+		for pause := store.RetryInterval; q.part.commitShare(q.s.tasks.Context(), w) != nil; pause = min(2*pause, time.Second) {
 			if q.update(func(*share.Dispatcher) { q.overdue = Commit{q.writing} }) != nil || !clock.Sleep(q.ctx, pause) {
 				return wire.ErrTransientNotCommitted
 			}
@@ -142,8 +143,8 @@ func (q *Queue) logOutcomes(outcomes []share.Outcome) error {
 }
 
 // commitShare waits until a write has been applied. Its error is a status.
-func (p *Partition) commitShare(ctx context.Context, w partition.ShareWrite) error {
+func (p localPartition) commitShare(ctx context.Context, w partition.ShareWrite) error {
 	done := make(chan error, 1)
 	w.Done = func(err error) { done <- err }
-	return p.submitAndWait(ctx, &w, Submit{Inline: true}, done)
+	return p.SubmitAndWait(ctx, &w, store.Submit{Inline: true}, done)
 }

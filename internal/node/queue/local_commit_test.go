@@ -1,33 +1,34 @@
-package store
+package queue
 
 import (
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // leaveFree sets the free disk space to some 32nds of the emergency space.
 func (k *queueRig) leaveFree(parts int64) {
 	k.pass(0)
-	k.fs.SetCapacity(k.fs.Used() + k.r.host.Metrics().Reserve*parts/32)
+	k.fs.SetCapacity(k.fs.Used() + k.Host.Metrics().Reserve*parts/32)
 	k.pass(time.Second)
 }
 
 func (k *queueRig) submitAck(from Acquired, offset uint64, kind wire.AckKind) Commit {
-	k.t.Helper()
+	k.T.Helper()
 	failed, commit := k.queue().Acknowledge([]wire.Acknowledgement{{Receipt: from.Receipt(offset), Count: 1, Kind: kind}})
 	if k.pass(0); len(failed) > 0 {
-		k.t.Fatalf("%v of offset %d: %v", kind, offset, failed)
+		k.T.Fatalf("%v of offset %d: %v", kind, offset, failed)
 	}
 	return commit
 }
 
 func (k *queueRig) expectPaused() {
-	k.t.Helper()
+	k.T.Helper()
 	if k.expect(9, ""); !strings.Contains(k.status().Problem, "cannot commit") {
-		k.t.Fatalf("%+v", k.status())
+		k.T.Fatalf("%+v", k.status())
 	}
 }
 
@@ -50,7 +51,7 @@ func TestFullDiskFailsNoDelivery(t *testing.T) {
 				k.expect(1, "0")
 				k.pass(time.Minute)
 				if s := k.status(); s.Skipped != 1 || s.Problem != "" {
-					k.t.Fatalf("only the expiry after the outage should count: %+v", s)
+					k.T.Fatalf("only the expiry after the outage should count: %+v", s)
 				}
 			})
 		}
@@ -83,7 +84,7 @@ func TestOutageFailsNoDelivery(t *testing.T) {
 					k.pass(time.Minute)
 					k.expect(1, "0")
 					if k.pass(time.Minute); k.status().Skipped != 1 {
-						k.t.Fatalf("the expiry after the outage should count: %+v", k.status())
+						k.T.Fatalf("the expiry after the outage should count: %+v", k.status())
 					}
 				})
 			})
@@ -97,13 +98,13 @@ func TestHungWriteFailsNoDelivery(t *testing.T) {
 		k.sendKeys("a")
 		q := k.queue()
 		q.mu.Lock()
-		q.writing = &queueWrite{since: microseconds(k.r.parts.cfg.Clock.Mono()), done: make(chan struct{})}
+		q.writing = &queueWrite{since: microseconds(k.Clock.Mono()), done: make(chan struct{})}
 		q.mu.Unlock()
 		k.pass(time.Second)
 		k.expect(1, "0")
-		k.pass(CommitWait)
+		k.pass(store.CommitWait)
 		if k.expectPaused(); k.status().Backlog != 1 {
-			k.t.Fatalf("%+v", k.status())
+			k.T.Fatalf("%+v", k.status())
 		}
 	})
 }
@@ -115,14 +116,14 @@ func TestAcceptsAreMergedInTheLastDiskSpace(t *testing.T) {
 			k.sendKeys(strings.Repeat("-", jobs))
 			got := k.acquire(Acquire{Count: jobs})
 			k.leaveFree(free)
-			before, last := k.part.raft.Status().Commit, Commit{}
+			before, last := k.part.CommitIndex(), Commit{}
 			for offset := range uint64(jobs) {
 				last = k.submitAck(got, offset, wire.AckAccept)
 				k.pass(2 * time.Millisecond)
 			}
-			k.require(last.Wait(k.t.Context()))
-			if writes := k.part.raft.Status().Commit - before; writes < 10 != wantMerged {
-				k.t.Errorf("%d writes with %d/32 of the emergency space", writes, free)
+			k.Require(last.Wait(k.T.Context()))
+			if writes := k.part.CommitIndex() - before; writes < 10 != wantMerged {
+				k.T.Errorf("%d writes with %d/32 of the emergency space", writes, free)
 			}
 		})
 	}

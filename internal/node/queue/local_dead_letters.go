@@ -1,13 +1,13 @@
-package store
+package queue
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/wire"
@@ -21,8 +21,6 @@ const (
 	minDeadLetterPause, maxDeadLetterPause = 100 * time.Millisecond, 5 * time.Second
 )
 
-var errNoSender = errors.New("the node is starting")
-
 // DeadLetter is a message that a queue has rejected.
 type DeadLetter struct {
 	wire.MessageView
@@ -32,13 +30,13 @@ type DeadLetter struct {
 }
 
 // sendDeadLetters runs while the queue has dead messages. They are finished only after their send, so a failover can duplicate them.
-func (q *Queue) sendDeadLetters() {
-	s := q.Part.store
+func (q *Local) sendDeadLetters() {
+	s := q.s
 	for pause := minDeadLetterPause; ; {
 		var dead []share.DeadRange
 		var rejection Commit
 		finish, limit := q.sendDead, uint64(maxDeadLetters)
-		if _, queue := q.Part.FindQueue(s.Catalog(), q.lease.Queue); queue != nil && queue.Settings.DeadLetterTopic == "" {
+		if _, queue := findQueue(q.part.Key, s.cfg.Store.Catalog(), q.lease.Queue); queue != nil && queue.Settings.DeadLetterTopic == "" {
 			finish, limit = q.discardDead, share.MaxWindow
 		}
 		if q.update(func(d *share.Dispatcher) {
@@ -61,15 +59,15 @@ func (q *Queue) sendDeadLetters() {
 		}) != nil {
 			return
 		}
-		s.queueLog.Log(s.cfg.Logger.Warn, "cannot send dead letters", q.Part.labels("queue", q.name, "error", err)...)
+		s.queueLog.Log(s.cfg.Logger.Warn, "cannot send dead letters", q.part.Labels("queue", q.name, "error", err)...)
 		clock.Sleep(q.ctx, pause)
 		pause = min(2*pause, maxDeadLetterPause)
 	}
 }
 
 // discardDead finishes dead messages if the current catalog confirms that the queue has no dead-letter topic.
-func (q *Queue) discardDead(dead []share.DeadRange) error {
-	switch _, queue, err := q.Part.confirmQueue(q.ctx, q.lease.Queue); {
+func (q *Local) discardDead(dead []share.DeadRange) error {
+	switch _, queue, err := q.part.confirmQueue(q.ctx, q.lease.Queue); {
 	case err != nil:
 		return fmt.Errorf("this node's metadata may be stale: %w", err)
 	case queue.Settings.DeadLetterTopic != "":
@@ -85,41 +83,30 @@ func (q *Queue) discardDead(dead []share.DeadRange) error {
 }
 
 // logSkipped reports rejected messages that get no dead letter.
-func (q *Queue) logSkipped(skipped []share.DeadRange) {
-	s := q.Part.store
+func (q *Local) logSkipped(skipped []share.DeadRange) {
+	s := q.s
 	for _, r := range skipped {
 		s.skippedLog.Log(s.cfg.Logger.Warn, "skipped rejected messages: the queue has no dead-letter topic",
-			q.Part.labels("queue", q.name, "offset", r.From, "count", r.Len(), "deliveries", r.Deliveries, "reason", r.Reason)...)
+			q.part.Labels("queue", q.name, "offset", r.From, "count", r.Len(), "deliveries", r.Deliveries, "reason", r.Reason)...)
 	}
 }
 
-// DeadLetterSender appends messages of a partition to the dead-letter topic of a subscription's queue. It returns their number, or 0 if
-// the queue no longer has such a topic.
-type DeadLetterSender func(ctx context.Context, from Key, subscription uint64, letters []DeadLetter) (int, error)
-
-// SetDeadLetterSender lets the queues send their dead letters, which wait until then.
-func (s *Store) SetDeadLetterSender(send DeadLetterSender) { s.deadLetterSender.Store(&send) }
-
 // sendDead sends and finishes the first of some dead messages.
-func (q *Queue) sendDead(dead []share.DeadRange) error {
-	send := q.Part.store.deadLetterSender.Load()
-	if send == nil {
-		return errNoSender
-	}
-	ctx, cancel := context.WithTimeout(q.ctx, 2*CommitWait)
+func (q *Local) sendDead(dead []share.DeadRange) error {
+	ctx, cancel := context.WithTimeout(q.ctx, 2*store.CommitWait)
 	defer cancel()
 	var letters []DeadLetter
 	var covered []share.Span
-	if err := q.Part.untilLoaded(ctx, func() (err error) {
-		letters, covered, err = q.Part.readDead(ctx, dead)
+	if err := q.part.untilLoaded(ctx, func() (err error) {
+		letters, covered, err = q.part.readDead(ctx, dead)
 		return err
 	}); err != nil {
 		return err
 	}
-	if _, ok := q.Part.machine.ShareBounds(q.lease); !ok {
+	if _, ok := q.part.Machine().ShareBounds(q.lease); !ok {
 		return wire.ErrTransientNotAccepted // after a purge the offsets belong to other messages
 	}
-	sent, err := (*send)(ctx, q.Part.Key, q.lease.Queue, letters)
+	sent, err := q.s.send(ctx, q.part.Key, q.lease.Queue, letters)
 	if err != nil {
 		return err
 	}
@@ -135,8 +122,8 @@ func (q *Queue) sendDead(dead []share.DeadRange) error {
 }
 
 // readDead returns copies of dead messages, and the offsets that it has covered. Compaction may have deleted some of those.
-func (p *Partition) readDead(ctx context.Context, dead []share.DeadRange) (letters []DeadLetter, covered []share.Span, err error) {
-	r, err := p.newQueueReader(ctx, p.store.NewBudget(nil), deadLetterBytes)
+func (p localPartition) readDead(ctx context.Context, dead []share.DeadRange) (letters []DeadLetter, covered []share.Span, err error) {
+	r, err := p.newQueueReader(ctx, p.s.cfg.Store.NewBudget(nil), deadLetterBytes)
 	if err != nil {
 		return nil, nil, err
 	}

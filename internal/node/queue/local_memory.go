@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"sync"
@@ -19,7 +19,7 @@ const (
 
 // ownerUsage has the memory of the open queues by their owner.
 type ownerUsage struct {
-	mu    sync.Mutex // taken after Queue.mu
+	mu    sync.Mutex // taken after Local.mu
 	bytes map[metadata.Actor]int64
 }
 
@@ -41,28 +41,20 @@ func (u *ownerUsage) add(owner metadata.Actor, delta int64) {
 }
 
 // allowedWindow lets an owner's queues take half of what the others leave free. It requires q.mu.
-func (q *Queue) allowedWindow() uint64 {
-	s := q.Part.store
+func (q *Local) allowedWindow() uint64 {
+	s := q.s
 	account := &s.cfg.Memory[memory.Groups]
-	if free := account.Size - account.Used(); free <= 0 || q.charged > smallQueueBytes && s.queues.usage.of(q.owner) >= free {
+	if free := account.Size - account.Used(); free <= 0 || q.charged > smallQueueBytes && s.usage.of(q.owner) >= free {
 		return reducedWindow
 	}
 	return share.MaxWindow
 }
 
 // charge sets the queue's memory. It requires q.mu.
-func (q *Queue) charge(bytes int64) {
-	if s, delta := q.Part.store, bytes-q.charged; delta != 0 {
-		s.chargeGroups(delta)
-		s.queues.usage.add(q.owner, delta)
+func (q *Local) charge(bytes int64) {
+	if s, delta := q.s, bytes-q.charged; delta != 0 {
+		s.cfg.Memory[memory.Groups].Adjust(delta)
+		s.usage.add(q.owner, delta)
 		q.charged = bytes
-	}
-}
-
-func (s *Store) chargeGroups(delta int64) {
-	if account := &s.cfg.Memory[memory.Groups]; delta > 0 {
-		account.Add(delta)
-	} else if delta < 0 {
-		account.Give(-delta)
 	}
 }

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"fmt"
@@ -20,11 +20,11 @@ func TestOwnerTakesHalfOfTheFreeMemory(t *testing.T) {
 		k.account().Add(k.account().Size - free)
 		k.acquire(Acquire{Count: 1000})
 		if left := k.account().Size - k.account().Used(); left < free/3 || !strings.Contains(k.status().Problem, "owner") {
-			k.t.Errorf("%d bytes are left: %+v", left, k.status())
+			k.T.Errorf("%d bytes are left: %+v", left, k.status())
 		}
-		foreign, small := &Queue{Part: k.part, owner: metadata.Actor{User: 7}}, &Queue{Part: k.part, owner: k.queue().owner}
+		foreign, small := &Local{s: k.s, owner: metadata.Actor{User: 7}}, &Local{s: k.s, owner: k.queue().owner}
 		if foreign.charge(smallQueueBytes + 1); foreign.allowedWindow() != share.MaxWindow || small.allowedWindow() != share.MaxWindow {
-			k.t.Error("another queue is limited")
+			k.T.Error("another queue is limited")
 		}
 		foreign.charge(0)
 		k.account().Give(k.account().Size - free)

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"errors"
@@ -16,13 +16,13 @@ func TestCompactedMessageInFlightKeepsItsOrderAcrossARestart(t *testing.T) {
 			k.sendKeys("baac")
 			first := k.expect(2, "0 1")
 			k.ack(first, 0, wire.AckReturn, 0)
-			k.configureTopic("cleanup.policy", "compact", "segment.ms", "1000")
+			k.ConfigureTopic("cleanup.policy", "compact", "segment.ms", "1000")
 			for k.part.Stats().Messages > 3 {
 				k.pass(time.Second)
 			}
 			k.restart()
 			if k.expect(9, "0"); !strings.Contains(k.status().Problem, "compaction") {
-				k.t.Errorf("%+v", k.status())
+				k.T.Errorf("%+v", k.status())
 			}
 			k.ack(first, 1, outcome, 0)
 			k.expect(9, "2 3")
@@ -51,8 +51,8 @@ func TestLockDoesNotExpireWhileItIsLogged(t *testing.T) {
 		q.mu.Lock()
 		q.writing = &queueWrite{done: make(chan struct{})} // a write that hangs
 		q.mu.Unlock()
-		if err := q.Acquire(k.t.Context(), Acquire{Count: 1, Budget: k.budget}, new(Acquired)); !errors.Is(err, wire.ErrTransientNotAccepted) {
-			k.t.Fatal(err)
+		if err := q.Acquire(k.T.Context(), Acquire{Count: 1, Budget: k.budget}, new(Acquired)); !errors.Is(err, wire.ErrTransientNotAccepted) {
+			k.T.Fatal(err)
 		}
 		q.writeOutcomes()
 		k.expect(9, "0")

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/reader"
@@ -15,8 +16,8 @@ import (
 
 // queueReader reads the visible messages of spans, one after another, under one reservation.
 type queueReader struct {
-	part   *Partition
-	res    Reservation
+	part   localPartition
+	res    store.Reservation
 	result partition.PollResult
 	joined *record.Buffer // the result's chunks in one piece
 
@@ -33,7 +34,7 @@ type spannedBatch struct {
 	locked uint32 // messages; set by an acquisition
 }
 
-func (p *Partition) newQueueReader(ctx context.Context, budget *Budget, maxBytes int) (*queueReader, error) {
+func (p localPartition) newQueueReader(ctx context.Context, budget *store.Budget, maxBytes int) (*queueReader, error) {
 	res, err := budget.Reserve(ctx, maxBytes)
 	return &queueReader{part: p, res: res}, err
 }
@@ -50,13 +51,13 @@ func (r *queueReader) close() {
 	r.res.Cancel()
 }
 
-// read reads from the start of s. It may end early, or go beyond s by as many messages as s lacks. Its error is that of readLog.
+// read reads from the start of s. It may end early, or go beyond s by as many messages as s lacks. Its error is that of Read.
 func (r *queueReader) read(ctx context.Context, s share.Span, form reader.Form, maxBytes int) error {
 	r.discard()
 	query := partition.PollQuery{
 		Strategy: wire.FromOffset(s.From), Count: uint32(s.Len()), MaxBytes: maxBytes, Isolation: partition.Decided, Form: form,
 	}
-	if err := r.part.readLog(ctx, query, &r.res, &r.result); err != nil {
+	if err := r.part.Read(ctx, query, &r.res, &r.result); err != nil {
 		return err
 	}
 	if r.result.Next <= s.From {
@@ -98,20 +99,20 @@ func (r *queueReader) join() []byte {
 	}
 }
 
-// untilLoaded is awaitLoads for a function that returns the errors of readLog.
-func (p *Partition) untilLoaded(ctx context.Context, read func() error) error {
+// untilLoaded is awaitLoads for a function that returns the errors of Read.
+func (p localPartition) untilLoaded(ctx context.Context, read func() error) error {
 	return p.awaitLoads(ctx, func() error {
 		if err := read(); err != nil {
-			return p.readError(err)
+			return p.ReadStatus(err)
 		}
 		return nil
 	})
 }
 
 // awaitLoads is AwaitLoads, but ends with status 58 if the object store is unavailable.
-func (p *Partition) awaitLoads(ctx context.Context, read func() error) error {
-	err := AwaitLoads(ctx, p.store.TierReadTimeout(), read)
-	if errors.Is(err, ErrStoreUnavailable) {
+func (p localPartition) awaitLoads(ctx context.Context, read func() error) error {
+	err := store.AwaitLoads(ctx, p.s.cfg.Store.TierReadTimeout(), read)
+	if errors.Is(err, store.ErrStoreUnavailable) {
 		return fmt.Errorf("the object store is unavailable: %w", wire.ErrTransientNotAccepted)
 	}
 	return err
@@ -120,14 +121,14 @@ func (p *Partition) awaitLoads(ctx context.Context, read func() error) error {
 // datedOffset is a message's offset and its append time in µs. The time is 0 if there is no message.
 type datedOffset struct{ offset, time uint64 }
 
-// firstMessage returns the first visible message that a strategy selects. Its error is that of readLog.
-func (p *Partition) firstMessage(ctx context.Context, from wire.PollingStrategy) (datedOffset, error) {
-	r, err := p.newQueueReader(ctx, p.store.NewBudget(nil), ShortPoll)
+// firstMessage returns the first visible message that a strategy selects. Its error is that of Read.
+func (p localPartition) firstMessage(ctx context.Context, from wire.PollingStrategy) (datedOffset, error) {
+	r, err := p.newQueueReader(ctx, p.s.cfg.Store.NewBudget(nil), store.ShortPoll)
 	if err != nil {
 		return datedOffset{}, err
 	}
 	defer r.close()
-	if err := p.readLog(ctx, partition.PollQuery{Strategy: from, Count: 1, MaxBytes: 1}, &r.res, &r.result); err != nil {
+	if err := p.Read(ctx, partition.PollQuery{Strategy: from, Count: 1, MaxBytes: 1}, &r.res, &r.result); err != nil {
 		return datedOffset{}, err
 	}
 	return datedOffset{r.result.First, wire.Batch(r.join()).BaseTimestamp()}, nil

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// QueueStatus is the progress of a queue in a partition.
-type QueueStatus struct {
+// Status is the progress of a queue in a partition.
+type Status struct {
 	wire.QueuePartition
 
 	// WindowFull means that no new message is delivered until earlier ones are finished.
@@ -17,8 +17,8 @@ type QueueStatus struct {
 }
 
 // Status describes the queue; a closed one is Unavailable. It may read one local message, but never the object store.
-func (q *Queue) Status(ctx context.Context) QueueStatus {
-	out := QueueStatus{QueuePartition: wire.QueuePartition{ID: q.Part.ID}}
+func (q *Local) Status(ctx context.Context) Status {
+	out := Status{QueuePartition: wire.QueuePartition{ID: q.part.ID}}
 	var oldest datedOffset
 	out.Unavailable = q.update(func(d *share.Dispatcher) {
 		s := d.Status()
@@ -30,22 +30,23 @@ func (q *Queue) Status(ctx context.Context) QueueStatus {
 	if out.Backlog == 0 {
 		return out
 	}
-	if remote := q.Part.machine.Offloaded(); out.Start < remote.End() {
+	if remote := q.part.Machine().Offloaded(); out.Start < remote.End() {
 		oldest.time = remote.EstimateTime(out.Start)
 	} else if oldest.time == 0 || oldest.offset < out.Start {
 		// After an error the previous message stands in, whose age is an upper bound.
-		if found, err := q.Part.firstMessage(ctx, wire.FromOffset(out.Start)); err == nil {
+		if found, err := q.part.firstMessage(ctx, wire.FromOffset(out.Start)); err == nil {
 			oldest = found
 			_ = q.update(func(*share.Dispatcher) { q.oldest = found })
 		}
 	}
 	if oldest.time != 0 {
-		out.OldestAgeMillis = max(1, q.Part.ageOf(oldest.time)/1000)
+		now := q.s.cfg.Clock.Now()
+		out.OldestAgeMillis = max(1, (now-min(now, oldest.time))/1000)
 	}
 	return out
 }
 
-func (q *Queue) describeProblem(s share.Status) string {
+func (q *Local) describeProblem(s share.Status) string {
 	switch {
 	case q.overdue.pending():
 		return "messages wait: the partition cannot commit writes, for example because a disk is full"

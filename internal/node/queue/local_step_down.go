@@ -1,9 +1,10 @@
-package store
+package queue
 
 import (
 	"context"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/share"
 )
 
@@ -14,38 +15,30 @@ const logLocksWait = time.Second
 const slowDiskLocksWait = 200 * time.Millisecond
 
 // suspended reports whether the term is about to end. The queue then takes acknowledgements, but starts no delivery.
-func (q *Queue) suspended() bool {
-	return q.Part.queues.steppingDown.Load() || q.Part.store.queues.stopping.Load()
+func (q *Local) suspended() bool {
+	return q.part.SteppingDown() || q.s.stopping.Load()
 }
 
-// SuspendQueues ends all deliveries and logs the locks, so that workers keep their messages across a restart of this node.
-func (s *Store) SuspendQueues(ctx context.Context) {
-	s.queues.stopping.Store(true)
-	logLocks(ctx, s.Queues(), logLocksWait)
+// Suspend ends all deliveries and logs the locks, so that workers keep their messages across a restart of this node.
+func (s *Service) Suspend(ctx context.Context) {
+	s.stopping.Store(true)
+	logLocks(ctx, s.Led(), logLocksWait)
 }
 
-func (h shareHost) PrepareStepDown(ready func()) (wait bool) {
-	h.p.queues.steppingDown.Store(true)
-	s, open := h.p.store, h.p.queues.all()
-	return len(open) > 0 && s.queues.spawn(func() {
+func (s *Service) prepareStepDown(part *store.Partition, ready func()) (wait bool) {
+	open := localPartition{part, s}.openQueues()
+	return len(open) > 0 && s.tasks.Go(func() {
 		limit := logLocksWait
-		if s.Condition(s.cfg.Peers.Self()).Stalled() {
+		if s.cfg.Store.Condition(s.cfg.Peers.Self()).Stalled() {
 			limit = slowDiskLocksWait
 		}
-		logLocks(s.ctx, open, limit)
+		logLocks(s.tasks.Context(), open, limit)
 		ready()
 	})
 }
 
-func (h shareHost) EndStepDown() {
-	h.p.queues.steppingDown.Store(false)
-	for _, q := range h.p.queues.all() {
-		q.recheck()
-	}
-}
-
 // logLocks waits until the locks of suspended queues are committed. Those that are not are lost, as in a failover.
-func logLocks(ctx context.Context, queues []*Queue, limit time.Duration) {
+func logLocks(ctx context.Context, queues []*Local, limit time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for _, q := range queues {
@@ -61,9 +54,9 @@ func logLocks(ctx context.Context, queues []*Queue, limit time.Duration) {
 		var commit Commit
 		_ = q.update(func(*share.Dispatcher) { commit = q.commitChanges() })
 		if err := commit.Wait(ctx); err != nil {
-			s := q.Part.store
+			s := q.s
 			s.queueLog.Log(s.cfg.Logger.Warn, "cannot save the locks of a queue: running jobs may be delivered again",
-				q.Part.labels("queue", q.name, "error", err)...)
+				q.part.Labels("queue", q.name, "error", err)...)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"testing"
@@ -15,7 +15,7 @@ func TestPlannedRestartFailsNoDelivery(t *testing.T) {
 			running := k.expect(1, "0")
 			k.expect(1, "1") // its worker gives up during the restart
 			session := k.acquire(Acquire{Count: 1, Kafka: true})
-			k.r.parts.SuspendQueues(k.t.Context())
+			k.s.Suspend(k.T.Context())
 			k.queue().AbandonHeld(session.Token)
 			k.expect(1, "")
 			k.pass(0)
@@ -38,13 +38,13 @@ func TestQueueThatCannotCommitStepsDownOrResumes(t *testing.T) {
 		q.mu.Lock()
 		q.writing = &queueWrite{since: q.now, done: make(chan struct{})} // a write that hangs
 		q.mu.Unlock()
-		k.part.machine.PrepareStepDown(func() { close(ready) })
+		k.part.Machine().PrepareStepDown(func() { close(ready) })
 		q.Wait(func() { close(woken) })
 		<-ready
 		k.expect(1, "")
-		k.part.machine.EndStepDown()
+		k.part.Machine().EndStepDown()
 		if <-woken; time.Since(began) != logLocksWait {
-			k.t.Errorf("it took %v", time.Since(began))
+			k.T.Errorf("it took %v", time.Since(began))
 		}
 		k.expect(1, "1")
 	})

@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -67,7 +69,7 @@ func TestQueueKeepsTenThousandDelaysAcrossARestart(t *testing.T) {
 				acks = append(acks, wire.Acknowledgement{Receipt: got.Receipt(m.Offset), Count: 1, Kind: wire.AckRelease, DelayMillis: delay})
 			}
 			_, commit := k.queue().Acknowledge(acks)
-			k.require(commit.Wait(k.t.Context()))
+			k.Require(commit.Wait(k.T.Context()))
 		}
 		last := k.expect(9, "10000 10001")
 		k.restart()
@@ -83,10 +85,9 @@ func TestQueueDeliversOnlyDecidedMessages(t *testing.T) {
 			queueTest(t, func(k *queueRig) {
 				k.configure(wire.QueueOrderByKey, ordered)
 				for format := range batchFormats {
-					k.write(1, format, 3)
-					k.write(2, format, 3)
-					k.end(1, false)
-					k.end(2, true)
+					abort, commit := k.write(1, format, 3), k.write(2, format, 3)
+					abort(false)
+					commit(true)
 					k.write(noProducer, format, 3)
 				}
 				k.write(3, iggyBatch, 1)
@@ -99,7 +100,8 @@ func TestQueueDeliversOnlyDecidedMessages(t *testing.T) {
 func TestQueueOnASparseMirror(t *testing.T) {
 	for _, kafka := range []bool{false, true} {
 		t.Run(fmt.Sprint(kafka), func(t *testing.T) {
-			k := &queueRig{readersRig: newMirrorRig(t)}
+			k := &queueRig{fs: vfs.NewMem(1)}
+			k.boot(t)
 			k.mirrorSparseLog()
 			k.configure()
 			k.expectDecided(Acquire{Count: 2, Kafka: kafka})
@@ -109,18 +111,18 @@ func TestQueueOnASparseMirror(t *testing.T) {
 
 // expectDecided accepts all messages, and compares them with those that were written.
 func (k *queueRig) expectDecided(want Acquire) {
-	k.t.Helper()
+	k.T.Helper()
 	var all []delivered
 	for got := k.acquire(want); got.Count > 0; got = k.acquire(want) {
 		if exceeds := got.Count > want.Count; exceeds != want.WholeBatches {
-			k.t.Fatalf("%+v returned %d messages", want, got.Count)
+			k.T.Fatalf("%+v returned %d messages", want, got.Count)
 		}
 		if rest := got.Records; want.Kafka {
 			for got.Records = nil; len(rest) > 0; {
 				batch, after, err := recordbatch.ParseFetched(rest)
-				k.require(err)
+				k.Require(err)
 				got.Records, err = recordbatch.AppendMessages(got.Records, batch, 0, 1)
-				k.require(err)
+				k.Require(err)
 				rest = after
 			}
 		}
@@ -130,7 +132,7 @@ func (k *queueRig) expectDecided(want Acquire) {
 		}
 	}
 	if k.expectCounts(wire.QueueCounts{}); len(all) == 0 || !slices.Equal(all, k.decided) {
-		k.t.Fatalf("%+v: the %d delivered messages differ from the %d written", want, len(all), len(k.decided))
+		k.T.Fatalf("%+v: the %d delivered messages differ from the %d written", want, len(all), len(k.decided))
 	}
 }
 
@@ -140,7 +142,7 @@ func TestQueueSkipsCompactedMessages(t *testing.T) {
 		k.sendKeys("abababc")
 		first := k.expect(2, "0 1")
 		k.ack(first, 1, wire.AckRelease, 0)
-		k.configureTopic("cleanup.policy", "compact", "segment.ms", "1000")
+		k.ConfigureTopic("cleanup.policy", "compact", "segment.ms", "1000")
 		for k.part.Stats().Messages > 3 {
 			k.pass(time.Second)
 			k.ack(first, 0, wire.AckRenew, 0)
@@ -155,11 +157,11 @@ func TestQueueSkipsCompactedMessages(t *testing.T) {
 func TestQueueLimitsBytes(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		for _, size := range []int{2 << 20, 600, 600, 600} {
-			k.say(0, strings.Repeat("x", size))
+			k.send(wire.Message{Payload: make([]byte, size)})
 		}
 		for _, want := range []uint32{1, 2, 1} {
 			if got := k.acquire(Acquire{Count: 9, MaxBytes: 2000}); got.Count != want {
-				k.t.Fatalf("got %v, want %d messages", got.Ranges, want)
+				k.T.Fatalf("got %v, want %d messages", got.Ranges, want)
 			}
 		}
 	})
@@ -178,7 +180,7 @@ func TestAcknowledgeHeldIsAllOrNothing(t *testing.T) {
 		}{{3, wire.ErrLockLost, 2}, {2, nil, 1}} {
 			_, err := k.queue().AcknowledgeHeld(mine.Token, []wire.Acknowledgement{{Count: c.count, Kind: wire.AckAccept}})
 			if !errors.Is(err, c.err) || k.status().Locked != c.locked {
-				k.t.Fatalf("%d messages: %v, %+v", c.count, err, k.status())
+				k.T.Fatalf("%d messages: %v, %+v", c.count, err, k.status())
 			}
 		}
 	})
@@ -187,14 +189,14 @@ func TestAcknowledgeHeldIsAllOrNothing(t *testing.T) {
 func TestOneMessageWakesOneOfAThousandWaiters(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		var woken atomic.Int32
-		var waiters []*QueueWaiter
+		var waiters []*Waiter
 		for range 1000 {
 			waiters = append(waiters, k.queue().Wait(func() { woken.Add(1) }))
 		}
 		after := func(d time.Duration, want int32) {
-			k.t.Helper()
+			k.T.Helper()
 			if k.pass(d); woken.Load() != want {
-				k.t.Fatalf("%d waiters were woken, want %d", woken.Load(), want)
+				k.T.Fatalf("%d waiters were woken, want %d", woken.Load(), want)
 			}
 		}
 		k.sendKeys("ab")
@@ -216,32 +218,32 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.sendKeys("a")
 		k.pass(time.Second)
-		since := k.r.parts.cfg.Clock.Now()
+		since := k.Clock.Now()
 		k.sendKeys("bc")
 		got := k.expect(9, "0 1 2")
 		for at, want := range map[wire.QueuePosition]string{
 			{To: wire.QueueToEarliest}: "0 1 2", {To: wire.QueueToLatest}: "", {To: wire.QueueToOffset, Value: 2}: "2",
 			{To: wire.QueueToTime, Value: since}: "1 2", {To: wire.QueueToTime, Value: 2 * since}: "",
 		} {
-			k.require(k.queue().Reset(k.t.Context(), at))
+			k.Require(k.queue().Reset(k.T.Context(), at))
 			k.ack(got, 2, wire.AckAccept, wire.ErrStaleReceipt)
 			k.expect(9, want)
 		}
 		k.sendKeys("d")
 		got = k.expect(9, "3")
-		k.must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
+		k.Must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
 		k.ack(got, 0, wire.AckAccept, wire.ErrStaleReceipt)
 		k.sendKeys("e")
 		got = k.expect(9, "0")
 		k.deleteQueue()
-		if k.pass(0); len(k.part.machine.Shares()) > 0 || k.account().Used() != 0 {
-			k.t.Fatalf("left over: queues %v, %d bytes", k.part.machine.Shares(), k.account().Used())
+		if k.pass(0); len(k.part.Machine().Shares()) > 0 || k.account().Used() != 0 {
+			k.T.Fatalf("left over: queues %v, %d bytes", k.part.Machine().Shares(), k.account().Used())
 		}
 		k.configure()
 		k.ack(got, 0, wire.AckAccept, wire.ErrStaleReceipt)
-		k.must(&wire.DeleteTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
-		if k.pass(time.Second); len(k.r.parts.Queues()) > 0 || k.account().Used() != 0 {
-			k.t.Fatalf("%d bytes are left over", k.account().Used())
+		k.Must(&wire.DeleteTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
+		if k.pass(time.Second); len(k.s.Led()) > 0 || k.account().Used() != 0 {
+			k.T.Fatalf("%d bytes are left over", k.account().Used())
 		}
 	})
 }
@@ -249,23 +251,24 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 func TestUnknownQueueIsNeitherMissingNorDropped(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		const future = 1 << 40
-		k.require(k.part.startQueue(k.t.Context(), partition.StartShare, future, wire.QueuePosition{To: wire.QueueToEarliest}, false))
+		part := localPartition{k.part, k.s}
+		k.Require(part.startQueue(k.T.Context(), partition.StartShare, future, wire.QueuePosition{To: wire.QueueToEarliest}, false))
 		k.pass(5 * time.Minute)
-		_, err := k.part.Queue(k.t.Context(), future)
-		if started := k.part.machine.Shares(); !errors.Is(err, wire.ErrTransientNotAccepted) || !slices.Contains(started, future) {
-			k.t.Fatalf("%v, queues %v", err, started)
+		_, err := k.s.Open(k.T.Context(), k.part, future)
+		if started := k.part.Machine().Shares(); !errors.Is(err, wire.ErrTransientNotAccepted) || !slices.Contains(started, future) {
+			k.T.Fatalf("%v, queues %v", err, started)
 		}
 	})
 }
 
-func (k *queueRig) account() *memory.Account { return &k.r.parts.cfg.Memory[memory.Groups] }
+func (k *queueRig) account() *memory.Account { return &k.Memory[memory.Groups] }
 
 func TestFullAccountReducesTheWindow(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.sendKeys(strings.Repeat("-", 1000))
 		k.account().Add(k.account().Size)
 		if got := k.acquire(Acquire{Count: 1000}); got.Count != reducedWindow || !strings.Contains(k.status().Problem, "account groups") {
-			k.t.Fatalf("%d messages, %+v", got.Count, k.status())
+			k.T.Fatalf("%d messages, %+v", got.Count, k.status())
 		}
 		k.account().Give(k.account().Size)
 		k.expect(1, "256")
@@ -275,34 +278,33 @@ func TestFullAccountReducesTheWindow(t *testing.T) {
 func TestQueueHoldsRetention(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.sendKeys("ab")
-		k.configureTopic("message_expiry", "1s")
+		k.ConfigureTopic("message_expiry", "1s")
 		k.pass(5 * time.Minute)
 		k.ack(k.expect(1, "0"), 0, wire.AckAccept, 0)
 		k.configure(wire.QueueHoldRetention, "false")
 		k.pass(5 * time.Minute)
-		if k.expect(9, ""); k.r.parts.QueueCounters().Trimmed != 1 {
-			k.t.Fatalf("%+v", k.r.parts.QueueCounters())
+		if k.expect(9, ""); k.s.Counters().Trimmed != 1 {
+			k.T.Fatalf("%+v", k.s.Counters())
 		}
 	})
 }
 
 func TestDeadLettersWaitForTheirTopic(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
-		k.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "dead", PartitionsCount: 1})
+		k.Must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "dead", PartitionsCount: 1})
 		k.configure(wire.QueueDeadLetterTopic, "s/dead", wire.QueueOrderByKey, "true")
-		k.r.parts.SetDeadLetterSender((&deadLetterSink{err: errors.New("forbidden")}).send)
+		k.sink.err = errors.New("forbidden")
 		k.sendKeys("aab")
 		k.ack(k.expect(1, "0"), 0, wire.AckReject, 0)
 		k.pass(time.Minute)
 		k.expect(9, "2")
 		if s := k.status(); s.Dead != 1 || s.Problem != "cannot send dead letters: forbidden" {
-			k.t.Fatalf("%+v", s)
+			k.T.Fatalf("%+v", s)
 		}
 		k.restart()
-		sink := new(deadLetterSink)
-		k.r.parts.SetDeadLetterSender(sink.send)
+		sink := k.sink
 		if k.pass(time.Second); len(sink.letters) != 1 || string(sink.letters[0].Payload) != "a" { // without any worker
-			k.t.Fatalf("%+v", sink.letters)
+			k.T.Fatalf("%+v", sink.letters)
 		}
 		k.expect(9, "1")
 	})
@@ -315,7 +317,7 @@ func TestConcurrentWorkersGetEachKeyInOrder(t *testing.T) {
 		k.configure(wire.QueueOrderByKey, "true")
 		q, handled := k.queue(), make(chan uint64, messages)
 		for range workers {
-			go func() { // ends when the store closes the queue
+			go func() { // ends when the service closes the queue
 				woken := make(chan struct{}, 1)
 				var got Acquired
 				for q.Acquire(t.Context(), Acquire{Count: 2, Budget: k.budget}, &got) == nil {
@@ -323,7 +325,7 @@ func TestConcurrentWorkersGetEachKeyInOrder(t *testing.T) {
 						handled <- m.Offset
 						q.Acknowledge([]wire.Acknowledgement{{Receipt: got.Receipt(m.Offset), Count: 1, Kind: wire.AckAccept}})
 					}
-					q.Wait(func() { signal(woken) })
+					q.Wait(func() { task.Signal(woken) })
 					<-woken
 				}
 			}()

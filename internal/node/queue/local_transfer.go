@@ -1,25 +1,26 @@
-package store
+package queue
 
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Private tagged fields of DescribeShareGroupOffsets. A mirror sets an empty QueueProgressTag on a group of the request.
+// Private tagged fields of DescribeShareGroupOffsets. A mirror sets an empty ProgressTag on a group of the request.
 const (
-	// QueueProgressTag on a partition of the response has its QueueExport.Progress.
-	QueueProgressTag = 0x5749
-	// QueueWorkersTag on a partition of the response is empty, and stands for QueueExport.HasWorkers.
-	QueueWorkersTag = 0x574a
-	// QueueDeadLettersTag on a topic of the response is empty, and means that nothing forbids sending its dead letters.
-	QueueDeadLettersTag = 0x574b
+	// ProgressTag on a partition of the response has its Export.Progress.
+	ProgressTag = 0x5749
+	// WorkersTag on a partition of the response is empty, and stands for Export.HasWorkers.
+	WorkersTag = 0x574a
+	// DeadLettersTag on a topic of the response is empty, and means that nothing forbids sending its dead letters.
+	DeadLettersTag = 0x574b
 )
 
-// QueueExport is the state of a queue in a partition, for a backup or a mirror.
-type QueueExport struct {
+// Export is the state of a queue in a partition, for a backup or a mirror.
+type Export struct {
 	// Progress is the committed [share.Progress], in its portable form and encoded.
 	Progress []byte
 	// HasWorkers means that a worker holds a lock or waits for messages.
@@ -27,12 +28,12 @@ type QueueExport struct {
 }
 
 // Export returns the state of the queue.
-func (q *Queue) Export() (out QueueExport, _ error) {
+func (q *Local) Export() (out Export, _ error) {
 	if err := q.update(func(d *share.Dispatcher) { out.HasWorkers = d.Status().Locked > 0 || q.waiters.Len() > 0 }); err != nil {
 		return out, err
 	}
-	lease, progress, _ := q.Part.machine.OpenShare(q.lease.Queue)
-	log, ok := q.Part.machine.ShareBounds(lease)
+	lease, progress, _ := q.part.Machine().OpenShare(q.lease.Queue)
+	log, ok := q.part.Machine().ShareBounds(lease)
 	if !ok {
 		return out, wire.ErrTransientNotAccepted
 	}
@@ -41,7 +42,7 @@ func (q *Queue) Export() (out QueueExport, _ error) {
 	return out, nil
 }
 
-// ImportMode says what a QueueImport does. Nodes exchange its values.
+// ImportMode says what a Import does. Nodes exchange its values.
 type ImportMode uint8
 
 // The modes of an import.
@@ -51,8 +52,8 @@ const (
 	ImportCompare                   // only report what ImportCopy would do
 )
 
-// QueueImport has the progress of a queue in another cluster.
-type QueueImport struct {
+// Import has the progress of a queue in another cluster.
+type Import struct {
 	Progress share.Progress
 	// LogStart is the first offset that a mirror's source had after it reported the progress.
 	LogStart uint64
@@ -65,20 +66,20 @@ type ImportResult struct {
 }
 
 // Import needs metadata.PortableQueues. If it changes the progress, it closes q like a reset.
-func (q *Queue) Import(ctx context.Context, mode ImportMode, in QueueImport) (result ImportResult, _ error) {
-	p := q.Part
+func (q *Local) Import(ctx context.Context, mode ImportMode, in Import) (result ImportResult, _ error) {
+	p := q.part
 	w := partition.ShareWrite{
-		Op: partition.RestoreShare, ShareLease: q.lease, Generation: p.machine.Generation(), Offset: in.LogStart, Progress: in.Progress,
+		Op: partition.RestoreShare, ShareLease: q.lease, Generation: p.Machine().Generation(), Offset: in.LogStart, Progress: in.Progress,
 	}
 	if mode != ImportRestore {
 		w.Op = partition.CopyShare
-		if result.Differs, result.Local = p.machine.PreviewShareCopy(&w); !result.Differs || mode != ImportCopy {
-			result.Differs = result.Differs || mode == ImportCompare && in.Progress.Frontier() > p.machine.Ends().Readable
+		if result.Differs, result.Local = p.Machine().PreviewShareCopy(&w); !result.Differs || mode != ImportCopy {
+			result.Differs = result.Differs || mode == ImportCompare && in.Progress.Frontier() > p.Machine().Ends().Readable
 			return result, nil
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, CommitWait)
+	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
-	defer p.CheckRetention() // as in Reset
+	defer p.Recheck() // as in Reset
 	return ImportResult{Local: result.Local}, p.commitShare(ctx, w)
 }

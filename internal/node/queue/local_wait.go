@@ -1,4 +1,4 @@
-package store
+package queue
 
 import (
 	"cmp"
@@ -14,9 +14,9 @@ const wakeGrace = 10_000
 // from this node the time to ask again.
 const standbyDelay = 5_000
 
-// QueueWaiter waits for the messages of a queue. It has no goroutine. Its owner limits the number of waiters and their time.
-type QueueWaiter struct {
-	queue  *Queue
+// Waiter waits for the messages of a queue. It has no goroutine. Its owner limits the number of waiters and their time.
+type Waiter struct {
+	queue  *Local
 	notify func()
 	list   *list.List
 	place  *list.Element // guarded by queue.mu
@@ -26,7 +26,7 @@ type QueueWaiter struct {
 type waitList struct {
 	list.List
 
-	woken      *QueueWaiter // nobody has acquired since it was woken
+	woken      *Waiter // nobody has acquired since it was woken
 	wokenUntil uint64
 }
 
@@ -38,10 +38,10 @@ type standbyList struct {
 }
 
 // StandBy is Wait for messages that no other worker takes within standbyDelay.
-func (q *Queue) StandBy(notify func()) *QueueWaiter { return q.addWaiter(&q.standby.List, notify) }
+func (q *Local) StandBy(notify func()) *Waiter { return q.addWaiter(&q.standby.List, notify) }
 
 // checkStandby requires q.mu.
-func (q *Queue) checkStandby() {
+func (q *Local) checkStandby() {
 	l := &q.standby
 	if l.Len() == 0 || !q.available() {
 		l.wakeAt = 0
@@ -54,10 +54,10 @@ func (q *Queue) checkStandby() {
 
 // Wait has notify called once when the waiter should try to acquire, which may be before Wait returns, or when the queue is closed.
 // notify must not block or call the queue.
-func (q *Queue) Wait(notify func()) *QueueWaiter { return q.addWaiter(&q.waiters.List, notify) }
+func (q *Local) Wait(notify func()) *Waiter { return q.addWaiter(&q.waiters.List, notify) }
 
-func (q *Queue) addWaiter(l *list.List, notify func()) *QueueWaiter {
-	w := &QueueWaiter{queue: q, list: l, notify: notify}
+func (q *Local) addWaiter(l *list.List, notify func()) *Waiter {
+	w := &Waiter{queue: q, list: l, notify: notify}
 	if q.update(func(*share.Dispatcher) { w.place = l.PushBack(w) }) != nil {
 		notify()
 	}
@@ -65,7 +65,7 @@ func (q *Queue) addWaiter(l *list.List, notify func()) *QueueWaiter {
 }
 
 // Cancel ends the wait. If the waiter was woken and has not acquired, the next one is woken.
-func (w *QueueWaiter) Cancel() {
+func (w *Waiter) Cancel() {
 	l := &w.queue.waiters
 	_ = w.queue.update(func(*share.Dispatcher) { // a closed queue has no waiters
 		if w.list.Remove(w.place); l.woken == w {
@@ -76,13 +76,13 @@ func (w *QueueWaiter) Cancel() {
 
 func (l *waitList) wakeOne(now uint64) {
 	if l.woken == nil || now >= l.wokenUntil {
-		l.woken, l.wokenUntil = l.Remove(l.Front()).(*QueueWaiter), now+wakeGrace
+		l.woken, l.wokenUntil = l.Remove(l.Front()).(*Waiter), now+wakeGrace
 		l.woken.notify()
 	}
 }
 
 func wakeAll(l *list.List) {
 	for l.Len() > 0 {
-		l.Remove(l.Front()).(*QueueWaiter).notify()
+		l.Remove(l.Front()).(*Waiter).notify()
 	}
 }

@@ -55,9 +55,9 @@ func (s *Service) Progress(ctx context.Context, queues ...Subscribed) [][]wire.Q
 	return all
 }
 
-func runProgress(ctx context.Context, j *route.Job, in progressRequest) ([]byte, error) {
-	q, err := openQueue(ctx, j, in.subscription)
-	if errors.Is(err, store.ErrQueueStart) {
+func (s *Service) runProgress(ctx context.Context, j *route.Job, in progressRequest) ([]byte, error) {
+	q, err := s.openQueue(ctx, j, in.subscription)
+	if errors.Is(err, errQueueStart) {
 		return route.Encode(progressCodec(in.withSkipped), wire.QueuePartition{Unavailable: true, Problem: err.Error()}), nil
 	} else if err != nil {
 		return nil, err
@@ -69,9 +69,9 @@ func runProgress(ctx context.Context, j *route.Job, in progressRequest) ([]byte,
 	return route.Encode(progressCodec(in.withSkipped), p.QueuePartition), nil
 }
 
-func openQueue(ctx context.Context, j *route.Job, subscription uint64) (*store.Queue, error) {
+func (s *Service) openQueue(ctx context.Context, j *route.Job, subscription uint64) (*Local, error) {
 	if ctx.Err() != nil {
 		return nil, wire.ErrTransientNotAccepted
 	}
-	return j.Part.Queue(ctx, subscription)
+	return s.Open(ctx, j.Part, subscription)
 }

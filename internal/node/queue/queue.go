@@ -53,13 +53,13 @@ func (q *Queue) partition(id uint32) (*route.Partition, error) {
 }
 
 // openLocally returns the queue in a partition that this node leads. It does not wait for a replica to start.
-func (q *Queue) openLocally(ctx context.Context, partition uint32) (*store.Queue, error) {
+func (q *Queue) openLocally(ctx context.Context, partition uint32) (*Local, error) {
 	part, err := q.partition(partition)
 	if err != nil {
 		return nil, err
 	}
 	if local := part.Local(); local != nil && local.Running() {
-		return local.Queue(ctx, q.subscription)
+		return q.s.Open(ctx, local, q.subscription)
 	}
 	return nil, wire.ErrTransientNotAccepted
 }

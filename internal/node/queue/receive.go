@@ -121,7 +121,7 @@ func (q *Queue) watchSource(g *receivers, s *queueSource, failing bool) {
 		endLater()
 	case s.node == q.s.cfg.Peers.Self():
 		q.s.tasks.Go(func() {
-			if q.watchLocally(q.s.tasks.Context(), s.partitions, (*store.Queue).Wait, end) != nil {
+			if q.watchLocally(q.s.tasks.Context(), s.partitions, (*Local).Wait, end) != nil {
 				endLater()
 			}
 		})
@@ -142,19 +142,19 @@ func (q *Queue) watchSource(g *receivers, s *queueSource, failing bool) {
 }
 
 // waitMethod is Wait or StandBy.
-type waitMethod func(*store.Queue, func()) *store.QueueWaiter
+type waitMethod func(*Local, func()) *Waiter
 
 // watchLocally has done called when one of some partitions may have messages or has closed the queue, at the latest after WatchTimeout.
 // It needs no goroutine until then. After an error, done is not called.
 func (q *Queue) watchLocally(ctx context.Context, partitions []uint32, wait waitMethod, done func()) (err error) {
-	open := make([]*store.Queue, len(partitions))
+	open := make([]*Local, len(partitions))
 	for i, id := range partitions {
 		if open[i], err = q.openLocally(ctx, id); err != nil {
 			return err
 		}
 	}
 	watching, end := context.WithTimeout(q.s.tasks.Context(), route.WatchTimeout)
-	waiters := make([]*store.QueueWaiter, len(open))
+	waiters := make([]*Waiter, len(open))
 	for i, local := range open {
 		waiters[i] = wait(local, end)
 	}
@@ -175,9 +175,9 @@ func (s *Service) serveQueueWatch(ctx context.Context, req *cluster.Request, ans
 	if rejected != nil {
 		return rejected
 	}
-	wait := (*store.Queue).Wait
+	wait := (*Local).Wait
 	if len(body)%4 == 1 {
-		wait = (*store.Queue).StandBy
+		wait = (*Local).StandBy
 	}
 	if err := q.watchLocally(ctx, decodeUint32s(body), wait, func() { answer(new(cluster.Reply)) }); err != nil {
 		return &cluster.Reply{Status: wire.StatusOf(err)}

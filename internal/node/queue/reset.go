@@ -60,11 +60,11 @@ func (s *Service) Reset(ctx context.Context, sub Subscribed, at wire.QueuePositi
 		"the primaries of partitions %v have not confirmed the reset: check their positions", unconfirmed)
 }
 
-func runReset(ctx context.Context, j *route.Job, in resetRequest) (none route.None, _ error) {
+func (s *Service) runReset(ctx context.Context, j *route.Job, in resetRequest) (none route.None, _ error) {
 	if j.Syncing.Err() != nil {
 		return none, wire.ErrTransientNotAccepted // left to the next round: a reset that the end of this one cut off could not be repeated
 	}
-	q, err := j.Part.Queue(ctx, in.subscription)
+	q, err := s.Open(ctx, j.Part, in.subscription)
 	if err != nil {
 		return none, err
 	}

@@ -19,21 +19,21 @@ const maxImportBytes = 4 << 20
 
 type importRequest struct {
 	subscription uint64
-	mode         store.ImportMode
+	mode         ImportMode
 	logStart     uint64
 	progress     []byte // a share.Progress
 }
 
 var (
-	exportQuery = route.Query[uint64, store.QueueExport]{
+	exportQuery = route.Query[uint64, Export]{
 		Kind: route.QueryQueueExport, Effect: command.Read, Primary: true, Request: route.Fixed[uint64],
-		Reply: func(c *route.Coder, e *store.QueueExport) {
+		Reply: func(c *route.Coder, e *Export) {
 			c.Fixed(&e.HasWorkers)
 			c.Block(func() { c.Bytes(&e.Progress) })
 		},
 	}
-	importQuery = route.Query[importRequest, store.ImportResult]{
-		Kind: route.QueryQueueImport, Effect: command.Idempotent, Primary: true, Reply: route.Fixed[store.ImportResult],
+	importQuery = route.Query[importRequest, ImportResult]{
+		Kind: route.QueryQueueImport, Effect: command.Idempotent, Primary: true, Reply: route.Fixed[ImportResult],
 		Request: func(c *route.Coder, q *importRequest) {
 			c.Fixed(&q.subscription, &q.mode, &q.logStart)
 			c.Bytes(&q.progress)
@@ -68,14 +68,14 @@ func transfer[In, Out any](
 }
 
 // Export returns the state of a queue in each of some partitions.
-func (s *Service) Export(ctx context.Context, sub Subscribed, partitions ...uint32) ([]store.QueueExport, error) {
+func (s *Service) Export(ctx context.Context, sub Subscribed, partitions ...uint32) ([]Export, error) {
 	return transfer(ctx, s, &exportQuery, sub.Topic, partitions, slices.Repeat([]uint64{sub.ID}, len(partitions)))
 }
 
-func runExport(ctx context.Context, j *route.Job, subscription uint64) (store.QueueExport, error) {
-	q, err := openQueue(ctx, j, subscription)
+func (s *Service) runExport(ctx context.Context, j *route.Job, subscription uint64) (Export, error) {
+	q, err := s.openQueue(ctx, j, subscription)
 	if err != nil {
-		return store.QueueExport{}, err
+		return Export{}, err
 	}
 	return q.Export()
 }
@@ -83,8 +83,8 @@ func runExport(ctx context.Context, j *route.Job, subscription uint64) (store.Qu
 // Import imports the progress of a queue, given by partition. A field of the result is set if it is for any partition. After an error
 // some partitions may have been imported; repeating it is harmless.
 func (s *Service) Import(
-	ctx context.Context, sub Subscribed, mode store.ImportMode, imports map[uint32]store.QueueImport,
-) (all store.ImportResult, _ error) {
+	ctx context.Context, sub Subscribed, mode ImportMode, imports map[uint32]Import,
+) (all ImportResult, _ error) {
 	for partitions := slices.Sorted(maps.Keys(imports)); len(partitions) > 0; {
 		var requests []importRequest
 		for size := 0; size < maxImportBytes && len(requests) < len(partitions); {
@@ -94,7 +94,7 @@ func (s *Service) Import(
 		}
 		results, err := transfer(ctx, s, &importQuery, sub.Topic, partitions[:len(requests)], requests)
 		if err != nil {
-			return store.ImportResult{}, err
+			return ImportResult{}, err
 		}
 		for _, one := range results {
 			all.Differs, all.Local = all.Differs || one.Differs, all.Local || one.Local
@@ -104,8 +104,8 @@ func (s *Service) Import(
 	return all, nil
 }
 
-func runImport(ctx context.Context, j *route.Job, in importRequest) (none store.ImportResult, _ error) {
-	q, err := openQueue(ctx, j, in.subscription)
+func (s *Service) runImport(ctx context.Context, j *route.Job, in importRequest) (none ImportResult, _ error) {
+	q, err := s.openQueue(ctx, j, in.subscription)
 	if err != nil {
 		return none, err
 	}
@@ -113,7 +113,7 @@ func runImport(ctx context.Context, j *route.Job, in importRequest) (none store.
 	if err != nil {
 		return none, wire.ErrInvalidCommand
 	}
-	result, err := q.Import(ctx, in.mode, store.QueueImport{LogStart: in.logStart, Progress: progress})
+	result, err := q.Import(ctx, in.mode, Import{LogStart: in.logStart, Progress: progress})
 	if errors.Is(err, wire.ErrTransientNotCommitted) {
 		return none, wire.ErrTransientNotAccepted // so that it is repeated
 	}

@@ -74,6 +74,7 @@ func withLoopback(t *testing.T, test func(ctx context.Context, t *testing.T, l *
 			Host: host, Metadata: machine, MetadataGroup: meta, Peers: cluster.Standalone("n"), Memory: accounts, FS: fs, Dir: "/n", Clock: clk,
 			Logger: slog.New(slog.DiscardHandler),
 		})
+		s.Start()
 		defer s.Close()
 		l.r = New(Config{Store: s, Peers: l, Memory: accounts, Clock: clk})
 		defer l.r.Close()

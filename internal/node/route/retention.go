@@ -35,7 +35,7 @@ func handleRetentionQueries(r *Router) {
 		return None{}, nil
 	})
 	checkRetentionQuery.Handle(r, func(_ context.Context, j *Job, _ None) (None, error) {
-		j.Part.CheckRetention()
+		j.Part.Recheck()
 		return None{}, nil
 	})
 	sizesQuery.Handle(r, func(_ context.Context, j *Job, _ None) ([]segment.Info, error) { return j.Part.Sizes(j.Topic), nil })

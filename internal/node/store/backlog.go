@@ -110,8 +110,8 @@ func (p *Partition) peek(ctx context.Context, q partition.PollQuery, budget *Bud
 	var out partition.PollResult
 	defer out.Release()
 	q.MaxBytes = res.Bytes
-	if err := p.readLog(ctx, q, &res, &out); err != nil {
-		return extent{}, p.readError(err)
+	if err := p.Read(ctx, q, &res, &out); err != nil {
+		return extent{}, p.ReadStatus(err)
 	}
 	if out.Count == 0 {
 		return extent{next: out.Next}, nil

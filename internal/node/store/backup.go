@@ -16,7 +16,7 @@ import (
 // Export reads whole batches from q.Offset, up to maxBytes but at least one. Any voter that is current can serve it.
 func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes int, budget *Budget, out *Polled) error {
 	p := c.Part
-	if !p.AwaitStart(ctx, StartWait) || !p.Serves() || !p.awaitPurge(ctx, c.topic) {
+	if !p.AwaitStart(ctx, StartWait) || !p.Serves() || !p.AwaitPurge(ctx, c.topic) {
 		return wire.ErrTransientNotAccepted
 	}
 	if !p.authoritative() && !p.catchUp(ctx) {
@@ -38,18 +38,18 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	}
 	for query.MaxBytes < res.Bytes && err == nil { // repeat if the first batch has enlarged the reservation
 		query.MaxBytes = res.Bytes
-		err = p.readLog(ctx, query, &res, &out.PollResult)
+		err = p.Read(ctx, query, &res, &out.PollResult)
 	}
 	if err == nil && out.Count > 0 && out.First == p.machine.Stats().FirstOffset {
 		if first := partition.Exported(out.Records()[0]); !first.Kept() && wire.Batch(first).BaseOffset() < out.First {
 			query.Strategy, query.BeforeStart = wire.FromOffset(wire.Batch(first).BaseOffset()), true // the log starts inside this batch
-			err = p.readLog(ctx, query, &res, &out.PollResult)
+			err = p.Read(ctx, query, &res, &out.PollResult)
 		}
 	}
 	res.Charge(out, true)
 	if err != nil {
 		out.Release()
-		return p.readError(err)
+		return p.ReadStatus(err)
 	}
 	if !q.Gaps && p.machine.Transactional() { // only now: the first transaction may have begun during the read
 		out.Release()
@@ -63,7 +63,7 @@ func (p *Partition) exportBounds(q *wire.ExportMessages, out *Polled) (err error
 	bounds := p.bounds()
 	if q.Extent {
 		if bounds.ExtentEnd, err = p.machine.ExtentEnd(q.Offset); err != nil {
-			return p.readError(err)
+			return p.ReadStatus(err)
 		}
 	}
 	out.SetBounds(p.ID, bounds.Append(nil))
@@ -191,8 +191,8 @@ func (p *Partition) compareBatch(ctx context.Context, batch wire.Batch, budget *
 	if partition.Exported(batch).Sparse() {
 		query.Form = reader.AsExport // the only form that returns it whole
 	}
-	if err := p.readLog(ctx, query, &res, &found); err != nil {
-		return p.readError(err)
+	if err := p.Read(ctx, query, &res, &found); err != nil {
+		return p.ReadStatus(err)
 	}
 	if found.Count == 0 || found.First > batch.BaseOffset() {
 		return nil // retention has deleted the batch

@@ -33,11 +33,7 @@ func (s *Store) NewBudget(delivered func(messages uint32, bytes int)) *Budget {
 
 func (b *Budget) add(n int64) {
 	b.held.Add(n)
-	if n > 0 {
-		b.account.Add(n)
-	} else if n < 0 {
-		b.account.Give(-n)
-	}
+	b.account.Adjust(n)
 }
 
 func (b *Budget) busyError() error {

@@ -60,7 +60,7 @@ func (p *Partition) admitBytes(bytes int) bool {
 	c := s.retention.compactor
 	if own.exhausted() || c.budget.exhausted() {
 		c.heldSends.Add(1)
-		c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; rejecting sends to compacted topics until compaction has caught up", p.labels()...)
+		c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; rejecting sends to compacted topics until compaction has caught up", p.Labels()...)
 		return false
 	}
 	if ownDue, nodeDue := own.charge(uint64(bytes)), c.budget.charge(uint64(bytes)); ownDue || nodeDue {

@@ -119,7 +119,7 @@ func (c *compactor) awaitRetry(job *compactionJob, err error) bool {
 	if !interrupted(err) {
 		job.backoff = min(max(2*job.backoff, cutRetry), maxPassRetry)
 		c.update(func() { job.failure, c.stats.Failures = err, c.stats.Failures+1 })
-		s.retentionLog.Log(s.cfg.Logger.Warn, "compaction failed", part.labels("error", err, "retry_in", job.backoff)...)
+		s.retentionLog.Log(s.cfg.Logger.Warn, "compaction failed", part.Labels("error", err, "retry_in", job.backoff)...)
 	}
 	transient := interrupted(err) || errors.Is(err, errUnansweredClaim)
 	c.update(func() { job.busy, job.stalled = false, !transient || time.Since(job.blockedAt) >= stallTimeout })

@@ -87,9 +87,9 @@ func (p *Partition) Fetch(
 	read := &out.read
 	query := storedQuery(wire.FromOffset(offset), min(maxBytes, res.Bytes), level)
 	query.KeepCompressed, query.HeaderAllowance = out.Wrapped, res.Bytes-query.MaxBytes
-	if err = p.readLog(ctx, query, &res, &read.PollResult); err != nil {
+	if err = p.Read(ctx, query, &res, &read.PollResult); err != nil {
 		out.End.loading, _ = errors.AsType[*tier.Pending](err)
-		err = p.readError(err)
+		err = p.ReadStatus(err)
 	} else {
 		switch {
 		case p.machine.Generation() != stats.Generation:
@@ -141,7 +141,7 @@ func (f *Fetched) convert(compacted recordbatch.Codec) int {
 			stored = stored[1:]
 			f.addBatch(r.Data[record.HeaderSize:])
 		default:
-			converted, stored = appendConverted(converted, r), stored[1:]
+			converted, stored = AppendConverted(converted, r), stored[1:]
 			f.addBatch(converted[at:])
 		}
 	}
@@ -162,9 +162,9 @@ func (f *Fetched) unpackedBytes() (n int) {
 	return n
 }
 
-// appendConverted appends the Kafka batch of an Iggy batch, a marker or a gap. A gap becomes a commit marker at its last offset, which
+// AppendConverted appends the Kafka batch of an Iggy batch, a marker or a gap. A gap becomes a commit marker at its last offset, which
 // consumers skip.
-func appendConverted(dst []byte, r reader.Record) []byte {
+func AppendConverted(dst []byte, r reader.Record) []byte {
 	if record.IsMarker(r.Data) {
 		m := record.MarkerOf(r.Data)
 		return recordbatch.AppendMarker(dst, recordbatch.Marker{
@@ -270,10 +270,15 @@ func (p *Partition) endsOf(stats partition.Stats) partition.Ends {
 	}
 }
 
+// ConfirmPrimary reports whether this node is the verified primary and has applied the last purge of t. The partition need not be running.
+func (p *Partition) ConfirmPrimary(ctx context.Context, t *metadata.Topic) bool {
+	return p.AwaitStart(ctx, pollStartWait) && p.Leadership().Ready && p.VerifyLeader(ctx) && p.AwaitPurge(ctx, t)
+}
+
 // primaryStats fails unless this node is the confirmed primary. Kafka's clients reset their position if the end of a partition is below it,
 // so neither a deposed primary nor one that has not yet applied its predecessor's entries may report an end.
 func (p *Partition) primaryStats(ctx context.Context, t *metadata.Topic) (partition.Stats, error) {
-	if !p.AwaitStart(ctx, pollStartWait) || !p.Leadership().Ready || !p.VerifyLeader(ctx) || !p.awaitPurge(ctx, t) {
+	if !p.ConfirmPrimary(ctx, t) {
 		return partition.Stats{}, wire.ErrTransientNotAccepted
 	}
 	return p.machine.Stats(), nil
@@ -291,8 +296,8 @@ func (p *Partition) LogStart() int64 {
 func (p *Partition) readStored(
 	ctx context.Context, from wire.PollingStrategy, maxBytes int, level Isolation, res *Reservation, out *partition.PollResult,
 ) error {
-	if err := p.readLog(ctx, storedQuery(from, maxBytes, level), res, out); err != nil {
-		return p.readError(err)
+	if err := p.Read(ctx, storedQuery(from, maxBytes, level), res, out); err != nil {
+		return p.ReadStatus(err)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (p *Partition) sampleCodec(ctx context.Context, offset uint64, budget *Budg
 	defer res.Cancel()
 	var sample partition.PollResult
 	defer sample.Release()
-	if p.readLog(ctx, storedQuery(wire.FromOffset(boundary), res.Bytes, ReadUncommitted), &res, &sample) == nil {
+	if p.Read(ctx, storedQuery(wire.FromOffset(boundary), res.Bytes, ReadUncommitted), &res, &sample) == nil {
 		p.codec.observeStored(sample.Stored())
 	}
 }

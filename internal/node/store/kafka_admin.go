@@ -40,7 +40,7 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 func (p *Partition) commitCut(ctx context.Context, cut *partition.Cut) error {
 	done := make(chan error, 1)
 	cut.Done = func(c *partition.Cut) { done <- c.Err }
-	return p.submitAndWait(ctx, cut, Submit{}, done)
+	return p.SubmitAndWait(ctx, cut, Submit{}, done)
 }
 
 // FileBytes returns the size of a running replica's segment files, with acknowledgements, offsets and all other control records.

@@ -62,7 +62,7 @@ func (p *Partition) MeasureLag(ctx context.Context, l *wire.Lag, res *Reservatio
 	var next partition.PollResult
 	defer next.Release()
 	query := partition.PollQuery{Strategy: wire.FromOffset(l.Next), Count: 1, MaxBytes: res.Bytes}
-	if err := p.readLog(ctx, query, res, &next); err != nil {
+	if err := p.Read(ctx, query, res, &next); err != nil {
 		if code := p.reportReadError(err); code != wire.ErrCannotReadMessage && !errors.Is(err, partition.ErrSkipping) {
 			return code
 		}

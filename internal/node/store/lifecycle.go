@@ -145,7 +145,7 @@ func (s *Store) execute(cat *metadata.Catalog, actions Actions) {
 	for _, i := range actions.Changed {
 		s.assign(cat, s.replica(i.Group()))
 		if part := s.parts[i.Group()]; part != nil {
-			s.retention.schedule(part)
+			part.Recheck()
 		}
 	}
 }
@@ -248,12 +248,12 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 			return ok
 		},
 		OnMissingKey: func(key record.KeyID) {
-			s.keyLog.Log(s.cfg.Logger.Error, "cannot decrypt messages: their key is not in encryption.key", part.labels("key", key.String())...)
+			s.keyLog.Log(s.cfg.Logger.Error, "cannot decrypt messages: their key is not in encryption.key", part.Labels("key", key.String())...)
 		},
 		OnDedupFull: func() {
-			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.labels()...)
+			s.crowdedLog.Log(s.cfg.Logger.Warn, "partition is rejecting new clients: partition.dedup_clients_max reached", part.Labels()...)
 		},
-		OnRetentionDue: func() { s.retention.schedule(part) }, OnProgress: part.notifyWatcher, Shares: shareHost{part},
+		OnRetentionDue: part.Recheck, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
 		OnSuperseded: func() { signal(s.superseded) },
 		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
@@ -261,7 +261,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		RetainsProducers: func() bool { return s.Catalog().Supports(metadata.RetainedProducers) },
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
-		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.labels()
+		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.Labels()
 		c.Persisted, c.PersistControl = cfg.Durability == wire.DurabilityPersisted, cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
 		if s.Bucket() != nil {
 			c.Archive = part.copyFromObject
@@ -275,8 +275,8 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 			err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
 		}
 	}
-	s.completeStart(&part.Replica, err, "partition could not be started", part.labels())
-	s.retention.schedule(part) // checks that were scheduled during the start have been ignored
+	s.completeStart(&part.Replica, err, "partition could not be started", part.Labels())
+	part.Recheck() // checks that were scheduled during the start have been ignored
 }
 
 // initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an

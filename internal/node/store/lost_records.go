@@ -15,12 +15,12 @@ func (p *Partition) reportLostMarker(m partition.LostMarker) {
 	p.store.lostMarkers.Add(1)
 	p.store.skippedLog.Log(p.store.cfg.Logger.Error,
 		"aborted a transaction whose marker is corrupt: it may have been committed, and read_uncommitted still returns its messages",
-		p.labels("producer_id", m.ProducerID, "first_offset", m.First, "next_offset", m.Next)...)
+		p.Labels("producer_id", m.ProducerID, "first_offset", m.First, "next_offset", m.Next)...)
 }
 
 func (p *Partition) reportLostRecord(index uint64) {
 	p.store.startLog.Log(p.store.cfg.Logger.Error,
-		"corrupt record skipped: an offset commit, an acknowledgement, a queue reset or a trim may be undone", p.labels("index", index)...)
+		"corrupt record skipped: an offset commit, an acknowledgement, a queue reset or a trim may be undone", p.Labels("index", index)...)
 }
 
 // StopCause says why the replica has no state to serve from. It is empty if the replica has one, or is still starting.

@@ -15,7 +15,7 @@ func (f *Fetched) wrap() int {
 	for _, r := range stored {
 		at := len(wrapped)
 		if record.IsMarker(r.Data) {
-			wrapped = appendConverted(wrapped, r)
+			wrapped = AppendConverted(wrapped, r)
 		} else {
 			wrapped = appendWrapped(wrapped, r)
 		}

@@ -50,18 +50,12 @@ func (k *kafkaRig) mirror(p *kmsg.FetchResponseTopicPartition) {
 	k.require(errors.Join(err, k.part.AppendMirrored(k.t.Context(), converted.Records)(k.t.Context())))
 }
 
-const sparseLogEnd = 6e9
+const sparseLogEnd = recordtest.SparseLogEnd
 
 // mirrorSparseLog copies a log that begins and ends with gaps. The batch with offset 25 has the returned timestamp.
 func (k *readersRig) mirrorSparseLog() (timestamp int64) {
 	timestamp = time.Now().Add(-time.Hour).UnixMilli()
-	batches := []recordtest.KafkaBatch{
-		{Base: 10, Next: 12, Offsets: []int64{10, 11}, Timestamp: timestamp - 2},
-		{Base: 14, Next: 20, Offsets: []int64{15, 16, 18}, Timestamp: timestamp - 1, Attributes: recordtest.LogAppendTime},
-		{Base: 20, Next: 30, Offsets: []int64{25}, Timestamp: timestamp},
-		{Base: 3e9, Next: 3e9 + 9, Offsets: []int64{3e9 + 1}, Timestamp: timestamp + 1},
-		{Base: sparseLogEnd - 5, Next: sparseLogEnd, Epoch: 99},
-	}
+	batches := recordtest.SparseLog(timestamp)
 	k.mirror(recordtest.KafkaResponse(batches...))
 	for _, b := range batches {
 		for _, offset := range b.Offsets {

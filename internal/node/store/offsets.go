@@ -134,7 +134,7 @@ func (c *Consumer) ReadOffset(ctx context.Context) (wire.Reply, error) {
 	if !p.catchUp(ctx) {
 		return nil, ErrNotCurrent
 	}
-	if !p.awaitPurge(ctx, c.topic) {
+	if !p.AwaitPurge(ctx, c.topic) {
 		return nil, nil // the purge deletes all offsets
 	}
 	stored, ok := p.machine.Offset(c.Kind, c.key)

@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -32,12 +33,13 @@ type Partition struct {
 	tiering       atomic.Pointer[tierState]    // nil until it is needed
 	appendBudget  atomic.Pointer[appendBudget] // nil unless the topic is compacted
 	subscriptions subscriptions
-	queues        partitionQueues
 	readIndex     readIndexBatch
 	fresh         freshness
 	times         recordTimes
 	codec         recentCodec
-	statsComplete atomic.Bool   // the statistics include everything that was committed before this node started
+	statsComplete atomic.Bool // the statistics include everything that was committed before this node started
+	steppingDown  atomic.Bool
+	progressBytes atomic.Int64  // the memory of the queues' applied progress
 	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
 	disbanded     uint64        // Catalog.LastGroupDeletion at the last DeleteOrphanedOffsets
@@ -46,10 +48,21 @@ type Partition struct {
 	caughtUp      bool          // the last result of CaughtUp
 }
 
-// labels returns the partition's log attributes, followed by more.
-func (p *Partition) labels(more ...any) []any {
+// Labels returns the partition's log attributes, followed by more.
+func (p *Partition) Labels(more ...any) []any {
 	return append([]any{"stream", p.Stream, "topic", p.Topic, "partition", p.ID}, more...)
 }
+
+// Machine returns the applied state, for queries. Only a submitted request may change it.
+func (p *Partition) Machine() *partition.Replica { return p.machine }
+
+// Log is the part of a partition's Raft group that describes and repairs its log.
+type Log interface {
+	SpaceLevel() nodedir.Class
+}
+
+// Log returns the replicated log.
+func (p *Partition) Log() Log { return p.raft }
 
 // AwaitStart waits until the partition is running, for at most limit.
 func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
@@ -91,8 +104,8 @@ func (p *Partition) SendAndWait(ctx context.Context, s *partition.Send) wire.Err
 	}
 }
 
-// submitAndWait waits for a request that reports its result to done. Its error is a status.
-func (p *Partition) submitAndWait(ctx context.Context, req replica.Request, how Submit, done <-chan error) error {
+// SubmitAndWait waits for a request that reports its result to done. Its error is a status.
+func (p *Partition) SubmitAndWait(ctx context.Context, req replica.Request, how Submit, done <-chan error) error {
 	if code := p.submit(ctx, req, how); code != 0 {
 		return code
 	}
@@ -138,9 +151,7 @@ func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
 
 func (p *Partition) notifyWatcher() {
 	p.subscriptions.notify()
-	for _, q := range p.queues.all() {
-		q.recheck()
-	}
+	p.reportProgress()
 	if p.watcher.Load() == nil {
 		return
 	}

@@ -155,7 +155,7 @@ func (q *Poll) Execute(ctx context.Context, out *Polled) (later bool, err error)
 	switch {
 	case !q.Servable(ctx):
 		return false, wire.ErrTransientNotAccepted
-	case !p.awaitPurge(ctx, q.topic), q.Kind == wire.ConsumerGroup && !p.awaitOwners(ctx):
+	case !p.AwaitPurge(ctx, q.topic), q.Kind == wire.ConsumerGroup && !p.awaitOwners(ctx):
 		out.End = End{} // a new message would not help
 		if !q.needsPrimary() && !p.Leadership().Ready {
 			return false, ErrNotCurrent
@@ -213,10 +213,10 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 	if q.Compressed {
 		query.Form, query.Aligned = reader.AsCompressed, q.Aligned
 	}
-	err = p.readLog(ctx, query, &res, &out.PollResult)
+	err = p.Read(ctx, query, &res, &out.PollResult)
 	if err == nil && atEnd() && state != upToDate {
 		if state == recentlyConfirmed && p.catchUp(ctx) {
-			err = p.readLog(ctx, query, &res, &out.PollResult)
+			err = p.Read(ctx, query, &res, &out.PollResult)
 		} else if out.Count == 0 {
 			err = ErrNotCurrent
 		}
@@ -248,7 +248,7 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 	case q.Fallback && !q.needsPrimary() && p.Follows() && remoteError(err) == nil:
 		return &ReadError{p, err}
 	}
-	return p.readError(err)
+	return p.ReadStatus(err)
 }
 
 // unavailable returns the result of a poll that has no log to read. A partition that failed to start or has moved must never look empty.

@@ -11,8 +11,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// readLog reads from the local log, and has corruption repaired from other replicas. res grows if a batch needs more memory.
-func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Reservation, out *partition.PollResult) error {
+// Read reads from the local log, and has corruption repaired from other replicas. res grows if a batch needs more memory.
+func (p *Partition) Read(ctx context.Context, q partition.PollQuery, res *Reservation, out *partition.PollResult) error {
 	for repaired := false; ; {
 		q.MaxBatch = res.Bytes
 		before := p.machine.Manifest()
@@ -41,15 +41,15 @@ func (p *Partition) readLog(ctx context.Context, q partition.PollQuery, res *Res
 	}
 }
 
-// readError is reportReadError for a caller that tells the errors of tiered storage apart.
-func (p *Partition) readError(err error) error {
+// ReadStatus returns the status for an error of Read, and logs an unexpected one. It tells the errors of tiered storage apart.
+func (p *Partition) ReadStatus(err error) error {
 	if remote := remoteError(err); remote != nil {
 		return remote
 	}
 	return p.reportReadError(err)
 }
 
-// reportReadError returns the status for an error of readLog, and logs the error unless it is transient or has been logged.
+// reportReadError returns the status for an error of Read, and logs the error unless it is transient or has been logged.
 func (p *Partition) reportReadError(err error) wire.ErrorCode {
 	switch {
 	case errors.Is(err, replica.ErrNoCopy), errors.Is(err, partition.ErrTierGap), remoteError(err) != nil:
@@ -61,7 +61,7 @@ func (p *Partition) reportReadError(err error) wire.ErrorCode {
 	case errors.As(err, new(*record.CorruptionError)) && p.Follows():
 		return wire.ErrTransientNotAccepted // files are missing here, and the primary could not be reached
 	}
-	p.store.cfg.Logger.Error("poll failed", p.labels("error", err)...)
+	p.store.cfg.Logger.Error("poll failed", p.Labels("error", err)...)
 	if _, encrypted := errors.AsType[*record.DecryptError](err); encrypted {
 		return wire.ErrCannotDecryptData
 	}

@@ -11,7 +11,7 @@ import (
 type Remote interface {
 	// Sizes returns the [Partition.Sizes] of partitions, in their order. Those whose primary does not answer have none.
 	Sizes(ctx context.Context, parts []Key) [][]segment.Info
-	// CheckRetention asks the primaries of partitions to call [Partition.CheckRetention].
+	// CheckRetention asks the primaries of partitions to call [Partition.Recheck].
 	CheckRetention(ctx context.Context, parts []Key)
 	// SealedEnd is [Partition.SealedEnd] on the primary.
 	SealedEnd(ctx context.Context, part Key, segments uint32) (metadata.SealedEnd, error)

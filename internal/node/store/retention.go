@@ -120,9 +120,6 @@ func (p *Partition) Sizes(t *metadata.Topic) []segment.Info {
 	return p.machine.Sizes(p.retentionPolicy(t, 0))
 }
 
-// CheckRetention schedules a check of the partition's limits.
-func (p *Partition) CheckRetention() { p.store.retention.schedule(p) }
-
 // Holders returns the consumers that keep retention from deleting messages, given the partition's topic and its [Store.Excess].
 func (p *Partition) Holders(t *metadata.Topic, excess uint64) (holders []wire.Holder) {
 	for _, h := range p.machine.Holders(p.retentionPolicy(t, excess)) {
@@ -150,9 +147,9 @@ func (p *Partition) AwaitCut(ctx context.Context) bool {
 	return false
 }
 
-// awaitPurge waits until the replica has applied the last purge of t, which another node may already have acknowledged.
+// AwaitPurge waits until the replica has applied the last purge of t, which another node may already have acknowledged.
 // Offsets restart after a purge, so a consumer that read purged messages would skip as many new ones.
-func (p *Partition) awaitPurge(ctx context.Context, t *metadata.Topic) bool {
+func (p *Partition) AwaitPurge(ctx context.Context, t *metadata.Topic) bool {
 	want := t.Generation(metadata.Partition{Created: p.Created})
 	if p.machine.Generation() >= want {
 		return true

@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"errors"
+	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -120,7 +122,6 @@ func (s *Store) checkRetention() (segments int) {
 
 // enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
 func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
-	part.checkQueues()
 	growth := s.checkCompaction(t, part)
 	s.checkTiering(t, part)
 	if quarter := want.SealAt / 4; growth == 0 || quarter > 0 && quarter < growth {
@@ -152,7 +153,7 @@ func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partit
 		}
 		if err == nil || clock.Sleep(s.ctx, cutRetry) {
 			part.cutting.Store(false)
-			s.retention.schedule(part)
+			part.Recheck() // a purge has closed its queues
 		}
 	})
 }
@@ -175,16 +176,16 @@ func (p *Partition) confirmTopic(t *metadata.Topic) (current bool, _ error) {
 	s := p.store
 	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
 	defer cancel()
-	if !s.confirmCatalog(ctx) {
+	if !s.ConfirmCatalog(ctx) {
 		return false, errMetadataBehind
 	}
 	now, _, _ := p.find(s.Catalog())
 	return t.SameStorage(now), nil
 }
 
-// confirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
+// ConfirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
 // deletes, and has every change that was acknowledged.
-func (s *Store) confirmCatalog(ctx context.Context) bool {
+func (s *Store) ConfirmCatalog(ctx context.Context) bool {
 	return s.meta.DiskFull() && s.meta.Leadership().Ready || s.SyncMetadata(ctx)
 }
 
@@ -203,5 +204,15 @@ func (s *Store) commitCut(part *Partition, cut *partition.Cut) error {
 }
 
 func (s *Store) logRetentionFailure(part *Partition, err error) {
-	s.retentionLog.Log(s.cfg.Logger.Warn, "retention of a partition failed", part.labels("error", err)...)
+	s.retentionLog.Log(s.cfg.Logger.Warn, "retention of a partition failed", part.Labels("error", err)...)
+}
+
+// queueHolds reports whether a queue keeps messages that a trim would delete.
+func (p *Partition) queueHolds(trim *partition.Cut) bool {
+	want := partition.Retention{
+		Generation: trim.Generation, Below: trim.Value, Expiry: math.MaxUint64,
+		Abandoned: uint64(p.store.cfg.Retention.KeepUnread.Microseconds()),
+	}
+	isQueue := func(h partition.Holder) bool { return h.Kind == wire.ConsumerQueue }
+	return len(shareHost{p}.RetainingQueues()) > 0 && slices.ContainsFunc(p.machine.Holders(want), isQueue)
 }

@@ -80,6 +80,7 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 		change(&cfg)
 	}
 	r.parts = New(cfg)
+	r.parts.Start()
 	t.Cleanup(func() {
 		r.parts.Close()
 		if err := host.Close(context.Background()); err != nil && !r.stopped {

@@ -59,11 +59,12 @@ type Config struct {
 
 // Store holds the local replicas. Its methods may be called from any goroutine.
 type Store struct {
-	cfg    Config
-	meta   Replica
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	cfg       Config
+	meta      Replica
+	observers []Observer
+	ctx       context.Context
+	cancel    context.CancelFunc
+	wg        sync.WaitGroup
 
 	wake                   chan struct{}     // triggers reconciliation; capacity 1
 	current                chan struct{}     // closed when the catalog is current: see Inventory.Current
@@ -77,18 +78,16 @@ type Store struct {
 	retention              retention
 	uploads                uploadLimits
 	orphans                orphanScan // belongs to DeleteOrphanedOffsets
-	queues                 queueRegistry
 	surveys                surveys
 	readCache              *reader.Cache
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
 	markerSender           atomic.Pointer[MarkerSender]
-	deadLetterSender       atomic.Pointer[DeadLetterSender]
 	spaceClaimer           atomic.Pointer[SpaceClaimer]
 	spaceClaims            spaceClaims
 	lostMarkers            atomic.Uint64
 
-	startLog, crowdedLog, keyLog, retentionLog, tierLog, queueLog, skippedLog *loglimit.Limit
+	startLog, crowdedLog, keyLog, retentionLog, tierLog, skippedLog *loglimit.Limit
 
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
@@ -103,13 +102,13 @@ type Store struct {
 	background, urgent startQueue
 }
 
-// New returns a store, which begins to start the partitions of the catalog.
+// New returns a store, which [Store.Start] completes.
 func New(cfg Config) *Store {
 	cfg.Workers, cfg.BudgetWait = cmp.Or(cfg.Workers, 8), cmp.Or(cfg.BudgetWait, 3*time.Second)
 	cfg.Retention.Interval = cmp.Or(cfg.Retention.Interval, time.Minute)
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
-		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(), queueLog: limit(),
+		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(),
 		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
 		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		retention: retention{wake: make(chan struct{}, 1), compactor: newCompactor()},
@@ -127,16 +126,18 @@ func New(cfg Config) *Store {
 	close(s.meta.started)
 	s.meta.incarnation.GroupRef = metadata.MetadataRef
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	cfg.Metadata.Subscribe(func(*metadata.Catalog) {
-		signal(s.wake)
-		s.queues.catalogChanged()
-	})
+	return s
+}
+
+// Start begins to start the partitions of the catalog. It must precede any lookup of a partition.
+func (s *Store) Start(observers ...Observer) {
+	s.observers = observers
+	s.cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
 	signal(s.wake)
 	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
 	s.wg.Go(s.retentionLoop)
 	s.wg.Go(s.holdLoop)
-	return s
 }
 
 // Close waits for starts and stops in progress. The groups keep running until the host is closed.
@@ -145,7 +146,6 @@ func (s *Store) Close() {
 	s.cancel()
 	s.mu.Unlock()
 	s.tierCache.Close()
-	s.queues.close()
 	s.wg.Wait()
 }
 

@@ -59,6 +59,6 @@ func (j *tierJob) uploadAgain(seg segment.Info, problem error) error {
 	if err := j.upload(seg, true); err != nil {
 		return err
 	}
-	j.store.tierLog.Log(j.store.cfg.Logger.Warn, "an object failed verification and was uploaded again", j.part.labels("error", problem)...)
+	j.store.tierLog.Log(j.store.cfg.Logger.Warn, "an object failed verification and was uploaded again", j.part.Labels("error", problem)...)
 	return nil
 }

@@ -114,7 +114,7 @@ func (j *tierJob) run(state *tierState) {
 		default:
 			backoff = min(max(2*backoff, cutRetry), maxTierRetry)
 			state.setError(err)
-			s.tierLog.Log(s.cfg.Logger.Warn, "tiering of a partition failed", j.part.labels("error", err, "retry_in", backoff)...)
+			s.tierLog.Log(s.cfg.Logger.Warn, "tiering of a partition failed", j.part.Labels("error", err, "retry_in", backoff)...)
 			clock.Sleep(s.ctx, backoff)
 		}
 	}

@@ -75,3 +75,17 @@ func KafkaResponse(batches ...KafkaBatch) *kmsg.FetchResponseTopicPartition {
 	}
 	return &p
 }
+
+// SparseLogEnd is the next offset of SparseLog.
+const SparseLogEnd = 6e9
+
+// SparseLog describes a log that begins and ends with gaps. The batch with offset 25 has the timestamp.
+func SparseLog(timestamp int64) []KafkaBatch {
+	return []KafkaBatch{
+		{Base: 10, Next: 12, Offsets: []int64{10, 11}, Timestamp: timestamp - 2},
+		{Base: 14, Next: 20, Offsets: []int64{15, 16, 18}, Timestamp: timestamp - 1, Attributes: LogAppendTime},
+		{Base: 20, Next: 30, Offsets: []int64{25}, Timestamp: timestamp},
+		{Base: 3e9, Next: 3e9 + 9, Offsets: []int64{3e9 + 1}, Timestamp: timestamp + 1},
+		{Base: SparseLogEnd - 5, Next: SparseLogEnd, Epoch: 99},
+	}
+}

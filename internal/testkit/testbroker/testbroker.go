@@ -13,10 +13,12 @@ import (
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
-// Start returns a running broker. Mirrors, the keeper and the scrubber answer commands, but do no background work.
+// Start starts the store and a broker. Mirrors, the keeper and the scrubber answer commands, but do no background work.
 func Start(host *replica.Host, c broker.Config) (_ *broker.Broker, stop func()) {
 	c.Transactions = transaction.New(transaction.Config{Store: c.Store, Router: c.Router, Logger: c.Logger})
-	c.Queues = queue.New(queue.Config{Store: c.Store, Router: c.Router, Peers: c.Peers})
+	c.Queues = queue.New(queue.Config{
+		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
+	})
 	mirrors := mirror.New(mirror.Config{
 		Metadata: c.Metadata, Store: c.Store, Router: c.Router, Peers: c.Peers, Clock: c.Clock, Logger: c.Logger, Memory: c.Memory,
 		Queues: c.Queues,
@@ -31,6 +33,7 @@ func Start(host *replica.Host, c broker.Config) (_ *broker.Broker, stop func()) 
 		Broker: b, Transactions: c.Transactions, Queues: c.Queues, Mirrors: mirrors, Keeper: objects,
 		Scrubber: scrub.New(scrub.Config{Host: host, FS: vfs.NewMem(1), Clock: c.Clock, Logger: c.Logger}),
 	})
+	c.Store.Start(c.Queues.Observer())
 	c.Transactions.Start()
 	c.Queues.Start()
 	b.Start()
