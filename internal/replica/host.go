@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
@@ -49,7 +50,7 @@ type Host struct {
 
 	damage      damageTable
 	verifySlots chan struct{} // these two limit the scrubs that precede demotions
-	verifyRate  *snapshot.Pacer
+	verifyRate  *pace.Pacer
 
 	stop    chan struct{}  // ends writers, votes writer and keeper, after the shards
 	workers sync.WaitGroup // of these
@@ -99,7 +100,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	})
 	h.life, h.die = context.WithCancel(context.WithoutCancel(ctx))
 	h.manual = newBacklog[func()]()
-	h.verifySlots, h.verifyRate = make(chan struct{}, verifyParallel), snapshot.NewPacer(verifySpeedup*c.MoveRate)
+	h.verifySlots, h.verifyRate = make(chan struct{}, verifyParallel), pace.New(verifySpeedup*c.MoveRate, pace.Burst)
 	h.openOthers()
 	h.handles = segment.NewHandles(h.cfg.MaxOpenFiles, h.cfg.Memory[memory.Indexes].Part)
 	h.handles.Parallel = h.parallel(flushParallel)

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"sync/atomic"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 )
@@ -31,26 +30,4 @@ func (b *budget) take(n int) {
 func (b *budget) give(n int) {
 	b.accounts[memory.Mirror].Give(int64(n))
 	b.accounts[memory.Requests].Give(int64(n))
-}
-
-// throttle enforces a mirror's byte rate on one node. A fetch is charged afterwards, since one batch can exceed any limit.
-type throttle struct {
-	debt float64 // bytes
-	at   time.Time
-}
-
-// delay returns how long the next fetch has to wait at a rate in bytes per second; 0 = no limit.
-func (t *throttle) delay(rate uint64, now time.Time) time.Duration {
-	if rate == 0 {
-		*t = throttle{at: now}
-		return 0
-	}
-	burst := float64(rate) / fetchesPerSecond
-	t.debt, t.at = max(-burst, t.debt-now.Sub(t.at).Seconds()*float64(rate)), now
-	return time.Duration(max(0, t.debt) / float64(rate) * float64(time.Second))
-}
-
-func (t *throttle) charge(bytes int, rate uint64, now time.Time) {
-	t.delay(rate, now)
-	t.debt += float64(bytes)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -30,7 +31,7 @@ type copier struct {
 	*link
 
 	budget  *budget
-	rate    throttle
+	rate    *pace.Pacer    // a fetch is charged afterwards, since one batch can exceed any limit
 	wake    chan struct{}  // capacity 1
 	workers sync.WaitGroup // fetchers, forwarders and appends
 
@@ -45,6 +46,7 @@ type copier struct {
 func newCopier(l *link, m *metadata.Mirror, b *budget) *copier {
 	return &copier{
 		link: l, settings: m, budget: b, wake: make(chan struct{}, 1), fetchers: map[int32]*fetcher{}, totals: map[uint64]*topicTotals{},
+		rate: pace.New(0, time.Second/fetchesPerSecond),
 	}
 }
 

@@ -166,7 +166,8 @@ func (f *fetcher) plan() (*fetch, time.Duration) {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	rate, share := f.c.settings.Rate, f.c.budget.share()
-	if delay := f.c.rate.delay(rate, time.Now()); delay > 0 {
+	f.c.rate.SetRate(int64(rate))
+	if delay := f.c.rate.Reserve(0); delay > 0 {
 		return nil, min(delay, longWait)
 	}
 	// Half of the share is for a response and its converted records, and half for those that await their commit.
@@ -219,7 +220,7 @@ func (f *fetcher) fetch(ctx context.Context, r *fetch) {
 	}
 	f.c.round++
 	// A pause for a probe could end its session, whose successor would begin with the same probe.
-	f.c.rate.charge(r.bytes-r.probed, f.c.settings.Rate, time.Now())
+	f.c.rate.Reserve(int64(r.bytes - r.probed))
 	for i := range r.asked {
 		if a := &r.asked[i]; a.session.phase != ended {
 			if err := f.accept(ctx, r, a); err != nil {

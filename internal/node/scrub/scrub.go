@@ -15,9 +15,9 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
-	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
@@ -155,9 +155,9 @@ func (s *Scrubber) Run(ctx context.Context) {
 			s.update(round, func() { s.total = total })
 		}
 		if st.Running && (scheduled || st.Rate != 0) {
-			s.runPass(round, st.Next, snapshot.NewPacer(cmp.Or(st.Rate, s.cfg.Rate)))
+			s.runPass(round, st.Next, pace.New(cmp.Or(st.Rate, s.cfg.Rate), pace.Burst))
 		} else {
-			s.recheck(round, snapshot.NewPacer(s.cfg.Rate))
+			s.recheck(round, pace.New(s.cfg.Rate, pace.Burst))
 			clock.Sleep(round, min(checkInterval, s.cfg.Interval))
 		}
 		cancel()
@@ -194,7 +194,7 @@ func (s *Scrubber) bytesFrom(from position) (n int64) {
 	return n
 }
 
-func (s *Scrubber) runPass(ctx context.Context, from position, pacer *snapshot.Pacer) {
+func (s *Scrubber) runPass(ctx context.Context, from position, pacer *pace.Pacer) {
 	s.visit(from, func(at position, info segment.Info) bool {
 		if s.cfg.Clock.Mono()-s.savedAt >= checkInterval {
 			s.save()
@@ -215,7 +215,7 @@ func (s *Scrubber) runPass(ctx context.Context, from position, pacer *snapshot.P
 }
 
 // scrubSegment reports whether the segment has been verified to its end. progress is called with mu held.
-func (s *Scrubber) scrubSegment(ctx context.Context, id group.ID, file string, pacer *snapshot.Pacer, progress func(read int64)) bool {
+func (s *Scrubber) scrubSegment(ctx context.Context, id group.ID, file string, pacer *pace.Pacer, progress func(read int64)) bool {
 	for range attempts {
 		var read int64
 		finished := s.cfg.Host.Scrub(ctx, id, file, func(n int) error {
@@ -256,7 +256,7 @@ func (s *Scrubber) noteDamage() []position {
 }
 
 // recheck scrubs the damaged segments again if that is due: a peer or the object store may have returned.
-func (s *Scrubber) recheck(ctx context.Context, pacer *snapshot.Pacer) {
+func (s *Scrubber) recheck(ctx context.Context, pacer *pace.Pacer) {
 	began := s.cfg.Clock.Mono()
 	if began < s.recheckAt {
 		return

@@ -1,11 +1,6 @@
 package snapshot
 
-import (
-	"context"
-	"sync"
-	"sync/atomic"
-	"time"
-)
+import "context"
 
 const (
 	// maxTransfers limits a node's concurrent offers, downloads and served requests, each separately.
@@ -15,8 +10,6 @@ const (
 
 	// MinMoveRate is the lowest rate limit, in bytes per second. Below it, concurrent copies could time out between two chunks.
 	MinMoveRate = 1 << 20
-	// paceBurst is the size of the token bucket, as the time in which it fills.
-	paceBurst = 100 * time.Millisecond
 )
 
 // slots limits concurrent transfers of one kind. A move takes a slot of both semaphores.
@@ -67,37 +60,5 @@ func (s slots) release(move bool) {
 	<-s.all
 	if move {
 		<-s.moves
-	}
-}
-
-// Pacer is a token bucket that limits a rate of bytes, such as that of all moves in one direction.
-type Pacer struct {
-	rate  int64        // bytes per second, 0 = unlimited
-	total atomic.Int64 // bytes that have asked to pass
-
-	mu     sync.Mutex
-	paidAt time.Time // when the bytes admitted so far are paid for
-}
-
-// NewPacer returns a pacer for a rate in bytes per second; 0 = unlimited.
-func NewPacer(rate int64) *Pacer { return &Pacer{rate: rate} }
-
-// Wait returns when n more bytes may pass.
-func (p *Pacer) Wait(ctx context.Context, n int64) error {
-	if p.total.Add(n); p.rate == 0 {
-		return nil
-	}
-	p.mu.Lock()
-	if full := time.Now().Add(-paceBurst); p.paidAt.Before(full) {
-		p.paidAt = full
-	}
-	p.paidAt = p.paidAt.Add(time.Duration(n) * time.Second / time.Duration(p.rate))
-	delay := time.Until(p.paidAt)
-	p.mu.Unlock()
-	select {
-	case <-time.After(delay):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -43,7 +44,7 @@ type Config struct {
 type Service struct {
 	cfg                                   Config
 	offerSlots, downloadSlots, serveSlots slots
-	sending, receiving                    Pacer
+	sending, receiving                    *pace.Pacer
 	offers                                sync.Map // group.ID to *Offer
 }
 
@@ -51,7 +52,7 @@ type Service struct {
 func NewService(cfg Config) *Service {
 	return &Service{
 		cfg: cfg, offerSlots: newSlots(), downloadSlots: newSlots(), serveSlots: newSlots(),
-		sending: Pacer{rate: cfg.MoveRate}, receiving: Pacer{rate: cfg.MoveRate},
+		sending: pace.New(cfg.MoveRate, pace.Burst), receiving: pace.New(cfg.MoveRate, pace.Burst),
 	}
 }
 
@@ -59,4 +60,4 @@ func NewService(cfg Config) *Service {
 func (s *Service) Offers() int { return len(s.offerSlots.all) }
 
 // MovedBytes returns how many bytes this node has downloaded to fill learners.
-func (s *Service) MovedBytes() int64 { return s.receiving.total.Load() }
+func (s *Service) MovedBytes() int64 { return s.receiving.Total() }

@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/pace"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
@@ -21,13 +22,13 @@ type Source struct {
 	dialer  Dialer
 	replica uint64 // raft ID
 	move    bool   // its copies fill a learner
-	pacer   *Pacer
+	pacer   *pace.Pacer
 	conn    net.Conn // nil = not connected
 }
 
 // NewSource returns a source that connects on first use. The caller must close it.
 func (s *Service) NewSource(replica uint64) Source {
-	return Source{dialer: s.cfg.Dialer, replica: replica, pacer: &s.receiving}
+	return Source{dialer: s.cfg.Dialer, replica: replica, pacer: s.receiving}
 }
 
 // FetchSegment passes the bytes from..to of a segment, named by its first index and purge generation, to take.
