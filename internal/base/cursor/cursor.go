@@ -42,6 +42,13 @@ func (c *Cursor) Failf(format string, args ...any) {
 	}
 }
 
+// Require is Failf with a fixed description, unless ok.
+func (c *Cursor) Require(ok bool, what string) {
+	if !ok {
+		c.Failf("%s", what)
+	}
+}
+
 // Offset returns the number of bytes that were read.
 func (c *Cursor) Offset() int { return c.offset }
 

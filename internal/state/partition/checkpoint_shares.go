@@ -35,7 +35,7 @@ func cutShares(checkpoint []byte) (queues map[uint64]*sharedQueue, rest []byte, 
 	if len(checkpoint) < 8 || le.Uint32(checkpoint) != checkpointShared {
 		return nil, checkpoint, nil
 	}
-	c := shareCursor(checkpoint[8:])
+	c := recordCursor(checkpoint[8:])
 	queues = map[uint64]*sharedQueue{}
 	for n, previous := c.U32(), uint64(0); n > 0 && c.OK(); n-- {
 		id := c.U64()

@@ -1,6 +1,9 @@
 package partition
 
-import "github.com/whippetmq/whippet/internal/protocol/txn"
+import (
+	"github.com/whippetmq/whippet/internal/base/cursor"
+	"github.com/whippetmq/whippet/internal/protocol/txn"
+)
 
 // The transaction table in a checkpoint:
 //
@@ -40,12 +43,12 @@ func appendTransactionRow(dst []byte, r *transactionRow) []byte {
 
 // decodeTransactional reads a checkpoint of format checkpointTransactional.
 func decodeTransactional(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
-	r := fieldReader{rest: b[8:]}
-	t := r.transactions()
-	if r.err != nil {
-		return state{}, nil, r.err
+	r := new(recordCursor(b[8:]))
+	t := readTransactions(r)
+	if r.Err() != nil {
+		return state{}, nil, r.Err()
 	}
-	s, offsets, err := decodeWithoutTransactions(r.rest, dedup)
+	s, offsets, err := decodeWithoutTransactions(r.Rest(), dedup)
 	if err != nil {
 		return state{}, nil, err
 	}
@@ -59,43 +62,43 @@ func decodeTransactional(b []byte, dedup *dedupTable) (state, map[offsetKey]stor
 	return s, offsets, nil
 }
 
-func (r *fieldReader) transactions() *transactionTable {
-	t := newTransactionTable(r.u64())
-	t.forgotten = r.u64()
-	for range r.count(checkpointTransactionRow) {
-		row := r.transactionRow(t)
+func readTransactions(r *cursor.Cursor) *transactionTable {
+	t := newTransactionTable(r.U64())
+	t.forgotten = r.U64()
+	for range readCount(r, checkpointTransactionRow) {
+		row := readTransactionRow(r, t)
 		row.element = t.idle.PushBack(row)
 	}
-	r.require(t.idle.Len() <= MaxEndedTransactions, "too many ended transactions")
+	r.Require(t.idle.Len() <= MaxEndedTransactions, "too many ended transactions")
 	var after uint64 // the first offset of the previous transaction with batches, plus one
-	for range r.count(checkpointTransactionRow) {
-		row := r.transactionRow(t)
-		row.open, row.first, row.next = r.number(), r.u64(), r.u64()
+	for range readCount(r, checkpointTransactionRow) {
+		row := readTransactionRow(r, t)
+		row.open, row.first, row.next = readNumber(r), r.U64(), r.U64()
 		if row.batches = row.first|row.next != 0; row.batches {
-			r.require(after <= row.first && row.first < row.next, "open transactions out of order")
+			r.Require(after <= row.first && row.first < row.next, "open transactions out of order")
 			after = row.first + 1
 		}
-		for range r.count(preparedOffsetLen) {
-			o := r.preparedOffset()
-			r.require(t.prepared[o.target()] == nil, "offset is prepared twice")
+		for range readCount(r, preparedOffsetLen) {
+			o := readPreparedOffset(r)
+			r.Require(t.prepared[o.target()] == nil, "offset is prepared twice")
 			row.prepared, t.prepared[o.target()] = append(row.prepared, o), row
 		}
 		t.open = append(t.open, row)
 	}
-	t.aborts.recent = r.aborts()
-	for range r.count(checkpointAbortIndex) {
-		x := &abortIndex{r.u64(), r.u64(), r.u64()}
-		r.require(x.index != 0 && x.firstOffset < x.lastMarker, "invalid abort index")
+	t.aborts.recent = readAborts(r)
+	for range readCount(r, checkpointAbortIndex) {
+		x := &abortIndex{r.U64(), r.U64(), r.U64()}
+		r.Require(x.index != 0 && x.firstOffset < x.lastMarker, "invalid abort index")
 		t.aborts.indexes = append(t.aborts.indexes, x)
 	}
 	return t
 }
 
-// transactionRow reads the fields that all rows have, and adds the row to t.rows.
-func (r *fieldReader) transactionRow(t *transactionTable) *transactionRow {
-	producer := r.producer()
-	row := &transactionRow{id: producer.ID, standing: standing{epoch: producer.Epoch, ended: txn.Number(r.u64())}, endedIndex: r.u64()}
-	r.require(t.rows[row.id] == nil, "two rows of one transactional producer")
+// readTransactionRow reads the fields that all rows have, and adds the row to t.rows.
+func readTransactionRow(r *cursor.Cursor, t *transactionTable) *transactionRow {
+	producer := readProducer(r)
+	row := &transactionRow{id: producer.ID, standing: standing{epoch: producer.Epoch, ended: txn.Number(r.U64())}, endedIndex: r.U64()}
+	r.Require(t.rows[row.id] == nil, "two rows of one transactional producer")
 	t.rows[row.id] = row
 	return row
 }

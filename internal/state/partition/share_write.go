@@ -3,7 +3,6 @@ package partition
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -82,12 +81,8 @@ func (p *Replica) admitShare(w *ShareWrite) []byte {
 	return rec
 }
 
-func shareCursor(b []byte) cursor.Cursor {
-	return cursor.New(b, func(what string) error { return corrupt("%s", what) })
-}
-
 func (p *Replica) applyShare(e record.Entry, body []byte, rs []replica.Request) error {
-	c := shareCursor(body)
+	c := recordCursor(body)
 	w := ShareWrite{Op: ShareOp(c.U8()), ShareLease: ShareLease{Queue: c.U64()}}
 	at := c.U64()
 	switch w.Op {

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -18,59 +19,32 @@ const (
 	abortLen          = 24
 )
 
-// fieldReader reads little-endian fields. After the first error all are zero.
-type fieldReader struct {
-	rest []byte
-	err  error
+func recordCursor(b []byte) cursor.Cursor {
+	return cursor.New(b, func(what string) error { return corrupt("%s", what) })
 }
 
-// require records an error unless ok.
-func (r *fieldReader) require(ok bool, what string) {
-	if !ok && r.err == nil {
-		r.rest, r.err = nil, corrupt("%s", what)
-	}
-}
-
-func (r *fieldReader) bytes(n int) (b []byte) {
-	if r.require(len(r.rest) >= n, "truncated"); r.err != nil {
-		return make([]byte, n)
-	}
-	b, r.rest = r.rest[:n], r.rest[n:]
-	return b
-}
-
-func (r *fieldReader) u8() uint8   { return r.bytes(1)[0] }
-func (r *fieldReader) u32() uint32 { return le.Uint32(r.bytes(4)) }
-func (r *fieldReader) u64() uint64 { return le.Uint64(r.bytes(8)) }
-
-// count reads the length of a list whose elements take at least size bytes.
-func (r *fieldReader) count(size int) int {
-	n := r.u32()
-	if r.require(uint64(n)*uint64(size) <= uint64(len(r.rest)), "list is longer than its bytes"); r.err != nil {
+// readCount reads the length of a list whose elements take at least size bytes.
+func readCount(r *cursor.Cursor, size int) int {
+	n := r.U32()
+	if r.Require(uint64(n)*uint64(size) <= uint64(len(r.Rest())), "list is longer than its bytes"); !r.OK() {
 		return 0
 	}
 	return int(n)
-}
-
-// end returns the error, or one for trailing bytes.
-func (r *fieldReader) end() error {
-	r.require(len(r.rest) == 0, "trailing bytes")
-	return r.err
 }
 
 func appendProducer(dst []byte, p txn.Producer) []byte {
 	return le.AppendUint16(le.AppendUint64(dst, uint64(p.ID)), uint16(p.Epoch))
 }
 
-func (r *fieldReader) producer() txn.Producer {
-	p := txn.Producer{ID: int64(r.u64()), Epoch: int16(le.Uint16(r.bytes(2)))}
-	r.require(p.ID >= 0 && p.Epoch >= 0, "negative producer id or epoch")
+func readProducer(r *cursor.Cursor) txn.Producer {
+	p := txn.Producer{ID: int64(r.U64()), Epoch: int16(r.U16())}
+	r.Require(p.ID >= 0 && p.Epoch >= 0, "negative producer id or epoch")
 	return p
 }
 
-func (r *fieldReader) number() txn.Number {
-	n := txn.Number(r.u64())
-	r.require(n != 0, "transaction number 0")
+func readNumber(r *cursor.Cursor) txn.Number {
+	n := txn.Number(r.U64())
+	r.Require(n != 0, "transaction number 0")
 	return n
 }
 
@@ -83,12 +57,11 @@ func appendEnd(dst []byte, at uint64, m txn.Marker) []byte {
 }
 
 func decodeEnd(body []byte) (at uint64, m txn.Marker, err error) {
-	r := fieldReader{rest: body}
-	m.Producer, m.Number, at = r.producer(), r.number(), r.u64()
-	commit := r.u8()
-	r.require(commit <= 1, "outcome is neither commit nor abort")
-	m.Commit = commit == 1
-	return at, m, r.end()
+	r := new(recordCursor(body))
+	m.Producer, m.Number, at = readProducer(r), readNumber(r), r.U64()
+	m.Commit = r.Flag()
+	r.End()
+	return at, m, r.Err()
 }
 
 // prepareRecord is a Prepare as it stands in the log.
@@ -105,9 +78,10 @@ func appendPrepare(dst []byte, rec prepareRecord) []byte {
 }
 
 func decodePrepare(body []byte) (prepareRecord, error) {
-	r := fieldReader{rest: body}
-	rec := prepareRecord{r.producer(), r.number(), int(r.u32()), r.preparedOffset()}
-	return rec, r.end()
+	r := new(recordCursor(body))
+	rec := prepareRecord{readProducer(r), readNumber(r), int(r.U32()), readPreparedOffset(r)}
+	r.End()
+	return rec, r.Err()
 }
 
 func appendPreparedOffset(dst []byte, o PreparedOffset) []byte {
@@ -115,10 +89,10 @@ func appendPreparedOffset(dst []byte, o PreparedOffset) []byte {
 	return appendName(le.AppendUint64(le.AppendUint64(dst, o.Expected), o.Offset), o.Name)
 }
 
-func (r *fieldReader) preparedOffset() PreparedOffset {
-	o := PreparedOffset{Kind: wire.ConsumerKind(r.u8()), Key: r.u32(), Expected: r.u64(), Offset: r.u64()}
-	o.Name = string(r.bytes(int(r.u8())))
-	r.require(validKind(o.Kind) && (o.Kind != wire.ConsumerGroup || o.Name == ""), "invalid consumer of a prepared offset")
+func readPreparedOffset(r *cursor.Cursor) PreparedOffset {
+	o := PreparedOffset{Kind: wire.ConsumerKind(r.U8()), Key: r.U32(), Expected: r.U64(), Offset: r.U64()}
+	o.Name = string(r.Take(int(r.U8())))
+	r.Require(validKind(o.Kind) && (o.Kind != wire.ConsumerGroup || o.Name == ""), "invalid consumer of a prepared offset")
 	return o
 }
 
@@ -130,18 +104,19 @@ func appendAborts(dst []byte, aborts []txn.Abort) []byte {
 	return dst
 }
 
-func (r *fieldReader) aborts() []txn.Abort {
-	aborts := make([]txn.Abort, r.count(abortLen))
+func readAborts(r *cursor.Cursor) []txn.Abort {
+	aborts := make([]txn.Abort, readCount(r, abortLen))
 	for i := range aborts {
-		x := txn.Abort{ProducerID: int64(r.u64()), FirstOffset: r.u64(), MarkerOffset: r.u64()}
-		r.require(x.FirstOffset < x.MarkerOffset, "abort ends before it begins")
+		x := txn.Abort{ProducerID: int64(r.U64()), FirstOffset: r.U64(), MarkerOffset: r.U64()}
+		r.Require(x.FirstOffset < x.MarkerOffset, "abort ends before it begins")
 		aborts[i] = x
 	}
 	return aborts
 }
 
 func decodeAbortIndex(body []byte) (generation uint64, aborts []txn.Abort, err error) {
-	r := fieldReader{rest: body}
-	generation, aborts = r.u64(), r.aborts()
-	return generation, aborts, r.end()
+	r := new(recordCursor(body))
+	generation, aborts = r.U64(), readAborts(r)
+	r.End()
+	return generation, aborts, r.Err()
 }
