@@ -1,16 +1,16 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/objstore"
 )
 
 // copyFromObject is the partition's [replica.GroupConfig.Archive]. An object begins with the bytes of its segment.
@@ -23,20 +23,19 @@ func (p *Partition) copyFromObject(ctx context.Context, d *segment.CorruptRange,
 	if o.Base != d.BaseOffset || d.To > int64(o.Size) {
 		return replica.ErrNoCopy
 	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(storeTimeout, func() { cancel(errStoreStalled) })
-	defer stalled.Stop()
-	body, err := watchedStore{p.store.Bucket(), stalled}.Open(ctx, m.Name(p.id, o).String(), d.From, d.To-d.From)
-	if err == nil {
-		defer body.Close()
-		_, err = io.Copy(to, body)
-	}
+	err := tier.Download(ctx, p.store.Bucket(), func(ctx context.Context, from objstore.Store) error {
+		body, err := from.Open(ctx, m.Name(p.id, o).String(), d.From, d.To-d.From)
+		if err == nil {
+			defer body.Close()
+			_, err = io.Copy(to, body)
+		}
+		return err
+	})
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return replica.ErrNoCopy
 	case err != nil:
-		return fmt.Errorf("from the object store: %w", cmp.Or(context.Cause(ctx), err))
+		return fmt.Errorf("from the object store: %w", err)
 	}
 	return nil
 }

@@ -1,11 +1,9 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -53,38 +51,11 @@ func (j *tierJob) verifyObjects(segs []segment.Info) (int, error) {
 
 // verifyObject reads an object's footer, or with deep all of it. It gives up when the store stops sending.
 func (j *tierJob) verifyObject(o tier.Object, deep bool) error {
-	ctx, cancel := context.WithCancelCause(j.store.ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(storeTimeout, func() { cancel(errStoreStalled) })
-	defer stalled.Stop()
-	if err := tier.VerifyObject(ctx, watchedStore{j.store.Bucket(), stalled}, j.nameOf(o), o, deep); err != nil {
-		return fmt.Errorf("verify the object with offsets %d to %d: %w", o.Base, o.Next-1, cmp.Or(context.Cause(ctx), err))
+	verify := func(ctx context.Context, from objstore.Store) error {
+		return tier.VerifyObject(ctx, from, j.nameOf(o), o, deep)
+	}
+	if err := tier.Download(j.store.ctx, j.store.Bucket(), verify); err != nil {
+		return fmt.Errorf("verify the object with offsets %d to %d: %w", o.Base, o.Next-1, err)
 	}
 	return nil
-}
-
-// watchedStore resets a timer whenever a download makes progress.
-type watchedStore struct {
-	objstore.Store
-
-	stalled *time.Timer
-}
-
-func (s watchedStore) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	body, err := s.Store.Open(ctx, name, offset, length)
-	if err != nil {
-		return nil, err
-	}
-	return watchedBody{body, s.stalled}, nil
-}
-
-type watchedBody struct {
-	io.ReadCloser
-
-	stalled *time.Timer
-}
-
-func (b watchedBody) Read(p []byte) (int, error) {
-	b.stalled.Reset(storeTimeout)
-	return b.ReadCloser.Read(p)
 }

@@ -18,9 +18,7 @@ import (
 )
 
 const (
-	// storeTimeout is how long an upload or a verification may make no progress.
-	storeTimeout = 30 * time.Second
-	// assumedWriteRate, in bytes per second, extends that time for a store that has received an object and is making it durable.
+	// assumedWriteRate, in bytes per second, extends the stall timeout for a store that has received an object and is making it durable.
 	assumedWriteRate = 4 << 20
 	// An object that cannot be read back is stored again only after a pause, because a versioned bucket keeps every copy. The pause begins
 	// at lostPause if the object is known to be lost and otherwise at unreadablePause, and grows fourfold with each copy.
@@ -28,8 +26,6 @@ const (
 	unreadablePause = 5 * time.Minute
 	maxStorePause   = 6 * time.Hour
 )
-
-var errStoreStalled = errors.New("the object store does not respond")
 
 // preparedUpload is kept across the attempts that the store refuses at once. Otherwise an outage would keep the node reading segments.
 type preparedUpload struct {
@@ -125,7 +121,7 @@ func (j *tierJob) put(u *tier.Upload) error {
 	s, term := j.store, j.plan.term
 	ctx, cancel := context.WithCancelCause(s.ctx)
 	defer cancel(nil)
-	stalled := time.AfterFunc(storeTimeout, func() { cancel(errStoreStalled) })
+	stalled := time.AfterFunc(tier.StallTimeout, func() { cancel(tier.ErrStalled) })
 	defer stalled.Stop()
 	var begun atomic.Bool
 	body := readerAtFunc(func(p []byte, pos int64) (int, error) {
@@ -134,7 +130,7 @@ func (j *tierJob) put(u *tier.Upload) error {
 			cancel(replica.ErrNotLeader)
 		}
 		delay := s.uploads.rate.reserve(len(p), s.cfg.Tier.UploadRate)
-		stalled.Reset(delay + storeTimeout + time.Duration(pos+int64(len(p)))/assumedWriteRate*time.Second)
+		stalled.Reset(delay + tier.StallTimeout + time.Duration(pos+int64(len(p)))/assumedWriteRate*time.Second)
 		if ctx.Err() != nil || delay > 0 && !clock.Sleep(ctx, delay) {
 			return 0, ctx.Err()
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/objstore"
 )
 
@@ -37,7 +38,7 @@ func (l *Losses) Add(name Name) {
 	if len(l.names) < maxLosses {
 		l.names[name] = struct{}{}
 	}
-	signal(l.added)
+	task.Signal(l.added)
 }
 
 // Take waits for an Add or the end of ctx, and empties the set.
@@ -50,11 +51,4 @@ func (l *Losses) Take(ctx context.Context) []Name {
 	defer l.mu.Unlock()
 	defer clear(l.names)
 	return slices.Collect(maps.Keys(l.names))
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

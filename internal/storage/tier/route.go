@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/objstore"
 )
 
@@ -51,7 +52,7 @@ func (r *routing) SetRelay(relay Route, probing bool) {
 // Doubts is signaled after a request has failed or was slow. It has one receiver.
 func (r *routing) Doubts() <-chan struct{} { return r.doubts }
 
-func (r *routing) doubt() { signal(r.doubts) }
+func (r *routing) doubt() { task.Signal(r.doubts) }
 
 func (r *routing) currentRoute() (relay Route, verdict <-chan struct{}) {
 	r.mu.Lock()
