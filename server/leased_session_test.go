@@ -341,3 +341,22 @@ func TestExpiryWithoutAUnitIsInMicroseconds(t *testing.T) {
 		}
 	})
 }
+
+func TestJavaClientIsToldToBindAgain(t *testing.T) {
+	t.Parallel()
+	node, s := start(t, nil), newLeasedSession(t)
+	s.sdk = "java-sdk"
+	own, other := s.login(node, rootCredentials), s.bind(node)
+	s.must(own, &wire.LogoutUser{})
+	for _, q := range []wire.Request{&wire.GetMe{}, &wire.CreateStream{Name: "s"}} {
+		if a := s.do(other, q); a.h.Status != wire.ErrStaleClient {
+			t.Errorf("%v after the session has ended: %+v", q.Code(), a)
+		}
+		if a := s.do(own, q); a.h.Status != wire.ErrUnauthenticated {
+			t.Errorf("%v after the link's own logout: %+v", q.Code(), a)
+		}
+	}
+	if a := s.tryBind(other, s.session, 0); a.code() != wire.ErrUnauthenticated {
+		t.Errorf("bind: %v", a.code())
+	}
+}

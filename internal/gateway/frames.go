@@ -73,6 +73,7 @@ type conn struct {
 	version wire.Version
 	// switched is set if a Kafka listener has authenticated the client. It can only use protocol 0.11.
 	switched bool
+	sdk      sdkRule // of the last login or bind in protocol 0.12
 
 	// Reused for decoding, to avoid allocations.
 	send  wire.SendMessages

@@ -16,6 +16,9 @@ func (c *conn) serve012(h *Header, body *Buffer, r *Reply) (later bool, err erro
 	if ended, ok := errors.AsType[*metadata.EvictionError](err); ok && ended.Reason == wire.EvictNoSession {
 		err = status(wire.ErrUnauthenticated)
 	}
+	if c.sdk.staleClient && wire.StatusOf(err) == wire.ErrUnauthenticated {
+		err = status(wire.ErrStaleClient)
+	}
 	return later, err
 }
 
@@ -35,6 +38,7 @@ func (c *conn) dispatch012(h *Header, body *Buffer, r *Reply) (later bool, err e
 	case h.Operation == wire.OpNonReplicated:
 		return c.read012(h, b, r)
 	case h.Operation == wire.OpLogout:
+		c.sdk = sdkRule{} // the client knows why this session ends
 		return false, c.logout(h, r)
 	case h.Operation == wire.OpSendMessages:
 		err = c.send012(h, body, r)

@@ -296,3 +296,13 @@ func FuzzHandle(f *testing.F) {
 		}
 	})
 }
+
+// A segment deletion has a log index also if the wait for its effect times out.
+func TestUnknownOutcomeIsNotMarkedAsFinal(t *testing.T) {
+	for err, final := range map[error]bool{nil: true, wire.ErrPartitionNotFound: true, wire.ErrTransientNotCommitted: false} {
+		r := Reply{head: wire.ReplyHeader{Operation: wire.OpDeleteSegments, Op: 7}}
+		if r.markCommitted012(&broker.Outcome{Index: 7, Err: err}); r.committed != final {
+			t.Errorf("%v: committed = %t", err, r.committed)
+		}
+	}
+}

@@ -85,7 +85,7 @@ func (r *Reply) markCommitted012(o *broker.Outcome) {
 	if o.Index == 0 && o.Receipt != 0 { // a repeated or refused write
 		h.Op, h.Commit = o.Receipt, o.Receipt
 	}
-	r.committed = h.Operation != wire.OpNonReplicated && h.Op != 0
+	r.committed = h.Operation != wire.OpNonReplicated && h.Op != 0 && wire.StatusOf(o.Err) != wire.ErrTransientNotCommitted
 }
 
 // errorCode returns the code that a client of the reply's protocol version gets for an error.
