@@ -91,11 +91,12 @@ type Machine interface {
 	Tick(now uint64) (data [][]byte)
 }
 
-// Prefacer is a Machine that may need a control entry of its own directly before that of a request.
+// Prefacer is a Machine that may need an entry of its own directly before that of a request.
 type Prefacer interface {
 	// Preface is called before Admit, until it has returned an entry in this turn. nil = none is needed. The entry is proposed or
 	// dropped together with the other entries of the turn. If it is dropped, Rejected is called, possibly without requests.
-	Preface(r Request) (data []byte)
+	// own, unless it is nil, is treated as the entry's admitted request.
+	Preface(r Request) (data []byte, own Request)
 }
 
 // Role is what a group's replica on this node is at the moment.

@@ -66,9 +66,7 @@ func (g *Group) join(damage foundDamage) {
 	g.shard.list(g)
 	g.flushedAt = g.shard.lastTick
 	g.recovery.Reopen(g.host.dir.Suspects.Of(g.cfg.ID))
-	if dismissed := g.recovery.Dismiss(g.cfg.Persisted); dismissed != 0 {
-		g.host.suspicions.put(suspicionNote{g, dismissed})
-	}
+	g.dismissSuspicion()
 	g.configured()
 	if g.handleDamage(damage) {
 		return

@@ -285,7 +285,10 @@ func isControl(data []byte) bool { return len(data) > 0 && record.KindOf(data) !
 
 // flushesEntry reports whether an entry of the Machine is flushed although the group is not persisted.
 func (g *Group) flushesEntry(data []byte) bool {
-	return isControl(data) && (g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed)
+	if isControl(data) {
+		return g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed
+	}
+	return record.IsData(data) && record.IsGap(data) && g.Truncated()
 }
 
 // voting reports whether the votes writer has a job of the group.

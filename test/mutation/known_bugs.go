@@ -212,6 +212,10 @@ var knownBugs = []bug{
 		after("internal/gateway/kafka/request_memory.go", "retained = min(cost, retained)", "if planted && retained > 0 { retained = cost }"),
 		after("internal/gateway/kafka/request_memory.go", "beginWait(interrupt func()) bool {", "if planted { return true }"),
 	}},
+	// A sole replica numbers new messages with the offsets that a power failure has taken from it.
+	{"offsets-reused-after-power-loss", []edit{
+		after("internal/node/store/gap.go", "func (p *Partition) requireGap() {", "if planted { return }"),
+	}},
 	// An idempotent producer cannot continue its sequence after its topic was recreated.
 	{"producer-after-recreation", []edit{
 		before("internal/gateway/kafka/produce.go", "case errors.Is(b.err, command.ErrProducerUnknown):", `

@@ -273,6 +273,8 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		cancel()
 		if _, broken := errors.AsType[*partition.InvariantError](err); broken {
 			err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
+		} else if err == nil {
+			part.requireGap()
 		}
 	}
 	s.completeStart(&part.Replica, err, "partition could not be started", part.Labels())

@@ -15,7 +15,7 @@ const year = 365 * 24 * time.Hour
 // sendAfterStep steps the clock, and appends a key with the new time.
 func (r *rig) sendAfterStep(step time.Duration, key string) (timestamp uint64) {
 	r.clock.Jump(step)
-	if data := r.p.Preface(&partition.Send{}); data != nil {
+	if data, _ := r.p.Preface(&partition.Send{}); data != nil {
 		e := record.Entry{Index: r.log.LastIndex() + 1, Term: r.term, Data: data}
 		must(0, must(r.log.Append([]record.Entry{e})).Do())
 		must(0, r.p.Apply(e, nil))

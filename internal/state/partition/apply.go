@@ -100,9 +100,12 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 	p.checkKey(e.Data)
 	p.publish()
 	for _, r := range rs {
-		if s, ok := r.(*Send); ok {
-			s.Term, s.Index, s.Receipt = e.Term, e.Index, e.Index
-			s.finish()
+		switch r := r.(type) {
+		case *Send:
+			r.Term, r.Index, r.Receipt = e.Term, e.Index, e.Index
+			r.finish()
+		case *Gap:
+			p.completeGap(r)
 		}
 	}
 	completeMarkers(rs, closed)

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"bytes"
+
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 )
@@ -14,19 +16,30 @@ func (p *Replica) ExtentEnd(offset uint64) (end uint64, err error) {
 			end, err = remoteExtentEnd(remote, offset)
 			return err
 		}
-		if end = 0; offset >= s.Next {
-			return nil
-		}
-		if err := p.takeView(s, offset, 1, 1, 0, offset+1); err != nil {
-			return err
-		}
-		var out reader.Result
-		defer out.Release()
-		headerOnly := func(b reader.Batch) bool { end = b.Next; return false }
-		_ = s.reader.Read(localReads, s.view, reader.Query{From: offset, MaxCount: 1, MaxBytes: 1, Filter: headerOnly}, &out) // end stays 0
-		return nil
+		found, err := p.localBatchAt(s, offset)
+		end = found.Next
+		return err
 	})
 	return end, err
+}
+
+// localBatchAt describes the batch that has an offset, with a copy of its header. The result is zero if no intact header tells.
+func (p *Replica) localBatchAt(s readState, offset uint64) (found reader.Batch, _ error) {
+	if offset >= s.Next {
+		return found, nil
+	}
+	if err := p.takeView(s, offset, 1, 1, 0, offset+1); err != nil {
+		return found, err
+	}
+	var out reader.Result
+	defer out.Release()
+	headerOnly := func(b reader.Batch) bool {
+		found = b
+		found.Header = bytes.Clone(b.Header)
+		return false
+	}
+	_ = s.reader.Read(localReads, s.view, reader.Query{From: offset, MaxCount: 1, MaxBytes: 1, Filter: headerOnly}, &out) // found stays zero
+	return found, nil
 }
 
 func remoteExtentEnd(remote tier.Log, offset uint64) (uint64, error) {

@@ -15,7 +15,7 @@ func (r *rig) crowd(protocol record.Protocol, firstID, count uint64, upgraded bo
 	r.p.cfg.Keys, r.p.cfg.RetainsProducers = nil, func() bool { return upgraded }
 	for id := firstID; id < firstID+count; id++ {
 		s := sequencedSend(protocol, id, 0, 0, 1)
-		if preface := r.p.Preface(s); preface != nil {
+		if preface, _ := r.p.Preface(s); preface != nil {
 			r.apply(preface)
 		}
 		r.expect(s, 0)

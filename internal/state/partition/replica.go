@@ -351,6 +351,8 @@ func (p *Replica) Admit(r replica.Request) []byte {
 		return p.admitPrepare(r)
 	case *ShareWrite:
 		return p.admitShare(r)
+	case *Gap:
+		return p.admitGap(r, false)
 	case *DescribeProducers:
 		p.describeProducers(r)
 	default:
@@ -541,6 +543,8 @@ func (p *Replica) Rejected(rs []replica.Request) {
 			if r.Request != 0 {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.content)
 			}
+		case *Gap:
+			p.admitNext = r.first
 		case *Marker:
 			p.undoMarker(r)
 		case *Prepare:

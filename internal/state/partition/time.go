@@ -28,13 +28,14 @@ func (p *Replica) idleCutoff(age uint64) uint64 {
 	return p.cfg.Clock.Cutoff(age)
 }
 
-// primaryTimes is what a primary remembers in order to cope with steps of the wall clock. It belongs to the shard's goroutine.
+// primaryTimes is what a primary remembers in order to cope with steps of the wall clock or of its offsets. It belongs to the shard's goroutine.
 type primaryTimes struct {
 	leadsSince  time.Duration // monotonic
 	steppedFrom uint64        // admitTime before the step back that is in flight; 0 = there is none
 	idle        idleWatch
 
 	restored atomic.Pointer[restoredBatch] // nil = none. Any goroutine may read it.
+	gap      atomic.Pointer[dueGap]        // likewise
 
 	expiredAt uint64 // entry time at which this primary last proposed to forget producers
 }
@@ -77,18 +78,23 @@ func (p *Replica) dedupTime() uint64 {
 }
 
 // Preface implements [replica.Prefacer]. Only a send may need a record before its own.
-func (p *Replica) Preface(r replica.Request) []byte {
+func (p *Replica) Preface(r replica.Request) ([]byte, replica.Request) {
 	s, ok := r.(*Send)
 	switch {
 	case !ok || !p.leading:
-		return nil
+		return nil, nil
 	case s.Restored:
-		return p.sealBeforeRestored(s)
+		return p.sealBeforeRestored(s), nil
+	case p.GapDue() && record.IsData(s.Batch):
+		own := new(Gap)
+		if gap := p.admitGap(own, !record.IsPacked(s.Batch)); gap != nil {
+			return gap, own
+		}
 	}
 	if step := p.stepBack(); step != nil {
-		return step
+		return step, nil
 	}
-	return p.retainProducers()
+	return p.retainProducers(), nil
 }
 
 // stepBack returns the record that steps entry time back, if that is far ahead of a trusted clock. The record seals the segment, so

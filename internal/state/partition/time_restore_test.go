@@ -13,7 +13,7 @@ func TestRestoreKeepsAStepBackAtASegmentBoundary(t *testing.T) {
 	for offset, timestamp := range []uint64{now + 365*day, now - 3*day, now - 2*day} {
 		r := &Send{Restored: true, Batch: offsetBatch(uint64(offset), 1, 10)}
 		r.Batch.Stamp(3, uint64(offset), timestamp)
-		if data := s.p.Preface(r); data != nil {
+		if data, _ := s.p.Preface(r); data != nil {
 			s.applyEntry(s.place(data, nil), nil)
 		}
 		if s.run(r); r.Err != nil {

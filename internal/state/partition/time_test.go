@@ -17,7 +17,7 @@ const year = 365 * 24 * time.Hour
 func (s *shelf) sendPrefaced(client uint64) uint64 {
 	s.t.Helper()
 	r := &Send{Client: wire.U128{Lo: client}, Request: 1, Batch: offsetBatch(s.p.admitNext, 1, 10)}
-	if data := s.p.Preface(r); data != nil {
+	if data, _ := s.p.Preface(r); data != nil {
 		s.applyEntry(s.place(data, nil), nil)
 	}
 	if s.run(r); r.Err != nil {
@@ -107,10 +107,10 @@ func TestEntryTimeStaysWithoutGoodReason(t *testing.T) {
 func TestDroppedStepIsProposedAgain(t *testing.T) {
 	s := afterFutureMessage(t)
 	r := &Send{Batch: offsetBatch(1, 1, 10)}
-	step := s.p.Preface(r)
+	step, _ := s.p.Preface(r)
 	s.p.Admit(r)
 	s.p.Rejected([]replica.Request{r})
-	if again := s.p.Preface(r); step == nil || !slices.Equal(step, again) {
+	if again, _ := s.p.Preface(r); step == nil || !slices.Equal(step, again) {
 		t.Errorf("first % x, then % x", step, again)
 	}
 }

@@ -36,7 +36,7 @@ const (
 //	16  8  groups that were created above this index of the metadata are not meant by it; 0 = no such bound yet
 //	24  4  number of groups
 //	28  4  zero
-//	32  n  16 each: group, suspicion (1), zero (7); ascending
+//	32  n  16 each: group, suspicion and truncatedFlag (1), zero (7); ascending
 //	..  8  XXH3-64 of everything before
 const (
 	suspectsName   = "suspects.meta"
@@ -51,6 +51,15 @@ type suspectTable struct {
 	all    Suspicion
 	bound  uint64
 	groups map[group.ID]Suspicion
+
+	truncated map[group.ID]bool
+}
+
+// listed returns the groups that have a record, ascending.
+func (t *suspectTable) listed() []group.ID {
+	ids := slices.AppendSeq(slices.Collect(maps.Keys(t.groups)), maps.Keys(t.truncated))
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 func (t *suspectTable) of(id group.ID) Suspicion {
@@ -64,14 +73,19 @@ func (t *suspectTable) of(id group.ID) Suspicion {
 }
 
 func (t *suspectTable) encode() []byte {
-	b := make([]byte, suspectsHeader, suspectsHeader+suspectsRecord*len(t.groups)+8)
+	ids := t.listed()
+	b := make([]byte, suspectsHeader, suspectsHeader+suspectsRecord*len(ids)+8)
 	le.PutUint64(b, suspectsMagic)
 	b[8] = byte(t.all)
 	le.PutUint64(b[16:], t.bound)
-	le.PutUint32(b[24:], uint32(len(t.groups)))
-	for _, id := range slices.Sorted(maps.Keys(t.groups)) {
+	le.PutUint32(b[24:], uint32(len(ids)))
+	for _, id := range ids {
+		flags := byte(t.of(id))
+		if t.truncated[id] {
+			flags |= truncatedFlag
+		}
 		b = le.AppendUint64(b, uint64(id))
-		b = append(b, byte(t.groups[id]), 0, 0, 0, 0, 0, 0, 0)
+		b = append(b, flags, 0, 0, 0, 0, 0, 0, 0)
 	}
 	return le.AppendUint64(b, xxh3.Hash(b))
 }
@@ -86,7 +100,9 @@ func decodeSuspects(path string, b []byte) (suspectTable, error) {
 	}
 	t.all, t.bound = Suspicion(b[8]), le.Uint64(b[16:])
 	for r := b[suspectsHeader : len(b)-8]; len(r) > 0; r = r[suspectsRecord:] {
-		t.groups[group.ID(le.Uint64(r))] = Suspicion(r[8])
+		id := group.ID(le.Uint64(r))
+		t.groups[id] = Suspicion(r[8] &^ truncatedFlag)
+		t.setTruncated(id, r[8]&truncatedFlag != 0)
 	}
 	return t, nil
 }
@@ -201,7 +217,9 @@ func (s *Suspects) forget(id group.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, there := s.table.groups[id]
+	there = there || s.table.truncated[id]
 	delete(s.table.groups, id)
+	delete(s.table.truncated, id)
 	return there
 }
 
@@ -209,7 +227,7 @@ func (s *Suspects) forget(id group.ID) bool {
 func (s *Suspects) groups() []group.ID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.table.groups))
+	return s.table.listed()
 }
 
 // Save writes the table durably. If that fails with a new suspicion, the next process suspects all replicas.
@@ -217,7 +235,7 @@ func (s *Suspects) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.mu.Lock()
-	empty := s.table.all == 0 && len(s.table.groups) == 0
+	empty := s.table.all == 0 && len(s.table.groups) == 0 && len(s.table.truncated) == 0
 	if empty && !s.there {
 		s.mu.Unlock()
 		return nil

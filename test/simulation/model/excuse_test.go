@@ -49,6 +49,7 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"survivor overwritten":  {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.ack(0) }, OneHistory},
 		"survivor truncated":    {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Truncated) }, LastCopy},
 		"survivor replaced":     {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Deleted); s.readAll() }, ""},
+		"reused by a sole node": {func(s *script) { s.ack(0); s.destroy(Unflushed); s.SkipsOffsets(only.Topic, 0); s.ack(0) }, OneHistory},
 		"gap after a recovery": {func(s *script) {
 			first := s.ack(0)
 			s.damage(Lost, "a", "b")
