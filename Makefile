@@ -1,4 +1,4 @@
-# `make` without a target builds and runs the quick checks; `make help` lists every target.
+# `make` without a target builds and runs the quick checks; `make help` lists the targets that are described after "##".
 
 GO          ?= go
 STATICCHECK  = $(GO) tool -modfile=tools/go.mod staticcheck
@@ -11,11 +11,14 @@ BUILD_FLAGS  = $(COMPILE) -ldflags "-s -w -X main.version=$(VERSION)"
 .DEFAULT_GOAL := all
 
 .PHONY: all
-all: build lint test ## build, lint, and the quick tests
+all: build lint test # build, lint, and the quick tests
 
 .PHONY: help
-help: ## this list
-	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^##@ /{print substr($$0, 5)} /^[a-z][a-z-]*:.*## /{printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@echo 'CONTRIBUTING.md has the other targets, and what each needs.'
+
+##@ Build
 
 .PHONY: build
 build: ## bin/whippet: one static binary
@@ -31,15 +34,15 @@ PACK        = CGO_ENABLED=0 $(GO) run $(COMPILE) ./deploy/pack -version $(VERSIO
 CA_BUNDLE ?= $(firstword $(wildcard /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt /etc/ssl/cert.pem))
 
 .PHONY: release
-release: $(PLATFORMS:%=dist/programs/%) ## dist/: an archive for each platform, with manual page and completions, and checksums
+release: $(PLATFORMS:%=dist/programs/%) ## dist/: an archive for each platform
 	$(PACK) archives $(PLATFORMS)
 
 .PHONY: image
-image: $(IMAGE:%=dist/programs/%) ## dist/image: a container image as an OCI layout, made without a daemon
+image: $(IMAGE:%=dist/programs/%) # dist/image: a container image as an OCI layout, made without a daemon
 	$(PACK) image $(IMAGE)
 
 .PHONY: docker-image
-docker-image: dist/programs/$(HOST_IMAGE) ## load the image for this machine's architecture into Docker, as whippet:VERSION and whippet:latest
+docker-image: dist/programs/$(HOST_IMAGE) ## load the container image into Docker
 	$(PACK) docker $(HOST_IMAGE)
 	docker load --input dist/docker-image.tar
 
@@ -88,9 +91,11 @@ IDLE = $(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 nice -n 5 $(GO) test $(GATE) $(S
 # compiling, so it leaves out the AWS SDK and the command line, and links the server only once.
 QUICK = ./whippettest/... $(patsubst %,./internal/%/...,replica storage state config auth protocol base) ./objstore ./wire/...
 
+##@ Check a change
+
 .PHONY: test
 test: PACKAGES = $(QUICK)
-test: ## the quick tests, which need only Go (PACKAGES=./server for others)
+test: ## the quick tests; need only Go (PACKAGES=./server for others)
 	$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -short $(PACKAGES)
 	@echo 'The quick tests passed. "make check" runs all, including those of node, gateway, client, server, ops, cli and test/.'
 
@@ -104,7 +109,7 @@ quick-dependencies:
 
 # The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
 .PHONY: check
-check: stage-lint stage-test-compile ## the gate: lint, all packages, the race detector, the simulation, and real processes under faults
+check: stage-lint stage-test-compile ## the gate: lint, all packages, races, real processes
 	$(MAKE) --no-print-directory -j2 test-timed stage-test-exhaustive
 
 .PHONY: test-timed
@@ -120,24 +125,24 @@ test-compile:
 # Most tests wait more than they compute, so more of them run at a time than there are cores.
 # These need -count=1, because Go does not see that a program under test has changed.
 .PHONY: test-processes
-test-processes: ## part of the gate: real processes, conformance, the command line and compatibility
+test-processes: # part of the gate: real processes, conformance, the command line and compatibility
 	@$(CHECK) $(FIXED) $(GOTEST) $(GATE) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(filter-out $(SKIPPED),$(PROCESSES))
 
 .PHONY: test-virtual
-test-virtual: ## part of the gate: unit tests without the race detector, including those in virtual time and allocation counts
+test-virtual: # part of the gate: unit tests without the race detector, including those in virtual time and allocation counts
 	@$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 $(UNITS)
 
 .PHONY: test-race
-test-race: ## part of the gate: the short unit tests of concurrent packages under the race detector
+test-race: # part of the gate: the short unit tests of concurrent packages under the race detector
 	@$(RACE) $(FIXED) $(KEEP_PAGES) $(GOTEST) $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
 
 .PHONY: test-exhaustive
-test-exhaustive: ## part of the gate: the simulations, the architecture rules and other tests that only compute
+test-exhaustive: # part of the gate: the simulations, the architecture rules and other tests that only compute
 	@$(IDLE) -skip TestPlanOnTheRealClock $(filter-out $(SAMPLED),$(COMPUTE))
 	@$(IDLE) -short $(SAMPLED)
 
 .PHONY: test-full
-test-full: ## every test in its long version and with fresh seeds, also under the race detector, and upgrades from each release (an hour)
+test-full: ## long versions, fresh seeds and upgrades (an hour)
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(COMPUTE) $(UNITS)
 	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m ./test/simulation $(filter-out ./test/%,$(ALL_PACKAGES))
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(PROCESSES)
@@ -145,23 +150,23 @@ test-full: ## every test in its long version and with fresh seeds, also under th
 RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/crash)))
 
 .PHONY: test-random
-test-random: ## the packages with property tests and random faults, under fresh seeds (minutes)
+test-random: # the packages with property tests and random faults, under fresh seeds (minutes)
 	$(CHECK) $(FRESH) $(GO) test $(GATE) $(SYNCTEST) -count=1 $(RANDOMIZED)
 
 .PHONY: test-chart
-test-chart: ## the Helm chart, with its pods as processes (a module of its own; builds for minutes the first time)
+test-chart: # the Helm chart, with its pods as processes (a module of its own; builds for minutes the first time)
 	cd test/chart && $(GO) vet . && $(GO) test -count=1 -timeout 20m .
 
 .PHONY: test-containers
-test-containers: docker-image test-containers-install ## the image, compose.yaml and the Testcontainers examples on a Docker engine (minutes; RUN=Cluster for one)
+test-containers: docker-image test-containers-install # the image, compose.yaml and the Testcontainers examples on a Docker engine (minutes; RUN=Cluster for one)
 	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/containers -docker
 
 .PHONY: test-containers-install
-test-containers-install: ## download the libraries of test-containers, which then needs no network
+test-containers-install: # download the libraries of test-containers, which then needs no network
 	./test/containers/install
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck, and go.mod in order
+lint: ## gofmt, go vet, staticcheck and go.mod
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "run make fmt; not formatted:"; echo "$$unformatted"; exit 1; fi
 	$(CHECK) $(GO) vet $(SYNCTEST) $(PACKAGES)
@@ -169,128 +174,122 @@ lint: ## gofmt, go vet, staticcheck, and go.mod in order
 	$(GO) mod tidy -diff
 
 .PHONY: lint-scripts
-lint-scripts: ## ruff, mypy and ESLint on Python and JavaScript files added after 109f44d
+lint-scripts: # ruff, mypy and ESLint on Python and JavaScript files added after 109f44d
 	./test/lint
 
 # No other target runs this one, because the default database is on the internet.
 .PHONY: vuln
-vuln: ## govulncheck: known vulnerabilities in called code (needs the internet, or VULNDB=file:///DIR)
+vuln: # govulncheck: known vulnerabilities in called code (needs the internet, or VULNDB=file:///DIR)
 	$(CHECK) $(GO) tool -modfile=tools/go.mod govulncheck $(if $(VULNDB),-db $(VULNDB)) $(PACKAGES)
 
 .PHONY: fmt
-fmt: ## format the code
+fmt: # format the code
 	gofmt -w $$(git ls-files '*.go')
 
 # The packages run in turn, because several write to the same page.
 .PHONY: docs
-docs: ## regenerate docs/reference, and the differences from Kafka, from the code's tables
+docs: ## regenerate the reference pages
 	$(CHECK) WHIPPET_UPDATE=1 $(GO) test $(SYNCTEST) -vet=off -count=1 -p 1 -run '^TestManualIsCurrent$$' \
 		$(sort $(dir $(shell grep -rl --include='*_test.go' '^func TestManualIsCurrent' ./internal ./test)))
 
+##@ Search for bugs
+
 .PHONY: fuzz
-fuzz: test-random ## test-random, and each decoder's fuzz target for FUZZ_TIME (10s)
+fuzz: test-random ## property tests and fuzz targets (FUZZ_TIME=10s)
 	./test/fuzz $(or $(FUZZ_TIME),10s)
 
 .PHONY: chaos
-chaos: ## grow and shrink a cluster under Iggy and Kafka clients, with random kills and pauses (MINUTES=10, SEED=n; MBIT=100 saturates limited links instead)
+chaos: ## real processes under kills and pauses (MINUTES=10)
 	$(CHECK) MBIT=$(MBIT) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
-sim: ## simulated clusters under new seeds, on all cores (SEEDS=500; docs/internals/simulation.md)
+sim: ## simulated clusters under new seeds (SEEDS=500)
 	./test/sim $(or $(SEEDS),500)
 
 .PHONY: sim-night
-sim-night: ## the same for a night
+sim-night: # the same for a night
 	./test/sim 50000
 
 .PHONY: sim-mutations
-sim-mutations: ## plant bugs, and check that the simulations find each (over an hour; ALL=1 also measures those of replicas again: an hour more)
+sim-mutations: # plant bugs, and check that the simulations find each (over an hour; ALL=1 also measures those of replicas again: an hour more)
 	$(CHECK) $(GO) test -count=1 -timeout 12h ./test/mutation -v -plant -out $(CURDIR)/bin/mutations
 	$(GO) test -count=1 -timeout 12h ./internal/testkit/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
+##@ Run other projects' programs
+
 .PHONY: interop
-interop: interop-python interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## all of Iggy's clients, unmodified, against real nodes
+interop: interop-python interop-python-suites interop-rust interop-cli interop-rust-0.12 interop-cli-0.12 ## Iggy's clients, unmodified
 
 .PHONY: interop-python
-interop-python: build ## Iggy's Python clients of protocols 0.11 and 0.12, and librdkafka
+interop-python: build # Iggy's Python clients of protocols 0.11 and 0.12, and librdkafka
 	$(CHECK) ./test/interop/run python
 
+.PHONY: interop-python-suites
+interop-python-suites: build # the test suites of both Python clients
+	python3 test/interop/python/suites.py bin/whippet
+
 .PHONY: interop-rust
-interop-rust: build ## the released Rust client (builds it first: minutes)
+interop-rust: build # the released Rust client (builds it first: minutes)
 	./test/interop/run rust
 
 .PHONY: interop-cli
-interop-cli: build ## the released command line beside ours: both print the same (builds it first: minutes)
+interop-cli: build # the released command line beside ours: both print the same (builds it first: minutes)
 	./test/interop/run cli
 
 .PHONY: interop-rust-0.12
-interop-rust-0.12: ## Iggy's Rust client of protocol 0.12, on one node and on three (builds both Rust clients first: minutes)
+interop-rust-0.12: # Iggy's Rust client of protocol 0.12, on one node and on three (builds both Rust clients first: minutes)
 	./test/interop/run rust-0.12
 
 .PHONY: interop-cli-0.12
-interop-cli-0.12: ## Iggy's CLI of protocol 0.12, on one node and on three (builds it first: minutes)
+interop-cli-0.12: # Iggy's CLI of protocol 0.12, on one node and on three (builds it first: minutes)
 	./test/interop/run cli-0.12
 
 .PHONY: interop-cluster
-interop-cluster: ## both of them against clusters of three nodes with split primaries (minutes; CLIENT=python or rust for one)
+interop-cluster: # both of them against clusters of three nodes with split primaries (minutes; CLIENT=python or rust for one)
 	./test/interop/cluster/run $(or $(CLIENT),all)
 
 .PHONY: interop-kafka
-interop-kafka: build ## Kafka's clients and tools, unmodified, against real nodes (downloads them first; minutes; RUN=Clients/java for one)
+interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
 
 .PHONY: kafka-diff
-kafka-diff: build ## random sequences of requests on Whippet and on Apache Kafka, compared (downloads it first; minutes; ARGS='-seeds 50')
+kafka-diff: build ## the same random requests on Whippet and on Kafka
 	./test/interop/kafka/install kafka
 	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 2h -v ./test/kafkadiff -whippet $(CURDIR)/bin/whippet $(ARGS)
 
 .PHONY: kafka-suite
-kafka-suite: ## Apache Kafka's own integration tests on Whippet (downloads them first; minutes; ARGS=-all for all of them)
+kafka-suite: ## Kafka's own integration tests
 	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -v ./test/kafkasuite -suite $(ARGS)
 
 S3_SERVERS ?= minio weed garage
 
 .PHONY: test-objstore
-test-objstore: ## the object store's contract, and the refusal of bad stores, with real S3 servers (needs S3_SERVERS on the path)
+test-objstore: # the object store's contract, and the refusal of bad stores, with real S3 servers (needs S3_SERVERS on the path)
 	WHIPPET_SLOW=1 WHIPPET_S3_SERVERS="$(S3_SERVERS)" $(CHECK) $(GO) test $(SYNCTEST) -count=1 ./test/objstore
 
 .PHONY: interop-kafka-install
-interop-kafka-install: ## download all programs of interop-kafka now, rather than on first use
+interop-kafka-install: # download all programs of interop-kafka now, rather than on first use
 	for set in kafka mirror debezium flink spring iceberg python node; do ./test/interop/kafka/install $$set || exit; done
 
 .PHONY: conformance
-conformance: ## what the protocol promises, row by row with every client; writes docs/internals/conformance.md (minutes)
+conformance: # what the protocol promises, row by row with every client; writes bin/conformance.md (minutes)
 	./test/conformance/run
 
 .PHONY: conformance-proxy
-conformance-proxy: ## the rows that share a node, through a node that holds no replica (minutes)
+conformance-proxy: # the rows that share a node, through a node that holds no replica (minutes)
 	WHIPPET_CONFORMANCE=proxy $(GO) test -count=1 -timeout 60m -parallel 8 ./test/conformance
 
+##@ Measure
+
 .PHONY: bench
-bench: build ## the speed targets of the tests, and every figure of docs/benchmarks.md
+bench: build ## the speed targets, and the figures of docs/benchmarks.md
 	./test/bench
 
-.PHONY: bench-scaling
-bench-scaling: ## the cost per node of six nodes against three, of moves, and of forwarding (three minutes; SECONDS_PER_TURN=5)
-	$(CHECK) $(GO) test -vet=off -count=1 -timeout 30m ./test/scaling -bench . -benchtime 1x -turn $(or $(SECONDS_PER_TURN),5)s
-
-.PHONY: bench-tenancy
-bench-tenancy: ## the cost of ACLs, quotas and the audit log, and how well quotas isolate tenants (under three minutes)
-	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tenancy -bench . -benchtime 1x
-
-.PHONY: bench-tiered
-bench-tiered: ## reads from a slow object store, their neighbours, uploads, and what a new node copies (under three minutes)
-	$(CHECK) $(GO) test -vet=off -count=1 -timeout 10m ./test/tiering -bench . -benchtime 1x
-
-.PHONY: bench-scrub
-bench-scrub: ## the scrub's cost in throughput and page cache (Linux; TMPDIR must be on a disk; under three minutes)
-	WHIPPET_SPEED=1 $(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 10m ./test/scrub -bench . -benchtime 1x
-
 .PHONY: cover
-cover: ## coverage by function in cover.out
+cover: # coverage by function in cover.out
 	$(GO) test -short -coverprofile=cover.out $(PACKAGES)
 	$(GO) tool cover -func=cover.out | tail -1
 
 .PHONY: clean
-clean: ## remove what the targets made
+clean: # remove what the targets made
 	rm -rf bin dist cover.out

@@ -167,24 +167,12 @@ func (t *turn) measureThroughput(ctx context.Context) (produced, consumed throug
 // measureLatency produces at a fixed rate, in a burst every millisecond and without lingering. It returns the p99 of the time from when a
 // record was due until the consumer has it, so a producer that falls behind counts. The first fifth of the run is not measured.
 func (t *turn) measureLatency(ctx context.Context, rate float64) (time.Duration, error) {
-	return t.measureLatencyTo(ctx, t.cluster, rate)
-}
-
-// on returns the turn for a copy of its topic in another cluster.
-func (t *turn) on(c *cluster) *turn {
-	other := *t
-	other.cluster = c
-	return &other
-}
-
-// measureLatencyTo is measureLatency with the consumer on a given cluster.
-func (t *turn) measureLatencyTo(ctx context.Context, target *cluster, rate float64) (time.Duration, error) {
 	s, err := t.newSender(ctx, append(retryEvery(100*time.Millisecond), kgo.ProducerLinger(0))...)
 	if err != nil {
 		return 0, err
 	}
 	defer s.Close()
-	if _, err := target.awaitRecords(ctx, t.topic, t.partitions); err != nil {
+	if _, err := t.cluster.awaitRecords(ctx, t.topic, t.partitions); err != nil {
 		return 0, err
 	}
 	records := max(min(int(rate*t.duration.Seconds()), t.maxBytes/t.size), 1)
@@ -200,7 +188,7 @@ func (t *turn) measureLatencyTo(ctx context.Context, target *cluster, rate float
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	reader.Go(func() {
-		got, readErr = t.on(target).read(ctx, records, func(r *kgo.Record) {
+		got, readErr = t.read(ctx, records, func(r *kgo.Record) {
 			if len(r.Key) == 8 && time.Duration(binary.BigEndian.Uint64(r.Key)) >= from {
 				latencies = append(latencies, time.Since(start)-time.Duration(binary.BigEndian.Uint64(r.Key)))
 			}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 )
@@ -37,12 +36,11 @@ type report struct {
 	file string // empty = none
 	rows []comparison
 
-	rival  string // what Whippet is compared with; empty = Kafka
-	builds bool   // two builds of Whippet are compared, so no target applies
+	builds bool // two builds of Whippet are compared, so no target applies
 }
 
 func (r *report) add(nodes int, workload string, m metric, s samples) error {
-	other := cmp.Or(r.rival, "Kafka")
+	other := "Kafka"
 	if r.builds {
 		other, m.Min, m.Max = "Before", 0, 0
 	}

@@ -17,16 +17,8 @@ func main() {
 	switch {
 	case len(os.Args) > 1 && os.Args[1] == "gateway":
 		err = runGateway(ctx, os.Args[2:])
-	case len(os.Args) > 1 && os.Args[1] == "transactions":
-		err = runTransactions(ctx, os.Args[2:])
-	case len(os.Args) > 1 && os.Args[1] == "groups":
-		err = runGroups(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "tools":
 		err = runTools(ctx, os.Args[2:])
-	case len(os.Args) > 1 && os.Args[1] == "mirror":
-		err = runMirror(ctx, os.Args[2:])
-	case len(os.Args) > 1 && os.Args[1] == "queues":
-		err = runQueues(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "production":
 		err = runProduction(ctx, os.Args[2:])
 	default:

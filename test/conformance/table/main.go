@@ -1,4 +1,4 @@
-// Table reads what `go test -json ./test/conformance` prints and writes docs/internals/conformance.md: a line for each row, with a cell
+// Table reads what `go test -json ./test/conformance` prints and writes bin/conformance.md: a line for each row, with a cell
 // for each client. It ends with how many cells passed, failed and were skipped, and with 1 when one failed.
 package main
 
@@ -163,7 +163,7 @@ func (t *table) write(rows []row) string {
 	return fmt.Sprintf(`# Conformance
 
 Each row is a protocol behavior, checked by the test with the same id in `+"`test/conformance`"+`. The tests use the Go client, Iggy's
-Python and Rust clients of protocols 0.11 and 0.12 ([versions](../iggy.md#supported-clients)), plain HTTP and the CLI.
+Python and Rust clients of protocols 0.11 and 0.12 ([versions](../docs/iggy.md#supported-clients)), plain HTTP and the CLI.
 `+"`make conformance`"+` runs them and generates this page.
 
 A number in parentheses gives the [reason for a skipped test](#reasons-for-skipped-tests). Cells are empty where a row tests the server
