@@ -28,7 +28,7 @@ func (p *Replica) idleCutoff(age uint64) uint64 {
 	return p.cfg.Clock.Cutoff(age)
 }
 
-// primaryTimes is what a primary remembers in order to cope with steps of the wall clock or of its offsets. It belongs to the shard's goroutine.
+// primaryTimes is what a primary remembers to cope with steps of the wall clock or of its offsets. It belongs to the shard's goroutine.
 type primaryTimes struct {
 	leadsSince  time.Duration // monotonic
 	steppedFrom uint64        // admitTime before the step back that is in flight; 0 = there is none

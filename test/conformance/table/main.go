@@ -1,4 +1,4 @@
-// Table reads what `go test -json ./test/conformance` prints and writes bin/conformance.md: a line for each row, with a cell
+// Table reads what `go test -json ./test/conformance` prints and writes the table of results: a line for each row, with a cell
 // for each client. It ends with how many cells passed, failed and were skipped, and with 1 when one failed.
 package main
 
