@@ -37,6 +37,7 @@ func (s *sealer) seal(m *wire.Message) error {
 	if s == nil {
 		return nil
 	}
+	m.Opaque = false // no consumer could read what is encrypted twice
 	if err := wire.CheckMessage(m); err != nil {
 		return err
 	}

@@ -23,6 +23,15 @@ type Message struct {
 	Key []byte
 	// OriginTimestamp is the producer's time in microseconds since 1970; 0 = now.
 	OriginTimestamp uint64
+	// Opaque sends HeadersBytes without validating them, to copy a message that another client has encrypted. A client with an encryption
+	// key ignores it.
+	Opaque bool
+}
+
+func (m *Message) wire() wire.Message {
+	return wire.Message{
+		ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes, Opaque: m.Opaque,
+	}
 }
 
 // Confirmation reports where a message, or the first message of a batch, was appended.

@@ -187,7 +187,7 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 	if ctx.Err() != nil {
 		return notAdmitted("SendMessages", context.Cause(ctx))
 	}
-	wm := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes}
+	wm := m.wire()
 	if len(m.Key) > 0 {
 		if store, err := p.storesKeys(ctx); err != nil {
 			return err

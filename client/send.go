@@ -37,7 +37,7 @@ func (c *Client) send(ctx context.Context, stream, topic wire.Identifier, p wire
 	now := nowMicros()
 	for i := range msgs {
 		m := &msgs[i]
-		wm := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes}
+		wm := m.wire()
 		if wm.OriginTimestamp == 0 {
 			wm.OriginTimestamp = now
 		}

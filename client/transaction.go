@@ -209,7 +209,7 @@ func (tx *Tx) add(to *txTopic, p Partitioner, m *Message) error {
 	if err != nil {
 		return err
 	}
-	wm := wire.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, Headers: m.Headers, HeadersBytes: m.HeadersBytes}
+	wm := m.wire()
 	if wm.OriginTimestamp == 0 {
 		wm.OriginTimestamp = nowMicros()
 	}

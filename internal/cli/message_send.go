@@ -335,7 +335,9 @@ func (s *source) messageFile(name string, f io.Reader) {
 			return client.Message{}, err
 		}
 		s.read += uint64(n)
-		return client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}, nil
+		return client.Message{
+			ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes, Opaque: m.Opaque,
+		}, nil
 	}
 }
 

@@ -16,6 +16,9 @@ import (
 //	48 length of the user headers u32, 52 length of the payload u32, 56 reserved u64 (zero)
 const fileHeaderSize = 64
 
+// encryptionOverhead is the nonce and the tag that a client with an encryption key adds to a payload, and to headers.
+const encryptionOverhead = 28
+
 // appendMessageFile appends one polled message in the form of a file.
 func appendMessageFile(dst []byte, m wire.MessageView) []byte {
 	le := binary.LittleEndian
@@ -63,7 +66,8 @@ func readMessageFile(r io.Reader) (m wire.Message, size int, err error) {
 	m.Payload = body[:payload:payload]
 	if headers > 0 {
 		m.HeadersBytes = body[payload:]
-		if err := wire.CheckHeaders(m.HeadersBytes); err != nil {
+		m.Opaque = min(headers, payload) > encryptionOverhead // a poll without the key writes encrypted messages as they are
+		if err := wire.CheckHeaders(m.HeadersBytes); err != nil && !m.Opaque {
 			return m, 0, fmt.Errorf("invalid message headers: %w", err)
 		}
 	}
