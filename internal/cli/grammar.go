@@ -46,6 +46,7 @@ type grammar struct {
 	Snapshot snapshotCmd `cmd:"" name:"snapshot" group:"system" help:"Download an archive of server diagnostics."`
 	Backup   backupCmd   `cmd:"" name:"backup" group:"system" help:"Back up and restore a cluster."`
 	Mirror   mirrorCmd   `cmd:"" name:"mirror" group:"system" help:"Copy topics with equal offsets from Kafka or another Whippet cluster."`
+	Import   importCmd   `cmd:"" name:"import" group:"system" help:"Move streams, messages, offsets and users from Apache Iggy."`
 	Tier     tierCmd     `cmd:"" name:"tier" group:"system" help:"Inspect and verify tiered storage."`
 	Options  optionsCmd  `cmd:"" name:"options" group:"system" help:"List the available options of topics, streams and users."`
 

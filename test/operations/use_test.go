@@ -158,16 +158,20 @@ func TestIggyPage(t *testing.T) {
 		whippet topic create shop orders 3
 		whippet message send shop orders -p 0 a b c
 		whippet consumer-group create shop orders billing
-		whippet consumer-offset set billing shop orders 0 1 -k cg`)
+		whippet consumer-offset set billing shop orders 0 1 -k cg
+		whippet consumer-offset set audit shop orders 0 0
+		whippet user create alice her-password`)
+	w.shell("cat > supplement.toml <<'END'\n" + w.blocks["toml"] + "\nEND")
 	w.replace("iggy://USER:PASSWORD@old.example.com:8090", from)
 	w.replace("whippet://USER:PASSWORD@new.example.com:8090", to)
 	w.replace("whippet consumer get ", "whippet consumer-group create shop parcels delivery\nwhippet consumer get ") // as the worker does
-	var want []string
+	want := []string{"2 committed offsets, 2 users", "Dry run: up to 3 messages", "Copied 3 messages", "The import is finished"}
 	if w.usePython("apache_iggy") {
 		want = append(want, "received hello", "| hello ")
 	}
 	w.run(want...)
 
+	w.shell("WHIPPET_CONNECT=" + to + " whippet -u alice -p her-password pat list")
 	// The group continues with the third message, in both protocols.
 	w.shell("whippet --connect "+to+" message poll shop orders --group billing -m 10", "Polled 1 message ", "| c ")
 	w.shell("whippet --connect "+to+" topic consume shop.orders --group billing --num 1", `"value":"c"`)

@@ -1,0 +1,135 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/ops/iggyimport"
+	iggy "github.com/whippetmq/whippet/internal/ops/iggyimport/source"
+)
+
+// importCmd groups the commands that copy another system into a cluster.
+type importCmd struct {
+	Iggy importIggyCmd `cmd:"" name:"iggy" help:"Copy a running Apache Iggy 0.9 or 0.10 into an empty cluster. Repeat it to copy new messages."`
+}
+
+type importIggyCmd struct {
+	Source           string   `arg:"" name:"source" help:"Iggy's connection string, iggy://USER:PASSWORD@HOST:PORT, or - to read it from standard input. The connection flags apply only to the target."`
+	Final            bool     `name:"final" help:"Also copy committed offsets and users, and enable retention. Fails if the source still changes."`
+	DryRun           bool     `name:"dry-run" help:"Check both sides and show the inventory, without changing anything."`
+	Supplement       string   `name:"supplement" placeholder:"FILE" help:"TOML file with what Iggy does not export: the lists consumers and external_groups, and tables [users.NAME] with password and tokens.NAME."`
+	ExcludeStreams   []string `name:"exclude-stream" sep:"none" placeholder:"NAME" help:"Leave out a stream. Repeatable."`
+	ExcludeTopics    []string `name:"exclude-topic" sep:"none" placeholder:"STREAM/TOPIC" help:"Leave out a topic. Repeatable."`
+	ExcludeUsers     []string `name:"exclude-user" sep:"none" placeholder:"NAME" help:"Leave out a user. Repeatable."`
+	AllowUnencrypted bool     `name:"allow-unencrypted" help:"Import even if only the source encrypts messages at rest."`
+	SkipUnreadable   bool     `name:"skip-unreadable" help:"Leave out messages that the source does not return, such as corrupt ones."`
+}
+
+// Run makes one pass.
+func (c *importIggyCmd) Run(inv *invocation) (err error) {
+	o := iggyimport.Options{
+		Exclude: iggyimport.Exclusions{Streams: c.ExcludeStreams, Topics: c.ExcludeTopics, Users: c.ExcludeUsers},
+		Final:   c.Final, DryRun: c.DryRun, AllowUnencrypted: c.AllowUnencrypted, SkipUnreadable: c.SkipUnreadable,
+		OnProgress: importProgress(inv),
+	}
+	if o.Source, err = c.source(inv); err != nil {
+		return err
+	}
+	if c.Supplement != "" {
+		document, err := textfile.Read(c.Supplement)
+		if err != nil {
+			return err
+		}
+		if o.Supplement, err = iggyimport.ParseSupplement(document); err != nil {
+			return fmt.Errorf("%s: %w", c.Supplement, err)
+		}
+	}
+	inv.globals.EncryptionKey = "" // messages that clients have encrypted are copied as they are
+	conn, err := inv.connect()
+	if err != nil {
+		return fmt.Errorf("target: %w", err)
+	}
+	report, err := iggyimport.Run(inv.ctx, conn, o)
+	if err != nil && inv.ctx.Err() != nil {
+		return errors.New("interrupted; repeat the command to continue")
+	} else if err != nil {
+		return errors.New(err.Error()) // the usual advice for its code would be about the wrong server
+	}
+	printImport(inv, report)
+	return nil
+}
+
+// source takes nothing from the flags, the environment or the context, which describe the target.
+func (c *importIggyCmd) source(inv *invocation) (cfg iggy.Config, err error) {
+	if c.Source == "-" {
+		if c.Source, err = inv.secret("Iggy's connection string: "); err != nil {
+			return cfg, failed(err, "read the source's connection string")
+		}
+	}
+	o, err := client.ParseConnectionString(c.Source)
+	if err != nil {
+		return cfg, badUsage("source: %v; expected iggy://USER:PASSWORD@HOST:PORT", err)
+	} else if o.Transport != client.TCP {
+		return cfg, badUsage("source: use Iggy's TCP listener, with or without TLS")
+	}
+	if err := inv.defaultToLocalServer(); err != nil {
+		return cfg, err
+	}
+	target, err := inv.place()
+	if err != nil {
+		return cfg, err
+	}
+	for _, address := range target.Addresses { // both servers have the same default address
+		if slices.ContainsFunc(o.Addresses, func(a string) bool { return canonicalAddress(a) == canonicalAddress(address) }) {
+			return cfg, badUsage("%s is both the source and the target: name the Whippet cluster with --connect", address)
+		}
+	}
+	return iggy.Config{
+		Addresses: o.Addresses, Dialer: &client.TCPDialer{TLS: o.TLS},
+		Login: client.Credentials{Username: o.Username, Password: o.Password, Token: o.Token},
+	}, nil
+}
+
+func canonicalAddress(address string) string {
+	host, port, _ := net.SplitHostPort(strings.ToLower(address))
+	if host == "localhost" || host == "::1" || host == "0.0.0.0" {
+		host = "127.0.0.1"
+	}
+	return net.JoinHostPort(host, port)
+}
+
+// importProgress prints at most one line per second.
+func importProgress(inv *invocation) func(iggyimport.Progress) {
+	shown := time.Now()
+	return func(p iggyimport.Progress) {
+		if !inv.out.Quiet && time.Since(shown) >= watchEvery {
+			shown = time.Now()
+			_, _ = fmt.Fprintf(inv.Stderr, "Copied %s (%s), up to %d remaining\n", plural(p.Messages, "message"), units.Size(p.Bytes), p.Remaining)
+		}
+	}
+}
+
+func printImport(inv *invocation, r *iggyimport.Report) {
+	count := func(n int, thing string) string { return plural(uint64(n), thing) }
+	inv.out.Line("Source (version %s): %s, %s, %s, %s, %s, %s", r.SourceVersion, count(r.Streams, "stream"), count(r.Topics, "topic"),
+		count(r.Partitions, "partition"), count(r.Groups, "group"), count(r.Offsets, "committed offset"), count(r.Users, "user"))
+	for _, n := range r.Notes {
+		inv.out.Line("  %-14s  %s", n.Outcome, strings.TrimSuffix(n.Item+": "+n.Detail, ": "))
+	}
+	copied := fmt.Sprintf("Copied %s (%s)", plural(r.Messages, "message"), units.Size(r.Bytes))
+	switch {
+	case r.DryRun:
+		inv.out.Done(r, "Dry run: up to %s to copy. Nothing was changed.", plural(r.Remaining, "message"))
+	case r.Final:
+		inv.out.Done(r, "%s. The import is finished: start the applications on Whippet.", copied)
+	default:
+		inv.out.Done(r, "%s. To copy offsets and users too, stop the applications and repeat with --final.", copied)
+	}
+}
