@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/bench"
 	"github.com/whippetmq/whippet/internal/ops/bench/floor"
@@ -328,19 +328,18 @@ func (inv *invocation) benchPrograms(p bench.Plan, f benchFlags, useFloor bool, 
 
 // serverIsThere reports whether the user said where a server is, and wants that one.
 func (inv *invocation) serverIsThere(f benchFlags) bool {
-	return !f.Start && (inv.globals.Connect != "" || inv.given["command-config"] ||
-		inv.given.first(slices.Concat(whereOptions, whoOptions)) != "")
+	return !f.Start && (inv.globals.Connect != "" || inv.given.SelectServer() || inv.given.SelectUser())
 }
 
 // benchTarget finds or starts what is measured.
 func (inv *invocation) benchTarget(f benchFlags, useFloor bool) (t bench.Target, stop func() error, err error) {
 	stop = func() error { return nil }
 	if inv.serverIsThere(f) && !useFloor {
-		o, err := inv.options()
+		plan, err := inv.newPlan(connect.Decide)
 		if err != nil {
 			return t, stop, err
 		}
-		return bench.Target{Name: strings.Join(o.Addresses, ", "), Options: inv.adaptToPort(inv.ctx, o)}, stop, nil
+		return bench.Target{Name: strings.Join(plan.Options.Addresses, ", "), Options: plan.AdaptToPort(inv.ctx)}, stop, nil
 	}
 	exe, err := os.Executable()
 	if err != nil {

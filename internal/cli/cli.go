@@ -14,6 +14,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/output"
 )
 
@@ -112,7 +113,7 @@ func Run(ctx context.Context, p Process) int {
 		err = errInterrupted // whatever it was doing then
 	default:
 		err = inv.explainKafkaName(kctx.Selected(), inv.missing(kctx.Selected(), err))
-		err = inv.explainAnonymous(inv.explainMirrorTopic(kctx.Selected(), err))
+		err = inv.plan.ExplainAnonymous(inv.explainMirrorTopic(kctx.Selected(), err))
 	}
 	return finish(p, kctx.Selected(), err)
 }
@@ -141,11 +142,10 @@ func preferOurs(getenv func(string) string) func(string) string {
 
 // finish reports how the command of node ended.
 func finish(p Process, node *kong.Node, err error) int {
-	var ue *usageError
 	switch {
 	case err == nil:
 		return exitOK
-	case errors.As(err, &ue):
+	case errors.As(err, new(*usageError)), errors.As(err, new(connect.UsageError)):
 		return usage(p, node, err)
 	case errors.Is(err, errNegative):
 		return exitError
@@ -157,8 +157,9 @@ func finish(p Process, node *kong.Node, err error) int {
 func fail(stderr io.Writer, node *kong.Node, err error) int {
 	_, _ = fmt.Fprintf(stderr, "Error: %s\n", output.Escape(err.Error()))
 	hint := advice(node, err)
-	if advised, ok := errors.AsType[*advisedError](err); ok {
-		hint = advised.advice
+	var advised interface{ Advice() string }
+	if errors.As(err, &advised) {
+		hint = advised.Advice()
 	}
 	if hint != "" {
 		_, _ = fmt.Fprintf(stderr, "%s\n", output.Escape(hint))

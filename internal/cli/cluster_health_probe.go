@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -22,10 +23,10 @@ func (inv *invocation) clusterHealth() (*wire.ClusterInfo, error) {
 		probe  sync.WaitGroup
 	)
 	inv.ctx = login
-	conn, err := inv.connect(func(resolved *client.Options) {
-		o := *resolved
+	conn, err := inv.connect(func(*client.Options) {
+		plan := inv.plan
 		probe.Go(func() {
-			if probed = inv.probeHealth(login, o); probed != nil {
+			if probed = probeHealth(login, plan); probed != nil {
 				endLogin()
 			}
 		})
@@ -48,11 +49,11 @@ func (inv *invocation) clusterHealth() (*wire.ClusterInfo, error) {
 }
 
 // probeHealth returns nil if it fails. The login's error is reported then.
-func (inv *invocation) probeHealth(ctx context.Context, o client.Options) *wire.ClusterInfo {
-	if !clock.Sleep(ctx, min(healthProbeDelay, o.RequestTimeout/4)) {
+func probeHealth(ctx context.Context, plan connect.Plan) *wire.ClusterInfo {
+	if !clock.Sleep(ctx, min(healthProbeDelay, plan.Options.RequestTimeout/4)) {
 		return nil
 	}
-	c, err := client.New(inv.adaptToPort(ctx, o))
+	c, err := client.New(plan.AdaptToPort(ctx))
 	if err != nil {
 		return nil
 	}

@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // optionsOf gives the options of a client as a command line, WHIPPET_CONNECT and the active context say.
-func optionsOf(t *testing.T, line, connect, context string) (client.Options, error) {
+func optionsOf(t *testing.T, line, variable, context string) (client.Options, error) {
 	t.Helper()
 	dir := t.TempDir()
 	if context != "" {
@@ -24,7 +25,7 @@ func optionsOf(t *testing.T, line, connect, context string) (client.Options, err
 			}
 		}
 	}
-	env := map[string]string{"IGGY_HOME": dir, connectVariable: connect}
+	env := map[string]string{"IGGY_HOME": dir, connect.Variable: variable}
 	p := Process{Stdin: strings.NewReader(""), Stdout: io.Discard, Stderr: io.Discard, Getenv: func(k string) string { return env[k] }}
 	g := &grammar{}
 	p.Args = strings.Fields(line)
@@ -40,7 +41,8 @@ func optionsOf(t *testing.T, line, connect, context string) (client.Options, err
 	if err := inv.start(kctx); err != nil {
 		return client.Options{}, err
 	}
-	return inv.options()
+	plan, err := inv.newPlan(connect.Decide)
+	return plan.Options, err
 }
 
 // The levels: command line, WHIPPET_CONNECT, active context, defaults; where the server is and who signs in are decided
@@ -135,7 +137,7 @@ func TestConnectionRefusals(t *testing.T) {
 		"me --transport http --http-api-url x:1", "me --http-api-url http://a/b", "me --quic-server-address x:1",
 	} {
 		_, err := optionsOf(t, line, "iggy://env:env@env:1", "")
-		if ue := (*usageError)(nil); !errors.As(err, &ue) {
+		if !errors.As(err, new(connect.UsageError)) {
 			t.Errorf("%q: %v", line, err)
 		}
 		if strings.HasPrefix(line, full) && !strings.Contains(err.Error(), "put it in the connection string") {
@@ -176,7 +178,7 @@ func TestAddressOfAnotherTransportIsRefused(t *testing.T) {
 	} {
 		o, err := optionsOf(t, "me "+c.line, "", c.context)
 		if c.refused == "" && (err != nil || o.Addresses[0] == "prod:1") ||
-			c.refused != "" && (!errors.As(err, new(*usageError)) || !strings.HasPrefix(err.Error(), c.refused+" ")) {
+			c.refused != "" && (!errors.As(err, new(connect.UsageError)) || !strings.HasPrefix(err.Error(), c.refused+" ")) {
 			t.Errorf("%+v: %v, %v", c, o.Addresses, err)
 		}
 	}

@@ -139,7 +139,7 @@ func (p lagPool) readers(ctx context.Context, t topicArgs) (all []reader, err er
 	select {
 	case conn = <-p.idle:
 	default:
-		if conn, err = p.inv.connectAgain(); err != nil {
+		if conn, err = p.inv.plan.DialAgain(p.inv.ctx); err != nil {
 			return nil, err
 		}
 	}

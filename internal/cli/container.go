@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
@@ -65,6 +66,20 @@ func readContainerNode(getenv func(string) string) (node containerNode, err erro
 		err = json.Unmarshal(b, &node)
 	}
 	return node, err
+}
+
+// findContainer includes the credentials of the node's root user if the container has them. Its processes can read them anyway.
+func findContainer(getenv func(string) string) connect.Container {
+	node, err := readContainerNode(getenv)
+	if err != nil {
+		return connect.Container{}
+	}
+	c := connect.Container{Address: node.TCP, TLS: node.TCPTLS}
+	generated, _ := os.ReadFile(filepath.Join(node.Data, "root.password")) // it exists only while that password is valid
+	if password := cmp.Or(strings.TrimSpace(string(generated)), getenv("IGGY_ROOT_PASSWORD")); password != "" || node.DefaultRoot {
+		c.Username, c.Password = cmp.Or(getenv("IGGY_ROOT_USERNAME"), upUser), cmp.Or(password, upPassword)
+	}
+	return c
 }
 
 // dialable replaces the wildcard in listen addresses with the loopback address.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/cli/output"
 )
@@ -94,8 +95,8 @@ func (c *contextUseCmd) Run(inv *invocation) error {
 		return missingContext(err)
 	}
 	inv.out.Done(contextView{Name: c.Name, Active: true}, "Active context set to %s", c.Name)
-	if inv.Getenv(connectVariable) != "" {
-		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s is set and overrides the context; unset it to use the context.\n", connectVariable)
+	if inv.Getenv(connect.Variable) != "" {
+		_, _ = fmt.Fprintf(inv.Stderr, "Note: %s is set and overrides the context; unset it to use the context.\n", connect.Variable)
 	}
 	return nil
 }
@@ -124,7 +125,7 @@ func (c *contextCreateCmd) Run(inv *invocation, kctx *kong.Context) error {
 		return err
 	}
 	if inv.given["connect"] {
-		if _, err := parseConnect(inv.globals.Connect); err != nil {
+		if _, err := connect.ParseString(inv.globals.Connect); err != nil {
 			return err // now, not when the context is used
 		}
 	}
@@ -134,7 +135,7 @@ func (c *contextCreateCmd) Run(inv *invocation, kctx *kong.Context) error {
 			o[strings.ReplaceAll(p.Flag.Name, "-", "_")] = kctx.FlagValue(p.Flag)
 		}
 	}
-	if inv.given["tcp-server-address"] && inv.namesBootstrapServer() {
+	if inv.given["tcp-server-address"] && inv.input.NamesBootstrapServer() {
 		o["kafka_listener"] = true
 	}
 	inv.out.Executing("create context %s", c.Name)
@@ -183,7 +184,7 @@ func (c *contextShowCmd) Run(inv *invocation) error {
 				v = hidden + url[strings.LastIndexByte(url, '@'):]
 			}
 		case "connect":
-			if _, err := parseConnect(fmt.Sprint(v)); err != nil || hasLogin(fmt.Sprint(v)) {
+			if _, err := connect.ParseString(fmt.Sprint(v)); err != nil || connect.HasLogin(fmt.Sprint(v)) {
 				v = hideSecret(fmt.Sprint(v))
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 )
 
 type contextStatusCmd struct{}
@@ -22,7 +23,7 @@ type connectionView struct {
 
 // Run shows where commands connect, and as whom. If it cannot connect, it shows the settings and fails.
 func (*contextStatusCmd) Run(inv *invocation) error {
-	o, err := inv.place()
+	o, err := inv.input.Server()
 	if err != nil {
 		return err
 	}
@@ -30,16 +31,16 @@ func (*contextStatusCmd) Run(inv *invocation) error {
 	if store, err := inv.contexts(); err == nil {
 		v.Context, _ = store.Active() // the parser has reported a broken one
 	}
-	if flag := inv.given.first(append([]string{"connect", "command-config"}, whereOptions...)); flag != "" {
+	if inv.given.SelectServer() {
 		v.Overrider = "the command line"
-	} else if inv.Getenv(connectVariable) != "" {
-		v.Overrider = connectVariable
+	} else if inv.Getenv(connect.Variable) != "" {
+		v.Overrider = connect.Variable
 	}
 	if _, err = inv.connect(); err == nil {
-		o, v.Connected = inv.dialed, true
+		o, v.Connected = inv.plan.Dialed, true
 		v.User, err = inv.userName()
 	}
-	v.Addresses, v.TLS, v.Session = o.Addresses, o.TLS != nil, inv.fromSession
+	v.Addresses, v.TLS, v.Session = o.Addresses, o.TLS != nil, inv.plan.FromSession
 	name := cmp.Or(v.Context, "none")
 	if v.Overrider != "" {
 		name += fmt.Sprintf(" (overridden by %s)", v.Overrider)
@@ -53,15 +54,15 @@ func (*contextStatusCmd) Run(inv *invocation) error {
 
 // userName returns the name of the connection's user. It is empty without a login.
 func (inv *invocation) userName() (string, error) {
-	if inv.dialed.Token == "" && inv.kafkaListener() == nil {
-		return inv.dialed.Username, nil
+	if inv.plan.Dialed.Token == "" && !inv.plan.OnKafkaListener() {
+		return inv.plan.Dialed.Username, nil
 	}
 	session, err := inv.conn.Session(inv.ctx)
 	if err != nil {
 		return "", err
 	}
 	u, err := inv.conn.User(inv.ctx, client.ID(session.UserID))
-	if concealed(err) && inv.kafkaListener() != nil {
+	if concealed(err) && inv.plan.OnKafkaListener() {
 		return "", nil
 	} else if err != nil {
 		return "", failed(err, "look up the current user")

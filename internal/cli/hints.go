@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -27,7 +28,6 @@ const unavailableHint = "Run \"whippet cluster status\" to find nodes that are d
 // advice is what a user can do about an error of the command of node, or nothing.
 func advice(node *kong.Node, err error) string {
 	var le *client.LinkError
-	var wrongPort *wrongPortError
 	switch {
 	case errors.Is(err, client.ErrOutcomeUnknown) && node != nil && (node.Name == "produce" || node.Name == "send"):
 		return "It may have taken effect. Check the current state before you repeat the command.\n" + unavailableHint
@@ -35,19 +35,17 @@ func advice(node *kong.Node, err error) string {
 		return "It may have taken effect. Check the current state before you repeat the command.\n" +
 			"Run \"whippet cluster status\" to find nodes that are down and partitions without a leader. " +
 			`If one stays offline, see "whippet partition recover".`
-	case errors.As(err, &wrongPort):
-		return wrongPort.advice()
 	case errors.Is(err, wire.ErrStalePin):
 		return "The name or ID may belong to another object now. Check it before you run the command again."
-	case errors.Is(err, errMissingCredentials):
+	case errors.Is(err, connect.ErrMissingCredentials):
 		return "Start a local server with \"whippet up\", or name one with --brokers HOST:9092 or --command-config client.properties.\n" +
 			"The TCP listener needs a login: --connect whippet://user:password@host:port (or WHIPPET_CONNECT), --username and --password,\n" +
 			"--token, or WHIPPET_USERNAME and WHIPPET_PASSWORD."
-	case errors.As(err, &le) && le.Op == "dial" && closedByPeer(err), errors.As(err, new(tls.RecordHeaderError)):
+	case errors.As(err, &le) && le.Op == "dial" && connect.ClosedByPeer(err), errors.As(err, new(tls.RecordHeaderError)):
 		return "The server ended the handshake. Use TLS only if this listener has it, and the reverse: tcp.tls is separate from kafka.tls."
 	case errors.Is(err, wire.ErrTimestampOutOfRange) && node != nil && node.Name == "produce":
 		return "A record's timestamp, or this machine's clock, is outside what the topic's message.timestamp configs allow."
-	case errors.Is(err, errNoSignIn) && !errors.Is(err, io.EOF) && !errors.As(err, new(*tls.CertificateVerificationError)):
+	case errors.Is(err, connect.ErrLoginTimeout) && !errors.Is(err, io.EOF) && !errors.As(err, new(*tls.CertificateVerificationError)):
 		return "Is a server running at that address? If so, the cluster may have lost quorum: logins require a majority of the nodes. " +
 			"\"whippet cluster health\" works without one."
 	case errors.Is(err, wire.ErrInvalidCredentials):
@@ -77,7 +75,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return "If the certificate is from a private CA, name the CA file in --command-config or in the connection string:\n" +
 			"whippet://user:password@host:port?tls=true&tls_ca_file=ca.crt"
-	case errors.Is(err, io.EOF) && (errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, errNoSignIn)): // plaintext to TLS
+	case errors.Is(err, io.EOF) && (errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, connect.ErrLoginTimeout)):
+		// Plaintext to TLS.
 		return "The server closed the connection immediately. If it requires TLS, use whippet://user:password@host:port?tls=true"
 	case errors.As(err, &le) && le.Op == "dial":
 		return "Is a server running at that address? Start one with \"whippet up\", or set the address with --brokers or --connect."

@@ -13,6 +13,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
@@ -54,7 +55,7 @@ func TestHintAfterLoginTimeout(t *testing.T) {
 		&tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}}:                           "tls_ca_file",
 		&tls.CertificateVerificationError{Err: x509.HostnameError{Certificate: new(x509.Certificate)}}: "tls_domain",
 	} {
-		err := fmt.Errorf("%w: last error: %w", errNoSignIn, &client.LinkError{Op: "read", Err: cause})
+		err := fmt.Errorf("%w: last error: %w", connect.ErrLoginTimeout, &client.LinkError{Op: "read", Err: cause})
 		if got := advice(nil, err); !strings.Contains(got, want) {
 			t.Errorf("%v: hint %q, want %q", cause, got, want)
 		}

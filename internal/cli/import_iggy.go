@@ -79,10 +79,11 @@ func (c *importIggyCmd) source(inv *invocation) (cfg iggy.Config, err error) {
 	} else if o.Transport != client.TCP {
 		return cfg, badUsage("source: use Iggy's TCP listener, with or without TLS")
 	}
-	if err := inv.defaultToLocalServer(); err != nil {
+	in, err := inv.input.OrLocalServer()
+	if err != nil {
 		return cfg, err
 	}
-	target, err := inv.place()
+	target, err := in.Server()
 	if err != nil {
 		return cfg, err
 	}

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/whippetmq/whippet/internal/cli/connect"
 )
 
 // kafkaFlags has advice for flags of Kafka's scripts, kcat and rpk. The first row that has the flag and a prefix of the command applies.
@@ -43,7 +45,7 @@ var kafkaFlags = []struct{ command, flags, advice string }{
 // kafkaFlagHint returns the advice for the flag that a parser's error names, or "".
 func kafkaFlagHint(node *kong.Node, problem string) string {
 	flag, unknown := strings.CutPrefix(problem, "unknown flag ")
-	if strings.HasPrefix(problem, "--password: expected string value") || problem == errLonePassword.Error() {
+	if strings.HasPrefix(problem, "--password: expected string value") || problem == connect.ErrLonePassword.Error() {
 		flag, unknown = "-p", true
 	}
 	flag, _, _ = strings.Cut(flag, ",")
@@ -56,8 +58,6 @@ func kafkaFlagHint(node *kong.Node, problem string) string {
 }
 
 const newPasswordHint = "Omit the flag: the new password is read from a prompt or standard input. -p is for your own login."
-
-var errLonePassword = badUsage("--password requires --username")
 
 // listHint tells how a command takes several topics, or is empty.
 func listHint(node *kong.Node) string {

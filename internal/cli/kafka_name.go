@@ -175,7 +175,8 @@ func (a kafkaTopicArg) resolve(inv *invocation) (topicArgs, error) {
 // advisedError comes with its own advice.
 type advisedError struct{ text, advice string }
 
-func (e *advisedError) Error() string { return e.text }
+func (e *advisedError) Error() string  { return e.text }
+func (e *advisedError) Advice() string { return e.advice }
 
 // kafkaTopicFailed explains why an action on the topic with a Kafka name failed.
 func (inv *invocation) kafkaTopicFailed(err error, action, name string) error {
@@ -194,7 +195,7 @@ func (inv *invocation) kafkaTopicFailed(err error, action, name string) error {
 		return failed(needsKafkaNames(err), "%s topic %s", action, name)
 	}
 	advice := "Run \"whippet topic list\" to see what exists."
-	if inv.kafkaListener() == nil && inv.isStream(name) { // the audit log would show the lookup as a denial
+	if !inv.plan.OnKafkaListener() && inv.isStream(name) { // the audit log would show the lookup as a denial
 		advice = fmt.Sprintf("%s is a stream. Run \"whippet topic list %[1]s\" to see its topics.", localnode.Quote(name))
 	}
 	return &advisedError{(&notFoundError{"topic " + name, wire.ErrTopicNameNotFound, inv.out.Terse}).Error(), advice}

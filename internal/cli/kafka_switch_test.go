@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
@@ -59,14 +60,14 @@ func (r *switchRig) Dial(ctx context.Context, address string) (net.Conn, error) 
 }
 
 func (r *switchRig) options(node int, user, clientID string) client.Options {
-	o := new(invocation).forKafkaListener(client.Options{Addresses: r.KafkaAddrs()[node:][:1], Username: user, Password: user, Name: clientID})
-	o.Dialer.(*kafkaDialer).tcp, o.Reconnect.Retries = r, -1
-	return o
+	o := client.Options{Addresses: r.KafkaAddrs()[node:][:1], Username: user, Password: user, Name: clientID}
+	o.Dialer, o.Reconnect.Retries = r, -1
+	return (&connect.Plan{Options: o}).ForKafkaListener()
 }
 
 func (r *switchRig) connect(node int, user, clientID string) *client.Client {
 	r.t.Helper()
-	c, err := openClient(r.t.Context(), r.options(node, user, clientID))
+	c, err := connect.Open(r.t.Context(), r.options(node, user, clientID))
 	r.ok(nil, err)
 	r.t.Cleanup(func() { _ = c.Close() })
 	return c
@@ -231,7 +232,7 @@ func TestSwitchedConnectionsHaveLimits(t *testing.T) {
 		}
 		refuses := func(user string) {
 			t.Helper()
-			if c, err := openClient(ctx, r.options(0, user, "")); err == nil {
+			if c, err := connect.Open(ctx, r.options(0, user, "")); err == nil {
 				t.Errorf("user %q exceeds a connection limit (%v)", user, c.Close())
 			}
 			synctest.Wait()

@@ -136,7 +136,7 @@ func (c *messageSendCmd) producerOptions(partitioner client.Partitioner) []clien
 // closeProducer sends what the producer holds, also after Ctrl-C: its lines have been read and are nowhere else. It outwaits the batches'
 // own deadlines, whose errors have the cause.
 func (inv *invocation) closeProducer(p *client.Producer) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), inv.dialed.RequestTimeout+time.Second)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), inv.plan.Dialed.RequestTimeout+time.Second)
 	defer cancel()
 	return p.Close(ctx)
 }

@@ -26,14 +26,10 @@ type patCreateCmd struct {
 	Store  bool     `name:"store-token" short:"s" help:"Store the token locally for --token-name instead of printing it."`
 }
 
-// tokenPlace is where tokens of this server are kept.
+// tokenPlace is where tokens of the connected server are kept.
 func (inv *invocation) tokenPlace() (secrets.Store, string, error) {
-	address, err := inv.address()
-	if err != nil {
-		return secrets.Store{}, "", err
-	}
 	store, err := inv.secrets()
-	return store, address, err
+	return store, inv.plan.Options.Addresses[0], err
 }
 
 type newTokenView struct {

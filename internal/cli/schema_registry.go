@@ -40,7 +40,7 @@ func (inv *invocation) registryVariable(name string) string {
 
 // fileRegistryWins reports whether the registry is that of --command-config: no other option on its level or above has a URL.
 func (inv *invocation) fileRegistryWins() bool {
-	if inv.properties.registry.URL == "" || inv.given[registryPrefix+"url"] {
+	if inv.input.File.Registry.URL == "" || inv.given[registryPrefix+"url"] {
 		return false
 	}
 	return inv.given["command-config"] || inv.registryVariable("url") == "" && inv.globals.Registry.URL == ""
@@ -64,7 +64,7 @@ func (inv *invocation) registryConfig() config.SchemaRegistry {
 		}
 		return cmp.Or(variable, flag)
 	}
-	f, file := inv.globals.Registry, inv.properties.registry
+	f, file := inv.globals.Registry, inv.input.File.Registry
 	return config.SchemaRegistry{
 		URL: setting("url", f.URL, file.URL), Token: setting("token", f.Token, file.Token), Timeout: registryTimeout,
 		Username: setting("username", f.Username, file.Username), Password: setting("password", f.Password, file.Password),
@@ -89,7 +89,7 @@ func (inv *invocation) newRecordDecoder() (*recordDecoder, error) {
 		cfg.Timeout = timeout
 	}
 	registry, err := schemaregistry.New(cfg)
-	if problem := cmp.Or(inv.properties.registryErr, err); problem != nil && inv.fileRegistryWins() {
+	if problem := cmp.Or(inv.input.File.RegistryErr, err); problem != nil && inv.fileRegistryWins() {
 		return nil, fmt.Errorf("the schema registry of --command-config %s: %w", inv.globals.CommandConfig, problem)
 	}
 	if p, ok := errors.AsType[*config.Problem](err); ok {

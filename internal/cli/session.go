@@ -3,13 +3,13 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/contexts"
 	"github.com/whippetmq/whippet/internal/cli/secrets"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -42,15 +42,22 @@ func (inv *invocation) cachedSession(address string) string {
 	return token
 }
 
-// flagsOverrideSession reports whether the command line chooses the user. Iggy's CLI prefers the session, and logout has to end it.
-func (inv *invocation) flagsOverrideSession() bool {
-	return inv.given.first(whoOptions) != "" && inv.Name != referenceName && !strings.HasSuffix(pathOf(inv.command), " logout")
+// storedToken returns the token of --token-name.
+func (inv *invocation) storedToken(address, name string) (token string, _ error) {
+	store, err := inv.secrets()
+	if err == nil {
+		token, err = store.Get(tokenService(address), name)
+	}
+	if errors.Is(err, secrets.ErrMissing) {
+		return "", fmt.Errorf("no token named %q is stored for %s: create one with \"whippet user token create --store-token %s\"",
+			name, address, localnode.Quote(name))
+	}
+	return token, err
 }
 
 // checkSessionUser fails unless the given credentials are valid, and those of the user of the connected session.
-func (inv *invocation) checkSessionUser(given client.Options) error {
+func (inv *invocation) checkSessionUser(given connect.Plan) error {
 	session := inv.conn
-	inv.conn = nil
 	defer func() { _ = session.Close() }() // its token stays valid
 	conn, err := inv.dial(given)
 	if err != nil {
@@ -59,7 +66,7 @@ func (inv *invocation) checkSessionUser(given client.Options) error {
 	saved, savedErr := session.Session(inv.ctx)
 	wanted, err := conn.Session(inv.ctx)
 	if err = errors.Join(savedErr, err); err == nil && saved.UserID != wanted.UserID {
-		return fmt.Errorf("another user is logged into %s: run \"whippet logout\" first", given.Addresses[0])
+		return fmt.Errorf("another user is logged into %s: run \"whippet logout\" first", given.Options.Addresses[0])
 	}
 	return err
 }
@@ -101,17 +108,17 @@ func (c *loginCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.out.Executing("login command")
-	o, err := inv.explicitOptions()
+	plan, err := inv.newPlan(connect.DecideExplicit)
 	if err != nil {
 		return err
 	}
-	address := o.Addresses[0]
+	address := plan.Options.Addresses[0]
 	if token := inv.cachedSession(address); token != "" {
-		again := o
-		again.Username, again.Password, again.Token = "", "", token
+		again := plan
+		again.Options.Username, again.Options.Password, again.Options.Token = "", "", token
 		if _, err := inv.dial(again); err == nil {
-			if inv.flagsOverrideSession() {
-				if err := inv.checkSessionUser(o); err != nil {
+			if inv.input.OverridesSession() {
+				if err := inv.checkSessionUser(plan); err != nil {
 					return err
 				}
 			}
@@ -119,14 +126,14 @@ func (c *loginCmd) Run(inv *invocation) error {
 			return nil
 		}
 	}
-	if o.Token == "" && o.Username == "" {
-		return errMissingCredentials
+	if plan.Options.Token == "" && plan.Options.Username == "" {
+		return connect.ErrMissingCredentials
 	}
-	conn, err := inv.dial(o)
+	conn, err := inv.dial(plan)
 	if err != nil {
 		return err
 	}
-	if inv.kafkaListener() != nil {
+	if inv.plan.OnKafkaListener() {
 		return errors.New(`a Kafka listener has no login sessions: save the options with "whippet context create NAME"`)
 	}
 	token, err := conn.CreateToken(inv.ctx, sessionToken, expiry)
@@ -199,7 +206,7 @@ func (c *sessionStatusCmd) Run(inv *invocation) error {
 
 // address is where the options say that the server is.
 func (inv *invocation) address() (string, error) {
-	o, err := inv.place()
+	o, err := inv.input.Server()
 	if err != nil {
 		return "", err
 	}

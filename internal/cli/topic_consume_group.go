@@ -66,7 +66,11 @@ func (c *topicConsumeCmd) consumeInGroup(inv *invocation, topics []string, from 
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	defer signal.Stop(brokenPipe)
 
-	member, err := inv.openKafkaClient(
+	info, err := inv.conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{})
+	if err != nil {
+		return failed(needsKafkaNames(err), "find the Kafka listeners")
+	}
+	member, err := inv.plan.DialKafka(inv.ctx, info, inv.userName,
 		kgo.ConsumerGroup(*c.Group), kgo.ConsumeTopics(topics...),
 		kgo.ConsumeStartOffset(from.kafkaOffset()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		// A group admits only members with an assignor in common.
@@ -136,7 +140,7 @@ var errUncommitted = errors.New("the last records were not committed, and may be
 
 // commitPrinted also works after Ctrl-C.
 func (inv *invocation) commitPrinted(member *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), inv.dialed.RequestTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(inv.ctx), inv.plan.Dialed.RequestTimeout)
 	defer cancel()
 	if err := member.CommitMarkedOffsets(ctx); err != nil {
 		return fmt.Errorf("%w: %w", errUncommitted, err)

@@ -75,7 +75,7 @@ func (c *topicAlterConfigCmd) changeFactor(inv *invocation) error {
 	if c.Factor == nil {
 		return badUsage("--from-factor needs --replication-factor")
 	}
-	if other := inv.given.first([]string{"set", "delete", "append", "subtract", "dry-run"}); other != "" {
+	if other := inv.given.First([]string{"set", "delete", "append", "subtract", "dry-run"}); other != "" {
 		return badUsage("--replication-factor and --%s are mutually exclusive", other)
 	}
 	inv.out.Unannounced = true

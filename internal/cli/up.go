@@ -194,7 +194,7 @@ func (c *upCmd) checkNodes(inv *invocation) error {
 	if err := c.planNodes(); err != nil {
 		return err
 	}
-	if flag := inv.given.first([]string{"host", "listen", "advertise", "advertise-file"}); flag != "" && c.clustered() {
+	if flag := inv.given.First([]string{"host", "listen", "advertise", "advertise-file"}); flag != "" && c.clustered() {
 		return badUsage("--%s applies only to a single node: use whippet server for a cluster that other hosts can reach", flag)
 	}
 	if last := localnode.LastPort(c.BasePort, max(c.founders, 1)); last > maxPort {

@@ -28,6 +28,13 @@ func TestClientDoesNotImportFranzGo(t *testing.T) {
 	}
 }
 
+func TestConnectionPlanDoesNotImportTheParser(t *testing.T) {
+	deps, err := exec.CommandContext(t.Context(), "go", "list", "-deps", module+"internal/cli/connect").Output()
+	if err != nil || strings.Contains(string(deps), "alecthomas/kong") {
+		t.Fatalf("go list: %v\n%s", err, deps)
+	}
+}
+
 // Either would add minutes to the first run of "make test".
 func TestQuickSetImportsNeitherTheAWSSDKNorTheCLI(t *testing.T) {
 	list := exec.CommandContext(t.Context(), "make", "-s", "--no-print-directory", "-C", root, "quick-dependencies")

@@ -58,8 +58,8 @@ var (
 var rules = []rule{
 	{from: []string{"examples"}, only: []string{"client", "wire", "server", "whippettest", "objstore"},
 		reason: "examples use what their readers can"},
-	{from: []string{"cmd", "deploy", "testkit", "whippettest", "test"}, never: []string{"cli/output", "cli/contexts", "cli/secrets"},
-		reason: "what others need too belongs outside the CLI"},
+	{from: []string{"cmd", "deploy", "testkit", "whippettest", "test"},
+		never: []string{"cli/output", "cli/connect", "cli/contexts", "cli/secrets"}, reason: "what others need too belongs outside the CLI"},
 	{from: gateways, never: gateways, reason: "what protocols share belongs below them"},
 	{from: stateMachines, never: stateMachines, reason: "each state machine depends only on its own log"},
 	{from: []string{"node/broker"}, never: []string{"replica"}, reason: "add an operation to node/store"},

@@ -1,4 +1,4 @@
-package cli
+package connect
 
 import (
 	"bytes"
@@ -27,7 +27,7 @@ var pemMarker = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z ]+-----)\s*`)
 func inlinePEM(value string) []byte { return []byte(pemMarker.ReplaceAllString(value, "\n$1\n")) }
 
 // addCertificate makes p.tls present the file's certificate, if it has one. It is loaded only if a listener asks for it.
-func (p *clientProperties) addCertificate(all map[string]textfile.Property) {
+func (p *Properties) addCertificate(all map[string]textfile.Property) {
 	store := all["ssl.keystore.location"].Value
 	files := []string{store, all["ssl.certificate.location"].Raw, all["ssl.key.location"].Raw}
 	inline := all["ssl.keystore.certificate.chain"].Value + all["ssl.keystore.key"].Value + all["ssl.certificate.pem"].Value +

@@ -1,4 +1,4 @@
-package cli
+package connect
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 )
 
-// clientProperties is what the CLI uses of a Kafka client's configuration file, in the dialect of Java or of librdkafka.
-type clientProperties struct {
+// Properties is what the CLI uses of a Kafka client's configuration file, in the dialect of Java or of librdkafka.
+type Properties struct {
 	servers            string
 	username, password string
 	tls                *client.TLSOptions // nil unless security.protocol has SSL
@@ -26,23 +26,23 @@ type clientProperties struct {
 	withoutSASL         bool // security.protocol says so
 	hasCertificate      bool
 
-	registry    config.SchemaRegistry
-	registryErr error // fails only the commands that decode records
+	Registry    config.SchemaRegistry
+	RegistryErr error // fails only the commands that decode records
 }
 
 // namesUser reports whether the file has a password or an OAuth client.
-func (p *clientProperties) namesUser() bool {
+func (p *Properties) namesUser() bool {
 	return p.username != "" || p.mechanism == bearerMechanism
 }
 
-// readClientProperties reads the file of --command-config. Without a name the result is empty.
-func readClientProperties(name string) (clientProperties, error) {
+// ReadProperties reads the file of --command-config. Without a name the result is empty.
+func ReadProperties(name string) (Properties, error) {
 	if name == "" {
-		return clientProperties{}, nil
+		return Properties{}, nil
 	}
 	text, err := textfile.Read(name)
 	if err != nil {
-		return clientProperties{}, fmt.Errorf("--command-config: %w", err)
+		return Properties{}, fmt.Errorf("--command-config: %w", err)
 	}
 	p, err := parseClientProperties(text)
 	if err != nil {
@@ -52,13 +52,14 @@ func readClientProperties(name string) (clientProperties, error) {
 }
 
 // parseClientProperties ignores the keys that tune producers and consumers. Its errors contain no credentials.
-func parseClientProperties(text []byte) (p clientProperties, err error) {
+func parseClientProperties(text []byte) (p Properties, err error) {
 	all := map[string]textfile.Property{}
 	for _, entry := range textfile.Properties(text) {
 		all[entry.Key] = entry
 	}
 	p.servers = cmp.Or(all["bootstrap.servers"].Value, all["metadata.broker.list"].Value)
-	switch protocol := all["security.protocol"].Value; strings.ToUpper(protocol) {
+	protocol := strings.ToUpper(all["security.protocol"].Value)
+	switch protocol {
 	case "", "PLAINTEXT", "SASL_PLAINTEXT":
 	case "SSL", "SASL_SSL":
 		if p.tls, err = trustOf(all); err != nil {
@@ -68,7 +69,7 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 	default:
 		return p, errors.New("security.protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL, without quotes or a comment")
 	}
-	p.withoutSASL = sameKeyword(all["security.protocol"].Value, "PLAINTEXT") || sameKeyword(all["security.protocol"].Value, "SSL")
+	p.withoutSASL = protocol == "PLAINTEXT" || protocol == "SSL"
 	p.mechanism = strings.ToUpper(cmp.Or(all["sasl.mechanism"].Value, all["sasl.mechanisms"].Value))
 	if p.mechanism == "GSSAPI" && !p.withoutSASL {
 		return p, errors.New("the CLI cannot log in with GSSAPI: use a file with PLAIN, SCRAM or OAUTHBEARER, or --username")
@@ -81,7 +82,7 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 		options := jaasOptions(jaas)
 		p.username, p.password = options["username"], options["password"]
 	}
-	p.registry, p.registryErr = p.registryOf(all)
+	p.Registry, p.RegistryErr = p.registryOf(all)
 	switch {
 	case p.mechanism == bearerMechanism && p.issuer.url == "":
 		return p, errors.New("the CLI cannot log in with OAUTHBEARER without sasl.oauthbearer.token.endpoint.url: set it, or use --token")
@@ -94,7 +95,7 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 		return p, errors.New(`the user name has typographic quotes: replace them with "`)
 	case configProvider.MatchString(p.username), configProvider.MatchString(p.password), configProvider.MatchString(p.issuer.secret):
 		return p, errors.New("the CLI does not expand ${provider:...} in credentials: write them literally, or use --username")
-	case p == clientProperties{} && all["security.protocol"].Value == "":
+	case p == Properties{} && all["security.protocol"].Value == "":
 		return p, errors.New("the file sets none of bootstrap.servers, security.protocol, sasl.jaas.config and sasl.username")
 	}
 	p.clientID = all["client.id"].Value
@@ -102,7 +103,7 @@ func parseClientProperties(text []byte) (p clientProperties, err error) {
 }
 
 // registryOf returns the schema registry of Confluent's serializers. Their keys may have the prefix "schema.registry.".
-func (p *clientProperties) registryOf(all map[string]textfile.Property) (r config.SchemaRegistry, _ error) {
+func (p *Properties) registryOf(all map[string]textfile.Property) (r config.SchemaRegistry, _ error) {
 	const prefix = "schema.registry."
 	value := func(key string) string { return cmp.Or(all[prefix+key].Value, all[key].Value) }
 	if r.URL = all[prefix+"url"].Value; r.URL == "" {

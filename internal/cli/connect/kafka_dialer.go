@@ -1,4 +1,4 @@
-package cli
+package connect
 
 import (
 	"cmp"
@@ -46,27 +46,32 @@ const (
 	listenerLogin = "kafka-listener"
 )
 
-// forKafkaListener returns the options of a client whose addresses are those of a Kafka listener. It does not route, because a mapped port
+// ForKafkaListener returns the options of a client whose addresses are those of a Kafka listener. It does not route, because a mapped port
 // or a tunnel may be the only way to the cluster.
-func (inv *invocation) forKafkaListener(o client.Options) client.Options {
-	if inv.given["command-config"] && !inv.properties.namesUser() && inv.given.first(whoOptions) == "" {
+func (p *Plan) ForKafkaListener() client.Options {
+	o := p.Options
+	if p.in.Given["command-config"] && !p.in.File.namesUser() && !p.in.Given.SelectUser() {
 		o.Username, o.Password, o.Token = "", "", "" // the file's application has no such login
 	}
 	o.Dialer = &kafkaDialer{
-		tcp: &client.TCPDialer{TLS: o.TLS}, clientID: cmp.Or(inv.properties.clientID, o.Name), mechanisms: inv.properties.mechanismsFor(&o),
+		tcp:      cmp.Or[client.Dialer](o.Dialer, &client.TCPDialer{TLS: o.TLS}),
+		clientID: cmp.Or(p.in.File.clientID, o.Name), mechanisms: p.in.File.mechanismsFor(&o),
 	}
 	o.Username, o.Password, o.Token, o.NoRouting = listenerLogin, listenerLogin, "", true
 	return o
 }
 
 // kafkaListener returns the dialer of the connection if that goes to a Kafka listener, or nil.
-func (inv *invocation) kafkaListener() *kafkaDialer {
-	d, _ := inv.dialed.Dialer.(*kafkaDialer)
+func (p *Plan) kafkaListener() *kafkaDialer {
+	d, _ := p.Dialed.Dialer.(*kafkaDialer)
 	return d
 }
 
+// OnKafkaListener reports whether Dial has gone to a Kafka listener.
+func (p *Plan) OnKafkaListener() bool { return p.kafkaListener() != nil }
+
 // mechanismsFor returns the ways to present the credentials of o. A mechanism that the file names is never replaced by a weaker one.
-func (p *clientProperties) mechanismsFor(o *client.Options) []sasl.Mechanism {
+func (p *Properties) mechanismsFor(o *client.Options) []sasl.Mechanism {
 	switch {
 	case o.Token != "":
 		return []sasl.Mechanism{oauth.Auth{Token: o.Token}.AsMechanism()}
@@ -215,9 +220,9 @@ func (d *kafkaDialer) exchange(conn net.Conn, req kmsg.Request, resp kmsg.Respon
 	return resp.ReadFrom(body)
 }
 
-// explainAnonymous adds advice to a denial that a login may lift.
-func (inv *invocation) explainAnonymous(err error) error {
-	if d := inv.kafkaListener(); d == nil || len(d.mechanisms) > 0 || inv.properties.hasCertificate || !errors.Is(err, wire.ErrUnauthorized) {
+// ExplainAnonymous adds advice to a denial that a login may lift.
+func (p *Plan) ExplainAnonymous(err error) error {
+	if d := p.kafkaListener(); d == nil || len(d.mechanisms) > 0 || p.in.File.hasCertificate || !errors.Is(err, wire.ErrUnauthorized) {
 		return err
 	}
 	return &advisedError{err.Error(), "Without a login, a Kafka listener serves only what Kafka's tools can do with topics, records, groups " +

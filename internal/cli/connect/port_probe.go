@@ -1,4 +1,4 @@
-package cli
+package connect
 
 import (
 	"bytes"
@@ -54,7 +54,7 @@ func (e *wrongPortError) Error() string {
 
 const usualPorts = "Use a Kafka listener (--brokers HOST:9092) or the TCP listener (--connect whippet://user:password@HOST:8090)."
 
-func (e *wrongPortError) advice() string {
+func (e *wrongPortError) Advice() string {
 	switch e.kind {
 	case portKafka:
 		if e.tls {
@@ -160,13 +160,13 @@ type closedHook func()
 
 // OnLinkDial implements the client's hook.
 func (h closedHook) OnLinkDial(_, _ string, _ time.Duration, err error) {
-	if closedByPeer(err) {
+	if ClosedByPeer(err) {
 		h()
 	}
 }
 
-// closedByPeer reports whether the other side closed the connection, or reset it because it had not read everything.
-func closedByPeer(err error) bool {
+// ClosedByPeer reports whether the other side closed the connection, or reset it because it had not read everything.
+func ClosedByPeer(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)
 }
 
@@ -197,7 +197,8 @@ func watchPorts(ctx context.Context, o *client.Options, expected portKind, attem
 	err := attempt(running, closedHook(suspect))
 	stop()
 	watch.Wait()
-	unanswered := errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, errNoSignIn) || errors.Is(err, context.DeadlineExceeded)
+	unanswered := errors.Is(err, wire.ErrCannotEstablishConnection) || errors.Is(err, ErrLoginTimeout) ||
+		errors.Is(err, context.DeadlineExceeded)
 	if unanswered && found.address == "" {
 		found = identifyPorts(ctx, o, expected)
 	}
@@ -207,7 +208,7 @@ func watchPorts(ctx context.Context, o *client.Options, expected portKind, attem
 	case unanswered && found.kind == portSilent:
 		return &advisedError{err.Error(), found.address + " accepts connections, but answers no request. Unless the node is starting, " +
 			"hangs or is at a connection limit, it is the wrong port.\n" + usualPorts}
-	case unanswered && found.kind == portKafka && closedByPeer(err):
+	case unanswered && found.kind == portKafka && ClosedByPeer(err):
 		return &advisedError{err.Error(), "The Kafka listener closed the connection; the node's log has the reason. " +
 			"Its user may be missing, inactive or at its connection limit, or the cluster may have lost quorum."}
 	}
