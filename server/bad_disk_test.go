@@ -208,3 +208,26 @@ func TestQueueDoesNotKeepAPrimaryOnASlowDisk(t *testing.T) {
 		}
 	})
 }
+
+// A hung shard never withdraws its announcement, and the new leader announces itself only to the other nodes.
+func TestSuccessorOfAHungLeaderStopsListingIt(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: t.Context()}}
+		led := f.startWithTopic(client.TopicConfig{Partitions: 3}, withKafka, r.mountDisk)
+		c := f.loginFrames011(3)
+		c.do(c.sendRequest(led[3][0]))
+		time.Sleep(time.Second) // virtual; an idle shard writes on its own goroutine
+		r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+		c.start(c.sendRequest(led[3][0]))
+		time.Sleep(faultSettles)
+		if n1, n2 := f.askForBrokers(1), f.askForBrokers(2); n1 != 2 || n2 != 2 {
+			t.Errorf("n1 lists %d brokers and n2 %d, want 2", n1, n2)
+		}
+	})
+}
+
+// mountDisk subjects the disk of a founder that is about to start to r.delays.
+func (r *badDiskRig) mountDisk(c *Config) {
+	r.fault = func(op vfs.Op) error { r.delay(c.ReplicaID+1, op); return nil }
+}

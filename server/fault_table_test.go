@@ -172,10 +172,7 @@ var faultQueue = wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("idle"),
 
 func startFaultRig(f *fleet) *faultRig {
 	r := &faultRig{badDiskRig: &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: f.t.Context()}}}
-	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, func(c *Config) {
-		c.HTTP.Enabled = true
-		f.fault = func(op vfs.Op) error { r.delay(c.ReplicaID+1, op); return nil }
-	})
+	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, r.mountDisk, func(c *Config) { c.HTTP.Enabled = true })
 	r.admin = f.connect(1)
 	f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
 	f.with(1, func(ctx context.Context, c *client.Client) error {

@@ -3,6 +3,7 @@ package route
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -145,14 +146,16 @@ func (r *Router) LeadsAny(node uint64) bool {
 	if node == r.cfg.Peers.Self() {
 		return len(r.cfg.Store.Led()) > 0
 	}
+	var announced []group.ID
 	r.directory.mu.RLock()
-	defer r.directory.mu.RUnlock()
-	for _, h := range r.directory.leaders {
+	for id, h := range r.directory.leaders {
 		if h.Leader == node {
-			return true
+			announced = append(announced, id)
 		}
 	}
-	return false
+	r.directory.mu.RUnlock()
+	// A hung node withdraws nothing, and no announcement replaces the entry of a group that this node has taken over.
+	return slices.ContainsFunc(announced, func(id group.ID) bool { return r.Leader(id).Term <= r.directory.get(id).Term })
 }
 
 // HasLeader reports whether any live node is known to lead a group, even if the local replica does not follow it.
