@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -36,7 +35,9 @@ func (s *Server) metadataConfig() metadata.Config {
 			return store.SealedEnd(s.host, t, p, n)
 		},
 		DefaultFactor: s.cfg.Cluster.DefaultFactor(),
-		NodeStatus:    func(id uint8) (bool, uint64) { return s.takesNewGroups(cluster.NodeID(id)), s.placer.FreeBytes(id) },
+		NodeStatus: func(id uint8) (bool, uint64) {
+			return s.mesh.Node(cluster.NodeID(id)).TakesReplicas(), s.placer.FreeBytes(id)
+		},
 	}
 	for _, id := range s.mesh.Nodes() {
 		mc.Nodes = append(mc.Nodes, uint8(id-1))
@@ -91,7 +92,7 @@ func (s *Server) startMesh(id [16]byte) error {
 		Machine: s.machine, Group: s.metadata, Commit: s.commitAsNode, Sync: s.store.SyncMetadata, HasReplicas: s.hasReplicaDirs,
 	})
 	s.mesh.Serve(s.router)
-	return s.mesh.Start(s.host, id, s.ports.peers)
+	return s.mesh.Start(id, s.ports.peers)
 }
 
 // commitAsNode has the metadata leader commit a command of this node.
@@ -107,16 +108,6 @@ func (s *Server) redirectPeers(header []byte) []byte {
 		return transport.Redirect(header, 0)
 	}
 	return transport.Redirect(header, portOf(s.ports.peers.Addr().String()))
-}
-
-// takesNewGroups reports whether a node could serve a new group. Other nodes get one only if its replication factor needs them.
-func (s *Server) takesNewGroups(node uint64) bool {
-	return s.mesh.Alive(node) && !s.host.Departed(node) && !s.unfitForGroups(node)
-}
-
-// unfitForGroups ignores a full disk, which placement judges by the free space.
-func (s *Server) unfitForGroups(node uint64) bool {
-	return s.host.Condition(node).Has(health.DiskHung | health.DiskSlow | health.NoKafkaListener)
 }
 
 // warnOfAddresses warns if clients on other machines would be sent to an address that they cannot reach.

@@ -220,7 +220,7 @@ func TestClusterLinkLost(t *testing.T) {
 			at = 1
 		}
 		n.block(0, at, true)
-		eventually(t, func() bool { return !n.s[0].mesh.Up(uint64(at + 1)) })
+		eventually(t, func() bool { return !n.s[0].mesh.Node(uint64(at + 1)).Connected() })
 		frame = r.frame(sendTo(t, stream, topic, 0, "third"))
 		began := time.Now()
 		r.write(frame)

@@ -58,7 +58,7 @@ func (s *Server) startDuties() {
 	bc := cluster.BalancerConfig{
 		Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
 		Leads:    func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
-		Up:       func(node uint64) bool { return s.mesh.Alive(node) && s.host.Condition(node) == 0 },
+		Up:       func(node uint64) bool { return s.mesh.Node(node).TakesLeadership() },
 		Transfer: s.router.TransferPartition, Logger: s.log,
 	}
 	s.duties.Run(cluster.NewBalancer(bc).Run)

@@ -19,7 +19,7 @@ func (s *Server) logFailovers(ctx context.Context) {
 		for _, n := range s.mesh.Listed() {
 			id := cluster.NodeID(n.ReplicaID)
 			votes := slices.ContainsFunc(voters, func(v uint64) bool { return membership.Node(v) == id })
-			o.Nodes = append(o.Nodes, cluster.ObservedNode{ID: id, Name: n.Name, Alive: s.mesh.Alive(id), Voter: votes})
+			o.Nodes = append(o.Nodes, cluster.ObservedNode{ID: id, Name: n.Name, Alive: s.mesh.Node(id).Responds(), Voter: votes})
 		}
 		log.Observe(o)
 	}

@@ -172,7 +172,8 @@ var faultQueue = wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("idle"),
 
 func startFaultRig(f *fleet) *faultRig {
 	r := &faultRig{badDiskRig: &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: f.t.Context()}}}
-	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, r.mountDisk, func(c *Config) { c.HTTP.Enabled = true })
+	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, r.mountDisk,
+		func(c *Config) { c.HTTP.Enabled = true })
 	r.admin = f.connect(1)
 	f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
 	f.with(1, func(ctx context.Context, c *client.Client) error {
@@ -223,21 +224,18 @@ func (r *faultRig) delayDisk(by time.Duration, kinds ...vfs.OpKind) {
 }
 
 func (r *faultRig) peerView() map[string]bool {
-	s := r.fleet.running[1]
+	b := r.fleet.running[1].broker
+	n := b.Node(2)
 	return map[string]bool{
-		"Connected": s.mesh.Up(3), "Responds": s.mesh.Alive(3), "Callable": s.router.Reachable(3), "Serving": s.store.Serving(3),
-		"ServesClients": s.broker.ServesClients(2), "TakesReplicas": s.takesNewGroups(3), "Unfit": s.unfitForGroups(3),
-		"TakesLeadership": s.mesh.Alive(3) && s.host.Condition(3) == 0,
-		"Gone":            !s.mesh.Alive(3) && (s.mesh.Stopped(3) || s.mesh.Unreachable(3)),
+		"Connected": n.Connected(), "Responds": n.Responds(), "Callable": n.Callable(), "Serving": n.Serving(), "Unfit": n.Unfit(),
+		"ServesClients": b.ServesClients(2), "TakesReplicas": n.TakesReplicas(), "TakesLeadership": n.TakesLeadership(),
+		"Gone": !n.Responds() && n.Gone(faultSettles),
 	}
 }
 
 func (r *faultRig) ownView() map[string]bool {
-	s := r.fleet.running[3]
-	return map[string]bool{
-		"SeesQuorum": s.broker.SeesQuorum(), "CutOff": s.broker.CutOff(), "LeftBehind": s.store.Metadata().LeftBehind(),
-		"Stranded": s.broker.Stranded(),
-	}
+	s := r.fleet.running[3].router.Standing()
+	return map[string]bool{"SeesQuorum": s.SeesQuorum(), "CutOff": s.CutOff(), "LeftBehind": s.LeftBehind(), "Stranded": s.Stranded()}
 }
 
 // clientView is what the clients of node i are told.

@@ -47,7 +47,7 @@ func TestSessionLeavesAFollowerBehindAnOutboundFirewall(t *testing.T) {
 			r.net.Block(hostOf(2), hostOf(to), true)
 			defer r.net.Block(hostOf(2), hostOf(to), false)
 		}
-		r.await("the cut", r.fleet.running[2].broker.CutOff)
+		r.await("the cut", r.fleet.running[2].cutOff)
 		ctx, cancel := context.WithTimeout(r.ctx, 2*time.Second)
 		defer cancel()
 		if _, err := c.CreateStream(ctx, "later"); err != nil {

@@ -18,7 +18,7 @@ func TestHTTPClientLeavesANodeThatCannotServe(t *testing.T) {
 		"stopped": func(f *fleet) { f.stop(1) },
 		"cut off": func(f *fleet) {
 			f.cutLinks(true, 1, 2, 3)
-			f.await("n1 to notice the cut", f.running[1].broker.CutOff)
+			f.await("n1 to notice the cut", f.running[1].cutOff)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

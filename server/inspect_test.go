@@ -98,3 +98,5 @@ func (s *Server) RecoveryObstacle() string { return s.membership.RecoveryObstacl
 
 // KnownMetadataLeader returns the node that this one takes for the metadata leader, or 0.
 func (s *Server) KnownMetadataLeader() int { return int(s.metadata.Status().Leader) }
+
+func (s *Server) cutOff() bool { return s.router.Standing().CutOff() }

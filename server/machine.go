@@ -26,7 +26,7 @@ type controls struct{ s *Server }
 func (c controls) CheckReady() error {
 	s := c.s
 	for _, n := range s.mesh.Listed() {
-		if !s.broker.ReplicaAlive(n.ReplicaID) {
+		if !s.broker.Node(n.ReplicaID).Serving() {
 			return fmt.Errorf("%s is unreachable", n.Name)
 		}
 	}
@@ -39,7 +39,9 @@ func (c controls) CheckReady() error {
 	return nil
 }
 
-func (c controls) Reaches(replica uint8) bool { return c.s.mesh.Alive(cluster.NodeID(replica)) }
+func (c controls) Reaches(replica uint8) bool {
+	return c.s.mesh.Node(cluster.NodeID(replica)).Responds()
+}
 
 func (c controls) CreateTopic(ctx context.Context, name string, partitions uint32) error {
 	root := c.s.machine.Catalog().UserByID(metadata.RootUser)

@@ -27,7 +27,7 @@ func (s *Server) startMonitor() {
 }
 
 func (s *Server) closeStuckConnections() {
-	if !s.broker.CutOff() {
+	if !s.broker.Standing().CutOff() {
 		return // the other nodes are no better
 	}
 	s.gateway.CloseStuck()

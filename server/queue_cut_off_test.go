@@ -19,7 +19,7 @@ func TestCutOffNodeReportsNoEmptyQueue(t *testing.T) {
 		r.must(receive, nil)
 		f.cutLinks(true, 0, 1, 2)
 		defer f.cutLinks(false, 0, 1, 2)
-		f.await("the cut", n.s[0].broker.CutOff)
+		f.await("the cut", n.s[0].cutOff)
 		r.want(receive, wire.ErrTransientNotAccepted)
 	})
 }

@@ -213,7 +213,7 @@ func TestReplicaThatCannotOpenItsFilesMayHaveACopy(t *testing.T) {
 		expectRetry("running")
 		a.stop(3)
 		start(3)
-		a.await("the node", func() bool { return a.running[2].mesh.Alive(3) })
+		a.await("the node", func() bool { return a.running[2].mesh.Node(3).Responds() })
 		expectRetry("not running")
 	})
 }

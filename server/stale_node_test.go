@@ -104,7 +104,7 @@ func testMissedRevocation(t *testing.T, f *fleet, breakNode func() (repair func(
 	repair := breakNode()
 	root.must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
 	root.must(&wire.DeletePersonalAccessToken{Name: "leaked"}, nil)
-	f.await("the node to notice", node.broker.CutOff)
+	f.await("the node to notice", node.cutOff)
 	for i, q := range requests {
 		sessions[i].want(q, wire.ErrTransientNotAccepted)
 	}

@@ -220,9 +220,9 @@ func (r *Reply) sendsAway(err error) bool {
 	}
 	switch extended := r.c.client.Extended(); wire.StatusOf(err) {
 	case wire.ErrTransientNotAccepted:
-		return !extended && r.c.f.Broker.Stranded()
+		return !extended && r.c.f.Broker.Standing().Stranded()
 	case wire.ErrTransientNotCommitted:
-		return (!extended || is012(r.version)) && r.c.f.Broker.Stranded()
+		return (!extended || is012(r.version)) && r.c.f.Broker.Standing().Stranded()
 	}
 	return false
 }

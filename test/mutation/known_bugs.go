@@ -8,7 +8,7 @@ var knownBugs = []bug{
 	}},
 	// A node behind an outbound firewall names a leader that it cannot reach, so Go clients stay on it.
 	{"outbound-firewall", []edit{
-		{"server/server.go", "&& !s.mesh.Up(leader)", "&& !s.mesh.Up(leader) && !planted"},
+		{"internal/node/cluster/standing.go", "&& !leader.Connected()", "&& !leader.Connected() && !planted"},
 	}},
 	// A partition of a deleted topic id gets a new owner while the previous one is still taking it.
 	{"former-topic-id-assigned", []edit{
@@ -28,7 +28,8 @@ var knownBugs = []bug{
 	}},
 	// Every replica on a live node is reported as in sync.
 	{"stuck-follower", []edit{
-		before("internal/node/route/in_sync.go", "case !s.Serving(node),", "case planted:\nreturn s.Serving(node)"),
+		before("internal/node/route/in_sync.go", "case !r.cfg.Peers.Node(node).Serving(),",
+			"case planted:\nreturn r.cfg.Peers.Node(node).Serving()"),
 	}},
 	// With encryption, no snapshot of a partition with a queue can be installed.
 	{"queue-snapshot-keys", []edit{

@@ -62,7 +62,7 @@ var bugsOf030 = []bug{
 	}},
 	// A node that is cut off keeps a queue's workers as long as it leads one of its partitions.
 	{"cut-off-node-keeps-workers", []edit{
-		{"internal/node/queue/receive.go", "Router.Stranded() {", "Router.Stranded() && !planted {"},
+		{"internal/node/queue/receive.go", ".Stranded() {", ".Stranded() && !planted {"},
 	}},
 	// A restarted node omits the peers that it has not heard from yet from Metadata for librdkafka.
 	{"unheard-peer-omitted", []edit{

@@ -58,7 +58,7 @@ func (g *Gateway) replicaLists(partitions [][]int32, factor int) (lists metadata
 			return nil, errorf(codeInvalidReplicaAssignment, "the list of replicas is empty")
 		case len(nodes) != factor:
 			return nil, errorf(codeInvalidReplicaAssignment, "every partition needs %d replicas, but one has %d", factor, len(nodes))
-		case !slices.ContainsFunc(nodes, b.ReplicaAlive) && b.SeesQuorum():
+		case !slices.ContainsFunc(nodes, func(id uint8) bool { return b.Node(id).Serving() }) && b.Standing().SeesQuorum():
 			return nil, errorf(codeInvalidReplicaAssignment, "all brokers of the list %d are down", nodes)
 		}
 		lists = append(lists, nodes)

@@ -36,7 +36,7 @@ func (c *conn) liveNodes() []Node {
 // listedNodes returns the brokers of a response: the live nodes, or all if this node may be the one that has failed. A client forgets
 // the others, and must keep some to ask.
 func (c *conn) listedNodes(live []Node) []Node {
-	if c.g.cfg.Broker.SeesQuorum() {
+	if c.g.cfg.Broker.Standing().SeesQuorum() {
 		return live
 	}
 	return c.nodes()
@@ -51,7 +51,7 @@ func (c *conn) metadataBrokers(live []Node) []Node {
 	}
 	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool {
 		_, found := findNode(listed, n.ID)
-		return !found && c.g.cfg.Broker.ReplicaDownFor(uint8(n.ID), failedNodeGrace)
+		return !found && c.g.cfg.Broker.Node(uint8(n.ID)).SilentFor(failedNodeGrace)
 	})
 }
 

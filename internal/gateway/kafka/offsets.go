@@ -83,7 +83,7 @@ func (c *conn) otherLeader(p broker.KafkaPartition) (_ Node, epoch int32, ok boo
 		return Node{}, leader.Epoch, false
 	}
 	node, ok := findNode(c.nodes(), leader.Replica)
-	return node, leader.Epoch, ok && c.g.cfg.Broker.ReplicaAlive(uint8(node.ID))
+	return node, leader.Epoch, ok && c.g.cfg.Broker.Node(uint8(node.ID)).Serving()
 }
 
 // beginSearches returns the context of a request's searches by time. They queue behind those of other clients, so they count as a wait.

@@ -128,7 +128,7 @@ func (g *Gateway) needingElection(cat *metadata.Catalog, kind int8) selection {
 
 func (g *Gateway) needsElection(t *metadata.Topic, p metadata.Partition, kind int8) bool {
 	leader := g.cfg.Broker.KafkaLeader(t, p).Replica
-	return leader < 0 || !g.cfg.Broker.ReplicaAlive(uint8(leader)) || kind == electPreferred && leader != int32(p.Preferred)
+	return leader < 0 || !g.cfg.Broker.Node(uint8(leader)).Serving() || kind == electPreferred && leader != int32(p.Preferred)
 }
 
 func (g *Gateway) elect(ctx context.Context, access *broker.Access, topic string, id int32, kind int8) error {
@@ -143,7 +143,7 @@ func (g *Gateway) elect(ctx context.Context, access *broker.Access, topic string
 		return errorf(codeElectionNotNeeded, "the partition has the requested leader")
 	case kind == electUnclean:
 		return errorf(codeEligibleLeadersNotAvailable, "unclean elections are not supported: a leader needs a majority of the replicas")
-	case !g.cfg.Broker.ReplicaAlive(p.Preferred) || g.cfg.Admin.ElectPreferred(ctx, access, t, p) != nil:
+	case !g.cfg.Broker.Node(p.Preferred).Serving() || g.cfg.Admin.ElectPreferred(ctx, access, t, p) != nil:
 		return errorf(codePreferredLeaderNotAvailable, "the preferred replica, on broker %d, is down or has not caught up", p.Preferred)
 	}
 	return nil

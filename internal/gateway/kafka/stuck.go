@@ -3,7 +3,6 @@ package kafka
 import (
 	"sync/atomic"
 
-	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/gateway"
 )
 
@@ -45,5 +44,5 @@ func (g *Gateway) CloseStuck(leadsNothing bool) {
 }
 
 func (g *Gateway) refusesClients() bool {
-	return g.leadsNothing.Load() && g.cfg.Broker.Faults().Has(health.DiskHung) && g.cfg.Broker.CutOff()
+	return g.leadsNothing.Load() && g.cfg.Broker.Node(g.cfg.Replica).Hung() && g.cfg.Broker.Standing().CutOff()
 }

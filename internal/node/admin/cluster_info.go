@@ -60,7 +60,7 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 	h, cat := new(wire.ClusterHealth), a.Catalog
 	order := cluster.Positions(s.cfg.Peers)
 	for i, condition := range s.conditions(ctx, order) {
-		if s.cfg.Broker.ReplicaAlive(uint8(order[i]-1)) && condition != wire.NodeReady {
+		if s.cfg.Broker.Node(uint8(order[i]-1)).Serving() && condition != wire.NodeReady {
 			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: s.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
 		}
 	}
@@ -103,7 +103,7 @@ func countHealth(h *wire.ClusterHealth, topic string, p wire.KafkaPartition, fac
 
 // nodeDetails returns nil if the node does not answer.
 func (s *Service) nodeDetails(ctx context.Context, node uint8) *wire.NodeDetails {
-	if !s.cfg.Broker.ReplicaAlive(node) {
+	if !s.cfg.Broker.Node(node).Serving() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
@@ -130,7 +130,8 @@ func readableUsage(a *broker.Access, all []wire.TopicUsage) []wire.TopicUsage {
 
 // describeReplicas is replicaState by what this node knows.
 func (s *Service) describeReplicas(mp metadata.Partition, leader int32) wire.KafkaPartition {
-	return replicaState(mp, leader, s.cfg.Broker.ReplicaAlive, func(replica uint8) bool {
+	serving := func(replica uint8) bool { return s.cfg.Broker.Node(replica).Serving() }
+	return replicaState(mp, leader, serving, func(replica uint8) bool {
 		return s.cfg.Router.InSync(mp.Group(), uint64(leader+1), cluster.NodeID(replica))
 	})
 }

@@ -48,7 +48,7 @@ func (s *Service) collectFindings(ctx context.Context, a *broker.Access, nodes c
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	byNode := task.Map(nodes, func(node uint64) []finding {
-		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Alive(node) || !a.Catalog.Supports(metadata.ReplicaHealth)) {
+		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Node(node).Responds() || !a.Catalog.Supports(metadata.ReplicaHealth)) {
 			return nil
 		}
 		found, err := findingsCall.Call(ctx, s.cfg.Router, node, route.None{})
@@ -91,7 +91,7 @@ func (s *Service) faultFindings(context.Context) (found []finding) {
 		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
 			"is here: check the kafka settings and the log, and restart the node"},
 	} {
-		if s.cfg.Store.Condition(s.cfg.Peers.Self()).Has(f.faults) {
+		if s.cfg.Peers.Node(s.cfg.Peers.Self()).Faults().Has(f.faults) {
 			found = append(found, finding{Problem: f.problem})
 		}
 	}

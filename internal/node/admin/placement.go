@@ -144,7 +144,7 @@ func (s *Service) syncCatalogFor(ctx context.Context, q wire.Request) bool {
 		return synced
 	}
 	v := placementView{s.cfg.Metadata.Catalog(), s.cfg.Peers}
-	awaited := func(n metadata.Node) bool { return !n.Dead && !v.reachable(n.ID) }
+	awaited := func(n metadata.Node) bool { return !n.Dead && !v.node(n.ID).Responds() }
 	for deadline := time.Now().Add(reconnectWait); slices.ContainsFunc(v.members(), awaited) && time.Now().Before(deadline); {
 		if !clock.Sleep(ctx, store.RetryInterval) {
 			return false
@@ -280,10 +280,9 @@ func (s *Service) underReplicated(cat *metadata.Catalog) (n uint32) {
 
 // Reassign carries out [controller.Reassign]. err is the outcome for the partitions that are not refused.
 func (s *Service) Reassign(ctx context.Context, a *broker.Access, r controller.Reassignment) (refused map[uint32]error, err error) {
-	t, view := r.Topic, controller.View{Nodes: map[uint8]controller.NodeStatus{}}
-	for _, n := range a.Catalog.NodeTable().Nodes {
-		view.Nodes[n.ID] = controller.NodeStatus{Alive: s.cfg.Broker.ReplicaAlive(n.ID)}
-	}
+	t, view := r.Topic, controller.NewView(a.Catalog.NodeTable().Nodes, func(id uint8) controller.NodeStatus {
+		return controller.NodeStatus{Alive: s.cfg.Broker.Node(id).Serving()} // Kafka's clients are told that a stopping node is offline
+	})
 	plan := controller.Reassign(a.Catalog, view, r)
 	if len(plan.Targets) == 0 {
 		return plan.Refused, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/controller"
@@ -19,17 +20,10 @@ type placementView struct {
 
 func (v placementView) members() []metadata.Node { return broker.Members(v.cat, v.peers) }
 
-func (v placementView) reachable(node uint8) bool {
-	id := cluster.NodeID(node)
-	return id == v.peers.Self() || v.peers.Alive(id)
-}
+func (v placementView) node(id uint8) health.Node { return v.peers.Node(cluster.NodeID(id)) }
 
 func (v placementView) liveness() controller.View {
-	view := controller.View{Nodes: map[uint8]controller.NodeStatus{}}
-	for _, n := range v.members() {
-		view.Nodes[n.ID] = controller.NodeStatus{Alive: v.reachable(n.ID)}
-	}
-	return view
+	return controller.NewView(v.members(), func(id uint8) controller.NodeStatus { return controller.NodeStatus{Alive: v.node(id).Responds()} })
 }
 
 func (v placementView) nodes() (nodes []wire.NodePlacement) {
@@ -41,7 +35,7 @@ func (v placementView) nodes() (nodes []wire.NodePlacement) {
 	}
 	for _, n := range v.members() {
 		nodes = append(nodes, wire.NodePlacement{
-			Name: n.Name, Zone: n.Zone, State: n.State.String(), Reachable: v.reachable(n.ID), Replicas: replicas[n.ID],
+			Name: n.Name, Zone: n.Zone, State: n.State.String(), Reachable: v.node(n.ID).Responds(), Replicas: replicas[n.ID],
 		})
 	}
 	return nodes

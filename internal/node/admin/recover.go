@@ -94,7 +94,7 @@ func (s *Service) survey(ctx context.Context, cat *metadata.Catalog, ref metadat
 
 func (s *Service) surveyNode(ctx context.Context, v placementView, n metadata.Node, ref metadata.GroupRef) (c controller.Copy) {
 	var err error
-	if !v.reachable(n.ID) {
+	if !v.node(n.ID).Responds() {
 		c.Problem = "unreachable"
 	} else if c, err = surveyCall.Call(ctx, s.cfg.Router, cluster.NodeID(n.ID), ref); err != nil {
 		c.Problem = fmt.Sprint("no answer: ", err)
@@ -149,7 +149,7 @@ func (s *Service) findLogs(ctx context.Context, mp metadata.Partition) map[uint8
 	defer cancel()
 	logs := map[uint8]bool{}
 	for _, id := range mp.Holders() {
-		if node := cluster.NodeID(id); s.cfg.Peers.Alive(node) {
+		if node := cluster.NodeID(id); s.cfg.Peers.Node(node).Responds() {
 			if has, err := hasLogCall.Call(ctx, s.cfg.Router, node, mp.Group()); err == nil {
 				logs[id] = has
 			}

@@ -33,7 +33,7 @@ func (l *leases) mayBeLinked(client wire.U128) bool {
 	defer cancel()
 	peers := l.b.cfg.Peers
 	for _, node := range peers.Others() {
-		if !peers.Alive(node) {
+		if !peers.Node(node).Responds() {
 			continue
 		}
 		if _, err := hasLinkCall.Call(ctx, l.b.cfg.Router, node, client); !errors.Is(err, wire.ErrResourceNotFound) {

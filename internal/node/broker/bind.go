@@ -18,7 +18,7 @@ func (c *Conn) LoginLeased(
 	client wire.U128, secret metadata.BindSecret, pw *wire.LoginRegister, token *wire.LoginRegisterWithPat,
 ) (*wire.LoginReply, error) {
 	cat := c.b.cfg.Metadata.Catalog()
-	if !c.b.leases.available(cat) || c.b.CutOff() {
+	if !c.b.leases.available(cat) || c.b.Standing().CutOff() {
 		return nil, wire.ErrTransientNotAccepted
 	}
 	who, err := c.auth.authenticate(cat, pw, token)

@@ -262,5 +262,5 @@ func (c *Conn) raise(position uint64) {
 
 // caughtUp waits until this node has applied what the connection was told.
 func (c *Conn) caughtUp(position uint64) bool {
-	return c.b.position() >= position || !c.b.CutOff() && c.b.cfg.Store.AwaitMetadata(c.ctx, position)
+	return c.b.position() >= position || !c.b.Standing().CutOff() && c.b.cfg.Store.AwaitMetadata(c.ctx, position)
 }

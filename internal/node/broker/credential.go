@@ -80,7 +80,7 @@ func (b *Broker) revoked(bound *binding) bool {
 // without this node. No other node authorizes its sends and polls again. Root's password passes, so that an operator can inspect and
 // repair the cluster: root cannot lose its permissions, but its access tokens can be deleted.
 func (b *Broker) mayMissRevocation(who Identity) bool {
-	return (who.User != metadata.RootUser || who.Token != "") && (b.meta.Frozen() || b.CutOff())
+	return (who.User != metadata.RootUser || who.Token != "") && !b.Standing().Current()
 }
 
 // CheckRevoked returns [wire.ErrUnauthenticated] if the login used an access token that has been deleted, and

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -43,7 +44,13 @@ func (*others) Find(string) uint64   { return 0 }
 func (*others) Unreachable(uint64) bool { return false }
 func (*others) Stopped(uint64) bool     { return false }
 
-func (*others) MissesLeader() bool { return false }
+func (*others) Departed(uint64) bool              { return false }
+func (*others) Condition(uint64) health.Condition { return 0 }
+func (o *others) Node(id uint64) health.Node      { return health.NodeOf(o, id) }
+
+var alone = cluster.Standalone("n")
+
+func (*others) Standing(r cluster.MetadataReplica) cluster.Standing { return alone.Standing(r) }
 
 func (*others) DownFor(uint64, time.Duration) bool { return false }
 

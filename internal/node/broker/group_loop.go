@@ -16,8 +16,6 @@ const (
 	handOverPace = 20 * time.Millisecond
 	// lostPace is how often members without a connection are expired.
 	lostPace = time.Second
-	// unreachableWait is how long the members of an unreachable node stay, so that a relay can replace a link that is cut.
-	unreachableWait = 2 * time.Second
 	// joinWait is how long the reply to a join waits for idle partitions: a client without an assignment asks again only with its
 	// next heartbeat.
 	joinWait = 200 * time.Millisecond
@@ -79,7 +77,7 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 		}
 	}
 	for _, node := range b.cfg.Peers.Others() {
-		if b.cfg.Peers.Alive(node) {
+		if b.cfg.Peers.Node(node).Responds() {
 			delete(silent, node)
 		} else if silent[node].IsZero() {
 			silent[node] = now
@@ -98,11 +96,10 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 	}
 }
 
-// membersLost reports whether the members of a silent node should be logged out. The connections of a stopped node are gone, and one that
-// is cut off sends its clients away. Iggy 0.9's clients then rejoin under new ids, so their old memberships would only hold partitions.
-// A node that merely hangs may continue with its clients.
+// membersLost reports whether the members of a silent node should be logged out. Iggy 0.9's clients that have lost their node rejoin under
+// new ids, so their old memberships would only hold partitions.
 func (b *Broker) membersLost(node uint64, silence time.Duration) bool {
-	return b.cfg.Peers.Stopped(node) || silence >= unreachableWait && b.cfg.Peers.Unreachable(node) || silence >= b.cfg.SessionTimeout
+	return b.cfg.Peers.Node(node).Gone(silence) || silence >= b.cfg.SessionTimeout
 }
 
 // afterJoin delays an answer by awaitAssignment.

@@ -26,8 +26,7 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 	mp := coordinators[metadata.CoordinatorOf(group)]
 	for c := b.cfg.Router.Coordinator(mp); ; {
 		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
-		leader, peers := c.Leader().Leader, b.cfg.Peers
-		if leader == peers.Self() || leader != 0 && peers.Up(leader) && peers.Alive(leader) {
+		if leader := c.Leader().Leader; leader != 0 && b.cfg.Peers.Node(leader).Callable() {
 			return int32(leader - 1), nil
 		}
 		if c.Sole() && b.CoordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
@@ -50,8 +49,9 @@ func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 
 // AwaitFailover waits, for each partition whose leader has no connection to this node, until it has a connected leader or ctx ends.
 func (b *Broker) AwaitFailover(ctx context.Context, t *metadata.Topic) {
+	connected := func(node uint64) bool { return b.cfg.Peers.Node(node).Connected() }
 	for _, mp := range t.Partitions {
-		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, b.cfg.Peers.Up) {
+		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, connected) {
 			return
 		}
 	}
@@ -69,16 +69,6 @@ func awaitFailover(ctx context.Context, leader func() uint64, connected func(nod
 		}
 	}
 	return true
-}
-
-// ReplicaAlive reports whether a node is this one, or has been heard from recently and is not shutting down.
-func (b *Broker) ReplicaAlive(replica uint8) bool {
-	return replica == b.cfg.Replica || b.cfg.Store.Serving(cluster.NodeID(replica))
-}
-
-// ReplicaDownFor reports whether a node is known to have been down for a period.
-func (b *Broker) ReplicaDownFor(replica uint8, period time.Duration) bool {
-	return b.cfg.Peers.DownFor(cluster.NodeID(replica), period)
 }
 
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with

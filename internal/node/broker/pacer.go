@@ -40,7 +40,7 @@ func (p *pacer) run(b *Broker) {
 		p.queues = make(map[*sendQueue]struct{}, len(queues))
 		p.mu.Unlock()
 		again := false
-		now, stranded := b.since(), b.Stranded()
+		now, stranded := b.since(), b.Standing().Stranded()
 		for q := range queues {
 			if q.tick(now, stranded) {
 				p.mu.Lock()

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -25,7 +26,8 @@ func (u *unled) Self() uint64 {
 	return 1
 }
 
-func (u *unled) Up(uint64) bool { return false }
+func (u *unled) Node(id uint64) health.Node { return health.NodeOf(u, id) }
+func (u *unled) Up(uint64) bool             { return false }
 
 // A node that cannot find out what the primary has committed may know an older offset than its client was told before, so it refuses.
 func TestStoredOffsetWithoutPrimary(t *testing.T) {

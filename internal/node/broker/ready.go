@@ -222,13 +222,13 @@ func (b *Broker) MetadataCondition() Condition {
 	switch cat := b.cfg.Metadata.Catalog(); {
 	case g.Fenced(), g.Frozen():
 		return Fenced
-	case b.DiskStalled(), b.cfg.Store.Condition(b.cfg.Peers.Self()).Stalled(): // the latter never holds for all nodes
+	case b.DiskStalled(), b.cfg.Peers.Node(b.cfg.Peers.Self()).Stalled(): // the latter never holds for all nodes
 		return Stalled
 	case g.Leadership().Leader == 0:
 		return Leaderless
 	case !cat.Bootstrapped():
 		return Starting
-	case !b.recorded(cat), g.LeftBehind():
+	case !b.recorded(cat), b.Standing().LeftBehind():
 		return Lagging
 	case g.Suspect():
 		return Suspect

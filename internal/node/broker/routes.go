@@ -203,7 +203,7 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	state := r.links[node]
 	r.mu.Unlock()
 	if state.client != client || b.since() >= state.until {
-		linked := b.cfg.Peers.Alive(node) && r.askForLink(node, client)
+		linked := b.cfg.Peers.Node(node).Responds() && r.askForLink(node, client)
 		state = linkState{client, linked, b.since() + linkStateAge}
 		r.mu.Lock()
 		defer r.mu.Unlock()

@@ -87,7 +87,7 @@ func (a *Access) asTransactor(id string, producer txn.Producer, run func(transac
 		return nil, wire.ErrUnauthorized
 	}
 	return a.OnCoordinator(acl.Write, transactionResource(id), func() (wire.Reply, error) {
-		if a.c.b.cfg.Router.Stranded() {
+		if a.c.b.cfg.Router.Standing().Stranded() {
 			return nil, wire.ErrTransientNotAccepted
 		}
 		if err := a.c.b.awaitCoordinator(id); err != nil {

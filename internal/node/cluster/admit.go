@@ -65,7 +65,7 @@ func (m *Membership) admit(ctx context.Context, request *joinRequest) *joinRefus
 	known := t.ByName(add.Name)
 	inUse := refuseForNow("a running node is already named %q: choose another name with --name", add.Name)
 	inUse.NameInUse = true
-	if known != nil && m.mesh.Alive(NodeID(known.ID)) {
+	if known != nil && m.mesh.Node(NodeID(known.ID)).Responds() {
 		return inUse
 	}
 	if known == nil {

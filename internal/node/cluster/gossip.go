@@ -43,12 +43,12 @@ func (m *Membership) gossip(ctx context.Context) {
 			return
 		}
 		for _, p := range m.mesh.roster.Load().peers(m.mesh.self) {
-			if (!t.Up(p.NodeID) || !m.mesh.Alive(p.NodeID)) && (m.Seeded() || t.RemovalReported(p.NodeID)) {
+			if !m.mesh.Node(p.NodeID).Callable() && (m.Seeded() || t.RemovalReported(p.NodeID)) {
 				exchange(p.Address)
 			}
 			hello, _ := t.Known(p.NodeID)
 			run, _ := compared.Load(p.NodeID)
-			if run != hello.Run && metadata.AnnouncedSettings.SupportedBy(hello.Newest) && m.mesh.Alive(p.NodeID) {
+			if run != hello.Run && metadata.AnnouncedSettings.SupportedBy(hello.Newest) && m.mesh.Node(p.NodeID).Responds() {
 				once(p.Address, func() {
 					if m.warnOfDifferences(ctx, p.Name, p.Address) {
 						compared.Store(p.NodeID, hello.Run)
@@ -56,7 +56,7 @@ func (m *Membership) gossip(ctx context.Context) {
 				})
 			}
 		}
-		if leader := m.meta.Group.Status().Leader; len(m.local.Seeds) > 0 && m.Seeded() && !m.mesh.Alive(leader) {
+		if leader := m.meta.Group.Status().Leader; len(m.local.Seeds) > 0 && m.Seeded() && !m.mesh.Node(leader).Responds() {
 			once("", func() {
 				addresses, _ := resolveSeeds(ctx, m.local.Seeds)
 				for _, address := range addresses {
@@ -93,7 +93,7 @@ func (m *Membership) learn(a *announcement) {
 	defer m.mu.Unlock()
 	from := a.Sender
 	n := m.table.Load().Node(uint8(from.Node - 1))
-	if n != nil && n.Joined == from.Joined && !m.record.Removed && !m.mesh.Alive(from.Node) && m.moved[from.Node] != from {
+	if n != nil && n.Joined == from.Joined && !m.record.Removed && !m.mesh.Node(from.Node).Responds() && m.moved[from.Node] != from {
 		m.moved[from.Node] = from
 		m.updateMesh()
 	}

@@ -123,9 +123,9 @@ func (m *Monitor) tick() {
 // checkLeader reports whether this node hears from a metadata leader, and updates leaderMissed. It requires m.mu.
 func (m *Monitor) checkLeader() bool {
 	leader := m.cfg.Leader()
-	heard := leader != 0 && m.cfg.Mesh.Alive(leader)
+	heard := leader != 0 && m.cfg.Mesh.Node(leader).Responds()
 	for peer, has := range m.haveLeader {
-		if !heard && has && m.cfg.Mesh.Alive(peer) {
+		if !heard && has && m.cfg.Mesh.Node(peer).Responds() {
 			m.leaderMissed.Add(1)
 			return false
 		}

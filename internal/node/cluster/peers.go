@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"context"
-	"time"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/config"
 )
 
@@ -11,12 +11,8 @@ import (
 type Peers interface {
 	Self() uint64
 	Others() []uint64
-	Up(node uint64) bool
-	Alive(node uint64) bool
-	DownFor(node uint64, period time.Duration) bool
-	Unreachable(node uint64) bool
-	Stopped(node uint64) bool
-	MissesLeader() bool
+	Node(id uint64) health.Node
+	Standing(MetadataReplica) Standing
 	Starts(node uint64) uint64
 	Run(node uint64) uint64
 	Name(node uint64) string

@@ -20,7 +20,7 @@ func (m *Membership) RecoveryObstacle() string {
 	}
 	var missing []string
 	for _, n := range m.mesh.roster.Load().all {
-		if !n.Dead && !m.mesh.Alive(NodeID(n.ReplicaID)) {
+		if !n.Dead && !m.mesh.Node(NodeID(n.ReplicaID)).Responds() {
 			missing = append(missing, n.Name)
 		}
 	}

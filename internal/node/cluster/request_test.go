@@ -144,8 +144,8 @@ func TestRoster(t *testing.T) {
 	if r := l.Roster(netip.MustParseAddr("192.168.3.4"), 0); r.Nodes[0].IP != "a.inside" || r.Leader() != nil {
 		t.Fatalf("%+v", r)
 	}
-	if l.Find("c") != 3 || l.Find("d") != 0 || l.Name(1) != "a" || l.Name(0) != "" || l.Name(4) != "" || !l.Up(2) || l.Up(1) ||
-		!reflect.DeepEqual(l.Others(), []uint64{1, 3}) {
+	if l.Find("c") != 3 || l.Find("d") != 0 || l.Name(1) != "a" || l.Name(0) != "" || l.Name(4) != "" ||
+		!l.Node(2).Connected() || l.Node(1).Connected() || !reflect.DeepEqual(l.Others(), []uint64{1, 3}) {
 		t.Error("nodes are not found")
 	}
 	_, err := l.Ask(t.Context(), 1, &Request{})

@@ -5,7 +5,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/wire"
@@ -120,18 +119,12 @@ func (m *Mesh) Roster(client netip.Addr, leader uint64) wire.Roster {
 		switch id := NodeID(n.ReplicaID); {
 		case id == leader:
 			w.Role = wire.RoleLeader
-		case !m.Alive(id), m.hung(id):
+		case !m.Node(id).KeepsSessions():
 			w.Status = wire.StatusUnreachable
 		}
 		r.Nodes = append(r.Nodes, w)
 	}
 	return r
-}
-
-// hung reports whether a node's disk hangs, so that clients should move their sessions.
-func (m *Mesh) hung(node uint64) bool {
-	h := m.host.Load()
-	return h != nil && h.Condition(node).Has(health.DiskHung)
 }
 
 // Order is the node IDs of one reply to a client, ascending. Such replies refer to a node by its position in their list of nodes.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/placement"
@@ -137,7 +138,7 @@ func checkSurvivors(cat *metadata.Catalog, view *View, n *metadata.Node, discard
 	survives := func(id uint8) bool { return id != n.ID && !cat.NodeTable().Node(id).Dead }
 	const noQuorum = "without node %s there is no quorum for %s: start a node named %[1]s with an empty data directory, and remove it " +
 		"once it has resynchronized"
-	if !isMajority(cat.NodeTable().Metadata.Members, survives) {
+	if !health.Majority(cat.NodeTable().Metadata.Members, survives) {
 		return command.Refusef(wire.ErrInvalidReplicationFactor, noQuorum, n.Name, groupName(cat, metadata.MetadataRef))
 	}
 	var lost, uncopied, stuck []metadata.GroupRef

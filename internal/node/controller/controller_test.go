@@ -327,7 +327,7 @@ func TestLoop(t *testing.T) {
 	var log bytes.Buffer
 	leads, measured, proposed, free := false, 0, 0, uint64(1)
 	l := NewLoop(Config{
-		Policy: r.policy, Catalog: r.cat, Leads: func() bool { return leads }, Alive: func(id uint8) bool { return r.view.Nodes[id].Alive },
+		Policy: r.policy, Catalog: r.cat, Leads: func() bool { return leads }, Status: r.status,
 		FreeBytes: func(context.Context) map[uint8]uint64 { return map[uint8]uint64{3: free, 4: free} },
 		Sizes:     func(context.Context) map[replica.GroupID]uint64 { measured++; return nil },
 		Propose:   func(_ context.Context, c Command) error { proposed++; r.must(c, nil); return nil },
@@ -404,3 +404,5 @@ func underReplicated(cat *metadata.Catalog, view View) int {
 	}
 	return n
 }
+
+func (r *rig) status(id uint8) NodeStatus { return NodeStatus{Alive: r.view.alive(id)} }

@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/placement"
@@ -33,6 +34,18 @@ type NodeStatus struct {
 	FreeBytes uint64
 	// Unfit is [placement.Node.Unfit].
 	Unfit bool
+}
+
+// StatusOf describes a node, except for its disk space. One that is shutting down is alive: it must not be declared dead.
+func StatusOf(n health.Node) NodeStatus { return NodeStatus{Alive: n.Responds(), Unfit: n.Unfit()} }
+
+// NewView returns a view with the status of each node.
+func NewView(nodes []metadata.Node, status func(replica uint8) NodeStatus) View {
+	view := View{Nodes: map[uint8]NodeStatus{}}
+	for _, n := range nodes {
+		view.Nodes[n.ID] = status(n.ID)
+	}
+	return view
 }
 
 func (v *View) size(id replica.GroupID) uint64 {
@@ -280,12 +293,7 @@ func holdsAny(cat *metadata.Catalog, node uint8) bool {
 func (v *View) alive(id uint8) bool { return v.Nodes[id].Alive }
 
 // hasQuorum reports whether a majority of a group's voters is alive.
-func (v *View) hasQuorum(voters []uint8) bool { return isMajority(voters, v.alive) }
-
-// isMajority reports whether more than half of the nodes are selected.
-func isMajority(nodes []uint8, selected func(uint8) bool) bool {
-	return 2*countNodes(nodes, selected) > len(nodes)
-}
+func (v *View) hasQuorum(voters []uint8) bool { return health.Majority(voters, v.alive) }
 
 func countNodes(nodes []uint8, selected func(uint8) bool) (n int) {
 	for _, id := range nodes {

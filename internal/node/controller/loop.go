@@ -28,14 +28,13 @@ const (
 	callTimeout = 5 * time.Second
 )
 
-// Config of a [Loop]. All fields but Unfit and Moves are required.
+// Config of a [Loop]. All fields but Moves are required.
 type Config struct {
 	Policy  Policy
 	Catalog func() *metadata.Catalog
 	// Leads reports whether this node is the metadata leader.
-	Leads func() bool
-	Alive func(replica uint8) bool
-	Unfit func(replica uint8) bool
+	Leads  func() bool
+	Status func(replica uint8) NodeStatus
 	// FreeBytes asks the nodes for their free disk space, and Sizes the primaries for the sizes of partitions. Both omit what is unknown.
 	FreeBytes func(context.Context) map[uint8]uint64
 	Sizes     func(context.Context) map[replica.GroupID]uint64
@@ -133,10 +132,8 @@ func (l *Loop) reconcile(ctx context.Context, now time.Time) {
 
 // decide measures disk usage only if there is something to do regardless of it.
 func (l *Loop) decide(ctx context.Context, cat *metadata.Catalog, now time.Time) []Command {
-	view := View{Nodes: map[uint8]NodeStatus{}, Moves: l.moves, RecentFailure: l.paused}
-	for _, n := range cat.NodeTable().Nodes {
-		view.Nodes[n.ID] = NodeStatus{Alive: l.cfg.Alive(n.ID), Unfit: l.unfit[n.ID]}
-	}
+	view := NewView(cat.NodeTable().Nodes, l.cfg.Status)
+	view.Moves, view.RecentFailure = l.moves, l.paused
 	view.Size = func(replica.GroupID) uint64 { return 1 } // the least that a move can cost
 	if l.deferred = false; len(Decide(cat, view, l.cfg.Policy)) == 0 {
 		return nil
@@ -196,10 +193,10 @@ func (l *Loop) observeNodes(table *metadata.NodeTable, now time.Time) {
 	}
 	maps.DeleteFunc(l.alive, func(id uint8, _ bool) bool { return table.Node(id) == nil })
 	for _, n := range table.Nodes {
-		if unfit := l.cfg.Unfit != nil && l.cfg.Unfit(n.ID); unfit != l.unfit[n.ID] {
+		if unfit := l.cfg.Status(n.ID).Unfit; unfit != l.unfit[n.ID] {
 			l.unfit[n.ID], l.stale = unfit, true
 		}
-		alive := l.cfg.Alive(n.ID)
+		alive := l.cfg.Status(n.ID).Alive
 		was, known := l.alive[n.ID]
 		if n.State == metadata.NodeJoining || known && was == alive {
 			continue
@@ -285,7 +282,7 @@ func (l *Loop) logNodes(was, is *metadata.NodeTable) {
 
 // prepareRemoval notifies the node that [Decide] removes.
 func (l *Loop) prepareRemoval(ctx context.Context, cat *metadata.Catalog) {
-	if n := nextRemoval(cat); n != nil && l.cfg.Alive(n.ID) {
+	if n := nextRemoval(cat); n != nil && l.cfg.Status(n.ID).Alive {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		l.cfg.PrepareRemoval(ctx, n.ID)

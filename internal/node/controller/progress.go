@@ -3,6 +3,7 @@ package controller
 import (
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
@@ -47,7 +48,7 @@ func ProgressOf(cat *metadata.Catalog, reported map[replica.GroupID]bool, now ui
 // keepsQuorum reports whether the selected nodes are a quorum of a group. During a move the voters can be any set between its Members and
 // its target. A leader proves that they have a quorum; without one, the least favourable set is assumed.
 func (v *View) keepsQuorum(p metadata.Partition, selected func(uint8) bool) bool {
-	if !isMajority(p.Members, selected) {
+	if !health.Majority(p.Members, selected) {
 		return false
 	}
 	if !p.Moving() || !v.Moves[p.Group()].Leaderless {

@@ -18,7 +18,7 @@ func TestStalledMovesGiveUpTheirSlots(t *testing.T) {
 	start := time.Unix(1e9, 0)
 	now, reported := start, map[replica.GroupID]bool{refs[0].Group(): false}
 	l := NewLoop(Config{
-		Policy: r.policy, Catalog: r.cat, Leads: func() bool { return true }, Alive: r.view.alive, Logger: slog.New(slog.DiscardHandler),
+		Policy: r.policy, Catalog: r.cat, Leads: func() bool { return true }, Status: r.status, Logger: slog.New(slog.DiscardHandler),
 		FreeBytes: func(context.Context) map[uint8]uint64 { return nil },
 		Sizes:     func(context.Context) map[replica.GroupID]uint64 { return nil },
 		Propose:   func(_ context.Context, c Command) error { r.must(c, nil); return nil },

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/placement"
@@ -173,7 +174,7 @@ func (r *recovery) warnings() (all []string) {
 		return slices.ContainsFunc(r.Copies, func(c Copy) bool { return c.Node == node && c.Votes && !c.damaged() })
 	}
 	switch {
-	case isMajority(r.placed.Members, healthy) && isMajority(r.placed.Target(), healthy):
+	case health.Majority(r.placed.Members, healthy) && health.Majority(r.placed.Target(), healthy):
 		all = append(all, "a quorum of the replicas is intact, and should elect a leader without a loss")
 	case !r.chosen.exists():
 		all = append(all, "no copy is left, so it would restart empty")

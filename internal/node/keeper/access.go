@@ -159,7 +159,7 @@ func (k *Keeper) useRelay(peer uint64, cause error) {
 func (k *Keeper) findPeerWithAccess(ctx context.Context) (found uint64) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(slices.Clone(k.cfg.Peers.Others()), func(node uint64) bool { return !k.cfg.Peers.Alive(node) })
+	peers := slices.DeleteFunc(slices.Clone(k.cfg.Peers.Others()), func(node uint64) bool { return !k.cfg.Peers.Node(node).Responds() })
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 	peers = peers[:min(len(peers), probedPeers)]
 	results := make(chan uint64)

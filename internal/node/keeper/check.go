@@ -99,7 +99,7 @@ func (k *Keeper) checkNodes(ctx context.Context, id tier.Identity, isNew bool) e
 	table, peers := k.cfg.Store.Catalog().NodeTable(), k.cfg.Peers
 	nodes := append([]uint64{peers.Self()}, peers.Others()...)
 	failures := task.Map(nodes, func(node uint64) error {
-		if n := table.ByName(peers.Name(node)); n != nil && n.Dead || !isNew && node != peers.Self() && !peers.Alive(node) {
+		if n := table.ByName(peers.Name(node)); n != nil && n.Dead || !isNew && !peers.Node(node).Responds() {
 			return nil
 		}
 		if problem, err := checkCall.Call(ctx, k.cfg.Router, node, id); err != nil {

@@ -35,7 +35,7 @@ func (k *Keeper) serveStatus(context.Context, route.None) (Status, error) {
 		status.Error = cmp.Or(k.refusal.String(), status.Error)
 	}
 	for _, node := range k.cfg.Peers.Others() {
-		if status.Error == "" && k.cfg.Store.Condition(node).Has(health.NoObjectStore) {
+		if status.Error == "" && k.cfg.Peers.Node(node).Faults().Has(health.NoObjectStore) {
 			status.Error = fmt.Sprintf("node %q cannot use the object store; `whippet cluster health` shows the cause", k.cfg.Peers.Name(node))
 		}
 	}

@@ -72,7 +72,7 @@ func (c *Config) changeTopics(ctx context.Context, topics []*metadata.Topic, cha
 func (c *Config) liveNodes() []uint64 {
 	nodes := []uint64{c.Peers.Self()}
 	for _, node := range c.Peers.Others() {
-		if c.Peers.Alive(node) {
+		if c.Peers.Node(node).Responds() {
 			nodes = append(nodes, node)
 		}
 	}

@@ -29,7 +29,7 @@ func (s *Service) prepareStepDown(part *store.Partition, ready func()) (wait boo
 	open := localPartition{part, s}.openQueues()
 	return len(open) > 0 && s.tasks.Go(func() {
 		limit := logLocksWait
-		if s.cfg.Store.Condition(s.cfg.Peers.Self()).Stalled() {
+		if s.cfg.Peers.Node(s.cfg.Peers.Self()).Stalled() {
 			limit = slowDiskLocksWait
 		}
 		logLocks(s.tasks.Context(), open, limit)

@@ -45,7 +45,7 @@ func (q *Queue) Receive(ctx context.Context, want Receive) (got []wire.Delivered
 		if got, err = q.receiveRound(ctx, g, t, want); len(got) > 0 || err != nil {
 			return got, err
 		}
-		if g.lastPrimaries().id == 0 && q.s.cfg.Router.Stranded() {
+		if g.lastPrimaries().id == 0 && q.s.cfg.Router.Standing().Stranded() {
 			return nil, errPrimariesChanged // an empty reply would keep the worker here, away from the other partitions
 		}
 		if want.Until != nil && g.await(want.Until, ctx.Done()) {

@@ -186,7 +186,8 @@ func (r *Router) serveLeaders(from uint64, req *cluster.Request) *cluster.Reply 
 	if !m.decode(req.Body) {
 		return invalidRequest()
 	}
-	for _, id := range r.directory.apply(from, r.cfg.Peers.Run(from), &m, r.cfg.Peers.Alive) {
+	responds := func(node uint64) bool { return r.cfg.Peers.Node(node).Responds() }
+	for _, id := range r.directory.apply(from, r.cfg.Peers.Run(from), &m, responds) {
 		if p := r.partitions.get(id); p != nil {
 			p.watch.leaderChanged(r.directory.get(id).Leader)
 		}
@@ -210,8 +211,8 @@ func (r *Router) forgetDeleted() {
 	r.directory.drop(func(id group.ID) bool { return !exists[id] && id.Created() <= cat.Index() })
 }
 
-// Reachable reports whether another node has a link and answers.
+// Reachable reports whether another node is callable.
 func (r *Router) Reachable(node uint64) bool {
 	peers := r.cfg.Peers
-	return node != 0 && node != peers.Self() && peers.Up(node) && peers.Alive(node)
+	return node != 0 && node != peers.Self() && peers.Node(node).Callable()
 }

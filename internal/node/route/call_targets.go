@@ -120,7 +120,7 @@ func (c *NodeCall[In, Out]) Among(ctx context.Context, r *Router, nodes []uint64
 		}
 	}
 	for _, node := range nodes {
-		if node == self || !r.cfg.Peers.Alive(node) {
+		if node == self || !r.cfg.Peers.Node(node).Responds() {
 			continue
 		}
 		ctx, cancel := context.WithCancel(ctx)
@@ -130,7 +130,7 @@ func (c *NodeCall[In, Out]) Among(ctx context.Context, r *Router, nodes []uint64
 		})
 		wg.Go(func() {
 			defer cancel()
-			awaitStall(ctx, r.cfg.Store, node)
+			awaitStall(ctx, r.cfg.Peers.Node(node))
 		})
 	}
 	if slices.Contains(nodes, self) {
@@ -144,9 +144,9 @@ func (c *NodeCall[In, Out]) Among(ctx context.Context, r *Router, nodes []uint64
 const hungGrace = 100 * time.Millisecond
 
 // awaitStall returns when ctx ends, or a node's disk hangs or is slow.
-func awaitStall(ctx context.Context, s *store.Store, node uint64) {
+func awaitStall(ctx context.Context, n health.Node) {
 	for waited := hungGrace; clock.Sleep(ctx, hungGrace); waited += hungGrace {
-		if c := s.Condition(node); c.Has(health.DiskHung) || c.Stalled() && waited >= store.SyncWait {
+		if n.Hung() || n.Stalled() && waited >= store.SyncWait {
 			return
 		}
 	}

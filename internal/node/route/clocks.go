@@ -69,7 +69,7 @@ func (r *Router) readClocks(ctx context.Context) (peers []clock.Offset, answered
 	others := r.cfg.Peers.Others()
 	answered = len(others) == 0
 	for _, node := range others {
-		if !r.cfg.Peers.Alive(node) {
+		if !r.cfg.Peers.Node(node).Responds() {
 			continue
 		}
 		wg.Go(func() {

@@ -113,7 +113,7 @@ func (r *Router) leaderOf(g placed) cluster.Hint { return r.leadership(g).Hint }
 // announcedLeader returns the directory's entry. That of a silent or restarted node lapses, but keeps its term.
 func (r *Router) announcedLeader(id group.ID) cluster.Hint {
 	h, peers := r.directory.get(id), r.cfg.Peers
-	if h.Leader != 0 && (!peers.Alive(h.Leader) || r.directory.superseded(h.Leader, peers.Run(h.Leader))) {
+	if h.Leader != 0 && (!peers.Node(h.Leader).Responds() || r.directory.superseded(h.Leader, peers.Run(h.Leader))) {
 		h.Leader = 0
 	}
 	return h

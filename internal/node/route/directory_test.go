@@ -38,7 +38,7 @@ func (g *absentGroup) placement() (metadata.Partition, bool) {
 
 func routerAt(t *testing.T, version uint16, peers *fakePeers) *Router {
 	r := New(Config{Peers: peers})
-	r.cutOff = func() bool { return false }
+	r.metadata = func() (none cluster.MetadataReplica) { return none }
 	r.supports = func(f metadata.Feature) bool { return f.SupportedBy(version) }
 	t.Cleanup(r.Close)
 	return r

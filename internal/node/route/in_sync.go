@@ -29,14 +29,14 @@ const (
 func (r *Router) InSync(id group.ID, leader, node uint64) bool {
 	s, follower := r.cfg.Store, store.Location{Group: id, Node: node}
 	switch {
-	case !s.Serving(node), !s.KeepsUpWith(node, leader):
+	case !r.cfg.Peers.Node(node).Serving(), !s.KeepsUpWith(node, leader):
 		return false
 	case leader == node:
 		return true
 	}
 	// The list of a former leader covers the time until the new one has measured the lag.
 	return !s.OutOfSync().Has(follower) &&
-		!r.outOfSync.has(follower, func(sender uint64) bool { return sender == leader || s.Serving(sender) })
+		!r.outOfSync.has(follower, func(sender uint64) bool { return sender == leader || r.cfg.Peers.Node(sender).Serving() })
 }
 
 // outOfSyncLists holds the latest list of each other node.

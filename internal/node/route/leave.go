@@ -41,9 +41,12 @@ func (g *sendGate) closed(now func() time.Duration) bool {
 
 func (g *sendGate) leave() { g.inFlight.Add(-1) }
 
-// Stranded reports whether clients are better served by other nodes, because this one is cut off from the metadata quorum or is about to
-// be removed. It then holds no request: what cannot be served at once gets status 58.
-func (r *Router) Stranded() bool { return r.sends.closed(r.now) || r.cutOff() }
+// Standing returns how this node relates to its cluster.
+func (r *Router) Standing() cluster.Standing {
+	s := r.cfg.Peers.Standing(r.metadata())
+	s.Leaving = r.sends.closed(r.now)
+	return s
+}
 
 var leaveCall = NodeCall[None, None]{Code: cluster.CodeLeave, Effect: command.Idempotent, Request: Empty, Reply: Empty, Bare: true}
 

@@ -19,7 +19,7 @@ const ErrLost = wire.ErrCannotReadMessage
 // unreachable, as during a failover, unless that one was declared dead.
 func (p *Partition) Lost(ctx context.Context) bool {
 	mp, exists := p.placement()
-	down := func(node uint64) bool { return node != p.r.cfg.Peers.Self() && !p.r.Reachable(node) }
+	down := func(node uint64) bool { return !p.r.cfg.Peers.Node(node).Callable() }
 	table := p.r.cfg.Store.Catalog().NodeTable()
 	nodes := slices.DeleteFunc(cluster.NodeIDs(mp.Holders()), func(node uint64) bool {
 		n := table.Node(uint8(node - 1))
@@ -71,7 +71,7 @@ func (p *Partition) AwaitServer(ctx context.Context, limit time.Duration) uint64
 // AllReplicasLost reports whether every live voter of a partition confirms that it is [store.Replica.Lost].
 func (r *Router) AllReplicasLost(ctx context.Context, k store.Key) bool {
 	mp, exists := r.Partition(k).placement()
-	down := func(node uint64) bool { return node != r.cfg.Peers.Self() && !r.cfg.Peers.Alive(node) }
+	down := func(node uint64) bool { return !r.cfg.Peers.Node(node).Responds() }
 	return exists && r.confirmLoss(ctx, k, slices.DeleteFunc(cluster.NodeIDs(mp.Members), down))
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -153,13 +154,8 @@ func (p *Partition) QuorumLost() bool {
 		return false
 	}
 	mp, exists := p.placement()
-	alive := 0
-	for _, replica := range mp.Members {
-		if p.r.cfg.Peers.Alive(cluster.NodeID(replica)) {
-			alive++
-		}
-	}
-	return exists && len(mp.Members) > 0 && alive <= len(mp.Members)/2
+	responds := func(replica uint8) bool { return p.r.cfg.Peers.Node(cluster.NodeID(replica)).Responds() }
+	return exists && len(mp.Members) > 0 && !health.Majority(mp.Members, responds)
 }
 
 // Follows reports whether the primary is another node or unknown. It is false while the local replica starts.

@@ -58,7 +58,7 @@ func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *sto
 // outOfTouch reports whether the other nodes may be adding to a partition without this replica. An empty result would keep its consumers
 // here.
 func (r *Router) outOfTouch(local *store.Partition) bool {
-	return local.Running() && local.Follows() && r.cutOff() && !r.Reachable(local.Leadership().Leader)
+	return local.Running() && local.Follows() && r.Standing().CutOff() && !r.Reachable(local.Leadership().Leader)
 }
 
 func (r *Router) pollReplica(ctx context.Context, q *store.Poll, forward bool, out *store.Polled) (later bool, err error) {

@@ -7,7 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -90,7 +89,7 @@ var queryCall = NodeCall[queryBatch, []queryAnswer]{
 func (q *queryRow) run(ctx context.Context, items []*queryItem) {
 	for pending := slices.Clone(items); len(pending) > 0; {
 		pending = q.runRound(ctx, pending)
-		if len(pending) > 0 && (q.r.Stranded() || !q.r.directory.await(ctx)) {
+		if len(pending) > 0 && (q.r.Standing().Stranded() || !q.r.directory.await(ctx)) {
 			break
 		}
 	}
@@ -106,7 +105,7 @@ func (q *queryRow) avoids(own *store.Partition) bool {
 	if !own.Running() {
 		return q.replica == avoidStarting
 	}
-	return q.replica == avoidFull && own.Follows() && q.r.cfg.Store.Condition(q.r.cfg.Peers.Self()).Has(health.DiskFull)
+	return q.replica == avoidFull && own.Follows() && q.r.cfg.Peers.Node(q.r.cfg.Peers.Self()).Full()
 }
 
 // runRound makes one attempt for each item, and returns those that need another.

@@ -84,7 +84,7 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 	switch {
 	case l.Leader == self && l.Elected && (l.Ready || need == Leader):
 		return Destination{Local, self}
-	case l.Leader != self && l.Leader != 0 && r.cfg.Peers.Up(l.Leader):
+	case l.Leader != self && l.Leader != 0 && r.cfg.Peers.Node(l.Leader).Connected():
 		return Destination{Remote, l.Leader}
 	}
 	return Destination{Kind: Wait}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 )
@@ -27,6 +28,7 @@ func ledBy(node, term uint64) fakeGroup {
 // Calls get the scripted results in order; after the last they get no reply.
 type fakePeers struct {
 	cluster.Peers
+	health.Signals
 
 	script []result
 	called []uint64
@@ -40,6 +42,13 @@ type result struct {
 
 func (*fakePeers) Self() uint64        { return 1 }
 func (*fakePeers) Up(node uint64) bool { return node != 4 }
+
+func (*fakePeers) Standing(r cluster.MetadataReplica) cluster.Standing {
+	return cluster.Standalone("n").Standing(r)
+}
+
+func (p *fakePeers) Node(id uint64) health.Node      { return health.NodeOf(p, id) }
+func (*fakePeers) Condition(uint64) health.Condition { return 0 }
 
 func (*fakePeers) Alive(node uint64) bool { return node != 5 }
 func (p *fakePeers) Run(uint64) uint64    { return p.run }

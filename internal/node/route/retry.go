@@ -79,7 +79,7 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 			}
 		case Wait:
 		}
-		if r.Stranded() || !r.directory.await(ctx) {
+		if r.Standing().Stranded() || !r.directory.await(ctx) {
 			return nil, unserved
 		}
 	}
@@ -159,7 +159,7 @@ func (r *Router) hasDestination(part *Partition) bool {
 // AwaitDestination waits until a request could reach a partition's primary. It returns false if ctx ends or this node is stranded.
 func (r *Router) AwaitDestination(ctx context.Context, part *Partition) bool {
 	for !r.hasDestination(part) {
-		if r.Stranded() || !r.directory.await(ctx) {
+		if r.Standing().Stranded() || !r.directory.await(ctx) {
 			return false
 		}
 	}

@@ -53,7 +53,7 @@ func TestRetry(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				peers := &fakePeers{script: tt.script}
 				r := New(Config{Peers: peers})
-				r.cutOff = func() bool { return false }
+				r.metadata = func() (none cluster.MetadataReplica) { return none }
 				defer r.Close()
 				ctx, cancel := context.WithTimeout(t.Context(), limit+time.Millisecond)
 				defer cancel()

@@ -57,7 +57,7 @@ type Router struct {
 	park            Parker
 	serveQueueWatch WatchHandler
 	supports        func(metadata.Feature) bool // see metadata.Catalog.Supports
-	cutOff          func() bool                 // from the metadata quorum
+	metadata        func() cluster.MetadataReplica
 
 	partitions partitions
 	directory  *directory
@@ -75,7 +75,7 @@ func New(cfg Config) *Router {
 	cfg.Hold, cfg.MaxFrame = cmp.Or(cfg.Hold, 5*time.Second), cmp.Or(cfg.MaxFrame, wire.DefaultMaxFrame)
 	r := &Router{
 		cfg: cfg, supports: func(f metadata.Feature) bool { return cfg.Store.Catalog().Supports(f) }, directory: newDirectory(),
-		cutOff:     func() bool { return cfg.Store.Metadata().CutOff() },
+		metadata:   cfg.Store.MetadataReplica,
 		tasks:      task.NewGroup(),
 		partitions: partitions{byID: map[group.ID]*Partition{}},
 		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},

@@ -60,14 +60,14 @@ func (s *Store) ClaimSpace(c SpaceClaim) (available uint64) {
 		return s.localHeadroom()
 	}
 	defer signal(s.retention.compactor.wake)
-	s.spaceClaims.expire(s.cfg.Clock.Mono(), s.cfg.Peers.Alive)
+	s.spaceClaims.expire(s.cfg.Clock.Mono(), func(node uint64) bool { return s.cfg.Peers.Node(node).Responds() })
 	return s.spaceClaims.claim(c, s.localHeadroom(), s.cfg.Clock.Mono())
 }
 
 // claimedSpace returns how many bytes the running passes may still write to this node, and how many they were granted at their start.
 func (s *Store) claimedSpace() (claimed, granted uint64) {
 	t := &s.spaceClaims
-	t.expire(s.cfg.Clock.Mono(), s.cfg.Peers.Alive)
+	t.expire(s.cfg.Clock.Mono(), func(node uint64) bool { return s.cfg.Peers.Node(node).Responds() })
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, c := range t.byNode {

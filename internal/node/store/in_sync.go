@@ -15,8 +15,3 @@ func (s *Store) KeepsUpWith(follower, leader uint64) bool {
 
 // JustRestarted is [replica.Host.JustRestarted].
 func (s *Store) JustRestarted(node uint64) bool { return s.cfg.Host.JustRestarted(node) }
-
-// Serving reports whether a node is this one, or is alive and has not announced its shutdown.
-func (s *Store) Serving(node uint64) bool {
-	return node == s.cfg.Peers.Self() || s.cfg.Peers.Alive(node) && !s.cfg.Host.Departed(node)
-}

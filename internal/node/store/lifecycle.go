@@ -287,7 +287,7 @@ func (s *Store) initialLeader(mp metadata.Partition) (best uint64) {
 	at := max(0, slices.Index(mp.Members, mp.Preferred))
 	for i := range mp.Members {
 		id := cluster.NodeID(mp.Members[(at+i)%len(mp.Members)])
-		if (id == s.cfg.Peers.Self() || s.cfg.Peers.Alive(id)) && (best == 0 || s.Condition(id).FitterThan(s.Condition(best))) {
+		if n := s.cfg.Peers.Node(id); n.Responds() && (best == 0 || n.FitterThan(s.cfg.Peers.Node(best))) {
 			best = id
 		}
 	}

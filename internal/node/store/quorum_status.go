@@ -33,7 +33,7 @@ func (r *Replica) QuorumStatus(ctx context.Context) (QuorumStatus, error) {
 			p.Match = r.raft.Status().LastIndex
 		}
 		status.Replicas = append(status.Replicas, QuorumReplica{
-			ID: uint8(p.Node - 1), Match: p.Match, Learner: p.Learner, Alive: p.Node == peers.Self() || peers.Alive(p.Node),
+			ID: uint8(p.Node - 1), Match: p.Match, Learner: p.Learner, Alive: peers.Node(p.Node).Responds(),
 		})
 	}
 	return status, nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
@@ -26,7 +27,10 @@ func (r *Replica) sync(ctx context.Context, batch *readIndexBatch) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, SyncWait)
 	defer cancel()
-	if r.Leadership().Leader == 0 && (r.QuorumLost() || r.raft.WaitReady(ctx) != nil) {
+	mayElect := func() bool {
+		return cluster.Majority(r.store.cfg.Peers, r.raft.Mover().Members().Voters(), health.Node.Responds)
+	}
+	if r.Leadership().Leader == 0 && (!mayElect() || r.raft.WaitReady(ctx) != nil) {
 		return false // this node has just started, or there is no quorum
 	}
 	if index, ok := batch.join(ctx, r); ok {
@@ -134,7 +138,7 @@ func (b *readIndexBatch) sendRequest(r *Replica, after uint64) {
 		}
 		b.sendRequest(r, after+1)
 	}
-	if peers := r.store.cfg.Peers; leader != 0 && leader != peers.Self() && peers.Up(leader) {
+	if peers := r.store.cfg.Peers; leader != 0 && leader != peers.Self() && peers.Node(leader).Connected() {
 		peers.Call(leader, ReadIndexRequest(r.id), complete)
 	} else {
 		complete(nil, replica.ErrNotLeader) // a node's own commit index does not prove that it still leads

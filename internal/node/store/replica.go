@@ -177,11 +177,11 @@ func (r *Replica) pickTransferee(ctx context.Context) (uint64, error) {
 	peers := r.store.cfg.Peers
 	var best replica.Progress
 	for _, p := range all {
-		if p.Node == peers.Self() || p.Learner || p.Suspect || !p.Active || !peers.Up(p.Node) {
+		if p.Node == peers.Self() || p.Learner || p.Suspect || !p.Active || !peers.Node(p.Node).Connected() {
 			continue
 		}
-		condition, rival := r.store.Condition(p.Node), r.store.Condition(best.Node)
-		if best.Node == 0 || condition.FitterThan(rival) || p.Match > best.Match && !rival.FitterThan(condition) {
+		node, rival := peers.Node(p.Node), peers.Node(best.Node)
+		if best.Node == 0 || node.FitterThan(rival) || p.Match > best.Match && !rival.FitterThan(node) {
 			best = p
 		}
 	}
