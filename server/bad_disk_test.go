@@ -231,3 +231,26 @@ func TestSuccessorOfAHungLeaderStopsListingIt(t *testing.T) {
 func (r *badDiskRig) mountDisk(c *Config) {
 	r.fault = func(op vfs.Op) error { r.delay(c.ReplicaID+1, op); return nil }
 }
+
+func TestDiscardedPartitionAvoidsAHungDisk(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: t.Context()}}
+		single := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
+		led := f.startWithTopic(client.TopicConfig{Partitions: 24, Options: single}, r.mountDisk)
+		f.wipe(2)
+		f.start(2, founder(2, 3), r.mountDisk)
+		f.await("the failure", func() bool { return f.running[2].Condition() == "8 fenced" })
+		r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
+		c := f.connect(1)
+		f.await("the detection", f.running[1].mesh.Node(3).Hung)
+		for _, id := range led[2] {
+			if err := c.DiscardPartition(r.ctx, "s", "t", id); err != nil {
+				t.Fatal(err)
+			}
+			if f.running[1].Catalog().KafkaTopic("s.t").Partitions[id].Holds(2) {
+				t.Errorf("the only replica of partition %d is on the hung disk", id)
+			}
+		}
+	})
+}

@@ -158,7 +158,7 @@ func (s *Service) addDiskUsage(ctx context.Context, view *controller.View) {
 	sizes := s.GroupSizes(ctx)
 	view.Size = func(id group.ID) uint64 { return sizes[id] }
 	for node, free := range s.FreeBytes(ctx) {
-		view.Nodes[node] = controller.NodeStatus{Alive: true, FreeBytes: free}
+		view.Nodes[node] = controller.NodeStatus{Alive: true, FreeBytes: free, Unfit: view.Nodes[node].Unfit} // it has just answered
 	}
 }
 

@@ -23,7 +23,7 @@ func (v placementView) members() []metadata.Node { return broker.Members(v.cat, 
 func (v placementView) node(id uint8) health.Node { return v.peers.Node(cluster.NodeID(id)) }
 
 func (v placementView) liveness() controller.View {
-	return controller.NewView(v.members(), func(id uint8) controller.NodeStatus { return controller.NodeStatus{Alive: v.node(id).Responds()} })
+	return controller.NewView(v.members(), func(id uint8) controller.NodeStatus { return controller.StatusOf(v.node(id)) })
 }
 
 func (v placementView) nodes() (nodes []wire.NodePlacement) {
