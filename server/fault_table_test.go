@@ -73,7 +73,7 @@ var faultTable = []faultRow{
 		name:   "announced shutdown",
 		inject: func(r *faultRig) { _, _ = r.fleet.running[3].host.HandOver(r.ctx) },
 		after:  200 * time.Millisecond,
-		peer:   "Callable Connected Responds TakesLeadership", peerClients: "2-brokers leader n3-healthy readyz receive servingz",
+		peer:   "Callable Connected Responds", peerClients: "2-brokers leader n3-healthy readyz receive servingz",
 		own: "SeesQuorum", ownClients: servedByAll,
 	},
 	{
@@ -94,7 +94,7 @@ var faultTable = []faultRow{
 		name:   "outbound firewall",
 		inject: func(r *faultRig) { r.onLinks(r.net.Block) },
 		peer:   "Connected Gone", peerClients: servedWithoutN3,
-		own: "CutOff Stranded", ownClients: "closes-Kafka n3-healthy servingz",
+		own: "CutOff Stranded", ownClients: sentAway,
 	},
 	// n3 cannot tell this from the next row.
 	{

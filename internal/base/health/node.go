@@ -50,7 +50,7 @@ func (n Node) Unfit() bool { return n.Faults().Has(DiskHung | DiskSlow | NoKafka
 func (n Node) TakesReplicas() bool { return n.Serving() && !n.Unfit() }
 
 // TakesLeadership reports whether the node would keep a leadership. With any fault it would pass it on to a fitter node.
-func (n Node) TakesLeadership() bool { return n.Responds() && n.Faults() == 0 }
+func (n Node) TakesLeadership() bool { return n.Serving() && n.Faults() == 0 }
 
 // FitterThan is [Condition.FitterThan].
 func (n Node) FitterThan(other Node) bool { return n.Faults().FitterThan(other.Faults()) }

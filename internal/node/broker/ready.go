@@ -230,6 +230,8 @@ func (b *Broker) MetadataCondition() Condition {
 		return Starting
 	case !b.recorded(cat), b.Standing().LeftBehind():
 		return Lagging
+	case b.Standing().CutOff(): // behind an outbound firewall it still hears its leader
+		return Leaderless
 	case g.Suspect():
 		return Suspect
 	}
