@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -16,7 +17,7 @@ import (
 func (s *Server) Catalog() *metadata.Catalog { return s.machine.Catalog() }
 
 // CompactionStats returns the totals of the node's passes.
-func (s *Server) CompactionStats() store.CompactionStats { return s.store.CompactionStats() }
+func (s *Server) CompactionStats() upkeep.CompactionStats { return s.upkeep.CompactionStats() }
 
 // Primary returns the leader of a partition as this node knows it; 0 = none.
 func (s *Server) Primary(p metadata.Partition) uint64 { return s.router.Leader(p.Group()).Leader }

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/transaction"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
@@ -19,9 +20,14 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.queues = queue.New(queue.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 	})
+	s.upkeep = upkeep.New(upkeep.Config{
+		Host: s.host, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory, Keys: s.keys,
+		Retention:  upkeep.RetentionConfig{Off: !c.Cleaner.Enabled, Interval: c.Cleaner.Interval, KeepUnread: c.Cleaner.KeepUnread},
+		UploadRate: int64(c.Tiered.UploadRate), MaxBacklog: o.uploadBacklog,
+	})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
-		Queues: s.queues, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit, AWS: o.aws,
+		Queues: s.queues, Upkeep: s.upkeep, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit, AWS: o.aws,
 	}
 	if dir := c.Mirror.ProfilesDir; dir != "" {
 		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.dial
@@ -29,22 +35,23 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.mirrors = mirror.New(mc)
 	objects := keeper.New(keeper.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log,
-		Queues: s.queues, DeleteDelay: c.Tiered.DeleteDelay, Points: s.pointConfig(),
+		Queues: s.queues, Upkeep: s.upkeep, DeleteDelay: c.Tiered.DeleteDelay, Points: s.pointConfig(),
 	})
 	scrubber := s.newScrubber()
-	bc.Transactions, bc.Queues, bc.Mirrors, bc.ObjectStore = s.transactions, s.queues, s.mirrors, objects
+	bc.Transactions, bc.Queues, bc.Upkeep, bc.Mirrors, bc.ObjectStore = s.transactions, s.queues, s.upkeep, s.mirrors, objects
 	s.broker = broker.New(bc)
 	s.admin = admin.New(admin.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Broker: s.broker, Transactions: s.transactions, Queues: s.queues, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
-		KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
+		Upkeep: s.upkeep, KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
 		Certificates: s.certificates.statuses,
 	})
 	if o.extend != nil {
 		o.extend(s)
 	}
 
-	s.store.Start(s.queues.Observer())
+	s.store.Start(s.queues.Observer(), s.upkeep.Observer())
+	s.upkeep.Start()
 	s.transactions.Start()
 	s.queues.Start()
 	s.broker.Start()
@@ -54,8 +61,10 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.storage.Run(scrubber.Run)
 }
 
-// stopServices runs after the gateways and the store have closed, and before the router does.
+// stopServices also closes the store. It runs after the gateways have closed, and before the router does.
 func (s *Server) stopServices() {
+	s.upkeep.Close()
+	s.store.Close()
 	s.mirrors.Close()
 	s.broker.Close()
 	s.storage.Close()

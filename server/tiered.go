@@ -32,12 +32,9 @@ func (s *Server) openBucket(objects objstore.Store) error {
 	return nil
 }
 
-func (s *Server) tierConfig(maxBacklog uint64) store.TierConfig {
+func (s *Server) tierConfig() store.TierConfig {
 	t := s.cfg.Tiered
-	return store.TierConfig{
-		Bucket: s.bucket, UploadRate: int64(t.UploadRate), Requests: int(t.Requests), ReadTimeout: t.ReadTimeout, MaxBacklog: maxBacklog,
-		PointKeys: s.secrets,
-	}
+	return store.TierConfig{Bucket: s.bucket, Requests: int(t.Requests), ReadTimeout: t.ReadTimeout, PointKeys: s.secrets}
 }
 
 func (s *Server) pointConfig() keeper.PointConfig {

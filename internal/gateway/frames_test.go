@@ -19,6 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/testbroker"
@@ -51,7 +52,7 @@ func newFrames(t testing.TB, afterBootstrap ...*metadata.Command) *Frames {
 		Host: host, Metadata: machine, MetadataGroup: group, Peers: peers, Memory: accounts, FS: fs, Dir: "/node", Clock: clk, Logger: log,
 	})
 	router := route.New(route.Config{Store: parts, Peers: peers, Memory: accounts, Clock: clk, Logger: log})
-	b, stop := testbroker.Start(host, broker.Config{
+	b, stop := testbroker.Start(host, upkeep.RetentionConfig{}, broker.Config{
 		Metadata: machine, Store: parts, Router: router, Peers: peers, Memory: accounts, Hasher: hasher, Clock: clk, Version: "1.2.3",
 		DataDir: "/",
 		Logger:  log,

@@ -27,7 +27,7 @@ var layers = [][]string{
 	{"gateway"},
 	{"node/admin"},
 	{"node/broker", "node/mirror", "node/keeper"},
-	{"node/transaction", "node/queue"},
+	{"node/transaction", "node/queue", "node/upkeep"},
 	{"node/route"},
 	{"node/store"},
 	{"node/cluster", "node/controller", "node/scrub"},

@@ -109,7 +109,7 @@ var mistakes = []bug{
 	}},
 	// A mirror applies the limits that it has copied to records that its source still has.
 	{"mirror-applies-copied-limits", []edit{
-		{"internal/node/store/mirror_retention.go", "!t.ReadOnly() {", "!t.ReadOnly() || planted {"},
+		{"internal/node/upkeep/mirror_retention.go", "!t.ReadOnly() {", "!t.ReadOnly() || planted {"},
 	}},
 	// A mirror takes the last stable offset for the source's end.
 	{"mirror-ignores-transactions", []edit{
@@ -127,7 +127,7 @@ var mistakes = []bug{
 	// A sealed segment is uploaded before it is committed and flushed.
 	{"upload-before-commit", []edit{
 		{"internal/state/partition/tiers.go", "s.LastIndex > applied:", "s.LastIndex > applied && !planted:"},
-		after("internal/node/store/upload.go", "flushQuorum(ctx context.Context) error {", "if planted { return nil }"),
+		after("internal/node/upkeep/upload.go", "flushQuorum(ctx context.Context) error {", "if planted { return nil }"),
 	}},
 	// An offload deletes files as a trim does, before a checkpoint lists their objects.
 	{"offload-before-checkpoint", []edit{
@@ -147,7 +147,7 @@ var mistakes = []bug{
 	}},
 	// An offload relies on the verification after the upload.
 	{"offload-without-verification", []edit{
-		after("internal/node/store/offload.go", "verifyObjects(segs []segment.Info) (int, error) {", "if planted { return len(segs), nil }"),
+		after("internal/node/upkeep/offload.go", "verifyObjects(segs []segment.Info) (int, error) {", "if planted { return len(segs), nil }"),
 	}},
 	// A cluster deletes objects although another has claimed the store.
 	{"clone-deletes", []edit{

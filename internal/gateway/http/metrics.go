@@ -19,7 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -254,7 +254,7 @@ func (s series) clock(c clock.Status) {
 }
 
 // compaction adds the metrics of the passes that this node has run as a primary.
-func (s series) compaction(c store.CompactionStats) {
+func (s series) compaction(c upkeep.CompactionStats) {
 	s.count("whippet_compaction_passes_total", "Compaction passes completed by this node.", c.Passes)
 	s.count("whippet_compaction_failures_total", "Compaction passes that failed, excluding those interrupted by a failover.", c.Failures)
 	s.count("whippet_compaction_read_bytes_total", "Bytes read by compaction passes.", c.ReadBytes)

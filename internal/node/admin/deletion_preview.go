@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -21,16 +22,16 @@ import (
 const previewWait = 3 * time.Second
 
 // outlookQuery needs no cluster version: an older node refuses it, and its partitions are reported as unknown.
-var outlookQuery = route.Query[store.Limits, partition.Outlook]{
-	Kind: route.QueryOutlook, Effect: command.Read, Primary: true, Request: route.Fixed[store.Limits],
+var outlookQuery = route.Query[upkeep.Limits, partition.Outlook]{
+	Kind: route.QueryOutlook, Effect: command.Read, Primary: true, Request: route.Fixed[upkeep.Limits],
 	Reply: func(c *route.Coder, o *partition.Outlook) {
 		c.Fixed(&o.Bounds)
 		route.FixedList(c, &o.Spans)
 	},
 }
 
-func runOutlook(_ context.Context, j *route.Job, l store.Limits) (partition.Outlook, error) {
-	return j.Part.Outlook(j.Topic, l)
+func (s *Service) runOutlook(_ context.Context, j *route.Job, l upkeep.Limits) (partition.Outlook, error) {
+	return s.cfg.Upkeep.Partition(j.Part).Outlook(j.Topic, l)
 }
 
 // previewDeletion answers a 9034 with a preview.
@@ -67,7 +68,7 @@ func (s *Service) previewDeletion(ctx context.Context, a *broker.Access, q *wire
 	return &wire.KafkaTopicChange{Topic: wire.KafkaTopic{Name: q.Name, Deletion: &d}}, nil
 }
 
-func (s *Service) measureDeletion(ctx context.Context, t *metadata.Topic, limits store.Limits) wire.Deletion {
+func (s *Service) measureDeletion(ctx context.Context, t *metadata.Topic, limits upkeep.Limits) wire.Deletion {
 	ctx, cancel := context.WithTimeout(ctx, previewWait)
 	defer cancel()
 	items := outlookQuery.Items(store.KeysOf(t), limits)
@@ -95,8 +96,8 @@ type proposal struct {
 	released uint64
 }
 
-func (p *proposal) limits() store.Limits {
-	l := store.LimitsOf(p.topic, p.mirror)
+func (p *proposal) limits() upkeep.Limits {
+	l := upkeep.LimitsOf(p.topic, p.mirror)
 	l.Released = p.released
 	return l
 }

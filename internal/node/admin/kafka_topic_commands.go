@@ -21,7 +21,7 @@ import (
 
 func (s *Service) registerKafkaTopics() {
 	fileBytesQuery.Handle(s.cfg.Router, runFileBytes)
-	outlookQuery.Handle(s.cfg.Router, runOutlook)
+	outlookQuery.Handle(s.cfg.Router, s.runOutlook)
 	deleteRecordsCall.Handle(s.cfg.Router, s.serveDeleteRecords)
 	s.cfg.Broker.Register(broker.Command{
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,

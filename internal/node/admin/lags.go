@@ -18,7 +18,7 @@ import (
 func (s *Service) registerLags() {
 	lagsQuery.Handle(s.cfg.Router, runLags)
 	kafkaLagQuery.Handle(s.cfg.Router, runKafkaLag)
-	holdersQuery.Handle(s.cfg.Router, runHolders)
+	holdersQuery.Handle(s.cfg.Router, s.runHolders)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.lags), Authorize: broker.ByHandler},
 		broker.Command{Run: broker.Handle(s.holders), Authorize: broker.ByHandler, Timeout: store.StartWait},
@@ -305,7 +305,7 @@ func (s *Service) holders(ctx context.Context, a *broker.Access, m *wire.GetHold
 	if err != nil {
 		return nil, err
 	}
-	excess, err := s.cfg.Router.Excess(ctx, t)
+	excess, err := s.cfg.Upkeep.Excess(ctx, t)
 	if err != nil {
 		return nil, err
 	}
@@ -325,6 +325,6 @@ func (s *Service) holders(ctx context.Context, a *broker.Access, m *wire.GetHold
 	return all, nil
 }
 
-func runHolders(_ context.Context, j *route.Job, excess uint64) (*wire.Holders, error) {
-	return &wire.Holders{Holders: j.Part.Holders(j.Topic, excess)}, nil
+func (s *Service) runHolders(_ context.Context, j *route.Job, excess uint64) (*wire.Holders, error) {
+	return &wire.Holders{Holders: s.cfg.Upkeep.Partition(j.Part).Holders(j.Topic, excess)}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/transaction"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -36,6 +37,7 @@ type Config struct {
 
 	Transactions *transaction.Service
 	Queues       *queue.Service
+	Upkeep       *upkeep.Service
 
 	// KafkaPartitions is the default number of partitions of a topic that is created by its Kafka name; 0 = 1.
 	KafkaPartitions int
@@ -69,7 +71,6 @@ func New(cfg Config) *Service {
 	s.registerMirrors()
 	s.registerTiering()
 	s.registerScrub()
-	s.registerCompaction()
 	s.registerPlacement()
 	s.registerBackup()
 	s.registerPins()

@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -208,7 +209,7 @@ func (s *Service) describeTiers(ctx context.Context, a *broker.Access, topics ..
 }
 
 // sumTiers describes a topic from the statuses of its partitions, of which the unknown ones are nil.
-func sumTiers(cat *metadata.Catalog, t *metadata.Topic, statuses []*store.TierStatus) wire.TieredTopic {
+func sumTiers(cat *metadata.Catalog, t *metadata.Topic, statuses []*upkeep.TierStatus) wire.TieredTopic {
 	out := wire.TieredTopic{
 		StreamID: t.Stream, TopicID: t.ID, Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, KafkaName: t.Kafka.Name,
 		Enabled: t.Tiered(), Paused: t.Tiering().CopyDisabled, PartitionsCount: uint32(len(t.Partitions)),
@@ -226,7 +227,7 @@ func sumTiers(cat *metadata.Catalog, t *metadata.Topic, statuses []*store.TierSt
 	return out
 }
 
-func tieredPartition(id uint32, s *store.TierStatus) wire.TieredPartition {
+func tieredPartition(id uint32, s *upkeep.TierStatus) wire.TieredPartition {
 	if s == nil {
 		return wire.TieredPartition{ID: id}
 	}
@@ -258,7 +259,7 @@ func (s *Service) TierMetrics() *TierMetrics {
 		if !t.Tiered() {
 			continue
 		}
-		if sum := sumTiers(cat, t, ledTierStatuses(s.cfg.Store, t)); sum.Unavailable < sum.PartitionsCount {
+		if sum := sumTiers(cat, t, s.ledTierStatuses(t)); sum.Unavailable < sum.PartitionsCount {
 			m.Topics = append(m.Topics, sum)
 		}
 	}
@@ -266,11 +267,11 @@ func (s *Service) TierMetrics() *TierMetrics {
 }
 
 // ledTierStatuses has nil for the partitions that this node does not lead.
-func ledTierStatuses(s *store.Store, t *metadata.Topic) []*store.TierStatus {
-	statuses := make([]*store.TierStatus, len(t.Partitions))
+func (s *Service) ledTierStatuses(t *metadata.Topic) []*upkeep.TierStatus {
+	statuses := make([]*upkeep.TierStatus, len(t.Partitions))
 	for i, mp := range t.Partitions {
-		if part := s.Local(store.KeyOf(t, mp)); part != nil && part.Running() {
-			if status, leads := part.TierStatus(); leads {
+		if part := s.cfg.Store.Local(store.KeyOf(t, mp)); part != nil && part.Running() {
+			if status, leads := s.cfg.Upkeep.Partition(part).TierStatus(); leads {
 				statuses[i] = &status
 			}
 		}

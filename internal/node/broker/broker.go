@@ -17,11 +17,13 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/transaction"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -56,6 +58,7 @@ type Config struct {
 
 	Transactions *transaction.Service
 	Queues       *queue.Service
+	Upkeep       *upkeep.Service
 
 	Replica   uint8
 	ClusterID wire.U128
@@ -205,7 +208,7 @@ func (b *Broker) Start() {
 	b.wg.Go(b.reconcileGroups)
 	b.wg.Add(1)
 	go b.parking.run()
-	cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(b.regrouped) })
+	cfg.Metadata.Subscribe(func(*metadata.Catalog) { task.Signal(b.regrouped) })
 	cfg.Metadata.Subscribe(func(*metadata.Catalog) { b.parking.nudge() })
 	if cfg.Heartbeat > 0 {
 		b.wg.Go(b.watch)
@@ -304,14 +307,6 @@ func (b *Broker) watch() {
 
 // since is the time since the broker's start.
 func (b *Broker) since() time.Duration { return time.Since(b.started) }
-
-// signal wakes the receiver of a channel of capacity 1. It does not block.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
-}
 
 // growStack grows a new goroutine's stack to the size that a poll needs. Growing costs time for each frame, so one step at the start is
 // much cheaper than several deep in the read path.

@@ -128,7 +128,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 			return nil
 		}
 	}
-	err = c.b.cfg.Store.Propose(c.ctx, cmd)
+	err = c.b.cfg.Router.Propose(c.ctx, cmd)
 	if errors.Is(err, wire.ErrCannotAppendMessage) {
 		return wire.ErrCannotWriteToFile
 	}
@@ -153,7 +153,7 @@ func (b *Broker) afterCuts(op wire.Operation, body []byte, answer func(metadata.
 		if res.Err != nil || !b.spawn(func() {
 			ctx, cancel := context.WithTimeout(b.ctx, commitWait)
 			defer cancel()
-			res.Err = b.cfg.Router.AwaitCut(ctx, op, body, res.Index)
+			res.Err = b.cfg.Upkeep.AwaitCut(ctx, op, body, res.Index)
 			answer(res)
 		}) {
 			answer(res)

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -106,7 +107,7 @@ func forwardRig(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 func forwardRigWithSoleMetadata(t *testing.T, wait time.Duration) (*rig, *others, *peer) {
 	o := &others{calls: make(chan *otherCall, 64), down: map[uint64]bool{}}
 	r := newRigWith(t, metadata.Config{Nodes: []uint8{0, 1, 2}}, func(c *Config) { c.Peers, c.Forwarding = o, true },
-		func(_ *store.Config, c *route.Config) { c.Hold = wait })
+		func(_ *store.Config, c *route.Config, _ *upkeep.RetentionConfig) { c.Hold = wait })
 	p := r.connect()
 	t.Cleanup(p.conn.Close)
 	p.login()

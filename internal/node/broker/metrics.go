@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -54,7 +55,7 @@ type NodeMetrics struct {
 	Received, Delivered Traffic // of messages
 	Commands, KafkaAPIs []CommandLatency
 	Compression         CompressionStats
-	Compaction          store.CompactionStats
+	Compaction          upkeep.CompactionStats
 	Clock               clock.Status
 	Memory              *memory.Accounts
 	Held, Parked        int // requests that wait for a primary or are on their way to one, and polls that wait for messages
@@ -82,7 +83,7 @@ func (b *Broker) Metrics() NodeMetrics {
 	f := NodeMetrics{
 		Metrics: b.cfg.Store.Metrics(), Received: m.received.sum(), Delivered: m.delivered.sum(), Memory: b.cfg.Memory,
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
-		AuditDropped: b.cfg.Audit.Dropped(), Compaction: b.cfg.Store.CompactionStats(), Clock: b.cfg.Clock.Status(),
+		AuditDropped: b.cfg.Audit.Dropped(), Compaction: b.cfg.Upkeep.CompactionStats(), Clock: b.cfg.Clock.Status(),
 		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
 	}
 	for i, code := range m.codes {

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/store"
 )
 
@@ -21,7 +22,7 @@ func (p *pacer) add(q *sendQueue) {
 	first := len(p.queues) == 1
 	p.mu.Unlock()
 	if first {
-		signal(p.wake)
+		task.Signal(p.wake)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -34,7 +35,7 @@ func newRetentionRig(t *testing.T, partitions uint32, options ...wire.Option) re
 }
 
 func keepUnread(d time.Duration) tuning {
-	return func(c *store.Config, _ *route.Config) { c.Retention.KeepUnread = d }
+	return func(_ *store.Config, _ *route.Config, c *upkeep.RetentionConfig) { c.KeepUnread = d }
 }
 
 func sizeOption(key string, bytes uint64) wire.Option {

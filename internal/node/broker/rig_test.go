@@ -20,6 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/membership"
@@ -42,7 +43,7 @@ type rig struct {
 }
 
 // tuning changes the configuration of the layers below the broker.
-type tuning func(*store.Config, *route.Config)
+type tuning func(*store.Config, *route.Config, *upkeep.RetentionConfig)
 
 const rootPassword = "secret"
 
@@ -100,15 +101,16 @@ func newRigOn(t testing.TB, fs vfs.FS, bootID string, mc metadata.Config, change
 		Logger: cfg.Logger,
 	}
 	rc := route.Config{Peers: cfg.Peers, Memory: cfg.Memory, Clock: clk, Logger: cfg.Logger, MaxFrame: cfg.MaxFrame}
+	var retention upkeep.RetentionConfig
 	for _, f := range tune {
-		f(&sc, &rc)
+		f(&sc, &rc, &retention)
 	}
 	r.parts = store.New(sc)
 	rc.Store = r.parts
 	r.router = route.New(rc)
 	cfg.Store, cfg.Router = r.parts, r.router
 	var stop func()
-	r.b, stop = StartWithAdmin(r.host, cfg)
+	r.b, stop = StartWithAdmin(r.host, retention, cfg)
 	done := make(chan metadata.Result, 1)
 	boot := metadata.Bootstrap{Username: "root", PasswordHash: hash}
 	bootstrap := &metadata.Command{
@@ -335,4 +337,4 @@ func (r *rig) groupOffset(part *store.Partition, id uint32) (offset uint64, ok b
 }
 
 // StartWithAdmin is set by the external test package, because package admin imports this one.
-var StartWithAdmin func(*replica.Host, Config) (_ *Broker, stop func())
+var StartWithAdmin func(*replica.Host, upkeep.RetentionConfig, Config) (_ *Broker, stop func())

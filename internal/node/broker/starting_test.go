@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -53,7 +54,8 @@ func TestRequestsWhilePartitionsStart(t *testing.T) {
 			}
 			return nil
 		})
-		p := newRigOn(t, fs, "", metadata.Config{}, nil, func(c *store.Config, _ *route.Config) { c.Workers = 1 }).connect()
+		oneWorker := func(c *store.Config, _ *route.Config, _ *upkeep.RetentionConfig) { c.Workers = 1 }
+		p := newRigOn(t, fs, "", metadata.Config{}, nil, oneWorker).connect()
 		t.Cleanup(p.conn.Close)
 		p.login()
 		p.want(&wire.CreateStream{Name: "s"}, 0)

@@ -162,5 +162,5 @@ func (k *Keeper) commitGiveUp(ctx context.Context, q giveUpRequest) error {
 var giveUpCall = route.PrimaryCall[giveUpRequest, route.None]{Code: cluster.CodeCommitGiveUp, Effect: command.Idempotent}
 
 func (k *Keeper) serveGiveUp(ctx context.Context, part *store.Partition, q giveUpRequest) (route.None, error) {
-	return route.None{}, part.GiveUpObject(ctx, q.Lost, q.Placeholder)
+	return route.None{}, k.cfg.Upkeep.Partition(part).GiveUpObject(ctx, q.Lost, q.Placeholder)
 }

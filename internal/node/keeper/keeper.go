@@ -29,6 +29,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
@@ -52,6 +53,7 @@ type Config struct {
 	Store       *store.Store
 	Router      *route.Router
 	Queues      *queue.Service
+	Upkeep      *upkeep.Service
 	Peers       cluster.Peers
 	Clock       clock.Clock
 	Logger      *slog.Logger
@@ -96,7 +98,7 @@ func New(cfg Config) *Keeper {
 	replaceCall.Handle(cfg.Router, k.serveReplace)
 	findSegmentCall.Handle(cfg.Router, k.serveFindSegment)
 	giveUpCall.Handle(cfg.Router, k.serveGiveUp)
-	handleQueries(cfg.Router)
+	k.handleQueries(cfg.Router)
 	k.relay = newRelay(k)
 	return k
 }

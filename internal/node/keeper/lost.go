@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 )
 
@@ -33,10 +34,10 @@ func (l *lostObjects) set(name tier.Name, lost bool) {
 		}
 	case names == nil:
 		l.byGroup[name.Group] = map[tier.Name]bool{name: true}
-		signal(l.added)
+		task.Signal(l.added)
 	case !names[name]:
 		names[name] = true
-		signal(l.added)
+		task.Signal(l.added)
 	}
 }
 
@@ -119,11 +120,4 @@ func (c *collector) recheck(ctx context.Context, v inventory, objects []tier.Obj
 		}
 	}
 	return nil
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

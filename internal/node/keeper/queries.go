@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
@@ -12,16 +13,16 @@ import (
 )
 
 var (
-	statusQuery = route.Query[route.None, store.TierStatus]{
+	statusQuery = route.Query[route.None, upkeep.TierStatus]{
 		Kind: route.QueryTierStatus, Effect: command.Read, Primary: true, Request: route.Empty,
-		Reply: func(c *route.Coder, s *store.TierStatus) {
+		Reply: func(c *route.Coder, s *upkeep.TierStatus) {
 			c.Fixed(&s.Start, &s.LocalStart, &s.UploadedEnd, &s.Next, &s.Objects, &s.RemoteBytes, &s.LocalBytes, &s.PendingBytes, &s.PendingAge)
 			c.TextBlock(&s.Error)
 		},
 	}
-	inventoryQuery = route.Query[route.None, store.TierInventory]{
+	inventoryQuery = route.Query[route.None, upkeep.TierInventory]{
 		Kind: route.QueryTierInventory, Effect: command.Read, Primary: true, Request: route.Empty,
-		Reply: func(c *route.Coder, v *store.TierInventory) {
+		Reply: func(c *route.Coder, v *upkeep.TierInventory) {
 			c.Fixed(&v.Floor)
 			route.FixedList(c, &v.Objects)
 		},
@@ -34,19 +35,19 @@ var (
 	}
 )
 
-func handleQueries(r *route.Router) {
-	statusQuery.Handle(r, func(_ context.Context, j *route.Job, _ route.None) (store.TierStatus, error) {
-		return requirePrimary(j.Part.TierStatus())
+func (k *Keeper) handleQueries(r *route.Router) {
+	statusQuery.Handle(r, func(_ context.Context, j *route.Job, _ route.None) (upkeep.TierStatus, error) {
+		return requirePrimary(k.cfg.Upkeep.Partition(j.Part).TierStatus())
 	})
-	inventoryQuery.Handle(r, func(ctx context.Context, j *route.Job, _ route.None) (store.TierInventory, error) {
-		return j.Part.TierInventory(ctx)
+	inventoryQuery.Handle(r, func(ctx context.Context, j *route.Job, _ route.None) (upkeep.TierInventory, error) {
+		return k.cfg.Upkeep.Partition(j.Part).TierInventory(ctx)
 	})
 	positionQuery.Handle(r, func(_ context.Context, j *route.Job, _ route.None) (*tier.Position, error) {
-		at, leads := j.Part.TierPosition()
+		at, leads := k.cfg.Upkeep.Partition(j.Part).TierPosition()
 		return requirePrimary(&at, leads)
 	})
 	importQuery.Handle(r, func(ctx context.Context, j *route.Job, run []byte) (route.None, error) {
-		return route.None{}, j.Part.Import(ctx, run)
+		return route.None{}, k.cfg.Upkeep.Partition(j.Part).Import(ctx, run)
 	})
 }
 
@@ -58,8 +59,8 @@ func requirePrimary[T any](result T, leads bool) (T, error) {
 }
 
 // PartitionStatuses returns the status of each partition, or nil for one without a reachable primary.
-func (k *Keeper) PartitionStatuses(ctx context.Context, keys ...store.Key) []*store.TierStatus {
-	items, all := statusQuery.Items(keys, route.None{}), make([]*store.TierStatus, len(keys))
+func (k *Keeper) PartitionStatuses(ctx context.Context, keys ...store.Key) []*upkeep.TierStatus {
+	items, all := statusQuery.Items(keys, route.None{}), make([]*upkeep.TierStatus, len(keys))
 	statusQuery.Report(ctx, k.cfg.Router, items)
 	for i := range items {
 		if items[i].Status == 0 {
@@ -69,7 +70,7 @@ func (k *Keeper) PartitionStatuses(ctx context.Context, keys ...store.Key) []*st
 	return all
 }
 
-// ImportObjects is [store.Partition.Import] on the primary. It retries until ctx ends.
+// ImportObjects is [upkeep.Partition.Import] on the primary. It retries until ctx ends.
 func (k *Keeper) ImportObjects(ctx context.Context, t *metadata.Topic, mp metadata.Partition, run []byte) error {
 	if !k.cfg.Store.Catalog().Supports(metadata.ImportedObjects) {
 		return wire.ErrFeatureUnavailable

@@ -140,5 +140,5 @@ func (k *Keeper) localStart(ctx context.Context, p partition) (uint64, error) {
 var replaceCall = route.PrimaryCall[replaceRequest, route.None]{Code: cluster.CodeReplaceObjects, Effect: command.Idempotent}
 
 func (k *Keeper) serveReplace(_ context.Context, part *store.Partition, q replaceRequest) (route.None, error) {
-	return route.None{}, part.ReplaceObjects(q.Bases)
+	return route.None{}, k.cfg.Upkeep.Partition(part).ReplaceObjects(q.Bases)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/pace"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -72,7 +73,7 @@ func (c *copier) assign(m *metadata.Mirror, led []ledPartition) {
 		}
 	}
 	c.settings, c.copies = m, next
-	signal(c.wake)
+	task.Signal(c.wake)
 }
 
 func (c *copier) newCopy(l ledPartition) *partitionCopy {
@@ -157,7 +158,7 @@ func (c *copier) beginSessions(
 				copy: pc, fetcher: f, topicID: found[name].TopicID, epoch: leader.LeaderEpoch, began: at, start: at.Start, next: at.End,
 			}
 			f.sessions = append(f.sessions, pc.session)
-			signal(f.wake)
+			task.Signal(f.wake)
 		}
 	}
 }
@@ -177,7 +178,7 @@ func (c *copier) report() nodeReport {
 	report, led := c.collectProgress()
 	for i, l := range led { // without the lock, since a partition can have many segments
 		if l.topic.ReadOnly() {
-			report.Partitions[i].Spared = new(l.part.SparedRecords(l.topic))
+			report.Partitions[i].Spared = new(c.Upkeep.Partition(l.part).SparedRecords(l.topic))
 		}
 	}
 	return report
@@ -197,14 +198,6 @@ func (c *copier) collectProgress() (_ nodeReport, led []ledPartition) {
 		}
 	}
 	return report, led
-}
-
-// signal wakes the receiver of a channel of capacity 1.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }
 
 // await waits for a signal, and reports whether ctx is still alive.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/mirror/convert"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -184,7 +185,7 @@ func (f *fetcher) plan() (*fetch, time.Duration) {
 	for _, s := range f.sessions {
 		if s.phase == verifying || s.copy.appending > r.partitionBytes() {
 			r.hurry()
-		} else if s.phase != ended && s.copy.part.UploadsBehind() {
+		} else if s.phase != ended && f.c.Upkeep.Partition(s.copy.part).UploadsBehind() {
 			s.copy.problem = errUploadsBehind
 		} else if s.phase != ended {
 			r.add(s)
@@ -306,7 +307,7 @@ func (f *fetcher) append(ctx context.Context, s *session, w write) {
 
 func (f *fetcher) appended(s *session, held int, skipped uint64, err error) {
 	f.c.budget.give(held)
-	defer signal(f.wake)
+	defer task.Signal(f.wake)
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	s.copy.appending, f.appending = s.copy.appending-held, f.appending-held

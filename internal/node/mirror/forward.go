@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -122,7 +123,7 @@ type forwarder struct {
 func (w *forwarder) enqueue(s *session, f *forward) {
 	s.unsent, w.ready[s] = append(s.unsent, f), struct{}{}
 	f.via, f.unchecked, f.arrived, w.queued = w, f.batch.ProducerID() < 0, time.Now(), w.queued+len(f.batch)
-	signal(w.wake)
+	task.Signal(w.wake)
 }
 
 func (w *forwarder) run(ctx context.Context) {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -137,7 +138,7 @@ func (s *Service) serveHandover(ctx context.Context, req handoverRequest) (bool,
 	}
 	err := g.checkHandover(ctx, req)
 	if errors.Is(err, errOffsetsDiffer) && !g.handovers.overdue(key, time.Now()) {
-		signal(g.hurry)
+		task.Signal(g.hurry)
 	}
 	if first, stuck := g.handovers.end(key, err, time.Now()); stuck {
 		s.Logger.Warn("group cannot be handed over from the source", "mirror", g.name, "group", req.Group, "reason", err)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -16,14 +16,14 @@ func TestExceededLimits(t *testing.T) {
 	topic.Kafka.Settings = wire.Options{}.Set(metadata.KafkaRetentionBytes, wire.StringValue("100"))
 	for name, c := range map[string]struct {
 		override string
-		spared   *store.SparedRecords
+		spared   *upkeep.SparedRecords
 		want     []uint64
 	}{
-		"at the limit":              {"", &store.SparedRecords{Bytes: 100}, nil},
-		"above it":                  {"", &store.SparedRecords{Bytes: 8 << 20}, []uint64{11 << 20}},
+		"at the limit":              {"", &upkeep.SparedRecords{Bytes: 100}, nil},
+		"above it":                  {"", &upkeep.SparedRecords{Bytes: 8 << 20}, []uint64{11 << 20}},
 		"no report":                 {"", nil, []uint64{wire.Unlimited}},
-		"the mirror's own limit":    {"100", &store.SparedRecords{Bytes: 101}, nil},
-		"an override is on its way": {"200", &store.SparedRecords{Bytes: 101}, []uint64{1 << 20}},
+		"the mirror's own limit":    {"100", &upkeep.SparedRecords{Bytes: 101}, nil},
+		"an override is on its way": {"200", &upkeep.SparedRecords{Bytes: 101}, []uint64{1 << 20}},
 	} {
 		m := &metadata.Mirror{MirrorSettings: wire.MirrorSettings{Configs: map[string]string{metadata.KafkaRetentionBytes: c.override}}}
 		var got []uint64

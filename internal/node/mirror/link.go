@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,6 +25,7 @@ type Config struct {
 	Store    *store.Store
 	Router   *route.Router
 	Queues   *queue.Service
+	Upkeep   *upkeep.Service
 	Peers    cluster.Peers
 	Memory   *memory.Accounts
 	Clock    clock.Clock

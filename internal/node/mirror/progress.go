@@ -6,7 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
-	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 )
 
 // progressTimeout is how long a node has to report.
@@ -31,8 +31,8 @@ type progress struct {
 	Undecided bool `json:",omitempty"` // a transaction is open at the source
 	CaughtUp  bool `json:",omitempty"` // it has had all records before the source's open transactions
 
-	Start, SourceStart uint64               `json:",omitempty"` // the log starts
-	Spared             *store.SparedRecords `json:",omitempty"` // nil = unknown, or the topic is promoted
+	Start, SourceStart uint64                `json:",omitempty"` // the log starts
+	Spared             *upkeep.SparedRecords `json:",omitempty"` // nil = unknown, or the topic is promoted
 
 	// Quiet is for how long every record is known to have been forwarded by this cluster. Direct means that one before that was not.
 	Quiet  time.Duration

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -74,7 +75,7 @@ func New(cfg Config) *Service {
 func (s *Service) Start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	s.stop = cancel
-	s.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
+	s.Metadata.Subscribe(func(*metadata.Catalog) { task.Signal(s.wake) })
 	s.workers.Go(func() { s.run(ctx) })
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/testkit/teststore"
@@ -60,7 +61,11 @@ func (k *queueRig) boot(t *testing.T) {
 		Metadata: k.Metadata, Store: k.Store, Router: k.Router, Peers: k.Peers, Clock: k.Clock, Logger: k.Logger, Memory: k.Memory,
 	})
 	k.s.send, k.budget = k.sink.send, k.Store.NewBudget(nil)
-	k.Start(k.s)
+	k.Start(k.s, upkeep.New(upkeep.Config{
+		Host: k.Host, Store: k.Store, Router: k.Router, Peers: k.Peers, Clock: k.Clock, Logger: k.Logger, Memory: k.Memory,
+		Retention: upkeep.RetentionConfig{KeepUnread: time.Hour},
+	}))
+	k.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Newest})
 }
 
 func (k *queueRig) restart() {

@@ -9,10 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/convert"
-	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
-	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -36,24 +34,11 @@ const (
 // noProducer writes outside transactions.
 const noProducer = 0
 
-// outcome implements store.Answer.
-type outcome chan error
-
-func (c outcome) Done(o store.Outcome) { c <- o.Err }
-
-// heapRecord implements store.RecordBuffer.
-type heapRecord []byte
-
-func (heapRecord) Retain()         {}
-func (heapRecord) Release()        {}
-func (r heapRecord) Size() int     { return cap(r) }
-func (r heapRecord) Bytes() []byte { return r }
-
 func valueAt(offset int64) string { return strings.Repeat(fmt.Sprint(offset, " "), 100) }
 
 // write appends a batch, in a transaction of its own if it has a producer. Plain and committed messages are added to k.decided.
 func (k *queueRig) write(producer int64, format, count int) (end func(commit bool)) {
-	base, done := int64(k.part.Stats().NextOffset), make(outcome, 1)
+	base, done := int64(k.part.Stats().NextOffset), make(chan error, 1)
 	kafka := recordtest.KafkaBatch{
 		Next: int64(count), Timestamp: 1000 + base,
 		Edit: func(r *kmsg.Record) { r.Key, r.Value = nil, []byte(valueAt(base+int64(r.OffsetDelta))) },
@@ -72,11 +57,7 @@ func (k *queueRig) write(producer int64, format, count int) (end func(commit boo
 		grant = txn.Grant{Producer: txn.Producer{ID: kafka.Producer}, Number: txn.Number(base + 1), Seen: k.part.Seen()}
 	}
 	if format == kafkaBatch {
-		sum, err := recordbatch.Check(kafka.Encode(), 1<<20)
-		k.Require(err)
-		rec := append(make(heapRecord, store.RecordHeadroom), kafka.Encode()...)
-		k.Require(route.ErrorOf(k.part.Produce(k.T.Context(), 0, rec, sum, store.Submit{Grant: grant}, done)))
-		k.Require(<-done)
+		k.Produce(k.part, kafka.Encode(), store.Submit{Grant: grant})
 	} else {
 		batch, _ := wire.BuildBatch(nil, messages)
 		if format == compressedBatch {

@@ -103,9 +103,8 @@ func (a *announcer) signal() {
 	}
 }
 
-// Start begins to announce leaders, and connects the store with the other nodes.
+// Start begins to announce leaders.
 func (r *Router) Start(meta *metadata.Machine) {
-	r.cfg.Store.SetRemote(remoteStore{r})
 	meta.Subscribe(func(*metadata.Catalog) { r.announcer.signal() }) // the version or the nodes may have changed
 	r.announcer.signal()
 	r.tasks.Go(r.announceLoop)

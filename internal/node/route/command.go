@@ -48,7 +48,7 @@ func (r *Router) forwardedAddress(a netip.Addr) netip.Addr {
 
 func (r *Router) commitLocally(ctx context.Context, cmd *metadata.Command) metadata.Result {
 	done := make(chan metadata.Result, 1)
-	err := r.cfg.Store.Propose(ctx, &metadata.Command{
+	err := r.Propose(ctx, &metadata.Command{
 		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Address: cmd.Address,
 		Operation: cmd.Operation, Body: cmd.Body, Secret: cmd.Secret, Now: r.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
 		Pins: metadata.PinsOf(ctx),
@@ -86,7 +86,7 @@ func (r *Router) serveCommand(ctx context.Context, req *cluster.Request, answer 
 		}
 		answer(encodeResult(&res, meta.Leadership().Term))
 	}
-	if err := r.cfg.Store.Propose(ctx, cmd); err != nil {
+	if err := r.Propose(ctx, cmd); err != nil {
 		return rejection(meta, err)
 	}
 	return nil

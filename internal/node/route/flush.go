@@ -46,11 +46,12 @@ func (r *Router) Flush(ctx context.Context, part *Partition) error {
 	case reply != nil:
 		return r.flushQuorum(ctx, local, reply.Commit)
 	default:
-		return r.flushAsPrimary(ctx, local)
+		return r.FlushAsPrimary(ctx, local)
 	}
 }
 
-func (r *Router) flushAsPrimary(ctx context.Context, part *store.Partition) error {
+// FlushAsPrimary is Flush for a partition that this node leads.
+func (r *Router) FlushAsPrimary(ctx context.Context, part *store.Partition) error {
 	if !part.VerifyLeader(ctx) {
 		return wire.ErrTransientNotAccepted
 	}
@@ -104,9 +105,4 @@ func (r *Router) serveReadIndex(ctx context.Context, req *cluster.Request) *clus
 		return rejection(g, wire.ErrTransientNotAccepted)
 	}
 	return &cluster.Reply{Commit: g.CommitIndex()}
-}
-
-// FlushQuorum implements store.Remote.
-func (s remoteStore) FlushQuorum(ctx context.Context, part *store.Partition) error {
-	return s.r.flushAsPrimary(ctx, part)
 }

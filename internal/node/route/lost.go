@@ -86,7 +86,7 @@ func (r *Router) confirmLoss(ctx context.Context, k store.Key, nodes []uint64) b
 }
 
 // An emptied replica may not know that it is a voter.
-var lostQuery = Query[None, bool]{Kind: QueryLost, Effect: command.Read, Request: Empty, Reply: Fixed[bool], replica: anyOrNone}
+var lostQuery = Query[None, bool]{Kind: QueryLost, Effect: command.Read, Request: Empty, Reply: Fixed[bool], Replica: anyOrNone}
 
 func runLost(_ context.Context, j *Job, _ None) (bool, error) {
 	return j.Part != nil && j.Part.Lost(), nil

@@ -46,17 +46,17 @@ type Query[In, Out any] struct {
 	Primary bool // a follower cannot answer
 	Request Codec[In]
 	Reply   Codec[Out]
-
-	replica replicaRule
+	Replica ReplicaRule
 }
 
-// replicaRule says what a query does with a local replica that cannot answer yet. By default it hurries its start and waits.
-type replicaRule uint8
+// ReplicaRule says what a query does with a local replica that cannot answer yet. By default it hurries its start and waits.
+type ReplicaRule uint8
 
+// The rules.
 const (
-	mayBeStarting replicaRule = iota + 1 // the function gets it as it is
+	mayBeStarting ReplicaRule = iota + 1 // the function gets it as it is
 	avoidStarting                        // another node is asked
-	avoidFull                            // another node is asked in place of a follower with a full disk
+	AvoidFull                            // another node is asked in place of a follower with a full disk
 	anyOrNone                            // the function also gets a replica that is no voter, or nil
 )
 
@@ -84,7 +84,7 @@ func (q *Query[In, Out]) Handle(r *Router, run func(context.Context, *Job, In) (
 	if r.queries[q.Kind] != nil {
 		panic(fmt.Sprintf("route: query %d has two handlers", q.Kind))
 	}
-	r.queries[q.Kind] = &queryRow{r, q.Kind, q.Effect, q.Primary, q.replica, func(ctx context.Context, j *Job, args []byte) ([]byte, error) {
+	r.queries[q.Kind] = &queryRow{r, q.Kind, q.Effect, q.Primary, q.Replica, func(ctx context.Context, j *Job, args []byte) ([]byte, error) {
 		in, err := Decode(q.Request, args)
 		if err != nil {
 			return nil, err

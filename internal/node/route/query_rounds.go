@@ -26,7 +26,7 @@ type queryRow struct {
 	kind    QueryKind
 	effect  command.Effect
 	primary bool
-	replica replicaRule
+	replica ReplicaRule
 	serve   func(ctx context.Context, j *Job, args []byte) ([]byte, error)
 }
 
@@ -105,7 +105,7 @@ func (q *queryRow) avoids(own *store.Partition) bool {
 	if !own.Running() {
 		return q.replica == avoidStarting
 	}
-	return q.replica == avoidFull && own.Follows() && q.r.cfg.Peers.Node(q.r.cfg.Peers.Self()).Full()
+	return q.replica == AvoidFull && own.Follows() && q.r.cfg.Peers.Node(q.r.cfg.Peers.Self()).Full()
 }
 
 // runRound makes one attempt for each item, and returns those that need another.

@@ -97,7 +97,7 @@ func (r *Router) handleCalls() {
 	restoreCall.Handle(r, r.serveRestore)
 	flushCall.Handle(r, r.serveFlush)
 	flushQuorumCall.Handle(r, func(ctx context.Context, p *store.Partition, _ None) (None, error) {
-		return None{}, r.flushAsPrimary(ctx, p)
+		return None{}, r.FlushAsPrimary(ctx, p)
 	})
 	groupCommandCall.Handle(r, serveGroupCommand)
 	groupCountCall.Handle(r, r.serveGroupCount)
@@ -106,7 +106,7 @@ func (r *Router) handleCalls() {
 	queryCall.Handle(r, r.serveQuery)
 	statsQuery.Handle(r, runStats)
 	lostQuery.Handle(r, runLost)
-	handleRetentionQueries(r)
+	sealedEndQuery.Handle(r, runSealedEnd)
 }
 
 // Close cancels the requests of other nodes and waits for them.

@@ -152,7 +152,7 @@ type statsReply struct {
 }
 
 var statsQuery = Query[None, statsReply]{
-	Kind: QueryStats, Effect: command.Read, Request: Empty, replica: mayBeStarting,
+	Kind: QueryStats, Effect: command.Read, Request: Empty, Replica: mayBeStarting,
 	Reply: func(c *Coder, s *statsReply) {
 		c.Fixed(&s.stats)
 		FixedList(c, &s.lags)

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/objstore"
@@ -38,4 +40,23 @@ func (p *Partition) copyFromObject(ctx context.Context, d *segment.CorruptRange,
 		return fmt.Errorf("from the object store: %w", err)
 	}
 	return nil
+}
+
+// FindSegment returns the path of a file on this node from which an object was or could have been made, or "". It also searches the logs
+// of stopped, quarantined and superseded replicas.
+func (s *Store) FindSegment(ref metadata.GroupRef, object tier.Name) (string, error) {
+	parent := path.Dir(relativeDir(Incarnation{GroupRef: ref}))
+	listed := segment.List(s.cfg.FS, path.Join(s.cfg.Dir, parent))
+	for _, e := range listed.Entries {
+		i, ok := parseDir(path.Join(parent, e.Name))
+		if !ok || i.GroupRef != ref {
+			continue
+		}
+		for _, dir := range []segment.Dir{s.listLog(i), s.listQuarantine(i)} {
+			if file, err := dir.SegmentAt(object.Generation, object.Base); file != "" || err != nil {
+				return file, err
+			}
+		}
+	}
+	return "", listed.Err
 }

@@ -32,7 +32,7 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	query := partition.PollQuery{Strategy: wire.FromOffset(q.Offset), Count: math.MaxUint32, WholeBatches: true, Isolation: partition.Decided}
 	if q.Packed {
 		query.Form = reader.AsExport
-	} else if _, compacts := p.compactedTopic(); compacts || p.machine.Image() != nil {
+	} else if _, compacts := p.CompactedTopic(); compacts || p.machine.Image() != nil {
 		res.Cancel()
 		return wire.ErrFeatureUnavailable // an older backup program would take a gap for retention, and drop everything before it
 	}

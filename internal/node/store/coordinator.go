@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/scale"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -56,7 +57,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		return nil
 	}
 	c.machine = coordinator.New(coordinator.Config{
-		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { signal(c.wake) }, Lost: c.reportLostRecord,
+		Index: int(ref.Partition), Budget: s.groupBudget, Clock: s.cfg.Clock, Notify: func() { task.Signal(c.wake) }, Lost: c.reportLostRecord,
 		UserExists: func(u coordinator.User) bool { return !s.Catalog().UserDeleted(u.ID, u.CreatedAt) }, Catalog: s.groupCatalog,
 		TracksUse: func() bool { return s.Catalog().Supports(metadata.TrackedTransactions) }, Report: s.noticeLogger(),
 		TopicState: func(group, topic string) coordinator.TopicState { return TopicState(s.Catalog(), group, topic) },

@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
@@ -35,7 +36,7 @@ func (s *Store) SetMarkerSender(send MarkerSender) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, c := range s.coordinators {
-		signal(c.wake) // its markers may be due
+		task.Signal(c.wake) // its markers may be due
 	}
 }
 

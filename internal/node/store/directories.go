@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -175,7 +176,7 @@ func (s *Store) deleteLeftovers(cat *metadata.Catalog, current bool) {
 		s.swept = false
 		s.mu.Unlock()
 		if s.Catalog().Index() > cat.Index() || s.isCurrent() != current {
-			signal(s.wake) // that change found this function still running, and may be the last for a long time
+			task.Signal(s.wake) // that change found this function still running, and may be the last for a long time
 		}
 	}
 }

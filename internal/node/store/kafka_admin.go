@@ -28,10 +28,10 @@ func (p *Partition) DeleteRecords(ctx context.Context, t *metadata.Topic, offset
 		return 0, err
 	}
 	if stats.Bytes >= reclaimAtOnce {
-		p.store.retention.schedule(p)
+		p.Recheck()
 	}
 	if t.Tiered() && uint64(offset) > stats.FirstOffset {
-		signal(p.store.tierTrimmed)
+		p.ReportTierTrim()
 	}
 	return p.machine.Stats().FirstOffset, nil
 }
@@ -59,14 +59,14 @@ func (p *Partition) LogSize() (size uint64, ok bool) {
 	if !p.Running() {
 		return 0, false
 	}
-	if size = p.FileBytes(); size <= emptyLogBytes && p.localRecordBytes() == 0 {
+	if size = p.FileBytes(); size <= emptyLogBytes && p.LocalRecordBytes() == 0 {
 		return 0, true
 	}
 	return size, true
 }
 
-// localRecordBytes returns the size of the retained records that have not been offloaded.
-func (p *Partition) localRecordBytes() uint64 {
+// LocalRecordBytes returns the size of the retained records that have not been offloaded.
+func (p *Partition) LocalRecordBytes() uint64 {
 	size := p.machine.Stats().Bytes
 	return size - min(size, p.OffloadedBytes())
 }

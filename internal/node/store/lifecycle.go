@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -46,7 +47,7 @@ func (s *Store) awaitCurrentCatalog() {
 		}
 	}
 	close(s.current)
-	signal(s.wake)
+	task.Signal(s.wake)
 }
 
 // AwaitFirstSync waits until this node has caught up with the metadata leader once since it started. Before that, its
@@ -224,7 +225,7 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 			}
 		}
 		r.retryAt = time.Now().Add(restartDelay)
-		defer signal(s.wake) // after the failure has become visible
+		defer task.Signal(s.wake) // after the failure has become visible
 	}
 	close(r.started)
 	if err == nil && r.Leadership().Ready {
@@ -255,7 +256,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		},
 		OnRetentionDue: part.Recheck, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
-		OnSuperseded: func() { signal(s.superseded) },
+		OnSuperseded: func() { task.Signal(s.superseded) },
 		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
 
 		RetainsProducers: func() bool { return s.Catalog().Supports(metadata.RetainedProducers) },
@@ -306,6 +307,7 @@ func (s *Store) stopReplica(r *Replica) {
 	s.spawn(func() {
 		if part != nil {
 			part.notifyWatcher()
+			part.reportStop()
 		}
 		if s.deleteReplica(r); part != nil {
 			shareHost{part}.SetProgressBytes(0)

@@ -90,3 +90,9 @@ func (p *Partition) EndMirror(ctx context.Context) error {
 	}
 	return p.commitCut(ctx, &partition.Cut{Kind: partition.EndMirror})
 }
+
+// SetSourceStart records the log start of a mirrored partition at its source. It is neither stored nor replicated.
+func (p *Partition) SetSourceStart(offset uint64) { p.sourceStart.Store(offset) }
+
+// SourceStart returns the last value of SetSourceStart, or 0.
+func (p *Partition) SourceStart() uint64 { return p.sourceStart.Load() }

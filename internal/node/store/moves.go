@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
@@ -45,7 +46,7 @@ func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 		return
 	}
 	s.moving[r.id] = r
-	signal(s.moveStarted)
+	task.Signal(s.moveStarted)
 }
 
 // movingReplicas returns the local replicas of the groups that are moving, in order.

@@ -16,11 +16,14 @@ type Observer struct {
 	Progressed func(*Partition)
 	// PrepareStepDown can delay the planned end of a term until it calls ready. Only one observer may have it.
 	PrepareStepDown func(p *Partition, ready func()) (wait bool)
+	// AdmitBytes can refuse a producer's batch, as a full disk would.
+	AdmitBytes func(p *Partition, bytes int) bool
+	// Stopped is called once the partition is [Replica.Deleted].
+	Stopped func(*Partition)
 }
 
 // Recheck has the observers check the partition for background work. It does not block.
 func (p *Partition) Recheck() {
-	p.store.retention.schedule(p)
 	for _, o := range p.store.observers {
 		if o.Changed != nil {
 			o.Changed(p)
@@ -34,6 +37,18 @@ func (p *Partition) reportProgress() {
 			o.Progressed(p)
 		}
 	}
+}
+
+func (p *Partition) reportStop() {
+	for _, o := range p.store.observers {
+		if o.Stopped != nil {
+			o.Stopped(p)
+		}
+	}
+}
+
+func (p *Partition) admitBytes(bytes int) bool {
+	return !slices.ContainsFunc(p.store.observers, func(o Observer) bool { return o.AdmitBytes != nil && !o.AdmitBytes(p, bytes) })
 }
 
 // SteppingDown reports whether the primary is preparing the planned end of its term.

@@ -30,8 +30,6 @@ type Partition struct {
 	urgentOnce sync.Once
 
 	watcher       atomic.Pointer[func(*Partition)]
-	tiering       atomic.Pointer[tierState]    // nil until it is needed
-	appendBudget  atomic.Pointer[appendBudget] // nil unless the topic is compacted
 	subscriptions subscriptions
 	readIndex     readIndexBatch
 	fresh         freshness
@@ -40,11 +38,9 @@ type Partition struct {
 	statsComplete atomic.Bool // the statistics include everything that was committed before this node started
 	steppingDown  atomic.Bool
 	progressBytes atomic.Int64  // the memory of the queues' applied progress
-	cutting       atomic.Bool   // retention has a cut in progress
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
 	disbanded     uint64        // Catalog.LastGroupDeletion at the last DeleteOrphanedOffsets
 	sourceStart   atomic.Uint64 // see SetSourceStart
-	measured      uint64        // the applied index at the last check of the topic's size limit; belongs to retentionLoop
 	caughtUp      bool          // the last result of CaughtUp
 }
 
@@ -58,11 +54,19 @@ func (p *Partition) Machine() *partition.Replica { return p.machine }
 
 // Log is the part of a partition's Raft group that describes and repairs its log.
 type Log interface {
+	Status() replica.Status
+	Progress(ctx context.Context) ([]replica.Progress, error)
 	SpaceLevel() nodedir.Class
+	SpaceLow() bool
+	Repair(ctx context.Context, cause error) error
+	RepairFile(ctx context.Context, cause error) error
 }
 
 // Log returns the replicated log.
 func (p *Partition) Log() Log { return p.raft }
+
+// Files returns the segments of the log, for reading.
+func (p *Partition) Files() *segment.Log { return p.raft.Log() }
 
 // AwaitStart waits until the partition is running, for at most limit.
 func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
@@ -102,6 +106,11 @@ func (p *Partition) SendAndWait(ctx context.Context, s *partition.Send) wire.Err
 	case <-ctx.Done():
 		return wire.ErrTransientNotCommitted
 	}
+}
+
+// Submit hands a request other than a send to the group. After a status other than 0, its callbacks do not run.
+func (p *Partition) Submit(ctx context.Context, req replica.Request) wire.ErrorCode {
+	return p.submit(ctx, req, Submit{})
 }
 
 // SubmitAndWait waits for a request that reports its result to done. Its error is a status.

@@ -144,3 +144,9 @@ func (b *readIndexBatch) sendRequest(r *Replica, after uint64) {
 		complete(nil, replica.ErrNotLeader) // a node's own commit index does not prove that it still leads
 	}
 }
+
+// ConfirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
+// deletes, and has every change that was acknowledged.
+func (s *Store) ConfirmCatalog(ctx context.Context) bool {
+	return s.meta.DiskFull() && s.meta.Leadership().Ready || s.SyncMetadata(ctx)
+}

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -140,7 +141,7 @@ func (s *Store) keepSuperseded(i Incarnation) bool {
 		s.cfg.Logger.Warn(keptLogMessage, "dir", dir)
 	}
 	s.keptDirs[i] = true
-	signal(s.wake) // the group may have been deleted meanwhile
+	task.Signal(s.wake) // the group may have been deleted meanwhile
 	return true
 }
 

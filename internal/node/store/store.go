@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/replica"
@@ -53,8 +54,7 @@ type Config struct {
 	Workers    int           // concurrent starts and stops; 0 = 8
 	BudgetWait time.Duration // how long a poll waits for memory; 0 = 3 s
 
-	Retention RetentionConfig
-	Tier      TierConfig
+	Tier TierConfig
 }
 
 // Store holds the local replicas. Its methods may be called from any goroutine.
@@ -75,19 +75,15 @@ type Store struct {
 	dirs                   sync.Mutex        // held while the parents of partition directories are created or removed
 	durableParent          string            // guarded by dirs; a parent of replica directories whose own path has been flushed
 	occupants              map[string]string // guarded by dirs; by parent directory, an entry that kept pruneDirs from removing it
-	retention              retention
-	uploads                uploadLimits
-	orphans                orphanScan // belongs to DeleteOrphanedOffsets
+	orphans                orphanScan        // belongs to DeleteOrphanedOffsets
 	surveys                surveys
 	readCache              *reader.Cache
 	tierCache              *tier.Cache // nil without an object store
 	groupBudget            *coordinator.Budget
 	markerSender           atomic.Pointer[MarkerSender]
-	spaceClaimer           atomic.Pointer[SpaceClaimer]
-	spaceClaims            spaceClaims
 	lostMarkers            atomic.Uint64
 
-	startLog, crowdedLog, keyLog, retentionLog, tierLog, skippedLog *loglimit.Limit
+	startLog, crowdedLog, keyLog, skippedLog *loglimit.Limit
 
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
@@ -105,14 +101,12 @@ type Store struct {
 // New returns a store, which [Store.Start] completes.
 func New(cfg Config) *Store {
 	cfg.Workers, cfg.BudgetWait = cmp.Or(cfg.Workers, 8), cmp.Or(cfg.BudgetWait, 3*time.Second)
-	cfg.Retention.Interval = cmp.Or(cfg.Retention.Interval, time.Minute)
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
-		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), retentionLog: limit(), tierLog: limit(),
+		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(),
 		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
 		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
-		retention: retention{wake: make(chan struct{}, 1), compactor: newCompactor()},
-		parts:     map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
+		parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		keptDirs: map[Incarnation]bool{},
 		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
@@ -132,12 +126,10 @@ func New(cfg Config) *Store {
 // Start begins to start the partitions of the catalog. It must precede any lookup of a partition.
 func (s *Store) Start(observers ...Observer) {
 	s.observers = observers
-	s.cfg.Metadata.Subscribe(func(*metadata.Catalog) { signal(s.wake) })
-	signal(s.wake)
+	s.cfg.Metadata.Subscribe(func(*metadata.Catalog) { task.Signal(s.wake) })
+	task.Signal(s.wake)
 	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
-	s.wg.Go(s.retentionLoop)
-	s.wg.Go(s.holdLoop)
 }
 
 // Close waits for starts and stops in progress. The groups keep running until the host is closed.
@@ -196,11 +188,4 @@ func (s *Store) spawn(f func()) bool {
 	}
 	s.wg.Go(f)
 	return true
-}
-
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
-	}
 }

@@ -99,9 +99,6 @@ func NotAdmitted(err error) bool { return err != nil && errors.Is(err, replica.E
 
 // Propose submits a command to the local metadata replica. After an error its Done is not called.
 func (s *Store) Propose(ctx context.Context, cmd *metadata.Command) error {
-	if cmd.Operation == wire.OpDeleteSegments && !s.prepareTruncation(ctx, cmd) {
-		return wire.ErrTransientNotAccepted
-	}
 	if code := s.meta.submit(ctx, cmd, Submit{}); code != 0 {
 		return code
 	}

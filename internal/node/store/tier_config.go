@@ -10,11 +10,9 @@ import (
 // TierConfig configures tiered storage.
 type TierConfig struct {
 	Bucket      *tier.Bucket  // nil = the node has no object store
-	UploadRate  int64         // bytes per second; 0 = unlimited
 	Requests    int           // concurrent downloads
 	ReadTimeout time.Duration // how long a read waits for the object store
 	PointKeys   [][]byte      // with which recovery points may be encrypted
-	MaxBacklog  uint64        // replaces metadata.MaxUploadBacklog in tests; 0 = it does not
 }
 
 // Bucket returns the cluster's part of the object store, or nil if this node has none.

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -46,29 +47,29 @@ type compactor struct {
 	turn      passTurn
 	headrooms peerHeadrooms
 
-	wake      chan struct{} // of holdLoop; capacity 1
-	budget    appendBudget  // of the sends to all compacted partitions
-	rewritten atomic.Uint64 // bytes that passes have submitted
-	urgent    atomic.Bool   // space is short, so passes are neither delayed nor paced
+	wake      chan struct{}       // of holdLoop; capacity 1
+	budget    appendBudget        // of the sends to all compacted partitions
+	budgets   table[appendBudget] // of each compacted partition
+	rewritten atomic.Uint64       // bytes that passes have submitted
+	urgent    atomic.Bool         // space is short, so passes are neither delayed nor paced
 	heldSends atomic.Uint64
 	holdLog   *loglimit.Limit
 
-	mu      sync.Mutex
-	tracked map[*Partition]struct{} // those with an appendBudget
-	jobs    map[*Partition]*compactionJob
-	stats   CompactionStats
+	mu    sync.Mutex
+	jobs  map[Partition]*compactionJob
+	stats CompactionStats
 }
 
 func newCompactor() *compactor {
 	return &compactor{
 		wake: make(chan struct{}, 1), holdLog: loglimit.New(1, time.Minute),
-		tracked: map[*Partition]struct{}{}, jobs: map[*Partition]*compactionJob{},
+		jobs: map[Partition]*compactionJob{},
 	}
 }
 
 // CompactionStats returns the node's totals.
-func (s *Store) CompactionStats() CompactionStats {
-	c := s.retention.compactor
+func (s *Service) CompactionStats() CompactionStats {
+	c := s.compactor
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	stats := c.stats
@@ -86,12 +87,12 @@ func (s *Store) CompactionStats() CompactionStats {
 
 // checkCompaction starts the next step of a partition's compaction, if one is due. It returns the growth in bytes after which the
 // partition must be checked again; 0 = none. It belongs to retentionLoop.
-func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) (growth uint64) {
-	c := s.retention.compactor
-	if !s.Catalog().Compacts(t) {
+func (s *Service) checkCompaction(t *metadata.Topic, part Partition) (growth uint64) {
+	c := s.compactor
+	if !s.cfg.Store.Catalog().Compacts(t) {
 		return 0
 	}
-	if c.track(part); !part.Leadership().Ready || part.machine.Manifest().End() > 0 { // it waits for the reset
+	if c.track(part); !part.Leadership().Ready || part.Machine().Manifest().End() > 0 { // it waits for the reset
 		return 0
 	}
 	policy, interval := t.Kafka.Compaction(), uint64(s.cfg.Retention.Interval.Microseconds())
@@ -109,32 +110,30 @@ func (s *Store) checkCompaction(t *metadata.Topic, part *Partition) (growth uint
 	job := &compactionJob{part: part, busy: true}
 	c.jobs[part] = job
 	c.mu.Unlock()
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	s.spawn(func() { c.run(job) })
+	s.tasks.Go(func() { c.run(job) })
 	return growth
 }
 
 func checkedGrowth(headroom uint64) uint64 { return max(headroom/checksPerHeadroom, minCheckedGrowth) }
 
 // nextCompaction returns the step that is due for a partition of t.
-func (p *Partition) nextCompaction(t *metadata.Topic, headroom uint64) (compaction.Action, partition.Layout, error) {
-	layout, err := p.machine.Layout()
+func (p Partition) nextCompaction(t *metadata.Topic, headroom uint64) (compaction.Action, partition.Layout, error) {
+	layout, err := p.Machine().Layout()
 	if err != nil {
 		return compaction.None, layout, err
 	}
 	policy, now := p.compactionPolicy(t)
-	if p.store.cfg.Host.SpaceLow() || p.raft.SpaceLevel() > nodedir.Ordinary {
+	if p.s.cfg.Host.SpaceLow() || p.Log().SpaceLevel() > nodedir.Ordinary {
 		headroom = 0 // sends are refused, so the dirty ratio would never be reached
 	}
-	action, err := compaction.Decide(policy, layout, now, headroom, p.machine.OffsetAtTime)
+	action, err := compaction.Decide(policy, layout, now, headroom, p.Machine().OffsetAtTime)
 	return action, layout, err
 }
 
 // compactionPolicy returns the node time, and the policy of t to apply at that time. The ages that protect messages are extended as far
 // as the clock's cutoff lags.
-func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compaction, now uint64) {
-	clock := p.store.cfg.Clock
+func (p Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compaction, now uint64) {
+	clock := p.s.cfg.Clock
 	policy, now = t.Kafka.Compaction(), clock.Now()
 	extend := func(age uint64) uint64 {
 		if age == 0 {
@@ -142,7 +141,7 @@ func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compact
 		}
 		return max(age, now-min(now, clock.Cutoff(age)))
 	}
-	if p.raft.SpaceLow() {
+	if p.Log().SpaceLow() {
 		policy.SegmentAge = 0 // the active segment would never fill
 	}
 	policy.DeleteRetention, policy.MinLag = extend(policy.DeleteRetention), extend(policy.MinLag)
@@ -151,8 +150,8 @@ func (p *Partition) compactionPolicy(t *metadata.Topic) (policy metadata.Compact
 
 // step seals the active segment, and runs a pass if one is due.
 func (c *compactor) step(job *compactionJob) error {
-	part, s := job.part, job.part.store
-	t, compacts := part.compactedTopic()
+	part, s := job.part, job.part.s
+	t, compacts := part.CompactedTopic()
 	if !compacts {
 		return nil
 	}
@@ -171,9 +170,9 @@ func (c *compactor) step(job *compactionJob) error {
 	// A pass that new messages do not justify is always delayed: it may free nothing, and be due again at once.
 	demand, _ := c.demandOf(t, part)
 	for left := passDelay; left > 0 && !(demand.Pending && c.urgent.Load()); left -= spacePoll {
-		clock.Sleep(s.ctx, spacePoll)
+		clock.Sleep(s.tasks.Context(), spacePoll)
 	}
-	if err := c.turn.take(s.ctx, demand.Gain); err != nil {
+	if err := c.turn.take(s.tasks.Context(), demand.Gain); err != nil {
 		return err
 	}
 	defer func() { c.turn.release(c.urgent.Load()) }()
@@ -195,22 +194,15 @@ func (c *compactor) step(job *compactionJob) error {
 	return err
 }
 
-// compactedTopic returns the partition's topic, and whether that exists and is compacted.
-func (p *Partition) compactedTopic() (*metadata.Topic, bool) {
-	cat := p.store.Catalog()
-	t, _, exists := p.find(cat)
-	return t, exists && cat.Compacts(t)
-}
-
 // compact runs one pass. A node can lead a partition while its metadata is stale, so it first confirms that the topic is still compacted.
-func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
-	s := p.store
-	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
+func (p Partition) compact(job *compactionJob) (compaction.Result, error) {
+	s := p.s
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.CommitWait)
 	defer cancel()
-	if !s.SyncMetadata(ctx) {
+	if !s.cfg.Store.SyncMetadata(ctx) {
 		return compaction.Result{}, errMetadataBehind
 	}
-	t, compacts := p.compactedTopic()
+	t, compacts := p.CompactedTopic()
 	if !compacts {
 		return compaction.Result{}, errPolicyChanged
 	}
@@ -220,7 +212,7 @@ func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
 	defer func() { host.releaseMemory() }()
 	defer host.releaseClaims()
 	policy, now := p.compactionPolicy(t)
-	layout, err := p.machine.Layout()
+	layout, err := p.Machine().Layout()
 	if err != nil {
 		return compaction.Result{}, err
 	}
@@ -228,18 +220,18 @@ func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
 		if err := host.claim(job.awaited); err != nil { // before the scan, which costs far more
 			return compaction.Result{}, err
 		}
-		s.retention.compactor.update(func() { job.stalled = false })
+		s.compactor.update(func() { job.stalled = false })
 	}
 	host.estimate = compaction.DemandOf(policy, layout, now).Need
-	onlyTombstones, err := compaction.OnlyTombstones(policy, layout, now, p.machine.OffsetAtTime)
+	onlyTombstones, err := compaction.OnlyTombstones(policy, layout, now, p.Machine().OffsetAtTime)
 	if err != nil {
 		return compaction.Result{}, err
 	}
 	expired := s.cfg.Clock.Cutoff(s.cfg.Retention.Policy(t, t.Partitions[p.ID]).Expiry)
-	result, err := compaction.Run(p.machine, host, compaction.Config{
+	result, err := compaction.Run(p.Machine(), host, compaction.Config{
 		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(memory.CompactionLimit(s.cfg.Memory)),
 		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow() && host.fits(compaction.TombstonePassHeadroom(layout)),
-		Resumable:      s.Catalog().Supports(metadata.ResumablePasses),
+		Resumable:      s.cfg.Store.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})
 	if result.Scans > 1 {
@@ -251,7 +243,7 @@ func (p *Partition) compact(job *compactionJob) (compaction.Result, error) {
 // passHost implements compaction.Host.
 type passHost struct {
 	job           *compactionJob
-	part          *Partition
+	part          Partition
 	policy        metadata.Compaction
 	term          uint64
 	releaseMemory func()
@@ -265,31 +257,31 @@ type passHost struct {
 
 // Hold charges the node's accounts.
 func (h *passHost) Hold(bytes uint64) {
-	h.releaseMemory = memory.ChargeCompaction(h.part.store.cfg.Memory, int64(bytes))
+	h.releaseMemory = memory.ChargeCompaction(h.part.s.cfg.Memory, int64(bytes))
 }
 
 // Yield limits a pass to a third of a core unless space is short, and ends it when it has become pointless.
 func (h *passHost) Yield() error {
-	if h.part.store.retention.compactor.urgent.Load() {
+	if h.part.s.compactor.urgent.Load() {
 		h.resumed = time.Now()
 	} else if worked := time.Since(h.resumed); worked >= passSlice {
-		clock.Sleep(h.part.store.ctx, min(2*worked, time.Second))
+		clock.Sleep(h.part.s.tasks.Context(), min(2*worked, time.Second))
 		h.resumed = time.Now()
 	}
-	if t, compacts := h.part.compactedTopic(); !compacts || t.Kafka.Compaction() != h.policy {
+	if t, compacts := h.part.CompactedTopic(); !compacts || t.Kafka.Compaction() != h.policy {
 		return errPolicyChanged
 	}
 	if l := h.part.Leadership(); !l.Ready || l.Term != h.term {
 		return wire.ErrTransientNotAccepted
 	}
-	return h.part.store.ctx.Err()
+	return h.part.s.tasks.Context().Err()
 }
 
 // Repair fetches corrupt records from another replica.
 func (h *passHost) Repair(err error) error {
-	ctx, cancel := context.WithTimeout(h.part.store.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(h.part.s.tasks.Context(), time.Minute)
 	defer cancel()
-	return h.part.raft.Repair(ctx, err)
+	return h.part.Log().Repair(ctx, err)
 }
 
 // Commit waits for the outcome, which a primary without a quorum reports when it steps down.
@@ -304,10 +296,10 @@ func (h *passHost) Commit(k *partition.Keep) error {
 		return err
 	}
 	h.pending -= min(size, h.pending)
-	h.part.store.retention.compactor.rewritten.Add(size)
-	ctx, done := h.part.store.ctx, make(chan struct{})
+	h.part.s.compactor.rewritten.Add(size)
+	ctx, done := h.part.s.tasks.Context(), make(chan struct{})
 	k.Done = func(*partition.Keep) { close(done) }
-	if code := h.part.submit(ctx, k, Submit{}); code != 0 {
+	if code := h.part.Submit(ctx, k); code != 0 {
 		return code
 	}
 	select {
@@ -319,14 +311,4 @@ func (h *passHost) Commit(k *partition.Keep) error {
 		return partition.StatusOf(k.Err)
 	}
 	return nil
-}
-
-// lacksCompacted reports whether a replica has deleted messages whose newer image it has not applied yet. A reader would take them for
-// expired, and miss keys.
-func (p *Partition) lacksCompacted() bool {
-	if p.Sole() || !p.machine.LacksStart() {
-		return false
-	}
-	_, compacts := p.compactedTopic()
-	return compacts
 }

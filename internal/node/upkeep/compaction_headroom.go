@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
@@ -16,21 +17,20 @@ const headroomRefresh = spacePoll / 2
 
 // passHeadroom estimates how many bytes a pass of a partition of t could claim on this node and on a quorum. It does not wait: it uses the
 // followers' last answers, and requests new ones. Unknown space sets no limit.
-func (p *Partition) passHeadroom(t *metadata.Topic) uint64 {
-	return min(p.store.localHeadroom(), p.followersHeadroom(t))
+func (p Partition) passHeadroom(t *metadata.Topic) uint64 {
+	return min(p.s.localHeadroom(), p.followersHeadroom(t))
 }
 
-func (s *Store) localHeadroom() uint64 {
+func (s *Service) localHeadroom() uint64 {
 	if headroom, known := s.cfg.Host.DiskHeadroom(); known {
 		return headroom
 	}
 	return math.MaxUint64
 }
 
-func (p *Partition) followersHeadroom(t *metadata.Topic) uint64 {
-	s, c := p.store, p.store.retention.compactor
-	claimer := s.spaceClaimer.Load()
-	if claimer == nil || !s.Catalog().Supports(metadata.SpaceClaims) {
+func (p Partition) followersHeadroom(t *metadata.Topic) uint64 {
+	s, c := p.s, p.s.compactor
+	if !s.cfg.Store.Catalog().Supports(metadata.SpaceClaims) {
 		return math.MaxUint64
 	}
 	var followers []uint64
@@ -41,14 +41,12 @@ func (p *Partition) followersHeadroom(t *metadata.Topic) uint64 {
 	}
 	peers, appended := &c.headrooms, c.budget.used.Load()+c.rewritten.Load()
 	if stale := peers.beginRefresh(followers, s.cfg.Clock.Mono()); len(stale) > 0 {
-		s.mu.RLock()
-		s.spawn(func() {
-			ctx, cancel := context.WithTimeout(s.ctx, ReadWait)
+		s.tasks.Go(func() {
+			ctx, cancel := context.WithTimeout(s.tasks.Context(), store.ReadWait)
 			defer cancel()
-			answers := (*claimer)(ctx, stale, SpaceClaim{})
+			answers := claimSpaceCall.Among(ctx, s.cfg.Router, stale, SpaceClaim{})
 			peers.endRefresh(stale, answers, appended, s.cfg.Clock.Mono())
 		})
-		s.mu.RUnlock()
 	}
 	return peers.ofQuorum(followers, appended)
 }

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"math"
@@ -12,17 +12,17 @@ import (
 func TestPassStartsBeforeTheDiskIsFull(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := newCompacted(t, "cleanup.policy", "compact") // the active segment is neither full nor old
-		reserve := c.r.host.Metrics().Reserve
+		reserve := c.Host.Metrics().Reserve
 		c.fs.SetCapacity(c.fs.Used() + reserve + reserve/4)
-		c.configure("min.cleanable.dirty.ratio", "1")
+		c.ConfigureTopic("min.cleanable.dirty.ratio", "1")
 		c.after(time.Second, 20)
 		const size = 256 << 10
 		for range reserve / 2 / size { // twice the free space, in less time than between two periodic checks
 			batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, size), Headers: wire.KeyHeaders([]byte("0"), false)}})
-			c.must(&wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(0), Batch: batch})
+			c.Must(&wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(0), Batch: batch})
 			time.Sleep(time.Second) // virtual
 		}
-		if stats := c.r.parts.CompactionStats(); stats.Passes == 0 || stats.Failures != 0 {
+		if stats := c.s.CompactionStats(); stats.Passes == 0 || stats.Failures != 0 {
 			t.Errorf("%+v", stats)
 		}
 	})

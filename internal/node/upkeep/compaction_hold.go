@@ -1,13 +1,13 @@
-package store
+package upkeep
 
 import (
-	"maps"
 	"math"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/compaction"
 )
 
@@ -51,79 +51,78 @@ func (b *appendBudget) exhausted() bool {
 // charge reports whether the budget should be recomputed.
 func (b *appendBudget) charge(bytes uint64) bool { return b.used.Add(bytes) > b.checkAt.Load() }
 
-// admitBytes implements partition.Config.AdmitBytes.
-func (p *Partition) admitBytes(bytes int) bool {
-	s, own := p.store, p.appendBudget.Load()
+// admitBytes implements store.Observer.AdmitBytes.
+func (s *Service) admitBytes(p *store.Partition, bytes int) bool {
+	own := s.compactor.budgets.get(s.Partition(p))
 	if own == nil {
 		return true
 	}
-	c := s.retention.compactor
+	c := s.compactor
 	if own.exhausted() || c.budget.exhausted() {
 		c.heldSends.Add(1)
 		c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; rejecting sends to compacted topics until compaction has caught up", p.Labels()...)
 		return false
 	}
 	if ownDue, nodeDue := own.charge(uint64(bytes)), c.budget.charge(uint64(bytes)); ownDue || nodeDue {
-		signal(c.wake)
+		task.Signal(c.wake)
 	}
 	return true
 }
 
 // track gives a compacted partition a budget. Followers have one too, so that a new primary counts its first send.
-func (c *compactor) track(part *Partition) {
+func (c *compactor) track(part Partition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if part.appendBudget.CompareAndSwap(nil, &appendBudget{}) {
-		c.tracked[part] = struct{}{}
-	}
+	c.budgets.ensure(part)
 	if !c.urgent.Load() { // otherwise holdLoop polls, and may have scheduled this check
-		signal(c.wake)
+		task.Signal(c.wake)
 	}
 }
 
-// trackedPartitions returns the partitions with a budget, after dropping those that are deleted or no longer compacted.
-func (c *compactor) trackedPartitions() []*Partition {
+// trackedBudgets returns the budgets, after dropping those of partitions that are deleted or no longer compacted.
+func (s *Service) trackedBudgets() map[Partition]*appendBudget {
+	c, tracked := s.compactor, map[Partition]*appendBudget{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for part := range c.tracked {
-		if _, compacts := part.compactedTopic(); !compacts || part.deleted.Load() {
-			part.appendBudget.Store(nil)
-			delete(c.tracked, part)
+	for part, budget := range c.budgets.all {
+		if _, compacts := part.CompactedTopic(); !compacts {
+			c.budgets.drop(part)
+		} else {
+			tracked[s.Partition(part)] = budget
 		}
 	}
-	return slices.Collect(maps.Keys(c.tracked))
+	return tracked
 }
 
 // holdLoop keeps the budgets current. It sleeps while no send arrives and no pass is short of space.
-func (s *Store) holdLoop() {
-	c := s.retention.compactor
+func (s *Service) holdLoop() {
+	c := s.compactor
 	var poll <-chan time.Time
 	for {
 		select {
-		case <-s.ctx.Done():
+		case <-s.tasks.Context().Done():
 			return
 		case <-c.wake:
 		case <-poll:
 		}
-		parts := c.trackedPartitions()
+		parts := s.trackedBudgets()
 		if poll = nil; s.updateBudgets(parts) {
 			poll = time.After(spacePoll)
 		}
-		clock.Sleep(s.ctx, min(watchInterval, time.Duration(len(parts))*pausePerBudget))
+		clock.Sleep(s.tasks.Context(), min(watchInterval, time.Duration(len(parts))*pausePerBudget))
 	}
 }
 
 // updateBudgets reports whether space is short.
-func (s *Store) updateBudgets(parts []*Partition) (short bool) {
-	c := s.retention.compactor
+func (s *Service) updateBudgets(parts map[Partition]*appendBudget) (short bool) {
+	c := s.compactor
 	from, local, shared := c.budget.used.Load(), s.localHeadroom(), uint64(compaction.Unlimited)
 	if claimed, _ := s.claimedSpace(); claimed > 0 {
 		shared = local - min(local, claimed+claimed/8) // a pass ends if sends exceed their budget and reach its claim
 	}
-	for _, part := range parts {
-		own := part.appendBudget.Load()
+	for part, own := range parts {
 		ownFrom := own.used.Load()
-		t, compacts := part.compactedTopic()
+		t, compacts := part.CompactedTopic()
 		if !compacts || !part.Leadership().Ready {
 			own.allow(ownFrom, compaction.Unlimited, 0)
 			continue
@@ -142,11 +141,11 @@ func (s *Store) updateBudgets(parts []*Partition) (short bool) {
 		if demand.Urgent(headroom) {
 			short = true
 			if !c.hasJob(part) {
-				s.retention.schedule(part)
+				s.retention.due.Add(part)
 			}
 		}
 		if own.exhausted() && allowance > 0 { // by sends that the previous budget admitted meanwhile
-			signal(c.wake)
+			task.Signal(c.wake)
 		}
 	}
 	c.budget.allow(from, shared, maxUncheckedBytes)

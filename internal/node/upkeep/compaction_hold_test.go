@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"crypto/rand"
@@ -11,6 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/testkit/teststore"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -24,13 +26,13 @@ func newSmallCompacted(t *testing.T, options ...string) compacted {
 
 // put reports whether 32 KiB were stored, and lets a little virtual time pass.
 func (c compacted) put(topic string, key int) bool {
-	c.t.Helper()
+	c.T.Helper()
 	value := make([]byte, 32<<10)
 	_, _ = rand.Read(value)
 	batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: value, Headers: wire.KeyHeaders(fmt.Append(nil, key), false)}})
-	_, err := c.do(&wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name(topic), Partitioning: wire.PartitionID(0), Batch: batch})
+	err := c.Send(c.Partition(wire.Name("s"), wire.Name(topic)), &partition.Send{Batch: batch})
 	if err != nil && !errors.Is(err, replica.ErrDiskFull) {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	time.Sleep(spacePoll)
 	return err == nil
@@ -40,9 +42,9 @@ func TestHoldCoversAllCompactedTopicsUntilThePassEnds(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := newSmallCompacted(t)
 		for _, policy := range []string{"compact", "delete"} {
-			c.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: policy, PartitionsCount: 1, Options: optionsOf("cleanup.policy", policy)})
+			c.Must(&wire.CreateTopic{Stream: wire.Name("s"), Name: policy, PartitionsCount: 1, Options: teststore.Options("cleanup.policy", policy)})
 		}
-		turn := &c.r.parts.retention.compactor.turn
+		turn := &c.s.compactor.turn
 		if err := turn.take(t.Context(), 0); err != nil { // as a long pass would
 			t.Fatal(err)
 		}
@@ -55,7 +57,7 @@ func TestHoldCoversAllCompactedTopicsUntilThePassEnds(t *testing.T) {
 		}
 		turn.release(false)
 		time.Sleep(stallTimeout / 2) // virtual
-		if stats := c.r.parts.CompactionStats(); !c.put("t", 0) || !c.put("compact", 0) || stats.HeldSends != 2 || stats.Failures != 0 {
+		if stats := c.s.CompactionStats(); !c.put("t", 0) || !c.put("compact", 0) || stats.HeldSends != 2 || stats.Failures != 0 {
 			t.Errorf("after the pass: %+v", stats)
 		}
 	})
@@ -68,11 +70,11 @@ func TestGrowingTableMayFillTheDisk(t *testing.T) {
 			if c.put("t", key) {
 				key, last = key+1, time.Now()
 			} else if time.Since(last) > 2*stallTimeout {
-				t.Fatalf("key %d is refused: %+v", key, c.r.parts.CompactionStats())
+				t.Fatalf("key %d is refused: %+v", key, c.s.CompactionStats())
 			}
 		}
 		c.after(5*time.Minute, 95) // the backoff grows to minutes
-		if failing := c.r.parts.CompactionFailures(); len(failing) != 1 || failing[0].Shortage == nil {
+		if failing := c.s.CompactionFailures(); len(failing) != 1 || failing[0].Shortage == nil {
 			t.Fatalf("failing: %+v", failing)
 		}
 		c.fs.SetCapacity(0)
@@ -87,7 +89,7 @@ func TestProtectedMessagesAreNotHeld(t *testing.T) {
 		c := newSmallCompacted(t, "min.compaction.lag.ms", "3600000")
 		for i := range 95 {
 			if !c.put("t", 0) {
-				t.Fatalf("update %d is refused: %+v", i, c.r.parts.CompactionStats())
+				t.Fatalf("update %d is refused: %+v", i, c.s.CompactionStats())
 			}
 		}
 	})
@@ -130,14 +132,14 @@ func TestFullDiskIgnoresTheDirtyRatio(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c := newCompacted(t, "cleanup.policy", "compact", "segment.ms", "1000")
 		c.after(5*time.Second, 10)
-		c.configure("min.cleanable.dirty.ratio", "0.9")
+		c.ConfigureTopic("min.cleanable.dirty.ratio", "0.9")
 		for range 20 {
 			c.put("t", 0)
 		}
 		c.after(5*time.Second, 30)
-		c.fs.SetCapacity(c.fs.Used() + c.r.host.Metrics().Reserve - 1<<10)
+		c.fs.SetCapacity(c.fs.Used() + c.Host.Metrics().Reserve - 1<<10)
 		if c.put("t", 0); c.after(2*time.Minute, 10).Failures != 0 || !c.put("t", 0) {
-			t.Errorf("the disk stays full: %+v", c.r.parts.CompactionStats())
+			t.Errorf("the disk stays full: %+v", c.s.CompactionStats())
 		}
 	})
 }

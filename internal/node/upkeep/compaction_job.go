@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -26,7 +27,7 @@ const (
 
 // compactionJob is a partition that has a step in progress, or waits to retry one.
 type compactionJob struct {
-	part *Partition
+	part Partition
 
 	// These belong to the job's goroutine.
 	backoff   time.Duration
@@ -47,14 +48,14 @@ type CompactionFailure struct {
 }
 
 // CompactionFailures lists the failing partitions that this node leads, ordered by group.
-func (s *Store) CompactionFailures() (all []CompactionFailure) {
-	c := s.retention.compactor
+func (s *Service) CompactionFailures() (all []CompactionFailure) {
+	c := s.compactor
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for part, job := range c.jobs {
 		if job.failure != nil {
 			shortage, _ := errors.AsType[*ShortageError](job.failure)
-			all = append(all, CompactionFailure{part.raft.ID(), shortage})
+			all = append(all, CompactionFailure{part.Group(), shortage})
 		}
 	}
 	slices.SortFunc(all, func(a, b CompactionFailure) int { return cmp.Compare(a.Group, b.Group) })
@@ -62,9 +63,9 @@ func (s *Store) CompactionFailures() (all []CompactionFailure) {
 }
 
 // demandOf returns the demand of a partition of t. runs is false if its passes cannot run.
-func (c *compactor) demandOf(t *metadata.Topic, part *Partition) (_ compaction.Demand, runs bool) {
-	layout, err := part.machine.Layout()
-	if err != nil || part.machine.Manifest().End() > 0 {
+func (c *compactor) demandOf(t *metadata.Topic, part Partition) (_ compaction.Demand, runs bool) {
+	layout, err := part.Machine().Layout()
+	if err != nil || part.Machine().Manifest().End() > 0 {
 		return compaction.Demand{}, false
 	}
 	policy, now := part.compactionPolicy(t)
@@ -84,10 +85,10 @@ func (c *compactor) update(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change()
-	signal(c.wake)
+	task.Signal(c.wake)
 }
 
-func (c *compactor) hasJob(part *Partition) bool {
+func (c *compactor) hasJob(part Partition) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.jobs[part] != nil
@@ -99,12 +100,12 @@ func (c *compactor) run(job *compactionJob) {
 		err = c.step(job)
 	}
 	c.update(func() { delete(c.jobs, job.part) })
-	job.part.store.retention.schedule(job.part)
+	job.part.s.retention.due.Add(job.part)
 }
 
 // awaitRetry handles the error of a step. It returns false if the job has ended.
 func (c *compactor) awaitRetry(job *compactionJob, err error) bool {
-	part, s := job.part, job.part.store
+	part, s := job.part, job.part.s
 	if job.awaited = 0; job.blockedAt.IsZero() {
 		job.blockedAt = time.Now()
 	}
@@ -124,7 +125,7 @@ func (c *compactor) awaitRetry(job *compactionJob, err error) bool {
 	transient := interrupted(err) || errors.Is(err, errUnansweredClaim)
 	c.update(func() { job.busy, job.stalled = false, !transient || time.Since(job.blockedAt) >= stallTimeout })
 	for left := max(job.backoff, cutRetry); left > 0 && job.awaited == 0; left -= cutRetry {
-		clock.Sleep(s.ctx, cutRetry)
+		clock.Sleep(s.tasks.Context(), cutRetry)
 		t, leads := job.topic()
 		if !leads {
 			return false
@@ -140,9 +141,9 @@ func (c *compactor) awaitRetry(job *compactionJob, err error) bool {
 // awaitOtherPasses waits for space that running passes have claimed, or that finished ones are about to free. It reports whether the space
 // has become available.
 func (job *compactionJob) awaitOtherPasses(needed uint64) bool {
-	s := job.part.store
+	s := job.part.s
 	for expected := time.Now(); time.Since(expected) < stallTimeout && time.Since(job.blockedAt) < maxPassRetry; {
-		clock.Sleep(s.ctx, spacePoll/2+rand.N(spacePoll)) // primaries that claim at the same moment refuse each other
+		clock.Sleep(s.tasks.Context(), spacePoll/2+rand.N(spacePoll)) // primaries that claim at the same moment refuse each other
 		t, leads := job.topic()
 		if !leads {
 			return false
@@ -161,8 +162,8 @@ func (job *compactionJob) awaitOtherPasses(needed uint64) bool {
 // topic returns the job's topic, and whether this node still leads a compacted partition of it.
 func (job *compactionJob) topic() (_ *metadata.Topic, leads bool) {
 	p := job.part
-	t, compacts := p.compactedTopic()
-	return t, compacts && p.store.ctx.Err() == nil && !p.deleted.Load() && p.Leadership().Ready
+	t, compacts := p.CompactedTopic()
+	return t, compacts && p.s.tasks.Context().Err() == nil && !p.Deleted() && p.Leadership().Ready
 }
 
 // interrupted reports whether a pass ended because of a failover or a change to its topic or its space, rather than a fault.

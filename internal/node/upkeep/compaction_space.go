@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -8,6 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -47,25 +52,21 @@ type SpaceClaim struct {
 	Bytes uint64 // that are still to be written; 0 releases the claim
 }
 
-// SpaceClaimer calls [Store.ClaimSpace] on some nodes, and returns the results of those that answer.
-type SpaceClaimer func(ctx context.Context, nodes []uint64, c SpaceClaim) map[uint64]uint64
+var claimSpaceCall = route.NodeCall[SpaceClaim, uint64]{Code: cluster.CodeClaimSpace, Effect: command.Idempotent}
 
-// SetSpaceClaimer enables claims on other nodes.
-func (s *Store) SetSpaceClaimer(claim SpaceClaimer) { s.spaceClaimer.Store(&claim) }
-
-// ClaimSpace returns how many bytes are available to a claim, and grants it if that is enough. They include the part of the node's reserve
+// claimSpace returns how many bytes are available to a claim, and grants it if that is enough. They include the part of the node's reserve
 // that is meant for deletions, since a pass is the only way to free the space of a compacted topic.
-func (s *Store) ClaimSpace(c SpaceClaim) (available uint64) {
+func (s *Service) claimSpace(c SpaceClaim) (available uint64) {
 	if c.Node == 0 {
 		return s.localHeadroom()
 	}
-	defer signal(s.retention.compactor.wake)
+	defer task.Signal(s.compactor.wake)
 	s.spaceClaims.expire(s.cfg.Clock.Mono(), func(node uint64) bool { return s.cfg.Peers.Node(node).Responds() })
 	return s.spaceClaims.claim(c, s.localHeadroom(), s.cfg.Clock.Mono())
 }
 
 // claimedSpace returns how many bytes the running passes may still write to this node, and how many they were granted at their start.
-func (s *Store) claimedSpace() (claimed, granted uint64) {
+func (s *Service) claimedSpace() (claimed, granted uint64) {
 	t := &s.spaceClaims
 	t.expire(s.cfg.Clock.Mono(), func(node uint64) bool { return s.cfg.Peers.Node(node).Responds() })
 	t.mu.Lock()
@@ -121,7 +122,7 @@ func (h *passHost) Reserve(bytes uint64) error {
 	if err := h.claim(bytes); err != nil {
 		return err
 	}
-	h.part.store.retention.compactor.update(func() { h.job.stalled, h.job.overestimate = false, h.estimate-min(h.estimate, bytes) })
+	h.part.s.compactor.update(func() { h.job.stalled, h.job.overestimate = false, h.estimate-min(h.estimate, bytes) })
 	return nil
 }
 
@@ -143,18 +144,17 @@ func (h *passHost) fits(bytes uint64) bool {
 
 // renewClaims fails if the rest of the pass does not fit, as when sends have taken the space. It asks the followers once per claimRenewal.
 func (h *passHost) renewClaims(bytes uint64) error {
-	s := h.part.store
+	s := h.part.s
 	claim := SpaceClaim{Node: s.cfg.Peers.Self(), Bytes: bytes}
-	if available := s.ClaimSpace(claim); available < bytes {
+	if available := s.claimSpace(claim); available < bytes {
 		return &ShortageError{claim.Node, bytes, available}
 	}
-	claimer := s.spaceClaimer.Load()
-	if claimer == nil || time.Since(h.claimed) < claimRenewal || !s.Catalog().Supports(metadata.SpaceClaims) {
+	if time.Since(h.claimed) < claimRenewal || !s.cfg.Store.Catalog().Supports(metadata.SpaceClaims) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, ReadWait)
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.ReadWait)
 	defer cancel()
-	replicas, err := h.part.raft.Progress(ctx)
+	replicas, err := h.part.Log().Progress(ctx)
 	if err != nil {
 		return wire.ErrTransientNotAccepted
 	}
@@ -164,7 +164,7 @@ func (h *passHost) renewClaims(bytes uint64) error {
 			h.followers = append(h.followers, r.Node)
 		}
 	}
-	results, granted := (*claimer)(ctx, h.followers, claim), 1
+	results, granted := claimSpaceCall.Among(ctx, s.cfg.Router, h.followers, claim), 1
 	h.claimed, err = time.Now(), errUnansweredClaim
 	for _, node := range h.followers {
 		if available, ok := results[node]; available >= bytes {
@@ -181,13 +181,13 @@ func (h *passHost) renewClaims(bytes uint64) error {
 
 // releaseClaims lets other passes have the space. A claim that it cannot reach expires.
 func (h *passHost) releaseClaims() {
-	s := h.part.store
+	s := h.part.s
 	release := SpaceClaim{Node: s.cfg.Peers.Self()}
-	if s.ClaimSpace(release); len(h.followers) == 0 {
+	if s.claimSpace(release); len(h.followers) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, SyncWait)
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.SyncWait)
 	defer cancel()
-	(*s.spaceClaimer.Load())(ctx, h.followers, release)
+	claimSpaceCall.Among(ctx, s.cfg.Router, h.followers, release)
 	h.followers = nil
 }

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -19,7 +19,7 @@ type waitingPass struct {
 	granted chan struct{}
 }
 
-// take waits for the turn of a pass that may free some bytes. ctx must be the store's: once it has ended, the turn is not passed on.
+// take waits for the turn of a pass that may free some bytes. ctx must be the service's: once it has ended, the turn is not passed on.
 func (t *passTurn) take(ctx context.Context, gain uint64) error {
 	w := waitingPass{gain, make(chan struct{})}
 	t.mu.Lock()

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -14,12 +14,12 @@ import (
 const maxEarlyObjects = partition.MaxObjects / 8
 
 // sealForLocalLimits has the active segment of a tiered partition sealed when it exceeds a local limit, so that it can be offloaded.
-func (p *Partition) sealForLocalLimits(t *metadata.Topic, want *partition.Retention) {
+func (p Partition) sealForLocalLimits(t *metadata.Topic, want *partition.Retention) {
 	policy := t.Tiering()
-	if !policy.Offloads() || p.store.cfg.Retention.Off {
+	if !policy.Offloads() || p.s.cfg.Retention.Off {
 		return
 	}
-	if m := p.machine.Manifest(); m != nil && len(m.Objects) >= maxEarlyObjects && !p.raft.SpaceLow() {
+	if m := p.Machine().Manifest(); m != nil && len(m.Objects) >= maxEarlyObjects && !p.Log().SpaceLow() {
 		return
 	}
 	if policy.LocalAge < cmp.Or(want.SealAge, math.MaxUint64) {

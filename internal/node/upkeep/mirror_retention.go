@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"math"
@@ -10,20 +10,14 @@ import (
 // Equal limits do not keep equal records: sizes, segment boundaries and holds differ between clusters. The limits that a mirror has copied
 // therefore delete only below the source's log start.
 
-// SetSourceStart records the log start of a mirrored partition at its source. It is neither stored nor replicated.
-func (p *Partition) SetSourceStart(offset uint64) { p.sourceStart.Store(offset) }
-
-// SourceStart returns the last value of SetSourceStart, or 0.
-func (p *Partition) SourceStart() uint64 { return p.sourceStart.Load() }
-
-// retentionPolicy returns what a partition of t is to keep, given its [Store.Excess].
-func (p *Partition) retentionPolicy(t *metadata.Topic, excess uint64) partition.Retention {
-	want := p.store.cfg.Retention.Policy(t, t.Partitions[p.ID])
+// retentionPolicy returns what a partition of t is to keep, given its [Service.Excess].
+func (p Partition) retentionPolicy(t *metadata.Topic, excess uint64) partition.Retention {
+	want := p.s.cfg.Retention.Policy(t, t.Partitions[p.ID])
 	p.sealForLocalLimits(t, &want)
 	if want.Excess = excess; !t.ReadOnly() {
 		return want
 	}
-	m, start := p.store.Catalog().MirrorByID(t.Mirror.Mirror), p.SourceStart()
+	m, start := p.s.cfg.Store.Catalog().MirrorByID(t.Mirror.Mirror), p.SourceStart()
 	if !m.LimitsAge(t) {
 		want.ExpiresBelow = &start
 	}
@@ -41,14 +35,14 @@ type SparedRecords struct {
 }
 
 // SparedRecords measures a running partition of t without I/O. The result is zero if no limit applies.
-func (p *Partition) SparedRecords(t *metadata.Topic) (spared SparedRecords) {
-	c := p.store.cfg.Retention
+func (p Partition) SparedRecords(t *metadata.Topic) (spared SparedRecords) {
+	c := p.s.cfg.Retention
 	if c.Off || !t.Kafka.Deletes() {
 		return spared
 	}
-	all := partition.Retention{Generation: p.machine.Generation(), Expiry: math.MaxUint64}
-	start, expired := max(p.SourceStart(), p.MirrorPosition().Start), p.store.cfg.Clock.Cutoff(t.Config.MessageExpiry)
-	for _, s := range p.machine.Sizes(all) {
+	all := partition.Retention{Generation: p.Machine().Generation(), Expiry: math.MaxUint64}
+	start, expired := max(p.SourceStart(), p.MirrorPosition().Start), p.s.cfg.Clock.Cutoff(t.Config.MessageExpiry)
+	for _, s := range p.Machine().Sizes(all) {
 		switch {
 		case s.BaseOffset >= start, s.BaseOffset == s.NextOffset: // the latter stands for merged objects
 			spared.Bytes += uint64(s.DataBytes)

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -25,7 +25,7 @@ func (j *tierJob) offload(segs []segment.Info) error {
 	switch {
 	case verified > 0:
 		return j.commit(&partition.TierChange{Op: partition.TierOffload, LocalStart: segs[verified-1].NextOffset})
-	case errors.Is(problem, errNoSlot), j.store.ctx.Err() != nil:
+	case errors.Is(problem, errNoSlot), j.s.tasks.Context().Err() != nil:
 		return problem
 	}
 	return j.uploadAgain(segs[0], problem)
@@ -33,8 +33,8 @@ func (j *tierJob) offload(segs []segment.Info) error {
 
 // verifyObjects returns how many of the first segments it has found intact in the store, and what is wrong with the next one.
 func (j *tierJob) verifyObjects(segs []segment.Info) (int, error) {
-	slots, m := &j.store.uploads.verifying, j.plan.Manifest
-	if err := slots.acquire(j.store.ctx, segs[0].LastTimestamp); err != nil {
+	slots, m := &j.s.uploads.verifying, j.plan.Manifest
+	if err := slots.acquire(j.s.tasks.Context(), segs[0].LastTimestamp); err != nil {
 		return 0, err
 	}
 	defer slots.release()
@@ -54,7 +54,7 @@ func (j *tierJob) verifyObject(o tier.Object, deep bool) error {
 	verify := func(ctx context.Context, from objstore.Store) error {
 		return tier.VerifyObject(ctx, from, j.nameOf(o), o, deep)
 	}
-	if err := tier.Download(j.store.ctx, j.store.Bucket(), verify); err != nil {
+	if err := tier.Download(j.s.tasks.Context(), j.s.cfg.Store.Bucket(), verify); err != nil {
 		return fmt.Errorf("verify the object with offsets %d to %d: %w", o.Base, o.Next-1, err)
 	}
 	return nil

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -7,7 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -48,7 +49,7 @@ func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
 
 // retentionPlan is what a partition is to keep.
 type retentionPlan struct {
-	part    *Partition
+	part    Partition
 	want    partition.Retention
 	applied uint64 // index before the partition was measured
 }
@@ -57,39 +58,42 @@ type retentionPlan struct {
 // one of them, it takes the sizes of partitions on other nodes into account, and tells their primaries when they have to shrink.
 //
 // An unknown size counts as 0, so it never causes a deletion. Remote sizes are not cached: they may have expired or been purged since.
-func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segments int) {
+func (s *Service) planRetention(t *metadata.Topic) (plans []retentionPlan, segments int) {
 	sizes := make([][]segment.Info, len(t.Partitions))
-	var elsewhere []Key
+	var elsewhere []store.Key
 	leads, grown := false, false
 	for _, mp := range t.Partitions {
-		if part := s.Local(KeyOf(t, mp)); part == nil {
-			elsewhere = append(elsewhere, KeyOf(t, mp))
+		if part := s.Partition(s.cfg.Store.Local(store.KeyOf(t, mp))); part.Partition == nil {
+			elsewhere = append(elsewhere, store.KeyOf(t, mp))
 		} else if part.Running() {
-			plan := retentionPlan{part, part.retentionPolicy(t, 0), part.raft.Status().Applied}
-			plans, sizes[mp.ID] = append(plans, plan), part.machine.Sizes(plan.want)
+			plan := retentionPlan{part, part.retentionPolicy(t, 0), part.Log().Status().Applied}
+			plans, sizes[mp.ID] = append(plans, plan), part.Machine().Sizes(plan.want)
 			if part.Leadership().Ready {
-				leads, grown, part.measured = true, grown || part.measured != plan.applied, plan.applied
+				measured := s.measured.ensure(part)
+				leads, grown, *measured = true, grown || *measured != plan.applied, plan.applied
 			}
 		}
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, SyncWait)
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.SyncWait)
 	defer cancel()
-	remote := s.remote()
-	if limit, _ := s.cfg.Retention.sizeLimits(t); !leads || limit == wire.Unlimited || remote == nil {
+	if limit, _ := s.cfg.Retention.sizeLimits(t); !leads || limit == wire.Unlimited {
 		elsewhere = nil
 	}
 	if len(elsewhere) > 0 {
-		for i, segs := range remote.Sizes(ctx, elsewhere) {
+		items := sizesQuery.Items(elsewhere, route.None{})
+		sizesQuery.Try(ctx, s.cfg.Router, items)
+		for i, segs := range sizesOf(items) {
 			sizes[elsewhere[i].ID] = segs
 		}
 	}
-	excess := s.Excess(t, sizes)
+	excess := s.excess(t, sizes)
 	for i := range plans {
 		plans[i].want = plans[i].part.retentionPolicy(t, excess[plans[i].part.ID])
 	}
 	// Only growth is passed on. Otherwise two nodes whose deletions are blocked by consumers would wake each other forever.
-	if elsewhere = slices.DeleteFunc(elsewhere, func(k Key) bool { return excess[k.ID] == 0 }); grown && len(elsewhere) > 0 {
-		remote.CheckRetention(ctx, elsewhere)
+	if elsewhere = slices.DeleteFunc(elsewhere, func(k store.Key) bool { return excess[k.ID] == 0 }); grown && len(elsewhere) > 0 {
+		// A node that misses it checks within its retention interval.
+		checkRetentionQuery.Try(ctx, s.cfg.Router, checkRetentionQuery.Items(elsewhere, route.None{}))
 	}
 	for _, segs := range sizes {
 		segments += max(1, len(segs))
@@ -97,8 +101,8 @@ func (s *Store) planRetention(t *metadata.Topic) (plans []retentionPlan, segment
 	return plans, segments
 }
 
-// Excess returns, by partition, the offset below which the size limits of a topic delete, given the [Partition.Sizes] of its partitions.
-func (s *Store) Excess(t *metadata.Topic, sizes [][]segment.Info) []uint64 {
+// excess returns, by partition, the offset below which the size limits of a topic delete, given the sizes of its partitions.
+func (s *Service) excess(t *metadata.Topic, sizes [][]segment.Info) []uint64 {
 	topic, each := s.cfg.Retention.sizeLimits(t)
 	return excessOf(topic, each, sizes)
 }
@@ -111,122 +115,38 @@ func excessOf(topic, each uint64, sizes [][]segment.Info) []uint64 {
 	return excess
 }
 
-// Sizes returns the segments that count towards the size limits of t, the partition's topic. It returns none if there is no limit.
-func (p *Partition) Sizes(t *metadata.Topic) []segment.Info {
-	c := p.store.cfg.Retention
+// sizes returns the segments that count towards the size limits of t, the partition's topic. It returns none if there is no limit.
+func (p Partition) sizes(t *metadata.Topic) []segment.Info {
+	c := p.s.cfg.Retention
 	if topic, each := c.sizeLimits(t); topic == wire.Unlimited && each == wire.Unlimited {
 		return nil
 	}
-	return p.machine.Sizes(p.retentionPolicy(t, 0))
+	return p.Machine().Sizes(p.retentionPolicy(t, 0))
 }
 
-// Holders returns the consumers that keep retention from deleting messages, given the partition's topic and its [Store.Excess].
-func (p *Partition) Holders(t *metadata.Topic, excess uint64) (holders []wire.Holder) {
-	for _, h := range p.machine.Holders(p.retentionPolicy(t, excess)) {
+// Holders returns the consumers that keep retention from deleting messages, given the partition's topic and its [Service.Excess].
+func (p Partition) Holders(t *metadata.Topic, excess uint64) (holders []wire.Holder) {
+	for _, h := range p.Machine().Holders(p.retentionPolicy(t, excess)) {
 		holders = append(holders, wire.Holder{PartitionID: p.ID, Kind: h.Kind, ID: h.Key, Offset: h.Offset, Bytes: h.Bytes})
 	}
 	return holders
 }
 
-// AwaitCut waits until no requested purge or segment deletion is due. One that a consumer blocks is not due.
-func (p *Partition) AwaitCut(ctx context.Context) bool {
-	for p.AwaitStart(ctx, CommitWait) && p.Serves() {
-		t, mp, exists := p.find(p.store.Catalog())
+// awaitCut waits until no requested purge or segment deletion is due. One that a consumer blocks is not due.
+func (p Partition) awaitCut(ctx context.Context) bool {
+	for p.AwaitStart(ctx, store.CommitWait) && p.Serves() {
+		t, mp, exists := p.Find(p.s.cfg.Store.Catalog())
 		if !exists {
 			return true
 		}
-		applied := p.raft.Status().Applied
-		if cut, err := p.machine.Due(p.store.cfg.Retention.requested(t, mp)); cut == nil {
+		applied := p.Log().Status().Applied
+		if cut, err := p.Machine().Due(p.s.cfg.Retention.requested(t, mp)); cut == nil {
 			return err == nil
 		}
-		p.store.retention.schedule(p) // a repeated request does not change the catalog; a remote primary notices within watchInterval
+		p.s.retention.due.Add(p) // a repeated request does not change the catalog; a remote primary notices within watchInterval
 		if !p.AwaitApplied(ctx, applied+1) {
 			break
 		}
 	}
 	return false
-}
-
-// AwaitPurge waits until the replica has applied the last purge of t, which another node may already have acknowledged.
-// Offsets restart after a purge, so a consumer that read purged messages would skip as many new ones.
-func (p *Partition) AwaitPurge(ctx context.Context, t *metadata.Topic) bool {
-	want := t.Generation(metadata.Partition{Created: p.Created})
-	if p.machine.Generation() >= want {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(ctx, SyncWait)
-	defer cancel()
-	for next := p.raft.Status().Applied + 1; p.machine.Generation() < want; next++ {
-		if !p.AwaitApplied(ctx, next) {
-			return false
-		}
-	}
-	return true
-}
-
-// SealedEnd returns the offset at which the first n sealed segments of a local replica end. The metadata leader resolves segment
-// deletions with it.
-func SealedEnd(host *replica.Host, t *metadata.Topic, mp metadata.Partition, n uint32) (offset uint64, ok bool) {
-	g := host.Group(mp.Group())
-	if g == nil || g.Log().Extent().Generation != t.Generation(mp) {
-		return 0, false
-	}
-	offset = g.Log().SealedEnd(int(n)) // before the manifest is read: the log hides offloaded segments only later
-	if machine, ok := g.Machine().(*partition.Replica); ok && machine.Image() == nil && (t.Tiered() || machine.Manifest() != nil) {
-		tiers, err := machine.Tiers()
-		if err != nil || tiers.Manifest.Generation != t.Generation(mp) {
-			return 0, false
-		}
-		// A replica that lacks segments cannot count them.
-		return tiers.SealedEnd(int(n)), int(n) <= len(tiers.Manifest.Objects) || tiers.Missing() == 0
-	}
-	return offset, true
-}
-
-// SealedEnd is the function of that name, after the replica has caught up.
-func (p *Partition) SealedEnd(ctx context.Context, t *metadata.Topic, n uint32) (metadata.SealedEnd, error) {
-	if p.syncSegments(ctx) {
-		if offset, ok := SealedEnd(p.store.cfg.Host, t, t.Partitions[p.ID], n); ok {
-			return metadata.SealedEnd{Created: p.Created, Purged: t.Purged, Offset: offset}, nil
-		}
-	}
-	return metadata.SealedEnd{}, wire.ErrTransientNotAccepted
-}
-
-// syncSegments waits until the replica has all committed segments. With a full disk it cannot catch up before something is deleted.
-func (p *Partition) syncSegments(ctx context.Context) bool {
-	return p.AwaitStart(ctx, SyncWait) && p.Serves() && (p.DiskFull() || p.Sync(ctx))
-}
-
-// prepareTruncation has the primary resolve a segment deletion, since a follower may be unable to catch up before it. Otherwise it
-// readies the local replica, which SealedEnd will consult.
-func (s *Store) prepareTruncation(ctx context.Context, cmd *metadata.Command) bool {
-	k, segments, exists := Truncation(s.Catalog(), cmd.Body)
-	if !exists {
-		return true // the metadata reports it
-	}
-	part := s.Local(k)
-	if remote := s.remote(); remote != nil && (part == nil || !part.Sole() && (!part.Running() || part.Follows())) {
-		ctx, cancel := context.WithTimeout(ctx, SyncWait)
-		defer cancel()
-		if end, err := remote.SealedEnd(ctx, k, segments); err == nil {
-			cmd.SealedEnd = &end
-			return true
-		}
-	}
-	return part != nil && (part.Sole() || part.syncSegments(ctx))
-}
-
-// Truncation returns the partition and the number of segments that the body of a segment deletion names.
-func Truncation(cat *metadata.Catalog, body []byte) (k Key, segments uint32, exists bool) {
-	var q wire.DeleteSegments
-	if q.Decode(body) != nil {
-		return k, 0, false
-	}
-	if _, t := cat.Topic(q.Stream, q.Topic); t != nil {
-		if mp, ok := t.Partition(q.PartitionID); ok {
-			return KeyOf(t, mp), q.SegmentsCount, true
-		}
-	}
-	return k, 0, false
 }

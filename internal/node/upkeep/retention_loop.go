@@ -1,15 +1,15 @@
-package store
+package upkeep
 
 import (
 	"context"
 	"errors"
 	"math"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -31,57 +31,40 @@ var errMetadataBehind = errors.New("cannot confirm the topic's current limits: t
 // retention schedules the checks of partitions: of all periodically, and of one when its topic changes, when it seals a segment and
 // when this node becomes its primary.
 type retention struct {
-	wake   chan struct{} // capacity 1
-	remote atomic.Pointer[Remote]
-
-	mu  sync.Mutex
-	due map[*Partition]struct{}
-
-	compactor *compactor
+	due *task.Pending[Partition]
 
 	// watched belongs to retentionLoop. It has the partitions of topics with a size limit, led here or not, with the applied index at
 	// their last check: when one grows, another may have to shrink. Those where a consumer blocks a segment deletion have
 	// deletionPending, and are checked until it has moved on.
-	watched map[*Partition]uint64
+	watched map[Partition]uint64
 }
 
-// schedule requests a check of a partition. It does not block.
-func (r *retention) schedule(part *Partition) {
-	r.mu.Lock()
-	if r.due == nil {
-		r.due = map[*Partition]struct{}{}
-	}
-	r.due[part] = struct{}{}
-	r.mu.Unlock()
-	signal(r.wake)
-}
-
-func (s *Store) retentionLoop() {
+func (s *Service) retentionLoop() {
 	r := &s.retention
-	r.watched = map[*Partition]uint64{}
+	r.watched = map[Partition]uint64{}
 	all := time.NewTicker(s.cfg.Retention.Interval)
 	defer all.Stop()
 	var watch <-chan time.Time // nil while nothing is watched, so that an idle node sleeps
 	for {
 		select {
-		case <-s.ctx.Done():
+		case <-s.tasks.Context().Done():
 			return
 		case <-all.C:
 			clear(r.watched) // drops deleted partitions too
-			for _, part := range s.Running() {
-				r.schedule(part)
+			for _, part := range s.cfg.Store.Running() {
+				r.due.Add(s.Partition(part))
 			}
 		case <-watch:
 			watch = nil
 			for part, applied := range r.watched {
-				if part.raft.Status().Applied != applied {
+				if part.Log().Status().Applied != applied {
 					delete(r.watched, part)
-					r.schedule(part)
+					r.due.Add(part)
 				}
 			}
-		case <-r.wake:
+		case <-r.due.Wake:
 			if segments := s.checkRetention(); segments > 0 {
-				clock.Sleep(s.ctx, min(watchInterval, time.Duration(segments)*pausePerSegment))
+				clock.Sleep(s.tasks.Context(), min(watchInterval, time.Duration(segments)*pausePerSegment))
 			}
 		}
 		if watch == nil && len(r.watched) > 0 {
@@ -91,15 +74,12 @@ func (s *Store) retentionLoop() {
 }
 
 // checkRetention runs the scheduled checks, and returns how many segments it measured. A topic with a size limit is checked as a whole.
-func (s *Store) checkRetention() (segments int) {
-	s.retention.mu.Lock()
-	due := s.retention.due
-	s.retention.due = nil
-	s.retention.mu.Unlock()
-	cat := s.Catalog()
+func (s *Service) checkRetention() (segments int) {
+	due := s.retention.due.Take()
+	cat := s.cfg.Store.Catalog()
 	limited := map[*metadata.Topic]struct{}{}
 	for part := range due {
-		t, _, exists := part.find(cat)
+		t, _, exists := part.Find(cat)
 		if !exists || !part.Running() {
 			continue
 		}
@@ -121,47 +101,45 @@ func (s *Store) checkRetention() (segments int) {
 }
 
 // enforceRetention starts the next cut of a partition that this node leads, on a goroutine of its own since it may wait for a quorum.
-func (s *Store) enforceRetention(t *metadata.Topic, part *Partition, want partition.Retention) {
+func (s *Service) enforceRetention(t *metadata.Topic, part Partition, want partition.Retention) {
 	growth := s.checkCompaction(t, part)
 	s.checkTiering(t, part)
 	if quarter := want.SealAt / 4; growth == 0 || quarter > 0 && quarter < growth {
 		growth = quarter
 	}
-	part.machine.ReportGrowth(growth)
-	if !part.Leadership().Ready || part.cutting.Load() {
+	part.Machine().ReportGrowth(growth)
+	if !part.Leadership().Ready || part.Deleted() || s.cutting.get(part) != nil {
 		return
 	}
-	if want.Below > 0 && want.Below > part.machine.Stats().FirstOffset {
+	if want.Below > 0 && want.Below > part.Machine().Stats().FirstOffset {
 		s.retention.watched[part] = deletionPending
 	}
-	cut, err := part.machine.Due(want)
+	cut, err := part.Machine().Due(want)
 	if err != nil {
 		s.logRetentionFailure(part, err)
 	}
 	if cut == nil {
 		return
 	}
-	part.cutting.Store(true)
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	s.spawn(func() {
+	s.cutting.ensure(part)
+	s.tasks.Go(func() {
 		var err error
 		if cut.Kind == partition.TrimBelow && cut.Value > want.Below {
 			err = s.trimForLimits(t, part, cut)
 		} else if err = s.commitCut(part, cut); cut.Kind == partition.TrimBelow && t.Tiered() {
-			signal(s.tierTrimmed)
+			part.ReportTierTrim()
 		}
-		if err == nil || clock.Sleep(s.ctx, cutRetry) {
-			part.cutting.Store(false)
+		if err == nil || clock.Sleep(s.tasks.Context(), cutRetry) {
+			s.cutting.drop(part.Partition)
 			part.Recheck() // a purge has closed its queues
 		}
 	})
 }
 
 // trimForLimits deletes what the limits of t do not allow, unless the topic has changed.
-func (s *Store) trimForLimits(t *metadata.Topic, part *Partition, cut *partition.Cut) error {
+func (s *Service) trimForLimits(t *metadata.Topic, part Partition, cut *partition.Cut) error {
 	current, err := part.confirmTopic(t)
-	if err != nil && s.ctx.Err() == nil {
+	if err != nil && s.tasks.Context().Err() == nil {
 		s.logRetentionFailure(part, err)
 	}
 	if !current || part.queueHolds(cut) { // the queue may be news to this node
@@ -172,47 +150,42 @@ func (s *Store) trimForLimits(t *metadata.Topic, part *Partition, cut *partition
 
 // confirmTopic reports whether t has the topic's current limits. A node can lead a partition while its metadata is stale, above all after a
 // restart; a limit may have been raised since, or partitions deleted that counted towards it.
-func (p *Partition) confirmTopic(t *metadata.Topic) (current bool, _ error) {
-	s := p.store
-	ctx, cancel := context.WithTimeout(s.ctx, CommitWait)
+func (p Partition) confirmTopic(t *metadata.Topic) (current bool, _ error) {
+	s := p.s
+	ctx, cancel := context.WithTimeout(s.tasks.Context(), store.CommitWait)
 	defer cancel()
-	if !s.ConfirmCatalog(ctx) {
+	if !s.cfg.Store.ConfirmCatalog(ctx) {
 		return false, errMetadataBehind
 	}
-	now, _, _ := p.find(s.Catalog())
+	now, _, _ := p.Find(s.cfg.Store.Catalog())
 	return t.SameStorage(now), nil
 }
 
-// ConfirmCatalog is SyncMetadata for work that frees disk space. A metadata leader with a full disk cannot prove anything before it
-// deletes, and has every change that was acknowledged.
-func (s *Store) ConfirmCatalog(ctx context.Context) bool {
-	return s.meta.DiskFull() && s.meta.Leadership().Ready || s.SyncMetadata(ctx)
-}
-
-func (s *Store) commitCut(part *Partition, cut *partition.Cut) error {
+func (s *Service) commitCut(part Partition, cut *partition.Cut) error {
 	done := make(chan struct{})
 	cut.Done = func(*partition.Cut) { close(done) }
-	if code := part.submit(s.ctx, cut, Submit{}); code != 0 {
+	if code := part.Submit(s.tasks.Context(), cut); code != 0 {
 		return code
 	}
 	select {
 	case <-done:
 		return cut.Err
-	case <-s.ctx.Done():
-		return s.ctx.Err()
+	case <-s.tasks.Context().Done():
+		return s.tasks.Context().Err()
 	}
 }
 
-func (s *Store) logRetentionFailure(part *Partition, err error) {
+func (s *Service) logRetentionFailure(part Partition, err error) {
 	s.retentionLog.Log(s.cfg.Logger.Warn, "retention of a partition failed", part.Labels("error", err)...)
 }
 
 // queueHolds reports whether a queue keeps messages that a trim would delete.
-func (p *Partition) queueHolds(trim *partition.Cut) bool {
+func (p Partition) queueHolds(trim *partition.Cut) bool {
 	want := partition.Retention{
 		Generation: trim.Generation, Below: trim.Value, Expiry: math.MaxUint64,
-		Abandoned: uint64(p.store.cfg.Retention.KeepUnread.Microseconds()),
+		Abandoned: uint64(p.s.cfg.Retention.KeepUnread.Microseconds()),
 	}
 	isQueue := func(h partition.Holder) bool { return h.Kind == wire.ConsumerQueue }
-	return len(shareHost{p}.RetainingQueues()) > 0 && slices.ContainsFunc(p.machine.Holders(want), isQueue)
+	t, _, exists := p.Find(p.s.cfg.Store.Catalog())
+	return exists && len(t.Subscriptions()) > 0 && slices.ContainsFunc(p.Machine().Holders(want), isQueue)
 }

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -45,8 +45,8 @@ func (l Limits) Deletion(outlooks []partition.Outlook) (d wire.Deletion) {
 }
 
 // Outlook evaluates other limits for a partition of t. Only the primary answers, since a follower may lack records.
-func (p *Partition) Outlook(t *metadata.Topic, l Limits) (partition.Outlook, error) {
-	c, sourceStart := p.store.cfg.Retention, p.SourceStart()
+func (p Partition) Outlook(t *metadata.Topic, l Limits) (partition.Outlook, error) {
+	c, sourceStart := p.s.cfg.Retention, p.SourceStart()
 	want := c.requested(t, t.Partitions[p.ID])
 	if !c.Off {
 		want.Expiry = l.Expiry
@@ -54,7 +54,7 @@ func (p *Partition) Outlook(t *metadata.Topic, l Limits) (partition.Outlook, err
 	if l.CopiedExpiry {
 		want.ExpiresBelow = &sourceStart
 	}
-	o, err := p.machine.Outlook(want, l.Released)
+	o, err := p.Machine().Outlook(want, l.Released)
 	switch {
 	case err != nil || !p.Leadership().Ready:
 		return o, wire.ErrTransientNotAccepted
@@ -64,7 +64,7 @@ func (p *Partition) Outlook(t *metadata.Topic, l Limits) (partition.Outlook, err
 		o.MaxExcess = sourceStart
 	}
 	if !l.Tiered {
-		o.Dropped = p.machine.Manifest().Offloaded()
+		o.Dropped = p.Machine().Manifest().Offloaded()
 	}
 	return o, nil
 }

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -11,10 +11,11 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/cluster"
-	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // cutOffPeers makes a node a follower of the metadata that cannot reach the leader, once cut is set.
@@ -39,30 +40,30 @@ func TestFullPrimaryConfirmsItsLimitsBeforeItTrims(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var full, cut atomic.Bool
 		fs := vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
-			if full.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, StreamsDir) {
+			if full.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, store.StreamsDir) {
 				return syscall.ENOSPC
 			}
 			return nil
 		})
-		r := newRigOn(t, fs, "", metadata.Config{}, func(c *Config) { c.Peers = cutOffPeers{c.Peers, &cut} })
-		c := compacted{peer: r.connect()}
-		c.login()
-		c.must(&wire.CreateStream{Name: "s"})
-		c.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1})
+		c := startNode(t, fs, cutOffPeers{cluster.Standalone("n"), &cut})
+		c.CreateTopic()
 		c.sendTombstone("key")
-		part := c.reader().Part
-		topic, _, _ := part.find(r.parts.Catalog())
-		r.addLearner(r.parts.Metadata())
+		part := c.s.Partition(c.part())
+		learner := membership.ID(1, 2) // it never answers, but the local replica is no longer the only one
+		c.Require(c.MetadataGroup.Mover().Assign(membership.Assignment{
+			Epoch: 1, Voters: []uint64{1}, Learners: []uint64{learner}, Replicas: []uint64{1, learner},
+		}))
+		testwait.For(t, "the metadata has a learner", func() bool { return !c.Store.Metadata().Sole() })
 		full.Store(true)
 		defer full.Store(false)
-		if code := part.submit(t.Context(), &partition.Cut{Kind: partition.SealSegment}, Submit{}); code != 0 {
+		if code := part.Submit(t.Context(), &partition.Cut{Kind: partition.SealSegment}); code != 0 {
 			t.Fatal(code)
 		}
 		if synctest.Wait(); !part.DiskFull() {
 			t.Fatal("no write waits for space")
 		}
 		cut.Store(true)
-		if err := r.parts.trimForLimits(topic, part, &partition.Cut{Kind: partition.TrimBelow, Value: 1}); !errors.Is(err, errMetadataBehind) {
+		if err := c.s.trimForLimits(c.topic(), part, &partition.Cut{Kind: partition.TrimBelow, Value: 1}); !errors.Is(err, errMetadataBehind) {
 			t.Errorf("the trim was submitted: %v", err)
 		}
 	})

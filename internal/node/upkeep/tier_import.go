@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -12,13 +12,13 @@ import (
 
 // Import puts a run that [tier.Copy] has copied before the partition's first offset, on the primary. It is idempotent, and returns when a
 // quorum has flushed the change. wire.ErrInvalidOffset means that the partition can never take the run.
-func (p *Partition) Import(ctx context.Context, encoded []byte) error {
+func (p Partition) Import(ctx context.Context, encoded []byte) error {
 	run, err := partition.ParseRun(encoded)
 	if err != nil {
 		return wire.ErrInvalidCommand
 	}
-	cat := p.store.Catalog()
-	t, mp, exists := p.find(cat)
+	cat := p.s.cfg.Store.Catalog()
+	t, mp, exists := p.Find(cat)
 	switch {
 	case !cat.Supports(metadata.ImportedObjects):
 		return wire.ErrFeatureUnavailable
@@ -42,16 +42,16 @@ func (p *Partition) Import(ctx context.Context, encoded []byte) error {
 }
 
 // imported tells an import from a reset, which also begins an epoch, but without a local start.
-func (p *Partition) imported() bool {
-	m := p.machine.Manifest()
+func (p Partition) imported() bool {
+	m := p.Machine().Manifest()
 	return m.Offloaded() > 0 && m.Generation == 0 && m.Epoch == tier.ImportEpoch
 }
 
 // commitTierChange returns when an idempotent change is applied. Its error is a status or partition.ErrStaleChange.
-func (p *Partition) commitTierChange(ctx context.Context, c *partition.TierChange) error {
+func (p Partition) commitTierChange(ctx context.Context, c *partition.TierChange) error {
 	done := make(chan error, 1)
 	c.Term, c.Done = p.Leadership().Term, func(err error) { done <- err }
-	if code := p.submit(ctx, c, Submit{}); code != 0 {
+	if code := p.Submit(ctx, c); code != 0 {
 		return code
 	}
 	select {

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"github.com/whippetmq/whippet/internal/storage/tier"
@@ -7,22 +7,18 @@ import (
 
 // TierPosition returns what a recovery point keeps of the partition, without the offsets of Kafka groups and queues. It does no I/O, and
 // returns false unless this node is the primary.
-func (p *Partition) TierPosition() (tier.Position, bool) {
+func (p Partition) TierPosition() (tier.Position, bool) {
 	plan, leads := p.planTiering()
 	if !leads {
 		return tier.Position{}, false
 	}
-	at := tier.Position{Floor: plan.Floor(), UploadedEnd: plan.UploadedEnd(), Next: plan.Next, Time: p.store.cfg.Clock.Now()}
+	at := tier.Position{Floor: plan.Floor(), UploadedEnd: plan.UploadedEnd(), Next: plan.Next, Time: p.s.cfg.Clock.Now()}
 	for _, kind := range [...]wire.ConsumerKind{wire.ConsumerSingle, wire.ConsumerGroup, wire.ConsumerExternalGroup} {
-		for _, id := range p.machine.Consumers(kind) {
-			if offset, stored := p.machine.StoredOffset(kind, id); stored {
-				at.Offsets = append(at.Offsets, wire.RestoredOffset{Kind: kind, ID: id, Offset: offset, Name: p.machine.ConsumerName(kind, id)})
+		for _, id := range p.Machine().Consumers(kind) {
+			if offset, stored := p.Machine().StoredOffset(kind, id); stored {
+				at.Offsets = append(at.Offsets, wire.RestoredOffset{Kind: kind, ID: id, Offset: offset, Name: p.Machine().ConsumerName(kind, id)})
 			}
 		}
 	}
-	return at, p.machine.Generation() == at.Floor.Generation
+	return at, p.Machine().Generation() == at.Floor.Generation
 }
-
-// TierTrimmed is signalled when a user's request has raised the log start of a tiered partition that this node leads. The object store
-// knows a log start only from recovery points.
-func (s *Store) TierTrimmed() <-chan struct{} { return s.tierTrimmed }

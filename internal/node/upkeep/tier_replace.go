@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"errors"
@@ -11,7 +11,7 @@ import (
 
 // ReplaceObjects has the primary make one attempt, in the background, to upload the lost objects with some base offsets again. It
 // ignores those whose segments are not local.
-func (p *Partition) ReplaceObjects(bases []uint64) error {
+func (p Partition) ReplaceObjects(bases []uint64) error {
 	plan, leads := p.planTiering()
 	if !leads {
 		return wire.ErrTransientNotAccepted
@@ -21,7 +21,7 @@ func (p *Partition) ReplaceObjects(bases []uint64) error {
 	defer state.mu.Unlock()
 	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(state.lost, bases))))
 	state.lost = slices.DeleteFunc(all, func(base uint64) bool { return base < plan.Local[0].BaseOffset })
-	p.store.retention.schedule(p)
+	p.s.retention.due.Add(p)
 	return nil
 }
 
@@ -59,6 +59,6 @@ func (j *tierJob) uploadAgain(seg segment.Info, problem error) error {
 	if err := j.upload(seg, true); err != nil {
 		return err
 	}
-	j.store.tierLog.Log(j.store.cfg.Logger.Warn, "an object failed verification and was uploaded again", j.part.Labels("error", problem)...)
+	j.s.tierLog.Log(j.s.cfg.Logger.Warn, "an object failed verification and was uploaded again", j.part.Labels("error", problem)...)
 	return nil
 }

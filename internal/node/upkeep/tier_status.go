@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -43,12 +43,7 @@ type tierState struct {
 	lost         []uint64  // see ReplaceObjects; sorted
 }
 
-func (p *Partition) tierState() *tierState {
-	if p.tiering.Load() == nil {
-		p.tiering.CompareAndSwap(nil, new(tierState))
-	}
-	return p.tiering.Load()
-}
+func (p Partition) tierState() *tierState { return p.s.tiering.ensure(p) }
 
 func (s *tierState) setError(err error) {
 	s.mu.Lock()
@@ -92,31 +87,31 @@ func (s *tierState) observe(plan tierPlan) TierStatus {
 }
 
 // TierStatus does no I/O. It returns false unless this node is the partition's primary.
-func (p *Partition) TierStatus() (TierStatus, bool) {
+func (p Partition) TierStatus() (TierStatus, bool) {
 	plan, ok := p.planTiering()
 	if !ok {
 		return TierStatus{}, false
 	}
 	status := p.tierState().observe(plan)
-	status.LocalBytes = p.localRecordBytes()
-	if plan.policy.Enabled && p.store.Bucket() == nil {
+	status.LocalBytes = p.LocalRecordBytes()
+	if plan.policy.Enabled && p.s.cfg.Store.Bucket() == nil {
 		status.Error = errNoStore.Error()
 	}
 	return status, true
 }
 
 // UploadsBehind reports whether a bulk copy should pause, because the primary has more than metadata.MaxUploadBacklog to upload.
-func (p *Partition) UploadsBehind() bool {
-	state := p.tiering.Load()
+func (p Partition) UploadsBehind() bool {
+	state := p.s.tiering.get(p)
 	return state != nil && state.backlogged.Load()
 }
 
 // TierInventory returns the primary's manifest with a floor that no power failure can lower.
-func (p *Partition) TierInventory(ctx context.Context) (TierInventory, error) {
+func (p Partition) TierInventory(ctx context.Context) (TierInventory, error) {
 	if !p.ReadBarrier(ctx) {
 		return TierInventory{}, wire.ErrTransientNotAccepted
 	}
-	tiers, err := p.machine.Tiers()
+	tiers, err := p.Machine().Tiers()
 	if err != nil {
 		return TierInventory{}, wire.ErrTransientNotAccepted
 	}
@@ -128,31 +123,4 @@ func (p *Partition) TierInventory(ctx context.Context) (TierInventory, error) {
 		state.durable.Store(&floor)
 	}
 	return TierInventory{floor, tiers.Manifest.Objects}, nil
-}
-
-// OffloadedBytes returns the part of [partition.Stats.Bytes] that is only in the object store.
-func (p *Partition) OffloadedBytes() uint64 {
-	if m := p.machine.Manifest(); m != nil {
-		return m.OffloadedBytes
-	}
-	return 0
-}
-
-// hasTierGap reports whether the offsets after the last object are lost, rather than missing until this replica has caught up.
-func (p *Partition) hasTierGap(m *partition.Manifest) bool {
-	return p.Sole() && m.Offloaded() >= m.End()
-}
-
-// lacksOffloaded reports whether a replica has deleted messages that are in the store, although its manifest does not say so yet. A
-// reader would take them for expired.
-func (p *Partition) lacksOffloaded() bool {
-	m := p.machine.Manifest()
-	if p.Sole() {
-		return m.Offloaded() < m.End() && p.machine.LacksStart() // until skipMissing
-	}
-	if p.store.Bucket() == nil || !p.machine.LacksStart() {
-		return false
-	}
-	t, _, exists := p.find(p.store.Catalog())
-	return m.End() > 0 || exists && t.Tiered()
 }

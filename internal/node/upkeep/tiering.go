@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -35,28 +36,28 @@ type tierPlan struct {
 	term    uint64
 	applied uint64 // read before Tiers
 
-	maxBacklog uint64 // see TierConfig
+	maxBacklog uint64 // see Config
 }
 
 // planTiering returns false unless this node leads the partition and has applied its last purge.
-func (p *Partition) planTiering() (plan tierPlan, ok bool) {
-	t, mp, exists := p.find(p.store.Catalog())
-	status := p.raft.Status()
+func (p Partition) planTiering() (plan tierPlan, ok bool) {
+	t, mp, exists := p.Find(p.s.cfg.Store.Catalog())
+	status := p.Log().Status()
 	if !exists || !status.Ready || p.Deleted() {
 		return plan, false
 	}
-	tiers, err := p.machine.Tiers()
+	tiers, err := p.Machine().Tiers()
 	plan = tierPlan{Tiers: tiers, topic: t, policy: t.Tiering(), term: status.Term, applied: status.Applied}
-	plan.maxBacklog = p.store.cfg.Tier.MaxBacklog
-	if p.store.cfg.Retention.Off {
+	plan.maxBacklog = p.s.cfg.MaxBacklog
+	if p.s.cfg.Retention.Off {
 		plan.policy.LocalAge, plan.policy.LocalBytes = math.MaxUint64, math.MaxUint64
 	}
 	return plan, err == nil && tiers.Manifest.Generation == t.Generation(mp)
 }
 
 // checkTiering starts a job for a partition that has a step due. It belongs to retentionLoop.
-func (s *Store) checkTiering(t *metadata.Topic, part *Partition) {
-	if !t.Tiered() && part.machine.Manifest() == nil && part.tiering.Load() == nil {
+func (s *Service) checkTiering(t *metadata.Topic, part Partition) {
+	if !t.Tiered() && part.Machine().Manifest() == nil && s.tiering.get(part) == nil {
 		return
 	}
 	plan, ok := part.planTiering()
@@ -69,32 +70,30 @@ func (s *Store) checkTiering(t *metadata.Topic, part *Partition) {
 	if pending || ages { // neither the commit of a sealed segment nor the end of a transaction schedules a check
 		s.retention.watched[part] = deletionPending
 	}
-	job := &tierJob{store: s, part: part, plan: plan}
+	job := &tierJob{s: s, part: part, plan: plan}
 	if job.nextStep() == nil || !state.running.CompareAndSwap(false, true) {
 		return
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	s.spawn(func() {
+	s.tasks.Go(func() {
 		job.run(state)
 		state.setError(nil)
 		state.running.Store(false)
-		s.retention.schedule(part)
+		s.retention.due.Add(part)
 	})
 }
 
 // tierJob uploads and offloads the segments of one partition, one step at a time. Every step may be repeated, also by another primary.
 type tierJob struct {
-	store    *Store
-	part     *Partition
+	s        *Service
+	part     Partition
 	plan     tierPlan
 	prepared preparedUpload
 }
 
 // run takes steps until none is due or this node no longer leads the partition.
 func (j *tierJob) run(state *tierState) {
-	s := j.store
-	for backoff := time.Duration(0); s.ctx.Err() == nil; {
+	s := j.s
+	for backoff := time.Duration(0); s.tasks.Context().Err() == nil; {
 		var leads bool
 		if j.plan, leads = j.part.planTiering(); !leads {
 			return
@@ -108,14 +107,14 @@ func (j *tierJob) run(state *tierState) {
 		case err == nil:
 			backoff = 0
 			state.setError(nil)
-		case errors.Is(err, errNoSlot), s.ctx.Err() != nil:
+		case errors.Is(err, errNoSlot), s.tasks.Context().Err() != nil:
 		case overtaken(err):
-			clock.Sleep(s.ctx, cutRetry)
+			clock.Sleep(s.tasks.Context(), cutRetry)
 		default:
 			backoff = min(max(2*backoff, cutRetry), maxTierRetry)
 			state.setError(err)
 			s.tierLog.Log(s.cfg.Logger.Warn, "tiering of a partition failed", j.part.Labels("error", err, "retry_in", backoff)...)
-			clock.Sleep(s.ctx, backoff)
+			clock.Sleep(s.tasks.Context(), backoff)
 		}
 	}
 }
@@ -140,12 +139,12 @@ func (j *tierJob) nextStep() func() error {
 		return j.reset
 	case !plan.policy.Enabled, !j.part.HasOldestSegments(): // such a replica is about to be repaired from another
 		return nil
-	case plan.Missing() > 0 && (!uploaded && !j.part.raft.Log().StartLost() || plan.LocalStart() < plan.UploadedEnd()):
+	case plan.Missing() > 0 && (!uploaded && !j.part.Files().StartLost() || plan.LocalStart() < plan.UploadedEnd()):
 		return j.skipMissing
-	case !plan.policy.Uploads(), j.store.Bucket() == nil:
+	case !plan.policy.Uploads(), j.s.cfg.Store.Bucket() == nil:
 		return nil
 	}
-	now := j.store.cfg.Clock.Now() // an early offload loses nothing, whereas Clock.Cutoff can lag for days while the disk fills
+	now := j.s.cfg.Clock.Now() // an early offload loses nothing, whereas Clock.Cutoff can lag for days while the disk fills
 	if segs := plan.Offloadable(now-min(now, plan.policy.LocalAge), plan.policy.LocalBytes); len(segs) > 0 {
 		return func() error { return j.offload(segs[:min(len(segs), offloadBatch)]) }
 	}
@@ -173,10 +172,12 @@ func (j *tierJob) skipMissing() error {
 	if len(m.Objects) > 0 {
 		return j.commit(&partition.TierChange{Op: partition.TierOffload, LocalStart: first})
 	}
-	return j.store.commitCut(j.part, &partition.Cut{Kind: partition.TrimBelow, Value: first, Generation: m.Generation})
+	return j.s.commitCut(j.part, &partition.Cut{Kind: partition.TrimBelow, Value: first, Generation: m.Generation})
 }
 
-func (j *tierJob) nameOf(o tier.Object) string { return j.plan.Manifest.Name(j.part.id, o).String() }
+func (j *tierJob) nameOf(o tier.Object) string {
+	return j.plan.Manifest.Name(j.part.Group(), o).String()
+}
 
 // confirmSettings fails unless the plan's topic is the current one.
 func (j *tierJob) confirmSettings() error {
@@ -189,12 +190,12 @@ func (j *tierJob) confirmSettings() error {
 
 // commit applies a change to the plan's manifest. A primary without a quorum reports the outcome when it steps down.
 func (j *tierJob) commit(c *partition.TierChange) error {
-	ctx, done := j.store.ctx, make(chan error, 1)
+	ctx, done := j.s.tasks.Context(), make(chan error, 1)
 	c.Generation, c.Epoch, c.Term, c.Done = j.plan.Manifest.Generation, j.plan.Manifest.Epoch, j.plan.term, func(err error) { done <- err }
-	if code := j.part.submit(ctx, c, Submit{}); code != 0 {
+	if code := j.part.Submit(ctx, c); code != 0 {
 		return fmt.Errorf("commit the manifest: %w", code)
 	}
-	for overdue := time.After(CommitWait); ; {
+	for overdue := time.After(store.CommitWait); ; {
 		select {
 		case err := <-done:
 			return err

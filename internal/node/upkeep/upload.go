@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -51,7 +52,7 @@ func (p *preparedUpload) needsNewCopy(failure error) bool {
 func (j *tierJob) upload(seg segment.Info, deep bool) error {
 	if j.prepared.term != j.plan.term || j.prepared.lastIndex != seg.LastIndex {
 		// A commit that is only in page caches can be lost with the power, and its offsets given to other messages.
-		if err := j.part.flushQuorum(j.store.ctx); err != nil {
+		if err := j.part.flushQuorum(j.s.tasks.Context()); err != nil {
 			return fmt.Errorf("flush the replicas before an upload: %w", err)
 		}
 		j.prepared = preparedUpload{term: j.plan.term, lastIndex: seg.LastIndex}
@@ -72,9 +73,9 @@ func (j *tierJob) upload(seg segment.Info, deep bool) error {
 }
 
 func (j *tierJob) repair(corruption error) error {
-	ctx, cancel := context.WithTimeout(j.store.ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(j.s.tasks.Context(), time.Minute)
 	defer cancel()
-	if err := j.part.raft.RepairFile(ctx, corruption); err != nil {
+	if err := j.part.Log().RepairFile(ctx, corruption); err != nil {
 		return fmt.Errorf("%w: %w", corruption, err)
 	}
 	return nil
@@ -82,8 +83,8 @@ func (j *tierJob) repair(corruption error) error {
 
 // copySegment holds an upload slot, and waits for nothing but the disk and the store.
 func (j *tierJob) copySegment(seg segment.Info, deep bool) (u *tier.Upload, err error) {
-	slots := &j.store.uploads.copying
-	if err := slots.acquire(j.store.ctx, seg.LastTimestamp); err != nil {
+	slots := &j.s.uploads.copying
+	if err := slots.acquire(j.s.tasks.Context(), seg.LastTimestamp); err != nil {
 		return nil, err
 	}
 	defer slots.release()
@@ -105,21 +106,21 @@ func (j *tierJob) copySegment(seg segment.Info, deep bool) (u *tier.Upload, err 
 }
 
 func (j *tierJob) prepare(seg segment.Info) (*tier.Upload, error) {
-	file, ok := j.part.raft.Log().SealedFile(seg.LastIndex)
+	file, ok := j.part.Files().SealedFile(seg.LastIndex)
 	if !ok {
 		return nil, partition.ErrStaleChange
 	}
-	aborts, err := j.part.machine.Aborts(seg.BaseOffset, seg.NextOffset)
+	aborts, err := j.part.Machine().Aborts(seg.BaseOffset, seg.NextOffset)
 	if err != nil {
 		return nil, err
 	}
-	return tier.Prepare(j.store.ctx, file, file.Path, file.Start, file.End, j.store.cfg.Keys, aborts)
+	return tier.Prepare(j.s.tasks.Context(), file, file.Path, file.Start, file.End, j.s.cfg.Keys, aborts)
 }
 
 // put sends an object at the node's upload rate. It gives up when the store stops reading, or this node stops leading.
 func (j *tierJob) put(u *tier.Upload) error {
-	s, term := j.store, j.plan.term
-	ctx, cancel := context.WithCancelCause(s.ctx)
+	s, term := j.s, j.plan.term
+	ctx, cancel := context.WithCancelCause(s.tasks.Context())
 	defer cancel(nil)
 	stalled := time.AfterFunc(tier.StallTimeout, func() { cancel(tier.ErrStalled) })
 	defer stalled.Stop()
@@ -129,7 +130,7 @@ func (j *tierJob) put(u *tier.Upload) error {
 		if l := j.part.Leadership(); !l.Ready || l.Term != term {
 			cancel(replica.ErrNotLeader)
 		}
-		delay := s.uploads.rate.reserve(len(p), s.cfg.Tier.UploadRate)
+		delay := s.uploads.rate.Reserve(int64(len(p)))
 		stalled.Reset(delay + tier.StallTimeout + time.Duration(pos+int64(len(p)))/assumedWriteRate*time.Second)
 		if ctx.Err() != nil || delay > 0 && !clock.Sleep(ctx, delay) {
 			return 0, ctx.Err()
@@ -140,7 +141,7 @@ func (j *tierJob) put(u *tier.Upload) error {
 		}
 		return n, err
 	})
-	err := s.Bucket().Put(ctx, j.nameOf(u.Object), body, int64(u.Size), u.MD5)
+	err := s.cfg.Store.Bucket().Put(ctx, j.nameOf(u.Object), body, int64(u.Size), u.MD5)
 	if err == nil {
 		return nil
 	}
@@ -155,12 +156,8 @@ type readerAtFunc func(p []byte, pos int64) (int, error)
 func (f readerAtFunc) ReadAt(p []byte, pos int64) (int, error) { return f(p, pos) }
 
 // flushQuorum makes everything that this primary has applied durable on a quorum.
-func (p *Partition) flushQuorum(ctx context.Context) error {
-	remote := p.store.remote()
-	if remote == nil {
-		return replica.ErrNotAdmitted // the node is still starting
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*CommitWait)
+func (p Partition) flushQuorum(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*store.CommitWait)
 	defer cancel()
-	return remote.FlushQuorum(ctx, p)
+	return p.s.cfg.Router.FlushAsPrimary(ctx, p.Partition)
 }

@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"sort"
 	"sync"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/base/pace"
 )
 
 const (
@@ -14,16 +16,14 @@ const (
 	uploadSlots = 4
 	// slotWait is how long a job waits for a slot before it plans again. It may have a step by then that needs none.
 	slotWait = 10 * time.Second
-	// uploadBurst is how much of the upload rate an idle node saves up. It also makes up for timers that fire late.
-	uploadBurst = 100 * time.Millisecond
 )
 
 var errNoSlot = errors.New("all upload slots are in use")
 
-// uploadLimits is what the tiering jobs of a node share. The zero value is ready to use.
+// uploadLimits is what the tiering jobs of a node share.
 type uploadLimits struct {
 	copying, verifying slotQueue
-	rate               pacer
+	rate               *pace.Pacer
 }
 
 // slotQueue is a semaphore of uploadSlots that serves the oldest segment first. Each partition has at most one waiter.
@@ -73,25 +73,4 @@ func (q *slotQueue) grant() {
 		close(q.waiters[0].granted)
 		q.used, q.waiters = q.used+1, q.waiters[1:]
 	}
-}
-
-// pacer limits the bytes per second of concurrent transfers.
-type pacer struct {
-	mu   sync.Mutex
-	paid time.Time // when the bytes reserved so far are due
-}
-
-// reserve returns how long to wait before sending some bytes. A rate of 0 is unlimited.
-func (p *pacer) reserve(bytes int, rate int64) time.Duration {
-	if rate <= 0 {
-		return 0
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	now := time.Now()
-	if idle := now.Add(-uploadBurst); p.paid.Before(idle) {
-		p.paid = idle
-	}
-	p.paid = p.paid.Add(time.Duration(bytes) * time.Second / time.Duration(rate))
-	return max(0, p.paid.Sub(now))
 }

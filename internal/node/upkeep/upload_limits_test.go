@@ -1,4 +1,4 @@
-package store
+package upkeep
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -42,7 +43,7 @@ func TestOldestSegmentGetsTheNextSlot(t *testing.T) {
 
 func TestUploadBacklog(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		part := new(Partition)
+		part := new(Service).Partition(new(store.Partition))
 		plan := tierPlan{policy: metadata.Tiering{Enabled: true}, Tiers: partition.Tiers{Manifest: new(partition.Manifest)}}
 		for i := range uint64(4) {
 			plan.Local = append(plan.Local, segment.Info{BaseOffset: i, NextOffset: i + 1, FileBytes: 512 << 20, Sealed: i < 3})

@@ -40,7 +40,7 @@ func (m *mutation) finder() finder {
 	switch path.Dir(m.file) {
 	case "../client":
 		return finder{"../../../client", ClientSeeds}
-	case "node/broker", "node/route", "node/store", "node/cluster", "gateway", "../server":
+	case "node/broker", "node/route", "node/store", "node/upkeep", "node/cluster", "gateway", "../server":
 		return finder{pkg: "../../../server"} // it has no seeds, only the scripted tests of moveMutations
 	}
 	return finder{".", ClusterSeeds}

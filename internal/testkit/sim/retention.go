@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -57,7 +58,7 @@ func (n *node) retainTopic(t *metadata.Topic) {
 
 // wanted is what a partition is to keep, apart from the size limit.
 func (c *cluster) wanted(t *metadata.Topic, mp metadata.Partition) partition.Retention {
-	r := store.RetentionConfig{Off: c.calm, KeepUnread: c.abandoned}.Policy(t, mp)
+	r := upkeep.RetentionConfig{Off: c.calm, KeepUnread: c.abandoned}.Policy(t, mp)
 	if c.calm { // replicas are being compared, so nothing may be deleted because time passes or a consumer is abandoned
 		r.Below = 0
 	}

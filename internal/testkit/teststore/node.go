@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -46,7 +47,6 @@ func New(t *testing.T, fs vfs.FS, peers cluster.Peers) *Node {
 	n := &Node{T: t, client: wire.NewID(), Config: store.Config{
 		Metadata: metadata.New(metadata.Config{}), Peers: peers, Memory: memory.New(memory.Unlimited, 1, 0), FS: fs, Dir: "/node",
 		Clock: clock.System(nil), Logger: slog.New(slog.DiscardHandler),
-		Retention: store.RetentionConfig{KeepUnread: time.Hour},
 	}}
 	var err error
 	n.Host, err = replica.Open(t.Context(), replica.Config{
@@ -90,7 +90,6 @@ func (n *Node) Start(features ...Feature) {
 		hash, err := credential.NewHasher(credential.Config{Cheap: true}).Hash(n.T.Context(), "secret")
 		n.Require(err)
 		n.Apply(metadata.OpBootstrap, &metadata.Bootstrap{Username: "root", PasswordHash: hash})
-		n.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Newest})
 	}
 	secret := metadata.Secret{Revision: n.Store.Catalog().UserByID(0).Revision}
 	n.session = n.commit(&metadata.Command{Client: n.client, Operation: wire.OpRegister, Secret: secret}).Session
@@ -141,6 +140,29 @@ func (n *Node) Send(part *store.Partition, s *partition.Send) error {
 	}
 	return <-done
 }
+
+// Produce appends a Kafka batch.
+func (n *Node) Produce(part *store.Partition, batch []byte, how store.Submit) {
+	n.T.Helper()
+	sum, err := recordbatch.Check(batch, 1<<20)
+	n.Require(err)
+	rec, done := append(make(heapRecord, store.RecordHeadroom), batch...), make(outcome, 1)
+	n.Require(route.ErrorOf(part.Produce(n.T.Context(), 0, rec, sum, how, done)))
+	n.Require(<-done)
+}
+
+// outcome implements store.Answer.
+type outcome chan error
+
+func (c outcome) Done(o store.Outcome) { c <- o.Err }
+
+// heapRecord implements store.RecordBuffer.
+type heapRecord []byte
+
+func (heapRecord) Retain()         {}
+func (heapRecord) Release()        {}
+func (r heapRecord) Size() int     { return cap(r) }
+func (r heapRecord) Bytes() []byte { return r }
 
 // Partition waits until partition 0 of a topic has a primary.
 func (n *Node) Partition(stream, topic wire.Identifier) *store.Partition {
