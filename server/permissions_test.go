@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,6 +16,7 @@ import (
 func TestEveryCommandWithoutPermissions(t *testing.T) {
 	onEitherClock(t, func(t *testing.T, f *fleet) {
 		s := f.startStandalone()
+		f.await("the newest cluster version", func() bool { return s.Catalog().Supports(metadata.Feature(metadata.Newest)) })
 		root, id := login(t, s), wire.ID(0)
 		root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
 		root.must(&wire.CreateTopic{Stream: id, Name: "secret-topic", PartitionsCount: 1}, nil)
