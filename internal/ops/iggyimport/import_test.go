@@ -303,6 +303,11 @@ func TestExclusionsAndMissingSecrets(t *testing.T) {
 		if len(must(m.to.Streams(ctx))) != 1 || len(must(m.to.Topics(ctx, "shop"))) != 1 || len(must(m.to.Users(ctx))) != 2 {
 			t.Error("an excluded item was copied")
 		}
+		check(m.to.ChangePassword(ctx, "bob", "", "a new one"))
+		check(m.to.UpdateUser(ctx, "bob", nil, new(wire.UserActive)))
+		if !m.to.accepts(client.Credentials{Username: "bob", Password: "a new one"}) {
+			t.Error("the user cannot be enabled")
+		}
 	})
 }
 

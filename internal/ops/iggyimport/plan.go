@@ -76,9 +76,12 @@ func nextUserOf(target *metadata.Catalog) (next uint32) {
 	return next
 }
 
-func foreign(item string) error {
-	return fmt.Errorf("the target's %s is not from this source, or the source has deleted or recreated it: "+
-		"import into an empty cluster, or delete it on the target", item)
+func (p *plan) foreign(item string) error {
+	remedy := "import into an empty cluster"
+	if p.nextUser != finished {
+		remedy += ", or delete it on the target"
+	}
+	return fmt.Errorf("the target's %s is not from this source, or the source has deleted or recreated it: %s", item, remedy)
 }
 
 func missing(item, flag string) error {
@@ -104,7 +107,7 @@ func (p *plan) checkStream(there *metadata.Stream) error {
 	case p.inventory.excluded[item]:
 		return fmt.Errorf("the target has the excluded %s: delete it there, or do not exclude it", item)
 	case !found || s.CreatedAt != there.CreatedAt:
-		return foreign(item)
+		return p.foreign(item)
 	case s.Name != there.Name:
 		return renamed(item, s.Name)
 	}
@@ -122,7 +125,7 @@ func (p *plan) checkTopic(item string, there *metadata.Topic) error {
 	case p.inventory.excluded[item]:
 		return fmt.Errorf("the target has the excluded %s: delete it there, or do not exclude it", item)
 	case t == nil || t.CreatedAt != there.CreatedAt:
-		return foreign(item)
+		return p.foreign(item)
 	case t.Name != there.Name:
 		return renamed(item, t.Name)
 	case !slices.EqualFunc(t.partitions, there.Partitions, same):

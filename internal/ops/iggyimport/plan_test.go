@@ -92,6 +92,7 @@ func TestParseSupplement(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	for document, want := range map[string]string{
+		"":                                 "lists nothing",
 		"consumers = [-1]":                 "32-bit ID",
 		"consumers = ['']":                 "1 to 255 bytes",
 		"[users.a]":                        "needs a password",

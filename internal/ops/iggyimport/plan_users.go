@@ -30,7 +30,7 @@ func (p *plan) planUsers(logins map[string]login) error {
 		item := userItem(there.Name)
 		replaced := p.nextUser > 0 && p.inventory.excluded[item]
 		if there.ID != metadata.RootUser && created[there.ID] != there.CreatedAt && !replaced {
-			return foreign(item)
+			return p.foreign(item)
 		}
 	}
 	for _, u := range p.inventory.users {

@@ -65,7 +65,9 @@ func ParseSupplement(document []byte) (s Supplement, err error) {
 			return s, fmt.Errorf("user %q needs a password or tokens, each of 1 to 255 bytes", name)
 		}
 	}
-	s.Users = file.Users
+	if s.Users = file.Users; len(s.Users)+len(s.Consumers) == 0 {
+		return s, errors.New("the file lists nothing; " + supplementForm)
+	}
 	return s, nil
 }
 
