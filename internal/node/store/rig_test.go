@@ -32,7 +32,6 @@ type rig struct {
 	machine *metadata.Machine
 	parts   *Store
 	maxPoll int
-	stopped bool // by the test
 }
 
 // noLinks is the transport of a node that reaches nobody.
@@ -83,7 +82,7 @@ func newRigOn(t *testing.T, fs vfs.FS, bootID string, mc metadata.Config, change
 	r.parts.Start()
 	t.Cleanup(func() {
 		r.parts.Close()
-		if err := host.Close(context.Background()); err != nil && !r.stopped {
+		if err := host.Close(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})
