@@ -75,7 +75,7 @@ var mistakes = []bug{
 	// A node that cannot reach the metadata leader denies a Kafka request by its own ACLs.
 	{"denial-while-lagging", []edit{
 		{"internal/node/broker/kafka_authorize.go", "case !a.current:", "case !a.current && !planted:"},
-		{"internal/node/broker/credential.go", "!b.Standing().Current()", "!b.Standing().Current() && !planted"},
+		{"internal/node/broker/admission.go", "!b.Standing().Current()", "!b.Standing().Current() && !planted"},
 	}},
 	// A producer creates the former Kafka name of a renamed topic.
 	{"former-name-created", []edit{

@@ -22,7 +22,11 @@ func allowedActions(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), c.access(), b.Checks)
+	access, err := c.access()
+	if err != nil {
+		return err
+	}
+	allowed, err := c.g.cfg.Admin.AllowedActions(c.r.Context(), access, b.Checks)
 	if err != nil {
 		return &unreadable{http.StatusUnprocessableEntity, err.Error()}
 	}

@@ -126,7 +126,7 @@ func (c *call) identify() (err error) {
 }
 
 // access authorizes what is not a command of the broker's table.
-func (c *call) access() *broker.Access { return c.client.broker.AccessOf(c.who) }
+func (c *call) access() (*broker.Access, error) { return c.client.broker.AccessOf(c.who) }
 
 func (c *call) refuse(err error) {
 	if c.err == nil {

@@ -208,5 +208,9 @@ func activityHistory(c *call) error {
 	if c.g.history == nil {
 		return &problem{http.StatusNotImplemented, "feature_unavailable", "the history is recorded only with http.web_ui = true"}
 	}
-	return c.json(c.g.history.view(c.access().Visibility()))
+	access, err := c.access()
+	if err != nil {
+		return err
+	}
+	return c.json(c.g.history.view(access.Visibility()))
 }

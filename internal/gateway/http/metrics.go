@@ -51,7 +51,7 @@ func scrape(c *call) error {
 	if err != nil {
 		return err
 	}
-	access := c.access()
+	access := c.client.broker.StaleAccessOf(c.who)
 	hidden := func(m *dto.Metric) bool {
 		if label(m, "mirror") != "" {
 			return !all && !access.May(metadata.ActionReadServers, metadata.ClusterResource())

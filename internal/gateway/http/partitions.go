@@ -32,7 +32,11 @@ func listPartitions(c *call) error {
 	if c.err != nil {
 		return c.err
 	}
-	status, err := c.g.cfg.Admin.TopicStatus(c.r.Context(), c.access(), stream, topic)
+	access, err := c.access()
+	if err != nil {
+		return err
+	}
+	status, err := c.g.cfg.Admin.TopicStatus(c.r.Context(), access, stream, topic)
 	if err != nil {
 		return err
 	}

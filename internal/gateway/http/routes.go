@@ -255,7 +255,7 @@ func (c *call) change(q wire.Request) (broker.Outcome, error) {
 	}
 	defer c.watchClient()()
 	outcome, err := c.client.change(c.who, c.pins, q)
-	return outcome, c.access().ExplainTiering(q, err)
+	return outcome, c.client.broker.StaleAccessOf(c.who).ExplainTiering(q, err)
 }
 
 func ping(c *call) error {

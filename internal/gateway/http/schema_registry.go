@@ -24,7 +24,7 @@ func (g *Gateway) newDecoder() recordview.Decoder {
 var readSubjects = metadata.Action{Rule: metadata.RuleReadStreams, Operation: acl.Describe}
 
 func listSubjects(c *call) error {
-	if err := c.access().Require(readSubjects, metadata.AllStreams()); err != nil {
+	if err := c.requireReadSubjects(); err != nil {
 		return err
 	}
 	subjects := []string{}
@@ -45,7 +45,7 @@ func getSubject(c *call) error {
 	if c.values.Has("version") && c.values.Get("version") != "latest" {
 		version = int(c.query("version", 31))
 	}
-	switch err := c.access().Require(readSubjects, metadata.AllStreams()); {
+	switch err := c.requireReadSubjects(); {
 	case err != nil:
 		return err
 	case c.err != nil:
@@ -77,4 +77,12 @@ func getSubject(c *call) error {
 
 func registryFailed(err error) error {
 	return &problem{http.StatusBadGateway, "schema_registry_failed", err.Error()}
+}
+
+func (c *call) requireReadSubjects() error {
+	access, err := c.access()
+	if err != nil {
+		return err
+	}
+	return access.Require(readSubjects, metadata.AllStreams())
 }

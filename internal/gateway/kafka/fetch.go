@@ -125,7 +125,7 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 		if err != nil {
 			return nil, err
 		}
-		return c.fetch(access, req), nil
+		return c.fetch(access, req)
 	}
 }
 
@@ -133,13 +133,13 @@ func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
 //
 // A long poll runs in rounds. Each round reads the partitions again, with current permissions, and its records are released before the
 // wait, so an idle consumer holds nothing of the polls account. The round after the timeout is returned whatever its size.
-func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) kmsg.Response {
+func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) (kmsg.Response, error) {
 	c.carriesData.Store(true)
 	session, code := c.fetchSession.acquire(req)
 	if code != 0 {
 		resp := req.ResponseKind().(*kmsg.FetchResponse)
 		resp.ErrorCode = code
-		return resp
+		return resp, nil
 	}
 	if session != nil {
 		defer c.fetchSession.release()
@@ -162,7 +162,7 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) kmsg.Respons
 				shortened.Stop()
 			}
 			c.client.CountDelivered(round.count, round.size)
-			return round.resp
+			return round.resp, nil
 		}
 		c.records.release()
 		if round.remoteFailure && shortened == nil {
@@ -183,7 +183,9 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) kmsg.Respons
 			clock.Sleep(ctx, shortWait)
 			cancel()
 		}
-		access.Refresh() // permissions may have changed
+		if err := access.Readmit(); err != nil {
+			return nil, err
+		}
 	}
 }
 

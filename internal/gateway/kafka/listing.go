@@ -36,7 +36,9 @@ func onListing[R kmsg.Request](
 				return nil, refuse("%s request: %v", kmsg.NameForKey(req.Key()), c.g.cfg.Memory[memory.Listings].Busy())
 			}
 			// The reservation may have waited, so the catalog and the permissions may have changed.
-			access.Refresh()
+			if err := access.Readmit(); err != nil {
+				return nil, err
+			}
 			return handle(c, access, req.(R)), nil
 		}
 	}

@@ -54,8 +54,9 @@ func (r *shareRequest) fetch(maxBytes int) {
 		}
 		wake, stopWatching := watchQueues(idle)
 		r.access.AwaitSignal(ctx, wake)
-		if r.c.requests.endWait(); ctx.Err() == nil {
-			r.access.Refresh() // permissions may have changed
+		if r.c.requests.endWait(); r.access.Readmit() != nil {
+			cancel() // the response still reports the acknowledgements
+		} else if ctx.Err() == nil {
 			idle = r.acquireRound(maxBytes)
 		}
 		stopWatching()

@@ -31,40 +31,6 @@ type Access struct {
 	leaderWait time.Duration               // spent in AwaitLeaderChange
 }
 
-func (c *Conn) newAccess(bound *binding) *Access {
-	return &Access{Catalog: c.b.cfg.Metadata.Catalog(), c: c, bound: bound, user: bound.user}
-}
-
-// Access starts a request that is not in the command table. It includes [Access.CheckLogin], and fails with
-// [wire.ErrTransientNotAccepted] if this node may have missed a revocation.
-func (c *Conn) Access() (*Access, error) {
-	a, err := c.activeAccess()
-	if err == nil && c.b.mayMissRevocation(a.bound.login) {
-		return nil, wire.ErrTransientNotAccepted
-	}
-	return a, err
-}
-
-// activeAccess starts a request after [Access.CheckLogin].
-func (c *Conn) activeAccess() (*Access, error) {
-	bound := c.bound.Load()
-	if bound == nil {
-		return nil, wire.ErrUnauthenticated
-	}
-	a := &Access{c: c, bound: bound}
-	if err := a.CheckLogin(); err != nil {
-		return nil, err
-	}
-	return a, nil
-}
-
-// AccessOf starts a request of a user that a gateway has authenticated. Any goroutine may call it.
-func (c *Conn) AccessOf(who Identity) *Access {
-	a := c.newAccess(&binding{user: who.User, login: who})
-	a.Refresh()
-	return a
-}
-
 // CheckLogin fails with [wire.ErrUnauthenticated] if the user is deleted or inactive, or the access token of the login is deleted. If a
 // later catalog shows that, the request loses its permissions.
 func (a *Access) CheckLogin() error {
@@ -137,8 +103,6 @@ func (a *Access) Actor() metadata.Actor {
 func (a *Access) Client() store.Client {
 	return store.NewClient(coordinator.User{ID: a.user, CreatedAt: a.bound.login.Created}, a.Address().Addr())
 }
-
-func (a *Access) caller() caller { return caller{a.c, a.Catalog, a.user} }
 
 // Require authorizes an action, and records a denial. The error is [wire.ErrUnauthorized].
 func (a *Access) Require(action metadata.Action, r metadata.Resource) error {

@@ -40,8 +40,6 @@ type caller struct {
 	user uint32
 }
 
-func (c *Conn) caller(user uint32) caller { return caller{c, c.b.cfg.Metadata.Catalog(), user} }
-
 // mayTopic records no denial, unlike authorize.
 func (a caller) mayTopic(action metadata.Action, t *metadata.Topic) bool {
 	return a.cat.Authorize(a.c.subject(a.user), action, metadata.TopicResource(t)).Allowed()

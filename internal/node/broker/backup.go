@@ -35,13 +35,15 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 	if err != nil {
 		return err
 	}
-	if c.b.mayMissRevocation(bound.login) {
-		return wire.ErrTransientNotAccepted
-	}
-	if err := c.newAccess(bound).RequireBackup(); err != nil {
+	who, err := c.admit(bound)
+	if err != nil {
 		return err
 	}
-	t, err := c.caller(bound.user).resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, everyone,
+	a := c.newAccess(who)
+	if err := a.RequireBackup(); err != nil {
+		return err
+	}
+	t, err := a.caller().resolveConsumer(bound.client, metadata.ActionPoll, noGroupCheck, everyone,
 		wire.ID(q.StreamID), wire.ID(q.TopicID), q.PartitionID)
 	if err != nil {
 		return err

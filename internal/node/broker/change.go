@@ -19,22 +19,24 @@ func (c *Conn) Change(q wire.Request, number uint64, stamp wire.U128, to Answer)
 		return err
 	}
 	c.quiet.reset()
-	switch offset, isOffset := q.(store.OffsetRequest); {
-	case isOffset && !c.restricted():
+	if offset, ok := q.(store.OffsetRequest); ok && !c.restricted() {
 		return c.writeOffset(bound.withPins(c.pins), offset, number, to)
-	case c.b.mayMissRevocation(bound.login): // the entry is authorized when it is applied, but the login is not checked again
-		return wire.ErrTransientNotAccepted
-	case c.restricted():
-		return c.changeAnonymously(bound, q, to)
 	}
-	return c.change(bound, q, number, stamp, to)
+	who, err := c.admit(bound) // the entry is authorized when it is applied, but the login is not checked again
+	switch {
+	case err != nil:
+		return err
+	case c.restricted():
+		return c.changeAnonymously(who, q, to)
+	}
+	return c.change(who, q, number, stamp, to)
 }
 
 // change proposes a metadata operation. Permissions are checked when it is applied, so a denial is committed too.
 //
 // In a cluster an operation goes to the metadata leader and waits while there is none, so that a session need not sit on the leader's node;
 // without forwarding it is refused (58) as on an Apache Iggy server, and the client goes to the leader.
-func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.U128, to Answer) error {
+func (c *Conn) change(bound admitted, q wire.Request, number uint64, stamp wire.U128, to Answer) error {
 	var loginPin wire.Pins
 	if q.Code() == wire.CodeCreatePersonalAccessToken {
 		err := c.checkTokenCreation(bound.login)
@@ -50,7 +52,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	}
 	secret, token, err := c.auth.extractSecret(bound.user, q)
 	if err == nil && bound.session == 0 {
-		bound, err = c.createSession(bound)
+		bound.binding, err = c.createSession(bound.binding)
 	}
 	if err != nil {
 		return err
@@ -70,7 +72,7 @@ func (c *Conn) change(bound *binding, q wire.Request, number uint64, stamp wire.
 	if (c.Extended() || c.peer.Transport == wire.TransportHTTP) && !command.EffectOf(q).Repeatable() && command.Abandoned(c.ctx) {
 		return wire.ErrTransientNotAccepted
 	}
-	by := c.caller(bound.user)
+	by := c.caller(bound, c.b.cfg.Metadata.Catalog())
 	revokesSelf := bound.login.revokedBy(c.b.cfg.Metadata.Catalog(), q)
 	changesLogin := c.changesOwnLogin(bound.user, q)
 	mutation := c.mutationOf(bound.user, q)

@@ -38,7 +38,9 @@ type Freshness uint8
 const (
 	// Seen includes all changes that the connection has been told of.
 	Seen Freshness = iota
-	// Any is whatever this node has applied, even if it may have missed a revocation.
+	// Applied is whatever this node has applied.
+	Applied
+	// Any is Applied, even if this node may have missed a revocation.
 	Any
 	// Current is the metadata leader's. It is for a change that is not authorized again where it is applied.
 	Current
@@ -148,27 +150,33 @@ func (c *Conn) Get(q wire.Request) (wire.Reply, error) {
 }
 
 // admitCommand makes the checks that need the connection's goroutine.
-func (c *Conn) admitCommand(code wire.Code) (*Command, *binding, error) {
+func (c *Conn) admitCommand(code wire.Code) (cmd *Command, who admitted, err error) {
 	bound, err := c.session()
 	if err != nil {
-		return nil, nil, err
+		return nil, who, err
 	}
 	if code != wire.CodeSyncConsumerGroup && code != wire.CodeGetConsumerOffset { // which clients send between their polls
 		c.quiet.reset()
 	}
-	cmd := c.b.commands[code]
-	switch {
+	switch cmd, bound = c.b.commands[code], bound.withPins(c.pins); {
 	case cmd == nil:
-		return nil, nil, wire.ErrFeatureUnavailable
-	case cmd.Catalog != Any && (c.b.mayMissRevocation(bound.login) || !c.caughtUp(c.watermark.Load())):
-		return nil, nil, wire.ErrTransientNotAccepted
-	case c.b.cfg.Metadata.Catalog().CheckPins(c.pins) != nil: // a command that changes something checks them again when it does
-		return nil, nil, wire.ErrStalePin
+		err = wire.ErrFeatureUnavailable
+	case cmd.Catalog == Any:
+		who = admitStale(bound)
+	default:
+		who, err = c.admit(bound)
 	}
-	return cmd, bound.withPins(c.pins), nil
+	switch {
+	case err != nil:
+	case (cmd.Catalog == Seen || cmd.Catalog == Current) && !c.caughtUp(c.watermark.Load()):
+		err = wire.ErrTransientNotAccepted
+	case c.b.cfg.Metadata.Catalog().CheckPins(c.pins) != nil: // a command that changes something checks them again when it does
+		err = wire.ErrStalePin
+	}
+	return cmd, who, err
 }
 
-func (cmd *Command) serve(c *Conn, bound *binding, q wire.Request) (wire.Reply, error) {
+func (cmd *Command) serve(c *Conn, bound admitted, q wire.Request) (wire.Reply, error) {
 	reply, err := cmd.run(metadata.WithPins(c.ctx, bound.pins), c.newAccess(bound), q)
 	if err == nil {
 		return reply, nil

@@ -126,7 +126,7 @@ func TestRequestDoesNotInheritAReusedUserID(t *testing.T) {
 	r := newRig(t)
 	root := r.root()
 	c := r.user(root, "first", nil).conn
-	a := c.newAccess(c.bound.Load())
+	a := c.newAccess(admitted{c.bound.Load()})
 	root.must(&wire.DeleteUser{User: wire.Name("first")})
 	if id := r.user(root, "second", wire.RootPermissions()).conn.bound.Load().user; id != a.User() {
 		t.Fatalf("the new user has id %d, want %d", id, a.User())

@@ -76,13 +76,6 @@ func (b *Broker) revoked(bound *binding) bool {
 	return b.loginEnded(bound.login, b.cfg.Metadata.Catalog())
 }
 
-// mayMissRevocation reports whether a login must be refused with [wire.ErrTransientNotAccepted], because changes of the metadata succeed
-// without this node. No other node authorizes its sends and polls again. Root's password passes, so that an operator can inspect and
-// repair the cluster: root cannot lose its permissions, but its access tokens can be deleted.
-func (b *Broker) mayMissRevocation(who Identity) bool {
-	return (who.User != metadata.RootUser || who.Token != "") && !b.Standing().Current()
-}
-
 // CheckRevoked returns [wire.ErrUnauthenticated] if the login used an access token that has been deleted, and
 // [wire.ErrTransientNotAccepted] if this node cannot tell. It may be called from any goroutine.
 func (c *Conn) CheckRevoked(who Identity) error {

@@ -46,7 +46,7 @@ func TestCredentialsDuringUpgrade(t *testing.T) {
 	key := r.machine.Catalog().TicketKey()
 	for _, version := range []uint16{7, 8} {
 		r.raiseVersion(version)
-		reply, err := ticket(t.Context(), p.conn.newAccess(p.conn.bound.Load()), nil)
+		reply, err := ticket(t.Context(), p.conn.newAccess(admitted{p.conn.bound.Load()}), nil)
 		if version == 7 {
 			if !errors.Is(err, wire.ErrFeatureUnavailable) {
 				t.Errorf("version 7: ticket for a login with an access token: %v", err)

@@ -305,15 +305,11 @@ func (f *fetch) authorize() (from store.Origin, cat *metadata.Catalog, t *metada
 	} else if now := c.bound.Load(); now == nil || now.client != bound.client || now.session != bound.session {
 		return from, nil, nil, wire.ErrUnauthenticated
 	}
-	current, err := b.checkSession(bound, new(uint64))
+	current, err := c.readmit(bound)
 	if err != nil {
-		b.logoutIfRevoked(bound)
 		return from, nil, nil, err
 	}
-	if b.mayMissRevocation(current.login) {
-		return from, nil, nil, wire.ErrTransientNotAccepted
-	}
-	a := caller{c, cat, current.user}
+	a := c.caller(current, cat)
 	if t, err = a.topic(metadata.ActionPoll, f.q.Stream, f.q.Topic); err == nil {
 		err = a.consumer(pollOperation(f.q.Consumer, f.q.AutoCommit), t, f.q.Consumer)
 	}

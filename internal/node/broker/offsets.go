@@ -127,10 +127,11 @@ func (a *offsetAnswer) Done(o Outcome) {
 // resolve finds and authorizes the consumer whose offset is to be written.
 func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 	c, bound, q := w.c, w.bound, w.q.Target()
+	who, err := c.admit(bound)
 	switch {
 	case !q.Partition.Given:
 		return consumer, wire.ErrInvalidIdentifier
-	case c.b.mayMissRevocation(bound.login), !c.caughtUp(c.watermark.Load()):
+	case err != nil, !c.caughtUp(c.watermark.Load()):
 		return consumer, wire.ErrTransientNotAccepted
 	}
 	member := bound.client
@@ -144,7 +145,7 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 	if d, ok := w.q.(*wire.DeleteConsumerOffset); ok && !d.Rewind { // a rewind stores an offset
 		op = acl.Delete
 	}
-	by := c.caller(bound.user)
+	by := c.caller(who, c.b.cfg.Metadata.Catalog())
 	if err := by.cat.CheckPins(bound.pins); err != nil {
 		return consumer, err
 	}
@@ -164,9 +165,6 @@ func (w *offsetWrite) resolve() (consumer store.Consumer, err error) {
 // readOffset answers 120.
 func readOffset(ctx context.Context, a *Access, m *wire.GetConsumerOffset) (wire.Reply, error) {
 	c := a.c
-	if c.b.mayMissRevocation(a.bound.login) {
-		return nil, wire.ErrTransientNotAccepted
-	}
 	describe := metadata.Action{Rule: metadata.RulePoll, Operation: acl.Describe}
 	consumer, err := a.caller().resolveConsumer(a.bound.client, describe, acl.Describe, m.Consumer, m.Stream, m.Topic, m.Partition.ID)
 	switch {

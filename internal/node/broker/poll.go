@@ -83,7 +83,11 @@ func (p *poll) start() (later bool, err error) {
 	if p.redirected(bound) {
 		return false, command.ErrNotPrimary
 	}
-	later, err = p.execute(p.c.ctx, bound, p.c.inline, p.to != nil)
+	who, err := p.c.admit(bound)
+	if err != nil {
+		return false, err
+	}
+	later, err = p.execute(p.c.ctx, who, p.c.inline, p.to != nil)
 	if !errors.Is(err, store.ErrLoading) || p.c.peer.Transport == wire.TransportHTTP { // see Broker.AwaitLoads
 		return later, err
 	}
@@ -135,7 +139,7 @@ func (p *poll) redirected(bound *binding) bool {
 	if !p.expected.given {
 		return false
 	}
-	a := p.c.caller(bound.user)
+	a := p.c.caller(admitStale(bound), p.c.b.cfg.Metadata.Catalog())
 	_, t := a.cat.Topic(p.q.Stream, p.q.Topic)
 	if t == nil || !a.mayTopic(metadata.ActionPoll, t) {
 		return false
@@ -158,20 +162,16 @@ func (p *poll) resume(ctx context.Context) (later bool, err error) {
 	if p.c.restricted() && !p.c.b.Active(bound.login) { // it has no session that would end with its user
 		return false, wire.ErrUnauthenticated
 	}
-	current, err := p.c.b.checkSession(bound, new(uint64))
+	current, err := p.c.readmit(bound)
 	if err != nil {
-		p.c.b.logoutIfRevoked(bound)
 		return false, err
 	}
 	return p.execute(ctx, current, store.Submit{Inline: true}, false)
 }
 
 // execute authorizes the poll and passes it to the router.
-func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, mayDetach bool) (later bool, err error) {
+func (p *poll) execute(ctx context.Context, bound admitted, how store.Submit, mayDetach bool) (later bool, err error) {
 	c, member := p.c, bound.client
-	if c.b.mayMissRevocation(bound.login) {
-		return false, wire.ErrTransientNotAccepted
-	}
 	if p.onPrimary {
 		if !c.caughtUp(c.watermark.Load()) {
 			return false, wire.ErrTransientNotAccepted
@@ -185,10 +185,10 @@ func (p *poll) execute(ctx context.Context, bound *binding, how store.Submit, ma
 		return false, wire.ErrInvalidIdentifier
 	}
 	q := store.Poll{
-		Origin: p.expected.origin(bound), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
+		Origin: p.expected.origin(bound.binding), Request: p.q, MinBytes: p.least, MaxBytes: p.limit, Budget: c.budget, Browse: p.browse,
 		OnPrimary: p.onPrimary, StrictLast: c.extended.Load(), Compressed: c.decompresses.Load(), Aligned: p.aligned, Submit: how, To: p.to,
 	}
-	a, op := c.caller(bound.user), pollOperation(p.q.Consumer, p.q.AutoCommit)
+	a, op := c.caller(bound, c.b.cfg.Metadata.Catalog()), pollOperation(p.q.Consumer, p.q.AutoCommit)
 	q.Consumer, err = a.resolveConsumer(member, metadata.ActionPoll, op, p.q.Consumer, p.q.Stream, p.q.Topic, p.q.Partition.ID)
 	if err == nil {
 		err = p.expected.checkConsumer(&q.Consumer)

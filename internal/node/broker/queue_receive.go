@@ -148,12 +148,9 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 
 // reauthorize repeats the checks if the catalog has changed during the wait, or may have.
 func (r *Receive) reauthorize(s queue.Subscribed) error {
-	if r.access.c.b.mayMissRevocation(r.access.bound.login) {
-		return wire.ErrTransientNotAccepted
-	}
 	before := r.access.Catalog
-	if r.access.Refresh(); r.access.Catalog == before {
-		return nil
+	if err := r.access.Readmit(); err != nil || r.access.Catalog == before {
+		return err
 	}
 	ref := wire.QueueRef{Stream: wire.ID(s.Topic.Stream), Topic: wire.ID(s.Topic.ID), Name: s.Queue}
 	_, err := r.access.authorizeWorker(ref, &r.Deliveries)

@@ -25,7 +25,7 @@ func (b *Broker) registerCommands() {
 		// The node and its users
 		Command{Run: Handle(getStats), Authorize: readServers},
 		// A node refuses a snapshot while it builds another, so those of one connection must take turns.
-		Command{Run: Handle(getSnapshot), Authorize: readConfiguration, Catalog: Any, Timeout: snapshotWait, mode: inline},
+		Command{Run: Handle(getSnapshot), Authorize: readConfiguration, Catalog: Applied, Timeout: snapshotWait, mode: inline},
 		Command{Run: Handle(getClient), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getClients), Authorize: readServers, mode: inline},
 		Command{Run: Handle(getUser), Authorize: ByHandler, mode: inline},
@@ -44,7 +44,7 @@ func (b *Broker) registerCommands() {
 		// Consumers. The first three detach themselves once they have used the connection's state.
 		Command{Run: Handle(routePoll), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(routeOffset), Authorize: ByHandler, mode: inline},
-		Command{Run: Handle(readOffset), Authorize: ByHandler, Catalog: Any, mode: inline},
+		Command{Run: Handle(readOffset), Authorize: ByHandler, Catalog: Applied, mode: inline},
 		Command{Run: Handle(getGroup), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(getGroups), Authorize: ByHandler, mode: inline},
 		Command{Run: Handle(syncGroup), Authorize: AnyUser, mode: inline},

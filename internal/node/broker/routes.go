@@ -120,7 +120,8 @@ func (r *Routes) Lookup(q command.GetRoute, done func(command.Route, error)) (fo
 		return found, err
 	}
 	position := b.position() // before the catalog, which is then at least as new
-	t, part, err := c.caller(bound.user).resolvePartition(metadata.ActionRoute, q.Stream, q.Topic, q.Partition)
+	by := c.caller(admitStale(bound), b.cfg.Metadata.Catalog()) // the primary admits the requests that follow
+	t, part, err := by.resolvePartition(metadata.ActionRoute, q.Stream, q.Topic, q.Partition)
 	if err != nil {
 		return found, err
 	}

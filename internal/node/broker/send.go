@@ -99,7 +99,7 @@ func (c *Conn) sendTarget(
 	if t == nil {
 		return nil, wire.ErrResourceNotFound
 	}
-	allowed := caller{c, cat, bound.user}.authorize(metadata.ActionSend, metadata.TopicResource(t)) == nil
+	allowed := c.caller(admitStale(bound), cat).authorize(metadata.ActionSend, metadata.TopicResource(t)) == nil
 	id, ok := to.Resolve(uint32(len(t.Partitions)), func() uint32 { return c.b.balance(t, bound.client, request) })
 	mp, exists := t.Partition(id)
 	switch {
@@ -112,8 +112,8 @@ func (c *Conn) sendTarget(
 	if !allowed {
 		return part, wire.ErrUnauthorized
 	}
-	if c.b.mayMissRevocation(bound.login) {
-		return part, wire.ErrTransientNotAccepted
+	if _, err := c.admit(bound); err != nil { // only now, because a client would keep retrying a send that can never succeed
+		return part, wire.StatusOf(err)
 	}
 	return part, wire.StatusOf(c.Routes.admit(c.Routes.expected, part, bound.client))
 }

@@ -32,8 +32,8 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 // revocation since.
 func (c *Conn) Admit(identify func() (Identity, error)) (Identity, error) {
 	who, err := c.afterFirstSync(identify)
-	if err == nil && c.b.mayMissRevocation(who) {
-		err = wire.ErrTransientNotAccepted
+	if err == nil {
+		_, err = c.admit(&binding{login: who})
 	}
 	return who, err
 }
@@ -170,5 +170,5 @@ func (c *Conn) ProbeHealth(pw *wire.LoginRegister, token *wire.LoginRegisterWith
 }
 
 func (c *Conn) healthFor(who Identity) (wire.Reply, error) {
-	return c.b.commands[wire.CodeGetClusterInfo].run(c.ctx, c.AccessOf(who), &wire.GetClusterInfo{Health: true})
+	return c.b.commands[wire.CodeGetClusterInfo].run(c.ctx, c.StaleAccessOf(who), &wire.GetClusterInfo{Health: true})
 }

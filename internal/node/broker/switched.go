@@ -60,7 +60,7 @@ func (c *Conn) AdmitSwitched(code wire.Code, body []byte) error {
 	if !c.Bound() {
 		return nil
 	}
-	a, err := c.activeAccess() // without a session, nothing else notices that the user's id has passed to another
+	a, err := c.staleAccess() // without a session, nothing else notices that the user's id has passed to another
 	switch {
 	case err != nil:
 		return err

@@ -142,7 +142,7 @@ func topicNames(topics []wire.KafkaPartitions) (names []string) {
 }
 
 // changeAnonymously makes a restricted client's change with the operations of Kafka's admin API, which need no session.
-func (c *Conn) changeAnonymously(bound *binding, q wire.Request, to Answer) error {
+func (c *Conn) changeAnonymously(bound admitted, q wire.Request, to Answer) error {
 	a, ctx := c.newAccess(bound), metadata.WithPins(c.ctx, c.pins)
 	err := a.AwaitLogin()
 	if err != nil {
@@ -178,7 +178,7 @@ func (c *Conn) changeAnonymously(bound *binding, q wire.Request, to Answer) erro
 	}
 	if errors.Is(err, wire.ErrTransientNotCommitted) {
 		// The client would repeat the request, and no session deduplicates it. After an eviction it reports the outcome as unknown.
-		c.evictSilent(bound)
+		c.evictSilent(bound.binding)
 	}
 	to.Done(Outcome{Err: err, MayBlock: true})
 	return nil

@@ -66,7 +66,7 @@ func commitTransaction(_ context.Context, a *Access, q *wire.CommitTransaction) 
 		return nil, err
 	}
 	return a.asTransactor(q.ID, txn.Producer(q.Producer), func(t transaction.Transactor) (wire.Reply, error) {
-		return a.c.commitTransaction(t, q)
+		return a.commitTransaction(t, q)
 	})
 }
 
@@ -133,10 +133,13 @@ func (b *Broker) freshProducerID() (id int64, ok bool) {
 	return id, err == nil
 }
 
-func (c *Conn) commitTransaction(t transaction.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
-	b := c.b
+func (a *Access) commitTransaction(t transaction.Transactor, q *wire.CommitTransaction) (wire.Reply, error) {
+	c, b := a.c, a.c.b
+	if err := a.Readmit(); err != nil { // it may have waited for its coordinator
+		return nil, err
+	}
 	t.Contents = digestTransaction(q) // first, because planning may overwrite the batches
-	plan, refusal := c.planTransaction(t, q)
+	plan, refusal := a.caller().planTransaction(t, q)
 	if refusal == nil {
 		refusal = b.awaitParticipants(plan)
 	}

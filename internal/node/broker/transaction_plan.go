@@ -39,28 +39,29 @@ type receivedBatch struct {
 }
 
 // planTransaction checks a transaction as its sends and offset writes would be checked one by one. It may overwrite the batches.
-func (c *Conn) planTransaction(t transaction.Transactor, q *wire.CommitTransaction) (*transactionPlan, *wire.Refusal) {
+func (a caller) planTransaction(t transaction.Transactor, q *wire.CommitTransaction) (*transactionPlan, *wire.Refusal) {
 	if len(q.Sends)+len(q.Offsets) == 0 {
 		return nil, &wire.Refusal{Code: wire.ErrInvalidCommand, Reason: "the transaction has neither sends nor offsets"}
 	}
-	cat, plan := c.b.cfg.Metadata.Catalog(), &transactionPlan{byPart: map[*route.Partition]*plannedPartition{}}
+	plan := &transactionPlan{byPart: map[*route.Partition]*plannedPartition{}}
 	for i := range q.Offsets { // first, so that a conflict stops the writes early
 		o := &q.Offsets[i]
-		if err := c.planOffset(plan, cat, t.User.ID, o); err != nil {
+		if err := a.planOffset(plan, o); err != nil {
 			return nil, refuseTransaction(err, "offset in partition %d of topic %v/%v", o.Partition, o.Stream, o.Topic)
 		}
 	}
 	for i := range q.Sends {
 		s := &q.Sends[i]
-		if err := c.planSend(plan, cat, t, s); err != nil {
+		if err := a.planSend(plan, t, s); err != nil {
 			return nil, refuseTransaction(err, "send to topic %v/%v", s.Stream, s.Topic)
 		}
 	}
 	return plan, nil
 }
 
-func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t transaction.Transactor, s *wire.TransactionSend) error {
-	topic, err := caller{c, cat, t.User.ID}.topic(metadata.ActionSend, s.Stream, s.Topic)
+func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wire.TransactionSend) error {
+	c, cat := a.c, a.cat
+	topic, err := a.topic(metadata.ActionSend, s.Stream, s.Topic)
 	if err != nil {
 		return err
 	}
@@ -95,8 +96,7 @@ func (c *Conn) planSend(plan *transactionPlan, cat *metadata.Catalog, t transact
 }
 
 // planOffset does not ask for membership in a group. The comparison with the expected offset fences a previous owner instead.
-func (c *Conn) planOffset(plan *transactionPlan, cat *metadata.Catalog, user uint32, o *wire.TransactionOffset) error {
-	a := caller{c, cat, user}
+func (a caller) planOffset(plan *transactionPlan, o *wire.TransactionOffset) error {
 	topic, err := a.topic(metadata.ActionPoll, o.Stream, o.Topic)
 	if err == nil {
 		err = a.consumer(acl.Read, topic, o.Consumer)
@@ -104,7 +104,7 @@ func (c *Conn) planOffset(plan *transactionPlan, cat *metadata.Catalog, user uin
 	if err != nil {
 		return err
 	}
-	part := c.b.findPartition(topic, o.Partition)
+	part := a.c.b.findPartition(topic, o.Partition)
 	prepared := partition.PreparedOffset{Kind: o.Consumer.Kind, Expected: partition.NoOffset, Offset: o.Offset}
 	switch {
 	case part == nil:

@@ -182,7 +182,8 @@ func testNothingIsReadBeforeItsPurge(t *testing.T) {
 		out.Release()
 	}
 	reads(0, wire.ErrTransientNotAccepted)
-	if reply, err := readOffset(t.Context(), p.conn.newAccess(p.conn.bound.Load()), new(stored.Target())); reply != nil || err != nil {
+	a := p.conn.newAccess(admitted{p.conn.bound.Load()})
+	if reply, err := readOffset(t.Context(), a, new(stored.Target())); reply != nil || err != nil {
 		t.Errorf("the stored offset: %+v, %v", reply, err)
 	}
 	e.stalls.Store(false)
