@@ -119,7 +119,7 @@ func (r *Routes) Lookup(q command.GetRoute, done func(command.Route, error)) (fo
 	if err != nil {
 		return found, err
 	}
-	position := b.position() // before the catalog, which is then at least as new
+	position := b.position()                                    // before the catalog, which is then at least as new
 	by := c.caller(admitStale(bound), b.cfg.Metadata.Catalog()) // the primary admits the requests that follow
 	t, part, err := by.resolvePartition(metadata.ActionRoute, q.Stream, q.Topic, q.Partition)
 	if err != nil {
