@@ -16,13 +16,14 @@ import sys
 import tarfile
 import tempfile
 import time
-import tomllib
 import urllib.parse
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 from xml.etree import ElementTree
+
+import tomllib
 
 MANIFEST = tomllib.loads(Path(__file__).with_suffix(".toml").read_text())
 PORTS = {"tcp": 8090, "http": 3000, "quic": 8080, "websocket": 8092}
