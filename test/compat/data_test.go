@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -28,14 +31,23 @@ func TestDataDirectories(t *testing.T) {
 				files := unpack(t, filepath.Join(dir, name+".zip"))
 				options := l.options(files)
 				options.Set, options.ClockFile = encryption(), recordedClock(t, files)
-				if l.joined > 0 {
-					checkFixture(t, openGrown(t, options), files)
-				} else {
-					checkFixture(t, harness.New(t, options), files)
+				switch {
+				case l.joined > 0:
+					checkFixture(t, openGrown(t, options), files, 0)
+				case l.founders == 1:
+					assumeLostPageCache(t, options.Data[0])
+					checkFixture(t, harness.New(t, options), files, partition.MinGap)
+				default:
+					checkFixture(t, harness.New(t, options), files, 0)
 				}
 			})
 		}
 	})
+}
+
+// assumeLostPageCache makes a killed node start as it does on any other machine, also on the one that has recorded it.
+func assumeLostPageCache(t *testing.T, dir string) {
+	must(t, os.Truncate(filepath.Join(dir, nodedir.LockName), 1))
 }
 
 // recordedClock returns a clock file with which nodes run shortly after the time of the recording, or "" if a fixture needs none.
@@ -104,14 +116,14 @@ func TestBackups(t *testing.T) {
 				// The next backup builds on the release's.
 				runCommand(t, c, append([]string{"backup", "create", filepath.Join(files, name)}, flags...)...)
 				runCommand(t, c, append([]string{"backup", "verify", filepath.Join(files, name)}, flags...)...)
-				checkFixture(t, c, files)
+				checkFixture(t, c, files, 0)
 			})
 		}
 	})
 }
 
-// checkFixture reads everything back, writes more, and reads again after a restart.
-func checkFixture(t *testing.T, c *harness.Cluster, files string) {
+// checkFixture reads everything back, writes more, and reads again after a restart. Topics that are not persisted skip gap offsets.
+func checkFixture(t *testing.T, c *harness.Cluster, files string, gap uint64) {
 	ctx := bounded(t)
 	cl, _ := c.Client(t, 0)
 	recorded := string(readFile(t, filepath.Join(files, contentsFile)))
@@ -126,12 +138,12 @@ func checkFixture(t *testing.T, c *harness.Cluster, files string) {
 		topic     string
 		partition uint32
 		offset    uint64
-	}{{"events", 0, 5}, {"events", 1, 1}, {"events", 2, 1}, {"purged", 0, 1}, {"trimmed", 0, 2}} {
+	}{{"events", 0, 5 + gap}, {"events", 1, 1 + gap}, {"events", 2, 1 + gap}, {"purged", 0, 1}, {"trimmed", 0, 2 + gap}} {
 		if got := send(t, cl, next.topic, next.partition, "new message"); got != next.offset {
 			t.Errorf("%s/%d: appended at offset %d, want %d", next.topic, next.partition, got, next.offset)
 		}
 	}
-	commitAsMember(t, cl, "workers", 5)
+	commitAsMember(t, cl, "workers", 5+gap)
 	_, err := cl.EnsureTopic(ctx, "later", "events", client.TopicConfig{})
 	must(t, err)
 	extended, err := contents(ctx, cl)

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -139,6 +140,7 @@ func writeQueue(t *testing.T, s *site, name string) {
 func checkQueue(t *testing.T, s *site, name string) {
 	queue := s.client.Queue("kafka", "jobs-"+name, name)
 	var locked wire.Receipt
+	var gap int
 	switch {
 	case s.restored() && s.release == thirdRelease: // its backups have only the lowest unfinished offset
 		locked = receive(t, queue, "b1", "c1", "d1")[0]
@@ -147,10 +149,11 @@ func checkQueue(t *testing.T, s *site, name string) {
 	default:
 		receive(t, queue, "d1")
 		s.load(t, "receipt-"+name, &locked)
+		gap = partition.MinGap // see assumeLostPageCache
 	}
 	acknowledge(t, queue, wire.AckRenew, locked)
 	acknowledge(t, queue, wire.AckReject, locked)
-	s.awaitValues(t, "dead-"+name, "[0=b1]")
+	s.awaitValues(t, "dead-"+name, fmt.Sprintf("[%d=b1]", gap))
 	receive(t, queue, "b2")
 }
 

@@ -140,6 +140,7 @@ func TestServices(t *testing.T) {
 		t.Run("data", func(t *testing.T) {
 			t.Parallel()
 			files := unpack(t, filepath.Join(dir, servicesArchive))
+			assumeLostPageCache(t, filepath.Join(files, "node"))
 			s := startSite(t, files, "node", encryption(), startSite(t, files, "source", map[string]string{}, nil))
 			for _, name := range []string{inCheckpoint, inLog} {
 				runCommand(t, s.cluster, "mirror", "update", name, "--bootstrap", s.source.address())
