@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -50,8 +51,9 @@ func TestOlderDataDirectories(t *testing.T) {
 					t.Errorf("stored offset %d", o.StoredOffset)
 				}
 				more := fmt.Sprint("new-", round)
-				if c := r.send(stream, topic, wire.PartitionID(1), more); c.BaseOffset != uint64(len(want[1])) {
-					t.Errorf("sent at offset %d, want %d", c.BaseOffset, len(want[1]))
+				next := uint64(len(want[1]) + partition.MinGap) // the page cache of the killed build is lost
+				if c := r.send(stream, topic, wire.PartitionID(1), more); c.BaseOffset != next {
+					t.Errorf("sent at offset %d, want %d", c.BaseOffset, next)
 				}
 				want[1] = append(want[1], more)
 				stop(t, s)
