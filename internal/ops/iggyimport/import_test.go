@@ -29,7 +29,6 @@ func inEachProtocol(t *testing.T, f func(*testing.T, wire.Version)) {
 }
 
 func TestImport(t *testing.T) {
-	t.Parallel()
 	virtualtime.Prefer(t, func(t *testing.T) {
 		m, ctx := newMove(t), t.Context()
 		original, empty := m.from.content(), m.to.content()
