@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 )
 
 // The read error ends, but the only other disk is lost before the replicas have resynchronized.
@@ -54,5 +55,36 @@ func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 		}
 		f.settle()
 		f.expect(2, "a")
+	})
+}
+
+// A replica sets its log aside for a copy with unnoticed corruption, and so has the only intact bytes of one batch.
+func TestRepairFromAQuarantinedLog(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		var unreadable atomic.Bool
+		a.fault = func(op vfs.Op) error {
+			if unreadable.Load() && op.Kind == vfs.OpRead && op.Off > 0 && strings.Contains(op.Name, snapshot.QuarantineName) {
+				return syscall.EIO
+			}
+			return nil
+		}
+		start := a.foundWithReplicasOn(3, "", 2, 3)
+		a.write(3)
+		a.stop(2)
+		a.stop(3)
+		a.flipBits(2, a.glob(2, segmentPattern)[1], 5000, 1)
+		a.must(snapshot.Dir{FS: a.disks[3], Path: filepath.Dir(filepath.Dir(a.glob(3, segmentPattern)[0]))}.Quarantine())
+		unreadable.Store(true)
+		start(2)
+		start(3)
+		a.await("n2 to find that no copy is readable", func() bool {
+			damage := a.running[2].host.Damage()
+			return len(damage) == 1 && damage[0].NoCopy
+		})
+		unreadable.Store(false)
+		a.awaitReady()
+		a.write(1)
+		a.expectOffsets(2, 0, 0, 1, 2, 3)
+		a.expectOffsets(3, 0, 0, 1, 2, 3)
 	})
 }

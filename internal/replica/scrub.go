@@ -21,7 +21,7 @@ func (h *Host) GroupIDs() []GroupID {
 
 // Segments lists the segments of a group, or none if it is not running. A fenced group's files must stay unchanged, so it has none.
 func (h *Host) Segments(id GroupID) []segment.Info {
-	if log := h.servedLog(id); log != nil {
+	if log, _ := h.servedLog(id); log != nil {
 		return log.Segments()
 	}
 	return nil

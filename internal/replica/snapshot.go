@@ -45,12 +45,12 @@ func (h *Host) ServeBulk(ctx context.Context, from uint64, conn net.Conn) {
 	}
 }
 
-// servedLog returns the log of a group from which other nodes may copy, or nil.
-func (h *Host) servedLog(id GroupID) *segment.Log {
+// servedLog returns the log and the directory of a group from which other nodes may copy, or nil.
+func (h *Host) servedLog(id GroupID) (_ *segment.Log, dir string) {
 	if g := h.Group(id); g != nil && g.Err() == nil {
-		return g.Log()
+		return g.Log(), g.cfg.Dir
 	}
-	return nil
+	return nil, ""
 }
 
 // prepareOffer has the keeper load a checkpoint to be offered. Raft asks again with every heartbeat, so it may give up at any step.

@@ -217,6 +217,10 @@ var knownBugs = []bug{
 	{"offsets-reused-after-power-loss", []edit{
 		after("internal/node/store/gap.go", "func (p *Partition) requireGap() {", "if planted { return }"),
 	}},
+	// A corrupt range stays unrepaired although another replica has it among its quarantined files.
+	{"quarantine-not-served", []edit{
+		before("internal/replica/snapshot/bulk.go", "return s.openQuarantined(dir, q)", "if planted { return nil, nil, errNotFound }"),
+	}},
 	// An idempotent producer cannot continue its sequence after its topic was recreated.
 	{"producer-after-recreation", []edit{
 		before("internal/gateway/kafka/produce.go", "case errors.Is(b.err, command.ErrProducerUnknown):", `

@@ -28,7 +28,7 @@ const controlSchedules = 3
 // rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
 var rareBugs = []string{
 	"accept-before-commit", "drain-behind-drain", "members-ahead-of-commit", "producer-id-ahead", "removed-node-awaited",
-	"replay-without-forwarding", "stale-roster", "stalled-moves",
+	"quarantine-not-served", "replay-without-forwarding", "stale-roster", "stalled-moves",
 }
 
 // TestSimulationFindsMutations demands for each bug a seed that fails with that bug alone, and passes without it.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/zeebo/xxh3"
@@ -192,7 +193,7 @@ func extendDeadline(ctx context.Context, conn net.Conn) error {
 // errNotFound allows the peer to give up the data, and to remove this replica. So only an open log reports it: one that is starting,
 // fenced or being replaced may have the only intact copy.
 func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err error) {
-	log := s.cfg.Log(q.group)
+	log, dir := s.cfg.Log(q.group)
 	if log == nil {
 		return nil, nil, errBusy
 	}
@@ -227,7 +228,32 @@ func (s *Service) openFile(q request) (source io.ReaderAt, done func(), err erro
 	if errors.Is(log.Err(), segment.ErrClosed) {
 		return nil, nil, errBusy
 	}
-	return nil, nil, errNotFound
+	return s.openQuarantined(dir, q)
+}
+
+// openQuarantined opens a segment of a log that was set aside. The copy that justified this may turn out to be corrupt, and the
+// quarantined file then has the only intact bytes of that range.
+//
+// Nothing repairs these files, so a peer must not wait for them: what cannot be read counts as missing.
+func (s *Service) openQuarantined(dir string, q request) (source io.ReaderAt, done func(), err error) {
+	name, err := segment.List(s.cfg.FS, filepath.Join(dir, QuarantineName)).SegmentFrom(uint64(q.group), q.generation, q.index)
+	if err != nil || name == "" {
+		return nil, nil, errNotFound
+	}
+	f, err := s.cfg.FS.OpenFile(name, os.O_RDONLY)
+	if err != nil {
+		return nil, nil, errNotFound
+	}
+	return zeroFilled{f}, func() { _ = f.Close() }, nil
+}
+
+// zeroFilled reads zeros in place of missing and unreadable bytes. The receiver's verification rejects them.
+type zeroFilled struct{ file io.ReaderAt }
+
+func (z zeroFilled) ReadAt(b []byte, at int64) (int, error) {
+	n, _ := z.file.ReadAt(b, at)
+	clear(b[n:])
+	return len(b), nil
 }
 
 // fetch sends a request and passes the verified chunks of the response to take, in order.

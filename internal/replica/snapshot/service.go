@@ -34,10 +34,11 @@ type Config struct {
 	Logger        *slog.Logger
 	Tick          time.Duration
 	ElectionTicks int
-	Deadline      time.Duration               // how long an offer may pin a log
-	MoveRate      int64                       // bytes per second of the copies that fill learners, in each direction; 0 = unlimited
-	NoRetry       bool                        // for simulations, in which a download must not sleep
-	Log           func(group.ID) *segment.Log // returns the log of a running group, or nil
+	Deadline      time.Duration // how long an offer may pin a log
+	MoveRate      int64         // bytes per second of the copies that fill learners, in each direction; 0 = unlimited
+	NoRetry       bool          // for simulations, in which a download must not sleep
+	// Log returns the log and the directory of a running group, or nil.
+	Log func(group.ID) (_ *segment.Log, dir string)
 }
 
 // Service holds what the transfers of one node share: their slots and the published offers. It is safe for concurrent use.

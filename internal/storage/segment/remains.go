@@ -321,6 +321,17 @@ func (d Dir) SegmentAt(generation, offset uint64) (path string, err error) {
 	return path, err
 }
 
+// SegmentFrom returns the path of the file whose intact header names a first index, or "".
+func (d Dir) SegmentFrom(group, generation, index uint64) (path string, err error) {
+	files, err := d.segments()
+	for _, f := range files {
+		if f.gen == generation && f.readHeader(d.fs, group) == nil && f.reason == "" && f.start.Index+1 == index {
+			return f.path + logSuffix, nil
+		}
+	}
+	return "", err
+}
+
 // DeleteBefore deletes the segments that certainly end before a position. The directory must not be that of an open log.
 func (d Dir) DeleteBefore(generation, offset uint64) (deleted int, err error) {
 	files, err := d.segments()
