@@ -76,7 +76,7 @@ func (a *actor) produceWithKafkaAs(login ...kgo.Opt) {
 			c.PurgeTopicsFromClient(a.topic.kafkaName())
 		}
 		for i := a.rng.IntN(4); i >= 0 && c.BufferedProduceRecords() < 50; i-- {
-			s := a.newSend(a.topic.partition(a.topic.anyPartition(a.rng)), false)
+			s := a.newKafkaSend(false)
 			a.produceRecord(c, s, func(err error) { replaced.CompareAndSwap(false, errors.Is(err, kerr.UnknownTopicID)) })
 		}
 	}
@@ -143,6 +143,11 @@ func (w *world) kafkaMessage(s *model.Send) *kgo.Record {
 		r.Value = t.payload(s.ID)
 	}
 	return r
+}
+
+// newKafkaSend records the start of a send with franz-go to any partition.
+func (a *actor) newKafkaSend(timed bool) *model.Send {
+	return a.recordSend(model.Send{Partition: a.topic.partition(a.topic.anyPartition(a.rng)), Timed: timed, Pipelined: true})
 }
 
 // produceRecord hands a message to franz-go, which retries without limit, so an error leaves the outcome unknown.

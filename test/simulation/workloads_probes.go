@@ -87,7 +87,7 @@ func probeWithKafka(a *actor) {
 			once.Do(func() { a.history.TimeReader(a.name+" reader", a.topic.name) })
 		}
 		if c.BufferedProduceRecords() < 100 {
-			a.produceRecord(c, a.newSend(a.topic.partition(a.topic.anyPartition(a.rng)), timed()), func(error) {})
+			a.produceRecord(c, a.newKafkaSend(timed()), func(error) {})
 		}
 	}
 }

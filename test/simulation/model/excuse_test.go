@@ -36,6 +36,19 @@ func (s *script) readRecovered(records ...Record) {
 
 func (s *script) purge() Command { return s.Purge(only.Topic) }
 
+// overtaken stores a message before an earlier one. It waits before each acknowledgement, and producers expire after a minute.
+func overtaken(pipelined bool, first, second time.Duration) func(*script) {
+	return func(s *script) {
+		s.SetLifetimes(Lifetimes{Producer: time.Minute})
+		m := Send{Partition: only, Pipelined: pipelined}
+		earlier, later := s.Send(m), s.Send(m)
+		s.clock += first
+		s.Finish(later, Acknowledged, 0)
+		s.clock += second
+		s.Finish(earlier, Acknowledged, 1)
+	}
+}
+
 func TestLimitsOfExcuses(t *testing.T) {
 	for name, tt := range map[string]struct {
 		events func(*script)
@@ -57,6 +70,11 @@ func TestLimitsOfExcuses(t *testing.T) {
 			s.ack(1)
 			s.readAll(first, s.ack(2))
 		}, NoLoss},
+
+		"forgotten Kafka producer": {overtaken(true, time.Minute, 0), ""},
+		"forgotten Iggy producer":  {overtaken(false, time.Minute, 0), OneHistory},
+		"remembered producer":      {overtaken(true, time.Minute/2, 0), OneHistory},
+		"forgotten afterwards":     {overtaken(true, 0, time.Minute), OneHistory},
 
 		"settled again":      {func(s *script) { s.Settle(s.now()); s.settled(); s.damage(Lost, "a", "b"); s.readAll() }, NoLoss},
 		"lost, then settled": {func(s *script) { s.ack(0); s.damage(Lost, "a", "b"); s.Settle(s.now()); s.readAll() }, ""},

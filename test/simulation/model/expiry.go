@@ -179,6 +179,13 @@ func (c *checker) mayBeLateRetry(e *entry) bool {
 	return c.expiry.Producer > 0 && e.Transaction == nil && c.mayHaveIdled([]Span{e.span}, c.expiry.Producer, e.stored.To)
 }
 
+// mayHaveOvertaken reports whether a Kafka producer's message may have been stored while an earlier one had been pending for the
+// producer's lifetime. As in Kafka, a partition accepts any sequence number from a producer that it has forgotten.
+func (c *checker) mayHaveOvertaken(later, earlier *entry) bool {
+	return c.expiry.Producer > 0 && later.Pipelined && later.Transaction == nil && later.span.From < earlier.stored.To &&
+		c.mayHaveIdled([]Span{earlier.span}, c.expiry.Producer, min(later.stored.To, earlier.stored.To))
+}
+
 func (h *History) expiresMessages(topic string) bool { return h.expiry.retention[topic].age > 0 }
 
 // mayHaveAged reports whether a message was old enough to expire by a time, and no longer in use.

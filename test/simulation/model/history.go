@@ -65,6 +65,7 @@ type Send struct {
 	Key       string
 	Tombstone bool
 	Timed     bool // the stall bound applies
+	Pipelined bool // a Kafka producer sends it without waiting for its earlier batches
 	// Transaction is nil for a plain message. Otherwise the send's own outcome says only that the message is in the log.
 	Transaction *Transaction
 

@@ -31,7 +31,7 @@ func (c *checker) checkOneHistory(p Partition, log []*entry) {
 				c.report(OneHistory, max(e.stored.To, e.span.To), "%v: %v was refused, but is at offset %d", p, e, e.at)
 			}
 		case Acknowledged:
-			if last != nil && last.ID > e.ID {
+			if last != nil && last.ID > e.ID && !c.mayHaveOvertaken(last, e) {
 				conflict(last, e, "messages were reordered")
 			}
 			byProducer[e.Producer] = e
