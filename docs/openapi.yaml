@@ -124,6 +124,12 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ClusterHealth"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /cluster/events:
+    get:
+      summary: Get the last 100 events that this node has seen since its start, newest first. Requires `read_servers`.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ClusterEvents"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /cluster/scrub:
     get:
       summary: Get the progress and the results of the scrub. Requires `read_servers`.
@@ -260,6 +266,14 @@ paths:
       summary: Delete a Kafka consumer group with all of its offsets. Returns 409 while it has members.
       responses:
         "204": {description: Success}
+        default: {$ref: "#/components/responses/Error"}
+  /kafka/group/trend:
+    parameters:
+      - {name: name, in: query, required: true, description: The group id, schema: {type: string}}
+    get:
+      summary: Tell whether a Kafka consumer group is catching up.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/GroupTrend"}}}}
         default: {$ref: "#/components/responses/Error"}
   /kafka/group/seek:
     parameters:
@@ -1215,6 +1229,16 @@ paths:
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Name"}}}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ConsumerGroupDetails"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/consumer-groups/{group_id}/trend:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: group_id, in: path, required: true, schema: {type: string}}
+    get:
+      summary: Tell whether a consumer group is catching up.
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/GroupTrend"}}}}
         default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/consumer-groups/{group_id}:
     parameters:
@@ -2567,7 +2591,7 @@ components:
     ClusterHealth:
       type: object
       additionalProperties: false
-      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated, findings, warnings]
+      required: [healthy, controller, nodes_down, nodes_not_ready, partitions_count, offline_count, under_replicated_count, offline, under_replicated, findings, diagnosis]
       properties:
         healthy: {type: boolean}
         controller: {type: string, nullable: true}
@@ -2579,7 +2603,72 @@ components:
         offline: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         under_replicated: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         findings: {type: array, items: {$ref: "#/components/schemas/HealthFinding"}, description: "Other problems that need an operator; at most 1,000"}
-        warnings: {type: array, items: {type: string}, description: "Risks that leave the cluster healthy"}
+        diagnosis: {type: array, items: {$ref: "#/components/schemas/Diagnosis"}, description: "All failures, then the warnings"}
+    Diagnosis:
+      type: object
+      additionalProperties: false
+      required: [kind, severity, summary, count, affected]
+      properties:
+        kind: {type: string, description: "A stable name, such as group_stuck. Later releases add kinds"}
+        severity: {type: string, enum: [failure, warning], description: "A warning leaves the cluster healthy"}
+        summary: {type: string}
+        count: {type: integer, minimum: 1}
+        affected: {type: array, items: {$ref: "#/components/schemas/Affected"}, description: "The oldest 20 cases"}
+    Affected:
+      type: object
+      additionalProperties: false
+      required: [text, next_step, since]
+      properties:
+        text: {type: string}
+        next_step: {type: string, description: "Empty if the text includes the remedy"}
+        since: {type: integer, nullable: true, description: "Microseconds since 1970"}
+        node: {type: string}
+        topic: {type: string, description: "The Kafka name"}
+        stream_id: {type: integer, minimum: 0}
+        topic_id: {type: integer, minimum: 0}
+        partition_id: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+        group: {type: string, description: "A Kafka consumer group"}
+        iggy_group: {type: string}
+        queue: {type: string}
+        mirror: {type: string}
+        user: {type: string}
+    ClusterEvents:
+      type: object
+      additionalProperties: false
+      required: [node, events]
+      properties:
+        node: {type: string}
+        events:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [time, bad, text]
+            properties:
+              time: {type: integer, description: "Microseconds since 1970"}
+              bad: {type: boolean}
+              node: {type: string}
+              text: {type: string}
+    GroupTrend:
+      type: object
+      additionalProperties: false
+      required: [state, consume_rate, produce_rate, catch_up_seconds, lag]
+      properties:
+        state: {type: string, enum: [unknown, caught_up, keeping_up, catching_up, falling_behind, stalled], description: "Unknown unless the group has been active for 30 seconds"}
+        consume_rate: {type: number, nullable: true, description: "Records per second in the last minute"}
+        produce_rate: {type: number, nullable: true}
+        catch_up_seconds: {type: integer, nullable: true}
+        lag:
+          type: array
+          description: "Up to ten minutes, oldest first"
+          items:
+            type: object
+            additionalProperties: false
+            required: [age, messages]
+            properties:
+              age: {type: integer, description: Microseconds}
+              messages: {type: integer, minimum: 0}
     HealthFinding:
       type: object
       additionalProperties: false

@@ -73,6 +73,7 @@ func (r *tour) matchesIn(file, pattern string) []string {
 func (r *tour) visitAllCalls() {
 	r.visitFeatures()
 	r.visitApplications()
+	r.visitDiagnosis()
 	r.visitStoreFaults()
 	r.visitSizeLimit()
 	r.visitCompaction()
@@ -314,4 +315,18 @@ func describeBytes(b []byte) string {
 		return fmt.Sprintf(" '%s'", b)
 	}
 	return fmt.Sprintf(" [%.600x]", b)
+}
+
+// visitDiagnosis asks for a trend, which only HTTP offers, and for findings in the way of release 0.4.0, which must get no warnings.
+func (r *tour) visitDiagnosis() {
+	node, group := r.running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
+	r.must(errorOnly(r.admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
+	r.must(errorOnly(node.admin.IggyGroupTrend(r.ctx, rootAccess(r.t, node), group)))
+	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	defer cancel()
+	old := r.capture.successes()[cluster.CodeFindings]
+	old.Body = []byte("{}")
+	reply, err := r.running[int(old.to%3+1)].mesh.Ask(ctx, old.to, &old.Request)
+	r.must(err)
+	r.capture.add("call 9110 large metadata position wait '{}' -> " + describeReply(reply))
 }

@@ -104,7 +104,8 @@ func TestPeerCertificateExpiresWithItsCA(t *testing.T) {
 func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		ca, subject := testca.New(t, "ca"), pkix.Name{CommonName: "node"}
+		forAYear, subject := validBetween(-time.Hour, 365*24*time.Hour), pkix.Name{CommonName: "node"}
+		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, forAYear)
 		using := func(cert *testca.Certificate) func(*Config) {
 			return func(c *Config) {
 				c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("s", 32)
@@ -120,14 +121,15 @@ func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 					return err
 				}
 				h := schema.ClusterHealthOf(info)
-				if h.Healthy != healthy || !strings.Contains(strings.Join(h.Warnings, " "), "n2: the certificate of cluster.tls is valid only until") {
+				if h.Healthy != healthy ||
+					!strings.Contains(caseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
 					t.Errorf("want healthy = %v, and a warning: %+v", healthy, h)
 				}
 				return nil
 			})
 		}
 		second := ca.Issue(subject)
-		f.start(1, first, using(ca.Issue(subject)))
+		f.start(1, first, using(ca.Issue(subject, forAYear)))
 		f.start(2, using(second), func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{hostOf(1) + ":18090"} })
 		f.settle()
 		check(true)
@@ -135,5 +137,7 @@ func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 		check(false)
 		renewFiles(t, second, ca.Issue(subject))
 		check(true)
+		renewFiles(t, second, ca.Issue(subject, forAYear))
+		f.expectDiagnosis(2*lookEvery, "two_voters")
 	})
 }

@@ -12,14 +12,17 @@ import (
 
 // logFailovers observes the cluster once per election timeout, until ctx ends.
 func (s *Server) logFailovers(ctx context.Context) {
-	log := cluster.NewFailoverLog(s.log, s.self)
+	log := cluster.NewFailoverLog(s.log, &s.events, s.self)
 	for clock.Sleep(ctx, s.cfg.Cluster.HeartbeatTimeout) {
 		st, voters := s.metadata.Status(), s.metadata.Mover().Members().Voters()
 		o := cluster.Observation{Leader: st.Leader, Term: st.Term, Partitions: s.partitionLeaders}
 		for _, n := range s.mesh.Listed() {
 			id := cluster.NodeID(n.ReplicaID)
 			votes := slices.ContainsFunc(voters, func(v uint64) bool { return membership.Node(v) == id })
-			o.Nodes = append(o.Nodes, cluster.ObservedNode{ID: id, Name: n.Name, Alive: s.mesh.Node(id).Responds(), Voter: votes})
+			entry := s.machine.Catalog().NodeTable().Node(n.ReplicaID)
+			o.Nodes = append(o.Nodes, cluster.ObservedNode{
+				ID: id, Name: n.Name, Alive: s.mesh.Node(id).Responds(), Voter: votes, Draining: entry != nil && entry.State == metadata.NodeDraining,
+			})
 		}
 		log.Observe(o)
 	}

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"testing"
 
@@ -25,7 +24,7 @@ func TestGrowingClusterWarnsOfTwoVotersAndStaysHealthy(t *testing.T) {
 					return err
 				}
 				health := schema.ClusterHealthOf(info)
-				warned := slices.ContainsFunc(health.Warnings, func(w string) bool { return strings.Contains(w, "both n1 and n2 are needed") })
+				warned := strings.Contains(caseOf(health, "two_voters").Text, "both n1 and n2 are needed")
 				if !health.Healthy || warned != (size == 2) {
 					t.Errorf("with %d nodes: %+v", size, health)
 				}

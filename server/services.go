@@ -44,7 +44,8 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Broker: s.broker, Transactions: s.transactions, Queues: s.queues, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
 		Upkeep: s.upkeep, KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
-		Certificates: s.certificates.statuses,
+		Certificates: s.certificates.statuses, Events: &s.events,
+		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) },
 	})
 	if o.extend != nil {
 		o.extend(s)
@@ -59,6 +60,8 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.storage = task.NewGroup()
 	s.storage.Run(objects.Run)
 	s.storage.Run(scrubber.Run)
+	s.storage.Run(s.admin.WatchDisk)
+	s.events.Note(bc.Peers.Name(s.self), "started.")
 }
 
 // stopServices also closes the store. It runs after the gateways have closed, and before the router does.

@@ -71,7 +71,7 @@ const CoordinatorTopic = "__consumer_offsets"
 // ClusterHealth counts the partitions that are not fully available. The coordinators of Kafka's groups count as partitions.
 //
 //	partitions u32, offline u32, under-replicated u32, two lists of records (topic str32, partition u32),
-//	records of (node str32, reason str32), records of findings, and records of (warning str32); of the last two lists,
+//	records of (node str32, reason str32), records of findings, and records of diagnoses; of the last two lists,
 //	those that are empty and at the end are omitted
 type ClusterHealth struct {
 	PartitionsCount, OfflineCount, UnderReplicatedCount uint32
@@ -81,8 +81,8 @@ type ClusterHealth struct {
 	NotReady []NodeProblem
 	// Findings are all other problems that need an operator. Servers before 0.4.0 report none.
 	Findings []HealthFinding
-	// Warnings describe risks that leave the cluster healthy. Servers before 0.5.0 report none.
-	Warnings []string
+	// Diagnosis explains all failures, and adds warnings, which leave the cluster healthy. Servers before 0.5.0 report none.
+	Diagnosis []Diagnosis
 }
 
 // HealthFinding is a problem that a node has found, such as corrupt data.
@@ -165,16 +165,16 @@ func appendHealth(dst []byte, h *ClusterHealth) []byte {
 	dst = le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, h.PartitionsCount), h.OfflineCount), h.UnderReplicatedCount)
 	dst = appendRecords(appendRecords(dst, h.Offline, partition), h.UnderReplicated, partition)
 	dst = appendRecords(dst, h.NotReady, func(dst []byte, p *NodeProblem) []byte { return appendStr32(appendStr32(dst, p.Node), p.Reason) })
-	if len(h.Findings)+len(h.Warnings) == 0 {
+	if len(h.Findings)+len(h.Diagnosis) == 0 {
 		return dst
 	}
 	dst = appendRecords(dst, h.Findings, func(dst []byte, f *HealthFinding) []byte {
 		return appendStr32(appendOptionalRecord(appendStr32(dst, f.Node), f.Partition, partition), f.Problem)
 	})
-	if len(h.Warnings) == 0 {
+	if len(h.Diagnosis) == 0 {
 		return dst
 	}
-	return appendRecords(dst, h.Warnings, func(dst []byte, w *string) []byte { return appendStr32(dst, *w) })
+	return appendRecords(dst, h.Diagnosis, appendDiagnosis)
 }
 
 func readHealth(r *reader) ClusterHealth {
@@ -192,7 +192,7 @@ func readHealth(r *reader) ClusterHealth {
 		})
 	}
 	if r.left() > 0 {
-		h.Warnings = readRecords(r, "warnings", func(r *reader) string { return r.str32("warning") })
+		h.Diagnosis = readRecords(r, "diagnoses", readDiagnosis)
 	}
 	return h
 }

@@ -13,7 +13,7 @@ func TestHealthWithoutQuorum(t *testing.T) {
 	nodes := whippettest.StartCluster(t, 2).Nodes()
 	testwait.For(t, "a warning with exit code 0", func() bool {
 		stdout, _, code := run(t, "--connect", nodes[0].ConnectionString(), "cluster", "health")
-		return code == 0 && strings.Contains(stdout, "Warning: both node0 and node1 are needed")
+		return code == 0 && strings.Contains(stdout, "Warning: ") && strings.Contains(stdout, "both node0 and node1 are needed")
 	})
 	nodes[1].Kill()
 	stdout, stderr, code := run(t, "--connect", nodes[0].ConnectionString(), "cluster", "health")

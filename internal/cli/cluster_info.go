@@ -91,7 +91,8 @@ type clusterHealthCmd struct{}
 // Help is the long description of the command.
 func (*clusterHealthCmd) Help() string {
 	return "The cluster is healthy if all nodes are up and ready, every partition has a leader and all its replicas in sync, " +
-		"and no node reports a problem. Otherwise the exit code is 1."
+		"and no node reports a problem. Otherwise the exit code is 1. " +
+		"Warnings, such as a stuck group or a disk that is filling up, do not change the exit code."
 }
 
 var errUnhealthy = &advisedError{
@@ -117,11 +118,12 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	}
 	v := schema.ClusterHealthOf(info)
 	inv.out.Details("Property", "Value", healthRows(v), v)
-	for _, line := range findingLines(v.Findings) {
-		inv.out.Line("%s", line)
+	lines := diagnosisLines(info.Health.Diagnosis)
+	if len(lines) == 0 {
+		lines = findingLines(v.Findings) // of a server before 0.5.0
 	}
-	for _, warning := range v.Warnings {
-		inv.out.Line("Warning: %s", warning)
+	for _, line := range lines {
+		inv.out.Line("%s", line)
 	}
 	switch {
 	case v.Controller == nil:
@@ -149,6 +151,30 @@ func healthRows(v schema.ClusterHealth) [][]string {
 		{"Offline partitions", partitionList(v.OfflineCount, v.Offline)},
 		{"Under-replicated partitions", partitionList(v.UnderReplicatedCount, v.UnderReplicated)},
 	}
+}
+
+// diagnosisLines describes the first cases of each kind. Next steps mostly differ only in names, so it shows that of the first case.
+func diagnosisLines(all []wire.Diagnosis) (lines []string) {
+	for _, d := range all {
+		severity := "Warning"
+		if d.Failure {
+			severity = "Failure"
+		}
+		lines = append(lines, "", severity+": "+d.Summary)
+		shown := d.Affected[:min(len(d.Affected), mostPartitionsShown)]
+		for i, a := range shown {
+			if a.Since != 0 {
+				a.Text += " (since " + units.TimeZoned(a.Since) + ")"
+			}
+			if lines = append(lines, "  "+a.Text); i == 0 && a.NextStep != "" {
+				lines = append(lines, "    Next step: "+a.NextStep)
+			}
+		}
+		if more := int(d.Count) - len(shown); more > 0 {
+			lines = append(lines, fmt.Sprintf("  and %d more", more))
+		}
+	}
+	return lines
 }
 
 // findingLines describes the first findings.

@@ -70,6 +70,7 @@ func Generate(seed uint64) Plan {
 	addPressure(&p)
 	addCorruptRecords(&p)
 	addGuards(&p)
+	addDiagnosis(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)
 	addThrottled(&p)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -145,7 +144,7 @@ func (w *world) askHealth(ctx context.Context, via *node) error {
 	defer w.closeClient(c)
 	return connected(c, func(ctx context.Context, c *client.Client) error {
 		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		if err == nil && !schema.ClusterHealthOf(info).Healthy {
+		if err == nil && !w.checkVerdict(info) {
 			err = fmt.Errorf("unhealthy: %+v", *info.Health)
 		}
 		return err

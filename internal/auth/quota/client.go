@@ -137,6 +137,9 @@ func (c *Client) RecordThrottle(k Key, d time.Duration) {
 		}
 		if c.throttledUntil[k].CompareAndSwap(counted, end) {
 			c.limiter.throttled[k].Add(end - max(counted, int64(now)))
+			if c.user != "" {
+				c.limiter.throttles.record(throttleKey{c.user, k}, now, d)
+			}
 			return
 		}
 	}

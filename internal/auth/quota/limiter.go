@@ -26,6 +26,7 @@ type Limiter struct {
 
 	sweeps    atomic.Uint64 // clients look their buckets up again after a sweep
 	throttled [KeyCount]atomic.Int64
+	throttles throttleTable
 
 	mu      sync.Mutex
 	set     *Set

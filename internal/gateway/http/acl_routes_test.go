@@ -46,7 +46,7 @@ var aclRoutes = map[string][]string{
 	"cluster describe": {
 		"GET /stats", "GET /activity/nodes", "GET /clients", "GET /clients/{client_id}", "GET /connections", "GET /users", "GET /users/{user_id}",
 		"GET /cluster/placement", "GET /cluster/health", "GET /acls", "GET /acls/check?user=victim&operation=alter&resource_type=cluster",
-		"GET /tier", "GET /cluster/scrub", "GET /mirrors", "GET /mirrors/{name}",
+		"GET /tier", "GET /cluster/events", "GET /cluster/scrub", "GET /mirrors", "GET /mirrors/{name}",
 	},
 	"cluster describe_configs":                   {`POST /snapshot {"compression":"Stored","snapshot_types":["Test"]}`, "GET /quotas"},
 	"cluster describe, cluster describe_configs": {"GET /cluster/nodes/{node}"},
@@ -110,11 +110,11 @@ var aclRoutes = map[string][]string{
 		"DELETE" + aclTopic + "/consumer-offsets/{consumer_id}?partition_id=0", "DELETE" + aclTopic + "/kafka-group?name=g",
 	},
 	"topic describe, group describe": {
-		"GET" + aclQueue,
+		"GET" + aclQueue, "GET" + aclTopic + "/consumer-groups/{group_id}/trend",
 		"GET" + aclTopic + "/consumer-offsets?consumer_id=g", "GET" + aclTopic + "/consumer-groups/{group_id}",
 	},
 	"topic describe, group delete": {"DELETE" + aclTopic + "/consumer-groups/{group_id}"},
-	"group describe":               {"GET /kafka/group?name=g"},
+	"group describe":               {"GET /kafka/group?name=g", "GET /kafka/group/trend?name=g"},
 	"group read, topic read":       {`POST /kafka/group/seek?name=g {"to":"start","topics":[{"topic":"s.t"}]}`},
 	"group delete":                 {"DELETE /kafka/group?name=g", "DELETE /kafka/group/offsets?name=g&topic=none"},
 	"transactional_id describe":    {"GET /transaction?id=x"},

@@ -63,6 +63,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /consumer-groups", "", "", 200},
 		{"GET /kafka/groups", "", "", 200},
 		// The permissions on a Kafka group follow from its topics; see TestWholeGroupCommandsCheckKafkasPermissions.
+		{"GET /kafka/group/trend", "?name=g", "", 404},
 		{"GET /kafka/group", "?name=g", "", 404},
 		{"POST /kafka/group/seek", "?name=g", `{"to":"start"}`, 404},
 		{"DELETE /kafka/group", "?name=g", "", 404},
@@ -141,6 +142,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"DELETE" + topic + "/partitions/{partition_id}/move", "", "", 403},
 		{"GET" + topic + "/placement", "", "", 403},
 		{"GET /cluster/placement", "", "", 403},
+		{"GET /cluster/events", "", "", 403},
 		{"GET /cluster/health", "", "", 403},
 		{"GET /cluster/nodes/{node}", "", "", 403},
 		{"POST /kafka/topics", "", `{"name":"new"}`, 403},
@@ -179,6 +181,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"DELETE" + topic + "/consumer-offsets/{consumer_id}", "?partition_id=0", "", 403},
 		{"GET" + topic + "/consumer-groups", "", "", 403},
 		{"POST" + topic + "/consumer-groups", "", `{"name":"new"}`, 403},
+		{"GET" + topic + "/consumer-groups/{group_id}/trend", "", "", 403},
 		{"GET" + topic + "/consumer-groups/{group_id}", "", "", 403},
 		{"DELETE" + topic + "/consumer-groups/{group_id}", "", "", 403},
 	}

@@ -38,6 +38,7 @@ var routes = []route{
 	{"GET /cluster/health", read(func(*call) *wire.GetClusterInfo {
 		return &wire.GetClusterInfo{Health: true}
 	}, schema.ClusterHealthOf), false},
+	{"GET /cluster/events", listEvents, false},
 	{"GET /cluster/scrub", getScrub, false},
 	{"POST /cluster/scrub", startScrub, false},
 	{"GET /cluster/nodes/{node}", describeNode, false},
@@ -52,6 +53,7 @@ var routes = []route{
 	{"GET /schema-registry/subjects/{subject}", getSubject, false},
 	{"GET /kafka/groups", listWholeGroups, false},
 	{"GET /kafka/group", describeWholeGroup, false},
+	{"GET /kafka/group/trend", kafkaGroupTrend, false},
 	{"POST /kafka/group/seek", seekWholeGroup, false},
 	{"DELETE /kafka/group", deleteWholeGroup, false},
 	{"DELETE /kafka/group/offsets", deleteGroupOffsets, false},
@@ -195,6 +197,7 @@ var routes = []route{
 	{"GET " + ofTopic + "/consumer-groups/{group_id}", read(func(c *call) *wire.GetConsumerGroup {
 		return &wire.GetConsumerGroup{Stream: c.stream(), Topic: c.topic(), Group: c.id("group_id")}
 	}, schema.GroupDetailsOf), false},
+	{"GET " + ofTopic + "/consumer-groups/{group_id}/trend", iggyGroupTrend, false},
 	{"DELETE " + ofTopic + "/consumer-groups/{group_id}", change(func(c *call) *wire.DeleteConsumerGroup {
 		return &wire.DeleteConsumerGroup{Stream: c.stream(), Topic: c.topic(), Group: c.id("group_id")}
 	}), false},

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -22,7 +21,7 @@ var detailsCall = route.NodeCall[route.None, *wire.NodeDetails]{
 func (s *Service) registerClusterInfo() {
 	detailsCall.Handle(s.cfg.Router, report(s.cfg.Broker.LocalDetails))
 	findingsCall.Handle(s.cfg.Router, s.ownFindings)
-	warningsCall.Handle(s.cfg.Router, s.ownWarnings)
+	trendCall.Handle(s.cfg.Router, s.serveTrend)
 	s.cfg.Broker.Register(broker.Command{Run: broker.Handle(s.getClusterInfo), Authorize: broker.ByHandler})
 }
 
@@ -41,7 +40,10 @@ func (s *Service) getClusterInfo(ctx context.Context, a *broker.Access, q *wire.
 	out := a.DescribeNodes()
 	out.ID = kafkaUUID(a.Catalog.KafkaClusterID())
 	if q.Health {
+		var warnings nodeWarnings
 		out.Health = s.health(ctx, a)
+		out.Health.Findings, warnings = s.collectFindings(ctx, a)
+		out.Health.Diagnosis = s.diagnose(a, out, warnings)
 	}
 	if q.Node != "" {
 		i := slices.IndexFunc(out.Nodes, func(n wire.NodeInfo) bool { return n.Name == q.Node })
@@ -64,11 +66,6 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: s.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
 		}
 	}
-	var warnings sync.WaitGroup // concurrent, so that a silent node costs no further timeout
-	warnings.Go(func() { h.Warnings = s.healthWarnings(ctx, order) })
-	h.Findings = s.collectFindings(ctx, a, order)
-	warnings.Wait()
-	h.Warnings = append(h.Warnings, factorWarnings(a)...)
 	count := func(topic string, mp metadata.Partition, leader uint64, factor int) {
 		countHealth(h, topic, s.describeReplicas(mp, int32(leader)-1), factor)
 	}

@@ -16,7 +16,12 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var findingsCall = route.NodeCall[route.None, []finding]{Code: cluster.CodeFindings, Effect: command.Read}
+var findingsCall = route.NodeCall[findingsRequest, []finding]{Code: cluster.CodeFindings, Effect: command.Read}
+
+type findingsRequest struct {
+	// For requests the warnings for a user. Release 0.4.0 ignores it, and does not send it: it would take warnings for failures.
+	For *asker `json:",omitempty"`
+}
 
 // finding is a problem that makes the cluster unhealthy. It is sent between nodes as JSON.
 type finding struct {
@@ -24,11 +29,16 @@ type finding struct {
 	Group group.ID
 	// Problem names the cause and the remedy. It must not name a topic, which the caller may not be allowed to see.
 	Problem string
+	// Warnings is set in an extra first element, which is not a problem, if they were requested.
+	Warnings *nodeWarnings `json:",omitempty"`
 }
 
 // ownFindings runs this node's health checks, each of which must return when ctx ends. A check of the whole cluster reports only on
 // the metadata leader.
-func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding, _ error) {
+func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []finding, _ error) {
+	if q.For != nil {
+		all = append(all, finding{Warnings: s.ownWarnings(ctx, s.viewerOf(*q.For))})
+	}
 	for _, check := range []func(context.Context) []finding{
 		s.certificateFindings,
 		s.segmentFindings,
@@ -43,15 +53,16 @@ func (s *Service) ownFindings(ctx context.Context, _ route.None) (all []finding,
 	return all, nil
 }
 
-// collectFindings asks the live nodes for their findings.
-func (s *Service) collectFindings(ctx context.Context, a *broker.Access, nodes cluster.Order) (all []wire.HealthFinding) {
+// collectFindings asks the live nodes for their findings and warnings.
+func (s *Service) collectFindings(ctx context.Context, a *broker.Access) (all []wire.HealthFinding, warnings nodeWarnings) {
+	nodes, request := cluster.Positions(s.cfg.Peers), findingsRequest{askerOf(a)}
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	byNode := task.Map(nodes, func(node uint64) []finding {
 		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Node(node).Responds() || !a.Catalog.Supports(metadata.ReplicaHealth)) {
 			return nil
 		}
-		found, err := findingsCall.Call(ctx, s.cfg.Router, node, route.None{})
+		found, err := findingsCall.Call(ctx, s.cfg.Router, node, request)
 		if err != nil {
 			return []finding{{Problem: "the node did not answer the health check: see its log"}}
 		}
@@ -59,11 +70,15 @@ func (s *Service) collectFindings(ctx context.Context, a *broker.Access, nodes c
 	})
 	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(a) })
 	for i, found := range byNode {
+		if len(found) > 0 && found[0].Warnings != nil {
+			w := found[0].Warnings
+			warnings, found = nodeWarnings{append(warnings.Findings, w.Findings...), append(warnings.Queues, w.Queues...)}, found[1:]
+		}
 		for _, f := range found[:min(len(found), wire.MaxListedPartitions-len(all))] {
 			all = append(all, wire.HealthFinding{Node: s.cfg.Peers.Name(nodes[i]), Partition: names()[f.Group], Problem: f.Problem})
 		}
 	}
-	return all
+	return all, warnings
 }
 
 // partitionNames names all partitions and coordinators, without the topics that the caller may not see.

@@ -3,6 +3,7 @@ package admin
 import (
 	"errors"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
@@ -17,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -45,12 +47,17 @@ type Config struct {
 	KafkaTopicConfigs map[string]string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.
 	Certificates func() []Certificate
+	// DiskSpace measures the file system of the data directory. It may block.
+	DiskSpace func() (free, total uint64, err error)
+	Events    *cluster.Events
 }
 
 // Service has the operations. Its methods may be called from any goroutine.
 type Service struct {
 	cfg     Config
 	lagging lagging
+	groups  groupWatch
+	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
 }
 
 var (

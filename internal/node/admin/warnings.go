@@ -2,60 +2,132 @@ package admin
 
 import (
 	"context"
-	"fmt"
+	"net/netip"
+	"slices"
+	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
-	"github.com/whippetmq/whippet/internal/node/route"
-	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
 )
 
-// warningsCall needs no cluster version: an older node refuses it, and has no warnings.
-var warningsCall = route.NodeCall[route.None, []string]{Code: cluster.CodeWarnings, Effect: command.Read}
+// asker is the user for whom a node selects warnings. It is sent between nodes as JSON.
+type asker struct {
+	User    uint32
+	Address netip.Addr
+}
 
-// ownWarnings lists the warnings that only this node knows.
-func (s *Service) ownWarnings(context.Context, route.None) (warnings []string, _ error) {
+func askerOf(a *broker.Access) *asker { return &asker{a.User(), a.Subject().Address} }
+
+// viewer decides what a user may see. Its denials are not audited, like those of any listing.
+type viewer struct {
+	cat *metadata.Catalog
+	who metadata.Subject
+}
+
+func (s *Service) viewerOf(a asker) viewer {
+	return viewer{s.cfg.Metadata.Catalog(), metadata.Subject{User: a.User, Address: a.Address}}
+}
+
+// mayTopic is false for a nil topic.
+func (v viewer) mayTopic(action metadata.Action, t *metadata.Topic) bool {
+	return t != nil && v.cat.Authorize(v.who, action, metadata.TopicResource(t)).Allowed()
+}
+
+// nodeWarnings is a node's part of the diagnosis. Queues span nodes, so the node that asks judges them.
+type nodeWarnings struct {
+	Findings []diagnosis.Finding
+	Queues   []diagnosis.Queue
+}
+
+// ownWarnings covers this node, and the partitions and groups that it leads.
+func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
+	now, node := time.Now(), s.cfg.Peers.Name(s.cfg.Peers.Self())
+	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v))
 	for _, c := range s.Certificates() {
 		if c.Warning != "" {
-			warnings = append(warnings, c.Warning)
+			found = append(found, diagnosis.OfCertificate(node, c.Warning))
 		}
 	}
-	return warnings, nil
+	if v.cat.Authorize(v.who, metadata.ActionReadQuotas, metadata.ClusterResource()).Allowed() {
+		for _, t := range s.cfg.Broker.Throttles() {
+			found = append(found, diagnosis.OfThrottle(now, t)...)
+		}
+	}
+	for _, m := range s.cfg.Mirrors.Metrics().Topics {
+		if t := v.cat.KafkaTopic(m.Topic); v.mayTopic(metadata.ActionRoute, t) {
+			found = append(found, diagnosis.OfMirrorLag(now, v.cat, t, time.Duration(m.LagSeconds*float64(time.Second)))...)
+		}
+	}
+	return &nodeWarnings{diagnosis.Limit(found), s.ledQueues(v)}
 }
 
-// healthWarnings lists the risks that an operator may have chosen, and that therefore leave the cluster healthy.
-func (s *Service) healthWarnings(ctx context.Context, nodes cluster.Order) (warnings []string) {
+func (s *Service) transactionWarnings(v viewer) (found []diagnosis.Finding) {
+	for part, b := range s.cfg.Store.Blockages() {
+		t, _, exists := part.Key.Find(v.cat)
+		age := s.cfg.Store.Since(b.Since)
+		if exists && b.Since > 0 && age >= diagnosis.BlockedAfter && v.mayTopic(metadata.ActionDescribeTopic, t) {
+			found = append(found, diagnosis.OfBlockage(diagnosis.TopicOf(t), part.ID, b.First, time.Now().Add(-age)))
+		}
+	}
+	return found
+}
+
+func (s *Service) tierWarnings(v viewer) []diagnosis.Finding {
+	objects := s.cfg.Keeper.LocalStatus()
+	found := diagnosis.OfObjectStore(objects.ForeignClaims > 0, objects.Error)
+	for t := range v.cat.Topics() {
+		if !t.Tiered() || !v.mayTopic(metadata.ActionDescribeTopic, t) {
+			continue
+		}
+		for _, key := range store.KeysOf(t) {
+			if part := s.cfg.Store.Local(key); part != nil && part.Running() {
+				status, _ := s.cfg.Upkeep.Partition(part).TierStatus() // zero on a follower
+				found = append(found, diagnosis.OfUploads(time.Now(), diagnosis.TopicOf(t), status.PendingAge, status.Error != "")...)
+			}
+		}
+	}
+	return found
+}
+
+func (s *Service) ledQueues(v viewer) (queues []diagnosis.Queue) {
+	for _, q := range s.cfg.Queues.Led() {
+		t, _, exists := q.Key().Find(v.cat)
+		if !exists || !v.mayTopic(metadata.ActionReadOffsets, t) || !v.cat.CheckQueue(v.who, acl.Describe, q.Name(), t).Decision.Allowed() {
+			continue
+		}
+		if state, open := q.Diagnose(); open {
+			state.Topic, state.Name = diagnosis.TopicOf(t), q.Name()
+			queues = append(queues, state)
+		}
+	}
+	return diagnosis.MergeQueues(queues)
+}
+
+// diagnose combines the failures in info, the warnings of all nodes, and those that follow from the metadata.
+func (s *Service) diagnose(a *broker.Access, info *wire.ClusterInfo, reported nodeWarnings) []wire.Diagnosis {
+	cat, now := a.Catalog, time.Now()
+	found := slices.Concat(diagnosis.Failures(cat, info, s.cfg.Events.Lost), reported.Findings,
+		diagnosis.OfCatalog(cat, func(t *metadata.Topic) bool { return a.MayTopic(metadata.ActionRoute, t) }))
+	for _, q := range diagnosis.MergeQueues(reported.Queues) {
+		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {
+			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings.DeadLetterTopic != "")...)
+		}
+	}
 	if voters := s.cfg.Store.Metadata().Voters(); len(voters) == 2 {
-		warnings = append(warnings, fmt.Sprintf("both %s and %s are needed: the metadata has two voters, and loses its quorum if either stops. "+
-			"Three nodes tolerate one failure.", s.cfg.Peers.Name(voters[0]), s.cfg.Peers.Name(voters[1])))
+		found = append(found, diagnosis.OfTwoVoters(s.cfg.Peers.Name(voters[0]), s.cfg.Peers.Name(voters[1])))
 	}
-	ctx, cancel := context.WithTimeout(ctx, conditionWait)
-	defer cancel()
-	byNode := warningsCall.Among(ctx, s.cfg.Router, nodes, route.None{}) // collectFindings reports a node that does not answer
-	for _, node := range nodes {
-		for _, warning := range byNode[node] {
-			warnings = append(warnings, s.cfg.Peers.Name(node)+": "+warning)
-		}
-	}
-	return warnings
+	return diagnosis.Report(found)
 }
 
-// factorWarnings names only the topics that the user may see.
-func factorWarnings(a *broker.Access) []string {
-	var names []string
-	for t := range a.Catalog.Topics() {
-		switch {
-		case !topicconfig.NeedsBothReplicas(a.Catalog, t):
-		case a.MayTopic(metadata.ActionRoute, t):
-			names = append(names, t.Kafka.Name)
-		default:
-			names = append(names, "")
-		}
+// Events returns this node's name, and the latest events that it has seen.
+func (s *Service) Events(a *broker.Access) (node string, _ []cluster.Event, _ error) {
+	if err := a.RequireCluster(metadata.ActionReadServers); err != nil {
+		return "", nil, err
 	}
-	if len(names) == 0 {
-		return nil
-	}
-	return []string{topicconfig.FactorWarning(names...)}
+	return s.cfg.Peers.Name(s.cfg.Peers.Self()), s.cfg.Events.Latest(), nil
 }

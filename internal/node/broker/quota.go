@@ -51,6 +51,9 @@ func (q *nodeQuotas) init(b *Broker) {
 // Throttled returns the time for which a quota has held this node's connections back, summed over them.
 func (b *Broker) Throttled(k quota.Key) time.Duration { return b.quotas.limiter.Throttled(k) }
 
+// Throttles returns the users that quotas are holding back on this node.
+func (b *Broker) Throttles() []quota.Throttle { return b.quotas.limiter.Throttles() }
+
 // connQuotas is a connection's state of its quotas.
 type connQuotas struct {
 	tenant  atomic.Pointer[tenant] // of the latest request

@@ -10,8 +10,8 @@ import (
 func TestFailoverLogNamesCoordinators(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1)
-	nodes := []ObservedNode{{1, "a", true, true}, {2, "b", true, true}, {3, "c", true, true}}
+	f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), new(Events), 1)
+	nodes := []ObservedNode{{1, "a", true, true, false}, {2, "b", true, true, false}, {3, "c", true, true, false}}
 	for _, leader := range append([]uint64{1, 3}, make([]uint64, electionLimit)...) {
 		coordinators := []PartitionLeader{{Group: 9, Partition: 7, Leader: leader}}
 		f.Observe(Observation{Nodes: nodes, Leader: 1, Term: 1, Partitions: slices.Values(coordinators)})

@@ -35,10 +35,11 @@ type Observation struct {
 
 // ObservedNode is a node as the observer sees it. The observer itself is alive.
 type ObservedNode struct {
-	ID    uint64
-	Name  string
-	Alive bool
-	Voter bool // of the metadata
+	ID       uint64
+	Name     string
+	Alive    bool
+	Voter    bool // of the metadata
+	Draining bool
 }
 
 // PartitionLeader is the leader that a replica knows.
@@ -59,11 +60,13 @@ func (p PartitionLeader) String() string {
 // FailoverLog logs the changes between observations: lost peers, elections and loss of quorum. It works from observations rather than
 // from raft's events, because an idle group sleeps and does not notice that it has lost its quorum. It is not safe for concurrent use.
 type FailoverLog struct {
-	log  *slog.Logger
-	self uint64
+	log    *slog.Logger
+	events *Events
+	self   uint64
 
 	round      uint64               // number of the current observation
 	peers      map[string]peerState // by name
+	draining   map[string]bool      // of all known nodes, by name
 	term       uint64               // of the last metadata leader that was logged; 0 = there has been none
 	leaderless int                  // consecutive observations without a working metadata leader
 	minority   int                  // those of them, at the end, without a reachable majority
@@ -88,9 +91,9 @@ type partitionState struct {
 	leaderless int    // consecutive observations without a leader, while the metadata had one
 }
 
-// NewFailoverLog returns the log of node self.
-func NewFailoverLog(log *slog.Logger, self uint64) *FailoverLog {
-	return &FailoverLog{log: log, self: self, partitions: map[replica.GroupID]*partitionState{}}
+// NewFailoverLog returns the log of node self, which also records the changes as events.
+func NewFailoverLog(log *slog.Logger, events *Events, self uint64) *FailoverLog {
+	return &FailoverLog{log: log, events: events, draining: map[string]bool{}, self: self, partitions: map[replica.GroupID]*partitionState{}}
 }
 
 // Observe logs what has changed. It must be called once per election timeout.
@@ -111,6 +114,7 @@ func (f *FailoverLog) Observe(o Observation) {
 	}
 	before := f.peers
 	f.observePeers(r)
+	f.observeMembers(o.Nodes)
 	f.observeMetadata(r, o.Leader, o.Term)
 	if f.skip--; f.skip < 0 || !maps.Equal(before, f.peers) {
 		f.observePartitions(r, o.Partitions)
@@ -144,11 +148,31 @@ func (f *FailoverLog) observePeers(r reachability) {
 		case n.Alive:
 			f.peers[n.Name] = peerAlive
 			if was == peerLost {
+				f.events.Note(n.Name, "is back online.")
 				f.log.Info("peer recovered", "node", n.Name, "reachable", r.String())
 			}
 		case was == peerAlive:
 			f.peers[n.Name] = peerLost
+			f.events.Alert(n.Name, "is unreachable.")
 			f.log.Warn("peer lost", "node", n.Name, "reachable", r.String())
+		}
+	}
+}
+
+// observeMembers records only events, because the controller logs these changes.
+func (f *FailoverLog) observeMembers(nodes []ObservedNode) {
+	for _, n := range nodes {
+		if was, known := f.draining[n.Name]; !known && f.round > 1 {
+			f.events.Note(n.Name, "joined the cluster.")
+		} else if n.Draining && !was {
+			f.events.Note(n.Name, "is draining.")
+		}
+		f.draining[n.Name] = n.Draining
+	}
+	for name := range f.draining {
+		if _, listed := f.peers[name]; !listed {
+			f.events.Note(name, "left the cluster.")
+			delete(f.draining, name)
 		}
 	}
 }
@@ -157,11 +181,13 @@ func (f *FailoverLog) observeMetadata(r reachability, leader, term uint64) {
 	if r.working(leader) {
 		first := f.term == 0
 		if term != f.term {
+			f.events.Note(r.byID[leader].Name, "was elected controller.")
 			f.log.Info("leader elected", "group", "metadata", "leader", r.byID[leader].Name, "term", term)
 		}
 		if f.noQuorum && first {
 			f.log.Info("quorum established", "reachable", r.String())
 		} else if f.noQuorum {
+			f.events.Note("", "The quorum is restored.")
 			f.log.Info("quorum restored", "reachable", r.String())
 		}
 		f.term, f.leaderless, f.minority, f.noQuorum = term, 0, 0, false
@@ -183,6 +209,7 @@ func (f *FailoverLog) observeMetadata(r reachability, leader, term uint64) {
 	if starting {
 		f.log.Warn("waiting for quorum", "reachable", r.String(), "cause", cause)
 	} else {
+		f.events.Alert("", "The quorum is lost: "+cause+".")
 		f.log.Error("quorum lost", "reachable", r.String(), "cause", cause)
 	}
 }
@@ -227,9 +254,11 @@ func (f *FailoverLog) observePartitions(r reachability, partitions iter.Seq[Part
 	switch {
 	case len(stuck) > 0 && !f.stuck:
 		f.stuck = true
+		f.events.Alert("", fmt.Sprintf("No leader can be elected for %s.", countPartitions(len(stuck))))
 		f.log.Error("partition quorum lost", "partitions", len(stuck), "first", stuck[0].String())
 	case !leaderless && f.stuck:
 		f.stuck = false
+		f.events.Note("", "The partitions have leaders again.")
 		f.log.Info("partition quorum restored")
 	}
 }
@@ -244,6 +273,17 @@ func (f *FailoverLog) forgetDeleted() {
 
 // logElections logs a few elections one by one, and more as a count per new leader.
 func (f *FailoverLog) logElections(r reachability, elected []PartitionLeader) {
+	won := map[uint64]int{}
+	for _, p := range elected {
+		won[p.Leader]++
+	}
+	var leaders []string
+	for _, n := range r.nodes {
+		if won[n.ID] > 0 {
+			f.events.Note(n.Name, fmt.Sprintf("became the leader of %s.", countPartitions(won[n.ID])))
+			leaders = append(leaders, fmt.Sprintf("%s:%d", n.Name, won[n.ID]))
+		}
+	}
 	if len(elected) <= maxElectionLines {
 		for _, p := range elected {
 			group := slog.String("partition", p.String())
@@ -254,15 +294,12 @@ func (f *FailoverLog) logElections(r reachability, elected []PartitionLeader) {
 		}
 		return
 	}
-	won := map[uint64]int{}
-	for _, p := range elected {
-		won[p.Leader]++
-	}
-	var leaders []string
-	for _, n := range r.nodes {
-		if won[n.ID] > 0 {
-			leaders = append(leaders, fmt.Sprintf("%s:%d", n.Name, won[n.ID]))
-		}
-	}
 	f.log.Info("leader elected", "partitions", len(elected), "leaders", strings.Join(leaders, ","))
+}
+
+func countPartitions(n int) string {
+	if n == 1 {
+		return "1 partition"
+	}
+	return fmt.Sprint(n, " partitions")
 }

@@ -59,7 +59,7 @@ func TestFailoverLog(t *testing.T) {
 		"deleted partitions are forgotten": {started, {1, "abc", 2, 1, nil, ""}, {1, "abc", 2, 1, []uint64{3, 3}, ""}},
 	} {
 		var out strings.Builder
-		f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1)
+		f := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), new(Events), 1)
 		for i, s := range steps {
 			o := Observation{Leader: s.leader, Term: s.term}
 			for i, node := range []string{"a", "b", "c"} {
@@ -88,7 +88,7 @@ func TestFailoverLog(t *testing.T) {
 
 func TestFailoverLogVisitsManyPartitionsRarelyDuringElections(t *testing.T) {
 	var out strings.Builder
-	f, visits := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), 1), 0
+	f, visits := NewFailoverLog(slog.New(slog.NewTextHandler(&out, nil)), new(Events), 1), 0
 	o := Observation{Leader: 1, Term: 1, Nodes: []ObservedNode{{ID: 1, Name: "a", Alive: true, Voter: true}}}
 	o.Partitions = func(yield func(PartitionLeader) bool) {
 		visits++

@@ -45,8 +45,8 @@ func TestIdleBalancerVisitsFewGroups(t *testing.T) {
 
 func TestIdleFailoverLogVisitsFewPartitions(t *testing.T) {
 	const partitions, observations = 20_000, 11
-	f, visits := NewFailoverLog(slog.New(slog.DiscardHandler), 1), 0
-	o := Observation{Nodes: []ObservedNode{{1, "a", true, true}, {2, "b", true, true}}, Leader: 1, Term: 1}
+	f, visits := NewFailoverLog(slog.New(slog.DiscardHandler), new(Events), 1), 0
+	o := Observation{Nodes: []ObservedNode{{1, "a", true, true, false}, {2, "b", true, true, false}}, Leader: 1, Term: 1}
 	o.Partitions = func(yield func(PartitionLeader) bool) {
 		for id := replica.GroupID(0); id < partitions && yield(PartitionLeader{Group: id, Leader: 2}); id++ {
 			visits++

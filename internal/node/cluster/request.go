@@ -45,8 +45,8 @@ const (
 	// cluster version 12.
 	CodeFindings  wire.Code = 9110
 	CodeOutOfSync wire.Code = 9111
-	// CodeWarnings requests a node's health warnings. It exists from release 0.5.0.
-	CodeWarnings wire.Code = 9112
+	// CodeGroupTrend requests the recent progress of a consumer group. It exists from release 0.5.0.
+	CodeGroupTrend wire.Code = 9112
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
 	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.

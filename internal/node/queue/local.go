@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -44,6 +45,7 @@ type Local struct {
 	pausedUntil uint64        // while the object store is unavailable
 	readError   error         // of the last read
 	oldest      datedOffset
+	history     diagnosis.QueueHistory
 
 	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
 	overdue            Commit      // was refused or is late; no delivery starts until it ends, so workers turn to other partitions
@@ -103,6 +105,7 @@ func (q *Local) leave() {
 	defer q.logSkipped(q.dispatcher.TakeSkipped())
 	defer q.mu.Unlock()
 	q.commitChanges()
+	q.observe()
 	if q.dispatcher.HasDead() && !q.sendingDead {
 		q.sendingDead = q.s.tasks.Go(q.sendDeadLetters)
 	}

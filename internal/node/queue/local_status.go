@@ -3,7 +3,9 @@ package queue
 import (
 	"context"
 	"fmt"
+	"time"
 
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -65,4 +67,23 @@ func (q *Local) describeProblem(s share.Status) string {
 		return fmt.Sprintf("messages wait: %d are locked, which is the limit (%s)", s.Locked, wire.QueueMaxLocks)
 	}
 	return ""
+}
+
+// observe updates the history. It requires q.mu.
+func (q *Local) observe() {
+	d := q.dispatcher
+	attended := d.HasLocks() || q.waiters.Len()+q.standby.Len() > 0
+	q.history.Observe(time.Duration(q.now)*time.Microsecond, diagnosis.QueueSample{
+		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
+		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed,
+	})
+}
+
+// Diagnose returns what the diagnosis needs to know of the queue. It does no I/O.
+func (q *Local) Diagnose() (state diagnosis.Queue, open bool) {
+	err := q.update(func(d *share.Dispatcher) {
+		q.observe()
+		state = q.history.State(time.Duration(q.now)*time.Microsecond, d.Status().Backlog)
+	})
+	return state, err == nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -45,6 +46,21 @@ func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
 		return wire.Unlimited, wire.Unlimited
 	}
 	return t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()
+}
+
+// Limits returns the limits that retention enforces in a topic.
+func (s *Service) Limits(t *metadata.Topic) (r diagnosis.Retention) {
+	if expiry := s.cfg.Retention.Policy(t, metadata.Partition{}).Expiry; expiry <= math.MaxInt64/1000 {
+		r.Age = time.Duration(expiry) * time.Microsecond
+	}
+	topic, each := s.cfg.Retention.sizeLimits(t)
+	if topic != wire.Unlimited {
+		r.TopicBytes = topic
+	}
+	if each != wire.Unlimited {
+		r.PartitionBytes = each
+	}
+	return r
 }
 
 // retentionPlan is what a partition is to keep.

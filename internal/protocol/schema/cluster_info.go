@@ -113,7 +113,7 @@ type ClusterHealth struct {
 	Offline              []NamedPartition `json:"offline"`
 	UnderReplicated      []NamedPartition `json:"under_replicated"`
 	Findings             []HealthFinding  `json:"findings"`
-	Warnings             []string         `json:"warnings"`
+	Diagnosis            []Diagnosis      `json:"diagnosis"`
 }
 
 // HealthFinding is a problem that a node has found. Partition is nil unless it concerns one.
@@ -145,7 +145,7 @@ func ClusterHealthOf(c *wire.ClusterInfo) ClusterHealth {
 		Findings: each(h.Findings, func(f *wire.HealthFinding) HealthFinding {
 			return HealthFinding{f.Node, (*NamedPartition)(f.Partition), f.Problem}
 		}),
-		Warnings: append([]string{}, h.Warnings...),
+		Diagnosis: each(h.Diagnosis, diagnosisOf),
 	}
 	for _, n := range c.Nodes {
 		if !n.Reachable {

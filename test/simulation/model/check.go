@@ -40,6 +40,8 @@ const (
 	NoLostJob  Invariant = "S13 no lost job"
 	EqualState Invariant = "S13 equal state"
 
+	Diagnosis Invariant = "S15 diagnosis"
+
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
 	TransactionsEnd Invariant = "L4 transactions end"

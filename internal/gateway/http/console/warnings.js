@@ -12,7 +12,8 @@ export function healthWarnings() {
   async function update() {
     if (Date.now() < due || live.nodes.length === 0) return; // without the permission, each denial would be audited
     due = Infinity;
-    const { warnings } = await api.get('cluster/health').catch(() => ({}));
+    const { diagnosis } = await api.get('cluster/health').catch(() => ({}));
+    const warnings = diagnosis?.flatMap((one) => (one.severity === 'warning' ? one.affected.map((it) => it.text) : []));
     due = Date.now() + 15000;
     if (!warnings) return; // the last known ones stay
     element.hidden = warnings.length === 0;

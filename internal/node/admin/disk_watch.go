@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// WatchDisk samples the free space until ctx ends.
+func (s *Service) WatchDisk(ctx context.Context) {
+	var history diagnosis.Disk
+	for clock.Sleep(ctx, diagnosis.DiskInterval) {
+		if free, _, err := s.cfg.DiskSpace(); err == nil {
+			history = history.With(time.Now(), free, s.topicSizes)
+		} else {
+			history = diagnosis.Disk{}
+		}
+		s.disk.Store(new(history))
+	}
+}
+
+// topicSizes measures this node's replicas.
+func (s *Service) topicSizes() map[uint64]uint64 {
+	sizes := map[uint64]uint64{}
+	for t, mp := range s.cfg.Metadata.Catalog().Partitions() {
+		if part := s.cfg.Store.Local(store.KeyOf(t, mp)); part != nil && part.Running() {
+			sizes[t.Created] += part.FileBytes()
+		}
+	}
+	return sizes
+}
+
+func (s *Service) diskWarnings(v viewer, node string) []diagnosis.Finding {
+	history := s.disk.Load()
+	if history == nil {
+		return nil
+	}
+	return history.Findings(node, func() map[uint64]diagnosis.StoredTopic {
+		topics := map[uint64]diagnosis.StoredTopic{}
+		for t := range v.cat.Topics() {
+			topics[t.Created] = s.storedTopic(v, t)
+		}
+		return topics
+	})
+}
+
+func (s *Service) storedTopic(v viewer, t *metadata.Topic) diagnosis.StoredTopic {
+	keep := s.cfg.Upkeep.Limits(t)
+	stored := diagnosis.StoredTopic{MaxAge: keep.Age}
+	for _, mp := range t.Partitions {
+		if mp.Holds(s.replica()) {
+			stored.MaxBytes += float64(keep.PartitionBytes)
+			stored.SegmentBytes += float64(cmp.Or(t.SealSize(), t.Config.SegmentSize))
+		}
+	}
+	if limit := float64(keep.TopicBytes); limit > 0 && (stored.MaxBytes == 0 || limit < stored.MaxBytes) {
+		stored.MaxBytes = limit
+	}
+	if v.mayTopic(metadata.ActionDescribeTopic, t) {
+		stored.Topic = diagnosis.TopicOf(t)
+	}
+	return stored
+}

@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// groupWatch has the histories of the groups that this node judges.
+type groupWatch struct {
+	mu      sync.Mutex
+	history diagnosis.Groups
+}
+
+// WatchGroups samples the active groups that this node judges, until ctx ends. It reads no log and wakes no replica.
+func (s *Service) WatchGroups(ctx context.Context) {
+	ticker := time.NewTicker(diagnosis.GroupInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		samples := append(s.sampleKafkaGroups(ctx), s.sampleIggyGroups(ctx)...)
+		s.groups.mu.Lock()
+		s.groups.history.Observe(time.Now(), samples)
+		s.groups.mu.Unlock()
+	}
+}
+
+func (s *Service) sampleKafkaGroups(ctx context.Context) (samples []diagnosis.GroupSample) {
+	cat := s.cfg.Metadata.Catalog()
+	var groups []coordinator.Activity
+	for _, mp := range cat.Coordinators() {
+		if c := s.cfg.Store.LocalCoordinator(mp); c != nil {
+			groups = append(groups, c.Activity(diagnosis.ActiveFor)...)
+		}
+	}
+	read, topics := make([]map[*metadata.Topic][]coordinator.ActiveOffset, len(groups)), map[*metadata.Topic]bool{}
+	for i, g := range groups {
+		read[i] = offsetsInUse(cat, g)
+		for t := range read[i] {
+			topics[t] = true
+		}
+	}
+	s.refreshStats(ctx, maps.Keys(topics))
+	for i, g := range groups {
+		sample := newSample(diagnosis.GroupID{Name: g.ID}, g.Members, uint64(g.Generation))
+		for t, offsets := range read[i] {
+			if positions := s.kafkaPositions(t, offsets); positions != nil {
+				sample.Topics[t.Created] = positions
+			}
+		}
+		samples = append(samples, sample)
+	}
+	return samples
+}
+
+func newSample(id diagnosis.GroupID, members int, generation uint64) diagnosis.GroupSample {
+	return diagnosis.GroupSample{GroupID: id, Members: members, Generation: generation, Topics: map[uint64][]diagnosis.Position{}}
+}
+
+// offsetsInUse omits the topics that a group no longer reads, and those in which only a mirror commits for it.
+func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity) map[*metadata.Topic][]coordinator.ActiveOffset {
+	assigned := map[string]bool{}
+	for _, m := range g.Assigned {
+		for _, a := range coordinator.DecodeAssignment(m.Assignment) {
+			assigned[a.Topic] = true
+		}
+	}
+	byTopic := map[*metadata.Topic][]coordinator.ActiveOffset{}
+	for _, o := range g.Offsets {
+		if t := store.OffsetTopic(cat, o.Key); t != nil && o.Offset >= 0 && (assigned[t.Kafka.Name] || o.Recent && !t.ReadOnly()) {
+			byTopic[t] = append(byTopic[t], o)
+		}
+	}
+	return byTopic
+}
+
+// kafkaPositions returns nil if a partition is unavailable.
+func (s *Service) kafkaPositions(t *metadata.Topic, offsets []coordinator.ActiveOffset) []diagnosis.Position {
+	positions := make([]diagnosis.Position, len(offsets))
+	for i, o := range offsets {
+		st, ok := s.availableStats(t, t.Partitions[o.ID])
+		if !ok {
+			return nil
+		}
+		lag := store.KafkaGroupLag(wire.Lag{Kind: wire.ConsumerKafkaGroup, Offset: uint64(o.Offset)}, st.Stats)
+		unread := float64(st.Bytes) * float64(lag) / float64(max(1, st.NextOffset-st.FirstOffset))
+		positions[i] = diagnosis.Position{Partition: o.ID, Offset: uint64(o.Offset), End: st.Readable(), Lag: lag, UnreadBytes: uint64(unread)}
+	}
+	return positions
+}
+
+func (s *Service) availableStats(t *metadata.Topic, mp metadata.Partition) (_ route.Stats, ok bool) {
+	part := s.partition(t, mp)
+	st, err := part.Stats()
+	return st, err == nil && part.Leader().Leader != 0
+}
+
+func (s *Service) leadsMetadata() bool {
+	return s.cfg.Store.Metadata().Leadership().Leader == s.cfg.Peers.Self()
+}
+
+func (s *Service) sampleIggyGroups(ctx context.Context) (samples []diagnosis.GroupSample) {
+	if !s.leadsMetadata() {
+		return nil
+	}
+	active := map[*metadata.Topic][]*metadata.Group{}
+	for t := range s.cfg.Metadata.Catalog().Topics() {
+		for _, g := range t.Groups() {
+			if g.MemberCount() > 0 {
+				active[t] = append(active[t], g)
+			}
+		}
+	}
+	s.refreshStats(ctx, maps.Keys(active))
+	for t, groups := range active {
+		for _, g := range groups {
+			sample := newSample(diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}, g.MemberCount(), g.Generation)
+			if positions := s.iggyPositions(t, g); positions != nil {
+				sample.Topics[t.Created] = positions
+			}
+			samples = append(samples, sample)
+		}
+	}
+	return samples
+}
+
+// iggyPositions returns nil if a partition is unavailable.
+func (s *Service) iggyPositions(t *metadata.Topic, g *metadata.Group) (positions []diagnosis.Position) {
+	for _, mp := range t.Partitions {
+		st, ok := s.availableStats(t, mp)
+		if !ok {
+			return nil
+		}
+		end, lag := st.Readable(), st.GroupLag(g.ID)
+		positions = append(positions, diagnosis.Position{Partition: mp.ID, Offset: end - min(end, lag), End: end, Lag: lag})
+	}
+	return positions
+}

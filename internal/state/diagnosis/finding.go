@@ -1,0 +1,140 @@
+package diagnosis
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// Kind names a rule. The values are part of the API.
+type Kind string
+
+// The kinds of findings.
+const (
+	NoController        Kind = "no_controller"
+	NodeDown            Kind = "node_down"
+	NodeProblem         Kind = "node_problem"
+	PartitionOffline    Kind = "partition_offline"
+	NodeNotReady        Kind = "node_not_ready"
+	UnderReplicated     Kind = "under_replicated"
+	DiskFilling         Kind = "disk_filling"
+	GroupLosingRecords  Kind = "group_losing_records"
+	QueueDropping       Kind = "queue_dropping"
+	TransactionBlocking Kind = "transaction_blocking"
+	GroupRebalancing    Kind = "group_rebalancing"
+	TenantThrottled     Kind = "tenant_throttled"
+	GroupStuck          Kind = "group_stuck"
+	GroupFallingBehind  Kind = "group_falling_behind"
+	QueueWithoutWorker  Kind = "queue_without_worker"
+	MirrorStopped       Kind = "mirror_stopped"
+	Tiering             Kind = "tiering"
+	Certificate         Kind = "certificate"
+	TwoVoters           Kind = "two_voters"
+	TwoReplicas         Kind = "two_replicas"
+	OneReplica          Kind = "one_replica"
+)
+
+// kinds is in the order of a report: by urgency, and causes before their effects.
+var kinds = []struct {
+	kind    Kind
+	failure bool
+	summary string
+}{
+	{NoController, true, "No controller"},
+	{NodeDown, true, "Nodes down"},
+	{NodeProblem, true, "Problems on nodes"},
+	{PartitionOffline, true, "Offline partitions"},
+	{NodeNotReady, true, "Nodes not ready"},
+	{UnderReplicated, true, "Under-replicated partitions"},
+	{DiskFilling, false, "Disks that will be full within a day"},
+	{GroupLosingRecords, false, "Groups about to lose unread records"},
+	{QueueDropping, false, "Queues that drop jobs"},
+	{TransactionBlocking, false, "Topics blocked by an open transaction"},
+	{GroupRebalancing, false, "Groups that keep rebalancing"},
+	{TenantThrottled, false, "Throttled users"},
+	{GroupStuck, false, "Stuck groups"},
+	{GroupFallingBehind, false, "Groups falling behind"},
+	{QueueWithoutWorker, false, "Queues without a worker"},
+	{MirrorStopped, false, "Stopped mirrors"},
+	{Tiering, false, "Problems of tiered storage"},
+	{Certificate, false, "Certificates to renew"},
+	{TwoVoters, false, "No tolerance for a node failure"},
+	{TwoReplicas, false, "Topics with two replicas"},
+	{OneReplica, false, "Topics with one replica"},
+}
+
+// maxAffected is how many cases of a kind a report lists.
+const maxAffected = 20
+
+// Finding is one case of a kind. Nodes exchange it as JSON.
+type Finding struct {
+	Kind Kind
+	wire.Affected
+
+	// More counts further cases that are not described.
+	More uint32
+}
+
+// Topic identifies a topic in a finding.
+type Topic struct {
+	Name       string // for Kafka
+	Stream, ID uint32
+}
+
+// finding returns a finding about the topic, or about none if t is zero.
+func (t Topic) finding(kind Kind, since time.Time, text, nextStep string) Finding {
+	f := Finding{Kind: kind, Affected: wire.Affected{Text: text, NextStep: nextStep, Topic: t.Name, StreamID: t.Stream, TopicID: t.ID}}
+	if !since.IsZero() {
+		f.Since = uint64(max(0, since.Truncate(time.Second).UnixMicro()))
+	}
+	return f
+}
+
+func nodeFinding(kind Kind, node string, since time.Time, text, nextStep string) Finding {
+	f := Topic{}.finding(kind, since, text, nextStep)
+	f.Node = node
+	return f
+}
+
+// Limit keeps the oldest findings of each kind, and counts the others. Of those with the same text, which several nodes may report, one
+// remains. It reorders its argument.
+func Limit(findings []Finding) (kept []Finding) {
+	const noTopic = "\xff" // sorts last
+	slices.SortStableFunc(findings, func(a, b Finding) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Since, b.Since),
+			cmp.Compare(cmp.Or(a.Topic, noTopic), cmp.Or(b.Topic, noTopic)), cmp.Compare(a.Group, b.Group))
+	})
+	listed, seen := map[Kind]int{}, map[string]bool{}
+	for _, f := range findings {
+		switch {
+		case seen[f.Text]:
+			kept[len(kept)-1].More += f.More
+		case listed[f.Kind] == maxAffected:
+			kept[len(kept)-1].More += 1 + f.More
+		default:
+			kept = append(kept, f)
+			listed[f.Kind]++
+		}
+		seen[f.Text] = true
+	}
+	return kept
+}
+
+// Report groups findings by kind. It omits the kinds of later releases.
+func Report(findings []Finding) (report []wire.Diagnosis) {
+	findings = Limit(findings)
+	for _, k := range kinds {
+		d := wire.Diagnosis{Kind: string(k.kind), Failure: k.failure, Summary: k.summary}
+		for _, f := range findings {
+			if f.Kind == k.kind {
+				d.Count, d.Affected = d.Count+1+f.More, append(d.Affected, f.Affected)
+			}
+		}
+		if d.Count > 0 {
+			report = append(report, d)
+		}
+	}
+	return report
+}

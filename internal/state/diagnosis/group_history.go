@@ -1,0 +1,208 @@
+package diagnosis
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sort"
+	"time"
+)
+
+const (
+	// GroupInterval is the time between two samples of a group.
+	GroupInterval = 15 * time.Second
+	// ActiveFor is how long a group without members is sampled after a commit.
+	ActiveFor = time.Minute
+	groupSpan = 10 * time.Minute
+	// A history that gets no samples is judged until staleAfter, and kept until forgetAfter, which bridges the restarts of a consumer.
+	staleAfter  = 3 * GroupInterval
+	forgetAfter = 5 * time.Minute
+	// maxHistories bounds the groups, and their topics in total. Further ones are not judged.
+	maxHistories = 20_000
+)
+
+// GroupID identifies a consumer group.
+type GroupID struct {
+	Name string
+	// IggyTopic is the metadata.Topic.Created of an Iggy group's topic, and 0 for a Kafka group.
+	IggyTopic uint64
+}
+
+// GroupSample is the state of an active group.
+type GroupSample struct {
+	GroupID
+
+	Members    int
+	Generation uint64
+	// Topics are those that it reads, by metadata.Topic.Created. One with an unavailable partition is left out.
+	Topics map[uint64][]Position
+}
+
+// Position is the committed offset of a group in a partition.
+type Position struct {
+	Partition        uint32
+	Offset, End, Lag uint64
+	UnreadBytes      uint64 // an estimate
+}
+
+// Groups has the histories of the active groups. The zero value is empty.
+type Groups struct {
+	byID map[GroupID]*groupHistory
+}
+
+type groupHistory struct {
+	seen       time.Time
+	generation uint64
+	rebalances rebalances
+	topics     map[uint64]*Progress
+}
+
+// Progress is the history of a group in a topic. Its slices and maps are replaced or appended to, so a copy is a snapshot.
+type Progress struct {
+	seen        time.Time
+	partitions  int
+	points      []point          // only changes, oldest first; each holds until the next
+	lagging     map[uint32]stall // by partition
+	behindSince time.Time        // zero unless it is falling behind
+}
+
+// point has the sums over the partitions.
+type point struct {
+	at               time.Time
+	offset, end, lag uint64
+}
+
+// stall is a position with unread records.
+type stall struct {
+	Position
+
+	since   time.Time // the first of the samples at this offset
+	samples int
+	overdue bool // records of the previous sample are still unread
+}
+
+// Observe adds one sample of each active group.
+func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
+	topics := gs.expire(now)
+	for _, s := range samples {
+		g := gs.byID[s.GroupID]
+		if g == nil {
+			if len(gs.byID) >= maxHistories {
+				continue
+			}
+			g = &groupHistory{generation: s.Generation, topics: map[uint64]*Progress{}}
+			gs.byID[s.GroupID] = g
+		}
+		if g.seen = now; s.Generation != g.generation && s.Members > 0 {
+			g.generation = s.Generation
+			g.rebalances.add(now)
+		}
+		for id, positions := range s.Topics {
+			if g.topics[id] == nil && topics < maxHistories {
+				g.topics[id], topics = new(Progress), topics+1
+			}
+			if p := g.topics[id]; p != nil {
+				p.observe(now, positions)
+			}
+		}
+	}
+}
+
+// expire returns the number of topic histories that remain.
+func (gs *Groups) expire(now time.Time) (topics int) {
+	maps.DeleteFunc(gs.byID, func(_ GroupID, g *groupHistory) bool {
+		maps.DeleteFunc(g.topics, func(_ uint64, p *Progress) bool { return now.Sub(p.seen) > forgetAfter })
+		topics += len(g.topics)
+		return now.Sub(g.seen) > forgetAfter
+	})
+	if len(gs.byID) == 0 {
+		gs.byID = map[GroupID]*groupHistory{} // a map never shrinks
+	}
+	return topics
+}
+
+func (p *Progress) observe(now time.Time, positions []Position) {
+	sum := point{at: now}
+	for _, at := range positions {
+		sum.offset, sum.end, sum.lag = sum.offset+at.Offset, sum.end+at.End, sum.lag+at.Lag
+	}
+	switch last := p.at(now); {
+	case len(p.points) == 0 || len(positions) != p.partitions || sum.offset < last.offset: // earlier sums are not comparable
+		p.points = []point{sum}
+	case sum != point{now, last.offset, last.end, last.lag}:
+		p.points = append(p.points, sum)
+	}
+	p.points = p.points[p.indexAt(now.Add(-groupSpan)):]
+	p.seen, p.partitions, p.lagging = now, len(positions), p.nextStalls(now, positions)
+	if p.fallsBehind() {
+		p.behindSince = cmp.Or(p.behindSince, now.Add(-behindWindow))
+	} else {
+		p.behindSince = time.Time{}
+	}
+}
+
+func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[uint32]stall) {
+	for _, at := range positions {
+		if at.Lag <= 1 { // many applications commit the offset of their last record instead of the next one
+			continue
+		}
+		old, lagged := p.lagging[at.Partition]
+		s := stall{at, now, 1, lagged && at.Offset < old.End}
+		if lagged && at.Offset == old.Offset {
+			s.since, s.samples = old.since, old.samples+1
+		}
+		if stalls == nil {
+			stalls = map[uint32]stall{}
+		}
+		stalls[at.Partition] = s
+	}
+	return stalls
+}
+
+// indexAt finds the point that holds at a time, or the first one.
+func (p *Progress) indexAt(t time.Time) int {
+	return max(0, sort.Search(len(p.points), func(i int) bool { return p.points[i].at.After(t) })-1)
+}
+
+func (p *Progress) at(t time.Time) point {
+	if len(p.points) == 0 {
+		return point{}
+	}
+	return p.points[p.indexAt(t)]
+}
+
+// length is the time that the points cover.
+func (p *Progress) length() time.Duration { return p.seen.Sub(p.points[0].at) }
+
+// Group is a snapshot of a group's history.
+type Group struct {
+	GroupID
+
+	Topics     map[uint64]Progress // those with a recent sample
+	rebalances rebalances
+}
+
+// Group returns the history of a group, which is empty if it is not active.
+func (gs *Groups) Group(now time.Time, id GroupID) Group {
+	out := Group{GroupID: id, Topics: map[uint64]Progress{}}
+	if g := gs.byID[id]; g != nil {
+		out.rebalances = g.rebalances
+		for topic, p := range g.topics {
+			if now.Sub(p.seen) <= staleAfter {
+				out.Topics[topic] = *p
+			}
+		}
+	}
+	return out
+}
+
+// Candidates returns the groups that lag or rebalance. No other has a finding.
+func (gs *Groups) Candidates(now time.Time) (groups []Group) {
+	lags := func(p *Progress) bool { return len(p.lagging) > 0 }
+	for id, g := range gs.byID {
+		if g.rebalances.persist(now) || slices.ContainsFunc(slices.Collect(maps.Values(g.topics)), lags) {
+			groups = append(groups, gs.Group(now, id))
+		}
+	}
+	return groups
+}

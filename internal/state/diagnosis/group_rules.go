@@ -1,0 +1,198 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+)
+
+const (
+	// stuckAfter is the time that Kafka's clients allow for processing one poll by default.
+	stuckAfter   = 5 * time.Minute
+	stuckSamples = 10
+	behindWindow = 5 * time.Minute
+	// A group keeps rebalancing after minRebalances that span rebalancingAfter, with no pause longer than rebalanceGap.
+	minRebalances    = 5
+	rebalancingAfter = 3 * time.Minute
+	rebalanceGap     = 90 * time.Second
+	// retentionShare is the part of a retention limit that unread records may use.
+	retentionShare = 0.8
+)
+
+// rebalances is the latest series of samples with a new generation.
+type rebalances struct {
+	first, last time.Time
+	count       int
+}
+
+func (r *rebalances) add(now time.Time) {
+	if now.Sub(r.last) > rebalanceGap {
+		*r = rebalances{first: now}
+	}
+	r.last, r.count = now, r.count+1
+}
+
+func (r *rebalances) persist(now time.Time) bool {
+	return r.count >= minRebalances && r.last.Sub(r.first) >= rebalancingAfter && now.Sub(r.last) <= rebalanceGap
+}
+
+// fallsBehind reports whether the lag has grown in three consecutive periods, each time by 5 % of the records produced, and amounts to
+// half a minute of them. Lag also grows between the commits of a group that keeps up, so only its lowest value after a commit counts. A
+// period is a third of behindWindow, or the time between two commits if that is longer.
+func (p *Progress) fallsBehind() bool {
+	if p.length() < behindWindow || p.at(p.seen).lag == 0 {
+		return false
+	}
+	var lowest []point  // of each period, newest first
+	var latest []uint64 // the lag after each commit of the newest period
+	var periodEnd time.Time
+	for i := len(p.points) - 1; i > 0; i-- {
+		switch at := p.points[i]; {
+		case at.offset == p.points[i-1].offset:
+			continue
+		case lowest == nil || periodEnd.Sub(at.at) >= behindWindow/3:
+			lowest, periodEnd = append(lowest, at), at.at
+		case at.lag < lowest[len(lowest)-1].lag:
+			lowest[len(lowest)-1] = at
+		}
+		if len(lowest) == 1 {
+			latest = append(latest, p.points[i].lag)
+		}
+	}
+	_, rate := p.rates(behindWindow)
+	step := uint64(0.05 * rate * (behindWindow / 3).Seconds())
+	return len(lowest) >= 3 && lowest[0].lag > max(lowest[1].lag+step, uint64(30*rate)) && lowest[1].lag > lowest[2].lag+step &&
+		(len(latest) == 1 || latest[0] > lowest[0].lag) // otherwise the growth has ended
+}
+
+func (g GroupID) finding(kind Kind, t Topic, since time.Time, text, nextStep string) Finding {
+	f := t.finding(kind, since, fmt.Sprintf("Group %q %s", g.Name, text), nextStep)
+	if g.IggyTopic == 0 {
+		f.Group = g.Name
+	} else {
+		f.IggyGroup = g.Name
+	}
+	return f
+}
+
+// Rebalancing warns of a group whose members keep changing. t is the topic of an Iggy group, and otherwise zero.
+func (g Group) Rebalancing(now time.Time, t Topic) []Finding {
+	if !g.rebalances.persist(now) {
+		return nil
+	}
+	return []Finding{g.finding(GroupRebalancing, t, g.rebalances.first, fmt.Sprintf("has rebalanced at least %d times.", g.rebalances.count),
+		"Look in the consumers' logs for one that keeps restarting, or that exceeds max.poll.interval.ms or its session timeout.")}
+}
+
+// slowest returns the overdue position that has not moved for longest, and among those the one with most lag.
+func (p *Progress) slowest() (worst stall) {
+	for _, s := range p.lagging {
+		order := cmp.Or(s.since.Compare(worst.since), cmp.Compare(worst.Lag, s.Lag), cmp.Compare(s.Partition, worst.Partition))
+		if s.overdue && (!worst.overdue || order < 0) {
+			worst = s
+		}
+	}
+	return worst
+}
+
+func (p *Progress) isStuck(s stall) bool {
+	return s.samples >= stuckSamples && p.seen.Sub(s.since) >= stuckAfter
+}
+
+// Retention has the limits at which a topic deletes unread records; 0 = none.
+type Retention struct {
+	Age                        time.Duration
+	TopicBytes, PartitionBytes uint64
+}
+
+// Reader is a group in one topic.
+type Reader struct {
+	GroupID
+	Progress
+
+	Topic     Topic
+	Retention Retention
+	// Next describes the record at the position that Probe has returned. It is nil if that is unknown.
+	Next *NextRecord
+}
+
+// NextRecord is the first unread record of a partition.
+type NextRecord struct {
+	Age     time.Duration // 0 = no record is readable
+	Skipped bool          // unread records before it have been deleted
+}
+
+// Probe returns a position whose record the rules need, if any.
+func (r *Reader) Probe() (_ Position, ok bool) {
+	s := r.slowest()
+	return s.Position, s.overdue && (r.isStuck(s) || r.Retention != Retention{})
+}
+
+// Findings judges the group's progress in the topic.
+func (r *Reader) Findings() (found []Finding) {
+	s := r.slowest()
+	if !s.overdue || r.Next != nil && r.Next.Age == 0 {
+		return nil
+	}
+	if risk, raise := r.retentionRisk(); risk != "" {
+		found = append(found, r.finding(GroupLosingRecords, r.Topic, time.Time{}, risk,
+			"Raise the limit with "+command(raise, r.Topic.Name)+", and let the group catch up."))
+	}
+	if r.isStuck(s) {
+		return append(found, r.stuckFinding(s))
+	}
+	if !r.behindSince.IsZero() {
+		consumed, produced := r.rates(behindWindow)
+		found = append(found, r.finding(GroupFallingBehind, r.Topic, r.behindSince,
+			fmt.Sprintf("is falling behind in %s: it reads %.1f of %.1f records per second, and its lag is %d.",
+				r.Topic.Name, consumed, produced, r.at(r.seen).lag),
+			"Speed up its consumers, or add more, up to one for each partition."))
+	}
+	return found
+}
+
+func (r *Reader) stuckFinding(s stall) Finding {
+	partitions := 0
+	for _, other := range r.lagging {
+		if r.isStuck(other) {
+			partitions++
+		}
+	}
+	seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to-offset %d", s.Partition, s.Offset+1)
+	if r.IggyTopic != 0 {
+		seek += " --kind iggy"
+	}
+	f := r.finding(GroupStuck, r.Topic, s.since,
+		fmt.Sprintf("is stuck at offset %d of %s/%d, with a lag of %d.%s", s.Offset, r.Topic.Name, s.Partition, s.Lag, alsoIn(partitions)),
+		"Check that record and the consumer's log. To skip the record, stop the consumers and run "+command(seek, r.Name, r.Topic.Name)+".")
+	f.Partition, f.Offset = &s.Partition, &s.Offset
+	return f
+}
+
+// retentionRisk returns the text of a warning and the command that raises its limit, or nothing. A group that replays a topic starts
+// at the limit, but is safe while it catches up.
+func (r *Reader) retentionRisk() (text, raise string) {
+	consumed, produced := r.rates(rateWindow)
+	if r.length() < rateWindow || consumed > produced {
+		return "", ""
+	}
+	var total, largest uint64
+	for _, s := range r.lagging {
+		total, largest = total+s.UnreadBytes, max(largest, s.UnreadBytes)
+	}
+	near := func(used, limit uint64) bool { return limit > 0 && float64(used) >= retentionShare*float64(limit) }
+	text = fmt.Sprintf("is about to lose unread records of %s to retention: ", r.Topic.Name)
+	if r.Next != nil && r.Next.Skipped {
+		text = fmt.Sprintf("has lost unread records of %s to retention: ", r.Topic.Name)
+	}
+	switch keep := r.Retention; {
+	case r.Next != nil && near(uint64(r.Next.Age), uint64(keep.Age)):
+		return text + fmt.Sprintf("the oldest has waited %s, and the limit is %s.", roughly(r.Next.Age), roughly(keep.Age)),
+			"topic alter-config %s --set retention.ms=TIME"
+	case produced > 0 && near(largest, keep.PartitionBytes):
+		return text + "they fill most of a partition's size limit.", "topic alter-config %s --set retention.bytes=SIZE"
+	case produced > 0 && near(total, keep.TopicBytes):
+		return text + "they fill most of the topic's size limit.", "topic update %s --max-topic-size SIZE"
+	}
+	return "", ""
+}

@@ -1,0 +1,128 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+)
+
+const (
+	unattendedAfter = time.Minute
+	// dropMemory is how long a dropped job is reported.
+	dropMemory = 15 * time.Minute
+)
+
+// QueueHistory is what a primary remembers of a queue in one partition. Times are those of a monotonic clock.
+type QueueHistory struct {
+	begun, waiting     bool
+	attended, emptyAt  time.Duration
+	discarded, trimmed dropHistory
+}
+
+// QueueSample is the state of a queue after a change.
+type QueueSample struct {
+	// Attended means that a worker holds or awaits a job. Otherwise Waiting says whether one could be delivered.
+	Attended, Waiting  bool
+	Discarded, Trimmed uint64 // totals
+}
+
+// dropHistory is the latest series of drops that were less than dropMemory apart.
+type dropHistory struct {
+	before, total uint64
+	first, last   time.Duration
+}
+
+func (d *dropHistory) observe(now time.Duration, total uint64) {
+	if total == d.total {
+		return
+	}
+	if d.recent(now).Count == 0 {
+		d.before, d.first = d.total, now
+	}
+	d.total, d.last = total, now
+}
+
+func (d *dropHistory) recent(now time.Duration) Jobs {
+	if d.total == 0 || now-d.last >= dropMemory {
+		return Jobs{}
+	}
+	return Jobs{d.total - d.before, now - d.first}
+}
+
+// Observe must be called after each change. The first call counts as a worker's visit, since workers need time to find a new primary.
+func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
+	if s.Attended || !h.begun {
+		h.attended = now
+	}
+	if !h.waiting {
+		h.emptyAt = now
+	}
+	h.begun, h.waiting = true, s.Waiting
+	h.discarded.observe(now, s.Discarded)
+	h.trimmed.observe(now, s.Trimmed)
+}
+
+// State returns the partition's part of a queue's state, without the names.
+func (h *QueueHistory) State(now time.Duration, backlog uint64) Queue {
+	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
+	if h.waiting {
+		q.Waiting = Jobs{backlog, now - h.emptyAt}
+	}
+	return q
+}
+
+// Jobs counts the jobs in some state. Age is the time since the first one got there.
+type Jobs struct {
+	Count uint64
+	Age   time.Duration
+}
+
+func (j Jobs) plus(k Jobs) Jobs { return Jobs{j.Count + k.Count, max(j.Age, k.Age)} }
+
+// Queue is the state of a queue in some partitions of a topic. Nodes exchange it as JSON.
+type Queue struct {
+	Topic                       Topic
+	Name                        string
+	Partitions                  int
+	Unattended                  time.Duration // since a worker was last seen
+	Waiting, Discarded, Trimmed Jobs
+}
+
+// MergeQueues adds up the parts of each queue.
+func MergeQueues(parts []Queue) (merged []Queue) {
+	indexes := map[[2]string]int{}
+	for _, p := range parts {
+		key := [2]string{p.Topic.Name, p.Name}
+		i, known := indexes[key]
+		if !known {
+			indexes[key], merged = len(merged), append(merged, p)
+			continue
+		}
+		q := &merged[i]
+		q.Partitions, q.Unattended = q.Partitions+p.Partitions, min(q.Unattended, p.Unattended)
+		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
+	}
+	return merged
+}
+
+// Findings judges a queue, given the number of its topic's partitions. A worker may be busy in any that has not been reported.
+func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) (found []Finding) {
+	add := func(kind Kind, j Jobs, text, nextStep string) {
+		text = fmt.Sprintf("Queue %q of %s "+text, q.Name, q.Topic.Name, plural(j.Count, "job"))
+		f := q.Topic.finding(kind, now.Add(-j.Age), text, nextStep)
+		f.Queue = q.Name
+		found = append(found, f)
+	}
+	if age := min(q.Waiting.Age, q.Unattended); age >= unattendedAfter && q.Waiting.Count > 0 && q.Partitions >= partitions {
+		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, "has a backlog of %s, and no worker.",
+			"Start a worker. If the queue is no longer needed, run "+command("queue delete %s %s", q.Topic.Name, q.Name)+".")
+	}
+	if q.Discarded.Count > 0 && !hasDeadLetterTopic {
+		add(QueueDropping, q.Discarded, "has dropped %s that failed, because it has no dead-letter topic.",
+			"The nodes' logs have the offsets. To keep such jobs, run "+command("queue update %s %s --dead-letter TOPIC", q.Topic.Name, q.Name)+".")
+	}
+	if q.Trimmed.Count > 0 {
+		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.",
+			"Add workers, raise the topic's retention, or run "+command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)+".")
+	}
+	return found
+}

@@ -1,0 +1,131 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// BlockedAfter exceeds the default transaction timeout of Kafka's clients, at which the coordinator removes the cause itself.
+	BlockedAfter   = 65 * time.Second
+	throttledAfter = time.Minute
+	mirrorLagLimit = 5 * time.Minute
+	uploadLimit    = 15 * time.Minute
+)
+
+// OfCatalog returns the warnings that follow from the metadata alone.
+func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found []Finding) {
+	var pairs []string
+	threeNodes := cat.NodeTable().Seeded() && len(cat.NodeTable().Active()) >= 3
+	for t := range cat.Topics() {
+		if !visible(t) {
+			continue
+		}
+		if topicconfig.NeedsBothReplicas(cat, t) {
+			pairs = append(pairs, t.Kafka.Name)
+		} else if threeNodes && cat.ReplicationFactor(t) == 1 {
+			found = append(found, TopicOf(t).finding(OneReplica, time.Time{},
+				fmt.Sprintf("Topic %s has replication factor 1, so each partition stops with its node.", t.Kafka.Name),
+				"To raise the factor of all such topics, run `whippet topic alter-config --from-factor 1 --replication-factor 3`."))
+		}
+		if m := mirrorOf(cat, t); m != nil && m.Paused {
+			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", "Run "+command("mirror resume %s", m.Name)+"."))
+		} else if m != nil && t.Mirror.State == wire.MirrorStopped {
+			found = append(found, mirrorFinding(m, t, time.UnixMicro(int64(t.Mirror.Synced)),
+				fmt.Sprintf("has stopped copying %s: %s", t.Kafka.Name, t.Mirror.Reason),
+				"Remove the cause, and run "+command("mirror resume %s", m.Name)+". See docs/operations/move-from-kafka.md#when-a-mirror-stops."))
+		}
+	}
+	if len(pairs) > 0 {
+		found = append(found, Topic{}.finding(TwoReplicas, time.Time{}, topicconfig.FactorWarning(pairs...), ""))
+	}
+	return found
+}
+
+// mirrorOf returns the mirror that should be copying a topic, or nil.
+func mirrorOf(cat *metadata.Catalog, t *metadata.Topic) *metadata.Mirror {
+	if !t.ReadOnly() {
+		return nil
+	}
+	return cat.MirrorByID(t.Mirror.Mirror)
+}
+
+func mirrorFinding(m *metadata.Mirror, t *metadata.Topic, since time.Time, text, nextStep string) Finding {
+	f := TopicOf(t).finding(MirrorStopped, since, fmt.Sprintf("Mirror %q %s", m.Name, text), nextStep)
+	f.Mirror = m.Name
+	return f
+}
+
+// OfMirrorLag warns of a running mirror that no longer follows its source. The first copy may take any time.
+func OfMirrorLag(now time.Time, cat *metadata.Catalog, t *metadata.Topic, lag time.Duration) []Finding {
+	m := mirrorOf(cat, t)
+	if m == nil || m.Paused || t.Mirror.State == wire.MirrorStopped || t.Mirror.Synced == 0 || lag < mirrorLagLimit {
+		return nil
+	}
+	return []Finding{mirrorFinding(m, t, now.Add(-lag), fmt.Sprintf("is no longer in sync with the source of %s.", t.Kafka.Name),
+		command("mirror status %s", m.Name)+" shows the cause, such as an unreachable source or a refused login.")}
+}
+
+// OfTwoVoters is the warning for metadata that has only these voters.
+func OfTwoVoters(a, b string) Finding {
+	return Topic{}.finding(TwoVoters, time.Time{},
+		fmt.Sprintf("The metadata has two voters, so both %s and %s are needed for its quorum.", a, b),
+		"Add a node: three tolerate one failure.")
+}
+
+// OfCertificate is the finding for a node's warning about its certificate, which includes the remedy.
+func OfCertificate(node, warning string) Finding {
+	return nodeFinding(Certificate, node, time.Time{}, node+": "+warning, "")
+}
+
+// OfThrottle warns of a user that a quota holds back for longer than a burst.
+func OfThrottle(now time.Time, t quota.Throttle) []Finding {
+	if t.Length < throttledAfter {
+		return nil
+	}
+	f := Topic{}.finding(TenantThrottled, now.Add(-t.Age), fmt.Sprintf("User %q is throttled by the quota %v.", t.User, t.Key),
+		"Reduce its load, or find the quota with `whippet quota list` and raise it with `whippet quota set`.")
+	f.User = t.User
+	return []Finding{f}
+}
+
+// OfBlockage is the warning for a topic in which transactions have been open for BlockedAfter. The oldest one begins at the given offset.
+// The text is the same on all nodes, so that a report has one finding for the topic.
+func OfBlockage(t Topic, partition uint32, offset uint64, since time.Time) Finding {
+	f := t.finding(TransactionBlocking, since,
+		fmt.Sprintf("An open transaction keeps consumers of %s from reading the records after its start.", t.Name),
+		"Find it with "+command("transaction blocked %s", t.Name)+". Let its producer finish, or run `whippet transaction abort ID`.")
+	f.Partition, f.Offset = &partition, &offset
+	return f
+}
+
+// OfObjectStore returns the warnings about the maintenance of the object store. problem is its latest error, if any.
+func OfObjectStore(claimedByCopy bool, problem string) (found []Finding) {
+	if claimedByCopy {
+		found = append(found, Topic{}.finding(Tiering, time.Time{},
+			"A copy of this cluster has claimed the object store, so no object is deleted.", "Stop the copy, then run `whippet tier claim`."))
+	}
+	if problem != "" {
+		found = append(found, Topic{}.finding(Tiering, time.Time{}, "Maintenance of the object store is failing: "+problem,
+			"Check the store, and the nodes' access to it."))
+	}
+	return found
+}
+
+// OfUploads warns of a partition whose uploads fail, or have made no progress for too long. A report has one finding for the topic.
+func OfUploads(now time.Time, t Topic, pending time.Duration, failing bool) []Finding {
+	if pending < uploadLimit && !failing {
+		return nil
+	}
+	var since time.Time
+	if pending > 0 {
+		since = now.Add(-pending)
+	}
+	return []Finding{t.finding(Tiering, since, fmt.Sprintf("Uploads of %s to the object store are stalled.", t.Name),
+		command("tier status %s", t.Name)+" shows the cause.")}
+}

@@ -1,0 +1,358 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// caseOf returns the first case of a kind, or zero.
+func caseOf(h schema.ClusterHealth, kind string) schema.Affected {
+	if i := slices.IndexFunc(h.Diagnosis, func(d schema.Diagnosis) bool { return d.Kind == kind }); i >= 0 {
+		return h.Diagnosis[i].Affected[0]
+	}
+	return schema.Affected{}
+}
+
+// expectDiagnosis waits for as long as a rule needs, and then expects exactly these kinds from every node.
+func (f *fleet) expectDiagnosis(after time.Duration, kinds ...string) (h schema.ClusterHealth) {
+	f.t.Helper()
+	time.Sleep(after)
+	for i := range f.running {
+		h = f.verdictOn(i)
+		if !slices.EqualFunc(h.Diagnosis, kinds, func(d schema.Diagnosis, kind string) bool { return d.Kind == kind }) {
+			f.t.Fatalf("n%d: want %v, got %+v", i, kinds, h.Diagnosis)
+		}
+		if h.Healthy != (len(kinds) == 0 || h.Diagnosis[0].Severity == "warning") {
+			f.t.Fatalf("n%d: the verdict contradicts the diagnosis: %+v", i, h)
+		}
+	}
+	return h
+}
+
+// incident is a cluster with the topic s.t, in which a test causes a problem.
+type incident struct {
+	*mirrorFixture
+
+	ctx context.Context
+}
+
+func stageIncident(t *testing.T, nodes int, run func(incident)) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		in := incident{startMirrorTarget(f, nodes), t.Context()}
+		in.mustReply(in.admin.EnsureTopic(in.ctx, "s", "t", client.TopicConfig{Partitions: 3}))
+		run(in)
+	})
+}
+
+// repeat runs a step with pauses, until stop is called or the test ends.
+func (in incident) repeat(pause time.Duration, step func(context.Context)) (stop func()) {
+	g := task.NewGroup()
+	g.Run(func(ctx context.Context) {
+		for step(ctx); clock.Sleep(ctx, pause); {
+			step(ctx)
+		}
+	})
+	in.t.Cleanup(g.Close)
+	return g.Close
+}
+
+// load sends ten records to partition 1 every five seconds.
+func (in incident) load(c *client.Client, size int) (stop func()) {
+	batch := slices.Repeat([]client.Message{{Payload: make([]byte, size)}}, 10)
+	return in.repeat(5*time.Second, func(ctx context.Context) { _, _ = c.Send(ctx, "s", "t", wire.PartitionID(1), batch...) })
+}
+
+// consumeAs joins a Kafka group, and commits up to limit records after each pause.
+func (in incident) consumeAs(group string, limit int, pause time.Duration) (stop func()) {
+	c := in.kafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"), kgo.DisableAutoCommit())
+	in.t.Cleanup(c.Close)
+	end := in.repeat(pause, func(ctx context.Context) { _ = c.CommitRecords(ctx, c.PollRecords(ctx, limit).Records()...) })
+	return func() {
+		end()
+		c.Close()
+	}
+}
+
+func (in incident) workOnQueue() (stop func()) {
+	q := in.admin.Queue("s", "t", "q")
+	return in.repeat(time.Second, func(ctx context.Context) {
+		_ = q.Work(ctx, func(context.Context, client.Delivery) error { return nil })
+	})
+}
+
+func (in incident) setConfig(name, value string) {
+	in.mustReply(in.admin.ConfigureKafkaTopic(in.ctx, wire.ConfigureKafkaTopic{
+		Name: "s.t", Configs: []wire.ConfigChange{{Op: wire.ConfigSet, Name: name, Value: value}},
+	}))
+}
+
+func (in incident) newUser(name string, may wire.GlobalPermissions) *client.Client {
+	in.mustReply(in.admin.CreateUser(in.ctx, wire.CreateUser{
+		Username: name, Password: "secret", Status: wire.UserActive, Permissions: &wire.Permissions{Global: may},
+	}))
+	c := in.connect(1)
+	in.must(c.Login(in.ctx, name, "secret"))
+	return c
+}
+
+func (in incident) diagnosisFor(c *client.Client) []wire.Diagnosis {
+	info, err := c.ClusterInfo(in.ctx, wire.GetClusterInfo{Health: true})
+	in.must(err)
+	return info.Health.Diagnosis
+}
+
+// expectWarning expects one kind, whose first case has some texts. A user who may only read servers must learn none of its names.
+func (in incident) expectWarning(after time.Duration, kind string, texts ...string) schema.Affected {
+	in.t.Helper()
+	got := caseOf(in.expectDiagnosis(after, kind), kind)
+	for _, text := range texts {
+		if !strings.Contains(got.Text+" "+got.NextStep, text) {
+			in.t.Errorf("%q is missing in %+v", text, got)
+		}
+	}
+	seen := in.diagnosisFor(in.newUser(kind, wire.GlobalPermissions{ReadServers: true}))
+	if (len(seen) > 0) != (kind == "disk_filling") || strings.Contains(fmt.Sprint(seen), "s.t") {
+		in.t.Errorf("a user without permissions on topics sees %+v", seen)
+	}
+	return got
+}
+
+// expectHiddenByDeny expects that a deny on a group or queue hides its warning from a reader of its topic.
+func (in incident) expectHiddenByDeny(group string) {
+	in.t.Helper()
+	reader := in.newUser("reader", wire.GlobalPermissions{ReadServers: true, ReadStreams: true, PollMessages: true})
+	before := in.diagnosisFor(reader)
+	in.mustReply(in.admin.CreateACLs(in.ctx, wire.CreateACLs{ACLs: []wire.ACL{{
+		ResourceType: "GROUP", PatternType: "LITERAL", Name: group, Principal: "User:reader", Host: "*", Operation: "ALL", Permission: "DENY",
+	}}}))
+	if after := in.diagnosisFor(reader); len(before) != 1 || len(after) != 0 {
+		in.t.Errorf("the reader sees %+v, and after the deny %+v", before, after)
+	}
+}
+
+func (in incident) expectSince(a schema.Affected, began time.Time) {
+	in.t.Helper()
+	if a.Since == nil || time.UnixMicro(int64(*a.Since)).Sub(began).Abs() > 20*time.Second {
+		in.t.Errorf("%+v does not begin at %v", a, began)
+	}
+}
+
+func (in incident) expectTrend(want string) {
+	in.t.Helper()
+	for i, s := range in.running {
+		if got, err := s.admin.KafkaGroupTrend(in.ctx, rootAccess(in.t, s), "g"); err != nil || got.State != want {
+			in.t.Errorf("n%d: got %+v, %v; want %s", i, got, err, want)
+		}
+	}
+}
+
+func TestDiagnosisOfStuckGroup(t *testing.T) {
+	stageIncident(t, 3, func(in incident) {
+		in.load(in.admin, 1)
+		began, stop := time.Now(), in.consumeAs("g", 7, time.Hour)
+		in.expectDiagnosis(4 * time.Minute)
+		in.expectSince(in.expectWarning(90*time.Second, "group_stuck", "offset 7 of s.t/1", "seek g --topic s.t:1 --to-offset 8"), began)
+		in.expectTrend("stalled")
+		in.expectHiddenByDeny("g")
+		stop()
+		in.mustReply(in.admin.SeekKafkaGroup(in.ctx, wire.SeekKafkaGroup{
+			Name: "g", To: wire.SeekOffset, Value: 8, Topics: []wire.KafkaPartitions{{Topic: "s.t", Partitions: []uint32{1}}},
+		}))
+		in.consumeAs("g", 40, 5*time.Second)
+		in.expectDiagnosis(time.Minute)
+		in.expectTrend("catching_up")
+	})
+}
+
+func TestDiagnosisOfStuckIggyGroup(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.load(in.admin, 1)
+		for _, name := range []string{"g", "unused"} {
+			in.mustReply(in.admin.CreateConsumerGroup(in.ctx, "s", "t", name))
+		}
+		in.must(in.admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
+		in.expectWarning(330*time.Second, "group_stuck", "offset 0 of s.t/1", "--kind iggy")
+		in.expectHiddenByDeny("g")
+		in.must(in.admin.StoreConsumerOffset(in.ctx, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.Name("g")}, "s", "t", 1, 0))
+		in.expectDiagnosis(20 * time.Second)
+	})
+}
+
+func TestDiagnosisOfSlowGroup(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.setConfig("retention.ms", "200000")
+		in.load(in.admin, 1)
+		stop := in.consumeAs("g", 2, 5*time.Second)
+		in.expectDiagnosis(3 * time.Minute)
+		in.expectWarning(40*time.Second, "group_losing_records", "about to lose", "--set retention.ms")
+		in.setConfig("retention.ms", "3600000")
+		in.expectDiagnosis(0)
+		in.expectWarning(2*time.Minute, "group_falling_behind", "0.4 of 2.0 records per second")
+		in.expectTrend("falling_behind")
+		stop()
+		in.consumeAs("g", 40, 5*time.Second)
+		in.expectDiagnosis(time.Minute)
+	})
+}
+
+func TestDiagnosisOfRebalances(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.load(in.admin, 1)
+		in.consumeAs("g", 100, time.Second)
+		for range 7 {
+			crash := in.consumeAs("g", 100, time.Second)
+			time.Sleep(20 * time.Second)
+			crash()
+			time.Sleep(15 * time.Second)
+		}
+		in.expectWarning(0, "group_rebalancing", "keeps restarting")
+		in.expectDiagnosis(2 * time.Minute)
+	})
+}
+
+func TestDiagnosisOfOpenTransaction(t *testing.T) {
+	stageIncident(t, 3, func(in incident) {
+		began, p := time.Now(), in.producer(1, kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
+		in.must(p.BeginTransaction())
+		in.must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t"}, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
+		in.expectDiagnosis(50 * time.Second)
+		in.expectSince(in.expectWarning(20*time.Second, "transaction_blocking", "transaction blocked s.t"), began)
+		open, err := in.admin.DescribeTransaction(in.ctx, "x")
+		in.must(err)
+		in.must(in.admin.AbortTransaction(in.ctx, open.Transaction))
+		in.expectDiagnosis(time.Second)
+	})
+}
+
+func TestDiagnosisOfQueue(t *testing.T) {
+	stageIncident(t, 3, func(in incident) {
+		in.must(in.admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{LockDuration: 5 * time.Minute}))
+		in.expectDiagnosis(70 * time.Second)
+		began := time.Now()
+		for p := range uint32(3) {
+			in.mustReply(in.admin.Send(in.ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte("job")}))
+		}
+		in.expectDiagnosis(50 * time.Second)
+		in.expectSince(in.expectWarning(15*time.Second, "queue_without_worker", "3 jobs"), began)
+		in.expectHiddenByDeny("q")
+		q := in.admin.Queue("s", "t", "q")
+		jobs, err := q.Receive(in.ctx, 1, time.Second)
+		in.must(err)
+		in.expectDiagnosis(70 * time.Second) // the worker is busy
+		in.must(q.Acknowledge(in.ctx, jobs[0].Reject(nil)))
+		in.expectWarning(time.Second, "queue_dropping", "dropped 1 job", "queue update s.t q --dead-letter")
+		in.mustReply(in.admin.CreateTopic(in.ctx, "s", "dead", client.TopicConfig{}))
+		in.must(in.admin.UpdateQueue(in.ctx, "s", "t", "q", client.QueueConfig{DeadLetterTopic: "s/dead"}))
+		in.expectDiagnosis(5 * time.Second)
+	})
+}
+
+func TestDiagnosisOfThrottledUser(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		limit := func(rate float64) {
+			in.must(in.admin.AlterQuotas(in.ctx, wire.AlterQuotas{Changes: []wire.QuotaChange{
+				{Entity: wire.QuotaEntity{{Type: "user", Name: "bob"}}, QuotaValue: wire.QuotaValue{Key: "producer_byte_rate", Value: rate}},
+			}}))
+		}
+		bob := in.newUser("bob", wire.GlobalPermissions{SendMessages: true, ReadStreams: true})
+		limit(1024)
+		in.load(bob, 800)
+		in.expectDiagnosis(50 * time.Second)
+		in.expectWarning(time.Minute, "tenant_throttled", "bob", "producer_byte_rate")
+		limit(1 << 20)
+		in.expectDiagnosis(40 * time.Second)
+	})
+}
+
+func TestDiagnosisOfFillingDisk(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.disks[1].SetCapacity(1 << 30)
+		in.load(in.admin, 10_000)
+		in.expectWarning(7*time.Minute, "disk_filling", "Growing most: s.t", "s.t --set retention.bytes")
+		in.setConfig("retention.bytes", "50000000")
+		in.expectDiagnosis(0)
+	})
+}
+
+func TestDiagnosisOfFewReplicas(t *testing.T) {
+	stageIncident(t, 3, func(in incident) {
+		for i, kind := range []string{"one_replica", "two_replicas"} {
+			in.setFactor(1, fmt.Sprint(i+1), nil)
+			in.expectWarning(30*time.Second, kind, "s.t", fmt.Sprint("--from-factor ", i+1))
+		}
+		in.setFactor(1, "3", nil)
+		in.expectDiagnosis(30 * time.Second)
+	})
+}
+
+func TestDiagnosisOfMirror(t *testing.T) {
+	withScriptedSource(t, "paused, then stopped", func(t *testing.T, m scriptedMirror) {
+		m.copyAll()
+		m.must(m.admin.PauseMirror(t.Context(), "m"))
+		m.expectDiagnosis(0, "mirror_stopped")
+		m.must(m.admin.ResumeMirror(t.Context(), "m", client.ResumeMirrorOptions{}))
+		m.expectDiagnosis(0)
+		m.source.DeleteTopic("t")
+		m.awaitStopped("t", "deleted")
+		incident{m.mirrorFixture, t.Context()}.expectWarning(0, "mirror_stopped", "stopped copying t", "deleted")
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
+		m.expectDiagnosis(time.Second)
+	})
+	withScriptedSource(t, "unreachable source", func(t *testing.T, m scriptedMirror) {
+		m.copyAll()
+		m.expectDiagnosis(time.Minute)
+		m.source.Close()
+		incident{m.mirrorFixture, t.Context()}.expectWarning(6*time.Minute, "mirror_stopped", "no longer in sync", "mirror status m")
+	})
+}
+
+func TestDiagnosisOfStalledUploads(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		a.start(1)
+		a.configure("remote.storage.enable=true")
+		a.objects.SetFaults(simstore.Faults{Down: true})
+		a.write(1)
+		a.await("the warning", func() bool { return strings.Contains(fmt.Sprint(a.verdictOn(1).Diagnosis), "Uploads of archive") })
+		a.objects.SetFaults(simstore.Faults{})
+		a.await("its end", func() bool { return len(a.verdictOn(1).Diagnosis) == 0 })
+	})
+}
+
+func TestDiagnosisUnderSteadyLoadAndRollingRestart(t *testing.T) {
+	stageIncident(t, 3, func(in incident) {
+		in.setConfig("retention.ms", "120000")
+		in.must(in.admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{}))
+		in.load(in.admin, 100)
+		in.workOnQueue()
+		in.consumeAs("g", 1000, 5*time.Second)
+		abandon := in.consumeAs("abandoned", 1000, 5*time.Second)
+		in.expectDiagnosis(30 * time.Second)
+		abandon()
+		for range 12 {
+			in.expectDiagnosis(30 * time.Second)
+		}
+		for i := 1; i <= 3; i++ {
+			in.stop(i)
+			stopped := time.Now()
+			in.expectSince(caseOf(in.expectDiagnosis(10*time.Second, "node_down", "under_replicated"), "node_down"), stopped)
+			in.restart(i)
+			in.awaitReady()
+			time.Sleep(5 * time.Second) // it observes its peers
+		}
+		in.expectDiagnosis(55 * time.Second)
+	})
+}
