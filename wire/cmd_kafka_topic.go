@@ -7,7 +7,7 @@ type TopicSelector uint8
 
 // Topic selectors.
 const (
-	// SelectAllTopics requests every topic that the user may read or write, without configs and partitions.
+	// SelectAllTopics requests every topic that the user may read or write, without partitions.
 	SelectAllTopics TopicSelector = iota
 	// SelectByKafkaName requests the topic with a Kafka name.
 	SelectByKafkaName
@@ -20,7 +20,7 @@ const (
 //	selector u8, configs u8, partitions u8; then nothing (0), Kafka name str32 (1), or stream id and topic id (2)
 type GetKafkaTopics struct {
 	Select TopicSelector
-	// Configs and Partitions request those lists of a single topic.
+	// Configs and Partitions request those lists of a single topic. Of all topics, Configs requests the retention settings (since 0.5.0).
 	Configs, Partitions bool
 	Name                string
 	Stream, Topic       Identifier

@@ -206,7 +206,7 @@ groups:
           summary: "Group {{ $labels.group }} on {{ $labels.stream }}/{{ $labels.topic }} has a lag of {{ $value | humanizeDuration }}."
           description: |
             The oldest record that a consumer group has not processed is at least ten minutes old. `whippet group describe GROUP` shows the lag and
-            the member of each partition. `whippet client list --all` shows the address, user, `client.id` and groups of each client.
+            the member of each partition. `whippet cluster connections` shows the address, user, `client.id` and groups of each client.
 
             * If the group has no members, start its consumers.
             * If one partition lags, a record may be blocking its consumer. Consider a dead-letter topic.

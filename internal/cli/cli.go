@@ -86,7 +86,7 @@ func Run(ctx context.Context, p Process) int {
 		if featured(node) && p.Name != referenceName && strings.HasPrefix(err.Error(), "expected one of") {
 			err = fmt.Errorf("expected one of %s", subcommandList(node))
 		}
-		return usage(p, node, aboutNumbers(err))
+		return usage(p, node, blameShortFlag(node, p.Args, aboutNumbers(err)))
 	}
 
 	inv := &invocation{

@@ -47,6 +47,16 @@ func nodeConnections(inv *invocation, conn *client.Client) (*wire.Connections, e
 	return list, err
 }
 
+type clusterConnectionsCmd struct {
+	listMode `embed:""`
+}
+
+// Run is "client list --all".
+func (c *clusterConnectionsCmd) Run(inv *invocation) error {
+	inv.out.Unannounced = true
+	return (&clientListCmd{All: true, listMode: c.listMode}).Run(inv)
+}
+
 type clientListCmd struct {
 	All      bool `name:"all" help:"List the connections of all nodes."`
 	listMode `embed:""`

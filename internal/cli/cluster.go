@@ -9,15 +9,16 @@ import (
 
 // clusterCmd groups the commands about the cluster.
 type clusterCmd struct {
-	Info       clusterInfoCmd       `cmd:"" name:"info" help:"Show the cluster ID, and each node's broker ID, addresses and rack."`
-	Health     clusterHealthCmd     `cmd:"" name:"health" help:"Check the cluster's health, and list offline and under-replicated partitions."`
-	Metadata   clusterMetadataCmd   `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
-	Status     clusterStatusCmd     `cmd:"" name:"status" aliases:"s" help:"Show node health, and the leader and replica lag of every partition."`
-	Wait       clusterWaitCmd       `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
-	Moves      clusterMovesCmd      `cmd:"" name:"moves" help:"List or cancel replica moves."`
-	RemoveNode clusterRemoveNodeCmd `cmd:"" name:"remove-node" help:"Move a node's replicas to the other nodes, and remove it from the cluster."`
-	Scrub      clusterScrubCmd      `cmd:"" name:"scrub" help:"Verify all segments on disk now, and repair corrupt ones."`
-	Transfer   clusterTransferCmd   `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
+	Info        clusterInfoCmd        `cmd:"" name:"info" help:"Show the cluster ID, and each node's broker ID, addresses and rack."`
+	Health      clusterHealthCmd      `cmd:"" name:"health" help:"Check the cluster's health, and list offline and under-replicated partitions."`
+	Metadata    clusterMetadataCmd    `cmd:"" name:"metadata" aliases:"m" help:"List the nodes advertised to clients."`
+	Status      clusterStatusCmd      `cmd:"" name:"status" aliases:"s" help:"Show node health, and the leader and replica lag of every partition."`
+	Connections clusterConnectionsCmd `cmd:"" name:"connections" help:"List the clients of all nodes, with their users and groups."`
+	Wait        clusterWaitCmd        `cmd:"" name:"wait" help:"Wait until all nodes are ready, for example during a rolling restart."`
+	Moves       clusterMovesCmd       `cmd:"" name:"moves" help:"List or cancel replica moves."`
+	RemoveNode  clusterRemoveNodeCmd  `cmd:"" name:"remove-node" help:"Move a node's replicas to the other nodes, and remove it from the cluster."`
+	Scrub       clusterScrubCmd       `cmd:"" name:"scrub" help:"Verify all segments on disk now, and repair corrupt ones."`
+	Transfer    clusterTransferCmd    `cmd:"" name:"transfer" help:"Temporarily transfer leadership of the metadata or of a partition to another node."`
 }
 
 type clusterMetadataCmd struct {

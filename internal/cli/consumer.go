@@ -434,6 +434,6 @@ func only(ctx context.Context, conn *client.Client, t topicArgs, group ident, me
 	for _, m := range g.Members {
 		names = append(names, fmt.Sprintf("member %d with partitions %v", m.ID, m.Partitions))
 	}
-	return fmt.Errorf("consumer group %s of %s has active members (%s): stop them first; \"whippet client list\" shows their connections",
+	return fmt.Errorf("consumer group %s of %s has active members (%s): stop them first; \"whippet cluster connections\" lists them",
 		group, t, strings.Join(names, ", "))
 }

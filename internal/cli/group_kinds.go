@@ -162,6 +162,8 @@ type iggyGroupView struct {
 	Lag     uint64           `json:"lag"`
 	Topics  []string         `json:"topics"`
 	Offsets []iggyOffsetView `json:"offsets,omitempty"`
+
+	waiting uint64 // the age of the oldest unread record, in µs
 }
 
 // iggyOffsetView counts as Kafka does: the committed offset is that of the next record.
@@ -176,7 +178,8 @@ type iggyOffsetView struct {
 func (g iggyGroup) summary() iggyGroupView {
 	v := iggyGroupView{Name: g.name, Kind: g.kind}
 	for _, p := range g.parts {
-		lag, _ := p.behind()
+		lag, waiting := p.behind()
+		v.waiting = max(v.waiting, waiting)
 		v.Members, v.Lag, v.Topics = v.Members+p.members, v.Lag+lag, append(v.Topics, p.topic.path())
 	}
 	return v

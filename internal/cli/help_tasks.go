@@ -73,6 +73,7 @@ var examples = []string{
 	"queue receive jobs workers --count 10",
 	"queue ack jobs workers RECEIPT",
 	"queue reset jobs workers --first",
+	"queue replay failed-jobs --dry-run",
 	"queue delete jobs workers",
 
 	"transaction list",
@@ -83,6 +84,8 @@ var examples = []string{
 
 	"cluster info",
 	"cluster health",
+	"cluster status",
+	"cluster connections",
 	"cluster wait --limit 5m",
 	"cluster moves list",
 	"cluster moves cancel orders 0",
@@ -159,10 +162,10 @@ var examples = []string{
 // featuredInstead maps other commands to the featured one for their task. An entry covers the command's subcommands.
 var featuredInstead = map[string]string{
 	"consumer": "group", "consumer-group": "group", "consumer-offset": "group",
-	"message send": "topic produce", "message poll": "topic consume",
+	"message send": "topic produce", "message poll": "topic consume", "message replay": "queue replay",
 	"topic get": "topic describe", "topic update": "topic alter-config", "partition create": "topic add-partitions",
 	"topic purge": "topic trim-prefix", "stream purge": "topic trim-prefix", "segment": "topic trim-prefix",
-	"cluster metadata": "cluster info", "cluster status": "cluster health", "ping": "cluster health", "stats": "top",
+	"cluster metadata": "cluster info", "client": "cluster connections", "ping": "cluster health", "stats": "top",
 	"me": "context status", "session": "context status", "login": "context login", "logout": "context logout",
 	"pat": "user token", "user permissions": "acl",
 }
@@ -171,6 +174,7 @@ var featuredInstead = map[string]string{
 var minorFlags = map[string]string{
 	"topic create":  "set replication-factor retention max-topic-size consumer-offset-durability",
 	"topic consume": "from-beginning",
+	"queue replay":  "to-stream",
 	"user create":   "global-permissions stream-permissions",
 	"bench produce": "api stream data cpu-profile program no-touch rounds",
 	"bench consume": "cold stream data cpu-profile program no-touch rounds",

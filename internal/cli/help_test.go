@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -91,5 +92,34 @@ func TestShortFormsOfRpk(t *testing.T) {
 		if got := strings.Join(append([]string{command}, flags...), " "); err != nil || got != "whippet "+want {
 			t.Errorf("%s: %s, %v; want %s", line, got, err, want)
 		}
+	}
+}
+
+func TestAlertsPrescribeFeaturedCommands(t *testing.T) {
+	t.Parallel()
+	alerts, err := os.ReadFile("../../deploy/monitoring/alerts.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, node := range commands(t) {
+		if !featured(node) && regexp.MustCompile(`whippet `+name+`\b`).Match(alerts) {
+			t.Errorf("an alert prescribes %q, which --help does not list", name)
+		}
+	}
+}
+
+func TestFlagsOfRpkGetAdvice(t *testing.T) {
+	t.Parallel()
+	for line, want := range map[string]string{
+		"topic describe orders -p": "unknown flag -p.*always shown",
+		"topic describe -p orders": "unknown flag -p.*always shown",
+		"-p secret topic describe": `expected "<topic>`,
+		"topic list -d":            "unknown flag -d.*topic describe",
+		"group describe g -t":      "unknown flag -t.*--token",
+		"topic list --debug":       "--debug: expected",
+		"topic list --format json": "use --json",
+		"group list --format=json": "use --json",
+	} {
+		expectOutput(t, line, exitUsage, want)
 	}
 }

@@ -146,3 +146,8 @@ func interactive(w any) bool {
 	f, ok := w.(*os.File)
 	return ok && term.IsTerminal(f.Fd())
 }
+
+// showsExtraColumns reports whether a list is printed for a person. Scripts rely on the columns of a piped one.
+func (inv *invocation) showsExtraColumns() bool {
+	return inv.out.Terse && !inv.out.JSON && !inv.out.Quiet
+}

@@ -21,6 +21,8 @@ var kafkaFlags = []struct{ command, flags, advice string }{
 	{"topic produce", "-z --compression-codec", "Use --compression zstd or lz4."},
 	{"topic describe", "-p -c -s --print-partitions --print-configs --print-summary", "Omit it: the summary, configs and partitions are " +
 		"always shown."},
+	{"topic list", "-d --detailed", `For partitions and replicas, use "whippet topic describe --regex '.*'".`},
+	{"topic list", "-i --internal --exclude-internal", "Omit it: all topics are listed."},
 	{"group seek", "--execute", "Omit it: the offsets are committed unless you pass --dry-run."},
 	{"group seek", "--all-topics", "Omit it: without --topic, all of the group's topics are moved."},
 	{"group seek", "--allow-new-topics", "Omit it: --topic may name a topic on which the group has no offsets."},
@@ -39,13 +41,14 @@ var kafkaFlags = []struct{ command, flags, advice string }{
 	{"", "--consumer.config --producer.config -F", "Use --command-config."},
 	{"", "-X", "Use --command-config FILE, or --username and --password."},
 	{"", "--user", "Use --username."},
+	{"", "--format --output", "For JSON, use --json."},
 	{"", "-p", "In this command, -p is short for --password."},
 }
 
 // kafkaFlagHint returns the advice for the flag that a parser's error names, or "".
 func kafkaFlagHint(node *kong.Node, problem string) string {
 	flag, unknown := strings.CutPrefix(problem, "unknown flag ")
-	if strings.HasPrefix(problem, "--password: expected string value") || problem == connect.ErrLonePassword.Error() {
+	if problem == connect.ErrLonePassword.Error() {
 		flag, unknown = "-p", true
 	}
 	flag, _, _ = strings.Cut(flag, ",")
@@ -55,6 +58,21 @@ func kafkaFlagHint(node *kong.Node, problem string) string {
 		}
 	}
 	return ""
+}
+
+// blameShortFlag corrects the parser's error if a letter after the command was meant as a switch, as in rpk, but was read as a global
+// flag with a value. That flag then lacks its value, or has taken the command's only argument.
+func blameShortFlag(node *kong.Node, args []string, err error) error {
+	command := slices.IndexFunc(args, func(arg string) bool { return arg == node.Name || slices.Contains(node.Aliases, arg) })
+	for _, letter := range "pdtn" {
+		short, long := "-"+string(letter), globalShorts[letter]
+		lacksValue := strings.HasPrefix(err.Error(), "--"+long+": expected string value")
+		tookTopic := letter == 'p' && commandOf(node) == "topic describe" && missingTopic.MatchString(err.Error())
+		if (lacksValue || tookTopic) && node.Leaf() && flagShort(node, letter) == nil && slices.Contains(args[command+1:], short) {
+			return badUsage("unknown flag %s, except as the global %[1]s %s (--%s)", short, flagNamed(node, long).PlaceHolder, long)
+		}
+	}
+	return err
 }
 
 const newPasswordHint = "Omit the flag: the new password is read from a prompt or standard input. -p is for your own login."

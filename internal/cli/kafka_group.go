@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -78,18 +79,20 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 		}
 	}
 	views, withKind := []any{}, c.Kind != "" || c.kind(inv) == kindAll
-	rows := [][]string{{"Group", "Kind", "Type", "State", "Protocol", "Members", "Lag", "Topics"}}
+	rows := [][]string{{"Group", "Kind", "Type", "State", "Protocol", "Members", "Lag", "Lag Time", "Topics"}}
+	groups = slices.DeleteFunc(groups, func(g wire.KafkaGroupDetails) bool { return !c.selects(&g) })
+	var lagTimes map[string]string
+	if inv.showsExtraColumns() {
+		lagTimes = kafkaLagTimes(inv.ctx, groups, conn.DescribeKafkaGroup)
+	}
 	for _, g := range groups {
-		if len(c.States) > 0 && !slices.Contains(c.States, strings.ToLower(g.State)) || len(c.Type) > 0 && !slices.Contains(c.Type, g.Type) ||
-			!c.Regex.matches(g.Name) {
-			continue
-		}
 		v := listedKafkaGroup{KafkaGroup: schema.KafkaGroupOf(&g)}
 		if withKind {
 			v.Kind = kindKafka
 		}
 		views, rows = append(views, v), append(rows, []string{
-			g.Name, kindKafka, g.Type, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"), inv.topicsCell(g.Topics),
+			g.Name, kindKafka, g.Type, g.State, g.ProtocolType, fmt.Sprint(g.MembersCount), offsetText(g.Lag, "unknown"),
+			cmp.Or(lagTimes[g.Name], "unknown"), inv.topicsCell(g.Topics),
 		})
 	}
 	if len(c.States)+len(c.Type) == 0 { // only Kafka's groups have either
@@ -98,16 +101,63 @@ func (c *kafkaGroupListCmd) Run(inv *invocation) error {
 		for _, g := range others {
 			v := g.summary()
 			views = append(views, v)
-			rows = append(rows, []string{v.Name, v.Kind, "-", "-", "-", fmt.Sprint(v.Members), fmt.Sprint(v.Lag), inv.topicsCell(v.Topics)})
+			rows = append(rows, []string{
+				v.Name, v.Kind, "-", "-", "-", fmt.Sprint(v.Members), fmt.Sprint(v.Lag), waited(v.waiting), inv.topicsCell(v.Topics),
+			})
 		}
 	}
 	if !withKind {
-		for i := range rows {
-			rows[i] = slices.Delete(rows[i], 1, 2)
-		}
+		deleteColumn(rows, "Kind")
+	}
+	if !inv.showsExtraColumns() {
+		deleteColumn(rows, "Lag Time")
 	}
 	inv.out.Sheet(output.Sheet{Header: rows[0], Rows: rows[1:], Doc: views, List: c.list()})
+	if err == nil && len(groups) > 0 {
+		inv.warnOfBlocked(ident{}, ident{}, func(p *wire.TransactionPartition) bool {
+			return slices.ContainsFunc(groups, func(g wire.KafkaGroupDetails) bool { return slices.Contains(g.Topics, p.KafkaName) })
+		})
+	}
 	return err
+}
+
+func (c *kafkaGroupListCmd) selects(g *wire.KafkaGroupDetails) bool {
+	return (len(c.States) == 0 || slices.Contains(c.States, strings.ToLower(g.State))) &&
+		(len(c.Type) == 0 || slices.Contains(c.Type, g.Type)) && c.Regex.matches(g.Name)
+}
+
+// deleteColumn removes a column from rows that begin with their header.
+func deleteColumn(rows [][]string, title string) {
+	at := slices.Index(rows[0], title)
+	for i := range rows {
+		rows[i] = slices.Delete(rows[i], at, at+1)
+	}
+}
+
+// kafkaLagTimes returns the age of each group's oldest unread record. Each lagging group costs a request, so the largest lags go first,
+// and a group that is not measured in time is left out.
+func kafkaLagTimes(
+	ctx context.Context, groups []wire.KafkaGroupDetails, describe func(context.Context, string) (*wire.KafkaGroupDetails, error),
+) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, noticeWait)
+	defer cancel()
+	times := map[string]string{}
+	for _, g := range slices.SortedFunc(slices.Values(groups), func(a, b wire.KafkaGroupDetails) int { return cmp.Compare(b.Lag, a.Lag) }) {
+		if g.Lag == 0 {
+			times[g.Name] = waited(0)
+		}
+		if g.Lag <= 0 || ctx.Err() != nil {
+			continue
+		}
+		if details, err := describe(ctx, g.Name); err == nil && details.Lag != wire.UnknownOffset {
+			var longest uint64
+			for _, o := range details.Offsets {
+				longest = max(longest, o.Waiting)
+			}
+			times[g.Name] = waited(longest)
+		}
+	}
+	return times
 }
 
 type listedKafkaGroup struct {

@@ -107,3 +107,14 @@ func TestMirrorOverrideAsksWithTheAmount(t *testing.T) {
 		t.Errorf("%s%s", question, result)
 	}
 }
+
+func TestForgottenRetentionUnit(t *testing.T) {
+	connect := startWithRecords(t)
+	for line, want := range map[string]string{
+		"topic alter-config orders --set retention.ms=7 --dry-run": "means 7 ms",
+		"topic create small -c retention.bytes=10":                 "means 10 bytes",
+		"topic create short -c retention.ms=7ms":                   "^Created",
+	} {
+		expectOutput(t, "--connect "+connect+" "+line, exitOK, want)
+	}
+}

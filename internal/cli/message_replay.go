@@ -21,9 +21,9 @@ const replayPoll = 100
 type messageReplayCmd struct {
 	topicArgs `embed:""`
 	ToStream  ident   `name:"to-stream" placeholder:"STREAM" help:"Stream of --to-topic. Default: the stream of the dead-letter topic."`
-	ToTopic   ident   `name:"to-topic" placeholder:"TOPIC" help:"Send all messages to this topic. Default: the topic that each came from."`
+	ToTopic   ident   `name:"to-topic" placeholder:"TOPIC" help:"Send all records to this topic. Default: the topic that each came from."`
 	Consumer  newName `name:"consumer" short:"c" default:"dead-letter-replay" placeholder:"NAME" help:"Consumer whose offsets record the progress (${default})."`
-	Count     *uint64 `name:"message-count" short:"m" placeholder:"N" help:"Replay at most N messages."`
+	Count     *uint64 `name:"message-count" short:"m" placeholder:"N" help:"Replay at most N records."`
 	DryRun    bool    `name:"dry-run" help:"Show what would be replayed, and change nothing."`
 
 	Partitioner string `name:"partitioner" placeholder:"HASH" help:"How a stored key selects a partition: murmur2, crc32, fnv1a, iggy, original to keep it, or auto (the default) to detect it."`
@@ -33,9 +33,9 @@ type messageReplayCmd struct {
 
 // Help is the long description of the command.
 func (*messageReplayCmd) Help() string {
-	return "Each message is sent to its original topic and partition, without the dead-letter headers, and its offset is committed after " +
-		"the send is acknowledged. The next run continues after the committed offset. The dead-letter topic keeps its messages. " +
-		"Every queue and group of the original topic receives the messages again, not only the one that rejected them."
+	return "Each record is sent to its original topic and partition, without the dead-letter headers, and its offset is committed after " +
+		"the send is acknowledged. The next run continues after the committed offset. The dead-letter topic keeps its records. " +
+		"Every queue and group of the original topic receives the records again, not only the one that rejected them."
 }
 
 // replayView is the result of a replay.

@@ -70,8 +70,17 @@ func (c *queueListCmd) Run(inv *invocation) error {
 	if sheet.List = c.list(); inv.out.Terse {
 		sheet.None = `No queues. Create one with "whippet queue create".`
 	}
+	if inv.showsExtraColumns() {
+		sheet.Header = append(sheet.Header, "Skipped")
+	}
 	for _, q := range queues {
-		sheet.Rows = append(sheet.Rows, append([]string{q.Stream, q.Topic, q.Name}, queueCountsRow(q.Total())...))
+		total, complete := q.Total()
+		skipped := "unknown"
+		if complete {
+			skipped = fmt.Sprint(total.Skipped)
+		}
+		row := slices.Concat([]string{q.Stream, q.Topic, q.Name}, queueCountsRow(total, complete), []string{skipped})
+		sheet.Rows = append(sheet.Rows, row[:len(sheet.Header)])
 	}
 	inv.out.Sheet(sheet)
 	for _, q := range queues {

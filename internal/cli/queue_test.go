@@ -49,7 +49,7 @@ func TestQueueCommands(t *testing.T) {
 			queue("receive", "007 -n 3 --ack return", 0, `^\{[^\n]*"key":"k","value":"a"[^\n]*"deliveries":1,"receipt":"0-0-\w+-\w+"\}\n$`)
 			queue("work", "007 -- "+broken, 1, "cannot start")
 			queue("work", "007 -n 1 -- sh "+script+" -q,x", 0, `-q,x a k 0/0 #1.*delivery 1 of offset 0 .*exit status 1`)
-			queue("work", "007 -n 2 -c 2 -- sh "+script, 0, `a k 0/0 #2.*b k 0/1 #1.*rejected`)
+			queue("work", "007 -n 2 -c 2 -- sh "+script, 0, `a k 0/0 #2.*b k 0/1 #1.*rejected.*is dropped`)
 			queue("work", "007 -n 1 --command-timeout 10ms -- sleep 600", 0, `delivery 1 of offset 2 .*timed out`)
 			queue("receive", "007 --wait 1min", 0, `"value":"c".*"deliveries":2`)
 			queue("get", "007", 0, `Skipped +\| 1 .*or trim +\| 0 `)

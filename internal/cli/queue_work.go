@@ -86,7 +86,10 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 		flags: c, working: ctx, patience: patience, stop: stop,
 		stdout: sharedWriter(inv.Stdout, writing), stderr: sharedWriter(inv.Stderr, writing),
 	}
-	return c.withClient(inv, "work on", func(_ *client.Client, stream, topic string) error {
+	return c.withClient(inv, "work on", func(conn *client.Client, stream, topic string) error {
+		r.drops.status = func(ctx context.Context) (*wire.QueueStatus, error) {
+			return conn.QueueStatus(ctx, stream, topic, c.Name)
+		}
 		q, err := openQueue(inv, stream, topic, c.Name,
 			client.WithConcurrency(c.Concurrency), client.WithDrainTimeout(c.Drain), client.WithErrorHandler(r.warn))
 		if err == nil {
@@ -129,6 +132,7 @@ type commandRunner struct {
 	patience          context.Context // ends the drain early
 	stop              context.CancelCauseFunc
 	stdout, stderr    io.Writer
+	drops             dropNotes
 	started, finished atomic.Uint64
 }
 
@@ -153,12 +157,13 @@ func (r *commandRunner) handle(ctx context.Context, d client.Delivery) error {
 	case errors.Is(err, errCannotStart): // no message is to blame
 		r.stop(err)
 	case exited && exit.ExitCode() == exitReject:
-		r.warn(fmt.Errorf("offset %d of partition %d was rejected: %w", d.Offset, d.Partition, err))
+		r.warn(fmt.Errorf("offset %d of partition %d was rejected: %w%s", d.Offset, d.Partition, err, r.drops.note(ctx, d.Deliveries, true)))
 		err = client.Reject(err)
 	case r.working.Err() != nil, ctx.Err() != nil:
 		r.warn(fmt.Errorf("offset %d of partition %d was interrupted, and will be delivered again", d.Offset, d.Partition))
 	default:
-		r.warn(fmt.Errorf("delivery %d of offset %d of partition %d failed: %w", d.Deliveries, d.Offset, d.Partition, err))
+		r.warn(fmt.Errorf("delivery %d of offset %d of partition %d failed: %w%s",
+			d.Deliveries, d.Offset, d.Partition, err, r.drops.note(ctx, d.Deliveries, false)))
 		err = client.RetryAfter(0, err) // unlike a plain error, this counts even if the worker stops now
 	}
 	if r.finished.Add(1) == r.flags.Count {

@@ -77,7 +77,7 @@ func TestTerminalOutput(t *testing.T) {
 			t.Errorf("%s:\n%swant\n%s", c[0], got, c[1])
 		}
 	}
-	if got, want := run("whippet", "g list -l list"), "billing|iggy|-|-|-|0|0|demo.orders\n"; got != want {
+	if got, want := run("whippet", "g list -l list"), "billing|iggy|-|-|-|0|0|0s|demo.orders\n"; got != want {
 		t.Errorf("group list:\n%swant\n%s", got, want)
 	}
 	details := strings.Join(strings.Fields(run("whippet", "topic get demo orders")), " ")

@@ -15,32 +15,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// listKafkaTopics lists all topics by their Kafka names. It needs no statistics, so it works while partitions are offline.
-func (inv *invocation) listKafkaTopics(names pattern, list bool) error {
-	conn, err := inv.connect()
-	if err != nil {
-		return err
-	}
-	topics, err := conn.KafkaTopics(inv.ctx)
-	if err != nil {
-		return failed(needsKafkaNames(err), "list the topics of all streams")
-	}
-	topics = slices.DeleteFunc(topics, func(t wire.KafkaTopic) bool { return !names.matches(t.Name) })
-	sheet := output.Sheet{
-		Header: []string{"Name", "Partitions", "Replicas"}, Doc: schema.KafkaTopicsOf(&wire.KafkaTopics{Topics: topics}), List: list,
-	}
-	if inv.out.Terse && names.given() {
-		sheet.None = "No topic's whole name matches. Write .* for any text."
-	} else if inv.out.Terse {
-		sheet.None = "No topics. Create one with \"whippet topic create NAME\"."
-	}
-	for _, t := range topics {
-		sheet.Rows = append(sheet.Rows, []string{t.Name, fmt.Sprint(t.PartitionsCount), fmt.Sprint(t.ReplicationFactor)})
-	}
-	inv.out.Sheet(sheet)
-	return nil
-}
-
 type topicDescribeCmd struct {
 	kafkaTopicArg  `embed:""`
 	topicSelection `embed:""`

@@ -70,7 +70,9 @@ func TestTransactionCommands(t *testing.T) {
 
 	const warning = `Warning: transaction "..", open for `
 	testwait.For(t, "the warning", func() bool { return strings.Contains(mustRun(t, connect, "consumer lag"), warning) })
-	for _, line := range []string{"consumer lag a t", "consumer lag a.t", "consumer list a t", "consumer get a t g", "group describe g"} {
+	for _, line := range []string{
+		"consumer lag a t", "consumer lag a.t", "consumer list a t", "consumer get a t g", "group describe g", "group list",
+	} {
 		prints(exitOK, line, warning)
 	}
 	for _, id := range ids {

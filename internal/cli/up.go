@@ -57,10 +57,11 @@ func (c *upCmd) prepareSettings() (string, error) {
 
 // entrances tells where a single node can be reached, and by whom.
 func (c *upCmd) entrances(up *config.Up, info nodeInfo) string {
-	text := c.console(&info) + "\n" + kafkaBootstrap(info)
+	text := kafkaBootstrap(info)
 	for _, l := range up.Config.Kafka.Listeners {
 		text += fmt.Sprintf("\nKafka listener %s: %s", l.Name, cmp.Or(strings.Join(l.Advertised, ","), l.Address))
 	}
+	text += "\n" + c.console(&info)
 	if up.Exposed() {
 		text += "\n\nThis development broker is open to anyone who can reach its ports."
 	}
@@ -85,6 +86,12 @@ func kafkaBootstrap(nodes ...nodeInfo) string {
 		addresses[i] = n.Kafka
 	}
 	return "Kafka bootstrap servers: " + strings.Join(addresses, ",") + " (no login needed)"
+}
+
+// connectionStrings tells the other clients where to connect. Those of Iggy take only their own scheme, and one address.
+func connectionStrings(addresses ...string) string {
+	return fmt.Sprintf("Connection string: whippet://%s:%s@%s\nFor Iggy's clients: iggy://%[1]s:%[2]s@%[4]s",
+		upUser, upPassword, strings.Join(addresses, ","), addresses[0])
 }
 
 // readyDocument is the ready file of up.
@@ -308,12 +315,10 @@ func (c *upCmd) tell(inv *invocation, up *config.Up, info nodeInfo, logFile stri
 		inv.out.Document(readyDocument{Nodes: []nodeInfo{info}})
 		return
 	}
-	connect := fmt.Sprintf("iggy://%s:%s@%s", upUser, upPassword, info.TCP)
 	w := invokedAs() + c.cliFlags
-	inv.out.Line(`Whippet is running (process %d). Connection string:
+	inv.out.Line(`Whippet is running (node %s, process %d).
 
-    %s
-
+%s
 %s
 
 Send a first record, and read it back:
@@ -322,7 +327,7 @@ Send a first record, and read it back:
     echo 'hello, world' | %s topic produce greetings
     %s topic consume greetings -n 1
 
-Data is in %s, the log in %s. Ctrl-C stops the server.`, info.PID, connect, c.entrances(up, info),
+Data is in %s, the log in %s. Ctrl-C stops the server.`, info.Name, info.PID, c.entrances(up, info), connectionStrings(info.TCP),
 		w, w, w, info.Data, logFile)
 }
 

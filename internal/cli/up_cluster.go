@@ -57,19 +57,15 @@ func (c *upCmd) tellCluster(inv *invocation, doc readyDocument) {
 	for i, n := range doc.Nodes {
 		addresses[i] = n.TCP
 	}
-	connect := fmt.Sprintf("iggy://%s:%s@%s", upUser, upPassword, strings.Join(addresses, ","))
+	connect := kafkaBootstrap(doc.Nodes...) + "\n" + c.console(&doc.Nodes[0]) + "\n" + connectionStrings(addresses...)
 	w := invokedAs() + c.cliFlags
 	last := doc.Nodes[len(doc.Nodes)-1]
 	inv.out.Line(`Whippet is running, a cluster of %[1]s:
 
 %[2]s
-Connection string (Iggy's clients accept only one address, and discover the others):
+%[3]s
 
-    %[3]s
-
-%[7]s
-
-Send a first message, read it back, and see where the partitions' primaries are:
+Send a first record, read it back, and see where the partitions' leaders are:
 
     %[4]s topic create greetings -p 6 --if-not-exists
     echo 'hello, world' | %[4]s topic produce greetings
@@ -81,6 +77,5 @@ To try a failover, kill a node, repeat those commands, and restart it:
     kill -9 %[5]d
     %[6]s
 
-Ctrl-C stops the cluster.`, plural(uint32(len(doc.Nodes)), "node"), nodes.String(), connect, w, last.PID, last.Restart,
-		c.console(&doc.Nodes[0])+"\n"+kafkaBootstrap(doc.Nodes...))
+Ctrl-C stops the cluster.`, plural(uint32(len(doc.Nodes)), "node"), nodes.String(), connect, w, last.PID, last.Restart)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,11 +28,22 @@ func (inv *invocation) warnAlways(format string, args ...any) {
 	_, _ = fmt.Fprintf(inv.Stderr, "Warning: %s\n", output.Escape(fmt.Sprintf(format, args...)))
 }
 
+// tinyRetention matches a retention config whose value is so small that its unit was probably forgotten.
+var tinyRetention = regexp.MustCompile(`(?i)retention\.(ms|bytes)\s*=\s*([1-9]\d{0,2})\s*$`)
+
 // warnOfAmbiguities checks the arguments of any command.
 func (inv *invocation) warnOfAmbiguities(kctx *kong.Context) {
 	for _, text := range inv.durationArgs(kctx) {
 		if units.AmbiguousM(text) {
 			inv.warn("%s: %s", text, units.MonthWarning)
+		}
+	}
+	for _, f := range kctx.Flags() {
+		pairs, _ := f.Target.Interface().(optionPairs)
+		for _, pair := range pairs {
+			if m := tinyRetention.FindStringSubmatch(pair); m != nil {
+				inv.warn("%s means %s %s; for more, add a unit, as in 7d or 10GB", pair, m[2], strings.ToLower(m[1]))
+			}
 		}
 	}
 }

@@ -282,6 +282,8 @@ func Escape(s string) string {
 			b.WriteString(`\t`)
 		case r == '\r':
 			b.WriteString(`\r`)
+		case altersLayout(r):
+			fmt.Fprintf(&b, `\u%04x`, r)
 		case unprintable(r):
 			fmt.Fprintf(&b, `\x%02x`, r)
 		default:
@@ -291,7 +293,12 @@ func Escape(s string) string {
 	return b.String()
 }
 
-func unprintable(r rune) bool { return r < 0x20 && r != '\n' || r >= 0x7f && r < 0xa0 }
+func unprintable(r rune) bool {
+	return r < 0x20 && r != '\n' || r >= 0x7f && r < 0xa0 || altersLayout(r)
+}
+
+// altersLayout reports whether r breaks the line or changes the direction of the following text, and so could disguise a row.
+func altersLayout(r rune) bool { return r >= 0x2028 && r <= 0x202e || r >= 0x2066 && r <= 0x2069 }
 
 func escapeAll(cells []string) []string {
 	out := make([]string, len(cells))

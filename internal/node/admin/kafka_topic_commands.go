@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -55,7 +57,11 @@ func (s *Service) getKafkaTopics(ctx context.Context, a *broker.Access, q *wire.
 	default:
 		all := new(wire.KafkaTopics)
 		for t := range a.Topics(metadata.ActionRoute) {
-			all.Topics = append(all.Topics, summarizeTopic(a, t))
+			summary := summarizeTopic(a, t)
+			if q.Configs && a.MayTopic(metadata.ActionDescribeConfigs, t) {
+				summary.Configs = s.retentionConfigs(t)
+			}
+			all.Topics = append(all.Topics, summary)
 		}
 		slices.SortFunc(all.Topics, func(a, b wire.KafkaTopic) int { return cmp.Compare(a.Name, b.Name) })
 		return all, nil
@@ -248,4 +254,14 @@ func (s *Service) serveDeleteRecords(ctx context.Context, part *store.Partition,
 	}
 	start, err := part.DeleteRecords(ctx, t, offset)
 	return start, route.ErrorOf(wire.StatusOf(err))
+}
+
+// retentionConfigs returns the names and values of the settings that decide what a topic keeps.
+func (s *Service) retentionConfigs(t *metadata.Topic) (configs []wire.KafkaConfig) {
+	for _, e := range s.TopicConfigs(t) {
+		if e.Name == metadata.KafkaCleanupPolicy || strings.HasPrefix(e.Name, "retention.") {
+			configs = append(configs, wire.KafkaConfig{Name: e.Name, Value: e.Value})
+		}
+	}
+	return append(configs, wire.KafkaConfig{Name: wire.OptMaxTopicSize, Value: fmt.Sprint(int64(t.Config.MaxTopicSize))}) // unlimited is -1
 }

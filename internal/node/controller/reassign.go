@@ -56,7 +56,7 @@ func Reassign(cat *metadata.Catalog, view View, r Reassignment) ReassignPlan {
 		return plan
 	}
 	refusal := command.Refusef(wire.ErrInvalidReplicationFactor, `topic %s has replication factor %d, and %s; `+
-		`"whippet topic update STREAM TOPIC --replication-factor N" changes it`, topicName(cat, r.Topic), factor, obstacle)
+		`"whippet topic alter-config TOPIC --replication-factor N" changes it`, topicName(cat, r.Topic), factor, obstacle)
 	for _, t := range plan.Targets {
 		if differs(t) {
 			plan.Refused[t.Group.Partition] = refusal

@@ -48,7 +48,7 @@ func TestReassignmentOfAllPartitionsChangesTheFactor(t *testing.T) {
 	raise := lists{0: {3, 1, 0}, 1: {1, 2, 3}}
 	r.reassign(raise, "until all nodes have been upgraded")
 	r.upgrade()
-	r.reassign(lists{0: {0, 1}}, "whippet topic update")
+	r.reassign(lists{0: {0, 1}}, "whippet topic alter-config")
 	r.reassign(lists{0: {0, 1}, 1: {0, 1, 2}}, "the same number")
 	r.reassign(lists{0: {0, 1}, 1: {0, 9}}, "the same number")
 	for range 2 {
