@@ -189,6 +189,7 @@ paths:
     get:
       summary: Get this node's view of the activity in the streams and topics on which the caller has any permission.
       parameters:
+        - {name: policy, in: query, description: Add each topic's retention and replication factor, schema: {type: boolean}}
         - {name: include, in: query, description: Add the pins, schema: {type: string, enum: [pin]}}
         - {$ref: "#/components/parameters/Consistency"}
       responses:
@@ -526,6 +527,8 @@ paths:
     delete:
       summary: Delete the records before an offset, even if consumers have not read them.
       parameters:
+        - {name: until, in: query, description: Return only messages appended before this time, schema: {$ref: "#/components/schemas/Time"}}
+        - {name: column, in: query, description: "Up to 8 paths, as in `field`, whose values to return in `columns`", schema: {type: array, items: {type: string}}}
         - {name: before, in: query, required: true, description: "An offset, or `end`", schema: {type: string}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/LogStart"}}}}
@@ -1036,8 +1039,8 @@ paths:
         - {name: from, in: query, required: false, description: Start at this offset, schema: {type: integer, minimum: 0}}
         - {name: since, in: query, required: false, description: Start at this timestamp, schema: {$ref: "#/components/schemas/Time"}}
         - {name: before, in: query, required: false, description: Return only messages before this offset, schema: {type: integer, minimum: 0}}
-        - {name: text, in: query, required: false, description: "Text that the payload, the headers, or the decoded key or value must contain", schema: {type: string}}
-        - {name: hex, in: query, required: false, description: Hex-encoded bytes that the payload or headers must contain, schema: {type: string}}
+        - {name: text, in: query, required: false, description: "Text that the record's decoded key or value, or a header's name or value, must contain", schema: {type: string}}
+        - {name: hex, in: query, required: false, description: Hex-encoded bytes that the record's key or value or a header must contain, schema: {type: string}}
         - {name: key, in: query, required: false, description: Text that the key or its decoded form must equal, schema: {type: string}}
         - name: also_hex
           in: query
@@ -2126,6 +2129,17 @@ components:
       properties:
         pin: {type: string, description: The pin of the id}
         kafka_pin: {type: string, description: The pin of the Kafka name}
+        policy:
+          type: object
+          description: Absent if the caller may not describe the topic's configs. It has only the limits that apply
+          additionalProperties: false
+          required: [replication_factor, cleanup]
+          properties:
+            replication_factor: {type: integer}
+            cleanup: {type: string, description: The config `cleanup.policy`}
+            max_age: {type: integer, description: Microseconds}
+            max_partition_size: {type: integer, description: Bytes}
+            max_topic_size: {type: integer, description: Bytes}
         id: {type: integer, minimum: 0}
         name: {type: string}
         kafka_name: {type: string}
@@ -2168,6 +2182,8 @@ components:
                 properties:
                   received: {type: number, description: Messages per second}
                   delivered: {type: number, description: Messages per second}
+                  received_bytes: {type: number, description: Bytes per second}
+                  delivered_bytes: {type: number, description: Bytes per second}
                   sends: {type: array, items: {type: integer, minimum: 0}, description: "Cumulative histogram of send latency in the interval: one count per bound, then the total"}
         lag:
           type: array
@@ -2825,6 +2841,7 @@ components:
         tombstone: {type: boolean, description: The message deletes its key from a compacted topic}
         user_headers: {$ref: "#/components/schemas/Headers"}
         record: {$ref: "#/components/schemas/Record"}
+        columns: {type: array, items: {type: string}, description: "The JSON at each `column`, cut off after 256 bytes; empty if the value lacks it"}
     Record:
       type: object
       description: A message as Kafka's consumers see it. A null key, value or header value differs from an empty one.

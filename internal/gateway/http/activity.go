@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/internal/base/metrics"
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -67,6 +68,7 @@ type topicActivity struct {
 	Figures   *topicFigures `json:"figures"`
 
 	Mirror *schema.TopicMirror `json:"mirror,omitempty"`
+	Policy *topicPolicy        `json:"policy,omitempty"`
 	// Pin is for requests by id, and KafkaPin for those by the Kafka name.
 	Pin      string `json:"pin,omitempty"`
 	KafkaPin string `json:"kafka_pin,omitempty"`
@@ -87,11 +89,16 @@ type groupActivity struct {
 
 func listTopicActivity(c *call) error {
 	pin := c.listedPins()
+	var who *broker.Access
+	if c.boolQuery("policy", false) {
+		who = c.client.broker.StaleAccessOf(c.who) // the list must also load without a quorum
+	}
 	return read(func(*call) *wire.GetTopicActivity { return &wire.GetTopicActivity{} },
-		func(a *wire.TopicActivities) any { return c.viewTopicActivity(a, pin) })(c)
+		func(a *wire.TopicActivities) any { return c.viewTopicActivity(a, pin, who) })(c)
 }
 
-func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) wire.Pins) any {
+// viewTopicActivity adds the policies that who may see, or none if who is nil.
+func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) wire.Pins, who *broker.Access) any {
 	return each(a.Streams, func(s *wire.StreamActivity) streamActivity {
 		return streamActivity{s.ID, s.Name, each(s.Topics, func(t *wire.TopicActivity) topicActivity {
 			primaries := each(t.Primaries, func(node *uint32) int { return int(int32(*node)) }) // NoNode is -1
@@ -99,6 +106,9 @@ func (c *call) viewTopicActivity(a *wire.TopicActivities, pin func(wire.Object) 
 			v.Mirror = schema.TopicMirrorOf(c.g.cfg.Admin.TopicMirror(s.ID, t.ID))
 			v.Pin = pin(wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(s.ID), Topic: wire.ID(t.ID)}).Text()
 			v.KafkaPin = pin(wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name(v.KafkaName)}).Text()
+			if who != nil {
+				v.Policy = policyOf(who, s.ID, t.ID)
+			}
 			if t.Readable {
 				groups := each(t.Groups, func(g *wire.GroupActivity) groupActivity { return groupActivity(*g) })
 				v.Figures = &topicFigures{t.Messages, t.Bytes, t.Appended, groups, t.LagUnknown}

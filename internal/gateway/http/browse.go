@@ -35,6 +35,8 @@ type browser struct {
 	q       wire.PollMessages
 	filter  searchFilter
 	decoder recordview.Decoder
+	columns recordview.Columns
+	until   uint64 // the append time at which the searched range ends, exclusive
 	count   int
 	preview int // bytes of each payload
 
@@ -59,6 +61,7 @@ type browsed struct {
 	Key             []byte          `json:"key,omitempty"`
 	Tombstone       bool            `json:"tombstone,omitempty"`
 	Record          recordview.View `json:"record"`
+	Columns         []string        `json:"columns,omitempty"`
 }
 
 // browse answers with the messages that match the filters. From an offset or a time on the oldest come first; else the newest do.
@@ -75,6 +78,12 @@ func browse(c *call) error {
 	}
 	b.preview = min(b.preview, browseReply/max(1, b.count))
 	b.filter, b.decoder = c.searchFilter(), c.g.newDecoder()
+	for _, path := range c.values["column"] {
+		if err := b.columns.Add(path); err != nil {
+			c.badRequest("column: %v", err)
+		}
+	}
+	b.until = c.timeQuery("until", wire.Unlimited)
 	given := 0
 	for _, name := range []string{"from", "since", "before"} {
 		if c.values.Has(name) {
@@ -84,10 +93,7 @@ func browse(c *call) error {
 	if given > 1 {
 		c.badRequest("from, since and before are mutually exclusive")
 	}
-	from, since, before := c.query("from", 64, 0), c.query("since", 64, 0), c.query("before", 64, 0)
-	if err := units.CheckMicros(since); err != nil {
-		c.badRequest("since: %v", err)
-	}
+	from, since, before := c.query("from", 64, 0), c.timeQuery("since", 0), c.query("before", 64, wire.Unlimited)
 	if c.err != nil {
 		return c.err
 	}
@@ -98,14 +104,10 @@ func browse(c *call) error {
 	case c.values.Has("since"):
 		err = b.forward(wire.FromTimestamp(since))
 	default:
-		// The end is that of the primary, whichever node this is.
-		if err = b.visit(wire.FromLast(), 1, func(*wire.MessageView) bool { return true }); err != nil {
-			break
+		var end uint64
+		if end, err = b.findRangeEnd(); err == nil {
+			err = b.backward(min(before, end))
 		}
-		if !c.values.Has("before") {
-			before = b.end
-		}
-		err = b.backward(min(before, b.end))
 	}
 	if err != nil {
 		return err
@@ -125,6 +127,29 @@ func browse(c *call) error {
 		Next      uint64    `json:"next"`
 		Messages  []browsed `json:"messages"`
 	}{b.q.Partition.ID, epoch, b.end, b.scanned, b.undecoded, b.more, b.next, append([]browsed{}, b.found...)})
+}
+
+// timeQuery reads a time in microseconds since 1970.
+func (c *call) timeQuery(name string, absent uint64) uint64 {
+	if !c.values.Has(name) {
+		return absent
+	}
+	micros := c.query(name, 64)
+	if err := units.CheckMicros(micros); err != nil {
+		c.badRequest("%s: %v", name, err)
+	}
+	return micros
+}
+
+// findRangeEnd returns the first offset that was not appended before b.until.
+func (b *browser) findRangeEnd() (uint64, error) {
+	// The end is that of the primary, whichever node this is.
+	err := b.visit(wire.FromLast(), 1, func(*wire.MessageView) bool { return true })
+	end := b.end
+	if err == nil && b.until != wire.Unlimited {
+		err = b.visit(wire.FromTimestamp(b.until), 1, func(m *wire.MessageView) bool { end = m.Offset; return false })
+	}
+	return end, err
 }
 
 // visit reads once and shows f the messages until it says no.
@@ -186,9 +211,13 @@ func (b *browser) forward(from wire.PollingStrategy) error {
 		b.next = 0
 	}
 	for b.more = true; b.more && !b.over(); {
-		seen := 0
+		seen, ended := 0, false
 		if err := b.visit(from, b.step(), func(m *wire.MessageView) bool {
 			seen++
+			if ended = m.Timestamp >= b.until; ended {
+				b.next = m.Offset
+				return false
+			}
 			b.next = m.Offset + 1
 			if shown, ok := b.examine(m); ok {
 				b.found = append(b.found, shown)
@@ -200,7 +229,7 @@ func (b *browser) forward(from wire.PollingStrategy) error {
 		if seen == 0 {
 			b.next = max(b.next, b.end)
 		}
-		b.more = seen > 0 && b.next < b.end
+		b.more = seen > 0 && !ended && b.next < b.end
 		from = wire.FromOffset(b.next)
 	}
 	return nil
@@ -274,7 +303,7 @@ func (b *browser) backward(before uint64) error {
 func (b *browser) examine(m *wire.MessageView) (_ browsed, ok bool) {
 	b.scanned++
 	r := b.decoder.Decode(b.c.r.Context(), kafkarecord.Decode(m))
-	if !b.filter.match(m, &r) {
+	if !b.filter.match(&r) {
 		if r.KeyField.Err != nil || r.ValueField.Err != nil {
 			b.undecoded++
 		}
@@ -283,5 +312,6 @@ func (b *browser) examine(m *wire.MessageView) (_ browsed, ok bool) {
 	return browsed{
 		m.Offset, m.Timestamp, m.OriginTimestamp, m.ID.String(), len(m.Payload), slices.Clone(m.Payload[:min(len(m.Payload), b.preview)]),
 		schema.AppendHeaders(nil, m.HeadersBytes), slices.Clone(r.Key[:min(len(r.Key), max(b.preview, 255))]), r.Tombstone(), r.View(b.preview),
+		b.columns.Of(&r),
 	}, true
 }

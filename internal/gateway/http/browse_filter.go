@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // searchFilter is the conditions of a search.
@@ -23,6 +22,7 @@ func (c *call) searchFilter() (f searchFilter) {
 	f.record.AlsoHex = c.boolQuery("also_hex", false)
 	if c.values.Has("hex") {
 		f.text = c.hexQuery("hex")
+		f.binary, f.explicitHex = f.text, true
 	} else if f.record.AlsoHex {
 		f.binary, f.explicitHex = recordview.ParseHex(string(f.text))
 	}
@@ -52,20 +52,27 @@ func (c *call) hexQuery(name string) []byte {
 
 func (f *searchFilter) empty() bool { return len(f.text) == 0 && f.record.Empty() }
 
-// match reports whether a message meets all conditions. The text may be in its stored bytes, or in its decoded key or value.
-func (f *searchFilter) match(m *wire.MessageView, r *recordview.Record) bool {
-	decodedHasText := func(field *recordview.Field) bool { return field.HasSchema() && bytes.Contains(field.Text, f.text) }
-	hasText := bytes.Contains(m.Payload, f.text) || bytes.Contains(m.HeadersBytes, f.text) ||
-		decodedHasText(&r.KeyField) || decodedHasText(&r.ValueField)
-	return (hasText || f.hasBinary(m, r)) && f.record.Match(r)
+// match reports whether a record meets all conditions.
+func (f *searchFilter) match(r *recordview.Record) bool { return f.hasText(r) && f.record.Match(r) }
+
+// hasText searches the key, the value and the headers. It ignores the stored message, whose internal headers and framing no user sees.
+func (f *searchFilter) hasText(r *recordview.Record) bool {
+	if f.occursIn(r.ValueField) || f.occursIn(r.KeyField) {
+		return true
+	}
+	for h := range r.Headers {
+		if f.occursIn(recordview.Field{Data: h.Name, Format: recordview.Text, Text: h.Name}) || f.occursIn(recordview.HeaderField(h)) {
+			return true
+		}
+	}
+	return false
 }
 
-func (f *searchFilter) hasBinary(m *wire.MessageView, r *recordview.Record) bool {
-	if f.explicitHex {
-		return bytes.Contains(m.Payload, f.binary) || bytes.Contains(m.HeadersBytes, f.binary)
+// occursIn searches the text of a field, or its bytes if it has no text or the search is explicitly for bytes.
+func (f *searchFilter) occursIn(field recordview.Field) bool {
+	shown, binary := field.Text, field.Format == recordview.Bytes
+	if binary {
+		shown = field.Data
 	}
-	shows := func(field *recordview.Field) bool {
-		return field.Format == recordview.Bytes && bytes.Contains(field.Data, f.binary)
-	}
-	return f.binary != nil && (shows(&r.KeyField) || shows(&r.ValueField))
+	return bytes.Contains(shown, f.text) || f.binary != nil && (binary || f.explicitHex) && bytes.Contains(field.Data, f.binary)
 }

@@ -353,10 +353,13 @@ func (c *call) json(v any) error {
 	if err != nil {
 		return err
 	}
-	return c.raw(http.StatusOK, b)
+	c.view()
+	c.consumerQuota.Charge(quota.ConsumerByteRate, len(b))
+	write(c.w, http.StatusOK, "application/json", compress(c.w.Header(), c.r, b))
+	return nil
 }
 
-// raw answers with JSON that is encoded already.
+// raw answers with JSON that is encoded already. It does not compress, because polls use it.
 func (c *call) raw(status int, b []byte) error {
 	c.view()
 	c.consumerQuota.Charge(quota.ConsumerByteRate, len(b))

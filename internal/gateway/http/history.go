@@ -51,6 +51,9 @@ type trafficRates struct {
 	Received  float64  `json:"received"` // messages per second
 	Delivered float64  `json:"delivered"`
 	Sends     []uint64 `json:"sends"` // cumulative latency histogram
+
+	ReceivedBytes  float64 `json:"received_bytes"` // per second
+	DeliveredBytes float64 `json:"delivered_bytes"`
 }
 
 type lagSample struct {
@@ -132,6 +135,8 @@ func ratesBetween(before, after []wire.NodeActivity, elapsed time.Duration) *tra
 		}
 		r.Received += float64(now.ReceivedMessages-old.ReceivedMessages) / elapsed.Seconds()
 		r.Delivered += float64(now.DeliveredMessages-old.DeliveredMessages) / elapsed.Seconds()
+		r.ReceivedBytes += float64(now.ReceivedBytes-old.ReceivedBytes) / elapsed.Seconds()
+		r.DeliveredBytes += float64(now.DeliveredBytes-old.DeliveredBytes) / elapsed.Seconds()
 		r.Sends = append(r.Sends, make([]uint64, max(0, len(now.Sends)-len(r.Sends)))...)
 		for k, n := range now.Sends {
 			r.Sends[k] += n - min(n, old.Sends[k])

@@ -29,7 +29,10 @@ func (s *steadyCluster) SampleLag() ([]admin.TopicLag, int) { return s.lags, s.v
 func reading(starts, received uint64) wire.NodeActivity {
 	return wire.NodeActivity{
 		NodeState: wire.NodeState{Reachable: true, StartCounter: starts},
-		Figures:   &wire.NodeFigures{ReceivedMessages: received, DeliveredMessages: 2 * received, Sends: []uint64{received / 2, received}},
+		Figures: &wire.NodeFigures{
+			ReceivedMessages: received, DeliveredMessages: 2 * received, Sends: []uint64{received / 2, received},
+			ReceivedBytes: 3 * received, DeliveredBytes: 4 * received,
+		},
 	}
 }
 
@@ -54,7 +57,7 @@ func TestHistoryIsBoundedAndSkipsCostlySamples(t *testing.T) {
 			if len(v.Traffic) != 180 || len(v.Lag) != wantLag {
 				t.Fatalf("%d visits: %d traffic and %d lag samples, want 180 and %d", visited, len(v.Traffic), len(v.Lag), wantLag)
 			}
-			const want = `{"age":896000000,"rates":{"received":10,"delivered":20,"sends":[25,50]}}`
+			const want = `{"age":896000000,"rates":{"received":10,"delivered":20,"sends":[25,50],"received_bytes":30,"delivered_bytes":40}}`
 			if got := asJSON(t, v.Traffic[0]); got != want {
 				t.Errorf("oldest sample: got %s, want %s", got, want)
 			}
@@ -71,8 +74,10 @@ func TestRatesBetween(t *testing.T) {
 		before, after nodes
 		want          string
 	}{
-		"all up":        {nodes{idle, idle, idle}, nodes{busy, busy, idle}, `{"received":20,"delivered":40,"sends":[20,40]}`},
-		"one down":      {nodes{idle, idle, idle}, nodes{busy, idle, down}, `{"received":10,"delivered":20,"sends":[10,20]}`},
+		"all up": {nodes{idle, idle, idle}, nodes{busy, busy, idle},
+			`{"received":20,"delivered":40,"sends":[20,40],"received_bytes":60,"delivered_bytes":80}`},
+		"one down": {nodes{idle, idle, idle}, nodes{busy, idle, down},
+			`{"received":10,"delivered":20,"sends":[10,20],"received_bytes":30,"delivered_bytes":40}`},
 		"majority down": {nodes{idle, idle, idle}, nodes{idle, down, down}, "null"},
 		"no response":   {nodes{idle, idle, idle}, nodes{busy, busy, silent}, "null"},
 		"back online":   {nodes{idle, idle, down}, nodes{busy, busy, busy}, "null"},

@@ -48,13 +48,7 @@ func TestSearchDecodesKafkaRecords(t *testing.T) {
 	for query, want := range map[string]string{
 		"key=k1": "0 2", "key_hex=ff": "3", "header=via=": "0", "field=n": "0 1", "field=n=2": "1", "key=k1&field=n=2": "",
 	} {
-		var offsets []string
-		for next, more := uint64(0), true; more; { // a page may end early on a busy machine
-			var page string
-			page, next, more = root.want(200, strings.Replace(search, "=0", fmt.Sprint("=", next), 1)+query, "").found()
-			offsets = append(offsets, strings.Fields(page)...)
-		}
-		if got := strings.Join(offsets, " "); got != want {
+		if got := root.searchAll(strings.Replace(search, "from=0&", query, 1), "from", 0); got != want {
 			t.Errorf("%s finds %q, want %q", query, got, want)
 		}
 	}

@@ -83,10 +83,7 @@ func (f *Filter) AddField(spec string) error {
 	}
 	want, compare := strings.CutPrefix(rest, "=")
 	return f.add(func(r *Record) bool {
-		if r.ValueField.Format == Bytes || r.ValueField.Format == Text {
-			return false
-		}
-		value := lookUp(r.ValueField.Text, path)
+		value := r.ValueField.at(path)
 		return value != nil && (!compare || jsonEquals(value, want))
 	})
 }
@@ -134,6 +131,14 @@ func parsePath(spec string) (path []string, rest string, err error) {
 		path, rest = append(path, strings.TrimSpace(m[1])+m[2]+m[3]), rest[len(m[0]):]
 	}
 	return path, rest, nil
+}
+
+// at returns the value at a path of the field's JSON, or nil.
+func (f *Field) at(path []string) []byte {
+	if f.Format == Bytes || f.Format == Text {
+		return nil
+	}
+	return lookUp(f.Text, path)
 }
 
 // lookUp returns the value at a path of valid JSON, or nil. It holds one child in memory at a time.
