@@ -33,7 +33,7 @@ func (u *kafkaUser) viewAsAuditor() {
 	u.logOut()
 	u.logIn("auditor", "secret-1")
 	for i, page := range [][]string{ // address, words, buttons
-		{"", "Throughput"}, {"stream/kafka", "Kafka name"}, {"topics/orders", "Key equals", "Search", "Live tail", "Download"},
+		{"", "Throughput"}, {"stream/kafka", "Kafka name"}, {"topics/orders", "Contains", "Search", "Live tail", "Download"},
 		{"topics/orders/consumers", "both"}, {"topics/orders/queues", "jobs"}, {"topics/orders/queue?name=jobs", "Redelivered"},
 		{"topics/orders/partitions", "Log start"}, {"topics/orders/configuration", "retention.ms"},
 		{"topics/007/configuration", "retention.ms", "Rename", "Edit"}, {"groups", "both"}, {"kafka-group?name=both", "Coordinator"},

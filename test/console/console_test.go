@@ -162,7 +162,7 @@ func TestConsole(t *testing.T) {
 	p.says("Wrong user name or password.")
 	p.shot("login")
 	p.logIn("iggy", "iggy")
-	p.says("All 3 nodes are up.")
+	p.says("Healthy")
 	p.says("No topics yet")
 	p.shot("empty")
 	p.click("Consumer groups")
@@ -249,14 +249,14 @@ func warnOfFactorTwo(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Create topic")
 	p.heading("pair")
 	p.click("Overview")
-	p.says("1 topic has replication factor 2 (pair)")
+	p.wait(`says('1 warning') && document.querySelector('[data-kind="two_replicas"]').innerText.includes('pair')`)
 	p.shot("overview with factor 2")
 	p.check(connect(t, c.Options()).DeleteStream(t.Context(), "kafka"))
 	p.says("No topics yet")
 }
 
 func createTopic(p *page) {
-	p.click("Overview")
+	p.click("Topics")
 	p.click("New stream")
 	p.fill("Name", "shop")
 	p.press("Enter")
@@ -296,6 +296,7 @@ func browseMessages(t *testing.T, c *localnode.Cluster, p *page) {
 	var inTokyo float64
 	p.says("Timestamp (Asia/Tokyo)")
 	p.check(p.eval(shownTime("+09:00"), &inTokyo))
+	p.click("More options")
 	p.choose("Time zone", "UTC")
 	p.says("Timestamp (UTC)")
 	p.wait(fmt.Sprintf("%s === %.0f", shownTime("Z"), inTokyo))
@@ -337,6 +338,10 @@ func consumerGroups(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Reset offsets")
 	p.cells("1", "unassigned", "0")
 	p.cells("0", "unassigned", "none")
+	p.wait(`control('0').hash.includes('partition=1&from=offset&offset=1&')`)
+	p.click("Consumer groups")
+	p.wait(`/\d (ms|s|min)$/.test(row('billing').cells[5].textContent)`)
+	p.click("billing")
 
 	for range 2 {
 		consume(t, c.Options(), "shop", "orders", "billing")
@@ -352,7 +357,7 @@ func consumerGroups(t *testing.T, c *localnode.Cluster, p *page) {
 	p.cells("billing", "Consumer group", "2")
 	p.shots("consumers")
 	p.click("Consumer groups")
-	p.cells("billing", "shop/orders", "Active", "2", "*", "Iggy")
+	p.cells("billing", "shop/orders", "Active", "2", "*", "*", "Iggy")
 }
 
 // consume runs a member of a group until the test ends.
@@ -422,16 +427,17 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	}
 	p.shots("overview")
 	c.Nodes()[0].Kill()
-	p.says("node-0 is unreachable. Every partition has a leader.")
+	p.wait(`says('Not healthy') && document.querySelector('[data-kind="node_down"]').innerText.includes('node-0')`)
+	p.wait(`says('node-0 is unreachable.') && !document.querySelector('[data-kind="partition_offline"]')`)
 	p.says("Failed over to node-")
-	p.cells("0 node-0", "Unreachable", "6", "unknown", "unknown")
+	p.cells("node-0", "Unreachable", "6", "unknown", "unknown")
 	p.shots("a node down")
 	p.click("orders")
 	p.says("Produce record")
 	p.click("Partitions")
 	p.says("node-0 down")
 	p.shot("a replica down")
-	p.click("Overview")
+	p.click("Topics")
 	p.click("New stream")
 	p.fill("Name", longName)
 	p.click("Create stream")
@@ -440,8 +446,8 @@ func failover(t *testing.T, c *localnode.Cluster, p *page) {
 		t.Fatal(err)
 	}
 	p.click("Overview")
-	p.says("node-0 is back online.")
-	p.says("All 3 nodes are up.")
+	p.says("node-0 started.")
+	p.wait(`document.querySelector('.health:is(.good, .warn)')`) // by now, other programs may be filling the disk
 	p.says("Connected to node-0")
 	p.wait(`row('no topics')`)
 	p.narrow("long name")
@@ -469,7 +475,7 @@ func oddNames(t *testing.T, c *localnode.Cluster, p *page) {
 		p.wait(`document.querySelector('h1 bdi').textContent === ` + quote(name))
 	}
 	p.click("Consumer groups")
-	p.cells(japanese, longName+"/..", "Empty", "0", "0", "Iggy")
+	p.cells(japanese, longName+"/..", "Empty", "0", "0", "–", "Iggy")
 	p.shots("groups")
 	open(japanese)
 	p.cells("0", "unassigned", "none", "–", "0")
@@ -551,7 +557,7 @@ func TestThousandTopics(t *testing.T) {
 	conn := connect(t, o)
 	p := b.open(t, "http://"+c.Nodes()[0].Addresses().HTTP+"/ui", 1280, 900)
 	p.logIn("iggy", "iggy")
-	p.says("Show 100 more of 1,000")
+	p.says("All 1,000 topics")
 	p.shot("thousand topics")
 
 	b.mu.Lock()
@@ -561,7 +567,7 @@ func TestThousandTopics(t *testing.T) {
 	p.do("Network.setCacheDisabled", map[string]any{"cacheDisabled": true})
 	begin := time.Now()
 	p.do("Page.reload", nil)
-	p.wait(`performance.now() < 60000 && document.querySelector('.chart') && says('Show 100 more of 1,000')`)
+	p.wait(`performance.now() < 60000 && document.querySelector('.chart') && says('All 1,000 topics')`)
 	took := time.Since(begin)
 	b.mu.Lock()
 	received := p.received

@@ -45,7 +45,7 @@ func TestMessageBrowser(t *testing.T) {
 		c.SchemaRegistry.URL, c.SchemaRegistry.Timeout = registry, patience
 	}))
 	f.kafka = f.newKafkaClient(t, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	for _, topic := range []string{"shown", "keyed", "custom", "tailed", "counts"} { // before the login, so that the first poll has them
+	for _, topic := range []string{"shown", "keyed", "custom", "tailed", "counts", "scanned"} { // before the login, for its first poll
 		f.produce(t, &kgo.Record{Topic: topic, Value: []byte("first")})
 	}
 	f.createIggyTopic(t)
@@ -55,6 +55,9 @@ func TestMessageBrowser(t *testing.T) {
 
 	f.showRecords(t)
 	f.filterAndDownload(t)
+	f.searchToTheEnd(t)
+	f.handleOneRecord(t)
+	f.produceAgain(t)
 	f.listSubjects()
 	f.sendRecords(t)
 	f.useIggyTopic()
@@ -126,9 +129,10 @@ func (f *recordFixture) produce(t *testing.T, records ...*kgo.Record) {
 
 func (f *recordFixture) openTopic(name string) {
 	f.t.Helper()
-	f.click("Overview")
+	f.click("Topics")
 	f.click(name)
 	f.wait(`row('first')`)
+	f.click("More options")
 }
 
 // lists waits until the value column has exactly these texts, in any order.
@@ -321,6 +325,14 @@ func (f *recordFixture) useIggyTopic() {
 	f.says("at offset 1.")
 	f.click("Search")
 	f.cells("1", "0", "*", "6 B", "–", "second")
+
+	f.click("Offset 0 of partition 0")
+	f.click("Produce again")
+	f.click("Produce")
+	f.says("at offset 2.")
+	f.click("Search")
+	f.click("Offset 2 of partition 0")
+	f.says("count\n18446744073709551615uint64")
 }
 
 func (f *recordFixture) useCompactedTopic() {

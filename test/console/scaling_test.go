@@ -30,7 +30,7 @@ func TestScaling(t *testing.T) {
 		p.check(err)
 	}
 	p.logIn(localnode.Username, localnode.Password)
-	p.says("All 3 nodes are up.")
+	p.says("Healthy")
 
 	binary, err := harness.Binary("")
 	p.check(err)

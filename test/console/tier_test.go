@@ -39,19 +39,4 @@ func (u *kafkaUser) enableTiering() {
 	u.says("Local retention time: 12h.")
 	u.cells("0", "Up to date", "0", "1", "1", "2")
 	u.shots("tiering")
-
-	u.check(u.eval(`(() => {
-		const edits = {
-			'/tier': (store) => ({...store, missing_objects: 2, foreign_claims: 1}),
-			'/tier/topics': ([topic]) => [{...topic, pending_age: 1e9}],
-		};
-		const real = window.fetch;
-		window.fetch = async (url, options) => {
-			const response = await real(url, options);
-			return response.ok && edits[url.pathname] ? Response.json(edits[url.pathname](await response.json())) : response;
-		};
-	})()`, nil))
-	u.click("Overview")
-	u.wait(`says('lacks 2 objects') && says('whippet tier claim') && says('Uploads are stalled in')`)
-	u.shot("tiering warnings")
 }

@@ -12,20 +12,7 @@ import (
 // The console's JSON view shows all of a payload and stays linear in it, however deep its nesting or long its strings. Its views
 // as numbers are exact.
 func TestConsoleFormatsJSON(t *testing.T) {
-	testrace.SkipSequential(t)
-	t.Parallel()
-	node, err := exec.LookPath("node")
-	if err != nil {
-		t.Skip("node is not on the path")
-	}
-	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("console")); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "-e", `
+	runConsoleScript(t, `
 		import assert from 'node:assert/strict';
 		import { spans } from './highlight.js';
 		import { numberFormats } from './numbers.js';
@@ -53,6 +40,25 @@ func TestConsoleFormatsJSON(t *testing.T) {
 			assert.ok(shown.length <= 40 * payload.length, name + ': ' + payload.length + ' bytes become ' + shown.length);
 			assert.ok(shown.replace(/\s/g, '') === payload, name + ': the content differs');
 		}`)
+}
+
+// runConsoleScript runs a module in Node.js, beside the console's files.
+func runConsoleScript(t *testing.T, script string) {
+	t.Helper()
+	testrace.SkipSequential(t)
+	t.Parallel()
+	node, err := exec.LookPath("node")
+	if err != nil {
+		t.Skip("node is not on the path")
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("console")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "package.json"), []byte(`{"type":"module"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), node, "--input-type=module", "-e", script)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s", err, out)

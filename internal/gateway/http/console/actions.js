@@ -113,7 +113,7 @@ export function newKafkaTopic() {
 // rename takes the live data of a stream or topic.
 export function rename(noun, path, target) {
   dialog({
-    title: `Rename ${noun}`, action: 'Rename',
+    title: `Rename ${noun}`, action: 'Rename', danger: true,
     words: `Clients that use the old name will no longer find the ${noun}. ACLs stay with the old name, so add any denies for the new one first.`,
     fields: [field({ name: 'name', title: 'Name', value: target.name, required: true })],
     async act(values) {

@@ -1,6 +1,7 @@
 // Requests to the node that this page came from, or to another one of the cluster while that one does not answer.
 
 import * as session from './session.js';
+import { Slow, transfer } from './transfer.js';
 
 export { user } from './session.js';
 
@@ -27,8 +28,7 @@ async function ask(place, method, path, body, limit, as = session.current()) {
   const headers = {};
   if (as) headers.Authorization = `Bearer ${as.token}`;
   if (body !== undefined) headers['Content-Type'] = 'application/json';
-  const answer = await fetch(new URL(path, place), { method, headers, body: body && JSON.stringify(body), signal: AbortSignal.timeout(limit) });
-  const text = await answer.text();
+  const { response: answer, text } = await transfer(place, path, { method, headers, body: body && JSON.stringify(body) }, limit);
   const json = answer.headers.get('Content-Type')?.startsWith('application/json');
   if (answer.ok) return json ? JSON.parse(text) : text;
   const told = json ? JSON.parse(text) : { reason: text };
@@ -39,19 +39,20 @@ async function ask(place, method, path, body, limit, as = session.current()) {
 export const get = (path) => read('GET', path);
 
 // read makes a request that changes nothing, so another node may answer as well.
-export async function read(method, path, body) {
+export async function read(method, path, body, limit = 5000) {
   let busy = null;
   for (let i = 0; i < places.length; i++) {
     const at = (current + i) % places.length;
     try {
-      const answer = await ask(places[at], method, path, body, 5000);
+      const answer = await ask(places[at], method, path, body, limit);
       if (i > 0) current = at; // else somebody may have come home meanwhile
       return answer;
     } catch (error) {
       if (error instanceof Refusal && error.status !== 503) throw error;
-      if (error instanceof Refusal) busy = error;
+      if (error instanceof Refusal || error instanceof Slow) busy = error;
     }
   }
+  if (busy instanceof Slow) throw busy;
   throw new Silence(busy?.message ?? 'no node is reachable');
 }
 

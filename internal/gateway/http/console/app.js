@@ -54,6 +54,9 @@ const pages = [
 const main = h('main', { id: 'main' });
 const from = h('span', { class: 'from' });
 const offline = h('p', { class: 'banner', role: 'alert', hidden: true }, 'No node is reachable. The values below are out of date. Retrying…');
+const slow = h('p', { class: 'banner slow', role: 'status', hidden: true }, 'The node or the network is slow. The values below may be out of date.');
+const pagesToggle = h('button', { type: 'button', class: 'pages-toggle', onclick: () => showPages(pagesToggle.ariaExpanded !== 'true') }, 'Menu');
+const showPages = (open) => pagesToggle.setAttribute('aria-expanded', String(open));
 let page = null;
 
 // parameter converts a part of an address. A name stays text even if it consists of digits.
@@ -76,6 +79,7 @@ function route() {
   const first = page === null;
   page?.close?.();
   page = make({ ...parameters, query: pageQuery() });
+  showPages(false);
   window.scrollTo(0, 0);
   main.replaceChildren(page.element);
   show();
@@ -95,6 +99,7 @@ function show() {
   const connection = other ? `Failed over to ${live.node ?? other}` : live.node ? `Connected to ${live.node}` : '';
   text(from, live.silent ? 'Disconnected' : connection);
   offline.hidden = !live.silent;
+  slow.hidden = live.silent || !live.slow;
   from.classList.toggle('bad', live.silent || Boolean(other));
 }
 
@@ -134,7 +139,7 @@ function enter() {
   const who = api.user();
   document.body.replaceChildren(
     h('a', { class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); main.querySelector('h1').focus(); } }, 'Skip to content'),
-    h('header', { class: 'bar' }, brand(),
+    h('header', { class: 'bar' }, brand(), pagesToggle,
       h('nav', { class: 'pages', 'aria-label': 'Pages' },
         navLink('', 'Overview'), navLink('topics', 'Topics'), navLink('groups', 'Consumer groups'), navLink('queues', 'Queues'),
         navLink('transactions', 'Transactions'), ifAllowed('read_servers', navLink('mirrors', 'Mirrors')),
@@ -144,7 +149,7 @@ function enter() {
       h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null, themes,
         h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),
         h('button', { type: 'button', onclick: api.logOut }, 'Log out')))),
-    offline, main);
+    offline, slow, main);
   unwatch = watch(show);
   window.addEventListener('hashchange', route);
   route();

@@ -8,7 +8,7 @@ const maxGap = 60000; // milliseconds between two points that are still joined
 
 // chart plots the history. A line has a title, a kind that selects its colour, and the key of its value in a point. The legend shows the
 // current values, or those under the pointer. absent(point) may name the reason why a value is null.
-export function chart({ title, lines, format, unit, absent }) {
+export function chart({ title, lines, format, unit, absent, source }) {
   const values = lines.map(() => h('dd'));
   const areas = lines.map((line) => h('path', { class: `area ${line.kind}` }));
   const paths = lines.map((line) => h('path', { class: `line ${line.kind}` }));
@@ -31,8 +31,9 @@ export function chart({ title, lines, format, unit, absent }) {
   });
 
   function update() {
-    const end = live.now?.time ?? Date.now();
-    const points = live.history.filter((point) => point.time >= end - span && point[lines[0].key] !== undefined);
+    const { history, now } = source ?? live;
+    const end = now?.time ?? Date.now();
+    const points = history.filter((point) => point.time >= end - span && point[lines[0].key] !== undefined);
     const minutes = Math.max(1, Math.ceil((end - (points[0]?.time ?? end)) / 60000));
     const x = (time) => (width * (1 - (end - time) / (minutes * 60000))).toFixed(1);
     const measured = points.flatMap((point) => lines.map((line) => point[line.key])).filter(Number.isFinite);
@@ -48,7 +49,7 @@ export function chart({ title, lines, format, unit, absent }) {
     const hovered = pointer !== null && points.length > 0 && nearest(points, end - minutes * 60000 * (1 - pointer));
     cursor.classList.toggle('visible', Boolean(hovered));
     if (hovered) for (const attribute of ['x1', 'x2']) cursor.setAttribute(attribute, x(hovered.time));
-    const point = hovered || live.now;
+    const point = hovered || now;
     lines.forEach(({ key }, i) => {
       const n = point?.[key];
       const shown = Number.isFinite(n) ? format(n) : n === undefined ? '…' : absent?.(point) || 'unknown';

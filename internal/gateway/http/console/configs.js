@@ -111,7 +111,7 @@ export function configs(topicPath, find) {
     update: source.update,
     element: h('section', null,
       h('header', null, h('div', { class: 'actions' }, ifAllowed('describe_configs', filter, onTopic(find()))),
-        offer('configure_topic', 'Rename', () => rename('topic', topicPath, find())),
+        offer('configure_topic', 'Rename', () => rename('topic', topicPath, find()), { class: 'risky' }),
         offer('delete_records', clearTitle(find()), () => clear(topicPath, find), { class: 'risky' }),
         offer('delete_topic', 'Delete topic', () => remove(topicPath, find, parent()), { class: 'risky' })),
       source.element),

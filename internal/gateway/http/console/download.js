@@ -28,12 +28,15 @@ function jsonLine(topic, { record, partition, offset }) {
   return `${content.slice(0, -1)},"timestamp":${record.timestamp_text ?? record.timestamp},${position.slice(1)}\n`;
 }
 
+// inLogOrder lets a file be produced again: each key then ends with its newest value.
+const inLogOrder = (messages) => messages.toSorted((a, b) => a.partition - b.partition || a.epoch - b.epoch || a.offset - b.offset);
+
 // download saves messages as a file. It fetches those of which the list has only the beginning, and gives up once cancelled() is true.
 export async function download(path, topic, messages, cancelled) {
   const lines = [];
   let length = 0;
   let truncated = 0;
-  for (let message of messages) {
+  for (let message of inLogOrder(messages)) {
     if (isTruncated(message.record) && length < maxLength) message = await fetchWhole(path, message) ?? message;
     if (cancelled()) return;
     if (isTruncated(message.record)) truncated++;

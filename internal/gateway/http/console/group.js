@@ -6,10 +6,11 @@ import { dialog } from './form.js';
 import { number, ranges, sum } from './format.js';
 import { poll } from './live.js';
 import { inKafkaStream } from './names.js';
-import { addressOf, breadcrumbs, button, groupLink, section, streamLink, summary } from './page.js';
+import { addressOf, breadcrumbs, button, groupLink, recordLink, section, streamLink, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 import { blockedNotice } from './transactions.js';
+import { groupTrend } from './trend.js';
 
 const noMembers = 'This group has no members. Its committed offsets are kept.';
 const memberName = (id) => `Member ${id}`;
@@ -30,13 +31,14 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice(`${path}/`);
+  const trend = groupTrend();
   const members = memberTable();
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
-  const offsets = offsetTable(kind === 'groups', kafka);
+  const offsets = offsetTable(kind === 'groups', kafka, find);
   const actions = h('div', { class: 'actions', hidden: true });
   const source = resource({
     what: `this ${kafka ? noun : noun.toLowerCase()}`, permission: 'Read topic', missing: `${noun} not found`, interval: 3000, fetch: load, show,
-    content: [totals.element, blocked.element, group && section('Members', members.element), section('Offsets', offsets.element)],
+    content: [totals.element, blocked.element, trend.element, group && section('Members', members.element), section('Offsets', offsets.element)],
   });
 
   async function load() {
@@ -59,6 +61,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     }
     consumer = loaded;
     blocked.update();
+    if (kind === 'groups') trend.update(`${groupPath(consumer)}/trend`);
     actions.hidden = state.hidden = false;
     redraw(actions, consumer.name, () => [
       resetButton(find(), consumer, () => resetOffsets(path, find().pin, consumer, source.reload)),
@@ -120,8 +123,10 @@ function memberTable() {
   });
 }
 
-function offsetTable(group, kafka) {
+function offsetTable(group, kafka, find) {
   const committed = ({ stored_offset: offset }) => (offset === null ? muted('none') : offset < 0 ? muted('reset to start') : number(offset));
+  const next = (partition) => lagOf(partition) > 0 && recordLink(addressOf(find()), partition.partition_id, partition.next_offset);
+  const linked = (partition) => h('a', { href: next(partition), title: 'Show the next record to process' }, committed(partition));
   return table({
     caption: 'Offsets', key: (partition) => partition.partition_id, empty: 'This topic has no partitions.',
     columns: [
@@ -132,7 +137,7 @@ function offsetTable(group, kafka) {
       },
       {
         title: 'Committed offset', number: true, help: kafka ? 'Offset of the next record to process' : 'Offset of the last processed record',
-        signature: (partition) => partition.stored_offset, render: committed,
+        signature: (partition) => [partition.stored_offset, next(partition)], render: (partition) => (next(partition) ? linked : committed)(partition),
       },
       {
         title: 'Last offset', number: true, help: 'Offset of the newest record',

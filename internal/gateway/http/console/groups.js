@@ -1,9 +1,9 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
-import { groupState } from './consumers.js';
+import { groupState, lagAge, lagAgeColumn } from './consumers.js';
 import { h, muted, name, text } from './dom.js';
 import { sentence } from './form.js';
-import { known, number } from './format.js';
+import { known, measuredRate, number } from './format.js';
 import { kafkaGroupState } from './kafka_group.js';
 import { findTopic, live, poll, topics } from './live.js';
 import { groupQuery } from './names.js';
@@ -11,6 +11,7 @@ import { button, filterInput, groupLink, nameLink, namedTopicLink, topicPath } f
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
+import { timeLags } from './time_lags.js';
 
 const listedTopics = 3; // per group
 
@@ -56,18 +57,20 @@ async function fetchGroups() {
 // groups is the page of all consumer groups that the user may read. A Kafka group has one row, whatever the number of its topics.
 export function groups() {
   let all = [];
+  const ages = timeLags(show);
   const counted = (title, key, more) => ({ title, number: true, by: (group) => group[key] ?? -1, text: (group) => known(group[key]), ...more });
   const list = table({
     caption: 'Consumer groups', key: (group) => group.link, sort: { column: 0, down: false },
     columns: [
       { title: 'Group', class: 'topic', by: (group) => group.name, signature: (group) => group.name, render: (group) => nameLink(group.link, group.name) },
-      { title: 'Topics', class: 'topic', by: (group) => group.topics[0] ?? '', signature: (group) => [group.topics.slice(0, listedTopics), group.topics.length], render: topicsOf },
+      { title: 'Topics', class: 'topic', minor: true, by: (group) => group.topics[0] ?? '', signature: (group) => [group.topics.slice(0, listedTopics), group.topics.length], render: topicsOf },
       {
         title: 'State', minor: true, by: (group) => group.state, signature: (group) => group.state,
         render: (group) => (group.state === 'Active' ? groupState(group.members_count) : kafkaGroupState(group.state)),
       },
       counted('Members', 'members_count'),
       counted('Lag', 'lag', { help: 'Records that the group has not consumed yet' }),
+      { ...lagAgeColumn, minor: false, by: (group) => ages.of(group) ?? -1, text: (group) => measuredRate(ages.of(group), lagAge) },
       { title: 'Protocol', minor: true, by: (group) => group.protocol, text: (group) => group.protocol },
     ],
   });
@@ -90,10 +93,11 @@ export function groups() {
     list.setEmpty(all.length > 0 ? 'No consumer groups match the filter.'
       : 'No consumer groups in the topics that you can read. A group appears when its first consumer starts.');
     list.update(filter.apply(all, (group) => [group.name, ...group.topics]));
+    ages.fetchDue();
   }
 
   return {
-    title: 'Consumer groups', update: source.update,
+    title: 'Consumer groups', update: source.update, close: ages.close,
     element: h('div', { class: 'stack' },
       h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Consumer groups', count), filter,
         ifAllowed('create_kafka_group', button('New Kafka group', add))), source.element),

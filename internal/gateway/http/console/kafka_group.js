@@ -6,11 +6,12 @@ import { dialog, field } from './form.js';
 import { known, number, plural, ranges, sum } from './format.js';
 import { kafkaPins, live, poll } from './live.js';
 import { groupQuery } from './names.js';
-import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, section, summary } from './page.js';
+import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, recordLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
 import { blockedNotice } from './transactions.js';
+import { groupTrend } from './trend.js';
 
 const states = {
   Stable: ['good', 'Stable', 'Every member has its assignment'],
@@ -29,6 +30,11 @@ const memberTitle = (member) => member.client_id || member.id;
 // timeLag is the age of the oldest unconsumed record in microseconds, in the form that lagAge takes: 1 means unknown.
 const timeLag = (offset) => (offset.lag === null ? 1 : offset.waiting);
 
+export function totalTimeLag(group) {
+  const ages = group.offsets.map(timeLag);
+  return ages.includes(1) ? 1 : ages.reduce((a, b) => Math.max(a, b), 0);
+}
+
 // kafkaGroupPage is the page of a Kafka group on all of its topics.
 export function kafkaGroupPage({ query }) {
   const groupName = new URLSearchParams(query).get('name') ?? '';
@@ -39,6 +45,7 @@ export function kafkaGroupPage({ query }) {
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice('', (row) => group.topics.includes(row.kafka_name));
+  const trend = groupTrend();
   const members = memberTable();
   const offsets = offsetTable();
   const filter = filterInput('Filter by topic or client', showOffsets);
@@ -48,7 +55,7 @@ export function kafkaGroupPage({ query }) {
     ifAllowed('delete_kafka_group', button('Delete group', remove, { class: 'risky' }), { name: groupName }));
   const source = resource({
     what: 'this group', permission: 'Consume', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
-    content: [totals.element, blocked.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
+    content: [totals.element, blocked.element, trend.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
     fetch: () => api.get(path).catch((error) => {
       actions.hidden = state.hidden = true;
       throw error instanceof api.Silence && !live.silent ? new Error('the group’s coordinator is unavailable') : error;
@@ -58,16 +65,16 @@ export function kafkaGroupPage({ query }) {
   function show(loaded) {
     group = loaded;
     blocked.update();
+    trend.update(`kafka/group/trend${groupQuery(groupName)}`);
     actions.hidden = state.hidden = false;
     redraw(state, group.state, () => kafkaGroupState(group.state));
     const byID = new Map(group.members.map((member) => [member.id, member]));
     const assigned = Map.groupBy(group.offsets, (offset) => offset.member_id);
     const highest = group.offsets.reduce((most, offset) => Math.max(most, offset.lag), 100); // a small lag gets a small bar
-    const ages = group.offsets.map(timeLag);
     const consumes = group.protocol_type === '' || group.protocol_type === 'consumer';
     totals.update([
       ['Members', number(group.members_count)], ['Topics', number(group.topics.length)], ['Partitions', number(group.offsets.length)],
-      ['Total lag', known(group.lag)], ['Time lag', ages.includes(1) ? null : lagAge(ages.reduce((a, b) => Math.max(a, b), 0))],
+      ['Total lag', known(group.lag)], ['Time lag', lagAge(totalTimeLag(group))],
       ['Group type', group.type], consumes ? ['Assignor', group.assignor || '–'] : ['Protocol type', group.protocol_type], ['Coordinator', group.coordinator || null],
     ]);
     members.update(group.members.map((member) => ({
@@ -148,10 +155,11 @@ function memberTable() {
   });
 }
 
-// committed warns if records were deleted before the group read them.
-function committed({ committed_offset: offset, start_offset: start }) {
+// committed links to the record that the group reads next, and warns if records were deleted before the group read them.
+function committed({ committed_offset: offset, start_offset: start, topic, partition_id: partition, lag }) {
   if (offset === null) return muted('none');
-  return [number(offset), offset < start && h('div', null, badge('warn', `${number(start - offset)} deleted unread`, 'The committed offset is below the log start'))];
+  const link = lag !== 0 && h('a', { href: recordLink(kafkaTopicLink(topic), partition, offset), title: 'Show the next record to process' }, number(offset));
+  return [link || number(offset), offset < start && h('div', null, badge('warn', `${number(start - offset)} deleted unread`, 'The committed offset is below the log start'))];
 }
 
 function offsetTable() {
@@ -171,7 +179,7 @@ function offsetTable() {
       { title: 'Log start', number: true, minor: true, help: 'Offset of the oldest retained record', text: (row) => known(row.start_offset) },
       {
         title: 'Committed offset', number: true, help: 'Offset of the next record to process',
-        signature: (row) => [row.committed_offset, row.start_offset], render: committed,
+        signature: (row) => [row.committed_offset, row.start_offset, row.lag === 0], render: committed,
       },
       { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known(row.end_offset) },
       {

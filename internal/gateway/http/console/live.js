@@ -1,14 +1,16 @@
 // Live metrics of the cluster. They are polled while the page is visible; the node's history covers the time before that.
 
 import * as api from './api.js';
-import { plural, sum } from './format.js';
+import { sum } from './format.js';
+import { Slow } from './transfer.js';
 
 const every = 2000; // milliseconds
+const slowPoll = 6000; // duration from which the user is told
 export const span = 15 * 60000; // of the history
 
 const initial = () => ({
   node: null, nodes: [], nodesError: null, streams: null, streamsError: null, now: null, history: [], events: [], silent: false,
-  moves: [], underReplicated: 0,
+  moves: [], slow: false,
 });
 
 // live is the latest data. In a point of the history, null means unknown, and undefined that the value was not measured.
@@ -65,11 +67,24 @@ async function fetchActivity() {
   const mine = session;
   const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
   const missed = Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
+  const asked = Date.now(); // rates use it, because the time of the transfer varies
+  let slow = false;
+  const overdue = setTimeout(() => {
+    if (mine !== session) return;
+    live.slow = slow = true;
+    for (const f of [...watchers]) f();
+  }, slowPoll);
   const [nodes, streams, history, placement] = await Promise.all([
-    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin')), missed ? attempt(api.get('activity/history')) : {},
+    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin&policy=true')), missed ? attempt(api.get('activity/history')) : {},
     attempt(api.get('cluster/placement')), attempt(api.refresh()),
   ]);
+  clearTimeout(overdue);
   if (mine !== session) return;
+  live.slow = slow;
+  if (nodes.error instanceof Slow || streams.error instanceof Slow) {
+    Object.assign(live, { silent: false, now: { time: Date.now(), ...unknownTraffic, lag: null } });
+    return;
+  }
   const silent = nodes.error instanceof api.Silence || streams.error instanceof api.Silence;
   if (silent !== live.silent) logEvent(silent ? 'No node is reachable.' : 'Connection restored.', silent);
   Object.assign(live, { silent, nodesError: nodes.error ?? null, streamsError: streams.error ?? null });
@@ -79,12 +94,12 @@ async function fetchActivity() {
     return;
   }
   const before = nodeNames();
-  if (nodes.value) updateNodes(nodes.value, placement.value, time);
+  if (nodes.value) updateNodes(nodes.value, placement.value, asked);
   else live.nodes = [];
-  Object.assign(live, { moves: placement.value?.moves ?? [], underReplicated: placement.value?.under_replicated ?? 0 });
+  live.moves = placement.value?.moves ?? [];
   const reshaped = before !== '' && live.nodes.length > 0 && before !== nodeNames();
   if (reshaped) api.resume().catch(() => {}); // the next poll finds out if the session has ended
-  if (streams.value) updateStreams(streams.value, time, reshaped);
+  if (streams.value) updateStreams(streams.value, asked);
   if (history.value) mergeHistory(history.value, time);
   record(time);
   polled = time;
@@ -97,14 +112,7 @@ function updateNodes(response, placement, time) {
   for (const node of response.nodes) {
     const old = before.get(node.name);
     node.placement = placement?.nodes.find((one) => one.name === node.name) ?? old?.placement;
-    if (!old && before.size > 0) logEvent(`${node.name} joined the cluster.`);
-    if (!old) continue;
-    if (old.placement?.state === 'active' && node.placement?.state === 'draining') logEvent(`${node.name} is draining.`);
-    if (old.reachable && !node.reachable) logEvent(`${node.name} is unreachable.`, true);
-    else if (node.reachable && (!old.reachable || old.start_counter < node.start_counter)) logEvent(`${node.name} is back online.`);
-    if (old.role !== 'leader' && node.role === 'leader') logEvent(`${node.name} was elected controller.`);
   }
-  for (const name of before.keys()) if (!response.nodes.some((node) => node.name === name)) logEvent(`${name} left the cluster.`);
   bounds = response.send_bounds;
   live.node = response.node;
   for (const node of response.nodes) node.rates = counters ? rates(counters.of.get(node.name), node.figures, time - counters.time) : undefined;
@@ -119,13 +127,12 @@ function rates(old, now, ms) {
   const perSecond = (key) => ((now[key] - (since?.[key] ?? 0)) * 1000) / ms;
   return {
     received: perSecond('received_messages'), delivered: perSecond('delivered_messages'),
+    received_bytes: perSecond('received_bytes'), delivered_bytes: perSecond('delivered_bytes'),
     cpu: perSecond('cpu_time') / 1e6, sends: now.sends.map((n, i) => n - (since?.sends[i] ?? 0)),
   };
 }
 
-// Primaries are positions in the node list, so they cannot be compared with the last poll if that list has changed (reshaped).
-function updateStreams(streams, time, reshaped) {
-  const moved = new Map();
+function updateStreams(streams, time) {
   const before = lengths;
   lengths = new Map();
   for (const stream of streams) {
@@ -139,37 +146,21 @@ function updateStreams(streams, time, reshaped) {
       const appended = topic.stats?.appended ?? null;
       if (appended === null || old?.appended === null) topic.rate = null;
       else if (old) topic.rate = (Math.max(0, appended - old.appended) * 1000) / (time - old.time);
-      topic.primaries.forEach((node, partition) => {
-        const from = reshaped ? node : old?.primaries[partition] ?? node;
-        if (from !== node) moved.set(`${from} ${node}`, (moved.get(`${from} ${node}`) ?? 0) + 1);
-      });
-      lengths.set(topic.key, { appended, time, primaries: topic.primaries });
+      lengths.set(topic.key, { appended, time });
     }
   }
   live.streams = streams;
-  for (const [move, count] of moved) {
-    const [from, to] = move.split(' ').map(nodeName);
-    const what = plural(count, 'leader');
-    if (move.endsWith('-1')) logEvent(`${what} lost on ${from}.`, true);
-    else if (move.startsWith('-1')) logEvent(`${what} elected on ${to}.`);
-    else logEvent(`${what} moved from ${from} to ${to}.`);
-  }
 }
 
 export const topics = () => (live.streams ?? []).flatMap((stream) => stream.topics);
 export const findTopic = (stream, id) => live.streams?.find((one) => one.id === stream)?.topics.find((one) => one.id === id);
 export const kafkaPins = () => new Map(topics().map((topic) => [topic.kafka_name, topic.kafka_pin]));
+export const mayReadServers = () => (live.nodesError ? live.nodesError.status !== 403 : live.nodes.length > 0);
 export const findNode = (name) => live.nodes.find((node) => node.name === name);
-
-// nodeLabel is the number in a node's name if all names end in different numbers, so that it stays the same when other nodes leave.
-export function nodeLabel(index) {
-  const numbers = live.nodes.map((node) => /\d{1,3}$/.exec(node.name)?.[0]);
-  return (!numbers.includes(undefined) && new Set(numbers).size === numbers.length && numbers[index]) || String(index);
-}
 
 export const nodeName = (index) => live.nodes[index]?.name ?? `node ${index}`;
 
-const unknownTraffic = { received: null, delivered: null, p50: null, p99: null };
+const unknownTraffic = { received: null, delivered: null, received_bytes: null, delivered_bytes: null, p50: null, p99: null };
 const latency = (sends, limits) => ({ p50: quantile(sends, limits, 0.5), p99: quantile(sends, limits, 0.99) });
 
 // traffic adds up the rates of the reachable nodes. Without the permission to read servers, only the topics' rates are available.
@@ -183,7 +174,8 @@ function traffic(readable) {
   if (all.includes(null) || 2 * all.length <= live.nodes.length) return unknownTraffic; // the majority may be serving clients
   const total = (of) => sum(all.map(of));
   const sends = [...bounds, Infinity].map((_, i) => total((node) => node.sends[i]));
-  return { received: total((node) => node.received), delivered: total((node) => node.delivered), ...latency(sends, bounds), measured: true };
+  const totals = ['received', 'delivered', 'received_bytes', 'delivered_bytes'].map((key) => [key, total((node) => node[key])]);
+  return { ...Object.fromEntries(totals), ...latency(sends, bounds), measured: true };
 }
 
 function record(time) {
@@ -196,7 +188,7 @@ function record(time) {
 // mergeHistory adds the node's samples for the periods in which this page did not poll. They are dated by age, since clocks may differ.
 function mergeHistory({ interval, send_bounds: limits, traffic: samples, lag }, now) {
   const point = ({ age }, values) => ({ time: now - age / 1000, ...values });
-  const measured = ({ received, delivered, sends }) => ({ received, delivered, ...latency(sends, limits), measured: true });
+  const measured = ({ sends, ...totals }) => ({ ...totals, ...latency(sends, limits), measured: true });
   const points = [
     ...samples.map((sample) => point(sample, sample.rates ? measured(sample.rates) : unknownTraffic)),
     ...lag.map((sample) => point(sample, { lag: sample.messages })),

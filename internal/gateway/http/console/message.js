@@ -1,9 +1,12 @@
 // One message in the message list. It shows the record that the server has decoded.
 
+import { copyText } from './clipboard.js';
 import { h, muted } from './dom.js';
-import { sentence } from './form.js';
+import { whyNotProducible } from './draft.js';
+import { sentence, tell } from './form.js';
 import { bytes, number } from './format.js';
 import { highlight } from './highlight.js';
+import { jsonTree } from './jsontree.js';
 import { numberFormats } from './numbers.js';
 import { button, placeholder } from './page.js';
 import { asDigits, asHex, asJSON, decode } from './payload.js';
@@ -36,10 +39,16 @@ function fieldLine(field, missing, numeric) {
     binary ? h('span', { class: 'digits' }, asDigits(decode(field.bytes).subarray(0, 60))) : isJSON(field) ? highlight(field.text) : field.text);
 }
 
+// columnCell shows a JSON field. A node of an older release sends none.
+function columnCell(column, json) {
+  return h('td', { class: 'column', title: json },
+    h('bdi', { dir: 'ltr', 'data-title': column }, json ? highlight(json) : muted(json === '' ? '–' : 'unknown')));
+}
+
 // messageRows returns a message's row in the table, and the row with its details that a click expands.
-export function messageRows(path, message, formats) {
+export function messageRows(path, message, formats, actions) {
   const { record } = message;
-  const body = h('td', { colspan: 6, class: 'payload' });
+  const body = h('td', { colspan: 6 + formats.columns.length, class: 'payload' });
   const details = h('tr', { class: 'details', hidden: true }, body);
   const toggle = button(String(message.offset), null, {
     class: 'expand', 'aria-expanded': 'false', 'aria-label': `Offset ${message.offset} of partition ${message.partition}`,
@@ -57,7 +66,7 @@ export function messageRows(path, message, formats) {
     state.loading('the record');
     try {
       const whole = isTruncated(record) ? await fetchWhole(path, message) : message;
-      if (whole) body.replaceChildren(...messageDetails(whole, formats));
+      if (whole) body.replaceChildren(...messageDetails(whole, formats, actions));
       else state.empty('This record has been deleted');
       loaded = true;
     } catch (error) {
@@ -69,18 +78,19 @@ export function messageRows(path, message, formats) {
     h('th', { scope: 'row', class: 'offset' }, toggle), h('td', { class: 'partition' }, String(message.partition)),
     h('td', { class: 'time' }, recordTime(record)), h('td', { class: 'size number' }, record.value ? bytes(record.value.size) : '–'),
     h('td', { class: record.key || record.kafka ? 'key' : 'key absent' }, fieldLine(record.key, record.kafka ? marker('null') : muted('–'), formats.key)),
+    formats.columns.map((column, i) => columnCell(column, message.columns?.[i])),
     h('td', { class: 'preview' }, fieldLine(record.value, marker(record.key ? 'tombstone' : 'null'), formats.value)));
   return [row, details];
 }
 
 // fieldDetails shows a whole key or value, in each format that applies to it. missing describes null.
-function fieldDetails(title, field, missing, numeric) {
+function fieldDetails(title, field, missing, numeric, addColumn) {
   const heading = h('h3', null, title);
   if (field === null) return h('div', { class: 'formats' }, heading, missing);
   if (field.size === 0) return h('div', { class: 'formats' }, heading, marker('empty'));
   const json = isJSON(field) ? asJSON(field.text) : null;
   const formats = [
-    json !== null && ['JSON', () => highlight(json)], field.format !== 'bytes' && ['Text', () => field.text], ['Hex', () => asHex(decode(field.bytes))],
+    json !== null && ['JSON', () => jsonTree(json, addColumn)], field.format !== 'bytes' && ['Text', () => field.text], ['Hex', () => asHex(decode(field.bytes))],
     ...[...numberFormats.values()].map((format) => format.size === field.size && [format.title, () => format.read(decode(field.bytes))]),
   ].filter(Boolean);
   const pre = h('pre', { tabindex: 0, role: 'region', 'aria-label': title });
@@ -90,12 +100,17 @@ function fieldDetails(title, field, missing, numeric) {
     pre.classList.toggle('hex', formats[chosen][0] === 'Hex');
     buttons.forEach((one, i) => one.setAttribute('aria-pressed', String(i === chosen)));
   }
+  async function copy() {
+    const copied = await copyText(pre.classList.contains('hex') ? asDigits(decode(field.bytes)) : pre.textContent);
+    tell(copied ? `Copied ${field.truncated ? 'only the beginning of ' : ''}the ${title.toLowerCase()}.` : 'The browser refused to copy.');
+  }
   select(Math.max(0, formats.findIndex(([label]) => label === numeric?.title)));
   const framed = field.size !== numeric?.size; // a small number begins with a zero byte, as data with a schema id does
   const facts = [bytes(field.size), framed && schemaFormats[field.format], framed && schemaID(field) !== undefined && `Schema ID ${schemaID(field)}`];
   return h('div', null,
     h('div', { class: 'formats' },
-      heading, h('div', { role: 'group', 'aria-label': `${title} format` }, buttons), h('small', null, facts.filter(Boolean).join(' · '))),
+      heading, h('div', { role: 'group', 'aria-label': `${title} format` }, buttons), h('small', null, facts.filter(Boolean).join(' · ')),
+      button('Copy', copy, { class: 'copy', 'aria-label': `Copy ${title.toLowerCase()}` })),
     framed && field.error && h('p', { class: 'undecoded' }, sentence(`Not decoded: ${field.error}`)),
     pre, field.truncated && h('p', null, muted(`The ${title.toLowerCase()} is too large to show in full. This is its beginning.`)));
 }
@@ -116,13 +131,15 @@ function headerDetails({ headers, header_count: count }) {
     headers.length < count && h('p', null, muted(`Showing the first ${number(headers.length)} of ${number(count)} headers.`)));
 }
 
-function messageDetails(message, formats) {
+function messageDetails(message, formats, actions) {
+  const obstacle = whyNotProducible(message);
   const { record } = message;
   const tombstone = [marker('tombstone'), muted('A null value. In a compacted topic it deletes its key.')];
   const facts = [`Appended ${timestamp(message.timestamp)} ${zone()}`, `ID ${message.id}`];
   return [
     (record.key || record.kafka) && fieldDetails('Key', record.key, marker('null'), formats.key),
-    fieldDetails('Value', record.value, record.key ? tombstone : marker('null'), formats.value),
-    headerDetails(record), h('small', null, facts.join(' · ')),
+    fieldDetails('Value', record.value, record.key ? tombstone : marker('null'), formats.value, (column) => actions.showColumn(column, true)),
+    headerDetails(record),
+    h('footer', null, h('small', null, facts.join(' · ')), obstacle ? h('small', null, obstacle) : actions.produceButton(message)),
   ].filter(Boolean);
 }

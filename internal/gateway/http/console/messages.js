@@ -4,10 +4,13 @@ import { download } from './download.js';
 import { sentence, tell } from './form.js';
 import { number, plural } from './format.js';
 import { messageList } from './messagelist.js';
+import { readOnly } from './mirrors.js';
 import { numberFormats } from './numbers.js';
 import { button, placeholder } from './page.js';
-import { pager } from './search.js';
-import { filtersOf, searchForm } from './searchform.js';
+import { pager } from './pager.js';
+import { sendMessage } from './produce.js';
+import { recall } from './query.js';
+import { columnsOf, filtersOf, searchForm } from './searchform.js';
 import { tailBar } from './tailbar.js';
 import { parseTime } from './zone.js';
 
@@ -17,9 +20,15 @@ const pageSize = 50; // messages
 
 // messages is the tab that browses and searches a topic's messages.
 export function messages(path, find) {
-  const list = messageList(path, describe);
+  const list = messageList(path, describe, {
+    showColumn: (column, shown) => filters.showColumn(column, shown),
+    produceButton: (message) => !readOnly(find()) && ifAllowed('produce', button('Produce again', () => sendMessage(path, find(), message)), onTopic(find())),
+  });
+  const bar = h('progress', { 'aria-label': 'Progress of the search' });
+  const scanned = h('span');
+  const scanning = h('div', { class: 'scanning', hidden: true }, bar, scanned, button('Stop', stopSearch));
   const state = placeholder();
-  const more = button('Show more', () => showPage(false), { class: 'more', hidden: true });
+  const more = button('Show more', showPage, { class: 'more', hidden: true });
   const newer = button('', () => search(), { class: 'newer', hidden: true });
   const count = h('span', { class: 'count muted' });
   const save = button('Download', saveShown, { title: 'Save the listed records as JSON lines' });
@@ -36,25 +45,28 @@ export function messages(path, find) {
   function search() {
     const values = filters.values();
     searched = JSON.stringify(values);
+    const linked = recall('open') ? Number(values.offset) : null;
+    const columns = columnsOf(values);
     filters.updateAddress();
     query = null;
     endPaging();
-    if (values.from !== 'newest') live.pause();
+    if (values.from !== 'newest' || values.until) live.pause();
     live.reset();
     newer.hidden = true;
-    list.clear({ key: numberFormats.get(values.keys), value: numberFormats.get(values.values) });
+    list.clear({ key: numberFormats.get(values.keys), value: numberFormats.get(values.values), columns });
     if (values.from === 'time' && !values.time) {
       state.empty('Enter a date and time to start from');
       return;
     }
     query = {
-      newest: values.from === 'newest', filters: filtersOf(values),
+      newest: values.from === 'newest', filters: filtersOf(values), linked,
+      shared: { column: columns, until: values.until ? parseTime(values.until) : [] }, awaitsTail: values.from === 'newest' && !values.until,
       start: values.from === 'time' ? { since: parseTime(values.time) } : { oldest: { from: 0 }, offset: { from: values.offset || 0 } }[values.from],
       partitions: () => (find()?.primaries ?? []).map((_, id) => id).filter((id) => values.partition === 'all' || id === Number(values.partition)),
     };
     pages = pager(path, query, query.partitions(), pageSize);
     seen = find().stats?.appended ?? null;
-    showPage(true);
+    showPage();
   }
 
   // prepareTail makes the list one of the newest messages that match the form, unless it is that already.
@@ -65,38 +77,63 @@ export function messages(path, find) {
   }
 
   function endPaging() {
-    pages?.close();
+    pages?.stop();
     pages = null;
-    more.hidden = true;
+    more.hidden = scanning.hidden = true;
     state.hide();
     describe();
   }
 
-  async function showPage(first) {
-    const mine = pages;
+  async function showPage() {
     more.hidden = true;
-    state.loading('records');
-    let page;
-    try {
-      page = await mine.next();
-    } catch (error) {
-      if (mine !== pages) return;
-      state.fail('records', error, 'Consume');
-      if (first) {
-        live.pause(); // it has no offsets to start from
-        searched = null;
-      }
-      return;
-    }
-    if (mine !== pages) return;
-    list.append(page);
-    const filtered = query.filters.length > 0;
-    more.hidden = !mine.more();
-    text(more, page.length === 0 && filtered ? 'Continue searching' : 'Show more');
-    if (page.length === 0 && mine.more()) state.empty(`No match in ${plural(mine.totals.scanned, 'record')}`, 'More records remain to be searched.');
-    else if (list.count() === 0) state.empty(filtered ? 'No matching records' : 'No records');
+    scanning.hidden = query.filters.length === 0;
+    if (scanning.hidden) state.loading('records');
     else state.hide();
-    if (first && query.newest) live.attach({ filters: query.filters, ends: mine.ends(), partitions: query.partitions });
+    showProgress([]);
+    try {
+      if (await pages.next(showProgress)) showOutcome();
+    } catch (error) {
+      showOutcome();
+      state.fail('records', error, 'Consume');
+      text(more, 'Try again');
+      more.hidden = error.status < 500 && error.status !== 429;
+    }
+  }
+
+  function showProgress(found) {
+    const done = pages.totals.scanned;
+    const total = Math.max(done, Math.min(done + pages.remaining(), find().stats?.messages ?? Infinity));
+    if (Number.isFinite(total)) bar.value = done / Math.max(1, total);
+    else bar.removeAttribute('value');
+    text(scanned, `Searched ${number(done)}${Number.isFinite(total) ? ` of up to ${number(total)}` : ''} records…`);
+    list.append(found, query.newest);
+    if (query.awaitsTail && pages.ends()) {
+      query.awaitsTail = false;
+      live.attach({ filters: query.filters, columns: query.shared.column, ends: pages.ends(), partitions: query.partitions });
+    }
+  }
+
+  function stopSearch() {
+    pages.stop();
+    showOutcome();
+    more.focus({ preventScroll: true });
+  }
+
+  function showOutcome() {
+    const filtered = query.filters.length > 0;
+    scanning.hidden = true;
+    more.hidden = !pages.more();
+    text(more, filtered ? 'Continue searching' : 'Show more');
+    if (list.count() > 0) state.hide();
+    else if (pages.more()) state.empty('Search stopped', 'More records remain to be searched.');
+    else state.empty(filtered ? 'No matching records' : 'No records');
+    describe();
+    if (query.linked !== null && list.count() > 0 && !list.open(query.linked)) tell(`Offset ${number(query.linked)} has no record. The list starts at the next one.`);
+    query.linked = null;
+    if (query.awaitsTail) {
+      live.pause(); // it has no offsets to start from
+      searched = null;
+    }
   }
 
   // describe updates what depends on the number of listed messages.
@@ -105,6 +142,7 @@ export function messages(path, find) {
     save.hidden = list.count() === 0;
     text(count, [
       list.count() > 0 && (pages ? plural(list.count(), 'record') : `Newest ${number(list.count())}`),
+      pages && scanning.hidden && query.filters.length > 0 && `${number(pages.totals.scanned)} searched${pages.more() ? ' so far' : ', to the end'}`,
       undecoded && `${plural(undecoded, 'other record')} could not be decoded for the filter`,
     ].filter(Boolean).join(' · '));
     if (list.count() > 0 && state.element.dataset.kind === 'empty') state.hide();
@@ -124,14 +162,14 @@ export function messages(path, find) {
   return {
     element: h('div', { class: 'stack tight' },
       [filters.element, h('div', { class: 'toolbar' }, live.controls, newer, count, save)].map((part) => ifAllowed('consume', part, onTopic(find()))),
-      live.notices, list.element, state.element, more),
+      live.notices, scanning, list.element, state.element, more),
     update(topic) {
       filters.offerPartitions(topic.primaries.length);
       if (!started) search();
       started = true;
       seen ??= topic.stats?.appended ?? null;
       const arrived = topic.stats ? topic.stats.appended - seen : 0;
-      newer.hidden = !query?.newest || arrived <= 0 || live.active();
+      newer.hidden = !query?.newest || !scanning.hidden || filters.values().until !== '' || arrived <= 0 || live.active();
       text(newer, `Show ${plural(arrived, 'new record')}`);
     },
     close() {

@@ -1,15 +1,15 @@
 import * as api from './api.js';
 import { chart } from './chart.js';
-import { badge, h, keyed, name, redraw, text } from './dom.js';
-import { bytes, duration, known, measuredRate, number, plural, rate } from './format.js';
-import { live, nodeLabel, topics } from './live.js';
+import { diagnosis } from './diagnosis.js';
+import { badge, h, name, redraw } from './dom.js';
+import { events } from './events.js';
+import { bytes, duration, known, measuredRate, rate } from './format.js';
+import { live } from './live.js';
 import { moves } from './moves.js';
 import { nodeLink, placeholder, section } from './page.js';
 import { table } from './table.js';
-import { tierWarnings } from './tier.js';
-import { topicList } from './topics.js';
-import { healthWarnings } from './warnings.js';
-import { timeOfDay, zone } from './zone.js';
+import { busiestTopics } from './topics.js';
+import { lagFormat } from './trend.js';
 
 function createCharts() {
   return [
@@ -18,11 +18,15 @@ function createCharts() {
       lines: [{ title: 'In', kind: 'one', key: 'received' }, { title: 'Out', kind: 'two', key: 'delivered' }],
     }),
     chart({
+      title: 'Bandwidth', unit: 'per second', format: bytes,
+      lines: [{ title: 'In', kind: 'one', key: 'received_bytes' }, { title: 'Out', kind: 'two', key: 'delivered_bytes' }],
+    }),
+    chart({
       title: 'Produce latency', unit: 'until acknowledged', format: duration, absent: (point) => point.measured && 'no writes',
       lines: [{ title: 'p50', kind: 'one', key: 'p50' }, { title: 'p99', kind: 'two', key: 'p99' }],
     }),
     chart({
-      title: 'Consumer lag', unit: 'records', format: (n) => (n < 1e6 ? number(n) : rate(n)),
+      title: 'Consumer lag', unit: 'records', format: lagFormat,
       lines: [{ title: 'All groups', kind: 'one', key: 'lag' }],
     }),
   ];
@@ -30,19 +34,17 @@ function createCharts() {
 
 // overview is the page of the cluster.
 export function overview() {
-  const health = h('p', { class: 'health' });
+  const health = diagnosis();
   const charts = createCharts();
   const nodes = nodeTable();
   const running = moves();
   const nodesState = placeholder();
-  const events = h('ol', { class: 'events card', role: 'log' });
-  const eventsPart = h('section', null, h('header', null, h('h2', null, 'Events', h('small', null, zone()))), events);
-  const list = topicList();
+  const recent = events();
+  const list = busiestTopics();
   const identity = clusterIdentity();
-  const warnings = [healthWarnings(), tierWarnings()];
 
   function update() {
-    showHealth(health);
+    health.update();
     for (const one of charts) one.update();
     nodes.update(live.nodes);
     running.update();
@@ -50,23 +52,19 @@ export function overview() {
     if (live.nodes.length > 0) nodesState.hide();
     else if (live.nodesError) nodesState.fail('nodes', live.nodesError, 'Read servers');
     else nodesState.loading('nodes');
-    keyed(events, live.events, (event) => `${event.time} ${event.what}`, (event) => ({
-      element: h('li', { class: event.bad && 'bad' }, h('time', null, timeOfDay(event.time)), h('span', null, event.what)), update() {},
-    }));
-    eventsPart.hidden = live.events.length === 0;
+    recent.update();
     identity.update();
-    for (const one of warnings) one.update();
     list.update();
   }
 
   return {
     title: 'Overview',
-    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Overview'), health),
-      warnings.map((one) => one.element),
+    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, h('h1', { tabindex: -1 }, 'Overview'), health.verdict),
+      health.element,
       h('div', { class: 'charts' }, charts.map((one) => one.element)),
-      h('div', { class: 'beside' }, section('Nodes', [nodesState.element, nodes.element], identity.element), eventsPart),
+      h('div', { class: 'beside' }, section('Nodes', [nodesState.element, nodes.element], identity.element), recent.element),
       running.element,
-      section(['Topics', list.count], list.content, list.controls)),
+      list.element),
     update,
   };
 }
@@ -88,23 +86,6 @@ function clusterIdentity() {
   };
 }
 
-// showHealth summarizes the state of the cluster.
-function showHealth(health) {
-  const names = (nodes) => nodes.map((node) => node.name).join(', ');
-  const down = live.nodes.filter((node) => !node.reachable);
-  const full = live.nodes.filter((node) => node.figures?.disk_full);
-  const offline = topics().reduce((count, topic) => count + topic.primaries.filter((node) => node < 0).length, 0);
-  const problems = [];
-  if (down.length > 0) problems.push(`${names(down)} ${down.length === 1 ? 'is' : 'are'} unreachable.`);
-  if (offline > 0) problems.push(`${plural(offline, 'partition has', 'partitions have')} no leader and cannot accept writes.`);
-  else if (down.length > 0) problems.push('Every partition has a leader.');
-  if (live.underReplicated > 0) problems.push(`${plural(live.underReplicated, 'partition is', 'partitions are')} under-replicated.`);
-  if (full.length > 0) problems.push(`Disk full on ${names(full)}: writes are rejected.`);
-  health.classList.toggle('bad', problems.length > 0);
-  text(health, problems.join(' ') || (live.nodes.length === 1 ? 'The node is up.' : `All ${number(live.nodes.length)} nodes are up.`));
-  health.hidden = live.silent || (problems.length === 0 && live.nodes.length === 0);
-}
-
 function nodeTable() {
   const gauge = (key, format) => (node) => known(node.figures?.[key], format);
   const perSecond = (key, format) => (node) => measuredRate(node.rates && node.rates[key], format);
@@ -113,9 +94,8 @@ function nodeTable() {
     caption: 'Nodes', key: (node) => node.name, empty: '',
     columns: [
       {
-        title: 'Node', class: 'nowrap', signature: (node) => [nodeLabel(live.nodes.indexOf(node)), node.placement?.zone],
-        render: (node) => [h('i', { class: 'node', 'aria-hidden': 'true' }, nodeLabel(live.nodes.indexOf(node))), ' ',
-          h('a', { href: nodeLink(node.name) }, name(node.name)),
+        title: 'Node', class: 'nowrap', signature: (node) => [node.placement?.zone],
+        render: (node) => [h('a', { href: nodeLink(node.name) }, name(node.name)),
           node.placement?.zone && ' ', node.placement?.zone && badge('plain', name(node.placement.zone), 'Zone')],
       },
       {

@@ -22,6 +22,9 @@ export function topicLink(stream, id) {
   return topic ? addressOf(topic) : `#/streams/${stream}/topics/${id}`;
 }
 
+// recordLink takes the address of a topic. The page lists the records from the offset on, and opens the one at it.
+export const recordLink = (topic, partition, offset) => `${topic}?partition=${partition}&from=offset&offset=${offset}&open=1`;
+
 export const groupLink = (group) => `#/kafka-group${groupQuery(group)}`;
 export const nodeLink = (node) => `#/nodes/${encodeURIComponent(node)}`;
 
@@ -30,14 +33,15 @@ export const nameLink = (href, title, mark) => h('div', { class: 'path' }, h('a'
 
 export const section = (title, content, ...controls) => h('section', null, h('header', null, h('h2', null, title), controls), content);
 
-// filterInput is a search field. Its apply(items, texts) keeps the items of which one of texts(item) contains the input, in any case.
+// filterInput is a search field. Its apply(items, texts) keeps the items whose texts(item) contain each word of the input, in any case.
 // The input is kept in the address under key, unless that is null.
 export function filterInput(label, oninput, { hint = label, key = 'search' } = {}) {
   const input = h('input', { type: 'search', 'aria-label': label, placeholder: hint, value: key && recall(key), oninput });
   if (key) input.addEventListener('input', () => remember({ [key]: input.value }));
   input.apply = (items, texts) => {
-    const words = input.value.trim().toLowerCase();
-    return words === '' ? items : items.filter((item) => texts(item).some((one) => one.toLowerCase().includes(words)));
+    const words = input.value.toLowerCase().match(/\S+/g);
+    const matches = (all) => words.every((word) => all.includes(word));
+    return words ? items.filter((item) => matches(texts(item).join('\n').toLowerCase())) : items;
   };
   return input;
 }

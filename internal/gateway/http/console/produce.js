@@ -2,6 +2,7 @@
 
 import * as api from './api.js';
 import { h } from './dom.js';
+import { draftOf } from './draft.js';
 import { dialog, field, sentence } from './form.js';
 import { number } from './format.js';
 import { poll } from './live.js';
@@ -28,8 +29,12 @@ function toBase64(what, input, encoding) {
   }
 }
 
-function parseHeaders(input) {
+// parseHeaders takes the header of an unchanged line from drafted.
+function parseHeaders(input, drafted) {
+  const unused = [...drafted];
   return input.split('\n').filter((line) => line.trim()).map((line) => {
+    const unchanged = unused.findIndex((header) => header.line === line);
+    if (unchanged >= 0) return unused.splice(unchanged, 1)[0];
     const separator = line.search(/[:=]/);
     const name = line.slice(0, Math.max(0, separator)).trim();
     if (!name) throw new Error(`Invalid header, expected "name: value" or "name=value": ${line.length > 60 ? `${line.slice(0, 60)}…` : line}`);
@@ -37,56 +42,74 @@ function parseHeaders(input) {
   });
 }
 
-// sendUnstored sends a message whose key only selects the partition, as Iggy's clients do.
-async function sendUnstored(path, { key, value, headers }, pins) {
+function partitioningOf(partition) {
+  if (partition === undefined) return { kind: 'balanced', value: '' };
+  return { kind: 'partition_id', value: encode(Uint8Array.from([0, 8, 16, 24], (shift) => partition >>> shift)) };
+}
+
+// sendUnstored sends a message as Iggy's clients do: its headers have types, and a key only selects the partition.
+async function sendUnstored(path, { value, headers }, partitioning, pins) {
   const string = (base64) => ({ kind: 'string', value: base64 });
-  const message = { id: 0, payload: value, user_headers: headers.map((one) => ({ key: string(encodeText(one.name)), value: string(one.value) })) };
-  const { confirmations: [sent] } = await api.change('POST', `${path}/messages`, { partitioning: { kind: 'messages_key', value: key }, messages: [message] }, pins);
+  const message = { id: 0, payload: value, user_headers: headers.map((one) => one.typed ?? { key: string(encodeText(one.name)), value: string(one.value) }) };
+  const { confirmations: [sent] } = await api.change('POST', `${path}/messages`, { partitioning, messages: [message] }, pins);
   return { partition_id: sent.partition_id, offset: sent.base_offset };
 }
 
-// sendMessage asks for a message and sends it. topic is the topic's live data.
-export async function sendMessage(path, topic) {
+// sendMessage asks for a message and sends it. topic is the topic's live data, and original an optional message to start from.
+export async function sendMessage(path, topic, original) {
+  const draft = draftOf(original);
   const details = await api.get(path).catch(() => null); // the user may be allowed to send only
   const compacted = Boolean(details?.options['cleanup.policy']?.value.includes('compact'));
   const alwaysStored = compacted || topic.stream.name === 'kafka';
   const pair = (kind, ...fields) => h('div', { class: `pair ${kind}` }, fields);
   const fields = h('div', { class: 'produce', oninput: arrange, onchange: arrange },
-    pair('encoded', field({ name: 'key', title: 'Key', placeholder: compacted ? null : 'None' }),
-      field({ name: 'key_encoding', title: 'Key format', options: encodings })),
-    !alwaysStored && h('div', null, field({ name: 'store', title: 'Store the key', type: 'checkbox', value: details !== null }),
+    pair('encoded', field({ name: 'key', title: 'Key', value: draft.key.text, placeholder: draft.emptyKey ? 'Empty' : !compacted && 'None', oninput: releasePartition }),
+      field({ name: 'key_encoding', title: 'Key format', options: encodings, value: draft.key.encoding, onchange: releasePartition })),
+    !alwaysStored && h('div', null, field({ name: 'store', title: 'Store the key', type: 'checkbox', value: details !== null || Boolean(original) }),
       h('small', null, 'Iggy’s consumers receive a stored key as the header kafka.key, and the other headers with the prefix “kafka.h.”.')),
-    pair('encoded', field({ name: 'value', title: 'Value', type: 'textarea', autofocus: true }),
-      field({ name: 'value_encoding', title: 'Value format', options: encodings })),
-    field({ name: 'tombstone', title: compacted ? 'Tombstone: delete this key' : 'Tombstone: produce a null value', type: 'checkbox' }),
-    field({ name: 'headers', title: 'Headers', type: 'textarea', rows: 2, placeholder: 'name: value', help: 'One per line.' }),
+    pair('encoded', field({ name: 'value', title: 'Value', type: 'textarea', value: draft.value.text, autofocus: true }),
+      field({ name: 'value_encoding', title: 'Value format', options: encodings, value: draft.value.encoding })),
+    field({ name: 'tombstone', title: compacted ? 'Tombstone: delete this key' : 'Tombstone: produce a null value', type: 'checkbox', value: draft.tombstone }),
+    field({
+      name: 'headers', title: 'Headers', type: 'textarea', rows: 2, placeholder: 'name: value', value: draft.headers.map(({ line }) => line).join('\n'),
+      help: original ? 'One per line. An unchanged line keeps its bytes, and an edited one is sent as text.' : 'One per line.',
+    }),
     h('div', null,
-      pair('placement', field({ name: 'to', title: 'Partition', options: [['any', 'Automatic'], ...topic.primaries.map((_, i) => [i, String(i)])] }),
+      pair('placement', field({ name: 'to', title: 'Partition', value: original?.partition, options: [['any', 'Automatic'], ...topic.primaries.map((_, i) => [i, String(i)])] }),
         field({ name: 'partitioner', title: 'Partitioner', options: partitioners })),
       h('small', null, 'Automatic puts a key where the topic’s producers would. If the topic has no keys yet, select their partitioner.')));
   const control = (name) => fields.querySelector(`[name="${name}"]`);
   const stored = () => alwaysStored || control('store').checked;
 
+  // Another key may belong in another partition than the original's.
+  function releasePartition() {
+    if (control('to').value === String(original?.partition)) control('to').value = 'any';
+  }
+
   // arrange disables the controls that would have no effect. They are then left out of the form's values.
   function arrange() {
     control('tombstone').disabled = !stored();
     const tombstone = stored() && control('tombstone').checked;
-    control('key').required = compacted || tombstone;
+    control('key').required = !draft.emptyKey && (compacted || (tombstone && !draft.tombstone));
     control('value').disabled = control('value_encoding').disabled = tombstone;
     control('partitioner').disabled = !stored() || control('to').value !== 'any';
   }
 
   async function send(values) {
     const record = {
-      key: values.key ? toBase64('key', values.key, values.key_encoding) : null,
+      key: values.key || draft.emptyKey ? toBase64('key', values.key, values.key_encoding) : null,
       value: 'tombstone' in values ? null : toBase64('value', values.value, values.value_encoding),
-      headers: parseHeaders(values.headers),
+      headers: parseHeaders(values.headers, draft.headers),
     };
     const partition = values.to === 'any' ? undefined : Number(values.to);
     if (record.key !== null && !stored()) {
       if (partition !== undefined) throw new Error('A key that is not stored only selects the partition. Store the key, or set Partition to Automatic');
-      return sendUnstored(path, record, [topic.pin]);
+      return sendUnstored(path, record, { kind: 'messages_key', value: record.key }, [topic.pin]);
     }
+    if (record.key === null && record.value && record.headers.some((header) => header.typed)) {
+      return sendUnstored(path, record, partitioningOf(partition), [topic.pin]);
+    }
+    record.headers = record.headers.map(({ name, value }) => ({ name, value }));
     try {
       return await api.change('POST', `${path}/records`, { ...record, partition_id: partition, partitioner: values.partitioner }, [topic.pin]);
     } catch (error) {
@@ -97,7 +120,8 @@ export async function sendMessage(path, topic) {
 
   arrange();
   dialog({
-    title: 'Produce record', action: 'Produce', fields,
+    title: original ? 'Produce again' : 'Produce record', action: 'Produce', fields,
+    words: original && 'This appends a new record with the current time. Every consumer group of the topic will receive it.',
     async act(values) {
       const { partition_id: partition, offset, warning } = await send(values);
       await poll();

@@ -1,11 +1,13 @@
 // The form of the record search. It starts with the values in the address.
 
-import { h } from './dom.js';
+import { h, text } from './dom.js';
 import { field } from './form.js';
 import { numberFormats } from './numbers.js';
 import { asDigits } from './payload.js';
 import { recall, remember } from './query.js';
 import { parseTime, selectZone, timestamp, zone, zones } from './zone.js';
+
+const foldedFilters = ['key', 'header', 'field', 'until'];
 
 // filtersOf returns the search parameters for the values of the form.
 export function filtersOf(values) {
@@ -18,9 +20,12 @@ export function filtersOf(values) {
   return filters.length > 0 ? [...filters, ['also_hex', true]] : [];
 }
 
+// columnsOf splits the list of paths at the commas outside of quoted names.
+export const columnsOf = (values) => (values.columns.match(/(?:\["[^"]*"\]|[^,])+/g) ?? []).map((path) => path.trim()).filter(Boolean);
+
 // The address has the time in UTC, so that a link means the same in every time zone.
-function linkedTime() {
-  const ms = Date.parse(recall('time'));
+function linkedTime(name) {
+  const ms = Date.parse(recall(name));
   return Number.isNaN(ms) ? '' : timestamp(ms * 1000).slice(0, 19).replace(' ', 'T');
 }
 
@@ -31,7 +36,10 @@ export function searchForm(search) {
   const formats = [['', 'Automatic'], ...[...numberFormats].map(([id, { title }]) => [id, title])];
   const partition = field({ name: 'partition', title: 'Partition', options: [] });
   const offset = field({ name: 'offset', title: 'Offset', type: 'number', min: 0, value: recall('offset') || 0 });
-  const time = field({ name: 'time', title: 'Time', type: 'datetime-local', step: 1, max: '9999-12-31T00:00', value: linkedTime() });
+  const timeField = (name, title) => field({ name, title, type: 'datetime-local', step: 1, max: '9999-12-31T00:00', value: linkedTime(name) });
+  const time = timeField('time', 'Time');
+  const until = timeField('until', 'Appended before');
+  const columns = filter('columns', 'Columns', 'id, items[0].sku');
   const from = linked('from', 'Start from', {
     options: [['newest', 'Newest'], ['oldest', 'Oldest'], ['offset', 'Offset'], ['time', 'Append time']], onchange: arrange,
   });
@@ -42,16 +50,18 @@ export function searchForm(search) {
       search();
     },
   });
+  const folded = h('div', { class: 'filters' },
+    filter('key', 'Key equals', 'Text, or hex: 0a 0b'), filter('header', 'Header', 'trace-id=abc'), filter('field', 'JSON field', 'items[0].sku=tea'),
+    until, columns, linked('keys', 'Keys as', { options: formats, onchange: search }), linked('values', 'Values as', { options: formats, onchange: search }),
+    zones.length > 1 && zoneField);
+  const toggle = h('button', { type: 'button', class: 'quiet more', onclick: () => unfold(folded.hidden) });
   const element = h('form', {
     class: 'search', role: 'search',
     onsubmit(event) {
       event.preventDefault();
       search();
     },
-  }, partition, from, offset, time, zones.length > 1 && zoneField,
-  linked('keys', 'Keys as', { options: formats, onchange: search }), linked('values', 'Values as', { options: formats, onchange: search }),
-  h('div', { class: 'filters' }, filter('key', 'Key equals', 'Text, or hex: 0a 0b'), filter('header', 'Header', 'trace-id=abc'),
-    filter('field', 'JSON field', 'items[0].sku=tea'), filter('text', 'Contains', 'Text, or hex: 0a 0b'), h('button', null, 'Search')));
+  }, partition, from, offset, time, filter('text', 'Contains', 'Text, or hex: 0a 0b'), h('button', null, 'Search'), toggle, folded);
   const values = () => Object.fromEntries(new FormData(element));
 
   function arrange() {
@@ -59,17 +69,35 @@ export function searchForm(search) {
     time.hidden = from.control.value !== 'time';
   }
 
+  // The button counts the filters in use, so that none applies unnoticed.
+  function unfold(open) {
+    const used = foldedFilters.filter((name) => values()[name]).length;
+    folded.hidden = !open;
+    toggle.setAttribute('aria-expanded', String(open));
+    text(toggle, open ? 'Fewer options' : `More options${used > 0 ? ` (${used} in use)` : ''}`);
+  }
+
+  element.addEventListener('invalid', () => unfold(true), true);
+  unfold(foldedFilters.some(recall));
   arrange();
   return {
     element, values,
     updateAddress() {
       const now = values();
+      const inUTC = (input) => input && new Date(parseTime(input) / 1000).toJSON();
       remember({
         ...now, zone: '', partition: now.partition !== 'all' && now.partition, from: now.from !== 'newest' && now.from,
-        offset: !offset.hidden && now.offset, time: !time.hidden && now.time && new Date(parseTime(now.time) / 1000).toJSON(),
+        offset: !offset.hidden && now.offset, time: !time.hidden && inUTC(now.time), until: inUTC(now.until), open: '',
       });
     },
+    showColumn(path, shown) {
+      const others = columnsOf(values()).filter((one) => one !== path);
+      columns.control.value = (shown ? [...others, path] : others).join(', ');
+      search();
+    },
     startFromNewest() {
+      until.control.value = '';
+      unfold(!folded.hidden);
       from.control.value = 'newest';
       arrange();
     },

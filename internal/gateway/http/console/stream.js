@@ -13,7 +13,7 @@ export function stream({ stream: id, find }) {
   const title = h('h1', { tabindex: -1 });
   const list = topicTable({ withStream: false, empty: 'This stream has no topics yet.' });
   const actions = h('div', { class: 'actions' },
-    ifAllowed('rename_stream', button('Rename', () => rename('stream', path, find())), object),
+    ifAllowed('rename_stream', button('Rename', () => rename('stream', path, find()), { class: 'risky' }), object),
     ifAllowed('purge_stream', button(clearTitle(find()), () => clear(path, find), { class: 'risky' }), object),
     ifAllowed('delete_stream', button('Delete stream', () => remove(path, find, '#/topics'), { class: 'risky' }), object),
     ifAllowed('create_topic', button('New topic', () => newTopic(find()), { class: 'main' }), object));

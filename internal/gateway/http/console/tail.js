@@ -14,7 +14,7 @@ const maxScanLag = 200000; // messages by which a tail with filters may fall beh
 //   purged(partition)   its offsets have started from 0 again
 //   shortened(partition) its end has moved back without a purge
 //   polled(error)       a poll has ended; error is null if all partitions responded
-export function tail({ path, filters, ends, partitions, limit, listener }) {
+export function tail({ path, filters, columns, ends, partitions, limit, listener }) {
   let cursors = new Map(ends.map(({ partition, end, epoch }) => [partition, { partition, next: end, epoch }]));
   let run = 0; // changes with each pause. A poll of an earlier run changes nothing, so its messages are read again
   let timer = 0;
@@ -53,7 +53,7 @@ export function tail({ path, filters, ends, partitions, limit, listener }) {
 
   // read fetches from a cursor. An end before the cursor may be that of a lagging replica, so the primary has to confirm it.
   async function read(cursor, count) {
-    const response = await searchPartition(path, cursor.partition, { from: cursor.next, count }, filters);
+    const response = await searchPartition(path, cursor.partition, { from: cursor.next, count, column: columns }, filters);
     const endsEarly = ({ end_offset: end, epoch }) => epoch === cursor.epoch && end > 0 && end < cursor.next;
     if (!endsEarly(response)) return response;
     const newest = await searchPartition(path, cursor.partition, { count: 1, preview: 0 });

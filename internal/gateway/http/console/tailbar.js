@@ -18,7 +18,7 @@ export function tailBar({ path, list, prepare, trimmed }) {
   const notices = h('div', { class: 'tail-notices', role: 'status', hidden: true });
   const events = new Map(); // the text of each kind of notice
   const lost = { skipped: 0, deleted: 0 };
-  let source = null; // what the list was searched for: {filters, ends, partitions}
+  let source = null; // what the list was searched for: {filters, columns, ends, partitions}
   let follower = null;
   let running = false;
   let failed = false;

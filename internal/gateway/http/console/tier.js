@@ -1,11 +1,10 @@
 // Tiered storage: the tab of a topic, and the warnings on the overview.
 
 import * as api from './api.js';
-import { badge, h, name, redraw, text } from './dom.js';
-import { bytes, duration, known, number, plural } from './format.js';
-import { live } from './live.js';
+import { badge, h, text } from './dom.js';
+import { bytes, duration, known, number } from './format.js';
 import { kafkaTopicPath } from './names.js';
-import { addressOf, summary, topicLink } from './page.js';
+import { addressOf, summary } from './page.js';
 import { resource } from './resource.js';
 import { readable, tieringKeyword } from './settings.js';
 import { table } from './table.js';
@@ -77,32 +76,4 @@ export function tiering(path, find) {
   });
 
   return source;
-}
-
-// tierWarnings shows the conditions of the alerts on tiered storage, as far as the user may see them.
-export function tierWarnings() {
-  const element = h('p', { class: 'warning', role: 'status' });
-  let due = 0;
-
-  async function update() {
-    if (Date.now() < due) return;
-    due = Infinity;
-    const topics = await api.get('tier/topics').catch(() => []);
-    const denied = live.nodesError?.status === 403; // each denial would be audited
-    const store = topics.length > 0 && !denied ? await api.get('tier').catch(() => ({})) : {};
-    due = Date.now() + 15000;
-    const stalled = topics.filter((topic) => topic.error || topic.pending_age > stalledAge);
-    const [first] = stalled;
-    const link = first && `${topicLink(first.stream_id, first.topic_id)}/tiering`;
-    redraw(element, [store, link, stalled.length], () => [
-      ...(store.missing_objects > 0 ? [`The object store lacks ${plural(store.missing_objects, 'object')}. Run `, h('code', null, 'whippet tier verify --deep'), '. '] : []),
-      ...(store.foreign_claims > 0
-        ? ['A copy of this cluster has claimed the object store, so no object is deleted. Stop the copy, then run ', h('code', null, 'whippet tier claim'), '. '] : []),
-      ...(first ? ['Uploads are stalled in ', h('a', { href: link }, name(first.kafka_name || first.topic)),
-        stalled.length > 1 ? ` and ${plural(stalled.length - 1, 'other topic')}. ` : '. '] : []),
-      ...(store.error ? [`Garbage collection of the object store is failing: ${store.error}`] : []),
-    ]);
-  }
-
-  return { element, update };
 }

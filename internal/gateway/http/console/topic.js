@@ -27,7 +27,7 @@ export function topic({ stream, topic: id, tab, find }) {
   const crumbs = breadcrumbs();
   const title = h('h1', { tabindex: -1 });
   const send = ifAllowed('produce', button('Produce record', () => sendMessage(path, find()), { class: 'main' }), onTopic(find()));
-  const totals = summary();
+  const totals = summary('inline');
   const blocked = blockedNotice(`${path}/`);
   const nav = h('nav', { class: 'tabs', 'aria-label': 'Topic' });
 
@@ -53,6 +53,6 @@ export function topic({ stream, topic: id, tab, find }) {
   return {
     close: content.close, update,
     followsSuccessor: tab === 'records', // the live tail reports a purge, and continues
-    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, title, send), totals.element, blocked.element, nav, content.element),
+    element: h('div', { class: 'stack tight' }, h('header', { class: 'title' }, crumbs.element, title, send), totals.element, blocked.element, nav, content.element),
   };
 }
