@@ -53,12 +53,13 @@ type keeperState struct {
 	flushedAt time.Duration
 }
 
-// keeperTask is a deletion when removal is not nil, else, in this order: a flush, a checkpoint when state is not nil, the reading of a
-// checkpoint to be copied when offer is not nil.
+// keeperTask is a deletion when removal is not nil, else, in this order: a flush, a checkpoint when state is not nil, a hint, the
+// reading of a checkpoint to be copied when offer is not nil.
 type keeperTask struct {
 	g        *Group
 	index    uint64
 	state    []byte
+	hint     func() error
 	flush    bool
 	first    bool // background flush since the log was opened
 	appended uint64
@@ -124,6 +125,7 @@ func (t *keeperTask) do() error {
 			return err
 		}
 	}
+	t.g.writeHint(t.hint) // after the checkpoint, which may need the last free space
 	if t.removal != nil {
 		return t.removal.Do()
 	}
@@ -198,7 +200,7 @@ func (g *Group) keep(force bool) {
 	if sealed <= applied { // else that segment needs another one before it can go
 		g.sealed = sealed
 	}
-	g.toKeeper(keeperTask{g: g, index: applied, state: state, flush: true, appended: appended})
+	g.toKeeper(keeperTask{g: g, index: applied, state: state, hint: g.prepareHint(), flush: true, appended: appended})
 }
 
 // checkpointState is the body of a checkpoint of the applied state.

@@ -141,6 +141,7 @@ func (g *Group) end() (due segment.Checkpoint, err error) {
 	if err := g.log.Sync(); err != nil {
 		return due, err
 	}
+	g.writeHint(g.prepareHint())
 	// A few entries that only began a term are replayed faster than a checkpoint is written.
 	index := g.applied.Load()
 	if !g.halted && index != g.checkpoint && index >= g.members.Load().Index() && (g.news || index-g.checkpoint > maxTermsReplayed) {

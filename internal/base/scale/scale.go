@@ -40,6 +40,8 @@ const (
 	OpenFiles          Size = 8
 	CacheBytes         Size = 8 << 10 // of recent messages, and of converted batches
 	IndexBytes         Size = 64
+	TimeSpans          Size = 16
+	TimeSpanBytes      Size = 1 << 10
 	RemoteBytes        Size = 128 << 10
 )
 

@@ -1,135 +1,63 @@
 package store
 
 import (
-	"cmp"
-	"slices"
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
+	"github.com/whippetmq/whippet/wire"
 )
 
-const (
-	// timeSpanBytes is how much of a log one entry of a time index covers at first, and how much is read at a time.
-	timeSpanBytes = 1 << 20
-	// maxTimeSpans bounds an index at 128 KiB. Beyond it neighbouring spans are merged.
-	maxTimeSpans = 4096
-)
+// maxUnsavedSpans is how much of a time index may wait for the next checkpoint, which an idle partition does not write.
+const maxUnsavedSpans = 64
 
-// timeSpan is a range of offsets.
-type timeSpan struct {
-	first, end uint64
-	newest     int64 // no record in the range has a higher timestamp; -1 = none has one
-	bytes      int
-}
-
-// timeReader passes the records from an offset on to visit, until it has read about timeSpanBytes. It returns where to continue.
-type timeReader func(from uint64, visit func(ListedOffset)) (next uint64, bytes int, err error)
-
-// timeIndex finds records by the timestamps that their producers gave them, which have no order. It is built from the log, as far as
-// searches have needed it, and stays valid when records are deleted. It is not safe for concurrent use.
-type timeIndex struct {
-	spans  []timeSpan
-	merges int // each doubles the size of a span
-}
-
-// timeSearch is one use of an index on the offsets from start to end.
-type timeSearch struct {
-	*timeIndex
-	start, end uint64
-	read       timeReader
-}
-
-func (x *timeIndex) search(start, end uint64, read timeReader) timeSearch {
-	x.spans = slices.DeleteFunc(x.spans, func(s timeSpan) bool { return s.end <= start })
-	return timeSearch{x, start, end, read}
-}
-
-// first returns the first record with a timestamp of at least t.
-func (s timeSearch) first(t int64) (found ListedOffset, err error) {
-	found = noOffset()
-	match := func(r ListedOffset) {
-		if found.Offset < 0 && r.Timestamp >= t {
-			found = r
-		}
-	}
-	done := func() bool { return found.Offset >= 0 }
-	for _, span := range s.spans {
-		if span.newest >= t && err == nil {
-			err = s.scan(span, match, done)
-		}
-	}
-	if err == nil {
-		err = s.extend(match, done)
-	}
-	return found, err
-}
-
-// newest returns the first record with the highest timestamp.
-func (s timeSearch) newest() (ListedOffset, error) {
-	never := func() bool { return false }
-	if err := s.extend(func(ListedOffset) {}, never); err != nil || len(s.spans) == 0 {
-		return noOffset(), err
-	}
-	for { // until the best span still has the record that made it the best
-		best := slices.MaxFunc(s.spans, func(a, b timeSpan) int { return cmp.Compare(a.newest, b.newest) })
-		found := noOffset()
-		err := s.scan(best, func(r ListedOffset) {
-			if r.Timestamp > found.Timestamp {
-				found = r
-			}
-		}, func() bool { return found.Timestamp >= best.newest })
-		if err != nil || found.Timestamp >= best.newest {
-			return found, err
-		}
-		s.spans[slices.Index(s.spans, best)].newest = found.Timestamp
-	}
-}
-
-// scan visits the records of a span until done returns true.
-func (s timeSearch) scan(span timeSpan, visit func(ListedOffset), done func() bool) (err error) {
-	for from := max(span.first, s.start); from < span.end && !done() && err == nil; {
-		from, _, err = s.read(from, func(r ListedOffset) {
-			if uint64(r.Offset) < span.end {
-				visit(r)
-			}
-		})
-	}
-	return err
-}
-
-// extend indexes and visits further records until done returns true. What it has indexed stays after an error.
-func (s timeSearch) extend(visit func(ListedOffset), done func() bool) (err error) {
-	from := s.start
-	if len(s.spans) > 0 {
-		from = s.spans[len(s.spans)-1].end
-	}
-	for from < s.end && !done() {
-		span := timeSpan{first: from, newest: -1}
-		if span.end, span.bytes, err = s.read(from, func(r ListedOffset) {
-			span.newest = max(span.newest, r.Timestamp)
-			visit(r)
-		}); err != nil {
-			return err
-		}
-		s.add(span)
-		from = span.end
-	}
-	return nil
-}
-
-func (x *timeIndex) add(span timeSpan) {
-	if n := len(x.spans); n > 0 && x.spans[n-1].bytes+span.bytes <= timeSpanBytes<<x.merges {
-		x.spans[n-1] = x.spans[n-1].join(span)
+// CompleteTimeIndex reads the local records that the replica's time index does not describe exactly. It calls pause after each read, and
+// stops if that returns false. It skips what it cannot read: reporting and repairing that is left to consumers and the scrub.
+func (p *Partition) CompleteTimeIndex(ctx context.Context, pause func() bool) {
+	limit := p.machine.NextOffset()
+	if limit == 0 {
 		return
 	}
-	if len(x.spans) == maxTimeSpans {
-		for i := range maxTimeSpans / 2 {
-			x.spans[i] = x.spans[2*i].join(x.spans[2*i+1])
+	index := p.machine.TimeIndex()
+	for from := uint64(0); p.Running() && !p.Fenced() && p.machine.TimeIndex() == index; {
+		first, end, ok := index.NextLoose(max(from, p.machine.Stats().FirstOffset, p.machine.Manifest().Offloaded()))
+		if !ok || first >= limit {
+			break
 		}
-		x.spans, x.merges = x.spans[:maxTimeSpans/2], x.merges+1
+		from = end
+		if span, err := p.readSpan(ctx, first); err == nil && span.End > first {
+			p.machine.RefineTimeIndex(index, span)
+			from = span.End
+		}
+		if !pause() {
+			return
+		}
 	}
-	x.spans = append(x.spans, span)
+	if index.Unsaved() >= maxUnsavedSpans*timeindex.SpanBytes() {
+		p.raft.SaveHint()
+	}
 }
 
-func (s timeSpan) join(next timeSpan) timeSpan {
-	return timeSpan{s.first, next.end, max(s.newest, next.newest), s.bytes + next.bytes}
+// readSpan reads the records of about one span from an offset on.
+func (p *Partition) readSpan(ctx context.Context, from uint64) (timeindex.Span, error) {
+	res, err := p.store.NewBudget(nil).Reserve(ctx, int(timeindex.SpanBytes()))
+	defer res.Cancel()
+	var read partition.PollResult
+	defer read.Release()
+	for q := storedQuery(wire.FromOffset(from), res.Bytes, ReadUncommitted); err == nil; {
+		q.MaxBatch = res.Bytes
+		err = p.machine.Poll(q, &read)
+		large, ok := errors.AsType[*reader.LargeError](err)
+		if !ok {
+			break
+		}
+		err = res.resize(ctx, large.Size)
+	}
+	span := timeindex.Span{First: from, End: read.Next, Newest: timeindex.None, Bytes: int64(read.Bytes)}
+	for _, r := range read.Stored() {
+		span.Newest = max(span.Newest, timeindex.SpanOf(r.Data).Newest)
+	}
+	return span, err
 }
-
-func noOffset() ListedOffset { return ListedOffset{-1, -1, -1} }

@@ -23,17 +23,17 @@ type scannedRanges []scannedRange
 // reader wraps read for one object. Of a known range whose timestamps are all below sought, it visits only the newest record, and reads
 // nothing.
 func (s *scannedRanges) reader(object uint64, footer *tier.Footer, sought int64, read timeReader) timeReader {
-	return func(from uint64, visit func(ListedOffset)) (uint64, int, error) {
+	return func(from uint64, visit func(ListedOffset)) (uint64, error) {
 		same := func(r scannedRange) bool { return r.object == object && r.first == from }
 		if i := slices.IndexFunc(*s, same); i >= 0 && (*s)[i].newest.Timestamp < sought {
 			known := (*s)[i]
 			if known.newest.Offset >= 0 {
 				visit(known.newest)
 			}
-			return known.end, 0, nil
+			return known.end, nil
 		}
 		newest, blockEnd := noOffset(), footer.BlocksFrom(from)[0].Next
-		next, bytes, err := read(from, func(r ListedOffset) {
+		next, err := read(from, func(r ListedOffset) {
 			if uint64(r.Offset) < blockEnd && r.Timestamp > newest.Timestamp {
 				newest = r
 			}
@@ -43,6 +43,6 @@ func (s *scannedRanges) reader(object uint64, footer *tier.Footer, sought int64,
 			*s = append(slices.DeleteFunc(*s, same), scannedRange{object, from, min(next, blockEnd), newest})
 			*s = (*s)[max(0, len(*s)-maxScannedRanges):]
 		}
-		return next, bytes, err
+		return next, err
 	}
 }

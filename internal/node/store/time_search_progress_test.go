@@ -3,10 +3,10 @@ package store
 import (
 	"math"
 	"math/rand/v2"
-	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
 )
 
 // The second read of each attempt fails, as in a cache that holds one piece of a block.
@@ -19,18 +19,17 @@ func TestOffloadedTimeSearchFinishesWithOneReadPerAttempt(t *testing.T) {
 		for range records {
 			log.stamps = append(log.stamps, random.Int64N(50)-1)
 		}
-		var spans []timeSpan
+		index := new(timeindex.Index)
 		for base := uint64(0); base < records; base += perBlock {
 			footer.Blocks = append(footer.Blocks, tier.Block{Base: base, Next: base + perBlock})
-			spans = append(spans, timeSpan{first: base, end: base + perBlock, newest: slices.Max(log.stamps[base:][:perBlock])})
+			index.Append(log.span(base, base+perBlock))
 		}
 		check := func(sought int64, find func(timeSearch) (ListedOffset, error)) {
 			log.failAt = 0
-			want, _ := find(log.search(new(timeIndex)))
+			want, _ := find(log.search(new(timeindex.Index)))
 			for range records {
 				log.failAt = log.reads + 2
-				index := timeIndex{spans: slices.Clone(spans)}
-				if got, err := find(index.search(log.start, records, scanned.reader(object, footer, sought, log.read))); err == nil {
+				if got, err := find(timeSearch{index.Spans(log.start, records), scanned.reader(object, footer, sought, log.read)}); err == nil {
 					if got != want {
 						t.Fatalf("time %d in %v from %d: %+v, want %+v", sought, log.stamps, log.start, got, want)
 					}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
 )
 
 // tieredSearch is a timeSearch over both tiers. The manifest and the footers are the index of the offloaded offsets, so a search there
@@ -70,9 +71,9 @@ func (s tieredSearch) within(o tier.Object, sought int64) (timeSearch, error) {
 	if err != nil {
 		return timeSearch{}, remoteError(err)
 	}
-	index := new(timeIndex)
+	var spans []timeindex.Span
 	for _, b := range footer.BlocksFrom(s.start) {
-		index.spans = append(index.spans, timeSpan{first: b.Base, end: b.Next, newest: b.MaxTimestamp})
+		spans = append(spans, timeindex.Span{First: max(b.Base, s.start), End: b.Next, Newest: b.MaxTimestamp})
 	}
-	return index.search(s.start, o.Next, s.scanned.reader(o.Sum, footer, sought, s.local.read)), nil
+	return timeSearch{spans, s.scanned.reader(o.Sum, footer, sought, s.local.read)}, nil
 }

@@ -80,6 +80,7 @@ func (s *Service) Observer() store.Observer {
 func (s *Service) Start() {
 	s.tasks.Go(s.retentionLoop)
 	s.tasks.Go(s.holdLoop)
+	s.tasks.Go(s.timeIndexLoop)
 }
 
 // Close interrupts the steps in progress, and waits for them.

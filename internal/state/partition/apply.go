@@ -5,6 +5,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -98,6 +99,7 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 		p.state.mirror = mirrorState{time: record.BaseTimestamp(e.Data), epoch: uint32(record.SourceEpoch(e.Data)) + 1}
 	}
 	p.checkKey(e.Data)
+	p.TimeIndex().Append(timeindex.SpanOf(e.Data))
 	p.publish()
 	for _, r := range rs {
 		switch r := r.(type) {

@@ -172,6 +172,7 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 	if log := p.log.Load(); log != nil {
 		log.PurgeApplied(e.Index) // before next grows again: see readConsistently
 	}
+	p.times.Store(nil)
 	p.notifyProgress()
 	completeCuts(e, rs)
 	return nil

@@ -161,6 +161,7 @@ func (p *Replica) applyKept(e record.Entry, rec []byte, rs []replica.Request) er
 	if k.Last {
 		if s.building != nil && k.Next >= s.image.Boundary() && s.manifest.End() == 0 {
 			p.setImage(s.building.trim(s.keep))
+			p.TimeIndex().Loosen(k.Next)
 		}
 		s.building = nil
 	}

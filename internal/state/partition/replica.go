@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,6 +37,7 @@ const maxOffset = math.MaxInt64
 type Config struct {
 	Stream, Topic, Partition uint32 // numeric ids; Partition is stamped into batches
 	Mirrored                 bool   // it begins as the copy of another cluster's partition; equal on all replicas
+	window                   int16  // ids a dedup row remembers; RememberedIDs except in tests
 	Clock                    clock.Clock
 	FirstOffset              uint64         // of a new partition; as in replica.GroupConfig
 	Unused                   *UnusedOffsets // nil = the partition was never recovered
@@ -89,8 +91,6 @@ type Config struct {
 	OnRecordLost func(index uint64)
 	// OnMarkerLost is called when a producer's next transaction shows that the marker of its open one was lost.
 	OnMarkerLost func(LostMarker)
-
-	window int // ids a dedup row remembers; RememberedIDs except in tests
 }
 
 // InvariantError says that a committed entry does not continue the state. The replica must stop: it applies nothing more
@@ -138,7 +138,8 @@ func StatusOf(err error) wire.ErrorCode {
 type Replica struct {
 	cfg    Config
 	log    atomic.Pointer[segment.Log]
-	reader atomic.Pointer[reader.Reader] // see logReader
+	reader atomic.Pointer[reader.Reader]   // see logReader
+	times  atomic.Pointer[timeindex.Index] // see TimeIndex
 
 	// What other goroutines see of the applied state.
 	next         atomic.Uint64 // offset of the next message = first offset that a poll must not see
@@ -244,12 +245,14 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 		t.onMarkerLost = p.cfg.OnMarkerLost
 	}
 	p.state, p.applied, p.dedup = s, index, dedup
+	times := p.loadTimeIndex(log)
 	p.offsets.reset(stored)
 	p.stopLeading()
 	p.restoreShares(queues)
 	p.failed = false
 	p.log.Store(nil)    // a poll must not look for the new image in the old log
 	p.reader.Store(nil) // its cursors would keep the old log in memory
+	p.times.Store(times)
 	p.image.Store(s.image)
 	p.unfinished.Store(s.building)
 	p.manifest.Store(s.manifest)

@@ -202,3 +202,11 @@ func appendChecksummedFields(dst, header []byte) []byte {
 	dst = append(dst, header[:offChecksum]...)
 	return append(dst, header[offCount:wireHeaderEnd]...)
 }
+
+// FrameTimeDelta returns what a frame adds to the origin timestamp of its batch, in microseconds.
+func FrameTimeDelta(frame []byte) uint32 { return le.Uint32(frame[offFrameTime:]) }
+
+// FrameHeaders returns the encoded headers of exactly one frame.
+func FrameHeaders(frame []byte) []byte {
+	return frame[len(frame)-int(le.Uint32(frame[offFrameHeaders:])):]
+}

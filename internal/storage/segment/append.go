@@ -308,27 +308,34 @@ func (l *Log) segmentOf(index uint64) int {
 	return -1
 }
 
-// stateAfter returns the state after an entry. Owner.
-func (l *Log) stateAfter(index uint64) (record.State, error) {
+// stateInMemory returns the state after an entry, or else the segment from whose file it must be read.
+func (l *Log) stateInMemory(index uint64) (record.State, *seg, error) {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
 	at := l.segmentOf(index + 1)
 	if at < 0 {
-		return record.State{}, ErrTrimmed
+		return record.State{}, nil, ErrTrimmed
 	}
 	s := l.segs[at]
-	switch {
+	switch i := l.itemOf(index); {
 	case index > l.active().end.Index:
-		return record.State{}, ErrOutOfRange
+		return record.State{}, nil, ErrOutOfRange
 	case index == s.start.Index:
-		return s.start, nil
+		return s.start, nil, nil
 	case index == s.end.Index:
-		return s.end, nil
+		return s.end, nil, nil
+	case i >= 0:
+		return l.items[i].st, nil, nil
 	}
-	l.mu.RLock()
-	if i := l.itemOf(index); i >= 0 {
-		defer l.mu.RUnlock()
-		return l.items[i].st, nil
+	return record.State{}, s, nil
+}
+
+// stateAfter returns the state after an entry. Owner, or any goroutine if the entry is applied.
+func (l *Log) stateAfter(index uint64) (record.State, error) {
+	st, s, err := l.stateInMemory(index)
+	if s == nil {
+		return st, err
 	}
-	l.mu.RUnlock()
 	sc, done, err := l.scanFrom(s, index)
 	if err != nil {
 		return record.State{}, err

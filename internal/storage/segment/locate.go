@@ -52,7 +52,7 @@ func (l *Log) rebuildIndex(s *seg, end record.State) (record.Index, error) {
 
 // scanFrom returns a header scanner that stands at or before the record of an
 // index, as near as the sparse index allows. done ends its use. Owner, or a
-// sealed segment.
+// sealed segment or an applied entry.
 func (l *Log) scanFrom(s *seg, index uint64) (sc *record.Scanner, done func(), err error) {
 	entries, err := l.indexOf(s)
 	if err != nil {

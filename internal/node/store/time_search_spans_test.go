@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/storage/timeindex"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -19,9 +21,9 @@ type timedLog struct {
 
 var errTimedRead = errors.New("read failed")
 
-func (l *timedLog) read(from uint64, visit func(ListedOffset)) (uint64, int, error) {
+func (l *timedLog) read(from uint64, visit func(ListedOffset)) (uint64, error) {
 	if l.reads++; l.reads == l.failAt {
-		return 0, 0, errTimedRead
+		return 0, errTimedRead
 	}
 	next := min(from+3, uint64(len(l.stamps)))
 	for offset := from; offset < next; offset++ {
@@ -29,19 +31,40 @@ func (l *timedLog) read(from uint64, visit func(ListedOffset)) (uint64, int, err
 			visit(ListedOffset{Offset: int64(offset), Timestamp: l.stamps[offset]})
 		}
 	}
-	return next, timeSpanBytes / 2, nil
+	return next, nil
 }
 
-func (l *timedLog) search(x *timeIndex) timeSearch {
-	return x.search(l.start, uint64(len(l.stamps)), l.read)
+func (l *timedLog) span(first, end uint64) timeindex.Span {
+	return timeindex.Span{First: first, End: end, Newest: slices.Max(l.stamps[first:end]), Bytes: int64(end-first) * timeindex.SpanBytes() / 6}
+}
+
+func (l *timedLog) search(x *timeindex.Index) timeSearch {
+	return timeSearch{x.Spans(l.start, uint64(len(l.stamps))), func(from uint64, visit func(ListedOffset)) (uint64, error) {
+		next, err := l.read(from, visit)
+		if err == nil {
+			x.Refine(l.span(from, next))
+		}
+		return next, err
+	}}
 }
 
 func TestTimeIndexAgreesWithAScan(t *testing.T) {
 	t.Parallel()
-	random, log, index := rand.New(rand.NewPCG(1, 2)), new(timedLog), new(timeIndex)
-	for range 500 {
+	random, log, index := rand.New(rand.NewPCG(1, 2)), new(timedLog), new(timeindex.Index)
+	for range 1500 {
 		for range random.IntN(8) {
 			log.stamps = append(log.stamps, int64(len(log.stamps)+random.IntN(200)))
+			if n := uint64(len(log.stamps)); random.IntN(10) > 0 {
+				index.Append(log.span(n-1, n))
+			}
+		}
+		switch n := uint64(len(log.stamps)); random.IntN(20) {
+		case 0:
+			index.Trim(random.Uint64N(n + 1))
+		case 1:
+			index.Loosen(random.Uint64N(n + 1))
+		case 2:
+			index = timeindex.Decode(index.Encode(nil), n)
 		}
 		if n := uint64(len(log.stamps)); n > 0 {
 			log.stamps[n-1-random.Uint64N(min(n, 50))] = -1
@@ -66,14 +89,15 @@ func TestTimeIndexAgreesWithAScan(t *testing.T) {
 	}
 }
 
-func TestTimeIndexIsBoundedAndAvoidsReads(t *testing.T) {
+func TestTimeIndexAvoidsReadsAfterOneSearch(t *testing.T) {
 	t.Parallel()
-	log, index := &timedLog{stamps: make([]int64, 20*maxTimeSpans)}, new(timeIndex)
+	log, index := &timedLog{stamps: make([]int64, 80_000)}, new(timeindex.Index)
+	index.Append(timeindex.Unread(0, 80_000, timeindex.SpanBytes()))
 	for i := range log.stamps {
 		log.stamps[i] = int64(i)
 	}
-	if got, err := log.search(index).newest(); err != nil || got.Offset != int64(len(log.stamps)-1) || len(index.spans) > maxTimeSpans {
-		t.Fatalf("got %+v, %v with %d spans", got, err, len(index.spans))
+	if got, err := log.search(index).newest(); err != nil || got.Offset != int64(len(log.stamps)-1) {
+		t.Fatalf("got %+v, %v", got, err)
 	}
 	log.reads = 0
 	if got, err := log.search(index).first(70_000); err != nil || got.Offset != 70_000 || log.reads > 8 {
