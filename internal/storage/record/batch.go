@@ -203,10 +203,18 @@ func appendChecksummedFields(dst, header []byte) []byte {
 	return append(dst, header[offCount:wireHeaderEnd]...)
 }
 
-// FrameTimeDelta returns what a frame adds to the origin timestamp of its batch, in microseconds.
-func FrameTimeDelta(frame []byte) uint32 { return le.Uint32(frame[offFrameTime:]) }
-
-// FrameHeaders returns the encoded headers of exactly one frame.
-func FrameHeaders(frame []byte) []byte {
-	return frame[len(frame)-int(le.Uint32(frame[offFrameHeaders:])):]
+// TimeDeltas returns the range of what frames add to the origin timestamp of their batch, in microseconds. It stops after the first frame
+// with headers, and returns those and the remaining frames. The frames must have been verified.
+func TimeDeltas(frames []byte) (lowest, highest uint32, headers, rest []byte) {
+	lowest = ^uint32(0)
+	for at, end := uint64(0), uint64(len(frames)); at+frameHeaderSize <= end; {
+		frame := (*[frameHeaderSize]byte)(frames[at : at+frameHeaderSize : at+frameHeaderSize])
+		delta := le.Uint32(frame[offFrameTime:])
+		lowest, highest = min(lowest, delta), max(highest, delta)
+		at += frameHeaderSize + uint64(le.Uint32(frame[offFramePayload:]))
+		if n := uint64(le.Uint32(frame[offFrameHeaders:])); n > 0 && at+n <= end {
+			return lowest, highest, frames[at : at+n], frames[at+n:]
+		}
+	}
+	return lowest, highest, nil, nil
 }

@@ -32,8 +32,8 @@ type Span struct {
 // Unread returns a span of which nothing is known.
 func Unread(first, end uint64, bytes int64) Span { return Span{first, end, Unknown, bytes, true} }
 
-func (s Span) join(next Span) Span {
-	return Span{s.First, next.End, max(s.Newest, next.Newest), s.Bytes + next.Bytes, s.Loose || next.Loose}
+func (s *Span) extend(next *Span) {
+	s.End, s.Newest, s.Bytes, s.Loose = next.End, max(s.Newest, next.Newest), s.Bytes+next.Bytes, s.Loose || next.Loose
 }
 
 // Index is safe for concurrent use. The zero value is empty.
@@ -56,7 +56,7 @@ func (x *Index) Append(s Span) {
 	}
 	x.unsaved += s.Bytes
 	if n > 0 && x.spans[n-1].Bytes+s.Bytes <= SpanBytes() {
-		x.spans[n-1] = x.spans[n-1].join(s)
+		x.spans[n-1].extend(&s)
 		return
 	}
 	x.spans = append(x.spans, s)
@@ -170,7 +170,7 @@ func (x *Index) joinIf(fit func(a, b Span) bool) {
 	joined := x.spans[:1]
 	for _, s := range x.spans[1:] {
 		if last := &joined[len(joined)-1]; fit(*last, s) {
-			*last = last.join(s)
+			last.extend(&s)
 		} else {
 			joined = append(joined, s)
 		}

@@ -2,6 +2,7 @@ package timeindex
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -51,6 +52,27 @@ func TestEncoding(t *testing.T) {
 	} {
 		if got := x.Spans(0, 8); !slices.Equal(got, []Span{Unread(0, 8, 0)}) {
 			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
+func TestSpanOfAgreesWithDecodedMessages(t *testing.T) {
+	t.Parallel()
+	rng, keyed := rand.New(rand.NewPCG(1, 2)), wire.KeyHeaders([]byte("k"), false)
+	for range 2000 {
+		stamp := wire.Header("kafka.ts", wire.Int64Value(rng.Int64N(8)-2))
+		headers := []wire.Headers{nil, nil, keyed[1:], keyed, {stamp}, {keyed[0], stamp}}
+		messages := make([]wire.Message, 1+rng.IntN(4))
+		for i := range messages {
+			messages[i] = wire.Message{OriginTimestamp: 900 * rng.Uint64N(6), Payload: make([]byte, i+1), Headers: headers[rng.IntN(6)]}
+		}
+		batch, err := wire.BuildBatch(nil, messages)
+		if err != nil {
+			t.Fatal(err)
+		}
+		wire.Batch(batch).Stamp(0, 0, 3000)
+		if got, want := SpanOf(batch).Newest, decodeNewestMessage(batch); got != want {
+			t.Fatalf("%+v: %d, want %d", messages, got, want)
 		}
 	}
 }

@@ -31,18 +31,15 @@ func newestMessage(batch wire.Batch) int64 {
 	var newest uint64
 	base := batch.OriginTimestamp()
 	for frames := batch[record.HeaderSize:]; len(frames) > 0; {
-		n := record.FrameLength(frames)
-		if n < 0 {
-			return Unknown
+		lowest, highest, headers, rest := record.TimeDeltas(frames)
+		origin, decisive := base+uint64(highest), kafkarecord.HeaderTimestamp
+		if base == 0 && lowest == 0 { // a message without an origin time has its append time, unless it is a mapped record
+			newest, decisive = max(newest, batch.BaseTimestamp()), kafkarecord.HeaderVersion
 		}
-		origin, decisive := base+uint64(record.FrameTimeDelta(frames)), kafkarecord.HeaderTimestamp
-		if origin == 0 {
-			origin, decisive = batch.BaseTimestamp(), kafkarecord.HeaderVersion
-		}
-		if headers := record.FrameHeaders(frames[:n]); len(headers) > 0 && bytes.Contains(headers, []byte(decisive)) {
+		if overflow := origin < base; overflow || bytes.Contains(headers, []byte(decisive)) {
 			return decodeNewestMessage(batch)
 		}
-		newest, frames = max(newest, origin), frames[n:]
+		newest, frames = max(newest, origin), rest
 	}
 	return int64(newest / 1000)
 }
