@@ -2,13 +2,14 @@
 
 import * as api from './api.js';
 import { badge, h, keyed, name, redraw, text } from './dom.js';
-import { duration, number, plural } from './format.js';
-import { findTopic, live, mayReadServers } from './live.js';
+import { duration, number, plural, sum } from './format.js';
+import { findTopic, live, mayReadServers, topics } from './live.js';
 import { groupQuery } from './names.js';
 import { button, groupLink, kafkaTopicLink, nodeLink, recordLink, section, topicLink } from './page.js';
 import { timestamp, zone } from './zone.js';
 
-const interval = 5000; // milliseconds
+// A check visits every partition, so the milliseconds between two grow with their number.
+const interval = () => Math.min(60000, 5000 + 15 * sum(topics().map((topic) => topic.primaries.length)));
 const patience = 15000; // the server waits for nodes that do not answer
 const listed = 3; // affected objects of a finding, until it is expanded
 
@@ -91,7 +92,8 @@ export function diagnosis() {
   const cards = h('div', { class: 'findings card' });
   const element = section('Needs attention', cards);
   let health = null;
-  let due = 0;
+  let due = 0; // Infinity during a check
+  let checked = ''; // the live data at the last check; a change makes the next one due
 
   function draw() {
     const denied = live.nodesError?.status === 403;
@@ -106,11 +108,13 @@ export function diagnosis() {
 
   async function update() {
     draw();
-    if (Date.now() < due || !mayReadServers()) return; // without the permission, each denial would be audited
-    const begin = Date.now();
+    if (due === Infinity || !mayReadServers()) return; // without the permission, each denial would be audited
+    const current = JSON.stringify([live.underReplicated, live.nodes.map((node) => [node.reachable, node.role, node.figures?.disk_full])]);
+    if (Date.now() < due && current === checked) return;
+    checked = current;
     due = Infinity;
     health = await api.read('GET', 'cluster/health', undefined, patience).catch((error) => ({ error }));
-    due = Date.now() + interval + Math.min(5 * (Date.now() - begin), 2 * interval); // an expensive check is repeated less often
+    due = Date.now() + (health.healthy ? interval() : Math.min(interval(), patience));
     draw();
   }
 

@@ -10,7 +10,7 @@ export const span = 15 * 60000; // of the history
 
 const initial = () => ({
   node: null, nodes: [], nodesError: null, streams: null, streamsError: null, now: null, history: [], events: [], silent: false,
-  moves: [], slow: false,
+  moves: [], underReplicated: 0, slow: false,
 });
 
 // live is the latest data. In a point of the history, null means unknown, and undefined that the value was not measured.
@@ -96,7 +96,7 @@ async function fetchActivity() {
   const before = nodeNames();
   if (nodes.value) updateNodes(nodes.value, placement.value, asked);
   else live.nodes = [];
-  live.moves = placement.value?.moves ?? [];
+  Object.assign(live, { moves: placement.value?.moves ?? [], underReplicated: placement.value?.under_replicated ?? 0 });
   const reshaped = before !== '' && live.nodes.length > 0 && before !== nodeNames();
   if (reshaped) api.resume().catch(() => {}); // the next poll finds out if the session has ended
   if (streams.value) updateStreams(streams.value, asked);
