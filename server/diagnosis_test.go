@@ -162,8 +162,12 @@ func (in incident) expectTrend(want string) {
 
 func TestDiagnosisOfStuckGroup(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
+		in.mustReply(in.admin.Send(in.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{{Payload: []byte("a")}}, 7)...))
+		stop := in.consumeAs("g", 7, time.Hour)
+		in.expectDiagnosis(2 * time.Minute)
+		in.expectTrend("caught_up") // from repeated samples
+		began := time.Now()
 		in.load(in.admin, 1)
-		began, stop := time.Now(), in.consumeAs("g", 7, time.Hour)
 		in.expectDiagnosis(4 * time.Minute)
 		in.expectSince(in.expectWarning(90*time.Second, "group_stuck", "offset 7 of s.t/1", "seek g --topic s.t:1 --to-offset 8"), began)
 		in.expectTrend("stalled")

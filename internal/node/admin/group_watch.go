@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,20 +25,75 @@ type groupWatch struct {
 func (s *Service) WatchGroups(ctx context.Context) {
 	ticker := time.NewTicker(diagnosis.GroupInterval)
 	defer ticker.Stop()
+	var rest *restingGroups
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
 		}
-		samples := append(s.sampleKafkaGroups(ctx), s.sampleIggyGroups(ctx)...)
-		s.groups.mu.Lock()
-		s.groups.history.Observe(time.Now(), samples)
-		s.groups.mu.Unlock()
+		rest = s.sampleGroups(ctx, rest)
 	}
 }
 
-func (s *Service) sampleKafkaGroups(ctx context.Context) (samples []diagnosis.GroupSample) {
+// restingGroups describes a sample in which all groups had members and no lag. It stays valid until something is written.
+type restingGroups struct {
+	topics map[*metadata.Topic]bool
+	writes uint64 // from before the sample; 0 = not counted yet
+}
+
+// sampleGroups takes its previous result, which is nil unless the groups rest. Repeating their sample makes no garbage on an idle node.
+func (s *Service) sampleGroups(ctx context.Context, rest *restingGroups) *restingGroups {
+	next := &restingGroups{topics: map[*metadata.Topic]bool{}}
+	if rest != nil {
+		if next.writes = s.countWrites(ctx, rest.topics); next.writes == rest.writes {
+			s.groups.mu.Lock()
+			defer s.groups.mu.Unlock()
+			s.groups.history.Repeat(time.Now())
+			return rest
+		}
+	}
+	samples := append(s.sampleKafkaGroups(ctx, next.topics), s.sampleIggyGroups(ctx, next.topics)...)
+	s.groups.mu.Lock()
+	defer s.groups.mu.Unlock()
+	s.groups.history.Observe(time.Now(), samples)
+	if len(samples) == 0 || slices.ContainsFunc(samples, diagnosis.GroupSample.Busy) {
+		return nil
+	}
+	return next
+}
+
+// countWrites returns a number that grows with each entry of the metadata, of the local coordinators, and of some topics.
+func (s *Service) countWrites(ctx context.Context, topics map[*metadata.Topic]bool) uint64 {
+	cat := s.cfg.Metadata.Catalog()
+	count := cat.Index() + s.cfg.Store.Elections()
+	for _, mp := range cat.Coordinators() {
+		if c := s.cfg.Store.LocalCoordinator(mp); c != nil && c.Running() {
+			count += c.CommitIndex()
+		}
+	}
+	elsewhere := map[*metadata.Topic]bool{}
+	for t := range topics {
+		for _, mp := range t.Partitions {
+			if part := s.cfg.Store.Local(store.KeyOf(t, mp)); part != nil && part.Running() {
+				count += part.CommitIndex()
+			} else {
+				elsewhere[t] = true
+			}
+		}
+	}
+	s.refreshStats(ctx, maps.Keys(elsewhere))
+	for t := range elsewhere {
+		for _, mp := range t.Partitions {
+			st, _ := s.availableStats(t, mp) // the count changes again when it is back
+			count += st.NextOffset + st.Readable()
+		}
+	}
+	return count
+}
+
+// sampleKafkaGroups adds the topics that the groups read to a set, as does sampleIggyGroups.
+func (s *Service) sampleKafkaGroups(ctx context.Context, topics map[*metadata.Topic]bool) (samples []diagnosis.GroupSample) {
 	cat := s.cfg.Metadata.Catalog()
 	var groups []coordinator.Activity
 	for _, mp := range cat.Coordinators() {
@@ -45,7 +101,7 @@ func (s *Service) sampleKafkaGroups(ctx context.Context) (samples []diagnosis.Gr
 			groups = append(groups, c.Activity(diagnosis.ActiveFor)...)
 		}
 	}
-	read, topics := make([]map[*metadata.Topic][]coordinator.ActiveOffset, len(groups)), map[*metadata.Topic]bool{}
+	read := make([]map[*metadata.Topic][]coordinator.ActiveOffset, len(groups))
 	for i, g := range groups {
 		read[i] = offsetsInUse(cat, g)
 		for t := range read[i] {
@@ -111,7 +167,7 @@ func (s *Service) leadsMetadata() bool {
 	return s.cfg.Store.Metadata().Leadership().Leader == s.cfg.Peers.Self()
 }
 
-func (s *Service) sampleIggyGroups(ctx context.Context) (samples []diagnosis.GroupSample) {
+func (s *Service) sampleIggyGroups(ctx context.Context, topics map[*metadata.Topic]bool) (samples []diagnosis.GroupSample) {
 	if !s.leadsMetadata() {
 		return nil
 	}
@@ -119,7 +175,7 @@ func (s *Service) sampleIggyGroups(ctx context.Context) (samples []diagnosis.Gro
 	for t := range s.cfg.Metadata.Catalog().Topics() {
 		for _, g := range t.Groups() {
 			if g.MemberCount() > 0 {
-				active[t] = append(active[t], g)
+				active[t], topics[t] = append(active[t], g), true
 			}
 		}
 	}

@@ -38,6 +38,16 @@ type GroupSample struct {
 	Topics map[uint64][]Position
 }
 
+// Busy reports whether time alone can change the verdict on the group, because it lags or has no members.
+func (s GroupSample) Busy() bool {
+	for _, positions := range s.Topics {
+		if slices.ContainsFunc(positions, func(p Position) bool { return p.Lag > 0 }) {
+			return true
+		}
+	}
+	return s.Members == 0
+}
+
 // Position is the committed offset of a group in a partition.
 type Position struct {
 	Partition        uint32
@@ -47,7 +57,8 @@ type Position struct {
 
 // Groups has the histories of the active groups. The zero value is empty.
 type Groups struct {
-	byID map[GroupID]*groupHistory
+	byID    map[GroupID]*groupHistory
+	sampled time.Time
 }
 
 type groupHistory struct {
@@ -84,6 +95,7 @@ type stall struct {
 // Observe adds one sample of each active group.
 func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 	topics := gs.expire(now)
+	gs.sampled = now
 	for _, s := range samples {
 		g := gs.byID[s.GroupID]
 		if g == nil {
@@ -106,6 +118,21 @@ func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 			}
 		}
 	}
+}
+
+// Repeat is Observe with the previous samples, of which none may be busy.
+func (gs *Groups) Repeat(now time.Time) {
+	for _, g := range gs.byID {
+		if g.seen.Equal(gs.sampled) {
+			g.seen = now
+		}
+		for _, p := range g.topics {
+			if p.seen.Equal(gs.sampled) {
+				p.seen = now
+			}
+		}
+	}
+	gs.sampled = now
 }
 
 // expire returns the number of topic histories that remain.
