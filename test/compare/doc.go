@@ -17,7 +17,13 @@
 //
 // The tools comparison loads the same clusters with Kafka's ProducerPerformance and ConsumerPerformance, and with librdkafka (kcat must be
 // on the path). Besides the servers' CPU time it reports that of the whole machine less the clients', so the machine must be otherwise
-// idle. In these two comparisons, -before FILE measures another build of Whippet in place of Kafka.
+// idle.
+//
+//	go run . capacity [-nodes 1,3] [-only 16x1kb,five-groups-tls,...] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The capacity comparison confines all servers to one core, and sends them requests that are encoded in advance from another. It warms
+// Kafka up until its rates are steady, compares every batch with the one that was sent, and reports how busy each core was.
+// In these three comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
 //	go run . production [-systems kafka,whippet] [-only steady,catch-up,restart] [-rate N] [-chart FILE.svg] [-json FILE]
 //

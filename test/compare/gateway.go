@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"runtime"
 	"slices"
 	"time"
@@ -25,6 +26,9 @@ type gatewayRun struct {
 	partitions int
 	rate       float64 // of the latency runs; 0 = half of Kafka's produce throughput
 	report     report
+
+	tls     bool
+	confine func(*exec.Cmd) *exec.Cmd // to some of the cores; nil = the servers use all
 }
 
 func runGateway(ctx context.Context, args []string) (err error) {
@@ -75,17 +79,25 @@ func (g *gatewayRun) parseCommon(flags *flag.FlagSet, args []string) error {
 type clusterComparison func(ctx context.Context, clusters []*cluster, nodes int, starts samples)
 
 func (g *gatewayRun) compareSizes(ctx context.Context, compare clusterComparison) error {
+	return g.withSystems(ctx, func() error {
+		for _, nodes := range g.sizes {
+			g.withClusters(ctx, nodes, compare)
+		}
+		return nil
+	})
+}
+
+// withSystems installs the servers for the length of a run.
+func (g *gatewayRun) withSystems(ctx context.Context, compare func() error) error {
 	g.report = report{out: os.Stdout, file: g.jsonFile, builds: g.before != ""}
 	return g.execute(ctx, func() (err error) {
 		if g.withKafka && g.before == "" {
 			if g.kafka, err = newKafka(ctx, g.bin); err != nil {
 				return err
 			}
+			g.kafka.options = compileCiphersEarly
 		}
-		for _, nodes := range g.sizes {
-			g.withClusters(ctx, nodes, compare)
-		}
-		return nil
+		return compare()
 	})
 }
 
@@ -109,15 +121,24 @@ func (g *gatewayRun) addRow(ctx context.Context, nodes int, workload string, m m
 
 // withClusters starts one cluster of each system for the length of a comparison.
 func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare clusterComparison) {
+	var secure security
+	if g.tls {
+		var err error
+		if secure, err = newSecurity(g.dir); !g.succeeded(ctx, "create a certificate", err) {
+			return
+		}
+	}
 	configure := []func(dir string) (*cluster, error){
-		func(dir string) (*cluster, error) { return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes) },
+		func(dir string) (*cluster, error) {
+			return newWhippetCluster(ctx, g.program, dir, g.profiles, nodes, secure.whippet)
+		},
 	}
 	if g.kafka != nil {
-		configure = append(configure, func(dir string) (*cluster, error) { return newKafkaCluster(ctx, g.kafka, dir, nodes) })
+		configure = append(configure, func(dir string) (*cluster, error) { return newKafkaCluster(ctx, g.kafka, dir, nodes, secure.kafka) })
 	}
 	if g.before != "" {
 		configure = append(configure, func(dir string) (*cluster, error) {
-			c, err := newWhippetCluster(ctx, g.before, dir, "", nodes)
+			c, err := newWhippetCluster(ctx, g.before, dir, "", nodes, secure.whippet)
 			if err == nil {
 				c.name = "Before"
 			}
@@ -135,6 +156,10 @@ func (g *gatewayRun) withClusters(ctx context.Context, nodes int, compare cluste
 		c, err := newCluster(dir)
 		if !g.succeeded(ctx, "configure a cluster", err) {
 			continue
+		}
+		c.tls = secure.client
+		if command := c.command; g.confine != nil {
+			c.command = func(node int) *exec.Cmd { return g.confine(command(node)) }
 		}
 		defer c.stop(g.profiles != "")
 		if took, err := g.measureStart(ctx, c); g.succeeded(ctx, c.name, err) {

@@ -21,6 +21,8 @@ func main() {
 		err = runTools(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "production":
 		err = runProduction(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "capacity":
+		err = runCapacity(ctx, os.Args[2:])
 	default:
 		err = runSystems(ctx, os.Args[1:])
 	}

@@ -2,38 +2,13 @@ package main
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"net"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
-
-// Both systems encrypt all connections, with the cipher that Go prefers. PLAINTEXT is only the name of Kafka's listener.
-const (
-	kafkaTLS = `listener.security.protocol.map=CONTROLLER:SSL,PLAINTEXT:SSL
-inter.broker.listener.name=PLAINTEXT
-ssl.cipher.suites=TLS_AES_128_GCM_SHA256
-ssl.truststore.type=PEM
-ssl.truststore.location=%s
-ssl.keystore.type=PEM
-ssl.keystore.location=%s
-`
-	whippetTLS = `kafka.tls = { enabled = true, cert_file = %[1]q, key_file = %[2]q }
-cluster.tls = { enabled = true, cert_file = %[1]q, key_file = %[2]q, ca_file = %[1]q }
-cluster.auth = { enabled = true, shared_secret = %[3]q }
-`
 )
 
 // testbed is a cluster with TLS and its topic.
@@ -52,21 +27,19 @@ func (d *testbed) open(ctx context.Context, system string) error {
 	if err != nil {
 		return err
 	}
-	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	trust, err := writeCertificate(certFile, keyFile)
+	secure, err := newSecurity(dir)
 	if err != nil {
 		return err
 	}
 	if system == "kafka" {
-		d.cluster, err = newKafkaCluster(ctx, p.kafka, dir, productionNodes, fmt.Sprintf(kafkaTLS, certFile, keyFile))
+		d.cluster, err = newKafkaCluster(ctx, p.kafka, dir, productionNodes, secure.kafka)
 	} else {
-		settings := fmt.Sprintf(whippetTLS, certFile, keyFile, rand.Text()+rand.Text())
-		d.cluster, err = newWhippetCluster(ctx, p.program, dir, p.profiles, productionNodes, settings)
+		d.cluster, err = newWhippetCluster(ctx, p.program, dir, p.profiles, productionNodes, secure.whippet)
 	}
 	if err != nil {
 		return err
 	}
-	d.tls = trust
+	d.tls = secure.client
 	starting, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
 	if err := d.start(starting); err != nil {
@@ -76,7 +49,7 @@ func (d *testbed) open(ctx context.Context, system string) error {
 		return err
 	}
 	for _, jvm := range []*javaTools{&p.tail, &p.replayer} {
-		if _, err := d.tell(ctx, jvm, "configure", strings.Join(d.addresses, ","), certFile, d.topic, p.payloadFile()); err != nil {
+		if _, err := d.tell(ctx, jvm, "configure", strings.Join(d.addresses, ","), secure.certFile, d.topic, p.payloadFile()); err != nil {
 			return err
 		}
 	}
@@ -92,29 +65,6 @@ func (d *testbed) close(ctx context.Context) {
 		d.stop(d.options.profiles != "" && d.name != "Kafka")
 		_ = os.RemoveAll(d.dir) // a failure shows when the parent is removed
 	}
-}
-
-// writeCertificate creates a self-signed certificate for all nodes, and returns the configuration of a client that trusts it. The key's
-// file has the certificate too, as Kafka requires.
-func writeCertificate(certFile, keyFile string) (*tls.Config, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "compare"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(0, 6, 0),
-	}
-	public, certErr := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	private, keyErr := x509.MarshalPKCS8PrivateKey(key)
-	if err := errors.Join(certErr, keyErr); err != nil {
-		return nil, err
-	}
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: public})
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), cert...)
-	trust := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}
-	trust.RootCAs.AppendCertsFromPEM(cert)
-	return trust, errors.Join(os.WriteFile(certFile, cert, 0o600), os.WriteFile(keyFile, both, 0o600))
 }
 
 // restart shuts a node down gracefully, starts it, and waits until all replicas are in sync.
