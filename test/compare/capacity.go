@@ -85,6 +85,11 @@ func runCapacity(ctx context.Context, args []string) (err error) {
 }
 
 func (g *capacityRun) compare(ctx context.Context, clusters []*cluster, nodes int, _ samples) {
+	for _, c := range clusters {
+		for thread := range compilerThreads(c.processes) { // so that Kafka's core only serves requests
+			g.succeeded(ctx, "move a JIT compiler", g.cores.moveToClient(ctx, thread))
+		}
+	}
 	for _, row := range g.rows {
 		for _, c := range clusters {
 			g.warm(ctx, c, row)
@@ -94,17 +99,20 @@ func (g *capacityRun) compare(ctx context.Context, clusters []*cluster, nodes in
 	g.comparePeakMemory(ctx, clusters, nodes)
 }
 
-// warm repeats a workload on Kafka for the warm-up time, and then until its rates are steady. Whippet runs it once.
+// warm repeats a workload on Kafka for the warm-up time, and then until its JIT compilers rest and its rates are steady. Whippet runs it
+// once.
 func (g *capacityRun) warm(ctx context.Context, c *cluster, row capacityRow) {
 	var first, last []float64 // the rates of the phases
 	least := g.warmUp * time.Duration(len(c.addresses))
 	for start := time.Now(); g.warmUp > 0; {
+		began, compiled := time.Now(), compilerCPU(c.processes)
 		phases, ok := g.runRow(ctx, c, row)
 		if !ok || c.name != "Kafka" {
 			return
 		}
+		resting := compilerCPU(c.processes)-compiled < time.Since(began)/10
 		first, last = append(first, phases[0].rate), append(last, phases[len(phases)-1].rate)
-		if time.Since(start) >= least && steady(first) && steady(last) {
+		if time.Since(start) >= least && resting && steady(first) && steady(last) {
 			fmt.Fprintf(os.Stderr, "Kafka, %s: steady after %.0f s, at %.1f MB/s\n", row.name, time.Since(start).Seconds(), first)
 			return
 		}
@@ -120,7 +128,7 @@ func steady(rates []float64) bool {
 // phase is the measurement of producing or consuming.
 type phase struct {
 	rate                   float64 // MB of values per second
-	cpu                    float64 // of the servers, in milliseconds per MB
+	cpu                    float64 // of the servers without JIT compilation, in milliseconds per MB
 	serverCore, clientCore float64 // percent busy
 }
 
@@ -158,6 +166,9 @@ func (g *capacityRun) runRow(ctx context.Context, c *cluster, row capacityRow) (
 		if err != nil {
 			return err
 		}
+		if err := touchMemory(g.megabytes * 1e6); err != nil {
+			return err
+		}
 		limit := math.Ceil(float64(g.megabytes) * 1e6 / float64(capacityPartitions*row.records*row.size))
 		produced, err := g.measure(c, func() (int64, error) { return load.produce(g.duration, int64(limit)) })
 		if err != nil {
@@ -166,6 +177,11 @@ func (g *capacityRun) runRow(ctx context.Context, c *cluster, row capacityRow) (
 		phases = append(phases, produced)
 		if err := load.verify(); err != nil || row.groups > 0 {
 			return err
+		}
+		if c.name != "Kafka" && row.records == 1 {
+			if err := g.displaceTail(ctx, c); err != nil {
+				return err
+			}
 		}
 		consumed, err := g.measure(c, func() (int64, error) { return load.consume(g.duration) })
 		phases = append(phases, consumed)
@@ -177,6 +193,30 @@ func (g *capacityRun) runRow(ctx context.Context, c *cluster, row capacityRow) (
 	return phases, true
 }
 
+// displaceTail fills Whippet's tail cache with another topic, so that even a small backlog is read from its files.
+func (g *capacityRun) displaceTail(ctx context.Context, c *cluster) error {
+	return c.withTopic(ctx, capacityPartitions, g.timeout, func(ctx context.Context, topic string) error {
+		load, err := connectLoad(ctx, c, topic, capacityRow{records: 250, size: 1000, inFlight: 1, groups: 1})
+		if err == nil {
+			_, err = load.produce(g.timeout, int64(40*len(c.addresses))) // 60 MB for each leader
+		}
+		return err
+	})
+}
+
+// touchMemory writes to free memory and releases it. A hypervisor allocates a page at its first write, which can cost more than all that
+// a broker does with it.
+func touchMemory(size int) error {
+	memory, err := syscall.Mmap(-1, 0, size, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	if err != nil {
+		return err
+	}
+	for i := 0; i < size; i += os.Getpagesize() {
+		memory[i] = 1
+	}
+	return syscall.Munmap(memory)
+}
+
 // measure times a phase, which returns the bytes of its values.
 func (g *capacityRun) measure(c *cluster, run func() (int64, error)) (phase, error) {
 	syscall.Sync() // so that no phase pays for the writeback of an earlier one
@@ -184,7 +224,8 @@ func (g *capacityRun) measure(c *cluster, run func() (int64, error)) (phase, err
 	if err != nil {
 		return phase{}, err
 	}
-	start, cpu := time.Now(), c.cpu()
+	used := func() time.Duration { return c.cpu() - compilerCPU(c.processes) }
+	cpu, start := used(), time.Now()
 	size, err := run()
 	if err != nil {
 		return phase{}, err
@@ -192,5 +233,5 @@ func (g *capacityRun) measure(c *cluster, run func() (int64, error)) (phase, err
 	took, megabytes := time.Since(start).Seconds(), float64(size)/1e6
 	after, err := g.cores.idle()
 	busy := func(core int) float64 { return 100 * (1 - (after[core]-before[core]).Seconds()/took) }
-	return phase{megabytes / took, (c.cpu() - cpu).Seconds() * 1000 / megabytes, busy(serverCore), busy(clientCore)}, err
+	return phase{megabytes / took, (used() - cpu).Seconds() * 1000 / megabytes, busy(serverCore), busy(clientCore)}, err
 }

@@ -44,7 +44,11 @@ func (c cores) confineServer(cmd *exec.Cmd) *exec.Cmd {
 // confineClient moves this process to the client's core.
 func (c cores) confineClient(ctx context.Context) error {
 	runtime.GOMAXPROCS(1)
-	cmd := exec.CommandContext(ctx, "taskset", "--all-tasks", "--cpu-list", "--pid", c[clientCore], strconv.Itoa(os.Getpid()))
+	return c.moveToClient(ctx, strconv.Itoa(os.Getpid()), "--all-tasks")
+}
+
+func (c cores) moveToClient(ctx context.Context, thread string, flags ...string) error {
+	cmd := exec.CommandContext(ctx, "taskset", append(flags, "--cpu-list", "--pid", c[clientCore], thread)...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("taskset: %w\n%s", err, out)
 	}

@@ -72,18 +72,27 @@ func (d *testbed) measureLoad(ctx context.Context, name string, during func(*tur
 
 // compilerCPU returns the CPU time of the running JIT compiler threads, which shows whether a warm-up was long enough.
 func compilerCPU(processes []*process) (total time.Duration) {
+	for _, used := range compilerThreads(processes) {
+		total += used
+	}
+	return total
+}
+
+// compilerThreads returns the CPU time of each JIT compiler, by thread id.
+func compilerThreads(processes []*process) map[string]time.Duration {
+	found := map[string]time.Duration{}
 	for _, p := range processes {
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", p.cmd.Process.Pid)) // the pattern is valid
 		for _, thread := range threads {
 			stat, _ := os.ReadFile(thread + "/stat") // the thread may have ended
-			if _, rest, found := strings.Cut(string(stat), " CompilerThre) "); found {
+			if _, rest, ok := strings.Cut(string(stat), " CompilerThre) "); ok {
 				const userField, tick = 11, 10 * time.Millisecond
 				ticks, _ := strconv.Atoi(strings.Fields(rest)[userField]) // the kernel writes numbers
-				total += time.Duration(ticks) * tick
+				found[filepath.Base(thread)] = time.Duration(ticks) * tick
 			}
 		}
 	}
-	return total
+	return found
 }
 
 // runTurn measures at the fixed rate.
