@@ -20,9 +20,10 @@ type record struct {
 // headers yields the name and value of each header. A nil value is null.
 func (r *record) headers() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
-		in := reader{data: r.headerBytes}
-		for range r.headerCount {
-			if !yield(in.bytes(), in.bytes()) {
+		var name, value []byte
+		for i, at := 0, 0; i < r.headerCount; i++ {
+			name, at = readBytes(r.headerBytes, at)
+			if value, at = readBytes(r.headerBytes, at); !yield(name, value) {
 				return
 			}
 		}
@@ -39,16 +40,18 @@ func (r *record) addHeader(name, value []byte) {
 // Offset deltas must ascend within the range of the batch, so they are consecutive unless compaction has removed records.
 func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 	r, holes := record{delta: -1}, max(0, b.span()-int64(b.Count()))
-	in := reader{data: data}
 	base, appendTime := int64(be.Uint64(b[offBaseTimestamp:])), b.HasAppendTime()
 	for i := range b.Count() {
-		if len(in.data) == 0 {
+		if len(data) == 0 {
 			return fmt.Errorf("%w: the header declares %d records, and %d are present", ErrInvalid, b.Count(), i)
 		}
-		delta, ok := r.decode(in.bytes(), base)
+		length, at := readVarint(data, 0)
+		fields, end := cutBytes(data, at, length)
+		delta, ok := r.decode(fields, base)
 		if !ok {
 			return &RecordError{i, "is malformed"}
 		}
+		data = data[end:]
 		if delta <= r.delta || int64(delta-i) > holes {
 			return &RecordError{i, fmt.Sprint("has offset delta ", delta)}
 		}
@@ -59,8 +62,8 @@ func eachRecord(b Batch, data []byte, visit func(*record) error) error {
 			return err
 		}
 	}
-	if len(in.data) > 0 {
-		return fmt.Errorf("%w: %d bytes follow the last of %d records", ErrInvalid, len(in.data), b.Count())
+	if len(data) > 0 {
+		return fmt.Errorf("%w: %d bytes follow the last of %d records", ErrInvalid, len(data), b.Count())
 	}
 	return nil
 }
@@ -78,21 +81,30 @@ func eachDecompressed(b Batch, limit int, visit func(*record) error) error {
 
 // decode reads a record without its length prefix.
 func (r *record) decode(data []byte, baseTimestamp int64) (offsetDelta int32, ok bool) {
-	if len(data) == 0 {
+	timeDelta, at := readVarint(data, 1) // after the attributes, which are unused
+	if at == failed {                    // only this field may have 64 bits
+		if timeDelta, at = binary.Varint(data[min(1, len(data)):]); at <= 0 {
+			return 0, false
+		}
+		at++
+	}
+	delta, at := readVarint(data, at)
+	length, at := readVarint(data, at)
+	r.key, at = cutBytes(data, at, length)
+	length, at = readVarint(data, at)
+	r.value, at = cutBytes(data, at, length)
+	count, at := readVarint(data, at)
+	if at == failed || count < 0 || delta != int64(int32(delta)) {
 		return 0, false
 	}
-	in := reader{data: data[1:]} // the attributes are unused
-	r.timestamp = baseTimestamp + in.varlong()
-	offsetDelta = in.varint()
-	r.key, r.value = in.bytes(), in.bytes()
-	r.headerCount = int(in.varint())
-	r.headerBytes = in.data
-	for range r.headerCount {
-		if name, _ := in.bytes(), in.bytes(); name == nil {
+	r.timestamp, r.headerCount, r.headerBytes = baseTimestamp+timeDelta, int(count), data[at:]
+	for range count {
+		name, next := readBytes(data, at)
+		if _, at = readBytes(data, next); name == nil {
 			return 0, false
 		}
 	}
-	return offsetDelta, !in.failed && r.headerCount >= 0 && len(in.data) == 0
+	return int32(delta), at == len(data)
 }
 
 // append encodes the record with its length prefix.
@@ -105,60 +117,37 @@ func (r *record) append(dst []byte, offsetDelta, baseTimestamp int64) []byte {
 	return append(binary.AppendVarint(dst, count), r.headerBytes...)
 }
 
-// reader decodes the fields of records. After a failure it returns zero values.
-type reader struct {
-	data   []byte
-	failed bool
+// failed is the position after a malformed field. Reading from there fails too, so a caller needs to check only its last field.
+const failed = math.MaxInt
+
+// readVarint returns the number at a position, and the position after it. It rejects encodings of more than five bytes, which Kafka's
+// consumers cannot read. Like cutBytes, it is just small enough to be inlined.
+func readVarint(data []byte, at int) (v int64, next int) {
+	for shift := uint8(0); at < len(data) && shift < 35; shift += 7 {
+		b := data[at]
+		v |= int64(b&0x7f) << shift
+		if at++; b < 0x80 {
+			return v>>1 ^ -(v & 1), at
+		}
+	}
+	return 0, failed
 }
 
-func (r *reader) fail() { r.data, r.failed = nil, true }
-
-func (r *reader) varlong() int64 {
-	v, n := binary.Varint(r.data)
-	if n <= 0 {
-		r.fail()
-		return 0
+// cutBytes returns the bytes that follow their length. They are nil for null, and after a failure.
+func cutBytes(data []byte, at int, length int64) (b []byte, next int) {
+	if length == -1 {
+		return nil, at
 	}
-	r.data = r.data[n:]
-	return v
+	if length < 0 || length > int64(len(data)-at) {
+		return nil, failed
+	}
+	next = at + int(length)
+	return data[at:next:next], next
 }
 
-// varint rejects padded encodings of more than five bytes, which Kafka's consumers cannot read.
-func (r *reader) varint() int32 {
-	var short int32 // nearly all lengths and deltas take one or two bytes
-	switch d := r.data; {
-	case len(d) > 0 && d[0] < 0x80:
-		short, r.data = int32(d[0]), d[1:]
-	case len(d) > 1 && d[1] < 0x80:
-		short, r.data = int32(d[0]&0x7f)|int32(d[1])<<7, d[2:]
-	default:
-		return r.longVarint()
-	}
-	return short>>1 ^ -(short & 1)
-}
-
-func (r *reader) longVarint() int32 {
-	before := len(r.data)
-	v := r.varlong()
-	if v < math.MinInt32 || v > math.MaxInt32 || before-len(r.data) > binary.MaxVarintLen32 {
-		r.fail()
-		return 0
-	}
-	return int32(v)
-}
-
-// bytes returns nil for null, and after a failure.
-func (r *reader) bytes() []byte {
-	n := int(r.varint())
-	if n < -1 || n > len(r.data) {
-		r.fail()
-	}
-	if r.failed || n == -1 {
-		return nil
-	}
-	b := r.data[:n:n]
-	r.data = r.data[n:]
-	return b
+func readBytes(data []byte, at int) (b []byte, next int) {
+	length, at := readVarint(data, at)
+	return cutBytes(data, at, length)
 }
 
 func appendBytes(dst, b []byte) []byte {
