@@ -283,7 +283,7 @@ func (c *conn) readPartition(
 	}
 	fetched := fetchedPool.Get().(*store.Fetched)
 	defer func() { releaseFetched(fetched) }()
-	fetched.Wrapped, fetched.Compress = round.wrapped, true
+	fetched.Wrapped, fetched.Compress, fetched.Join = round.wrapped, true, round.resp.Version >= fetchZstdSince
 	err := p.Fetch(uint64(asked.FetchOffset), limit, round.level, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
@@ -319,10 +319,9 @@ func (c *conn) readPartition(
 		out.AbortedTransactions = append(out.AbortedTransactions, abortedTransaction{ProducerID: a.ProducerID, FirstOffset: int64(a.FirstOffset)})
 	}
 	round.read += len(fetched.Aborts) * abortEntrySize
-	round.count += countMessages(fetched.Batches, asked.FetchOffset)
-	end := recordbatch.Batch(fetched.Batches[len(fetched.Batches)-1]).NextOffset()
+	round.count += fetched.Count
+	round.ready = round.ready || fetched.Next < readable
 	fetched = c.records.take(out, fetched)
-	round.ready = round.ready || end < readable
 	return nil
 }
 
@@ -334,14 +333,4 @@ func (g *Gateway) decompressZstd(fetched *store.Fetched, maxBytes int) error {
 	g.decompressing <- struct{}{} // holders only compute, so the wait is short
 	defer func() { <-g.decompressing }()
 	return fetched.DecompressZstd(maxBytes)
-}
-
-// countMessages returns the number of records from an offset on, without markers.
-func countMessages(batches [][]byte, from int64) (n uint32) {
-	for _, data := range batches {
-		if b := recordbatch.Batch(data); !b.Control() {
-			n += uint32(int64(b.Count()) - max(0, from-b.BaseOffset()))
-		}
-	}
-	return n
 }

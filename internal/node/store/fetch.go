@@ -30,12 +30,17 @@ type Fetched struct {
 	Wrapped bool
 	// Compress is set likewise by a caller that sends the batches over the network. It applies to compacted records.
 	Compress bool
+	// Join is set likewise by a caller that does not look into the batches. An element of Batches may then hold several.
+	Join bool
 
 	// Batches are whole Kafka batches. The first has the first message from the requested offset on, and may begin before it.
 	// Batches of compacted records have offset gaps, and never begin before it.
 	Batches [][]byte
 	Size    int // of all batches
 	Saved   int // by compressing compacted records
+	// Count is the number of records from the requested offset on, without markers, and Next the offset after the last batch.
+	Count uint32
+	Next  int64
 	// LogStart is the offset of the oldest message, and HighWatermark that of the next one to be committed.
 	LogStart, HighWatermark uint64
 	// LastStable is the first offset of the oldest open transaction, or HighWatermark.
@@ -44,6 +49,7 @@ type Fetched struct {
 	Aborts []txn.Abort
 	End    End // before the read
 
+	from int64 // the requested offset
 	read Polled
 }
 
@@ -52,7 +58,7 @@ func (f *Fetched) Release() {
 	f.read.Release()
 	clear(f.Batches)
 	f.Batches, f.Size, f.LogStart, f.HighWatermark, f.End = f.Batches[:0], 0, 0, 0, End{}
-	f.Saved, f.LastStable, f.Aborts = 0, 0, nil
+	f.Saved, f.Count, f.Next, f.LastStable, f.Aborts = 0, 0, 0, 0, nil
 }
 
 // Fetch reads committed messages on the primary as Kafka batches: up to maxBytes, but at least one batch. It does not wait for messages.
@@ -86,7 +92,7 @@ func (p *Partition) Fetch(
 	}
 	read := &out.read
 	query := storedQuery(wire.FromOffset(offset), min(maxBytes, res.Bytes), level)
-	query.KeepCompressed, query.HeaderAllowance = out.Wrapped, res.Bytes-query.MaxBytes
+	query.KeepCompressed, query.Join, query.HeaderAllowance = out.Wrapped, out.Join && !out.Wrapped, res.Bytes-query.MaxBytes
 	if err = p.Read(ctx, query, &res, &read.PollResult); err != nil {
 		out.End.loading, _ = errors.AsType[*tier.Pending](err)
 		err = p.ReadStatus(err)
@@ -105,12 +111,12 @@ func (p *Partition) Fetch(
 		read.Release()
 		return err
 	}
-	out.HighWatermark, out.LastStable, out.Aborts = read.NextOffset, read.Stable, read.Aborts
+	out.HighWatermark, out.LastStable, out.Aborts, out.from = read.NextOffset, read.Stable, read.Aborts, int64(offset)
 	res.Charge(read, false) // the caller counts what it delivers: it may discard the result, or read again
 	converted := int64(out.convert(p.compactedCodec(t, out)))
 	if read.Count == 0 && read.Next > offset { // a consumer advances only by what it gets
 		gap := recordbatch.AppendMarker(nil, recordbatch.Marker{Offset: int64(read.Next - 1), Timestamp: -1, LeaderEpoch: -1, Commit: true})
-		out.Batches, out.Size = append(out.Batches, gap), len(gap)
+		out.addBatch(gap)
 	}
 	read.charged += converted
 	budget.add(converted)
@@ -135,6 +141,10 @@ func (f *Fetched) convert(compacted recordbatch.Codec) int {
 	converted := make([]byte, 0, f.unpackedBytes()) // usually enough: they have the larger headers
 	for stored := f.read.Stored(); len(stored) > 0; {
 		switch r, at := stored[0], len(converted); {
+		case r.Joined > 0:
+			stored = stored[1:]
+			f.Batches, f.Size, f.Count = append(f.Batches, r.Batches), f.Size+len(r.Batches), f.Count+r.Joined
+			f.Next = recordbatch.Batch(r.Batches).BaseOffset() + int64(r.Joined)
 		case r.Compacted:
 			converted, stored = f.joinCompacted(converted, stored, compacted)
 		case record.IsPacked(r.Data):
@@ -148,14 +158,17 @@ func (f *Fetched) convert(compacted recordbatch.Codec) int {
 	return cap(converted)
 }
 
-func (f *Fetched) addBatch(batch []byte) {
-	f.Batches, f.Size = append(f.Batches, batch), f.Size+len(batch)
+func (f *Fetched) addBatch(batch recordbatch.Batch) {
+	f.Batches, f.Size, f.Next = append(f.Batches, batch), f.Size+len(batch), batch.NextOffset()
+	if !batch.Control() {
+		f.Count += uint32(int64(batch.Count()) - max(0, f.from-batch.BaseOffset()))
+	}
 }
 
 // unpackedBytes returns the length of the stored records that are not Kafka batches.
 func (f *Fetched) unpackedBytes() (n int) {
 	for _, r := range f.read.Stored() {
-		if !record.IsPacked(r.Data) {
+		if r.Joined == 0 && !record.IsPacked(r.Data) {
 			n += len(r.Data)
 		}
 	}

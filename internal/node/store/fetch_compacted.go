@@ -34,7 +34,11 @@ func (r *recentCodec) observe(codec recordbatch.Codec) {
 
 func (r *recentCodec) observeStored(records []reader.Record) {
 	for _, stored := range records {
-		if record.IsPacked(stored.Data) {
+		if stored.Joined > 0 {
+			for batch, rest, err := recordbatch.Parse(stored.Batches); err == nil; batch, rest, err = recordbatch.Parse(rest) {
+				r.observe(batch.Codec())
+			}
+		} else if record.IsPacked(stored.Data) {
 			r.observe(recordbatch.Batch(stored.Data[record.HeaderSize:]).Codec())
 		}
 	}

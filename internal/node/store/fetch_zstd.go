@@ -3,10 +3,12 @@ package store
 import "github.com/whippetmq/whippet/internal/protocol/recordbatch"
 
 // DecompressZstd replaces the zstd batches by uncompressed ones, for a consumer that cannot read them. It drops the batches that then
-// exceed maxBytes, except the first, or the node's memory budget. It fails if none remains.
+// exceed maxBytes, except the first, or the node's memory budget. It fails if none remains. The fetch must not have used Join.
 func (f *Fetched) DecompressZstd(maxBytes int) error {
-	size, count := 0, 0
-	for i, batch := range f.Batches {
+	batches, size := f.Batches, f.Size
+	f.Batches, f.Size, f.Count = batches[:0], 0, 0
+	defer func() { clear(batches[len(f.Batches):]) }()
+	for i, batch := range batches {
 		var copied int64
 		if recordbatch.Batch(batch).Codec() == recordbatch.Zstd {
 			plain, err := recordbatch.Decompress(batch)
@@ -15,16 +17,15 @@ func (f *Fetched) DecompressZstd(maxBytes int) error {
 			}
 			batch, copied = plain, int64(cap(plain))
 		}
-		if i > 0 && size+len(batch) > maxBytes || !f.charge(copied) {
+		if i > 0 && f.Size+len(batch) > maxBytes || !f.charge(copied) {
 			break
 		}
-		f.Batches[i], size, count = batch, size+len(batch), i+1
+		f.addBatch(batch)
 	}
-	if count == 0 && len(f.Batches) > 0 {
+	if len(f.Batches) == 0 && len(batches) > 0 {
 		return f.read.budget.busyError()
 	}
-	clear(f.Batches[count:])
-	f.Batches, f.Size, f.Saved = f.Batches[:count], size, max(0, f.Saved-max(0, size-f.Size))
+	f.Saved = max(0, f.Saved-max(0, f.Size-size))
 	return nil
 }
 

@@ -19,9 +19,8 @@ func (f *Fetched) wrap() int {
 		} else {
 			wrapped = appendWrapped(wrapped, r)
 		}
-		f.Batches = append(f.Batches, wrapped[at:])
+		f.addBatch(wrapped[at:])
 	}
-	f.Size = len(wrapped)
 	return cap(wrapped)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -38,9 +39,9 @@ type PollQuery struct {
 	Isolation Isolation
 	// Form is how records are returned: in PollResult.Records, or with reader.AsStored in PollResult.Stored.
 	Form reader.Form
-	// Aligned, KeepCompressed and HeaderAllowance are those of reader.Query.
-	Aligned, KeepCompressed bool
-	HeaderAllowance         int
+	// Aligned, KeepCompressed, Join and HeaderAllowance are those of reader.Query.
+	Aligned, KeepCompressed, Join bool
+	HeaderAllowance               int
 
 	// Kind and Key name the consumer whose stored offset StrategyNext continues.
 	Kind wire.ConsumerKind
@@ -168,7 +169,7 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 	}
 	query, result := reader.Query{
 		From: r.from, MaxCount: q.Count, MaxBytes: q.MaxBytes, MaxBatch: q.MaxBatch, WholeBatches: q.WholeBatches,
-		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed, HeaderAllowance: q.HeaderAllowance,
+		Aligned: q.Aligned, Form: q.Form, KeepCompressed: q.KeepCompressed, Join: q.Join, HeaderAllowance: q.HeaderAllowance,
 	}, &out.result
 	if visible != nil && q.Form == reader.AsExport {
 		err = visible.export(query, start, r.to, result)
@@ -176,9 +177,9 @@ func (p *Replica) readRange(s readState, q *PollQuery, visible *visibleRead, r o
 		err = visible.read(query, start, r.to, q.Isolation == Visible, result)
 	} else if err = p.takeView(s, r.from, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
 		err = s.reader.Read(localReads, s.view, query, result)
-		// A view takes entries from the tail cache by their whole length.
+		// A view takes entries from the tail cache by their whole length. In small steps, few are taken in vain.
 		for err == nil && q.HeaderAllowance > 0 && result.Starved && !s.view.Remote {
-			if err = p.takeView(s, result.Next, uint64(q.Count), q.MaxBytes, start, r.to); err == nil {
+			if err = p.takeView(s, result.Next, uint64(q.Count), min(q.MaxBytes, record.ReadStep), start, r.to); err == nil {
 				s.reader.Continue(localReads, s.view, query, result)
 			}
 		}

@@ -102,6 +102,9 @@ func (rd *read) readTail() error {
 	tail := rd.view.Tail
 	for i := range tail {
 		c := &tail[i]
+		if rd.joins() && len(c.Data) <= maxJoined && record.IsPlainPacked(c.Data) && rd.join(c.Data) {
+			continue
+		}
 		h := record.DataHeader(c.Data)
 		h.Term, h.ChainAfter = c.Term, c.Chain
 		_, more, err := rd.addRecord(&h, location{cached: c})

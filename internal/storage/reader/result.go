@@ -46,6 +46,9 @@ type Record struct {
 	Term uint64
 	// SparseEnd is the offset after the sparse record that the messages come from, or 0.
 	SparseEnd uint64
+	// Batches are Kafka batches with Joined messages at consecutive offsets; see Query.Join. If there are any, all other fields are zero.
+	Batches []byte
+	Joined  uint32
 	// Compacted means that Data is a slice from a kept or sparse record. The offsets before it may have no record.
 	Compacted bool
 	// AppendTime means that the messages were compacted, and that their Kafka batch had the timestamp type LogAppendTime.

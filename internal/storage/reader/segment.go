@@ -74,6 +74,9 @@ func (rd *read) scan(ctx context.Context, s *Segment, f File, start *scanStart) 
 	var sc record.Scanner
 	rd.initScanner(&sc, s, f, start)
 	for {
+		if rd.joins() {
+			sc.TakePacked(maxJoined, rd.join)
+		}
 		before, chained := sc.State, sc.Chained
 		h, err := sc.Peek()
 		if err != nil {
@@ -141,6 +144,9 @@ func (rd *read) initScanner(sc *record.Scanner, s *Segment, f File, start *scanS
 	first := min(int64(want), sc.End-sc.State.Pos)
 	if sc.ReadAheadEnd = sc.State.Pos; perRecord < largeRecord {
 		sc.ReadAheadEnd += first
+	}
+	if rd.joins() && perRecord <= maxJoined {
+		first = min(first, record.ReadStep) // joined records leave the buffer free for the next ones
 	}
 	sc.Buf = rd.newBuffer(int(min(first, 4*record.MaxReadSize)))
 }

@@ -10,6 +10,8 @@ import (
 const (
 	// MaxReadSize is the most that a Scanner asks of its file in one call.
 	MaxReadSize = 1 << 20
+	// ReadStep is the most that it reads ahead in one call, so that records are still in the processor's cache when they are verified.
+	ReadStep = 128 << 10
 	// headerReadSize is read at a time when only headers are wanted and records are small.
 	headerReadSize = 64 << 10
 	// minReadAhead is read in addition to the bytes that are needed, so that the next header takes no read of its own.
@@ -209,7 +211,7 @@ func (s *Scanner) fill(n int64) ([]byte, error) {
 		at = 0
 	}
 	for retried := false; int64(s.filled)-at < n; {
-		want := min(int64(len(s.Buf)-s.filled), s.End-s.bufPos-int64(s.filled), MaxReadSize)
+		want := min(int64(len(s.Buf)-s.filled), s.End-s.bufPos-int64(s.filled), MaxReadSize, max(ReadStep, n+minReadAhead))
 		if s.HeadersOnly && s.lastLength > headerReadSize/4 {
 			want = min(want, max(n-int64(s.filled), 2*HeaderSize))
 		}
@@ -239,7 +241,7 @@ func (s *Scanner) fill(n int64) ([]byte, error) {
 // moveToFront moves the bytes from Buf[at] on to the front of a buffer that can hold at least n.
 func (s *Scanner) moveToFront(at, n int64) {
 	next := s.Buf
-	if s.Grow != nil || int64(len(s.Buf)) < n {
+	if s.bufLent || int64(len(s.Buf)) < n || s.Grow != nil && len(s.Buf) < ReadStep {
 		size := int64(MaxReadSize)
 		if s.HeadersOnly {
 			size = headerReadSize
