@@ -1,7 +1,6 @@
 package socket
 
 import (
-	"io"
 	"net"
 	"sync"
 )
@@ -28,7 +27,7 @@ func (l gatherListener) Accept() (net.Conn, error) {
 // Gatherer is a connection of Gather.
 type Gatherer struct {
 	net.Conn
-	in io.Reader
+	in *Reader
 
 	mu      sync.Mutex
 	out     *Writer

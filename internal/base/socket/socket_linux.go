@@ -68,10 +68,10 @@ func (h *half) init(conn net.Conn, call uintptr) {
 		h.raw, _ = tcp.SyscallConn() // without it package net does everything
 	}
 	h.attempt = func(fd uintptr) bool {
-		for h.err = unix.EINTR; errors.Is(h.err, unix.EINTR); {
+		for h.err = unix.EINTR; h.err == unix.EINTR; {
 			h.n, h.err = transfer(call, fd, h.buffers)
 		}
-		return !errors.Is(h.err, unix.EAGAIN)
+		return h.err != unix.EAGAIN
 	}
 }
 
@@ -92,23 +92,38 @@ func (h *half) outcome(op string, interrupted error) (int, error) {
 
 type reader struct {
 	half
-	one [1][]byte
+	ahead *readAhead
+	two   [2][]byte // the caller's buffer, and the memory for reading ahead
 }
 
-// NewReader reads from a connection, for one goroutine at a time.
-func NewReader(conn net.Conn) io.Reader {
-	r := &reader{}
+func readFunc(conn net.Conn, ahead *readAhead) func([]byte) (int, error) {
+	r := &reader{ahead: ahead}
 	r.init(conn, unix.SYS_READV)
-	return r
+	attempt := r.attempt
+	r.attempt = func(fd uintptr) bool { // borrows for each attempt, so that no memory is held during the wait
+		spare := ahead.borrow()
+		r.two[1] = spare[:min(len(spare), maxBytes-len(r.two[0]))]
+		done := attempt(fd)
+		beyond := max(0, r.n-len(r.two[0]))
+		ahead.keep(spare[:beyond])
+		r.n, r.two[1] = r.n-beyond, nil
+		return done
+	}
+	return r.read
 }
 
-func (r *reader) Read(b []byte) (int, error) {
-	r.one[0] = b
-	defer clear(r.one[:])
-	if r.raw == nil || !small(r.one[:]) {
+func (r *reader) read(b []byte) (int, error) {
+	if held := r.ahead.bytes; len(held) > 0 {
+		n := copy(b, held)
+		r.ahead.keep(held[n:])
+		return n, nil
+	}
+	r.two[0] = b
+	defer clear(r.two[:])
+	if r.raw == nil || !small(r.two[:1]) {
 		return r.conn.Read(b)
 	}
-	r.buffers = r.one[:]
+	r.buffers = r.two[:]
 	n, err := r.outcome("read", r.raw.Read(r.attempt))
 	if n == 0 && err == nil {
 		err = io.EOF

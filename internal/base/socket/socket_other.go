@@ -2,13 +2,9 @@
 
 package socket
 
-import (
-	"io"
-	"net"
-)
+import "net"
 
-// NewReader reads from a connection.
-func NewReader(conn net.Conn) io.Reader { return conn }
+func readFunc(conn net.Conn, _ *readAhead) func([]byte) (int, error) { return conn.Read }
 
 // Writer writes to a connection.
 type Writer struct{ conn net.Conn }

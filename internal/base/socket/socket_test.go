@@ -68,7 +68,9 @@ func TestBytesArriveAsTheyWereWritten(t *testing.T) {
 			}()
 			var got []byte
 			r, room := NewReader(far), make([]byte, 128<<10+1)
+			pools := []*ReadAheadPool{nil, {}}
 			for i := 0; ; i++ {
+				r.ReadAhead(pools[i%2])
 				n, err := r.Read(room[:sizes[i%len(sizes)]])
 				if got = append(got, room[:n]...); err != nil {
 					if err != io.EOF {

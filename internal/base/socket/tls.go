@@ -6,10 +6,10 @@ import (
 	"sync"
 )
 
-// recordSize is the most plaintext in a TLS record.
-const recordSize = 16 << 10
+// RecordSize is the most plaintext in a TLS record.
+const RecordSize = 16 << 10
 
-var records = sync.Pool{New: func() any { return new([recordSize]byte) }}
+var records = sync.Pool{New: func() any { return new([RecordSize]byte) }}
 
 // writeBuffers is buffers.WriteTo. That alone would cost TLS at least one record and one system call for each buffer.
 func writeBuffers(conn net.Conn, buffers *net.Buffers) (written int64, err error) {
@@ -22,11 +22,11 @@ func writeBuffers(conn net.Conn, buffers *net.Buffers) (written int64, err error
 		left += len(b)
 	}
 	below, ok := secure.NetConn().(*Gatherer)
-	corked := ok && left > recordSize && secure.Handshake() == nil && below.Cork() // a corked handshake would wait forever
-	joined := records.Get().(*[recordSize]byte)
+	corked := ok && left > RecordSize && secure.Handshake() == nil && below.Cork() // a corked handshake would wait forever
+	joined := records.Get().(*[RecordSize]byte)
 	defer records.Put(joined)
 	for left > 0 && err == nil {
-		record := front(*buffers, joined[:min(left, recordSize)])
+		record := front(*buffers, joined[:min(left, RecordSize)])
 		if left -= len(record); left == 0 && corked {
 			// Unlike Flush, this blocks inside the Write of TLS, which its Close interrupts instead of waiting to send an alert.
 			below.flushWithNextWrite()

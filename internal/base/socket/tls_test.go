@@ -95,7 +95,7 @@ func TestBuffersShareTLSRecordsAndOneWrite(t *testing.T) {
 			}
 			<-read
 			used := (below.bytes - len(want)) / recordOverhead
-			if i > 0 && (below.writes != 1 || used != (len(want)+recordSize-1)/recordSize) { // the first includes the handshake
+			if i > 0 && (below.writes != 1 || used != (len(want)+RecordSize-1)/RecordSize) { // the first includes the handshake
 				t.Errorf("%v took %d writes and %d records", sizes, below.writes, used)
 			}
 		}

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"crypto/tls"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,8 @@ const (
 	maxBurstBytes = 320 << 10
 	// maxBurstDelay ends a burst whose reader has to wait, for example for memory, a quota or the catalog.
 	maxBurstDelay = 2 * time.Millisecond
+	// maxReadAheadRequest is the size up to which copying a request costs less than the system calls that read it alone.
+	maxReadAheadRequest = 32 << 10
 )
 
 // burst is a run of Produce requests that have already arrived when their predecessor has been started. Their batches are written together,
@@ -33,14 +36,28 @@ type burst struct {
 	expired  chan struct{} // receives when the timer has ended the burst
 }
 
-// unread returns how many bytes have arrived after the last read. With TLS it is an estimate, so reading them may still wait.
-func (c *conn) unread() int64 { return int64(c.in.Buffered() + socket.Unread(c.nc)) }
+// readAheadOf precedes the reading of a request's body. After a Produce request, more of its size are likely to have arrived.
+func (c *conn) readAheadOf(key kmsg.Key, size int64) {
+	if key == kmsg.Produce && size <= maxReadAheadRequest {
+		c.socket.ReadAhead(&c.g.readAhead)
+	} else {
+		c.socket.ReadAhead(nil)
+	}
+}
+
+func (c *conn) buffered() int64 { return int64(c.in.Buffered() + c.socket.Buffered()) }
+
+// hasArrived reports whether n bytes can be read. With TLS it is an estimate, so reading them may still wait.
+func (c *conn) hasArrived(n int64) bool {
+	n -= c.buffered()
+	return n <= 0 || int64(socket.Unread(c.nc)) >= n
+}
 
 // beginBurst precedes the start of a Produce request, and opens a burst if more has arrived.
 func (c *conn) beginBurst(size int64) {
 	b := &c.burst
-	drained := size < int64(c.in.Size()) && c.in.Buffered() == 0 // as of the last read, which saves a system call
-	if !b.useful || b.bytes > 0 || size > maxBurstBytes/2 || drained || c.unread() < prefixSize {
+	drained := size < int64(c.in.Size()) && c.buffered() == 0 // as of the last read, which saves a system call
+	if !b.useful || b.bytes > 0 || size > maxBurstBytes/2 || drained || !c.hasArrived(prefixSize) {
 		return
 	}
 	b.bytes, b.deadline = size, time.Now().Add(maxBurstDelay)
@@ -54,12 +71,14 @@ func (c *conn) extendBurst(key kmsg.Key, size int64) {
 	if b.bytes == 0 {
 		return
 	}
-	if b.bytes += size; key != kmsg.Produce || b.bytes > maxBurstBytes || !c.hasArrived(lengthSize+size) {
+	needed := lengthSize + size
+	if _, secure := c.nc.(*tls.Conn); secure {
+		needed -= socket.RecordSize // TLS holds the rest of the record that had the request's first bytes, and does not tell its size
+	}
+	if b.bytes += size; key != kmsg.Produce || b.bytes > maxBurstBytes || !c.hasArrived(needed) {
 		c.endBurst()
 	}
 }
-
-func (c *conn) hasArrived(n int64) bool { return int64(c.in.Buffered()) >= n || c.unread() >= n }
 
 func (c *conn) armBurstTimer() {
 	b := &c.burst

@@ -89,7 +89,8 @@ type conn struct {
 	fetchSession sessionSlot
 
 	// Owned by the reader.
-	in           *bufio.Reader
+	socket       *socket.Reader
+	in           *bufio.Reader // of socket
 	auth         authState
 	authDeadline time.Time
 	switching    *broker.SwitchOptions
@@ -97,6 +98,7 @@ type conn struct {
 	sessionEnd   time.Time    // of a login with a bearer token, which must be repeated before then; zero for other logins
 	clientID     []byte       // of the request that is being started
 	throttle     throttle     // of the same request
+	body         requestBody  // of the same request
 	identified   bool         // the broker has been told the client id
 	retained     int64        // what the request needs until it is answered; its handler may lower this
 	mutated      bool         // it has sent a change of topics that its quota could not refuse
@@ -123,8 +125,8 @@ type conn struct {
 // answered. When ctx ends, the socket is closed and the remaining requests are dropped. In both cases serve returns only after the reader
 // has exited and all memory has been released.
 func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order coordinator.Connection) {
-	c := &conn{g: g, nc: nc, in: bufio.NewReader(socket.NewReader(nc)), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
-	c.order, c.listener = order, &ln
+	c := &conn{g: g, nc: nc, socket: socket.NewReader(nc), out: socket.NewWriter(nc), queue: make(chan exchange, maxPipelined)}
+	c.in, c.order, c.listener = bufio.NewReader(c.socket), order, &ln
 	c.records.account = &g.cfg.Memory[memory.Polls]
 	if a, ok := nc.RemoteAddr().(interface{ AddrPort() netip.AddrPort }); ok {
 		c.remote = a.AddrPort()
@@ -158,6 +160,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	reader.Go(func() {
 		defer func() { close(c.queue) }()
 		defer c.endBurst()
+		defer c.socket.Release()
 		defer stopReading()
 		c.logClose(c.explainTimeout(c.recovered(c.readRequests)))
 	})
@@ -221,6 +224,14 @@ func (c *conn) setReadDeadline(after time.Duration) error {
 	return errors.Join(c.nc.SetReadDeadline(c.deadline(after)), c.closing.Err())
 }
 
+// prepareRead is setReadDeadline for a read of n bytes, which needs none if they are buffered.
+func (c *conn) prepareRead(n int, within time.Duration) error {
+	if c.in.Buffered() >= n {
+		return c.closing.Err()
+	}
+	return c.setReadDeadline(within)
+}
+
 // readRequests is the reader goroutine. In the state failed it stops without an error, so that the response that explains the failure is
 // still written.
 func (c *conn) readRequests() error {
@@ -281,6 +292,7 @@ func (c *conn) readRequest() error {
 	if !c.requests.awaitTurn(size, c.auth == authenticated, c.closing.Done()) {
 		return net.ErrClosed
 	}
+	c.readAheadOf(a.key, size)
 	var share gateway.BodyShare
 	defer c.g.cfg.Limits.Bodies.Release(&share)
 	body, err := c.readBody(int(size), &share)
@@ -289,8 +301,8 @@ func (c *conn) readRequest() error {
 		c.throttle.refund()
 		return err
 	}
-	c.largestBody = max(c.largestBody, len(body.B))
-	h, payload, err := decodeHeader(a, body.B)
+	c.largestBody = max(c.largestBody, int(size))
+	h, payload, err := decodeHeader(a, body.request())
 	if err != nil {
 		return err
 	}
@@ -306,12 +318,12 @@ func (c *conn) readRequest() error {
 	x.finish = func() (kmsg.Response, error) { return nil, net.ErrClosed } // stays if start panics
 	// From here on the exchange owns the reservation, and only answer releases it, so it must be queued on every path.
 	defer func() { c.enqueue(x) }()
-	c.retained = cost
+	c.retained, c.body = cost, body
 	if a.key == kmsg.Produce {
 		c.beginBurst(size)
 	}
 	x.finish = c.start(a, h, payload, arrived)
-	x.produce, c.produced = c.produced, nil
+	x.produce, c.produced, c.body = c.produced, nil, requestBody{}
 	x.cost = c.requests.shrink(cost, c.retained)
 	return nil
 }
@@ -341,33 +353,6 @@ func (c *conn) start(a *api, h header, payload []byte, arrived time.Time) finish
 // completed is the finisher of a request whose result is known.
 func completed(resp kmsg.Response, err error) finisher {
 	return func() (kmsg.Response, error) { return resp, err }
-}
-
-// readBody reads a request into a buffer that grows as the bytes arrive, so that a false length reserves little memory. It begins
-// with up to twice the size of an earlier request, which saves the copies. The caller releases the buffer, also after an error.
-func (c *conn) readBody(size int, share *gateway.BodyShare) (*gateway.Buffer, error) {
-	const firstStep = 1 << 20
-	if _, err := c.in.Discard(lengthSize); err != nil {
-		return nil, err
-	}
-	budget := &c.g.cfg.Limits.Bodies
-	body := gateway.GetBuffer(budget.Begin(share, min(size, max(firstStep, 2*c.largestBody))))
-	for have := 0; ; {
-		if err := c.setReadDeadline(transferTime(len(body.B) - have)); err != nil {
-			return body, err
-		}
-		if _, err := io.ReadFull(c.in, body.B[have:]); err != nil || len(body.B) == size {
-			return body, err
-		}
-		have = len(body.B)
-		if !budget.Grow(share, min(size, 4*have), c.closing.Done()) {
-			return body, net.ErrClosed
-		}
-		grown := gateway.GetBuffer(min(size, 4*have))
-		copy(grown.B, body.B)
-		body.Release()
-		body = grown
-	}
 }
 
 func transferTime(size int) time.Duration {

@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/principal"
 	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/node/admin"
@@ -92,6 +93,8 @@ type Gateway struct {
 	conns  sync.Map     // a set of *conn
 
 	leadsNothing atomic.Bool // as of the last CloseStuck
+
+	readAhead socket.ReadAheadPool
 }
 
 // Serve accepts connections from the listeners, which it takes over, until Close.

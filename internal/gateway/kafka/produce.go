@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -206,10 +205,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	if code != 0 {
 		return code
 	}
-	// The batch is copied because the request's buffer is reused before the write completes. The headroom is for the log's record header,
-	// and Produce takes ownership of the buffer.
-	record := gateway.GetBuffer(store.RecordHeadroom + len(batch))
-	copy(record.B[store.RecordHeadroom:], batch)
+	record := b.call.c.body.record(batch, cap(b.call.batches) == 1)
 	b.call.c.burst.useful = b.partition.Unreplicated()
 	return b.partition.Produce(record, summary, received, how, b)
 }

@@ -113,7 +113,7 @@ func (c *conn) readBareToken(size int64) error {
 	if err != nil {
 		return err
 	}
-	reply, err := c.continueLogin(token.B)
+	reply, err := c.continueLogin(token.request())
 	if err != nil {
 		return fmt.Errorf("SASL: %w", err)
 	}

@@ -66,7 +66,7 @@ func (c *conn) serveSwitched() error {
 		return nil, nil
 	}})
 	<-written.Done()
-	if c.in.Buffered() > 0 {
+	if c.buffered() > 0 {
 		return refuse("the client did not wait for the response to its change of protocol")
 	}
 	if errors.Join(c.nc.SetDeadline(time.Time{}), c.closing.Err()) != nil {
