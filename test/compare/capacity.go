@@ -128,17 +128,19 @@ func steady(rates []float64) bool {
 // phase is the measurement of producing or consuming.
 type phase struct {
 	rate                   float64 // MB of values per second
+	flushedRate            float64 // including the time until they are on the disk
 	cpu                    float64 // of the servers without JIT compilation, in milliseconds per MB
 	serverCore, clientCore float64 // percent busy
 }
 
 func (g *capacityRun) compareRow(ctx context.Context, clusters []*cluster, nodes int, row capacityRow) {
-	type side struct{ rate, cpu, serverCore, clientCore samples }
-	sides := []side{{samples{}, samples{}, samples{}, samples{}}, {samples{}, samples{}, samples{}, samples{}}}
+	type side struct{ rate, flushedRate, cpu, serverCore, clientCore samples }
+	sides := []side{{samples{}, samples{}, samples{}, samples{}, samples{}}, {samples{}, samples{}, samples{}, samples{}, samples{}}}
 	inTurns(ctx, g.rounds, clusters, func(c *cluster) bool {
 		phases, ok := g.runRow(ctx, c, row)
 		for i, p := range phases {
 			sides[i].rate.add(c, p.rate)
+			sides[i].flushedRate.add(c, p.flushedRate)
 			sides[i].cpu.add(c, p.cpu)
 			sides[i].serverCore.add(c, p.serverCore)
 			sides[i].clientCore.add(c, p.clientCore)
@@ -151,6 +153,9 @@ func (g *capacityRun) compareRow(ctx context.Context, clusters []*cluster, nodes
 	}
 	for i, name := range []string{"Produce", "Consume"} {
 		g.addRow(ctx, nodes, row.name, metric{Name: name + ": throughput", Unit: "MB/s", Min: targets[i]}, sides[i].rate)
+		if i == 0 { // Whippet writes back during a run, and Kafka leaves that to the kernel, which starts after so short a run
+			g.addRow(ctx, nodes, row.name, metric{Name: name + ": throughput until on disk", Unit: "MB/s"}, sides[i].flushedRate)
+		}
 		g.addRow(ctx, nodes, row.name, metric{Name: name + ": server CPU per MB", Unit: "ms"}, sides[i].cpu)
 		g.addRow(ctx, nodes, row.name, metric{Name: name + ": servers' core busy", Unit: "%"}, sides[i].serverCore)
 		g.addRow(ctx, nodes, row.name, metric{Name: name + ": client's core busy", Unit: "%"}, sides[i].clientCore)
@@ -233,5 +238,10 @@ func (g *capacityRun) measure(c *cluster, run func() (int64, error)) (phase, err
 	took, megabytes := time.Since(start).Seconds(), float64(size)/1e6
 	after, err := g.cores.idle()
 	busy := func(core int) float64 { return 100 * (1 - (after[core]-before[core]).Seconds()/took) }
-	return phase{megabytes / took, (used() - cpu).Seconds() * 1000 / megabytes, busy(serverCore), busy(clientCore)}, err
+	cpu = used() - cpu
+	syscall.Sync()
+	return phase{
+		rate: megabytes / took, flushedRate: megabytes / time.Since(start).Seconds(), cpu: cpu.Seconds() * 1000 / megabytes,
+		serverCore: busy(serverCore), clientCore: busy(clientCore),
+	}, err
 }
