@@ -3,19 +3,19 @@ package segment
 import (
 	"os"
 	"sync"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 )
 
 const (
-	// writebackChunk is the size of one request to the device. An append that needs the file or the processor meanwhile waits for no
-	// more than that.
-	writebackChunk = 256 << 10
-	// writebackWindow is how many chunks are in flight.
-	writebackWindow = 2
-	// writebackMin is how much of a file must be unwritten before it is queued, and writebackTurn the most that is written of it before
-	// the next file's turn.
-	writebackMin  = 1 << 20
+	// writebackChunk is the size of a request to the device, of which one is in flight. An append that needs the file or the processor
+	// meanwhile waits for no more than that.
+	writebackChunk = 1 << 20
+	// writebackPause is the least time between starting a request and waiting for it. The wait is a system call, which keeps one of Go's
+	// processors from serving clients, so the request should be complete by then.
+	writebackPause = time.Millisecond
+	// writebackTurn is the most that is written of a file before the next file's turn.
 	writebackTurn = 8 << 20
 	// writebackQueue is how many files may wait.
 	writebackQueue = 1024
@@ -25,7 +25,8 @@ const (
 // and the next flush without the bursts that make evenly loaded replicas stall at the same moment. It makes nothing durable. Appends
 // never wait for it: what it cannot keep up with is left to the kernel and to the next flush.
 type Writeback struct {
-	wake chan struct{} // capacity 1
+	wake     chan struct{} // capacity 1
+	inFlight dirtyRange    // begins with the chunk that was started last. Owned by Run
 
 	mu    sync.Mutex
 	queue []*dirtyRange // in the order of their turns
@@ -52,7 +53,7 @@ func (b *Writeback) Run(stop <-chan struct{}) {
 			return
 		case <-b.wake:
 			if r, ok := b.nextTurn(); ok {
-				r.write()
+				b.write(r)
 				b.signal()
 			}
 		}
@@ -101,30 +102,34 @@ func (b *Writeback) nextTurn() (turn dirtyRange, ok bool) {
 	return turn, true
 }
 
-// write returns when the device has the range. It opens the file itself, because waiting consumes a write error of the descriptor, and
-// the log's next flush must still see it. That flush also reports the errors that are ignored here.
-func (r dirtyRange) write() {
-	f, err := r.fs.OpenFile(r.path, os.O_RDONLY)
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	for started, done := r.from, r.from; done < r.to; done += writebackChunk {
-		for ; started < min(r.to, done+writebackWindow*writebackChunk); started += writebackChunk {
-			if f.StartWriteback(started, writebackChunk) != nil {
-				return
-			}
+// write starts each chunk of a range once the device has the previous one.
+func (b *Writeback) write(r dirtyRange) {
+	for ; r.from < r.to; r.from += writebackChunk {
+		if b.inFlight.fs != nil {
+			b.inFlight.onFirstChunk(vfs.File.AwaitWriteback)
 		}
-		if f.AwaitWriteback(done, writebackChunk) != nil {
+		if b.inFlight = r; !r.onFirstChunk(vfs.File.StartWriteback) {
 			return
 		}
+		time.Sleep(writebackPause)
 	}
 }
 
-// writeBack gives the pacer the whole chunks of s before end, once they are enough. That excludes the page of the next write.
+// onFirstChunk reports whether an operation succeeded. It opens the file itself, because waiting consumes a write error of the descriptor,
+// and the log's next flush must still see it. That flush also reports the errors that are ignored here.
+func (r dirtyRange) onFirstChunk(operation func(f vfs.File, off, n int64) error) bool {
+	f, err := r.fs.OpenFile(r.path, os.O_RDONLY)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return operation(f, r.from, writebackChunk) == nil
+}
+
+// writeBack gives the pacer the whole chunks of s before end. That excludes the page of the next write.
 func (l *Log) writeBack(s *seg, end int64) {
 	from, to := s.writeback&^(writebackChunk-1), end&^(writebackChunk-1)
-	if b := l.o.Writeback; b != nil && to-from >= writebackMin && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to}) {
+	if b := l.o.Writeback; b != nil && from < to && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to}) {
 		s.writeback = to
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -48,7 +49,7 @@ func (f *pacedFile) StartWriteback(off, n int64) error {
 		fs.t.Errorf("%s: request at %d, the previous one ended at %d", f.name, off, fs.started[f.name])
 	}
 	fs.started[f.name] = off + n
-	if fs.inFlight += n; fs.inFlight > writebackWindow*writebackChunk {
+	if fs.inFlight += n; fs.inFlight > writebackChunk {
 		fs.t.Errorf("%d bytes are in flight", fs.inFlight)
 	}
 	return nil
@@ -63,7 +64,7 @@ func (f *pacedFile) AwaitWriteback(_, n int64) error {
 	return nil
 }
 
-// TestWriteback: all logs share one window, each chunk is requested once and in order, and a stalled device does not block appends.
+// TestWriteback: all logs share one request in flight, each chunk is requested once and in order, and a stalled device does not block appends.
 func TestWriteback(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		fs := &pacedFS{FS: vfs.NewMem(1), t: t, complete: make(chan struct{}), started: map[string]int64{}}
@@ -72,7 +73,7 @@ func TestWriteback(t *testing.T) {
 		var wg sync.WaitGroup
 		wg.Go(func() { o.Writeback.Run(stop) })
 		var logs []*Log
-		for i, size := range []int64{2 * writebackMin, writebackTurn + writebackMin, writebackMin / 2} {
+		for i, size := range []int64{2 * writebackChunk, writebackTurn + writebackChunk, writebackChunk / 2} {
 			l, _, err := List(fs, fmt.Sprint(testDir, i)).Open(o, 0)
 			if err != nil {
 				t.Fatal(err)
@@ -82,17 +83,19 @@ func TestWriteback(t *testing.T) {
 			}
 			logs = append(logs, l)
 		}
+		time.Sleep(time.Second) // virtual, and longer than all pauses
 		synctest.Wait()
-		if fs.inFlight != writebackWindow*writebackChunk {
-			t.Errorf("%d bytes are in flight on a stalled device, want a full window", fs.inFlight)
+		if fs.inFlight != writebackChunk {
+			t.Errorf("%d bytes are in flight on a stalled device, want one chunk", fs.inFlight)
 		}
 		close(fs.complete)
+		time.Sleep(time.Second) // virtual, and longer than all pauses
 		synctest.Wait()
 		close(stop)
 		wg.Wait()
 		for _, l := range logs {
 			s := l.Segments()[0]
-			if left := s.FileBytes - fs.started[s.File]; left <= 0 || left >= writebackMin {
+			if left := s.FileBytes - fs.started[s.File]; left <= 0 || left >= writebackChunk {
 				t.Errorf("%s: requested %d of %d bytes", s.File, fs.started[s.File], s.FileBytes)
 			}
 		}
@@ -102,11 +105,11 @@ func TestWriteback(t *testing.T) {
 func TestWritebackQueueIsBounded(t *testing.T) {
 	b := NewWriteback()
 	for i := range writebackQueue + 1 {
-		if got := b.add(dirtyRange{path: fmt.Sprint(i), to: writebackMin}); got != (i < writebackQueue) {
+		if got := b.add(dirtyRange{path: fmt.Sprint(i), to: writebackChunk}); got != (i < writebackQueue) {
 			t.Fatalf("file %d: accepted = %v", i, got)
 		}
 	}
-	if !b.add(dirtyRange{path: "0", from: writebackMin, to: 2 * writebackMin}) {
+	if !b.add(dirtyRange{path: "0", from: writebackChunk, to: 2 * writebackChunk}) {
 		t.Error("the range of a waiting file was not extended")
 	}
 }
