@@ -1,11 +1,13 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
+import { kindsOf, marks } from './diagnosis.js';
 import { badge, h, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { duration, number } from './format.js';
+import { aboutConsumer } from './health.js';
 import { poll } from './live.js';
 import { groupQuery } from './names.js';
-import { addressOf, button } from './page.js';
+import { addressOf, button, nameLink } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
@@ -17,7 +19,8 @@ export const isKafka = (consumer) => consumer.kind === 'kafka_group';
 // pageOf is the address of a consumer's page, relative to that of its topic.
 export const pageOf = (consumer) => (consumer.kind === 'consumer' ? `consumers/${consumer.id}` : `${isKafka(consumer) ? 'kafka-group' : 'groups'}${groupQuery(consumer.name)}`);
 const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
-export const groupState = (members) => (members > 0 ? badge('good', 'Active') : badge('plain', 'Empty', 'The group has no members'));
+export const groupState = (members, found) => (members > 0 ? badge(found.length > 0 ? 'plain' : 'good', 'Active')
+  : badge('plain', 'Empty', 'The group has no members'));
 
 const resetActions = { consumer: 'reset_consumer', consumer_group: 'reset_group', kafka_group: 'reset_kafka_group' };
 
@@ -38,8 +41,9 @@ export function consumers(path, find) {
     caption: 'Consumers', key: pageOf, empty: 'This topic has no consumer groups and no committed offsets.',
     columns: [
       {
-        title: 'Name', class: 'topic', by: consumerName, signature: (consumer) => [consumerName(consumer), addressOf(find())],
-        render: (consumer) => h('div', { class: 'path' }, h('a', { href: `${addressOf(find())}/${pageOf(consumer)}` }, name(consumerName(consumer)))),
+        title: 'Name', class: 'topic', by: consumerName,
+        signature: (consumer) => [consumerName(consumer), addressOf(find()), kindsOf(aboutConsumer(find(), consumer))],
+        render: (consumer) => nameLink(`${addressOf(find())}/${pageOf(consumer)}`, consumerName(consumer), marks(aboutConsumer(find(), consumer))),
       },
       { title: 'Type', minor: true, text: (consumer) => types[consumer.kind] },
       { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) || isKafka(consumer) ? number(consumer.members_count) : '–') },

@@ -1,17 +1,21 @@
 // The server's diagnosis of the cluster. The console adds links, and judges nothing.
 
-import * as api from './api.js';
 import { badge, h, keyed, name, redraw, text } from './dom.js';
-import { duration, number, plural, sum } from './format.js';
-import { findTopic, live, mayReadServers, topics } from './live.js';
+import { duration, number, plural } from './format.js';
+import { expireHealth, findings, health, stopsReaders } from './health.js';
+import { findTopic, live } from './live.js';
 import { groupQuery } from './names.js';
 import { button, groupLink, kafkaTopicLink, nodeLink, recordLink, section, topicLink } from './page.js';
 import { timestamp, zone } from './zone.js';
 
-// A check visits every partition, so the milliseconds between two grow with their number.
-const interval = () => Math.min(60000, 5000 + 15 * sum(topics().map((topic) => topic.primaries.length)));
-const patience = 15000; // the server waits for nodes that do not answer
 const listed = 3; // affected objects of a finding, until it is expanded
+
+// The badge of any other kind has the finding's summary.
+const labels = {
+  partition_offline: 'Partition offline', transaction_blocking: 'Topic blocked', group_stuck: 'Stuck', group_falling_behind: 'Falling behind',
+  group_rebalancing: 'Keeps rebalancing', group_losing_records: 'Records at risk', queue_without_worker: 'No worker',
+  queue_dropping: 'Dropping jobs', tenant_throttled: 'User throttled', tiering: 'Uploads stalled', disk_filling: 'Filling a disk',
+};
 
 const withCode = (words) => words.split('`').map((part, i) => (i % 2 === 1 ? h('code', null, part) : part));
 
@@ -48,13 +52,15 @@ function affectedRow(kind) {
       text(since, item.since ? `for ${ageOf(item.since)}` : '');
       since.title = item.since ? `Since ${timestamp(item.since).slice(0, 19)} ${zone()}` : '';
       redraw(step, item.next_step, () => item.next_step && [h('b', null, 'Next step: '), h('bdi', null, withCode(item.next_step))]);
-      const all = linksOf(kind, item);
+      const all = linksOf(kind, item).filter(([href]) => href !== location.hash);
       redraw(links, all, () => all.map(([href, title]) => h('a', { href }, title)));
     },
   };
 }
 
-function findingCard({ kind, severity, summary }) {
+const truncation = (reported, count) => `The health check names only ${number(reported)} of the cluster’s ${number(count)} cases.`;
+
+function findingCard({ kind, severity, summary }, withCount) {
   const [count, rows, omitted] = [h('small'), h('ul'), h('small')];
   const expand = button('', () => {
     limit = Infinity;
@@ -67,56 +73,68 @@ function findingCard({ kind, severity, summary }) {
     latest = finding;
     // A step may name its object, so only an identical one is shared with the next row.
     const shown = finding.affected.slice(0, limit).map((item, i, all) => (item.next_step === all[i + 1]?.next_step ? { ...item, next_step: '' } : item));
-    text(count, finding.count > 1 ? number(finding.count) : '');
+    text(count, withCount && finding.count > 1 ? number(finding.count) : '');
     keyed(rows, shown, (item) => shown.indexOf(item), () => affectedRow(kind));
     expand.hidden = shown.length === finding.affected.length;
     text(expand, `Show ${number(finding.affected.length - shown.length)} more`);
-    text(omitted, expand.hidden && finding.count > shown.length ? `and ${number(finding.count - shown.length)} more` : '');
+    text(omitted, finding.count > finding.reported ? truncation(finding.reported, finding.count) : '');
   }
 
   const mark = severity === 'failure' ? badge('bad', 'Failure') : badge('warn', 'Warning');
   return { update, element: h('article', { class: 'finding', 'data-kind': kind }, h('h3', null, mark, name(summary), count), rows, expand, omitted) };
 }
 
+// findingCards shows findings in full.
+export function findingCards({ withCounts = false } = {}) {
+  const element = h('div', { class: 'findings card', hidden: true });
+  return {
+    element,
+    update(found) {
+      element.hidden = found.length === 0;
+      element.classList.toggle('stale', Boolean(health()?.error));
+      keyed(element, found, (finding) => `${finding.severity} ${finding.kind}`, (finding) => findingCard(finding, withCounts));
+    },
+  };
+}
+
+// marks shows findings as badges, and kindsOf is their signature.
+export const marks = (found) => found.map(({ kind, severity, summary }) => badge(severity === 'failure' ? 'bad' : 'warn', labels[kind] ?? summary, summary));
+export const kindsOf = (found) => found.map((finding) => finding.kind);
+
+// unmarkedNotice warns above a list that rows may lack a mark. The list's own kinds of findings start with prefix.
+export function unmarkedNotice(prefix) {
+  const element = h('p', { class: 'warning', role: 'status' });
+  function update() {
+    const cut = findings((_, kind) => kind.startsWith(prefix) || stopsReaders.includes(kind)).find(({ count, reported }) => count > reported);
+    text(element, cut ? `${cut.summary}: some rows may not be marked. ${truncation(cut.reported, cut.count)}` : '');
+  }
+  return { element, update };
+}
+
 // verdictOf returns the tone and the words for a response, or for the error in its place.
-function verdictOf({ error, healthy, diagnosis: findings }) {
+function verdictOf({ error, healthy, diagnosis: all }) {
   if (error) return ['unknown', `Health unknown: ${error.message}`];
   if (!healthy) return ['bad', 'Not healthy'];
-  if (!findings) return ['unknown', 'No failure. This node is too old to report warnings'];
-  return findings.length > 0 ? ['warn', plural(findings.reduce((n, finding) => n + finding.count, 0), 'warning')] : ['good', 'Healthy'];
+  if (!all) return ['unknown', 'No failure. This node is too old to report warnings'];
+  return all.length > 0 ? ['warn', plural(all.reduce((n, finding) => n + finding.count, 0), 'warning')] : ['good', 'Healthy'];
 }
 
 // diagnosis returns the verdict for the page's header, and the section with the findings.
 export function diagnosis() {
   const verdict = h('p', { class: 'health', role: 'status', hidden: true });
-  const cards = h('div', { class: 'findings card' });
-  const element = section('Needs attention', cards);
-  let health = null;
-  let due = 0; // Infinity during a check
-  let checked = ''; // the live data at the last check; a change makes the next one due
+  const cards = findingCards({ withCounts: true });
+  const element = section('Needs attention', cards.element);
 
-  function draw() {
-    const denied = live.nodesError?.status === 403;
-    const [tone, words] = health ? verdictOf(health) : ['unknown', 'Checking health…'];
+  function update() {
+    const report = health();
+    const [tone, words] = report ? verdictOf(report) : ['unknown', 'Checking health…'];
     verdict.className = `health ${tone}`;
-    verdict.hidden = live.silent || denied;
+    verdict.hidden = live.silent || live.nodesError?.status === 403;
     text(verdict, words);
-    cards.classList.toggle('stale', Boolean(health?.error)); // the last known findings stay
-    if (!health?.error) keyed(cards, health?.diagnosis ?? [], (finding) => `${finding.severity} ${finding.kind}`, findingCard);
-    element.hidden = denied || cards.children.length === 0;
+    cards.update(findings(() => true));
+    element.hidden = cards.element.hidden;
   }
 
-  async function update() {
-    draw();
-    if (due === Infinity || !mayReadServers()) return; // without the permission, each denial would be audited
-    const current = JSON.stringify([live.underReplicated, live.nodes.map((node) => [node.reachable, node.role, node.figures?.disk_full])]);
-    if (Date.now() < due && current === checked) return;
-    checked = current;
-    due = Infinity;
-    health = await api.read('GET', 'cluster/health', undefined, patience).catch((error) => ({ error }));
-    due = Date.now() + (health.healthy ? interval() : Math.min(interval(), patience));
-    draw();
-  }
-
+  expireHealth();
   return { verdict, element, update };
 }

@@ -15,7 +15,7 @@ export function bytes(n) {
   const units = ['B', 'kB', 'MB', 'GB', 'TB', 'PB'];
   let unit = 0;
   for (; n >= 999.5 && unit < units.length - 1; unit++) n /= 1000;
-  return `${unit === 0 || n >= 100 ? Math.round(n) : n.toPrecision(2)} ${units[unit]}`;
+  return `${unit === 0 || n >= 99.5 ? Math.round(n) : n.toPrecision(2)} ${units[unit]}`;
 }
 
 export function duration(us) {

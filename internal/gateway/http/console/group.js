@@ -1,19 +1,22 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
 import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetButton, resetOffsets } from './consumers.js';
+import { findingCards } from './diagnosis.js';
 import { h, muted, name, redraw } from './dom.js';
 import { dialog } from './form.js';
 import { number, ranges, sum } from './format.js';
+import { aboutConsumer } from './health.js';
 import { poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, groupLink, recordLink, section, streamLink, summary } from './page.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
-import { blockedNotice } from './transactions.js';
+import { blockedMark, blockedNotice } from './transactions.js';
 import { groupTrend } from './trend.js';
 
 const noMembers = 'This group has no members. Its committed offsets are kept.';
 const memberName = (id) => `Member ${id}`;
+const lastOffset = ({ end_offset: end }) => (end === 0 ? '–' : number(end - 1));
 const lagOf = (partition) => Math.max(0, partition.end_offset - partition.next_offset);
 
 // consumerPage is the page of a consumer group or a standalone consumer: members, assignment, committed offsets and lag. It shows a Kafka
@@ -26,11 +29,14 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
   const addressed = (one) => (query ? one.name === new URLSearchParams(query).get('name') : one.id === id);
   const noun = kafka ? 'Kafka group' : group ? 'Consumer group' : 'Consumer';
   let consumer = null;
+  let rows = [];
+  const memberCount = () => (kafka ? consumer.members_count : consumer.members.length); // the members of a Kafka group may be hidden
   const crumbs = breadcrumbs();
   const heading = h('span', null, noun);
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice(`${path}/`);
+  const cards = findingCards();
   const trend = groupTrend();
   const members = memberTable();
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
@@ -60,7 +66,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
       return;
     }
     consumer = loaded;
-    blocked.update();
+    blocked.update().then(showCauses);
     if (kind === 'groups') trend.update(`${groupPath(consumer)}/trend`);
     actions.hidden = state.hidden = false;
     redraw(actions, consumer.name, () => [
@@ -68,17 +74,27 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
       group && ifAllowed(kafka ? 'delete_kafka_offsets' : 'delete_group', button('Delete group', remove, { class: 'risky' }), onTopic(find(), consumer.name)),
     ]);
     redraw(heading, consumer.name, () => name(consumerName(consumer), { title: null }));
-    const count = kafka ? consumer.members_count : consumer.members.length; // the members of a Kafka group may be hidden
-    redraw(state, count > 0, () => group && groupState(count));
     const lags = new Map(consumer.partitions.map((partition) => [partition.partition_id, lagOf(partition)]));
     const owners = new Map(consumer.members.flatMap((member) => member.partitions.map((partition) => [partition, member.id])));
     const highest = consumer.partitions.reduce((most, partition) => Math.max(most, lagOf(partition)), 100); // a small lag gets a small bar
     totals.update([
-      ...(group ? [['Members', number(count)]] : []),
+      ...(group ? [['Members', number(memberCount())]] : []),
       ['Partitions', number(consumer.partitions.length)], ['Total lag', number(consumer.behind)], ['Time lag', lagAge(consumer.waiting)],
     ]);
     members.update(consumer.members.map((member) => ({ ...member, lag: sum(member.partitions.map((partition) => lags.get(partition) ?? null)) })));
-    offsets.update(consumer.partitions.map((partition) => ({ ...partition, owner: owners.get(partition.partition_id) ?? null, highest })));
+    rows = consumer.partitions.map((partition) => ({ ...partition, owner: owners.get(partition.partition_id) ?? null, highest }));
+    showCauses();
+  }
+
+  // showCauses also works if the offsets could not be loaded, for example because a partition is offline.
+  function showCauses() {
+    const found = aboutConsumer(find(), { kind: kafka ? 'kafka_group' : group ? 'consumer_group' : 'consumer', name: consumer?.name ?? null });
+    cards.update(found);
+    if (!consumer) return;
+    const byPartition = new Map(blocked.partitions().map((row) => [row.partition_id, row]));
+    trend.explain(found, byPartition.size > 0);
+    redraw(state, [memberCount() > 0, found.length], () => group && groupState(memberCount(), found));
+    offsets.update(rows.map((row) => ({ ...row, blocked: byPartition.get(row.partition_id) })));
   }
 
   function remove() {
@@ -99,7 +115,8 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
   }
 
   return {
-    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, heading, state), actions), source.element),
+    element: h('div', { class: 'stack' }, h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, heading, state), actions),
+      cards.element, source.element),
     update() {
       const parent = find();
       crumbs.update([
@@ -107,6 +124,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
         ...(!inKafkaStream(parent) ? [[streamLink(parent.stream), parent.stream.name]] : []),
         [`${addressOf(parent)}/consumers`, parent.name],
       ]);
+      showCauses();
       source.update();
     },
   };
@@ -141,11 +159,12 @@ function offsetTable(group, kafka, find) {
       },
       {
         title: 'Last offset', number: true, help: 'Offset of the newest record',
-        text: (partition) => (partition.end_offset === 0 ? '–' : number(partition.end_offset - 1)),
+        text: (partition) => lastOffset(partition.blocked ?? partition),
       },
       {
-        title: 'Lag', number: true, by: lagOf, signature: (partition) => [lagOf(partition), partition.highest],
-        render: (partition) => [number(lagOf(partition)), h('meter', { value: lagOf(partition), max: partition.highest, 'aria-hidden': 'true' })],
+        title: 'Lag', number: true, by: lagOf, signature: (partition) => [lagOf(partition), partition.highest, partition.blocked?.blocked_offsets],
+        render: (partition) => [number(lagOf(partition)), h('meter', { value: lagOf(partition), max: partition.highest, 'aria-hidden': 'true' }),
+          blockedMark(partition.blocked)],
       },
       lagAgeColumn,
     ].filter(Boolean),

@@ -1,9 +1,11 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { groupState, lagAge, lagAgeColumn } from './consumers.js';
+import { kindsOf, marks, unmarkedNotice } from './diagnosis.js';
 import { h, muted, name, text } from './dom.js';
 import { sentence } from './form.js';
 import { known, measuredRate, number } from './format.js';
+import { aboutConsumer, aboutKafkaGroup } from './health.js';
 import { kafkaGroupState } from './kafka_group.js';
 import { findTopic, live, poll, topics } from './live.js';
 import { groupQuery } from './names.js';
@@ -22,6 +24,8 @@ const iggyRow = (group) => ({
   ...group, protocol: 'Iggy', link: `${parentLink(group)}/groups${groupQuery(group.name)}`,
   topics: [`${group.stream_name}/${group.topic_name}`], state: group.members_count > 0 ? 'Active' : 'Empty',
 });
+
+const about = (row) => (row.protocol === 'Kafka' ? aboutKafkaGroup(row) : aboutConsumer(findTopic(row.stream_id, row.topic_id), row));
 
 // partialRows lists the Kafka groups that the user may see only on some of their topics, with a row per topic. That request reads logs, so
 // it is made only if the live data has a group that is not listed.
@@ -62,11 +66,14 @@ export function groups() {
   const list = table({
     caption: 'Consumer groups', key: (group) => group.link, sort: { column: 0, down: false },
     columns: [
-      { title: 'Group', class: 'topic', by: (group) => group.name, signature: (group) => group.name, render: (group) => nameLink(group.link, group.name) },
+      {
+        title: 'Group', class: 'topic', by: (group) => group.name, signature: (group) => [group.name, kindsOf(about(group))],
+        render: (group) => nameLink(group.link, group.name, marks(about(group))),
+      },
       { title: 'Topics', class: 'topic', minor: true, by: (group) => group.topics[0] ?? '', signature: (group) => [group.topics.slice(0, listedTopics), group.topics.length], render: topicsOf },
       {
-        title: 'State', minor: true, by: (group) => group.state, signature: (group) => group.state,
-        render: (group) => (group.state === 'Active' ? groupState(group.members_count) : kafkaGroupState(group.state)),
+        title: 'State', minor: true, by: (group) => group.state, signature: (group) => [group.state, about(group).length],
+        render: (group) => (group.state === 'Active' ? groupState(group.members_count, about(group)) : kafkaGroupState(group.state, about(group))),
       },
       counted('Members', 'members_count'),
       counted('Lag', 'lag', { help: 'Records that the group has not consumed yet' }),
@@ -76,9 +83,10 @@ export function groups() {
   });
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
+  const unmarked = unmarkedNotice('group_');
   const filter = filterInput('Filter groups', show, { hint: 'Filter by group or topic' });
   const source = resource({
-    what: 'consumer groups', content: [warning, list.element], fetch: fetchGroups,
+    what: 'consumer groups', content: [warning, unmarked.element, list.element], fetch: fetchGroups,
     show({ rows, gap }) {
       all = rows;
       text(warning, gap);
@@ -93,6 +101,7 @@ export function groups() {
     list.setEmpty(all.length > 0 ? 'No consumer groups match the filter.'
       : 'No consumer groups in the topics that you can read. A group appears when its first consumer starts.');
     list.update(filter.apply(all, (group) => [group.name, ...group.topics]));
+    unmarked.update();
     ages.fetchDue();
   }
 

@@ -1,16 +1,18 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { lagAge } from './consumers.js';
+import { findingCards } from './diagnosis.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { dialog, field } from './form.js';
 import { known, number, plural, ranges, sum } from './format.js';
+import { aboutKafkaGroup } from './health.js';
 import { kafkaPins, live, poll } from './live.js';
 import { groupQuery } from './names.js';
 import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, recordLink, section, summary } from './page.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
-import { blockedNotice } from './transactions.js';
+import { blockedMark, blockedNotice } from './transactions.js';
 import { groupTrend } from './trend.js';
 
 const states = {
@@ -23,7 +25,11 @@ const states = {
 };
 const listedTopics = 5; // per member
 
-export const kafkaGroupState = (state) => badge(...(states[state] ?? ['plain', state]));
+// kafkaGroupState is never green for a group with findings.
+export function kafkaGroupState(state, found) {
+  const [tone, ...words] = states[state] ?? ['plain', state];
+  return badge(tone === 'good' && found.length > 0 ? 'plain' : tone, ...words);
+}
 
 const memberTitle = (member) => member.client_id || member.id;
 
@@ -45,6 +51,7 @@ export function kafkaGroupPage({ query }) {
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice('', (row) => group.topics.includes(row.kafka_name));
+  const cards = findingCards();
   const trend = groupTrend();
   const members = memberTable();
   const offsets = offsetTable();
@@ -55,7 +62,7 @@ export function kafkaGroupPage({ query }) {
     ifAllowed('delete_kafka_group', button('Delete group', remove, { class: 'risky' }), { name: groupName }));
   const source = resource({
     what: 'this group', permission: 'Consume', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
-    content: [totals.element, blocked.element, trend.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
+    content: [cards.element, totals.element, blocked.element, trend.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
     fetch: () => api.get(path).catch((error) => {
       actions.hidden = state.hidden = true;
       throw error instanceof api.Silence && !live.silent ? new Error('the group’s coordinator is unavailable') : error;
@@ -64,10 +71,9 @@ export function kafkaGroupPage({ query }) {
 
   function show(loaded) {
     group = loaded;
-    blocked.update();
+    blocked.update().then(showCauses);
     trend.update(`kafka/group/trend${groupQuery(groupName)}`);
     actions.hidden = state.hidden = false;
-    redraw(state, group.state, () => kafkaGroupState(group.state));
     const byID = new Map(group.members.map((member) => [member.id, member]));
     const assigned = Map.groupBy(group.offsets, (offset) => offset.member_id);
     const highest = group.offsets.reduce((most, offset) => Math.max(most, offset.lag), 100); // a small lag gets a small bar
@@ -81,6 +87,19 @@ export function kafkaGroupPage({ query }) {
       ...member, classic: member.type !== group.type, lag: sum((assigned.get(member.id) ?? []).map((offset) => offset.lag)),
     })));
     rows = group.offsets.map((offset) => ({ ...offset, member: byID.get(offset.member_id), highest }));
+    showCauses();
+  }
+
+  function showCauses() {
+    const found = aboutKafkaGroup(group);
+    const byPartition = new Map(blocked.partitions().map((row) => [`${row.kafka_name}/${row.partition_id}`, row]));
+    for (const row of rows) {
+      const open = byPartition.get(`${row.topic}/${row.partition_id}`);
+      row.blocked = row.committed_offset <= open?.first_offset ? open : undefined; // a read_uncommitted consumer passes it
+    }
+    cards.update(found);
+    trend.explain(found, rows.some((row) => row.blocked));
+    redraw(state, [group.state, found.length], () => kafkaGroupState(group.state, found));
     showOffsets();
   }
 
@@ -121,7 +140,11 @@ export function kafkaGroupPage({ query }) {
 
   crumbs.update([['#/groups', 'Consumer groups']]);
   return {
-    title: 'Consumer group', update: source.update,
+    title: 'Consumer group',
+    update() {
+      if (group) showCauses();
+      source.update();
+    },
     element: h('div', { class: 'stack' },
       h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(groupName, { title: null }), state), actions), source.element),
   };
@@ -181,10 +204,11 @@ function offsetTable() {
         title: 'Committed offset', number: true, help: 'Offset of the next record to process',
         signature: (row) => [row.committed_offset, row.start_offset, row.lag === 0], render: committed,
       },
-      { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known(row.end_offset) },
+      { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known((row.blocked ?? row).end_offset) },
       {
-        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest],
-        render: (row) => (row.lag === null ? muted('unknown') : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' })]),
+        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest, row.blocked?.blocked_offsets],
+        render: (row) => (row.lag === null ? muted('unknown')
+          : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' }), blockedMark(row.blocked)]),
       },
       {
         title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',

@@ -10,7 +10,7 @@ export const span = 15 * 60000; // of the history
 
 const initial = () => ({
   node: null, nodes: [], nodesError: null, streams: null, streamsError: null, now: null, history: [], events: [], silent: false,
-  moves: [], underReplicated: 0, slow: false,
+  moves: [], underReplicated: 0, slow: false, health: { report: null, due: 0, running: false, cluster: null },
 });
 
 // live is the latest data. In a point of the history, null means unknown, and undefined that the value was not measured.
@@ -25,10 +25,14 @@ let session = 0; // counts logouts, so that a late response is not shown to the 
 let timer = 0;
 let running = null; // the poll in progress
 
-// watch calls f after each poll, until the returned function is called.
+// watch calls f after each poll and health check, until the returned function is called.
 export function watch(f) {
   watchers.add(f);
   return () => watchers.delete(f);
+}
+
+export function notify() {
+  for (const f of [...watchers]) f();
 }
 
 export function start() {
@@ -57,7 +61,7 @@ export async function poll() {
     clearTimeout(timer);
     const pause = every + topics().length; // keeps the load on the node constant as topics are added
     if (api.user()) timer = setTimeout(poll, first ? every / 2 : pause);
-    for (const f of [...watchers]) f();
+    notify();
   });
   await running;
 }
@@ -72,7 +76,7 @@ async function fetchActivity() {
   const overdue = setTimeout(() => {
     if (mine !== session) return;
     live.slow = slow = true;
-    for (const f of [...watchers]) f();
+    notify();
   }, slowPoll);
   const [nodes, streams, history, placement] = await Promise.all([
     attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin&policy=true')), missed ? attempt(api.get('activity/history')) : {},

@@ -2,7 +2,7 @@ import { ifAllowed, onTopic } from './allowed.js';
 import { h, text } from './dom.js';
 import { download } from './download.js';
 import { sentence, tell } from './form.js';
-import { number, plural } from './format.js';
+import { number, plural, ranges } from './format.js';
 import { messageList } from './messagelist.js';
 import { readOnly } from './mirrors.js';
 import { numberFormats } from './numbers.js';
@@ -39,6 +39,7 @@ export function messages(path, find) {
   let pages = null; // its pager; null once the list cannot be continued
   let searched = null; // the values of the form at that search
   let seen = null; // messages appended to the topic when the search started
+  let unfinished = null; // {error} while a page is loading, and after it has failed
   let started = false;
   let closed = false;
 
@@ -62,6 +63,7 @@ export function messages(path, find) {
       newest: values.from === 'newest', filters: filtersOf(values), linked,
       shared: { column: columns, until: values.until ? parseTime(values.until) : [] }, awaitsTail: values.from === 'newest' && !values.until,
       start: values.from === 'time' ? { since: parseTime(values.time) } : { oldest: { from: 0 }, offset: { from: values.offset || 0 } }[values.from],
+      counted: values.partition === 'all' && !values.until && ['newest', 'oldest'].includes(values.from) ? find().stats?.messages : 0,
       partitions: () => (find()?.primaries ?? []).map((_, id) => id).filter((id) => values.partition === 'all' || id === Number(values.partition)),
     };
     pages = pager(path, query, query.partitions(), pageSize);
@@ -79,6 +81,7 @@ export function messages(path, find) {
   function endPaging() {
     pages?.stop();
     pages = null;
+    unfinished = null;
     more.hidden = scanning.hidden = true;
     state.hide();
     describe();
@@ -87,17 +90,30 @@ export function messages(path, find) {
   async function showPage() {
     more.hidden = true;
     scanning.hidden = query.filters.length === 0;
-    if (scanning.hidden) state.loading('records');
-    else state.hide();
+    unfinished = { error: null };
+    showUnfinished();
     showProgress([]);
     try {
       if (await pages.next(showProgress)) showOutcome();
     } catch (error) {
       showOutcome();
-      state.fail('records', error, 'Consume');
+      unfinished = { error };
+      showUnfinished();
       text(more, 'Try again');
       more.hidden = error.status < 500 && error.status !== 429;
     }
+  }
+
+  // showUnfinished names a missing leader at once. The request continues, because an election may be under way.
+  function showUnfinished() {
+    const { error } = unfinished;
+    const offline = query.partitions().filter((id) => find().primaries[id] === -1);
+    if (offline.length > 0 && !(error?.status < 500)) {
+      state.empty(offline.length === 1 ? `Partition ${offline[0]} has no leader` : `Partitions ${ranges(offline)} have no leader`,
+        'Records cannot be read without one. The Partitions tab shows which nodes are down.');
+    } else if (error) state.fail('records', error, 'Consume');
+    else if (scanning.hidden) state.loading('records');
+    else state.hide();
   }
 
   function showProgress(found) {
@@ -121,6 +137,7 @@ export function messages(path, find) {
 
   function showOutcome() {
     const filtered = query.filters.length > 0;
+    unfinished = null;
     scanning.hidden = true;
     more.hidden = !pages.more();
     text(more, filtered ? 'Continue searching' : 'Show more');
@@ -143,9 +160,11 @@ export function messages(path, find) {
     text(count, [
       list.count() > 0 && (pages ? plural(list.count(), 'record') : `Newest ${number(list.count())}`),
       pages && scanning.hidden && query.filters.length > 0 && `${number(pages.totals.scanned)} searched${pages.more() ? ' so far' : ', to the end'}`,
+      pages && !pages.more() && query.filters.length === 0 && list.count() < query.counted
+        && 'the topic’s total also counts transaction markers and aborted records',
       undecoded && `${plural(undecoded, 'other record')} could not be decoded for the filter`,
     ].filter(Boolean).join(' · '));
-    if (list.count() > 0 && state.element.dataset.kind === 'empty') state.hide();
+    if (list.count() > 0 && !unfinished && state.element.dataset.kind === 'empty') state.hide();
   }
 
   async function saveShown() {
@@ -163,14 +182,15 @@ export function messages(path, find) {
     element: h('div', { class: 'stack tight' },
       [filters.element, h('div', { class: 'toolbar' }, live.controls, newer, count, save)].map((part) => ifAllowed('consume', part, onTopic(find()))),
       live.notices, scanning, list.element, state.element, more),
-    update(topic) {
+    update(topic, blocked) {
       filters.offerPartitions(topic.primaries.length);
       if (!started) search();
       started = true;
+      if (unfinished) showUnfinished();
       seen ??= topic.stats?.appended ?? null;
       const arrived = topic.stats ? topic.stats.appended - seen : 0;
       newer.hidden = !query?.newest || !scanning.hidden || filters.values().until !== '' || arrived <= 0 || live.active();
-      text(newer, `Show ${plural(arrived, 'new record')}`);
+      text(newer, blocked ? 'Refresh' : `Show ${plural(arrived, 'new record')}`); // records after an open transaction are not readable
     },
     close() {
       closed = true;

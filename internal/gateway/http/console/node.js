@@ -1,6 +1,8 @@
 import * as api from './api.js';
+import { findingCards } from './diagnosis.js';
 import { badge, h, muted, name, redraw, text } from './dom.js';
 import { bytes, known, number, sum } from './format.js';
+import { aboutNode } from './health.js';
 import { findNode } from './live.js';
 import { breadcrumbs, facts, filterInput, nameLink, placeholder, section, summary, topicLink } from './page.js';
 import { resource } from './resource.js';
@@ -14,6 +16,7 @@ export function nodePage({ node: nodeName }) {
   let details = null;
   const crumbs = breadcrumbs();
   const status = h('span');
+  const cards = findingCards();
   const totals = summary();
   const addresses = facts();
   const silent = placeholder();
@@ -26,7 +29,7 @@ export function nodePage({ node: nodeName }) {
     section(['Disk use', used], usage.element, topicFilter), section('Configuration', settings.element, keyFilter));
   const source = resource({
     what: 'this node', permission: 'Read servers', missing: 'Node not found', interval: 5000, show,
-    content: [totals.element, addresses.element, silent.element, reported],
+    content: [cards.element, totals.element, addresses.element, silent.element, reported],
     fetch: () => api.get(`cluster/nodes/${encodeURIComponent(nodeName)}`),
   });
 
@@ -52,6 +55,7 @@ export function nodePage({ node: nodeName }) {
   function showTotals() {
     if (!node) return;
     const activity = findNode(nodeName);
+    cards.update(aboutNode(node));
     totals.update([
       ['Broker ID', String(node.broker_id)], ['Rack', node.rack || '–'], ['Version', details?.version || null],
       ['Replicas', known(activity?.placement?.replicas)], ['Leaders', known(activity?.figures?.primaries)],

@@ -7,12 +7,12 @@ import { resource } from './resource.js';
 const limit = 500;
 
 // searchedList is a page for ACLs or quotas, of which there may be 100,000. The node searches them, and sends the first matches.
-export function searchedList({ title, what, path, list, empty, controls }) {
+export function searchedList({ title, what, path, list, empty, controls, notice }) {
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
   const search = filterInput(`Search ${what}`, () => source.reload());
   const source = resource({
-    what, permission: 'Read users', interval: 5000, content: [warning, list.element],
+    what, permission: 'Read users', interval: 5000, content: [notice, warning, list.element],
     fetch: () => api.get(`${path}?limit=${limit}&search=${encodeURIComponent(search.value.trim())}`),
     show(page) {
       text(count, page.total > 0 ? number(page.total) : '');

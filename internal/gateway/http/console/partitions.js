@@ -15,6 +15,11 @@ function replicaLag({ replicas }) {
   return Math.max(0, ...replicas.map((replica) => replica.lag));
 }
 
+const hasReplicaDown = ({ replicas }) => replicas?.some((replica) => !replica.reachable);
+
+// Without a leader, a node has only the last statistics that it received. They may be below what consumers have read.
+const unknownLog = { start_offset: null, end_offset: null, messages: null, bytes: null, segments: null };
+
 // withPlacement marks the replicas that a move adds or removes, and leaves out nodes that hold none.
 function withPlacement(partition, placed) {
   if (!partition.replicas || !placed) return partition;
@@ -56,7 +61,8 @@ export function partitions(path, find) {
       },
       {
         title: 'Replica lag', number: true, help: 'Committed log entries that the slowest replica does not have yet',
-        by: (partition) => replicaLag(partition) ?? -1, text: (partition) => known(replicaLag(partition)),
+        by: (partition) => (hasReplicaDown(partition) ? Number.MAX_VALUE : replicaLag(partition) ?? -1),
+        text: (partition) => (hasReplicaDown(partition) ? 'replica down' : known(replicaLag(partition))),
       },
       {
         title: unseen('Actions'), class: 'does', signature: ({ id, replicas }) => [replicas?.length > 1, destinations(id).length > 0],
@@ -78,7 +84,9 @@ export function partitions(path, find) {
       ifAllowed('delete_records', button('Delete records', deleteRecords, { class: 'risky' }), onTopic(find())),
       ifAllowed('add_partitions', button('Add partitions', add), onTopic(find()))), list.element),
     show([states, placement]) {
-      all = states.map((partition) => withPlacement(partition, placement.partitions[partition.id]));
+      all = states.map((partition) => ({
+        ...withPlacement(partition, placement.partitions[partition.id]), ...(find().primaries[partition.id] === -1 && unknownLog),
+      }));
       note.textContent = `Replication factor ${placement.replication_factor}. ${all.some((partition) => !partition.replicas)
         ? 'Viewing replicas requires the permission “Read servers”.'
         : 'Replica lag is counted in log entries. An entry holds one or more batches or offset commits.'}`;

@@ -2,8 +2,11 @@
 
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
+import { findingCards, kindsOf, marks, unmarkedNotice } from './diagnosis.js';
 import { badge, h, muted, name, redraw, unseen } from './dom.js';
 import { duration, known } from './format.js';
+import { aboutQueue } from './health.js';
+import { findTopic } from './live.js';
 import { kafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, filterInput, nameLink, namedTopicLink, section, summary, topicPath } from './page.js';
 import { addressable, configureQueue, deleteQueue, newQueue, resetQueue } from './queue_actions.js';
@@ -33,13 +36,15 @@ const problems = (queue) => queue.partitions.filter((one) => one.problem || !one
 
 const problemBadge = (queue) => (problems(queue).length > 0 ? badge('warn', queue.counts ? 'Held up' : 'Unavailable', problems(queue)[0]) : null);
 
+const about = (queue) => aboutQueue(findTopic(queue.stream_id, queue.topic_id), queue.name);
+
 function queueTable(...columns) {
   return table({
     caption: 'Queues', key: queueLink, empty: 'No queues. A queue lets any number of workers share a topic’s records. Each topic has a Queues tab.',
     columns: [
       {
-        title: 'Queue', class: 'topic', by: (queue) => queue.name, signature: (queue) => [queueLink(queue), problems(queue)],
-        render: (queue) => nameLink(queueLink(queue), queue.name, problemBadge(queue)),
+        title: 'Queue', class: 'topic', by: (queue) => queue.name, signature: (queue) => [queueLink(queue), problems(queue), kindsOf(about(queue))],
+        render: (queue) => nameLink(queueLink(queue), queue.name, [problemBadge(queue), marks(about(queue))]),
       },
       ...columns, ...counts,
     ],
@@ -65,11 +70,13 @@ export function queuesPage() {
     render: (queue) => (queue.stream === kafkaStream ? nameLink(namedTopicLink({ name: queue.stream }, { name: queue.topic }), queue.topic)
       : topicPath({ name: queue.stream }, { name: queue.topic })),
   });
+  const unmarked = unmarkedNotice('queue_');
   const filter = filterInput('Filter queues', () => show(shown));
-  const source = resource({ what: 'queues', permission, interval, content: list.element, fetch: () => api.get('queues'), show });
+  const source = resource({ what: 'queues', permission, interval, content: [unmarked.element, list.element], fetch: () => api.get('queues'), show });
 
   function show(queues) {
     shown = queues;
+    unmarked.update();
     list.update(filter.apply(queues, (queue) => [queue.name, queue.stream, queue.topic]));
   }
 
@@ -83,7 +90,7 @@ export function queuesPage() {
 export function queuePage({ stream, topic, query, find }) {
   const wanted = new URLSearchParams(query).get('name') ?? '';
   let shown = null;
-  const [crumbs, totals] = [breadcrumbs(), summary()];
+  const [crumbs, totals, cards] = [breadcrumbs(), summary(), findingCards()];
   const offer = (action, ...control) => addressable(wanted) && ifAllowed(action, button(...control), onTopic(find(), wanted));
   const actions = h('div', { class: 'actions', hidden: true },
     offer('reset_queue', 'Reset queue', () => resetQueue(shown, source.reload)),
@@ -112,7 +119,7 @@ export function queuePage({ stream, topic, query, find }) {
   });
   const source = resource({
     what: 'this queue', permission, interval, missing: 'Queue not found', show,
-    content: [warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
+    content: [cards.element, warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
     async fetch() {
       const pin = await api.pinOf({ kind: 'queue', stream_id: stream, topic_id: topic, name: wanted }); // no newer than what is shown
       const found = (await api.get(`streams/${stream}/topics/${topic}/queues`)).find((queue) => queue.name === wanted);
@@ -137,7 +144,11 @@ export function queuePage({ stream, topic, query, find }) {
 
   crumbs.update([['#/queues', 'Queues']]);
   return {
-    title: 'Queue', update: source.update,
+    title: 'Queue',
+    update() {
+      cards.update(aboutQueue(find(), wanted));
+      source.update();
+    },
     element: h('div', { class: 'stack' },
       h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null })), actions), source.element),
   };

@@ -1,8 +1,10 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
+import { findingCards, kindsOf, marks } from './diagnosis.js';
 import { h, muted, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { bytes, exactSize, number } from './format.js';
+import { findings } from './health.js';
 import { button } from './page.js';
 import { searchedList } from './paged.js';
 import { table } from './table.js';
@@ -31,6 +33,7 @@ const describe = (entity) => entity.flatMap((part, i) => [i > 0 && ', ', describ
 const entityText = (entity) => entity.map((part) => (part.default ? `default ${types[part.type]}` : part.name)).join(', ');
 const kindOf = (entity) => entity.map((part) => part.type).join(' ');
 const limitsOf = (values) => Object.entries(quotas).filter(([key]) => key in values);
+const about = ({ entity }) => findings((item) => item.user && entity.some((part) => part.type === 'user' && part.name === item.user));
 
 function valueFields(kind, values) {
   return Object.entries(quotas).filter(([, quota]) => quota.entities.includes(kind)).map(([key, { title, help, edit = String }]) => field({
@@ -101,18 +104,25 @@ export function quotasPage() {
   const list = table({
     caption: 'Quotas', key: (quota) => JSON.stringify(quota.entity),
     columns: [
-      { title: 'Applies to', class: 'topic', render: (quota) => describe(quota.entity) },
+      { title: 'Applies to', class: 'topic', render: (quota) => [...describe(quota.entity), ...marks(about(quota)).flatMap((mark) => [' ', mark])] },
       {
         title: 'Limits per node',
         render: ({ values }) => h('div', { class: 'limits' },
           limitsOf(values).map(([key, { title, show }]) => h('div', { title: `${key}=${values[key]}` }, muted(`${title} `), h('span', { class: 'nowrap' }, show(values[key]))))),
       },
       { title: unseen('Actions'), class: 'does', render: (quota) => [action('Edit', change, quota), action('Remove', remove, quota)] },
-    ].map((column) => ({ ...column, signature: (quota) => quota.values })),
+    ].map((column) => ({ ...column, signature: (quota) => [quota.values, kindsOf(about(quota))] })),
   });
+  const cards = findingCards();
   const page = searchedList({
-    title: 'Quotas', what: 'quotas', path: 'quotas', list, empty: 'No quotas. Clients are not throttled.',
+    title: 'Quotas', what: 'quotas', path: 'quotas', list, empty: 'No quotas. Clients are not throttled.', notice: cards.element,
     controls: ifAllowed('manage_quotas', button('New quota', () => add(reload), { class: 'main' })),
   });
-  return page;
+  return {
+    ...page,
+    update() {
+      cards.update(findings((_, kind) => kind === 'tenant_throttled'));
+      page.update();
+    },
+  };
 }

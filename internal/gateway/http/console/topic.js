@@ -1,8 +1,10 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import { configs } from './configs.js';
 import { consumers } from './consumers.js';
+import { findingCards } from './diagnosis.js';
 import { h, name, redraw } from './dom.js';
 import { bytes, known, measuredRate, number } from './format.js';
+import { aboutTopic } from './health.js';
 import { messages, sendMessage } from './messages.js';
 import { mirrorBadge, readOnly } from './mirrors.js';
 import { inKafkaStream } from './names.js';
@@ -29,6 +31,7 @@ export function topic({ stream, topic: id, tab, find }) {
   const send = ifAllowed('produce', button('Produce record', () => sendMessage(path, find()), { class: 'main' }), onTopic(find()));
   const totals = summary('inline');
   const blocked = blockedNotice(`${path}/`);
+  const cards = findingCards();
   const nav = h('nav', { class: 'tabs', 'aria-label': 'Topic' });
 
   function update() {
@@ -47,12 +50,14 @@ export function topic({ stream, topic: id, tab, find }) {
       ['Records/s', measuredRate(found.rate)], ['Consumer lag', topicLag(found)],
     ]);
     if (found.stats) blocked.update();
-    content.update(found);
+    cards.update(aboutTopic(found));
+    content.update(found, blocked.partitions().length > 0);
   }
 
   return {
     close: content.close, update,
     followsSuccessor: tab === 'records', // the live tail reports a purge, and continues
-    element: h('div', { class: 'stack tight' }, h('header', { class: 'title' }, crumbs.element, title, send), totals.element, blocked.element, nav, content.element),
+    element: h('div', { class: 'stack tight' }, h('header', { class: 'title' }, crumbs.element, title, send),
+      totals.element, cards.element, blocked.element, nav, content.element),
   };
 }

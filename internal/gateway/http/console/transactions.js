@@ -38,16 +38,18 @@ function partitionTable(caption, empty, first, ...more) {
 }
 
 // blockedNotice names the oldest transaction that holds back the consumers of the selected partitions. It is advisory, and hides errors.
+// Its partitions returns the blocked ones.
 export function blockedNotice(path, selects = () => true) {
   const element = h('p', { class: 'warning', role: 'status' });
   let due = 0;
+  let rows = [];
 
   async function update() {
     if (Date.now() < due) return;
     due = Infinity;
     const { partitions } = await api.get(`${path}blocked-partitions`).catch(() => ({ partitions: [] }));
     due = Date.now() + 3000;
-    const rows = partitions.filter((row) => row.age >= notableAge && selects(row));
+    rows = partitions.filter((row) => row.age >= notableAge && selects(row));
     const [row] = rows;
     const id = row?.transactional_id;
     redraw(element, row ? [id, row.producer_id, rows.length] : [], () => (row ? [
@@ -56,8 +58,11 @@ export function blockedNotice(path, selects = () => true) {
     ] : []));
   }
 
-  return { element, update };
+  return { element, update, partitions: () => rows };
 }
+
+// blockedMark follows the lag in a partition. It takes one of a blockedNotice's partitions, or undefined.
+export const blockedMark = (row) => row && h('div', null, badge('warn', `+${number(row.blocked_offsets)} blocked`, 'Offsets from the open transaction on'));
 
 // transactionsPage lists the blocked partitions, and the open transactions or all transactional ids.
 export function transactionsPage() {

@@ -2,21 +2,24 @@
 
 import * as api from './api.js';
 import { chart } from './chart.js';
+import { kindsOf, marks } from './diagnosis.js';
 import { badge, h, redraw } from './dom.js';
 import { duration, known, number, rate } from './format.js';
 import { summary } from './page.js';
 
 const states = {
-  caught_up: ['good', 'Caught up', 'The group has consumed all records.'],
+  caught_up: ['good', 'Caught up', 'The group has consumed all readable records.'],
   keeping_up: ['good', 'Keeping up', 'The group consumes records about as fast as they arrive.'],
   catching_up: ['good', 'Catching up', 'The group consumes records faster than they arrive.'],
-  falling_behind: ['warn', 'Falling behind', 'Records arrive faster than the group consumes them.'],
+  falling_behind: ['warn', 'Falling behind', 'The lag is growing. The offsets below show in which partitions.'],
   stalled: ['warn', 'Stalled', 'Records are waiting, and the committed offsets do not move. Select an offset below to see the next record.'],
 };
+const waiting = ['warn', 'Waiting', 'The group has consumed the records before the open transaction.'];
 
 export const lagFormat = (n) => (n < 1e6 ? number(n) : rate(n));
 
-// groupTrend shows a group's rates and the history of its lag. update takes the path of the trend.
+// groupTrend shows a group's rates and the history of its lag. update takes the path of the trend. explain takes the findings about the
+// group, which replace the verdict, and whether a transaction blocks it.
 export function groupTrend() {
   const source = { history: [], now: null };
   const verdict = h('p');
@@ -26,15 +29,23 @@ export function groupTrend() {
   });
   const content = h('div', { class: 'halves', hidden: true },
     h('section', { class: 'trend card' }, h('h2', null, 'Trend', h('small', null, 'last minute')), verdict, rates.element), lag.element);
-  const absent = h('small', { hidden: true }, 'The trend is unknown. It appears once the group has been active for half a minute.');
+  const absent = h('small', { hidden: true }, 'The trend is unknown. It needs a leader for each partition, and half a minute of the group’s activity.');
   let loading = false;
+  let trend = null;
+  let causes = { found: [], blocked: false };
 
-  function show(trend) {
-    const [tone, title, words] = states[trend.state];
-    redraw(verdict, title, () => [badge(tone, title), ' ', words]);
+  function show() {
+    if (!trend) return;
+    const { found, blocked } = causes;
+    content.hidden = !Object.hasOwn(states, trend.state);
+    absent.hidden = !content.hidden || found.length > 0;
+    if (content.hidden) return;
+    const [tone, title, words] = blocked && trend.state === 'caught_up' ? waiting : states[trend.state];
+    redraw(verdict, [title, kindsOf(found)], () => (found.length > 0 ? [...marks(found), ' See the diagnosis above.'] : [badge(tone, title), ' ', words]));
     rates.update([
-      ['Consumed/s', known(trend.consume_rate, rate)], ['Produced/s', known(trend.produce_rate, rate)],
-      ...(trend.catch_up_seconds ? [['Caught up in', duration(trend.catch_up_seconds * 1e6)]] : []),
+      ['Consumed/s', known(trend.consume_rate, rate)],
+      [blocked ? 'Became readable/s' : 'Produced/s', known(trend.produce_rate, rate)], // the rate excludes blocked records
+      ...(trend.catch_up_seconds && found.length === 0 ? [['Caught up in', duration(trend.catch_up_seconds * 1e6)]] : []),
     ]);
     source.history = trend.lag.map(({ age, messages }) => ({ time: Date.now() - age / 1000, lag: messages }));
     source.now = source.history.at(-1);
@@ -44,12 +55,15 @@ export function groupTrend() {
   async function update(path) {
     if (loading) return;
     loading = true;
-    const trend = await api.get(path).catch(() => ({ state: 'unknown' }));
+    trend = await api.get(path).catch(() => ({ state: 'unknown' }));
     loading = false;
-    absent.hidden = Object.hasOwn(states, trend.state);
-    content.hidden = !absent.hidden;
-    if (absent.hidden) show(trend);
+    show();
   }
 
-  return { element: [content, absent], update };
+  function explain(found, blocked) {
+    causes = { found, blocked };
+    show();
+  }
+
+  return { element: [content, absent], update, explain };
 }
