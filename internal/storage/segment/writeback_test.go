@@ -64,7 +64,7 @@ func (f *pacedFile) AwaitWriteback(_, n int64) error {
 	return nil
 }
 
-// TestWriteback: all logs share one request in flight, each chunk is requested once and in order, and a stalled device does not block appends.
+// TestWriteback: one request is in flight, each chunk is requested once and in order, and a stalled device does not block appends.
 func TestWriteback(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		fs := &pacedFS{FS: vfs.NewMem(1), t: t, complete: make(chan struct{}), started: map[string]int64{}}
