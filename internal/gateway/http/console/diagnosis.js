@@ -111,7 +111,7 @@ export function unmarkedNotice(prefix) {
   return { element, update };
 }
 
-// verdictOf returns the tone and the words for a response, or for the error in its place.
+// verdictOf returns the tone and the text for a response, or for the error if the request failed.
 function verdictOf({ error, healthy, diagnosis: all }) {
   if (error) return ['unknown', `Health unknown: ${error.message}`];
   if (!healthy) return ['bad', 'Not healthy'];
