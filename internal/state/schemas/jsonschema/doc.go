@@ -1,0 +1,10 @@
+// Package jsonschema parses JSON Schema, drafts 4 to 2020-12, and checks whether one schema can read the data of another.
+//
+// A reader is compatible if it provably accepts every value of the writer. A change that cannot be judged is therefore incompatible.
+// Confluent's documented rules make two exceptions, in which a value may fail the reader's validation:
+//
+//   - The reader may require a property for which it has a default.
+//   - A oneOf is a union of object types, so its alternatives may have some objects in common.
+//
+// Annotations, unknown keywords and unknown formats have no effect. The package does no I/O, and bounds its work by counting steps.
+package jsonschema

@@ -1,0 +1,130 @@
+package jsonschema
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func wantError(t *testing.T, err error, want string) {
+	t.Helper()
+	if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		t.Errorf("got the error %v, want %q", err, want)
+	}
+}
+
+func TestTexts(t *testing.T) {
+	s := mustParse(t, "{ title: \"a <b>\",\r\n maximum: 9223372036854775807 }\r\n")
+	if got, want := s.Text(), `{"title":"a <b>","maximum":9223372036854775807}`; got != want {
+		t.Errorf("Text: got %s, want %s", got, want)
+	}
+	if got, want := s.Normalized(), `{"maximum":9223372036854775807,"title":"a <b>"}`; got != want {
+		t.Errorf("Normalized: got %s, want %s", got, want)
+	}
+}
+
+func TestRefusedSchemas(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "valid.json")
+	if err := os.WriteFile(file, []byte(`{}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, c := range map[string]struct{ schema, want string }{
+		"empty":           {``, "invalid JSON"},
+		"two documents":   {`{} {}`, "invalid JSON"},
+		"string":          {`"string"`, "want boolean or object"},
+		"unknown type":    {`{properties:{a:{type:"int"}}}`, "/properties/a/type"},
+		"pattern":         {`{pattern:"(a"}`, "missing closing )"},
+		"missing target":  {`{$ref:"#/definitions/a"}`, `"#/definitions/a" not found`},
+		"missing name":    {`{$ref:"a.json"}`, `cannot resolve "a.json"`},
+		"file":            {`{$ref:"file://` + file + `"}`, "no reference of that name"},
+		"file by $id":     {`{$id:"file://` + file + `x",items:{$ref:"valid.json"}}`, "no reference of that name"},
+		"file as $schema": {`{$schema:"file://` + file + `"}`, "unsupported $schema"},
+		"nested $schema":  {`{items:{$schema:"file://` + file + `"}}`, "no reference of that name"},
+		"cycle":           {`{anyOf:[{$ref:"#"}]}`, "refers to itself"},
+		"depth":           {strings.Repeat(`{items:`, 101) + `{}` + strings.Repeat(`}`, 101), "100 levels"},
+		"exponent":        {`{minimum:1e99999999999999999999}`, "400 digits"},
+		"subschemas":      {`{allOf:[` + repeat(10_000, `{}`) + `]}`, "10000 objects"},
+		"ids":             {`{allOf:[` + repeat(2001, `{$id:"THIS"}`) + `]}`, "2000 ids"},
+		"long id":         {`{$id:"` + strings.Repeat("a", 2001) + `"}`, "2000 bytes"},
+		"long paths":      {`{properties:{` + strings.Repeat("a", 10_000) + `:{allOf:[` + repeat(1000, `{}`) + `]}}}`, "paths"},
+		"large pattern":   {`{pattern:"` + strings.Repeat("a{1000}", 200) + `"}`, "instructions"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, err := Parse(expand(c.schema), nil)
+			wantError(t, err, c.want)
+		})
+	}
+}
+
+func TestReferences(t *testing.T) {
+	for _, c := range []struct{ id, target, name string }{
+		{"", "a.json", "a.json"},
+		{"", "./a.json", "a.json"},
+		{"", "../common/a.json#/definitions/a", "../common/a.json"},
+		{"", "a.json#/definitions/a", "a.json#/definitions/a"},
+		{"", "100% 注文", "100% 注文"},
+		{"", "urn:test:a", "known by its id"},
+		{"urn:test:root", "a.json", "a.json"},
+		{"test://schemas/root.json", "a.json", "test://schemas/a.json"},
+		{"test://schemas/root.json", "test://schemas/a.json", "a.json"},
+	} {
+		t.Run(c.id+" "+c.target, func(t *testing.T) {
+			with := func(leaf string) *Schema {
+				s, err := Parse(expand(`{$id:"`+c.id+`",items:{$ref:"`+c.target+`"}}`), map[string]string{
+					c.name: expand(`{$id:"urn:test:a",allOf:[{$ref:"#/definitions/a"}],definitions:{a:{$ref:"leaf"}}}`), "leaf": expand(leaf),
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				return s
+			}
+			if got := Check(with("NUM"), with("INT")); len(got) > 0 {
+				t.Errorf("widened: %v", got)
+			}
+			if got := Check(with("INT"), with("NUM")); firstRule(got) != narrowed || got[0].Path != "leaf#" {
+				t.Errorf("narrowed: %v", got)
+			}
+		})
+	}
+}
+
+func TestStoredSchemas(t *testing.T) {
+	for text, want := range map[string]string{
+		`{type:"integer",required:true,multipleOf:0,description:null}`: "",
+		`{type:"integer",$schema:"urn:test:custom"}`:                   "",
+		`{type:"string",required:true}`:                                changed,
+		`{$ref:"missing.json"}`:                                        "UNSUPPORTED_CHANGE",
+	} {
+		s, err := ParseStored(expand(text), nil)
+		if err != nil {
+			t.Fatalf("%s: %v", text, err)
+		}
+		if got, err := Check(mustParse(t, "NUM"), s), s.Validate([]byte("1")); firstRule(got) != want || (err == nil) != (want == "") {
+			t.Errorf("%s: got %v and %v, want %q", text, got, err, want)
+		}
+	}
+}
+
+func TestValidate(t *testing.T) {
+	s := mustParse(t, `{properties:{a:{anyOf:[NULL,{items:INT}]},b:{pattern:"^(?!x)"},c:{pattern:"^\\u00e4$"},d:{format:"date"}}}`)
+	for value, want := range map[string]string{
+		`{a:[1],b:"y",c:"ä",d:"2020-01-01"}`: "",
+		`{a:[1,"2"]}`:                        "at '/a/1': got string, want integer",
+		`{c:"a"}`:                            "does not match pattern",
+		`{d:"today"}`:                        "not valid date",
+		`{a:[1e9999999]}`:                    "400 digits",
+		`{`:                                  "invalid JSON",
+	} {
+		wantError(t, s.Validate([]byte(expand(value))), want)
+	}
+}
+
+func TestValidationIsBounded(t *testing.T) {
+	s := mustParse(t, `{items:{$ref:"#/$defs/0"},$defs:{60:INT,`+repeat(60, `THIS:{allOf:[{$ref:"#/$defs/NEXT"},{$ref:"#/$defs/NEXT"}]}`)+`}}`)
+	if err := s.Validate([]byte("[1]")); !errors.Is(err, errValidationSteps) {
+		t.Errorf("got %v", err)
+	}
+	wantError(t, s.Validate([]byte("[]")), "")
+}
