@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/twmb/avro"
+
+	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
 // maxDecimal limits the bytes and the scale of a decimal that is shown as a number.
@@ -20,22 +22,14 @@ type avroRecord struct {
 }
 
 // compileAvro parses the last source. The others define the names that it refers to.
-func compileAvro(sources []source, decodingLarge sync.Locker) (func(*jsonWriter, []byte) error, error) {
-	var cache avro.SchemaCache
-	var schema *avro.Schema
-	names, options := avroNames{}, []avro.SchemaOpt{avro.WithLaxNames(nil)}
+func compileAvro(sources []format.Source, decodingLarge sync.Locker) (func(*jsonWriter, []byte) error, error) {
+	names, options := avroNames{}, []avro.SchemaOpt{}
 	for _, kind := range []string{"record", "int", "long", "bytes", "fixed"} { // this replaces the library's logical types
 		options = append(options, avro.CustomType{AvroType: kind, Decode: names.convert})
 	}
-	types := 0
-	for _, s := range sources {
-		text, err := withoutDefaults(s.text, &types)
-		if err == nil {
-			schema, err = cache.Parse(text, options...)
-		}
-		if err != nil {
-			return nil, err
-		}
+	schema, err := format.CompileAvro(sources, options...)
+	if err != nil {
+		return nil, err
 	}
 	root := schema.Root()
 	names.collect(root)

@@ -3,52 +3,32 @@ package schemaregistry
 import (
 	"bytes"
 	"context"
-	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
-// rootFile is the name of the schema that the data was written with.
-const rootFile = "<schema>"
+// unknownMember holds the encoded fields that the schema lacks.
+const unknownMember = "@unknown"
 
 // compileProtobuf compiles the last source, which may import the others.
-func compileProtobuf(ctx context.Context, sources []source) (func(*jsonWriter, []byte) error, error) {
-	sources[len(sources)-1].name = rootFile
-	find := func(name string) (protocompile.SearchResult, error) {
-		i := slices.IndexFunc(sources, func(s source) bool { return s.name == name })
-		text, builtIn := builtInImports[name]
-		if i >= 0 {
-			text = sources[i].text
-		} else if !builtIn {
-			return protocompile.SearchResult{}, fmt.Errorf("the import %s is not among its references", name)
-		}
-		// Some serializers register a file descriptor in base64, and some registries return it unchanged.
-		var file descriptorpb.FileDescriptorProto
-		if b, err := base64.StdEncoding.DecodeString(text); err == nil && proto.Unmarshal(b, &file) == nil {
-			file.Name = &name
-			setJSONNames(file.MessageType)
-			return protocompile.SearchResult{Proto: &file}, checkDescriptor(file.ProtoReflect())
-		}
-		return protocompile.SearchResult{Source: strings.NewReader(text)}, checkProtobufNesting(text)
-	}
-	compiler := protocompile.Compiler{Resolver: protocompile.WithStandardImports(protocompile.ResolverFunc(find)), MaxParallelism: 1}
-	files, err := compiler.Compile(ctx, rootFile)
+func compileProtobuf(ctx context.Context, sources []format.Source) (func(*jsonWriter, []byte) error, error) {
+	file, err := format.CompileProtobuf(ctx, sources)
 	if err != nil {
 		return nil, err
 	}
 	return func(w *jsonWriter, data []byte) error {
-		descriptor, data, err := cutMessageType(files[0], data)
+		descriptor, data, err := cutMessageType(file, data)
 		if err != nil {
 			return err
 		}
@@ -59,18 +39,6 @@ func compileProtobuf(ctx context.Context, sources []source) (func(*jsonWriter, [
 		writeMessage(w, message)
 		return nil
 	}, nil
-}
-
-// setJSONNames fills in what the compiler requires and generated descriptors omit. The names are not used.
-func setJSONNames(messages []*descriptorpb.DescriptorProto) {
-	for _, m := range messages {
-		for _, f := range m.Field {
-			if f.JsonName == nil {
-				f.JsonName = f.Name
-			}
-		}
-		setJSONNames(m.NestedType)
-	}
 }
 
 // cutMessageType reads the indexes that select a possibly nested message type of a file. An empty list selects the first type.
@@ -116,16 +84,31 @@ func writeMessage(w *jsonWriter, m protoreflect.Message) {
 			}
 		}
 		if unknown := m.GetUnknown(); len(unknown) > 0 {
-			w.member("@unknown")
+			w.member(unknownMember)
 			w.scalar([]byte(unknown))
 		}
 	})
 }
 
+// wellKnownFiles define the types that have a special JSON form.
+var wellKnownFiles = []string{
+	"google/protobuf/timestamp.proto", "google/protobuf/duration.proto", "google/protobuf/wrappers.proto", "google/protobuf/struct.proto",
+}
+
+// isWellKnown reports whether a type has a special JSON form. Its file must be the one that is linked into the program, because protojson
+// panics on an imitation with other fields.
+func isWellKnown(message protoreflect.MessageDescriptor) bool {
+	file := message.ParentFile()
+	if !slices.Contains(wellKnownFiles, file.Path()) {
+		return false
+	}
+	linked, err := protoregistry.GlobalFiles.FindFileByPath(file.Path())
+	return err == nil && linked == file
+}
+
 // wellKnownJSON returns the special form of a timestamp, duration, wrapper or struct.
 func wellKnownJSON(w *jsonWriter, m protoreflect.Message) (text string, ok bool) {
-	file := m.Descriptor().ParentFile()
-	if w.err != nil || !slices.Contains(wellKnownFiles, file.Path()) || !isStandard(file) {
+	if w.err != nil || !isWellKnown(m.Descriptor()) {
 		return "", false
 	}
 	var compact bytes.Buffer // protojson varies its spacing

@@ -22,6 +22,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
+	"github.com/whippetmq/whippet/internal/state/schemas/format"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -62,19 +63,25 @@ func framed(id uint32, body string) []byte {
 func long(n int64) string { return string(binary.AppendVarint(nil, n)) }
 
 // The vectors come from confluent-kafka's serializers and Apicurio Registry; see testdata/generate.py.
-func TestVectors(t *testing.T) {
-	var file struct {
-		Vectors []struct {
-			Name, JSON string
-			Format     recordview.Format
-			Data       []byte
-		}
-		Responses map[string]json.RawMessage
+type vectorFile struct {
+	Vectors []struct {
+		Name, JSON string
+		Format     recordview.Format
+		Data       []byte
 	}
+	Responses map[string]json.RawMessage
+}
+
+func readVectors(t *testing.T) (file vectorFile) {
 	b, err := os.ReadFile("testdata/vectors.json")
 	if err != nil || json.Unmarshal(b, &file) != nil || len(file.Vectors) == 0 {
 		t.Fatal("cannot read the vectors: ", err)
 	}
+	return file
+}
+
+func TestVectors(t *testing.T) {
+	file := readVectors(t)
 	r := newRegistry(t, "http://registry.test/", func(q *http.Request) (int, string) { return 200, string(file.Responses[q.URL.Path]) })
 	for _, v := range file.Vectors {
 		if f := decode(t.Context(), r, v.Data); f.Err != nil || f.Format != v.Format || string(f.Text) != v.JSON {
@@ -110,7 +117,7 @@ func TestDecodingIsBounded(t *testing.T) {
 	}
 	name := strings.Repeat("n", 10_000)
 	var enums []string
-	for i := range maxAvroTypes + 1 {
+	for i := range 2001 {
 		enums = append(enums, fmt.Sprintf(`{"type":"enum","name":"E%d","symbols":["a"]}`, i))
 	}
 	withDefaults := strings.ReplaceAll(doubling, `,"type":`, `,"default":{},"type":`)
@@ -134,7 +141,7 @@ func TestDecodingIsBounded(t *testing.T) {
 			long(1000) + strings.Repeat("\x00", 1001), "more than 8 MiB"},
 		{"trailing bytes", "AVRO", `"int"`, "\x02\x02", "1 bytes follow"},
 		{"large data", "AVRO", `"bytes"`, strings.Repeat("x", maxData+1), "more than 2 MiB"},
-		{"large schema", "AVRO", strings.Repeat(" ", maxSchemaBytes+1), "\x00", "exceed 1 MiB"},
+		{"large schema", "AVRO", strings.Repeat(" ", format.MaxBytes+1), "\x00", "exceed 1 MiB"},
 		{"invalid schema", "AVRO", `{`, "\x00", "unusable"},
 		{"unknown type", "XML", `<a/>`, "\x00", "unsupported type"},
 		{"not JSON", "JSON", `{}`, "{", "not JSON"},
@@ -168,7 +175,7 @@ func (l *countingLock) Unlock() {}
 // A few bytes can expand to as many values as large data, and then must not be decoded concurrently either.
 func TestSmallAvroDataWithManyValuesIsLarge(t *testing.T) {
 	var lock countingLock
-	decode, err := compileAvro([]source{{text: `{"type":"array","items":{"type":"array","items":"null"}}`}}, &lock)
+	decode, err := compileAvro([]format.Source{{Text: `{"type":"array","items":{"type":"array","items":"null"}}`}}, &lock)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,12 +189,7 @@ func TestSmallAvroDataWithManyValuesIsLarge(t *testing.T) {
 
 // Confluent's registry returns source text, and has some imports built in.
 func TestProtobufSource(t *testing.T) {
-	imports := ""
-	for name := range builtInImports {
-		if name != "confluent/types/decimal.proto" { // it has a second path
-			imports += fmt.Sprintf("import %q;", name)
-		}
-	}
+	const imports = `import "google/type/date.proto"; import "confluent/meta.proto";`
 	r := withSchema(t, Version{Type: "PROTOBUF", Schema: `syntax = "proto3";` + imports + `
 		message M { google.type.Date day = 1 [(confluent.field_meta) = { doc: "d" }]; optional int32 absent = 2; }`})
 	const want = `{"day":{"year":0,"month":5,"day":0},"@unknown":"GAE="}`
@@ -202,7 +204,7 @@ func TestEndlessReferences(t *testing.T) {
 		requests++
 		return 200, fmt.Sprintf(`{"schema":"\"int\"","references":[{"name":"n","subject":"s","version":%d}]}`, requests)
 	})
-	if f := decode(t.Context(), r, framed(1, "\x02")); f.Err == nil || requests != maxReferences+1 {
+	if f := decode(t.Context(), r, framed(1, "\x02")); f.Err == nil || requests != format.MaxReferences+1 {
 		t.Errorf("%d requests, error %v", requests, f.Err)
 	}
 }

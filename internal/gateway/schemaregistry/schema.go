@@ -10,12 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordview"
-)
-
-// Limits of a schema together with its references.
-const (
-	maxSchemaBytes = 1 << 20
-	maxReferences  = 100
+	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
 // Limits of the data of one key or value.
@@ -23,9 +18,6 @@ const (
 	maxData   = 2 << 20
 	largeData = 32 << 10 // see Registry.decodingLarge
 )
-
-// source is the text of a schema. A referenced one has the name under which it is imported.
-type source struct{ name, text string }
 
 // load fetches and compiles a schema.
 func (r *Registry) load(ctx context.Context, id kafkarecord.SchemaID) entry {
@@ -71,20 +63,20 @@ func (r *Registry) load(ctx context.Context, id kafkarecord.SchemaID) entry {
 type fetcher struct {
 	registry *Registry
 	seen     map[Reference]bool
-	sources  []source
+	sources  []format.Source
 	bytes    int
 }
 
 func (f *fetcher) add(ctx context.Context, name string, v *Version) error {
-	if f.bytes += len(v.Schema); f.bytes > maxSchemaBytes {
-		return fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)
+	if f.bytes += len(v.Schema); f.bytes > format.MaxBytes {
+		return format.ErrTooLarge
 	}
 	for _, ref := range v.References {
 		if f.seen[ref] {
 			continue
 		}
-		if f.seen[ref] = true; len(f.seen) > maxReferences {
-			return fmt.Errorf("the schema has more than %d references", maxReferences)
+		if f.seen[ref] = true; len(f.seen) > format.MaxReferences {
+			return format.ErrTooManyReferences
 		}
 		// A version that was soft-deleted is still needed for the data that was written with it.
 		imported, err := f.registry.getVersion(ctx, versionPath(ref.Subject, ref.Version)+"?deleted=true")
@@ -95,7 +87,7 @@ func (f *fetcher) add(ctx context.Context, name string, v *Version) error {
 			return err
 		}
 	}
-	f.sources = append(f.sources, source{name, v.Schema})
+	f.sources = append(f.sources, format.Source{Name: name, Text: v.Schema})
 	return nil
 }
 

@@ -1,0 +1,96 @@
+package format
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+// AvroType is a type whose names are resolved, so a recursive schema is a cycle.
+type AvroType struct {
+	Kind     string // a primitive type, record, enum, fixed, array, map or union
+	Name     string // the full name of a record, enum or fixed
+	Fields   []*AvroField
+	Symbols  map[string]int // the positions of an enum's symbols
+	Size     int            // of a fixed
+	Element  *AvroType      // of an array or map
+	Branches []*AvroType    // of a union
+
+	Precision, Scale int // the precision is positive for a decimal
+
+	shortName     string
+	aliases       []string // full names, sorted
+	fieldsByName  map[string]*AvroField
+	defaultSymbol any
+}
+
+// AvroField is a field of a record.
+type AvroField struct {
+	Name       string
+	Type       *AvroType
+	Default    any // as from [DecodeJSON]; it can be invalid in a stored schema
+	HasDefault bool
+
+	aliases []string
+	path    string
+}
+
+// Field returns a field of a record, or nil.
+func (t *AvroType) Field(name string) *AvroField { return t.fieldsByName[name] }
+
+func (t *AvroType) String() string { return strings.TrimSpace(t.Kind + " " + t.Name) }
+
+// CompileAvro compiles the last source, without defaults and aliases, for decoding. The others define the names that it refers to.
+func CompileAvro(sources []Source, options ...avro.SchemaOpt) (schema *avro.Schema, err error) {
+	var cache avro.SchemaCache
+	types := 0
+	options = append(slices.Clip(options), avro.WithLaxNames(nil))
+	for _, s := range sources {
+		text, err := writerSchema(s.Text, &types)
+		if err == nil {
+			schema, err = cache.Parse(text, options...)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return schema, nil
+}
+
+func parseAvro(sources []Source, strict bool) (*Schema, error) {
+	r := avroResolver{named: map[string]*AvroType{}}
+	var root *AvroType
+	var normal any
+	for _, s := range sources {
+		r.defined = nil // references are stored schemas, so they are not validated
+		node, err := DecodeJSON(s.Text)
+		if err == nil {
+			root, normal = r.resolve(node, "", 0)
+		}
+		if err = cmp.Or(err, r.err); err != nil && s.Name != "" {
+			return nil, fmt.Errorf("reference %.200s: %w", s.Name, err)
+		} else if err != nil {
+			return nil, err
+		}
+	}
+	if strict {
+		if err := validateAvro(r.defined); err != nil {
+			return nil, err
+		}
+		if _, err := CompileAvro(sources); err != nil {
+			return nil, err
+		}
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, []byte(rootText(sources))); err != nil {
+		return nil, err
+	}
+	s := &Schema{Avro: root, text: compact.String(), identity: string(appendAvroJSON(nil, normal))}
+	s.normalize = s.Identity
+	return s, nil
+}
