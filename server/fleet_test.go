@@ -141,6 +141,9 @@ func (f *fleet) try(i int, changes ...func(*Config)) error {
 	if cfg.Kafka.Enabled {
 		m.Kafka = f.listen(i, 9092)
 	}
+	if cfg.SchemaRegistry.Address != "" {
+		m.SchemaRegistry = f.listen(i, 8081)
+	}
 	opts := []Option{WithLogger(slog.New(log).With("on", i)), cheap, func(o *options) { o.useMachine(m) }}
 	if cfg.HTTP.Enabled {
 		opts = append(opts, func(o *options) { o.json = f.listen(i, 3000) })

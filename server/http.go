@@ -2,27 +2,40 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/http"
 )
 
-// serveHTTP takes the listener over.
-func (s *Server) serveHTTP(ln net.Listener, release string) error {
-	c := s.cfg
-	tls, err := s.tlsOf("http.tls", c.HTTP.TLS)
-	if err != nil {
-		return err
+// serveWeb starts the HTTP API and the schema registry, which share a certificate.
+func (s *Server) serveWeb(limits *gateway.Limits, release string) error {
+	if s.ports.http == nil && s.ports.registry == nil {
+		return nil
 	}
+	secure, err := s.tlsOf("http.tls", s.cfg.HTTP.TLS)
+	if err == nil && s.ports.http != nil {
+		err = s.serveHTTP(s.ports.http, secure.Clone(), release)
+	}
+	if err == nil && s.ports.registry != nil {
+		s.serveRegistry(limits, secure)
+	}
+	return err
+}
+
+// serveHTTP takes the listener over.
+func (s *Server) serveHTTP(ln net.Listener, secure *tls.Config, release string) (err error) {
+	c := s.cfg
 	if j := c.HTTP.JWT; j.EncodingSecret != "" && j.DecodingSecret != "" && j.EncodingSecret != j.DecodingSecret {
 		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will reject its own tokens")
 	}
 	s.http, err = http.Serve(ln, http.Config{
 		HTTP: c.HTTP, Broker: s.broker, Admin: s.admin,
-		Logger: s.log, Memory: s.memory, TLS: tls, NodeName: s.mesh.Name(s.self), Release: release,
-		Roster: s.roster, Issuers: s.issuers, SchemaRegistry: c.SchemaRegistry,
+		Logger: s.log, Memory: s.memory, TLS: secure, NodeName: s.mesh.Name(s.self), Release: release,
+		Roster: s.roster, Issuers: s.issuers, SchemaRegistry: c.SchemaRegistry, BuiltInRegistry: s.registryReader(),
 		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace,
 	})
 	if err == nil && s.logs != nil && s.logs.telemetry != nil {
@@ -44,13 +57,16 @@ func (s *Server) closeGateways(ctx context.Context) error {
 	if s.figures != nil {
 		s.figures()
 	}
-	var errs [3]error
+	var errs [4]error
 	var others sync.WaitGroup
 	if s.http != nil {
 		others.Go(func() { errs[0] = s.http.Close(ctx) })
 	}
 	if s.kafka != nil {
 		others.Go(func() { errs[1] = s.kafka.Close(ctx) })
+	}
+	if s.registryGateway != nil {
+		others.Go(func() { errs[3] = s.registryGateway.Close(ctx) })
 	}
 	if s.gateway != nil {
 		errs[2] = s.gateway.Close(ctx)

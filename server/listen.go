@@ -18,6 +18,7 @@ import (
 // ports are those that clients connect to. What is not offered is nil.
 type ports struct {
 	tcp, http, webSocket net.Listener
+	registry             net.Listener
 	peers                net.Listener // for the other nodes; close leaves it open
 	quic                 net.PacketConn
 	kafka                []kafkaPort
@@ -66,6 +67,9 @@ func (s *Server) listen(o options) (p ports, err error) {
 		}
 	}
 	if err := s.listenKafka(&p, o); err != nil {
+		return p, err
+	}
+	if p.registry, err = s.listenRegistry(o); err != nil {
 		return p, err
 	}
 	if p.quic = o.quic; p.quic == nil {
@@ -137,7 +141,7 @@ func (s *Server) settingOf(transport string) string {
 
 // close closes all of them, as far as they are open.
 func (p *ports) close() {
-	for _, l := range []io.Closer{p.tcp, p.http, p.webSocket, p.quic} {
+	for _, l := range []io.Closer{p.tcp, p.http, p.webSocket, p.quic, p.registry} {
 		if l != nil {
 			_ = l.Close() // may be closed already
 		}
@@ -155,7 +159,9 @@ func (p *ports) bound() config.Bound {
 		}
 		return l.Addr().String()
 	}
-	b := config.Bound{TCP: text(p.tcp), HTTP: text(p.http), WebSocket: text(p.webSocket), Kafka: p.kafkaAddress()}
+	b := config.Bound{
+		TCP: text(p.tcp), HTTP: text(p.http), WebSocket: text(p.webSocket), Kafka: p.kafkaAddress(), SchemaRegistry: text(p.registry),
+	}
 	if p.quic != nil {
 		b.QUIC = p.quic.LocalAddr().String()
 	}

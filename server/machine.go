@@ -17,7 +17,7 @@ import (
 func (o *options) useMachine(m machine.Machine) {
 	o.fs, o.clients, o.peers, o.kafka, o.dial, o.audit = m.FS, m.Clients, m.Peers, m.Kafka, m.Dial, m.Audit
 	o.bootID, o.workers, o.memory, o.skew, o.attach = m.BootID, m.Workers, m.Memory, m.Skew, m.Attach
-	o.json, o.version = m.HTTP, cmp.Or(m.Version, metadata.Newest)
+	o.json, o.registry, o.version = m.HTTP, m.SchemaRegistry, cmp.Or(m.Version, metadata.Newest)
 }
 
 // controls implements machine.Controls.

@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/mirror"
 	"github.com/whippetmq/whippet/internal/node/queue"
+	"github.com/whippetmq/whippet/internal/node/registry"
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/node/transaction"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
@@ -61,6 +62,9 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.storage.Run(objects.Run)
 	s.storage.Run(scrubber.Run)
 	s.storage.Run(s.admin.WatchDisk)
+	if s.ports.registry != nil {
+		s.registry = registry.Start(registry.Config{Broker: s.broker, Admin: s.admin, Logger: s.log})
+	}
 	s.events.Note(bc.Peers.Name(s.self), "started.")
 }
 
@@ -70,6 +74,9 @@ func (s *Server) stopServices() {
 	s.store.Close()
 	s.mirrors.Close()
 	s.broker.Close()
+	if s.registry != nil {
+		s.registry.Close()
+	}
 	s.storage.Close()
 	s.queues.Close()
 	s.transactions.Close()

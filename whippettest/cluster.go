@@ -103,6 +103,9 @@ func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 // the root user.
 func (c *Cluster) KafkaAddrs() []string { return c.addresses((*Node).KafkaAddr) }
 
+// SchemaRegistryURLs returns the [Node.SchemaRegistryURL] of each node.
+func (c *Cluster) SchemaRegistryURLs() []string { return c.addresses((*Node).SchemaRegistryURL) }
+
 // ConnectionString returns a connection string for the Go client, with the root user and all nodes. Iggy's own clients accept only one
 // address: give them a [Node.ConnectionString].
 func (c *Cluster) ConnectionString() string {
@@ -120,9 +123,9 @@ func (c *Cluster) addresses(of func(*Node) string) (all []string) {
 // client.WithDialer(cluster).
 func (c *Cluster) Dial(ctx context.Context, address string) (net.Conn, error) {
 	for _, n := range c.nodes {
-		for _, e := range []endpoint{n.iggy, n.kafka} {
+		for _, e := range []endpoint{n.iggy, n.kafka, n.registry} {
 			switch {
-			case address != e.public:
+			case address != e.public, address == "":
 			case c.bridge == nil:
 				return c.network.Dialer(clientHost)(ctx, e.simulated)
 			default:

@@ -15,9 +15,10 @@ import (
 
 // The ports of every node on the simulated network.
 const (
-	iggyPort  = 8090
-	kafkaPort = 9092
-	peerPort  = 18090
+	iggyPort     = 8090
+	kafkaPort    = 9092
+	registryPort = 8081
+	peerPort     = 18090
 )
 
 // endpoint is a listener for clients.
@@ -39,7 +40,11 @@ func (e endpoint) publicHostPort() (string, uint16) {
 func (c *Cluster) newNode(id int) *Node {
 	c.t.Helper()
 	n := &Node{c: c, id: id, host: fmt.Sprint("127.0.0.", id+1), disk: vfs.NewMem(0)}
-	for port, e := range map[int]*endpoint{iggyPort: &n.iggy, kafkaPort: &n.kafka} {
+	endpoints := map[int]*endpoint{iggyPort: &n.iggy, kafkaPort: &n.kafka}
+	if c.opts.registry {
+		endpoints[registryPort] = &n.registry
+	}
+	for port, e := range endpoints {
 		e.simulated = joinHostPort(n.host, port)
 		if c.bridge != nil {
 			e.public = testport.Reserve(c.t)
@@ -72,7 +77,7 @@ func (n *Node) configure() error {
 	cfg.HTTP.Enabled, cfg.QUIC.Enabled, cfg.WebSocket.Enabled = false, false, false
 	cfg.Cluster.Enabled, cfg.Cluster.Nodes = true, n.c.roster()
 	cfg.Cluster.Rebalance, cfg.Cluster.AutoBalance = false, false
-	cfg.Tiered.Location = n.c.tieredDir
+	cfg.Tiered.Location, cfg.SchemaRegistry.Address = n.c.tieredDir, n.registry.simulated
 	cfg.Sharding.Shards = 1 // each shard sends heartbeats
 	for _, change := range n.c.opts.change {
 		change(cfg)
@@ -84,6 +89,8 @@ func (n *Node) configure() error {
 		return errors.New("WithConfig must not enable HTTP, QUIC, WebSocket or Kafka.Listeners in a cluster; Start supports them")
 	case !cfg.TCP.Enabled || !cfg.Kafka.Enabled || cfg.TCP.Address != n.iggy.simulated || cfg.Kafka.Address != "":
 		return errors.New("WithConfig must not disable the TCP and Kafka listeners of a cluster, or change their addresses")
+	case cfg.SchemaRegistry.Address != n.registry.simulated:
+		return errors.New("WithConfig must not change SchemaRegistry.Address in a cluster; use WithSchemaRegistry")
 	case cfg.Fresh:
 		return errors.New("WithConfig must not set Fresh, which would delete a node's data at every restart")
 	}

@@ -17,6 +17,7 @@ type Node struct {
 	id          int
 	host        string // on the simulated network
 	iggy, kafka endpoint
+	registry    endpoint // zero if it is disabled
 	config      *server.Config
 
 	// Guarded by c.mu.
@@ -36,6 +37,10 @@ func (n *Node) Addr() string { return n.iggy.public }
 
 // KafkaAddr returns host:port of the listener for Kafka clients.
 func (n *Node) KafkaAddr() string { return n.kafka.public }
+
+// SchemaRegistryURL returns a client's schema.registry.url, or "" without [WithSchemaRegistry]. In virtual time, the client's transport
+// must use [Cluster.DialContext].
+func (n *Node) SchemaRegistryURL() string { return registryURL(n.config, n.registry.public) }
 
 // ConnectionString returns a connection string for any Iggy client, with the root user and this node.
 func (n *Node) ConnectionString() string { return connectionString(n.Addr()) }

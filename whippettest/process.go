@@ -68,6 +68,9 @@ func (n *Node) newMachine(p *process) (m machine.Machine, err error) {
 	if m.Clients, err = n.c.listen(n.iggy); err == nil {
 		m.Kafka, err = n.c.listen(n.kafka)
 	}
+	if err == nil && n.c.opts.registry {
+		m.SchemaRegistry, err = n.c.listen(n.registry)
+	}
 	return m, err
 }
 

@@ -34,6 +34,8 @@ type Server struct {
 	addr   string // "" before the first start
 	kafka  string // likewise
 	server *server.Server
+
+	registry, registryURL string // "" if it is disabled
 }
 
 // Option changes a test node, or all nodes of a cluster.
@@ -44,6 +46,8 @@ type options struct {
 	log    bool
 	change []func(*server.Config)
 	store  objstore.Store
+
+	registry bool
 }
 
 func (o *options) forServer(log *slog.Logger) []server.Option {
@@ -60,6 +64,9 @@ func WithDir(dir string) Option { return func(o *options) { o.dir = dir } }
 
 // WithObjectStore sets the store of tiered topics. By default it is a directory that lasts as long as the nodes' data.
 func WithObjectStore(store objstore.Store) Option { return func(o *options) { o.store = store } }
+
+// WithSchemaRegistry starts the built-in schema registry on each node: see [Server.SchemaRegistryURL] and [Node.SchemaRegistryURL].
+func WithSchemaRegistry() Option { return func(o *options) { o.registry = true } }
 
 // WithLog shows the node's log in the test's output.
 func WithLog() Option {
@@ -90,13 +97,16 @@ func (s *Server) start() {
 	cfg.HTTP.Address, cfg.QUIC.Address, cfg.WebSocket.Address = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
 	cfg.Kafka.AnonymousUser = Username
 	cfg.Root.Username, cfg.Root.Password = Username, Password
+	if s.opts.registry {
+		cfg.SchemaRegistry.Address = cmp.Or(s.registry, "127.0.0.1:0")
+	}
 	for _, change := range s.opts.change {
 		change(cfg)
 	}
 	if cfg.Kafka.Address == "" && !cfg.Cluster.Enabled { // a cluster has its ports in the roster
 		cfg.Kafka.Address = cmp.Or(s.kafka, "127.0.0.1:0")
 	}
-	for _, address := range []*string{&cfg.TCP.Address, &cfg.Kafka.Address} {
+	for _, address := range []*string{&cfg.TCP.Address, &cfg.Kafka.Address, &cfg.SchemaRegistry.Address} {
 		if *address == "127.0.0.1:0" && !cfg.Cluster.Enabled {
 			*address = testport.Reserve(s.t)
 		}
@@ -112,6 +122,8 @@ func (s *Server) start() {
 		s.t.Fatalf("whippettest: %v", err)
 	}
 	s.server, s.addr, s.kafka = srv, srv.Addr().String(), srv.Bound().Kafka
+	s.registry = srv.Bound().SchemaRegistry
+	s.registryURL = registryURL(cfg, s.registry)
 	if err := os.MkdirAll(filepath.Join(cfg.Path, tieredDir), 0o750); err != nil { // only now: Fresh empties the data directory
 		s.t.Errorf("whippettest: %v", err)
 	}
@@ -136,6 +148,7 @@ func (s *Server) Restart() {
 	s.Stop()
 	testport.AwaitClosed(s.addr)
 	testport.AwaitClosed(s.kafka)
+	testport.AwaitClosed(s.registry)
 	s.start()
 }
 
@@ -145,6 +158,20 @@ func (s *Server) Addr() string { return s.addr }
 // KafkaAddr returns host:port of the Kafka listener, which stays the same across a Restart. Clients need no credentials there:
 // they act as the root user.
 func (s *Server) KafkaAddr() string { return s.kafka }
+
+// SchemaRegistryURL returns a client's schema.registry.url, or "" without [WithSchemaRegistry]. It stays the same across a Restart, and
+// needs no credentials.
+func (s *Server) SchemaRegistryURL() string { return s.registryURL }
+
+func registryURL(cfg *server.Config, address string) string {
+	switch {
+	case address == "":
+		return ""
+	case cfg.HTTP.TLS.Enabled:
+		return "https://" + address
+	}
+	return "http://" + address
+}
 
 // Port returns the port of the TCP listener.
 func (s *Server) Port() int { return s.server.Addr().(*net.TCPAddr).Port }

@@ -73,10 +73,9 @@ type KafkaListener struct {
 }
 
 func kafkaKeys() []key {
-	optional := rule[string]{address().takes + ", or nothing", func(s string) bool { return s == "" || address().ok(s) }}
 	return slices.Concat([]key{
 		flag("kafka.enabled", func(c *Config) *bool { return &c.Kafka.Enabled }),
-		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optional),
+		str("kafka.address", "", func(c *Config) *string { return &c.Kafka.Address }, optionalAddress()),
 		str("kafka.advertised_address", "", func(c *Config) *string { return &c.Kafka.AdvertisedAddress },
 			rule[string]{"an address such as localhost:29092, or nothing", func(s string) bool { return s == "" || !invalidEndpoint(s) }}),
 		str("kafka.anonymous_user", "a user name", func(c *Config) *string { return &c.Kafka.AnonymousUser }),
@@ -232,4 +231,8 @@ func (c *Config) unusableKafka() (out []*Problem) {
 		}
 	}
 	return append(out, c.unusableKafkaSecurity()...)
+}
+
+func optionalAddress() rule[string] {
+	return rule[string]{address().takes + ", or nothing", func(s string) bool { return s == "" || address().ok(s) }}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // Bound are the addresses that the listeners really have; empty = not listening.
-type Bound struct{ TCP, HTTP, QUIC, WebSocket, Kafka string }
+type Bound struct{ TCP, HTTP, QUIC, WebSocket, Kafka, SchemaRegistry string }
 
 // Render is the effective configuration as TOML with the bound addresses and
 // without secrets: the text of current_config.toml.
@@ -21,7 +21,7 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 		to    *string
 	}{
 		{b.TCP, &eff.TCP.Address}, {b.HTTP, &eff.HTTP.Address}, {b.QUIC, &eff.QUIC.Address}, {b.WebSocket, &eff.WebSocket.Address},
-		{b.Kafka, &eff.Kafka.Address},
+		{b.Kafka, &eff.Kafka.Address}, {b.SchemaRegistry, &eff.SchemaRegistry.Address},
 	} {
 		if a.bound != "" {
 			*a.to = a.bound

@@ -10,19 +10,22 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 )
 
-// SchemaRegistry is the registry with which keys and values are decoded for display.
+// SchemaRegistry has the address of the built-in registry, and the external one with which keys and values are decoded for display.
 type SchemaRegistry struct {
-	// URL is empty if there is no registry. It may list alternatives, separated by commas.
+	// URL is empty if there is no external registry. It may list alternatives, separated by commas.
 	URL                       string
 	Username, Password, Token string
 	CAFile, CertFile, KeyFile string
 	Timeout                   time.Duration
+	// Address is where the built-in registry listens; empty = it is off.
+	Address string
 }
 
 const registryURLKey = "schema_registry.url"
 
 func schemaRegistryKeys() []key {
 	return []key{
+		str("schema_registry.address", "", func(c *Config) *string { return &c.SchemaRegistry.Address }, optionalAddress()),
 		str(registryURLKey, "http or https URLs, separated by commas", func(c *Config) *string { return &c.SchemaRegistry.URL }),
 		str("schema_registry.username", "a string", func(c *Config) *string { return &c.SchemaRegistry.Username }),
 		str("schema_registry.password", "a string", func(c *Config) *string { return &c.SchemaRegistry.Password }).secretly(),
@@ -32,6 +35,18 @@ func schemaRegistryKeys() []key {
 		str("schema_registry.tls.cert_file", "a file", func(c *Config) *string { return &c.SchemaRegistry.CertFile }),
 		str("schema_registry.tls.key_file", "a file", func(c *Config) *string { return &c.SchemaRegistry.KeyFile }),
 	}
+}
+
+// unusableRegistry applies the rule of Kafka's listeners on anonymous clients.
+func (c *Config) unusableRegistry() []*Problem {
+	address, k := c.SchemaRegistry.Address, &c.Kafka
+	if address == "" || k.AnonymousUser == "" || k.AnonymousRemote || (Node{Host: hostOf(address)}).Loopback() {
+		return nil
+	}
+	return []*Problem{{
+		Key: "schema_registry.address", Given: show(address), from: []string{"kafka.anonymous_user"},
+		Takes: "requires kafka.anonymous_remote = true, because other hosts could use the registry as kafka.anonymous_user",
+	}}
 }
 
 // Load parses the URLs, of which there must be at least one, and loads the certificates. The error is a [Problem].

@@ -21,3 +21,22 @@ func TestSchemaRegistryProblemsHideCredentials(t *testing.T) {
 		}
 	}
 }
+
+func TestBuiltInRegistryFollowsTheSecuritySettings(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Config)
+		want   string
+	}{
+		"logins only":         {func(*Config) {}, "<nil>"},
+		"anonymous":           {func(c *Config) { c.Kafka.AnonymousUser = "a" }, "requires kafka.anonymous_remote"},
+		"anonymous, allowed":  {func(c *Config) { c.Kafka.AnonymousUser, c.Kafka.AnonymousRemote = "a", true }, "<nil>"},
+		"anonymous, loopback": {func(c *Config) { c.Kafka.AnonymousUser, c.SchemaRegistry.Address = "a", "127.0.0.1:8081" }, "<nil>"},
+		"TLS without HTTP":    {func(c *Config) { c.HTTP.Enabled, c.HTTP.TLS = false, TLS{Enabled: true, CertFile: "x"} }, "http.tls.cert_file"},
+	} {
+		c := Default()
+		c.SchemaRegistry.Address = "0.0.0.0:8081"
+		if tt.change(c); !strings.Contains(fmt.Sprint(c.Usable()), tt.want) {
+			t.Errorf("%s: got %v, want %s", name, c.Usable(), tt.want)
+		}
+	}
+}

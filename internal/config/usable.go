@@ -77,7 +77,8 @@ func (c *Config) unusable() []*Problem {
 	out = append(out, c.unusableKafka()...)
 	out = append(out, c.unusableJoin()...)
 	out = append(out, c.unusableTiered()...)
-	if h := c.HTTP; h.Enabled {
+	out = append(out, c.unusableRegistry()...)
+	if h := c.HTTP; h.Enabled || c.SchemaRegistry.Address != "" {
 		if h.TLS.Enabled {
 			out = append(out, h.TLS.unusable("http.tls", "http.tls.enabled")...)
 		}

@@ -25,6 +25,7 @@ var layers = [][]string{
 	{"ops"},
 	{"server"},
 	{"gateway"},
+	{"node/registry"},
 	{"node/admin"},
 	{"node/broker", "node/mirror", "node/keeper"},
 	{"node/transaction", "node/queue", "node/upkeep"},
@@ -51,7 +52,7 @@ type rule struct {
 }
 
 var (
-	gateways      = []string{"gateway/tcp", "gateway/kafka", "gateway/http"}
+	gateways      = []string{"gateway/tcp", "gateway/kafka", "gateway/http", "gateway/registry"}
 	stateMachines = []string{"state/metadata", "state/partition", "state/coordinator"}
 )
 

@@ -15,6 +15,7 @@ import (
 type Machine struct {
 	FS                          vfs.FS
 	Clients, Peers, Kafka, HTTP net.Listener
+	SchemaRegistry              net.Listener
 	Dial                        func(ctx context.Context, address string) (net.Conn, error)
 	BootID                      string // changes after a power loss
 	Workers                     int    // goroutines that start and stop partitions

@@ -46,6 +46,8 @@ type Config struct {
 	Issuers *issuer.Verifier
 	// SchemaRegistry is not used if it has no URL.
 	SchemaRegistry config.SchemaRegistry
+	// BuiltInRegistry, if not nil, is used in that case.
+	BuiltInRegistry http.Handler
 	// NodeName is what the roster calls this node.
 	NodeName string
 	Release  string // of Whippet
@@ -86,6 +88,8 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 		if g.schemas, err = schemaregistry.New(cfg.SchemaRegistry); err != nil {
 			return nil, err
 		}
+	} else if cfg.BuiltInRegistry != nil {
+		g.schemas = schemaregistry.NewLocal(cfg.BuiltInRegistry, cfg.SchemaRegistry.Timeout)
 	}
 	g.unacknowledged = newUnacknowledged()
 	g.ctx, g.cancel = context.WithCancel(context.Background())

@@ -17,6 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // eternity is the life of a token that never expires: the claim has to have a value.
@@ -105,6 +106,18 @@ func (t *tokens) verify(ctx context.Context, token string) (*verified, error) {
 	default:
 		return &verified{token, grant.Recheck, grant.Identity}, nil
 	}
+}
+
+// VerifyToken checks a JSON Web Token for another listener, and returns until when the result holds.
+func (g *Gateway) VerifyToken(ctx context.Context, token string) (broker.Identity, time.Time, error) {
+	v, err := g.tokens.verify(ctx, token)
+	if errors.Is(err, errNoKey) {
+		err = wire.ErrTransientNotAccepted
+	}
+	if err != nil {
+		return broker.Identity{}, time.Time{}, err
+	}
+	return v.who, v.until, nil
 }
 
 // own checks a token of this cluster.

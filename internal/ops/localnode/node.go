@@ -55,6 +55,8 @@ type Addresses struct {
 	QUIC      string `json:"quic"`
 	WebSocket string `json:"websocket"`
 	Kafka     string `json:"kafka"`
+
+	SchemaRegistry string `json:"schema_registry,omitempty"`
 }
 
 // ready is what the node itself writes; other fields are for other readers.

@@ -1,0 +1,138 @@
+package registry
+
+import (
+	"context"
+	"errors"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/schemas"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// change is a request that may write. Its result is a T.
+type change[T any] struct {
+	name    string // in the audit log
+	subject string
+	// onTopic is the operation that it needs on the subject's topic, unless it needs Alter on the cluster.
+	onTopic   acl.Operation
+	onCluster bool
+
+	plan    func(context.Context, *schemas.State, schemas.Log) (T, []schemas.Record, error)
+	details func(T) []any // for the audit log
+}
+
+func (c *change[T]) permission(a *broker.Access) (acl.Operation, metadata.Resource) {
+	if c.onCluster || c.subject == schemas.Global {
+		return acl.Alter, metadata.ClusterResource()
+	}
+	return c.onTopic, a.Catalog.KafkaTopicResource(schemas.TopicOf(c.subject))
+}
+
+// authorize uses the node's current catalog, since the request may have waited.
+func (c *change[T]) authorize(a *broker.Access) error {
+	if err := a.Readmit(); err != nil {
+		return err
+	}
+	op, resource := c.permission(a)
+	err := a.Authorize(metadata.ActionOf(resource.Type, op), resource)
+	if errors.Is(err, wire.ErrUnauthorized) {
+		return schemas.Errorf(schemas.Forbidden, "permission denied: the request needs %v on %v", op, resource)
+	}
+	return err
+}
+
+func (c *change[T]) audit(a *broker.Access, result T, outcome error) {
+	_, resource := c.permission(a)
+	a.Audit(outcome, 0, c.name, resource, append([]any{"subject", c.subject}, c.details(result)...)...)
+}
+
+// Register adds a version to a subject, or returns the one that has the schema. A request with an id is an import.
+func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Request) (schemas.Version, error) {
+	return write(ctx, s, a, change[schemas.Version]{
+		name: "RegisterSchema", subject: q.Subject, onTopic: acl.Write, onCluster: q.ID > 0,
+		plan: func(ctx context.Context, state *schemas.State, log schemas.Log) (schemas.Version, []schemas.Record, error) {
+			return state.Register(ctx, q, log)
+		},
+		details: func(v schemas.Version) []any { return []any{"version", v.Number, "id", v.ID} },
+	})
+}
+
+// DeleteVersion deletes a version, and returns its number.
+func (s *Service) DeleteVersion(ctx context.Context, a *broker.Access, subject string, number int32, permanent bool) (int32, error) {
+	return write(ctx, s, a, change[int32]{
+		name: "DeleteSchemaVersion", subject: subject, onTopic: acl.Alter, onCluster: permanent,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (int32, []schemas.Record, error) {
+			v, records, err := state.DeleteVersion(subject, number, permanent)
+			number = v.Number // a further attempt must not delete the next latest version
+			return number, records, err
+		},
+		details: func(number int32) []any { return []any{"version", number, "permanent", permanent} },
+	})
+}
+
+// DeleteSubject deletes a subject, and returns its versions.
+func (s *Service) DeleteSubject(ctx context.Context, a *broker.Access, subject string, permanent bool) ([]schemas.Version, error) {
+	return write(ctx, s, a, change[[]schemas.Version]{
+		name: "DeleteSchemaSubject", subject: subject, onTopic: acl.Alter, onCluster: permanent,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) ([]schemas.Version, []schemas.Record, error) {
+			return state.DeleteSubject(subject, permanent)
+		},
+		details: func(versions []schemas.Version) []any {
+			return []any{"versions", len(versions), "permanent", permanent}
+		},
+	})
+}
+
+// SetConfig sets the fields that a config has, and returns them.
+func (s *Service) SetConfig(ctx context.Context, a *broker.Access, subject string, config schemas.Config) (schemas.Config, error) {
+	return write(ctx, s, a, change[schemas.Config]{
+		name: "SetSchemaConfig", subject: subject, onTopic: acl.Alter, details: configDetails,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Config, []schemas.Record, error) {
+			records, err := state.SetConfig(subject, config)
+			return config, records, err
+		},
+	})
+}
+
+// DeleteConfig deletes a config, and returns it.
+func (s *Service) DeleteConfig(ctx context.Context, a *broker.Access, subject string) (schemas.Config, error) {
+	return write(ctx, s, a, change[schemas.Config]{
+		name: "DeleteSchemaConfig", subject: subject, onTopic: acl.Alter, details: configDetails,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Config, []schemas.Record, error) {
+			return state.DeleteConfig(subject)
+		},
+	})
+}
+
+// SetMode sets a mode, and returns it.
+func (s *Service) SetMode(ctx context.Context, a *broker.Access, subject string, mode schemas.Mode, force bool) (schemas.Mode, error) {
+	return write(ctx, s, a, change[schemas.Mode]{
+		name: "SetSchemaMode", subject: subject, onCluster: true, details: modeDetails,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Mode, []schemas.Record, error) {
+			records, err := state.SetMode(subject, mode, force)
+			return mode, records, err
+		},
+	})
+}
+
+// DeleteMode deletes a mode, and returns it.
+func (s *Service) DeleteMode(ctx context.Context, a *broker.Access, subject string) (schemas.Mode, error) {
+	return write(ctx, s, a, change[schemas.Mode]{
+		name: "DeleteSchemaMode", subject: subject, onCluster: true, details: modeDetails,
+		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Mode, []schemas.Record, error) {
+			return state.DeleteMode(subject)
+		},
+	})
+}
+
+func configDetails(c schemas.Config) []any {
+	details := []any{"compatibility", string(c.Level)}
+	if c.Normalize != nil {
+		details = append(details, "normalize", *c.Normalize)
+	}
+	return details
+}
+
+func modeDetails(mode schemas.Mode) []any { return []any{"mode", string(mode)} }

@@ -1,0 +1,151 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/admin"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/schemas"
+	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	tieringInterval = time.Minute
+	// tieredSegmentAge, in milliseconds, bounds what a rebuild from the object store loses.
+	tieredSegmentAge = "60000"
+	// newTopicAge is how long an empty topic counts as just created for the first write.
+	newTopicAge = time.Minute
+)
+
+// createTopic protects the topic first, so that it is never open.
+func (s *Service) createTopic(ctx context.Context, root *broker.Access) error {
+	if err := s.protect(ctx, root); err != nil {
+		return err
+	}
+	configs := topicconfig.Overrides(map[string]string{ // the node's defaults may differ
+		metadata.KafkaCleanupPolicy: "delete", "retention.ms": "-1", metadata.KafkaRetentionBytes: "-1", "flush.messages": "1",
+	})
+	err := s.cfg.Admin.CreateNamedTopic(ctx, root, admin.NewKafkaTopic{Name: Topic, Partitions: 1, Factor: -1, Configs: configs})
+	if err != nil && !errors.Is(err, wire.ErrTopicNameAlreadyExists) {
+		return fmt.Errorf("create topic %s: %w", Topic, err)
+	}
+	return nil
+}
+
+// maintainTiering tiers the topic while any other is tiered: records that are rebuilt from the object store need their schemas.
+func (s *Service) maintainTiering(ctx context.Context) {
+	for clock.Sleep(ctx, tieringInterval) {
+		cat := s.cfg.Broker.KafkaCatalog()
+		t := cat.KafkaTopic(Topic)
+		if t == nil || t.ReadOnly() || t.Kafka.Compacted() || !cat.UsesObjectStore() {
+			continue
+		}
+		if age, _ := t.Kafka.Setting(metadata.KafkaSegmentAge); t.Tiered() && age == tieredSegmentAge {
+			continue
+		}
+		if err := s.asRoot(ctx, s.enableTiering); err != nil && ctx.Err() == nil {
+			s.cfg.Logger.Warn("cannot tier the topic of the schema registry", "topic", Topic, "error", err)
+		}
+	}
+}
+
+func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error {
+	return s.cfg.Admin.AlterTopicConfigs(ctx, root, Topic, admin.ConfigAlteration{Changes: topicconfig.Overrides(map[string]string{
+		metadata.KafkaRemoteStorage: "true", metadata.KafkaSegmentAge: tieredSegmentAge,
+		metadata.KafkaLocalRetentionMs: "-2", metadata.KafkaLocalRetentionBytes: "-2", // a replay must not depend on the store
+	})})
+}
+
+// log describes the topic for the planning of a change.
+func (v *view) log(now time.Time) schemas.Log {
+	log := schemas.Log{TopicID: v.topicID, Now: now}
+	if t := v.topic; t != nil {
+		old := now.Sub(time.UnixMicro(int64(t.CreatedAt))) > newTopicAge
+		p, _ := t.Partition(0)
+		log.MayHaveLost = old || p.Recovery() != nil || v.bounds.Start > 0 || t.OffsetsRestarted() != 0 || t.WasPromoted()
+		log.LostByRebuild = t.Kafka.Compacted() && v.catalog.UsesObjectStore()
+	}
+	return log
+}
+
+// mirror returns the name of the mirror that copies the topic or would create it, or "".
+func (v *view) mirror() string {
+	if v.topic == nil {
+		for _, m := range v.catalog.UnfinishedMirrors() {
+			if m.MatchesTopic(Topic) {
+				return m.Name
+			}
+		}
+	} else if v.topic.ReadOnly() {
+		return v.catalog.MirrorByID(v.topic.Mirror.Mirror).Name
+	}
+	return ""
+}
+
+// checkWritable returns the reason why the topic accepts no change.
+func (v *view) checkWritable() error {
+	refuse := func(format string, args ...any) error {
+		return schemas.Errorf(schemas.NotPermitted, "the registry is read-only: topic "+Topic+" "+format, args...)
+	}
+	switch t, mirror := v.topic, v.mirror(); {
+	case mirror != "" && t == nil:
+		return refuse("is selected by mirror %s: make the change at the source, or exclude the topic from the mirror", mirror)
+	case mirror != "":
+		return refuse("is copied by mirror %s: make the change at the source, or promote the topic", mirror)
+	case t == nil:
+	case len(t.Partitions) != 1:
+		return refuse("has %d partitions, and must have one", len(t.Partitions))
+	case t.Kafka.Deletes() && min(t.Config.MessageExpiry, t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()) != wire.Unlimited:
+		return refuse("deletes records by retention: set retention.ms and retention.bytes to -1, and remove max_topic_size")
+	case v.LogBytes() >= maxLogBytes:
+		return refuse("has reached the limit of %d MiB", maxLogBytes>>20)
+	}
+	return nil
+}
+
+// checkAlone returns an error while another registry runs on the cluster. It would not be fenced, and would apply aborted records.
+func (v *view) checkAlone(conn *broker.Conn) error {
+	list, err := ask[*wire.KafkaGroups](conn, &wire.DescribeKafkaGroups{})
+	if err != nil {
+		return fmt.Errorf("list the consumer groups: %w", err)
+	}
+	for _, g := range list.Groups {
+		if g.ProtocolType == "sr" && g.MembersCount > 0 {
+			return schemas.Errorf(schemas.NotPermitted, "the registry is read-only while another one runs: group %q has members", g.Name)
+		}
+	}
+	if list.Incomplete && (v.Commits() == 0 || v.Moved(v.topicID)) { // later, an unrelated coordinator must not stop all changes
+		return errors.New("cannot tell whether another registry runs: a group coordinator is unavailable")
+	}
+	return nil
+}
+
+func (v *view) topicWarnings() []string {
+	warnings := []string{}
+	if v.topic == nil {
+		return warnings
+	}
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, "topic "+Topic+" "+fmt.Sprintf(format, args...))
+	}
+	if open := v.openOperations(); len(open) > 0 {
+		warn("is not protected: add ACLs that deny %v to User:*", open)
+	}
+	if v.bounds.Start > 0 && !v.topic.Kafka.Compacted() {
+		warn("starts at offset %d: schemas may have been deleted with the earlier records", v.bounds.Start)
+	}
+	switch {
+	case v.topic.Tiered() || !v.catalog.UsesObjectStore():
+	case v.topic.Kafka.Compacted():
+		warn("is compacted and cannot be tiered, so a rebuild from the object store would lose all schemas: keep a backup")
+	default:
+		warn("is not tiered yet, so a rebuild from the object store would lose all schemas")
+	}
+	return warnings
+}

@@ -1,0 +1,66 @@
+package schemas
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	skippedIDs = 10_000
+	// clockEpoch is the start of 2026, in seconds since 1970. The clock adds one id per second.
+	clockEpoch = 1_767_225_600
+	// maxClockIDs keeps a wrong clock from using up all ids.
+	maxClockIDs = 1 << 30
+)
+
+// Log describes the topic for which a change is planned.
+type Log struct {
+	TopicID string
+	Now     time.Time
+	// MayHaveLost means that the topic may have had records even if it is empty.
+	MayHaveLost bool
+	// LostByRebuild means that a rebuild from the object store leaves the topic empty.
+	LostByRebuild bool
+}
+
+// marker ends every change.
+type marker struct {
+	Highest int32  `json:"highestId"`
+	TopicID string `json:"topicId"`
+	Time    int64  `json:"time"` // seconds since 1970
+}
+
+// Moved reports whether the last marker was written to another topic, as after a restore, a rebuild or a failover.
+func (s *State) Moved(topicID string) bool { return s.commits > 0 && s.marker.TopicID != topicID }
+
+// floor returns the highest id that may have been acknowledged. A copy of a log can lack its newest ids, so it skips ahead. Both bounds
+// grow with the clock, so that two restores of one backup differ even if the backup has skipped before.
+func (s *State) floor(log Log) int32 {
+	seconds := func(since int64) int64 { return min(max(0, log.Now.Unix()-since), maxClockIDs) }
+	floor := int64(s.highest) + skippedIDs
+	switch {
+	case s.Moved(log.TopicID):
+		floor += seconds(s.marker.Time)
+	case s.commits > 0, s.logBytes == 0 && !log.MayHaveLost:
+		return s.highest
+	}
+	return int32(min(max(floor, seconds(clockEpoch)), math.MaxInt32))
+}
+
+// Marker returns the record that ends a change. It records a skip even if the change assigns no id.
+func (s *State) Marker(log Log, change []Record) Record {
+	highest := max(s.floor(log), New().Apply(change).highest)
+	return key{Type: keyMarker}.record(marker{highest, log.TopicID, log.Now.Unix()})
+}
+
+// CheckNewIDs returns an error if no id may be assigned.
+func (s *State) CheckNewIDs(log Log) error {
+	switch {
+	case log.LostByRebuild && len(s.ids) == 0:
+		return Errorf(NotPermitted, "the registry's topic is compacted and has no schemas, so a rebuild may have lost them: "+
+			"import them with whippet schema copy, or delete the topic if it never had any")
+	case s.floor(log) == math.MaxInt32:
+		return Errorf(NotPermitted, "all schema ids are used up")
+	}
+	return nil
+}

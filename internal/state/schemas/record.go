@@ -1,0 +1,92 @@
+package schemas
+
+import (
+	"bytes"
+	"encoding/json"
+)
+
+// Record is a record of the registry's topic. A tombstone has no value.
+type Record struct {
+	Offset     uint64
+	Key, Value []byte
+}
+
+// The types of keys.
+const (
+	keySchema        = "SCHEMA"
+	keyConfig        = "CONFIG"
+	keyMode          = "MODE"
+	keyDeleteSubject = "DELETE_SUBJECT"
+	keyClearSubject  = "CLEAR_SUBJECT"
+	keyMarker        = "NOOP"
+)
+
+// key is the meaning of a record's key. Registries spell one key in different ways, and compaction compares bytes.
+type key struct {
+	Type    string `json:"keytype"`
+	Subject string `json:"subject,omitempty"`
+	Version int32  `json:"version,omitempty"`
+}
+
+// spell returns this registry's spelling.
+func (k key) spell() []byte {
+	spelled := struct {
+		key
+		Magic int `json:"magic"`
+	}{key: k}
+	if k.Type == keySchema {
+		spelled.Magic = 1
+	}
+	return encode(spelled)
+}
+
+func (k key) record(value any) Record { return Record{Key: k.spell(), Value: encode(value)} }
+
+// tombstones returns a tombstone for each spelling of a key.
+func (s *State) tombstones(k key) []Record {
+	records := []Record{{Key: k.spell()}}
+	for _, spelling := range s.spellings[k] {
+		records = append(records, Record{Key: []byte(spelling)})
+	}
+	return records
+}
+
+type schemaValue struct {
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+	ID      int32  `json:"id"`
+	Definition
+	Deleted bool `json:"deleted"`
+}
+
+func (v Version) key() key { return key{keySchema, v.Subject, v.Number} }
+
+func (v Version) record() Record {
+	return v.key().record(schemaValue{v.Subject, v.Number, v.ID, v.Definition, v.Deleted})
+}
+
+// deleteSubjectValue soft-deletes the versions up to and including one.
+type deleteSubjectValue struct {
+	Subject string `json:"subject"`
+	Version int32  `json:"version"`
+}
+
+type configValue struct {
+	Subject string `json:"subject,omitempty"`
+	Config
+}
+
+type modeValue struct {
+	Subject string `json:"subject,omitempty"`
+	Mode    Mode   `json:"mode"`
+}
+
+func encode(value any) []byte {
+	var text bytes.Buffer
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		panic(err) // all types of this package can be encoded
+	}
+	return bytes.TrimSpace(text.Bytes())
+}

@@ -1,0 +1,276 @@
+package schemas
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// registry applies each change that it plans.
+type registry struct {
+	*State
+
+	t   *testing.T
+	log Log
+}
+
+// replayed takes lines of a key, a space and a value. The line's number is its offset.
+func replayed(t *testing.T, lines string) *registry {
+	var records []Record
+	for line := range strings.Lines(strings.TrimSpace(lines)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+		records = append(records, Record{uint64(len(records)), []byte(key), []byte(value)})
+	}
+	return &registry{New().Apply(records), t, Log{TopicID: "first", Now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}}
+}
+
+func (r *registry) commit(records []Record, err error) error {
+	if err == nil && len(records) > 0 {
+		r.State = r.Apply(append(records, r.Marker(r.log, records)))
+	}
+	return err
+}
+
+func (r *registry) try(q Request) (Version, error) {
+	v, records, err := r.Register(r.t.Context(), q, r.log)
+	return v, r.commit(records, err)
+}
+
+func (r *registry) register(subject, text string, references ...Reference) int32 {
+	r.t.Helper()
+	v, err := r.try(request(subject, text, references...))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	return v.ID
+}
+
+func (r *registry) remove(subject string, permanent bool) error {
+	_, records, err := r.DeleteSubject(subject, permanent)
+	return r.commit(records, err)
+}
+
+func request(subject, text string, references ...Reference) Request {
+	return Request{Subject: subject, Definition: Definition{Text: text, References: references}}
+}
+
+func want(t *testing.T, got, expected any) {
+	t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(expected) {
+		t.Errorf("got %v, want %v", got, expected)
+	}
+}
+
+func codeOf[T any](_ T, err error) Code { return CodeOf(err) }
+
+func TestRecordsHaveConfluentsForm(t *testing.T) {
+	r := replayed(t, "")
+	v, records, err := r.Register(t.Context(), request("a&b", ` "int" `), r.log)
+	want(t, err, nil)
+	want(t, string(records[0].Key), `{"keytype":"SCHEMA","subject":"a&b","version":1,"magic":1}`)
+	want(t, string(records[0].Value), `{"subject":"a&b","version":1,"id":1,"schema":"\"int\"","deleted":false}`)
+	want(t, v.GUID, "ef524ea1-b91e-7317-3d93-8ade36c1db32") // from md5sum
+	marker := r.Marker(r.log, records)
+	want(t, string(marker.Key), `{"keytype":"NOOP","magic":0}`)
+	want(t, string(marker.Value), `{"highestId":1,"topicId":"first","time":1767225600}`)
+}
+
+const compactedTopic = `
+{"keytype":"NOOP","magic":0}
+{"keytype":"SCHEMA","subject":"user","version":1,"magic":1} {"id":2,"schema":"[ \"F\" ]","references":` +
+	`[{"name":"F","subject":"f","version":3}]}
+{"keytype":"SCHEMA","subject":"f","version":3,"magic":1} {"id":1,"schema":"{\"size\":1, \"type\":\"fixed\", \"name\":\"F\"}"}
+{"keytype":"SCHEMA","subject":"raced","version":1,"seq":3} {"id":3,"schema":"\"int\"","schemaType":"AVRO","metadata":null}
+{"keytype":"SCHEMA","subject":"raced","version":1,"seq":3,"node":1} {"id":3,"schema":"\"long\""}
+{"subject":"raced","version":1,"magic":1,"keytype":"SCHEMA"} {"id":3,"schema":"\"int\"","deleted":true}
+{"keytype":"SCHEMA","subject":"gone","version":1,"seq":6} {"id":4,"schema":"not a schema"}
+{"keytype":"SCHEMA","subject":"gone","version":1,"seq":6}
+{"keytype":"SCHEMA","subject":"never","version":1,"magic":1}
+{"keytype":"SCHEMA","subject":"cleared","version":1,"magic":1} {"id":5,"schema":"\"null\""}
+{"keytype":"SCHEMA","subject":"cleared","version":2,"magic":1} {"id":6,"schema":"\"bytes\""}
+{"keytype":"DELETE_SUBJECT","subject":"cleared","magic":0} {"subject":"cleared","version":1}
+{"keytype":"CLEAR_SUBJECT","subject":"cleared","magic":0} {"subject":"cleared"}
+{"keytype":"CONFIG","subject":null,"magic":0} {"compatibilityLevel":"FULL","alias":null}
+{"keytype":"MODE","subject":"f","magic":0} {"subject":"f","mode":"READONLY"}
+{"keytype":"SCHEMA","subject":"second","version":1,"magic":1} {"id":6,"schema":"\"float\""}
+{"keytype":"SCHEMA","subject":":.other:f","version":1,"magic":1} {"id":7,"schema":"\"int\""}
+garbage garbage
+{"keytype":"SCHEMA","subject":"torn","version":1,"magic":1} {"id":
+{"keytype":"CONFIG","subject":"f","magic":0} {"compatibilityLevel":"NONE","compatibilityGroup":"major"}`
+
+func TestReplayOfAnotherRegistrysCompactedTopic(t *testing.T) {
+	r := replayed(t, compactedTopic)
+	want(t, r.Subjects("", Live), "[cleared f second user]")
+	want(t, r.Subjects("", OnlyDeleted), "[raced]")
+	want(t, []any{r.Config("user").Level, r.Config("f").Level, r.Mode("f")}, "[FULL NONE READONLY]")
+	want(t, r.ids[3].Text+r.ids[6].Text, `"int""bytes"`)
+	for _, id := range []int32{4, 5, 7} {
+		want(t, codeOf(r.ByID(id)), SchemaNotFound)
+	}
+	problems := []string{"claims id 6", "another context", "malformed key", "malformed value", "compatibilityGroup"}
+	if !slices.EqualFunc(r.Warnings(), problems, strings.Contains) {
+		t.Errorf("got %q, want %q", r.Warnings(), problems)
+	}
+	want(t, slices.ContainsFunc(slices.Collect(r.Schemas()), (*Schema).Identified), false)
+
+	want(t, r.register("user", `["F"]`, Reference{"F", "f", Latest}), 2)
+	want(t, r.Commits(), 0)
+	want(t, r.register("copy", `{"type":"fixed","name":"F","size":1}`), 1)
+	want(t, r.register("new", `"double"`), 10_007)
+
+	_, records, err := r.DeleteVersion("raced", 1, true)
+	want(t, err, nil)
+	var tombstones []string
+	for _, record := range records {
+		tombstones = append(tombstones, string(record.Key)+string(record.Value))
+	}
+	want(t, tombstones, []string{
+		`{"keytype":"SCHEMA","subject":"raced","version":1,"magic":1}`, `{"keytype":"SCHEMA","subject":"raced","version":1,"seq":3}`,
+		`{"subject":"raced","version":1,"magic":1,"keytype":"SCHEMA"}`,
+	})
+}
+
+func TestInvalidStoredSchemaIsFoundButNotRegisteredAgain(t *testing.T) {
+	const text = `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":"x"}]}`
+	r := replayed(t, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schema":%q}`, " "+text))
+	want(t, r.register("s", text), 9)
+	want(t, codeOf(r.try(request("other", text))), InvalidSchema)
+}
+
+func TestEarlierStateIsUnchanged(t *testing.T) {
+	r := replayed(t, "")
+	r.register("s", `"int"`)
+	before := r.State
+	want(t, errors.Join(r.remove("s", false), r.remove("s", true)), nil)
+	want(t, before.Subjects("", Live), "[s]")
+	want(t, codeOf(before.ByID(1)), 0)
+}
+
+func TestCopyOfALogSkipsIDs(t *testing.T) {
+	original := replayed(t, "")
+	want(t, original.register("a", `"int"`), 1)
+	restore := func(from *registry, after time.Duration) *registry {
+		return &registry{from.State, t, Log{TopicID: from.log.TopicID + "'", Now: from.log.Now.Add(after)}}
+	}
+	first := restore(original, time.Minute)
+	want(t, first.commit(first.SetConfig(Global, Config{Level: "NONE"})), nil) // its marker must keep the skip
+	want(t, first.register("b", `"long"`), 10_062)
+	want(t, first.register("b", `"null"`), 10_063)
+	want(t, restore(original, time.Hour).register("b", `"long"`), 13_602)
+	want(t, restore(first, -time.Hour).register("b", `"float"`), 20_064)
+	want(t, restore(original, math.MaxInt64).register("b", `"long"`), 1<<30+10_002)
+
+	empty := restore(replayed(t, ""), 24*time.Hour)
+	empty.log.MayHaveLost = true
+	want(t, empty.register("a", `"int"`), 86_401)
+
+	full := replayed(t, `{"keytype":"SCHEMA","subject":"s","version":1} {"id":2147483000,"schema":"\"int\""}`)
+	want(t, codeOf(full.try(request("b", `"long"`))), NotPermitted)
+}
+
+func TestImportNeverChangesAnID(t *testing.T) {
+	r := replayed(t, "")
+	r.log.LostByRebuild = true
+	imported := func(subject, text string, id, version int32) Code {
+		return codeOf(r.try(Request{Subject: subject, Definition: Definition{Text: text}, ID: id, Version: version}))
+	}
+	want(t, imported("a", `"int"`, 0, 0), NotPermitted)
+	want(t, imported("a", `"int"`, 7, 3), NotPermitted)
+	want(t, r.commit(r.SetMode(Global, Import, false)), nil)
+	want(t, imported("a", `"int"`, 0, 0), NotPermitted)
+	for range 2 {
+		want(t, imported("a", ` "int"`, 7, 3), 0)
+		want(t, imported("a", `"string"`, 5, 1), 0)
+		want(t, r.Commits(), 3)
+	}
+	want(t, r.ids[7].Text, ` "int"`)
+	want(t, imported("a", `"long"`, 8, 3), NotPermitted)
+	want(t, imported("b", `"long"`, 7, 1), NotPermitted)
+	want(t, errors.Join(r.remove("a", false), r.remove("a", true)), nil)
+	want(t, imported("b", `"long"`, 7, 1), NotPermitted)
+	want(t, imported("b", `"int"`, 7, 1), 0)
+	want(t, r.commit(r.SetMode(Global, ReadWrite, false)), nil)
+	want(t, r.register("c", `"string"`), 8)
+	want(t, codeOf(r.SetMode(Global, Import, false)), NotPermitted)
+}
+
+func TestLevels(t *testing.T) {
+	// A long reads an int, and a double reads both. The history is a string, and then a long.
+	candidates := []string{`"int"`, `"double"`, `["long"]`, `["long","string"]`, `"null"`}
+	for level, accepted := range map[Level]string{
+		"NONE": "+++++", "BACKWARD": "-+++-", "FORWARD": "+-+--", "FULL": "--+--",
+		"BACKWARD_TRANSITIVE": "---+-", "FORWARD_TRANSITIVE": "-----", "FULL_TRANSITIVE": "-----",
+	} {
+		r := replayed(t, `{"keytype":"CONFIG"} {"compatibilityLevel":"NONE"}`)
+		r.register("s", `"string"`)
+		r.register("s", `"long"`)
+		want(t, r.commit(r.SetConfig("s", Config{Level: level})), nil)
+		for i, text := range candidates {
+			_, _, err := r.Register(t.Context(), request("s", text), r.log)
+			reasons, _ := r.Check(t.Context(), request("s", text), 0)
+			if ok := accepted[i] == '+'; ok != (err == nil) || ok != (len(reasons) == 0) {
+				t.Errorf("%s, %s: got %v and %v, want accepted = %t", level, text, err, reasons, ok)
+			}
+		}
+	}
+}
+
+func TestReferencedVersionOutlivesItsReferrers(t *testing.T) {
+	r, ref := replayed(t, ""), Reference{"F", "f", Latest}
+	r.register("f", `{"type":"fixed","name":"F","size":1}`)
+	id := r.register("user", `["F"]`, ref)
+	want(t, r.ids[id].References, "[{F f 1}]")
+	want(t, CodeOf(r.remove("f", false)), Referenced)
+	want(t, errors.Join(r.remove("user", false), r.remove("f", false)), nil)
+	want(t, codeOf(r.try(request("late", `["F"]`, Reference{"F", "f", 1}))), InvalidSchema)
+	want(t, CodeOf(r.remove("f", true)), Referenced)
+	want(t, errors.Join(r.remove("user", true), r.remove("f", true)), nil)
+}
+
+func TestMetadataAndRulesArePartOfTheIdentity(t *testing.T) {
+	r := replayed(t, "")
+	for _, tt := range []struct {
+		fields string
+		id     int32
+	}{
+		{`"metadata":null`, 1},
+		{`"metadata":{"tags":null,"properties":{}},"ruleSet":{"domainRules":[]}`, 1},
+		{`"metadata":{"properties":{"a":"1","b":"2"}}`, 2},
+		{`"metadata":{"sensitive":null,"properties":{"b":"2","a":"1"}}`, 2},
+		{`"ruleSet":{"domainRules":[{"type":"CEL"}]}`, 3},
+		{`"ruleSet":{"domainRules":[{"type":"CEL","doc":null}]}`, 3},
+	} {
+		q := request("s", `"int"`)
+		want(t, json.Unmarshal([]byte("{"+tt.fields+"}"), &q), nil)
+		if v, err := r.try(q); err != nil || v.ID != tt.id || v.HasRule("CEL") != (tt.id == 3) {
+			t.Errorf("%s: got %+v and %v, want id %d", tt.fields, v.Schema, err, tt.id)
+		}
+	}
+}
+
+func TestInterruptedComparisonAssignsNoID(t *testing.T) {
+	r := replayed(t, compactedTopic)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, _, err := r.Register(ctx, request("copy", `{"type":"fixed","name":"F","size":1}`), r.log)
+	want(t, err, context.Canceled)
+}
+
+func FuzzReplay(f *testing.F) {
+	f.Add(compactedTopic)
+	f.Fuzz(func(t *testing.T, lines string) {
+		r := replayed(t, lines)
+		for _, v := range r.Select(WithDeleted, func(Version) bool { return true }) {
+			if schema, _ := r.ByID(v.ID); schema != v.Schema || v.ID > r.HighestID() {
+				t.Errorf("%+v: its id names %+v, and the highest is %d", v, schema, r.HighestID())
+			}
+			r.Identify(v.Schema)
+		}
+	})
+}

@@ -1,0 +1,154 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+// createApp creates the user "app", and returns a connection of it.
+func (f *fleet) createApp(permissions *wire.Permissions) *raw {
+	login(f.t, f.running[1]).must(&wire.CreateUser{Username: "app", Password: "password", Permissions: permissions}, nil)
+	app := dial(f.t, f.running[1])
+	app.login("app", "password")
+	return app
+}
+
+func TestRegistryPermissions(t *testing.T) {
+	file := newAuditFile(t)
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		f.createApp(nil)
+		root, app := f.connect(1), r.as("app", "password")
+		allow := func(operation, kind, name string) {
+			r.must(errorOf(root.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
+				ResourceType: kind, PatternType: "LITERAL", Name: name, Principal: "User:app", Host: "*", Operation: operation, Permission: "ALLOW",
+			}}})))
+		}
+		r.run(`POST /subjects/t-value/versions {INT} => …"id":1,…`)
+		app.run(`
+			GET /subjects => ["t-value"]
+			POST /subjects/t-value {INT} => …"id":1,…
+			POST /subjects/t-value/versions {LONG} => 40301 …WRITE…`)
+		allow("WRITE", "TOPIC", "t")
+		app.run(`
+			POST /subjects/t-value/versions {LONG} => …"id":2,…
+			POST /subjects/t-key/versions {LONG} => …"id":2,…
+			POST /subjects/t/versions {LONG} => …"id":2,…
+			POST /subjects/t-key-value/versions {LONG} => 40301 …
+			PUT /config/t {"compatibility":"NONE"} => 40301 …
+			DELETE /config/t => 40301 …
+			DELETE /subjects/t/versions/1 => 40301 …
+			DELETE /subjects/t => 40301 …`)
+		allow("ALTER", "TOPIC", "t")
+		app.run(`
+			PUT /config/t {"compatibility":"NONE"} => {…}
+			DELETE /subjects/t => [1]
+			DELETE /subjects/t?permanent=true => 40301 …
+			DELETE /subjects/t/versions/1?permanent=true => 40301 …
+			POST /subjects/t/versions {STRING,"id":9} => 40301 …
+			PUT /config {"compatibility":"NONE"} => 40301 …
+			DELETE /config => 40301 …
+			PUT /mode/t {"mode":"IMPORT"} => 40301 …
+			DELETE /mode/t => 40301 …`)
+		allow("ALTER", "CLUSTER", "kafka-cluster")
+		app.run(`
+			DELETE /subjects/t?permanent=true => [1]
+			PUT /config {"compatibility":"NONE"} => {…}
+			PUT /mode/t {"mode":"IMPORT"} => {…}
+			POST /subjects/t/versions {STRING,"id":9} => …"id":9,…`)
+		f.stop(1)
+		file.want(t, nil, "event=login user=app protocol=HTTP", "event=denied user=app operation=WRITE resource=TOPIC:t",
+			"event=admin user=app operation=RegisterSchema details=t-key", "user=app operation=SetSchemaMode details=IMPORT")
+	}, file.configure)
+}
+
+func TestRegistryChecksRevocationOnEachRequest(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		const served, refused = "GET /subjects => []", "GET /subjects => 401 …"
+		root, app, token := f.connect(1), f.createApp(nil), wire.RawToken{}
+		for _, header := range []string{"", "Basic ?", "Bearer x", "Bearer a.b.c", "Digest x"} {
+			r.with("Authorization", header).run(refused)
+		}
+		app.must(&wire.CreatePersonalAccessToken{Name: "token"}, &token)
+		r.as("iggy", token.Token).run(refused)
+		_, jwt := f.callHTTP(1, "POST", "/personal-access-tokens/login", "", `{"token": "`+token.Token+`"}`)
+		for _, expected := range []string{served, refused} {
+			r.as("app", token.Token).run(expected)
+			r.with("Authorization", "Bearer "+token.Token).run(expected)
+			r.with("Authorization", "Bearer "+jwt).run(expected)
+			r.must(errorOf(root.DeleteUserTokens(t.Context(), "app")))
+		}
+		r.as("app", "password").run(served)
+		r.must(root.ChangePassword(t.Context(), "app", "password", "another"))
+		r.as("app", "password").run(refused)
+		r.as("app", "another").run(served)
+		r.must(root.UpdateUser(t.Context(), "app", nil, new(wire.UserInactive)))
+		r.as("app", "another").run(refused)
+	}, func(c *Config) { c.HTTP.Enabled = true })
+}
+
+func TestRegistryHasKafkasAnonymousUser(t *testing.T) {
+	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
+		anonymous := r.with("Authorization", "")
+		anonymous.run("GET /subjects => 401 …")
+		f.createApp(nil)
+		anonymous.run("GET /subjects => []\nPOST /subjects/s/versions {INT} => 40301 …")
+		r.as("app", "wrong").run("GET /subjects => 401 …")
+	}, func(c *Config) { c.Kafka.AnonymousUser = "app" })
+}
+
+func TestRegistryBoundsClientsWithoutALogin(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		for _, sent := range []string{
+			"", "GET / HT", "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n", "POST /subjects/s HTTP/1.1\r\nHost: h\r\nContent-Length: 100\r\n\r\n",
+		} {
+			conn, err := f.dialer()(t.Context(), r.address)
+			r.must(err)
+			r.run("GET / => no response…")
+			r.must(errorOf(io.WriteString(conn, sent)))
+			r.must(conn.SetReadDeadline(time.Now().Add(f.running[1].cfg.Bus.HandshakeGrace + time.Second)))
+			r.must(errors.Join(errorOf(io.ReadAll(conn)), conn.Close()))
+		}
+		r.run("GET / => {}")
+	}, func(c *Config) { c.Bus.MaxConnections = 1 })
+}
+
+func TestRegistryTopicIsClosedOnEveryProtocol(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		app, stream, topic := f.createApp(wire.RootPermissions()), wire.Name("kafka"), wire.Name("_schemas")
+		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		before := r.call("GET /status")
+		batch, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
+		r.must(err)
+		for _, q := range []wire.Request{
+			&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch},
+			&wire.UpdateTopic{Stream: stream, Topic: topic, Name: "other"},
+			&wire.PurgeTopic{Stream: stream, Topic: topic}, &wire.PurgeStream{Stream: stream},
+			&wire.DeleteTopic{Stream: stream, Topic: topic}, &wire.DeleteStream{Stream: stream},
+			&wire.CreatePartitions{Stream: stream, Topic: topic, PartitionsCount: 1},
+			&wire.DeletePartitions{Stream: stream, Topic: topic, PartitionsCount: 1}, &wire.InitTransactor{ID: "whippet-schema-registry"},
+		} {
+			app.want(q, wire.ErrUnauthorized)
+		}
+		app.want(&wire.UpdateStream{Stream: stream, Name: "other"}, wire.ErrCannotChangePermissions)
+		producer := f.kafkaClient(1, kgo.SASL(plain.Auth{User: "app", Pass: "password"}.AsMechanism()))
+		defer producer.Close()
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "_schemas"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Errorf("Kafka: %v", err)
+		}
+		_, token := f.callHTTP(1, "POST", "/users/login", "", `{"username": "app", "password": "password"}`)
+		const send = `{"partitioning": {"kind": "balanced", "value": ""}, "messages": [{"payload": "eA=="}]}`
+		if status, _ := f.callHTTP(1, "POST", "/streams/kafka/topics/_schemas/messages", token, send); status != http.StatusForbidden {
+			t.Errorf("HTTP: status %d", status)
+		}
+		r.run("GET /status => " + before)
+	}, withKafka, func(c *Config) { c.HTTP.Enabled = true })
+}

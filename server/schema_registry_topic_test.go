@@ -1,0 +1,247 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func (f *fleet) startRegistries(count int) {
+	for i := 1; i <= count; i++ {
+		f.start(i, founder(i, count), withRegistry)
+	}
+	f.settle()
+}
+
+// configureTopic changes the registry's topic as root, or creates it.
+func (r registryClient) configureTopic(configs string) {
+	r.f.t.Helper()
+	q := wire.ConfigureKafkaTopic{Name: "_schemas", Configs: parseChanges(configs)}
+	if r.f.running[1].Catalog().KafkaTopic(q.Name) == nil {
+		q.Create, q.PartitionsCount = true, 1
+	}
+	r.must(errorOf(r.f.connect(1).ConfigureKafkaTopic(r.f.t.Context(), q)))
+}
+
+// registerFixed registers a schema that depends on a number, and returns its id, or 0.
+func (r registryClient) registerFixed(n int) (id int, reply string) {
+	var registered struct{ ID int }
+	reply = r.call(fmt.Sprintf(`POST /subjects/s%d/versions {"schema":"{\"type\":\"fixed\",\"name\":\"F%[1]d_\",\"size\":1}"}`, n))
+	_ = json.Unmarshal([]byte(reply), &registered)
+	return registered.ID, reply
+}
+
+func (r registryClient) wantSkip() {
+	r.f.t.Helper()
+	if id, reply := r.registerFixed(0); id <= 10_000 {
+		r.f.t.Errorf("got %s, want an id above 10,000", reply)
+	}
+}
+
+// With four nodes, one has no replica of the topic.
+func TestRegistryWritersOnAllNodesGetDistinctIDs(t *testing.T) {
+	onEitherClock(t, func(t *testing.T, f *fleet) {
+		f.startRegistries(4)
+		ids := make([]int, 24)
+		var writers sync.WaitGroup
+		for n := range ids {
+			writers.Go(func() {
+				id, reply := f.registry(n%4 + 1).registerFixed(n)
+				for attempt := 0; raceEnabled && id == 0 && attempt < 10; attempt++ { // on the real clock, a request may time out
+					id, reply = f.registry(n%4 + 1).registerFixed(n)
+				}
+				got := f.registry((n+1)%4 + 1).call(fmt.Sprint("GET /schemas/ids/", id))
+				if ids[n] = id; !strings.Contains(got, fmt.Sprintf("F%d_", n)) && (!raceEnabled || !strings.HasPrefix(got, "503")) {
+					t.Errorf("registered %s, but another node has %s", reply, got)
+				}
+			})
+		}
+		writers.Wait()
+		if slices.Sort(ids); ids[0] == 0 || len(slices.Compact(slices.Clone(ids))) != len(ids) {
+			t.Errorf("ids: %v", ids)
+		}
+	})
+}
+
+func TestRegistryWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startRegistries(3)
+		f.createApp(nil)
+		majority, alone := f.registry(1), f.registry(3)
+		majority.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		if d := f.running[1].Catalog().KafkaTopic("_schemas").Config.Durability; d != wire.DurabilityPersisted {
+			t.Errorf("durability %v", d)
+		}
+		time.Sleep(2 * time.Second) // virtual; an idle node follows the topic
+		f.cutLinks(true, 3, 1, 2)
+		f.await("the cut", f.running[3].cutOff)
+		majority.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
+		began := time.Now()
+		alone.run(`POST /subjects/t/versions {STRING} => 50002 …not stored…quorum`)
+		if took := time.Since(began); took > 11*time.Second {
+			t.Errorf("the refusal took %v", took)
+		}
+		alone.run(`
+			GET /schemas/ids/1/schema => "int"
+			GET /schemas/ids/2 => 503 …quorum
+			GET /subjects/s/versions/latest => 503 …
+			GET /subjects/t/versions => 503 …`)
+		alone.as("app", "password").run(`GET /schemas/ids/1 => 503 …login…`) // the node may have missed a revocation
+		f.cutLinks(false, 3, 1, 2)
+		f.settle()
+		alone.run(`POST /subjects/t/versions {STRING} => …"id":3,…`)
+	})
+}
+
+func foreignSchema(subject string, id int) *kgo.Record {
+	return &kgo.Record{
+		Topic: "_schemas", Key: fmt.Appendf(nil, `{"keytype":"SCHEMA","subject":%q,"version":1,"magic":1}`, subject),
+		Value: fmt.Appendf(nil, `{"subject":%q,"version":1,"id":%d,"schema":"{\"type\": \"int\"}"}`, subject, id),
+	}
+}
+
+func TestRegistryAdoptsATopic(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.configureTopic("cleanup.policy=compact retention.ms=604800000")
+		other := f.kafkaClient(1)
+		defer other.Close()
+		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
+		join := &kmsg.JoinGroupRequest{
+			Group: "schema-registry", ProtocolType: "sr", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "v0"}},
+		}
+		for range 2 { // the first response only assigns the member's id
+			joined, err := join.RequestWith(t.Context(), other)
+			r.must(err)
+			join.MemberID = joined.MemberID
+		}
+		r.run(`
+			POST /subjects/s/versions {INT} => …"id":5,…
+			POST /subjects/s/versions {LONG} => 42205 …"schema-registry" has members
+			GET /status => …"writable":false,…is not protected…`)
+		f.await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), `"writable":true`) })
+		r.run(`
+			POST /subjects/s/versions {LONG} => …"id":10006,…
+			DELETE /subjects/s/versions/1 => 1
+			DELETE /subjects/s/versions/1?permanent=true => 1`)
+
+		flushed := f.disks[1].CrashClone(1) // the topic is not persisted
+		f.kill(1)
+		f.disks[1], f.option = flushed, func(int) Option { return func(o *options) { o.bootID = "after a power failure" } }
+		f.start(1, withRegistry)
+		r.run(`GET /subjects/s/versions?deleted=true => [2]`)
+		r.configureTopic("cleanup.policy=compact,delete")
+		r.run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
+		r.configureTopic("retention.ms=-1")
+		login(t, f.running[1]).must(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}, nil)
+		r.run(`POST /subjects/t/versions {LONG} => 42205 …2 partitions…`)
+	}, withKafka)
+}
+
+func TestRegistryAndOpenTransactions(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		begin := func(id string) *kgo.Client {
+			c := f.kafkaClient(1, kgo.TransactionalID(id))
+			t.Cleanup(c.Close)
+			r.must(c.BeginTransaction())
+			r.must(c.ProduceSync(t.Context(), foreignSchema(id, 7)).FirstErr())
+			return c
+		}
+		begin("whippet-schema-registry") // as a node leaves it when it is killed
+		r.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
+		other := begin("other")
+		r.run(`
+			GET /subjects => ["s"]
+			POST /subjects/t/versions {STRING} => 50002 …not stored…open transaction…`)
+		r.must(other.EndTransaction(t.Context(), kgo.TryCommit))
+		r.run(`POST /subjects/t/versions {STRING} => …"id":8,…`)
+	}, withKafka)
+}
+
+func TestRegistryStartsOverWithItsTopic(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		r.must(f.connect(1).PurgeTopic(t.Context(), "kafka", "_schemas"))
+		r.run(`GET /schemas/ids/1 => 40403 …`)
+		r.wantSkip()
+	})
+}
+
+func TestRegistryReplaysALogBeyondItsLimit(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.configureTopic("")
+		other, filler := f.kafkaClient(1, kgo.ProducerBatchMaxBytes(2<<20)), make([]byte, 1<<20)
+		defer other.Close()
+		for range 64 {
+			r.must(other.ProduceSync(t.Context(), &kgo.Record{Topic: "_schemas", Value: filler}).FirstErr())
+		}
+		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
+		r.run(`
+			POST /subjects/s/versions {INT} => …"id":5,…
+			POST /subjects/s/versions {LONG} => 42205 …64 MiB
+			GET /status => …"44 more records have problems"]}`)
+	}, withKafka)
+}
+
+func TestRegistryTopicIsTieredWithOthers(t *testing.T) {
+	withStores(t, func(t *testing.T, s *storeFixture) {
+		s.start(1, withRegistry)
+		r, root := s.registry(1), s.connect(1)
+		s.must(s.createTiered(root, "t"))
+		r.configureTopic("cleanup.policy=compact")
+		r.run(`
+			POST /subjects/s/versions {INT} => 42205 …import…
+			GET /status => …"writable":false,…cannot be tiered…`)
+		s.must(root.DeleteTopic(t.Context(), "kafka", "_schemas"))
+		r.run(`
+			POST /subjects/s/versions {INT} => …"id":1,…
+			GET /status => …not tiered yet…`)
+		time.Sleep(2 * time.Minute) // virtual
+		s.await("an upload", func() bool { return len(s.shared.Names("/data/")) > 0 })
+		r.run(`GET /status => …"writable":true,"warnings":[]}`)
+	})
+}
+
+func TestRegistryOnAMirror(t *testing.T) {
+	t.Parallel()
+	for _, copyACLs := range []bool{false, true} {
+		inVirtualTime(t, func(t *testing.T, f *fleet) {
+			m := startMirrorTarget(f, 1)
+			f.stop(1)
+			f.start(1, withKafka, withRegistry, func(c *Config) { c.Mirror.ProfilesDir = profilesDir })
+			m.admin = f.connect(1)
+			m.startWhippetSource(withRegistry)
+			m.create(func(s *wire.MirrorSettings) { s.ACLs = copyACLs })
+			source, target := f.registry(sourceMachine), f.registry(1)
+			target.run(`
+				POST /subjects/s/versions {INT} => 42205 …selected by mirror m…
+				GET /schemas/ids/1 => 503 …`)
+			source.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+			m.awaitSynced("_schemas")
+			source.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
+			target.run(`
+				GET /schemas/ids/2/schema => "long"
+				GET /schemas/ids/3 => 40403 …
+				POST /subjects/s/versions {LONG} => …"id":2,…
+				DELETE /subjects/s => 42205 …copied by mirror m…`)
+			f.cutLinks(true, 1, sourceMachine)
+			source.run(`POST /subjects/t/versions {STRING} => …"id":3,…`)
+			target.run(`GET /schemas/ids/3 => 503 …`)
+			f.kill(sourceMachine)
+			m.must(errorOf(m.admin.FailOverMirror(t.Context(), "m")))
+			target.run(`GET /status => …"writable":true,"warnings":[]}`)
+			target.wantSkip()
+		})
+	}
+}
