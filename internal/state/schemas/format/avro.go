@@ -66,8 +66,9 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 	r := avroResolver{named: map[string]*AvroType{}}
 	var root *AvroType
 	var normal any
+	var imported []*AvroType
 	for _, s := range sources {
-		r.defined = nil // references are stored schemas, so they are not validated
+		imported, r.defined = append(imported, r.defined...), nil
 		node, err := DecodeJSON(s.Text)
 		if err == nil {
 			root, normal = r.resolve(node, "", 0)
@@ -79,10 +80,7 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 		}
 	}
 	if strict {
-		if err := validateAvro(r.defined); err != nil {
-			return nil, err
-		}
-		if _, err := CompileAvro(sources); err != nil {
+		if err := validateAvro(rootText(sources), r.defined, imported); err != nil {
 			return nil, err
 		}
 	}

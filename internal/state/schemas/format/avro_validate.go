@@ -14,8 +14,24 @@ import (
 // avroName allows the letters and digits of all scripts, as Java's parser does.
 var avroName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
 
-// validateAvro checks the names and defaults of named types, which [CompileAvro] ignores.
-func validateAvro(types []*AvroType) error {
+// validateAvro checks a new schema, but not its references, which are stored schemas.
+func validateAvro(text string, defined, imported []*AvroType) error {
+	if err := checkNamesAndDefaults(defined); err != nil {
+		return err
+	}
+	// The library gets placeholders for the imported types, because it would compile each reference again for every user.
+	placeholders, seen := []any{"null"}, map[string]bool{}
+	for _, t := range imported {
+		if !seen[t.Name] {
+			seen[t.Name], placeholders = true, append(placeholders, map[string]any{"type": "fixed", "name": t.Name, "size": 1})
+		}
+	}
+	_, err := CompileAvro([]Source{{Text: string(appendAvroJSON(nil, placeholders))}, {Text: text}})
+	return err
+}
+
+// checkNamesAndDefaults checks what [CompileAvro] ignores.
+func checkNamesAndDefaults(types []*AvroType) error {
 	var defaults defaultChecker
 	for _, t := range types {
 		names := slices.Concat(strings.Split(t.Name, "."), slices.Sorted(maps.Keys(t.Symbols)))

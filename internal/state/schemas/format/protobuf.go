@@ -70,10 +70,16 @@ func readProtobuf(name, text string) (result protocompile.SearchResult, err erro
 		return result, err
 	}
 	file := parsed.FileDescriptorProto()
-	if markMapEntries(file.MessageType) {
-		result = protocompile.SearchResult{Proto: file}
+	switch err := checkDeclarations(file); {
+	case err != nil:
+		return result, err
+	case markMapEntries(file.MessageType):
+		return protocompile.SearchResult{Proto: file}, nil
+	case hasLongLine(text): // validate it here, and link it without positions
+		_, err := parser.ResultFromAST(result.AST, true, handler)
+		return protocompile.SearchResult{Proto: file}, err
 	}
-	return result, checkDeclarations(file)
+	return result, nil
 }
 
 // decodeDescriptor returns nil for source text.

@@ -160,6 +160,8 @@ func TestProtobufSpellings(t *testing.T) {
 	}
 }
 
+var longLine = strings.Repeat(" ", 5000)
+
 func TestProtobufSurvivesPrinting(t *testing.T) {
 	for _, text := range []string{
 		proto3("message A {} map<int32, A> z = 9; message B {} map<int32, B> y = 1; message C {} oneof o { A a = 10; B b = 2; } C c = 5;"),
@@ -171,7 +173,11 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 			(confluent.field_meta) = { tags: ["a", "b"] params: [{ key: "y" value: "1" }, { key: "x" value: "2" }] }];`) +
 			`import public "google/type/date.proto"; import "confluent/meta.proto"; option java_package = "j";`,
 	} {
-		checkForms(t, format.Protobuf, parse(t, format.Protobuf, text))
+		s := parse(t, format.Protobuf, text)
+		checkForms(t, format.Protobuf, s)
+		if long := parse(t, format.Protobuf, text+longLine); long.Identity() != s.Identity() {
+			t.Errorf("a long line changes\n%s\nto\n%s", s.Identity(), long.Identity())
+		}
 	}
 }
 
@@ -182,7 +188,9 @@ func TestInvalidProtobuf(t *testing.T) {
 		{"message {", "<schema>:1:9: syntax error"},
 		{proto3("Missing a = 1;"), "unknown type Missing"},
 		{proto3("int32 a = 1; int32 b = 1;"), "same tag"},
+		{proto3("int32 a = 1; int32 b = 1;") + longLine, "same tag"},
 		{`edition = "2024";`, "2024"},
+		{repeat(`import "#";`, "", 201), "more than 200 imports"},
 		{strings.Repeat("message M {", 101) + strings.Repeat("}", 101), "100 levels"},
 		{"message " + strings.Repeat("M", 513) + " {}", "exceeds 512 bytes"},
 		{proto3(repeat("bool f# = #;", "", 10_001)), "more than 10000 members"},

@@ -113,6 +113,16 @@ func checkProtobufNesting(text string) error {
 	}
 }
 
+// hasLongLine reports whether positions are expensive: the compiler scans a line once for each warning in it.
+func hasLongLine(text string) bool {
+	for line := range strings.Lines(text) {
+		if len(line) > 4<<10 {
+			return true
+		}
+	}
+	return false
+}
+
 var errOptionSource = errors.New("its descriptor has options that are not compiled")
 
 // checkDescriptor refuses options that are still source text, which bypass [checkProtobufNesting]. Generated descriptors have none.
@@ -137,11 +147,17 @@ func checkDescriptor(m protoreflect.Message) error {
 	return nil
 }
 
-// maxMembers limits the fields, values and ranges of a Protobuf message or enum. The time to compile them is quadratic.
-const maxMembers = 10_000
+// Limits of the lists in Protobuf for which the time to compile is quadratic.
+const (
+	maxMembers = 10_000            // the fields, values and ranges of a message or enum
+	maxImports = 2 * MaxReferences // including those that are built in
+)
 
-// checkDeclarations limits the name, the depth and the members of each type in a Protobuf file.
+// checkDeclarations limits the imports of a Protobuf file, and the name, the depth and the members of each type.
 func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
+	if len(file.Dependency) > maxImports {
+		return fmt.Errorf("it has more than %d imports", maxImports)
+	}
 	if len(file.GetPackage()) > maxTypeName {
 		return errLongName
 	}
