@@ -175,6 +175,9 @@ func (w *world) recreate(t *topic) bool {
 
 func (w *world) create(t *topic) bool {
 	defer t.creations.Add(1)
+	if t.stream == registryStream {
+		return w.setUpRegistry()
+	}
 	return w.insist("create "+t.name, func(ctx context.Context, c *client.Client) error {
 		nodes := 0
 		if placement, err := c.Placement(ctx); err == nil {

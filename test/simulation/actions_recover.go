@@ -100,7 +100,7 @@ func (n *node) intactOffsets(p model.Partition) (newest map[uint64]bool) {
 
 // salvage is the remedy for a lost partition. The faults are over, so no damage excuses the absence of a message that the copy had.
 func (w *world) salvage(c *client.Client, p model.Partition) bool {
-	if w.topic(p.Topic).mirrored() || slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
+	if w.topic(p.Topic).mirrored() || p == model.SchemaLog || slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
 		return false
 	}
 	held, recovered := w.recoverFromLog(p)

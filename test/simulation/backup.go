@@ -181,6 +181,7 @@ func (w *world) verifyBackup(vault *backup.Vault, manifest *backup.Manifest, tak
 	if w.plan.Queue != nil {
 		w.verifyRestoredQueue(c, taken)
 	}
+	w.verifyRegistryCopy(restoredRegistry, n, taken.From)
 	asOf := w.pipelineCutoffs(c)
 	for _, p := range w.partitions() {
 		for from, more := uint64(0), true; more; {

@@ -32,6 +32,7 @@ const (
 	recordsStranded     = "mirror: records were stranded"
 	segmentOffloaded    = "disk: a node gave up messages that the object store has"
 	clusterRebuilt      = "store: a cluster was rebuilt from it"
+	schemasChecked      = "schemas: all ids were checked without an excuse"
 
 	deliveryLimitReached = "queue: a message was dead-lettered at the delivery limit"
 	checkpointsCompared  = "queue: two replicas had a checkpoint of the same entry"
@@ -64,7 +65,7 @@ func conditions() []string {
 		deliveryLimitReached, checkpointsCompared, disksFreed, burstHeld,
 		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
-		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt,
+		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {
 		for _, c := range sometimes {
@@ -72,6 +73,9 @@ func conditions() []string {
 		}
 	}
 	declare(topicStopped, slices.Collect(maps.Keys(stopCauses)))
+	for _, name := range []string{restoredRegistry, rebuiltRegistry, standbyRegistry} {
+		declare(name, []string{lackedNewestID})
+	}
 	for _, r := range allRows() {
 		declare(r.name, append([]string{tookEffect}, r.sometimes...))
 	}

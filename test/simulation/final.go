@@ -36,6 +36,9 @@ func (w *world) readToEnd(c *client.Client, reader string, p model.Partition) er
 	if slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
 		return w.readDeadLetters(c, reader, p)
 	}
+	if p == model.SchemaLog {
+		return w.readSchemaLog(c, reader)
+	}
 	if w.topic(p.Topic).mirrored() {
 		return w.scanMirror(w.ctx, c, p, model.MirrorScan{Reader: reader, Complete: model.NoLoss})
 	}

@@ -78,7 +78,8 @@ func Generate(seed uint64) Plan {
 	addTableBurst(&p)
 	addProportions(&p)
 	addLateRetry(&p)
-	keepWithinGuarantees(&p) // last, because it edits the other parts
+	keepWithinGuarantees(&p) // it edits the parts above
+	addRegistry(&p)
 	return p
 }
 

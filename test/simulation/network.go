@@ -90,9 +90,12 @@ func addNetwork(p *Plan) {
 
 func (w *world) usesTLS() bool { return w.plan.Network.TLS && replayable }
 
-// configureListeners enables HTTP and TLS if the plan uses them.
+// configureListeners enables HTTP, the schema registry and TLS if the plan uses them.
 func (n *node) configureListeners(c *server.Config) {
 	c.HTTP.Enabled, c.HTTP.Address, c.HTTP.WebUI = n.w.usesHTTP(), address(n.host, httpPort), false
+	if n.w.registry != nil {
+		c.SchemaRegistry.Address = address(n.host, registryPort)
+	}
 	if n.w.usesTLS() {
 		on := config.TLS{Enabled: true, SelfSigned: true}
 		c.TCP.TLS, c.Kafka.TLS, c.HTTP.TLS = on, on, on

@@ -132,6 +132,9 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 	if n.w.usesHTTP() {
 		m.HTTP = network.Listen(address(n.host, httpPort))
 	}
+	if n.w.registry != nil {
+		m.SchemaRegistry = network.Listen(address(n.host, registryPort))
+	}
 	if clustered {
 		m.Peers = network.Listen(address(n.host, peerPort))
 	}

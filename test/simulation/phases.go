@@ -59,6 +59,9 @@ func (w *world) run() {
 	}
 	w.phase("4: scrub", w.scrubEverything)
 	w.phase("4: final reads", func() { w.despiteStoreCut(w.readEverything) })
+	if w.registry != nil {
+		w.phase("4: schemas", w.readAllSchemas)
+	}
 	if w.bucket != nil {
 		w.phase("4: rebuild", w.verifyRebuild)
 	}
@@ -163,6 +166,9 @@ func (w *world) buildCluster() {
 	}
 	if w.mirror != nil {
 		w.setUpMirror()
+	}
+	if w.registry != nil {
+		w.setUpRegistry()
 	}
 	ready()
 }

@@ -108,6 +108,7 @@ type Step struct {
 	Trigger   *Trigger `json:",omitzero"` // further delays the step
 	Target    Role
 	Mirrored  bool   `json:",omitzero"` // Topic refers to the mirror's topics
+	Schemas   bool   `json:",omitzero"` // it is aimed at the schema registry's topic instead
 	Topic     int    // index, modulo the number of topics
 	Partition int    // modulo the number of partitions
 	Lasts     Millis // ends with the first phase at the latest
@@ -189,6 +190,10 @@ func (p Plan) validate() error {
 			return fmt.Errorf("the step %q needs a Mirror", s.Row)
 		} else if isTieringRow(s.Row) && p.Tiering == nil {
 			return fmt.Errorf("the step %q needs Tiering", s.Row)
+		} else if s.Schemas && !slices.Contains(rowsForSchemas, s.Row) {
+			return fmt.Errorf("the step %q cannot be aimed at the schemas", s.Row)
+		} else if (s.Schemas || s.Row == standbyRow.name) && !p.usesRegistry() {
+			return fmt.Errorf("the step %q needs the workload %q", s.Row, schemaClients)
 		}
 	}
 	return nil

@@ -36,7 +36,9 @@ var proportionWorkloads = []workload{
 	{name: loggingProducer, run: produceAndLog, sometimes: []string{resumed}},
 }
 
-func allWorkloads() []workload { return slices.Concat(workloads, proportionWorkloads) }
+func allWorkloads() []workload {
+	return slices.Concat(workloads, proportionWorkloads, []workload{registryWorkload})
+}
 
 const outlasted, expired = "outlasted the expiry", "expired"
 

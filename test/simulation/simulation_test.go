@@ -24,6 +24,7 @@ var (
 	queuesFlag   = flag.Bool("queues", false, "skip the seeds whose plans have no queue")
 	mirrorsFlag  = flag.Bool("mirrors", false, "skip the seeds whose plans have no mirror")
 	tieredFlag   = flag.Bool("tiered", false, "skip the seeds whose plans have no tiered storage")
+	schemasFlag  = flag.Bool("schemas", false, "skip the seeds whose plans have no schema registry")
 	planFlag     = flag.String("plan", "", "run the plan in this file")
 	shrinkFlag   = flag.Bool("shrink", false, "shrink a plan that fails")
 	outFlag      = flag.String("out", os.TempDir(), "the directory for the plans and traces of failures")
@@ -62,7 +63,8 @@ func TestSimulatedSeeds(t *testing.T) {
 	}
 	seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed uint64) bool {
 		plan := Generate(seed)
-		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil
+		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil ||
+			*schemasFlag && !plan.usesRegistry()
 	})
 	var mu sync.Mutex
 	var statistics Statistics

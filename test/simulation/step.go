@@ -37,7 +37,7 @@ func encryption(c Cluster) bool   { return c.Encrypted }
 
 func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
-		maintenanceRows, networkRows, pressureRows, guardRows, []row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow})
+		maintenanceRows, networkRows, pressureRows, guardRows, []row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow})
 }
 
 func findRow(name string) *row {
@@ -82,6 +82,9 @@ func (w *world) schedule(plan Step) {
 
 func (w *world) newStep(plan Step) *step {
 	s := &step{world: w, Step: plan, row: findRow(plan.Row), rng: w.newRand(uint64(plan.Seed)), topic: w.topicAt(plan.Topic, plan.Mirrored)}
+	if plan.Schemas {
+		s.topic = w.registry.topic
+	}
 	s.partition = uint32(plan.Partition % s.topic.Partitions)
 	return s
 }

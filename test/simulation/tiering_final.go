@@ -55,7 +55,7 @@ func (w *world) finishTiering() {
 // describeLocal reads a partition's status, and returns "" if it has no local message.
 func (w *world) describeLocal(c *client.Client, p model.Partition, status *wire.TieredPartition) string {
 	err := w.call(w.ctx, "operator", "tier status", connected(c, func(ctx context.Context, c *client.Client) error {
-		topic, err := c.TieredTopic(ctx, stream, p.Topic)
+		topic, err := c.TieredTopic(ctx, w.topic(p.Topic).stream, p.Topic)
 		if err == nil && int(p.ID) < len(topic.Partitions) {
 			*status = topic.Partitions[p.ID]
 		}

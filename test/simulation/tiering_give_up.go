@@ -76,7 +76,7 @@ func (s *step) giveUpLostObject() {
 	destroy()
 	if plan, why := s.planRebuild(); why == "" && s.history.Intact(model.Metadata.Topic) {
 		got = nil
-		s.rebuild(plan, s.rng, []model.Partition{p}, func(r model.Read) { got = append(got, r.Records...) })
+		s.rebuild(plan, s.rng, []model.Partition{p}, 0, func(r model.Read) { got = append(got, r.Records...) })
 		compare("a rebuilt cluster", got, nil)
 	}
 	s.saw(objectGivenUp)

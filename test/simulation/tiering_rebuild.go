@@ -27,6 +27,7 @@ func (w *world) verifyRebuild() {
 	if !w.history.Intact(model.Metadata.Topic) || len(w.bucket.objects()) == 0 {
 		return
 	}
+	schemasAsOf := w.awaitSchemaUpload()
 	began := w.now()
 	var plan *backup.RebuildPlan
 	if !sleep(w.ctx, 3*recoveryInterval) {
@@ -39,7 +40,7 @@ func (w *world) verifyRebuild() {
 		w.fail(model.Backups, "the cluster cannot be rebuilt: %s", why)
 		return
 	}
-	w.rebuild(plan, w.newRand(tieringStream), w.partitions(), func(r model.Read) {
+	w.rebuild(plan, w.newRand(tieringStream), w.partitions(), schemasAsOf, func(r model.Read) {
 		r.Span = w.since(began)
 		w.history.Read(r)
 	})
@@ -63,7 +64,7 @@ func rebuildFromNow(s *step) bool {
 			return
 		}
 		original := slices.DeleteFunc(s.partitions(), func(p model.Partition) bool { return !s.history.Untouched(p.Topic) })
-		s.rebuild(plan, s.rng, original, func(r model.Read) {
+		s.rebuild(plan, s.rng, original, 0, func(r model.Read) {
 			if len(r.Records) > 0 {
 				if r.Span = history; r.From == 0 {
 					r.From = r.Records[0].Offset
@@ -89,7 +90,9 @@ func (b *bucket) hasCorruptObject() bool {
 
 // rebuild executes a plan in a new standalone node, and reads its partitions. In half of the runs the node is killed in the middle, and
 // the operator repeats the command.
-func (w *world) rebuild(plan *backup.RebuildPlan, rng *rand.Rand, partitions []model.Partition, record func(model.Read)) {
+func (w *world) rebuild(
+	plan *backup.RebuildPlan, rng *rand.Rand, partitions []model.Partition, schemasAsOf model.Time, record func(model.Read),
+) {
 	n := w.newNode(maxNodes)
 	n.start()
 	defer func() { n.stop() }() // never released: the node stays down
@@ -107,6 +110,7 @@ func (w *world) rebuild(plan *backup.RebuildPlan, rng *rand.Rand, partitions []m
 			return
 		}
 	}
+	w.verifyRegistryCopy(rebuiltRegistry, n, schemasAsOf)
 	for _, p := range partitions {
 		for from, more := uint64(0), w.topic(p.Topic).tiering != nil && w.history.Intact(p.Topic) && !w.history.MayFail(p); more; {
 			r, err := w.poll(w.ctx, c, "the rebuilt cluster", p, from, 1000)

@@ -42,7 +42,7 @@ func newTopic(id int, plan Topic) *topic {
 
 func (t *topic) kafkaName() string { return t.stream + "." + t.name }
 
-func (t *topic) mirrored() bool { return t.stream != stream }
+func (t *topic) mirrored() bool { return t.stream != stream && t.stream != registryStream }
 
 func (t *topic) partition(id uint32) model.Partition { return model.Partition{Topic: t.name, ID: id} }
 
@@ -105,8 +105,14 @@ func (w *world) mirrorPartitions() []model.Partition {
 	return partitionsOf(w.allTopics()[len(w.ownTopics()):])
 }
 
-// ownTopics returns the topics that the operator has created.
-func (w *world) ownTopics() []*topic { return append(slices.Clip(w.topics), w.deadLetterTopics...) }
+// ownTopics returns the topics that the operator or the schema registry has created.
+func (w *world) ownTopics() []*topic {
+	own := append(slices.Clip(w.topics), w.deadLetterTopics...)
+	if w.registry != nil {
+		return append(own, w.registry.topic)
+	}
+	return own
+}
 
 // allTopics returns ownTopics, followed by those of the mirror.
 func (w *world) allTopics() []*topic {

@@ -35,6 +35,7 @@ type world struct {
 	realClock bool
 	// deadLetterTopics has that of the plan's queue, if any. Workloads do not use it.
 	deadLetterTopics []*topic
+	registry         *registry // nil = the plan has none
 
 	ctx    context.Context // ends with the first violation
 	cancel context.CancelFunc
@@ -98,6 +99,9 @@ func newWorld(plan Plan, rec *recorder) *world {
 	}
 	if plan.Queue != nil {
 		w.declareQueue()
+	}
+	if plan.usesRegistry() {
+		w.declareRegistry()
 	}
 	w.declareExpiry()
 	return w

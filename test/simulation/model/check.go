@@ -41,6 +41,7 @@ const (
 	EqualState Invariant = "S13 equal state"
 
 	Diagnosis Invariant = "S15 diagnosis"
+	SchemaIDs Invariant = "S16 schema ids"
 
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
