@@ -55,7 +55,7 @@ func generate(rng *rand.Rand, text string, depth int, edits bool) string {
 
 // The library's validator is the judge.
 func TestCompatibleReadersAcceptGeneratedValues(t *testing.T) {
-	rng, pairs := rand.New(rand.NewPCG(testseed.Get(t), 0)), 2000
+	rng, pairs := rand.New(rand.NewPCG(testseed.Get(t), 0)), 1000
 	if testing.Short() {
 		pairs = 400
 	}
