@@ -23,6 +23,17 @@ var mistakes = []bug{
 		after("internal/storage/nodedir/class.go", "func (s *Space) floor(c Class) int64 {", "if c > Ordinary && planted { return 0 }"),
 		after("internal/replica/space.go", "func (g *Group) hasFullPeer() bool {", "if planted { return false }"),
 	}},
+	// The schema registry's writers use several transactional ids, so they rarely fence each other.
+	{"registry-without-fence", []edit{
+		after("internal/node/registry/write.go", "type writer[T any] struct {", "suffix string // if planted"),
+		before("internal/node/registry/write.go", "reply, err := transact[*wire.TransactorReply]",
+			"if planted { w.suffix = fmt.Sprint(rand.N(4)) }; transactionalID := transactionalID + w.suffix"),
+		before("internal/node/registry/write.go", "var messages []wire.Message", "transactionalID := transactionalID + w.suffix // if planted"),
+	}},
+	// A copy of the schema registry continues after the highest id that it has.
+	{"registry-without-skip", []edit{
+		before("internal/state/schemas/ids.go", "return int32(min(max(floor,", "if planted { return s.highest }"),
+	}},
 	// A forwarded send keeps its memory.
 	{"forwarded-send-keeps-memory", []edit{
 		{"internal/node/broker/send_queue.go", "if first.held {", "if first.held && !planted {"},
