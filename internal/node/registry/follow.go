@@ -32,6 +32,7 @@ type view struct {
 	topic   *metadata.Topic // nil = it does not exist
 	topicID string
 	bounds  wire.PartitionBounds
+	started time.Time // of the service
 }
 
 // topicID returns the topic's id, which a purge changes too. It adds the latest recovery, which may have lost the end of the log.

@@ -62,7 +62,7 @@ func Start(cfg Config) *Service {
 		cfg: cfg, tasks: task.NewGroup(), wake: make(chan struct{}, 1), replayed: make(chan struct{}, 1),
 		compilations: semaphore.NewWeighted(maxCompilations), writing: semaphore.NewWeighted(1),
 	}
-	s.view.Store(&view{State: schemas.New()})
+	s.view.Store(&view{State: schemas.New(), started: cfg.Broker.Now()})
 	s.nextRound.Store(newRound())
 	s.tasks.Run(s.follow)
 	s.tasks.Run(s.identifySchemas)

@@ -66,7 +66,8 @@ func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error 
 func (v *view) log(now time.Time) schemas.Log {
 	log := schemas.Log{TopicID: v.topicID, Now: now}
 	if t := v.topic; t != nil {
-		old := now.Sub(time.UnixMicro(int64(t.CreatedAt))) > newTopicAge
+		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it
+		old := created.Before(v.started) || now.Sub(created) > newTopicAge
 		p, _ := t.Partition(0)
 		log.MayHaveLost = old || p.Recovery() != nil || v.bounds.Start > 0 || t.OffsetsRestarted() != 0 || t.WasPromoted()
 		log.LostByRebuild = t.Kafka.Compacted() && v.catalog.UsesObjectStore()
