@@ -98,7 +98,8 @@ func (s *Service) advance(conn *broker.Conn, v view) (*view, error) {
 		return nil, err
 	}
 	next := old.bounds.Stable
-	if v.topicID != old.topicID || v.bounds.Stable < next {
+	// A rebuild starts the partition at its end, and then imports the earlier records.
+	if v.topicID != old.topicID || v.bounds.Stable < next || v.bounds.Start < old.bounds.Start {
 		v.State, next = schemas.New(), v.bounds.Start
 	}
 	// The reader flushes, not the writer: any node may hand out an id as soon as it has replayed it.
