@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -244,4 +245,31 @@ func TestRegistryOnAMirror(t *testing.T) {
 			target.wantSkip()
 		})
 	}
+}
+
+func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startRegistries(5)
+		f.registry(1).run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		holders := f.running[1].Catalog().KafkaTopic("_schemas").Partitions[0].Members
+		survivor, lost := int(holders[0])+1, []int{int(holders[1]) + 1, int(holders[2]) + 1}
+		r := f.registry(survivor)
+		r.run(`GET /subjects => ["s"]`)
+		f.stop(survivor)
+		f.registry(lost[0]).run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
+		f.kill(lost[0])
+		f.kill(lost[1])
+		f.start(survivor, founder(survivor, 5), withRegistry)
+		(&archive{fleet: f}).awaitFailureDetection()
+		r.must(errorOf(f.connect(survivor).RecoverPartition(t.Context(), "kafka", "_schemas", 0, client.RecoverOptions{Force: true})))
+		for _, i := range lost { // for the coordinators
+			f.start(i, founder(i, 5), withRegistry)
+		}
+		f.settle()
+		for i := range f.running {
+			f.registry(i).run(`GET /subjects/s/versions => [1]`)
+		}
+		r.wantSkip()
+	})
 }
