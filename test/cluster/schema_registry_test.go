@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/testkit/testport"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/test/cluster/harness"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
@@ -51,11 +52,11 @@ func TestSchemaRegistryTargets(t *testing.T) {
 		ready := medianOf(1, func(int) { b.call("GET", fmt.Sprint("/schemas/ids/", size), nil) })
 		replayed := b.residentMB() - without
 		first := medianOf(1, func(int) { b.register() })
-		b.register() // one of each format, so that all stored schemas have been compiled
+		b.register() // one of each format
 		b.register()
 		memory := b.residentMB() - without
 
-		t.Logf("%d schemas: ready after %v; memory +%d MB when ready, +%d MB with all compiled; look-up %v; registration %v, "+
+		t.Logf("%d schemas: ready after %v; memory +%d MB when ready, +%d MB after writes; look-up %v; registration %v, "+
 			"the first after a restart %v; %s", size, ready, replayed, memory, lookup, registration, first, b.call("GET", "/status", nil))
 		if ready > time.Second || max(replayed, memory) > 50 || lookup > time.Millisecond || registration > 50*time.Millisecond {
 			speed.Missed(t, "want at most 1 s until ready, 50 MB, 1 ms for a look-up and 50 ms for a registration")
@@ -87,7 +88,8 @@ func (b *registryBench) restart(address string) {
 	b.must(n.Stop(b.t.Context()))
 	n.Set = map[string]string{"schema_registry.address": strconv.Quote(address)}
 	b.must(n.Start())
-	harness.Eventually(b.t, time.Minute, "a readable topic", func(ctx context.Context) error {
+	poller := testwait.Poller{MinPause: 5 * time.Millisecond, MaxPause: 5 * time.Millisecond}
+	b.must(poller.Until(b.t.Context(), time.Minute, "a readable topic", func(ctx context.Context) error {
 		if b.count == 0 {
 			return b.cluster.WaitReady(ctx, time.Minute)
 		}
@@ -95,7 +97,7 @@ func (b *registryBench) restart(address string) {
 			Consumer: wire.SingleConsumer(wire.ID(0)), Stream: wire.Name("kafka"), Topic: wire.Name("_schemas"),
 			Partition: wire.SomePartition(0), Strategy: wire.FromLast(), Count: 1,
 		}, new(wire.PolledMessages))
-	})
+	}))
 }
 
 func (b *registryBench) residentMB() (mb int) {

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -68,14 +69,11 @@ func (s *Service) follow(ctx context.Context) {
 		if conn == nil {
 			conn, r.err = s.connect(ctx)
 		}
-		old := s.view.Load()
 		if r.err == nil {
-			r.view, r.err = s.advance(conn, *old)
+			r.view, r.err = s.advance(conn, *s.view.Load())
 		}
 		if r.err == nil {
-			if s.view.Store(r.view); r.view.State != old.State {
-				signal(s.replayed)
-			}
+			s.view.Store(r.view)
 		}
 		close(r.done)
 		select {
@@ -108,8 +106,9 @@ func (s *Service) advance(conn *broker.Conn, v view) (*view, error) {
 			return nil, fmt.Errorf("flush: %w", err)
 		}
 	}
+	var buffer bytes.Buffer
 	for next < v.bounds.Stable {
-		records, err := readRange(conn, v.topic, next, v.bounds.Stable)
+		records, err := readRange(conn, v.topic, next, v.bounds.Stable, &buffer)
 		if err != nil {
 			return nil, err
 		}
@@ -136,8 +135,8 @@ func readBounds(conn *broker.Conn, t *metadata.Topic) (bounds wire.PartitionBoun
 	return bounds, err
 }
 
-// readRange returns the first committed records of a range of offsets.
-func readRange(conn *broker.Conn, t *metadata.Topic, from, end uint64) (records []schemas.Record, _ error) {
+// readRange returns the first committed records of a range of offsets. They are valid until the buffer is used again.
+func readRange(conn *broker.Conn, t *metadata.Topic, from, end uint64, buffer *bytes.Buffer) (records []schemas.Record, _ error) {
 	var out broker.Polled
 	defer out.Release()
 	if err := conn.Read(&wire.PollMessages{
@@ -146,7 +145,11 @@ func readRange(conn *broker.Conn, t *metadata.Topic, from, end uint64) (records 
 	}, readBytes, &out); err != nil {
 		return nil, err
 	}
-	polled := wire.PolledMessages{Records: slices.Concat(out.AppendRecords(nil)...)}
+	buffer.Reset()
+	for _, piece := range out.AppendRecords(nil) {
+		buffer.Write(piece)
+	}
+	polled := wire.PolledMessages{Records: buffer.Bytes()}
 	for m := range polled.Messages() {
 		if r := kafkarecord.Decode(&m); m.Offset < end {
 			records = append(records, schemas.Record{Offset: m.Offset, Key: r.Key, Value: r.Value})

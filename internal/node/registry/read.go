@@ -23,7 +23,10 @@ func (s *Service) await(ctx context.Context, condition func(*view) error) (*view
 	cause := errors.New("it has not been read in time")
 	for pause := time.Millisecond; ; pause = min(2*pause, maxPause) {
 		r := s.nextRound.Load()
-		signal(s.wake)
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
 		select {
 		case <-ctx.Done():
 		case <-r.done:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -49,7 +48,6 @@ type Service struct {
 	view      atomic.Pointer[view] // only follow stores it
 	nextRound atomic.Pointer[round]
 	wake      chan struct{} // starts nextRound; capacity 1
-	replayed  chan struct{} // the state has changed; capacity 1
 
 	compilations *semaphore.Weighted
 	writing      *semaphore.Weighted
@@ -59,13 +57,12 @@ type Service struct {
 // Start starts to follow the topic. It creates nothing.
 func Start(cfg Config) *Service {
 	s := &Service{
-		cfg: cfg, tasks: task.NewGroup(), wake: make(chan struct{}, 1), replayed: make(chan struct{}, 1),
+		cfg: cfg, tasks: task.NewGroup(), wake: make(chan struct{}, 1),
 		compilations: semaphore.NewWeighted(maxCompilations), writing: semaphore.NewWeighted(1),
 	}
 	s.view.Store(&view{State: schemas.New(), started: cfg.Broker.Now()})
 	s.nextRound.Store(newRound())
 	s.tasks.Run(s.follow)
-	s.tasks.Run(s.identifySchemas)
 	s.tasks.Run(s.maintainTiering)
 	s.tasks.Run(s.protectMirrored)
 	return s
@@ -111,44 +108,13 @@ func ask[R wire.Reply](conn *broker.Conn, q wire.Request) (none R, _ error) {
 	return reply.(R), nil
 }
 
-// Compile runs a function that compiles schemas, within the node's limits for that. It contains a parser's panic: a stored schema
-// could otherwise stop every node at each start.
-func (s *Service) Compile(ctx context.Context, run func(context.Context) error) (err error) {
+// Compile runs a function that compiles schemas, within the node's limits for that.
+func (s *Service) Compile(ctx context.Context, run func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	if s.compilations.Acquire(ctx, 1) != nil {
 		return errors.New("the node is busy compiling other schemas")
 	}
 	defer s.compilations.Release(1)
-	defer func() {
-		if value := recover(); value != nil {
-			s.cfg.Logger.Error("panic while compiling a schema", "panic", value, "stack", string(debug.Stack()))
-			err = schemas.Errorf(schemas.StoreFailed, "internal error while compiling a schema: see the node's log")
-		}
-	}()
 	return run(ctx)
-}
-
-// identifySchemas compiles replayed schemas in the background. A new schema is compared with all of them, and would have to wait for that.
-func (s *Service) identifySchemas(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.replayed:
-		}
-		state := s.view.Load()
-		for schema := range state.Schemas() {
-			if !schema.Identified() && ctx.Err() == nil {
-				_ = s.Compile(ctx, func(context.Context) error { state.Identify(schema); return nil }) // a comparison tries again
-			}
-		}
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -63,12 +63,6 @@ func (s *State) compile(d *Definition) (*format.Schema, error) {
 	return format.ParseStored(d.format(), sources)
 }
 
-// Identified reports whether a comparison with the schema needs no compilation.
-func (s *Schema) Identified() bool { return s.identity.Load() != nil }
-
-// Identify compiles a schema ahead of its first comparison.
-func (s *State) Identify(schema *Schema) { s.identify(schema) }
-
 // identify caches its result, unless a reference is missing: that may be later in the log.
 func (s *State) identify(schema *Schema) identity {
 	if known := schema.identity.Load(); known != nil {
@@ -76,7 +70,7 @@ func (s *State) identify(schema *Schema) identity {
 	}
 	id := new(identity)
 	if sources, err := s.sources(&schema.Definition); err == nil {
-		defer schema.identity.Store(id) // also after a panic, which must not recur in every registration
+		defer schema.identity.Store(id) // also after a parser's panic, which must not recur in every registration
 		if parsed, err := format.ParseStored(schema.format(), sources); err == nil {
 			*id = identityOf(parsed)
 		}
@@ -109,6 +103,7 @@ type candidate struct {
 
 	parsed   *format.Schema
 	identity identity
+	sieve    format.Sieve
 	// invalid is why it cannot be a new schema. It can still be found or imported, since other registries accept it.
 	invalid error
 }
@@ -146,7 +141,7 @@ func (s *State) parse(d Definition) (*candidate, error) {
 			return nil, c.invalid
 		}
 	}
-	c.Text, c.identity = c.parsed.Text(), identityOf(c.parsed)
+	c.Text, c.identity, c.sieve = c.parsed.Text(), identityOf(c.parsed), c.parsed.Sieve()
 	return c, nil
 }
 
@@ -162,5 +157,8 @@ func (s *State) normalize(c *candidate) (*candidate, error) {
 
 // equal may report false for equal schemas once ctx has ended.
 func (s *State) equal(ctx context.Context, c *candidate, stored *Schema) bool {
-	return c.equalButForText(&stored.Definition) && (c.Text == stored.Text || ctx.Err() == nil && c.identity == s.identify(stored))
+	if !c.equalButForText(&stored.Definition) || stored.identity.Load() == nil && !stored.isDescriptor() && c.sieve.Excludes(stored.Text) {
+		return false
+	}
+	return c.Text == stored.Text || ctx.Err() == nil && c.identity == s.identify(stored)
 }

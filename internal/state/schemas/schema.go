@@ -64,7 +64,7 @@ func newSchema(id int32, d Definition) *Schema {
 	if d.Type == format.Avro {
 		d.Type = ""
 	}
-	content := []byte(d.Text)
+	content := append(make([]byte, 0, 4096), d.Text...) // usually on the stack
 	for _, r := range d.References {
 		content = binary.BigEndian.AppendUint32(append(content, r.Name+r.Subject...), uint32(r.Version))
 	}

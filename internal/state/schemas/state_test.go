@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
 // registry applies each change that it plans.
@@ -54,6 +56,10 @@ func (r *registry) register(subject, text string, references ...Reference) int32
 func (r *registry) remove(subject string, permanent bool) error {
 	_, records, err := r.DeleteSubject(subject, permanent)
 	return r.commit(records, err)
+}
+
+func (r *registry) compiled() int {
+	return len(r.Select(WithDeleted, func(v Version) bool { return v.identity.Load() != nil }))
 }
 
 func request(subject, text string, references ...Reference) Request {
@@ -117,7 +123,7 @@ func TestReplayOfAnotherRegistrysCompactedTopic(t *testing.T) {
 	if !slices.EqualFunc(r.Warnings(), problems, strings.Contains) {
 		t.Errorf("got %q, want %q", r.Warnings(), problems)
 	}
-	want(t, slices.ContainsFunc(slices.Collect(r.Schemas()), (*Schema).Identified), false)
+	want(t, r.compiled(), 0)
 
 	want(t, r.register("user", `["F"]`, Reference{"F", "f", Latest}), 2)
 	want(t, r.Commits(), 0)
@@ -141,6 +147,26 @@ func TestInvalidStoredSchemaIsFoundButNotRegisteredAgain(t *testing.T) {
 	r := replayed(t, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schema":%q}`, " "+text))
 	want(t, r.register("s", text), 9)
 	want(t, codeOf(r.try(request("other", text))), InvalidSchema)
+}
+
+func TestEqualSchemaIsFoundWithoutCompilingOthers(t *testing.T) {
+	for _, tt := range []struct {
+		kind          format.Type
+		stored, given string
+	}{
+		{format.Avro, `{"type":"fixed","size":1,"name":"a.b.Order"}`, `{"name":"Order","namespace":"a.b","type":"fixed","size":1}`},
+		{format.Avro, `{"type":"fixed","size":1,"name":"\u004frder"}`, `{"type":"fixed","size":1,"name":"Order"}`},
+		{format.JSON, `{"title":"x\/y\nz", "type":"object"}`, `{"type":"object","title":"x/y\u000az"}`},
+		{format.Protobuf, `package a . b; message M { optional group Xyz = 1 {} }`, `package a.b; /* note */ message M {optional group Xyz=1{}}`},
+		{format.Protobuf, `CgFmIgcKBU9yZGVy`, `message Order {}`},
+	} {
+		const line = `{"keytype":"SCHEMA","subject":"s","version":%d} {"id":%[1]d,"schemaType":%q,"schema":%q}` + "\n"
+		r := replayed(t, fmt.Sprintf(line, 1, tt.kind, "{}")+fmt.Sprintf(line, 2, tt.kind, tt.stored))
+		v, err := r.try(Request{Subject: "copy", Definition: Definition{Type: tt.kind, Text: tt.given}})
+		if err != nil || v.ID != 2 || r.ids[1].identity.Load() != nil {
+			t.Errorf("%s: got %+v and %v, with %d versions compiled", tt.given, v.Schema, err, r.compiled())
+		}
+	}
 }
 
 func TestEarlierStateIsUnchanged(t *testing.T) {
@@ -270,7 +296,7 @@ func FuzzReplay(f *testing.F) {
 			if schema, _ := r.ByID(v.ID); schema != v.Schema || v.ID > r.HighestID() {
 				t.Errorf("%+v: its id names %+v, and the highest is %d", v, schema, r.HighestID())
 			}
-			r.Identify(v.Schema)
+			r.identify(v.Schema)
 		}
 	})
 }

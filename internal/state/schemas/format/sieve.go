@@ -1,0 +1,61 @@
+package format
+
+import (
+	"slices"
+	"strings"
+	"unicode"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+const maxSieveWords = 256
+
+// Sieve has words that every spelling of a schema contains. It spares a search for an equal schema from parsing nearly all others.
+// It is for one goroutine.
+type Sieve []string
+
+// Sieve returns a new sieve for the schema.
+func (s *Schema) Sieve() (words Sieve) {
+	separates := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	for word := range strings.FieldsFuncSeq(strings.Join(s.verbatimParts(), " "), separates) {
+		if len(words) < maxSieveWords && !slices.Contains(words, word) {
+			words = append(words, word)
+		}
+	}
+	return words
+}
+
+// verbatimParts returns parts of the identity that are neither implied nor taken from a reference.
+func (s *Schema) verbatimParts() (parts []string) {
+	switch {
+	case s.Protobuf != nil:
+		for i := range s.Protobuf.Messages().Len() {
+			message := s.Protobuf.Messages().Get(i)
+			parts = append(parts, string(message.FullName()))
+			for k := range message.Fields().Len() {
+				if field := message.Fields().Get(k); field.Kind() != protoreflect.GroupKind {
+					parts = append(parts, string(field.Name()))
+				}
+			}
+		}
+	case s.Avro != nil && strings.HasPrefix(s.identity, "{"):
+		parts = append(parts, s.Avro.Name)
+		for _, field := range s.Avro.Fields {
+			parts = append(parts, field.Name)
+		}
+	case s.JSON != nil && !strings.Contains(s.identity, `\u`):
+		parts = append(parts, s.identity)
+	}
+	return parts
+}
+
+// Excludes reports whether a text certainly has another identity. The text must not be a descriptor.
+func (s Sieve) Excludes(text string) bool {
+	for i, word := range s {
+		if !strings.Contains(text, word) {
+			s[0], s[i] = word, s[0]              // the next text probably lacks it too
+			return !strings.Contains(text, `\u`) // an escape can spell any letter
+		}
+	}
+	return false
+}
