@@ -42,16 +42,15 @@ var builtInImports = map[string]string{
 		repeated string recipients = 10; string organization = 11; }`,
 	"google/type/quaternion.proto": googleType + `message Quaternion { double x = 1; double y = 2; double z = 3; double w = 4; }`,
 
-	"confluent/type/decimal.proto":  confluentType + confluentDecimal,
-	"confluent/types/decimal.proto": confluentType + confluentDecimal, // its path in the Python client
+	"confluent/type/decimal.proto":  confluentType + `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
+	"confluent/types/decimal.proto": `syntax = "proto3"; import public "confluent/type/decimal.proto";`, // its path in older clients
 	"confluent/type/variant.proto":  confluentType + `message Variant { bytes metadata = 1; bytes value = 2; }`,
 	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
-		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; }
+		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
+		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
 		extend google.protobuf.FileOptions { Meta file_meta = 1088; }
 		extend google.protobuf.MessageOptions { Meta message_meta = 1088; }
 		extend google.protobuf.FieldOptions { Meta field_meta = 1088; }
 		extend google.protobuf.EnumOptions { Meta enum_meta = 1088; }
 		extend google.protobuf.EnumValueOptions { Meta enum_value_meta = 1088; }`,
 }
-
-const confluentDecimal = `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`
