@@ -138,7 +138,7 @@ func TestRegistryReplies(t *testing.T) {
 			POST /subjects/s {INT} => {"subject":"s","version":1,"id":1,…
 			POST /subjects/s {STRING} => 40403 …
 			GET /schemas?latestOnly=true&subjectPrefix=s => [{"subject":"s","version":2,…LONG}]
-			GET /schemas/ids/1?fetchMaxId=true => {"guid":"ef524ea1-b91e-7317-3d93-8ade36c1db32",INT,"maxId":2}
+			GET /schemas/ids/1?fetchMaxId=true => {INT,"maxId":2}
 			GET /schemas/ids/1/schema => "int"
 			GET /schemas/ids/1/subjects => ["..","a/b","s"]
 			GET /schemas/ids/2/versions => [{"subject":"s","version":2}]

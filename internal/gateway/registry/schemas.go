@@ -14,7 +14,7 @@ type schemaReply struct {
 	Subject string `json:"subject,omitempty"`
 	Version int32  `json:"version,omitempty"`
 	ID      int32  `json:"id,omitempty"`
-	GUID    string `json:"guid"`
+	GUID    string `json:"guid,omitempty"`
 	schemas.Definition
 	Deleted bool  `json:"deleted,omitempty"`
 	MaxID   int32 `json:"maxId,omitempty"`
@@ -63,7 +63,8 @@ func getSchema(c *call) (any, error) {
 		return nil, err
 	}
 	reply, err := c.formatted(state, schemas.Version{Schema: schema})
-	if reply.ID = 0; c.flag("fetchMaxId") {
+	reply.ID, reply.GUID = 0, "" // clients compare this reply with the definition that they registered
+	if c.flag("fetchMaxId") {
 		reply.MaxID = state.HighestID()
 	}
 	return reply, err
