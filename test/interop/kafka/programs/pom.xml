@@ -58,6 +58,12 @@
         <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-client-runtime</artifactId><version>3.4.3</version></dependency>
       </dependencies>
     </profile>
+    <profile>
+      <id>avro</id>
+      <dependencies>
+        <dependency><groupId>org.apache.avro</groupId><artifactId>avro</artifactId><version>1.12.2</version></dependency>
+      </dependencies>
+    </profile>
   </profiles>
   <build>
     <plugins>
