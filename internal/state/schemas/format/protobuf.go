@@ -70,10 +70,11 @@ func readProtobuf(name, text string) (result protocompile.SearchResult, err erro
 		return result, err
 	}
 	file := parsed.FileDescriptorProto()
+	hasMapEntries := markMapEntries(file.MessageType)
 	switch err := checkDeclarations(file); {
 	case err != nil:
 		return result, err
-	case markMapEntries(file.MessageType):
+	case hasMapEntries:
 		return protocompile.SearchResult{Proto: file}, nil
 	case hasLongLine(text): // validate it here, and link it without positions
 		_, err := parser.ResultFromAST(result.AST, true, handler)

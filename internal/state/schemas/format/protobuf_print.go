@@ -30,9 +30,6 @@ func identifyProtobuf(sources []Source) (s *Schema, err error) {
 	var identity strings.Builder
 	for _, m := range allMessages(file.Messages()) {
 		fmt.Fprintln(&identity, m.FullName())
-		if m.IsMapEntry() && (m.Fields().Len() != 2 || m.Fields().ByNumber(1) == nil || m.Fields().ByNumber(2) == nil) {
-			return nil, fmt.Errorf("the map entry %s must have exactly the fields 1 and 2", m.FullName())
-		}
 	}
 	if err := (&protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true}).PrintProtoFile(file, &identity); err != nil {
 		return nil, err

@@ -165,6 +165,9 @@ func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
 		members := 0
 		switch d := declaration.(type) {
 		case *descriptorpb.DescriptorProto:
+			if d.GetOptions().GetMapEntry() && (len(d.Field) != 2 || d.Field[0].GetNumber() != 1 || d.Field[1].GetNumber() != 2) {
+				return fmt.Errorf("the map entry %.200s must have exactly the fields 1 and 2", name) // the libraries rely on that
+			}
 			members = len(d.Field) + len(d.OneofDecl) + len(d.ReservedRange) + len(d.ExtensionRange)
 		case *descriptorpb.EnumDescriptorProto:
 			members = len(d.Value) + len(d.ReservedRange)
