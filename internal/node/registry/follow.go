@@ -150,6 +150,7 @@ func readRange(conn *broker.Conn, t *metadata.Topic, from, end uint64, buffer *b
 		buffer.Write(piece)
 	}
 	polled := wire.PolledMessages{Records: buffer.Bytes()}
+	records = make([]schemas.Record, 0, out.Count)
 	for m := range polled.Messages() {
 		if r := kafkarecord.Decode(&m); m.Offset < end {
 			records = append(records, schemas.Record{Offset: m.Offset, Key: r.Key, Value: r.Value})

@@ -90,3 +90,21 @@ func encode(value any) []byte {
 	}
 	return bytes.TrimSpace(text.Bytes())
 }
+
+// decoder is [json.Unmarshal] without its allocations per call, which would be a third of a replay's garbage.
+type decoder struct {
+	input  bytes.Reader
+	stream *json.Decoder // nil unless it has consumed all input
+}
+
+func (d *decoder) decode(text []byte, into any) error {
+	if d.input.Reset(text); d.stream == nil {
+		d.stream = json.NewDecoder(&d.input)
+	}
+	end := d.stream.InputOffset() + int64(len(text))
+	if d.stream.Decode(into) == nil && d.stream.InputOffset() == end {
+		return nil
+	}
+	d.stream = nil
+	return json.Unmarshal(text, into)
+}

@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ type replay struct {
 	*State
 
 	owned map[string]bool // the subjects whose versions it no longer shares with the previous state
+	*decoder
 }
 
 // Apply returns the state after further records, which it does not keep. A record that cannot be applied becomes a warning.
@@ -23,7 +23,7 @@ func (s *State) Apply(records []Record) *State {
 	if len(records) == 0 {
 		return s
 	}
-	r := replay{new(*s), map[string]bool{}}
+	r := replay{new(*s), map[string]bool{}, new(decoder)}
 	r.subjects, r.ids, r.spellings = maps.Clone(s.subjects), maps.Clone(s.ids), maps.Clone(s.spellings)
 	r.configs, r.modes, r.warnings = maps.Clone(s.configs), maps.Clone(s.modes), slices.Clip(s.warnings)
 	for _, record := range records {
@@ -51,7 +51,7 @@ func (r replay) applyRecord(record Record) error {
 		key
 		Seq *uint64 `json:"seq"` // the offset that an optimistic writer expected
 	}
-	if err := json.Unmarshal(record.Key, &k); err != nil {
+	if err := r.decode(record.Key, &k); err != nil {
 		return fmt.Errorf("skipped: malformed key: %w", err)
 	}
 	if len(record.Value) > 0 && k.Seq != nil && *k.Seq != record.Offset {
@@ -68,15 +68,15 @@ func (r replay) applyRecord(record Record) error {
 	}
 	switch k.Type {
 	case keySchema:
-		return applyValue(k.key, record.Value, r.putVersion)
+		return applyValue(r, k.key, record.Value, r.putVersion)
 	case keyConfig:
-		return applyValue(k.key, record.Value, r.putConfig)
+		return applyValue(r, k.key, record.Value, r.putConfig)
 	case keyMode:
-		return applyValue(k.key, record.Value, r.putMode)
+		return applyValue(r, k.key, record.Value, r.putMode)
 	case keyDeleteSubject:
-		return applyValue(k.key, record.Value, r.deleteSubject)
+		return applyValue(r, k.key, record.Value, r.deleteSubject)
 	case keyMarker:
-		return applyValue(k.key, record.Value, r.putMarker)
+		return applyValue(r, k.key, record.Value, r.putMarker)
 	case keyClearSubject:
 		for _, v := range r.Select(OnlyDeleted, func(v Version) bool { return k.Subject == Global || k.Subject == v.Subject }) {
 			r.applyTombstone(v.key())
@@ -86,9 +86,9 @@ func (r replay) applyRecord(record Record) error {
 	return fmt.Errorf("skipped: unsupported key type %q", k.Type)
 }
 
-func applyValue[T any](k key, text []byte, apply func(key, T) error) error {
+func applyValue[T any](r replay, k key, text []byte, apply func(key, T) error) error {
 	var value T
-	if err := json.Unmarshal(text, &value); err != nil {
+	if err := r.decode(text, &value); err != nil {
 		return fmt.Errorf("skipped: malformed value: %w", err)
 	}
 	return apply(k, value)
