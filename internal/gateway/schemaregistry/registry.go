@@ -1,16 +1,18 @@
-// Package schemaregistry reads schemas from a registry with Confluent's REST API, and decodes Avro, Protobuf and JSON Schema data to JSON.
+// Package schemaregistry is a client of a registry with Confluent's REST API, and decodes Avro, Protobuf and JSON Schema data to JSON.
 //
 // Schemas and data are untrusted. Responses, references, the cache, and the size and depth of a decoded value all have limits. The Go
 // client must not import this package, because its libraries are large.
 package schemaregistry
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -26,6 +28,9 @@ import (
 
 // maxResponse limits a response, of which the list of subjects is the largest.
 const maxResponse = 16 << 20
+
+// MaxRequests is the number of requests that a client sends to one host at a time.
+const MaxRequests = 8
 
 // Registry is a client with a cache. It is safe for concurrent use.
 type Registry struct {
@@ -45,9 +50,20 @@ func New(cfg config.SchemaRegistry) (*Registry, error) {
 		return nil, err
 	}
 	transport := &http.Transport{
-		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, MaxConnsPerHost: 8, IdleConnTimeout: time.Minute,
+		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, IdleConnTimeout: time.Minute,
+		MaxConnsPerHost: MaxRequests, MaxIdleConnsPerHost: MaxRequests,
 	}
 	return &Registry{cfg: cfg, urls: urls, http: http.Client{Transport: transport}}, nil
+}
+
+// NewWithDialer is [New] for a caller that opens the connections itself, including their TLS.
+func NewWithDialer(cfg config.SchemaRegistry, open func(context.Context, string, string) (net.Conn, error)) (*Registry, error) {
+	r, err := New(cfg)
+	if err == nil {
+		transport := r.http.Transport.(*http.Transport)
+		transport.Proxy, transport.DialContext, transport.DialTLSContext = nil, open, open
+	}
+	return r, err
 }
 
 // Close closes the idle connections.
@@ -55,12 +71,15 @@ func (r *Registry) Close() { r.http.CloseIdleConnections() }
 
 // Version is a version of a subject.
 type Version struct {
-	Subject    string      `json:"subject"`
-	Version    int         `json:"version"`
-	ID         int32       `json:"id"`
-	Type       string      `json:"schemaType"` // AVRO, PROTOBUF or JSON
-	Schema     string      `json:"schema"`
-	References []Reference `json:"references"`
+	Subject    string         `json:"subject,omitempty"`
+	Version    int            `json:"version,omitempty"`
+	ID         int32          `json:"id,omitempty"`
+	Type       string         `json:"schemaType"` // AVRO, PROTOBUF or JSON
+	Schema     string         `json:"schema"`
+	References []Reference    `json:"references,omitempty"`
+	Metadata   map[string]any `json:"metadata,omitempty"`
+	RuleSet    map[string]any `json:"ruleSet,omitempty"`
+	Deleted    bool           `json:"deleted,omitempty"` // soft-deleted
 }
 
 // Reference is a schema that another one imports under a name.
@@ -78,8 +97,34 @@ const typeAvro = "AVRO" // the default
 // ErrNotFound matches the errors for a schema, subject or version that does not exist.
 var ErrNotFound = errors.New("not found in the schema registry")
 
+// ErrCredentials is the error for status 401.
+var ErrCredentials = errors.New("the schema registry requires other credentials (status 401)")
+
+// Refusal is the registry's response to a request that it will not carry out.
+type Refusal struct {
+	Status  int    `json:"-"`
+	Code    int    `json:"error_code"`
+	Message string `json:"message"`
+}
+
+func (e *Refusal) Error() string {
+	if e.Is(ErrNotFound) {
+		return ErrNotFound.Error()
+	}
+	return "the schema registry refused the request: " + e.describe()
+}
+
+// Is matches [ErrNotFound].
+func (e *Refusal) Is(target error) bool {
+	return target == ErrNotFound && e.Status == http.StatusNotFound
+}
+
+func (e *Refusal) describe() string { return fmt.Sprintf("%.200s (status %d)", e.Message, e.Status) }
+
 // unavailableError is a failure that requests for other schemas would have too.
 type unavailableError struct{ error }
+
+func (e unavailableError) Unwrap() error { return e.error }
 
 // Subjects returns the sorted names of all subjects.
 func (r *Registry) Subjects(ctx context.Context) ([]string, error) {
@@ -102,13 +147,16 @@ func (r *Registry) Version(ctx context.Context, subject string, version int) (*V
 	return r.getVersion(ctx, versionPath(subject, version))
 }
 
-func versionsPath(subject string) string {
-	escaped := url.PathEscape(subject)
+func escapeSubject(subject string) string {
 	if subject == "." || subject == ".." {
-		escaped = strings.Repeat("%2E", len(subject))
+		return strings.Repeat("%2E", len(subject))
 	}
-	return "/subjects/" + escaped + "/versions"
+	return url.PathEscape(subject)
 }
+
+func subjectPath(subject string) string { return "/subjects/" + escapeSubject(subject) }
+
+func versionsPath(subject string) string { return subjectPath(subject) + "/versions" }
 
 func versionPath(subject string, version int) string {
 	if version == Latest {
@@ -130,13 +178,23 @@ func (r *Registry) withTimeout(ctx context.Context) (context.Context, context.Ca
 	return context.WithTimeoutCause(ctx, r.cfg.Timeout, fmt.Errorf("no response within %v", r.cfg.Timeout))
 }
 
-// get tries the URLs until one is available, starting with the last that was.
-func (r *Registry) get(ctx context.Context, path string, into any) (err error) {
+func (r *Registry) get(ctx context.Context, path string, into any) error {
+	return r.send(ctx, http.MethodGet, path, nil, into)
+}
+
+// send tries the URLs until one is available, starting with the last that was. The request must therefore be safe to repeat.
+func (r *Registry) send(ctx context.Context, method, path string, document, into any) (err error) {
+	var content []byte
+	if document != nil {
+		if content, err = json.Marshal(document); err != nil {
+			return err
+		}
+	}
 	ctx, cancel := r.withTimeout(ctx)
 	defer cancel()
 	for range r.urls {
 		current := r.current.Load()
-		err = r.getFrom(ctx, r.urls[current%uint32(len(r.urls))], path, into)
+		err = r.sendTo(ctx, r.urls[current%uint32(len(r.urls))], method, path, content, into)
 		if _, unavailable := errors.AsType[unavailableError](err); !unavailable {
 			break
 		}
@@ -147,19 +205,22 @@ func (r *Registry) get(ctx context.Context, path string, into any) (err error) {
 	return err
 }
 
-// getFrom makes one request. Its errors reach the users of the HTTP API, so they never contain the URL with its credentials.
-func (r *Registry) getFrom(ctx context.Context, base *url.URL, path string, into any) error {
+// sendTo makes one request. Its errors reach the users of the HTTP API, so they never contain the URL with its credentials.
+func (r *Registry) sendTo(ctx context.Context, base *url.URL, method, path string, content []byte, into any) error {
 	unavailable := func(err error) error {
 		if wrapped, ok := errors.AsType[*url.Error](err); ok {
 			err = wrapped.Err
 		}
 		return unavailableError{fmt.Errorf("the schema registry is unavailable: %w", cmp.Or(context.Cause(ctx), err))}
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimRight(base.String(), "/")+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, strings.TrimRight(base.String(), "/")+path, bytes.NewReader(content))
 	if err != nil {
 		return unavailable(err)
 	}
 	request.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
+	if content != nil {
+		request.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
+	}
 	if r.cfg.Token != "" {
 		request.Header.Set("Authorization", "Bearer "+r.cfg.Token)
 	} else if r.cfg.Username != "" {
@@ -174,14 +235,14 @@ func (r *Registry) getFrom(ctx context.Context, base *url.URL, path string, into
 	switch status := response.StatusCode; {
 	case err != nil:
 		return unavailable(err)
-	case status == http.StatusNotFound:
-		return ErrNotFound
+	case response.Request != nil && response.Request.Method != method:
+		return fmt.Errorf("the schema registry redirects to %s://%s: use that URL", response.Request.URL.Scheme, response.Request.URL.Host)
 	case status == http.StatusUnauthorized:
-		return unavailableError{errors.New("the schema registry requires other credentials (status 401)")}
+		return unavailableError{ErrCredentials}
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
-		return unavailable(errors.New(describe(status, body)))
+		return unavailable(errors.New(parseRefusal(status, body).describe()))
 	case status != http.StatusOK:
-		return fmt.Errorf("the schema registry refused the request: %s", describe(status, body))
+		return parseRefusal(status, body)
 	case len(body) > maxResponse:
 		return fmt.Errorf("the response of the schema registry exceeds %d MiB", maxResponse>>20)
 	}
@@ -191,11 +252,9 @@ func (r *Registry) getFrom(ctx context.Context, base *url.URL, path string, into
 	return nil
 }
 
-// describe returns a status with the message of an error response.
-func describe(status int, body []byte) string {
-	var problem struct{ Message string }
-	if json.Unmarshal(body, &problem) != nil || problem.Message == "" {
-		problem.Message = http.StatusText(status)
-	}
-	return fmt.Sprintf("%.200s (status %d)", problem.Message, status)
+func parseRefusal(status int, body []byte) *Refusal {
+	e := &Refusal{Status: status}
+	_ = json.Unmarshal(body, e)                                                    // a proxy may have sent anything
+	e.Message = fmt.Sprintf("%.4000s", cmp.Or(e.Message, http.StatusText(status))) // the cache keeps errors
+	return e
 }

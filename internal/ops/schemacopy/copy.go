@@ -1,0 +1,126 @@
+package schemacopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+)
+
+const importMode = "IMPORT"
+
+// Result describes a copy that has been read back.
+type Result struct {
+	Subjects uint64   `json:"subjects"`
+	Versions uint64   `json:"versions"` // of the source, including the soft-deleted ones
+	Changes  uint64   `json:"changes"`  // imports, soft deletions and configs that the target lacked
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Run copies versions and configs. It restores the target's modes even if it fails or ctx ends.
+func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error) {
+	source, err := readSnapshot(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("read the source: %w", err)
+	}
+	steps, err := plan(ctx, source, to)
+	if err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	mode, err := to.Mode(ctx, schemaregistry.Global)
+	if err != nil {
+		return nil, fmt.Errorf("read the target's mode: %w", err)
+	}
+	if len(steps) > 0 {
+		if err := apply(ctx, to, steps); err != nil {
+			return nil, err
+		}
+		if left, err := plan(ctx, source, to); err != nil {
+			return nil, fmt.Errorf("verify the copy: %w", err)
+		} else if len(left) > 0 {
+			return nil, fmt.Errorf("verify the copy: the target reported success, but did not %s", left[0].title)
+		}
+	}
+	r := &Result{Subjects: uint64(len(source.subjects)), Versions: uint64(len(source.ordered())), Changes: uint64(len(steps))}
+	if mode == importMode {
+		r.Warnings = append(r.Warnings, `the target was already in the mode IMPORT, and stays in it: `+
+			`for applications to register schemas, send {"mode":"READWRITE"} to PUT /mode`)
+	}
+	if n := len(source.skipped); n > 0 {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("subjects of other contexts were not copied: %d, such as %s", n, source.skipped[0]))
+	}
+	return r, nil
+}
+
+// apply runs the steps with the whole target in the mode IMPORT, so that it assigns no ids of its own meanwhile.
+func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err error) {
+	m := modes{registry: to, seen: map[string]bool{}}
+	defer func() {
+		if failure := m.restore(context.WithoutCancel(ctx)); failure != nil { // each request has a timeout
+			err = errors.New(errors.Join(err, failure).Error()) // not to be taken for a mere cancellation
+		}
+	}()
+	if err := m.allowImport(ctx, schemaregistry.Global); err != nil {
+		return err
+	}
+	for _, s := range steps {
+		if err := m.allowImport(ctx, s.subject); err != nil {
+			return err
+		}
+		if err := s.run(ctx); err != nil {
+			return fmt.Errorf("%s: %w", s.title, err)
+		}
+	}
+	return nil
+}
+
+// modes changes the modes of a registry temporarily.
+type modes struct {
+	registry *schemaregistry.Registry
+	seen     map[string]bool
+	previous []savedMode
+}
+
+type savedMode struct{ subject, mode string }
+
+func (m *modes) allowImport(ctx context.Context, subject string) error {
+	if m.seen[subject] {
+		return nil
+	}
+	m.seen[subject] = true
+	mode, err := m.registry.Mode(ctx, subject)
+	switch {
+	case err != nil, mode == importMode:
+	case mode != "":
+		m.previous = append(m.previous, savedMode{subject, mode}) // first, because a request that fails may have taken effect
+		// A request that is abandoned could take effect after the mode has been restored.
+		err = m.registry.SetMode(context.WithoutCancel(ctx), subject, importMode)
+	case subject == schemaregistry.Global:
+		err = errors.New("it has no modes, so it cannot keep the ids")
+	}
+	if err != nil {
+		return fmt.Errorf("set the mode of %s to IMPORT: %w", scope(subject), err)
+	}
+	return nil
+}
+
+func (m *modes) restore(ctx context.Context) (failures error) {
+	for _, saved := range slices.Backward(m.previous) {
+		setErr := m.registry.SetMode(ctx, saved.subject, saved.mode)
+		if mode, err := m.registry.Mode(ctx, saved.subject); mode != saved.mode {
+			left := fmt.Errorf("%s may still be in the mode IMPORT: set it back to %s", scope(saved.subject), saved.mode)
+			failures = errors.Join(failures, left, cmp.Or(setErr, err))
+		}
+	}
+	return failures
+}
+
+func scope(subject string) string {
+	if subject == schemaregistry.Global {
+		return "the target"
+	}
+	return "subject " + subject
+}

@@ -1,0 +1,191 @@
+package schemacopy
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/whippettest"
+)
+
+type testRegistry struct {
+	*schemaregistry.Registry
+	t   *testing.T
+	url string
+}
+
+func openRegistry(t *testing.T, url string) *testRegistry {
+	r, err := schemaregistry.New(config.SchemaRegistry{URL: url, Timeout: time.Minute})
+	check(t, err)
+	t.Cleanup(r.Close)
+	return &testRegistry{r, t, url}
+}
+
+func startRegistry(t *testing.T) *testRegistry {
+	return openRegistry(t, whippettest.Start(t, whippettest.WithSchemaRegistry()).SchemaRegistryURL())
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// intercept returns a client for which respond answers one kind of request.
+func (r *testRegistry) intercept(pattern string, respond func() (status int, body string)) *schemaregistry.Registry {
+	target, err := url.Parse(r.url)
+	check(r.t, err)
+	mux := http.NewServeMux()
+	mux.Handle("/", httputil.NewSingleHostReverseProxy(target))
+	mux.HandleFunc(pattern, func(w http.ResponseWriter, _ *http.Request) {
+		status, body := respond()
+		w.WriteHeader(status)
+		_, _ = fmt.Fprint(w, body)
+	})
+	proxy := httptest.NewServer(mux)
+	r.t.Cleanup(proxy.Close)
+	return openRegistry(r.t, proxy.URL).Registry
+}
+
+func (r *testRegistry) add(subject, schema string, references ...schemaregistry.Reference) {
+	r.t.Helper()
+	check(r.t, r.Register(r.t.Context(), &version{Subject: subject, Type: "AVRO", Schema: schema, References: references}))
+}
+
+// wantVersions takes SUBJECT/VERSION=ID for each version, with a minus after a deleted one.
+func (r *testRegistry) wantVersions(want string) {
+	r.t.Helper()
+	s, err := readSnapshot(r.t.Context(), r.Registry)
+	check(r.t, err)
+	var got []string
+	for _, v := range s.ordered() {
+		got = append(got, fmt.Sprintf("%s/%d=%d%s", v.Subject, v.Version, v.ID, map[bool]string{true: "-"}[v.Deleted]))
+	}
+	if strings.Join(got, " ") != want {
+		r.t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func (r *testRegistry) wantMode(subject, want string) {
+	r.t.Helper()
+	if got, err := r.Mode(r.t.Context(), subject); err != nil || got != want {
+		r.t.Errorf("the mode of %q is %q (%v), want %q", subject, got, err, want)
+	}
+}
+
+func mustCopy(t *testing.T, from, to *schemaregistry.Registry, changes uint64) {
+	t.Helper()
+	if result, err := Run(t.Context(), from, to); err != nil || result.Changes != changes {
+		t.Fatalf("%+v, %v; want %d changes", result, err, changes)
+	}
+}
+
+func TestCopyThereAndBack(t *testing.T) {
+	t.Parallel()
+	ctx, from, to := t.Context(), startRegistry(t), startRegistry(t)
+	from.add("gap", `"null"`)
+	check(t, from.DeletePermanently(ctx, "gap", schemaregistry.AllVersions))
+	from.add("z", `{"type":"fixed","name":"Z","size":1}`)
+	from.add("a", `["null","Z"]`, schemaregistry.Reference{Name: "Z", Subject: "z", Version: 1})
+	from.add("b", `"int"`)
+	from.add("b", `"long"`)
+	owner := map[string]any{"properties": map[string]any{"owner": "billing"}}
+	check(t, from.Register(ctx, &version{Subject: "c", Type: "PROTOBUF", Schema: `syntax = "proto3"; message C {}`, Metadata: owner}))
+	for _, subject := range []string{"a", "z", "b"} {
+		check(t, from.Delete(ctx, subject, 1))
+	}
+	levels := map[string]string{schemaregistry.Global: "FULL", "b": "NONE"}
+	for subject, level := range levels {
+		check(t, from.SetConfig(ctx, subject, map[string]any{"compatibility": level}))
+	}
+	for subject := range levels {
+		check(t, from.SetMode(ctx, subject, "READONLY"))
+	}
+
+	mustCopy(t, from.Registry, to.Registry, 5+3+2)
+	mustCopy(t, from.Registry, to.Registry, 0)
+	to.wantVersions("z/1=2- a/1=3- b/1=4- b/2=5 c/1=6")
+	to.wantMode(schemaregistry.Global, "READWRITE")
+	to.wantMode("b", "")
+	for subject, level := range levels {
+		if got, err := to.Config(ctx, subject); err != nil || got["compatibility"] != level {
+			t.Errorf("config of %q: %v, %v", subject, got, err)
+		}
+	}
+	if v, err := to.ByID(ctx, 6); err != nil || !strings.Contains(fmt.Sprint(v.Metadata), "owner:billing") {
+		t.Errorf("the metadata is lost: %+v, %v", v, err)
+	}
+
+	to.add("b", `"string"`)
+	check(t, to.Delete(ctx, "c", 1))
+	mustCopy(t, to.Registry, from.Registry, 2)
+	from.wantVersions("z/1=2- a/1=3- b/1=4- b/2=5 b/3=7 c/1=6-")
+	from.wantMode(schemaregistry.Global, "READONLY")
+	from.wantMode("b", "READONLY")
+}
+
+func TestCopyOfASchemaThatWasRegisteredAgain(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	mustCopy(t, from.Registry, to.Registry, 1)
+	check(t, from.Delete(t.Context(), "a", 1))
+	from.add("a", `"int"`)
+	for _, target := range []*testRegistry{to, startRegistry(t)} {
+		_, err := Run(t.Context(), from.Registry, target.Registry)
+		check(t, err)
+		if v, err := target.Version(t.Context(), "a", schemaregistry.Latest); err != nil || v.Version != 2 || v.ID != 1 {
+			t.Errorf("%+v, %v", v, err)
+		}
+	}
+}
+
+func TestConflictChangesNothing(t *testing.T) {
+	t.Parallel()
+	from := startRegistry(t)
+	from.add("b", `"int"`)
+	from.add("a", `"long"`)
+	for subject, want := range map[string]string{"a": "the id 2 in the source, but 1", "b": "another schema", "c": "another schema"} {
+		to := startRegistry(t)
+		to.add(subject, `"string"`)
+		if _, err := Run(t.Context(), from.Registry, to.Registry); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v", subject, err)
+		}
+		to.wantVersions(subject + "/1=1")
+	}
+}
+
+func TestFailedCopyRestoresTheModeAndCanBeRepeated(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	from.add("b", `["null","long"]`)
+	for want, status := range map[string]int{"unavailable": 503, "did not import version 1 of b": 200, "import version 1 of b": 0} {
+		ctx, cancel := context.WithCancel(t.Context())
+		_, err := Run(ctx, from.Registry, to.intercept("POST /subjects/b/versions", func() (int, string) {
+			if status == 0 {
+				cancel()
+				return 500, ""
+			}
+			return status, `{"id":2}`
+		}))
+		if cancel(); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+		to.wantMode(schemaregistry.Global, "READWRITE")
+	}
+	// Another product formats schemas differently, and omits the default type.
+	foreign := from.intercept("GET /subjects/b/versions/1", func() (int, string) { return 200, `{"id":2,"schema":"[ \"null\", \"long\" ]"}` })
+	mustCopy(t, foreign, to.Registry, 1)
+	mustCopy(t, from.Registry, to.Registry, 0)
+	to.wantVersions("a/1=1 b/1=2")
+}

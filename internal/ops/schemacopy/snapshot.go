@@ -1,0 +1,101 @@
+package schemacopy
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+)
+
+type version = schemaregistry.Version
+
+// key identifies a version.
+type key struct {
+	subject string
+	number  int
+}
+
+func keyOf(v *version) key { return key{v.Subject, v.Version} }
+
+func (k key) String() string { return fmt.Sprintf("version %d of %s", k.number, k.subject) }
+
+// snapshot is the content of a registry's default context.
+type snapshot struct {
+	subjects map[string][]*version     // ascending
+	configs  map[string]map[string]any // by subject, or schemaregistry.Global
+	skipped  []string                  // subjects of other contexts, which have their own ids
+}
+
+func readSnapshot(ctx context.Context, r *schemaregistry.Registry) (*snapshot, error) {
+	names, err := r.AllSubjects(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the subjects: %w", err)
+	}
+	global, err := r.Config(ctx, schemaregistry.Global)
+	if err != nil {
+		return nil, fmt.Errorf("global config: %w", err)
+	}
+	s := &snapshot{subjects: map[string][]*version{}, configs: map[string]map[string]any{schemaregistry.Global: global}}
+	var mu sync.Mutex // guards the maps
+	readers, ctx := errgroup.WithContext(ctx)
+	readers.SetLimit(schemaregistry.MaxRequests)
+	for _, name := range names {
+		if strings.HasPrefix(name, ":.") {
+			s.skipped = append(s.skipped, name)
+			continue
+		}
+		readers.Go(func() error {
+			history, err := r.History(ctx, name)
+			if err != nil {
+				return fmt.Errorf("subject %s: %w", name, err)
+			}
+			config, err := r.Config(ctx, name)
+			if err != nil {
+				return fmt.Errorf("config of %s: %w", name, err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			s.subjects[name], s.configs[name] = history, config
+			return nil
+		})
+	}
+	return s, readers.Wait()
+}
+
+// find returns nil if there is no such version.
+func (s *snapshot) find(k key) *version {
+	history := s.subjects[k.subject]
+	if i, ok := slices.BinarySearchFunc(history, k.number, func(v *version, n int) int { return v.Version - n }); ok {
+		return history[i]
+	}
+	return nil
+}
+
+// ordered returns all versions, each after its references and after the earlier versions of its subject.
+func (s *snapshot) ordered() (all []*version) {
+	visited := map[string]int{} // the number of versions, by subject
+	var addUpTo func(subject string, last int)
+	addUpTo = func(subject string, last int) {
+		for history := s.subjects[subject]; visited[subject] < len(history); {
+			v := history[visited[subject]]
+			if last != schemaregistry.Latest && v.Version > last {
+				return
+			}
+			visited[subject]++
+			for _, ref := range v.References {
+				addUpTo(ref.Subject, ref.Version)
+			}
+			all = append(all, v)
+		}
+	}
+	for _, subject := range slices.Sorted(maps.Keys(s.subjects)) {
+		addUpTo(subject, schemaregistry.Latest)
+	}
+	return all
+}
