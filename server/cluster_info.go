@@ -24,6 +24,17 @@ func (s *Server) kafkaListeners(client netip.Addr) map[uint8][]wire.KafkaListene
 	return all
 }
 
+// registryURL returns where the built-in schema registry listens, or "".
+func (s *Server) registryURL() string {
+	switch {
+	case s.ports.registry == nil:
+		return ""
+	case s.cfg.HTTP.TLS.Enabled:
+		return "https://" + s.ports.registry.Addr().String()
+	}
+	return "http://" + s.ports.registry.Addr().String()
+}
+
 // settings returns the effective configuration, without secrets.
 func (s *Server) settings() (all []wire.NodeSetting) {
 	for _, k := range s.cfg.Settings() {

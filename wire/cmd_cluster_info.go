@@ -26,13 +26,16 @@ func (g *GetClusterInfo) Decode(src []byte) error {
 
 // ClusterInfo is the reply to GetClusterInfo.
 //
-//	name str32, Kafka's cluster id str32, nodes: records, health: at most one record, details: at most one record
+//	name str32, Kafka's cluster id str32, nodes: records, health: at most one record, details: at most one record,
+//	schema registry str32 (omitted if empty)
 type ClusterInfo struct {
 	Name, ID string
 	Nodes    []NodeInfo
 	Health   *ClusterHealth
 	// Details is nil unless it was requested and the node has answered.
 	Details *NodeDetails
+	// SchemaRegistry is the URL on which the answering node's built-in schema registry listens, or "". Its host may be a wildcard.
+	SchemaRegistry string
 }
 
 // NodeInfo describes a node.
@@ -136,7 +139,11 @@ func (c *ClusterInfo) Append(dst []byte) []byte {
 			func(dst []byte, l *KafkaListener) []byte { return appendStr32(appendStr32(dst, l.Name), l.Address) })
 	})
 	dst = appendOptionalRecord(dst, c.Health, appendHealth)
-	return appendOptionalRecord(dst, c.Details, func(dst []byte, d *NodeDetails) []byte { return d.Append(dst) })
+	dst = appendOptionalRecord(dst, c.Details, func(dst []byte, d *NodeDetails) []byte { return d.Append(dst) })
+	if c.SchemaRegistry == "" {
+		return dst
+	}
+	return appendStr32(dst, c.SchemaRegistry)
 }
 
 // Decode reads the payload.
@@ -145,6 +152,9 @@ func (c *ClusterInfo) Decode(src []byte) error {
 	*c = ClusterInfo{
 		Name: r.str32("cluster name"), ID: r.str32("cluster id"), Nodes: readRecords(&r, "nodes", readNodeInfo),
 		Health: readOptionalRecord(&r, "health", readHealth), Details: readOptionalRecord(&r, "details", readNodeDetails),
+	}
+	if r.left() > 0 {
+		c.SchemaRegistry = r.str32("schema registry")
 	}
 	return r.err()
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/registry"
 	"github.com/whippetmq/whippet/wire"
@@ -91,6 +93,8 @@ func (g *Gateway) Close(ctx context.Context) error {
 }
 
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {
+	cluster := g.cfg.Broker.KafkaCatalog().KafkaClusterID()
+	w.Header().Set(schemaregistry.ClusterHeader, base64.RawURLEncoding.EncodeToString(cluster[:]))
 	access, err := g.admit(r)
 	c := &call{registry: g.cfg.Registry, bodies: g.cfg.Bodies, access: access, w: w, r: r}
 	if err != nil {

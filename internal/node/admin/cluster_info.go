@@ -38,7 +38,7 @@ func (s *Service) getClusterInfo(ctx context.Context, a *broker.Access, q *wire.
 		}
 	}
 	out := a.DescribeNodes()
-	out.ID = kafkaUUID(a.Catalog.KafkaClusterID())
+	out.ID, out.SchemaRegistry = kafkaUUID(a.Catalog.KafkaClusterID()), s.cfg.SchemaRegistry
 	if q.Health {
 		var warnings nodeWarnings
 		out.Health = s.health(ctx, a)

@@ -45,6 +45,8 @@ type Config struct {
 	KafkaPartitions int
 	// KafkaTopicConfigs are the default configs of such a topic.
 	KafkaTopicConfigs map[string]string
+	// SchemaRegistry is the URL of this node's registry listener, or "".
+	SchemaRegistry string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.
 	Certificates func() []Certificate
 	// DiskSpace measures the file system of the data directory. It may block.
