@@ -77,7 +77,8 @@ func Run(ctx context.Context, p Process) int {
 	case errors.Is(err, errShown):
 		return exitOK
 	case errors.As(err, &broken):
-		return fail(p.Stderr, nil, broken.err) // without what the parser says in front of it
+		fail(p.Stderr, nil, broken.err) // without what the parser says in front of it
+		return failureCode(scanArguments(parser.Model, args).node)
 	case err != nil:
 		node := parser.Model.Node
 		if pe := (*kong.ParseError)(nil); errors.As(err, &pe) && pe.Context != nil && pe.Context.Selected() != nil {
@@ -163,6 +164,14 @@ func fail(stderr io.Writer, node *kong.Node, err error) int {
 	}
 	if hint != "" {
 		_, _ = fmt.Fprintf(stderr, "%s\n", output.Escape(hint))
+	}
+	return failureCode(node)
+}
+
+// failureCode is the exit code of a command that has failed. As with diff, that of "schema check" differs from its negative verdict.
+func failureCode(node *kong.Node) int {
+	if commandOf(node) == "schema check" {
+		return exitUsage
 	}
 	return exitError
 }

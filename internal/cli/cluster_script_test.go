@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
-// nodesOf reads a ready file: nodes FILE. It sets, for each node i CONNECTi, PORTi, PIDi and RESTARTi.
+// nodesOf reads a ready file: nodes FILE. It sets, for each node i CONNECTi, PORTi, PIDi, REGISTRYi and RESTARTi.
 func nodesOf(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: nodes file")
@@ -26,6 +26,7 @@ func nodesOf(ts *testscript.TestScript, neg bool, args []string) {
 		_, port, err := net.SplitHostPort(n.TCP)
 		ts.Check(err)
 		ts.Setenv(fmt.Sprintf("PORT%d", i), port)
+		ts.Setenv(fmt.Sprintf("REGISTRY%d", i), "http://"+n.SchemaRegistry)
 		ts.Setenv(fmt.Sprintf("PID%d", i), fmt.Sprint(n.PID))
 		ts.Setenv(fmt.Sprintf("RESTART%d", i), n.Restart)
 		ts.Setenv(fmt.Sprintf("CONNECT%d", i), "iggy://iggy:iggy@"+n.TCP)

@@ -84,7 +84,7 @@ func findContainer(getenv func(string) string) connect.Container {
 
 // dialable replaces the wildcard in listen addresses with the loopback address.
 func dialable(a localnode.Addresses) localnode.Addresses {
-	for _, address := range []*string{&a.TCP, &a.HTTP, &a.QUIC, &a.WebSocket, &a.Kafka} {
+	for _, address := range []*string{&a.TCP, &a.HTTP, &a.QUIC, &a.WebSocket, &a.Kafka, &a.SchemaRegistry} {
 		if at, err := netip.ParseAddrPort(*address); err == nil && at.Addr().IsUnspecified() {
 			*address = fmt.Sprintf("127.0.0.1:%d", at.Port())
 		}

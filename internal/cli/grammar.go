@@ -36,6 +36,7 @@ type grammar struct {
 	ConsumerGroup  consumerGroupCmd  `cmd:"" name:"consumer-group" aliases:"g" group:"data" help:"Create, list and delete consumer groups."`
 	Queue          queueCmd          `cmd:"" name:"queue" group:"data" help:"Consume a topic as a work queue, and manage queues."`
 	Transaction    transactionCmd    `cmd:"" name:"transaction" aliases:"txn" group:"data" help:"List, inspect and abort transactions."`
+	Schema         schemaCmd         `cmd:"" name:"schema" group:"data" help:"List, register, check, delete and copy the schemas of a registry."`
 
 	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the round-trip time to the server."`
 	Me       meCmd       `cmd:"" name:"me" group:"system" help:"Show the current connection and user."`

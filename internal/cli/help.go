@@ -79,7 +79,7 @@ const globalFlagsLine = "Global flags: --brokers HOST:PORT, -u USER, --command-c
 
 func overviewText() string {
 	var b strings.Builder
-	b.WriteString("Usage: whippet <command> [flags]\n\n")
+	b.WriteString("Usage: whippet <command> [flags]\n")
 	for _, row := range overviewRows {
 		fmt.Fprintf(&b, "%-9s%-13s%-27s%s\n", row.task, row.command, row.summary, row.example)
 	}

@@ -17,6 +17,7 @@ var overviewRows = []struct{ task, command, summary, example string }{
 	{"", "group", "Groups, offsets and lag", "whippet group describe billing"},
 	{"", "queue", "Work queues", "whippet queue list"},
 	{"", "transaction", "Open transactions", "whippet transaction list"},
+	{"", "schema", "The schema registry", "whippet schema list"},
 	{"Operate", "cluster", "Nodes and their health", "whippet cluster health"},
 	{"", "top", "Live throughput and lag", "whippet top"},
 	{"", "partition", "Move and recover replicas", "whippet partition --help"},
@@ -34,6 +35,7 @@ var overviewRows = []struct{ task, command, summary, example string }{
 var examples = []string{
 	"up",
 	"up --nodes 3",
+	"up --with-schema-registry",
 	"server --config whippet.toml",
 
 	"topic create orders -p 6 -c retention.ms=7d",
@@ -44,6 +46,7 @@ var examples = []string{
 	"topic describe --topics orders,payments",
 	"topic produce orders -k order-1 -H trace-id=abc",
 	"topic produce orders -K : < orders.txt",
+	"topic produce orders --value-schema orders-value < orders.jsonl",
 	"topic consume orders --group billing",
 	"topic consume orders --offset @-1h:end --values-only",
 	"topic consume --regex 'orders.*' --num 10",
@@ -118,6 +121,17 @@ var examples = []string{
 	"tier verify orders",
 	"tier claim",
 	"tier rebuild s3://tiered/prod --dry-run",
+
+	"schema list",
+	"schema list orders-value",
+	"schema get orders-value",
+	"schema get --id 7",
+	"schema register orders-value order.avsc",
+	"schema register orders-value order.proto --reference money.proto=money:1",
+	"schema check orders-value order.avsc",
+	"schema delete orders-value 1",
+	"schema copy http://old-registry:8081 builtin",
+	"schema status",
 
 	"bench produce --record-size 100B --duration 5s",
 	"bench produce --brokers broker:9092 -u alice --partitions 6",

@@ -16,7 +16,9 @@ var kafkaFlags = []struct{ command, flags, advice string }{
 	{"topic consume", "-e --timeout-ms", "To stop at the current end, use --offset :end."},
 	{"topic consume", "--property --formatter-property --formatter", `Use --format, such as -f '%p %o %k %v\n'.`},
 	{"topic consume", "--pretty-print", "Each record is one line of JSON; to indent it, pipe it through jq."},
-	{"topic consume", "--use-schema-registry", "Records are decoded if --schema-registry-url is set."},
+	{"topic consume", "--use-schema-registry", "Records are decoded if --schema-registry-url is set, and on a terminal also " +
+		"with the built-in registry."},
+	{"topic produce", "--schema --schema-id --schema-key-id", "Use --value-schema SUBJECT or --key-schema SUBJECT."},
 	{"topic produce", "--property --reader-property", `For keys, use --key-separator, such as -K : or -K '\t'.`},
 	{"topic produce", "-z --compression-codec", "Use --compression zstd or lz4."},
 	{"topic describe", "-p -c -s --print-partitions --print-configs --print-summary", "Omit it: the summary, configs and partitions are " +

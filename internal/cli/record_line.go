@@ -82,7 +82,7 @@ func schemaOfField(f recordview.Field) (id any, problem string) {
 }
 
 // parseJSONLine reads the key, the value, the headers and the timestamp of a recordLine.
-func parseJSONLine(line []byte) (r client.Record, err error) {
+func parseJSONLine(line []byte, e recordEncoder) (r client.Record, err error) {
 	var l struct {
 		recordLine
 		Value json.RawMessage `json:"value"` // tells null from absent
@@ -104,7 +104,7 @@ func parseJSONLine(line []byte) (r client.Record, err error) {
 		}
 		return data
 	}
-	r.Key, r.Value = decode(l.Key, l.KeyEncoding), decode(l.recordLine.Value, l.ValueEncoding)
+	r.Key, r.Value = decode(l.Key, e.key.inputEncoding(l.KeyEncoding)), decode(l.recordLine.Value, e.value.inputEncoding(l.ValueEncoding))
 	for _, h := range l.Headers {
 		r.Headers = append(r.Headers, client.RecordHeader{Name: h.Key, Value: decode(h.Value, h.ValueEncoding)})
 	}

@@ -2,12 +2,14 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
@@ -17,7 +19,7 @@ import (
 
 // registryFlags are the connection options of a schema registry.
 type registryFlags struct {
-	URL      string `name:"schema-registry-url" group:"connection" placeholder:"URL" help:"Decode Avro and Protobuf with this schema registry. Default: $$WHIPPET_SCHEMA_REGISTRY_URL, then the active context."`
+	URL      string `name:"schema-registry-url" group:"connection" placeholder:"URL" help:"Schema registry for decoding, encoding and \"whippet schema\", in place of the built-in one. Default: $$WHIPPET_SCHEMA_REGISTRY_URL, then the active context."`
 	Username string `name:"schema-registry-username" group:"connection" placeholder:"NAME" help:"User or API key for the schema registry."`
 	Password string `name:"schema-registry-password" group:"connection" placeholder:"TEXT" help:"Its password."`
 	Token    string `name:"schema-registry-token" group:"connection" placeholder:"TOKEN" help:"Bearer token for the schema registry."`
@@ -28,6 +30,9 @@ type registryFlags struct {
 
 const (
 	registryTimeout = 10 * time.Second // unless --timeout is given; a silent name server takes half of it
+	// schemaTimeout replaces it where a command depends on the registry. It outlasts the registry's own attempts to write.
+	schemaTimeout       = 30 * time.Second
+	registrySearchPause = 30 * time.Second
 	// pageWait is how long the records of one table may wait for the registry.
 	pageWait = 5 * time.Second
 )
@@ -73,21 +78,18 @@ func (inv *invocation) registryConfig() config.SchemaRegistry {
 	}
 }
 
-// recordDecoder decodes the records of one command. It must be closed.
-type recordDecoder struct {
-	recordview.Decoder
-	inv      *invocation
-	registry *schemaregistry.Registry // nil if none is configured
+// registryWait returns the value of --timeout if it is given, and otherwise usual.
+func (inv *invocation) registryWait(usual time.Duration) time.Duration {
+	if timeout, err := units.ParseInterval(inv.globals.Timeout); err == nil && timeout > 0 && inv.given["timeout"] {
+		return timeout
+	}
+	return usual
 }
 
-func (inv *invocation) newRecordDecoder() (*recordDecoder, error) {
-	d, cfg := &recordDecoder{inv: inv}, inv.registryConfig()
-	if cfg.URL == "" {
-		return d, nil
-	}
-	if timeout, err := units.ParseInterval(inv.globals.Timeout); err == nil && timeout > 0 && inv.given["timeout"] {
-		cfg.Timeout = timeout
-	}
+// configuredRegistry returns a client of the registry of registryConfig, which must have a URL.
+func (inv *invocation) configuredRegistry(timeout time.Duration) (*schemaregistry.Registry, error) {
+	cfg := inv.registryConfig()
+	cfg.Timeout = inv.registryWait(timeout)
 	registry, err := schemaregistry.New(cfg)
 	if problem := cmp.Or(inv.input.File.RegistryErr, err); problem != nil && inv.fileRegistryWins() {
 		return nil, fmt.Errorf("the schema registry of --command-config %s: %w", inv.globals.CommandConfig, problem)
@@ -95,8 +97,78 @@ func (inv *invocation) newRecordDecoder() (*recordDecoder, error) {
 	if p, ok := errors.AsType[*config.Problem](err); ok {
 		return nil, badUsage("--%s is %s: %s", strings.NewReplacer("_", "-", ".", "-").Replace(p.Key), p.Given, p.Takes)
 	}
-	d.registry, d.Schemas = registry, registry
+	return registry, err
+}
+
+// builtInRegistry returns a client of the cluster's own registry.
+func (inv *invocation) builtInRegistry(timeout time.Duration) (*schemaregistry.Registry, error) {
+	conn, err := inv.connect()
+	if err != nil {
+		return nil, err
+	}
+	info, err := conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{})
+	switch {
+	case noExtension(err):
+		return nil, connect.ErrNoRegistry
+	case err != nil:
+		return nil, failed(err, "find the schema registry")
+	}
+	return inv.plan.DialRegistry(inv.ctx, info, inv.registryWait(timeout))
+}
+
+// checkRegistryFlags refuses the flags that have no effect without a URL.
+func (inv *invocation) checkRegistryFlags() error {
+	for _, name := range []string{"url", "username", "password", "token", "tls-ca-file", "tls-cert-file", "tls-key-file"} {
+		if inv.given[registryPrefix+name] && inv.registryConfig().URL == "" {
+			return badUsage("--%s%s needs a URL in --%[1]surl; omit it to use the built-in registry with the cluster's login", registryPrefix, name)
+		}
+	}
+	return nil
+}
+
+// openRegistry returns a client of the configured registry, or else of the built-in one. The caller closes it.
+func (inv *invocation) openRegistry() (*schemaregistry.Registry, error) {
+	if inv.registryConfig().URL != "" {
+		return inv.configuredRegistry(schemaTimeout)
+	}
+	if err := inv.checkRegistryFlags(); err != nil {
+		return nil, err
+	}
+	return inv.builtInRegistry(schemaTimeout)
+}
+
+// recordDecoder decodes the records of one command. It must be closed.
+type recordDecoder struct {
+	recordview.Decoder
+	inv      *invocation
+	registry *schemaregistry.Registry // nil if none is configured, and the built-in one has not been found
+
+	searchErr  error // of the last search for the built-in registry
+	nextSearch time.Time
+}
+
+func (inv *invocation) newRecordDecoder() (d *recordDecoder, err error) {
+	d = &recordDecoder{inv: inv}
+	switch {
+	case inv.registryConfig().URL != "":
+		d.registry, err = inv.configuredRegistry(registryTimeout)
+		d.Schemas = d.registry
+	case inv.out.Terse: // what a script reads must not change when an operator enables the registry
+		d.Schemas = d
+	}
 	return d, err
+}
+
+// Schema implements [recordview.Schemas] with the built-in registry, which it looks for when a record first needs it.
+func (d *recordDecoder) Schema(ctx context.Context, id kafkarecord.SchemaID) (recordview.Schema, error) {
+	if d.registry == nil && time.Now().After(d.nextSearch) {
+		d.registry, d.searchErr = d.inv.builtInRegistry(registryTimeout)
+		d.nextSearch = time.Now().Add(registrySearchPause)
+	}
+	if d.registry == nil {
+		return nil, d.searchErr
+	}
+	return d.registry.Schema(ctx, id)
 }
 
 func (d *recordDecoder) decode(m *wire.MessageView) recordview.Record {

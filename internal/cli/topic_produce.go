@@ -28,6 +28,7 @@ type topicProduceCmd struct {
 	Partitioner   string   `name:"partitioner" xor:"where" placeholder:"HASH" help:"How a key selects its partition: murmur2 (Kafka's Java client), crc32 (librdkafka), fnv1a (sarama) or iggy. Default: auto, which detects it from the topic's newest keys."`
 	Tombstone     bool     `name:"tombstone" short:"Z" help:"Send an empty value as null, which deletes its key from a compacted topic."`
 
+	encodingFlags   `embed:""`
 	csvFlag         `embed:""`
 	compressionFlag `embed:""`
 }
@@ -54,6 +55,9 @@ func (c *topicProduceCmd) Run(inv *invocation) error {
 	}
 	topic, err := inv.kafkaTopic(conn, c.Name)
 	if err != nil {
+		return err
+	}
+	if input.encoder, err = c.newEncoder(inv); err != nil {
 		return err
 	}
 	if interactive(inv.Stdin) && !inv.globals.Quiet {
@@ -92,6 +96,7 @@ type recordInput struct {
 	scanner *lineScanner
 	format  recordFormat // nil = JSON
 	headers []client.RecordHeader
+	encoder recordEncoder
 	line    int
 
 	warnedOfSeconds bool
@@ -117,6 +122,8 @@ func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error)
 		return nil, badUsage("--csv cannot be combined with --format json")
 	case c.Key != nil && in.format.has('k'), c.Partition != nil && in.format.has('p'):
 		return nil, badUsage("the key or the partition is both in a flag and in the format")
+	case c.KeySchema != nil && c.Key == nil && in.format != nil && !in.format.has('k'):
+		return nil, badUsage("--key-schema requires a key: pass --key, --key-separator or a format with %%k")
 	case c.Tombstone && c.Key == nil && in.format != nil && !in.format.has('k'):
 		return nil, badUsage("--tombstone requires a key: pass --key, --key-separator or a format with %%k")
 	}
@@ -146,7 +153,7 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 			continue
 		}
 		if in.format == nil {
-			r, err = parseJSONLine(line)
+			r, err = parseJSONLine(line, in.encoder)
 		} else {
 			r, partition, err = in.format.parseLine(line, in.CSV && len(in.format) > 1)
 		}
@@ -163,6 +170,9 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 		}
 		if in.Tombstone && len(r.Value) == 0 {
 			r.Value = nil
+		}
+		if err := in.encoder.encode(&r); err != nil {
+			return r, nil, fmt.Errorf("line %d: %w", in.line, err)
 		}
 		if partition == nil {
 			partition = in.Partition

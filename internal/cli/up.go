@@ -33,10 +33,14 @@ type upCmd struct {
 	Advertise     []string `name:"advertise" xor:"advertise" placeholder:"[NAME://]HOST:PORT" help:"Address that each Kafka listener tells its clients, such as localhost:29092 for a mapped port."`
 	AdvertiseFile string   `name:"advertise-file" xor:"advertise" placeholder:"F" help:"Wait until F contains the value of --advertise, for a port that is known only after the container has started."`
 
+	WithRegistry bool `name:"with-schema-registry" help:"Start the built-in schema registry, on port 8081 and one more port for each further node. With another --base-port, it takes free ports."`
+
 	Nodes int `kong:"-"` // how many there will be
 
 	customPassword bool   // root has another one than upPassword
 	cliFlags       string // what a command in the same shell needs to reach the nodes, after a space
+
+	registryPorts []int // by node; nil without --with-schema-registry
 
 	founders int               // of the cluster; 0 = it began as a standalone node, or is one
 	growth   *localnode.Growth // nil = the nodes are the founders, or there is one standalone node
@@ -61,7 +65,7 @@ func (c *upCmd) entrances(up *config.Up, info nodeInfo) string {
 	for _, l := range up.Config.Kafka.Listeners {
 		text += fmt.Sprintf("\nKafka listener %s: %s", l.Name, cmp.Or(strings.Join(l.Advertised, ","), l.Address))
 	}
-	text += "\n" + c.console(&info)
+	text += registryLine(info) + "\n" + c.console(&info)
 	if up.Exposed() {
 		text += "\n\nThis development broker is open to anyone who can reach its ports."
 	}
@@ -124,6 +128,11 @@ func (c *upCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer release()
+	releaseRegistry, err := c.reserveRegistryPorts(inv)
+	if err != nil {
+		return err
+	}
+	defer releaseRegistry()
 	up, err := c.load(inv, kafkaPorts[0])
 	if err != nil {
 		return err
@@ -146,12 +155,12 @@ func (c *upCmd) Run(inv *invocation) error {
 	}
 	if c.clustered() {
 		return c.cluster(inv, localnode.ClusterConfig{
-			Executable: exe, KafkaPorts: kafkaPorts, Settings: settings, Flags: func(int) []string { return flags },
+			Executable: exe, KafkaPorts: kafkaPorts, Settings: settings, Flags: func(node int) []string { return flags[node] },
 		})
 	}
 	node, err := startWithConsole(inv.ctx, localnode.Config{
 		Executable: exe, Dir: c.Data, Name: localnode.NodeName(0), Address: up.Config.TCP.Address, HTTP: httpAddress(up.Config.HTTP.Address),
-		Settings: settings + "\n" + up.KafkaListeners(), Flags: flags,
+		Settings: settings + "\n" + up.KafkaListeners(), Flags: flags[0],
 	})
 	if err != nil {
 		return err

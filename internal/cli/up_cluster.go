@@ -57,7 +57,8 @@ func (c *upCmd) tellCluster(inv *invocation, doc readyDocument) {
 	for i, n := range doc.Nodes {
 		addresses[i] = n.TCP
 	}
-	connect := kafkaBootstrap(doc.Nodes...) + "\n" + c.console(&doc.Nodes[0]) + "\n" + connectionStrings(addresses...)
+	connect := kafkaBootstrap(doc.Nodes...) + registryLine(doc.Nodes...) + "\n" + c.console(&doc.Nodes[0]) + "\n" +
+		connectionStrings(addresses...)
 	w := invokedAs() + c.cliFlags
 	last := doc.Nodes[len(doc.Nodes)-1]
 	inv.out.Line(`Whippet is running, a cluster of %[1]s:

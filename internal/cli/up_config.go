@@ -7,14 +7,17 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
 
 // load checks the flags together with the user's variables.
@@ -26,6 +29,9 @@ func (c *upCmd) load(inv *invocation, kafkaPort int) (up *config.Up, err error) 
 	}
 	if inv.given["base-port"] {
 		u.TCPPort = &c.BasePort
+	}
+	if c.WithRegistry {
+		u.RegistryPort = c.registryPorts[0]
 	}
 	if c.AdvertiseFile != "" {
 		_, _ = fmt.Fprintf(inv.Stderr, "Waiting for the advertised address in %s.\n", c.AdvertiseFile)
@@ -57,14 +63,26 @@ func awaitText(ctx context.Context, file string) (string, error) {
 	}
 }
 
-// shareVariables saves the user's variables, and returns the flags with which a node reads them instead of .env. A node that is restarted
-// from another shell or directory then has the same configuration.
-func (c *upCmd) shareVariables(up *config.Up) (flags []string, err error) {
-	file, err := filepath.Abs(filepath.Join(c.Data, "nodes.env"))
-	if err == nil {
-		err = os.WriteFile(file, []byte(up.Dotenv), 0o600)
+// shareVariables saves the user's variables, and returns the flags with which each node reads them instead of .env. A node that is
+// restarted from another shell or directory then has the same configuration.
+func (c *upCmd) shareVariables(up *config.Up) (flags [][]string, err error) {
+	for node := range c.nextNumber() {
+		name, text := "nodes.env", up.Dotenv
+		if c.WithRegistry { // the founders share one configuration file, which has no such port for each
+			host, _, _ := net.SplitHostPort(up.Config.SchemaRegistry.Address)
+			name = localnode.NodeName(node) + ".env"
+			text += fmt.Sprintf("WHIPPET_SCHEMA_REGISTRY_ADDRESS='%s'\n", net.JoinHostPort(host, strconv.Itoa(c.registryPorts[node])))
+		}
+		file, err := filepath.Abs(filepath.Join(c.Data, name))
+		if err == nil {
+			err = os.WriteFile(file, []byte(text), 0o600)
+		}
+		if err != nil {
+			return nil, err
+		}
+		flags = append(flags, []string{"--env-file", file})
 	}
-	return []string{"--env-file", file}, err
+	return flags, nil
 }
 
 // printReport shows what the nodes would only write to their log files.

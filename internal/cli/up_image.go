@@ -15,6 +15,9 @@ func (c *upCmd) runInImage(inv *invocation) error {
 	if err := c.removeReadyFile(); err != nil {
 		return err
 	}
+	if c.WithRegistry {
+		c.registryPorts = []int{localnode.DefaultRegistryPort}
+	}
 	up, err := c.load(inv, localnode.DefaultKafkaPort)
 	if err != nil {
 		return err

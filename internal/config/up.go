@@ -18,6 +18,8 @@ type UpOptions struct {
 	// TCPPort is optional. KafkaPort is that of the default Kafka listener.
 	TCPPort   *uint16
 	KafkaPort int
+	// RegistryPort is that of the schema registry; 0 = the flag is not given.
+	RegistryPort int
 	// Listen and Advertise have the form of Kafka's listeners and advertised.listeners.
 	Listen, Advertise string
 }
@@ -112,7 +114,7 @@ func (l *loader) applyUp(env map[string]string) {
 	if l.origins["http.cors.enabled"].Source != "variable" {
 		own["http.cors.enabled"] = false // the password is public, so other pages in the user's browser must not be able to log in
 	}
-	for _, key := range []string{"tcp.address", "http.address", "quic.address", "websocket.address"} {
+	for _, key := range []string{"tcp.address", "http.address", "quic.address", "websocket.address", "schema_registry.address"} {
 		host, port, err := net.SplitHostPort(l.text(key))
 		if key == "tcp.address" && u.TCPPort != nil {
 			port = strconv.Itoa(int(*u.TCPPort))
@@ -120,6 +122,9 @@ func (l *loader) applyUp(env map[string]string) {
 		if address := net.JoinHostPort(cmp.Or(u.Host, host), port); err == nil && address != l.text(key) {
 			own[key] = address
 		}
+	}
+	if key := "schema_registry.address"; u.RegistryPort != 0 && l.text(key) == "" {
+		own[key] = net.JoinHostPort(network.host, strconv.Itoa(u.RegistryPort))
 	}
 	l.merge(own)
 	for key := range own {
@@ -132,7 +137,7 @@ func (l *loader) applyUp(env map[string]string) {
 func (l *loader) refuseUpConflicts(env map[string]string, effective map[string]any) {
 	refuse := func(variable string) {
 		p := &Problem{Key: variable, Takes: "conflicts with whippet up, which sets its nodes' addresses, login and cluster itself " +
-			"(see --host, --listen, --advertise and --data): unset it, or use whippet server"}
+			"(see --host, --listen, --advertise, --with-schema-registry and --data): unset it, or use whippet server"}
 		if p.Where = l.dotenvPlace(variable); p.Where != "" {
 			p.Takes += "; WHIPPET_ENV_PATH=/dev/null skips the file"
 		}

@@ -12,6 +12,8 @@ const (
 	DefaultBasePort = 8090
 	// DefaultKafkaPort is where Kafka clients look for a broker.
 	DefaultKafkaPort = 9092
+	// DefaultRegistryPort is where serializers look for a schema registry.
+	DefaultRegistryPort = 8081
 
 	// Other Kafka ports lie outside both the guarded range and the kernel's, so that a node that was down finds its port free again.
 	kafkaFrom, kafkaTo = 9_300, freeFrom
@@ -21,6 +23,26 @@ const (
 // Until release is called, no other call in any process returns them, even while a node is down. The reservation of a port is the UDP port
 // with the same number, which does not keep the node from listening.
 func KafkaPorts(basePort uint16, nodes int) (ports []int, release func(), err error) {
+	return reserveRun(DefaultKafkaPort, basePort == DefaultBasePort, nodes)
+}
+
+// RegistryPorts is [KafkaPorts] for the schema registry. The first node gets the usual port even if the following ones are taken.
+func RegistryPorts(basePort uint16, nodes int) (ports []int, release func(), err error) {
+	usual := basePort == DefaultBasePort
+	first, releaseFirst, err := reserveRun(DefaultRegistryPort, usual, 1)
+	if err != nil {
+		return nil, nil, err
+	}
+	others, releaseOthers, err := reserveRun(DefaultRegistryPort+1, usual && DefaultRegistryPort+nodes <= DefaultBasePort, nodes-1)
+	if err != nil {
+		releaseFirst()
+		return nil, nil, err
+	}
+	return append(first, others...), func() { releaseFirst(); releaseOthers() }, nil
+}
+
+// reserveRun reserves consecutive ports, one for each node.
+func reserveRun(usual int, tryUsual bool, nodes int) (ports []int, release func(), err error) {
 	var guards []net.PacketConn
 	release = func() {
 		for _, guard := range guards {
@@ -38,8 +60,8 @@ func KafkaPorts(basePort uint16, nodes int) (ports []int, release func(), err er
 	const attempts = 1000
 	for attempt := range attempts {
 		first := kafkaFrom + rand.IntN(kafkaTo-kafkaFrom-nodes)
-		if attempt == 0 && basePort == DefaultBasePort {
-			first = DefaultKafkaPort
+		if attempt == 0 && tryUsual {
+			first = usual
 		}
 		ports = nil
 		for port := first; len(ports) < nodes && reserve(port); port++ {
