@@ -30,8 +30,10 @@ func TestComposeFilesForKafkaImages(t *testing.T) {
 	}
 }
 
-func TestComposeFileOfTheManual(t *testing.T) {
-	page, err := os.ReadFile("../../docs/containers.md")
+// projectOfPage joins the YAML blocks of a page of the manual.
+func projectOfPage(t *testing.T, name string) project {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +45,11 @@ func TestComposeFileOfTheManual(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := newProject(t, file)
+	return newProject(t, file)
+}
+
+func TestComposeFileOfTheManual(t *testing.T) {
+	p := projectOfPage(t, "containers.md")
 	p.compose(t, "run --rm --pull never create-topics")
 	records := exchange(t, host, kcat{network: p.network(), broker: "kafka:19092"})
 	wantAll(t, host.run(t, "-L"), `"orders" with 6 partitions`)

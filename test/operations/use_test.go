@@ -25,14 +25,14 @@ type walkthrough struct {
 }
 
 // startWalkthrough starts the node, and saves the files that the page tells its reader to save.
-func startWalkthrough(t *testing.T, name string) *walkthrough {
+func startWalkthrough(t *testing.T, name string, options ...whippettest.Option) *walkthrough {
 	t.Helper()
 	t.Parallel()
 	text, err := os.ReadFile("../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &walkthrough{t: t, node: whippettest.Start(t), blocks: map[string]string{}}
+	w := &walkthrough{t: t, node: whippettest.Start(t, options...), blocks: map[string]string{}}
 	page := strings.NewReplacer("127.0.0.1:9092", w.node.KafkaAddr(), "127.0.0.1:8090", w.node.Addr()).Replace(string(text))
 	files := map[string]string{}
 	for _, m := range guideBlock.FindAllStringSubmatch(page, -1) {
@@ -121,6 +121,18 @@ func TestCLIPage(t *testing.T) {
 	record, rest, _ := strings.Cut(w.blocks["json"], "1700000000000")
 	w.run(record, rest, "\na book\n", "\norder-1 {\"total\":12}\n")
 	w.shell("whippet topic consume orders-copy --offset :end", strings.Replace(record, "orders", "orders-copy", 1))
+}
+
+func TestSchemasPage(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		t.Skip("curl is not installed")
+	}
+	w := startWalkthrough(t, "schemas.md", whippettest.WithSchemaRegistry())
+	old := whippettest.Start(t, whippettest.WithSchemaRegistry()).SchemaRegistryURL()
+	w.shell("whippet schema register returns-value order.avsc --schema-registry-url " + old)
+	w.replace("http://old-registry:8081", old)
+	w.blocks["sh"] = strings.ReplaceAll(w.blocks["sh"], "http://localhost:8081", w.node.SchemaRegistryURL())
+	w.run("count", "exit code 1\n", "version 2 of orders-value", `{"item":"kettle"}`+"\n", "Made 1 change")
 }
 
 func TestTransactionsPage(t *testing.T) {
