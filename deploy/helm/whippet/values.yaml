@@ -36,6 +36,10 @@ kafka:
   # To keep SASL outside Kubernetes, add the settings kafka.listeners.0.mechanisms: [PLAIN] and kafka.listeners.0.client_auth: none.
   clientCASecretName: ""
 
+schemaRegistry:
+  # Serve the built-in schema registry on port 8081 of the client Service. See docs/schemas.md.
+  enabled: false
+
 mirror:
   # A Secret with the profiles of mirrors (NAME.toml) and the files that they name. Without it, no mirror can be created.
   # Changes of the Secret need no restart. See docs/operations/move-from-kafka.md.

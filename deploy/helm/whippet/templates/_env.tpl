@@ -47,6 +47,9 @@ tables are numbered; other lists are written as JSON if they are empty, since an
 - {name: IGGY_CLUSTER_ADDRESS, value: "$(POD_NAME).{{ $peers }}"}
 - {name: IGGY_CLUSTER_JOIN, value: {{ $peers | quote }}}
 - {name: IGGY_KAFKA_ADDRESS, value: "0.0.0.0:9092"}
+{{- if (.Values.schemaRegistry).enabled }}
+- {name: IGGY_SCHEMA_REGISTRY_ADDRESS, value: "0.0.0.0:8081"}
+{{- end }}
 {{- with include "whippet.zoneLabel" . }}
 - name: IGGY_NODE_ZONE
   valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ . }}']"}}

@@ -12,6 +12,9 @@ spec:
     - {name: websocket, port: 8092, targetPort: websocket}
     - {name: quic, port: 8080, targetPort: quic, protocol: UDP}
     - {name: kafka, port: 9092, targetPort: kafka}
+    {{- if (.Values.schemaRegistry).enabled }}
+    - {name: schema-registry, port: 8081, targetPort: schema-registry}
+    {{- end }}
 ---
 # The names of the nodes. They find each other before any of them is ready.
 apiVersion: v1

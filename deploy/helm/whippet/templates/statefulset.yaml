@@ -88,6 +88,9 @@ spec:
             - {name: websocket, containerPort: 8092}
             - {name: quic, containerPort: 8080, protocol: UDP}
             - {name: kafka, containerPort: 9092}
+            {{- if (.Values.schemaRegistry).enabled }}
+            - {name: schema-registry, containerPort: 8081}
+            {{- end }}
             {{- if (.Values.kafka).advertised }}
             - {name: kafka-external, containerPort: 9094}
             {{- end }}
