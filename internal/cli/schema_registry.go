@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
@@ -109,7 +108,7 @@ func (inv *invocation) builtInRegistry(timeout time.Duration) (*schemaregistry.R
 	info, err := conn.ClusterInfo(inv.ctx, wire.GetClusterInfo{})
 	switch {
 	case noExtension(err):
-		return nil, connect.ErrNoRegistry
+		return nil, errors.New("this server or transport cannot locate a schema registry: pass --schema-registry-url")
 	case err != nil:
 		return nil, failed(err, "find the schema registry")
 	}

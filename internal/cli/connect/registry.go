@@ -19,8 +19,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// ErrNoRegistry means that the node has no built-in schema registry.
-var ErrNoRegistry error = &advisedError{
+var errNoRegistry error = &advisedError{
 	recordview.ErrNoRegistry.Error(),
 	`Enable the built-in one with "whippet up --with-schema-registry" or schema_registry.address, or pass --schema-registry-url.`,
 }
@@ -33,7 +32,7 @@ const registryAdvice = "Name the registry with --schema-registry-url, and its lo
 func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout time.Duration) (*schemaregistry.Registry, error) {
 	listener, err := url.Parse(info.SchemaRegistry)
 	if err != nil || listener.Port() == "" {
-		return nil, ErrNoRegistry
+		return nil, errNoRegistry
 	}
 	var dialer client.TCPDialer
 	if listener.Scheme == "https" {
@@ -52,8 +51,11 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 		cfg := config.SchemaRegistry{URL: at.String(), Timeout: timeout}
 		open, err := probeRegistry(ctx, probe, cfg.URL, info.ID)
 		if err == nil {
-			// A registry that serves anonymous clients is usable even if the login must not go there.
-			if err = p.addRegistryLogin(ctx, at, &cfg); err == nil || open {
+			err = p.addRegistryLogin(ctx, at, &cfg)
+			if err != nil && open && p.Options.Username+p.Options.Token != "" && p.Notices != nil {
+				_, _ = fmt.Fprintf(p.Notices, "Note: using the schema registry at %s as its anonymous user: %v.\n", at, err)
+			}
+			if err == nil || open {
 				return schemaregistry.NewWithDialer(cfg, dial)
 			}
 		}
