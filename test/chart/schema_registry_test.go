@@ -40,8 +40,9 @@ func TestSchemaRegistryInPods(t *testing.T) {
 	pods := newPods(t)
 	pods.apply(render(t, registryValues(true)))
 	pods.whole(0)
-	pods.write("s.avsc", `"string"`)
+	file := filepath.Join(pods.dir, "s.avsc")
+	pods.write(file, `"string"`)
 	// The commands run in another pod than the node that they name.
-	pods.run(0, "--tcp-server-address", podAddress(1)+":8090", "schema", "register", "s", filepath.Join(pods.dir, "s.avsc"))
+	pods.run(0, "--tcp-server-address", podAddress(1)+":8090", "schema", "register", "s", file)
 	wantAll(t, pods.run(0, "--tcp-server-address", podAddress(2)+":8090", "schema", "get", "s"), `"string"`)
 }
