@@ -104,6 +104,20 @@ func (f *groupFiles) inquire(replicas []uint64) {
 	}
 }
 
+// confirmCopy sends reports once the log that they describe is flushed: their receivers give up files that would have survived a power
+// failure. A report may be dropped, since the inquiry is repeated.
+func (g *Group) confirmCopy(reports ...side.Message) {
+	switch {
+	case len(reports) == 0 || !g.phase.active() || g.closing():
+	case g.keeping:
+		for _, m := range reports {
+			g.waitingReports = append(slices.DeleteFunc(g.waitingReports, func(old side.Message) bool { return old.To == m.To }), m)
+		}
+	default:
+		g.toKeeper(keeperTask{g: g, flush: true, appended: g.log.Appended(), reports: reports})
+	}
+}
+
 // setInquiry directs the reports for a group to a channel; nil ends that.
 func (h *Host) setInquiry(id GroupID, reports chan<- side.Message) {
 	h.mu.Lock()

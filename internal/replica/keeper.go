@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
@@ -39,6 +40,7 @@ type keeperState struct {
 	keeping, reaping bool
 	failedAt         time.Duration    // of the last task that failed
 	unreaped         *segment.Removal // what could not be deleted; nothing newer may go before it
+	waitingReports   []side.Message   // for the next flush, one per replica; see confirmCopy
 
 	// The last checkpoint. The log is flushed before one is written, because startup treats a log that ends before it as corrupt.
 	checkpoint    uint64 // its index
@@ -65,6 +67,7 @@ type keeperTask struct {
 	appended uint64
 	removal  *segment.Removal
 	offer    *snapshot.Offer
+	reports  []side.Message // sent after the flush
 }
 
 func newKeeper(h *Host) *keeper {
@@ -147,6 +150,8 @@ func (c *keeperDone) run(s *shard) {
 		g.reaping = false
 	} else {
 		g.keeping = false
+		defer g.confirmCopy(g.waitingReports...)
+		g.waitingReports = nil
 	}
 	s.touch(g)
 	switch {
@@ -168,6 +173,9 @@ func (c *keeperDone) run(s *shard) {
 	default:
 		if t.flush {
 			g.flushed = t.appended
+		}
+		for _, m := range t.reports {
+			g.sendSide(m)
 		}
 		if t.state != nil {
 			g.checkpoint = t.index

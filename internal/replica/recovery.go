@@ -95,7 +95,13 @@ func (p *recoveryPort) DescribeLog(index uint64) (term uint64, damaged bool, err
 	return term, p.phase == phaseSuspended || (*Group)(p).lacksOldest() != nil, err
 }
 
-func (p *recoveryPort) Send(m side.Message) { (*Group)(p).sendSide(m) }
+func (p *recoveryPort) Send(m side.Message) {
+	if g := (*Group)(p); m.Kind == side.Report && m.Nonce == inquiryNonce && !g.cfg.Persisted {
+		g.confirmCopy(m)
+	} else {
+		g.sendSide(m)
+	}
+}
 
 func (p *recoveryPort) ForgetLeader() { _ = p.rn.ForgetLeader() } // a local message, which cannot be rejected
 
