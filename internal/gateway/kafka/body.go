@@ -31,7 +31,7 @@ func (c *conn) readBody(size int, share *gateway.BodyShare) (requestBody, error)
 	body := newRequestBody(budget.Begin(share, min(size, max(firstStep, 2*c.largestBody))))
 	for have := 0; ; {
 		missing := body.request()[have:]
-		if err := c.prepareRead(len(missing), transferTime(len(missing))); err != nil {
+		if err := c.setReadDeadline(transferTime(len(missing))); err != nil {
 			return body, err
 		}
 		have += len(missing)

@@ -224,14 +224,6 @@ func (c *conn) setReadDeadline(after time.Duration) error {
 	return errors.Join(c.nc.SetReadDeadline(c.deadline(after)), c.closing.Err())
 }
 
-// prepareRead is setReadDeadline for a read of n bytes, which needs none if they are buffered.
-func (c *conn) prepareRead(n int, within time.Duration) error {
-	if c.in.Buffered() >= n {
-		return c.closing.Err()
-	}
-	return c.setReadDeadline(within)
-}
-
 // readRequests is the reader goroutine. In the state failed it stops without an error, so that the response that explains the failure is
 // still written.
 func (c *conn) readRequests() error {
