@@ -132,9 +132,10 @@ groups:
         expr: whippet_disk_full == 1
         labels: {severity: critical}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full: sends are rejected."
+          summary: "The disk of {{ $labels.instance }} is full."
           description: |
-            Writes and metadata changes are rejected; reads, logins and deletions continue. Lower the retention of the largest topic, delete records
+            The node hands its leaders to the others. A partition rejects writes once a majority of its replicas is full; reads, logins and deletions continue.
+            Lower the retention of the largest topic, delete records
             or topics, or enlarge the disk. Writes resume automatically. See docs/operations/troubleshoot.md#full-disk.
       - alert: WhippetCompactionFailing
         expr: whippet_compaction_failing_partitions > 0

@@ -74,10 +74,13 @@ func TestSecureCluster(t *testing.T) {
 	}
 	deploy, secure := readPage(t, "deploy.md"), readPage(t, "secure.md")
 	m := &machines{openTerminal(t), t, map[string]string{}}
-	m.run(t, m.localize(secure.section(t, "Enable TLS").blocks("sh")[0]))
+	guide, addresses := readPage(t, "../kafka-guide.md"), regexp.MustCompile(`subjectAltName=[\w:.,]+`)
+	certificates := guide.section(t, "Run three nodes with TLS").blocks("sh")[0]
+	m.run(t, m.localize(addresses.ReplaceAllString(certificates, addresses.FindString(string(secure)))))
 	m.write(t, ".env", deploy.code("ini"))
-	for i, name := range []string{"checkout", "billing"} {
-		m.write(t, name+".properties", m.localize(secure.blocks("properties")[i]))
+	for _, name := range []string{"checkout", "billing"} {
+		adapt := strings.NewReplacer("billing", name, "127.0.0.1:9192,127.0.0.1:9193,127.0.0.1:9194", "10.0.0.1:9092,10.0.0.2:9092,10.0.0.3:9092")
+		m.write(t, name+".properties", m.localize(adapt.Replace(guide.code("properties"))))
 	}
 	settings := deploy.blocks("toml")[0] + secure.section(t, "Enable TLS").code("toml") + secure.section(t, "Audit log").code("toml")
 	for id := range 3 {
@@ -85,6 +88,7 @@ func TestSecureCluster(t *testing.T) {
 	}
 	m.env = append(m.env, "WHIPPET_CONNECT="+m.localize(regexp.MustCompile(`whippet://[^']+`).FindString(deploy.code("sh"))))
 	m.run(t, "whippet cluster wait")
+	m.run(t, guide.section(t, "Create a user for each application").commands("sh")...)
 
 	if got := m.run(t, secure.commands("sh")...); !strings.Contains(got, `"value":"first order"`) {
 		t.Errorf("billing has not received the record:\n%s", got)

@@ -9,7 +9,7 @@ const retentionLimits = ['retention.ms', 'retention.bytes', 'max_topic_size', 'm
 const common = ['cleanup.policy', ...retentionLimits, 'replication_factor', 'compression.type'];
 const choices = { 'cleanup.policy': ['delete', 'compact', 'compact,delete'], 'compression.type': ['producer', 'lz4', 'zstd'] };
 const descriptions = {
-  max_topic_size: 'Size limit of all partitions together, at least one segment. Their oldest segments are deleted beyond it.',
+  max_topic_size: 'Size limit of all partitions together. Beyond it, whole segments are deleted, which can empty a partition.',
   durability: 'When a write is acknowledged: replicated (received by a majority) or persisted (flushed to disk by a majority).',
 };
 
