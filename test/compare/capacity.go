@@ -99,21 +99,27 @@ func (g *capacityRun) compare(ctx context.Context, clusters []*cluster, nodes in
 	g.comparePeakMemory(ctx, clusters, nodes)
 }
 
+const maxExtraWarmUp = 5 * time.Minute
+
 // warm repeats a workload on Kafka for the warm-up time, and then until its JIT compilers rest and its rates are steady. Whippet runs it
 // once.
 func (g *capacityRun) warm(ctx context.Context, c *cluster, row capacityRow) {
 	var first, last []float64 // the rates of the phases
 	least := g.warmUp * time.Duration(len(c.addresses))
 	for start := time.Now(); g.warmUp > 0; {
-		began, compiled := time.Now(), compilerCPU(c.processes)
+		used, compiled := c.cpu(), compilerCPU(c.processes)
 		phases, ok := g.runRow(ctx, c, row)
 		if !ok || c.name != "Kafka" {
 			return
 		}
-		resting := compilerCPU(c.processes)-compiled < time.Since(began)/10
+		resting := compilerCPU(c.processes)-compiled < (c.cpu()-used)/10
 		first, last = append(first, phases[0].rate), append(last, phases[len(phases)-1].rate)
 		if time.Since(start) >= least && resting && steady(first) && steady(last) {
 			fmt.Fprintf(os.Stderr, "Kafka, %s: steady after %.0f s, at %.1f MB/s\n", row.name, time.Since(start).Seconds(), first)
+			return
+		}
+		if time.Since(start) >= least+maxExtraWarmUp {
+			fmt.Fprintf(os.Stderr, "Warning: Kafka, %s: not steady at %.1f MB/s, which favours Whippet; raise -warm-up\n", row.name, first)
 			return
 		}
 	}
