@@ -17,14 +17,38 @@ import (
 
 // rawSender returns a function that sends one batch of an idempotent producer, and expects an error code.
 func (m scriptedMirror) rawSender() func(sequence int32, value string, want *kerr.Error) {
+	return m.rawSenderAs(time.Now().UnixMicro())
+}
+
+func (m *mirrorFixture) rawSenderAs(id int64) func(sequence int32, value string, want *kerr.Error) {
 	k := &rawKafka{t: m.t, dial: m.dialer()}
-	conn, id := k.connect(kafkaAddressOf(1)), time.Now().UnixMicro()
+	conn := k.connect(kafkaAddressOf(1))
 	return func(sequence int32, value string, want *kerr.Error) {
 		m.t.Helper()
 		k.want(value, conn.produce(&kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
 			{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, id, 0, sequence, value)}}},
 		}}), want)
 	}
+}
+
+func TestMirrorRemembersAProducerIDOfAWrongClock(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		setSkew := f.skewClock(1, 2*clockDay)
+		m := startMirrorTarget(f, 1)
+		id, _, err := m.producer(1).ProducerID(t.Context())
+		m.must(err)
+		setSkew(0)
+		source := sourcetest.Start(f.listen(sourceMachine, 9092))
+		t.Cleanup(source.Close)
+		source.CreateTopic("t", 1)
+		m.create()
+		m.awaitSynced("t")
+		send := m.rawSenderAs(id)
+		send(0, "a", nil)
+		m.promote("t")
+		send(0, "a", nil)
+		m.wantRecords(1, "0:a")
+	})
 }
 
 func TestMirrorForwarding(t *testing.T) {

@@ -217,6 +217,10 @@ var knownBugs = []bug{
 	{"offsets-reused-after-power-loss", []edit{
 		after("internal/node/store/gap.go", "func (p *Partition) requireGap() {", "if planted { return }"),
 	}},
+	// A replica gives up its unreadable files for a copy that a power failure can still destroy.
+	{"unflushed-copy", []edit{
+		{"internal/replica/recovery.go", "inquiryNonce && !g.cfg.Persisted", "inquiryNonce && !g.cfg.Persisted && !planted"},
+	}},
 	// A corrupt range stays unrepaired although another replica has it among its quarantined files.
 	{"quarantine-not-served", []edit{
 		before("internal/replica/snapshot/bulk.go", "return s.openQuarantined(dir, q)", "if planted { return nil, nil, errNotFound }"),

@@ -46,19 +46,24 @@ func chosenBugs() (names []string) {
 	return names
 }
 
-// buildMutated returns the simulation's test binary with all bugs.
-func buildMutated(t *testing.T) string {
+func plantChosen(t *testing.T) Overlay {
 	if !*plantFlag {
 		t.Skip("run by make sim-mutations")
 	}
+	overlay, err := PlantAll(root, chosenBugs()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return overlay
+}
+
+// buildMutated returns the simulation's test binary with all bugs.
+func buildMutated(t *testing.T) string {
+	overlay := plantChosen(t)
 	dir, err := filepath.Abs(cmp.Or(*outFlag, t.TempDir()))
 	if err == nil {
 		err = os.MkdirAll(dir, 0o755)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	overlay, err := PlantAll(root, chosenBugs()...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,16 +25,19 @@ var (
 // controlSchedules is under how many schedules a failing seed must pass without bugs, whose absence changes the interleaving.
 const controlSchedules = 3
 
-// rareBugs violate an invariant, but too few plans have the steps that they need. A search that misses one is skipped, and does not fail.
-var rareBugs = []string{
-	"accept-before-commit", "drain-behind-drain", "members-ahead-of-commit", "producer-id-ahead", "removed-node-awaited",
-	"quarantine-not-served", "replay-without-forwarding", "stale-roster", "stalled-moves",
+// searchedBugs are those that -bugs names, or else those for which there is neither a saved plan nor an ordinary test.
+func searchedBugs(t *testing.T) []string {
+	if *bugsFlag != "" {
+		return chosenBugs()
+	}
+	planned := slices.Collect(maps.Values(savedPlans(t)))
+	return slices.DeleteFunc(chosenBugs(), func(name string) bool { return slices.Contains(planned, name) || hasOrdinaryTest(name) })
 }
 
 // TestSimulationFindsMutations demands for each bug a seed that fails with that bug alone, and passes without it.
 func TestSimulationFindsMutations(t *testing.T) {
 	binary := buildMutated(t)
-	s := newSearch(chosenBugs(), t.Logf, func(seed uint64, bugs []string, schedules int) verdict {
+	s := newSearch(searchedBugs(t), t.Logf, func(seed uint64, bugs []string, schedules int) verdict {
 		return simulate(t, binary, bugs, fmt.Sprint("seed-", seed), "-seed", fmt.Sprint(seed), "-schedules", fmt.Sprint(schedules))
 	})
 	first := cmp.Or(*firstFlag, uint64(time.Now().UnixMilli()))
@@ -61,11 +64,7 @@ func TestSimulationFindsMutations(t *testing.T) {
 	_ = workers.Wait() // they return no errors
 	saveProgress(next)
 	for _, name := range s.remaining() {
-		if slices.Contains(rareBugs, name) {
-			t.Logf("missed %s, which is a known gap", name)
-		} else {
-			t.Errorf("missed %s: %d runs reached it and passed", name, s.survived[name])
-		}
+		t.Errorf("missed %s: %d runs reached it and passed", name, s.survived[name])
 	}
 }
 

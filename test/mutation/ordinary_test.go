@@ -1,0 +1,79 @@
+package mutation
+
+import (
+	"bytes"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// ordinaryTests find the bugs whose steps too few random plans have. The keys are the test's package, and the bug.
+var ordinaryTests = map[string]map[string]string{
+	"client": {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"internal/node/controller": {
+		"drain-behind-drain": "TestDrainNamesTheBlockedDrainOfAnotherVoter",
+		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
+	},
+	"internal/replica":     {"unflushed-copy": "TestConfirmedCopySurvivesAPowerFailure"},
+	"internal/testkit/sim": {"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters"},
+	"server": {
+		"accept-before-commit":      "TestIsolatedPrimaryConfirmsNoAccept",
+		"producer-id-ahead":         "TestMirrorRemembersAProducerIDOfAWrongClock",
+		"quarantine-not-served":     "TestRepairFromAQuarantinedLog",
+		"replay-without-forwarding": "TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding",
+	},
+}
+
+func hasOrdinaryTest(bug string) bool {
+	for _, tests := range ordinaryTests {
+		if tests[bug] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+func TestOrdinaryTestsExist(t *testing.T) {
+	for pkg, tests := range ordinaryTests {
+		files, _ := filepath.Glob(filepath.Join(root, pkg, "*_test.go"))
+		for name, test := range tests {
+			if !slices.ContainsFunc(all(), func(b bug) bool { return b.name == name }) {
+				t.Errorf("unknown bug %s", name)
+			}
+			if !slices.ContainsFunc(files, func(file string) bool {
+				text, _ := os.ReadFile(file)
+				return bytes.Contains(text, []byte("\nfunc "+test+"("))
+			}) {
+				t.Errorf("%s lacks %s, which finds %s", pkg, test, name)
+			}
+		}
+	}
+}
+
+func TestOrdinaryTestsFailWithTheirBugs(t *testing.T) {
+	overlay := plantChosen(t)
+	for pkg, tests := range ordinaryTests {
+		bugs := slices.DeleteFunc(chosenBugs(), func(name string) bool { return tests[name] == "" })
+		if len(bugs) == 0 {
+			continue
+		}
+		dir := filepath.Join(root, pkg)
+		binary, err := overlay.Build(t.Context(), t.TempDir(), dir, "-tags", "synctests")
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, name := range bugs {
+			t.Run(name, func(t *testing.T) {
+				for planted, want := range map[string]string{"": "PASS", name: "FAIL"} {
+					run := exec.CommandContext(t.Context(), binary, "-test.v", "-test.timeout", "5m", "-test.run", "^"+tests[name]+"$")
+					run.Dir, run.Env = dir, append(os.Environ(), PlantedVariable+"="+planted)
+					if out, err := run.CombinedOutput(); !bytes.Contains(out, []byte("--- "+want+": "+tests[name]+" ")) {
+						t.Errorf("with the bugs %q, want %s: %v\n%s", planted, want, err, out)
+					}
+				}
+			})
+		}
+	}
+}
