@@ -99,8 +99,8 @@ func TestExpectedFailuresHaveReasons(t *testing.T) {
 		switch {
 		case f.Why == "" || len(f.Tests) == 0 || (f.Difference == "") == (f.Internals == ""):
 			t.Errorf("%v: an entry needs tests, why, and either difference or internals", f.Tests)
-		case f.Racy && f.Only == nil:
-			t.Errorf("%v: a racy entry needs only, or it would accept every result", f.Tests)
+		case f.Only == nil:
+			t.Errorf("%v: an entry needs only, or it would accept any failure", f.Tests)
 		case f.Internals != "" && !slices.Contains(internals, f.Internals):
 			t.Errorf("internals is %q, not one of %q", f.Internals, internals)
 		case f.Difference != "" && !slices.Contains(manual.Difference, difference{f.Difference}):

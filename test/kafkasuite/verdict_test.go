@@ -19,7 +19,7 @@ const (
 func (l *lists) judge(e event) (outcome, problem string) {
 	f := l.expectedFailure(e.Test)
 	unlisted := slices.DeleteFunc(slices.Clone(e.Failures), func(line string) bool {
-		return f != nil && (f.Only == nil || f.Only.MatchString(line))
+		return f != nil && f.Only != nil && f.Only.MatchString(line)
 	})
 	switch {
 	case len(unlisted) > 0:
@@ -60,9 +60,9 @@ func (l *lists) summary(results []event) string {
 
 func exampleLists() *lists {
 	return &lists{Failure: []*failure{
-		{Difference: "Isolation", Tests: []string{"A.all", "A.one#1"}},
+		{Difference: "Isolation", Tests: []string{"A.all", "A.one#1"}, Only: regexp.MustCompile("code")},
 		{Difference: "Isolation", Tests: []string{"A.narrow"}, Only: regexp.MustCompile("wording"), Slow: true},
-		{Difference: "Isolation", Tests: []string{"B.racy"}, Racy: true},
+		{Difference: "Isolation", Tests: []string{"B.racy"}, Only: regexp.MustCompile("code"), Racy: true},
 	}}
 }
 
