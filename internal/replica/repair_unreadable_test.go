@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -133,5 +134,56 @@ func TestCorruptUncommittedEntriesAreGivenUpWithoutALeader(t *testing.T) {
 		d.boot(leader)
 		f.send(1, 10)
 		d.waitEqual(upTo(f.next))
+	})
+}
+
+// Each time the segment is opened, all reads after the first few fail. Only a later start can read it all.
+func TestReadErrorsTruncateNothingAfterACorruptRecord(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		start := func(fs vfs.FS) (*Group, *listMachine, error) {
+			m := &listMachine{t: t}
+			gc := groupConfig(PartitionGroup(5, 0), m)
+			withData(64<<10, 1000)(&gc)
+			g, err := openHost(t, testConfig(fs)).StartGroup(t.Context(), gc)
+			return g, m, err
+		}
+		disk := vfs.NewMem(1)
+		g, _, err := start(disk)
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitReady(t, g)
+		for value := range uint64(4) {
+			c := newCommand(value + 1)
+			if err := errors.Join(g.Submit(t.Context(), c), c.wait(t)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s := g.Log().Segments()[0]
+		disk = disk.KillClone()
+		const recordBytes = 256 + 48 + 8
+		hurtFile(t, disk, s.File, s.FileBytes-3*recordBytes+100)
+
+		for succeeding := range int32(6) {
+			var reads atomic.Int32
+			fs := disk.KillClone()
+			_, _, _ = start(vfs.NewFaulty(fs, func(op vfs.Op) error {
+				switch {
+				case op.Name != s.File:
+				case op.Kind == vfs.OpOpen:
+					reads.Store(0)
+				case op.Kind == vfs.OpRead && reads.Add(1) > succeeding:
+					return syscall.EIO
+				}
+				return nil
+			}))
+			g, m, err := start(fs.KillClone())
+			if err != nil {
+				t.Fatalf("after %d reads: %v", succeeding, err)
+			}
+			if waitReady(t, g); !slices.Contains(m.list(), 4) {
+				t.Errorf("after %d reads, the log has only %v", succeeding, m.list())
+			}
+		}
 	})
 }

@@ -59,6 +59,8 @@ var knownBugs = []bug{
 				}
 				return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 			}`),
+		{"internal/storage/segment/recover.go", "damage.Err == nil && r.l.o.TruncateCorruptTail",
+			"r.l.o.TruncateCorruptTail && (damage.Err == nil || planted)"},
 		before("internal/replica/files.go", "case !shared &&", "case unreadable && planted:\nreturn f.quarantine(err)"),
 	}},
 
@@ -220,6 +222,10 @@ var knownBugs = []bug{
 	// A replica gives up its unreadable files for a copy that a power failure can still destroy.
 	{"unflushed-copy", []edit{
 		{"internal/replica/recovery.go", "inquiryNonce && !g.cfg.Persisted", "inquiryNonce && !g.cfg.Persisted && !planted"},
+	}},
+	// A read error hides the intact records after a corrupt one, and they are truncated with it.
+	{"unreadable-rest-truncated", []edit{
+		{"internal/storage/record/resume.go", "else if unreadable != nil", "else if unreadable != nil && !planted"},
 	}},
 	// A corrupt range stays unrepaired although another replica has it among its quarantined files.
 	{"quarantine-not-served", []edit{

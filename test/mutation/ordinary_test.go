@@ -16,7 +16,10 @@ var ordinaryTests = map[string]map[string]string{
 		"drain-behind-drain": "TestDrainNamesTheBlockedDrainOfAnotherVoter",
 		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
 	},
-	"internal/replica":     {"unflushed-copy": "TestConfirmedCopySurvivesAPowerFailure"},
+	"internal/replica": {
+		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
+		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
+	},
 	"internal/testkit/sim": {"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters"},
 	"server": {
 		"accept-before-commit":      "TestIsolatedPrimaryConfirmsNoAccept",

@@ -138,17 +138,20 @@ func (c *corruptHeader) precedes(h *Header) bool {
 }
 
 // HasRecordAfter reports whether a segment may have a later record after the invalid one that follows a state. In doubt it says yes,
-// because recovery truncates the segment otherwise.
-func HasRecordAfter(f io.ReaderAt, before State, end int64) (bool, error) {
+// because recovery truncates the segment otherwise. If it finds none, unreadable is the error of any page that could hide one.
+func HasRecordAfter(f io.ReaderAt, before State, end int64) (found bool, unreadable, err error) {
 	corrupt, err := readCorruptHeader(f, before, end)
 	if err != nil {
-		return false, err
+		return false, nil, err
 	}
 	search := HeaderSearch{File: f, End: end}
 	for from := corrupt.searchFrom; ; {
 		h, ok, err := search.Next(from)
-		if err != nil || !ok || h.Index > before.Index {
-			return ok, err
+		if err != nil || !ok {
+			return false, search.Unreadable, err
+		}
+		if h.Index > before.Index {
+			return true, nil, nil
 		}
 		from = h.Pos + 1
 	}
@@ -158,6 +161,8 @@ func HasRecordAfter(f io.ReaderAt, before State, end int64) (bool, error) {
 type HeaderSearch struct {
 	File io.ReaderAt
 	End  int64
+	// Unreadable is the error of a page that the search has had to skip.
+	Unreadable error
 
 	buf    []byte
 	bufPos int64 // the position of buf[0] in the file
@@ -171,8 +176,10 @@ func (s *HeaderSearch) Next(from int64) (Header, bool, error) {
 				s.buf = make([]byte, headerReadSize)
 			}
 			s.bufPos, s.buf = from, s.buf[:min(headerReadSize, s.End-from)]
-			if _, err := ReadZeroFilled(s.File, s.buf, from); err != nil {
+			if unreadable, err := ReadZeroFilled(s.File, s.buf, from); err != nil {
 				return Header{}, false, err
+			} else if unreadable != nil {
+				s.Unreadable = unreadable
 			}
 		}
 		if b := s.buf[from-s.bufPos:]; hasControlMarker(b) || IsStamped(b) {

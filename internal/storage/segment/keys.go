@@ -83,7 +83,7 @@ func findKey(fs vfs.FS, name string, match func(record.KeyID) bool) (file string
 		}
 		// Any valid header counts: to miss a batch that needs the key is worse than to find one in a payload.
 		next, ok, err := search.Next(before.Pos + 1)
-		if err != nil || !ok {
+		if err = errors.Join(err, search.Unreadable); err != nil || !ok {
 			return "", 0, err
 		}
 		sc.State, sc.OffsetUnknown = before.SkipTo(&next), true

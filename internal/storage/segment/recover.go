@@ -525,12 +525,10 @@ func (r *recovery) judge(at int, b *record.ScanError) error {
 		}
 	}
 	if (b.Index <= r.durable || b.Cause != nil) && (at > 0 || b.Pos >= record.SegmentHeaderSize) {
-		behind, err := r.hasValidDataAfter(at, b)
-		if err != nil {
+		if err := r.inspectRest(at, b, damage); err != nil {
 			return err
 		}
-		damage.Last = !behind
-		if damage.Last && r.l.o.TruncateCorruptTail && b.Index > r.verified {
+		if damage.Last && damage.Err == nil && r.l.o.TruncateCorruptTail && b.Index > r.verified {
 			r.durable = min(r.durable, b.Index-1)
 			return nil
 		}
@@ -551,30 +549,36 @@ func (r *recovery) judge(at int, b *record.ScanError) error {
 	if b.Pos < record.SegmentHeaderSize && f.reason == "" {
 		return damage // a whole file that does not belong here
 	}
-	behind, err := r.hasValidDataAfter(at, b)
-	if err != nil {
+	if err := r.inspectRest(at, b, damage); err != nil {
 		return err
 	}
-	if !behind && (!b.Complete || r.l.o.TruncateCorruptTail) {
+	if damage.Last && damage.Err == nil && (!b.Complete || r.l.o.TruncateCorruptTail) {
 		return nil
 	}
-	damage.Last = !behind
 	return damage
 }
 
-// hasValidDataAfter looks for a segment or a record after a break that was written
-// after it. The last write may be torn, but what is after it was never begun.
-func (r *recovery) hasValidDataAfter(at int, b *record.ScanError) (bool, error) {
+// inspectRest sets damage.Last unless a segment or a record was written after the break: the last write may be torn, but nothing after it
+// was begun. Unreadable bytes could hide either, so they set damage.Err.
+func (r *recovery) inspectRest(at int, b *record.ScanError, damage *record.CorruptionError) error {
 	if slices.ContainsFunc(r.files[at+1:], func(later *found) bool { return later.reason == "" }) {
-		return true, nil
+		return nil
 	}
 	f := r.files[at]
 	file, done, err := f.open(r.l.fs)
 	if err != nil {
-		return false, err
+		return err
 	}
 	defer done()
-	return record.HasRecordAfter(file, record.State{Pos: b.Pos, Index: b.Index - 1, Chain: f.end.Chain}, f.size)
+	continues, unreadable, err := record.HasRecordAfter(file, record.State{Pos: b.Pos, Index: b.Index - 1, Chain: f.end.Chain}, f.size)
+	if continues || err != nil {
+		return err
+	}
+	damage.Last, damage.Err = true, cmp.Or(damage.Err, unreadable)
+	for _, later := range r.files[at+1:] {
+		damage.Err = cmp.Or(damage.Err, later.readErr)
+	}
+	return nil
 }
 
 // complete checks that nothing is missing at the ends of what was found: a
