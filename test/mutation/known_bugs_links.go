@@ -7,6 +7,11 @@ var linkBugs = []bug{
 		before("internal/replica/transport/peer.go", "for _, group := range l.appends.sendAppends", "if planted { return }"),
 		{"internal/replica/transport/connection.go", "== raftpb.MsgApp {", "== raftpb.MsgApp && !(planted) {"},
 	}},
+	// A burst that exceeds the link's queue is dropped whole each time, so the follower never catches up.
+	{"overflow-drops-all", []edit{
+		before("internal/replica/transport/appends.go", "a.remove(g, min(1, keep), keep)",
+			"if planted { a.remove(g, 0, keep); return false }"),
+	}},
 	// The link stays up without its connection for appends.
 	{"link-outlives-appends", []edit{
 		before("internal/replica/transport/link.go", "l.all = append(l.all, c)",

@@ -20,7 +20,8 @@ var ordinaryTests = map[string]map[string]string{
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
 		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
 	},
-	"internal/testkit/sim": {"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters"},
+	"internal/replica/transport": {"overflow-drops-all": "TestBurstThatOverflowsStillAdvances"},
+	"internal/testkit/sim":       {"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters"},
 	"server": {
 		"accept-before-commit":      "TestIsolatedPrimaryConfirmsNoAccept",
 		"producer-id-ahead":         "TestMirrorRemembersAProducerIDOfAWrongClock",

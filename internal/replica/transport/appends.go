@@ -39,7 +39,8 @@ func appendSize(m *raftpb.Message) int64 {
 	return int64(n)
 }
 
-// put queues an append. If that does not fit, it drops all appends of the group and returns false.
+// put queues an append. If that does not fit, it returns false, and drops all appends of the group but the first. Without that one, a
+// leader that repeats the same burst would never advance.
 func (a *appendQueue) put(m replica.Message, limit int64) bool {
 	g, size := a.queueOf(m.Group), appendSize(m.Raft)
 	// An append supersedes those that start at or after it: they are empty, or the leader has gone back and will send them again.
@@ -50,7 +51,7 @@ func (a *appendQueue) put(m replica.Message, limit int64) bool {
 	a.remove(g, keep, len(g.messages))
 	// An empty append always fits, since a group has at most one after its entries.
 	if len(m.Raft.Entries) > 0 && (a.bytes >= limit && g.bytes+size > lightBytes || a.bytes >= 2*limit) {
-		a.remove(g, 0, len(g.messages))
+		a.remove(g, min(1, keep), keep)
 		return false
 	}
 	g.messages, g.bytes, a.bytes = append(g.messages, m.Raft), g.bytes+size, a.bytes+size

@@ -51,14 +51,24 @@ func TestOverflowConcernsOneGroup(t *testing.T) {
 	if !a.put(appendOf(1, 1, 1<<20), limit) || !a.put(appendOf(2, 1, 1<<20), limit) || !a.put(appendOf(3, 1, 100), limit) {
 		t.Fatal("an append within the limit, or a small one, was dropped")
 	}
-	if a.put(appendOf(1, 2, 1<<20), limit) || a.hasEntries(1) || !a.hasEntries(2) || !a.hasEntries(3) {
-		t.Error("the overflow has not emptied exactly the first group's queue")
+	if a.put(appendOf(1, 2, 1<<20), limit) || len(a.groups[1].messages) != 1 || !a.hasEntries(2) || !a.hasEntries(3) {
+		t.Error("the overflow has not dropped exactly the first group's second append")
 	}
 	for group := range replica.GroupID(1000) {
 		a.put(appendOf(10+group, 1, lightBytes/2), limit)
 	}
 	if a.bytes > 2*limit+lightBytes {
 		t.Errorf("small appends have queued %d bytes", a.bytes)
+	}
+}
+
+func TestBurstThatOverflowsStillAdvances(t *testing.T) {
+	var a appendQueue
+	for index := uint64(1); a.put(appendOf(1, index, 1<<20), 3<<20); {
+		index++
+	}
+	if left := a.groups[1].messages; len(left) != 1 || left[0].GetIndex() != 1 {
+		t.Errorf("%d appends are left, want only the first", len(left))
 	}
 }
 
