@@ -61,9 +61,10 @@ func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 // A replica sets its log aside for a copy with unnoticed corruption, and so has the only intact bytes of one batch.
 func TestRepairFromAQuarantinedLog(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		var unreadable atomic.Bool
+		var unreadable, noDownloads atomic.Bool
 		a.fault = func(op vfs.Op) error {
-			if unreadable.Load() && op.Kind == vfs.OpRead && op.Off > 0 && strings.Contains(op.Name, snapshot.QuarantineName) {
+			if unreadable.Load() && op.Kind == vfs.OpRead && op.Off > 0 && strings.Contains(op.Name, snapshot.QuarantineName) ||
+				noDownloads.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/incoming-") {
 				return syscall.EIO
 			}
 			return nil
@@ -81,7 +82,12 @@ func TestRepairFromAQuarantinedLog(t *testing.T) {
 			damage := a.running[2].host.Damage()
 			return len(damage) == 1 && damage[0].NoCopy
 		})
+		noDownloads.Store(true) // n3 could otherwise complete its own copy first, and serve that
 		unreadable.Store(false)
+		if repaired, damaged := a.scrubNow(a.connect(1)); damaged != 0 {
+			a.t.Fatalf("%d ranges were repaired, and %d segments are still corrupt", repaired, damaged)
+		}
+		noDownloads.Store(false)
 		a.awaitReady()
 		a.write(1)
 		a.expectOffsets(2, 0, 0, 1, 2, 3)
