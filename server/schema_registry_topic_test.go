@@ -83,7 +83,7 @@ func TestRegistryWithoutAQuorum(t *testing.T) {
 		if d := f.running[1].Catalog().KafkaTopic("_schemas").Config.Durability; d != wire.DurabilityPersisted {
 			t.Errorf("durability %v", d)
 		}
-		time.Sleep(2 * time.Second) // virtual; an idle node follows the topic
+		time.Sleep(2 * time.Second) // virtual; an idle node must follow the topic by then, and a request would make it catch up
 		f.cutLinks(true, 3, 1, 2)
 		f.await("the cut", f.running[3].cutOff)
 		majority.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
@@ -208,7 +208,6 @@ func TestRegistryTopicIsTieredWithOthers(t *testing.T) {
 		r.run(`
 			POST /subjects/s/versions {INT} => …"id":1,…
 			GET /status => …not tiered yet…`)
-		time.Sleep(2 * time.Minute) // virtual
 		s.await("an upload", func() bool { return len(s.shared.Names("/data/")) > 0 })
 		r.run(`GET /status => …"writable":true,"warnings":[]}`)
 	})

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/ops/bench"
 	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/test/cluster/harness"
@@ -100,16 +100,12 @@ func (b *registryBench) restart(address string) {
 	}))
 }
 
-func (b *registryBench) residentMB() (mb int) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", b.cluster.Node(0).PID()))
+func (b *registryBench) residentMB() int {
+	usage, err := bench.ReadUsage(b.cluster.Node(0).PID())
 	if err != nil {
 		b.t.Skip("the memory of a process is measured on Linux:", err)
 	}
-	_, rest, _ := strings.Cut(string(status), "VmRSS:")
-	var kib int
-	_, err = fmt.Sscan(rest, &kib)
-	b.must(err)
-	return kib * 1024 / 1e6
+	return int(usage.Resident / 1e6)
 }
 
 func (b *registryBench) call(method, path string, body []byte) []byte {
