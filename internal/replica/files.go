@@ -107,6 +107,9 @@ func (f *groupFiles) open() (l loaded, err error) {
 		whole.damage.first = damage
 		return whole, nil
 	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.StateOnly:
+		if again, corrupt := errors.AsType[*record.CorruptionError](perr); !corrupt || again.Err != nil {
+			return loaded{}, perr // another attempt may keep the offsets
+		}
 		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
 		// So is a coordinator, which would forget offsets and decisions.
 		f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", err)

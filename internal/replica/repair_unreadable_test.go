@@ -137,39 +137,69 @@ func TestCorruptUncommittedEntriesAreGivenUpWithoutALeader(t *testing.T) {
 	})
 }
 
+func startSoleReplica(t *testing.T, fs vfs.FS) (*Group, *listMachine, error) {
+	m := &listMachine{t: t}
+	gc := groupConfig(PartitionGroup(5, 0), m)
+	withData(64<<10, 1000)(&gc)
+	g, err := openHost(t, testConfig(fs)).StartGroup(t.Context(), gc)
+	return g, m, err
+}
+
+// corruptSoleReplica returns the disk and the segment of a killed replica with the records 1 to 4, of which one has a corrupt byte.
+func corruptSoleReplica(t *testing.T, corrupt, at int64) (*vfs.Mem, string) {
+	disk := vfs.NewMem(1)
+	g, _, err := startSoleReplica(t, disk)
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitReady(t, g)
+	for value := range uint64(4) {
+		c := newCommand(value + 1)
+		if err := errors.Join(g.Submit(t.Context(), c), c.wait(t)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := g.Log().Segments()[0]
+	disk = disk.KillClone()
+	const recordBytes = 256 + 48 + 8
+	hurtFile(t, disk, s.File, s.FileBytes-(5-corrupt)*recordBytes+at)
+	return disk, s.File
+}
+
+// The header of the last record is intact, so its offset must not be used again.
+func TestFailedOpeningKeepsTheOffsetOfACorruptLastRecord(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		disk, file := corruptSoleReplica(t, 4, 308)
+		for failing := range int32(12) {
+			var opened atomic.Int32
+			fs := disk.KillClone()
+			_, _, _ = startSoleReplica(t, vfs.NewFaulty(fs, func(op vfs.Op) error {
+				if op.Name == file && op.Kind == vfs.OpOpen && opened.Add(1) == failing {
+					return syscall.EMFILE
+				}
+				return nil
+			}))
+			g, _, err := startSoleReplica(t, fs.KillClone())
+			if err != nil {
+				t.Fatalf("after opening %d has failed: %v", failing, err)
+			}
+			if waitReady(t, g); g.Log().NextOffset() != 4 {
+				t.Errorf("after opening %d has failed, the next offset is %d, want 4", failing, g.Log().NextOffset())
+			}
+		}
+	})
+}
+
 // Each time the segment is opened, all reads after the first few fail. Only a later start can read it all.
 func TestReadErrorsTruncateNothingAfterACorruptRecord(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
-		start := func(fs vfs.FS) (*Group, *listMachine, error) {
-			m := &listMachine{t: t}
-			gc := groupConfig(PartitionGroup(5, 0), m)
-			withData(64<<10, 1000)(&gc)
-			g, err := openHost(t, testConfig(fs)).StartGroup(t.Context(), gc)
-			return g, m, err
-		}
-		disk := vfs.NewMem(1)
-		g, _, err := start(disk)
-		if err != nil {
-			t.Fatal(err)
-		}
-		waitReady(t, g)
-		for value := range uint64(4) {
-			c := newCommand(value + 1)
-			if err := errors.Join(g.Submit(t.Context(), c), c.wait(t)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		s := g.Log().Segments()[0]
-		disk = disk.KillClone()
-		const recordBytes = 256 + 48 + 8
-		hurtFile(t, disk, s.File, s.FileBytes-3*recordBytes+100)
-
+		disk, file := corruptSoleReplica(t, 2, 100)
 		for succeeding := range int32(6) {
 			var reads atomic.Int32
 			fs := disk.KillClone()
-			_, _, _ = start(vfs.NewFaulty(fs, func(op vfs.Op) error {
+			_, _, _ = startSoleReplica(t, vfs.NewFaulty(fs, func(op vfs.Op) error {
 				switch {
-				case op.Name != s.File:
+				case op.Name != file:
 				case op.Kind == vfs.OpOpen:
 					reads.Store(0)
 				case op.Kind == vfs.OpRead && reads.Add(1) > succeeding:
@@ -177,7 +207,7 @@ func TestReadErrorsTruncateNothingAfterACorruptRecord(t *testing.T) {
 				}
 				return nil
 			}))
-			g, m, err := start(fs.KillClone())
+			g, m, err := startSoleReplica(t, fs.KillClone())
 			if err != nil {
 				t.Fatalf("after %d reads: %v", succeeding, err)
 			}
