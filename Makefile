@@ -200,7 +200,7 @@ fuzz: test-random ## property tests and fuzz targets (FUZZ_TIME=10s)
 
 .PHONY: chaos
 chaos: ## real processes under kills and pauses (MINUTES=10)
-	$(CHECK) MBIT=$(MBIT) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
+	$(CHECK) MBIT=$(MBIT) FROM=$(FROM) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
 sim: ## simulated clusters under new seeds (SEEDS=500)

@@ -94,7 +94,8 @@ type run struct {
 	random        *rand.Rand
 	began         time.Time
 	faultsPerStep int
-	progress      func() // waits until every producer has had another message acknowledged
+	progress      func()        // waits until every producer has had another message acknowledged
+	survivor      *harness.Node // is paused but never killed, so that its leaks add up
 }
 
 func newRun(t *testing.T) *run {
@@ -194,7 +195,7 @@ func (r *run) injectFault() {
 	nodes := r.running()
 	n := nodes[int(pick*float64(len(nodes)))]
 	var err error
-	if kill {
+	if kill && n != r.survivor {
 		r.logf("%s is killed for %v", n.Name, outage)
 		must(r.t, n.Kill())
 		clock.Sleep(r.t.Context(), outage)

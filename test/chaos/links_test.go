@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -15,7 +16,10 @@ import (
 	"github.com/whippetmq/whippet/test/cluster/harness"
 )
 
-var mbit = flag.Int("mbit", 0, "limit each direction between two nodes to this many Mbit/s; needs a new network namespace")
+var (
+	mbit    = flag.Int("mbit", 0, "limit each direction between two nodes to this many Mbit/s; needs a new network namespace")
+	release = flag.String("from", "", "with -mbit, the binary of an earlier release, from which the nodes are upgraded under the workload")
+)
 
 const (
 	faultInterval    = 15 * time.Second
@@ -29,12 +33,19 @@ func TestLimitedLinks(t *testing.T) {
 	}
 	limitLinks(t)
 	r, ca := newRun(t), testca.New(t, "chaos")
+	current, err := harness.Binary("")
+	must(t, err)
+	t.Setenv(harness.BinaryVariable, cmp.Or(*release, current))
 	r.cluster = startWithTLS(t, ca)
 	must(t, r.cluster.Topic(t.Context(), stream, topic, partitions))
 	load := startWorkload(t, r.cluster, ca.CertFile)
 	load.awaitProgress()
-	bulk := startBulk(load)
 	r.progress = load.awaitProgress
+	if *release != "" {
+		r.upgrade(current) // first, because releases before 0.5.0 stall on saturated links
+	}
+	r.survivor = r.cluster.Node(0)
+	bulk := startBulk(load)
 
 	periods, saturated := 0, 0
 	for deadline := endOfRun(); periods == 0 || time.Now().Before(deadline); periods++ {
@@ -43,6 +54,7 @@ func TestLimitedLinks(t *testing.T) {
 		if slices.Max(used) >= saturatedPercent {
 			saturated++
 		}
+		r.logUsage(r.survivor)
 		r.injectFault()
 	}
 	if 2*saturated < periods {
@@ -52,6 +64,20 @@ func TestLimitedLinks(t *testing.T) {
 	r.await("3 nodes with all replicas", func(ctx context.Context) error { return r.cluster.Stable(ctx, 3) })
 	load.verify(nil)
 	bulk.verify()
+}
+
+// upgrade restarts the nodes in turn with another binary, and kills each once while the cluster is in that state.
+func (r *run) upgrade(binary string) {
+	r.t.Setenv(harness.BinaryVariable, binary)
+	for _, n := range r.cluster.Nodes() {
+		r.logf("%s is upgraded", n.Name)
+		for _, end := range []func() error{func() error { return n.Stop(r.t.Context()) }, n.Kill} {
+			must(r.t, end())
+			must(r.t, n.Start())
+			r.await("3 nodes with all replicas", func(ctx context.Context) error { return r.cluster.Stable(ctx, 3) })
+			r.progress()
+		}
+	}
 }
 
 // startWithTLS starts three nodes on the limited links. Peers and all clients need TLS.
