@@ -6,7 +6,7 @@ import (
 )
 
 // manualBudget limits the words of prose and tables on the pages that are written for users.
-const manualBudget = 35_000
+const manualBudget = 33_000
 
 func TestManualIsShort(t *testing.T) {
 	word, total := regexp.MustCompile(`\S*[\p{L}\p{N}]\S*`), 0
