@@ -272,7 +272,7 @@ const (
 	// Queues isolate messages that may have crashed a worker. An older node knows neither their outcomes, a return with a delay nor the call.
 	IsolatedDeliveries Feature = 12
 
-	// Version 13
+	// Version 13, that of release 0.5.0
 
 	// Topics remember their former Kafka names, which [OpAutoCreateKafkaTopic] refuses, and no rename takes a topic out of a deny ACL. An
 	// older node cannot read such a checkpoint, and would apply the rename.
