@@ -598,7 +598,7 @@ func TestThousandTopics(t *testing.T) {
 	share := float64(with-without) / float64(span)
 	t.Logf("an open console: %.2f %% of a core on all nodes, which take %.2f %% without it", 100*share, 100*float64(without)/float64(span))
 	if share > 0.01 {
-		t.Errorf("an open console takes %.2f %% of a core", 100*share)
+		speed.Missed(t, "an open console takes %.2f %% of a core", 100*share)
 	}
 }
 
