@@ -196,6 +196,34 @@ func TestDiagnosisOfStuckIggyGroup(t *testing.T) {
 	})
 }
 
+func TestDiagnosisOfStoppedGroup(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.load(in.admin, 1)
+		crash := in.consumeAs("g", 100, 5*time.Second)
+		in.expectDiagnosis(5 * time.Minute)
+		crash()
+		in.expectDiagnosis(4 * time.Minute)
+		in.expectWarning(2*time.Minute, "group_stuck", "has stopped reading s.t", "crashed")
+		in.setConfig("retention.ms", "420000")
+		in.expectDiagnosis(0, "group_losing_records", "group_stuck")
+		in.consumeAs("g", 1000, 5*time.Second)
+		in.expectDiagnosis(time.Minute)
+	})
+}
+
+func TestDiagnosisOfStoppedIggyGroup(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.mustReply(in.admin.CreateConsumerGroup(in.ctx, "s", "t", "g"))
+		in.must(in.admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
+		in.expectDiagnosis(5 * time.Minute)
+		in.must(in.admin.LeaveConsumerGroup(in.ctx, "s", "t", "g"))
+		in.load(in.admin, 1)
+		in.expectWarning(6*time.Minute, "group_stuck", "has stopped reading s.t")
+		in.must(in.admin.DeleteConsumerGroup(in.ctx, "s", "t", "g"))
+		in.expectDiagnosis(0)
+	})
+}
+
 func TestDiagnosisOfSlowGroup(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
 		in.setConfig("retention.ms", "200000")

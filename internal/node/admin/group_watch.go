@@ -21,7 +21,7 @@ type groupWatch struct {
 	history diagnosis.Groups
 }
 
-// WatchGroups samples the active groups that this node judges, until ctx ends. It reads no log and wakes no replica.
+// WatchGroups samples the groups that this node judges, until ctx ends. It reads no log and wakes no replica.
 func (s *Service) WatchGroups(ctx context.Context) {
 	ticker := time.NewTicker(diagnosis.GroupInterval)
 	defer ticker.Stop()
@@ -36,15 +36,17 @@ func (s *Service) WatchGroups(ctx context.Context) {
 	}
 }
 
+type topicSet map[*metadata.Topic]bool
+
 // restingGroups describes a sample in which all groups had members and no lag. It stays valid until something is written.
 type restingGroups struct {
-	topics map[*metadata.Topic]bool
+	topics topicSet
 	writes uint64 // from before the sample; 0 = not counted yet
 }
 
 // sampleGroups takes its previous result, which is nil unless the groups rest. Repeating their sample makes no garbage on an idle node.
 func (s *Service) sampleGroups(ctx context.Context, rest *restingGroups) *restingGroups {
-	next := &restingGroups{topics: map[*metadata.Topic]bool{}}
+	next := &restingGroups{topics: topicSet{}}
 	if rest != nil {
 		if next.writes = s.countWrites(ctx, rest.topics); next.writes == rest.writes {
 			s.groups.mu.Lock()
@@ -53,7 +55,10 @@ func (s *Service) sampleGroups(ctx context.Context, rest *restingGroups) *restin
 			return rest
 		}
 	}
-	samples := append(s.sampleKafkaGroups(ctx, next.topics), s.sampleIggyGroups(ctx, next.topics)...)
+	s.groups.mu.Lock()
+	known := s.groups.history.Established(time.Now())
+	s.groups.mu.Unlock()
+	samples := append(s.sampleKafkaGroups(ctx, known, next.topics), s.sampleIggyGroups(ctx, known, next.topics)...)
 	s.groups.mu.Lock()
 	defer s.groups.mu.Unlock()
 	s.groups.history.Observe(time.Now(), samples)
@@ -64,7 +69,7 @@ func (s *Service) sampleGroups(ctx context.Context, rest *restingGroups) *restin
 }
 
 // countWrites returns a number that grows with each entry of the metadata, of the local coordinators, and of some topics.
-func (s *Service) countWrites(ctx context.Context, topics map[*metadata.Topic]bool) uint64 {
+func (s *Service) countWrites(ctx context.Context, topics topicSet) uint64 {
 	cat := s.cfg.Metadata.Catalog()
 	count := cat.Index() + s.cfg.Store.Elections()
 	for _, mp := range cat.Coordinators() {
@@ -72,7 +77,7 @@ func (s *Service) countWrites(ctx context.Context, topics map[*metadata.Topic]bo
 			count += c.CommitIndex()
 		}
 	}
-	elsewhere := map[*metadata.Topic]bool{}
+	elsewhere := topicSet{}
 	for t := range topics {
 		for _, mp := range t.Partitions {
 			if part := s.cfg.Store.Local(store.KeyOf(t, mp)); part != nil && part.Running() {
@@ -93,17 +98,18 @@ func (s *Service) countWrites(ctx context.Context, topics map[*metadata.Topic]bo
 }
 
 // sampleKafkaGroups adds the topics that the groups read to a set, as does sampleIggyGroups.
-func (s *Service) sampleKafkaGroups(ctx context.Context, topics map[*metadata.Topic]bool) (samples []diagnosis.GroupSample) {
+func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Established, topics topicSet) (samples []diagnosis.GroupSample) {
 	cat := s.cfg.Metadata.Catalog()
+	lastRead := func(group string) []uint64 { return known[diagnosis.GroupID{Name: group}] }
 	var groups []coordinator.Activity
 	for _, mp := range cat.Coordinators() {
 		if c := s.cfg.Store.LocalCoordinator(mp); c != nil {
-			groups = append(groups, c.Activity(diagnosis.ActiveFor)...)
+			groups = append(groups, c.Activity(diagnosis.ActiveFor, func(id string) bool { return lastRead(id) != nil })...)
 		}
 	}
 	read := make([]map[*metadata.Topic][]coordinator.ActiveOffset, len(groups))
 	for i, g := range groups {
-		read[i] = offsetsInUse(cat, g)
+		read[i] = offsetsInUse(cat, g, lastRead(g.ID))
 		for t := range read[i] {
 			topics[t] = true
 		}
@@ -111,6 +117,7 @@ func (s *Service) sampleKafkaGroups(ctx context.Context, topics map[*metadata.To
 	s.refreshStats(ctx, maps.Keys(topics))
 	for i, g := range groups {
 		sample := newSample(diagnosis.GroupID{Name: g.ID}, g.Members, uint64(g.Generation))
+		sample.Stopped = g.Stopped
 		for t, offsets := range read[i] {
 			if positions := s.kafkaPositions(t, offsets); positions != nil {
 				sample.Topics[t.Created] = positions
@@ -126,7 +133,7 @@ func newSample(id diagnosis.GroupID, members int, generation uint64) diagnosis.G
 }
 
 // offsetsInUse omits the topics that a group no longer reads, and those in which only a mirror commits for it.
-func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity) map[*metadata.Topic][]coordinator.ActiveOffset {
+func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity, lastRead []uint64) map[*metadata.Topic][]coordinator.ActiveOffset {
 	assigned := map[string]bool{}
 	for _, m := range g.Assigned {
 		for _, a := range coordinator.DecodeAssignment(m.Assignment) {
@@ -135,7 +142,11 @@ func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity) map[*metadata.T
 	}
 	byTopic := map[*metadata.Topic][]coordinator.ActiveOffset{}
 	for _, o := range g.Offsets {
-		if t := store.OffsetTopic(cat, o.Key); t != nil && o.Offset >= 0 && (assigned[t.Kafka.Name] || o.Recent && !t.ReadOnly()) {
+		t := store.OffsetTopic(cat, o.Key)
+		if t == nil || o.Offset < 0 {
+			continue
+		}
+		if assigned[t.Kafka.Name] || !t.ReadOnly() && (o.Recent || g.Members == 0 && slices.Contains(lastRead, t.Created)) {
 			byTopic[t] = append(byTopic[t], o)
 		}
 	}
@@ -167,14 +178,14 @@ func (s *Service) leadsMetadata() bool {
 	return s.cfg.Store.Metadata().Leadership().Leader == s.cfg.Peers.Self()
 }
 
-func (s *Service) sampleIggyGroups(ctx context.Context, topics map[*metadata.Topic]bool) (samples []diagnosis.GroupSample) {
+func (s *Service) sampleIggyGroups(ctx context.Context, known diagnosis.Established, topics topicSet) (samples []diagnosis.GroupSample) {
 	if !s.leadsMetadata() {
 		return nil
 	}
 	active := map[*metadata.Topic][]*metadata.Group{}
 	for t := range s.cfg.Metadata.Catalog().Topics() {
 		for _, g := range t.Groups() {
-			if g.MemberCount() > 0 {
+			if g.MemberCount() > 0 || known[diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}] != nil {
 				active[t], topics[t] = append(active[t], g), true
 			}
 		}
@@ -183,6 +194,7 @@ func (s *Service) sampleIggyGroups(ctx context.Context, topics map[*metadata.Top
 	for t, groups := range active {
 		for _, g := range groups {
 			sample := newSample(diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}, g.MemberCount(), g.Generation)
+			sample.Stopped = sample.Members == 0
 			if positions := s.iggyPositions(t, g); positions != nil {
 				sample.Topics[t.Created] = positions
 			}

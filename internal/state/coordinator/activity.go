@@ -11,6 +11,7 @@ import (
 type Activity struct {
 	ID         string
 	Members    int
+	Stopped    bool // it has neither members nor a recent commit
 	Generation int32
 	Assigned   []Member // empty during a rebalance
 	Offsets    []ActiveOffset
@@ -23,15 +24,17 @@ type ActiveOffset struct {
 	Recent bool
 }
 
-// Activity returns the classic and consumer groups that have members, or have committed within a time. It does not visit the offsets of
-// other groups.
-func (l *Leader) Activity(within time.Duration) (groups []Activity) {
+// Activity returns the classic and consumer groups that have members, have committed within a time, or are wanted anyway. It does not
+// visit the offsets of other groups.
+func (l *Leader) Activity(within time.Duration, wanted func(id string) bool) (groups []Activity) {
 	cutoff := l.timestamp() - within
 	for id, g := range l.state.groups {
-		if g.isShare() || g.memberCount() == 0 && !g.committedAfter(cutoff) {
+		stopped := g.memberCount() == 0 && !g.committedAfter(cutoff)
+		if g.isShare() || stopped && !wanted(id) {
 			continue
 		}
-		a := Activity{id, g.memberCount(), g.generation.Number, slices.Clone(g.assignedMembers()), make([]ActiveOffset, 0, len(g.offsets))}
+		a := Activity{id, g.memberCount(), stopped, g.generation.Number, slices.Clone(g.assignedMembers()), nil}
+		a.Offsets = make([]ActiveOffset, 0, len(g.offsets))
 		for _, o := range g.offsets {
 			a.Offsets = append(a.Offsets, ActiveOffset{o.Key, o.Offset, g.topics[o.topic()].committed > cutoff})
 		}

@@ -21,7 +21,7 @@ func replay(lag func(second int) int, keep Retention) (kinds []Kind, trend Trend
 	var gs Groups
 	for s := 0; s <= 1800; s += 15 {
 		end, unread := uint64(1e6+100*s), uint64(lag(s))
-		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{7: {{0, end - unread, end, unread, unread}}}}})
+		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{7: {{0, end - unread, end, unread, unread}}}, false}})
 		for _, g := range gs.Candidates(second(s)) {
 			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}}
 			for _, f := range r.Findings() {
@@ -73,7 +73,7 @@ func TestCommitIntervalIsNoFinding(t *testing.T) {
 func TestHistoriesAreBounded(t *testing.T) {
 	var gs Groups
 	for s := 0; s < 3600; s += 15 {
-		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}}})
+		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}, false}})
 	}
 	if topics := gs.byID[billing].topics; len(topics[1].points) != 41 || len(topics[2].points) != 1 {
 		t.Errorf("%d points of a busy topic, and %d of an idle one", len(topics[1].points), len(topics[2].points))
@@ -87,6 +87,19 @@ func TestHistoriesAreBounded(t *testing.T) {
 	}
 	if gs.Observe(second(4000), nil); len(gs.byID) != 0 {
 		t.Errorf("%d inactive groups remain", len(gs.byID))
+	}
+}
+
+func TestStoppedGroupIsSampledForADay(t *testing.T) {
+	for active, want := range map[int]int{180: 195, 300: 300 + 24*3600} {
+		var gs Groups
+		s := 0
+		for ; s <= active || s <= want && gs.Established(second(s))[billing] != nil; s += 15 {
+			gs.Observe(second(s), []GroupSample{{GroupID: billing, Topics: map[uint64][]Position{1: {{}}}, Stopped: s > active}})
+		}
+		if s != want {
+			t.Errorf("active for %d s: sampled for %d s, want %d", active, s, want)
+		}
 	}
 }
 

@@ -11,9 +11,13 @@ import (
 const (
 	// GroupInterval is the time between two samples of a group.
 	GroupInterval = 15 * time.Second
-	// ActiveFor is how long a group without members is sampled after a commit.
+	// ActiveFor is how long a group without members is active after a commit.
 	ActiveFor = time.Minute
-	groupSpan = 10 * time.Minute
+	// A group that has been active for establishedAfter is sampled for stoppedFor more; others may be ad hoc readers or short jobs. It is
+	// less than the time after which a hung consumer leaves its group.
+	establishedAfter = stuckAfter - time.Minute
+	stoppedFor       = 24 * time.Hour
+	groupSpan        = 10 * time.Minute
 	// A history that gets no samples is judged until staleAfter, and kept until forgetAfter, which bridges the restarts of a consumer.
 	staleAfter  = 3 * GroupInterval
 	forgetAfter = 5 * time.Minute
@@ -28,7 +32,7 @@ type GroupID struct {
 	IggyTopic uint64
 }
 
-// GroupSample is the state of an active group.
+// GroupSample is the state of an active or established group.
 type GroupSample struct {
 	GroupID
 
@@ -36,6 +40,8 @@ type GroupSample struct {
 	Generation uint64
 	// Topics are those that it reads, by metadata.Topic.Created. One with an unavailable partition is left out.
 	Topics map[uint64][]Position
+	// Stopped means that it has neither members nor a recent commit.
+	Stopped bool
 }
 
 // Busy reports whether time alone can change the verdict on the group, because it lags or has no members.
@@ -55,22 +61,24 @@ type Position struct {
 	UnreadBytes      uint64 // an estimate
 }
 
-// Groups has the histories of the active groups. The zero value is empty.
+// Groups has the histories of the sampled groups. The zero value is empty.
 type Groups struct {
 	byID    map[GroupID]*groupHistory
 	sampled time.Time
 }
 
 type groupHistory struct {
-	seen       time.Time
-	generation uint64
-	rebalances rebalances
-	topics     map[uint64]*Progress
+	seen          time.Time
+	first, active time.Time // of its first sample, and of the last one before it stopped
+	generation    uint64
+	rebalances    rebalances
+	topics        map[uint64]*Progress
 }
 
 // Progress is the history of a group in a topic. Its slices and maps are replaced or appended to, so a copy is a snapshot.
 type Progress struct {
 	seen        time.Time
+	stopped     bool
 	partitions  int
 	points      []point          // only changes, oldest first; each holds until the next
 	lagging     map[uint32]stall // by partition
@@ -92,7 +100,7 @@ type stall struct {
 	overdue bool // records of the previous sample are still unread
 }
 
-// Observe adds one sample of each active group.
+// Observe adds one sample of each active or established group.
 func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 	topics := gs.expire(now)
 	gs.sampled = now
@@ -102,8 +110,11 @@ func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 			if len(gs.byID) >= maxHistories {
 				continue
 			}
-			g = &groupHistory{generation: s.Generation, topics: map[uint64]*Progress{}}
+			g = &groupHistory{first: now, generation: s.Generation, topics: map[uint64]*Progress{}}
 			gs.byID[s.GroupID] = g
+		}
+		if !s.Stopped {
+			g.active = now
 		}
 		if g.seen = now; s.Generation != g.generation && s.Members > 0 {
 			g.generation = s.Generation
@@ -114,17 +125,32 @@ func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 				g.topics[id], topics = new(Progress), topics+1
 			}
 			if p := g.topics[id]; p != nil {
+				p.stopped = s.Stopped
 				p.observe(now, positions)
 			}
 		}
 	}
 }
 
+// Established has the groups that are sampled even without members, with the topics that they last read.
+type Established map[GroupID][]uint64
+
+// Established returns a snapshot for the next sample.
+func (gs *Groups) Established(now time.Time) Established {
+	all := Established{}
+	for id, g := range gs.byID {
+		if g.active.Sub(g.first) >= establishedAfter && now.Sub(g.active) < stoppedFor {
+			all[id] = slices.Collect(maps.Keys(g.topics))
+		}
+	}
+	return all
+}
+
 // Repeat is Observe with the previous samples, of which none may be busy.
 func (gs *Groups) Repeat(now time.Time) {
 	for _, g := range gs.byID {
 		if g.seen.Equal(gs.sampled) {
-			g.seen = now
+			g.seen, g.active = now, now
 		}
 		for _, p := range g.topics {
 			if p.seen.Equal(gs.sampled) {
@@ -209,7 +235,7 @@ type Group struct {
 	rebalances rebalances
 }
 
-// Group returns the history of a group, which is empty if it is not active.
+// Group returns the history of a group, which is empty if it is not sampled.
 func (gs *Groups) Group(now time.Time, id GroupID) Group {
 	out := Group{GroupID: id, Topics: map[uint64]Progress{}}
 	if g := gs.byID[id]; g != nil {

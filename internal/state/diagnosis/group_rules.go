@@ -152,6 +152,11 @@ func (r *Reader) Findings() (found []Finding) {
 }
 
 func (r *Reader) stuckFinding(s stall) Finding {
+	if r.stopped {
+		return r.finding(GroupStuck, r.Topic, s.since,
+			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).lag),
+			"Check whether its consumers have crashed or hang. If it is no longer needed, delete the group.")
+	}
 	partitions := 0
 	for _, other := range r.lagging {
 		if r.isStuck(other) {
