@@ -320,6 +320,23 @@ func TestDiagnosisOfFillingDisk(t *testing.T) {
 	})
 }
 
+func TestDiagnosisOfFillingDiskWithTiering(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.start(1)
+		a.configure("remote.storage.enable=true")
+		a.disks[1].SetCapacity(1 << 30)
+		for range 7 {
+			a.write(1)
+			time.Sleep(time.Minute)
+		}
+		if got := caseOf(a.expectDiagnosis(0, "disk_filling"), "disk_filling"); !strings.Contains(got.NextStep, "local.retention.bytes") {
+			t.Errorf("the next step would delete records: %+v", got)
+		}
+		a.configure("local.retention.bytes=50000000")
+		a.expectDiagnosis(0)
+	})
+}
+
 func TestDiagnosisOfFewReplicas(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		for i, kind := range []string{"one_replica", "two_replicas"} {

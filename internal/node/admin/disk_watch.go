@@ -50,8 +50,8 @@ func (s *Service) diskWarnings(v viewer, node string) []diagnosis.Finding {
 }
 
 func (s *Service) storedTopic(v viewer, t *metadata.Topic) diagnosis.StoredTopic {
-	keep := s.cfg.Upkeep.Limits(t)
-	stored := diagnosis.StoredTopic{MaxAge: keep.Age}
+	keep := s.cfg.Upkeep.DiskLimits(t)
+	stored := diagnosis.StoredTopic{MaxAge: keep.Age, Uploads: t.Tiering().Uploads()}
 	for _, mp := range t.Partitions {
 		if mp.Holds(s.replica()) {
 			stored.MaxBytes += float64(keep.PartitionBytes)

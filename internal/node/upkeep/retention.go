@@ -63,6 +63,21 @@ func (s *Service) Limits(t *metadata.Topic) (r diagnosis.Retention) {
 	return r
 }
 
+// DiskLimits is Limits for the records on disk. A local limit never exceeds the total one.
+func (s *Service) DiskLimits(t *metadata.Topic) diagnosis.Retention {
+	r, local := s.Limits(t), t.Tiering()
+	if s.cfg.Retention.Off || !local.Uploads() {
+		return r
+	}
+	if local.LocalAge <= math.MaxInt64/1000 {
+		r.Age = time.Duration(max(1, local.LocalAge)) * time.Microsecond
+	}
+	if local.LocalBytes != wire.Unlimited {
+		r.PartitionBytes = max(1, local.LocalBytes)
+	}
+	return r
+}
+
 // retentionPlan is what a partition is to keep.
 type retentionPlan struct {
 	part    Partition

@@ -58,6 +58,8 @@ type StoredTopic struct {
 	// MaxBytes and MaxAge are the limits of its retention; 0 = none. Deletion takes whole segments, and so may exceed them by SegmentBytes.
 	MaxBytes, SegmentBytes float64
 	MaxAge                 time.Duration
+	// Uploads means that a local limit would free space without deleting records.
+	Uploads bool
 }
 
 // growth returns how many bytes a topic of some size gains within the horizon, at a rate in bytes per second.
@@ -90,7 +92,7 @@ func (d Disk) Findings(node string, topics func() map[uint64]StoredTopic) []Find
 		rate := (size - float64(first.sizes[id])) / elapsed
 		growth := t.growth(size, rate)
 		if otherRate, needed = otherRate-rate, needed+growth; growth > 0 && t.Name != "" {
-			growing = append(growing, growingTopic{t.Topic, rate, growth})
+			growing = append(growing, growingTopic{t, rate, growth})
 		}
 	}
 	otherGrowth := max(0, otherRate) * diskHorizon.Seconds()
@@ -104,19 +106,23 @@ func (d Disk) Findings(node string, topics func() map[uint64]StoredTopic) []Find
 			"Find what else writes to that file system, or enlarge it.")}
 	}
 	top, sentence := describeGrowth(growing)
+	limit := "retention.bytes"
+	if top.Uploads {
+		limit = "local.retention.bytes"
+	}
 	f := top.finding(DiskFilling, d.since, text+sentence, "Enlarge the disk, or limit each partition with "+
-		command("topic alter-config %s --set retention.bytes=SIZE", cmp.Or(top.Name, "TOPIC"))+".")
+		command("topic alter-config %s --set "+limit+"=SIZE", cmp.Or(top.Name, "TOPIC"))+".")
 	f.Node = node
 	return []Finding{f}
 }
 
 type growingTopic struct {
-	Topic
+	StoredTopic
 
 	rate, growth float64
 }
 
-func describeGrowth(topics []growingTopic) (top Topic, sentence string) {
+func describeGrowth(topics []growingTopic) (top StoredTopic, sentence string) {
 	if len(topics) == 0 {
 		return top, ""
 	}
@@ -127,5 +133,5 @@ func describeGrowth(topics []growingTopic) (top Topic, sentence string) {
 	for _, t := range topics[:min(len(topics), namedTopics)] {
 		names = append(names, fmt.Sprintf("%s (%s per hour)", t.Name, units.Size(uint64(t.rate*time.Hour.Seconds()))))
 	}
-	return topics[0].Topic, " Growing most: " + strings.Join(names, ", ") + "."
+	return topics[0].StoredTopic, " Growing most: " + strings.Join(names, ", ") + "."
 }
