@@ -153,7 +153,7 @@ func healthRows(v schema.ClusterHealth) [][]string {
 	}
 }
 
-// diagnosisLines describes the first cases of each kind. Next steps mostly differ only in names, so it shows that of the first case.
+// diagnosisLines describes the first cases of each kind. It omits a next step that repeats the previous one.
 func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 	for _, d := range all {
 		severity := "Warning"
@@ -166,7 +166,7 @@ func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 			if a.Since != 0 {
 				a.Text += " (since " + units.TimeZoned(a.Since) + ")"
 			}
-			if lines = append(lines, "  "+a.Text); i == 0 && a.NextStep != "" {
+			if lines = append(lines, "  "+a.Text); a.NextStep != "" && (i == 0 || a.NextStep != shown[i-1].NextStep) {
 				lines = append(lines, "    Next step: "+a.NextStep)
 			}
 		}
