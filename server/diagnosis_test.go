@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -361,11 +363,24 @@ func TestDiagnosisOfMirror(t *testing.T) {
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
 		m.expectDiagnosis(time.Second)
 	})
+	withScriptedSource(t, "failing first copy", func(t *testing.T, m scriptedMirror) {
+		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+			if fetch, ok := req.(*kmsg.FetchRequest); ok {
+				return &kmsg.FetchResponse{Version: fetch.Version, ErrorCode: kerr.UnknownServerError.Code}
+			}
+			return nil
+		})
+		m.create()
+		m.expectDiagnosis(4 * time.Minute)
+		m.expectDiagnosis(2*time.Minute, "mirror_stopped")
+		m.source.Intercept(nil)
+		m.expectDiagnosis(time.Minute)
+	})
 	withScriptedSource(t, "unreachable source", func(t *testing.T, m scriptedMirror) {
 		m.copyAll()
 		m.expectDiagnosis(time.Minute)
 		m.source.Close()
-		incident{m.mirrorFixture, t.Context()}.expectWarning(6*time.Minute, "mirror_stopped", "no longer in sync", "mirror status m")
+		incident{m.mirrorFixture, t.Context()}.expectWarning(6*time.Minute, "mirror_stopped", "not in sync", "mirror status m")
 	})
 }
 

@@ -60,7 +60,7 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	}
 	for _, m := range s.cfg.Mirrors.Metrics().Topics {
 		if t := v.cat.KafkaTopic(m.Topic); v.mayTopic(metadata.ActionRoute, t) {
-			found = append(found, diagnosis.OfMirrorLag(now, v.cat, t, time.Duration(m.LagSeconds*float64(time.Second)))...)
+			found = append(found, diagnosis.OfMirrorLag(now, v.cat, t, time.Duration(m.LagSeconds*float64(time.Second)), m.Failing)...)
 		}
 	}
 	return &nodeWarnings{diagnosis.Limit(found), s.ledQueues(v)}

@@ -21,6 +21,7 @@ type TopicMetrics struct {
 	LagOffsets    int64 // as far as the source's ends are known
 	LagSeconds    float64
 	Stopped       bool
+	Failing       bool // the last attempt to copy some partition has failed
 
 	Bytes, ForwardedBytes, SkippedOffsets, StrandedOffsets uint64
 }
@@ -61,6 +62,7 @@ func (c *copier) metrics() map[uint64]TopicMetrics {
 		if t := topics[pc.topic.Created]; pc.topic.ReadOnly() {
 			t.LagOffsets += max(0, pc.sourceEnd-int64(pc.part.MirrorPosition().End))
 			t.LagSeconds = max(t.LagSeconds, pc.lag(pc.synced, now).Seconds())
+			t.Failing = t.Failing || pc.problem != nil
 			topics[pc.topic.Created] = t
 		}
 	}

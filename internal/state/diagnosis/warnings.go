@@ -61,13 +61,13 @@ func mirrorFinding(m *metadata.Mirror, t *metadata.Topic, since time.Time, text,
 	return f
 }
 
-// OfMirrorLag warns of a running mirror that no longer follows its source. The first copy may take any time.
-func OfMirrorLag(now time.Time, cat *metadata.Catalog, t *metadata.Topic, lag time.Duration) []Finding {
+// OfMirrorLag warns of a running mirror that no longer follows its source. The first copy may take any time unless it is failing.
+func OfMirrorLag(now time.Time, cat *metadata.Catalog, t *metadata.Topic, lag time.Duration, failing bool) []Finding {
 	m := mirrorOf(cat, t)
-	if m == nil || m.Paused || t.Mirror.State == wire.MirrorStopped || t.Mirror.Synced == 0 || lag < mirrorLagLimit {
+	if m == nil || m.Paused || t.Mirror.State == wire.MirrorStopped || t.Mirror.Synced == 0 && !failing || lag < mirrorLagLimit {
 		return nil
 	}
-	return []Finding{mirrorFinding(m, t, now.Add(-lag), fmt.Sprintf("is no longer in sync with the source of %s.", t.Kafka.Name),
+	return []Finding{mirrorFinding(m, t, now.Add(-lag), fmt.Sprintf("is not in sync with the source of %s.", t.Kafka.Name),
 		command("mirror status %s", m.Name)+" shows the cause, such as an unreachable source or a refused login.")}
 }
 
