@@ -96,11 +96,14 @@ func (i tokenIssuer) fetchToken(ctx context.Context) (oauth.Auth, error) {
 	req.Close = true
 	req.SetBasicAuth(i.clientID, i.secret)
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := (&http.Client{CheckRedirect: stayAtOrigin}).Do(req)
 	if err != nil {
 		return oauth.Auth{}, err
 	}
 	defer func() { _ = resp.Body.Close() }() // read only
+	if resp.StatusCode/100 == 3 {
+		return oauth.Auth{}, fmt.Errorf("sasl.oauthbearer.token.endpoint.url answered %s, which is not followed: set the final URL", resp.Status)
+	}
 	var grant struct {
 		Token string `json:"access_token"`
 	}
@@ -108,4 +111,13 @@ func (i tokenIssuer) fetchToken(ctx context.Context) (oauth.Auth, error) {
 		return oauth.Auth{}, fmt.Errorf("sasl.oauthbearer.token.endpoint.url answered %s without an access token", resp.Status)
 	}
 	return oauth.Auth{Token: grant.Token}, nil
+}
+
+// stayAtOrigin follows a redirect only within one server. By default the secret would also go to another port or a subdomain, or leave TLS.
+func stayAtOrigin(next *http.Request, via []*http.Request) error {
+	const maxRedirects = 10
+	if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(via) >= maxRedirects {
+		return http.ErrUseLastResponse
+	}
+	return nil
 }
