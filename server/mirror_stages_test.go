@@ -33,6 +33,40 @@ func (m scriptedMirror) copyWithSibling(topic string) *groupMirror {
 	return newGroupMirror(m.mirrorFixture)
 }
 
+// wantMissing waits until the topic "t" is a problem, and checks that it blocks the promotion of the whole mirror.
+func (m *groupMirror) wantMissing(why string) {
+	m.t.Helper()
+	if got := m.awaitMirror(why, reportsProblem(why)).Missing; len(got) != 1 || got[0].Name != "t" || !strings.Contains(got[0].Reason, why) {
+		m.t.Errorf("missing: %+v, want t with %q", got, why)
+	}
+	m.wantError(errorOf(m.admin.PromoteMirror(m.t.Context(), "m", client.PromoteMirrorOptions{})), why)
+}
+
+func TestOverlappingMirrorsLeaveNoGroupBehind(t *testing.T) {
+	withScriptedSource(t, "until the first selects them", func(t *testing.T, s scriptedMirror) {
+		m := s.copyWithSibling("t")
+		selectGroups := func(groups, excluded string) {
+			m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) {
+				s.Name, s.Topics, s.Groups, s.ExcludeGroups = "sibling", "t", groups, excluded
+			})))
+		}
+		s.source.CreateTopic("u", 1)
+		m.create()
+		for _, patterns := range [][2]string{{"search", ""}, {"", ""}, {".*", "billing"}} {
+			selectGroups(patterns[0], patterns[1])
+			m.wantMissing("mirror update sibling")
+			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})), "mirror m selects it")
+		}
+		selectGroups(".*", "")
+		m.awaitProblems()
+		m.must(m.admin.PauseMirror(t.Context(), "sibling"))
+		m.wantMissing("paused or stopped in mirror sibling")
+		selectGroups("search", "")
+		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
+		m.wantMissing("offsets of only its own groups")
+	})
+}
+
 func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 	withScriptedSource(t, "at each stage", func(t *testing.T, s scriptedMirror) {
 		m := s.copyWithSibling("t")
@@ -49,10 +83,16 @@ func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 		wantSkipped("t: copied by another mirror")
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
 		wantSkipped("t: promoted earlier")
+		s.append("stranded")
+		m.wantMissing("the source has records that mirror sibling did not copy")
 		m.must(m.admin.DeleteMirror(t.Context(), "sibling"))
-		wantSkipped("t: promoted earlier")
+		m.wantMissing("promoted earlier: if its clients have moved here")
 		m.must(m.admin.UpdateTopic(t.Context(), metadata.KafkaStream, "t", "renamed", nil))
-		wantSkipped("t: promoted earlier")
+		m.wantMissing("the local topic renamed")
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "t" })))
+		m.mustReply(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}))
+		m.awaitProblems()
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
 		m.must(m.admin.DeleteTopic(t.Context(), metadata.KafkaStream, "renamed")) // as for a failback
 		m.awaitSynced("t")
 	})
@@ -78,7 +118,7 @@ func TestMirrorReportsASplitTopic(t *testing.T) {
 		m.create(selecting("u"))
 		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "audit", 1))
 		m.awaitProblems("topic audit: it exists in both clusters")
-		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "audit" })))
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(selecting("u"), func(s *wire.MirrorSettings) { s.ExcludeTopics = "audit" })))
 		m.awaitProblems()
 		m.awaitMirror("the note", reportsNote("audit: in both clusters"))
 	})

@@ -194,7 +194,7 @@ func (w *world) checkMirror() {
 	w.insist("delete the mirror", func(ctx context.Context, c *client.Client) error { return c.DeleteMirror(ctx, mirrorName) })
 }
 
-// checkNextStage creates a second mirror of the promoted topics, which must neither copy nor miss them.
+// checkNextStage creates a second mirror of the promoted topics, which must report them instead of copying them.
 func (w *world) checkNextStage() {
 	if slices.ContainsFunc(w.mirror.topics, func(t *topic) bool { return !w.history.Intact(t.name) }) {
 		return // a remedy may have deleted it
@@ -205,9 +205,9 @@ func (w *world) checkNextStage() {
 		switch status, err := c.Mirror(ctx, name); {
 		case err != nil:
 			return err
-		case len(status.Topics)+len(status.Missing) > 0:
+		case len(status.Topics) > 0, slices.ContainsFunc(status.Missing, func(t wire.MirrorMissingTopic) bool { return t.Reason == "" }):
 			w.fail(model.MirrorsProgress, "a second mirror wants promoted topics: %+v", status)
-		case len(status.Notes) == 0:
+		case len(status.Notes) == 0, len(status.Missing) == 0:
 			return fmt.Errorf("it does not name the promoted topics: %+v", status)
 		}
 		return nil

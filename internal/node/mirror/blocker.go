@@ -45,7 +45,7 @@ type inventory struct {
 // inventory adds the blockers that the supervisor knows to those of the groups.
 func (s *supervisor) inventory(m *metadata.Mirror, reports map[source.Partition]progress, ofGroups []blocker) inventory {
 	inv := inventory{m, reports, map[string][]blocker{}}
-	for _, b := range slices.Concat(ofGroups, s.topics.aclBlockers(), s.attempts.blockers(time.Now())) {
+	for _, b := range slices.Concat(ofGroups, s.topics.aclBlockers(), overlapBlockers(s.Store.Catalog(), m), s.attempts.blockers(time.Now())) {
 		inv.others[b.topic] = append(inv.others[b.topic], b)
 	}
 	return inv

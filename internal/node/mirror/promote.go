@@ -223,6 +223,10 @@ func (p *promoter) prepare(ctx context.Context) (topics []*metadata.Topic, deny 
 			missing = refusalOf(p.topics.missingBlockers(), p.Force)
 		}
 	}
+	if p.whole && p.topics.hasNothingLeft() { // not a conflict, which callers would retry
+		return nil, nil, command.Refusef(command.ErrInvalidMirror,
+			"it has no topics, and its status says why it skips the selected ones; "+nothingLeft, p.name)
+	}
 	if missing != nil {
 		return nil, nil, blocked(missing)
 	}

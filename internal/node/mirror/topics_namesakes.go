@@ -39,9 +39,13 @@ func occupant(cat localTopics, found *sourceTopic) *metadata.Topic {
 	return namesake(cat, found)
 }
 
-// stageOf returns the stage of a source's topic, which may have been renamed here since its promotion.
+// localTopic finds a source's topic, which may have been renamed here since its promotion.
+func localTopic(cat localTopics, name string) *metadata.Topic {
+	return cmp.Or(cat.KafkaTopic(name), cat.RenamedKafkaTopic(name))
+}
+
 func stageOf(cat localTopics, move metadata.Move, name string) metadata.Stage {
-	return move.Stage(cmp.Or(cat.KafkaTopic(name), cat.RenamedKafkaTopic(name)))
+	return move.Stage(localTopic(cat, name))
 }
 
 // needsCopy reports whether a mirror selects a topic that no mirror of its source copies or has moved.
@@ -69,6 +73,9 @@ func reportNamesakes(cat localTopics, m *metadata.Mirror, listed []*sourceTopic)
 		case m.Forward || len(m.Promoted) > 0: // applications may have moved
 			split = append(split, found.name)
 		}
+	}
+	for _, t := range uncoveredTopics(cat, m, listed) {
+		problems = append(problems, "topic "+t.Name+": "+t.Reason)
 	}
 	return problems, slices.Concat(
 		noteOn(moved, "promoted earlier, so what the source has received since is not copied"),
