@@ -8,7 +8,7 @@ type Signals interface {
 	Alive(node uint64) bool       // it has answered within the last election timeout
 	Departed(node uint64) bool    // it has announced its shutdown
 	Stopped(node uint64) bool     // its machine refuses connections
-	Unreachable(node uint64) bool // its machine does not even refuse them, or its own do not arrive
+	Unreachable(node uint64) bool // its machine does not even refuse them, handshakes are rejected, or its own do not arrive
 	DownFor(node uint64, period time.Duration) bool
 	Condition(node uint64) Condition
 }

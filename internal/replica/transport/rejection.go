@@ -1,0 +1,31 @@
+package transport
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"syscall"
+)
+
+// isRejection reports whether a handshake has failed because the two sides do not accept each other's certificate, secret or version.
+// The peer then runs, and may form a quorum without this node.
+func isRejection(err error) bool {
+	if refused, ok := errors.AsType[*RefusedError](err); ok {
+		return refused.Reason == ReasonProof || refused.Reason == ReasonVersion
+	}
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Op == "remote error" // a TLS alert, whose type is not exported
+	}
+	return errors.As(err, new(x509.UnknownAuthorityError)) || errors.As(err, new(x509.CertificateInvalidError)) ||
+		errors.As(err, new(tls.RecordHeaderError))
+}
+
+// recordRejection takes the result of a link's dial. A broken connection changes nothing, because a reset can overtake a TLS alert.
+func (p *peer) recordRejection(err error) {
+	if isRejection(err) {
+		p.rejected.Store(true)
+	} else if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+		p.rejected.Store(false)
+	}
+}
