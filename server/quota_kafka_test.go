@@ -123,6 +123,11 @@ func TestFirstSmallProducePassesADebt(t *testing.T) {
 		if millis := produce("a debt of 50 s", worker, 500_000, 500*time.Millisecond); millis != 25_000 {
 			t.Errorf("a throttle time of %d ms, want 25 s", millis)
 		}
+		time.Sleep(30 * time.Second)
+		for range 13 {
+			produce("a burst of 5 s", k.connect(k.seed), 3800, 0)
+		}
+		produce("a first request beyond the burst", k.connect(k.seed), 3800, 25100*time.Millisecond)
 	})
 }
 

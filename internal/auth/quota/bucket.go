@@ -11,6 +11,8 @@ const (
 	trafficBurst = 2 * time.Second
 	// rareBurst is the same for connections and partitions, which clients create in bursts when they start.
 	rareBurst = 10 * time.Second
+	// aheadBurst is how much quota requests can take ahead of waiting ones at a time.
+	aheadBurst = 5 * time.Second
 	// maxDebt keeps the arithmetic from overflowing with a tiny rate.
 	maxDebt = 24 * time.Hour
 	// requestsPerPercent converts request_percentage. Go has no thread time, so each request counts as 100 µs.
@@ -25,6 +27,8 @@ type bucket struct {
 	// skipped is the total cost of the requests that were refunded after their turn had come. Each moves all waiting requests up.
 	skipped atomic.Int64
 	retries retries
+	// aheadFull is the time at which all of aheadBurst is available again.
+	aheadFull atomic.Int64
 
 	version uint64 // of the set that the rate is from; guarded by Limiter.mu
 }
@@ -66,6 +70,22 @@ func (b *bucket) take(now time.Duration, n int, limit time.Duration) (debt, adde
 	}
 }
 
+// takeAhead removes n tokens in spite of a debt, unless aheadBurst is used up. That refills at half the rate, so that the other half pays
+// off the debt.
+func (b *bucket) takeAhead(now time.Duration, n int) bool {
+	for {
+		full := b.aheadFull.Load()
+		refill := max(0, time.Duration(full)-now)
+		if refill >= 2*aheadBurst {
+			return false
+		}
+		if b.aheadFull.CompareAndSwap(full, int64(now+refill+2*b.cost(n))) {
+			b.take(now, n, math.MaxInt64)
+			return true
+		}
+	}
+}
+
 // setRate changes the rate. A higher one pays off the debt sooner. A lower one does not prolong it, since the tokens were taken within
 // the earlier quota.
 func (b *bucket) setRate(now time.Duration, rate float64) {
@@ -74,6 +94,7 @@ func (b *bucket) setRate(now time.Duration, rate float64) {
 		full := b.full.Load()
 		if b.full.CompareAndSwap(full, int64(now+scale(max(0, time.Duration(full)-now), old/rate))) {
 			b.retries.resetSpacing()
+			b.aheadFull.Store(0)
 			return
 		}
 	}

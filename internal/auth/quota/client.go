@@ -89,6 +89,12 @@ func (c *Client) TryCharge(k Key, n int) bool {
 	return taken
 }
 
+// TryChargeAhead is TryCharge for a request that may pass a debt, as long as such requests take at most half of the rate.
+func (c *Client) TryChargeAhead(k Key, n int) bool {
+	b := c.bucket(k)
+	return b == nil || c.TryCharge(k, n) || b.takeAhead(c.limiter.now(), n)
+}
+
 // ReplyLimit lowers the size limit of a reply to a consumer's saved quota. Replies are charged afterwards, so concurrent ones can each get
 // all of it, which adds debt. The result is at least 1, unless limit is lower.
 func (c *Client) ReplyLimit(limit int) int {

@@ -49,6 +49,16 @@ func TestARequestAboveTheBurstPassesOnce(t *testing.T) {
 	wantDebt(t, "after an idle hour", c, time.Second)
 }
 
+func TestRequestsThatPassADebtLetItShrink(t *testing.T) {
+	n := newNode(Entity{User: byDefault}, 1000)
+	c := n.Client("a", "x")
+	c.Charge(ProducerByteRate, 102_000)
+	for ; n.time < time.Minute; n.time += 100 * time.Millisecond {
+		c.TryChargeAhead(ProducerByteRate, 1000)
+	}
+	wantDebt(t, "100 s and a burst of 5 s, after a minute at half the rate", c, 75*time.Second)
+}
+
 func TestWaitingRequestsPassInOrderAndFollowChanges(t *testing.T) {
 	user := Entity{User: Name("a")}
 	n := newNode(user, 1000)

@@ -17,8 +17,8 @@ const (
 	clientIDAt = lengthSize + 2 + 2 + 4
 	// produceHeadSize is how much of a waiting Produce request is searched for its acks and timeout.
 	produceHeadSize = 1 << 10
-	// smallProduce is the size up to which a connection's first Produce does not wait for bytes, so that a short job is not stuck behind
-	// its tenant's backlog. A larger one waits: producers that time out reconnect, and their retries would pass without a limit.
+	// smallProduce is the size up to which a connection's first Produce may pass a debt of bytes, so that a short job is not stuck behind
+	// its tenant's backlog. A larger one waits: producers that time out reconnect, and their retries would displace the short jobs.
 	smallProduce = 4 << 10
 	// maxThrottleTime limits the pause that a client is told. The Java client completes it even if the quota is raised meanwhile.
 	maxThrottleTime = 25 * time.Second
@@ -77,8 +77,7 @@ func (c *conn) awaitQuotas(a *api, size int64) (t throttle, err error) {
 	passed := await(quota.RequestPercentage, 1, idleTimeout)
 	switch {
 	case !passed:
-	case firstProduce && size <= smallProduce:
-		t.buckets.Charge(key, int(size))
+	case firstProduce && size <= smallProduce && t.buckets.TryChargeAhead(key, int(size)):
 	case key == quota.ProducerByteRate:
 		passed = await(key, int(size), idleTimeout)
 	case key == quota.ControllerMutationRate && !refusable(a.key, c.peekVersion()):
