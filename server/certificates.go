@@ -21,6 +21,11 @@ type certificateRules struct {
 	usage   x509.ExtKeyUsage
 	purpose string                    // the usage in words
 	roots   *reloader[*x509.CertPool] // nil = unknown, as those of clients are
+	hosts   func() []string           // that clients are told to connect to; nil = unknown
+}
+
+func listenerRules(hosts func() []string) *certificateRules {
+	return &certificateRules{usage: x509.ExtKeyUsageServerAuth, purpose: "server authentication", hosts: hosts}
 }
 
 // checkLeaf verifies what does not depend on the issuer, such as the validity period and the usage.
@@ -37,14 +42,14 @@ func (r *certificateRules) checkLeaf(cert *tls.Certificate) error {
 	return nil
 }
 
-// checkChain verifies the issuers, if the roots are known. Even if that fails, it returns when the certificate or an issuer expires.
+// checkChain verifies the issuers that are known. Even if that fails, it returns when the certificate or an issuer expires.
 func (r *certificateRules) checkChain(cert *tls.Certificate) (expiry time.Time, _ error) {
 	leaf, err := x509.ParseCertificate(cert.Certificate[0])
 	if err != nil {
 		return expiry, err
 	}
 	if r.roots == nil {
-		return leaf.NotAfter, nil
+		return checkBundle(leaf, cert)
 	}
 	chain, err := x509.ParseCertificates(slices.Concat(cert.Certificate...))
 	if err != nil {
@@ -96,6 +101,11 @@ func (w watchedCertificate) inspect() admin.Certificate {
 	if reloadErr != nil && status.Problem == "" {
 		status.Problem = fmt.Sprintf("the new certificate of %s is refused (%v): replace it before the node restarts", status.Key, reloadErr)
 	}
+	if roots := w.rules.roots; roots != nil && status.Problem == "" {
+		if _, err := roots.refresh(); err != nil {
+			status.Problem = fmt.Sprintf("the new %s is refused (%v): add the CA of %s before the node restarts", roots.key, err, name)
+		}
+	}
 	return status
 }
 
@@ -106,13 +116,23 @@ type certificateWatch struct {
 	last    atomic.Pointer[[]admin.Certificate]
 }
 
-// add watches a certificate, and keeps one that violates the rules from replacing it.
+// add watches a certificate, and keeps one that violates the rules from replacing it. That of the link between nodes comes first.
 func (w *certificateWatch) add(files *reloader[*tls.Certificate], rules *certificateRules) {
-	files.checks = append(files.checks, rules.checkLeaf, func(cert *tls.Certificate) error {
+	files.require(rules.checkLeaf)
+	files.require(func(cert *tls.Certificate) error {
 		_, err := rules.checkChain(cert)
 		return err
 	})
-	w.watched = append(w.watched, watchedCertificate{files, rules})
+	added := watchedCertificate{files, rules}
+	if rules.roots != nil {
+		added.protectRoots()
+	} else {
+		files.checks = append(files.checks, rules.checkRenewal)
+		for _, earlier := range w.watched {
+			earlier.shareRoots(files)
+		}
+	}
+	w.watched = append(w.watched, added)
 }
 
 // check inspects all certificates, and logs new problems and warnings.

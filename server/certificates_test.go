@@ -47,7 +47,7 @@ func TestInvalidRenewalKeepsTheWorkingCertificate(t *testing.T) {
 		"only for clients": {change: onlyUsage(x509.ExtKeyUsageClientAuth), forPeers: true},
 		"expired":          {change: validBetween(-time.Hour, -time.Minute)},
 		"not yet valid":    {change: validBetween(time.Minute, time.Hour)},
-		"another CA":       {change: valid, otherCA: true, forClients: true},
+		"another CA":       {change: valid, otherCA: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {

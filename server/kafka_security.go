@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"net/netip"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/principal"
@@ -41,15 +42,31 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 }
 
 func (k *kafkaSecurer) serverCertificate(c config.KafkaListener) (secure *tls.Config, err error) {
+	rules := listenerRules(func() []string { return k.advertisedHosts(c.CertFile) })
 	if c.CertFile != "" {
-		return k.s.tlsOf("kafka.listeners."+c.Name, config.TLS{Enabled: true, CertFile: c.CertFile, KeyFile: c.KeyFile})
+		return k.s.tlsFor("kafka.listeners."+c.Name, config.TLS{Enabled: true, CertFile: c.CertFile, KeyFile: c.KeyFile}, rules)
 	}
 	if k.shared == nil {
 		certificate := k.s.cfg.Kafka.TLS
 		certificate.Enabled = true
-		k.shared, err = k.s.tlsOf("kafka.tls", certificate)
+		k.shared, err = k.s.tlsFor("kafka.tls", certificate, rules)
 	}
 	return k.shared, err
+}
+
+// advertisedHosts returns this node's hosts on the listeners that present a certificate file; "" = that of kafka.tls.
+func (k *kafkaSecurer) advertisedHosts(certFile string) (hosts []string) {
+	for _, p := range k.s.ports.kafka {
+		if !p.config.TLS || p.config.CertFile != certFile {
+			continue
+		}
+		for _, n := range k.s.kafkaNodes(p, netip.Addr{}) {
+			if n.ID == int32(k.s.self-1) {
+				hosts = append(hosts, n.Host)
+			}
+		}
+	}
+	return hosts
 }
 
 // verifyClients returns a configuration that asks for client certificates. Each handshake uses the current content of the CA file.

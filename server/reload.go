@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,14 +19,14 @@ type reloader[T any] struct {
 	files []string
 	load  func() (T, error)
 	log   *slog.Logger
-	// checks protect a working value: a new one must pass each check that the current one passes. Set them before the first use.
-	checks []func(T) error
+	// checks protect a working value from its replacement. Set them before the first use.
+	checks []func(next, current T) error
+	value  atomic.Pointer[T] // changes only while mu is held
 
 	mu    sync.Mutex
 	seen  []fileVersion // at the last attempt to load, successful or not
-	value T
-	err   error     // of the last attempt
-	retry time.Time // of a failed attempt
+	err   error         // of the last attempt
+	retry time.Time     // of a failed attempt
 }
 
 // fileVersion identifies one version of a file's content.
@@ -37,9 +38,23 @@ type fileVersion struct {
 func newReloader[T any](log *slog.Logger, key string, load func() (T, error), files ...string) (r *reloader[T], err error) {
 	r = &reloader[T]{key: key, files: files, load: load, log: log}
 	r.seen = r.statFiles() // before the load: a write in between is then seen as another version
-	r.value, err = load()
+	value, err := load()
+	r.value.Store(&value)
 	return r, err
 }
+
+// require adds a check that a new value must pass if the current one does.
+func (r *reloader[T]) require(check func(T) error) {
+	r.checks = append(r.checks, func(next, current T) error {
+		if err := check(next); err != nil && check(current) == nil {
+			return err
+		}
+		return nil
+	})
+}
+
+// inUse returns the value without a lock, and without looking at the files.
+func (r *reloader[T]) inUse() T { return *r.value.Load() }
 
 func (r *reloader[T]) statFiles() []fileVersion {
 	versions := make([]fileVersion, len(r.files))
@@ -64,7 +79,7 @@ func (r *reloader[T]) refresh() (T, error) {
 	versions := r.statFiles()
 	changed := !slices.Equal(versions, r.seen)
 	if !changed && (r.err == nil || time.Now().Before(r.retry)) {
-		return r.value, r.err
+		return r.inUse(), r.err
 	}
 	r.seen, r.retry = versions, time.Now().Add(reloadRetry)
 	if r.err = r.replaceValue(); r.err == nil {
@@ -72,7 +87,7 @@ func (r *reloader[T]) refresh() (T, error) {
 	} else if changed {
 		r.log.Warn("cannot reload the certificate; the previous one stays in use", "key", r.key, "error", r.err)
 	}
-	return r.value, r.err
+	return r.inUse(), r.err
 }
 
 // replaceValue requires r.mu to be held.
@@ -82,10 +97,10 @@ func (r *reloader[T]) replaceValue() error {
 		return err
 	}
 	for _, check := range r.checks {
-		if err := check(value); err != nil && check(r.value) == nil {
+		if err := check(value, r.inUse()); err != nil {
 			return err
 		}
 	}
-	r.value = value
+	r.value.Store(&value)
 	return nil
 }

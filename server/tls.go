@@ -20,7 +20,7 @@ import (
 
 // tlsOf makes the TLS configuration of a listener; nil when it is off.
 func (s *Server) tlsOf(key string, c config.TLS) (*tls.Config, error) {
-	return s.tlsFor(key, c, &certificateRules{usage: x509.ExtKeyUsageServerAuth, purpose: "server authentication"})
+	return s.tlsFor(key, c, listenerRules(nil))
 }
 
 // tlsFor is tlsOf for a certificate that the other side verifies by rules, or not at all if they are nil.
