@@ -25,6 +25,8 @@ type doubts struct {
 	mu        sync.Mutex
 	pending   []*sendWaiter // of Sends that returned before their outcome; the producer's buffer bounds them
 	unwritten error
+	// unreported is the first such failure that neither Resolve nor Flush has returned.
+	unreported error
 }
 
 // follow takes over a waiter whose Send has returned.
@@ -64,7 +66,7 @@ func (d *doubts) take() (pending []*sendWaiter, unwritten error) {
 	defer d.mu.Unlock()
 	d.collect()
 	pending, unwritten = d.pending, d.unwritten
-	d.pending, d.unwritten = nil, nil
+	d.pending, d.unwritten, d.unreported = nil, nil, nil
 	return pending, unwritten
 }
 
@@ -76,7 +78,35 @@ func (d *doubts) await(ctx context.Context, pending []*sendWaiter) (first error)
 			first = cmp.Or[error](first, &OutcomeUnknownError{Operation: "SendMessages", Cause: err})
 		} else {
 			first = cmp.Or(first, w.err)
+			d.markReported(w.err)
 		}
 	}
 	return first
+}
+
+func (d *doubts) keepForFlush(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.unreported = cmp.Or(d.unreported, err)
+}
+
+func (d *doubts) takeForFlush() (err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	err, d.unreported = d.unreported, nil
+	return err
+}
+
+func (d *doubts) markReported(err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if errors.Is(d.unreported, err) {
+		d.unreported = nil
+	}
+}
+
+func (d *doubts) hasUnreported() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.unreported != nil
 }

@@ -53,8 +53,13 @@ func (k *laneCore) retry(now time.Time, fx *effects) {
 func (w *write) endRetry(err error, fx *effects) {
 	if w.retrying = false; err != nil && !errors.Is(err, ErrOutcomeUnknown) {
 		w.decider.doubts.fail(err)
-		fx.notices = append(fx.notices, notice{slog.LevelWarn, "a send of unknown outcome was not written", w.topic, err})
+		w.decider.doubts.keepForFlush(err)
+		fx.notices = append(fx.notices, notWritten(w.topic, err))
 	}
+}
+
+func notWritten(topic spelling, err error) notice {
+	return notice{slog.LevelWarn, "a send of unknown outcome was not written", topic, err}
 }
 
 func (w *write) markStuck(why error, fx *effects) {

@@ -68,7 +68,7 @@ func TestBlockedPartitionNamesTheRemedy(t *testing.T) {
 		p.Abandon()
 		sends(t, p, "next", nil)
 		wantLog(t, s, 0, "first", "unknown", "next")
-		if s.close(c, w); strings.Count(log.String(), "call Abandon") != 1 {
+		if s.close(c, w); strings.Count(log.String(), "are blocked") != 1 || !strings.Contains(log.String(), "call Abandon") {
 			t.Errorf("log:\n%s", &log)
 		}
 	})
@@ -120,5 +120,35 @@ func TestRetryOutlastsAFullDisk(t *testing.T) {
 func TestTimeoutAfterAnEndedSessionIsTransient(t *testing.T) {
 	if lasting(joinCause(errTimeout, wire.ErrUnauthenticated)) || !lasting(joinCause(errTimeout, wire.ErrInvalidCredentials)) {
 		t.Error("only a rejected login makes a timeout fatal")
+	}
+}
+
+func TestFailureAfterSendHasReturnedIsReported(t *testing.T) {
+	t.Parallel()
+	for name, report := range map[string]func(*Producer, context.Context) error{
+		"Flush": (*Producer).Flush, "Close": (*Producer).Close, "Resolve": (*Producer).Resolve,
+		"Shutdown": func(p *Producer, ctx context.Context) error { return p.c.Shutdown(ctx) },
+	} {
+		bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+			var log bytes.Buffer
+			c, w := s.connect(0, logTo(&log))
+			p := c.Producer(stream, topic)
+			sends(t, p, "first", nil)
+			s.kill(0)
+			synctest.Wait()
+			if _, err := p.Send(within(t, time.Second), text("lost")); !errors.Is(err, ErrOutcomeUnknown) {
+				t.Errorf("Send: %v", err)
+			}
+			time.Sleep(time.Minute)
+			if err := report(p, t.Context()); !errors.Is(err, ErrNotAdmitted) {
+				t.Errorf("%s: %v", name, err)
+			}
+			if err := p.Flush(t.Context()); err != nil {
+				t.Errorf("reported again after %s: %v", name, err)
+			}
+			if s.close(c, w); strings.Count(log.String(), "was not written") != 1 {
+				t.Errorf("log:\n%s", &log)
+			}
+		})
 	}
 }

@@ -84,8 +84,9 @@ func (c *Client) Producer(stream, topic string, opts ...ProducerOption) *Produce
 	return p
 }
 
-// Send sends one message and waits for its acknowledgement. If ctx is done first, the message may still be sent. The error then matches
-// ErrOutcomeUnknown, and Resolve waits for the outcome.
+// Send sends one message and waits for its acknowledgement. If ctx is done first, the message may still be sent until the delivery
+// timeout. The error then matches ErrOutcomeUnknown, and Resolve waits for the outcome. If the message is not written, that is logged, and
+// the next Flush or Close fails, unless Resolve has reported it.
 func (p *Producer) Send(ctx context.Context, m Message) (conf Confirmation, err error) {
 	if len(p.c.h.messageSend) > 0 {
 		var done func(Confirmation, error)
@@ -102,14 +103,19 @@ func (p *Producer) Send(ctx context.Context, m Message) (conf Confirmation, err 
 	}
 	select {
 	case <-w.ch:
-		conf, err = w.conf, w.err
-		w.conf, w.err = Confirmation{}, nil
-		p.waiters.Put(w)
-		return conf, err
 	case <-ctx.Done():
+		if w.claimed.Swap(true) {
+			<-w.ch // settle is delivering the outcome
+			break
+		}
 		p.doubts.follow(w)
 		return Confirmation{}, &OutcomeUnknownError{Operation: "SendMessages", Cause: withBlock(context.Cause(ctx), w.lane.block())}
 	}
+	conf, err = w.conf, w.err
+	w.conf, w.err = Confirmation{}, nil
+	w.claimed.Store(false)
+	p.waiters.Put(w)
+	return conf, err
 }
 
 // Enqueue buffers a message and returns. It blocks only while the producer's buffer is full or the topic has to be loaded, and accepts no
@@ -150,6 +156,8 @@ type sendWaiter struct {
 	ch   chan struct{}
 	conf Confirmation
 	err  error
+	// claimed is set by the outcome or by the end of Send's context, whichever is first.
+	claimed atomic.Bool
 }
 
 // batch is a batch being filled, queued or in flight, and its frame.
@@ -582,19 +590,25 @@ func (b *batch) told(w *write, o outcome) {
 		pp.pushIfRoom()
 	}
 	pp.mu.Unlock()
-	b.settle(pp.p)
+	if b.settle(pp.p) {
+		pp.lane.log(notWritten(spelling{pp.p.stream, pp.p.topic}, o.err))
+	}
 }
 
 // released is called by the lane when the frame is no longer in use.
 func (b *batch) released(*write) { b.unref(b.pp.p) }
 
-// settle tells the waiters the result and has the callbacks called.
-func (b *batch) settle(p *Producer) {
+// settle tells the waiters the result and has the callbacks called. lost means that a message was not written whose Send has returned.
+func (b *batch) settle(p *Producer) (lost bool) {
 	p.budget.give(b.bytes)
 	for i := range b.entries {
 		if w := b.entries[i].waiter; w != nil {
 			w.conf, w.err = b.confirmationAt(i), b.result.err
 			b.entries[i].waiter = nil
+			if w.claimed.Swap(true) && w.err != nil && !errors.Is(w.err, ErrOutcomeUnknown) {
+				p.doubts.keepForFlush(w.err)
+				lost = true
+			}
 			w.ch <- struct{}{}
 		} else if b.result.err != nil && b.entries[i].callback == nil {
 			p.keepForFlush(b.result.err)
@@ -603,7 +617,7 @@ func (b *batch) settle(p *Producer) {
 	if !b.hooked {
 		b.epoch.leave()
 		b.unref(p)
-		return
+		return lost
 	}
 	p.doneMu.Lock()
 	defer p.doneMu.Unlock()
@@ -611,6 +625,7 @@ func (b *batch) settle(p *Producer) {
 		p.calling = true
 		go p.callbacks()
 	}
+	return lost
 }
 
 // keepForFlush records the failure of a message without a callback.
@@ -670,6 +685,8 @@ func (p *Producer) callbacks() {
 // Flush sends the buffered messages without lingering, and waits until all previously enqueued messages have completed and their callbacks
 // have returned. It reports the messages without a callback that have failed since the last Flush: the first of unknown outcome, and the
 // first that was not written. nil means that all such messages were acknowledged. If a callback calls Flush, it blocks until ctx is done.
+//
+// It also reports a message that was not written after its ErrOutcomeUnknown, unless Resolve has done so.
 func (p *Producer) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	old := p.epoch
@@ -702,6 +719,9 @@ func (p *Producer) heard() error {
 	f := p.unheard
 	p.unheard = failures{}
 	p.doneMu.Unlock()
+	if err := p.doubts.takeForFlush(); err != nil {
+		f.add(fmt.Errorf("an earlier send of unknown outcome was not written: %w", err))
+	}
 	if f.unknown == nil || f.unwritten == nil {
 		return cmp.Or(f.unknown, f.unwritten)
 	}

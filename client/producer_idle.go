@@ -35,6 +35,7 @@ func (p *Producer) release(batches int) {
 	p.doneMu.Lock()
 	failed := p.unheard.unknown != nil || p.unheard.unwritten != nil
 	p.doneMu.Unlock()
+	failed = failed || p.doubts.hasUnreported()
 	p.c.mu.Lock()
 	defer p.c.mu.Unlock()
 	if !failed || len(p.c.producers) > maxFailedProducers {

@@ -9,8 +9,9 @@ import (
 
 var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
 
-// Resolve reports what has become of the producer's writes of unknown outcome. Calling it is optional: the client retries such a write by
-// itself for 8 minutes after it was sent, and its partition resumes once the outcome is known.
+// Resolve reports what has become of the producer's writes of unknown outcome. Until then, none of them is certain to be stored.
+// Even without a call, the client retries a write that may have been applied for 8 minutes after it was sent, and its partition resumes
+// once the outcome is known. One that no node has accepted fails at the delivery timeout.
 //
 // Resolve waits for those writes and the producer's other pending ones, until ctx is done or, if ctx has no deadline, for the delivery
 // timeout. It returns nil if all of them were applied, now or earlier, and so were all other messages that were reported with
