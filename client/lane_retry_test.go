@@ -152,3 +152,19 @@ func TestFailureAfterSendHasReturnedIsReported(t *testing.T) {
 		})
 	}
 }
+
+func TestAnyProducerOfTheTopicUnblocksIt(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		owner := c.Producer(stream, topic)
+		outage(t, s, owner, replayWindow+time.Minute)
+		c.Producer(stream, "another").Abandon()
+		sends(t, c.Producer(stream, topic), "blocked", ErrBlocked)
+		c.Producer(stream, topic).Abandon()
+		sends(t, c.Producer(stream, topic), "next", nil)
+		resolves(t, owner, ErrOutcomeUnknown)
+		wantLog(t, s, 0, "first", "unknown", "next")
+	})
+}

@@ -3,11 +3,15 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 )
 
-var errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
+var (
+	errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
+	errAbandoned     = errors.New("another producer has abandoned it to unblock the partition")
+)
 
 // Resolve reports what has become of the producer's writes of unknown outcome. Until then, none of them is certain to be stored.
 // Even without a call, the client retries a write that may have been applied for 8 minutes after it was sent, and its partition resumes
@@ -64,11 +68,23 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Abandon gives up the producer's writes of unknown outcome, and unblocks their partitions. It does not affect the writes of other
-// producers.
+// Abandon gives up the producer's writes of unknown outcome, and unblocks their partitions. In a partition of its topic that fails with
+// [ErrBlocked], it also gives up those of the client's other producers, which the program may no longer have. Their Resolve reports that.
 func (p *Producer) Abandon() {
+	var used []*lane
 	for _, pp := range p.all() {
-		pp.lane.abandon(p)
+		used = append(used, pp.lane)
+	}
+	p.c.mu.Lock()
+	lanes := slices.Collect(maps.Values(p.c.lanes))
+	p.c.mu.Unlock()
+	for _, ln := range lanes {
+		ln.unblock(func(stuck *write) bool {
+			return stuck.topic == spelling{p.stream, p.topic} || slices.Contains(used, ln)
+		})
+	}
+	for _, ln := range used {
+		ln.abandon(p)
 	}
 	_, _ = p.doubts.take() // they are given up too
 }
@@ -98,6 +114,29 @@ func (ln *lane) abandon(p *Producer) {
 	ln.mu.Lock()
 	if ln.core.abandon(p, &fx); !ln.core.resting() {
 		ln.start() // another producer's write can be retried now
+	}
+	ln.mu.Unlock()
+	ln.apply(&fx)
+	ln.notify()
+}
+
+// unblock gives up all writes of unknown outcome if the lane has a stuck one that matches. The others would get stuck one after another.
+func (ln *lane) unblock(matches func(stuck *write) bool) {
+	var fx effects
+	ln.mu.Lock()
+	k := &ln.core
+	if !slices.ContainsFunc(k.list, func(w *write) bool { return w.stuck != nil && w.decider != nil && matches(w) }) {
+		ln.mu.Unlock()
+		return
+	}
+	for _, w := range slices.Clone(k.list) {
+		if owner := w.decider; owner != nil && w.isTold {
+			owner.doubts.fail(&OutcomeUnknownError{Operation: w.name, Cause: errAbandoned})
+			k.abandon(owner, &fx)
+		}
+	}
+	if !k.resting() {
+		ln.start()
 	}
 	ln.mu.Unlock()
 	ln.apply(&fx)
