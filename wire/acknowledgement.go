@@ -53,7 +53,8 @@ const (
 	// AckRenew restarts the lock's duration.
 	AckRenew AckKind = 4
 	// AckReturn unlocks a message that was not processed. The delivery is not counted. From release 0.4.0 it can have a delay: the
-	// message then stays locked for that long, at most the lock duration, and AckRenew meanwhile withdraws the return.
+	// message then stays locked for that long, at most the lock duration, and AckRenew meanwhile withdraws the return. From release 0.5.0,
+	// that lock counts towards the queue's limit only if the delay is MaxAckDelayMillis.
 	AckReturn AckKind = 5
 )
 

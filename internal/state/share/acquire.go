@@ -39,7 +39,9 @@ func (v *Delivery) add(s Span, deliveries uint32) {
 	v.Ranges = append(v.Ranges, wire.DeliveredRange{Offset: s.From, Count: uint32(s.Len()), Deliveries: deliveries})
 }
 
-func (d *Dispatcher) freeLocks() uint64 { return d.cfg.MaxLocks - min(d.locked, d.cfg.MaxLocks) }
+func (d *Dispatcher) freeLocks() uint64 {
+	return d.cfg.MaxLocks - min(d.locked-d.snoozed, d.cfg.MaxLocks)
+}
 
 func (d *Dispatcher) windowSpace() uint64 {
 	return d.cfg.Window - min(d.tracked+uint64(len(d.parked)+len(d.keys.hot)), d.cfg.Window)

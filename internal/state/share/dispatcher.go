@@ -13,7 +13,7 @@ const (
 type Config struct {
 	LockDuration        uint64
 	Backoff, MaxBackoff uint64
-	MaxLocks            uint64 // locked messages
+	MaxLocks            uint64 // locked messages, apart from snoozed ones
 	Window              uint64 // tracked messages: locked, delayed, dead, blocked by their key, or next in line
 	MaxDeliveries       uint32
 	DeadLetters         bool // rejected messages become dead instead of finished

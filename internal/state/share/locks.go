@@ -1,5 +1,7 @@
 package share
 
+import "github.com/whippetmq/whippet/wire"
+
 // lockKind says whether a lock outlives its dispatcher. An ordered queue logs locks of all kinds.
 type lockKind uint8
 
@@ -11,7 +13,14 @@ const (
 	lockLogged
 	// lockReturning ends with a return, unless it is renewed. Its worker has not started the job.
 	lockReturning
+	// lockSnoozed is like lockReturning, but no worker waits to run its message, so it does not count towards Config.MaxLocks.
+	lockSnoozed
 )
+
+func (k lockKind) returns() bool { return k == lockReturning || k == lockSnoozed }
+
+// reservationDelay is the delay of a return that its worker intends to withdraw.
+const reservationDelay = wire.MaxAckDelayMillis * 1000
 
 // isolateAfter is the number of consecutive abandoned deliveries after which a message is suspected of crashing its workers. One is not
 // enough, or all jobs of a killed worker would have to run one at a time.
@@ -44,7 +53,7 @@ func (d *Dispatcher) LogLocks() {
 func (d *Dispatcher) renew(s Span, state State) {
 	renewed := state
 	renewed.Due = d.now + d.cfg.LockDuration
-	if state.lock == lockReturning {
+	if state.lock.returns() {
 		renewed.lock = lockUnlogged
 	}
 	if renewed.lock == lockUnlogged && !d.cfg.VolatileLocks {
@@ -58,7 +67,10 @@ func (d *Dispatcher) returnAfter(s Span, state State, delay uint64) {
 	next := state.returned()
 	if delay > 0 {
 		next = state
-		next.Due, next.lock = d.now+min(delay, d.cfg.LockDuration), lockReturning
+		next.Due, next.lock = d.now+min(delay, d.cfg.LockDuration), lockSnoozed
+		if delay >= reservationDelay {
+			next.lock = lockReturning
+		}
 	}
 	d.update(s, state, next)
 }
@@ -81,7 +93,7 @@ func (d *Dispatcher) InterruptLocks() {
 // expire ends a lock that has timed out. The delivery of an interrupted one does not count. An ordered queue, whose late accepts rely on
 // the count, makes this exception only to avoid a rejection.
 func (d *Dispatcher) expire(s Span, state State) {
-	if state.lock == lockReturning {
+	if state.lock.returns() {
 		d.update(s, state, state.returned())
 		return
 	}

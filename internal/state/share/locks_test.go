@@ -118,3 +118,19 @@ func TestLateAcceptLeavesASessionItsOtherMessages(t *testing.T) {
 		t.Error("the session can acknowledge a message twice")
 	}
 }
+
+func TestSnoozedMessagesLeaveTheirLocksToOthers(t *testing.T) {
+	cfg, all := defaults, Span{0, 10}
+	cfg.MaxLocks = 2
+	for delay, want := range map[uint64]uint64{cfg.LockDuration: 2, wire.MaxAckDelayMillis * 1000: 0} {
+		d := withBacklog(cfg, 10)
+		d.Acknowledge(Ack{Span: d.Lock(&Delivery{Token: 1, Limit: 10}, all), Token: 1, Kind: wire.AckReturn, Delay: delay})
+		if got := d.Lock(&Delivery{Token: 2, Limit: 10}, all); got.Len() != want {
+			t.Errorf("delay %d: locked %v, want %d messages", delay, got, want)
+		}
+		d.Advance(d.now+cfg.LockDuration, all)
+		if got := d.Lock(&Delivery{Token: 3, Limit: 10}, all); got != (Span{0, 2}) || d.Available() {
+			t.Errorf("after delay %d: locked %v", delay, got)
+		}
+	}
+}

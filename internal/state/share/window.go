@@ -12,6 +12,7 @@ type window struct {
 	keyless uint64
 
 	tracked, locked, delayed, dead uint64 // messages
+	snoozed                        uint64 // those of locked that have lockSnoozed
 }
 
 // untrack resets the cursor.
@@ -64,7 +65,9 @@ func (w *window) tally(state State, n uint64) {
 	case state.Dead:
 		w.dead += n
 	case state.Token != 0:
-		w.locked += n
+		if w.locked += n; state.lock == lockSnoozed {
+			w.snoozed += n
+		}
 	case state.Due != 0:
 		w.delayed += n
 	}
