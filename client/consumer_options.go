@@ -77,7 +77,8 @@ func FromLast() ConsumerOption {
 }
 
 // FromEnd skips the messages that a partition without a committed offset has when the consumer first reads it. Partitions that are created
-// later are read from their start. Until an offset is committed, a restarted consumer or another member of its group skips again.
+// later are read from their start. A named consumer commits that position at once, even with [CommitManually], so a restart or a rebalance
+// skips nothing more. Over HTTP and with Apache Iggy, it cannot commit the start of an empty partition.
 func FromEnd() ConsumerOption {
 	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromFirst(), true }
 }

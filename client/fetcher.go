@@ -357,7 +357,9 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 	k := f.k
 	strategy, err := f.strategy(ctx, c)
-	if err != nil {
+	if k.group != nil && errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned) {
+		return f.notOwned(c)
+	} else if err != nil {
 		return f.failed(c, err)
 	}
 	req := wire.PollMessages{
@@ -373,13 +375,8 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 	asked, session := time.Now(), k.c.session.generation()
 	position, err := k.c.poll(ctx, &req, pollMode{waits: waited, views: k.cfg.views, aligned: true}, p)
 	if k.group != nil && (err == nil && p.PartitionID == wire.PollResync || errors.Is(err, wire.ErrConsumerGroupPartitionNotOwned)) {
-		// It goes to another member, or the one before has not ended.
 		p.Release()
-		k.group.look()
-		k.doubt(c)
-		c.due = time.Now().Add(backoff(c.failures, k.cfg.pollInterval/16, k.cfg.pollInterval))
-		c.failures++
-		return chunk{}
+		return f.notOwned(c)
 	}
 	if err != nil {
 		return f.failed(c, err)
@@ -455,6 +452,16 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 	}
 	c.waits = c.next > p.CurrentOffset && k.c.awaits()
 	return chunk{pos: c.pos, life: c.life, run: c.run, session: session, polled: p}
+}
+
+// notOwned pauses a partition that is moving to another member, or that its previous owner has not released yet.
+func (f *fetcher) notOwned(c *cursor) chunk {
+	k := f.k
+	k.group.look()
+	k.doubt(c)
+	c.due = time.Now().Add(backoff(c.failures, k.cfg.pollInterval/16, k.cfg.pollInterval))
+	c.failures++
+	return chunk{}
 }
 
 // overtaken reports whether a group's committed offset has advanced between being read and the first poll that returned messages. The

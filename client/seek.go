@@ -1,11 +1,5 @@
 package client
 
-import (
-	"context"
-
-	"github.com/whippetmq/whippet/wire"
-)
-
 // Seek sets the offset of the next message that is delivered from a partition, in the running iteration or the next one. If the loop is
 // processing a message of that partition, that message is not committed. To repeat it after a pause, use [Consumer.Retry].
 //
@@ -26,30 +20,4 @@ func (k *Consumer) Seek(partition uint32, offset uint64) {
 	p.life++
 	p.soughtIn = p.life
 	k.beginRun(p)
-}
-
-// startAtEnd implements FromEnd. The position keeps the result, so a reconnect or a later iteration skips nothing more.
-func (k *Consumer) startAtEnd(ctx context.Context, c *cursor) error {
-	p := c.pos
-	k.mu.Lock()
-	existed := !p.born.differs(k.firstInfo.Load().incarnation(p.partition))
-	k.mu.Unlock()
-	var newest Polled
-	if existed {
-		req := wire.PollMessages{
-			Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(p.partition),
-			Strategy: wire.FromLast(), Count: 1,
-		}
-		if _, err := k.c.poll(ctx, &req, pollMode{sealed: true}, &newest); err != nil {
-			return err
-		}
-		defer newest.Release()
-	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !p.known && newest.Count > 0 {
-		p.next = newest.CurrentOffset + 1
-	}
-	p.known, c.next, c.known = true, p.next, true
-	return nil
 }

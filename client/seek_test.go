@@ -73,3 +73,36 @@ func TestFromEnd(t *testing.T) {
 		r.reads(c.Consumer(streamName, topicName, "group", client.FromEnd(), client.InGroup()), "after the committed offset", nil)
 	})
 }
+
+func TestSuccessorOfFromEndSkipsNothing(t *testing.T) {
+	withQueueRig(t, 1, func(r *queueRig) {
+		r.must(r.c.CreatePartitions(r.ctx, streamName, topicName, 1))
+		r.send("old") // the other partition stays empty
+		consumer := func(name string, option client.ConsumerOption) *client.Consumer {
+			return r.c.Consumer(streamName, topicName, name, client.FromEnd(), option)
+		}
+		options := map[string]client.ConsumerOption{"group": client.InGroup(), "manual": client.CommitManually()}
+		for name, option := range options {
+			k := consumer(name, option)
+			r.reads(k, "", nil)
+			r.must(k.Close(r.ctx))
+		}
+		transactional := consumer("transactional", client.CommitManually())
+		r.reads(transactional, "", nil)
+		r.send("x", "x")
+		for name, option := range options {
+			r.reads(consumer(name, option), "xx", nil)
+		}
+
+		transactor, err := r.c.Transactor(r.ctx, "id")
+		r.must(err)
+		for m, err := range transactional.Messages(timeout(t, 10*time.Second)) {
+			r.must(err)
+			r.must(transactor.Do(r.ctx, func(tx *client.Tx) error {
+				tx.Commit(transactional, m)
+				return nil
+			}))
+		}
+		r.reads(consumer("transactional", client.CommitManually()), "", nil)
+	})
+}

@@ -186,6 +186,10 @@ func TestLags(t *testing.T) {
 	if r.must(&wire.GetLags{Stream: stream, Topic: topic, First: 2}, &got); len(got.Lags) != 1 {
 		t.Errorf("from partition 2 on: %+v", got)
 	}
+	r.must(&wire.GetLags{Stream: stream, Topic: topic, First: 1, OnlyFirst: true}, &got)
+	if n := len(got.Lags); n == 0 || got.Lags[0].PartitionID != 1 || got.Lags[n-1].PartitionID != 1 {
+		t.Errorf("only partition 1: %+v", got.Lags)
+	}
 	if r.must(&wire.GetLags{Stream: stream, Topic: topic, First: 99}, &got); len(got.Lags) != 0 {
 		t.Errorf("from partition 99 on: %+v", got)
 	}

@@ -420,7 +420,7 @@ func (h *Holders) Decode(src []byte) error {
 
 // GetLags requests the consumer lag in a topic's partitions, starting at partition First (9005). Reply: Lags.
 //
-//	stream id, topic id, first partition u32, optional byte 1 or 2
+//	stream id, topic id, first partition u32, optional byte 1, 2 or 3
 type GetLags struct {
 	Stream, Topic Identifier
 	First         uint32
@@ -428,6 +428,8 @@ type GetLags struct {
 	External bool
 	// Kafka asks in the same way for the consumer groups of Kafka clients. It overrides External.
 	Kafka bool
+	// OnlyFirst asks in the same way for partition First alone, so that the others need not be available. External and Kafka override it.
+	OnlyFirst bool
 }
 
 // Code is CodeGetLags.
@@ -440,6 +442,8 @@ func (g *GetLags) Append(dst []byte) []byte {
 		dst = append(dst, 2)
 	} else if g.External {
 		dst = append(dst, 1)
+	} else if g.OnlyFirst {
+		dst = append(dst, 3)
 	}
 	return dst
 }
@@ -450,7 +454,7 @@ func (g *GetLags) Decode(src []byte) error {
 	*g = GetLags{Stream: r.ident("stream id"), Topic: r.ident("topic id"), First: r.u32()}
 	if r.left() > 0 {
 		which := r.u8()
-		g.External, g.Kafka = which == 1, which == 2
+		g.External, g.Kafka, g.OnlyFirst = which == 1, which == 2, which == 3
 	}
 	return r.err()
 }

@@ -278,7 +278,7 @@ func TestExtensionCommands(t *testing.T) {
 		&TransferLeader{TransferPartition, ID(1), Name("t"), 3, "node-2", true},
 		&ClusterStatus{ClusterStatusGroups},
 		&GetHolders{ID(1), Name("t")},
-		&GetLags{ID(1), Name("t"), 7, true, false},
+		&GetLags{ID(1), Name("t"), 7, true, false, false},
 		&ExportCatalog{},
 		&ExportQueueProgress{1, 2, 3, "q"},
 		&ExportMessages{1, 2, 3, 4, 5, true, true, true, false},

@@ -21,7 +21,7 @@ func extensionRequests() map[string]Request {
 		"transfer_leader_metadata":  &TransferLeader{Kind: TransferMetadata, Stream: ID(0), Topic: ID(0)},
 		"cluster_status":            &ClusterStatus{ClusterStatusGroups},
 		"get_holders":               &GetHolders{demo, topic},
-		"get_lags":                  &GetLags{demo, topic, 7, false, false},
+		"get_lags":                  &GetLags{demo, topic, 7, false, false, false},
 		"await_messages":            &await,
 		"await_messages_on_primary": &AwaitMessagesOnPrimary{await},
 

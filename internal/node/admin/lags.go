@@ -206,7 +206,11 @@ func (s *Service) topicLags(ctx context.Context, t *metadata.Topic, q *wire.GetL
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
 	text := 0
-	for batch := range slices.Chunk(t.Partitions[min(int64(q.First), int64(len(t.Partitions))):], lagBatch) {
+	partitions := t.Partitions[min(int64(q.First), int64(len(t.Partitions))):]
+	if q.OnlyFirst {
+		partitions = partitions[:min(1, len(partitions))]
+	}
+	for batch := range slices.Chunk(partitions, lagBatch) {
 		items := make([]route.Item[lagsRequest, wire.Lags], len(batch))
 		for i, mp := range batch {
 			known := wire.Lags{Lags: kafka[mp.ID]}
