@@ -41,6 +41,15 @@ func (a *Access) CheckLogin() error {
 	return nil
 }
 
+// explainDenial replaces a denial that is due to a login that has ended since CheckLogin. A client takes a denial as final, whereas it may
+// have newer credentials.
+func (a *Access) explainDenial(err error) error {
+	if a.activeOnly && a.user == metadata.NoUser && errors.Is(err, wire.ErrUnauthorized) {
+		return wire.ErrUnauthenticated
+	}
+	return err
+}
+
 // AwaitLogin is CheckLogin after the wait of a Kafka login for a new cluster's version. The caller must still check its feature.
 func (a *Access) AwaitLogin() error {
 	_ = a.c.awaitVersion()

@@ -177,11 +177,12 @@ func (c *Conn) admitCommand(code wire.Code) (cmd *Command, who admitted, err err
 }
 
 func (cmd *Command) serve(c *Conn, bound admitted, q wire.Request) (wire.Reply, error) {
-	reply, err := cmd.run(metadata.WithPins(c.ctx, bound.pins), c.newAccess(bound), q)
+	a := c.newAccess(bound)
+	reply, err := cmd.run(metadata.WithPins(c.ctx, bound.pins), a, q)
 	if err == nil {
 		return reply, nil
 	}
-	if cmd.Explain != nil {
+	if err = a.explainDenial(err); cmd.Explain != nil {
 		err = cmd.Explain(err)
 	}
 	if cmd.Refusal == nil {

@@ -104,7 +104,7 @@ func (r *Receive) Run(ctx context.Context) (*wire.Deliveries, error) {
 			err = nil // that status would claim that the acknowledgements had no effect
 		}
 	}
-	if _, err = refuseDeliveries(&r.Deliveries, ExplainQueueError(err)); err != nil {
+	if _, err = refuseDeliveries(&r.Deliveries, ExplainQueueError(r.access.explainDenial(err))); err != nil {
 		return nil, err
 	}
 	return &r.Deliveries, nil

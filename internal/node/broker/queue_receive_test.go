@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -61,5 +62,28 @@ func TestInterruptedReceiveFailsTransiently(t *testing.T) {
 			}
 		}
 		t.Fatal("the message was never delivered")
+	})
+}
+
+// After Unauthenticated a worker logs in with its new token, whereas Unauthorized ends it.
+func TestReceiveThatOutlastsItsLoginIsUnauthenticated(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		p, ref := startWithQueue(t)
+		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
+		p.must(&wire.SendMessages{Stream: ref.Stream, Topic: ref.Topic, Partitioning: wire.PartitionID(0), Batch: batch})
+		var token wire.RawToken
+		if err := token.Decode(p.must(&wire.CreatePersonalAccessToken{Name: "old"})); err != nil {
+			t.Fatal(err)
+		}
+		root := p.conn.b.cfg.Metadata.Catalog().UserByID(metadata.RootUser)
+		access := p.conn.StaleAccessOf(identityOf(root, credential.HashToken(token.Token)))
+		if err := access.CheckLogin(); err != nil {
+			t.Fatal(err)
+		}
+		p.must(&wire.DeletePersonalAccessToken{Name: "old"})
+		receive := &Receive{access: access, request: &wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}}
+		if got, err := receive.Run(t.Context()); !errors.Is(err, wire.ErrUnauthenticated) {
+			t.Errorf("got %+v, %v", got, err)
+		}
 	})
 }
