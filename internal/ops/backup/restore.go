@@ -100,7 +100,7 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 		return err
 	}
 	// Limits count again when consumers' offsets are there too: what a consumer has not read may be kept for it.
-	if err := r.topics(ctx, cat, (*metadata.Topic).Unlimited); err != nil {
+	if err := r.topics(ctx, cat, (*metadata.Topic).WithSuspendedLimits); err != nil {
 		return err
 	}
 	if err := r.queues(ctx); err != nil {
@@ -336,8 +336,12 @@ func (r *restoring) append(ctx context.Context, p *Partition, req wire.RestoreMe
 // appendBatches appends the batches from offset next on, and returns the offset after them. If the partition ends anywhere else, a
 // producer has sent messages meanwhile.
 func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []byte, next uint64) (uint64, error) {
+	size := min(step, r.maxBytes)
+	if _, t := r.catalog.Topic(wire.ID(p.Stream), wire.ID(p.Topic)); t != nil && t.SealSize() > 0 {
+		size = min(size, int(t.SealSize()/2)) // a segment is sealed only between requests
+	}
 	for {
-		some, rest, end, err := cut(records, next, min(step, r.maxBytes))
+		some, rest, end, err := cut(records, next, size)
 		if err != nil || len(some) == 0 {
 			return next, err
 		}

@@ -29,6 +29,7 @@ type partitionCopy struct {
 	recordWriter
 	run       *run
 	source    *partition
+	writeSize int    // the intended size of a write
 	remaining uint64 // its share of Progress.Remaining
 	notes     notes
 }
@@ -142,7 +143,7 @@ func (c *partitionCopy) appendBatch(ctx context.Context, b wire.Batch) error {
 		if size > room {
 			return fmt.Errorf("a message has %d bytes: raise the target's message_bus.max_message_size to at least %d", size, size+writeOverhead)
 		}
-		if len(c.records)+size > min(stepBytes, room) {
+		if len(c.records)+size > min(c.writeSize, room) {
 			if err := c.flush(ctx); err != nil {
 				return err
 			}

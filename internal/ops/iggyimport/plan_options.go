@@ -46,13 +46,13 @@ func (t *topic) pendingCopy() *metadata.Topic {
 		created.Partitions = append(created.Partitions, metadata.Partition{CreatedAt: p.listed.CreatedAt, First: p.first, Members: []uint8{0}})
 	}
 	o := optionsOf(&t.Topic)
-	return markPending(created.WithGroups(t.groups).WithOptions(o.explicit, o.derived).Unlimited(), 0)
+	return markPending(created.WithGroups(t.groups).WithOptions(o.explicit, o.derived).WithSuspendedLimits(), 0)
 }
 
 // finishedCopy has the source's current options. It keeps the replication factor, and the settings that only Whippet has.
 func (t *topic) finishedCopy(there *metadata.Topic) *metadata.Topic {
 	o := optionsOf(&t.Topic)
 	done := there.WithOptions(o.explicit.Delete(metadata.OptReplicationFactor), o.derived)
-	done.Derived = done.Derived.Clone().Delete(pendingOption)
+	done.Derived = done.Derived.Clone().Delete(pendingOption).Delete(metadata.OptSealSize)
 	return done
 }

@@ -104,8 +104,11 @@ func (r *run) prepare(ctx context.Context) error {
 	if err := r.checkEncryption(ctx); err != nil {
 		return err
 	}
-	for _, p := range r.inventory.partitions {
-		r.copies[p.Partition] = &partitionCopy{recordWriter: recordWriter{partition: p.ID}, run: r, source: p}
+	for _, t := range r.inventory.topics {
+		size := int(min(stepBytes, cmp.Or(t.pendingCopy().SealSize()/2, stepBytes))) // a segment is sealed only between writes
+		for _, p := range t.partitions {
+			r.copies[p.Partition] = &partitionCopy{recordWriter: recordWriter{partition: p.ID}, run: r, source: p, writeSize: size}
+		}
 	}
 	return r.eachPartition(ctx, r.inventory, func(ctx context.Context, from *source.Reader, p *partition) error {
 		return r.copies[p.Partition].resume(ctx, from)

@@ -86,6 +86,19 @@ func (t *Topic) Unlimited() *Topic {
 	return &next
 }
 
+// OptSealSize is a derived option of a topic whose limits are suspended: its [Topic.SealSize] under those limits. Older nodes ignore it.
+const OptSealSize = "seal_size"
+
+// WithSuspendedLimits is [Topic.Unlimited] for a topic that gets its limits back. Its segments stay as small as those need, or a size limit
+// would delete a partition's newest messages together with its oldest.
+func (t *Topic) WithSuspendedLimits() *Topic {
+	next := t.Unlimited()
+	if size := t.SealSize(); size != next.SealSize() && t.Kafka.Deletes() {
+		return next.WithOptions(nil, wire.Options{{Key: OptSealSize, Value: wire.Uint64Value(size)}})
+	}
+	return next
+}
+
 // The operations that restore from a backup are idempotent, so that an interrupted restore can be repeated. They reject anything that would
 // replace a different existing resource.
 

@@ -105,6 +105,11 @@ func (t *Topic) SealSize() uint64 {
 	}
 	size := max(minSealSize, min(segmentSizeFor(t.Config.MaxTopicSize, len(t.Partitions)), segmentSizeFor(t.Kafka.PartitionSizeLimit(), 1)))
 	size = min(size, cmp.Or(t.TieredSealSize(), size))
+	if value, set := t.Derived.Get(OptSealSize); set {
+		if suspended, err := value.AsUint64(); err == nil {
+			size = min(size, max(minSealSize, suspended))
+		}
+	}
 	if _, chosen := t.Explicit.Get(wire.OptSegmentSize); chosen || size >= t.Config.SegmentSize {
 		return 0
 	}
