@@ -34,6 +34,9 @@ func (r *run) copyConsumers(ctx context.Context, target *metadata.Catalog) error
 	return r.eachPartition(ctx, r.inventory, func(ctx context.Context, _ *source.Reader, p *partition) error {
 		c := r.copies[p.Partition]
 		offsets, err := planOffsets(p, states[p.topic], &c.notes)
+		if err == nil {
+			err = c.checkUnread(offsets)
+		}
 		if err != nil {
 			return err
 		}

@@ -29,6 +29,7 @@ type partitionCopy struct {
 	recordWriter
 	run       *run
 	source    *partition
+	start     uint64 // the lowest offset that the target had before this run
 	writeSize int    // the intended size of a write
 	remaining uint64 // its share of Progress.Remaining
 	notes     notes

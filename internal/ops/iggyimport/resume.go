@@ -35,7 +35,7 @@ func (c *partitionCopy) resume(ctx context.Context, from *source.Reader) error {
 	return nil
 }
 
-// readTarget sets next and last, and returns the start of the gap with which the copy ends, or next.
+// readTarget sets start, next and last, and returns the start of the gap with which the copy ends, or next.
 func (c *partitionCopy) readTarget(ctx context.Context) (gapStart uint64, err error) {
 	p, target := c.source, c.run.target
 	q := wire.ExportMessages{StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, MaxBytes: 1, Packed: true, Gaps: true, Bounds: true}
@@ -47,6 +47,7 @@ func (c *partitionCopy) readTarget(ctx context.Context) (gapStart uint64, err er
 	if err := bounds.Decode(got.Records); err != nil {
 		return 0, err
 	}
+	c.start = bounds.Start
 	for c.next, gapStart = bounds.Next, bounds.Next; gapStart > bounds.Start; gapStart = min(q.Offset, wire.Batch(got.Records).BaseOffset()) {
 		q.Offset, q.Bounds = gapStart-1, false
 		if got, err = target.ExportMessages(ctx, q); err != nil {

@@ -36,6 +36,8 @@ type Options struct {
 	DryRun bool
 	// AllowUnencrypted accepts a target without encryption at rest, whatever the source does.
 	AllowUnencrypted bool
+	// AllowDeletion accepts that the target's retention deletes messages which the source may still have.
+	AllowDeletion bool
 	// SkipUnreadable accepts a source that does not return some of its messages.
 	SkipUnreadable bool
 	// OnProgress, if set, is called after each write of messages, by one goroutine at a time.
@@ -151,6 +153,9 @@ func (r *run) finish(ctx context.Context) error {
 		}
 	}
 	if err := r.copyConsumers(ctx, catalog); err != nil {
+		return err
+	}
+	if err := r.checkRetention(ctx, catalog); err != nil {
 		return err
 	}
 	if err := r.createUsers(ctx, catalog); err != nil {
