@@ -8,11 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/ops/iggyimport"
 	iggy "github.com/whippetmq/whippet/internal/ops/iggyimport/source"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // importCmd groups the commands that copy another system into a cluster.
@@ -134,4 +138,19 @@ func printImport(inv *invocation, r *iggyimport.Report) {
 	default:
 		inv.out.Done(r, "%s. To copy offsets and users too, stop the applications and repeat with --final.", copied)
 	}
+}
+
+// explainPendingImport explains an unavailable feature if the command's topic refuses sends because of an import.
+func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.KafkaTopic, refusal error) error {
+	at := slices.IndexFunc(topics, func(t wire.KafkaTopic) bool { return actsOnTopic(node, t) })
+	if at < 0 {
+		return refusal
+	}
+	if t, err := inv.conn.Topic(inv.ctx, client.ID(topics[at].StreamID), client.ID(topics[at].TopicID)); err == nil {
+		if _, pending := t.Derived.Get(metadata.OptImportPending); pending {
+			return &advisedError{fmt.Sprintf("topic %s is read-only until its import is finished", topics[at].Name),
+				`Use Iggy until "whippet import iggy --final" has succeeded.`}
+		}
+	}
+	return refusal
 }

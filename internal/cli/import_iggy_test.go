@@ -42,6 +42,7 @@ func TestImportKeepsTheTwoLoginsApart(t *testing.T) {
 	expect(exitUsage, "TCP listener", command, "iggy+http://iggy:iggy@"+from.Addr())
 	expect(exitError, "source: log in to", command, "iggy://iggy:wrong@"+from.Addr())
 	expect(exitOK, `"copied_messages":1,`, command, "--json", "-")
+	expect(exitError, "until its import is finished", "--username iggy --password of-the-target message send shop orders early")
 }
 
 func TestDumpOfEncryptedMessagesCanBeSent(t *testing.T) {

@@ -23,7 +23,7 @@ func (inv *invocation) explainMirrorTopic(node *kong.Node, err error) error {
 				fmt.Sprintf(`Use the source until then. "whippet mirror status %s" shows what blocks the promotion.`, localnode.Quote(t.Mirror))}
 		}
 	}
-	return err
+	return inv.explainPendingImport(node, topics, err)
 }
 
 // actsOnTopic reports whether a command's arguments name a topic, or its whole stream.

@@ -91,7 +91,7 @@ func (r *Reply) markCommitted012(o *broker.Outcome) {
 // errorCode returns the code that a client of the reply's protocol version gets for an error.
 func (r *Reply) errorCode(err error) wire.ErrorCode {
 	switch code := wire.StatusOf(err); {
-	case !is012(r.version), code == command.ErrMirrorTopic, code == command.ErrRenameLiftsRevocation:
+	case !is012(r.version), code == command.ErrMirrorTopic, code == command.ErrImportPending, code == command.ErrRenameLiftsRevocation:
 		return command.Coarse(code)
 	case code == wire.ErrRequestAlreadyApplied:
 		return command.ErrRequestTooOld

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -111,6 +112,9 @@ func (c *Conn) sendTarget(
 	part := c.b.partition(t, mp)
 	if !allowed {
 		return part, wire.ErrUnauthorized
+	}
+	if t.ImportPending() {
+		return part, command.ErrImportPending
 	}
 	if _, err := c.admit(bound); err != nil { // only now, because a client would keep retrying a send that can never succeed
 		return part, wire.StatusOf(err)

@@ -65,6 +65,9 @@ func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wir
 	if err != nil {
 		return err
 	}
+	if topic.ImportPending() {
+		return command.ErrImportPending
+	}
 	// A transaction's balanced sends to a topic share a partition, so they keep their order.
 	id, ok := s.Partitioning.Resolve(uint32(len(topic.Partitions)), func() uint32 { return uint32(t.Producer.ID) + uint32(t.Producer.Epoch) })
 	part := c.b.findPartition(topic, id)

@@ -4,6 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -36,4 +39,27 @@ func TestRetentionNeedsConsent(t *testing.T) {
 			m.fails("has not read offsets 1 to")
 		})
 	}
+}
+
+func TestPendingTopicRefusesSends(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx, message := newMove(t), t.Context(), client.Message{Payload: []byte("early")}
+		kafka := must(kgo.NewClient(kgo.SeedBrokers(m.to.cluster.KafkaAddrs()...), kgo.Dialer(m.to.cluster.DialContext)))
+		defer kafka.Close()
+		for _, m.Final = range []bool{false, true} {
+			m.pass()
+			_, sent := m.to.Send(ctx, "shop", "orders", wire.PartitionID(0), message)
+			committed := must(m.to.Transactor(ctx, "id")).Do(ctx, func(tx *client.Tx) error {
+				tx.Send("shop", "orders", message)
+				return nil
+			})
+			produced := kafka.ProduceSync(ctx, &kgo.Record{Topic: "shop.orders", Value: message.Payload}).FirstErr()
+			for path, err := range map[string]error{"send": sent, "transaction": committed, "Kafka": produced} {
+				if (err == nil) != m.Final {
+					t.Errorf("%s, finished %t: %v", path, m.Final, err)
+				}
+			}
+		}
+	})
 }

@@ -86,6 +86,13 @@ func (s side) restore(partition uint32, records []byte, offsets ...wire.Restored
 	}))
 }
 
+// plant appends a message although the import is pending, as a node of an older release would.
+func (s side) plant(partition uint32) {
+	b := wire.Batch(must(wire.BuildBatch(nil, []wire.Message{{Payload: []byte("foreign")}})))
+	b.Stamp(partition, s.restore(partition, nil), uint64(time.Now().UnixMicro()))
+	s.restore(partition, b)
+}
+
 // leaveGap skips offsets of partition 0, as Iggy does after a crash.
 func (s side) leaveGap() {
 	s.restore(0, record.AppendGap(nil, record.Position{Offset: s.restore(0, nil), Timestamp: uint64(time.Now().UnixMicro())}, gapSize))

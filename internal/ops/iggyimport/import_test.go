@@ -247,8 +247,8 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{"foreign user", `user "eve" is not from`, func(m *move) {
 			must(m.to.CreateUser(ctx, wire.CreateUser{Username: "eve", Password: "secret", Status: wire.UserActive}))
 		}},
-		{"foreign message", "differ at offset 0", func(m *move) { m.to.send(2, 1, 10) }},
-		{"foreign message beyond the end", "differ at offset 1", func(m *move) { m.to.send(1, 1, 10) }},
+		{"foreign message", "differ at offset 0", func(m *move) { m.to.plant(2) }},
+		{"foreign message beyond the end", "differ at offset 1", func(m *move) { m.to.plant(1) }},
 		{"target purged", "was purged on the target", func(m *move) { check(m.to.PurgeTopic(ctx, "shop", "orders")) }},
 	} {
 		virtualtime.Run(t, c.name, func(t *testing.T) {

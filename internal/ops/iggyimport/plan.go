@@ -12,10 +12,13 @@ import (
 )
 
 // pendingOption marks a topic whose import is not finished. Its highest value is above the id of every user whose creation has begun.
-const pendingOption = "import_pending"
+const pendingOption = metadata.OptImportPending
 
 // finished is the [plan.nextUser] of an import that has created everything.
 const finished = math.MaxUint32
+
+// saveFirst follows any advice to delete something on the target.
+const saveFirst = "The target may have the only copy of some messages, so first save them with `whippet backup create`"
 
 // plan has the changes to the target's metadata.
 type plan struct {
@@ -50,11 +53,6 @@ func newPlan(inv *inventory, target *metadata.Catalog, logins map[string]login, 
 	return p, p.planUsers(logins)
 }
 
-func pending(t *metadata.Topic) bool {
-	_, marked := t.Derived.Get(pendingOption)
-	return marked
-}
-
 func markPending(t *metadata.Topic, nextUser uint32) *metadata.Topic {
 	return t.WithOptions(nil, wire.Options{{Key: pendingOption, Value: wire.Uint32Value(nextUser)}})
 }
@@ -79,7 +77,7 @@ func nextUserOf(target *metadata.Catalog) (next uint32) {
 func (p *plan) foreign(item string) error {
 	remedy := "import into an empty cluster"
 	if p.nextUser != finished {
-		remedy += ", or delete it on the target"
+		remedy += ", or delete it on the target. " + saveFirst
 	}
 	return fmt.Errorf("the target's %s is not from this source, or the source has deleted or recreated it: %s", item, remedy)
 }
@@ -136,12 +134,12 @@ func (p *plan) checkTopic(item string, there *metadata.Topic) error {
 	return nil
 }
 
-// remedy says how to continue if a topic's two sides differ. After a finished import, the target may have the only copy of new messages.
+// remedy says how to continue if a topic's two sides differ. The target may have the only copy of new messages, or of lost ones.
 func (p *plan) remedy() string {
 	if p.nextUser == finished {
 		return "the import was already finished, and starting over needs an empty cluster"
 	}
-	return "to copy the topic again, delete it on the target"
+	return "to copy the topic again, delete it on the target. " + saveFirst
 }
 
 // in returns a topic's copy, or nil.
@@ -172,7 +170,7 @@ func (p *plan) planTopics() error {
 			return missing(t.String(), "--exclude-topic")
 		case there == nil:
 			p.create = append(p.create, restoreEntry(t.stream, t.pendingCopy()))
-		case !pending(there) && there.Config != wire.TopicOptionsOf(options.explicit, options.derived):
+		case !there.ImportPending() && there.Config != wire.TopicOptionsOf(options.explicit, options.derived):
 			p.notes.add(Kept, t.String(), "its options differ on the target")
 		}
 	}

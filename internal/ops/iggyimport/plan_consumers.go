@@ -36,7 +36,7 @@ func planGroups(t *topic, there *metadata.Topic, state consumerState) (remove []
 		ids[g.Name] = g.ID
 	}
 	for _, g := range there.Groups() {
-		if id, listed := ids[g.Name]; (!listed || id > g.ID) && pending(there) && !state.used(state.groups[g.Name], len(t.partitions)) {
+		if id, listed := ids[g.Name]; (!listed || id > g.ID) && there.ImportPending() && !state.used(state.groups[g.Name], len(t.partitions)) {
 			remove = append(remove, g.ID)
 		} else {
 			delete(ids, g.Name)
@@ -44,7 +44,7 @@ func planGroups(t *topic, there *metadata.Topic, state consumerState) (remove []
 	}
 	return remove, slices.DeleteFunc(slices.Clone(t.groups), func(g wire.Group) bool {
 		_, absent := ids[g.Name]
-		return !absent || !pending(there) && g.ID < there.NextGroupID()
+		return !absent || !there.ImportPending() && g.ID < there.NextGroupID()
 	})
 }
 

@@ -30,7 +30,7 @@ func (r *run) checkRetention(ctx context.Context, target *metadata.Catalog) erro
 // previewLimits describes what a topic's limits would delete from its copy, or returns "".
 func (r *run) previewLimits(ctx context.Context, t *topic, there *metadata.Topic) string {
 	limits := t.finishedCopy(there).Config
-	if !pending(there) || limits.MessageExpiry == wire.Never && limits.MaxTopicSize == wire.Unlimited {
+	if !there.ImportPending() || limits.MessageExpiry == wire.Never && limits.MaxTopicSize == wire.Unlimited {
 		return ""
 	}
 	got, err := r.target.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{

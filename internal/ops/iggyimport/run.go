@@ -167,7 +167,7 @@ func (r *run) finish(ctx context.Context) error {
 		if factor, set := there.ExplicitFactor(); set && factor < wanted {
 			r.plan.notes.add(Adjusted, t.String(), "its replication factor is %d instead of %d", factor, wanted)
 		}
-		if pending(there) {
+		if there.ImportPending() {
 			if err := r.restoreTopic(ctx, restoreEntry(t.stream, t.finishedCopy(there))); err != nil {
 				return err
 			}

@@ -80,6 +80,8 @@ const (
 	ErrMirrorSource wire.ErrorCode = 9225
 	// ErrMirrorTopic means that a mirror topic cannot be written or changed before its promotion.
 	ErrMirrorTopic wire.ErrorCode = 9226
+	// ErrImportPending means that a topic cannot be written before the final pass of its import.
+	ErrImportPending wire.ErrorCode = 9227
 )
 
 // Coarse returns the code of package wire that is closest to the given one. Codes of package wire are returned unchanged.
@@ -107,7 +109,7 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrInvalidOffset
 	case ErrPartitionsLimitReached:
 		return wire.ErrTooManyPartitions
-	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable, ErrMirrorTopic:
+	case ErrPartitionResizeDisabled, ErrStreamEncryptionUnavailable, ErrMirrorTopic, ErrImportPending:
 		return wire.ErrFeatureUnavailable
 	case ErrOptionNotUpdatable, ErrOptionNotResettable, ErrReadOnlyOption:
 		return wire.ErrUnsupportedOptionKey

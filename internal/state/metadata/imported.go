@@ -42,3 +42,12 @@ func ParseIggyOption(o wire.Option) (v wire.Value, supported bool) {
 	v, err := parseTopicOption(o)
 	return v, err == nil && !IsSetting(o.Key) && o.Key != OptKafkaName
 }
+
+// OptImportPending is the derived option of a topic whose import is not finished.
+const OptImportPending = "import_pending"
+
+// ImportPending reports whether the topic refuses producers, whose messages would take the offsets that its import needs.
+func (t *Topic) ImportPending() bool {
+	_, marked := t.Derived.Get(OptImportPending)
+	return marked
+}

@@ -291,7 +291,7 @@ func codeOf(answer []byte) wire.ErrorCode {
 	if b.ID == wire.ErrStalePin {
 		return b.ID
 	}
-	if b.Code == "mirror_topic" { // the other transports report a read-only topic with this code
+	if b.Code == "mirror_topic" || b.Code == "import_pending" { // the other transports report a read-only topic with this code
 		return wire.ErrFeatureUnavailable
 	}
 	return 0
