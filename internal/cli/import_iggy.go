@@ -26,7 +26,7 @@ type importCmd struct {
 
 type importIggyCmd struct {
 	Source           string   `arg:"" name:"source" help:"Iggy's connection string, iggy://USER:PASSWORD@HOST:PORT, or - to read it from standard input. The connection flags apply only to the target."`
-	Final            bool     `name:"final" help:"Also copy committed offsets and users, and enable retention. Fails if the source still changes."`
+	Final            bool     `name:"final" help:"Also copy committed offsets and users, and enable retention. Fails if the source still changes, or its groups have members."`
 	DryRun           bool     `name:"dry-run" help:"Check both sides and show the inventory, without changing anything."`
 	Supplement       string   `name:"supplement" placeholder:"FILE" help:"TOML file with what Iggy does not export: the lists consumers and external_groups, and tables [users.NAME] with password and tokens.NAME."`
 	ExcludeStreams   []string `name:"exclude-stream" sep:"none" placeholder:"NAME" help:"Leave out a stream. Repeatable."`
@@ -134,7 +134,7 @@ func printImport(inv *invocation, r *iggyimport.Report) {
 	case r.DryRun:
 		inv.out.Done(r, "Dry run: up to %s to copy. Nothing was changed.", plural(r.Remaining, "message"))
 	case r.Final:
-		inv.out.Done(r, "%s. The import is finished: start the applications on Whippet.", copied)
+		inv.out.Done(r, "%s. The import is finished: stop Iggy, and start the applications on Whippet.", copied)
 	default:
 		inv.out.Done(r, "%s. To copy offsets and users too, stop the applications and repeat with --final.", copied)
 	}

@@ -63,3 +63,15 @@ func TestPendingTopicRefusesSends(t *testing.T) {
 		}
 	})
 }
+
+func TestIdleApplicationsAreFound(t *testing.T) {
+	t.Parallel()
+	inEachProtocol(t, func(t *testing.T, v wire.Version) {
+		m, ctx := newMove(t), t.Context()
+		m.protocol, m.Final = v, true
+		check(m.from.JoinConsumerGroup(ctx, "shop", "orders", "billing"))
+		m.fails(`still in use: group "billing"`)
+		check(m.from.LeaveConsumerGroup(ctx, "shop", "orders", "billing"))
+		m.final(`connected client "` + must(m.from.Me(ctx)).Address)
+	})
+}

@@ -11,6 +11,7 @@ const (
 	NotExportable Outcome = "not exportable" // Iggy does not reveal it, or Whippet has no equivalent
 	Kept          Outcome = "kept"           // the target's state differs, and stays
 	Adjusted      Outcome = "adjusted"       // copied with a difference
+	Connected     Outcome = "connected"      // a client of the source, at the start of a final run
 )
 
 // Note describes such an item.

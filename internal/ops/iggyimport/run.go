@@ -30,7 +30,7 @@ type Options struct {
 	Source     source.Config
 	Supplement Supplement
 	Exclude    Exclusions
-	// Final also copies offsets and users, and enables retention. It fails if the source changes meanwhile.
+	// Final also copies offsets and users, and enables retention. It fails if the source changes meanwhile, or its groups have members.
 	Final bool
 	// DryRun stops before the first write.
 	DryRun bool
@@ -92,9 +92,14 @@ func (r *run) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var clients notes
+	if r.Final {
+		clients = r.noteClients(ctx)
+	}
 	if r.inventory, err = r.takeInventory(ctx); err != nil {
 		return err
 	}
+	r.inventory.notes = append(r.inventory.notes, clients...)
 	r.sourceVersion, r.inventoriedAt = session.ServerVersion, time.Now()
 	logins, err := r.verifyLogins(ctx)
 	if err != nil {
@@ -138,6 +143,9 @@ func (r *run) execute(ctx context.Context) error {
 	}
 	if item := r.inventory.changedItem(later); item != "" {
 		return fmt.Errorf("the source is still in use: %s has changed. Stop its applications, and repeat the final pass", item)
+	}
+	if err := later.checkNoMembers(); err != nil {
+		return err
 	}
 	return r.finish(ctx)
 }

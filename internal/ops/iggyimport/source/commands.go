@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -89,6 +90,22 @@ func (r *Reader) Tokens(ctx context.Context) ([]wire.Token, error) {
 		var list wire.Tokens
 		d.rest(&list)
 		return list.Tokens
+	})
+}
+
+// OtherClients lists the connections that one node knows, apart from the one that asks.
+func (r *Reader) OtherClients(ctx context.Context) ([]wire.Client, error) {
+	me, err := get(ctx, r, nil, requestOf(&wire.GetMe{}), func(d *decoder) (me wire.ClientDetails) {
+		d.rest(&me)
+		return me
+	})
+	if err != nil {
+		return nil, err
+	}
+	return get(ctx, r, nil, requestOf(&wire.GetClients{}), func(d *decoder) []wire.Client {
+		var list wire.Clients
+		d.rest(&list)
+		return slices.DeleteFunc(list.Clients, func(c wire.Client) bool { return c.ID == me.ID })
 	})
 }
 
