@@ -75,3 +75,31 @@ func TestIdleApplicationsAreFound(t *testing.T) {
 		m.final(`connected client "` + must(m.from.Me(ctx)).Address)
 	})
 }
+
+func TestRepetitionFindsRevokedSecrets(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx := newMove(t), t.Context()
+		asAlice := func(o *client.Options) { o.Username, o.Password = "alice", alicePassword }
+		alice := must(m.from.connect(asAlice))
+		token := must(alice.CreateToken(ctx, "leaked", time.Hour))
+		m.Supplement.Users["alice"] = Secrets{Password: alicePassword, Tokens: map[string]string{"leaked": token}}
+		m.final()
+		for _, n := range m.final().Notes {
+			if n.Item == userItem("alice") {
+				t.Errorf("an unchanged user has the note %v", n)
+			}
+		}
+
+		check(alice.DeleteToken(ctx, "leaked"))
+		check(m.from.ChangePassword(ctx, "alice", alicePassword, "another one"))
+		m.Supplement.Users = nil
+		m.final(`kept token "leaked"`, `kept token "ci"`, `kept password of user "alice"`)
+		m.Supplement.Users = map[string]Secrets{"alice": {Password: "another one"}}
+		m.refused(`token "leaked" of user "alice"`)
+		check(must(m.to.connect(asAlice)).DeleteToken(ctx, "leaked"))
+		m.refused(`password of user "alice"`)
+		check(m.to.ChangePassword(ctx, "alice", "", "another one"))
+		m.final()
+	})
+}

@@ -179,6 +179,8 @@ func TestRepetitionKeepsChangesOfTheTarget(t *testing.T) {
 		check(m.to.DeleteConsumerGroup(ctx, "shop", "orders", "old"))
 		check(m.to.UpdateTopic(ctx, "shop", "orders", "orders", wire.Options{{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(20 << 30)}}))
 		changed := m.to.content()
+		m.refused(`password of user "alice"`)
+		delete(m.Supplement.Users, "alice")
 		m.final("the target's is ahead", `kept user "alice"`, `kept user "bob"`, `kept token "ci"`, `kept group "old"`, "its options differ")
 		m.to.expectContent(changed)
 		if m.to.accepts(client.Credentials{Username: "alice", Password: alicePassword}) || m.to.accepts(client.Credentials{Token: m.token}) {

@@ -59,7 +59,7 @@ func (p *plan) planUser(u wire.UserDetails, l login) error {
 		p.noteKeptTokens(item, there, l)
 		return nil
 	case there != nil && there.CreatedAt == u.CreatedAt:
-		if !bytes.Equal(accessOf(there), accessOf(user)) {
+		if there.Name != u.Username || there.Active && u.Status != wire.UserActive || !bytes.Equal(accessOf(there), accessOf(user)) {
 			p.notes.add(Kept, item, "its name, status or permissions differ on the target")
 		} else if u.Status == wire.UserActive && !there.Active {
 			p.notes.add(Kept, item, "it is inactive on the target")
@@ -83,7 +83,7 @@ func (p *plan) planUser(u wire.UserDetails, l login) error {
 }
 
 func accessOf(u *metadata.User) []byte {
-	return (&wire.UserDetails{User: u.Entry(), Permissions: u.Permissions()}).Append(nil)
+	return (&wire.UserDetails{Permissions: u.Permissions()}).Append(nil)
 }
 
 func (p *plan) noteKeptTokens(item string, there *metadata.User, l login) {
