@@ -350,6 +350,24 @@ func TestMessagesAfterUnreadableOnesAreCopied(t *testing.T) {
 	})
 }
 
+func TestMessagesBetweenUnreadableOnesAreCopied(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m := newMove(t)
+		m.from.send(2, 100, 10)
+		m.intercept = func(h wire.RequestHeader, body []byte) []byte {
+			if h.Code != wire.CodePollMessages {
+				return nil
+			} else if q := pollOf(body); q.Partition.ID != 2 || q.Strategy.Value > 41 || q.Strategy.Value == 20 && q.Count == 1 {
+				return nil
+			}
+			return wire.AppendSuccess(nil, h.Reply(), &wire.PolledMessages{PartitionID: 2, CurrentOffset: 99})
+		}
+		m.SkipUnreadable = true
+		m.final("41 offsets of partition 2")
+	})
+}
+
 func TestRetentionOvertakesTheImport(t *testing.T) {
 	t.Parallel()
 	virtualtime.Test(t, func(t *testing.T) {

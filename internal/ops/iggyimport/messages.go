@@ -19,6 +19,8 @@ const (
 	maxPollCount = 4096
 	// writeOverhead covers the frame header, the fields of the request, a gap and a batch header.
 	writeOverhead = 4 * wire.HeaderSize
+	// maxProbes is how many consecutive unreadable offsets are tried one by one.
+	maxProbes = 20_000
 	// A poll that lacks messages which the source has announced is tried emptyPolls times.
 	emptyPolls     = 10
 	emptyPollPause = 300 * time.Millisecond
@@ -129,6 +131,16 @@ func (c *partitionCopy) skipUnreadable(ctx context.Context, from *source.Reader)
 	if !c.run.SkipUnreadable {
 		return source.Polled{}, fmt.Errorf("the source does not return offsets %d to %d: check its log, and repeat the import. "+
 			"If they are lost or were never used, add --skip-unreadable", first, unreadable)
+	}
+	// The search may have jumped over readable batches between two corrupt ones.
+	probed := min(unreadable, first+maxProbes)
+	for offset := first + 1; offset < probed; offset++ {
+		if polled, err := c.poll(ctx, from, offset, 1); err != nil || polled.Count > 0 {
+			return polled, err
+		}
+	}
+	if probed < unreadable {
+		c.notes.add(NotExportable, fmt.Sprintf("offsets %d to %d of %v", probed, unreadable, c.source), "only sampled, so some may be readable")
 	}
 	return c.poll(ctx, from, readable, 1)
 }
