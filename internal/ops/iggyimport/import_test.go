@@ -249,6 +249,9 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		{"foreign user", `user "eve" is not from`, func(m *move) {
 			must(m.to.CreateUser(ctx, wire.CreateUser{Username: "eve", Password: "secret", Status: wire.UserActive}))
 		}},
+		{"foreign topic", "or delete it on the target", func(m *move) {
+			must(m.to.CreateTopic(ctx, "shop", "other", client.TopicConfig{Partitions: 1}))
+		}},
 		{"foreign message", "differ at offset 0", func(m *move) { m.to.plant(2) }},
 		{"foreign message beyond the end", "differ at offset 1", func(m *move) { m.to.plant(1) }},
 		{"target purged", "was purged on the target", func(m *move) { check(m.to.PurgeTopic(ctx, "shop", "orders")) }},

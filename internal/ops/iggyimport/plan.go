@@ -46,6 +46,9 @@ func newPlan(inv *inventory, target *metadata.Catalog, logins map[string]login, 
 			return nil, err
 		}
 	}
+	if err := p.checkUsers(); err != nil {
+		return nil, err
+	}
 	if err := p.planTopics(); err != nil {
 		return nil, err
 	}
@@ -76,7 +79,8 @@ func nextUserOf(target *metadata.Catalog) (next uint32) {
 
 func (p *plan) foreign(item string) error {
 	remedy := "import into an empty cluster"
-	if p.nextUser != finished {
+	// A foreign topic or user makes the import look finished.
+	if p.nextUser != finished || slices.ContainsFunc(slices.Collect(p.target.Topics()), (*metadata.Topic).ImportPending) {
 		remedy += ", or delete it on the target. " + saveFirst
 	}
 	return fmt.Errorf("the target's %s is not from this source, or the source has deleted or recreated it: %s", item, remedy)

@@ -21,7 +21,7 @@ type newUser struct {
 	password string // "" = unknown
 }
 
-func (p *plan) planUsers(logins map[string]login) error {
+func (p *plan) checkUsers() error {
 	created := map[uint32]uint64{}
 	for _, u := range p.inventory.users {
 		created[u.ID] = u.CreatedAt
@@ -33,6 +33,10 @@ func (p *plan) planUsers(logins map[string]login) error {
 			return p.foreign(item)
 		}
 	}
+	return nil
+}
+
+func (p *plan) planUsers(logins map[string]login) error {
 	for _, u := range p.inventory.users {
 		if err := p.planUser(u, logins[u.Username]); err != nil {
 			return err
