@@ -113,7 +113,7 @@ func (p *Partition) Fetch(
 	}
 	out.HighWatermark, out.LastStable, out.Aborts, out.from = read.NextOffset, read.Stable, read.Aborts, int64(offset)
 	res.Charge(read, false) // the caller counts what it delivers: it may discard the result, or read again
-	converted := int64(out.convert(p.compactedCodec(t, out)))
+	converted := int64(out.convert(p.compactedCodec(out)))
 	if read.Count == 0 && read.Next > offset { // a consumer advances only by what it gets
 		gap := recordbatch.AppendMarker(nil, recordbatch.Marker{Offset: int64(read.Next - 1), Timestamp: -1, LeaderEpoch: -1, Commit: true})
 		out.addBatch(gap)

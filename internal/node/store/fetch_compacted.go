@@ -5,9 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/reader"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -45,16 +43,10 @@ func (r *recentCodec) observeStored(records []reader.Record) {
 }
 
 // compactedCodec returns the codec for the compacted records of a fetch. They do not name their original one, and a consumer may lack
-// any codec that neither the topic nor its producers use.
-func (p *Partition) compactedCodec(t *metadata.Topic, f *Fetched) recordbatch.Codec {
+// any codec that no Kafka batch has had. That includes the topic's own, because consumers get Iggy's batches uncompressed.
+func (p *Partition) compactedCodec(f *Fetched) recordbatch.Codec {
 	if !f.Compress || f.Wrapped || !slices.ContainsFunc(f.read.Stored(), func(r reader.Record) bool { return r.Compacted }) {
 		return recordbatch.Uncompressed
-	}
-	switch p.store.Catalog().Compression(t) {
-	case compressed.LZ4:
-		return recordbatch.LZ4
-	case compressed.Zstd:
-		return recordbatch.Zstd
 	}
 	if p.codec.get() == recordbatch.Uncompressed {
 		p.codec.observeStored(f.read.Stored()) // a mirror has no producers, and its sparse records lie between batches

@@ -56,6 +56,6 @@ func TestCompactedRecordsAreFetchedMerged(t *testing.T) {
 		expect("a batch after the image", 0, 6, recordbatch.LZ4)
 
 		c.ConfigureTopic("compression.type", "zstd")
-		expect("the topic's codec", 0, 6, recordbatch.Zstd)
+		expect("no batch has the topic's codec", 0, 6, recordbatch.LZ4)
 	})
 }
