@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
@@ -45,5 +46,21 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		eventually(t, func() bool { return slices.Equal(status(), []string{wire.NodeReady, "", wire.NodeReady}) })
 		n.halt(2)
 		eventually(t, func() bool { got := n.s[0].broker.Readiness(); return !got.Ready && got.Unhealthy == 3 })
+	})
+}
+
+func TestDistantNodeIsReadyWithCoordinators(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		n, k := startRawKafka(f)
+		k.coordinator(transactionKey, "any")()
+		f.awaitReady()
+		for i := range 2 {
+			f.net.SlowDown(hostOf(i), hostOf(2), 200*time.Millisecond)
+			f.net.SlowDown(hostOf(2), hostOf(i), 200*time.Millisecond)
+		}
+		if got := n.s[2].broker.ComputeReadiness(); !got.Ready || !got.CaughtUp {
+			t.Errorf("the distant node: %v", got)
+		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -182,7 +183,12 @@ func (b *Broker) restores(t *metadata.Topic, mp metadata.Partition) bool {
 func (b *Broker) addCoordinators(r *Readiness) {
 	ctx, cancel := context.WithTimeout(b.ctx, followWait) // for all together
 	defer cancel()
-	for _, mp := range b.cfg.Metadata.Catalog().Coordinators() {
+	coordinators := b.cfg.Metadata.Catalog().Coordinators()
+	lags := task.Map(coordinators, func(mp metadata.Partition) bool { // concurrently, since each takes a round trip
+		g := b.cfg.Store.LocalCoordinator(mp)
+		return g == nil || replicaCondition(&g.Replica) != Healthy || g.Follows() && !g.Sync(ctx)
+	})
+	for i, mp := range coordinators {
 		g, c := b.cfg.Store.LocalCoordinator(mp), Starting
 		if g == nil && b.votes(mp) {
 			if held := b.cfg.Store.Coordinator(mp); held != nil && held.Emptied() {
@@ -197,7 +203,7 @@ func (b *Broker) addCoordinators(r *Readiness) {
 		} else if !b.votes(mp) || mp.Moving() {
 			continue
 		}
-		if c == Healthy && g.Follows() && !g.Sync(ctx) {
+		if c == Healthy && g.Follows() && lags[i] {
 			c = Lagging
 		}
 		if c == Healthy {
