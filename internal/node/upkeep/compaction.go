@@ -231,6 +231,7 @@ func (p Partition) compact(job *compactionJob) (compaction.Result, error) {
 	result, err := compaction.Run(p.Machine(), host, compaction.Config{
 		Policy: policy, Now: now, Expired: expired, Term: host.term, Memory: uint64(memory.CompactionLimit(s.cfg.Memory)),
 		OnlyTombstones: onlyTombstones && !s.cfg.Host.SpaceLow() && host.fits(compaction.TombstonePassHeadroom(layout)),
+		MaxEstimate:    max(host.estimate, p.passHeadroom(t)/2),
 		Resumable:      s.cfg.Store.Catalog().Supports(metadata.ResumablePasses),
 		RecordBytes:    min(compaction.DefaultRecordBytes, s.cfg.Host.MaxBatchBytes()/2), // a backup reads and restores them in one frame
 	})

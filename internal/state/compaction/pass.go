@@ -47,6 +47,8 @@ type Config struct {
 	// OnlyTombstones leaves the boundary where it is, so the pass only deletes from the image. See the function of that name.
 	OnlyTombstones bool
 	Resumable      bool // all nodes support metadata.ResumablePasses
+	// MaxEstimate is the most that the pass reserves without measuring its image, since producers wait for reserved space; 0 = no limit.
+	MaxEstimate uint64
 }
 
 // Result counts the work of a pass, whether it succeeded or not.
@@ -142,15 +144,16 @@ func Run(machine *partition.Replica, host Host, cfg Config) (Result, error) {
 const recordOverhead = record.ControlHeaderSize + record.KeptOverhead
 
 // reserve obtains the space for the whole image, because a part of one cannot be deleted. It first asks for the worst case, in which
-// nothing compresses and each survivor has its own record. If that is refused, it encodes the image once to measure it.
+// nothing compresses and each survivor has its own record. If that is too much, it encodes the image once to measure it.
 func (p *pass) reserve(survivors uint64) error {
 	records := survivors + (p.boundary-p.layout.Start)/record.MaxKeptSpan + 1
-	err := p.host.Reserve(p.withMargin(p.plainBytes + records*recordOverhead))
-	if !errors.Is(err, ErrNoSpace) {
-		return err
+	if worst := p.withMargin(p.plainBytes + records*recordOverhead); p.MaxEstimate == 0 || worst <= p.MaxEstimate {
+		if err := p.host.Reserve(worst); !errors.Is(err, ErrNoSpace) {
+			return err
+		}
 	}
 	var size uint64
-	err = p.copySurvivors(func(entry []byte, _ record.Kept) error {
+	err := p.copySurvivors(func(entry []byte, _ record.Kept) error {
 		size += record.ControlHeaderSize + uint64(len(entry))
 		return nil
 	})

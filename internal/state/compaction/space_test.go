@@ -152,3 +152,15 @@ func TestPassStartsWhileItFits(t *testing.T) {
 		}
 	}
 }
+
+func TestLargeEstimateIsMeasured(t *testing.T) {
+	t.Parallel()
+	d := &smallDisk{rig: newRig(t, nil), free: 30_000}
+	d.cfg.MaxEstimate = d.free / 2
+	for i := range 10 {
+		d.send(fmt.Sprint(i), fmt.Sprintf("%2000d", i))
+	}
+	if result, err := d.tryPass(); err != nil || d.reserved > d.cfg.MaxEstimate || result.Written > d.reserved {
+		t.Errorf("%d bytes reserved: %+v, %v", d.reserved, result, err)
+	}
+}
