@@ -80,6 +80,7 @@ type conn struct {
 	queue    chan exchange
 	queued   atomic.Int32 // exchanges that the writer has not finished with
 	requests requestMemory
+	window   produceWindow
 	progress progress
 
 	carriesData  atomic.Bool   // it has sent a Produce or Fetch request
@@ -112,6 +113,7 @@ type conn struct {
 	unsent        *gateway.Buffer // responses that leave with the next one
 	records       heldRecords     // of the current Fetch response
 	changeArrived time.Time       // of the current request, if it administers
+	lastCommit    time.Time       // when a wait for a batch last ended in success
 	listingBytes  int64           // charged to the listings account for the current response
 	slowWrite     *time.Timer     // calls awaitClient after writeGrace
 	slowWriteDone chan struct{}   // receives when that call has returned
@@ -280,6 +282,9 @@ func (c *conn) readRequest() error {
 	}
 	if c.throttle, err = c.awaitQuotas(a, size); err != nil {
 		return err
+	}
+	if a.key == kmsg.Produce && !c.window.await(c.closing.Done()) {
+		return net.ErrClosed
 	}
 	if !c.requests.awaitTurn(size, c.auth == authenticated, c.closing.Done()) {
 		return net.ErrClosed

@@ -38,6 +38,9 @@ type produceCall struct {
 	unpacked int // how many more bytes may be decompressed
 	named    int // how many refused records the response names
 
+	timeout     time.Duration
+	windowBytes int64 // of its batches without a producer id; see produceWindow
+
 	forwarded   bool           // a batch goes to the source of a mirror
 	transaction *requestGrants // nil unless the request has a transactional id
 }
@@ -81,7 +84,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	// batches is allocated at its final capacity, because the store keeps pointers to its elements.
 	call := &produceCall{
 		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
-		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
+		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch, timeout: requestTimeout(req.TimeoutMillis),
 	}
 	if req.TransactionID != nil {
 		call.transaction = c.obtainGrants(access, req)
@@ -109,10 +112,10 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 			}
 		}
 	}
-	c.produced = call
-	deadline, silent := time.Now().Add(requestTimeout(req.TimeoutMillis)), req.Acks == 0
+	c.produced, call.windowBytes = call, c.window.enter(call.windowBytes)
+	submitted, silent := time.Now(), req.Acks == 0
 	return func() (kmsg.Response, error) {
-		call.await(deadline)
+		call.await(submitted)
 		if err := call.complete(); silent {
 			return nil, err // closing the connection is the only way to make such a producer refresh its metadata
 		}
@@ -210,6 +213,9 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	}
 	record := b.call.c.body.record(batch, cap(b.call.batches) == 1)
 	b.call.c.burst.useful = b.partition.Unreplicated()
+	if b.producer.id < 0 {
+		b.call.windowBytes += int64(len(batch))
+	}
 	return b.partition.Produce(record, summary, received, how, b)
 }
 
@@ -252,15 +258,19 @@ func (call *produceCall) check(batch recordbatch.Batch) (recordbatch.Summary, er
 func (call *produceCall) finished() bool { return call != nil && len(call.done) == call.inFlight }
 
 // await collects the outcomes of the batches in flight. Those that miss the deadline keep an unknown outcome.
-func (call *produceCall) await(deadline time.Time) {
+//
+// Kafka starts a request's timeout once its predecessor is answered. So the wait for predecessors does not count, as long as they succeed.
+func (call *produceCall) await(submitted time.Time) {
 	var timeout <-chan time.Time
 	for ; call.inFlight > 0; call.inFlight-- {
 		if len(call.done) == 0 && timeout == nil {
-			timeout = time.After(time.Until(deadline))
+			timeout = time.After(call.timeout - min(time.Since(submitted), time.Since(call.c.lastCommit)))
 		}
 		select {
 		case b := <-call.done:
-			b.err = b.outcome.Err
+			if b.err = b.outcome.Err; b.err == nil && timeout != nil {
+				call.c.lastCommit = time.Now()
+			}
 		case <-timeout:
 			return
 		case <-call.c.ctx.Done():
