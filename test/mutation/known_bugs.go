@@ -143,7 +143,7 @@ var knownBugs = []bug{
 
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{
-		before("internal/node/upkeep/compaction_hold.go", "c.heldSends.Add(1)", "if planted { return true }"),
+		before("internal/node/upkeep/compaction_hold.go", "if !reserved && !c.admits(", "if planted { reserved = true }"),
 	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{

@@ -260,7 +260,7 @@ func (s series) compaction(c upkeep.CompactionStats) {
 	s.count("whippet_compaction_read_bytes_total", "Bytes read by compaction passes.", c.ReadBytes)
 	s.count("whippet_compaction_written_bytes_total", "Bytes appended to logs by compaction passes, before replication.", c.WrittenBytes)
 	s.count("whippet_compaction_deleted_messages_total", "Superseded records and expired tombstones deleted.", c.DeletedMessages)
-	s.count("whippet_compaction_rejected_sends_total", "Sends rejected to keep disk space for a compaction pass.", c.HeldSends)
+	s.count("whippet_compaction_rejected_sends_total", "Sends rejected or delayed to keep disk space for a compaction pass.", c.HeldSends)
 	s.gauge("whippet_compaction_last_pass_seconds", "Duration of the last completed compaction pass.", c.LastPass.Seconds())
 	s.gauge("whippet_compaction_pending_partitions", "Partitions whose compaction pass is running or queued.", float64(c.Pending))
 	s.gauge("whippet_compaction_failing_partitions", "Partitions whose last compaction pass failed.", float64(c.Failing))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
@@ -108,6 +109,8 @@ type conn struct {
 	produced     *produceCall // the request that is being started, if it is one
 	burst        burst
 
+	droppedRequests bool // see dropSuccessors. Owned by the reader
+
 	// Owned by the writer, or by dispatchBurst while queued is 0.
 	out           *socket.Writer
 	unsent        *gateway.Buffer // responses that leave with the next one
@@ -171,6 +174,9 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	reader.Wait()
 	if c.ownsShareSessions {
 		g.shareSessions.closeOwnedBy(c)
+	}
+	if c.droppedRequests {
+		clock.Sleep(c.ctx, refusalGrace)
 	}
 	_ = nc.Close() // with the closing alert of TLS
 	c.abort()

@@ -39,7 +39,9 @@ type produceCall struct {
 	named    int // how many refused records the response names
 
 	timeout     time.Duration
-	windowBytes int64 // of its batches without a producer id; see produceWindow
+	silent      bool      // acks is 0
+	waitsSince  time.Time // when a batch first had to wait on the reader
+	windowBytes int64     // of its batches without a producer id; see produceWindow
 
 	forwarded   bool           // a batch goes to the source of a mirror
 	transaction *requestGrants // nil unless the request has a transactional id
@@ -84,7 +86,8 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	// batches is allocated at its final capacity, because the store keeps pointers to its elements.
 	call := &produceCall{
 		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
-		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch, timeout: requestTimeout(req.TimeoutMillis),
+		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
+		timeout: requestTimeout(req.TimeoutMillis), silent: req.Acks == 0,
 	}
 	if req.TransactionID != nil {
 		call.transaction = c.obtainGrants(access, req)
@@ -113,10 +116,10 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 		}
 	}
 	c.produced, call.windowBytes = call, c.window.enter(call.windowBytes)
-	submitted, silent := time.Now(), req.Acks == 0
+	submitted := time.Now()
 	return func() (kmsg.Response, error) {
 		call.await(submitted)
-		if err := call.complete(); silent {
+		if err := call.complete(); call.silent {
 			return nil, err // closing the connection is the only way to make such a producer refresh its metadata
 		}
 		return call.resp, nil
@@ -206,17 +209,30 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	if err := b.checkTimestamps(access, batch, summary); err != nil {
 		return err
 	}
-	received := len(batch)
+	return b.appendLocally(batch, summary, how)
+}
+
+// appendLocally is the part of submit that can wait for memory, disk space or the partition's queue.
+func (b *producedBatch) appendLocally(batch recordbatch.Batch, summary recordbatch.Summary, how store.Submit) error {
+	received, idempotent := len(batch), b.producer.id >= 0
 	batch, code := b.partition.Compress(batch)
 	if code != 0 {
+		if !idempotent {
+			b.call.c.dropSuccessors()
+		}
 		return code
 	}
 	record := b.call.c.body.record(batch, cap(b.call.batches) == 1)
 	b.call.c.burst.useful = b.partition.Unreplicated()
-	if b.producer.id < 0 {
+	if !idempotent {
+		how.Waiter = b.call
 		b.call.windowBytes += int64(len(batch))
 	}
-	return b.partition.Produce(record, summary, received, how, b)
+	err := b.partition.Produce(record, summary, received, how, b)
+	if err != nil && b.call.waitExpired() {
+		b.call.c.dropSuccessors()
+	}
+	return err
 }
 
 // reportKeyless names the records without a key. The Java client gives only those the error, and the others a general one.

@@ -16,8 +16,11 @@ type Observer struct {
 	Progressed func(*Partition)
 	// PrepareStepDown can delay the planned end of a term until it calls ready. Only one observer may have it.
 	PrepareStepDown func(p *Partition, ready func()) (wait bool)
-	// AdmitBytes can refuse a producer's batch, as a full disk would.
-	AdmitBytes func(p *Partition, bytes int) bool
+	// AdmitBytes can refuse a producer's batch, as a full disk would, unless ReserveBytes has accepted it.
+	AdmitBytes func(p *Partition, bytes int, reserved bool) bool
+	// ReserveBytes makes that decision before the batch is queued, so that its producer can wait and retry. release, unless it is nil, is
+	// called once the batch has left the queue. Only one observer may have it.
+	ReserveBytes func(p *Partition, bytes int, retry bool) (release func(), ok bool)
 	// Stopped is called once the partition is [Replica.Deleted].
 	Stopped func(*Partition)
 }
@@ -47,8 +50,17 @@ func (p *Partition) reportStop() {
 	}
 }
 
-func (p *Partition) admitBytes(bytes int) bool {
-	return !slices.ContainsFunc(p.store.observers, func(o Observer) bool { return o.AdmitBytes != nil && !o.AdmitBytes(p, bytes) })
+func (p *Partition) admitBytes(bytes int, reserved bool) bool {
+	return !slices.ContainsFunc(p.store.observers, func(o Observer) bool { return o.AdmitBytes != nil && !o.AdmitBytes(p, bytes, reserved) })
+}
+
+func (p *Partition) reserveBytes(bytes int, retry bool) (release func(), ok bool) {
+	for _, o := range p.store.observers {
+		if o.ReserveBytes != nil {
+			return o.ReserveBytes(p, bytes, retry)
+		}
+	}
+	return nil, true
 }
 
 // SteppingDown reports whether the primary is preparing the planned end of its term.

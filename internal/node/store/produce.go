@@ -26,9 +26,10 @@ type RecordBuffer interface {
 type produceOp struct {
 	partition.Send
 
-	part  *Partition
-	to    Answer
-	codec recordbatch.Codec
+	part    *Partition
+	to      Answer
+	codec   recordbatch.Codec
+	release func() // see Observer.ReserveBytes
 }
 
 var produceOps sync.Pool
@@ -47,10 +48,15 @@ func (p *Partition) Produce(
 	if !ok {
 		op = &produceOp{}
 		op.Owner, op.Done = op, func(s *partition.Send) { s.Owner.(*produceOp).complete() }
+		op.Copied = func(s *partition.Send) { s.Owner.(*produceOp).releaseSpace() }
 	}
 	op.part, op.to, op.User, op.Memory, op.Resumes, op.Naming = p, to, user, rec, how.Resumes, how.Naming
 	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))
+	if how.Waiter != nil && !op.reserveSpace(false) && !how.Waiter.AwaitSpace(func() bool { return op.reserveSpace(true) }) {
+		op.recycle()
+		return wire.ErrCannotAppendMessage
+	}
 	code := p.Send(ctx, &op.Send, how)
 	if code != 0 {
 		op.recycle()
@@ -89,7 +95,20 @@ func (op *produceOp) complete() {
 	}
 }
 
+func (op *produceOp) reserveSpace(retry bool) bool {
+	op.release, op.Reserved = op.part.reserveBytes(op.Size(), retry)
+	return op.Reserved
+}
+
+func (op *produceOp) releaseSpace() {
+	if op.release != nil {
+		op.release()
+		op.release = nil
+	}
+}
+
 func (op *produceOp) recycle() {
+	op.releaseSpace()
 	if !op.Given {
 		op.Memory.Release()
 	}

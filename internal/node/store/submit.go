@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/replica"
@@ -43,6 +44,15 @@ type Origin struct {
 // Burst defers the work on requests that have arrived together.
 type Burst = replica.Burst
 
+// Waiter is a producer that waits under pressure, because its later batches could overtake a refused one. Its methods are called on the
+// submitting goroutine.
+type Waiter interface {
+	// Deadline extends the wait for a full queue.
+	Deadline() time.Time
+	// AwaitSpace calls reserve until that succeeds, and returns false if it gives up.
+	AwaitSpace(reserve func() bool) bool
+}
+
 // Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).
 type Submit struct {
 	NoWait bool // fail if the queue is full
@@ -52,6 +62,8 @@ type Submit struct {
 	Burst *Burst
 	// Cork, if set, is told whether an inline call will return without waiting.
 	Cork func(on bool)
+	// Waiter, if set, is the producer of a batch for [Partition.Produce].
+	Waiter Waiter
 	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
 	Resumes bool
 	// Naming is [partition.Send.Naming] for [Partition.Produce]; see [NamingOf].
@@ -79,7 +91,11 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 	}
 	if err != nil && errors.Is(err, replica.ErrBusy) && !how.NoWait {
 		how.SetCork(false)
-		ctx, cancel := context.WithTimeout(ctx, queueWait)
+		wait := queueWait
+		if how.Waiter != nil {
+			wait = max(wait, time.Until(how.Waiter.Deadline()))
+		}
+		ctx, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
 		err = r.raft.Submit(ctx, req)
 	}

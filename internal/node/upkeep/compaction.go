@@ -36,7 +36,7 @@ type CompactionStats struct {
 	Passes, Failures        uint64
 	ReadBytes, WrittenBytes uint64
 	DeletedMessages         uint64
-	HeldSends               uint64 // refused to keep the disk space of a pass
+	HeldSends               uint64 // refused or delayed to keep the disk space of a pass
 	LastPass                time.Duration
 	Pending                 int // partitions whose pass is running or waiting for its turn
 	Failing                 int // partitions whose last pass failed

@@ -33,6 +33,7 @@ const (
 // The zero value has no limit, and is due for a check.
 type appendBudget struct {
 	used    atomic.Uint64
+	queued  atomic.Int64           // reserved, and not yet used
 	limit   atomic.Pointer[uint64] // nil = none
 	checkAt atomic.Uint64
 }
@@ -45,28 +46,58 @@ func (b *appendBudget) allow(from, allowance, checkAfter uint64) {
 
 func (b *appendBudget) exhausted() bool {
 	limit := b.limit.Load()
-	return limit != nil && b.used.Load() >= *limit
+	return limit != nil && b.used.Load()+uint64(b.queued.Load()) >= *limit
 }
 
 // charge reports whether the budget should be recomputed.
 func (b *appendBudget) charge(bytes uint64) bool { return b.used.Add(bytes) > b.checkAt.Load() }
 
 // admitBytes implements store.Observer.AdmitBytes.
-func (s *Service) admitBytes(p *store.Partition, bytes int) bool {
+func (s *Service) admitBytes(p *store.Partition, bytes int, reserved bool) bool {
 	own := s.compactor.budgets.get(s.Partition(p))
 	if own == nil {
 		return true
 	}
 	c := s.compactor
-	if own.exhausted() || c.budget.exhausted() {
-		c.heldSends.Add(1)
-		c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; rejecting sends to compacted topics until compaction has caught up", p.Labels()...)
+	if !reserved && !c.admits(own) {
+		s.reportHold(p)
 		return false
 	}
 	if ownDue, nodeDue := own.charge(uint64(bytes)), c.budget.charge(uint64(bytes)); ownDue || nodeDue {
 		task.Signal(c.wake)
 	}
 	return true
+}
+
+// reserveBytes implements store.Observer.ReserveBytes.
+func (s *Service) reserveBytes(p *store.Partition, bytes int, retry bool) (release func(), ok bool) {
+	c := s.compactor
+	own := c.budgets.get(s.Partition(p))
+	if own == nil || !p.Leadership().Ready { // a follower redirects the producer at once
+		return nil, true
+	}
+	if !c.admits(own) {
+		if !retry {
+			s.reportHold(p)
+		}
+		return nil, false
+	}
+	own.queued.Add(int64(bytes))
+	c.budget.queued.Add(int64(bytes))
+	return func() {
+		own.queued.Add(-int64(bytes))
+		c.budget.queued.Add(-int64(bytes))
+	}, true
+}
+
+func (c *compactor) admits(own *appendBudget) bool {
+	return !own.exhausted() && !c.budget.exhausted()
+}
+
+func (s *Service) reportHold(p *store.Partition) {
+	c := s.compactor
+	c.heldSends.Add(1)
+	c.holdLog.Log(s.cfg.Logger.Warn, "disk space is low; holding back sends to compacted topics until compaction catches up", p.Labels()...)
 }
 
 // track gives a compacted partition a budget. Followers have one too, so that a new primary counts its first send.
@@ -144,7 +175,7 @@ func (s *Service) updateBudgets(parts map[Partition]*appendBudget) (short bool) 
 				s.retention.due.Add(part)
 			}
 		}
-		if own.exhausted() && allowance > 0 { // by sends that the previous budget admitted meanwhile
+		if allowance > 0 && own.used.Load()-ownFrom >= allowance { // by sends that the previous budget admitted meanwhile
 			task.Signal(c.wake)
 		}
 	}

@@ -66,8 +66,9 @@ func New(cfg Config) *Service {
 // Observer returns what the store must be started with.
 func (s *Service) Observer() store.Observer {
 	return store.Observer{
-		Changed:    func(p *store.Partition) { s.retention.due.Add(s.Partition(p)) },
-		AdmitBytes: s.admitBytes,
+		Changed:      func(p *store.Partition) { s.retention.due.Add(s.Partition(p)) },
+		AdmitBytes:   s.admitBytes,
+		ReserveBytes: s.reserveBytes,
 		Stopped: func(p *store.Partition) {
 			s.measured.drop(p)
 			s.tiering.drop(p)

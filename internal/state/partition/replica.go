@@ -74,7 +74,8 @@ type Config struct {
 	// The callbacks below run on the shard's goroutine and must not block. Each may be nil.
 
 	// AdmitBytes is asked before a producer's or a mirror's batch is appended. After false the send fails as on a full disk.
-	AdmitBytes func(bytes int) bool
+	// It must admit a batch with Send.Reserved.
+	AdmitBytes func(bytes int, reserved bool) bool
 	// OnMissingKey is called for a committed batch whose key is not among Keys: this replica stores it, but cannot serve it.
 	OnMissingKey func(key record.KeyID)
 	// OnDedupFull is called for each request that is rejected because the deduplication table holds Clients other clients. That can

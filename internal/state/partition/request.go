@@ -33,6 +33,8 @@ type Send struct {
 	Naming record.Naming
 	// DeadLetter says that a queue sends Batch for messages that it has rejected.
 	DeadLetter bool
+	// Reserved says that the submitter has already obtained the disk space for Batch; see Config.AdmitBytes.
+	Reserved bool
 
 	// Grant, unless it is zero, makes Batch part of a transaction. A packed record must be of the grant's producer. An Iggy batch is
 	// given that producer, and Sequence as the sequence number of its first message.

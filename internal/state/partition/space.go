@@ -21,7 +21,8 @@ func (s *Send) Class() nodedir.Class {
 // because they let space be freed, and a restore because it does not retry.
 func (p *Replica) admitWithinBudget(s *Send) []byte {
 	data := p.admitSend(s)
-	if len(data) == 0 || s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || record.IsMarker(data) || p.cfg.AdmitBytes(len(data)) {
+	exempt := len(data) == 0 || s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || record.IsMarker(data)
+	if exempt || p.cfg.AdmitBytes(len(data), s.Reserved) {
 		return data
 	}
 	p.Rejected([]replica.Request{s})

@@ -8,7 +8,7 @@ import (
 
 func TestBudgetRefusesOnlyNewBatches(t *testing.T) {
 	admits := true
-	r := newRig(t, Config{AdmitBytes: func(int) bool { return admits }})
+	r := newRig(t, Config{AdmitBytes: func(int, bool) bool { return admits }})
 	a, b := grantTo(r.p, 1, 0, 16), grantTo(r.p, 2, 0, 32)
 	r.expect(sendUnder(a, 0, 3), 0)
 
