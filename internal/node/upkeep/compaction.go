@@ -47,11 +47,13 @@ type compactor struct {
 	turn      passTurn
 	headrooms peerHeadrooms
 
-	wake      chan struct{}       // of holdLoop; capacity 1
-	budget    appendBudget        // of the sends to all compacted partitions
-	budgets   table[appendBudget] // of each compacted partition
-	rewritten atomic.Uint64       // bytes that passes have submitted
-	urgent    atomic.Bool         // space is short, so passes are neither delayed nor paced
+	wake      chan struct{}          // of holdLoop; capacity 1
+	budget    appendBudget           // of the sends to all compacted partitions
+	budgets   table[partitionBudget] // of each compacted partition
+	exemption atomic.Uint64          // bytes that each partition may append while budget is exhausted
+	rewritten atomic.Uint64          // bytes that passes have submitted
+	urgent    atomic.Bool            // space is short, so passes are neither delayed nor paced
+	holds     bool                   // the last update left nothing of budget. Owned by holdLoop
 	heldSends atomic.Uint64
 	holdLog   *loglimit.Limit
 

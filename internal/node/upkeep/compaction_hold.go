@@ -15,6 +15,7 @@ import (
 // they take the space of a pending pass. holdLoop publishes byte budgets, and a send only compares and adds to counters:
 //
 //   - The node's budget protects the largest pending need, and the claims that it has granted, since all partitions share the disk.
+//     Each partition may exceed it by a small exemption, so that a quiet topic does not wait for the pass of a busy one.
 //   - A partition's budget ends where its own pass would be pending and lack space, in case sends outrun holdLoop.
 //
 // A pass that cannot run holds back nothing: see compactionJob.stalled.
@@ -27,6 +28,8 @@ const (
 	// A budget is recomputed once this share of it is used, and at the latest after maxUncheckedBytes.
 	checksPerBudget   = 8
 	maxUncheckedBytes = 16 << 20
+	// A node's partitions divide one part in exemptShare of the headroom among them during a hold. The margin of a pass covers that.
+	exemptShare = 32
 )
 
 // appendBudget limits a running total of appended bytes. The send that reaches the limit may exceed it, so no batch is too large for good.
@@ -52,6 +55,13 @@ func (b *appendBudget) exhausted() bool {
 // charge reports whether the budget should be recomputed.
 func (b *appendBudget) charge(bytes uint64) bool { return b.used.Add(bytes) > b.checkAt.Load() }
 
+// partitionBudget is the budget of one partition.
+type partitionBudget struct {
+	appendBudget
+
+	exempted atomic.Uint64 // what it has used of compactor.exemption
+}
+
 // admitBytes implements store.Observer.AdmitBytes.
 func (s *Service) admitBytes(p *store.Partition, bytes int, reserved bool) bool {
 	own := s.compactor.budgets.get(s.Partition(p))
@@ -59,7 +69,7 @@ func (s *Service) admitBytes(p *store.Partition, bytes int, reserved bool) bool 
 		return true
 	}
 	c := s.compactor
-	if !reserved && !c.admits(own) {
+	if !reserved && !c.admits(own, bytes) {
 		s.reportHold(p)
 		return false
 	}
@@ -76,7 +86,7 @@ func (s *Service) reserveBytes(p *store.Partition, bytes int, retry bool) (relea
 	if own == nil || !p.Leadership().Ready { // a follower redirects the producer at once
 		return nil, true
 	}
-	if !c.admits(own) {
+	if !c.admits(own, bytes) {
 		if !retry {
 			s.reportHold(p)
 		}
@@ -90,8 +100,18 @@ func (s *Service) reserveBytes(p *store.Partition, bytes int, retry bool) (relea
 	}, true
 }
 
-func (c *compactor) admits(own *appendBudget) bool {
-	return !own.exhausted() && !c.budget.exhausted()
+// admits decides on a batch, and counts it if it needs the partition's exemption.
+func (c *compactor) admits(own *partitionBudget, bytes int) bool {
+	if own.exhausted() {
+		return false
+	}
+	if c.budget.exhausted() {
+		if own.exempted.Load()+uint64(bytes) > c.exemption.Load() {
+			return false
+		}
+		own.exempted.Add(uint64(bytes))
+	}
+	return true
 }
 
 func (s *Service) reportHold(p *store.Partition) {
@@ -111,8 +131,8 @@ func (c *compactor) track(part Partition) {
 }
 
 // trackedBudgets returns the budgets, after dropping those of partitions that are deleted or no longer compacted.
-func (s *Service) trackedBudgets() map[Partition]*appendBudget {
-	c, tracked := s.compactor, map[Partition]*appendBudget{}
+func (s *Service) trackedBudgets() map[Partition]*partitionBudget {
+	c, tracked := s.compactor, map[Partition]*partitionBudget{}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for part, budget := range c.budgets.all {
@@ -145,12 +165,13 @@ func (s *Service) holdLoop() {
 }
 
 // updateBudgets reports whether space is short.
-func (s *Service) updateBudgets(parts map[Partition]*appendBudget) (short bool) {
+func (s *Service) updateBudgets(parts map[Partition]*partitionBudget) (short bool) {
 	c := s.compactor
 	from, local, shared := c.budget.used.Load(), s.localHeadroom(), uint64(compaction.Unlimited)
 	if claimed, _ := s.claimedSpace(); claimed > 0 {
 		shared = local - min(local, claimed+claimed/8) // a pass ends if sends exceed their budget and reach its claim
 	}
+	led, least := uint64(0), local
 	for part, own := range parts {
 		ownFrom := own.used.Load()
 		t, compacts := part.CompactedTopic()
@@ -158,12 +179,14 @@ func (s *Service) updateBudgets(parts map[Partition]*appendBudget) (short bool) 
 			own.allow(ownFrom, compaction.Unlimited, 0)
 			continue
 		}
+		led++
 		demand, runs := c.demandOf(t, part)
 		if !runs {
 			own.allow(ownFrom, compaction.Unlimited, maxUncheckedBytes)
 			continue
 		}
 		headroom := min(local, part.followersHeadroom(t))
+		least = min(least, headroom)
 		allowance := demand.Allowance(headroom)
 		own.allow(ownFrom, allowance, checkedGrowth(headroom))
 		if demand.Pending {
@@ -179,8 +202,22 @@ func (s *Service) updateBudgets(parts map[Partition]*appendBudget) (short bool) 
 			task.Signal(c.wake)
 		}
 	}
+	c.updateExemption(parts, least/exemptShare/max(1, led), shared == 0)
 	c.budget.allow(from, shared, maxUncheckedBytes)
 	short = short || c.budget.exhausted()
 	c.urgent.Store(short)
 	return short
+}
+
+// updateExemption renews the exemptions between holds. During a hold they do not shrink with the space that the pass takes.
+func (c *compactor) updateExemption(parts map[Partition]*partitionBudget, bytes uint64, holds bool) {
+	if holds && c.holds {
+		bytes = max(bytes, c.exemption.Load())
+	} else {
+		for _, own := range parts {
+			own.exempted.Store(0)
+		}
+	}
+	c.holds = holds
+	c.exemption.Store(bytes)
 }

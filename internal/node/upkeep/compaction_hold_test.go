@@ -27,7 +27,12 @@ func newSmallCompacted(t *testing.T, options ...string) compacted {
 // put reports whether 32 KiB were stored, and lets a little virtual time pass.
 func (c compacted) put(topic string, key int) bool {
 	c.T.Helper()
-	value := make([]byte, 32<<10)
+	return c.putBytes(topic, key, 32<<10)
+}
+
+func (c compacted) putBytes(topic string, key, bytes int) bool {
+	c.T.Helper()
+	value := make([]byte, bytes)
 	_, _ = rand.Read(value)
 	batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: value, Headers: wire.KeyHeaders(fmt.Append(nil, key), false)}})
 	err := c.Send(c.Partition(wire.Name("s"), wire.Name(topic)), &partition.Send{Batch: batch})
@@ -52,12 +57,19 @@ func TestHoldCoversAllCompactedTopicsUntilThePassEnds(t *testing.T) {
 		for c.put("t", stored%10) {
 			stored++
 		}
+		small := 0
+		for c.putBytes("compact", 0, 1<<10) {
+			small++
+		}
+		if small < 10 || small > 64 {
+			t.Errorf("a quiet topic could append %d KiB during the hold", small)
+		}
 		if c.after(time.Minute, uint64(stored)); stored < 40 || c.put("compact", 0) || !c.put("delete", 0) {
 			t.Fatalf("after %d updates, want exactly the compacted topics to be held", stored)
 		}
 		turn.release(false)
 		time.Sleep(stallTimeout / 2) // virtual
-		if stats := c.s.CompactionStats(); !c.put("t", 0) || !c.put("compact", 0) || stats.HeldSends != 2 || stats.Failures != 0 {
+		if stats := c.s.CompactionStats(); !c.put("t", 0) || !c.put("compact", 0) || stats.HeldSends != 3 || stats.Failures != 0 {
 			t.Errorf("after the pass: %+v", stats)
 		}
 	})
