@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// compactionFindings reports the partitions that this node leads and cannot compact. They grow until the disk is full.
+// compactionFindings reports the partitions that this node leads and cannot compact, or whose producers have long been waiting for that.
 func (s *Service) compactionFindings(context.Context) (found []finding) {
 	for _, f := range s.cfg.Upkeep.CompactionFailures() {
 		problem := `compaction is failing: see "compaction failed" in the node's log`
@@ -14,6 +14,10 @@ func (s *Service) compactionFindings(context.Context) (found []finding) {
 				short.Needed-short.Available, s.cfg.Peers.Name(short.Node))
 		}
 		found = append(found, finding{Group: f.Group, Problem: problem})
+	}
+	for _, id := range s.cfg.Upkeep.LastingHolds() {
+		found = append(found, finding{Group: id, Problem: "writes are held back to keep disk space for compaction: free space or enlarge " +
+			"the disks, and check whether min.compaction.lag.ms or an open transaction delays it"})
 	}
 	return found
 }

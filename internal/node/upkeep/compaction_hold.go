@@ -2,10 +2,12 @@ package upkeep
 
 import (
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/compaction"
@@ -16,7 +18,8 @@ import (
 //
 //   - The node's budget protects the largest pending need, and the claims that it has granted, since all partitions share the disk.
 //     Each partition may exceed it by a small exemption, so that a quiet topic does not wait for the pass of a busy one.
-//   - A partition's budget ends where its own pass would be pending and lack space, in case sends outrun holdLoop.
+//   - A partition's budget ends where its own pass would be pending and lack space, in case sends outrun holdLoop. It also stops
+//     a burst of protected messages before it takes the space of the pass that will follow.
 //
 // A pass that cannot run holds back nothing: see compactionJob.stalled.
 
@@ -30,6 +33,8 @@ const (
 	maxUncheckedBytes = 16 << 20
 	// A node's partitions divide one part in exemptShare of the headroom among them during a hold. The margin of a pass covers that.
 	exemptShare = 32
+	// lastingHold is longer than the timeout of a request.
+	lastingHold = time.Minute
 )
 
 // appendBudget limits a running total of appended bytes. The send that reaches the limit may exceed it, so no batch is too large for good.
@@ -59,7 +64,27 @@ func (b *appendBudget) charge(bytes uint64) bool { return b.used.Add(bytes) > b.
 type partitionBudget struct {
 	appendBudget
 
-	exempted atomic.Uint64 // what it has used of compactor.exemption
+	heldSince atomic.Pointer[time.Time] // nil = its last allowance was not 0
+	exempted  atomic.Uint64             // what it has used of compactor.exemption
+}
+
+func (b *partitionBudget) allow(from, allowance, checkAfter uint64) {
+	if b.appendBudget.allow(from, allowance, checkAfter); allowance > 0 {
+		b.heldSince.Store(nil)
+	} else {
+		b.heldSince.CompareAndSwap(nil, new(time.Now()))
+	}
+}
+
+// LastingHolds lists the partitions that have accepted no send for lastingHold, to keep the space of their own passes. It is ordered.
+func (s *Service) LastingHolds() (held []group.ID) {
+	for part, own := range s.compactor.budgets.all {
+		if since := own.heldSince.Load(); since != nil && time.Since(*since) >= lastingHold {
+			held = append(held, part.Group())
+		}
+	}
+	slices.Sort(held)
+	return held
 }
 
 // admitBytes implements store.Observer.AdmitBytes.
@@ -192,7 +217,7 @@ func (s *Service) updateBudgets(parts map[Partition]*partitionBudget) (short boo
 		if demand.Pending {
 			shared = min(shared, allowance)
 		}
-		if demand.Urgent(headroom) {
+		if demand.Urgent(headroom) || allowance == 0 {
 			short = true
 			if !c.hasJob(part) {
 				s.retention.due.Add(part)

@@ -155,3 +155,25 @@ func TestFullDiskIgnoresTheDirtyRatio(t *testing.T) {
 		}
 	})
 }
+
+func TestProtectedBurstLeavesTheSpaceOfItsPass(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const keys = 20
+		c := newSmallCompacted(t, "min.compaction.lag.ms", "120000", "segment.ms", "10000")
+		for key := range keys {
+			c.put("t", key)
+		}
+		c.after(4*time.Minute, keys)
+		stored := keys
+		for c.put("t", stored%keys) {
+			stored++
+		}
+		if c.after(lastingHold+time.Second, uint64(stored)); stored < 3*keys || len(c.s.LastingHolds()) != 1 {
+			t.Errorf("after %d records, the lasting holds are %v", stored, c.s.LastingHolds())
+		}
+		time.Sleep(2 * time.Minute) // virtual
+		if stats := c.s.CompactionStats(); !c.put("t", 0) || stats.Failures != 0 || len(c.s.LastingHolds()) != 0 {
+			t.Errorf("after the lag: %+v", stats)
+		}
+	})
+}

@@ -16,11 +16,13 @@ type Demand struct {
 	Need uint64
 	// Gain is the most that the pass can free.
 	Gain uint64
-	// Pending means that the new messages justify a pass, and that the policy lets it start. Only then may producers wait for it.
+	// Pending means that the new messages justify a pass, and that the policy lets it start. Only then may other partitions wait.
 	Pending bool
 
 	untilPending uint64 // bytes of further messages, or Unlimited if they would be protected
 	safeHeadroom uint64
+	image        uint64
+	messages     uint64
 }
 
 // DemandOf returns a partition's demand at a time in µs.
@@ -30,6 +32,7 @@ func DemandOf(policy metadata.Compaction, l partition.Layout, now uint64) Demand
 	d := Demand{
 		Need: addMargin(space.image + space.messages), Gain: dirty + space.obsolete,
 		Pending: space.justifiesPass(dirty) && !strandsImage(policy, l, now), safeHeadroom: space.safeHeadroom(),
+		image: space.image, messages: space.messages,
 	}
 	if l.Unfinished != nil {
 		d.Need -= min(d.Need, l.Unfinished.Bytes)
@@ -47,10 +50,24 @@ func DemandOf(policy metadata.Compaction, l partition.Layout, now uint64) Demand
 // Urgent reports whether the pass should run at once and at full speed. Decide then returns a step.
 func (d Demand) Urgent(headroom uint64) bool { return d.Pending && headroom < d.safeHeadroom }
 
-// Allowance returns how many bytes producers may append before they must wait for the pass. It is 0 only if the pass is pending.
+// Allowance returns how many bytes producers may append before they must wait for the pass.
 func (d Demand) Allowance(headroom uint64) uint64 {
+	if d.untilPending == Unlimited {
+		return d.protectedAllowance(headroom)
+	}
 	spare := headroom - min(headroom, d.Need)
 	return max(spare/9*4, d.untilPending) // a byte takes its own space, and adds 1.25 to the need
+}
+
+// protectedAllowance keeps the space for another image of the current size, without which the disk would stay full after the protection
+// has ended. That wait can be long, so it applies only to a burst of half the image or more, which would soon fill the disk anyway. Such
+// a burst always justifies a pass later. It waits even if no image fits now, since the previous pass may be about to free its segments.
+func (d Demand) protectedAllowance(headroom uint64) uint64 {
+	if d.image == 0 { // the need is unknown
+		return Unlimited
+	}
+	kept, burst := d.image+d.image/2, max(d.image/2, 2*minGain)
+	return max((headroom-min(headroom, kept))/2, burst-min(burst, d.messages))
 }
 
 // cleanableAfterSeal returns the size of the new messages that a pass could compact once the active segment is sealed, and whether further

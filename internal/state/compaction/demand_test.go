@@ -23,9 +23,11 @@ func TestProducersWaitOnlyForAPassThatCanStart(t *testing.T) {
 		"partly written":          {sealed: 100_000, headroom: 2_000_000, written: 900_000, want: 400_000},
 		"justified after a seal":  {sealed: 50_000, active: 50_000},
 		"not justified":           {sealed: 40_000, want: 60_001},
-		"too young":               {sealed: 100_000, lag: 2 * second, want: Unlimited},
+		"too young":               {sealed: 100_000, lag: 2 * second, want: 650_000},
+		"a young burst":           {sealed: 750_000, headroom: 2_450_000, lag: 2 * second, want: 100_000},
+		"an undecided burst":      {sealed: 750_000, headroom: 2_450_000, pending: 15, want: 100_000},
 		"old enough":              {sealed: 100_000, lag: second},
-		"in an open transaction":  {sealed: 100_000, pending: 15, want: Unlimited},
+		"in an open transaction":  {sealed: 100_000, pending: 15, want: 650_000},
 		"before that transaction": {sealed: 100_000, pending: 5},
 	} {
 		policy := metadata.Compaction{MinDirtyRatio: 0.5, MinLag: tt.lag, MaxLag: math.MaxUint64, SegmentAge: math.MaxUint64}
