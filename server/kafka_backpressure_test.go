@@ -1,12 +1,16 @@
 package server
 
 import (
+	"errors"
+	"io"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 )
 
@@ -51,6 +55,90 @@ func TestSlowReplicationDoesNotTimeOutPipelinedProduces(t *testing.T) {
 		other.wantStored()
 		for range 29 {
 			bulk.wantStored()
+		}
+	})
+}
+
+// Thirteen producers exceed the partition's queue, which holds less than 1 MiB, and the link needs over 2 s for each.
+func TestProducesWaitForAFullQueue(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+		f.option = func(int) Option { return func(o *options) { o.memory = 160 << 20 } }
+		k, first := slowLeader(f, 64<<10)
+		conns := []*kafkaConn{first}
+		for range 12 {
+			conns = append(conns, k.connect(k.leader("t", 0)()))
+		}
+		for _, c := range conns {
+			c.send(plainProduce(150<<10, time.Minute))
+		}
+		for _, c := range conns {
+			c.wantStored()
+		}
+	})
+}
+
+// startHeldTable returns a connection to a table with an image, whose compaction lag makes a burst wait for about 20 s.
+func startHeldTable(f *fleet) (*rawKafka, *kafkaConn) {
+	f.disks[1] = vfs.NewMem(1)
+	f.disks[1].SetCapacity(tableDisk)
+	f.start(1, founder(1, 1), withKafka)
+	f.settle()
+	k := newRawKafka(f, 1)
+	c := k.at(k.seed)
+	c.call(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: "table", NumPartitions: 1, ReplicationFactor: 1, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "cleanup.policy", Value: new("compact")}, {Name: "segment.ms", Value: new("1000")},
+			{Name: "min.compaction.lag.ms", Value: new("20000")},
+		},
+	}}})
+	k.fetch("table", 0)
+	for n := range tableKeys / 2 {
+		c.send(tableUpdate(n, time.Minute))
+		c.wantStored()
+	}
+	f.await("the first pass", func() bool { return f.running[1].CompactionStats().Passes > 0 })
+	return k, c
+}
+
+func tableUpdate(n int, timeout time.Duration) *kmsg.ProduceRequest {
+	req, r := plainProduce(0, timeout), tableRecord(n%(tableKeys/2), 1)
+	req.Topics[0].Topic = "table"
+	req.Topics[0].Partitions[0].Records = batchOfRecord(0, -1, -1, -1, kmsg.Record{Key: r.Key, Value: r.Value})
+	return req
+}
+
+func TestHoldDelaysAProducerWithoutAnID(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		_, c := startHeldTable(f)
+		for n := range 3 * tableKeys {
+			c.send(tableUpdate(n, time.Minute))
+		}
+		for n := range int64(3 * tableKeys) {
+			if offset := c.wantStored(); offset != tableKeys/2+n {
+				t.Fatalf("update %d has offset %d", n, offset)
+			}
+		}
+		if f.holdingNode() == 0 {
+			t.Error("no send was held")
+		}
+	})
+}
+
+func TestNothingOvertakesABatchWhoseWaitHasExpired(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		k, c := startHeldTable(f)
+		code := int16(0)
+		for n := 0; code == 0; n++ {
+			code = c.produce(tableUpdate(n, time.Second))
+		}
+		k.want("the held batch", code, kerr.KafkaStorageError)
+		successor := tableUpdate(0, time.Minute)
+		c.send(successor)
+		if resp, err := c.receive(successor); !errors.Is(err, io.EOF) {
+			t.Errorf("the successor got %+v, %v", resp, err)
 		}
 	})
 }

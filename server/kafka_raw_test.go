@@ -250,7 +250,11 @@ func (k *rawKafka) committedValues(fetched kmsg.FetchResponseTopicPartition) (va
 
 // oneRecordBatch encodes a batch of a producer.
 func oneRecordBatch(attributes int16, id int64, epoch int16, sequence int32, value string) []byte {
-	r, now := kmsg.Record{Value: []byte(value)}, time.Now().UnixMilli()
+	return batchOfRecord(attributes, id, epoch, sequence, kmsg.Record{Value: []byte(value)})
+}
+
+func batchOfRecord(attributes int16, id int64, epoch int16, sequence int32, r kmsg.Record) []byte {
+	now := time.Now().UnixMilli()
 	r.Length = int32(len(r.AppendTo(nil)) - 1)
 	b := kmsg.RecordBatch{
 		Magic: 2, Attributes: attributes, FirstTimestamp: now, MaxTimestamp: now, ProducerID: id, ProducerEpoch: epoch, FirstSequence: sequence,
