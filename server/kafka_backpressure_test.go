@@ -126,19 +126,27 @@ func TestHoldDelaysAProducerWithoutAnID(t *testing.T) {
 	})
 }
 
-func TestNothingOvertakesABatchWhoseWaitHasExpired(t *testing.T) {
+func TestNothingOvertakesARefusedUpdate(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		k, c := startHeldTable(f)
-		code := int16(0)
-		for n := 0; code == 0; n++ {
-			code = c.produce(tableUpdate(n, time.Second))
-		}
-		k.want("the held batch", code, kerr.KafkaStorageError)
-		successor := tableUpdate(0, time.Minute)
-		c.send(successor)
-		if resp, err := c.receive(successor); !errors.Is(err, io.EOF) {
-			t.Errorf("the successor got %+v, %v", resp, err)
-		}
-	})
+	for name, full := range map[string]bool{"the wait expires": false, "the disk is full": true} {
+		t.Run(name, func(t *testing.T) {
+			inVirtualTime(t, func(t *testing.T, f *fleet) {
+				k, c := startHeldTable(f)
+				if full {
+					f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].host.Metrics().Reserve - 1<<10)
+					time.Sleep(2 * time.Second) // virtual; the node measures its disk
+				}
+				code := int16(0)
+				for n := 0; code == 0; n++ {
+					code = c.produce(tableUpdate(n, time.Second))
+				}
+				k.want("the refused batch", code, kerr.KafkaStorageError)
+				successor := tableUpdate(0, time.Minute)
+				c.send(successor)
+				if resp, err := c.receive(successor); !errors.Is(err, io.EOF) {
+					t.Errorf("the successor got %+v, %v", resp, err)
+				}
+			})
+		})
+	}
 }

@@ -84,6 +84,10 @@ type conn struct {
 	window   produceWindow
 	progress progress
 
+	stopReading   context.CancelFunc // ends closing
+	dropsRequests atomic.Bool        // see dropSuccessors
+	barrier       atomic.Bool        // a full disk has refused a batch without a producer id for a compacted topic
+
 	carriesData  atomic.Bool   // it has sent a Produce or Fetch request
 	workarounds  atomic.Uint32 // see needs
 	unknown      unknownProducers
@@ -108,8 +112,6 @@ type conn struct {
 	largestBody  int          // of the requests that have arrived whole
 	produced     *produceCall // the request that is being started, if it is one
 	burst        burst
-
-	droppedRequests bool // see dropSuccessors. Owned by the reader
 
 	// Owned by the writer, or by dispatchBurst while queued is 0.
 	out           *socket.Writer
@@ -144,10 +146,9 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	c.fetchSession.g, c.fetchSession.user = g, c.client.User
 	defer c.fetchSession.close()
 
-	var stopReading context.CancelFunc
 	c.ctx, c.abort = context.WithCancel(command.WithClient(aborted, c.clientLeft))
-	c.closing, stopReading = context.WithCancel(c.ctx)
-	defer context.AfterFunc(g.ctx, stopReading)()
+	c.closing, c.stopReading = context.WithCancel(c.ctx)
+	defer context.AfterFunc(g.ctx, c.stopReading)()
 	// An expired deadline interrupts a blocked read, and leaves the socket open for the remaining responses.
 	context.AfterFunc(c.closing, func() { _ = nc.SetReadDeadline(time.Now()) })
 	closed := make(chan struct{})
@@ -166,7 +167,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 		defer func() { close(c.queue) }()
 		defer c.endBurst()
 		defer c.socket.Release()
-		defer stopReading()
+		defer c.stopReading()
 		c.logClose(c.explainTimeout(c.recovered(c.readRequests)))
 	})
 	c.drain(first)
@@ -175,7 +176,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	if c.ownsShareSessions {
 		g.shareSessions.closeOwnedBy(c)
 	}
-	if c.droppedRequests {
+	if c.dropsRequests.Load() {
 		clock.Sleep(c.ctx, refusalGrace)
 	}
 	_ = nc.Close() // with the closing alert of TLS

@@ -118,7 +118,9 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	c.produced, call.windowBytes = call, c.window.enter(call.windowBytes)
 	submitted := time.Now()
 	return func() (kmsg.Response, error) {
-		call.await(submitted)
+		if call.await(submitted); c.barrier.Load() {
+			c.dropSuccessors()
+		}
 		if err := call.complete(); call.silent {
 			return nil, err // closing the connection is the only way to make such a producer refresh its metadata
 		}
@@ -208,6 +210,9 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	}
 	if err := b.checkTimestamps(access, batch, summary); err != nil {
 		return err
+	}
+	if b.producer.id < 0 && access.Catalog.Compacts(topic) { // a pass can fill the disk for a moment, without any fault
+		how.Barrier = &b.call.c.barrier
 	}
 	return b.appendLocally(batch, summary, how)
 }

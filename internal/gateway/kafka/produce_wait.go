@@ -50,5 +50,8 @@ func (call *produceCall) waitExpired() bool {
 	return !call.waitsSince.IsZero() && time.Since(call.waitsSince) >= call.timeout
 }
 
-// dropSuccessors makes the current request the last that the connection reads.
-func (c *conn) dropSuccessors() { c.auth, c.droppedRequests = failed, true }
+// dropSuccessors ends the connection once the requests that it has read are answered. Any goroutine may call it.
+func (c *conn) dropSuccessors() {
+	c.dropsRequests.Store(true)
+	c.stopReading()
+}

@@ -51,6 +51,7 @@ func (p *Partition) Produce(
 		op.Copied = func(s *partition.Send) { s.Owner.(*produceOp).releaseSpace() }
 	}
 	op.part, op.to, op.User, op.Memory, op.Resumes, op.Naming = p, to, user, rec, how.Resumes, how.Naming
+	op.Barrier = how.Barrier
 	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))
 	if how.Waiter != nil && !op.reserveSpace(false) && !how.Waiter.AwaitSpace(func() bool { return op.reserveSpace(true) }) {
@@ -83,6 +84,8 @@ func (op *produceOp) complete() {
 	part, to, o, code := op.part, op.to, op.part.SendOutcome(&op.Send), partition.StatusOf(op.Err)
 	if code == 0 {
 		part.codec.observe(op.codec)
+	} else if code == wire.ErrCannotAppendMessage && op.Barrier != nil {
+		op.Barrier.Store(true)
 	}
 	op.recycle()
 	switch {

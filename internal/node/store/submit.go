@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
@@ -64,6 +65,8 @@ type Submit struct {
 	Cork func(on bool)
 	// Waiter, if set, is the producer of a batch for [Partition.Produce].
 	Waiter Waiter
+	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
+	Barrier *atomic.Bool
 	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
 	Resumes bool
 	// Naming is [partition.Send.Naming] for [Partition.Produce]; see [NamingOf].
