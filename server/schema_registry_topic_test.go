@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -141,9 +142,6 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 		f.disks[1], f.option = flushed, func(int) Option { return func(o *options) { o.bootID = "after a power failure" } }
 		f.start(1, withRegistry)
 		r.run(`GET /subjects/s/versions?deleted=true => [2]`)
-		r.configureTopic("cleanup.policy=compact,delete")
-		r.run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
-		r.configureTopic("retention.ms=-1")
 		login(t, f.running[1]).must(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}, nil)
 		r.run(`POST /subjects/t/versions {LONG} => 42205 …2 partitions…`)
 	}, withKafka)
@@ -269,6 +267,40 @@ func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {
 		for i := range f.running {
 			f.registry(i).run(`GET /subjects/s/versions => [1]`)
 		}
+		r.wantSkip()
+	})
+}
+
+func TestRetentionSparesSchemasWithoutARegistry(t *testing.T) {
+	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
+		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		f.stop(1)
+		f.start(1)
+		r.configureTopic("retention.ms=1000 retention.bytes=0 segment.ms=60000")
+		time.Sleep(5 * time.Minute) // virtual; several checks of retention
+		f.stop(1)
+		f.start(1, withRegistry)
+		r.run(`
+			GET /schemas/ids/1/schema => "int"
+			POST /subjects/s/versions {LONG} => …"id":2,…`)
+	})
+}
+
+func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+		f.option = func(int) Option { return func(o *options) { o.version = metadata.RetainedSchemas.Version() - 1 } }
+		f.startRegistries(3)
+		f.registry(1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
+		f.registry(1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
+	})
+}
+
+func TestRegistryForgetsDeletedRecords(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		login(t, f.running[1]).must(&wire.DeleteRecords{Name: "_schemas", Before: wire.EndOffset}, nil)
+		r.run(`GET /subjects => []`)
 		r.wantSkip()
 	})
 }

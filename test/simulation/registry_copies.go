@@ -60,6 +60,7 @@ func failOverRegistry(s *step) bool {
 	}
 	n := s.newNode(maxNodes + 1)
 	settings, hosts := wire.MirrorSettings{Name: mirrorName, Profile: mirrorName, Topics: model.SchemaLog.Topic}, ""
+	settings.Configs = map[string]string{"retention.ms": "1000"} // it must not delete schemas
 	for i := range maxNodes {
 		hosts += fmt.Sprintf("%q,", address(nodeHost(i), kafkaPort))
 	}

@@ -20,7 +20,7 @@ type exceededLimit struct {
 }
 
 func exceededLimits(m *metadata.Mirror, t *metadata.Topic, reports map[source.Partition]progress) (exceeded []exceededLimit) {
-	if !t.Kafka.Deletes() || m.LimitsSize(t) {
+	if !t.Kafka.EnforcesRetention() || m.LimitsSize(t) {
 		return nil
 	}
 	var largest, total uint64

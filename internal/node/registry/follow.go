@@ -96,8 +96,10 @@ func (s *Service) advance(conn *broker.Conn, v view) (*view, error) {
 		return nil, err
 	}
 	next := old.bounds.Stable
-	// A rebuild starts the partition at its end, and then imports the earlier records.
-	if v.topicID != old.topicID || v.bounds.Stable < next || v.bounds.Start < old.bounds.Start {
+	// A rebuild starts the partition at its end, and then imports the earlier records. Deleted records must be forgotten too: otherwise
+	// registering their schemas again would store nothing.
+	startMoved := v.bounds.Start < old.bounds.Start || v.bounds.Start > old.bounds.Start && v.trimmed()
+	if v.topicID != old.topicID || v.bounds.Stable < next || startMoved {
 		v.State, next = schemas.New(), v.bounds.Start
 	}
 	// The reader flushes, not the writer: any node may hand out an id as soon as it has replayed it.

@@ -21,7 +21,7 @@ import (
 
 const (
 	// Topic is the Kafka name of the topic that has all state.
-	Topic = "_schemas"
+	Topic = metadata.SchemasTopic
 	// transactionalID is shared by all nodes, so that each writer fences the others.
 	transactionalID = "whippet-schema-registry"
 

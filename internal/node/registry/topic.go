@@ -102,7 +102,8 @@ func (v *view) checkWritable() error {
 	case t == nil:
 	case len(t.Partitions) != 1:
 		return refuse("has %d partitions, and must have one", len(t.Partitions))
-	case t.Kafka.Deletes() && min(t.Config.MessageExpiry, t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()) != wire.Unlimited:
+	case !v.catalog.Supports(metadata.RetainedSchemas) && t.Kafka.Deletes() &&
+		min(t.Config.MessageExpiry, t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()) != wire.Unlimited:
 		return refuse("deletes records by retention: set retention.ms and retention.bytes to -1, and remove max_topic_size")
 	case v.LogBytes() >= maxLogBytes:
 		return refuse("has reached the limit of %d MiB", maxLogBytes>>20)
@@ -127,6 +128,9 @@ func (v *view) checkAlone(conn *broker.Conn) error {
 	return nil
 }
 
+// trimmed reports whether something other than compaction has deleted the first records.
+func (v *view) trimmed() bool { return v.bounds.Start > 0 && !v.topic.Kafka.Compacted() }
+
 func (v *view) topicWarnings() []string {
 	warnings := []string{}
 	if v.topic == nil {
@@ -138,7 +142,7 @@ func (v *view) topicWarnings() []string {
 	if open := v.openOperations(); len(open) > 0 {
 		warn("is not protected: add ACLs that deny %v to User:*", open)
 	}
-	if v.bounds.Start > 0 && !v.topic.Kafka.Compacted() {
+	if v.trimmed() {
 		warn("starts at offset %d: schemas may have been deleted with the earlier records", v.bounds.Start)
 	}
 	switch {

@@ -37,7 +37,7 @@ type SparedRecords struct {
 // SparedRecords measures a running partition of t without I/O. The result is zero if no limit applies.
 func (p Partition) SparedRecords(t *metadata.Topic) (spared SparedRecords) {
 	c := p.s.cfg.Retention
-	if c.Off || !t.Kafka.Deletes() {
+	if c.Off || !t.Kafka.EnforcesRetention() {
 		return spared
 	}
 	all := partition.Retention{Generation: p.Machine().Generation(), Expiry: math.MaxUint64}

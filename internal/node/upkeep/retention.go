@@ -34,7 +34,7 @@ func (c RetentionConfig) requested(t *metadata.Topic, mp metadata.Partition) par
 func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	r := c.requested(t, mp)
 	r.SealAt, r.SealAge = cmp.Or(t.ReducedSegmentSize(), t.TieredSealSize()), t.Kafka.SealAge()
-	if !c.Off && t.Kafka.Deletes() {
+	if !c.Off && t.Kafka.EnforcesRetention() {
 		r.Expiry, r.SealAt = t.Config.MessageExpiry, t.SealSize()
 	}
 	return r
@@ -42,7 +42,7 @@ func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partit
 
 // sizeLimits returns the limits of a topic and of each of its partitions.
 func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
-	if c.Off || !t.Kafka.Deletes() {
+	if c.Off || !t.Kafka.EnforcesRetention() {
 		return wire.Unlimited, wire.Unlimited
 	}
 	return t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()

@@ -278,6 +278,9 @@ const (
 	// older node cannot read such a checkpoint, and would apply the rename.
 	GuardedRenames Feature = 13
 
+	// Retention spares [SchemasTopic]. An older primary would enforce its limits.
+	RetainedSchemas Feature = 13
+
 	// [OpDeleteTokens] exists.
 	TokenRevocation Feature = 13
 )
