@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway"
 	registrygateway "github.com/whippetmq/whippet/internal/gateway/registry"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -35,11 +36,12 @@ func (s *Server) listenRegistry(o options) (net.Listener, error) {
 }
 
 func (s *Server) serveRegistry(limits *gateway.Limits, secure *tls.Config) {
+	anonymous := config.RegistryAnonymousUser(s.cfg)
 	s.registryGateway = registrygateway.Serve(s.ports.registry, registrygateway.Config{
 		Registry: s.registry, Broker: s.broker, Logger: s.log, Bodies: &s.memory[memory.HTTP], Limits: limits, TLS: secure,
-		HeaderTimeout: s.cfg.Bus.HandshakeGrace, AnonymousUser: s.cfg.Kafka.AnonymousUser, VerifyToken: s.verifyToken,
+		HeaderTimeout: s.cfg.Bus.HandshakeGrace, AnonymousUser: anonymous, VerifyToken: s.verifyToken,
 	})
-	s.log.Info("schema registry started", "address", s.ports.registry.Addr().String(), "tls", secure != nil)
+	s.log.Info("schema registry started", "address", s.ports.registry.Addr().String(), "tls", secure != nil, "anonymous_user", anonymous)
 }
 
 // verifyToken accepts the tokens of trusted issuers, and those of the HTTP API if the node has it.

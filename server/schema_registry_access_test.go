@@ -152,3 +152,9 @@ func TestRegistryTopicIsClosedOnEveryProtocol(t *testing.T) {
 		r.run("GET /status => " + before)
 	}, withKafka, func(c *Config) { c.HTTP.Enabled = true })
 }
+
+func TestRegistryCanRequireALogin(t *testing.T) {
+	onRegistry(t, func(_ *testing.T, _ *fleet, r registryClient) {
+		r.with("Authorization", "").run("GET /subjects => 401 …")
+	}, func(c *Config) { c.Kafka.AnonymousUser, c.SchemaRegistry.AnonymousAccess = "iggy", "deny" })
+}

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,8 @@ type SchemaRegistry struct {
 	Timeout                   time.Duration
 	// Address is where the built-in registry listens; empty = it is off.
 	Address string
+	// AnonymousAccess is "auto" (or empty), "allow" or "deny". See [RegistryAnonymousUser].
+	AnonymousAccess string
 }
 
 const registryURLKey = "schema_registry.url"
@@ -26,6 +30,8 @@ const registryURLKey = "schema_registry.url"
 func schemaRegistryKeys() []key {
 	return []key{
 		str("schema_registry.address", "", func(c *Config) *string { return &c.SchemaRegistry.Address }, optionalAddress()),
+		str("schema_registry.anonymous_access", "", func(c *Config) *string { return &c.SchemaRegistry.AnonymousAccess },
+			oneOf("auto", "allow", "deny")),
 		str(registryURLKey, "http or https URLs, separated by commas", func(c *Config) *string { return &c.SchemaRegistry.URL }),
 		str("schema_registry.username", "a string", func(c *Config) *string { return &c.SchemaRegistry.Username }),
 		str("schema_registry.password", "a string", func(c *Config) *string { return &c.SchemaRegistry.Password }).secretly(),
@@ -37,15 +43,33 @@ func schemaRegistryKeys() []key {
 	}
 }
 
+// RegistryAnonymousUser returns the user of the registry's requests without credentials, or "" if they are refused. The registry has
+// one port for the clients of all Kafka listeners, so by default it is as strict as the strictest of them.
+func RegistryAnonymousUser(c *Config) string {
+	listeners := c.Kafka.Listeners
+	if main := c.MainKafkaListener(); main.Address != "" || len(listeners) == 0 {
+		listeners = append(slices.Clip(listeners), main)
+	}
+	restricted := slices.ContainsFunc(listeners, func(l KafkaListener) bool {
+		s := c.KafkaSecurityOf(l)
+		return s.AnonymousUser != c.Kafka.AnonymousUser || s.ClientAuth == ClientAuthRequired
+	})
+	if access := cmp.Or(c.SchemaRegistry.AnonymousAccess, "auto"); access == "allow" || access == "auto" && !restricted {
+		return c.Kafka.AnonymousUser
+	}
+	return ""
+}
+
 // unusableRegistry applies the rule of Kafka's listeners on anonymous clients.
 func (c *Config) unusableRegistry() []*Problem {
 	address, k := c.SchemaRegistry.Address, &c.Kafka
-	if address == "" || k.AnonymousUser == "" || k.AnonymousRemote || (Node{Host: hostOf(address)}).Loopback() {
+	if address == "" || RegistryAnonymousUser(c) == "" || k.AnonymousRemote || (Node{Host: hostOf(address)}).Loopback() {
 		return nil
 	}
 	return []*Problem{{
 		Key: "schema_registry.address", Given: show(address), from: []string{"kafka.anonymous_user"},
-		Takes: "requires kafka.anonymous_remote = true, because other hosts could use the registry as kafka.anonymous_user",
+		Takes: `requires kafka.anonymous_remote = true or schema_registry.anonymous_access = "deny", ` +
+			"because other hosts could use the registry as kafka.anonymous_user",
 	}}
 }
 

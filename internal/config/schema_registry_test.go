@@ -40,3 +40,26 @@ func TestBuiltInRegistryFollowsTheSecuritySettings(t *testing.T) {
 		}
 	}
 }
+
+func TestRegistryIsAsStrictAsEveryKafkaListener(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Kafka)
+		auto   string
+	}{
+		"open":                 {func(*Kafka) {}, "a"},
+		"optional certificate": {func(k *Kafka) { k.TLS.Enabled, k.ClientAuth = true, ClientAuthRequested }, "a"},
+		"certificate":          {func(k *Kafka) { k.TLS.Enabled, k.ClientAuth = true, ClientAuthRequired }, ""},
+		"second, open":         {func(k *Kafka) { k.Listeners = []KafkaListener{{}} }, "a"},
+		"second, certificate":  {func(k *Kafka) { k.Listeners = []KafkaListener{{TLS: true, ClientAuth: ClientAuthRequired}} }, ""},
+		"second, login":        {func(k *Kafka) { k.Listeners = []KafkaListener{{AnonymousUser: new("")}} }, ""},
+		"second, other user":   {func(k *Kafka) { k.Listeners = []KafkaListener{{AnonymousUser: new("b")}} }, ""},
+	} {
+		for access, want := range map[string]string{"": tt.auto, "auto": tt.auto, "allow": "a", "deny": ""} {
+			c := Default()
+			c.Kafka.AnonymousUser, c.SchemaRegistry.AnonymousAccess = "a", access
+			if tt.change(&c.Kafka); RegistryAnonymousUser(c) != want {
+				t.Errorf("%s, %q: got %q, want %q", name, access, RegistryAnonymousUser(c), want)
+			}
+		}
+	}
+}
