@@ -134,6 +134,7 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 		f.await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), `"writable":true`) })
 		r.run(`
 			POST /subjects/s/versions {LONG} => …"id":10006,…
+			GET /status => …"warnings":[]}
 			DELETE /subjects/s/versions/1 => 1
 			DELETE /subjects/s/versions/1?permanent=true => 1`)
 
@@ -303,4 +304,16 @@ func TestRegistryForgetsDeletedRecords(t *testing.T) {
 		r.run(`GET /subjects => []`)
 		r.wantSkip()
 	})
+}
+
+func TestRegistryTopicIsNotAutoCreated(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		c := f.kafkaClient(1)
+		defer c.Close()
+		q := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("_schemas")}, {Topic: new("t")}}}
+		r.must(errorOf(q.RequestWith(t.Context(), c)))
+		if cat := f.running[1].Catalog(); cat.KafkaTopic("_schemas") != nil || cat.KafkaTopic("t") == nil {
+			t.Error("want only the topic t")
+		}
+	}, withKafka, func(c *Config) { c.Kafka.AutoCreate = true })
 }

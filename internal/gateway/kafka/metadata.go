@@ -213,7 +213,8 @@ func (c *conn) autoCreate(access *broker.Access, topics []kmsg.MetadataRequestTo
 			break
 		}
 		if t.Topic == nil || !metadata.ValidKafkaName(*t.Topic) || metadata.ReservedKafkaName(*t.Topic) ||
-			access.Catalog.KafkaTopic(*t.Topic) != nil || access.Catalog.RenamedKafkaTopic(*t.Topic) != nil {
+			access.Catalog.KafkaTopic(*t.Topic) != nil || access.Catalog.RenamedKafkaTopic(*t.Topic) != nil ||
+			c.g.cfg.Admin.RegistryCreates(*t.Topic) {
 			continue
 		}
 		if slices.ContainsFunc(mirrors(), func(m *metadata.Mirror) bool { return m.MatchesTopic(*t.Topic) }) {

@@ -101,7 +101,7 @@ func (v *view) checkWritable() error {
 		return refuse("is copied by mirror %s: make the change at the source, or promote the topic", mirror)
 	case t == nil:
 	case len(t.Partitions) != 1:
-		return refuse("has %d partitions, and must have one", len(t.Partitions))
+		return refuse("has %d partitions, and must have one: delete the others, or the topic if it has no schemas", len(t.Partitions))
 	case !v.catalog.Supports(metadata.RetainedSchemas) && t.Kafka.Deletes() &&
 		min(t.Config.MessageExpiry, t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()) != wire.Unlimited:
 		return refuse("deletes records by retention: set retention.ms and retention.bytes to -1, and remove max_topic_size")

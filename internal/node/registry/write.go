@@ -172,7 +172,7 @@ func (w *writer[T]) prepare(ctx context.Context) error {
 	switch {
 	case v.topic == nil:
 		return w.s.asRoot(ctx, w.s.createTopic)
-	case v.Moved(v.topicID): // perhaps without its ACLs
+	case v.Commits() == 0, v.Moved(v.topicID): // adopted or copied, perhaps without ACLs
 		return w.s.asRoot(ctx, w.s.protect)
 	}
 	return nil
