@@ -112,21 +112,38 @@ func foreignSchema(subject string, id int) *kgo.Record {
 	}
 }
 
+func (r registryClient) joinAsRegistry(other *kgo.Client) {
+	join := &kmsg.JoinGroupRequest{
+		Group: "schema-registry", ProtocolType: "sr", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "v0"}},
+	}
+	for range 2 { // the first response only assigns the member's id
+		joined, err := join.RequestWith(r.f.t.Context(), other)
+		r.must(err)
+		join.MemberID = joined.MemberID
+	}
+}
+
+func TestRegistryYieldsOnlyToAWriterOfItsTopic(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		other := f.kafkaClient(1)
+		defer other.Close()
+		r.joinAsRegistry(other)
+		r.run(`
+			POST /subjects/s/versions {INT} => …"id":1,…
+			POST /subjects/s/versions {LONG} => …"id":2,…`)
+		r.must(other.ProduceSync(t.Context(), foreignSchema("other", 3)).FirstErr())
+		r.run(`POST /subjects/t/versions {STRING} => 42205 …has members`)
+	}, withKafka)
+}
+
 func TestRegistryAdoptsATopic(t *testing.T) {
 	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
 		r.configureTopic("cleanup.policy=compact retention.ms=604800000")
 		other := f.kafkaClient(1)
 		defer other.Close()
 		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
-		join := &kmsg.JoinGroupRequest{
-			Group: "schema-registry", ProtocolType: "sr", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
-			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "v0"}},
-		}
-		for range 2 { // the first response only assigns the member's id
-			joined, err := join.RequestWith(t.Context(), other)
-			r.must(err)
-			join.MemberID = joined.MemberID
-		}
+		r.joinAsRegistry(other)
 		r.run(`
 			POST /subjects/s/versions {INT} => …"id":5,…
 			POST /subjects/s/versions {LONG} => 42205 …"schema-registry" has members

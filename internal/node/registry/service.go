@@ -51,7 +51,6 @@ type Service struct {
 
 	compilations *semaphore.Weighted
 	writing      *semaphore.Weighted
-	aloneUntil   time.Time // until when no other registry is assumed to run; guarded by writing
 }
 
 // Start starts to follow the topic. It creates nothing.

@@ -111,8 +111,17 @@ func (v *view) checkWritable() error {
 	return nil
 }
 
-// checkAlone returns an error while another registry runs on the cluster. It would not be fenced, and would apply aborted records.
+// mayBeShared reports whether the topic shows signs of another registry. A group alone is none: any user can join one, and its registry
+// may use another topic.
+func (v *view) mayBeShared() bool {
+	return v.HasForeignTail() || v.topic != nil && v.Commits() == 0 && (v.topic.Kafka.Compacted() || len(v.openOperations()) > 0)
+}
+
+// checkAlone returns an error while another registry runs on the topic. It would not be fenced, and would apply aborted records.
 func (v *view) checkAlone(conn *broker.Conn) error {
+	if !v.mayBeShared() {
+		return nil
+	}
 	list, err := ask[*wire.KafkaGroups](conn, &wire.DescribeKafkaGroups{})
 	if err != nil {
 		return fmt.Errorf("list the consumer groups: %w", err)
@@ -122,7 +131,7 @@ func (v *view) checkAlone(conn *broker.Conn) error {
 			return schemas.Errorf(schemas.NotPermitted, "the registry is read-only while another one runs: group %q has members", g.Name)
 		}
 	}
-	if list.Incomplete && (v.Commits() == 0 || v.Moved(v.topicID)) { // later, an unrelated coordinator must not stop all changes
+	if list.Incomplete {
 		return errors.New("cannot tell whether another registry runs: a group coordinator is unavailable")
 	}
 	return nil

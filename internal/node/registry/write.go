@@ -19,8 +19,6 @@ import (
 const (
 	// openTransactionWait is how long a writer waits for another's transaction before it fences that.
 	openTransactionWait = 2 * time.Second
-	// aloneInterval is how often a series of writes looks for another registry, which asks all coordinators.
-	aloneInterval = time.Second
 
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = 250 * time.Millisecond
@@ -163,11 +161,8 @@ func (w *writer[T]) prepare(ctx context.Context) error {
 	if err := v.checkWritable(); err != nil {
 		return err
 	}
-	if time.Now().After(w.s.aloneUntil) {
-		if err := v.checkAlone(w.conn); err != nil {
-			return err
-		}
-		w.s.aloneUntil = time.Now().Add(aloneInterval)
+	if err := v.checkAlone(w.conn); err != nil {
+		return err
 	}
 	switch {
 	case v.topic == nil:

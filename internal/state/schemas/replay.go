@@ -186,7 +186,7 @@ func (r replay) putMode(k key, value modeValue) error {
 
 func (r replay) putMarker(_ key, m marker) error {
 	if m.TopicID != "" {
-		r.marker, r.highest = m, max(r.highest, m.Highest)
+		r.marker, r.highest, r.markedBytes = m, max(r.highest, m.Highest), r.logBytes
 		r.commits++
 	}
 	return nil

@@ -16,10 +16,11 @@ type State struct {
 	modes     map[string]Mode   // likewise
 	spellings map[key][]string  // other than this registry's
 
-	highest  int32
-	marker   marker // the last one
-	commits  int
-	logBytes int64
+	highest     int32
+	marker      marker // the last one
+	commits     int
+	logBytes    int64
+	markedBytes int64 // logBytes at the last marker
 
 	warnings []string // the first maxWarnings
 	problems int
@@ -72,6 +73,9 @@ func (s *State) LogBytes() int64 { return s.logBytes }
 
 // Commits returns the number of replayed markers.
 func (s *State) Commits() int { return s.commits }
+
+// HasForeignTail reports whether another program wrote the last record, since every change of this registry ends with a marker.
+func (s *State) HasForeignTail() bool { return s.logBytes > s.markedBytes }
 
 // Schemas yields the schemas that are not permanently deleted, in no order.
 func (s *State) Schemas() iter.Seq[*Schema] {
