@@ -49,14 +49,36 @@ func (c *change[T]) audit(a *broker.Access, result T, outcome error) {
 }
 
 // Register adds a version to a subject, or returns the one that has the schema. A request with an id is an import.
+//
+// Like a lookup, an existing version needs no permission: serializers register every file that their schema imports.
 func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Request) (schemas.Version, error) {
-	return write(ctx, s, a, change[schemas.Version]{
+	c := change[schemas.Version]{
 		name: "RegisterSchema", subject: q.Subject, onTopic: acl.Write, onCluster: q.ID > 0,
 		plan: func(ctx context.Context, state *schemas.State, log schemas.Log) (schemas.Version, []schemas.Record, error) {
 			return state.Register(ctx, q, log)
 		},
 		details: func(v schemas.Version) []any { return []any{"version", v.Number, "id", v.ID} },
-	})
+	}
+	if op, resource := c.permission(a); !a.May(metadata.ActionOf(resource.Type, op), resource) {
+		switch found, err := s.findExisting(ctx, q); {
+		case err != nil:
+			return schemas.Version{}, err
+		case found != nil:
+			return *found, nil
+		}
+	}
+	return write(ctx, s, a, c)
+}
+
+func (s *Service) findExisting(ctx context.Context, q schemas.Request) (found *schemas.Version, _ error) {
+	state, err := s.Current(ctx)
+	if err == nil {
+		err = s.Compile(ctx, func(ctx context.Context) error {
+			found = state.Existing(ctx, q)
+			return ctx.Err()
+		})
+	}
+	return found, err
 }
 
 // DeleteVersion deletes a version, and returns its number.

@@ -57,6 +57,12 @@ func (s *State) Lookup(ctx context.Context, q Request, f Filter) (Version, error
 	return *found, nil
 }
 
+// Existing returns the version with which [State.Register] would answer without a change, or nil.
+func (s *State) Existing(ctx context.Context, q Request) *Version {
+	_, found, _ := s.match(ctx, q, Live) // an invalid schema has no version
+	return found
+}
+
 // Register plans a new version, or returns an existing one without records.
 func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Record, error) {
 	c, found, err := s.match(ctx, q, Live)
