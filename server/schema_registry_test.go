@@ -188,7 +188,7 @@ func TestRegistryConfigsAndModes(t *testing.T) {
 			POST /subjects/s/versions {LONG,"id":80} => 42205 …
 			DELETE /mode/s => {"mode":"IMPORT"}
 			DELETE /mode => {"mode":"READONLY_OVERRIDE"}
-			POST /subjects/t/versions {LONG} => …"id":71,…`)
+			POST /subjects/t/versions {LONG} => …"id":10071,…`)
 	})
 }
 

@@ -128,7 +128,11 @@ func TestCopyThereAndBack(t *testing.T) {
 	to.add("b", `"string"`)
 	check(t, to.Delete(ctx, "c", 1))
 	mustCopy(t, to.Registry, from.Registry, 2)
-	from.wantVersions("z/1=2- a/1=3- b/1=4- b/2=5 b/3=7 c/1=6-")
+	added, err := to.Version(ctx, "b", 3)
+	if check(t, err); added.ID <= 10_000 {
+		t.Errorf("the first id after a copy is %d, which the source may have used", added.ID)
+	}
+	from.wantVersions(fmt.Sprintf("z/1=2- a/1=3- b/1=4- b/2=5 b/3=%d c/1=6-", added.ID))
 	from.wantMode(schemaregistry.Global, "READONLY")
 	from.wantMode("b", "READONLY")
 }

@@ -28,29 +28,48 @@ type marker struct {
 	Highest int32  `json:"highestId"`
 	TopicID string `json:"topicId"`
 	Time    int64  `json:"time"` // seconds since 1970
+	// Imported means that the newest id came from another registry.
+	Imported bool `json:"imported,omitempty"`
 }
 
 // Moved reports whether the last marker was written to another topic, as after a restore, a rebuild or a failover.
 func (s *State) Moved(topicID string) bool { return s.commits > 0 && s.marker.TopicID != topicID }
 
-// floor returns the highest id that may have been acknowledged. A copy of a log can lack its newest ids, so it skips ahead. Both bounds
-// grow with the clock, so that two restores of one backup differ even if the backup has skipped before.
+// floor returns the highest id that may have been acknowledged. A copy of a log can lack its newest ids, so it skips ahead.
 func (s *State) floor(log Log) int32 {
+	if !s.Moved(log.TopicID) && (s.commits > 0 || s.logBytes == 0 && !log.MayHaveLost) {
+		return s.highest
+	}
+	return s.skip(log)
+}
+
+// lastTaken returns the id after which the next one is assigned. The source of an import may have used higher ids than it has exported:
+// for schemas that it has deleted permanently, or registered since.
+func (s *State) lastTaken(log Log) int32 {
+	if s.marker.Imported {
+		return s.skip(log)
+	}
+	return s.floor(log)
+}
+
+// skip returns an id well above the highest. Both bounds grow with the clock, so that two restores of one backup differ even if the backup
+// has skipped before.
+func (s *State) skip(log Log) int32 {
 	seconds := func(since int64) int64 { return min(max(0, log.Now.Unix()-since), maxClockIDs) }
 	floor := int64(s.highest) + skippedIDs
-	switch {
-	case s.Moved(log.TopicID):
+	if s.Moved(log.TopicID) {
 		floor += seconds(s.marker.Time)
-	case s.commits > 0, s.logBytes == 0 && !log.MayHaveLost:
-		return s.highest
 	}
 	return int32(min(max(floor, seconds(clockEpoch)), math.MaxInt32))
 }
 
 // Marker returns the record that ends a change. It records a skip even if the change assigns no id.
 func (s *State) Marker(log Log, change []Record) Record {
-	highest := max(s.floor(log), New().Apply(change).highest)
-	return key{Type: keyMarker}.record(marker{highest, log.TopicID, log.Now.Unix()})
+	written, imported := New().Apply(change), s.marker.Imported
+	for _, v := range written.Select(Live, func(v Version) bool { return s.ids[v.ID].Schema == nil }) {
+		imported = s.Mode(v.Subject) == Import
+	}
+	return key{Type: keyMarker}.record(marker{max(s.floor(log), written.highest), log.TopicID, log.Now.Unix(), imported})
 }
 
 // CheckNewIDs returns an error if no id may be assigned.
@@ -59,7 +78,7 @@ func (s *State) CheckNewIDs(log Log) error {
 	case log.LostByRebuild && len(s.ids) == 0:
 		return Errorf(NotPermitted, "the registry's topic is compacted and has no schemas, so a rebuild may have lost them: "+
 			"import them with whippet schema copy, or delete the topic if it never had any")
-	case s.floor(log) == math.MaxInt32:
+	case s.lastTaken(log) == math.MaxInt32:
 		return Errorf(NotPermitted, "all schema ids are used up")
 	}
 	return nil

@@ -131,7 +131,7 @@ func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, l
 	if same != nil {
 		return same, nil
 	}
-	return newSchema(s.floor(log)+1, c.Definition), s.CheckNewIDs(log)
+	return newSchema(s.lastTaken(log)+1, c.Definition), s.CheckNewIDs(log)
 }
 
 // Check returns the reasons why a schema is incompatible with a version. For version 0, it returns those that a registration would get.

@@ -222,7 +222,9 @@ func TestImportNeverChangesAnID(t *testing.T) {
 	want(t, imported("b", `"long"`, 7, 1), NotPermitted)
 	want(t, imported("b", `"int"`, 7, 1), 0)
 	want(t, r.commit(r.SetMode(Global, ReadWrite, false)), nil)
-	want(t, r.register("c", `"string"`), 8)
+	want(t, r.register("same", `"int"`), 7)
+	want(t, r.register("c", `"string"`), 10_008) // the source may have used 8
+	want(t, r.register("d", `"null"`), 10_009)
 	want(t, codeOf(r.SetMode(Global, Import, false)), NotPermitted)
 }
 
