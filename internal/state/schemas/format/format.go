@@ -69,7 +69,11 @@ func parse(t Type, sources []Source, strict bool) (*Schema, error) {
 	case Avro:
 		return parseAvro(sources, strict)
 	case Protobuf:
-		return parseProtobuf(sources)
+		stored := len(sources)
+		if strict {
+			stored-- // only its references
+		}
+		return withRepairs(sources, stored, parseProtobuf)
 	case JSON:
 		return parseJSON(sources, strict)
 	}

@@ -24,6 +24,10 @@ const rootFile = "<schema>"
 
 // CompileProtobuf compiles the last source, which may import the others. Each is text, or a file descriptor in base64.
 func CompileProtobuf(ctx context.Context, sources []Source) (linker.Result, error) {
+	return withRepairs(sources, len(sources), func(sources []Source) (linker.Result, error) { return linkProtobuf(ctx, sources) })
+}
+
+func linkProtobuf(ctx context.Context, sources []Source) (linker.Result, error) {
 	texts := referencesByName(sources)
 	texts[rootFile] = rootText(sources)
 	find := func(name string) (protocompile.SearchResult, error) {

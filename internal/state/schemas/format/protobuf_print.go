@@ -22,7 +22,7 @@ func identifyProtobuf(sources []Source) (s *Schema, err error) {
 			s, err = nil, errors.New("its descriptor is malformed")
 		}
 	}()
-	file, err := CompileProtobuf(context.Background(), sources)
+	file, err := linkProtobuf(context.Background(), sources)
 	if err != nil {
 		return nil, err
 	}

@@ -291,3 +291,22 @@ func TestAcceptedProtobufReadersReadGeneratedValues(t *testing.T) {
 		t.Errorf("only %d fields were read", fields)
 	}
 }
+
+func TestInvalidTextOfKarapaceIsRepaired(t *testing.T) {
+	for stored, original := range map[string]string{
+		proto3(`reserved 2, 5 to 7, "a", "b";`): proto3(`reserved 2, 5 to 7; reserved "a", "b";`),
+		proto3("enum F { A = 0; B = 0; }"):      proto3("enum F { option allow_alias = true; A = 0; B = 0; }"),
+		"option optimize_for = 2;":              "option optimize_for = CODE_SIZE;",
+	} {
+		if s, err := format.ParseStored(format.Protobuf, sources(stored)); err != nil {
+			t.Errorf("%s: %v", stored, err)
+		} else if s.Identity() != parse(t, format.Protobuf, original).Identity() {
+			t.Errorf("%s: got %s", stored, s.Identity())
+		}
+		if _, err := format.CompileProtobuf(t.Context(), sources(stored)); err != nil {
+			t.Errorf("%s cannot decode: %v", stored, err)
+		}
+		wantError(t, format.Protobuf, sources(stored), "<schema>:1:")
+		parse(t, format.Protobuf, `import "a";`, format.Source{Name: "a", Text: stored})
+	}
+}
