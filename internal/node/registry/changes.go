@@ -59,23 +59,20 @@ func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Requ
 		},
 		details: func(v schemas.Version) []any { return []any{"version", v.Number, "id", v.ID} },
 	}
-	if op, resource := c.permission(a); !a.May(metadata.ActionOf(resource.Type, op), resource) {
-		switch found, err := s.findExisting(ctx, q); {
-		case err != nil:
-			return schemas.Version{}, err
-		case found != nil:
-			return *found, nil
+	if op, resource := c.permission(a); q.ID <= 0 && q.Version <= 0 && !a.May(metadata.ActionOf(resource.Type, op), resource) {
+		if found, err := s.lookUp(ctx, q); schemas.CodeOf(err) == 0 { // success, or a transient error
+			return found, err
 		}
 	}
 	return write(ctx, s, a, c)
 }
 
-func (s *Service) findExisting(ctx context.Context, q schemas.Request) (found *schemas.Version, _ error) {
+func (s *Service) lookUp(ctx context.Context, q schemas.Request) (found schemas.Version, _ error) {
 	state, err := s.Current(ctx)
 	if err == nil {
-		err = s.Compile(ctx, func(ctx context.Context) error {
-			found = state.Existing(ctx, q)
-			return ctx.Err()
+		err = s.Compile(ctx, func(ctx context.Context) (err error) {
+			found, err = state.Lookup(ctx, q, schemas.Live)
+			return err
 		})
 	}
 	return found, err

@@ -25,8 +25,16 @@ type Request struct {
 	Normalize bool   `json:"-"`
 }
 
-// match compiles a request, and finds the newest equal version of its subject, which is nil if there is none.
-func (s *State) match(ctx context.Context, q Request, f Filter) (*candidate, *Version, error) {
+// rewriteRule decides whether a stored Protobuf schema stands for a given one that is not equal to it.
+type rewriteRule func(given, stored *format.Schema) bool
+
+// certainRewrite is the rule for registrations. Without evidence of a rewrite, an added option or service is a new version.
+func certainRewrite(given, stored *format.Schema) bool {
+	return stored.ExpandsMaps() && !given.ExpandsMaps() && given.RewrittenAs(stored)
+}
+
+// match compiles a request, and finds the newest version of its subject that is equal, or else a rewrite. That is nil if there is none.
+func (s *State) match(ctx context.Context, q Request, f Filter, rewritten rewriteRule) (*candidate, *Version, error) {
 	given, err := s.parse(q.Definition)
 	c := given
 	if always := s.Config(q.Subject).Normalize; err == nil && (q.Normalize || always != nil && *always) {
@@ -41,7 +49,23 @@ func (s *State) match(ctx context.Context, q Request, f Filter) (*candidate, *Ve
 			return c, &v, nil
 		}
 	}
-	return c, nil, ctx.Err()
+	var found *Version
+	if given.Type == format.Protobuf && q.ID <= 0 && q.Version <= 0 {
+		found = s.findRewrite(ctx, given, s.versions(q.Subject, f), rewritten)
+	}
+	return c, found, ctx.Err()
+}
+
+func (s *State) findRewrite(ctx context.Context, c *candidate, versions []Version, rewritten rewriteRule) *Version {
+	for _, v := range slices.Backward(versions) {
+		if ctx.Err() != nil || !c.equalButForText(&v.Definition) || v.isDescriptor() || c.sieve.Excludes(v.Text) {
+			continue
+		}
+		if stored, err := s.compile(&v.Definition); err == nil && rewritten(c.parsed, stored) {
+			return &v
+		}
+	}
+	return nil
 }
 
 // Lookup returns the version of a subject that has a schema.
@@ -50,22 +74,16 @@ func (s *State) Lookup(ctx context.Context, q Request, f Filter) (Version, error
 		return Version{}, err
 	}
 	q.ID, q.Version = 0, 0
-	_, found, err := s.match(ctx, q, f)
+	_, found, err := s.match(ctx, q, f, (*format.Schema).RewrittenAs)
 	if found == nil {
 		return Version{}, cmp.Or(err, Errorf(SchemaNotFound, "schema not found in subject %q", q.Subject))
 	}
 	return *found, nil
 }
 
-// Existing returns the version with which [State.Register] would answer without a change, or nil.
-func (s *State) Existing(ctx context.Context, q Request) *Version {
-	_, found, _ := s.match(ctx, q, Live) // an invalid schema has no version
-	return found
-}
-
 // Register plans a new version, or returns an existing one without records.
 func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Record, error) {
-	c, found, err := s.match(ctx, q, Live)
+	c, found, err := s.match(ctx, q, Live, certainRewrite)
 	if found != nil {
 		return *found, nil, nil
 	}
@@ -137,7 +155,7 @@ func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, l
 // Check returns the reasons why a schema is incompatible with a version. For version 0, it returns those that a registration would get.
 func (s *State) Check(ctx context.Context, q Request, version int32) ([]string, error) {
 	q.ID, q.Version = 0, 0
-	c, found, err := s.match(ctx, q, Live)
+	c, found, err := s.match(ctx, q, Live, certainRewrite)
 	if err != nil || found != nil && version == 0 {
 		return nil, err
 	}

@@ -302,3 +302,33 @@ func FuzzReplay(f *testing.F) {
 		}
 	})
 }
+
+func TestSchemaThatKarapaceRewroteIsFound(t *testing.T) {
+	const expanded = "repeated .M.AEntry a = 1; message AEntry { string key = 1; bool value = 2; }"
+	file := func(body string) string { return `syntax = "proto3"; message M { ` + body + " }" }
+	for _, tt := range []struct {
+		stored, given               string
+		descriptor, found, existing bool
+	}{
+		{expanded, "map<string, bool> a = 1 [deprecated = true];", true, true, true},
+		{expanded, "map<string, bool> a = 1;", false, true, true},
+		{expanded, "map<string, int32> a = 1;", true, false, false},
+		{"bool a = 1;", `bool a = 1 [deprecated = true, json_name = "b"];`, true, true, false},
+		{"bool a = 1;", "bool a = 1 [deprecated = true];", false, false, false},
+		{"bool a = 1 [deprecated = true];", "bool a = 1;", true, false, false},
+		{"optional bool b = 2; optional bool a = 1;", "optional bool b = 2; optional bool a = 1; } service S {", true, true, false},
+		{"map<bool, bool> a = 1; message A {}", "message A {} map<bool, bool> a = 1;", false, true, false},
+		{"message B {} message A {}", "message A {} message B {}", true, false, false},
+	} {
+		const line = `{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schemaType":"PROTOBUF","schema":%q}`
+		r := replayed(t, fmt.Sprintf(line, file(tt.stored)))
+		q := Request{Subject: "s", Definition: Definition{Type: format.Protobuf, Text: file(tt.given)}}
+		if tt.descriptor {
+			q.Text, _ = r.Convert(newSchema(0, q.Definition), true) // a failure leaves it empty, which is not registered
+		}
+		_, missing := r.Lookup(t.Context(), q, Live)
+		if v, err := r.try(q); err != nil || (missing == nil) != tt.found || (v.ID == 9) != tt.existing {
+			t.Errorf("%+v: the lookup gives %v, and the registration version %d and %v", tt, missing, v.Number, err)
+		}
+	}
+}

@@ -34,6 +34,7 @@ type Schema struct {
 
 	text, identity string
 	normalize      func() string
+	fromDescriptor bool
 }
 
 // Parse parses a new schema. It takes the transitive references, each after those that it imports, and the schema itself last.

@@ -136,7 +136,7 @@ func parseProtobuf(sources []Source) (*Schema, error) {
 			return nil, err
 		}
 		if s.Protobuf = printed.Protobuf; isDescriptor {
-			s.text = printed.text
+			s.text, s.fromDescriptor = printed.text, true
 		}
 	}
 	s.normalize = func() string {

@@ -35,9 +35,10 @@ func checkProtobuf(reader, writer protoreflect.FileDescriptor) []Violation {
 	for _, m := range allMessages(reader.Messages()) {
 		messages[m.FullName()] = m
 	}
+	entries, _ := mapEntries(writer)
 	for _, m := range allMessages(writer.Messages()) {
 		switch {
-		case m.IsMapEntry(): // it is part of its field
+		case m.IsMapEntry(), entries[m.FullName()] && messages[m.FullName()] == nil: // it is part of its field
 		case messages[m.FullName()] == nil:
 			c.report(m, "MESSAGE_REMOVED", "the reader lacks the writer's message")
 		default:
@@ -117,9 +118,11 @@ func (c *protobufChecker) checkField(reader, writer protoreflect.FieldDescriptor
 		c.report(reader, rule, "field %d is %v for the reader, but %v for the writer", reader.Number(), read, written)
 	}
 	switch group := scalarGroups[reader.Kind()]; {
+	case encodesMap(reader) && encodesMap(writer):
+		c.enqueue(reader.Message(), writer.Message())
 	case fieldKind(reader) != fieldKind(writer):
 		changed("FIELD_KIND_CHANGED", "a "+fieldKind(reader), "a "+fieldKind(writer))
-	case reader.Message() != nil && !reader.IsMap() && reader.Message().FullName() != writer.Message().FullName():
+	case reader.Message() != nil && reader.Message().FullName() != writer.Message().FullName():
 		changed("FIELD_NAMED_TYPE_CHANGED", reader.Message().FullName(), writer.Message().FullName())
 	case reader.Message() != nil:
 		c.enqueue(reader.Message(), writer.Message())

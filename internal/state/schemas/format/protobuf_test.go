@@ -31,6 +31,8 @@ func symmetric(name, older, newer, verdict string) change {
 	return change{name, proto3(older), proto3(newer), verdict, verdict}
 }
 
+const expandedMap = "repeated ABEntry a_b = 1; message ABEntry { string key = 1; int32 value = 2; }"
+
 const twoInOneof = "oneof o { int32 a = 1; int32 b = 2; }"
 
 var protobufChanges = []change{
@@ -47,6 +49,9 @@ var protobufChanges = []change{
 	symmetric("repeated string and message", "string a = 1; N b = 2;", "repeated string a = 1; repeated N b = 2;", ""),
 	symmetric("map", "", "map<string, N> a = 1;", ""),
 	symmetric("renamed map", "map<string, int32> a = 1;", "map<string, int64> b = 1;", ""),
+	symmetric("expanded map", expandedMap, "map<string, int64> a_b = 1;", ""),
+	symmetric("removed expanded map", expandedMap, "", ""),
+	symmetric("value of an expanded map", expandedMap, "map<string, float> a_b = 1;", "M.ABEntry.value FIELD_SCALAR_KIND_CHANGED"),
 	symmetric("map key", "map<string, N> a = 1;", "map<int32, N> a = 1;", "M.AEntry.key FIELD_SCALAR_KIND_CHANGED"),
 	symmetric("map value", "map<string, N> a = 1;", "map<string, M> a = 1;", "M.AEntry.value FIELD_NAMED_TYPE_CHANGED"),
 	symmetric("enum", "", "enum F { A = 0; }", ""),
