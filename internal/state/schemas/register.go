@@ -172,7 +172,7 @@ func (s *State) Check(ctx context.Context, q Request, version int32) ([]string, 
 
 // check validates a new schema, and returns its violations with the newest version that has any.
 func (s *State) check(ctx context.Context, c *candidate, level Level, against []Version) (reasons []string, _ error) {
-	if err := s.validate(c); err != nil {
+	if err := s.validate(c, against); err != nil {
 		return nil, err
 	}
 	rule := levels[level]
@@ -203,12 +203,20 @@ func (s *State) check(ctx context.Context, c *candidate, level Level, against []
 }
 
 // validate makes the checks that do not apply to a look-up or an import.
-func (s *State) validate(c *candidate) error {
+func (s *State) validate(c *candidate, earlier []Version) error {
 	for _, r := range c.References {
 		if _, err := s.resolve(r, Live); err != nil {
 			return err
 		}
 	}
 	_, err := s.sources(&c.Definition) // the text to store may be larger than the given one
+	if err == nil && c.invalid != nil && c.format() == format.Avro && len(earlier) > 0 {
+		if previous, err := s.compile(&earlier[len(earlier)-1].Definition); err == nil {
+			if err := c.parsed.ValidateAfter(previous); err != nil {
+				return Errorf(InvalidSchema, "invalid schema: %.1000s", err)
+			}
+			return nil
+		}
+	}
 	return cmp.Or(c.invalid, err)
 }

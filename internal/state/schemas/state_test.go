@@ -147,6 +147,10 @@ func TestInvalidStoredSchemaIsFoundButNotRegisteredAgain(t *testing.T) {
 	r := replayed(t, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schema":%q}`, " "+text))
 	want(t, r.register("s", text), 9)
 	want(t, codeOf(r.try(request("other", text))), InvalidSchema)
+
+	// A next version may keep the defect, but not add one.
+	want(t, codeOf(r.try(request("s", strings.Replace(text, "]", `,{"name":"b","type":"int","default":"x"}]`, 1)))), InvalidSchema)
+	want(t, r.register("s", strings.Replace(text, "]", `,{"name":"b","type":"int","default":0}]`, 1)), 10_010)
 }
 
 func TestEqualSchemaIsFoundWithoutCompilingOthers(t *testing.T) {

@@ -80,7 +80,7 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 		}
 	}
 	if strict {
-		if err := validateAvro(rootText(sources), r.defined, imported); err != nil {
+		if err := validateAvro(rootText(sources), r.defined, imported, nil); err != nil {
 			return nil, err
 		}
 	}
@@ -89,6 +89,11 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 		return nil, err
 	}
 	s := &Schema{Avro: root, text: compact.String(), identity: string(appendAvroJSON(nil, normal))}
-	s.normalize = s.Identity
+	s.normalize, s.avroDefined, s.avroImported = s.Identity, r.defined, imported
 	return s, nil
+}
+
+// ValidateAfter checks an Avro schema as [Parse] does, but accepts the invalid names and defaults that a previous version has too.
+func (s *Schema) ValidateAfter(previous *Schema) error {
+	return validateAvro(s.text, s.avroDefined, s.avroImported, previous.avroDefined)
 }

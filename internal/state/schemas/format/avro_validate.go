@@ -14,10 +14,16 @@ import (
 // avroName allows the letters and digits of all scripts, as Java's parser does.
 var avroName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
 
-// validateAvro checks a new schema, but not its references, which are stored schemas.
-func validateAvro(text string, defined, imported []*AvroType) error {
-	if err := checkNamesAndDefaults(defined); err != nil {
-		return err
+// validateAvro checks a new schema, but not its references, which are stored schemas. It may keep the defects of the previous types.
+func validateAvro(text string, defined, imported, previous []*AvroType) error {
+	inherited := map[string]bool{}
+	for _, defect := range checkNamesAndDefaults(previous) {
+		inherited[defect.Error()] = !errors.Is(defect, errComplexDefaults)
+	}
+	for _, defect := range checkNamesAndDefaults(defined) {
+		if !inherited[defect.Error()] {
+			return defect
+		}
 	}
 	// The library gets placeholders for the imported types, because it would compile each reference again for every user.
 	placeholders, seen := []any{"null"}, map[string]bool{}
@@ -30,8 +36,11 @@ func validateAvro(text string, defined, imported []*AvroType) error {
 	return err
 }
 
-// checkNamesAndDefaults checks what [CompileAvro] ignores.
-func checkNamesAndDefaults(types []*AvroType) error {
+var errComplexDefaults = errors.New("its defaults are too complex to check")
+
+// checkNamesAndDefaults returns the defects that [CompileAvro] ignores.
+func checkNamesAndDefaults(types []*AvroType) (defects []error) {
+	report := func(format string, args ...any) { defects = append(defects, fmt.Errorf(format, args...)) }
 	var defaults defaultChecker
 	for _, t := range types {
 		names := slices.Concat(strings.Split(t.Name, "."), slices.Sorted(maps.Keys(t.Symbols)))
@@ -41,20 +50,20 @@ func checkNamesAndDefaults(types []*AvroType) error {
 				continue
 			}
 			if defaults.steps > maxAvroSteps {
-				return errors.New("its defaults are too complex to check")
+				return append(defects, errComplexDefaults)
 			}
-			return fmt.Errorf("%s: the default %.100s is not a value of its type, %v", f.path, appendAvroJSON(nil, f.Default), f.Type)
+			report("%s: the default %.100s is not a value of its type, %v", f.path, appendAvroJSON(nil, f.Default), f.Type)
 		}
 		for _, name := range names {
 			if !avroName.MatchString(name) {
-				return fmt.Errorf("%v: invalid name %.200q: use letters, digits and underscores, and no digit first", t, name)
+				report("%v: invalid name %.200q: use letters, digits and underscores, and no digit first", t, name)
 			}
 		}
 		if t.defaultSymbol != nil && !t.hasSymbol(t.defaultSymbol) {
-			return fmt.Errorf("%v: the default is not one of its symbols", t)
+			report("%v: the default is not one of its symbols", t)
 		}
 	}
-	return nil
+	return defects
 }
 
 func (t *AvroType) hasSymbol(value any) bool {

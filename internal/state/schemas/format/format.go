@@ -35,6 +35,8 @@ type Schema struct {
 	text, identity string
 	normalize      func() string
 	fromDescriptor bool
+
+	avroDefined, avroImported []*AvroType // the named types
 }
 
 // Parse parses a new schema. It takes the transitive references, each after those that it imports, and the schema itself last.
