@@ -5,12 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 )
 
-const importMode = "IMPORT"
+const (
+	importMode = "IMPORT"
+	maxListed  = 20 // refusals in an error
+)
 
 // Result describes a copy that has been read back.
 type Result struct {
@@ -45,6 +50,11 @@ func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error
 		}
 	}
 	r := &Result{Subjects: uint64(len(source.subjects)), Versions: uint64(len(source.ordered())), Changes: uint64(len(steps))}
+	for _, s := range steps {
+		if s.overwrites != "" {
+			r.Warnings = append(r.Warnings, s.overwrites)
+		}
+	}
 	if mode == importMode {
 		r.Warnings = append(r.Warnings, `the target was already in the mode IMPORT, and stays in it: `+
 			`for applications to register schemas, send {"mode":"READWRITE"} to PUT /mode`)
@@ -66,13 +76,24 @@ func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err 
 	if err := m.allowImport(ctx, schemaregistry.Global); err != nil {
 		return err
 	}
+	var refusals []string
+	incomplete := map[string]bool{}
 	for _, s := range steps {
 		if err := m.allowImport(ctx, s.subject); err != nil {
 			return err
 		}
-		if err := s.run(ctx); err != nil {
+		err := s.run(ctx)
+		switch e, refused := errors.AsType[*schemaregistry.Refusal](err); {
+		case refused && e.Status == http.StatusUnprocessableEntity: // one invalid schema must not keep the others from moving
+			refusals, incomplete[s.subject] = append(refusals, fmt.Sprintf("%s: %.300s", s.title, e.Message)), true
+		case incomplete[s.subject] && errors.Is(err, schemaregistry.ErrNotFound): // the deletion of a refused version
+		case err != nil:
 			return fmt.Errorf("%s: %w", s.title, err)
 		}
+	}
+	if len(refusals) > 0 {
+		return fmt.Errorf("the target refused %d of %d changes: %s", len(refusals), len(steps),
+			strings.Join(refusals[:min(len(refusals), maxListed)], "; "))
 	}
 	return nil
 }
@@ -100,6 +121,9 @@ func (m *modes) allowImport(ctx context.Context, subject string) error {
 		err = m.registry.SetMode(context.WithoutCancel(ctx), subject, importMode)
 	case subject == schemaregistry.Global:
 		err = errors.New("it has no modes, so it cannot keep the ids")
+	}
+	if e, refused := errors.AsType[*schemaregistry.Refusal](err); refused && e.Status == http.StatusMethodNotAllowed {
+		err = errors.New("it does not support that mode, so it cannot keep the ids")
 	}
 	if err != nil {
 		return fmt.Errorf("set the mode of %s to IMPORT: %w", scope(subject), err)

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -192,4 +193,28 @@ func TestFailedCopyRestoresTheModeAndCanBeRepeated(t *testing.T) {
 	mustCopy(t, foreign, to.Registry, 1)
 	mustCopy(t, from.Registry, to.Registry, 0)
 	to.wantVersions("a/1=1 b/1=2")
+}
+
+func TestCopyReportsRefusalsAndOverwrites(t *testing.T) {
+	t.Parallel()
+	ctx, from, to := t.Context(), startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	from.add("b", `"long"`)
+	check(t, from.Delete(ctx, "a", 1))
+	withoutModes := to.intercept("PUT /mode", func() (int, string) { return 405, "" })
+	if _, err := Run(ctx, from.Registry, withoutModes); !strings.Contains(fmt.Sprint(err), "cannot keep the ids") {
+		t.Errorf("without the mode IMPORT: %v", err)
+	}
+	invalid := from.intercept("GET /subjects/a/versions/1", func() (int, string) { return 200, `{"id":1,"schema":"?"}` })
+	if _, err := Run(ctx, invalid, to.Registry); !strings.Contains(fmt.Sprint(err), "refused 1 of 3 changes: import version 1 of a") {
+		t.Errorf("with an invalid schema: %v", err)
+	}
+	to.wantVersions("b/1=2")
+
+	check(t, to.Delete(ctx, "b", 1))
+	check(t, to.SetConfig(ctx, schemaregistry.Global, map[string]any{"compatibility": "FULL"}))
+	result, err := Run(ctx, from.Registry, to.Registry)
+	if check(t, err); !slices.EqualFunc(result.Warnings, []string{"version 1 of b was soft-deleted", "FULL"}, strings.Contains) {
+		t.Errorf("warnings: %q", result.Warnings)
+	}
 }

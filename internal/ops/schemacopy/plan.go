@@ -2,6 +2,7 @@ package schemacopy
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +18,8 @@ type step struct {
 	subject string
 	title   string
 	run     func(context.Context) error
+	// overwrites is the warning for a step that may undo a change that was made in the target.
+	overwrites string
 }
 
 // plan reads the target, and returns the steps after which it has all that the source has.
@@ -39,12 +42,17 @@ func plan(ctx context.Context, source *snapshot, to *schemaregistry.Registry) (s
 	for _, v := range versions {
 		k, have := keyOf(v), target.find(keyOf(v))
 		if have == nil || have.Deleted && !v.Deleted {
-			steps = append(steps, step{v.Subject, "import " + k.String(), func(ctx context.Context) error { return to.Register(ctx, v) }})
+			s := step{subject: v.Subject, title: "import " + k.String(), run: func(ctx context.Context) error { return to.Register(ctx, v) }}
+			if have != nil {
+				s.overwrites = fmt.Sprintf("%v was soft-deleted in the target, and has been restored", k)
+			}
+			steps = append(steps, s)
 		}
 		if !v.Deleted || have != nil && have.Deleted {
 			continue
 		}
-		deletion := step{v.Subject, "soft-delete " + k.String(), func(ctx context.Context) error { return to.Delete(ctx, k.subject, k.number) }}
+		deletion := step{subject: v.Subject, title: "soft-delete " + k.String()}
+		deletion.run = func(ctx context.Context) error { return to.Delete(ctx, k.subject, k.number) }
 		if referenced[k] { // after its users
 			lastDeletions = append(lastDeletions, deletion)
 		} else { // at once, because a later version may have the same schema
@@ -65,7 +73,12 @@ func configSteps(source, target *snapshot, to *schemaregistry.Registry) (steps [
 		})
 		if !covers(have, want) {
 			set := func(ctx context.Context) error { return to.SetConfig(ctx, subject, want) }
-			steps = append(steps, step{subject, "set the config of " + scope(subject), set})
+			s := step{subject: subject, title: "set the config of " + scope(subject), run: set}
+			if len(have) > 0 && len(target.subjects) > 0 {
+				old, _ := json.Marshal(have) // it was decoded from JSON
+				s.overwrites = fmt.Sprintf("the config of %s was %s, and has been overwritten with the source's", scope(subject), old)
+			}
+			steps = append(steps, s)
 		}
 	}
 	return steps
