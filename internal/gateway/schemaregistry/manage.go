@@ -98,6 +98,9 @@ func (r *Registry) Check(ctx context.Context, v *Version) (reasons []string, err
 		Messages   []string `json:"messages"`
 	}
 	err = r.send(ctx, http.MethodPost, "/compatibility"+versionsPath(v.Subject)+"?verbose=true", v.Content(), &verdict)
+	if e, ok := errors.AsType[*Refusal](err); ok && e.Is(ErrNotFound) && e.Code < 1000 { // Karapace lacks the route
+		err = r.send(ctx, http.MethodPost, "/compatibility"+versionPath(v.Subject, Latest)+"?verbose=true", v.Content(), &verdict)
+	}
 	switch refusal, refused := errors.AsType[*Refusal](err); {
 	case refused && refusal.Code == codeInvalidSchema:
 		return []string{refusal.Message}, nil

@@ -324,3 +324,15 @@ func TestCredentialsAndCAFile(t *testing.T) {
 		r.Close()
 	}
 }
+
+func TestCheckFallsBackToTheLatestVersion(t *testing.T) {
+	r := newRegistry(t, "http://registry.test", func(q *http.Request) (int, string) {
+		if q.URL.Path == "/compatibility/subjects/s/versions/latest" {
+			return 200, `{"is_compatible":false,"messages":["why"]}`
+		}
+		return 404, `{"error_code":404,"message":"Not Found"}`
+	})
+	if reasons, err := r.Check(t.Context(), &Version{Subject: "s"}); err != nil || fmt.Sprint(reasons) != "[why]" {
+		t.Errorf("got %q, %v", reasons, err)
+	}
+}
