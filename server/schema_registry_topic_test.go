@@ -319,8 +319,9 @@ func TestRegistryForgetsDeletedRecords(t *testing.T) {
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		login(t, f.running[1]).must(&wire.DeleteRecords{Name: "_schemas", Before: wire.EndOffset}, nil)
 		r.run(`GET /subjects => []`)
+		f.expectDiagnosis(0, "schema_registry")
 		r.wantSkip()
-	})
+	}, withAllProtocols)
 }
 
 func TestRegistryTopicIsNotAutoCreated(t *testing.T) {
@@ -333,4 +334,25 @@ func TestRegistryTopicIsNotAutoCreated(t *testing.T) {
 			t.Error("want only the topic t")
 		}
 	}, withKafka, func(c *Config) { c.Kafka.AutoCreate = true })
+}
+
+func TestRegistryReportsItsProblems(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		r.run(`
+			PUT /mode {"mode":"IMPORT"} => {…}
+			GET /status => …"writable":false,…IMPORT…READWRITE…`)
+		f.expectDiagnosis(0, "schema_registry")
+		r.run(`PUT /mode {"mode":"READWRITE"} => {…}`)
+		f.expectDiagnosis(0)
+
+		other, invalid := f.kafkaClient(1), foreignSchema("s", 5)
+		defer other.Close()
+		invalid.Value = []byte(`{"id":5,"schema":"?"}`)
+		r.must(other.ProduceSync(t.Context(), invalid).FirstErr())
+		r.run(`GET /status => …"writable":true,…(id 5) does not compile…`)
+
+		f.disks[1].SetCapacity(f.disks[1].Used())
+		defer f.disks[1].SetCapacity(0)
+		f.await("the full disk", func() bool { return strings.Contains(r.call("GET /status"), `"writable":false,"reason":"a disk`) })
+	}, withAllProtocols, withKafka)
 }

@@ -60,6 +60,8 @@ type Service struct {
 	lagging lagging
 	groups  groupWatch
 	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
+
+	registry atomic.Pointer[func() diagnosis.Registry] // nil without a schema registry
 }
 
 var (

@@ -47,7 +47,8 @@ type nodeWarnings struct {
 // ownWarnings covers this node, and the partitions and groups that it leads.
 func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	now, node := time.Now(), s.cfg.Peers.Name(s.cfg.Peers.Self())
-	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v))
+	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v),
+		s.registryWarnings(v))
 	for _, c := range s.Certificates() {
 		if c.Warning != "" {
 			found = append(found, diagnosis.OfCertificate(node, c.Warning))

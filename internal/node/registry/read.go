@@ -1,7 +1,6 @@
 package registry
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,38 +94,4 @@ func (s *Service) mirrorSynced(ctx context.Context, mirror string, at time.Time)
 	return err == nil && len(status.Mirrors) == 1 && slices.ContainsFunc(status.Mirrors[0].Topics, func(t wire.MirrorTopic) bool {
 		return t.Name == Topic && t.Synced >= uint64(at.UnixMicro())
 	})
-}
-
-// Status describes the registry for an operator.
-type Status struct {
-	Subjects  int      `json:"subjects"`
-	Schemas   int      `json:"schemas"`
-	HighestID int32    `json:"highest_id"`
-	LogBytes  int64    `json:"log_bytes"`
-	Writable  bool     `json:"writable"`
-	Reason    string   `json:"reason,omitempty"` // why it is not writable
-	Warnings  []string `json:"warnings"`
-}
-
-// Status returns the current status.
-func (s *Service) Status(ctx context.Context) (*Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	v, err := s.catchUp(ctx)
-	if err != nil {
-		return nil, err
-	}
-	conn, err := s.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	status := &Status{
-		Subjects: len(v.Subjects("", schemas.Live)), Schemas: len(slices.Collect(v.Schemas())), HighestID: v.HighestID(),
-		LogBytes: v.LogBytes(), Writable: true, Warnings: append(v.topicWarnings(), v.Warnings()...),
-	}
-	log := v.log(s.cfg.Broker.Now())
-	if err := cmp.Or(v.checkWritable(), v.checkAlone(conn), v.CheckMode(schemas.Global), v.CheckNewIDs(log)); err != nil {
-		status.Writable, status.Reason = false, err.Error()
-	}
-	return status, nil
 }

@@ -29,6 +29,7 @@ const (
 	GroupFallingBehind  Kind = "group_falling_behind"
 	QueueWithoutWorker  Kind = "queue_without_worker"
 	MirrorStopped       Kind = "mirror_stopped"
+	SchemaRegistry      Kind = "schema_registry"
 	Tiering             Kind = "tiering"
 	Certificate         Kind = "certificate"
 	TwoVoters           Kind = "two_voters"
@@ -58,6 +59,7 @@ var kinds = []struct {
 	{GroupFallingBehind, false, "Groups falling behind"},
 	{QueueWithoutWorker, false, "Queues without a worker"},
 	{MirrorStopped, false, "Stopped mirrors"},
+	{SchemaRegistry, false, "Problems of the schema registry"},
 	{Tiering, false, "Problems of tiered storage"},
 	{Certificate, false, "Certificates to renew"},
 	{TwoVoters, false, "No tolerance for a node failure"},

@@ -3,6 +3,7 @@ package schemas
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/state/schemas/format"
@@ -76,6 +77,20 @@ func (s *State) identify(schema *Schema) identity {
 		}
 	}
 	return *id
+}
+
+// InvalidSchemas describes the first versions that do not compile, among those that it reaches before ctx ends.
+func (s *State) InvalidSchemas(ctx context.Context) (warnings []string) {
+	for _, v := range s.Select(WithDeleted, func(Version) bool { return true }) {
+		if ctx.Err() != nil || len(warnings) == maxWarnings {
+			break
+		}
+		if s.identify(v.Schema) == (identity{}) {
+			warnings = append(warnings, fmt.Sprintf("version %d of subject %q (id %d) does not compile, so it is served only as it is stored, "+
+				"and no new version can be compared with it", v.Number, v.Subject, v.ID))
+		}
+	}
+	return warnings
 }
 
 // NeedsConversion reports whether a schema is Protobuf that is stored in the other form: as text, or as a descriptor.
