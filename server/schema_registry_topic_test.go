@@ -242,7 +242,7 @@ func TestRegistryOnAMirror(t *testing.T) {
 			source, target := f.registry(sourceMachine), f.registry(1)
 			target.run(`
 				POST /subjects/s/versions {INT} => 42205 …selected by mirror m…
-				GET /schemas/ids/1 => 503 …`)
+				GET /schemas/ids/1 => 503 …exclude the topic…`)
 			source.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 			m.awaitSynced("_schemas")
 			source.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)

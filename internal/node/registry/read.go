@@ -77,6 +77,9 @@ func (s *Service) Find(ctx context.Context, find func(*schemas.State) (*schemas.
 			return v.State, schema, err
 		}
 		if synced = s.mirrorSynced(ctx, mirror, asked); !synced && !clock.Sleep(ctx, mirrorPause) {
+			if v.topic == nil {
+				return nil, nil, fmt.Errorf("mirror %s selects topic %s, but has no copy: exclude the topic if the source lacks it", mirror, Topic)
+			}
 			return nil, nil, fmt.Errorf("the schema may exist at the source: mirror %s has not caught up with topic %s", mirror, Topic)
 		}
 	}
