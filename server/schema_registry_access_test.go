@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -159,4 +161,17 @@ func TestRegistryCanRequireALogin(t *testing.T) {
 	onRegistry(t, func(_ *testing.T, _ *fleet, r registryClient) {
 		r.with("Authorization", "").run("GET /subjects => 401 …")
 	}, func(c *Config) { c.Kafka.AnonymousUser, c.SchemaRegistry.AnonymousAccess = "iggy", "deny" })
+}
+
+func TestRegistryAppliesTheRequestQuota(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+		addTenants(f).limit(ofTenant, quota.RequestPercentage, 0.02) // two requests per second
+		for user, throttled := range map[string]bool{"tenant": true, "neighbour": false} {
+			began := time.Now()
+			r.as(user, user).run(strings.Repeat("GET / => {}\n", 30))
+			if took := time.Since(began); (took > 10*time.Second) != throttled {
+				t.Errorf("%s took %v", user, took)
+			}
+		}
+	})
 }

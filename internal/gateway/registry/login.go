@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/schemas"
 	"github.com/whippetmq/whippet/wire"
@@ -20,7 +21,7 @@ const (
 	loginLifetime = 5 * time.Minute
 )
 
-// admit authenticates a request, and applies the quotas on connections.
+// admit authenticates a request, and applies the quotas on connections and requests.
 func (g *Gateway) admit(r *http.Request) (*broker.Access, error) {
 	c := r.Context().Value(clientKey{}).(*client)
 	if err := c.admitAddress(); err != nil {
@@ -43,7 +44,11 @@ func (g *Gateway) admit(r *http.Request) (*broker.Access, error) {
 	case err != nil:
 		return nil, schemas.Errorf(http.StatusUnauthorized, "authentication failed: send a valid user name and password, or a bearer token")
 	}
-	if err := c.broker.AdmitUser(who); err != nil {
+	err = c.broker.AdmitUser(who)
+	if buckets := c.broker.Quotas(who.User); err == nil && buckets != nil {
+		err = c.broker.AwaitQuota(r.Context(), buckets, quota.RequestPercentage, 1)
+	}
+	if err != nil {
 		return nil, schemas.Errorf(http.StatusTooManyRequests, "%v", err)
 	}
 	return access, nil
