@@ -67,6 +67,7 @@ func TestTokenClaimNamesTheUser(t *testing.T) {
 	}))
 	t.Cleanup(issuer.Close)
 	n := start(t, func(c *server.Config) {
+		c.SchemaRegistry.Address = "127.0.0.1:0"
 		c.HTTP.JWT.TrustedIssuers = []config.TrustedIssuer{
 			{Issuer: "sso", JWKSURL: issuer.URL, Audience: "prefixed", UsernameClaim: "client", UsernamePrefix: "sso:"},
 			{Issuer: "sso", JWKSURL: issuer.URL, Audience: "bare", UsernameClaim: "client"},
@@ -107,5 +108,14 @@ func TestTokenClaimNamesTheUser(t *testing.T) {
 	}
 	if got := strings.Join(names, " "); got != "iggy sso:iggy web" {
 		t.Errorf("the users are %s", got)
+	}
+	for i := range 2 { // the token creates its user again, although the registry has cached the login
+		query := must(http.NewRequestWithContext(n.ctx, http.MethodGet, n.SchemaRegistryURL(), nil))
+		query.Header.Set("Authorization", "Bearer "+web)
+		reply := must(http.DefaultClient.Do(query))
+		if _ = reply.Body.Close(); reply.StatusCode != http.StatusOK {
+			t.Fatalf("the schema registry after %d deletions: status %d", i, reply.StatusCode)
+		}
+		must(0, n.iggy().DeleteUser(n.ctx, "web"))
 	}
 }

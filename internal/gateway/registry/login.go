@@ -60,7 +60,7 @@ func (g *Gateway) identify(c *client, r *http.Request) (broker.Identity, error) 
 		return g.anonymous(c)
 	}
 	key := loginKey{c.host, sha256.Sum256([]byte(g.logins.salt + header))}
-	if l := g.logins.get(key); time.Now().Before(l.until) && l.check(c.broker, l.who) == nil {
+	if l := g.logins.get(key); time.Now().Before(l.until) && g.cfg.Broker.Active(l.who) && l.check(c.broker, l.who) == nil {
 		return l.who, nil
 	}
 	l, err := g.authenticate(c.broker, r)
