@@ -241,6 +241,7 @@ paths:
       summary: Get a version of a subject. The permission and the errors are those of the list.
       parameters:
         - {name: subject, in: path, required: true, schema: {type: string}}
+        - {name: name, in: query, required: false, description: "Replaces the subject of the path, in which a browser cannot send `..`", schema: {type: string}}
         - {name: version, in: query, required: false, description: A number or latest, schema: {type: string, default: latest}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Subject"}}}}

@@ -262,6 +262,7 @@ func TestRegistryServesTheConsole(t *testing.T) {
 		r.address = hostOf(1) + ":3000"
 		r.run(`
 			GET /schema-registry/subjects => {"configured":true,"subjects":["a/b"]}
+			GET /schema-registry/subjects/-?name=a%2Fb => {"subject":"a/b",…
 			GET /schema-registry/subjects/a%2Fb => {"subject":"a/b","version":1,"versions":[1],"id":1,"type":"AVRO",…
 			GET /streams/s/topics/t/messages/search => …DECODED…`)
 	}, func(c *Config) { c.HTTP.Enabled = true })

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -41,7 +42,7 @@ func listSubjects(c *call) error {
 }
 
 func getSubject(c *call) error {
-	subject, version := c.r.PathValue("subject"), schemaregistry.Latest
+	subject, version := cmp.Or(c.values.Get("name"), c.r.PathValue("subject")), schemaregistry.Latest
 	if c.values.Has("version") && c.values.Get("version") != "latest" {
 		version = int(c.query("version", 31))
 	}

@@ -108,7 +108,8 @@ function subjectPage(subject, version, compare) {
     });
   }
 
-  const load = (wanted) => api.get(`${subjectsPath}/${encodeURIComponent(subject)}?${new URLSearchParams({ version: wanted })}`);
+  // A subject can be "..", which a path cannot hold.
+  const load = (wanted) => api.get(`${subjectsPath}/-?${new URLSearchParams({ name: subject, version: wanted })}`);
   const content = resource({
     what: 'the subject', missing: 'Subject or version not found', permission, interval, content: [facts.element, references, source, changes], show,
     fetch: () => Promise.all([load(version), compare && load(compare)]),
