@@ -20,8 +20,8 @@ var (
 	// ErrClosed means that the client, producer or consumer was closed.
 	ErrClosed = errors.New("client closed")
 	// ErrBlocked means that a write to the partition has an unknown outcome and cannot be retried any more. The client sends nothing to that
-	// partition until any producer of the topic calls [Producer.Abandon], or the write's producer is closed. The error also matches
-	// ErrNotAdmitted or ErrOutcomeUnknown, which describes the caller's own message.
+	// partition until the write's producer calls [Producer.Abandon] or is closed, or any producer of the topic calls [Producer.Unblock].
+	// The error also matches ErrNotAdmitted or ErrOutcomeUnknown, which describes the caller's own message.
 	ErrBlocked = errors.New("partition blocked by a write of unknown outcome")
 	// ErrMessageTooLarge means that a message does not fit into a batch of the producer or a frame of the server.
 	ErrMessageTooLarge = errors.New("message too large")

@@ -64,7 +64,7 @@ func notWritten(topic spelling, err error) notice {
 
 func (w *write) markStuck(why error, fx *effects) {
 	if w.stuck == nil {
-		w.stuck = fmt.Errorf("%w: %w; call Abandon on any producer of the topic; the option ContinueOnUnknown prevents this", ErrBlocked, why)
+		w.stuck = fmt.Errorf("%w: %w; call Abandon on its producer, or Unblock on another one; ContinueOnUnknown prevents this", ErrBlocked, why)
 		fx.notices = append(fx.notices, notice{slog.LevelError, "sends to a partition are blocked", w.topic, w.stuck})
 	}
 }

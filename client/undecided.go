@@ -10,7 +10,7 @@ import (
 
 var (
 	errNotRemembered = errors.New("nothing to resolve: ContinueOnUnknown does not track writes of unknown outcome")
-	errAbandoned     = errors.New("another producer has abandoned it to unblock the partition")
+	errAbandoned     = errors.New("it was abandoned to unblock the partition")
 )
 
 // Resolve reports what has become of the producer's writes of unknown outcome. Until then, none of them is certain to be stored.
@@ -68,9 +68,18 @@ func (p *Producer) Resolve(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Abandon gives up the producer's writes of unknown outcome, and unblocks their partitions. In a partition of its topic that fails with
-// [ErrBlocked], it also gives up those of the client's other producers, which the program may no longer have. Their Resolve reports that.
+// Abandon gives up the producer's writes of unknown outcome, and unblocks their partitions. It does not affect the writes of other
+// producers; [Producer.Unblock] does.
 func (p *Producer) Abandon() {
+	for _, pp := range p.all() {
+		pp.lane.abandon(p)
+	}
+	_, _ = p.doubts.take() // they are given up too
+}
+
+// Unblock gives up the writes of unknown outcome in each partition of the topic that fails with [ErrBlocked]. They may be from any of the
+// client's producers, including one that the program no longer has. Their producer's Resolve reports it.
+func (p *Producer) Unblock() {
 	var used []*lane
 	for _, pp := range p.all() {
 		used = append(used, pp.lane)
@@ -83,10 +92,6 @@ func (p *Producer) Abandon() {
 			return stuck.topic == spelling{p.stream, p.topic} || slices.Contains(used, ln)
 		})
 	}
-	for _, ln := range used {
-		ln.abandon(p)
-	}
-	_, _ = p.doubts.take() // they are given up too
 }
 
 func (ln *lane) resolve(p *Producer, due time.Time) []*waiter {
