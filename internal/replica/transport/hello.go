@@ -87,8 +87,7 @@ func (h *Hello) append(dst []byte) []byte {
 func decodeHello(src []byte) (Hello, error) {
 	var h Hello
 	if [4]byte(src) != helloMagic {
-		return h, &RefusedError{Reason: ReasonProtocol, Text: "not a peer link: this port uses another protocol, " +
-			"or cluster.tls is enabled on some nodes only"}
+		return h, &RefusedError{Reason: ReasonProtocol, Text: "not a peer link: this port uses another protocol"}
 	}
 	h.Oldest = binary.LittleEndian.Uint16(src[4:])
 	h.Purpose, h.Suspect, h.Founding = Purpose(src[6]), src[7] == stateSuspect, src[7] == stateFounding
@@ -114,7 +113,7 @@ const (
 	ReasonVersion   Reason = 2 // no common version of the link
 	ReasonCluster   Reason = 3 // a node of another cluster
 	ReasonNode      Reason = 4 // a node that the roster does not name, or not the one that was dialled
-	ReasonProof     Reason = 5 // the secret is wrong or missing
+	ReasonProof     Reason = 5 // the secret is wrong or missing, or only one side uses TLS
 	ReasonIdentity  Reason = 6 // another live process or an older copy uses the same node id
 	ReasonDraining  Reason = 7 // the node stops
 	ReasonMalformed Reason = 8
@@ -239,7 +238,10 @@ func (t *Transport) greet(conn net.Conn, own *Hello, want uint64) (Hello, error)
 func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 	theirs := make([]byte, helloSize)
 	if _, err := io.ReadFull(conn, theirs); err != nil {
-		return Hello{}, fmt.Errorf("transport: read hello: %w", err)
+		return Hello{}, fmt.Errorf("transport: read hello: %w", t.refusePlainHello(err))
+	}
+	if [2]byte(theirs) == tlsRecordStart {
+		return Hello{}, t.refuse(conn, mixedTLS())
 	}
 	peer, err := decodeHello(theirs)
 	if err == nil {

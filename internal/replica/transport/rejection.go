@@ -8,6 +8,23 @@ import (
 	"syscall"
 )
 
+// tlsRecordStart begins the first record of every TLS client.
+var tlsRecordStart = [2]byte{22, 3}
+
+// mixedTLS is sent in plain text to a dialer with the other setting. A closed connection would not tell it that this node runs, since a
+// proxy in front of a stopped node closes it too.
+func mixedTLS() error {
+	return &RefusedError{Reason: ReasonProof, Text: "cluster.tls is enabled on some nodes only: use the same cluster.tls settings on all"}
+}
+
+// refusePlainHello answers a node without TLS, if that is why a hello could not be read. It returns the error to log.
+func (t *Transport) refusePlainHello(err error) error {
+	if record, ok := errors.AsType[tls.RecordHeaderError](err); ok && record.Conn != nil && [4]byte(record.RecordHeader[:]) == helloMagic {
+		return t.refuse(record.Conn, mixedTLS())
+	}
+	return err
+}
+
 // isRejection reports whether a handshake has failed because the two sides do not accept each other's certificate, secret or version.
 // The peer then runs, and may form a quorum without this node.
 func isRejection(err error) bool {

@@ -43,3 +43,15 @@ func TestRejectedCertificateMakesAPeerUnreachable(t *testing.T) {
 		eventually(t, "the link", func() bool { return a.Up(2) && !a.Unreachable(2) })
 	})
 }
+
+func TestPeersWithAndWithoutTLSAreUnreachable(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, nw *network) {
+		ca := testca.New(t, "ca")
+		own := ca.Issue(pkix.Name{CommonName: "node"})
+		plain, secure := nw.pair(t, nil, func(c *Config) {
+			c.ClientTLS, c.ServerTLS = ca.Client(own), &tls.Config{Certificates: []tls.Certificate{own.Certificate}}
+		})
+		eventually(t, "the rejection of plain text", func() bool { return plain.Unreachable(2) })
+		eventually(t, "the rejection of TLS", func() bool { return secure.Unreachable(1) })
+	})
+}
