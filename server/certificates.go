@@ -21,7 +21,10 @@ type certificateRules struct {
 	usage   x509.ExtKeyUsage
 	purpose string                    // the usage in words
 	roots   *reloader[*x509.CertPool] // nil = unknown, as those of clients are
-	hosts   func() []string           // that clients are told to connect to; nil = unknown
+	hosts   func() []string           // that clients are told to connect to; nil for the link between nodes
+	// anyName means that clients can be configured to verify another name than the host, as those of Iggy's protocol can.
+	anyName bool
+	doubt   atomic.Pointer[renewalDoubt] // about the last renewal
 }
 
 func listenerRules(hosts func() []string) *certificateRules {
@@ -98,15 +101,25 @@ func (w watchedCertificate) inspect() admin.Certificate {
 	case left < expiryNotice:
 		status.Warning = fmt.Sprintf("%s is valid only until %s: renew it, or its CA if that expires first", name, date)
 	}
-	if reloadErr != nil && status.Problem == "" {
-		status.Problem = fmt.Sprintf("the new certificate of %s is refused (%v): replace it before the node restarts", status.Key, reloadErr)
+	if doubt := w.rules.doubt.Load(); doubt != nil && doubt.cert == cert && time.Now().Before(doubt.until) {
+		addClause(&status.Warning, "the new certificate of %s %s: check that clients can connect", status.Key, doubt.text)
 	}
-	if roots := w.rules.roots; roots != nil && status.Problem == "" {
+	if reloadErr != nil {
+		addClause(&status.Problem, "the new certificate of %s is refused (%v): replace it before the node restarts", status.Key, reloadErr)
+	}
+	if roots := w.rules.roots; roots != nil {
 		if _, err := roots.refresh(); err != nil {
-			status.Problem = fmt.Sprintf("the new %s is refused (%v): add the CA of %s before the node restarts", roots.key, err, name)
+			addClause(&status.Problem, "the new %s is refused (%v): add the CA of %s before the node restarts", roots.key, err, name)
 		}
 	}
 	return status
+}
+
+func addClause(text *string, format string, args ...any) {
+	if *text != "" {
+		*text += "; "
+	}
+	*text += fmt.Sprintf(format, args...)
 }
 
 // certificateWatch verifies the node's certificates periodically, because established connections hide an invalid one. The start of the

@@ -51,7 +51,7 @@ func TestInvalidRenewalKeepsTheWorkingCertificate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
-				ca, s := testca.New(t, "ca"), &Server{log: slog.New(slog.DiscardHandler)}
+				ca, s := testca.New(t, "ca"), &Server{log: slog.New(slog.DiscardHandler), cfg: new(Config)}
 				old := ca.Issue(pkix.Name{CommonName: "old"})
 				_, peer, peerErr := s.peerTLS(config.ClusterTLS{Enabled: true, CertFile: old.CertFile, KeyFile: old.KeyFile, CAFile: ca.CertFile})
 				listener, err := s.tlsOf("tcp.tls", config.TLS{Enabled: true, CertFile: old.CertFile, KeyFile: old.KeyFile})

@@ -7,33 +7,72 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
 // A node does not know its clients' CAs. It therefore refuses a listener's renewal only for a defect that the files themselves show, and
 // accepts any new issuer.
 
-// checkRenewal returns why clients that accept the current certificate would reject the next one.
+// doubtPeriod limits the warning about a renewal, which may have been intended.
+const doubtPeriod = 24 * time.Hour
+
+// renewalDoubt is a change that breaks connections only with some configurations of clients.
+type renewalDoubt struct {
+	cert  *tls.Certificate
+	text  string
+	until time.Time
+}
+
+// checkRenewal returns why clients that accept the current certificate would reject the next one. If they only may, it records a doubt.
 func (r *certificateRules) checkRenewal(next, current *tls.Certificate) error {
+	doubt, defect := r.compare(next, current)
+	if defect != nil {
+		if _, err := r.checkChain(current); err == nil && r.checkLeaf(current) == nil {
+			return defect
+		}
+		doubt = fmt.Sprintf("has replaced an invalid one, but %v", defect)
+	}
+	if doubt != "" {
+		r.doubt.Store(&renewalDoubt{next, doubt, time.Now().Add(doubtPeriod)})
+	}
+	return nil
+}
+
+func (r *certificateRules) compare(next, current *tls.Certificate) (doubt string, defect error) {
 	leaf, leafErr := x509.ParseCertificate(next.Certificate[0])
 	old, err := x509.ParseCertificate(current.Certificate[0])
 	if err := errors.Join(leafErr, err); err != nil {
-		return err
+		return "", err
 	}
 	if len(leaf.DNSNames)+len(leaf.IPAddresses) == 0 && len(old.DNSNames)+len(old.IPAddresses) > 0 {
-		return errors.New("it has no host in subjectAltName")
-	}
-	if r.hosts != nil {
-		for _, host := range r.hosts() {
-			if leaf.VerifyHostname(host) != nil && old.VerifyHostname(host) == nil {
-				return fmt.Errorf("its subjectAltName lacks the advertised host %s", host)
-			}
-		}
+		return "", errors.New("it has no host in subjectAltName")
 	}
 	if issuer := bundledIssuer(leaf, current); issuer != nil && bundledIssuer(leaf, next) == nil {
-		return fmt.Errorf("its file lacks the intermediate certificate %q", issuer.Subject)
+		return "", fmt.Errorf("its file lacks the intermediate certificate %q", issuer.Subject)
 	}
-	return nil
+	if len(next.Certificate) < len(current.Certificate) {
+		doubt = "has a shorter chain than the previous one"
+	}
+	for _, host := range r.hosts() {
+		if leaf.VerifyHostname(host) == nil || old.VerifyHostname(host) != nil {
+			continue
+		}
+		doubt = "lacks the advertised host " + host
+		if !r.anyName || !coversNameOf(leaf, old) && !coversNameOf(old, leaf) {
+			return "", errors.New("its subjectAltName " + doubt)
+		}
+	}
+	return doubt, nil
+}
+
+// coversNameOf reports whether a certificate is valid for any host that another one names.
+func coversNameOf(cert, other *x509.Certificate) bool {
+	names := slices.Clone(other.DNSNames)
+	for _, ip := range other.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return slices.ContainsFunc(names, func(name string) bool { return cert.VerifyHostname(name) == nil })
 }
 
 // bundledIssuer returns the intermediate certificate of a bundle that has signed a leaf, or nil. Of several, it returns the last to expire.

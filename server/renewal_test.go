@@ -79,12 +79,63 @@ func TestListenerRefusesOnlyRenewalsThatClientsReject(t *testing.T) {
 	})
 }
 
+func TestDoubtfulRenewalIsLoadedWithAWarning(t *testing.T) {
+	for name, tc := range map[string]struct {
+		names             string
+		bundled           int
+		expired, wrongKey bool
+		refusal, warning  string
+	}{
+		"unchanged":              {names: "node alias", bundled: 2},
+		"another host":           {names: "other", bundled: 2, refusal: "advertised host node"},
+		"only the alias":         {names: "alias", bundled: 2, warning: "advertised host node"},
+		"shorter chain":          {names: "node", bundled: 1, warning: "shorter chain"},
+		"bare after expiry":      {names: "node", expired: true, warning: "lacks the intermediate"},
+		"wrong key after expiry": {names: "node", expired: true, wrongKey: true, refusal: "is refused"},
+	} {
+		virtualtime.Test(t, func(t *testing.T) {
+			long := validBetween(0, 2*expiryNotice)
+			upper := testca.New(t, "root").Issue(pkix.Name{CommonName: "upper"}, testca.AsCA, long)
+			lower := upper.Issue(pkix.Name{CommonName: "lower"}, testca.AsCA, long)
+			issue := func(names string, bundled int, validity func(*x509.Certificate)) *testca.Certificate {
+				leaf := lower.Issue(pkix.Name{}, validity, func(c *x509.Certificate) { c.DNSNames, c.IPAddresses = strings.Fields(names), nil })
+				writeBundle(t, leaf.CertFile, []*testca.Certificate{leaf, lower, upper}[:1+bundled]...)
+				return leaf
+			}
+			old, next := issue("node alias", 2, validBetween(0, time.Hour)), issue(tc.names, tc.bundled, long)
+			s := &Server{log: slog.New(slog.DiscardHandler), cfg: &Config{AdvertisedAddress: "node"}}
+			secure, err := s.tlsOf("tcp.tls", config.TLS{Enabled: true, CertFile: old.CertFile, KeyFile: old.KeyFile})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(time.Second); tc.expired {
+				time.Sleep(time.Hour)
+			}
+			if tc.wrongKey {
+				next.KeyFile = upper.KeyFile
+			}
+			renewFiles(t, old, next)
+			s.certificates.check(s.log)
+			presented, _ := secure.GetCertificate(nil)
+			got, kept := s.certificates.statuses()[0], presented.Leaf.Equal(old.Leaf)
+			says := func(text, want string) bool { return (text == "") == (want == "") && strings.Contains(text, want) }
+			if kept != (tc.refusal != "") || !says(got.Problem, tc.refusal) || !kept && !says(got.Warning, tc.warning) {
+				t.Errorf("%s: kept the old certificate = %v, %+v", name, kept, got)
+			}
+			time.Sleep(doubtPeriod)
+			if s.certificates.check(s.log); !kept && s.certificates.statuses()[0].Warning != "" {
+				t.Errorf("%s: the warning stays: %+v", name, s.certificates.statuses())
+			}
+		})
+	}
+}
+
 func TestCAChangesInAnyOrderWithoutRejectingTheOwnCertificate(t *testing.T) {
 	for order, refusedStep := range map[string]int{
 		"append renew remove": -1, "remove renew": 0, "renew remove": 0, "renew append remove": 0, "append remove renew": 1,
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
-			oldCA, newCA, s := testca.New(t, "old"), testca.New(t, "new"), &Server{log: slog.New(slog.DiscardHandler)}
+			oldCA, newCA, s := testca.New(t, "old"), testca.New(t, "new"), &Server{log: slog.New(slog.DiscardHandler), cfg: new(Config)}
 			own, caFile := oldCA.Issue(pkix.Name{CommonName: "node"}), filepath.Join(t.TempDir(), "ca.crt")
 			writeBundle(t, caFile, oldCA)
 			_, peer, peerErr := s.peerTLS(config.ClusterTLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile, CAFile: caFile})

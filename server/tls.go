@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"math/big"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/socket"
@@ -20,7 +21,23 @@ import (
 
 // tlsOf makes the TLS configuration of a listener; nil when it is off.
 func (s *Server) tlsOf(key string, c config.TLS) (*tls.Config, error) {
-	return s.tlsFor(key, c, listenerRules(nil))
+	rules := listenerRules(s.advertisedHosts)
+	rules.anyName = true
+	return s.tlsFor(key, c, rules)
+}
+
+// advertisedHosts returns the host that the roster has for this node, unless that is only a bind address.
+func (s *Server) advertisedHosts() []string {
+	if s.cfg.Cluster.Enabled {
+		for _, n := range s.mesh.Listed() {
+			if int(n.ReplicaID) == int(s.self-1) {
+				return []string{n.HostFor(netip.Addr{})}
+			}
+		}
+	} else if s.cfg.AdvertisedAddress != "" {
+		return []string{s.cfg.AdvertisedAddress}
+	}
+	return nil
 }
 
 // tlsFor is tlsOf for a certificate that the other side verifies by rules, or not at all if they are nil.
