@@ -157,6 +157,7 @@ func (c *mirrorUpdateCmd) Run(inv *invocation) error {
 		if err != nil {
 			return err
 		}
+		before := m.Settings
 		for _, key := range c.Reset {
 			if _, set := m.Settings.Configs[units.Keyword(key)]; !set {
 				return fmt.Errorf("it does not override %q", key)
@@ -171,7 +172,25 @@ func (c *mirrorUpdateCmd) Run(inv *invocation) error {
 		}
 		if err = conn.UpdateMirror(inv.ctx, m.Settings); err == nil {
 			inv.out.Done(schema.MirrorSettingsOf(m.Settings), "Updated mirror %s", c.Name)
+			warnOfLateGroups(inv, before, m)
 		}
 		return err
 	})
+}
+
+// warnOfLateGroups names the topics for which a change of the group patterns comes too late.
+func warnOfLateGroups(inv *invocation, before wire.MirrorSettings, m *wire.MirrorStatus) {
+	if now := m.Settings; now.Groups == "" || now.Groups == before.Groups && now.ExcludeGroups == before.ExcludeGroups {
+		return
+	}
+	var promoted []string
+	for _, t := range m.Topics {
+		if t.State == wire.MirrorPromoted {
+			promoted = append(promoted, t.Name)
+		}
+	}
+	if len(promoted) > 0 {
+		inv.warn(`newly selected groups get no offsets in the topics that are already promoted (%s), and would start at auto.offset.reset. `+
+			`Before moving such a group, set the offsets that it has at the source with "whippet group seek"`, strings.Join(promoted, ", "))
+	}
 }
