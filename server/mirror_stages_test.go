@@ -54,16 +54,15 @@ func TestOverlappingMirrorsLeaveNoGroupBehind(t *testing.T) {
 		m.create()
 		for _, patterns := range [][2]string{{"search", ""}, {"", ""}, {".*", "billing"}} {
 			selectGroups(patterns[0], patterns[1])
-			m.wantMissing("mirror update sibling")
-			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})), "mirror m selects it")
+			m.wantMissing("it belongs to mirror sibling")
+			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})), "extend --groups of mirror sibling")
 		}
-		selectGroups(".*", "")
+		selectGroups("search|billing", "")
+		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "t" })))
 		m.awaitProblems()
-		m.must(m.admin.PauseMirror(t.Context(), "sibling"))
-		m.wantMissing("paused or stopped in mirror sibling")
-		selectGroups("search", "")
-		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
-		m.wantMissing("offsets of only its own groups")
+		m.await("the sibling's promotion", func() bool {
+			return errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})) == nil
+		})
 	})
 }
 
@@ -72,23 +71,14 @@ func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 		m := s.copyWithSibling("t")
 		s.source.CreateTopic("u", 1)
 		m.create()
-		wantSkipped := func(why string) {
-			t.Helper()
-			m.promote("u")
-			status, err := m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}) // it lists the source again
-			if m.must(err); len(status.Topics) != 1 || len(status.Problems)+len(status.Missing) > 0 || !reportsNote(why)(status) {
-				t.Errorf("want only u, and the note %q: %+v", why, status)
-			}
-		}
-		wantSkipped("t: copied by another mirror")
+		m.wantMissing("it belongs to mirror sibling")
+		m.promote("u")
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
-		wantSkipped("t: promoted earlier")
-		s.append("stranded")
-		m.wantMissing("the source has records that mirror sibling did not copy")
+		m.wantMissing("promoted earlier")
 		m.must(m.admin.DeleteMirror(t.Context(), "sibling"))
-		m.wantMissing("promoted earlier: if its clients have moved here")
+		m.wantMissing("promoted earlier")
 		m.must(m.admin.UpdateTopic(t.Context(), metadata.KafkaStream, "t", "renamed", nil))
-		m.wantMissing("the local topic renamed")
+		m.wantMissing("--exclude-topics of mirror m")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "t" })))
 		m.mustReply(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}))
 		m.awaitProblems()
@@ -160,6 +150,7 @@ func TestOffsetsWaitForTheOutputInASibling(t *testing.T) {
 			s.source.CreateTopic("sink", 1)
 			s.copyWithSibling("sink")
 			m := s.copyGroup()
+			m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(selecting("t"))))
 			output := s.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
 			s.source.Commit("g", "t", 0, 2)
 			s.source.Commit("moving", "t", 0, 2)

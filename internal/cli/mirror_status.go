@@ -115,6 +115,9 @@ func catchUpProgress(m *wire.MirrorStatus, elapsed time.Duration) (string, error
 		return "", errors.New("it is paused")
 	case total == 0:
 		progress = "Waiting for a topic that matches " + m.Settings.Topics + " and that the profile's user may describe"
+		if m.Settings.ExcludeTopics != "" {
+			progress += "; if --exclude-topics leaves none, delete the mirror"
+		}
 	case done == total:
 		progress = "Waiting for the source's groups"
 	}

@@ -207,7 +207,7 @@ func (w *world) checkNextStage() {
 			return err
 		case len(status.Topics) > 0, slices.ContainsFunc(status.Missing, func(t wire.MirrorMissingTopic) bool { return t.Reason == "" }):
 			w.fail(model.MirrorsProgress, "a second mirror wants promoted topics: %+v", status)
-		case len(status.Notes) == 0, len(status.Missing) == 0:
+		case len(status.Missing) == 0:
 			return fmt.Errorf("it does not name the promoted topics: %+v", status)
 		}
 		return nil

@@ -93,7 +93,7 @@ func (p *promoter) pending() ([]*metadata.Topic, error) {
 	}
 	topics, err := selectTopics(cat, m, p.Topics)
 	if err == nil && len(topics) == 0 {
-		err = command.Refusef(command.ErrMirrorConflict, "mirror %s has no topics", p.name)
+		err = command.Refusef(command.ErrMirrorConflict, "mirror %s has no topics: wait for one, or delete it if none is left to copy", p.name)
 	}
 	p.Topics = namesOf(topics)
 	return slices.DeleteFunc(topics, func(t *metadata.Topic) bool { return !t.ReadOnly() }), err

@@ -87,7 +87,6 @@ func (s *topicSync) syncTopics(ctx context.Context) error {
 	}
 	plan := planTopics(cat, m, listed.topics)
 	s.refuseTaken(ctx, plan.taken, &plan.problems)
-	s.markStranded(cat, listed.topics)
 	split, notes := reportNamesakes(cat, m, listed.topics)
 	s.setListed(listed.topics, notes)
 	for _, pair := range plan.follow {

@@ -31,7 +31,7 @@ func missingTopics(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (
 			missing = append(missing, wire.MirrorMissingTopic{Name: found.name, Reason: fmt.Sprintf("%.500s", explainError(why))})
 		}
 	}
-	return slices.Concat(missing, uncoveredTopics(cat, m, listed), pending)
+	return slices.Concat(missing, skippedTopics(cat, m, listed), pending)
 }
 
 // missingStreams reports the selected streams that no topic will create. They hold no data, and block nothing.

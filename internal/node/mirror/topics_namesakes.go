@@ -55,32 +55,25 @@ func needsCopy(cat localTopics, move metadata.Move, m *metadata.Mirror, name str
 
 // reportNamesakes describes the topics that exist on both sides, and that the mirror does not try to copy.
 func reportNamesakes(cat localTopics, m *metadata.Mirror, listed []*sourceTopic) (problems findings, notes []string) {
-	var moved, copied, split []string
+	var split []string
 	move := cat.Move(m.SourceCluster)
 	for _, found := range listed {
 		t, stage := cat.KafkaTopic(found.name), stageOf(cat, move, found.name)
 		if isCopyOf(m, t) || metadata.ReservedKafkaName(found.name) {
 			continue
 		}
-		switch selected := m.MatchesTopic(found.name); {
-		case selected && stage == metadata.StageMoved:
-			moved = append(moved, found.name)
-		case selected && stage == metadata.StageCopying:
-			copied = append(copied, found.name)
-		case selected, t == nil, stage != metadata.StageUnrelated:
+		switch {
+		case m.MatchesTopic(found.name), t == nil, stage != metadata.StageUnrelated:
 		case m.Forward && !m.ExcludesTopic(found.name):
 			problems.addTopic(found.name, errSplit)
 		case m.Forward || len(m.Promoted) > 0: // applications may have moved
 			split = append(split, found.name)
 		}
 	}
-	for _, t := range uncoveredTopics(cat, m, listed) {
+	for _, t := range skippedTopics(cat, m, listed) {
 		problems = append(problems, "topic "+t.Name+": "+t.Reason)
 	}
-	return problems, slices.Concat(
-		noteOn(moved, "promoted earlier, so what the source has received since is not copied"),
-		noteOn(copied, "copied by another mirror of this source"),
-		noteOn(split, "in both clusters and not mirrored, so each side's readers miss the other's records"))
+	return problems, noteOn(split, "in both clusters and not mirrored, so each side's readers miss the other's records")
 }
 
 // noteOn returns one note about some topics, unless there are none.

@@ -25,7 +25,6 @@ type sourceTopic struct {
 	native     *metadata.NativeTopic // nil unless the source is Whippet
 	err        error                 // if set, only the name is known
 	refused    error                 // why it cannot be copied
-	stranded   bool                  // it has records that its promoted copy lacks
 }
 
 // topicListing has all topics that one broker shows to the mirror's login.
