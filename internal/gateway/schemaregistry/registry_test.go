@@ -336,3 +336,26 @@ func TestCheckFallsBackToTheLatestVersion(t *testing.T) {
 		t.Errorf("got %q, %v", reasons, err)
 	}
 }
+
+// redirecting sends requests for /old to its URL.
+type redirecting string
+
+func (to redirecting) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/old" {
+		return &http.Response{StatusCode: http.StatusFound, Header: http.Header{"Location": {string(to)}}, Body: http.NoBody}, nil
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader("1"))}, nil
+}
+
+func TestRedirectKeepsTLSAndTheMethod(t *testing.T) {
+	for _, c := range []struct {
+		method, scheme string
+		followed       bool
+	}{{"GET", "https", true}, {"GET", "http", false}, {"DELETE", "https", false}} {
+		r := newRegistry(t, "https://registry.test", nil)
+		r.cfg.Username, r.cfg.Password, r.http.Transport = "ann", "secret", redirecting(c.scheme+"://registry.test/new")
+		if err := r.send(t.Context(), c.method, "/old", nil, new(int)); (err == nil) != c.followed {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
