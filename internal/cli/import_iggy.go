@@ -34,6 +34,7 @@ type importIggyCmd struct {
 	ExcludeUsers     []string `name:"exclude-user" sep:"none" placeholder:"NAME" help:"Leave out a user. Repeatable."`
 	AllowUnencrypted bool     `name:"allow-unencrypted" help:"Import even if only the source encrypts messages at rest."`
 	AllowDeletion    bool     `name:"allow-deletion" help:"Finish even if retention deletes messages at once. Under the same limits, Whippet keeps less than Iggy."`
+	IgnoreMembers    bool     `name:"ignore-members" help:"Finish even if the source's groups have members. After a restart, Iggy can list members that have ended."`
 	SkipUnreadable   bool     `name:"skip-unreadable" help:"Leave out messages that the source does not return, such as corrupt ones."`
 }
 
@@ -42,7 +43,7 @@ func (c *importIggyCmd) Run(inv *invocation) (err error) {
 	o := iggyimport.Options{
 		Exclude: iggyimport.Exclusions{Streams: c.ExcludeStreams, Topics: c.ExcludeTopics, Users: c.ExcludeUsers},
 		Final:   c.Final, DryRun: c.DryRun, AllowUnencrypted: c.AllowUnencrypted, SkipUnreadable: c.SkipUnreadable,
-		AllowDeletion: c.AllowDeletion, OnProgress: importProgress(inv),
+		AllowDeletion: c.AllowDeletion, IgnoreMembers: c.IgnoreMembers, OnProgress: importProgress(inv),
 	}
 	if o.Source, err = c.source(inv); err != nil {
 		return err

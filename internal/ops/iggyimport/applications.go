@@ -9,12 +9,14 @@ import (
 const maxListedClients = 20
 
 // checkNoMembers finds applications that are idle, and so change nothing between two inventories.
-func (inv *inventory) checkNoMembers() error {
+func (r *run) checkNoMembers(inv *inventory) error {
 	for _, t := range inv.topics {
 		for _, g := range t.groups {
-			if g.MembersCount > 0 {
-				return fmt.Errorf("the source is still in use: %s has members. Stop them, wait until the source has removed them, "+
-					"and repeat the final pass", t.groupItem(g.Name))
+			if g.MembersCount > 0 && r.IgnoreMembers {
+				r.plan.notes.add(Connected, t.groupItem(g.Name), "it has members: if one still runs, stop it and repeat the final pass")
+			} else if g.MembersCount > 0 {
+				return fmt.Errorf("the source is still in use: %s has members. Stop them, and repeat the final pass. "+
+					"If Iggy keeps listing members that have ended, add --ignore-members", t.groupItem(g.Name))
 			}
 		}
 	}

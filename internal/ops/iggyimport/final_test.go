@@ -71,6 +71,9 @@ func TestIdleApplicationsAreFound(t *testing.T) {
 		m.protocol, m.Final = v, true
 		check(m.from.JoinConsumerGroup(ctx, "shop", "orders", "billing"))
 		m.fails(`still in use: group "billing"`)
+		m.IgnoreMembers = true
+		m.final(`connected group "billing"`)
+		m.IgnoreMembers = false
 		check(m.from.LeaveConsumerGroup(ctx, "shop", "orders", "billing"))
 		m.final(`connected client "` + must(m.from.Me(ctx)).Address)
 	})

@@ -38,6 +38,8 @@ type Options struct {
 	AllowUnencrypted bool
 	// AllowDeletion accepts that the target's retention deletes messages which the source may still have.
 	AllowDeletion bool
+	// IgnoreMembers accepts members in the source's groups. Iggy can keep those that it had before a restart indefinitely.
+	IgnoreMembers bool
 	// SkipUnreadable accepts a source that does not return some of its messages.
 	SkipUnreadable bool
 	// OnProgress, if set, is called after each write of messages, by one goroutine at a time.
@@ -147,7 +149,7 @@ func (r *run) execute(ctx context.Context) error {
 	if item := r.inventory.changedItem(later); item != "" {
 		return fmt.Errorf("the source is still in use: %s has changed. Stop its applications, and repeat the final pass", item)
 	}
-	if err := later.checkNoMembers(); err != nil {
+	if err := r.checkNoMembers(later); err != nil {
 		return err
 	}
 	return r.finish(ctx)
