@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"slices"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/iggyimport/source"
@@ -27,6 +28,13 @@ func (r *run) copyConsumers(ctx context.Context, target *metadata.Catalog) error
 				r.plan.notes.add(Kept, t.groupItem(g.Name), "it was deleted on the target, or its ID was used there")
 			} else if there.ID != g.ID {
 				r.plan.notes.add(Adjusted, t.groupItem(g.Name), "its ID is %d instead of %d", there.ID, g.ID)
+			}
+		}
+		state.pending, state.listed = t.in(target).ImportPending(), r.Supplement.Consumers
+		for _, g := range t.in(target).Groups() {
+			onSource := slices.ContainsFunc(t.groups, func(s wire.Group) bool { return s.Name == g.Name })
+			if !onSource && state.used(state.groups[g.Name], len(t.partitions)) {
+				r.plan.notes.add(Kept, t.groupItem(g.Name), "only the target has it: if it is unused, delete it, since it delays retention")
 			}
 		}
 		states[t] = state

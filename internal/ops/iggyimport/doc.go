@@ -14,5 +14,5 @@
 //     and creates no further stream, topic or user: a missing one may have been deleted on purpose.
 //     While a topic has the option, the target refuses sends to it.
 //   - Users are created in the order of their ids, and never changed. The option's value records each attempt beforehand.
-//   - Committed offsets only advance.
+//   - Committed offsets follow the source while their topic has the option. Afterwards they only advance.
 package iggyimport

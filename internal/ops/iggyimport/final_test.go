@@ -1,6 +1,8 @@
 package iggyimport
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -104,5 +106,34 @@ func TestRepetitionFindsRevokedSecrets(t *testing.T) {
 		m.refused(`password of user "alice"`)
 		check(m.to.ChangePassword(ctx, "alice", "", "another one"))
 		m.final()
+	})
+}
+
+func TestSourceOffsetsPrevailWhilePending(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx := newMove(t), t.Context()
+		m.pass()
+		added := must(m.to.CreateConsumerGroup(ctx, "shop", "orders", "added"))
+		m.to.commitBilling(gapSize + 299)
+		for _, id := range []uint32{0, billingID, added.ID} {
+			m.to.restore(1, nil, wire.RestoredOffset{Kind: wire.ConsumerGroup, ID: id})
+		}
+		check(m.to.StoreConsumerOffset(ctx, audit, "shop", "orders", 0, 5))
+		check(m.from.DeleteConsumerGroup(ctx, "shop", "orders", "old"))
+		must(m.from.CreateConsumerGroup(ctx, "shop", "orders", "old"))
+		m.final("is rewound", `kept group "added"`)
+		var got []string
+		for _, l := range must(m.to.Lags(ctx, "shop", "orders")) {
+			if l.Stored && l.Offset != wire.OffsetBeforeFirst {
+				got = append(got, fmt.Sprint(l.PartitionID, l.ID, l.Offset))
+			}
+		}
+		auditID, _ := audit.OffsetKey()
+		want := []string{fmt.Sprint(0, billingID, gapSize+99), fmt.Sprint(1, added.ID, 0), fmt.Sprint(1, auditID, 0)}
+		slices.Sort(want)
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("partitions, consumers and offsets: got %q, want %q", got, want)
+		}
 	})
 }
