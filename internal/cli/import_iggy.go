@@ -33,7 +33,7 @@ type importIggyCmd struct {
 	ExcludeTopics    []string `name:"exclude-topic" sep:"none" placeholder:"STREAM/TOPIC" help:"Leave out a topic. Repeatable."`
 	ExcludeUsers     []string `name:"exclude-user" sep:"none" placeholder:"NAME" help:"Leave out a user. Repeatable."`
 	AllowUnencrypted bool     `name:"allow-unencrypted" help:"Import even if only the source encrypts messages at rest."`
-	AllowDeletion    bool     `name:"allow-deletion" help:"Finish even if retention deletes messages at once. Under the same limits, Whippet keeps less than Iggy."`
+	AllowDeletion    bool     `name:"allow-deletion" help:"Finish even if retention deletes copied messages. Under the same limits, Whippet keeps less than Iggy."`
 	IgnoreMembers    bool     `name:"ignore-members" help:"Finish even if the source's groups have members. After a restart, Iggy can list members that have ended."`
 	SkipUnreadable   bool     `name:"skip-unreadable" help:"Leave out messages that the source does not return, such as corrupt ones."`
 }

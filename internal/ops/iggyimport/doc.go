@@ -4,7 +4,7 @@
 // A run takes an inventory of the source, plans against the target's catalog, and compares the last message of each partition on both
 // sides. Only then does it write. An ordinary run creates streams and topics, without retention, and appends messages. A final run then
 // takes a second inventory. If that equals the first, it copies groups, offsets and users, and enables retention. That needs the
-// consent of the operator if it would delete messages at once.
+// consent of the operator if copied messages are beyond the limits.
 //
 // All progress is in the target, so a run can end anywhere:
 //

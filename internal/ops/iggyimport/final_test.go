@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -135,5 +136,28 @@ func TestSourceOffsetsPrevailWhilePending(t *testing.T) {
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("partitions, consumers and offsets: got %q, want %q", got, want)
 		}
+	})
+}
+
+func TestExpiredMessagesBeforeANewOne(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx := newMove(t), t.Context()
+		send := func() {
+			must(m.from.Send(ctx, "shop", "idle", wire.PartitionID(0), client.Message{Payload: []byte("x")}))
+		}
+		send()
+		time.Sleep(2 * time.Minute)
+		send()
+		check(m.from.UpdateTopic(ctx, "shop", "idle", "idle", wire.Options{{Key: wire.OptMessageExpiry, Value: wire.Uint64Value(60e6)}}))
+		const loss = "retention deletes 1 of 2 copied messages, 0 of them at once"
+		m.pass(loss)
+		m.DryRun = true
+		m.final(loss)
+		m.DryRun = false
+		m.fails(loss)
+		trim := []wire.RestoredOffset{{Kind: command.RestoredLogStart, Offset: 1}}
+		must(m.from.RestoreMessages(ctx, wire.RestoreMessages{StreamID: shopID, Offsets: trim}))
+		m.final() // the source has deleted it too
 	})
 }

@@ -12,6 +12,7 @@ const (
 	Kept          Outcome = "kept"           // the target's state differs, and stays
 	Adjusted      Outcome = "adjusted"       // copied with a difference
 	Connected     Outcome = "connected"      // a client of the source, at the start of a final run
+	Warning       Outcome = "warning"        // a final run may refuse it
 )
 
 // Note describes such an item.

@@ -81,6 +81,11 @@ func Run(ctx context.Context, target *client.Client, o Options) (*Report, error)
 			return nil, err
 		}
 	}
+	if o.DryRun || !o.Final {
+		if err := r.noteRetention(ctx); err != nil {
+			return nil, err
+		}
+	}
 	return r.report(), nil
 }
 
