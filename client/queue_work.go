@@ -59,7 +59,7 @@ func Reject(cause error) error {
 // does not count, so it can be repeated without limit. The message stays locked for the delay, but at most for the queue's lock duration.
 // That lock does not count towards the queue's limit on locks.
 func Snooze(delay time.Duration) error {
-	return &handlerVerdict{snooze: true, delay: max(delay, 0), cause: errors.New("snoozed")}
+	return &handlerVerdict{snooze: true, delay: max(delay, time.Millisecond), cause: errors.New("snoozed")}
 }
 
 type handlerVerdict struct {

@@ -23,6 +23,7 @@ type Delivery struct {
 
 	from   uint64 // lower offsets have been passed
 	closed bool
+	sweeps bool // see sweep
 }
 
 // Complete reports whether the delivery takes no more messages.
@@ -67,8 +68,31 @@ func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
 		return Span{}, false
 	}
 	want := min(uint64(v.Limit-v.Count), d.freeLocks())
+	if v.from == 0 && d.sweep.due && d.ranges[0].From < d.sweep.snoozedEnd {
+		v.sweeps, d.sweep.due = true, false // even if it cannot read its messages, the next delivery takes the lowest
+	}
+	if v.from == 0 && v.sweeps {
+		if s, scan = d.nextFrom(d.sweep.from, want); scan {
+			return s, true
+		} else if s.Len() > 0 {
+			v.from = s.From
+			return s, false
+		}
+	}
+	return d.nextFrom(v.from, want)
+}
+
+// sweep keeps snoozed messages, which can return without limit, from occupying all workers. While one may be unfinished, every second
+// delivery continues after the previous such delivery, instead of at the lowest offset. It starts over when it finds nothing there.
+type sweep struct {
+	snoozedEnd uint64 // no message from here on has been snoozed
+	from       uint64
+	due        bool
+}
+
+func (d *Dispatcher) nextFrom(from, want uint64) (s Span, scan bool) {
 	for {
-		if r, ok := d.ready.first(Span{v.from, noEnd}); ok {
+		if r, ok := d.ready.first(Span{from, noEnd}); ok {
 			if head, _ := d.ranges.first(r.Span); d.goesAlone(head.value) {
 				want = 1
 			}
@@ -181,6 +205,9 @@ func (d *Dispatcher) extendWindow(end, n uint64) bool {
 func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
 	locked := State{Due: d.now + d.cfg.LockDuration, Token: v.Token, Deliveries: state.Deliveries + 1, abandoned: state.abandoned}
 	d.newLocks = true
+	if d.sweep.due = !v.sweeps; v.sweeps {
+		d.sweep.from = s.To
+	}
 	if v.Session {
 		locked.lock = lockOfSession
 	}

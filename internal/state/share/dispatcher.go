@@ -58,6 +58,7 @@ type Dispatcher struct {
 	// Messages below uncountedEnd may have had a delivery that State.Deliveries omits because its lock was interrupted.
 	uncountedEnd uint64
 	newLocks     bool // since InterruptLocks
+	sweep        sweep
 }
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.

@@ -70,6 +70,8 @@ func (d *Dispatcher) returnAfter(s Span, state State, delay uint64) {
 		next.Due, next.lock = d.now+min(delay, d.cfg.LockDuration), lockSnoozed
 		if delay >= reservationDelay {
 			next.lock = lockReturning
+		} else {
+			d.sweep.snoozedEnd = max(d.sweep.snoozedEnd, s.To)
 		}
 	}
 	d.update(s, state, next)

@@ -134,3 +134,37 @@ func TestSnoozedMessagesLeaveTheirLocksToOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestSnoozedMessagesTakeTurnsWithOthers(t *testing.T) {
+	const snoozing, failing = 5, 3
+	for _, ordered := range []bool{false, true} {
+		cfg, all := defaults, Span{0, 10}
+		cfg.Ordered = ordered
+		d := withBacklog(cfg, 10)
+		for token := uint64(1); token <= 40; token++ {
+			v := &Delivery{Token: token, Limit: 1}
+			s, scan := d.Next(v)
+			for ; scan; s, scan = d.Next(v) {
+				d.Index(s.Head(1), []Key{{Offset: s.From, Hash: s.From % 9, Present: true}}) // the last has the key of the first
+			}
+			ack := Ack{Span: d.Lock(v, all), Token: token, Kind: wire.AckAccept}
+			switch {
+			case ack.Len() != 1 || ack.Span != s:
+				t.Fatalf("ordered %t: read %v, and locked %v", ordered, s, ack.Span)
+			case s.From == failing && v.Ranges[0].Deliveries == 1:
+				ack.Kind, ack.Delay = wire.AckRelease, 1000
+			case s.From != failing && s.From <= snoozing:
+				ack.Kind, ack.Delay = wire.AckReturn, 1000
+			}
+			d.Acknowledge(ack)
+			d.Advance(d.now+timerResolution, all)
+		}
+		want := uint64(snoozing)
+		if ordered {
+			want++
+		}
+		if got := d.Status().Backlog; got != want {
+			t.Errorf("ordered %t: %d messages remain, want %d", ordered, got, want)
+		}
+	}
+}
