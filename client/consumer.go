@@ -71,7 +71,8 @@ type position struct {
 	rewound bool // a transaction has failed, so none of its messages may be committed in another
 	after   *run // the failed run that this position repeats, until it delivers a message
 
-	start *uint64 // the first offset that FromEnd delivers, once it is chosen; guarded by stores
+	start  *uint64 // the first offset that FromEnd delivers, once it is chosen; guarded by stores
+	purged bool    // FromEnd must commit its start again; set at creation
 
 	retried uint64 // the message that inherited attempts belong to; a rewind may redeliver earlier ones first
 }

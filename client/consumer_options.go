@@ -76,9 +76,12 @@ func FromLast() ConsumerOption {
 	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromLast(), false }
 }
 
-// FromEnd skips the messages that a partition without a committed offset has when the consumer first reads it. Partitions that are created
-// later are read from their start. A named consumer commits that position at once, even with [CommitManually], so a restart or a rebalance
-// skips nothing more. Over HTTP and with Apache Iggy, it cannot commit the start of an empty partition.
+// FromEnd skips the messages that a partition without a committed offset has when the consumer first reads it. A named consumer commits
+// that position at once, even with [CommitManually], and resumes there after a restart or a rebalance. Over HTTP and with Apache Iggy, it
+// cannot commit the start of an empty partition.
+//
+// A partition that is created or purged while the consumer runs is read from its start. If that happens while it is stopped, the partition
+// has no committed offset, so its messages are skipped. [FromTime] with a fixed time avoids that.
 func FromEnd() ConsumerOption {
 	return func(o *consumerConfig) { o.start, o.fromEnd = wire.FromFirst(), true }
 }

@@ -18,10 +18,13 @@ func (k *Consumer) startAtEnd(ctx context.Context, c *cursor) error {
 		return context.Cause(ctx)
 	}
 	k.mu.Lock()
-	known, born, commits := p.known, p.born, k.named && !p.anew
+	known, born, anew, purged := p.known, p.born, p.anew, p.purged
 	k.mu.Unlock()
-	stored := known
-	if commits && !known && k.c.reportsRewinds() {
+	stored, commits := known, k.named && (!anew || purged)
+	if purged && p.start == nil {
+		p.start = new(uint64(0))
+	}
+	if commits && !known && !anew && k.c.reportsRewinds() {
 		lag, err := k.readLag(ctx, p.partition)
 		if err != nil && !deniedOrUnsupported(err) {
 			return err
@@ -49,7 +52,7 @@ func (k *Consumer) startAtEnd(ctx context.Context, c *cursor) error {
 			p.start = nil
 		}
 		if err != nil {
-			c.anew = false // the next attempt reads the committed offset again
+			c.anew = anew // the next attempt reads the committed offset again, unless that is ignored
 			return err
 		}
 	}

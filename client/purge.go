@@ -22,6 +22,9 @@ func (k *Consumer) restartAfterPurge(old *position, born incarnation) {
 		p.run.known = true // a purge deletes the offsets
 	}
 	p.known = k.cfg.start.Kind != wire.StrategyTimestamp // a start time may still be in the future
+	if k.cfg.fromEnd && k.named {
+		p.known, p.purged = false, true
+	}
 }
 
 // lastRead is the newest message that was read from a partition. The zero value is none.

@@ -106,3 +106,37 @@ func TestSuccessorOfFromEndSkipsNothing(t *testing.T) {
 		r.reads(consumer("transactional", client.CommitManually()), "", nil)
 	})
 }
+
+func TestFromEndCommitsAgainAfterAPurge(t *testing.T) {
+	withQueueRig(t, 1, func(r *queueRig) {
+		r.send("old")
+		for name, option := range map[string]client.ConsumerOption{
+			"group": client.InGroup(), "manual": client.CommitManually(), "poll": client.CommitOnPoll(),
+		} {
+			k := r.c.Consumer(streamName, topicName, name, client.FromEnd(), option)
+			purged := make(chan error, 1)
+			time.AfterFunc(2*time.Second, func() { purged <- r.c.PurgeTopic(r.ctx, streamName, topicName) })
+			r.reads(k, "", nil)
+			r.must(<-purged)
+			r.must(k.Close(r.ctx))
+			r.send(name)
+			r.reads(r.c.Consumer(streamName, topicName, name, client.FromEnd(), option), name, nil)
+		}
+	})
+}
+
+func TestFromEndNeedsOnlyThePermissionToPoll(t *testing.T) {
+	withQueueRig(t, 1, func(r *queueRig) {
+		user := wire.CreateUser{Username: "poller", Password: "password", Status: wire.UserActive, Permissions: new(wire.Permissions)}
+		user.Permissions.Global.PollMessages = true
+		_, err := r.c.CreateUser(r.ctx, user)
+		r.must(err)
+		c, err := client.Connect(r.ctx, r.cluster.ConnectionString(), client.WithDialer(r.cluster),
+			func(o *client.Options) { o.Username, o.Password = user.Username, user.Password })
+		r.must(err)
+		defer func() { r.must(c.Close()) }()
+		r.reads(c.Consumer(streamName, topicName, "name", client.FromEnd()), "", nil)
+		r.send("x")
+		r.reads(c.Consumer(streamName, topicName, "name", client.FromEnd()), "x", nil)
+	})
+}

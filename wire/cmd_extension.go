@@ -429,6 +429,7 @@ type GetLags struct {
 	// Kafka asks in the same way for the consumer groups of Kafka clients. It overrides External.
 	Kafka bool
 	// OnlyFirst asks in the same way for partition First alone, so that the others need not be available. External and Kafka override it.
+	// A user who may only poll gets the standalone consumers, without their names.
 	OnlyFirst bool
 }
 

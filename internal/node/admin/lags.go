@@ -26,13 +26,23 @@ func (s *Service) registerLags() {
 }
 
 func (s *Service) lags(ctx context.Context, a *broker.Access, m *wire.GetLags) (wire.Reply, error) {
-	t, err := a.RequireTopic(metadata.ActionDescribeTopic, m.Stream, m.Topic)
+	action := metadata.ActionDescribeTopic
+	if m.OnlyFirst {
+		action = metadata.ActionReadOffsets
+	}
+	t, err := a.RequireTopic(action, m.Stream, m.Topic)
 	if err != nil {
 		return nil, err
 	}
 	lags, err := s.topicLags(ctx, t, m)
 	if err != nil {
 		return nil, err
+	}
+	if m.OnlyFirst && !a.MayTopic(metadata.ActionDescribeTopic, t) { // it may read these offsets by id, but not list names or groups
+		lags.Lags = slices.DeleteFunc(lags.Lags, func(l wire.Lag) bool { return l.Kind != wire.ConsumerSingle })
+		for i := range lags.Lags {
+			lags.Lags[i].Name = ""
+		}
 	}
 	if m.Kafka && !a.MayBackUp() {
 		for i := range lags.Lags {
