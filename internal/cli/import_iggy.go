@@ -150,7 +150,7 @@ func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.Kafka
 	if t, err := inv.conn.Topic(inv.ctx, client.ID(topics[at].StreamID), client.ID(topics[at].TopicID)); err == nil {
 		if _, pending := t.Derived.Get(metadata.OptImportPending); pending {
 			return &advisedError{fmt.Sprintf("topic %s is read-only until its import is finished", topics[at].Name),
-				`Use Iggy until "whippet import iggy --final" has succeeded.`}
+				`Use Iggy until "whippet import iggy --final" has succeeded. If Iggy is lost, run it from this cluster into an empty one.`}
 		}
 	}
 	return refusal
