@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -210,6 +211,25 @@ func TestDiagnosisOfStoppedGroup(t *testing.T) {
 		in.expectDiagnosis(0, "group_losing_records", "group_stuck")
 		in.consumeAs("g", 1000, 5*time.Second)
 		in.expectDiagnosis(time.Minute)
+	})
+}
+
+func TestDiagnosisForgetsATopicThatAGroupWithoutMembersHasLeft(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.mustReply(in.admin.CreateTopic(in.ctx, "s", "next", client.TopicConfig{}))
+		c := in.kafkaClient(1)
+		in.t.Cleanup(c.Close)
+		commitIn := func(topic string, partition int32) (stop func()) {
+			var offsets kadm.Offsets
+			offsets.AddOffset(topic, partition, 0, -1)
+			return in.repeat(5*time.Second, func(ctx context.Context) { _, _ = kadm.NewClient(c).CommitOffsets(ctx, "g", offsets) })
+		}
+		in.load(in.admin, 1)
+		leave := commitIn("s.t", 1)
+		in.expectDiagnosis(6*time.Minute, "group_stuck")
+		leave()
+		commitIn("s.next", 0)
+		in.expectDiagnosis(3 * time.Minute)
 	})
 }
 

@@ -146,7 +146,7 @@ func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity, lastRead []uint
 		if t == nil || o.Offset < 0 {
 			continue
 		}
-		if assigned[t.Kafka.Name] || !t.ReadOnly() && (o.Recent || g.Members == 0 && slices.Contains(lastRead, t.Created)) {
+		if assigned[t.Kafka.Name] || !t.ReadOnly() && (o.Recent || g.Stopped && slices.Contains(lastRead, t.Created)) {
 			byTopic[t] = append(byTopic[t], o)
 		}
 	}
