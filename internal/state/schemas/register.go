@@ -68,13 +68,33 @@ func (s *State) findRewrite(ctx context.Context, c *candidate, versions []Versio
 	return nil
 }
 
+// findWithEarlierImports finds a version that references rewrites of a candidate's imports. Once any client has registered the original of
+// such a file, all clients reference that later version.
+func (s *State) findWithEarlierImports(ctx context.Context, c *candidate, versions []Version) *Version {
+	notLater := func(a, b Reference) bool { return a.Name == b.Name && a.Subject == b.Subject && a.Version <= b.Version }
+	for _, v := range slices.Backward(versions) {
+		if slices.Equal(v.References, c.References) || !slices.EqualFunc(v.References, c.References, notLater) {
+			continue
+		}
+		earlier := *c
+		earlier.References = v.References
+		if found := s.findRewrite(ctx, &earlier, []Version{v}, (*format.Schema).RewrittenWithImportsAs); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
 // Lookup returns the version of a subject that has a schema.
 func (s *State) Lookup(ctx context.Context, q Request, f Filter) (Version, error) {
 	if _, err := s.Versions(q.Subject, f); err != nil {
 		return Version{}, err
 	}
 	q.ID, q.Version = 0, 0
-	_, found, err := s.match(ctx, q, f, (*format.Schema).RewrittenAs)
+	c, found, err := s.match(ctx, q, f, (*format.Schema).RewrittenAs)
+	if found == nil && err == nil && q.isDescriptor() {
+		found, err = s.findWithEarlierImports(ctx, c, s.versions(q.Subject, f)), ctx.Err()
+	}
 	if found == nil {
 		return Version{}, cmp.Or(err, Errorf(SchemaNotFound, "schema not found in subject %q", q.Subject))
 	}

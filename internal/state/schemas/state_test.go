@@ -336,3 +336,25 @@ func TestSchemaThatKarapaceRewroteIsFound(t *testing.T) {
 		}
 	}
 }
+
+func TestLookupSurvivesTheRegistrationOfARewrittenImport(t *testing.T) {
+	r := replayed(t, "")
+	file := func(subject, body string, references ...Reference) Request {
+		q := request(subject, `syntax = "proto3"; `+body, references...)
+		q.Type = format.Protobuf
+		return q
+	}
+	for i, tt := range []struct {
+		fields string
+		code   Code
+	}{{"bool a = 1;", 0}, {"bool a = 1 [deprecated = true];", 0}, {"bool a = 1; bool b = 2;", SchemaNotFound}} {
+		want(t, codeOf(r.try(file("a", "message A { "+tt.fields+" }"))), 0)
+		want(t, codeOf(r.try(file("b", `import "a"; message B { A a = 1; }`, Reference{"a", "a", Latest}))), 0)
+		q := file("c", `import "b"; message C { B b = 1; }`, Reference{"b", "b", int32(i + 1)})
+		if i == 0 {
+			want(t, codeOf(r.try(q)), 0)
+		}
+		q.Text, _ = r.Convert(newSchema(0, q.Definition), true) // a failure leaves it empty, which is invalid
+		want(t, codeOf(r.Lookup(t.Context(), q, Live)), tt.code)
+	}
+}

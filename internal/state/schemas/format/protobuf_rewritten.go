@@ -2,6 +2,7 @@ package format
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -47,11 +48,33 @@ func (s *Schema) ExpandsMaps() bool {
 
 // RewrittenAs reports whether Karapace could have stored a Protobuf schema as another.
 func (s *Schema) RewrittenAs(stored *Schema) bool {
-	given, found := outline(s.Protobuf), outline(stored.Protobuf)
+	return rewrittenAs(s.Protobuf, stored.Protobuf, s.fromDescriptor)
+}
+
+// RewrittenWithImportsAs is like [Schema.RewrittenAs] for a descriptor and all files that it imports, directly or not.
+func (s *Schema) RewrittenWithImportsAs(stored *Schema) bool {
+	given, found := map[string]protoreflect.FileDescriptor{}, map[string]protoreflect.FileDescriptor{}
+	collectImports(s.Protobuf, given)
+	collectImports(stored.Protobuf, found)
+	return s.fromDescriptor && s.RewrittenAs(stored) &&
+		maps.EqualFunc(given, found, func(a, b protoreflect.FileDescriptor) bool { return rewrittenAs(a, b, true) })
+}
+
+func collectImports(file protoreflect.FileDescriptor, byPath map[string]protoreflect.FileDescriptor) {
+	for i := range file.Imports().Len() {
+		if imported := file.Imports().Get(i).FileDescriptor; byPath[imported.Path()] == nil {
+			byPath[imported.Path()] = imported
+			collectImports(imported, byPath)
+		}
+	}
+}
+
+func rewrittenAs(file, stored protoreflect.FileDescriptor, fromDescriptor bool) bool {
+	given, found := outline(file), outline(stored)
 	if proto.Equal(given, found) {
 		return true
 	}
-	if !s.fromDescriptor || s.Protobuf.Syntax() == protoreflect.Editions { // where options select the encoding
+	if !fromDescriptor || file.Syntax() == protoreflect.Editions { // where options select the encoding
 		return false
 	}
 	dropAnnotations(given)
