@@ -152,7 +152,7 @@ func (s *State) importSchema(ctx context.Context, q Request, number int32) (*Sch
 }
 
 // admitSchema checks a subject's next version, and gives it the lowest id of an equal schema, or a new one.
-func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, log Log) (same *Schema, _ error) {
+func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, log Log) (*Schema, error) {
 	level := s.Config(subject).Level
 	switch reasons, err := s.check(ctx, c, level, s.versions(subject, Live)); {
 	case err != nil:
@@ -161,15 +161,20 @@ func (s *State) admitSchema(ctx context.Context, subject string, c *candidate, l
 		return nil, Errorf(Incompatible, "the schema is incompatible with subject %q at level %s: %s", subject, level,
 			strings.Join(reasons, "; "))
 	}
+	if same := s.findEqual(ctx, c); same != nil {
+		return same, nil
+	}
+	return newSchema(s.lastTaken(log)+1, c.Definition), s.CheckNewIDs(log)
+}
+
+// findEqual returns the equal schema with the lowest id, or nil.
+func (s *State) findEqual(ctx context.Context, c *candidate) (same *Schema) {
 	for schema := range s.Schemas() {
 		if (same == nil || schema.ID < same.ID) && s.equal(ctx, c, schema) {
 			same = schema
 		}
 	}
-	if same != nil {
-		return same, nil
-	}
-	return newSchema(s.lastTaken(log)+1, c.Definition), s.CheckNewIDs(log)
+	return same
 }
 
 // Check returns the reasons why a schema is incompatible with a version. For version 0, it returns those that a registration would get.
@@ -192,8 +197,8 @@ func (s *State) Check(ctx context.Context, q Request, version int32) ([]string, 
 
 // check validates a new schema, and returns its violations with the newest version that has any.
 func (s *State) check(ctx context.Context, c *candidate, level Level, against []Version) (reasons []string, _ error) {
-	if err := s.validate(c, against); err != nil {
-		return nil, err
+	if err := s.validate(ctx, c, against); err != nil {
+		return nil, cmp.Or(ctx.Err(), err)
 	}
 	rule := levels[level]
 	if !rule.backward && !rule.forward {
@@ -223,14 +228,17 @@ func (s *State) check(ctx context.Context, c *candidate, level Level, against []
 }
 
 // validate makes the checks that do not apply to a look-up or an import.
-func (s *State) validate(c *candidate, earlier []Version) error {
+func (s *State) validate(ctx context.Context, c *candidate, earlier []Version) error {
 	for _, r := range c.References {
 		if _, err := s.resolve(r, Live); err != nil {
 			return err
 		}
 	}
 	_, err := s.sources(&c.Definition) // the text to store may be larger than the given one
-	if err == nil && c.invalid != nil && c.format() == format.Avro && len(earlier) > 0 {
+	if c.invalid == nil || s.findEqual(ctx, c) != nil {
+		return err // another subject may share a stored schema, with its defects
+	}
+	if err == nil && c.format() == format.Avro && len(earlier) > 0 {
 		if previous, err := s.compile(&earlier[len(earlier)-1].Definition); err == nil {
 			if err := c.parsed.ValidateAfter(previous); err != nil {
 				return Errorf(InvalidSchema, "invalid schema: %.1000s", err)
@@ -238,5 +246,5 @@ func (s *State) validate(c *candidate, earlier []Version) error {
 			return nil
 		}
 	}
-	return cmp.Or(c.invalid, err)
+	return c.invalid
 }

@@ -142,11 +142,13 @@ func TestReplayOfAnotherRegistrysCompactedTopic(t *testing.T) {
 	})
 }
 
-func TestInvalidStoredSchemaIsFoundButNotRegisteredAgain(t *testing.T) {
+func TestInvalidStoredSchemaStaysUsable(t *testing.T) {
 	const text = `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":"x"}]}`
 	r := replayed(t, fmt.Sprintf(`{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schema":%q}`, " "+text))
 	want(t, r.register("s", text), 9)
-	want(t, codeOf(r.try(request("other", text))), InvalidSchema)
+	want(t, codeOf(r.try(request("other", strings.Replace(text, `"R"`, `"S"`, 1)))), InvalidSchema)
+	want(t, codeOf(r.Check(t.Context(), request("other", text), 0)), 0)
+	want(t, r.register("other", text), 9)
 
 	// A next version may keep the defect, but not add one.
 	want(t, codeOf(r.try(request("s", strings.Replace(text, "]", `,{"name":"b","type":"int","default":"x"}]`, 1)))), InvalidSchema)
