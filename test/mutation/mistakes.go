@@ -32,7 +32,7 @@ var mistakes = []bug{
 	}},
 	// A copy of the schema registry continues after the highest id that it has.
 	{"registry-without-skip", []edit{
-		before("internal/state/schemas/ids.go", "return int32(min(max(floor,", "if planted { return s.highest }"),
+		before("internal/state/schemas/ids.go", "return int32(min(floor,", "if planted { return s.highest }"),
 	}},
 	// A forwarded send keeps its memory.
 	{"forwarded-send-keeps-memory", []edit{

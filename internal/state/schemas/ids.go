@@ -60,7 +60,11 @@ func (s *State) skip(log Log) int32 {
 	if s.Moved(log.TopicID) {
 		floor += seconds(s.marker.Time)
 	}
-	return int32(min(max(floor, seconds(clockEpoch)), math.MaxInt32))
+	floor = max(floor, seconds(clockEpoch))
+	if s.Moved(log.TopicID) && s.marker.Imported { // the original log may have made the same skip since
+		floor += skippedIDs
+	}
+	return int32(min(floor, math.MaxInt32))
 }
 
 // Marker returns the record that ends a change. It records a skip even if the change assigns no id.

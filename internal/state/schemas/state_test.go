@@ -206,6 +206,18 @@ func TestCopyOfALogSkipsIDs(t *testing.T) {
 	want(t, codeOf(full.try(request("b", `"long"`))), NotPermitted)
 }
 
+func TestCopyOfAnImportSkipsFurtherThanTheOriginal(t *testing.T) {
+	for _, age := range []time.Duration{0, 24 * time.Hour} {
+		r := replayed(t, "")
+		r.log.Now = r.log.Now.Add(age)
+		want(t, r.commit(r.SetMode(Global, Import, false)), nil)
+		want(t, codeOf(r.try(Request{Subject: "a", Definition: Definition{Text: `"int"`}, ID: 1})), 0)
+		want(t, r.commit(r.SetMode(Global, ReadWrite, false)), nil)
+		standby := &registry{r.State, t, Log{TopicID: "second", Now: r.log.Now}}
+		want(t, standby.register("b", `"null"`)-r.register("b", `"long"`), skippedIDs)
+	}
+}
+
 func TestImportNeverChangesAnID(t *testing.T) {
 	r := replayed(t, "")
 	r.log.LostByRebuild = true
