@@ -142,14 +142,18 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 		r.configureTopic("cleanup.policy=compact retention.ms=604800000")
 		other := f.kafkaClient(1)
 		defer other.Close()
-		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
+		mode := &kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"MODE"}`), Value: []byte(`{"mode":"READWRITE"}`)}
+		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5), mode).FirstErr())
 		r.joinAsRegistry(other)
 		r.run(`
+			PUT /mode {"mode":"READWRITE"} => 42205 …has members
 			POST /subjects/s/versions {INT} => …"id":5,…
 			POST /subjects/s/versions {LONG} => 42205 …"schema-registry" has members
 			GET /status => …"writable":false,…is not protected…`)
-		f.await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), `"writable":true`) })
+		f.await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), "take it over") })
 		r.run(`
+			POST /subjects/s/versions {LONG} => 42205 …PUT /mode
+			PUT /mode {"mode":"READWRITE"} => {…}
 			POST /subjects/s/versions {LONG} => …"id":10006,…
 			GET /status => …"warnings":[]}
 			DELETE /subjects/s/versions/1 => 1
@@ -260,6 +264,28 @@ func TestRegistryOnAMirror(t *testing.T) {
 			target.wantSkip()
 		})
 	}
+}
+
+func TestPromotionTakesOverAnotherRegistrysTopic(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		m := startMirrorTarget(f, 1)
+		f.stop(1)
+		f.start(1, withKafka, withRegistry, func(c *Config) { c.Mirror.ProfilesDir = profilesDir })
+		m.admin = f.connect(1)
+		m.startWhippetSource()
+		q := wire.ConfigureKafkaTopic{Name: "_schemas", Create: true, PartitionsCount: 1}
+		m.must(errorOf(f.connect(sourceMachine).ConfigureKafkaTopic(t.Context(), q)))
+		other := f.kafkaClient(sourceMachine)
+		defer other.Close()
+		m.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
+		m.create()
+		m.awaitSynced("_schemas")
+		f.registry(1).run(`GET /schemas/ids/5 => …int…`)
+		f.kill(sourceMachine)
+		m.must(errorOf(m.admin.FailOverMirror(t.Context(), "m")))
+		f.registry(1).wantSkip()
+	})
 }
 
 func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {

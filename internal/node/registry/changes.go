@@ -18,6 +18,7 @@ type change[T any] struct {
 	// onTopic is the operation that it needs on the subject's topic, unless it needs Alter on the cluster.
 	onTopic   acl.Operation
 	onCluster bool
+	takesOver bool // it may be the first change of another registry's topic
 
 	plan    func(context.Context, *schemas.State, schemas.Log) (T, []schemas.Record, error)
 	details func(T) []any // for the audit log
@@ -128,7 +129,7 @@ func (s *Service) DeleteConfig(ctx context.Context, a *broker.Access, subject st
 // SetMode sets a mode, and returns it.
 func (s *Service) SetMode(ctx context.Context, a *broker.Access, subject string, mode schemas.Mode, force bool) (schemas.Mode, error) {
 	return write(ctx, s, a, change[schemas.Mode]{
-		name: "SetSchemaMode", subject: subject, onCluster: true, details: modeDetails,
+		name: "SetSchemaMode", subject: subject, onCluster: true, takesOver: subject == schemas.Global, details: modeDetails,
 		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Mode, []schemas.Record, error) {
 			records, err := state.SetMode(subject, mode, force)
 			return mode, records, err

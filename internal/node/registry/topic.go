@@ -137,6 +137,16 @@ func (v *view) checkAlone(conn *broker.Conn) error {
 	return nil
 }
 
+// checkTakenOver returns an error until an operator has taken over another registry's topic, by a promotion or by setting the global mode.
+// That registry may only be restarting, and cannot use the topic after a transaction.
+func (v *view) checkTakenOver() error {
+	if !v.Foreign() || v.topic.WasPromoted() {
+		return nil
+	}
+	return schemas.Errorf(schemas.NotPermitted, "the registry is read-only: topic "+Topic+" belongs to another registry: "+
+		`to take it over irreversibly, stop that one and send {"mode":"READWRITE"} to PUT /mode`)
+}
+
 // trimmed reports whether something other than compaction has deleted the first records.
 func (v *view) trimmed() bool { return v.bounds.Start > 0 && !v.topic.Kafka.Compacted() }
 

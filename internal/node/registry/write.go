@@ -164,6 +164,9 @@ func (w *writer[T]) prepare(ctx context.Context) error {
 	if err := v.checkAlone(w.conn); err != nil {
 		return err
 	}
+	if err := v.checkTakenOver(); err != nil && !w.takesOver {
+		return err
+	}
 	switch {
 	case v.topic == nil:
 		return w.s.asRoot(ctx, w.s.createTopic)

@@ -35,6 +35,9 @@ type marker struct {
 // Moved reports whether the last marker was written to another topic, as after a restore, a rebuild or a failover.
 func (s *State) Moved(topicID string) bool { return s.commits > 0 && s.marker.TopicID != topicID }
 
+// Foreign reports whether the log has records, but only those of another registry.
+func (s *State) Foreign() bool { return s.commits == 0 && s.HasForeignTail() }
+
 // floor returns the highest id that may have been acknowledged. A copy of a log can lack its newest ids, so it skips ahead.
 func (s *State) floor(log Log) int32 {
 	if !s.Moved(log.TopicID) && (s.commits > 0 || s.logBytes == 0 && !log.MayHaveLost) {

@@ -154,7 +154,7 @@ func (s *State) DeleteConfig(subject string) (Config, []Record, error) {
 func (s *State) SetMode(subject string, mode Mode, force bool) ([]Record, error) {
 	inScope := func(v Version) bool { return subject == Global || v.Subject == subject }
 	switch {
-	case s.modes[subject] == mode:
+	case s.modes[subject] == mode && (subject != Global || !s.Foreign()): // a takeover needs a marker
 		return nil, nil
 	case mode == Import && !force && s.Mode(subject) != Import && len(s.Select(Live, inScope)) > 0:
 		return nil, Errorf(NotPermitted, "%s has schemas: IMPORT mode needs force=true", describeScope(subject))
