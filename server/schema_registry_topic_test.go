@@ -196,7 +196,20 @@ func TestRegistryStartsOverWithItsTopic(t *testing.T) {
 		r.must(f.connect(1).PurgeTopic(t.Context(), "kafka", "_schemas"))
 		r.run(`GET /schemas/ids/1 => 40403 …`)
 		r.wantSkip()
-	})
+		r.wantLossUntilAnImport()
+	}, withAllProtocols)
+}
+
+func (r registryClient) wantLossUntilAnImport() {
+	r.f.t.Helper()
+	r.run(`GET /status => …trimmed or purged…`)
+	r.f.expectDiagnosis(0, "schema_registry")
+	r.run(`
+		PUT /mode?force=true {"mode":"IMPORT"} => {…}
+		PUT /mode {"mode":"READWRITE"} => {…}
+		POST /subjects/s/versions {LONG} => {…}
+		GET /status => …"warnings":[]}`)
+	r.f.expectDiagnosis(0)
 }
 
 func TestRegistryReplaysALogBeyondItsLimit(t *testing.T) {
@@ -347,6 +360,9 @@ func TestRegistryForgetsDeletedRecords(t *testing.T) {
 		r.run(`GET /subjects => []`)
 		f.expectDiagnosis(0, "schema_registry")
 		r.wantSkip()
+		r.wantLossUntilAnImport()
+		login(t, f.running[1]).must(&wire.DeleteRecords{Name: "_schemas", Before: 5}, nil) // the import's markers remain
+		r.wantLossUntilAnImport()
 	}, withAllProtocols)
 }
 

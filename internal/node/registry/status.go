@@ -82,7 +82,7 @@ func (v *view) checkRegistrations(now time.Time) error {
 // diagnose uses the last view, since a health check must not wait for the topic.
 func (s *Service) diagnose() (r diagnosis.Registry) {
 	v := s.view.Load()
-	if r.Trimmed = v.trimmed(); v.topic != nil && v.mirror() == "" {
+	if r.Trimmed = v.mayLackSchemas(); v.topic != nil && v.mirror() == "" {
 		r.Refusal = v.checkRegistrations(s.cfg.Broker.Now())
 	}
 	return r

@@ -64,7 +64,7 @@ func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error 
 
 // log describes the topic for the planning of a change.
 func (v *view) log(now time.Time) schemas.Log {
-	log := schemas.Log{TopicID: v.topicID, Now: now}
+	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss()}
 	if t := v.topic; t != nil {
 		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it
 		old := created.Before(v.started) || now.Sub(created) > newTopicAge
@@ -150,6 +150,20 @@ func (v *view) checkTakenOver() error {
 // trimmed reports whether something other than compaction has deleted the first records.
 func (v *view) trimmed() bool { return v.bounds.Start > 0 && !v.topic.Kafka.Compacted() }
 
+// loss returns the [schemas.Log.Loss]. Two purges may have the same value, since no marker survives one.
+func (v *view) loss() uint64 {
+	switch {
+	case v.trimmed():
+		return 1 + v.bounds.Start
+	case v.topic != nil && v.topic.Purged != 0 && !v.Foreign():
+		return 1
+	}
+	return 0
+}
+
+// mayLackSchemas reports whether the topic has been trimmed or purged since the last import.
+func (v *view) mayLackSchemas() bool { return v.loss() != 0 && !v.Repaired(v.loss()) }
+
 func (v *view) topicWarnings() []string {
 	warnings := []string{}
 	if v.topic == nil {
@@ -161,8 +175,9 @@ func (v *view) topicWarnings() []string {
 	if open := v.openOperations(); len(open) > 0 {
 		warn("is not protected: add ACLs that deny %v to User:*", open)
 	}
-	if v.trimmed() {
-		warn("starts at offset %d: schemas may have been deleted with the earlier records", v.bounds.Start)
+	if v.mayLackSchemas() {
+		warn("has been trimmed or purged, so schemas may be missing: import them with whippet schema copy, " +
+			"or accept the loss by sending IMPORT and then READWRITE to PUT /mode?force=true")
 	}
 	switch {
 	case v.topic.Tiered() || !v.catalog.UsesObjectStore():

@@ -115,7 +115,8 @@ func checkConflicts(ctx context.Context, versions []*version, target *snapshot, 
 	}
 	for _, v := range versions {
 		if have := target.find(keyOf(v)); have != nil && have.ID != v.ID {
-			return fmt.Errorf("%v has the id %d in the source, but %d in the target", keyOf(v), v.ID, have.ID)
+			return fmt.Errorf("%v has the id %d in the source, but %d in the target: to keep both ids, register the target's schema "+
+				"under another subject there, then delete this version there permanently, and copy again", keyOf(v), v.ID, have.ID)
 		}
 		have := byID[v.ID]
 		if have == nil {

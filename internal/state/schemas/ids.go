@@ -21,6 +21,8 @@ type Log struct {
 	MayHaveLost bool
 	// LostByRebuild means that a rebuild from the object store leaves the topic empty.
 	LostByRebuild bool
+	// Loss identifies the latest deletion of the topic's first records. It is 0 if there was none.
+	Loss uint64
 }
 
 // marker ends every change.
@@ -30,7 +32,12 @@ type marker struct {
 	Time    int64  `json:"time"` // seconds since 1970
 	// Imported means that the newest id came from another registry.
 	Imported bool `json:"imported,omitempty"`
+	// Repaired is the [Log.Loss] at the time of the latest change in IMPORT mode.
+	Repaired uint64 `json:"repaired,omitempty"`
 }
+
+// Repaired reports whether an import has followed a [Log.Loss].
+func (s *State) Repaired(loss uint64) bool { return s.marker.Repaired == loss }
 
 // Moved reports whether the last marker was written to another topic, as after a restore, a rebuild or a failover.
 func (s *State) Moved(topicID string) bool { return s.commits > 0 && s.marker.TopicID != topicID }
@@ -76,7 +83,11 @@ func (s *State) Marker(log Log, change []Record) Record {
 	for _, v := range written.Select(Live, func(v Version) bool { return s.ids[v.ID].Schema == nil }) {
 		imported = s.Mode(v.Subject) == Import
 	}
-	return key{Type: keyMarker}.record(marker{max(s.floor(log), written.highest), log.TopicID, log.Now.Unix(), imported})
+	repaired := s.marker.Repaired
+	if s.Mode(Global) == Import {
+		repaired = log.Loss
+	}
+	return key{Type: keyMarker}.record(marker{max(s.floor(log), written.highest), log.TopicID, log.Now.Unix(), imported, repaired})
 }
 
 // CheckNewIDs returns an error if no id may be assigned.
