@@ -15,6 +15,8 @@ const ClusterHeader = "Whippet-Cluster-Id"
 
 // Error codes of the REST API.
 const (
+	codeSubjectNotFound       = 40401
+	codeVersionNotFound       = 40402
 	codeSubjectNotSoftDeleted = 40405
 	codeVersionNotSoftDeleted = 40407
 	codeInvalidSchema         = 42201
@@ -100,6 +102,9 @@ func (r *Registry) Check(ctx context.Context, v *Version) (reasons []string, err
 	err = r.send(ctx, http.MethodPost, "/compatibility"+versionsPath(v.Subject)+"?verbose=true", v.Content(), &verdict)
 	if e, ok := errors.AsType[*Refusal](err); ok && e.Is(ErrNotFound) && e.Code < 1000 { // Karapace lacks the route
 		err = r.send(ctx, http.MethodPost, "/compatibility"+versionPath(v.Subject, Latest)+"?verbose=true", v.Content(), &verdict)
+		if e, ok := errors.AsType[*Refusal](err); ok && (e.Code == codeSubjectNotFound || e.Code == codeVersionNotFound) {
+			return nil, nil // a first version is compatible
+		}
 	}
 	switch refusal, refused := errors.AsType[*Refusal](err); {
 	case refused && refusal.Code == codeInvalidSchema:

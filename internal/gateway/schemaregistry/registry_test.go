@@ -330,8 +330,14 @@ func TestCheckFallsBackToTheLatestVersion(t *testing.T) {
 		if q.URL.Path == "/compatibility/subjects/s/versions/latest" {
 			return 200, `{"is_compatible":false,"messages":["why"]}`
 		}
+		if q.URL.Path == "/compatibility/subjects/new/versions/latest" {
+			return 404, `{"error_code":40402,"message":"no such version"}`
+		}
 		return 404, `{"error_code":404,"message":"Not Found"}`
 	})
+	if reasons, err := r.Check(t.Context(), &Version{Subject: "new"}); err != nil || len(reasons) > 0 {
+		t.Errorf("a new subject: got %q, %v", reasons, err)
+	}
 	if reasons, err := r.Check(t.Context(), &Version{Subject: "s"}); err != nil || fmt.Sprint(reasons) != "[why]" {
 		t.Errorf("got %q, %v", reasons, err)
 	}
