@@ -108,45 +108,57 @@ func tableUpdate(n int, timeout time.Duration) *kmsg.ProduceRequest {
 	return req
 }
 
-func TestHoldDelaysAProducerWithoutAnID(t *testing.T) {
+// updateUntilRefused returns the first error code.
+func (c *kafkaConn) updateUntilRefused() (code int16) {
+	for n := 0; code == 0 && n < 3*tableKeys; n++ {
+		code = c.produce(tableUpdate(n, time.Minute))
+	}
+	return code
+}
+
+func (c *kafkaConn) wantNoFurtherUpdate() {
+	c.t.Helper()
+	successor := tableUpdate(0, time.Minute)
+	c.send(successor)
+	if resp, err := c.receive(successor); !errors.Is(err, io.EOF) {
+		c.t.Errorf("the successor got %+v, %v", resp, err)
+	}
+}
+
+func TestHoldRefusesOnePartitionUntilTheConnectionEnds(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		_, c := startHeldTable(f)
-		for n := range 3 * tableKeys {
-			c.send(tableUpdate(n, time.Minute))
+		k, c := startHeldTable(f)
+		c.call(&kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{
+			{Topic: "t", NumPartitions: 1, ReplicationFactor: 1},
+		}})
+		k.fetch("t", 0)
+		began := time.Now()
+		k.want("the held batch", c.updateUntilRefused(), kerr.KafkaStorageError)
+		for range 5 {
+			k.want("a successor", c.produce(tableUpdate(0, time.Minute)), kerr.KafkaStorageError)
+			c.send(plainProduce(1, time.Minute))
+			c.wantStored()
 		}
-		for n := range int64(3 * tableKeys) {
-			if offset := c.wantStored(); offset != tableKeys/2+n {
-				t.Fatalf("update %d has offset %d", n, offset)
-			}
+		if took := time.Since(began); took < time.Second/2 || took > 3*time.Second {
+			t.Errorf("the connection waited for %v", took)
 		}
-		if f.holdingNode() == 0 {
-			t.Error("no send was held")
-		}
+		time.Sleep(40 * time.Second) // virtual; the lag ends
+		k.want("a successor after the hold", c.produce(tableUpdate(0, time.Minute)), kerr.KafkaStorageError)
+		c.wantNoFurtherUpdate()
+		c = k.connect(k.seed)
+		c.send(tableUpdate(0, time.Minute))
+		c.wantStored()
 	})
 }
 
-func TestNothingOvertakesARefusedUpdate(t *testing.T) {
+func TestNothingOvertakesAnUpdateThatAFullDiskRefuses(t *testing.T) {
 	t.Parallel()
-	for name, full := range map[string]bool{"the wait expires": false, "the disk is full": true} {
-		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				k, c := startHeldTable(f)
-				if full {
-					f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].host.Metrics().Reserve - 1<<10)
-					time.Sleep(2 * time.Second) // virtual; the node measures its disk
-				}
-				code := int16(0)
-				for n := 0; code == 0; n++ {
-					code = c.produce(tableUpdate(n, time.Second))
-				}
-				k.want("the refused batch", code, kerr.KafkaStorageError)
-				successor := tableUpdate(0, time.Minute)
-				c.send(successor)
-				if resp, err := c.receive(successor); !errors.Is(err, io.EOF) {
-					t.Errorf("the successor got %+v, %v", resp, err)
-				}
-			})
-		})
-	}
+	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+		k, c := startHeldTable(f)
+		f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].host.Metrics().Reserve - 1<<10)
+		time.Sleep(2 * time.Second) // virtual; the node measures its disk
+		k.want("the refused batch", c.updateUntilRefused(), kerr.KafkaStorageError)
+		c.wantNoFurtherUpdate()
+	})
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/gateway"
@@ -112,6 +111,7 @@ type conn struct {
 	largestBody  int          // of the requests that have arrived whole
 	produced     *produceCall // the request that is being started, if it is one
 	burst        burst
+	spaceWaits   spaceWaits
 
 	// Owned by the writer, or by dispatchBurst while queued is 0.
 	out           *socket.Writer
@@ -122,6 +122,7 @@ type conn struct {
 	listingBytes  int64           // charged to the listings account for the current response
 	slowWrite     *time.Timer     // calls awaitClient after writeGrace
 	slowWriteDone chan struct{}   // receives when that call has returned
+	spaceRefusals spaceRefusals
 
 	ownsShareSessions bool // it has opened one. Owned by the writer
 }
@@ -177,7 +178,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 		g.shareSessions.closeOwnedBy(c)
 	}
 	if c.dropsRequests.Load() {
-		clock.Sleep(c.ctx, refusalGrace)
+		c.discardRequests()
 	}
 	_ = nc.Close() // with the closing alert of TLS
 	c.abort()

@@ -40,7 +40,7 @@ type produceCall struct {
 
 	timeout     time.Duration
 	silent      bool      // acks is 0
-	waitsSince  time.Time // when a batch first had to wait on the reader
+	waitsSince  time.Time // when a batch first had to wait for a full queue
 	windowBytes int64     // of its batches without a producer id; see produceWindow
 
 	forwarded   bool           // a batch goes to the source of a mirror
@@ -304,6 +304,7 @@ func (call *produceCall) await(submitted time.Time) {
 func (call *produceCall) complete() (first error) {
 	for i := range call.batches {
 		b := &call.batches[i]
+		b.err = call.c.spaceRefusals.translate(b.producer, b.err)
 		call.c.trackProducer(b)
 		call.checkGrantRefusal(b)
 		b.out.ErrorCode, b.out.ErrorMessage = describeError(b.err)

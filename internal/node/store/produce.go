@@ -54,7 +54,7 @@ func (p *Partition) Produce(
 	op.Barrier = how.Barrier
 	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))
-	if how.Waiter != nil && !op.reserveSpace(false) && !how.Waiter.AwaitSpace(func() bool { return op.reserveSpace(true) }) {
+	if how.Waiter != nil && !op.obtainSpace(how.Waiter) {
 		op.recycle()
 		return wire.ErrCannotAppendMessage
 	}
@@ -96,6 +96,14 @@ func (op *produceOp) complete() {
 	default:
 		to.Done(o)
 	}
+}
+
+func (op *produceOp) obtainSpace(w Waiter) bool {
+	id, reserved := op.part.Group(), op.reserveSpace(false)
+	if w.Refuses(id, reserved) {
+		return false
+	}
+	return reserved || w.AwaitSpace(id, func() bool { return op.reserveSpace(true) })
 }
 
 func (op *produceOp) reserveSpace(retry bool) bool {

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -51,7 +52,9 @@ type Waiter interface {
 	// Deadline extends the wait for a full queue.
 	Deadline() time.Time
 	// AwaitSpace calls reserve until that succeeds, and returns false if it gives up.
-	AwaitSpace(reserve func() bool) bool
+	AwaitSpace(partition group.ID, reserve func() bool) bool
+	// Refuses reports whether a batch would overtake one for which AwaitSpace has given up.
+	Refuses(partition group.ID, hasSpace bool) bool
 }
 
 // Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).
