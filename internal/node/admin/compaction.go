@@ -16,8 +16,8 @@ func (s *Service) compactionFindings(context.Context) (found []finding) {
 		found = append(found, finding{Group: f.Group, Problem: problem})
 	}
 	for _, id := range s.cfg.Upkeep.LastingHolds() {
-		found = append(found, finding{Group: id, Problem: "writes are held back to keep disk space for compaction: free space or enlarge " +
-			"the disks, and check whether min.compaction.lag.ms or an open transaction delays it"})
+		found = append(found, finding{Group: id, Problem: "writes are held back to keep disk space for compaction: " +
+			"free space or enlarge the disks"})
 	}
 	return found
 }

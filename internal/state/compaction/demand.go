@@ -10,6 +10,9 @@ import (
 // Unlimited is the allowance of producers that need not wait for a pass.
 const Unlimited = math.MaxUint64
 
+// maxProtectedWait is how long, in µs, producers may have to wait until messages are old enough for a pass.
+const maxProtectedWait = 30_000_000
+
 // Demand describes the disk space that a partition's next or running pass depends on.
 type Demand struct {
 	// Need is what the pass has yet to write if every message survives, with its margin.
@@ -20,6 +23,7 @@ type Demand struct {
 	Pending bool
 
 	untilPending uint64 // bytes of further messages, or Unlimited if they would be protected
+	lasting      bool   // an open transaction protects messages, or the lag does beyond maxProtectedWait
 	safeHeadroom uint64
 	image        uint64
 	messages     uint64
@@ -43,6 +47,9 @@ func DemandOf(policy metadata.Compaction, l partition.Layout, now uint64) Demand
 		d.untilPending = justified - dirty
 	default:
 		d.untilPending = Unlimited
+		for i := range l.Segments {
+			d.lasting = d.lasting || protected(policy, l, i, now+maxProtectedWait)
+		}
 	}
 	return d
 }
@@ -60,10 +67,12 @@ func (d Demand) Allowance(headroom uint64) uint64 {
 }
 
 // protectedAllowance keeps the space for another image of the current size, without which the disk would stay full after the protection
-// has ended. That wait can be long, so it applies only to a burst of half the image or more, which would soon fill the disk anyway. Such
+// has ended. It applies only to a burst of half the image or more, which would soon fill the disk anyway. Such
 // a burst always justifies a pass later. It waits even if no image fits now, since the previous pass may be about to free its segments.
+//
+// Nobody waits for a lasting protection: the messages may all fit, and a transaction would wait for its own end.
 func (d Demand) protectedAllowance(headroom uint64) uint64 {
-	if d.image == 0 { // the need is unknown
+	if d.lasting || d.image == 0 { // without an image the need is unknown
 		return Unlimited
 	}
 	kept, burst := d.image+d.image/2, max(d.image/2, 2*minGain)

@@ -25,9 +25,10 @@ func TestProducersWaitOnlyForAPassThatCanStart(t *testing.T) {
 		"not justified":           {sealed: 40_000, want: 60_001},
 		"too young":               {sealed: 100_000, lag: 2 * second, want: 650_000},
 		"a young burst":           {sealed: 750_000, headroom: 2_450_000, lag: 2 * second, want: 100_000},
-		"an undecided burst":      {sealed: 750_000, headroom: 2_450_000, pending: 15, want: 100_000},
+		"an undecided burst":      {sealed: 750_000, headroom: 2_450_000, pending: 15, want: Unlimited},
+		"a burst with a long lag": {sealed: 750_000, headroom: 2_450_000, lag: 60 * second, want: Unlimited},
 		"old enough":              {sealed: 100_000, lag: second},
-		"in an open transaction":  {sealed: 100_000, pending: 15, want: 650_000},
+		"in an open transaction":  {sealed: 100_000, pending: 15, want: Unlimited},
 		"before that transaction": {sealed: 100_000, pending: 5},
 	} {
 		policy := metadata.Compaction{MinDirtyRatio: 0.5, MinLag: tt.lag, MaxLag: math.MaxUint64, SegmentAge: math.MaxUint64}
