@@ -243,11 +243,12 @@ func (r *Registry) sendTo(ctx context.Context, base *url.URL, method, path strin
 	}
 	defer func() { _ = response.Body.Close() }() // it was only read
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponse+1))
+	redirect, _ := response.Location() // nil without one
 	switch status := response.StatusCode; {
 	case err != nil:
 		return unavailable(err)
-	case response.Request != nil && response.Request.Method != method:
-		return fmt.Errorf("the schema registry redirects to %s://%s: use that URL", response.Request.URL.Scheme, response.Request.URL.Host)
+	case status/100 == 3 && redirect != nil:
+		return fmt.Errorf("the schema registry redirects to %s://%s: use that URL", redirect.Scheme, redirect.Host)
 	case status == http.StatusUnauthorized:
 		return unavailableError{ErrCredentials}
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests:
