@@ -195,6 +195,24 @@ func TestLags(t *testing.T) {
 	}
 }
 
+func TestLagsHideNamesAndGroupsFromAUserWhoMayOnlyPoll(t *testing.T) {
+	t.Parallel()
+	s := start(t, nil)
+	root := login(t, s)
+	stream, topic := root.groupTopic(1, 3)
+	root.must(&wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.Name("billing")), Stream: stream, Topic: topic,
+		Partition: wire.SomePartition(0), Offset: 2, Ack: wire.AckQuorum}, nil)
+	root.must(&wire.CreateUser{Username: "poller", Password: "secret", Status: wire.UserActive,
+		Permissions: &wire.Permissions{Global: wire.GlobalPermissions{PollMessages: true}}}, nil)
+	var got wire.Lags
+	poller := dial(t, s)
+	poller.login("poller", "secret")
+	poller.must(&wire.GetLags{Stream: stream, Topic: topic, OnlyFirst: true}, &got)
+	if len(got.Lags) != 1 || got.Lags[0].Name != "" || got.Lags[0].Offset != 2 {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // A partition that was polled goes over when its owner commits, leaves, or has had its time; one that was not goes at once.
 func TestHandOver(t *testing.T) {
 	t.Parallel()
