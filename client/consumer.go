@@ -46,26 +46,26 @@ type Consumer struct {
 // position is where the consumer is in one incarnation of a partition. Guarded by
 // Consumer.mu.
 type position struct {
-	partition uint32
-	born      incarnation // not known before the first poll
-	next      uint64      // offset of the next message to hand out
-	known     bool        // next is valid
-	handled   uint64      // offset of the newest handled message
-	dirty     bool        // handled is not stored yet
-	tried     uint64      // offset after the newest message that the program tried to commit
-	live      bool        // belongs to the current incarnation of the topic
-	life      int         // messages polled under an earlier value are discarded
-	anew      bool        // the committed offset is ignored
-	unsure    bool        // another member of the group may have advanced since
-	sought    bool        // next was set by Seek, and overrides the committed offset
-	soughtIn  int         // the life that the last Seek began
-	storing   bool
-	rests     bool          // paused until the commit ends
-	stores    chan struct{} // held during a commit, so that an older offset cannot overwrite a newer one
-	due       time.Time     // of the next poll
-	attempts  int           // that failed to handle the message at next
-	tenure    tenure        // of a member, in which a message was handed out last
-	last      lastRead      // of the messages handed out
+	partition     uint32
+	born          incarnation // not known before the first poll
+	next          uint64      // offset of the next message to hand out
+	known         bool        // next is valid
+	handled       uint64      // offset of the newest handled message
+	dirty         bool        // handled is not stored yet
+	tried         uint64      // offset after the newest message that the program tried to commit
+	live          bool        // belongs to the current incarnation of the topic
+	life          int         // messages polled under an earlier value are discarded
+	skipCommitted bool        // the committed offset is ignored
+	unsure        bool        // another member of the group may have advanced since
+	sought        bool        // next was set by Seek, and overrides the committed offset
+	soughtIn      int         // the life that the last Seek began
+	storing       bool
+	rests         bool          // paused until the commit ends
+	stores        chan struct{} // held during a commit, so that an older offset cannot overwrite a newer one
+	due           time.Time     // of the next poll
+	attempts      int           // that failed to handle the message at next
+	tenure        tenure        // of a member, in which a message was handed out last
+	last          lastRead      // of the messages handed out
 
 	run     *run // with CommitManually
 	rewound bool // a transaction has failed, so none of its messages may be committed in another

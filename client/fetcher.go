@@ -57,18 +57,18 @@ type ended struct {
 
 // cursor is where the next poll of a partition starts.
 type cursor struct {
-	pos    *position
-	life   int
-	run    *run
-	next   uint64
-	known  bool
-	anew   bool // the committed offset is ignored, or has been read
-	reread bool // the group's stored offset: it was read before the primary let this member in
-	beyond bool // the partition ends before next, and the topic was reloaded to check that
-	due    time.Time
-	busy   bool // a poll is under way
-	waits  bool // the last one left nothing: the next waits for messages
-	early  int  // waits in a row that ended before their time, with nothing
+	pos           *position
+	life          int
+	run           *run
+	next          uint64
+	known         bool
+	skipCommitted bool // the committed offset is ignored, or has been read
+	reread        bool // the group's stored offset: it was read before the primary let this member in
+	beyond        bool // the partition ends before next, and the topic was reloaded to check that
+	due           time.Time
+	busy          bool // a poll is under way
+	waits         bool // the last one left nothing: the next waits for messages
+	early         int  // waits in a row that ended before their time, with nothing
 
 	last lastRead // of the messages fetched
 
@@ -296,7 +296,10 @@ func (f *fetcher) cursor(info *topicInfo, id uint32) *cursor {
 		if p.rests || f.k.givesUp(id) {
 			return nil
 		}
-		c = &cursor{pos: p, life: p.life, run: p.run, next: p.next, known: p.known && !p.unsure, anew: p.anew, due: p.due, last: p.last}
+		c = &cursor{
+			pos: p, life: p.life, run: p.run, next: p.next, known: p.known && !p.unsure,
+			skipCommitted: p.skipCommitted, due: p.due, last: p.last,
+		}
 		f.cursors[id] = c
 	}
 	if !c.busy && !c.known {
@@ -329,7 +332,7 @@ func (f *fetcher) still(c *cursor, info *topicInfo) bool {
 // every poll but a first one by time or from the end names its offset, and
 // neither a commit nor a reconnection in between moves it.
 func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy, error) {
-	if !c.known && !c.anew && f.k.named {
+	if !c.known && !c.skipCommitted && f.k.named {
 		committed, err := f.k.readCommitted(ctx, c.pos.partition)
 		if err != nil {
 			return wire.PollingStrategy{}, err
@@ -339,7 +342,7 @@ func (f *fetcher) strategy(ctx context.Context, c *cursor) (wire.PollingStrategy
 		}
 		f.k.rebaseRun(c, committed)
 		f.k.resume(c)
-		c.anew, c.reread = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
+		c.skipCommitted, c.reread = true, f.k.group != nil && f.k.cfg.commit.kind != commitOnPoll // that one stores itself, and never back
 	}
 	if !c.known && f.k.cfg.fromEnd {
 		if err := f.k.startAtEnd(ctx, c); err != nil {
@@ -399,7 +402,7 @@ func (f *fetcher) poll(ctx context.Context, c *cursor) chunk {
 		if req.AutoCommit && p.Count > 0 {
 			// The poll stored a position of the old partition in the new one.
 			k.mu.Lock()
-			k.position(c.pos.partition).anew = true
+			k.position(c.pos.partition).skipCommitted = true
 			k.mu.Unlock()
 		}
 		p.Release()

@@ -18,13 +18,13 @@ func (k *Consumer) startAtEnd(ctx context.Context, c *cursor) error {
 		return context.Cause(ctx)
 	}
 	k.mu.Lock()
-	known, born, anew, purged := p.known, p.born, p.anew, p.purged
+	known, born, skipCommitted, purged := p.known, p.born, p.skipCommitted, p.purged
 	k.mu.Unlock()
-	stored, commits := known, k.named && (!anew || purged)
+	stored, commits := known, k.named && (!skipCommitted || purged)
 	if purged && p.start == nil {
 		p.start = new(uint64(0))
 	}
-	if commits && !known && !anew && k.c.reportsRewinds() {
+	if commits && !known && !skipCommitted && k.c.reportsRewinds() {
 		lag, err := k.readLag(ctx, p.partition)
 		if err != nil && !deniedOrUnsupported(err) {
 			return err
@@ -52,7 +52,7 @@ func (k *Consumer) startAtEnd(ctx context.Context, c *cursor) error {
 			p.start = nil
 		}
 		if err != nil {
-			c.anew = anew // the next attempt reads the committed offset again, unless that is ignored
+			c.skipCommitted = skipCommitted // the next attempt reads the committed offset again, unless that is ignored
 			return err
 		}
 	}

@@ -434,7 +434,7 @@ func (k *Consumer) renew() {
 // renew makes a partition resume after the offset that other members may have committed. It requires Consumer.mu.
 func (p *position) renew() {
 	p.life++
-	p.unsure, p.anew = !p.sought, false
+	p.unsure, p.skipCommitted = !p.sought, false
 }
 
 // doubt is called when the server refused a partition: it may have been another member's for a moment.
@@ -442,8 +442,8 @@ func (k *Consumer) doubt(c *cursor) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if p := c.pos; p.life == c.life && !p.sought {
-		p.unsure, p.anew = true, false
-		c.next, c.known, c.anew = p.next, false, false
+		p.unsure, p.skipCommitted = true, false
+		c.next, c.known, c.skipCommitted = p.next, false, false
 	}
 }
 

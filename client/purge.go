@@ -17,7 +17,7 @@ func (k *Consumer) restartAfterPurge(old *position, born incarnation) {
 		return
 	}
 	p := k.position(old.partition)
-	p.born, p.anew = born, true
+	p.born, p.skipCommitted = born, true
 	if p.run != nil {
 		p.run.known = true // a purge deletes the offsets
 	}
@@ -69,5 +69,5 @@ func (k *Consumer) goBack(old *position, offset uint64) {
 		offset = min(offset, old.next) // fetched messages may not have been delivered yet
 	}
 	p := k.position(old.partition)
-	p.born, p.next, p.known, p.anew, p.sought = old.born, offset, true, true, true
+	p.born, p.next, p.known, p.skipCommitted, p.sought = old.born, offset, true, true, true
 }
