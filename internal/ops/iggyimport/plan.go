@@ -11,9 +11,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// pendingOption marks a topic whose import is not finished. Its highest value is above the id of every user whose creation has begun.
-const pendingOption = metadata.OptImportPending
-
 // finished is the [plan.nextUser] of an import that has created everything.
 const finished = math.MaxUint32
 
@@ -56,13 +53,14 @@ func newPlan(inv *inventory, target *metadata.Catalog, logins map[string]login, 
 	return p, p.planUsers(logins)
 }
 
+// markPending marks an unfinished topic. The highest nextUser of all topics is above the id of every user whose creation has begun.
 func markPending(t *metadata.Topic, nextUser uint32) *metadata.Topic {
-	return t.WithOptions(nil, wire.Options{{Key: pendingOption, Value: wire.Uint32Value(nextUser)}})
+	return t.WithOptions(nil, wire.Options{{Key: metadata.OptImportPending, Value: wire.Uint32Value(nextUser)}})
 }
 
 func nextUserOf(target *metadata.Catalog) (next uint32) {
 	for t := range target.Topics() {
-		mark, _ := t.Derived.Get(pendingOption)
+		mark, _ := t.Derived.Get(metadata.OptImportPending)
 		id, err := mark.AsUint32()
 		if err != nil {
 			return finished

@@ -53,6 +53,6 @@ func (t *topic) pendingCopy() *metadata.Topic {
 func (t *topic) finishedCopy(there *metadata.Topic) *metadata.Topic {
 	o := optionsOf(&t.Topic)
 	done := there.WithOptions(o.explicit.Delete(metadata.OptReplicationFactor), o.derived)
-	done.Derived = done.Derived.Clone().Delete(pendingOption).Delete(metadata.OptSealSize)
+	done.Derived = done.Derived.Clone().Delete(metadata.OptImportPending).Delete(metadata.OptSealSize)
 	return done
 }
