@@ -40,6 +40,9 @@ type importIggyCmd struct {
 
 // Run makes one pass.
 func (c *importIggyCmd) Run(inv *invocation) (err error) {
+	if (c.AllowDeletion || c.IgnoreMembers) && !c.Final {
+		return badUsage("--allow-deletion and --ignore-members apply only with --final")
+	}
 	o := iggyimport.Options{
 		Exclude: iggyimport.Exclusions{Streams: c.ExcludeStreams, Topics: c.ExcludeTopics, Users: c.ExcludeUsers},
 		Final:   c.Final, DryRun: c.DryRun, AllowUnencrypted: c.AllowUnencrypted, SkipUnreadable: c.SkipUnreadable,

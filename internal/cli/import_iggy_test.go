@@ -58,3 +58,9 @@ func TestDumpOfEncryptedMessagesCanBeSent(t *testing.T) {
 	expect(exitOK, "at offset 0", "message send shop orders -p 1 --input-file", dump)
 	expect(exitOK, "green", withKey+"message poll shop orders 1 --first --show-headers")
 }
+
+func TestImportRefusesFlagsOfTheFinalPassWithoutIt(t *testing.T) {
+	for _, flag := range []string{"--allow-deletion", "--ignore-members"} {
+		expectOutput(t, "import iggy - "+flag, 2, "only with --final")
+	}
+}
