@@ -11,23 +11,58 @@ import (
 
 // ordinaryTests find the bugs whose steps too few random plans have. The keys are the test's package, and the bug.
 var ordinaryTests = map[string]map[string]string{
-	"client": {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"client":                 {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"internal/gateway/kafka": {"refusals-keep-memory": "TestWaitingConnectionsLeaveMemoryForProducersAndOtherUsers"},
 	"internal/node/controller": {
 		"drain-behind-drain": "TestDrainNamesTheBlockedDrainOfAnotherVoter",
 		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
 	},
+	"internal/node/keeper": {"floor-survives-purge": "TestPurgeBetweenTwoRounds"},
+	"internal/ops/backup":  {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
+		"no-stand-in-without-image": "TestReplicaWithoutTheStartOfItsImageStandsIn",
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
 		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
 	},
 	"internal/replica/transport": {"overflow-drops-all": "TestBurstThatOverflowsStillAdvances"},
-	"internal/testkit/sim":       {"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters"},
-	"server": {
-		"accept-before-commit":      "TestIsolatedPrimaryConfirmsNoAccept",
-		"producer-id-ahead":         "TestMirrorRemembersAProducerIDOfAWrongClock",
-		"quarantine-not-served":     "TestRepairFromAQuarantinedLog",
-		"replay-without-forwarding": "TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding",
+	"internal/state/coordinator": {
+		"conversion-renews-sessions": "TestConversionsDoNotKeepADeadClassicMemberAlive",
+		"corrupt-coordinator-record": "TestLostRecordStopsTheMachine",
+		"former-topic-id-assigned":   "TestPartitionOfAFormerTopicIDGetsNoNewOwner",
+		"revocation-never-confirmed": "TestPartitionsThatWereNeverTakenNeedNoRelease",
+		"transaction-number-reused":  "TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead",
 	},
+	"internal/state/partition": {"corrupt-marker-unreported": "TestLostMarkerIsReported"},
+	"internal/testkit/sim": {
+		"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters",
+		"move-ends-early":         "TestGrowthWaitsForNewVoter",
+	},
+	"server": {
+		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
+		"cut-off-node-keeps-workers":  "TestCutOffNodeReportsNoEmptyQueue",
+		"dead-letter-dropped":         "TestDeadLettersOutlastAForbiddenOrDeletedTopic",
+		"dead-letter-on-full-disk":    "TestRejectedJobDoesNotKeepTheDisksFull",
+		"destination-unused":          "TestRecoverFromTheDestinationOfAMove",
+		"http-keeps-dead-node":        "TestHTTPClientLeavesANodeThatCannotServe",
+		"inbound-firewall":            "TestCutOffNodeSendsIggyClientsAway",
+		"leaderless-partition-stalls": "TestGoClientIsServedBesideLeaderlessPartitions",
+		"mirror-ignores-shared-group": "TestServicesThatShareAGroupMoveSeparately",
+		"mirror-ignores-transactions": "TestMirrorFollowsItsSource",
+		"mirror-misses-tombstones":    "TestMirrorFollowsItsSource",
+		"old-volume":                  "TestRestartedNodeDoesNotServeByRevokedPermissions",
+		"outbound-firewall":           "TestFaultTable",
+		"producer-id-ahead":           "TestMirrorRemembersAProducerIDOfAWrongClock",
+		"promotion-strands-reader":    "TestMirrorCopiesOffsetsOnlyAfterTheOutput",
+		"quarantine-not-served":       "TestRepairFromAQuarantinedLog",
+		"queue-keeps-primaries":       "TestCutOffNodeReportsNoEmptyQueue",
+		"queue-reset-repeated":        "TestLostReplyDoesNoHarm",
+		"refused-send-overtaken":      "TestClusterOrderUnderLoad",
+		"replay-without-forwarding":   "TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding",
+		"stale-follower":              "TestCutOffReplicaServesNoCompactedMessages",
+		"trim-repeated":               "TestLostReplyDoesNoHarm",
+		"two-lost-disks":              "TestReplacementTakesNoEntriesFromSecondCluster",
+	},
+	"whippettest": {"seek-reports-target": "TestSeekReportsTheCommittedOffset"},
 }
 
 func hasOrdinaryTest(bug string) bool {
