@@ -157,7 +157,7 @@ func TestNothingOvertakesAnUpdateThatAFullDiskRefuses(t *testing.T) {
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
 		k, c := startHeldTable(f)
 		f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].host.Metrics().Reserve - 1<<10)
-		time.Sleep(2 * time.Second) // virtual; the node measures its disk
+		f.await("a full disk", f.running[1].host.SpaceLow)
 		k.want("the refused batch", c.updateUntilRefused(), kerr.KafkaStorageError)
 		c.wantNoFurtherUpdate()
 	})
