@@ -3,8 +3,10 @@ package transport
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // reached reports whether a's link to node 2 leads to the process with the given run ID.
@@ -49,4 +51,16 @@ func testSuccessorAtSameAddressReplacesLink(t *testing.T, nw *network) {
 	resolved.Store(new(l.Addr().String()))
 	nw.start(t, 2, []string{a.address}, l, func(c *Config) { c.Hello.Run = 2 })
 	eventually(t, "a link to the successor", func() bool { return reached(a, 2) })
+}
+
+// A node that joins may dial a peer just before that one learns of it.
+func TestJoiningNodeRedialsSoonAfterARefusal(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, nw *network) {
+		a, b := nw.pair(t, func(c *Config) { c.Peers = nil }, func(c *Config) { c.Hello.Joined, c.RedialMax = 7, time.Hour })
+		eventually(t, "the refusal", func() bool { return strings.Contains(b.log.String(), "node tables still differ") })
+		if err := a.SetPeers([]Peer{{NodeID: 2, Joined: 7, Address: b.address}}); err != nil {
+			t.Fatal(err)
+		}
+		waitUp(t, b, 1)
+	})
 }
