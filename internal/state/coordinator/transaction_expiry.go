@@ -54,10 +54,11 @@ func (l *Leader) reserve(owner User, growth int, share share, inUse string) erro
 func (l *Leader) idleIDs(ids ownerIDs, age time.Duration) iter.Seq[*storedTransaction] {
 	return func(yield func(*storedTransaction) bool) {
 		now, cutoff := l.timestamp(), l.cutoff(age)
+		// A time after now is from a wrong clock. Such an id ages from the clock's correction, and must not shield the ids that follow.
+		futureIsIdle := l.now-l.steadySince > age
 		for _, list := range ids {
-			// A time after now is from a wrong clock, and must not shield the ids that follow.
 			for t := list.oldest; t != nil && (t.used < cutoff || t.used > now); t = t.newer {
-				if t.used <= now && !t.phase.Open() && !l.isChanging(t.id) && !yield(t) {
+				if (t.used <= now || futureIsIdle) && !t.phase.Open() && !l.isChanging(t.id) && !yield(t) {
 					return
 				}
 			}

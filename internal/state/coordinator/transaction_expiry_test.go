@@ -112,6 +112,26 @@ func TestIDFromTheFutureDoesNotShieldOthers(t *testing.T) {
 	wantEqual(r, r.has("idle"), false)
 }
 
+func TestIDsFromTheFutureAgeFromTheClocksCorrection(t *testing.T) {
+	for _, failover := range []bool{false, true} {
+		r, wall := newBudgetedRig(t, NewBudget(groupsAccount(1<<20))), clock.NewManual(2e15)
+		r.leader.cfg.Clock = wall
+		r.tick()
+		r.now += 2 * evictionAge // the leader's own age does not count
+		r.fillIDs(alice, "a")
+		wall.Jump(-100 * TransactionalIDRetention)
+		if failover {
+			r.want(errors.Join(r.leader.Lead(0, false), r.leader.Lead(0, true)), nil)
+		}
+		r.want(r.initAlone(alice, "b000000"), command.ErrTooManyTransactions)
+		r.now += evictionAge
+		r.want(r.initAlone(alice, "b000000"), command.ErrTooManyTransactions)
+		r.now += time.Second
+		r.want(r.initAlone(alice, "b000000"), nil)
+		wantEqual(r, [...]bool{r.has("a000000"), r.has("a000001")}, [...]bool{false, true})
+	}
+}
+
 func TestFullCoordinatorEvictsTheOwnersIdleIDs(t *testing.T) {
 	account := groupsAccount(1 << 20)
 	r := newBudgetedRig(t, NewBudget(account))
