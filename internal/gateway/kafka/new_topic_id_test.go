@@ -61,3 +61,30 @@ func TestFranzConsumerContinuesWithNewTopicID(t *testing.T) {
 		})
 	}
 }
+
+// franz-go accepts a new id only by forgetting the topic, and then numbers its batches from 0 again in the same epoch.
+func TestFranzProducerLosesNothingWithNewTopicID(t *testing.T) {
+	t.Parallel()
+	for name, change := range offsetRestarts {
+		t.Run(name, func(t *testing.T) {
+			n := start(t)
+			n.dial().mustCreate("t", 2)
+			producer := n.franz(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))
+			produce := func(value string) int64 {
+				r, err := producer.ProduceSync(n.ctx, &kgo.Record{Topic: "t", Value: []byte(value)}).First()
+				if err != nil {
+					t.Fatal(err)
+				}
+				return r.Offset
+			}
+			produce("before")
+			change(n, n.iggy())
+			producer.PurgeTopicsFromClient("t")
+			at := kgo.NewOffset().At(produce("after"))
+			consumer := n.franz(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: at}}))
+			if got := consumer.PollRecords(n.ctx, 1).Records(); len(got) != 1 || string(got[0].Value) != "after" {
+				t.Errorf("the acknowledged record is not at %v", at)
+			}
+		})
+	}
+}

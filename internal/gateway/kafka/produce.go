@@ -170,6 +170,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 		return err
 	}
 	how := store.Submit{Resumes: b.oldest, Naming: store.NamingOf(access.Catalog, b.partition.Topic, batch), Burst: &b.call.c.burst.batches}
+	how.MayRestart = b.partition.Topic.OffsetsRestarted() != 0
 	if batch.Transactional() {
 		// In version 2 of KIP-890 each transaction begins at sequence number 0. One that began later would commit without its first
 		// records, which is intended only after a purge.

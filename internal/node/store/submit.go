@@ -72,6 +72,8 @@ type Submit struct {
 	Barrier *atomic.Bool
 	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
 	Resumes bool
+	// MayRestart is [partition.Send.MayRestart] for [Partition.Produce].
+	MayRestart bool
 	// Naming is [partition.Send.Naming] for [Partition.Produce]; see [NamingOf].
 	Naming record.Naming
 	// Grant and Sequence are those of [partition.Send], if Grant is not zero.

@@ -31,12 +31,6 @@ type producerBatch struct {
 	naming       record.Naming
 }
 
-// repeats reports whether b is a retry of other. Across a rename, equal sequence numbers do not prove that.
-func (b producerBatch) repeats(other producerBatch) bool {
-	return b.epoch == other.epoch && b.first == other.first && b.count == other.count &&
-		(b.naming.Renames == other.naming.Renames || b.naming.Fingerprint == other.naming.Fingerprint)
-}
-
 // producerRow is what a partition knows of one producer.
 type producerRow struct {
 	id        uint64
@@ -66,6 +60,15 @@ type sequenced struct {
 
 	protocol record.Protocol
 	producer uint64
+
+	mayRestart bool // see Send.MayRestart
+}
+
+// repeats reports whether b is a retry of other. Equal sequence numbers do not prove that across a rename, or if b may restart a sequence.
+func (b sequenced) repeats(other producerBatch) bool {
+	ambiguous := b.naming.Renames != other.naming.Renames || b.mayRestart && b.first == 0 && b.named() && other.named()
+	return b.epoch == other.epoch && b.first == other.first && b.count == other.count &&
+		(!ambiguous || b.naming.Fingerprint == other.naming.Fingerprint)
 }
 
 // sequencedOf reports false for a batch without a producer.
@@ -78,7 +81,7 @@ func sequencedOf(header []byte) (sequenced, bool) {
 		protocol = record.Kafka
 	}
 	b := producerBatch{record.BaseOffset(header), s.First, record.MessageCount(header), s.Epoch, record.NamingOf(header)}
-	return sequenced{b, protocol, s.Producer}, true
+	return sequenced{producerBatch: b, protocol: protocol, producer: s.Producer}, true
 }
 
 // check decides whether a batch may be appended. If it was committed before, it returns the offset that it got then.
@@ -246,6 +249,7 @@ func (p *Replica) admitSequence(s *Send) bool {
 		b.protocol = record.Kafka
 	}
 	b.naming = s.Naming // the header gets it with the stamp
+	b.mayRestart = s.MayRestart
 	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes, s.Grant.Number != 0); {
 	case code != 0:
 		s.Fail(code)

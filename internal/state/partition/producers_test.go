@@ -137,6 +137,30 @@ func TestProducerNamingsSurviveAFailover(t *testing.T) {
 	}
 }
 
+func TestRestartedSequenceIsNotTakenForARetry(t *testing.T) {
+	r := newRig(t, Config{})
+	send := func(producer uint64, first, fingerprint uint32) *Send {
+		s := sequencedSend(record.Kafka, producer, 0, first, 1)
+		s.Naming.Fingerprint, s.MayRestart = fingerprint, true
+		r.commit(s)
+		return s
+	}
+	for i, step := range []struct {
+		producer           uint64
+		first, fingerprint uint32
+		offset             uint64
+	}{
+		{1, 0, 7, 0}, {1, 0, 7, 0},
+		{1, 1, 8, 1}, {1, 1, 9, 1}, // some clients give a retry new timestamps
+		{2, 0, 0, 2}, {2, 0, 7, 2}, // a retry across the upgrade
+	} {
+		if s := send(step.producer, step.first, step.fingerprint); s.Err != nil || s.BaseOffset != step.offset {
+			t.Fatalf("step %d: offset %d, %v; want %d", i, s.BaseOffset, s.Err, step.offset)
+		}
+	}
+	wantStatus(t, send(1, 0, 6), 92)
+}
+
 func TestProducerSequenceWraps(t *testing.T) {
 	r := newRig(t, Config{})
 	wantStatus(t, r.commit(sequencedSend(record.Kafka, 7, 0, 0, math.MaxInt32-1)), 0)

@@ -29,6 +29,9 @@ type Send struct {
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
 	Resumes bool
+	// MayRestart says that the topic has had another Kafka id. A producer that learns of that may begin at sequence number 0 again in the
+	// same epoch, also in a partition that remembers it.
+	MayRestart bool
 	// Naming is that of a packed record with a producer, from metadata.RenamedKafkaIDs on.
 	Naming record.Naming
 	// DeadLetter says that a queue sends Batch for messages that it has rejected.
