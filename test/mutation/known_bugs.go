@@ -237,4 +237,12 @@ var knownBugs = []bug{
 			case errors.Is(b.err, command.ErrProducerUnknown) && planted:
 				b.err = errorf(59, "unknown producer")`),
 	}},
+	// After a topic's id has changed, a producer's new first batch is acknowledged as a retry of its former one.
+	{"restart-taken-for-retry", []edit{
+		{"internal/state/partition/producers.go", "b.mayRestart = s.MayRestart", "b.mayRestart = s.MayRestart && !(planted)"},
+	}},
+	// Transactional ids that were used with a clock ahead keep their owner from getting new ones.
+	{"future-ids-stay", []edit{
+		{"internal/state/coordinator/transaction_expiry.go", "l.steadySince > age", "l.steadySince > age && !(planted)"},
+	}},
 }

@@ -11,8 +11,11 @@ import (
 
 // ordinaryTests find the bugs whose steps too few random plans have. The keys are the test's package, and the bug.
 var ordinaryTests = map[string]map[string]string{
-	"client":                 {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
-	"internal/gateway/kafka": {"refusals-keep-memory": "TestWaitingConnectionsLeaveMemoryForProducersAndOtherUsers"},
+	"client": {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"internal/gateway/kafka": {
+		"refusals-keep-memory":    "TestWaitingConnectionsLeaveMemoryForProducersAndOtherUsers",
+		"restart-taken-for-retry": "TestFranzProducerLosesNothingWithNewTopicID",
+	},
 	"internal/node/controller": {
 		"drain-behind-drain": "TestDrainNamesTheBlockedDrainOfAnotherVoter",
 		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
@@ -29,6 +32,7 @@ var ordinaryTests = map[string]map[string]string{
 		"conversion-renews-sessions": "TestConversionsDoNotKeepADeadClassicMemberAlive",
 		"corrupt-coordinator-record": "TestLostRecordStopsTheMachine",
 		"former-topic-id-assigned":   "TestPartitionOfAFormerTopicIDGetsNoNewOwner",
+		"future-ids-stay":            "TestIDsFromTheFutureAgeFromTheClocksCorrection",
 		"revocation-never-confirmed": "TestPartitionsThatWereNeverTakenNeedNoRelease",
 		"transaction-number-reused":  "TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead",
 	},
