@@ -141,6 +141,9 @@ func (a *actor) finish(s *model.Send, conf client.Confirmation, err error) {
 	case err == nil:
 		a.history.Finish(s, model.Acknowledged, model.NoOffset)
 	case errors.Is(err, client.ErrOutcomeUnknown):
+		if strings.Contains(err.Error(), "the topic was deleted or recreated") {
+			a.history.StaleTopic(s)
+		}
 		a.history.Finish(s, model.Unknown, 0)
 		a.saw("outcome unknown")
 	default:

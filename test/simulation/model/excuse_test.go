@@ -104,6 +104,11 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
 		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
 
+		"send abandoned after a deletion": {abandoned(AllPartitions, true, 0), ""},
+		"send abandoned after a discard":  {abandoned(only.ID, true, 0), NoStall},
+		"send abandoned late":             {abandoned(AllPartitions, true, 2*StallBound), NoStall},
+		"send failed after a deletion":    {abandoned(AllPartitions, false, 0), NoStall},
+
 		"guaranteed delivery": {func(s *script) { s.StayWithinGuarantees(); s.leaveUnread(1000); s.stallReader() }, NoStall},
 		"guaranteed message":  {func(s *script) { s.StayWithinGuarantees(); s.ack(0); s.destroy(Lost); s.readAll() }, NoLoss},
 	} {
@@ -223,4 +228,18 @@ func TestTally(t *testing.T) {
 // salvageNothing is an empty read of a copy that has offset 0. It must include what was committed before a time.
 func (s *script) salvageNothing(due Time) {
 	s.Read(Read{Partition: only, Span: Span{s.now(), s.now()}, EndAsOf: due, Checks: NoLoss, Demanded: map[uint64]bool{0: true}})
+}
+
+// abandoned replaces partitions, and then ends a timed send with an unknown outcome.
+func abandoned(replaced uint32, staleTopic bool, after time.Duration) func(*script) {
+	return func(s *script) {
+		s.Reset(Partition{only.Topic, replaced}).Done()
+		send := s.Send(Send{Partition: only, Timed: true})
+		if s.clock += after; staleTopic {
+			s.StaleTopic(send)
+		}
+		s.Finish(send, Unknown, 0)
+		s.clock += StallBound
+		s.Healthy(0, []Partition{only})
+	}
 }

@@ -74,6 +74,8 @@ type Send struct {
 	offset  uint64
 	stamp   Time // its timestamp
 	readAt  Time // when that was first read; 0 = never
+
+	staleTopic bool // see [History.StaleTopic]
 }
 
 func (s *Send) String() string {

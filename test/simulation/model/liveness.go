@@ -61,11 +61,28 @@ func (h *History) Healthy(since Time, partitions []Partition) {
 	h.windows = append(h.windows, window{Span{since, h.now()}, partitions})
 }
 
+// StaleTopic records that a client did not repeat an interrupted send, because it found that the topic had been recreated.
+func (h *History) StaleTopic(s *Send) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s.staleTopic = true
+}
+
+// mayAbandon reports whether the client of a send could not tell if that had reached a deleted topic or its successor.
+func (c *checker) mayAbandon(s *Send) bool {
+	return s.staleTopic && slices.ContainsFunc(c.excuses, func(x excuse) bool {
+		return x.cause == Replaced && x.partition.ID == AllPartitions && x.applies(s.Partition, forever, Span{0, s.span.To})
+	})
+}
+
 // checkStalls checks that timed sends to healthy partitions were acknowledged, and delivered to the timed readers, within the bound.
 func (c *checker) checkStalls(w window) {
 	for _, s := range c.sends {
 		deadline := s.span.From + StallBound
 		if !s.Timed || s.span.From < w.span.From || deadline > w.span.To || !slices.Contains(w.healthy, s.Partition) {
+			continue
+		}
+		if s.span.To <= deadline && c.mayAbandon(s) {
 			continue
 		}
 		if s.outcome != Acknowledged || s.span.To > deadline {
