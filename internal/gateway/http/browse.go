@@ -240,7 +240,7 @@ func (b *browser) forward(from wire.PollingStrategy) error {
 func (b *browser) backward(before uint64) error {
 	for step, stretch := uint64(1), 0; before > 0 && !b.over(); {
 		wanted := min(step, b.step())
-		begin, read, scanned := before-min(before, wanted<<stretch), b.read, b.scanned
+		begin, read, scanned, undecoded := before-min(before, wanted<<stretch), b.read, b.scanned, b.undecoded
 		var found []browsed
 		first, abandoned := before, false
 		for at := begin; at < before && !abandoned && b.scanned-scanned <= 2*browseStep; {
@@ -265,11 +265,9 @@ func (b *browser) backward(before uint64) error {
 			}
 			at = last + 1
 		}
-		if abandoned {
-			break
-		}
 		switch seen := uint64(b.scanned - scanned); {
-		case seen > 2*browseStep: // the range reaches far into a denser part
+		case abandoned, seen > 2*browseStep: // the time is over, or the range reaches far into a denser part
+			b.scanned, b.undecoded = scanned, undecoded // its messages count when the step is repeated
 			stretch = max(0, stretch-2)
 			continue
 		case seen < wanted:
