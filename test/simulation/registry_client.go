@@ -23,14 +23,16 @@ type registryClient struct {
 	ctx       context.Context
 	name      string
 	transport *http.Transport
+	copiedAt  model.Time // up to when the copy that it checks has all ids
 }
 
 func (w *world) newRegistryClient(ctx context.Context, name string, dial simnet.Dialer) registryClient {
-	return registryClient{w, ctx, name, &http.Transport{DialContext: func(_ context.Context, _, to string) (net.Conn, error) {
+	transport := &http.Transport{DialContext: func(_ context.Context, _, to string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, patience) // net/http continues a dial after its request has ended
 		defer cancel()
 		return dial(ctx, to)
-	}}}
+	}}
+	return registryClient{w: w, ctx: ctx, name: name, transport: transport}
 }
 
 func (c registryClient) with(ctx context.Context) registryClient {
@@ -76,7 +78,7 @@ func (c registryClient) named(n *node, id int, text string) {
 	if n.index < maxNodes {
 		c.report(n, c.w.registry.Named(id, text))
 	} else {
-		c.report(n, c.w.registry.NamedByCopy(id, text))
+		c.report(n, c.w.registry.NamedByCopy(id, text, c.copiedAt))
 	}
 }
 

@@ -26,6 +26,7 @@ func (w *world) verifyRegistryCopy(name string, n *node, asOf model.Time) {
 	}
 	c := w.newRegistryClient(w.ctx, name, w.dialer(clientHost))
 	defer c.close()
+	c.copiedAt = asOf
 	if c.verify(n, asOf) {
 		w.rec.saw(name + ": " + lackedNewestID)
 	}

@@ -46,17 +46,30 @@ func (s *Schemas) Named(id int, text string) error {
 		s.ids[id] = namedSchema{text, s.h.now()}
 	}
 	s.mu.Unlock()
-	return s.NamedByCopy(id, text)
+	return s.NamedByCopy(id, text, forever)
 }
 
-// NamedByCopy is Named for a restored, rebuilt or failed-over cluster, whose ids do not bind the original.
-func (s *Schemas) NamedByCopy(id int, text string) error {
+// NamedByCopy is Named for a restored, rebuilt or failed-over cluster, whose ids do not bind the original. It has all ids up to asOf.
+func (s *Schemas) NamedByCopy(id int, text string, asOf Time) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if first, known := s.ids[id]; known && first.text != text && !s.mayReuse() {
+	if first, known := s.ids[id]; known && first.text != text && !s.mayReuse() && !s.skippedSince(asOf, id) {
 		return fmt.Errorf("id %d names %s, but at %v it named %s", id, text, first.since, first.text)
 	}
 	return nil
+}
+
+// skippedSince reports whether a recovery has made the cluster skip ahead to an id after a time. A copy from that time makes the same skip
+// plus one id per second, which the simulated writers can outpace.
+func (s *Schemas) skippedSince(asOf Time, id int) bool {
+	const leastSkip = 10_000
+	highest := 0
+	for other, named := range s.ids {
+		if named.since <= asOf {
+			highest = max(highest, other)
+		}
+	}
+	return id > highest+leastSkip && s.h.HasRecovery(SchemaLog)
 }
 
 // Versioned records the id of a version of the shared subject.
