@@ -225,7 +225,7 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		switch {
 		case w == nil || k.inFlight >= k.limit(l):
 			return step{kind: stepWait, until: k.attend(now, fx)}
-		case w.ambiguous && !replayable(w, l):
+		case w.ambiguous && !k.replayable(w, l):
 			k.settleUnknown(w, errNotReplayable, fx)
 			continue
 		case w.ambiguous && w.op.Partition() && w.tooOld(now):
@@ -324,8 +324,10 @@ func (k *laneCore) limit(l *link) int {
 // replayable reports whether a write of unknown outcome may be written to l. A partition remembers the numbers of an identity across
 // connections, which an Apache Iggy server cannot prove. The metadata forgets them when a closed connection is logged out. No change
 // passes one of unknown outcome, so a new session that has any numbers has inherited all.
-func replayable(w *write, l *link) bool {
-	carried := l.ident == w.ident && l.caps.whippet && l.caps.cluster == w.cluster
+func (k *laneCore) replayable(w *write, l *link) bool {
+	// A standalone node gets another id when it becomes a cluster. The check of the topic then tells whether it has the same data.
+	sameCluster := l.caps.cluster == w.cluster || k.verify && w.cluster == command.ClusterID(command.StandaloneCluster)
+	carried := l.ident == w.ident && l.caps.whippet && sameCluster
 	if w.op.Partition() || w.effect.Repeatable() {
 		return w.on == l || carried
 	}

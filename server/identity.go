@@ -5,12 +5,10 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/zeebo/xxh3"
-
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // identify determines the node's id and TCP address as far as the configuration does. establish does the rest for a node of a cluster.
@@ -34,14 +32,8 @@ func (s *Server) identify() error {
 		}
 		c.TCP.Address = net.JoinHostPort(host, strconv.Itoa(int(n.Ports.TCP)))
 	}
-	s.id = clusterID(standaloneCluster)
+	s.id = command.ClusterID(standaloneCluster)
 	return nil
-}
-
-// clusterID derives the id that nodes and data directories are checked against.
-func clusterID(name string) wire.U128 {
-	sum := xxh3.HashString128(name)
-	return wire.U128{Lo: sum.Lo, Hi: sum.Hi}
 }
 
 // explainForeignDirectory explains, in terms of the configuration, that the data directory belongs to another node.

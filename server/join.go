@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/replica/transport"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -251,6 +252,6 @@ func (s *Server) keepFounders() error {
 }
 
 func clusterBytes(name string) (id [16]byte) {
-	wire.PutU128(id[:], clusterID(name))
+	wire.PutU128(id[:], command.ClusterID(name))
 	return id
 }

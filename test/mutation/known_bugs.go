@@ -245,4 +245,6 @@ var knownBugs = []bug{
 	{"future-ids-stay", []edit{
 		{"internal/state/coordinator/transaction_expiry.go", "l.steadySince > age", "l.steadySince > age && !(planted)"},
 	}},
+	// An interrupted send blocks a Go producer if its standalone node returns as a cluster.
+	{"clustering-blocks-producer", []edit{{"client/lane.go", "|| k.verify && w.cluster", "|| k.verify && !(planted) && w.cluster"}}},
 }

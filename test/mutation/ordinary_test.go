@@ -43,6 +43,7 @@ var ordinaryTests = map[string]map[string]string{
 	},
 	"server": {
 		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
+		"clustering-blocks-producer":  "TestGoClientRepeatsASendAfterItsNodeHasBecomeACluster",
 		"cut-off-node-keeps-workers":  "TestCutOffNodeReportsNoEmptyQueue",
 		"dead-letter-dropped":         "TestDeadLettersOutlastAForbiddenOrDeletedTopic",
 		"dead-letter-on-full-disk":    "TestRejectedJobDoesNotKeepTheDisksFull",
