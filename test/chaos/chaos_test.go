@@ -43,6 +43,9 @@ const (
 // fixturePayloads are the messages of the topic's first partitions.
 var fixturePayloads = [][]string{{"plain-0", "plain-1", "plain-2", "encrypted-0", "encrypted-1"}, {"plain-3"}, {"encrypted-2"}}
 
+// fixtureGap is the number of offsets skipped after them. The fixture's node was killed in another boot, which looks like a power failure.
+const fixtureGap = 1 << 16
+
 func TestMain(m *testing.M) { harness.Main(m) }
 
 // TestScaling takes a standalone node to 3 nodes, and then to 6 and back to 3, repeatedly in the long form.

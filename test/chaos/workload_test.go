@@ -198,7 +198,11 @@ func (w *workload) checkLog(partition uint32, log []harness.Logged, existing [][
 		old = existing[partition]
 	}
 	for i := range log {
-		if log[i].Offset != uint64(i) || i < len(old) && string(log[i].Payload) != old[i] {
+		want := uint64(i)
+		if len(old) > 0 && i >= len(old) {
+			want += fixtureGap
+		}
+		if log[i].Offset != want || i < len(old) && string(log[i].Payload) != old[i] {
 			return fmt.Errorf("message %d has offset %d and payload %.20q", i, log[i].Offset, log[i].Payload)
 		}
 		log[i].ID = harness.PayloadID(log[i].Payload) // only the Go client sets it
