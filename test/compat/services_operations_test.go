@@ -116,7 +116,9 @@ func writeHalfPromoted(t *testing.T, s *site, name string) {
 func checkHalfPromoted(t *testing.T, s *site, name string) {
 	mirror, promoted, following := "half-"+name, "promoted-"+name, "following-"+name
 	if !s.restored() {
-		runCommand(t, s.cluster, "mirror", "update", mirror, "--bootstrap", s.source.address())
+		for _, each := range []string{inCheckpoint, inLog} { // a promotion waits for the other mirrors of its source
+			runCommand(t, s.cluster, "mirror", "update", "half-"+each, "--bootstrap", s.source.address())
+		}
 		s.awaitMirrorStates(t, mirror, following+"=mirroring", promoted+"=promoted")
 	}
 	s.produce(t, promoted, "new")
