@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,6 +43,14 @@ func decodeFilter(f kmsg.DeleteACLsRequestFilter) (_ acl.Filter, matchable bool,
 	}
 	empty := func(text *string) bool { return text != nil && *text == "" }
 	return filter, !empty(f.ResourceName) && !empty(f.Principal) && !empty(f.Host), nil
+}
+
+// startDescribeACLs copies the tagged fields out of the request's buffer.
+func (c *conn) startDescribeACLs(req *kmsg.DescribeACLsRequest) finisher {
+	var copied kmsg.Tags
+	req.UnknownTags.Each(func(tag uint32, field []byte) { copied.Set(tag, bytes.Clone(field)) })
+	req.UnknownTags = copied
+	return c.withAccess(func(access *broker.Access) kmsg.Response { return c.describeACLs(access, req) })
 }
 
 func (c *conn) describeACLs(access *broker.Access, req *kmsg.DescribeACLsRequest) kmsg.Response {

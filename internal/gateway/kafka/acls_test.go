@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -250,4 +251,29 @@ func TestDenyEndsAnOpenTransaction(t *testing.T) {
 	must(0, send())
 	root.mustSucceed(aclprobe.CreateACLs(rule(acl.Deny, "tenant", acl.Write, acl.TransactionalID, "x")))
 	wantCode(t, "the second batch", kerr.TransactionalIDAuthorizationFailed.Code, send())
+}
+
+// The requests wait behind a fetch, so each is read into the buffer of an earlier one that is still unanswered.
+func TestRevokedUsersOutliveTheirRequestsBuffer(t *testing.T) {
+	c := start(t).dial()
+	c.mustCreate("t", 1)
+	fetch := fetchRequest("t", 1000, 0)
+	fetch.MinBytes, fetch.MaxWaitMillis = 1, 100
+	c.send(fetch)
+	req, deleted := aclprobe.DescribeACLs(acl.Filter{}), []string{"a", "b", "c", "d"}
+	req.Version = 3
+	for _, name := range deleted {
+		req.UnknownTags.Set(metadata.RevokedUsersTag, metadata.EncodeUserNames([]string{name}))
+		c.send(req)
+	}
+	c.receive(fetch)
+	var revoked []string
+	for range deleted {
+		c.receive(req).(*kmsg.DescribeACLsResponse).UnknownTags.Each(func(_ uint32, field []byte) {
+			revoked = append(revoked, must(metadata.DecodeUserNames(field))...)
+		})
+	}
+	if !slices.Equal(revoked, deleted) {
+		t.Errorf("got %q, want %q", revoked, deleted)
+	}
 }

@@ -68,7 +68,7 @@ func newAPITable() apiTable {
 		{key: kmsg.AddOffsetsToTxn, min: 0, max: 4, start: onTransaction((*conn).addOffsetsToTxn)},
 		{key: kmsg.EndTxn, min: 0, max: 5, start: onTransaction((*conn).endTxn)},
 		{key: kmsg.TxnOffsetCommit, min: 0, max: 5, start: onWriter((*conn).txnOffsetCommit)},
-		{key: kmsg.DescribeACLs, min: 1, max: 3, start: onWriter((*conn).describeACLs)},
+		{key: kmsg.DescribeACLs, min: 1, max: 3, start: onReader((*conn).startDescribeACLs)},
 		{key: kmsg.CreateACLs, min: 1, max: 3, start: onWriter((*conn).createACLs)},
 		{key: kmsg.DeleteACLs, min: 1, max: 3, start: onWriter((*conn).deleteACLs)},
 		// Covers topics, share groups and the node that answers.
@@ -125,7 +125,8 @@ func onReader[R kmsg.Request](start func(*conn, R) finisher) func(*conn, kmsg.Re
 	return func(c *conn, req kmsg.Request) finisher { return start(c, req.(R)) }
 }
 
-// onWriter adapts a handler that runs when all earlier requests have been answered. It must not use byte strings of the request.
+// onWriter adapts a handler that runs when all earlier requests have been answered. It must not use byte strings of the request,
+// which include the values of unknown tags.
 func onWriter[R kmsg.Request](handle func(*conn, *broker.Access, R) kmsg.Response) func(*conn, kmsg.Request) finisher {
 	return func(c *conn, req kmsg.Request) finisher {
 		return c.withAccess(func(access *broker.Access) kmsg.Response { return handle(c, access, req.(R)) })
