@@ -60,8 +60,10 @@ func (f *recordFixture) useSecondTab(t *testing.T) {
 		Date.now = now;
 	})`
 	f.fill("Contains", "draft")
-	f.check(f.eval(`(window.send = fetch, window.fetch = (url, o) => (window.bearer = o.headers.Authorization, send(url, o)), `+
-		storedToken+")", &token))
+	f.check(f.eval(`(window.send = fetch, window.fetch = (url, o) => (
+		window.bearer = o.headers?.Authorization ?? window.bearer, send(url, o)), `+storedToken+")", &token))
+	// A slow response makes the page probe the node, with a request that has no headers.
+	f.check(f.eval(`fetch(new URL('/servingz', location), {}).then((response) => response.text())`, nil))
 	other.check(other.eval(renew, nil))
 	f.wait(storedToken + " !== " + quote(token))
 	f.refresh()
