@@ -273,6 +273,7 @@ func (l *Log) applyCut(c *cut) (freed int64) {
 		old.source.gone.Store(true)
 		l.o.Handles.dropIndex(old)
 	}
+	l.detached = append(l.detached, l.segs[c.at+1:]...)
 	l.cuts++
 	l.written = min(l.written, c.st.Index)
 	s.source.gone.Store(true)

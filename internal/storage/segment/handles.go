@@ -307,6 +307,9 @@ func (h *Handles) index(s *seg) (record.Index, bool) {
 func (h *Handles) putIndex(s *seg, entries record.Index) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if s.retired { // while its index was being read
+		return
+	}
 	h.dropIndexLocked(s)
 	h.indexes[s] = h.indexLRU.PushFront(&sealedIndex{s, entries})
 	h.indexBytes += indexCost(entries)

@@ -197,6 +197,8 @@ type Log struct {
 	fatal    error
 	dirty    []*seg
 	dirtyDir []string
+	// detached have left segs, and are not deleted yet. Close releases them too, since a deletion may fail or never run.
+	detached []*seg
 	// dirChanges counts new names. A flush that began before one does not count for it.
 	dirChanges uint64
 	// inRound is the first round of the volume that has all of the log, needsRound the one that has the files which were closed unflushed.
@@ -621,7 +623,7 @@ func (l *Log) Close() error {
 		return nil
 	}
 	l.closed = true
-	segs := l.segs
+	segs := slices.Concat(l.segs, l.detached)
 	for _, s := range segs {
 		s.source.gone.Store(true)
 	}

@@ -96,6 +96,7 @@ func (l *Log) Reap() *Removal {
 		s.reaped = true
 		s.source.gone.Store(true)
 	}
+	l.detached = append(l.detached, r.segs...)
 	l.segs, l.sealed = slices.Clone(l.segs[n:]), slices.Clone(l.sealed[n:])
 	r.next = l.segs[0]
 	first := &l.segs[0].start

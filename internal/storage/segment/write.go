@@ -457,7 +457,8 @@ func (l *Log) removeSegment(s *seg) error {
 	hd := s.pin
 	s.pin = nil
 	s.created = false
-	l.dirty = slices.DeleteFunc(l.dirty, func(d *seg) bool { return d == s })
+	same := func(other *seg) bool { return other == s }
+	l.dirty, l.detached = slices.DeleteFunc(l.dirty, same), slices.DeleteFunc(l.detached, same)
 	l.mu.Unlock()
 	if hd != nil {
 		l.o.Handles.unpin(hd)
