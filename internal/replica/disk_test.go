@@ -72,6 +72,25 @@ func testStartsAfterPowerLoss(t *testing.T) {
 	}
 }
 
+// TestSuspicionIsDismissedOnFullDisk: nothing repeats a dismissal, so it must take effect even if it cannot be stored.
+func TestSuspicionIsDismissedOnFullDisk(t *testing.T) {
+	var refused atomic.Bool
+	h := openHost(t, testConfig(vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "suspects.meta") && !refused.Swap(true) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})))
+	h.dir.Suspects.Add(5, nodedir.TailLost)
+	h.dir.Suspects.Add(6, nodedir.TailLost) // or there is nothing to write
+	g := startGroup(t, h, groupConfig(5, &listMachine{t: t}))
+	waitFor(t, "the write of the table", refused.Load)
+	closeHost(t, h) // waits for the outcome
+	if g.Suspect() {
+		t.Error("the sole replica is still suspect")
+	}
+}
+
 // inLog tells the files of groups' logs from the node's own.
 func inLog(op vfs.Op) bool { return strings.HasPrefix(op.Name, "/data/groups/") }
 

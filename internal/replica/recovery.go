@@ -31,7 +31,7 @@ func (g *Group) dismissSuspicion() {
 		g.host.dir.Suspects.SetTruncated(g.cfg.ID, true)
 	}
 	if dismissed != 0 {
-		g.host.suspicions.put(suspicionNote{g, dismissed})
+		g.host.suspicions.put(suspicionNote{g: g, known: dismissed, dismissed: true})
 	}
 }
 
@@ -134,14 +134,15 @@ func (p *recoveryPort) Clear(known nodedir.Suspicion, goal uint64) bool {
 	if g.cfg.ID == MetadataGroup {
 		g.host.dir.Suspects.SetBound(goal)
 	}
-	g.host.suspicions.put(suspicionNote{g, known})
+	g.host.suspicions.put(suspicionNote{g: g, known: known})
 	return true
 }
 
 // suspicionNote asks the suspicion writer to clear what is known against a group. Without a group it only has the table written.
 type suspicionNote struct {
-	g     *Group
-	known nodedir.Suspicion
+	g         *Group
+	known     nodedir.Suspicion
+	dismissed bool // see nodedir.Recovered
 }
 
 // addSuspicion records a suspicion, and has it written in the background. Any goroutine.
@@ -155,7 +156,7 @@ func (h *Host) storeSuspicions(notes []suspicionNote) {
 	sound := make([]nodedir.Recovered, 0, len(notes))
 	notes = slices.DeleteFunc(notes, func(n suspicionNote) bool { return n.g == nil })
 	for _, n := range notes {
-		sound = append(sound, nodedir.Recovered{Group: n.g.cfg.ID, Known: n.known})
+		sound = append(sound, nodedir.Recovered{Group: n.g.cfg.ID, Known: n.known, Dismissed: n.dismissed})
 	}
 	for i, err := range h.dir.Suspects.Clear(sound) {
 		g := notes[i].g

@@ -258,12 +258,14 @@ func (s *Suspects) Save() error {
 type Recovered struct {
 	Group group.ID
 	Known Suspicion
+	// Dismissed says that the suspicion never applied. Its end need not be durable, since the next start evaluates it again.
+	Dismissed bool
 }
 
 var errNewSuspicion = errors.New("nodedir: replica became suspect again")
 
-// Clear ends the suspicion of replicas, and writes the table in any case. The error of each is nil when that is durable; else the
-// replica is as suspect as before, or more.
+// Clear ends the suspicion of replicas, and writes the table in any case. The error of each is nil when that is durable or
+// need not be; else the replica is as suspect as before, or more.
 func (s *Suspects) Clear(sound []Recovered) []error {
 	before := make([]Suspicion, len(sound))
 	errs := make([]error, len(sound))
@@ -287,6 +289,9 @@ func (s *Suspects) Clear(sound []Recovered) []error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, x := range sound {
+		if x.Dismissed {
+			continue
+		}
 		s.table.groups[x.Group] = s.table.of(x.Group) | before[i]
 		if errs[i] == nil {
 			errs[i] = err

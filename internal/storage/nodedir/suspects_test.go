@@ -17,14 +17,14 @@ func TestNewSuspicionWhileClearing(t *testing.T) {
 		if _, err := d.Renew(d.Identity().Directory); err != nil {
 			t.Fatal(err)
 		}
-		if errs := d.Suspects.Clear([]Recovered{{5, TailLost}}); errs[0] == nil {
+		if errs := d.Suspects.Clear([]Recovered{{Group: 5, Known: TailLost}}); errs[0] == nil {
 			t.Error("a group is sound that has lost everything")
 		}
 		all := TailLost | VotesLost | LogLost
 		if got, stored := d.Suspects.Of(5), open(t, testConfig(fs.KillClone())).Suspects.Of(5); got != all || stored != all {
 			t.Errorf("suspicion %d, the file says %d", got, stored)
 		}
-		if errs := d.Suspects.Clear([]Recovered{{5, all}}); errs[0] != nil {
+		if errs := d.Suspects.Clear([]Recovered{{Group: 5, Known: all}}); errs[0] != nil {
 			t.Error(errs[0])
 		}
 		if got, stored := d.Suspects.Of(5), open(t, testConfig(fs.KillClone())).Suspects.Of(5); got != 0 || stored != 0 {
@@ -43,7 +43,7 @@ func TestNewSuspicionWhileClearing(t *testing.T) {
 		})))
 		d.Suspects.Add(5, TailLost)
 		d.Suspects.Add(6, TailLost) // else there is nothing to write
-		if errs := d.Suspects.Clear([]Recovered{{5, TailLost}}); !errors.Is(errs[0], broken) {
+		if errs := d.Suspects.Clear([]Recovered{{Group: 5, Known: TailLost}}); !errors.Is(errs[0], broken) {
 			t.Errorf("outcome %v", errs[0])
 		}
 		if got := d.Suspects.Of(5); got != TailLost|VotesLost {
