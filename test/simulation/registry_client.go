@@ -74,11 +74,12 @@ func (c registryClient) report(n *node, violation error) {
 	}
 }
 
-func (c registryClient) named(n *node, id int, text string) {
+// named checks an id. A copy may have assigned it by itself if it is newer than asOf.
+func (c registryClient) named(n *node, id int, text string, asOf model.Time) {
 	if n.index < maxNodes {
 		c.report(n, c.w.registry.Named(id, text))
 	} else {
-		c.report(n, c.w.registry.NamedByCopy(id, text, c.copiedAt))
+		c.report(n, c.w.registry.NamedByCopy(id, text, asOf))
 	}
 }
 
@@ -88,7 +89,7 @@ func (c registryClient) register(n *node, subject, text string) (id int, err err
 		return 0, err
 	}
 	c.w.debug(c.name, "%s has registered version %d of %s with id %d", n.name, reply.Version, subject, reply.ID)
-	if c.named(n, reply.ID, text); subject == sharedSubject && n.index < maxNodes {
+	if c.named(n, reply.ID, text, c.copiedAt); subject == sharedSubject && n.index < maxNodes {
 		c.report(n, c.w.registry.Versioned(reply.Version, reply.ID))
 	}
 	return reply.ID, nil
@@ -99,7 +100,7 @@ func (c registryClient) lookUp(n *node, id int, asOf model.Time) error {
 	var reply struct{ Schema string }
 	err := c.request(n, http.MethodGet, fmt.Sprint("/schemas/ids/", id), nil, &reply)
 	if err == nil {
-		c.named(n, id, reply.Schema)
+		c.named(n, id, reply.Schema, asOf)
 	} else if errors.Is(err, errNotFound) {
 		c.report(n, c.w.registry.NotFound(id, asOf))
 	}

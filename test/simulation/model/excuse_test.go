@@ -104,10 +104,11 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
 		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
 
-		"send abandoned after a deletion": {abandoned(AllPartitions, true, 0), ""},
-		"send abandoned after a discard":  {abandoned(only.ID, true, 0), NoStall},
-		"send abandoned late":             {abandoned(AllPartitions, true, 2*StallBound), NoStall},
-		"send failed after a deletion":    {abandoned(AllPartitions, false, 0), NoStall},
+		"send abandoned after a deletion": {abandoned(AllPartitions, true, 0, 0), ""},
+		"send abandoned after a discard":  {abandoned(only.ID, true, 0, 0), NoStall},
+		"send abandoned late":             {abandoned(AllPartitions, true, 0, 2*StallBound), NoStall},
+		"send failed after a deletion":    {abandoned(AllPartitions, false, 0, 0), NoStall},
+		"send abandoned much later":       {abandoned(AllPartitions, true, 2*time.Minute, 0), NoStall},
 
 		"guaranteed delivery": {func(s *script) { s.StayWithinGuarantees(); s.leaveUnread(1000); s.stallReader() }, NoStall},
 		"guaranteed message":  {func(s *script) { s.StayWithinGuarantees(); s.ack(0); s.destroy(Lost); s.readAll() }, NoLoss},
@@ -231,9 +232,11 @@ func (s *script) salvageNothing(due Time) {
 }
 
 // abandoned replaces partitions, and then ends a timed send with an unknown outcome.
-func abandoned(replaced uint32, staleTopic bool, after time.Duration) func(*script) {
+func abandoned(replaced uint32, staleTopic bool, before, after time.Duration) func(*script) {
 	return func(s *script) {
 		s.Reset(Partition{only.Topic, replaced}).Done()
+		s.Recovered(nil)
+		s.clock += before
 		send := s.Send(Send{Partition: only, Timed: true})
 		if s.clock += after; staleTopic {
 			s.StaleTopic(send)

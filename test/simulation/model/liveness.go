@@ -70,8 +70,10 @@ func (h *History) StaleTopic(s *Send) {
 
 // mayAbandon reports whether the client of a send could not tell if that had reached a deleted topic or its successor.
 func (c *checker) mayAbandon(s *Send) bool {
+	const topicRefresh = time.Minute // how long the client relies on what it knows of a topic
+	unnoticed := Span{s.span.From - topicRefresh, s.span.To}
 	return s.staleTopic && slices.ContainsFunc(c.excuses, func(x excuse) bool {
-		return x.cause == Replaced && x.partition.ID == AllPartitions && x.applies(s.Partition, forever, Span{0, s.span.To})
+		return x.cause == Replaced && x.partition.ID == AllPartitions && x.applies(s.Partition, forever, unnoticed)
 	})
 }
 
