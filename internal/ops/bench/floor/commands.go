@@ -5,6 +5,7 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -34,7 +35,7 @@ func (c *conn) answer(code wire.Code, h *wire.RequestHeader, body []byte) (wire.
 		c.session = c.s.sessions.Add(1)
 		return &wire.LoginReply{Session: c.session, ProtocolVersion: wire.CurrentVersion, ServerVersion: "floor"}, nil
 	case wire.CodeGetClusterMetadata:
-		return &wire.Roster{Name: "single-node", Nodes: []wire.Node{c.s.node()}}, nil
+		return &wire.Roster{Name: command.StandaloneCluster, Nodes: []wire.Node{c.s.node()}}, nil
 	case wire.CodeCapabilities:
 		return &wire.CapabilitiesReply{
 			Version: wire.ExtensionVersion, Flags: wire.CanFence | wire.CanForward | wire.CanRouteBySendRight,
