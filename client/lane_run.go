@@ -441,7 +441,7 @@ func (ln *lane) lift(s step, l *link) {
 		ok = true
 	} else {
 		req := routingQuery(s.topic.stream, s.topic.topic, ln.key.partition)
-		got, err := l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)})
+		got, err := l.roundTrip(ctx, readOf(req))
 		if err == nil {
 			var payload []byte
 			payload, err = got.reply.Payload(got.body)

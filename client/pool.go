@@ -542,7 +542,7 @@ func (s *slot) attachTo(ctx context.Context, l, parent *link, need uint64) error
 		}
 	}
 	req := &wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: parent.ident.client, Session: parent.session, Watermark: need}}
-	got, err := l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)})
+	got, err := l.roundTrip(ctx, readOf(req))
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,7 @@ func (c *Client) readPrimary(caller context.Context, rt *route, m readMode) (rea
 
 // readForwarded does a read over the session, because the primary is unreachable.
 func (c *Client) readForwarded(ctx context.Context, deadline time.Time, rt *route, m *readMode, d doubt) (readReply, error) {
-	q := call{op: wire.OpNonReplicated, code: m.code, meta: m.body, pool: m.pool, awaits: m.awaits}
+	q := call{op: wire.OpNonReplicated, code: m.code, meta: m.body, pool: m.pool, awaits: m.awaits, effect: m.effect}
 	if q.code == wire.CodePollMessagesOnPrimary {
 		q.code, d.code = wire.CodePollMessages, wire.CodePollMessages
 	}

@@ -127,7 +127,7 @@ func (r *router) checkParent(parent *link) {
 // askRoster reads the roster on a link.
 func askRoster(ctx context.Context, l *link) (*wire.Roster, error) {
 	req := &wire.GetClusterMetadata{}
-	got, err := l.roundTrip(ctx, call{op: wire.OpNonReplicated, code: req.Code()})
+	got, err := l.roundTrip(ctx, readOf(req))
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +161,7 @@ func (r *router) ticket(ctx context.Context) string {
 	}
 	req := &wire.Ticket{}
 	start := time.Now()
-	got, err := parent.roundTrip(ctx, call{op: wire.OpNonReplicated, code: req.Code()})
+	got, err := parent.roundTrip(ctx, readOf(req))
 	if err != nil {
 		return ""
 	}

@@ -570,7 +570,7 @@ func (s *session) readRoster(ctx context.Context, l *link) error {
 	ctx, cancel := context.WithTimeout(ctx, s.o.RequestTimeout)
 	defer cancel()
 	req := &wire.GetClusterMetadata{}
-	payload, err := replayUntil(ctx, l, call{op: wire.OpNonReplicated, code: req.Code(), meta: req.Append(nil)})
+	payload, err := replayUntil(ctx, l, readOf(req))
 	if codeOf(err) != 0 && l.usable() {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/whippetmq/whippet/wire"
 )
@@ -113,7 +114,25 @@ func (s *session) gatherEvidence(ctx context.Context, l *link) (evidence int, be
 // moveTo ends the session's link, and has the next login try an address first.
 func (s *session) moveTo(address string, from *link) {
 	s.redirectFrom(from, address)
-	from.fail("move", errCutOff)
+	var grace time.Duration
+	if from.stopAccepting() { // a refused change may be in flight again, and without its reply its outcome would be unknown
+		grace = drainGrace
+	}
+	from.retire(grace, &LinkError{Address: from.address, Op: "move", Err: errCutOff})
+}
+
+// stopAccepting makes the link refuse new calls, and reports whether one is unanswered that another connection may be unable to retry.
+func (l *link) stopAccepting() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.over.Store(true)
+	l.turnAway()
+	for _, c := range l.pending {
+		if !c.given && !c.op.Partition() && !c.effect.Repeatable() && c.code != wire.CodePing {
+			return true
+		}
+	}
+	return false
 }
 
 // redirectFrom has the login that follows a link try an address first.
