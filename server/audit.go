@@ -14,9 +14,6 @@ func (s *Server) openAudit(file io.WriteCloser) (err error) {
 		return nil
 	}
 	path := inDataDir(c, c.Audit.File)
-	if path == logPath(c) {
-		return fmt.Errorf("audit.file: %s is the node's own log file; choose another", path)
-	}
 	if file == nil {
 		if file, err = openRotating(path, int64(c.Audit.MaxFileSize), int64(c.Audit.MaxTotalSize), 0); err != nil {
 			return fmt.Errorf("open the audit log (audit.file): %w", err)

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -24,6 +25,8 @@ const (
 	leaveLimit = 5 * time.Second
 	// goodbyeLimit bounds the wait for the other nodes to hear of a stop.
 	goodbyeLimit = 100 * time.Millisecond
+	// reconnectWindow is how long a client may take to notice a closed connection. Iggy's clients ping every 5 s.
+	reconnectWindow = 6 * time.Second
 )
 
 func (s *Server) metadataConfig() metadata.Config {
@@ -119,6 +122,27 @@ func (s *Server) warnOfAddresses(n config.Node) {
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsLoopback() && !n.Loopback() {
 		s.log.Warn("tcp.address is a loopback address, but the node has another for its peers: remote clients cannot connect", "tcp.address",
 			host, "ip", n.Host)
+	}
+}
+
+// awaitTurnToStop waits for at most cluster.shutdown_wait. A node that is of no use to its cluster does not wait.
+func (s *Server) awaitTurnToStop(ctx context.Context) {
+	c := s.cfg.Cluster
+	if !c.Enabled || c.ShutdownWait == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.ShutdownWait)
+	defer cancel()
+	s.admin.AwaitTurnToStop(ctx, c.AddressCacheTime, func() bool {
+		return s.evicted.Load() || !s.broker.Alive() || s.broker.DiskStalled()
+	})
+}
+
+// keepAddress delays the end of a process whose address ends with it. Until then, a client that reconnects is refused at once and turns to
+// another node, where it would otherwise wait for its connection timeout.
+func (s *Server) keepAddress(ctx context.Context) {
+	if c := s.cfg.Cluster; c.Enabled && c.AddressCacheTime > 0 && !s.evicted.Load() {
+		clock.Sleep(ctx, min(c.AddressCacheTime, reconnectWindow))
 	}
 }
 

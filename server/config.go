@@ -1,6 +1,8 @@
 package server
 
 import (
+	"errors"
+	"fmt"
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/config"
@@ -39,3 +41,24 @@ var defaults = sync.OnceValue(config.Default)
 // LoadConfig reads the defaults, the configuration file, .env, and the IGGY_* and WHIPPET_* environment variables. Later sources override
 // earlier ones. The error names each invalid key, its value and the values that it accepts.
 func LoadConfig(o LoadOptions) (*Config, *LoadReport, error) { return config.Load(o) }
+
+// CheckConfig reports what [Start] would refuse in a configuration if the data directory were empty. It reads the files that the
+// configuration names, such as certificates, but opens no port and does not touch the data directory.
+func CheckConfig(cfg *Config) error {
+	c := *cfg
+	_, _, err := c.Root.Credentials(config.Listed(&c))
+	return errors.Join((&Server{cfg: &c}).checkSettings(), err)
+}
+
+// checkSettings has the checks that need neither a port nor the data directory.
+func (s *Server) checkSettings() error {
+	c := s.cfg
+	err := errors.Join(c.Usable(), checkTopicDefaults(c))
+	if err != nil {
+		return err
+	}
+	if c.Audit.File != "" && inDataDir(c, c.Audit.File) == logPath(c) {
+		return fmt.Errorf("audit.file: %s is the node's own log file; choose another", logPath(c))
+	}
+	return s.identify()
+}

@@ -30,6 +30,7 @@ func (s *Server) startDuties() {
 	s.duties.Run(func(ctx context.Context) {
 		if s.cfg.Cluster.Enabled { // a standalone node has done this during Start
 			recorded := s.completeStart(ctx)
+			s.duties.Run(s.keepInstance)
 			s.duties.Run(func(ctx context.Context) { s.recordRenewals(ctx, recorded) })
 			for s.replaceDefaultPassword(ctx, s.commitAsNode) != nil {
 				if !clock.Sleep(ctx, dutyPause) {
@@ -37,6 +38,7 @@ func (s *Server) startDuties() {
 				}
 			}
 		}
+		s.duties.Run(s.followPasswordFile)
 		s.watchRoot(ctx)
 	})
 	s.duties.Run(s.watchVersion)
@@ -60,7 +62,7 @@ func (s *Server) startDuties() {
 		Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
 		Leads:    func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Up:       func(node uint64) bool { return s.mesh.Node(node).TakesLeadership() },
-		Transfer: s.router.TransferPartition, Logger: s.log,
+		Transfer: s.router.TransferPartition, Logger: s.log, AddressCache: s.cfg.Cluster.AddressCacheTime,
 	}
 	s.duties.Run(cluster.NewBalancer(bc).Run)
 }

@@ -23,10 +23,14 @@ import (
 )
 
 // ErrRemoved means that the node was removed from its cluster. [Server.Failed] delivers it, and the node then closes itself. Every later
-// [Start] on its data directory fails with it.
+// [Start] on its data directory fails with it, unless node.instance has changed.
 var ErrRemoved = errors.New("this node was removed from the cluster")
 
 func (s *Server) removedError() error {
+	if s.cfg.Instance != "" {
+		return fmt.Errorf("%w, and the data in %s is obsolete: to add it again, start it with another node.instance, as deleting its pod does",
+			ErrRemoved, s.cfg.Path)
+	}
 	return fmt.Errorf("%w, and the data in %s is obsolete: to add it again, delete that directory or start once with --fresh, and give --join",
 		ErrRemoved, s.cfg.Path)
 }
@@ -46,6 +50,7 @@ func (s *Server) watchMembership(ctx context.Context) {
 
 // stopItself is called by a duty to close the node, and reports the cause through [Server.Failed].
 func (s *Server) stopItself(ctx context.Context, cause error) {
+	s.evicted.Store(true)
 	s.failed <- cause
 	go func() { _ = s.Close(context.WithoutCancel(ctx)) }() // Close waits for this duty; the owner's Close waits for this one
 }
@@ -225,9 +230,10 @@ func (s *Server) checkStandalone() error {
 	return s.foreignDirectory("cluster.enabled: got false", "a cluster member")
 }
 
-// checkFounders refuses a cluster.nodes other than the one with which the cluster was founded.
+// checkFounders refuses a cluster.nodes other than the one with which the cluster was founded. With cluster.join, a member that has a node
+// table accepts any list: a node that was added to it joins like any other, and one that is missing stays in the table.
 func (s *Server) checkFounders(metadataDir string) error {
-	if !config.Listed(s.cfg) {
+	if !config.Listed(s.cfg) || s.membership.Seeded() && len(s.cfg.Cluster.Join) > 0 {
 		return nil
 	}
 	known, err := nodedir.Founders(s.fs, s.cfg.Path)

@@ -45,7 +45,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Broker: s.broker, Transactions: s.transactions, Queues: s.queues, Mirrors: s.mirrors, Keeper: objects, Scrubber: scrubber,
 		Upkeep: s.upkeep, KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
-		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(),
+		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(), Machine: c.Machine,
 		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) },
 	})
 	if o.extend != nil {

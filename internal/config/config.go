@@ -27,6 +27,8 @@ type Config struct {
 	AdvertisedAddress string
 	// NodeName and Zone are node.name and node.zone; empty = the default, or those of the node's entry in cluster.nodes.
 	NodeName, Zone string
+	// Machine is node.machine, Instance is node.instance, and PasswordRotationFile is node.password_rotation_file. Each may be empty.
+	Machine, Instance, PasswordRotationFile string
 
 	TCP       TCP
 	HTTP      HTTP
@@ -367,6 +369,10 @@ type Cluster struct {
 	MoveRate ByteSize
 	// MetadataVoters is "auto" or the highest number of voters of the metadata group.
 	MetadataVoters string
+	// ShutdownWait is how long a graceful shutdown waits until the cluster can spare the node; 0 = it does not wait.
+	ShutdownWait time.Duration
+	// AddressCacheTime is how long clients may keep using the former address of a node that has restarted.
+	AddressCacheTime time.Duration
 }
 
 // ClusterTLS of the link between nodes.

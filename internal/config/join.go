@@ -24,6 +24,8 @@ func joinKeys() []key {
 	return []key{
 		str("node.name", "", func(c *Config) *string { return &c.NodeName }, short),
 		str("node.zone", "", func(c *Config) *string { return &c.Zone }, short),
+		str("node.machine", "", func(c *Config) *string { return &c.Machine }, short),
+		str("node.instance", "", func(c *Config) *string { return &c.Instance }, short),
 		list("cluster.join", "a list of addresses such as node-1:8090", func(c *Config) *[]string { return &c.Cluster.Join }),
 		str("cluster.address", "", func(c *Config) *string { return &c.Cluster.Address },
 			rule[string]{"an address such as 10.0.0.5:18090 or node-1:18090", func(s string) bool {
@@ -140,6 +142,9 @@ func (c *Config) unusableJoin() (out []*Problem) {
 			}
 			add("cluster.join", given, "expected the HOST or HOST:PORT of a node's TCP or peer listener"+addressRemedy("cluster.join", seed))
 		}
+	}
+	if c.Instance != "" && len(c.Cluster.Join) == 0 {
+		add("node.instance", strconv.Quote(c.Instance), "expected nothing without cluster.join, by which a removed node would join again")
 	}
 	switch {
 	case !c.Cluster.Enabled:

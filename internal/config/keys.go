@@ -292,6 +292,7 @@ func table() []key {
 		dur("logging.sysinfo_print_interval", func(c *Config) *time.Duration { return &c.Logging.SysinfoInterval }).
 			formerly("system.logging.sysinfo_print_interval"),
 		flag("encryption.enabled", func(c *Config) *bool { return &c.Crypt.Enabled }).formerly("system.encryption.enabled"),
+		str("node.password_rotation_file", "a file", func(c *Config) *string { return &c.PasswordRotationFile }),
 		str("encryption.key", "", func(c *Config) *string { return &c.Crypt.Key }, encryptionKey()).secretly().formerly("system.encryption.key"),
 		str("encryption.key_file", "a file", func(c *Config) *string { return &c.Crypt.KeyFile }),
 		row("encryption.previous_keys", "", toKeyList, same, func(c *Config) *string { return &c.Crypt.PreviousKeys },
@@ -307,6 +308,8 @@ func table() []key {
 		flag("cluster.auto_balance", func(c *Config) *bool { return &c.Cluster.AutoBalance }),
 		size("cluster.move_rate", func(c *Config) *ByteSize { return &c.Cluster.MoveRate }, 1<<20, 1<<40),
 		str("cluster.metadata_voters", "", func(c *Config) *string { return &c.Cluster.MetadataVoters }, oneOf("auto", "3", "5")),
+		dur("cluster.shutdown_wait", func(c *Config) *time.Duration { return &c.Cluster.ShutdownWait }),
+		dur("cluster.address_cache_time", func(c *Config) *time.Duration { return &c.Cluster.AddressCacheTime }),
 		flag("cluster.auth.enabled", func(c *Config) *bool { return &c.Cluster.AuthEnabled }),
 		str("cluster.auth.shared_secret", "", func(c *Config) *string { return &c.Cluster.Secret }, sharedSecret()).secretly(),
 		str("cluster.auth.previous_shared_secret", "", func(c *Config) *string { return &c.Cluster.PreviousSecret }, sharedSecret()).secretly(),
@@ -446,7 +449,7 @@ var notConfiguration = []string{
 }
 
 // ofTools are the rests of names of variables that a server leaves to the command line and the tests.
-var ofTools = []string{"HOME", "USERNAME", "PASSWORD", "CONNECT", "KEYRING", "RUN_DIR", "FLAGS", "SLOW", "SEED"}
+var ofTools = []string{"HOME", "USERNAME", "PASSWORD", "PASSWORD_FILE", "CONNECT", "KEYRING", "RUN_DIR", "FLAGS", "SLOW", "SEED"}
 
 var notConfigurationPrefixes = []string{"IGGY_TEST_", "IGGY_CONNECTORS_", "IGGY_MCP_"}
 

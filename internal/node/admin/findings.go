@@ -71,8 +71,8 @@ func (s *Service) collectFindings(ctx context.Context, a *broker.Access) (all []
 	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(a) })
 	for i, found := range byNode {
 		if len(found) > 0 && found[0].Warnings != nil {
-			w := found[0].Warnings
-			warnings, found = nodeWarnings{append(warnings.Findings, w.Findings...), append(warnings.Queues, w.Queues...)}, found[1:]
+			warnings.add(found[0].Warnings)
+			found = found[1:]
 		}
 		for _, f := range found[:min(len(found), wire.MaxListedPartitions-len(all))] {
 			all = append(all, wire.HealthFinding{Node: s.cfg.Peers.Name(nodes[i]), Partition: names()[f.Group], Problem: f.Problem})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
@@ -45,6 +46,8 @@ type Config struct {
 	KafkaPartitions int
 	// KafkaTopicConfigs are the default configs of such a topic.
 	KafkaTopicConfigs map[string]string
+	// Machine names the machine of this node, or is "".
+	Machine string
 	// SchemaRegistry is the URL of this node's registry listener, or "".
 	SchemaRegistry string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.
@@ -57,6 +60,8 @@ type Config struct {
 // Service has the operations. Its methods may be called from any goroutine.
 type Service struct {
 	cfg     Config
+	started time.Time
+	intent  atomic.Uint32 // a shutdownIntent
 	lagging lagging
 	groups  groupWatch
 	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
@@ -71,7 +76,7 @@ var (
 
 // New registers the commands with the broker, and their calls with the router. Neither must have started.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg}
+	s := &Service{cfg: cfg, started: time.Now()}
 	s.registerACLs()
 	s.registerQuotas()
 	s.registerTokens()
@@ -89,6 +94,7 @@ func New(cfg Config) *Service {
 	s.registerStatus()
 	s.registerActivity()
 	s.registerLags()
+	s.registerShutdown()
 	return s
 }
 

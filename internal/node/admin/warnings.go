@@ -38,10 +38,17 @@ func (v viewer) mayTopic(action metadata.Action, t *metadata.Topic) bool {
 	return t != nil && v.cat.Authorize(v.who, action, metadata.TopicResource(t)).Allowed()
 }
 
-// nodeWarnings is a node's part of the diagnosis. Queues span nodes, so the node that asks judges them.
+// nodeWarnings is a node's part of the diagnosis. Queues and machines span nodes, so the node that asks judges them.
 type nodeWarnings struct {
 	Findings []diagnosis.Finding
 	Queues   []diagnosis.Queue
+	Machines []diagnosis.NodeMachine `json:",omitempty"`
+}
+
+func (w *nodeWarnings) add(other *nodeWarnings) {
+	w.Findings = append(w.Findings, other.Findings...)
+	w.Queues = append(w.Queues, other.Queues...)
+	w.Machines = append(w.Machines, other.Machines...)
 }
 
 // ownWarnings covers this node, and the partitions and groups that it leads.
@@ -64,7 +71,11 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 			found = append(found, diagnosis.OfMirrorLag(now, v.cat, t, time.Duration(m.LagSeconds*float64(time.Second)), m.Failing)...)
 		}
 	}
-	return &nodeWarnings{diagnosis.Limit(found), s.ledQueues(v)}
+	warnings := &nodeWarnings{Findings: diagnosis.Limit(found), Queues: s.ledQueues(v)}
+	if s.cfg.Machine != "" {
+		warnings.Machines = []diagnosis.NodeMachine{{Node: node, Machine: s.cfg.Machine}}
+	}
+	return warnings
 }
 
 func (s *Service) transactionWarnings(v viewer) (found []diagnosis.Finding) {
@@ -112,7 +123,7 @@ func (s *Service) ledQueues(v viewer) (queues []diagnosis.Queue) {
 // diagnose combines the failures in info, the warnings of all nodes, and those that follow from the metadata.
 func (s *Service) diagnose(a *broker.Access, info *wire.ClusterInfo, reported nodeWarnings) []wire.Diagnosis {
 	cat, now := a.Catalog, time.Now()
-	found := slices.Concat(diagnosis.Failures(cat, info, s.cfg.Events.Lost), reported.Findings,
+	found := slices.Concat(diagnosis.Failures(cat, info, s.cfg.Events.Lost), reported.Findings, diagnosis.OfMachines(reported.Machines),
 		diagnosis.OfCatalog(cat, func(t *metadata.Topic) bool { return a.MayTopic(metadata.ActionRoute, t) }))
 	for _, q := range diagnosis.MergeQueues(reported.Queues) {
 		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {

@@ -47,6 +47,8 @@ const (
 	CodeOutOfSync wire.Code = 9111
 	// CodeGroupTrend requests the recent progress of a consumer group. It exists from release 0.5.0.
 	CodeGroupTrend wire.Code = 9112
+	// CodeShutdownState asks how long a node has been running, and whether it is about to stop. It exists from cluster version 14.
+	CodeShutdownState wire.Code = 9113
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
 	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.

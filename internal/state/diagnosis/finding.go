@@ -32,6 +32,7 @@ const (
 	SchemaRegistry      Kind = "schema_registry"
 	Tiering             Kind = "tiering"
 	Certificate         Kind = "certificate"
+	SharedMachine       Kind = "shared_machine"
 	TwoVoters           Kind = "two_voters"
 	TwoReplicas         Kind = "two_replicas"
 	OneReplica          Kind = "one_replica"
@@ -62,6 +63,7 @@ var kinds = []struct {
 	{SchemaRegistry, false, "Problems of the schema registry"},
 	{Tiering, false, "Problems of tiered storage"},
 	{Certificate, false, "Certificates to renew"},
+	{SharedMachine, false, "Machines with several nodes"},
 	{TwoVoters, false, "No tolerance for a node failure"},
 	{TwoReplicas, false, "Topics with two replicas"},
 	{OneReplica, false, "Topics with one replica"},

@@ -2,6 +2,9 @@ package diagnosis
 
 import (
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
@@ -76,6 +79,28 @@ func OfTwoVoters(a, b string) Finding {
 	return Topic{}.finding(TwoVoters, time.Time{},
 		fmt.Sprintf("The metadata has two voters, so both %s and %s are needed for its quorum.", a, b),
 		"Add a node: three tolerate one failure.")
+}
+
+// NodeMachine says on which machine a node runs. Nodes exchange it as JSON.
+type NodeMachine struct{ Node, Machine string }
+
+// OfMachines warns of each machine that runs several nodes.
+func OfMachines(nodes []NodeMachine) (found []Finding) {
+	byMachine := map[string][]string{}
+	for _, n := range nodes {
+		byMachine[n.Machine] = append(byMachine[n.Machine], n.Node)
+	}
+	for _, machine := range slices.Sorted(maps.Keys(byMachine)) {
+		names := byMachine[machine]
+		if len(names) < 2 {
+			continue
+		}
+		slices.Sort(names)
+		found = append(found, Topic{}.finding(SharedMachine, time.Time{},
+			fmt.Sprintf("Machine %q runs %s, so its failure can cost partitions their majority.", machine, strings.Join(names, " and ")),
+			"Give each node its own machine. See docs/operations/kubernetes.md#machines-and-zones."))
+	}
+	return found
 }
 
 // OfCertificate is the finding for a node's warning about its certificate, which includes the remedy.

@@ -18,7 +18,7 @@ import (
 const firstVersion = 4
 
 // Newest is the highest cluster version that this build supports. It is constant once the package is initialized.
-var Newest uint16 = 13
+var Newest uint16 = 14
 
 // A Feature is a change that older nodes would misread. Its value is the cluster version that introduces it. An operation names its
 // feature in its row of the operations table; other code asks [Catalog.Supports].
@@ -283,6 +283,11 @@ const (
 
 	// [OpDeleteTokens] exists.
 	TokenRevocation Feature = 13
+
+	// Version 14
+
+	// A node asks the others whether they can spare it before it shuts down. An older node does not know the call.
+	OrderedShutdowns Feature = 14
 )
 
 // Version returns the cluster version that introduces f.

@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"context"
+	"iter"
+	"math"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+var shutdownStateCall = route.NodeCall[route.None, shutdownState]{Code: cluster.CodeShutdownState, Effect: command.Read, Bare: true}
+
+const (
+	// A node repeats its check after shutdownPause, and shutdownStagger more for each step of its replica ID. Two nodes that have
+	// withdrawn for each other then do not meet again.
+	shutdownPause   = 250 * time.Millisecond
+	shutdownStagger = 10 * time.Millisecond
+	// surveyLimit bounds the wait for the other nodes' states.
+	surveyLimit = 2 * time.Second
+	// downAfter is the silence after which a node counts as down. A node that only missed a few heartbeats must not end the wait.
+	downAfter = 5 * time.Second
+)
+
+func (s *Service) registerShutdown() {
+	shutdownStateCall.Handle(s.cfg.Router, report(func() shutdownState {
+		return shutdownState{Intent: shutdownIntent(s.intent.Load()), Uptime: time.Since(s.started)}
+	}))
+}
+
+// AwaitTurnToStop returns when the cluster can spare this node, when useless reports that the node does not help it, or when ctx ends.
+// The node must stop afterwards, because the others no longer count on it. addressCache is cluster.address_cache_time.
+func (s *Service) AwaitTurnToStop(ctx context.Context, addressCache time.Duration, useless func() bool) {
+	defer s.intent.Store(uint32(stopping))
+	var logged string
+	for !useless() {
+		reason := s.claimTurnToStop(ctx, addressCache)
+		if reason == "" {
+			return
+		}
+		if reason != logged && ctx.Err() == nil {
+			s.cfg.Logger.Warn("shutdown delayed", "reason", reason)
+			logged = reason
+		}
+		if !clock.Sleep(ctx, shutdownPause+time.Duration(s.replica())*shutdownStagger) {
+			s.cfg.Logger.Warn("shutdown cannot wait any longer", "reason", logged)
+			return
+		}
+	}
+}
+
+// claimTurnToStop returns why this node must not stop now, or "". It announces its claim before the check that decides. Of two nodes
+// that claim at the same time, at least one therefore sees the other's claim, and withdraws if the cluster cannot spare both.
+func (s *Service) claimTurnToStop(ctx context.Context, addressCache time.Duration) string {
+	for _, intent := range []shutdownIntent{waiting, stopping} {
+		s.intent.Store(uint32(intent))
+		reason := s.surveyNodes(ctx).obstacle(s.votingGroups(), addressCache)
+		if reason != "" {
+			s.intent.Store(uint32(waiting))
+			return reason
+		}
+	}
+	return ""
+}
+
+// surveyNodes describes the other nodes. During an upgrade they cannot be asked, and those that serve count as long running.
+func (s *Service) surveyNodes(ctx context.Context) survey {
+	ctx, cancel := context.WithTimeout(ctx, surveyLimit)
+	defer cancel()
+	peers := s.cfg.Peers
+	asked := s.cfg.Metadata.Catalog().Supports(metadata.OrderedShutdowns)
+	var states map[uint64]shutdownState
+	if asked {
+		states = shutdownStateCall.All(ctx, s.cfg.Router, route.None{})
+	}
+	var all survey
+	for _, id := range cluster.Positions(peers) {
+		if id == peers.Self() {
+			continue
+		}
+		state, answered := states[id]
+		if !asked {
+			state.Uptime = math.MaxInt64
+			answered = peers.Node(id).Serving()
+		}
+		all = append(all, surveyedNode{
+			shutdownState: state, id: id, name: peers.Name(id), answered: answered, down: peers.Node(id).SilentFor(downAfter),
+		})
+	}
+	return all
+}
+
+// votingGroups yields the groups in which this node votes, with their other voters.
+func (s *Service) votingGroups() iter.Seq[[]otherVoter] {
+	return func(yield func([]otherVoter) bool) {
+		if !yield(s.otherVoters(group.Metadata, s.cfg.Store.Metadata())) {
+			return
+		}
+		cat := s.cfg.Metadata.Catalog()
+		for _, mp := range cat.Partitions() {
+			part := s.cfg.Store.Lookup(mp.Group())
+			if part != nil && !yield(s.otherVoters(mp.Group(), &part.Replica)) {
+				return
+			}
+		}
+		for _, mp := range cat.Coordinators() {
+			coordinator := s.cfg.Store.LocalCoordinator(mp)
+			if coordinator != nil && !yield(s.otherVoters(mp.Group(), &coordinator.Replica)) {
+				return
+			}
+		}
+	}
+}
+
+// otherVoters returns none if the local replica does not vote. It asks the replica, because the catalog lags during a move.
+func (s *Service) otherVoters(id group.ID, local *store.Replica) (others []otherVoter) {
+	if !local.Running() || local.Fenced() || !local.Serves() {
+		return nil
+	}
+	leader := local.Leadership().Leader
+	for _, node := range local.Voters() {
+		if node != s.cfg.Peers.Self() {
+			others = append(others, otherVoter{node: node, inSync: s.cfg.Router.InSync(id, leader, node) && !s.cfg.Store.JustRestarted(node)})
+		}
+	}
+	return others
+}

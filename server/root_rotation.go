@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+const (
+	// rotationRecord holds a password hash of what node.password_rotation_file contained when the node last read it.
+	rotationRecord = "root.rotation"
+	// rotationPause is the pause between two reads of that file.
+	rotationPause = 2 * time.Second
+	// maxRotationFile bounds what is read of either file.
+	maxRotationFile = 4 << 10
+)
+
+// followPasswordFile makes each new content of node.password_rotation_file root's password, until ctx ends.
+func (s *Server) followPasswordFile(ctx context.Context) {
+	file := s.cfg.PasswordRotationFile
+	if file == "" {
+		return
+	}
+	var handled, reported string
+	for ok := ctx.Err() == nil; ok; ok = clock.Sleep(ctx, rotationPause) {
+		password, err := s.readRotationFile()
+		if err == nil && password != handled {
+			err = s.rotateRoot(ctx, password)
+		}
+		if err == nil {
+			handled = password
+			reported = ""
+		} else if ctx.Err() == nil && err.Error() != reported {
+			reported = err.Error()
+			s.log.Error("cannot follow node.password_rotation_file: root keeps its password", "file", file, "error", err)
+		}
+	}
+}
+
+func (s *Server) readRotationFile() (string, error) {
+	content, err := vfs.ReadFile(s.fs, s.cfg.PasswordRotationFile, maxRotationFile)
+	if err != nil {
+		return "", err
+	}
+	if !credential.ValidPassword(string(content)) {
+		return "", fmt.Errorf("its %d bytes are not a valid password", len(content))
+	}
+	return string(content), nil
+}
+
+// rotateRoot applies a password only if the file had another one before. Otherwise a restart or a new node would undo a change that was
+// made by a command. The record is written last, so the next start completes an interrupted rotation.
+func (s *Server) rotateRoot(ctx context.Context, password string) error {
+	defer s.hasher.releaseMemory()
+	record := filepath.Join(s.cfg.Path, rotationRecord)
+	previous, err := vfs.ReadFile(s.fs, record, maxRotationFile)
+	if err != nil && !vfs.IsNotExist(err) {
+		return err
+	}
+	rotated := err == nil
+	if rotated {
+		same, err := s.hasher.Verify(ctx, string(previous), password)
+		if err != nil {
+			return fmt.Errorf("compare it with %s, which may be deleted: %w", record, err)
+		}
+		if same {
+			return nil
+		}
+	}
+	hash, err := s.hasher.Hash(ctx, password)
+	if err == nil && rotated {
+		err = s.setRootPassword(ctx, password, hash)
+	}
+	if err != nil {
+		return err
+	}
+	return vfs.ReplaceFile(s.fs, record, []byte(hash))
+}
+
+// setRootPassword does nothing if another node was faster, since a reset also ends the credentials that were derived from the password.
+func (s *Server) setRootPassword(ctx context.Context, password, hash string) error {
+	ctx, cancel := context.WithTimeout(ctx, readyLimit)
+	defer cancel()
+	if !s.store.SyncMetadata(ctx) {
+		return errors.New("the metadata has no leader")
+	}
+	same, err := s.hasher.Verify(ctx, s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash, password)
+	if err != nil || same {
+		return err
+	}
+	err = s.commitAsNode(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
+	if err == nil {
+		s.log.Warn("root password changed, because node.password_rotation_file has changed")
+	}
+	return err
+}
