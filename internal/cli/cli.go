@@ -38,7 +38,8 @@ type Process struct {
 	Getenv  func(string) string
 	Version string // of the build, "dev" when empty
 
-	dialer client.Dialer // replaces the network for a login, so that a test can run in virtual time
+	dialer   client.Dialer            // replaces the network for a login, so that a test can run in virtual time
+	listPods func() ([]string, error) // replaces the DNS of Kubernetes in tests
 }
 
 // Run parses the arguments, runs the command and returns the exit code. The context ends a command early (Ctrl-C);

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -20,12 +21,22 @@ func (c *clusterWaitCmd) Run(inv *invocation) error {
 		return badUsage("--limit must not be negative")
 	}
 	inv.out.Executing("wait until all nodes are ready")
-	deadline := time.Now().Add(c.Limit)
+	began := time.Now()
 	inv.awaitServer = c.Limit
 	conn, err := inv.connect()
 	if err != nil {
 		return err
 	}
+	nodes, err := awaitReadyNodes(inv, conn, began, c.Limit)
+	if err != nil {
+		return fmt.Errorf("%w%s", err, waitAdvice(nodes))
+	}
+	inv.out.Done(nodes, "All nodes are ready.")
+	return nil
+}
+
+// awaitReadyNodes returns the nodes of the last status. It returns them with an error only if the time is up.
+func awaitReadyNodes(inv *invocation, conn *client.Client, began time.Time, limit time.Duration) ([]nodeStateView, error) {
 	tick := time.NewTicker(watchEvery)
 	defer tick.Stop()
 	for {
@@ -33,22 +44,22 @@ func (c *clusterWaitCmd) Run(inv *invocation) error {
 		status, err := conn.ClusterStatus(ctx, true) // the nodes' conditions come with the groups
 		cancel()
 		if noExtension(err) || errors.Is(err, wire.ErrUnauthorized) {
-			return failed(err, "get the cluster's status")
+			return nil, failed(err, "get the cluster's status")
 		}
 		var nodes []nodeStateView // none without a status
 		if err == nil {
 			nodes = statusView(status).Nodes
-			if err = checkNodesReady(nodes); err == nil {
-				inv.out.Done(nodes, "All nodes are ready.")
-				return nil
-			}
+			err = checkNodesReady(nodes)
 		}
-		if !time.Now().Before(deadline) {
-			return fmt.Errorf("the cluster is not ready after %v: %w%s", c.Limit, err, waitAdvice(nodes))
+		if err == nil {
+			return nodes, nil
+		}
+		if time.Since(began) >= limit {
+			return nodes, fmt.Errorf("the cluster is not ready after %v: %w", limit, err)
 		}
 		select {
 		case <-inv.ctx.Done():
-			return inv.ctx.Err()
+			return nil, inv.ctx.Err()
 		case <-tick.C:
 		}
 	}

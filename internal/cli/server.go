@@ -40,6 +40,7 @@ type serverCmd struct {
 	DefaultRoot bool     `name:"with-default-root-credentials" help:"On first start, create the root user iggy with the password iggy, unless WHIPPET_ROOT_USERNAME and WHIPPET_ROOT_PASSWORD are set."`
 	ResetRoot   bool     `name:"reset-root-password" help:"Reset the root password at startup to WHIPPET_ROOT_PASSWORD, or to a random password that is written to root.password in the data directory. In a cluster, use it on one node."`
 	ListVars    bool     `name:"list-config-env-vars" help:"Print the environment variables that configure a node, and exit."`
+	CheckConfig bool     `name:"check-config" help:"Validate the settings and the files that they name, and exit. Opens no port, and leaves the data directory alone."`
 	HealthCheck bool     `name:"health-check" help:"In the container image: check that the container's node has started and is alive, and exit."`
 	EnvFile     string   `name:"env-file" hidden:"" placeholder:"FILE" help:"Read FILE instead of .env."`
 	ReadyFile   string   `name:"ready-file" hidden:"" placeholder:"FILE" help:"Write the node's addresses to FILE when it is ready."`
@@ -96,6 +97,9 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
+	if c.CheckConfig {
+		return checkConfig(inv, cfg, report)
+	}
 	if err := checkDataDir(cfg); err != nil {
 		return err
 	}
@@ -112,6 +116,19 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 		err = serve(inv, cfg, c.writeReadyFile)
 	}
 	return err
+}
+
+// checkConfig prints the warnings that a start would log, such as those about unknown keys.
+func checkConfig(inv *invocation, cfg *server.Config, report *server.LoadReport) error {
+	report.Log(slog.New(slog.NewTextHandler(inv.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	err := server.CheckConfig(cfg)
+	if err != nil {
+		return fmt.Errorf("configuration: %w", err)
+	}
+	inv.out.Done(struct {
+		Valid bool `json:"valid"`
+	}{true}, "The configuration is valid.")
+	return nil
 }
 
 func checkDataDir(cfg *server.Config) error {
@@ -152,16 +169,16 @@ func serve(inv *invocation, cfg *server.Config, started func(nodeInfo) error) er
 		err = started(info)
 	}
 	if err != nil && inv.ctx.Err() == nil {
-		return errors.Join(err, stop(srv))
+		return errors.Join(err, stop(srv, cfg))
 	}
 	select {
 	case <-inv.ctx.Done():
-		return stop(srv)
+		return stop(srv, cfg)
 	case err := <-srv.Failed():
 		if errors.Is(err, server.ErrRemoved) {
-			return stop(srv) // it has logged why, and a supervisor must not restart it
+			return stop(srv, cfg) // it has logged why, and a supervisor must not restart it
 		}
-		return errors.Join(fmt.Errorf("the node must be restarted: %w", err), stop(srv))
+		return errors.Join(fmt.Errorf("the node must be restarted: %w", err), stop(srv, cfg))
 	}
 }
 
@@ -196,8 +213,8 @@ func startServer(ctx context.Context, cfg *server.Config, release string) (*serv
 	}
 }
 
-func stop(srv *server.Server) error {
-	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+func stop(srv *server.Server, cfg *server.Config) error {
+	ctx, cancel := context.WithTimeout(context.Background(), cfg.Cluster.ShutdownWait+stopLimit)
 	defer cancel()
 	if err := srv.Close(ctx); err != nil {
 		return fmt.Errorf("stop the node: %w", err)

@@ -6,6 +6,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -88,6 +89,12 @@ func (in *Input) replaceCredentials(o *client.Options) (err error) {
 		o.Username, o.Password = user, password
 	case in.Getenv("IGGY_USERNAME") != "" && in.Getenv("IGGY_PASSWORD") != "":
 		o.Username, o.Password = in.Getenv("IGGY_USERNAME"), in.Getenv("IGGY_PASSWORD")
+	case in.Getenv("IGGY_USERNAME") != "" && in.Getenv("IGGY_PASSWORD_FILE") != "":
+		content, err := os.ReadFile(in.Getenv("IGGY_PASSWORD_FILE"))
+		if err != nil {
+			return fmt.Errorf("WHIPPET_PASSWORD_FILE: %w", err)
+		}
+		o.Username, o.Password = in.Getenv("IGGY_USERNAME"), string(content)
 	}
 	return err
 }

@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/ops/kubernetes"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// kubernetesCmd has the commands of the Helm chart's jobs. Helm runs the jobs of an old revision again in a rollback.
+type kubernetesCmd struct {
+	Check kubernetesCheckCmd `cmd:"" name:"check" help:"Wait until all nodes are ready, unless there are no pods yet."`
+	Drain kubernetesDrainCmd `cmd:"" name:"drain" help:"Remove the nodes whose pods are about to be deleted."`
+	Zone  kubernetesZoneCmd  `cmd:"" name:"zone" help:"Write a machine's zone to a file of variables."`
+	Test  kubernetesTestCmd  `cmd:"" name:"test" help:"Write a record to a temporary topic, and read it back."`
+}
+
+// rotationRetry is the pause after a refused password.
+const rotationRetry = 3 * time.Second
+
+// connectDuringRotation tries for at most limit. A job has the Secret's new password at once, and the nodes only when a kubelet has
+// updated their file.
+func (inv *invocation) connectDuringRotation(limit time.Duration) (*client.Client, error) {
+	deadline := time.Now().Add(limit)
+	for {
+		inv.awaitServer = time.Until(deadline)
+		conn, err := inv.connect()
+		if !errors.Is(err, wire.ErrInvalidCredentials) {
+			return conn, err
+		}
+		if time.Until(deadline) < rotationRetry || !clock.Sleep(inv.ctx, rotationRetry) {
+			return nil, fmt.Errorf("the cluster refuses the Secret's root password after %v (%v): "+
+				"if a command has changed that password, put the new one into the Secret", limit, err)
+		}
+	}
+}
+
+// podsFlag names the DNS records of the pods.
+type podsFlag struct {
+	Service string `name:"service" required:"" placeholder:"NAME" help:"DNS name of the pods' headless Service."`
+}
+
+func (f podsFlag) pods(inv *invocation) ([]string, error) {
+	if inv.listPods != nil {
+		return inv.listPods()
+	}
+	ctx, cancel := context.WithTimeout(inv.ctx, time.Minute)
+	defer cancel()
+	return kubernetes.Pods(ctx, f.Service)
+}
+
+type kubernetesCheckCmd struct {
+	podsFlag `embed:""`
+	Limit    time.Duration `name:"limit" default:"2m" placeholder:"DURATION" help:"Fail after this long. Default: ${default}."`
+}
+
+// Run succeeds without pods, because some tools run the hooks of an upgrade before the first installation too.
+func (c *kubernetesCheckCmd) Run(inv *invocation) error {
+	pods, err := c.pods(inv)
+	if err != nil {
+		return err
+	}
+	if len(pods) == 0 {
+		inv.out.Line("No pod is running, so the upgrade cannot interrupt one.")
+		return nil
+	}
+	began := time.Now()
+	conn, err := inv.connectDuringRotation(c.Limit)
+	if err == nil {
+		_, err = awaitReadyNodes(inv, conn, began, c.Limit)
+	}
+	if err != nil {
+		return fmt.Errorf(`%w. Nothing was changed. If the last upgrade caused this, undo it with "helm rollback". `+
+			"To upgrade regardless, set upgradeCheck.enabled=false", err)
+	}
+	inv.out.Line("All nodes are ready.")
+	return nil
+}
+
+type kubernetesZoneCmd struct {
+	Machine string `arg:"" name:"machine" help:"Name of the machine."`
+	Label   string `arg:"" name:"label" help:"The label that has its zone."`
+	File    string `arg:"" name:"file" help:"The file to write."`
+}
+
+// Run writes a file for WHIPPET_ENV_PATH. A label's value needs no quoting.
+func (c *kubernetesZoneCmd) Run(inv *invocation) error {
+	api, err := kubernetes.InPod(inv.Getenv, kubernetes.CredentialsDir)
+	if err != nil {
+		return err
+	}
+	zone, err := api.MachineLabel(inv.ctx, c.Machine, c.Label)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(c.File, []byte("IGGY_NODE_ZONE="+zone+"\n"), 0o644)
+}
+
+type kubernetesTestCmd struct {
+	Limit time.Duration `name:"limit" default:"2m" placeholder:"DURATION" help:"How long to try to log in. Default: ${default}."`
+}
+
+// Run uses a stream of its own, and deletes it.
+func (c *kubernetesTestCmd) Run(inv *invocation) error {
+	conn, err := inv.connectDuringRotation(c.Limit)
+	if err != nil {
+		return err
+	}
+	stream := "helm-test-" + strings.ToLower(rand.Text()[:8])
+	_, err = conn.CreateStream(inv.ctx, stream)
+	if err != nil {
+		return failed(err, "create the stream %s", stream)
+	}
+	err = writeAndRead(inv.ctx, conn, stream)
+	cleanup := conn.DeleteStream(context.WithoutCancel(inv.ctx), stream)
+	if cleanup != nil {
+		return errors.Join(err, failed(cleanup, "delete the stream %s", stream))
+	}
+	if err == nil {
+		inv.out.Line("Wrote a record, and read it back.")
+	}
+	return err
+}
+
+func writeAndRead(ctx context.Context, conn *client.Client, stream string) error {
+	const topic = "records"
+	_, err := conn.CreateTopic(ctx, stream, topic, client.TopicConfig{Partitions: 1})
+	if err != nil {
+		return failed(err, "create a topic")
+	}
+	payload := []byte(rand.Text())
+	_, err = conn.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: payload})
+	if err != nil {
+		return failed(err, "write a record")
+	}
+	polled, err := conn.Poll(ctx, client.PollRequest{Stream: stream, Topic: topic, Strategy: wire.FromFirst()})
+	if err != nil {
+		return failed(err, "read the record")
+	}
+	defer polled.Release()
+	for m := range polled.Messages() {
+		if bytes.Equal(m.Payload, payload) {
+			return nil
+		}
+	}
+	return errors.New("the record was acknowledged, but reading does not return it")
+}
