@@ -3,12 +3,27 @@
 # Number of nodes. Change it with "helm upgrade", which drains nodes before it removes them. The other pods are not restarted.
 nodes: 3
 
-# Number of nodes at the first installation; it never changes. If empty, the chart reads it from the installed release. Set it for tools
-# that render the chart without cluster access (Argo CD), and when you install again over the volumes of a cluster that was scaled.
+# Deprecated: the number of nodes at the first installation. Only images before 0.6.0 need it.
 founders: ""
 
-# The pod label that names a node's zone. Replicas are spread over zones. Empty = no zones.
+# "required" spreads the pods evenly over at least three machines, so that three nodes never share one. "preferred" lets them share
+# machines, as on a laptop. If empty, a new installation gets "required", and an existing one keeps what it has. Without cluster access
+# (Argo CD), the chart cannot tell these apart, and takes "preferred".
+podSpread: ""
+
+# The label that names a node's zone. Replicas are spread over zones. Empty = no zones.
 zoneLabel: topology.kubernetes.io/zone
+# Read that label from the machine, and not from the pod, which has it only with Kubernetes' PodTopologyLabelsAdmission. The chart then
+# creates a ClusterRole that may read Nodes, and a pod does not start on a machine without the label.
+zoneFromMachine: false
+
+# A node that is told to stop keeps serving until the cluster can spare it.
+shutdown: {}
+  # The longest that it waits, for example for a node that is down. The pod's grace period is a minute longer.
+  # waitSeconds: 3600
+  # How long clients may still use a restarted pod's former address: the cluster's DNS and Java each cache it for 30 s. No other node stops
+  # meanwhile, so a rolling restart takes this long for each pod.
+  # addressCacheSeconds: 65
 
 image:
   repository: whippet
@@ -16,21 +31,30 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # [{name: ...}]
 
-# An existing Secret with the keys root-username, root-password (letters and digits) and cluster-secret (at least 32 bytes). If empty, one is
-# generated at the first installation and kept. Set it for tools that render the chart without cluster access (Argo CD), which would
-# otherwise generate new secrets on every sync.
+# An existing Secret with the keys root-username, root-password and cluster-secret (at least 32 bytes). A changed root-password takes effect
+# without a restart. If empty, a Secret is generated at the first installation and kept. Without cluster access (Argo CD), the chart cannot
+# read that Secret again, so name it here before the second sync.
 existingSecret: ""
 
 tls:
-  # A Secret with tls.crt, tls.key and ca.crt, as created by cert-manager. If set, clients must use TLS, and replication traffic is
+  # A Secret with tls.crt, tls.key and optionally ca.crt. If set, clients must use TLS, and replication traffic is
   # encrypted. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc, where NAME is the StatefulSet's name.
   secretName: ""
+
+# The Service of all clients.
+service:
+  type: ClusterIP
+  annotations: {}
 
 kafka:
   # For Kafka clients outside Kubernetes: the host:port at which they reach each node, in the order of the pods. If set, the pods also listen
   # on port 9094 (kafka-external) and advertise these addresses there. Route each address to that port of its pod. The list may be longer than
   # the number of nodes, and extending it restarts no pod. To apply a changed address to a pod that is not a founder, delete the pod.
   advertised: []
+  # With a type, such as LoadBalancer or NodePort, each pod gets a Service NAME-INDEX-kafka on the port of its advertised address.
+  service:
+    type: ""
+    annotations: {} # a value can contain $(POD_NAME) or $(POD_INDEX)
   # A Secret whose ca.crt has the CAs that sign client certificates. If set, Kafka clients must present such a certificate, and log in with it
   # instead of SASL. It needs tls.secretName. The settings kafka.tls.principal_rules, kafka.tls.client_auth and kafka.mechanisms refine this.
   # To keep SASL outside Kubernetes, add the settings kafka.listeners.0.mechanisms: [PLAIN] and kafka.listeners.0.client_auth: none.
@@ -53,8 +77,15 @@ tiered:
   caSecretName: "" # a secret whose ca.crt verifies the S3 endpoint
   claimName: "" # an existing ReadWriteMany volume claim that user 65532 can write to, instead of a bucket
 
+# A PodMonitor and a PrometheusRule, for the Prometheus Operator.
+monitoring:
+  enabled: false
+  labels: {} # by which Prometheus selects both, such as release: prometheus
+  alerts: true # the rules cover all Whippet clusters of one Prometheus, so one release should install them
+  secretName: "" # a Secret whose key "token" is the metrics token. If empty, NAME-metrics is generated, like the Secret of existingSecret
+
 storage:
-  size: 50Gi # to change it later, see "Volume size" in docs/operations/deploy.md
+  size: 50Gi # to change it later, see docs/operations/kubernetes.md#volume-size
   className: "" # default: the cluster's default storage class
 
 # A node derives its memory budgets from the memory limit.
@@ -69,17 +100,24 @@ resources:
 # are YAML lists. Entries of cluster.nodes are merged with those that the chart generates: "cluster.nodes.0.advertised_address": node0.example.com.
 # A setting replaces the chart's own, such as node.zone or http.web_ui. An empty string counts as unset. A value can contain $(POD_NAME) or
 # $(POD_INDEX), for example to give pods that are not founders an address: "node.advertised_address": node$(POD_INDEX).example.com.
+# The chart puts settings that are secrets into a Secret. To keep them out of your values too, use envFrom.
 settings: {}
 
-# Before "helm upgrade" changes anything, a job waits until all nodes are ready, and fails the upgrade otherwise. It logs in with the secret's
-# root credentials. Turn it off to repair a cluster by an upgrade, and for tools that also run this hook before the first installation.
+# Further variables of the nodes, such as WHIPPET_ENCRYPTION_KEY from a Secret: [{secretRef: {name: ...}}].
+envFrom: []
+# Further volumes of the nodes, for files that settings name.
+extraVolumes: []
+extraVolumeMounts: []
+
+# Before "helm upgrade" changes anything, one job validates the settings with the new image, and another waits until all nodes are ready.
+# Turn them off to repair a cluster by an upgrade.
 upgradeCheck:
   enabled: true
   timeoutSeconds: 120
 
-# Before "helm upgrade" removes pods, a job moves their replicas to the other nodes. It fails the upgrade after this long.
+# Before an upgrade or a rollback removes pods, a job moves their replicas to the other nodes.
 drain:
-  timeoutSeconds: 21600
+  timeoutSeconds: 21600 # after which it fails the operation
 
 # Scheduled backups, enabled by setting a backup location in "place". See docs/operations/backup.md.
 backup:
@@ -98,7 +136,11 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
-# For the backup, drain and upgrade-check jobs: resources, or a replacement for any of the six values above. By default a job requests
-# 50m of CPU and 128Mi, and is limited to 1Gi and to the nodes' CPU limit, if they have one. A drain needs that for each removed
-# node, which a ResourceQuota must allow.
+# Changes to the security context of every pod and container; null removes a field. By default, they meet the "restricted" standard and run
+# as user 65532. On OpenShift, set podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}.
+podSecurityContext: {}
+securityContext: {}
+
+# For the pods of jobs: resources, or a replacement for any of the values from podLabels to priorityClassName. By default a job requests
+# 50m of CPU and 128Mi, and is limited to 1Gi and to the nodes' CPU limit, if they have one.
 jobs: {}

@@ -1,4 +1,7 @@
-{{- /* The number of nodes in cluster.nodes, which must never change. Chart 0.1.0 lists all its nodes there in the same form. */}}
+{{- /*
+The number of nodes in cluster.nodes. Without cluster access it follows the size, which the nodes accept because they trust their data
+directories. Chart 0.1.0 lists all its nodes there in the same form.
+*/}}
 {{- define "whippet.founders" -}}
 {{- if lt (int .Values.nodes) 1 }}{{ fail (printf "nodes is %v, expected at least 1" .Values.nodes) }}{{ end }}
 {{- $config := lookup "v1" "ConfigMap" .Release.Namespace (include "whippet.name" .) | dig "data" "whippet.toml" "" }}
@@ -11,8 +14,42 @@
 {{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "whippet.name" .) | dig "spec" "replicas" 0 | int }}
 {{- end }}
 
-{{- /* The configuration file of all pods, with the external Kafka addresses in .advertised. */}}
+{{- /* The claims of the pods that this upgrade removes, as JSON. */}}
+{{- define "whippet.drainedClaims" -}}
+{{- $claims := list }}
+{{- range untilStep (int .Values.nodes) (include "whippet.installedNodes" . | int) 1 }}
+{{- $claim := printf "data-%s-%d" (include "whippet.name" $) . }}
+{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}{{ $claims = append $claims $claim }}{{ end }}
+{{- end }}
+{{- toJson $claims }}
+{{- end }}
+
+{{- /*
+How a hook can take the place of an existing claim. Helm 3 deletes the claim, waits until it is gone, and creates the hook ("replace").
+Helm 4 does not wait, but its server-side apply turns the claim itself into the hook ("adopt"). It can do neither with a release that it
+has taken over from Helm 3, until it is told to use server-side apply.
+*/}}
+{{- define "whippet.claimDeletion" -}}
+{{- $applied := false }}
+{{- range lookup "apps/v1" "StatefulSet" .Release.Namespace (include "whippet.name" .) | dig "metadata" "managedFields" list }}
+{{- if and (hasPrefix "helm" .manager) (eq .operation "Apply") }}{{ $applied = true }}{{ end }}
+{{- end }}
+{{- if hasPrefix "v3" .Capabilities.HelmVersion.Version }}replace{{ else if $applied }}adopt{{ end }}
+{{- end }}
+
+{{- /* The configuration file of all pods. */}}
 {{- define "whippet.config" -}}
+{{ include "whippet.commonConfig" (merge (dict "advertised" (.Values.kafka).advertised) .) }}
+cluster.nodes = [
+{{- range $i := until (include "whippet.founders" . | int) }}
+{{- $name := printf "%s-%d" (include "whippet.name" $) $i }}
+  { name = "{{ $name }}", ip = "{{ $name }}.{{ include "whippet.name" $ }}-nodes.{{ $.Release.Namespace }}.svc", replica_id = {{ $i }}, ports = { tcp = 8090, tcp_replica = 9090, http = 3000, quic = 8080, websocket = 8092, kafka = 9092 } },
+{{- end }}
+]
+{{- end }}
+
+{{- /* The part of it that does not depend on the founders, with the external Kafka addresses in .advertised. */}}
+{{- define "whippet.commonConfig" -}}
 tcp.address = "0.0.0.0:8090"
 http.address = "0.0.0.0:3000"
 http.web_ui = true
@@ -39,10 +76,4 @@ mirror.profiles_dir = "/etc/whippet/mirrors"
 cluster.enabled = true
 cluster.name = "{{ .Release.Namespace }}/{{ include "whippet.name" . }}"
 cluster.auth.enabled = true
-cluster.nodes = [
-{{- range $i := until (include "whippet.founders" . | int) }}
-{{- $name := printf "%s-%d" (include "whippet.name" $) $i }}
-  { name = "{{ $name }}", ip = "{{ $name }}.{{ include "whippet.name" $ }}-nodes.{{ $.Release.Namespace }}.svc", replica_id = {{ $i }}, ports = { tcp = 8090, tcp_replica = 9090, http = 3000, quic = 8080, websocket = 8092, kafka = 9092 } },
-{{- end }}
-]
 {{- end }}

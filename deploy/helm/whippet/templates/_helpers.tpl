@@ -32,3 +32,59 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "whippet.zoneLabel" -}}
 {{- ternary .Values.zoneLabel "topology.kubernetes.io/zone" (hasKey .Values "zoneLabel") | default "" }}
 {{- end }}
+
+{{- /*
+"true" if the chart can read the cluster. It cannot under "helm template" or Argo CD, where every lookup is empty. Kubernetes puts this
+ConfigMap into every namespace. The second lookup is for --create-namespace, whose user may read namespaces.
+*/}}
+{{- define "whippet.online" -}}
+{{- if or (lookup "v1" "ConfigMap" .Release.Namespace "kube-root-ca.crt") (lookup "v1" "Namespace" "" "kube-system") }}true{{ end }}
+{{- end }}
+
+{{- /* "true" if image.tag names a release before 0.6.0, which lacks the newer settings and the commands of the jobs. */}}
+{{- define "whippet.oldImage" -}}
+{{- if regexMatch "^v?0\\.[1-5]\\.[0-9]" (toString .Values.image.tag) }}true{{ end }}
+{{- end }}
+
+{{- /* The DNS name of the pods' headless Service. */}}
+{{- define "whippet.nodesHost" -}}
+{{ include "whippet.name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{- /* The value of podSpread. A cluster that exists, or whose volumes do, keeps its own: a stricter rule could leave a pod without a machine. */}}
+{{- define "whippet.podSpread" -}}
+{{- $name := include "whippet.name" . }}
+{{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name }}
+{{- if .Values.podSpread }}{{ .Values.podSpread }}
+{{- else if $installed }}{{ dig "metadata" "annotations" "whippet/pod-spread" "preferred" $installed }}
+{{- else if and (include "whippet.online" .) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}required
+{{- else }}preferred
+{{- end }}
+{{- end }}
+
+{{- /*
+A Secret named .name with the random values .data, unless it already has values. Without cluster access each rendering has other values,
+so Kubernetes is told to refuse a change.
+*/}}
+{{- define "whippet.generatedSecret" -}}
+{{- $installed := lookup "v1" "Secret" .root.Release.Namespace .name }}
+{{- $online := include "whippet.online" .root }}
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ .name }}
+  labels: {{- include "whippet.labels" .root | nindent 4 }}
+  annotations:
+    helm.sh/resource-policy: keep # as the volumes are
+    {{- if not $online }}
+    argocd.argoproj.io/sync-options: Prune=false
+    whippet/note: This Secret cannot change. Before you render and apply the chart again, set {{ .value }}={{ .name }}.
+    {{- end }}
+{{- if or $installed.immutable (not $online) }}
+immutable: true
+{{- end }}
+data:
+  {{- range $key, $value := .data }}
+  {{ $key }}: {{ dig "data" $key "" $installed | default (b64enc $value) }}
+  {{- end }}
+{{- end }}

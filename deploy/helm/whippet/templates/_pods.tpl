@@ -24,50 +24,86 @@ annotations: {{- include "whippet.podStrings" (dict "name" "podAnnotations" "own
 {{- end }}
 
 {{- /*
-The values for the pods of jobs. The defaults are here because "helm upgrade --reuse-values" does not read a newer values.yaml.
-Jobs do not inherit pod anti-affinity: a rule that keeps the nodes apart could leave no machine for a job.
+The defaults of the next three are here, because "helm upgrade --reuse-values" does not read a newer values.yaml. A null removes a default.
 */}}
-{{- define "whippet.jobValues" -}}
-{{- $values := pick .Values "podLabels" "podAnnotations" "nodeSelector" "tolerations" "priorityClassName" }}
-{{- $_ := set $values "affinity" (pick (.Values.affinity | default dict) "nodeAffinity") }}
-{{- /* A ResourceQuota that requires a CPU limit of the nodes requires one of the jobs too. */}}
-{{- $limits := merge (dict "memory" "1Gi") (pick ((.Values.resources | default dict).limits | default dict) "cpu") }}
-{{- $_ = set $values "resources" (dict "requests" (dict "cpu" "50m" "memory" "128Mi") "limits" $limits) }}
-{{- range $key, $value := .Values.jobs }}{{ $_ = set $values $key $value }}{{ end }}
-{{- toJson $values }}
+{{- define "whippet.podSecurityContext" -}}
+{{- $default := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
+{{- include "whippet.withDefaults" (dict "value" .Values.podSecurityContext "default" $default) }}
 {{- end }}
 
-{{- /* The metadata of the pod of the job .job. With the nodes' labels, the Service would send clients to it. */}}
-{{- define "whippet.jobMetadata" -}}
-{{- $labels := dict "app.kubernetes.io/name" (print "whippet-" .job) }}
-{{- include "whippet.podMetadata" (dict "labels" $labels "annotations" dict "values" (include "whippet.jobValues" .root | fromJson)) }}
+{{- define "whippet.securityContext" -}}
+{{- $default := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) }}
+{{- include "whippet.withDefaults" (dict "value" .Values.securityContext "default" $default) }}
 {{- end }}
 
-{{- /* What the pods of jobs have in common. */}}
-{{- define "whippet.jobPod" -}}
-restartPolicy: Never
-automountServiceAccountToken: false
-enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 65532
-  runAsGroup: 65532
-  seccompProfile: {type: RuntimeDefault}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets: {{- toYaml . | nindent 2 }}
-{{- end }}
-{{- include "whippet.scheduling" (include "whippet.jobValues" . | fromJson) }}
+{{- define "whippet.shutdown" -}}
+{{- include "whippet.withDefaults" (dict "value" .Values.shutdown "default" (dict "waitSeconds" 3600 "addressCacheSeconds" 65)) }}
 {{- end }}
 
-{{- /* What the containers of jobs have in common: the command line, logged in at the client Service. */}}
-{{- define "whippet.jobContainer" -}}
+{{- define "whippet.withDefaults" -}}
+{{- $all := .default }}
+{{- range $key, $value := .value }}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
+{{- end }}
+{{- toYaml $all }}
+{{- end }}
+
+{{- /* What all containers have in common. */}}
+{{- define "whippet.container" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
-resources: {{- (include "whippet.jobValues" . | fromJson).resources | toYaml | nindent 2 }}
-{{- $client := include "whippet.client" (merge (dict "server" (printf "%s.%s.svc" (include "whippet.name" .) .Release.Namespace)) .) }}
-env: {{- include "whippet.env" (dict "own" $client "settings" .Values.settings "all" false) | indent 2 }}
+securityContext: {{- include "whippet.securityContext" . | nindent 2 }}
+{{- end }}
+
+{{- /*
+The volume "tls". Its ca.crt is the certificate itself unless the Secret has one, because a later source replaces the files of an earlier
+one. With .optional, the Secret need not exist yet.
+*/}}
+{{- define "whippet.tlsVolume" -}}
+{{- with .Values.tls.secretName }}
+- name: tls
+  projected:
+    sources:
+      - secret: {name: {{ . | quote }}, items: [{key: tls.crt, path: ca.crt}], optional: true}
+      - secret: {name: {{ . | quote }}{{ if $.optional }}, optional: true{{ end }}}
+{{- end }}
+{{- end }}
+
+{{- /* The volumes with the files that a node's settings name, and their mounts. */}}
+{{- define "whippet.fileVolumes" -}}
+{{- include "whippet.tlsVolume" . }}
+{{- with (.Values.kafka).clientCASecretName }}
+- name: client-ca
+  secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- with (.Values.mirror).profilesSecretName }}
+- name: mirrors
+  secret: {secretName: {{ . | quote }}}
+{{- end }}
+{{- with (.Values.tiered).caSecretName }}
+- name: tiered-ca
+  secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+{{- end }}
+{{- with .Values.extraVolumes }}
+{{ toYaml . }}
+{{- end }}
+{{- end }}
+
+{{- define "whippet.fileMounts" -}}
+- {name: config, mountPath: /etc/whippet/whippet.toml, subPath: whippet.toml}
+{{- if .Values.tls.secretName }}
+- {name: tls, mountPath: /etc/whippet/tls}
+{{- end }}
+{{- if (.Values.kafka).clientCASecretName }}
+- {name: client-ca, mountPath: /etc/whippet/client-ca}
+{{- end }}
+{{- if (.Values.mirror).profilesSecretName }}
+- {name: mirrors, mountPath: /etc/whippet/mirrors}
+{{- end }}
+{{- if (.Values.tiered).caSecretName }}
+- {name: tiered-ca, mountPath: /etc/whippet/tiered-ca}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{ toYaml . }}
+{{- end }}
 {{- end }}

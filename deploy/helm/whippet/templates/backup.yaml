@@ -34,16 +34,13 @@ spec:
               {{- if or .Values.tls.secretName $backup.caSecretName }}
               volumeMounts:
                 {{- if .Values.tls.secretName }}
-                - {name: tls, mountPath: /etc/whippet/tls}
+                {{- include "whippet.caMount" . | nindent 16 }}
                 {{- end }}
                 {{- if $backup.caSecretName }}
                 - {name: backup-ca, mountPath: /etc/whippet/backup-ca}
                 {{- end }}
           volumes:
-            {{- with .Values.tls.secretName }}
-            - name: tls
-              secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
-            {{- end }}
+            {{- include "whippet.tlsVolume" . | indent 12 }}
             {{- with $backup.caSecretName }}
             - name: backup-ca
               secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}

@@ -8,6 +8,8 @@ kind: ConfigMap
 metadata:
   name: {{ include "whippet.name" . }}
   labels: {{- include "whippet.labels" . | nindent 4 }}
+  annotations:
+    whippet/pod-spread: {{ include "whippet.podSpread" . }}
 data:
   whippet.toml: |
-    {{- include "whippet.config" (merge (dict "advertised" $advertised) .) | nindent 4 }}
+    {{- include "whippet.config" . | nindent 4 }}

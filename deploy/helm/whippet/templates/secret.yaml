@@ -1,14 +1,15 @@
+{{- $name := include "whippet.name" . }}
 {{- if not .Values.existingSecret }}
-{{- $kept := (lookup "v1" "Secret" .Release.Namespace (include "whippet.name" .)).data | default dict }}
+{{- $data := dict "root-username" "iggy" "root-password" (randAlphaNum 24) "cluster-secret" (randAlphaNum 48) }}
+{{- include "whippet.generatedSecret" (dict "root" . "name" $name "value" "existingSecret" "data" $data) }}
+{{- end }}
+{{- with include "whippet.secretSettings" . | fromYaml }}
+---
+# The settings that are secrets, which a pod's specification must not show.
 apiVersion: v1
 kind: Secret
 metadata:
-  name: {{ include "whippet.name" . }}
-  labels: {{- include "whippet.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/resource-policy: keep # as the volumes are
-data:
-  root-username: {{ index $kept "root-username" | default (b64enc "iggy") }}
-  root-password: {{ index $kept "root-password" | default (b64enc (randAlphaNum 24)) }}
-  cluster-secret: {{ index $kept "cluster-secret" | default (b64enc (randAlphaNum 48)) }}
+  name: {{ $name }}-settings
+  labels: {{- include "whippet.labels" $ | nindent 4 }}
+data: {{- toYaml . | nindent 2 }}
 {{- end }}

@@ -4,6 +4,8 @@
 {{- $advertised := (.Values.kafka).advertised | default list }}
 {{- $zoneLabel := include "whippet.zoneLabel" . }}
 {{- $tiered := .Values.tiered | default dict }}
+{{- $shutdown := include "whippet.shutdown" . | fromYaml }}
+{{- $passwordFile := include "whippet.passwordFile" . }}
 {{- if $tiered.location }}
 {{- if $tiered.claimName }}{{ fail "set either tiered.location or tiered.claimName" }}{{ end }}
 {{- if not (hasPrefix "s3://" $tiered.location) }}{{ fail "tiered.location must be s3://BUCKET/PREFIX; for a directory, set tiered.claimName" }}{{ end }}
@@ -15,7 +17,7 @@
 {{- $old := toString .spec.resources.requests.storage }}
 {{- $new := toString $.Values.storage.size }}
 {{- if and (ne $old $new) (eq (regexReplaceAll "^[1-9][0-9]*" $old "") (regexReplaceAll "^[1-9][0-9]*" $new "")) }}
-{{- fail (printf "storage.size: a StatefulSet's volume size cannot change from %s to %s. Run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again without changing nodes. See \"Volume size\" in docs/operations/deploy.md" $old $new $.Release.Namespace $name) }}
+{{- fail (printf "storage.size: a StatefulSet's volume size cannot change from %s to %s. Run \"kubectl -n %s delete statefulset %s --cascade=orphan\", which keeps the pods, and upgrade again. See docs/operations/kubernetes.md#volume-size" $old $new $.Release.Namespace $name) }}
 {{- end }}
 {{- end }}
 apiVersion: apps/v1
@@ -28,6 +30,8 @@ spec:
   serviceName: {{ $name }}-nodes
   # The first start needs all founders, and removed nodes are unready until their pods are deleted. Updates still go one by one.
   podManagementPolicy: Parallel
+  # Java caches an address for 30 s. This paces a rollout even if the old pods do not wait for that themselves.
+  minReadySeconds: {{ min 40 (int $shutdown.addressCacheSeconds) }}
   # This policy also applies to "kubectl scale", so it deletes nothing. The claims of drained nodes are deleted by a hook.
   persistentVolumeClaimRetentionPolicy:
     whenDeleted: Retain
@@ -37,23 +41,17 @@ spec:
   # Nothing in here may depend on the number of nodes, or scaling would restart every pod.
   template:
     metadata:
-      {{- $config := include "whippet.config" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) }}
+      {{- $config := include "whippet.commonConfig" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) }}
       {{- $labels := include "whippet.labels" . | fromYaml }}
-      {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" (dict "checksum/config" (sha256sum $config)) "values" .Values) | nindent 6 }}
+      {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" (dict "checksum/config" (sha256sum (print $config (include "whippet.secretSettings" .)))) "values" .Values) | nindent 6 }}
     spec:
       automountServiceAccountToken: false
-      {{- with $tiered.serviceAccountName }}
-      serviceAccountName: {{ . | quote }}
+      {{- if or $tiered.serviceAccountName .Values.zoneFromMachine }}
+      serviceAccountName: {{ $tiered.serviceAccountName | default $name | quote }}
       {{- end }}
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+      terminationGracePeriodSeconds: {{ add $shutdown.waitSeconds 60 }}
+      securityContext: {{- include "whippet.podSecurityContext" . | nindent 8 }}
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -61,7 +59,14 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
+          {{- if eq (include "whippet.podSpread" .) "required" }}
+          # With fewer than three usable machines, as during a drain, none gets a second pod.
+          whenUnsatisfiable: DoNotSchedule
+          minDomains: 3
+          nodeTaintsPolicy: Honor
+          {{- else }}
           whenUnsatisfiable: ScheduleAnyway
+          {{- end }}
           labelSelector:
             matchLabels: {{- include "whippet.selector" . | nindent 14 }}
         {{- if $zoneLabel }}
@@ -71,17 +76,26 @@ spec:
           labelSelector:
             matchLabels: {{- include "whippet.selector" . | nindent 14 }}
         {{- end }}
+      {{- if .Values.zoneFromMachine }}
+      initContainers:
+        - name: zone
+          {{- include "whippet.container" . | nindent 10 }}
+          args: [kubernetes, zone, $(MACHINE), {{ $zoneLabel | quote }}, /etc/whippet/zone/variables]
+          env:
+            - name: MACHINE
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: zone, mountPath: /etc/whippet/zone}
+            - {name: service-account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount} # only this container gets the token
+      {{- end }}
       containers:
         - name: whippet
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          # A pod whose index is not in cluster.nodes joins the cluster.
+          {{- include "whippet.container" . | nindent 10 }}
+          # A pod with an empty volume joins the cluster, if there is one.
           args: [server, --config, /etc/whippet/whippet.toml, --data, /data, --replica-id, $(POD_INDEX)]
-          env: {{- include "whippet.env" (dict "own" (include "whippet.nodeEnv" .) "settings" .Values.settings "all" true) | indent 12 }}
-          {{- with $tiered.secretName }}
-          envFrom:
-            - secretRef: {name: {{ . | quote }}}
-          {{- end }}
+          env: {{- include "whippet.env" (dict "root" . "own" (include "whippet.nodeEnv" .) "all" true "secret" "settings") | indent 12 }}
+          {{- include "whippet.envFrom" . | indent 10 }}
           ports:
             - {name: tcp, containerPort: 8090}
             - {name: http, containerPort: 3000}
@@ -106,30 +120,21 @@ spec:
             httpGet: {path: /healthz, port: http, scheme: {{ $scheme }}}
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 60 # a node that hangs has nothing to wait for
           # Selects the endpoints of the client Service. With /readyz, one partition without a primary would remove all of them.
           readinessProbe:
             httpGet: {path: /servingz, port: http, scheme: {{ $scheme }}}
             periodSeconds: 2
             timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/whippet/whippet.toml, subPath: whippet.toml}
-            {{- if .Values.tls.secretName }}
-            - {name: tls, mountPath: /etc/whippet/tls}
+            {{- include "whippet.fileMounts" . | nindent 12 }}
+            {{- with $passwordFile }}
+            - {name: root, mountPath: {{ dir . }}}
             {{- end }}
-            {{- if (.Values.kafka).clientCASecretName }}
-            - {name: client-ca, mountPath: /etc/whippet/client-ca}
-            {{- end }}
-            {{- if (.Values.mirror).profilesSecretName }}
-            - {name: mirrors, mountPath: /etc/whippet/mirrors}
-            {{- end }}
-            {{- if $tiered.caSecretName }}
-            - {name: tiered-ca, mountPath: /etc/whippet/tiered-ca}
+            {{- if .Values.zoneFromMachine }}
+            - {name: zone, mountPath: /etc/whippet/zone, readOnly: true}
             {{- end }}
             {{- if $tiered.claimName }}
             - {name: tiered, mountPath: /tiered}
@@ -137,21 +142,19 @@ spec:
       volumes:
         - name: config
           configMap: {name: {{ $name }}}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ . | quote }}}
+        {{- include "whippet.fileVolumes" . | indent 8 }}
+        {{- with $passwordFile }}
+        - name: root
+          secret: {secretName: {{ $.Values.existingSecret | default $name | quote }}, items: [{key: root-password, path: {{ base . }}}]}
         {{- end }}
-        {{- with (.Values.kafka).clientCASecretName }}
-        - name: client-ca
-          secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
-        {{- end }}
-        {{- with (.Values.mirror).profilesSecretName }}
-        - name: mirrors
-          secret: {secretName: {{ . | quote }}}
-        {{- end }}
-        {{- with $tiered.caSecretName }}
-        - name: tiered-ca
-          secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
+        {{- if .Values.zoneFromMachine }}
+        - name: zone
+          emptyDir: {}
+        - name: service-account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
         {{- end }}
         {{- with $tiered.claimName }}
         - name: tiered

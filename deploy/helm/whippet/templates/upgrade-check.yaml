@@ -1,32 +1,37 @@
 {{- /* "helm upgrade --reuse-values" from an older chart has no upgradeCheck at all. */}}
 {{- $check := .Values.upgradeCheck | default dict }}
 {{- if dig "enabled" true $check }}
+{{- $name := include "whippet.name" . }}
 {{- $seconds := dig "timeoutSeconds" 120 $check | int }}
-# A StatefulSet starts its rolling update with the last pod even while another one is down, which would cost the quorum.
-apiVersion: batch/v1
-kind: Job
-metadata:
-  name: {{ include "whippet.name" . }}-pre-upgrade
-  labels: {{- include "whippet.labels" . | nindent 4 }}
-  annotations:
-    helm.sh/hook: pre-upgrade
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded # a failed job stays, with its log
-spec:
-  backoffLimit: 0
-  activeDeadlineSeconds: {{ add $seconds 120 }} # with time to pull the image
-  template:
-    metadata: {{- include "whippet.jobMetadata" (dict "job" "pre-upgrade" "root" .) | nindent 6 }}
-    spec:
-      {{- include "whippet.jobPod" . | nindent 6 }}
+{{- $deadline := add $seconds 120 }}{{/* with time to pull the image */}}
+{{- $command := list "kubernetes" "check" "--service" (include "whippet.nodesHost" .) }}
+{{- if include "whippet.oldImage" . }}
+{{- $command = list "cluster" "wait" }}
+{{- else }}
+# Validates the new settings with the new image, as the first pod would read them.
+{{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline) }}
       containers:
         - name: check
-          args: [cluster, wait, --limit, {{ $seconds }}s]
-          {{- include "whippet.jobContainer" . | nindent 10 }}
-      {{- with .Values.tls.secretName }}
-          volumeMounts:
-            - {name: tls, mountPath: /etc/whippet/tls}
+          args: [server, --config, /etc/whippet/whippet.toml, --data, /data, --replica-id, "0", --check-config]
+          {{- include "whippet.container" . | nindent 10 }}
+          resources: {{- (include "whippet.jobValues" . | fromJson).resources | toYaml | nindent 12 }}
+          {{- $own := include "whippet.nodeEnv" (merge (dict "placeholders" true) .) }}
+          env: {{- include "whippet.env" (dict "root" . "own" $own "all" true "secret" "hooks") | indent 12 }}
+          {{- include "whippet.envFrom" . | indent 10 }}
+          volumeMounts: {{- include "whippet.fileMounts" . | nindent 12 }}
       volumes:
-        - name: tls
-          secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
-      {{- end }}
+        - name: config
+          secret: {secretName: {{ $name }}-hooks, items: [{key: whippet.toml, path: whippet.toml}]}
+        {{- include "whippet.fileVolumes" . | indent 8 }}
+{{- end }}
+{{- /* If the last rollout is stuck at its first pod, this one begins by replacing that pod, and is probably its correction. */}}
+{{- $status := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "status" dict }}
+{{- $rolling := and (ne (toString $status.currentRevision) (toString $status.updateRevision)) (eq (int $status.updatedReplicas) 1) }}
+{{- if not (and $rolling (eq (add $status.readyReplicas 1) (int64 $status.replicas))) }}
+---
+# A StatefulSet starts its rolling update with the last pod even while another one is down. That pod would wait, but not for ever.
+{{ include "whippet.hookJob" (dict "root" . "job" "pre-upgrade" "on" "pre-upgrade" "weight" 0 "seconds" $deadline) }}
+      {{- $commands := dict "check" (concat $command (list "--limit" (print $seconds "s"))) }}
+      {{- include "whippet.commands" (merge (dict "commands" $commands "early" true) .) | nindent 6 }}
+{{- end }}
 {{- end }}
