@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,12 +13,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-const (
-	// drainLoginLimit allows for the rotation of a password.
-	drainLoginLimit = 3 * time.Minute
-	// refusalLimit is how long a removal may be refused. A node that is just stopping or starting is refused for a moment.
-	refusalLimit = 15 * time.Second
-)
+// drainLoginLimit allows for the rotation of a password.
+const drainLoginLimit = 3 * time.Minute
 
 type kubernetesDrainCmd struct {
 	podsFlag    `embed:""`
@@ -81,12 +78,11 @@ type surplusDrain struct {
 	isSurplus func(node string) bool
 	conn      *client.Client
 
-	started      []string // the nodes whose drain it has started, and that have not left yet
-	refusal      error    // of the latest step
-	refusedSince time.Time
+	started []string // the nodes whose drain it has started, and that have not left yet
+	refusal error    // ends the drain
 }
 
-// step starts the drains that are missing, and describes the progress. It returns "" when they have ended, or one is refused for good.
+// step starts the drains that are missing, and describes the progress. It returns "" when they have ended, or one is refused.
 func (d *surplusDrain) step(ctx context.Context) (string, error) {
 	p, err := d.conn.Placement(ctx)
 	if err != nil {
@@ -98,35 +94,38 @@ func (d *surplusDrain) step(ctx context.Context) (string, error) {
 		if !d.isSurplus(n.Name) {
 			continue
 		}
-		if n.State != "draining" && !slices.Contains(d.started, n.Name) {
-			return d.start(ctx, n), nil
+		text := "Starting to drain " + n.Name
+		if n.State == "draining" || slices.Contains(d.started, n.Name) {
+			text, err = drainProgress(p, n.Name)
+		} else {
+			err = d.start(ctx, n)
 		}
-		text, err := drainProgress(p, n.Name)
-		if err != nil {
+		if err != nil || d.refusal != nil {
 			return "", err
 		}
 		progress = append(progress, text)
 	}
-	d.refusal = nil
 	return strings.Join(progress, ". "), nil
 }
 
-// start rebuilds the replicas of a node that is down from the others. The cluster refuses that if a partition would be lost.
-func (d *surplusDrain) start(ctx context.Context, n wire.NodePlacement) (progress string) {
-	err := d.conn.RemoveNode(ctx, wire.RemoveNode{Name: n.Name, Dead: !n.Reachable})
-	if err == nil {
-		d.refusal = nil
+// start rebuilds the replicas of a node that is down from the others. The cluster refuses that if a partition would be lost. It also
+// refuses a node that has just stopped or started, which the next step tries again.
+func (d *surplusDrain) start(ctx context.Context, n wire.NodePlacement) error {
+	refusal := d.conn.RemoveNode(ctx, wire.RemoveNode{Name: n.Name, Dead: !n.Reachable})
+	if refusal == nil {
 		d.started = append(d.started, n.Name)
-		return "Started to drain " + n.Name
 	}
-	if d.refusal == nil {
-		d.refusedSince = time.Now()
+	if !errors.Is(refusal, client.ErrRefused) {
+		return refusal
 	}
-	d.refusal = failed(err, "remove node %s", n.Name)
-	if time.Since(d.refusedSince) >= refusalLimit {
-		return ""
+	p, err := d.conn.Placement(ctx)
+	if err != nil {
+		return err
 	}
-	return d.refusal.Error()
+	if now := findNode(p, n.Name); now != nil && now.Reachable == n.Reachable {
+		d.refusal = failed(refusal, "remove node %s", n.Name)
+	}
+	return nil
 }
 
 // undo keeps the other nodes too, since their pods will stay. It returns the refusal.
