@@ -154,8 +154,15 @@ test-random: # the packages with property tests and random faults, under fresh s
 	$(CHECK) $(FRESH) $(GO) test $(GATE) $(SYNCTEST) -count=1 $(RANDOMIZED)
 
 .PHONY: test-chart
-test-chart: # the Helm chart, with its pods as processes (a module of its own; builds for minutes the first time)
-	cd test/chart && $(GO) vet . && $(GO) test -count=1 -timeout 20m .
+test-chart: # the Helm chart's rendered templates (a module of its own; builds for minutes the first time)
+	cd test/chart && $(CHECK) $(GO) vet . && $(CHECK) $(GO) test -count=1 .
+
+.PHONY: test-kubernetes
+test-kubernetes: # the Helm chart on the cluster of KUBECONFIG that CONTEXT names (half an hour; RUN=Scaling for one, ARGS=-help for more)
+	@test -n '$(CONTEXT)' || { echo 'This creates namespaces in a real cluster. Name its context: make test-kubernetes CONTEXT=NAME'; exit 2; }
+	./test/interop/kafka/install kafka
+	./test/interop/kafka/install python
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -parallel 4 -v -run '$(RUN)' ./test/kubernetes -context '$(CONTEXT)' $(ARGS)
 
 .PHONY: test-containers
 test-containers: docker-image test-containers-install # the image, compose.yaml and the Testcontainers examples on a Docker engine (minutes; RUN=Cluster for one)

@@ -60,6 +60,28 @@ func TestMembersTrustTheirDirectoriesOverTheList(t *testing.T) {
 	})
 }
 
+func TestAddedMajorityFoundsNoSecondCluster(t *testing.T) {
+	t.Parallel()
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		f.startPods(1)
+		f.stop(1)
+		var starting sync.WaitGroup
+		for _, i := range []int{2, 3} {
+			starting.Go(func() {
+				if f.try(i, pod(i, 3, "first")) == nil {
+					t.Errorf("n%d has started without n1", i)
+				}
+			})
+		}
+		starting.Wait()
+		for i := 1; i <= 3; i++ {
+			f.start(i, pod(i, 3, "first"))
+		}
+		f.settle()
+		f.expect(3, "a")
+	})
+}
+
 func TestRemovedNodeRejoinsOnlyAsAnotherInstance(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {

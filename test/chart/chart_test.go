@@ -1,11 +1,13 @@
-// Package chart tests deploy/helm/whippet with Helm's own code: lint, the manifests against the types of Kubernetes, and the nodes
-// that come of them. It is a module of its own, so that its requirements never enter the product's.
+// Package chart tests deploy/helm/whippet with Helm's own code: lint, and the rendered manifests against the types of Kubernetes.
+// Package kubernetes runs them. This is a module of its own, so that its requirements never enter the product's.
 package chart
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -36,14 +38,23 @@ const dir = "../../deploy/helm/whippet"
 // manifests are the objects of a release.
 type manifests struct {
 	config   core.ConfigMap
-	secret   core.Secret
+	secret   core.Secret            // with the credentials
+	secrets  map[string]core.Secret // the others, by name
 	services []core.Service
 	budget   policy.PodDisruptionBudget
 	nodes    apps.StatefulSet
 	backup   batch.CronJob
+	settings batch.Job
 	check    batch.Job
 	drain    batch.Job
-	claims   []core.PersistentVolumeClaim // hooks, which delete the claims with their names
+	test     core.Pod
+	claims   []core.PersistentVolumeClaim          // hooks, which delete the claims with their names
+	others   map[string]*unstructured.Unstructured // by kind
+
+	// These describe the installation that a rendering sees.
+	offline bool   // it has no access to the cluster
+	helm    string // the version; empty = that of the library
+	volumes int    // the pods with a claim, if there is no StatefulSet
 }
 
 // render gives the objects that Helm would send. A field that Kubernetes does not have fails the test.
@@ -65,21 +76,35 @@ func renderUpgrade(t *testing.T, installed manifests, values map[string]any) man
 
 // GetClientFor serves the chart's lookups from the objects of a release.
 func (m manifests) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
-	objects := map[string]meta.Object{"ConfigMap": &m.config, "Secret": &m.secret, "StatefulSet": &m.nodes}
-	return resource{object: objects[kind]}, false, nil
+	objects := map[string][]meta.Object{
+		"ConfigMap": {&m.config, &core.ConfigMap{ObjectMeta: meta.ObjectMeta{Name: "kube-root-ca.crt"}}},
+		"Secret":    {&m.secret}, "StatefulSet": {&m.nodes},
+	}
+	if m.nodes.Spec.Replicas != nil {
+		m.volumes = int(*m.nodes.Spec.Replicas)
+	}
+	for i := range m.volumes {
+		claim := &core.PersistentVolumeClaim{ObjectMeta: meta.ObjectMeta{Name: fmt.Sprint("data-whippet-", i)}}
+		objects["PersistentVolumeClaim"] = append(objects["PersistentVolumeClaim"], claim)
+	}
+	if m.offline {
+		objects = nil
+	}
+	return resource{objects: objects[kind]}, false, nil
 }
 
 type resource struct {
 	dynamic.NamespaceableResourceInterface
 
-	object meta.Object
+	objects []meta.Object
 }
 
 func (r resource) Get(_ context.Context, name string, _ meta.GetOptions, _ ...string) (*unstructured.Unstructured, error) {
-	if r.object == nil || r.object.GetName() != name {
+	i := slices.IndexFunc(r.objects, func(o meta.Object) bool { return o.GetName() == name })
+	if i < 0 {
 		return nil, apierrors.NewNotFound(schema.GroupResource{}, name)
 	}
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(r.object)
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(r.objects[i])
 	return &unstructured.Unstructured{Object: fields}, err
 }
 
@@ -90,7 +115,9 @@ func renderFiles(chartDir, releaseName string, values map[string]any, installed 
 		return nil, err
 	}
 	release := chartutil.ReleaseOptions{Name: releaseName, Namespace: "logs", Revision: 1, IsInstall: true}
-	v, err := chartutil.ToRenderValues(c, values, release, nil)
+	capabilities := chartutil.DefaultCapabilities.Copy()
+	capabilities.HelmVersion.Version = cmp.Or(installed.helm, capabilities.HelmVersion.Version)
+	v, err := chartutil.ToRenderValues(c, values, release, capabilities)
 	if err != nil {
 		return nil, err
 	}
@@ -103,12 +130,17 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.secrets = map[string]core.Secret{}
+	m.others = map[string]*unstructured.Unstructured{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !strings.HasSuffix(name, ".yaml") {
 			continue
 		}
 		for text := range strings.SplitSeq(files[name], "\n---\n") {
-			var kind struct{ Kind string }
+			var kind struct {
+				Kind     string
+				Metadata meta.ObjectMeta
+			}
 			if err := yaml.Unmarshal([]byte(text), &kind); err != nil {
 				t.Fatalf("%s: %v\n%s", name, err, text)
 			}
@@ -119,7 +151,7 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			case "ConfigMap":
 				into = &m.config
 			case "Secret":
-				into = &m.secret
+				into = new(core.Secret)
 			case "Service":
 				m.services = append(m.services, core.Service{})
 				into = &m.services[len(m.services)-1]
@@ -133,9 +165,13 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			case "CronJob":
 				into = &m.backup
 			case "Job":
-				if into = &m.check; strings.HasSuffix(name, "/drain.yaml") {
-					into = &m.drain
-				}
+				jobs := map[string]*batch.Job{"settings": &m.settings, "pre-upgrade": &m.check, "drain": &m.drain}
+				into = jobs[cmp.Or(kind.Metadata.Labels["app.kubernetes.io/component"], "pre-upgrade")] // released charts have no such label
+			case "Pod":
+				into = &m.test
+			case "ServiceAccount", "ClusterRole", "ClusterRoleBinding", "PodMonitor", "PrometheusRule":
+				m.others[kind.Kind] = new(unstructured.Unstructured)
+				into = m.others[kind.Kind]
 			default:
 				t.Fatalf("%s: a %s", name, kind.Kind)
 			}
@@ -149,9 +185,23 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			if err != nil {
 				t.Fatalf("%s: %v\n%s", name, err, text)
 			}
+			if secret, ok := into.(*core.Secret); ok && secret.Data["cluster-secret"] != nil {
+				m.secret = *secret
+			} else if ok {
+				m.secrets[secret.Name] = *secret
+			}
 		}
 	}
 	return m
+}
+
+func wantAll(t *testing.T, text string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(text, part) {
+			t.Errorf("%q is missing in:\n%s", part, text)
+		}
+	}
 }
 
 func TestLint(t *testing.T) {

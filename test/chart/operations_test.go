@@ -74,14 +74,15 @@ func TestBackupOptions(t *testing.T) {
 	}
 }
 
-// secretAt names the secret that supplies a file of the pod's container; "" = none does.
+// secretAt names the secret that supplies a file of the pod's container, and no other file; "" = none does.
 func secretAt(pod core.PodSpec, file string) string {
 	for _, mount := range pod.Containers[0].VolumeMounts {
-		for _, v := range pod.Volumes {
-			isFile := func(i core.KeyToPath) bool { return path.Join(mount.MountPath, i.Path) == file }
-			if v.Name == mount.Name && slices.ContainsFunc(v.Secret.Items, isFile) {
-				return v.Secret.SecretName
-			}
+		v := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v core.Volume) bool { return v.Name == mount.Name })]
+		switch {
+		case v.Projected != nil && mount.MountPath == file && mount.SubPath == path.Base(file):
+			return v.Projected.Sources[0].Secret.Name
+		case v.Secret != nil && len(v.Secret.Items) == 1 && path.Join(mount.MountPath, v.Secret.Items[0].Path) == file:
+			return v.Secret.SecretName
 		}
 	}
 	return ""

@@ -1,7 +1,6 @@
 package chart
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -31,18 +30,4 @@ func TestSchemaRegistryIsOptional(t *testing.T) {
 	if _, err := renderFiles(dir, "whippet", registryValues("false"), manifests{}); err == nil {
 		t.Error(`the string "false" is accepted, which a template takes for true`)
 	}
-}
-
-func TestSchemaRegistryInPods(t *testing.T) {
-	if !isolate(t) {
-		return
-	}
-	pods := newPods(t)
-	pods.apply(render(t, registryValues(true)))
-	pods.whole(0)
-	file := filepath.Join(pods.dir, "s.avsc")
-	pods.write(file, `"string"`)
-	// The commands run in another pod than the node that they name.
-	pods.run(0, "--tcp-server-address", podAddress(1)+":8090", "schema", "register", "s", file)
-	wantAll(t, pods.run(0, "--tcp-server-address", podAddress(2)+":8090", "schema", "get", "s"), `"string"`)
 }

@@ -1,9 +1,11 @@
 package chart
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -25,22 +27,30 @@ func parse(t *testing.T, text string) map[string]any {
 func allPods(t *testing.T, values string) (node core.PodTemplateSpec, jobs []core.PodTemplateSpec) {
 	t.Helper()
 	m := renderUpgrade(t, render(t, parse(t, "nodes: 5")), parse(t, "backup: {place: s3://b/p}\n"+values))
-	return m.nodes.Spec.Template, []core.PodTemplateSpec{m.check.Spec.Template, m.drain.Spec.Template, m.backup.Spec.JobTemplate.Spec.Template}
+	return m.nodes.Spec.Template, []core.PodTemplateSpec{
+		m.check.Spec.Template, m.settings.Spec.Template, m.drain.Spec.Template, m.backup.Spec.JobTemplate.Spec.Template,
+		{ObjectMeta: m.test.ObjectMeta, Spec: m.test.Spec},
+	}
 }
 
 func TestValuesWithoutEffectAreRefused(t *testing.T) {
 	installed := render(t, nil)
 	for values, want := range map[string]string{
-		"tls: {enabled: true}":                   "enabled",
-		"replicas: 5":                            "replicas",
-		"persistence: {size: 1Ti}":               "persistence",
-		"resources: {memory: 1Gi}":               "memory",
-		"backup: {place: backups/whippet}":       "s3://",
-		"jobs: {labels: {a: b}}":                 "labels",
-		"drain: {timeoutSeconds: 6h}":            "timeoutSeconds",
-		"upgradeCheck: {enabled: 'false'}":       "enabled",
-		"podLabels: {app.kubernetes.io/name: x}": "the chart sets app.kubernetes.io/name",
-		"storage: {size: 100Gi}":                 "delete statefulset whippet --cascade=orphan",
+		"tls: {enabled: true}":                                             "enabled",
+		"replicas: 5":                                                      "replicas",
+		"persistence: {size: 1Ti}":                                         "persistence",
+		"resources: {memory: 1Gi}":                                         "memory",
+		"backup: {place: backups/whippet}":                                 "s3://",
+		"jobs: {labels: {a: b}}":                                           "labels",
+		"drain: {timeoutSeconds: 6h}":                                      "timeoutSeconds",
+		"upgradeCheck: {enabled: 'false'}":                                 "enabled",
+		"podLabels: {app.kubernetes.io/name: x}":                           "the chart sets app.kubernetes.io/name",
+		"podSpread: always":                                                "podSpread",
+		"kafka: {service: {type: NodePort}}":                               "needs kafka.advertised",
+		"kafka: {service: {annotations: {a: b}}}":                          "needs kafka.service.type",
+		"{zoneFromMachine: true, zoneLabel: ''}":                           "needs zoneLabel",
+		"{monitoring: {enabled: true}, settings: {http.metrics.token: a}}": "monitoring.secretName",
+		"storage: {size: 100Gi}":                                           "delete statefulset whippet --cascade=orphan",
 	} {
 		if _, err := renderFiles(dir, "whippet", parse(t, values), installed); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want an error with %q", values, err, want)
@@ -138,16 +148,69 @@ func TestSettingsReplaceTheChartsVariables(t *testing.T) {
 		if !isSetting {
 			continue
 		}
-		want := slices.Clone(own)
-		want[i] = core.EnvVar{Name: variable.Name, Value: "mine"}
-		node, jobs := allPods(t, tiered+"settings: {"+strings.ToLower(key)+": mine}")
-		if got := node.Spec.Containers[0].Env; len(got) != len(want) || got[i] != want[i] {
-			t.Errorf("%s: got %v, want %v", key, got, want)
+		m := render(t, parse(t, tiered+"settings: {"+strings.ToLower(key)+": mine}"))
+		env := m.nodes.Spec.Template.Spec.Containers[0].Env
+		want := len(own)
+		if key == "ROOT_PASSWORD" {
+			want-- // the nodes no longer follow the Secret's password
+			i--
 		}
-		if got := jobs[0].Spec.Containers[0].Env; slices.Contains(got, want[i]) != strings.HasPrefix(key, "ROOT_") {
-			t.Errorf("%s: a job takes the root credentials and no other setting, but has %v", key, got)
+		if len(env) != want || env[i].Name != variable.Name || valueOf(m, env, variable.Name) != "mine" {
+			t.Errorf("%s: got %v", key, env)
+		}
+		env = m.check.Spec.Template.Spec.Containers[0].Env
+		if (valueOf(m, env, variable.Name) == "mine") != strings.HasPrefix(key, "ROOT_") {
+			t.Errorf("%s: a job takes the root credentials and no other setting, but has %v", key, env)
 		}
 	}
+}
+
+// valueOf returns a variable's value, which may come from one of the release's further Secrets.
+func valueOf(m manifests, env []core.EnvVar, name string) string {
+	i := slices.IndexFunc(env, func(e core.EnvVar) bool { return e.Name == name })
+	if i < 0 {
+		return ""
+	}
+	if from := env[i].ValueFrom; from != nil && from.SecretKeyRef != nil {
+		return string(m.secrets[from.SecretKeyRef.Name].Data[from.SecretKeyRef.Key])
+	}
+	return env[i].Value
+}
+
+func TestSecretSettingsComeFromSecrets(t *testing.T) {
+	values := parse(t, "settings: {encryption: {key: pa$$word}, http.metrics.token: $(OTHER)}")
+	m := render(t, values)
+	for _, pod := range []core.PodSpec{m.nodes.Spec.Template.Spec, m.settings.Spec.Template.Spec} {
+		env := pod.Containers[0].Env
+		if strings.Contains(pod.String(), "pa$") || valueOf(m, env, "IGGY_ENCRYPTION_KEY") != "pa$word" ||
+			valueOf(m, env, "IGGY_HTTP_METRICS_TOKEN") != "$(OTHER)" {
+			t.Errorf("the variables are %v", env)
+		}
+	}
+	changed := render(t, parse(t, "settings: {encryption: {key: other}, http.metrics.token: $(OTHER)}"))
+	if reflect.DeepEqual(m.nodes.Spec.Template, changed.nodes.Spec.Template) {
+		t.Error("another key restarts no pod")
+	}
+}
+
+func TestSecurityContexts(t *testing.T) {
+	node, jobs := allPods(t, "podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}\nsecurityContext: {runAsUser: 7}")
+	for _, pod := range append(jobs, node) {
+		c, container := pod.Spec.SecurityContext, pod.Spec.Containers[0].SecurityContext
+		if c.RunAsUser != nil || c.RunAsGroup != nil || c.FSGroup != nil || !*c.RunAsNonRoot ||
+			*container.RunAsUser != 7 || !*container.ReadOnlyRootFilesystem {
+			t.Errorf("%v: %v, %v", pod.Labels, c, container)
+		}
+	}
+}
+
+func TestMonitoring(t *testing.T) {
+	m := render(t, parse(t, "monitoring: {enabled: true, labels: {release: prometheus}}\ntls: {secretName: certificate}"))
+	if token := valueOf(m, m.nodes.Spec.Template.Spec.Containers[0].Env, "IGGY_HTTP_METRICS_TOKEN"); len(token) != 32 {
+		t.Errorf("the token is %q", token)
+	}
+	wantAll(t, fmt.Sprint(m.others["PodMonitor"]), "release:prometheus", "name:whippet-metrics", "scheme:https", "whippet/logs/whippet")
+	wantAll(t, fmt.Sprint(m.others["PrometheusRule"]), "release:prometheus", "alert:WhippetDown", "{{ $labels.instance }}")
 }
 
 func TestConsoleIsOn(t *testing.T) {

@@ -100,10 +100,14 @@ func TestLostVolumesAreReplaced(t *testing.T) {
 	r := newRelease(t)
 	r.install(quick)
 	r.checkRecords()
-	for _, pod := range []string{"whippet-1", "whippet-0"} {
-		r.kubectl("delete", "persistentvolumeclaim", "data-"+pod, "--wait=false")
-		r.kubectl("delete", "pod", pod)
-		r.awaitReady()
-		r.checkRecords()
-	}
+	r.kubectl("delete", "persistentvolumeclaim", "data-whippet-0", "--wait=false")
+	r.kubectl("delete", "pod", "whippet-0")
+	r.awaitReady()
+	r.checkRecords()
+
+	// Two volumes are lost at once, and the nodes go on from what the third has.
+	r.kubectl("delete", "persistentvolumeclaim", "data-whippet-1", "data-whippet-2", "--wait=false")
+	r.kubectl("delete", "pod", "whippet-1", "whippet-2", "--grace-period", "1")
+	r.awaitReady()
+	r.checkRecords()
 }

@@ -108,10 +108,15 @@ func TestTLS(t *testing.T) {
 	files := []string{"--from-literal=tls.crt=" + certificate, "--from-literal=tls.key=" + key}
 
 	r.putSecret("without-ca", files...)
-	r.install(quick, "tls.secretName=without-ca")
+	r.install(quick, "tls.secretName=without-ca", "backup.place=s3://unused/unused")
 	r.checkRecords()
 	r.upgrade()
 	r.helm("test", "whippet")
+
+	// The nightly job, with a directory in place of the bucket.
+	job := r.kubectl("create", "job", "backup", "--from", "cronjob/whippet-backup", "--dry-run=client", "--output", "yaml")
+	r.must(r.tryKubectl(strings.NewReader(strings.Replace(job, "s3://unused/unused", "/dev/shm/backups", 1)), "create", "--filename", "-"))
+	r.awaitLog("job/backup", "is complete: 100 messages")
 
 	// Only the authority of ca.crt vouches for both certificates, which the nodes have during this upgrade and its check.
 	certificate, key, _ = issue(t, &x509.Certificate{DNSNames: names}, authority, caKey)

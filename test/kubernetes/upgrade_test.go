@@ -98,7 +98,7 @@ func TestInvalidSettingWithoutClusterAccess(t *testing.T) {
 	r.checkRecords()
 }
 
-// awaitLog waits until a node's log has a text.
+// awaitLog waits until the log of a pod or a job has a text.
 func (r *release) awaitLog(pod, text string) {
 	r.t.Helper()
 	await(r.t, fmt.Sprintf("%q in the log of %s", text, pod), func() error {
