@@ -40,6 +40,7 @@ func TestRecord(t *testing.T) {
 	must(t, os.Mkdir(dir, 0o755)) // fails for a release that is already recorded
 	recordAPI(t, dir)
 	recordSurfaces(t, dir)
+	recordChart(t, dir)
 	recordServices(t, dir)
 	recordData(t, dir)
 }
