@@ -3,10 +3,12 @@
 //   - The Go API of client, wire, server, objstore and whippettest has no incompatible change (apidiff).
 //   - No command, flag, environment variable, configuration key, HTTP route, metric, label or Kafka API version is missing.
 //     Each flag parses in each position.
+//   - The Helm chart has each released value, and its schema accepts the same types.
 //   - Data directories and backups that the release wrote open with all their contents, and accept writes. From commit c6ffc5cf on
 //     they include a cluster that has grown, Kafka's groups and producers, compaction, compression and a journal that must be replayed.
 //     From 3208f408 on they also include transactions, both group protocols, ACLs, quotas, queues, mirrors and tiered topics.
 //     From 163dc45e on they also include renamed topics, recovered partitions, half-promoted mirrors and recovery points.
+//     From 7aa29869 on they also include a schema registry, and an import from Iggy before its final pass.
 //   - With WHIPPET_SLOW=1, a running cluster of the release is upgraded node by node under load. The release is built from the git
 //     history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
 //
@@ -17,6 +19,7 @@
 // On another file system than the tests', the nodes of a fixture assume a power loss on every machine, not only after a reboot.
 //
 // Commit 109f44d predates this package. It was recorded with the same command, after copying this package, internal/cli/syntax.go,
-// internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf and 163dc45e were recorded after copying only
-// this package, and 3208f408 after copying it without flags_test.go, and test/cluster/harness.
+// internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf, 163dc45e and 7aa29869 were recorded after
+// copying only this package, and 3208f408 after copying it without flags_test.go, and test/cluster/harness. The chart values of the
+// releases before 7aa29869 were added later, from the charts of their commits.
 package compat

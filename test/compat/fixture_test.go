@@ -93,7 +93,7 @@ func recordLayout(t *testing.T, l layout, dir, name string) {
 	text, err := contents(bounded(t), cl)
 	must(t, err)
 	writeFile(t, filepath.Join(files, contentsFile), []byte(text))
-	writeFile(t, filepath.Join(files, timeFile), []byte(time.Now().UTC().Format(time.RFC3339Nano)))
+	recordTime(t, files)
 	if l.joined > 0 {
 		recordBackups(t, c, files, dir)
 	}
@@ -104,13 +104,21 @@ func recordLayout(t *testing.T, l layout, dir, name string) {
 	pack(t, files, filepath.Join(dir, name+".zip"))
 }
 
+func recordTime(t *testing.T, files string) {
+	writeFile(t, filepath.Join(files, timeFile), []byte(time.Now().UTC().Format(time.RFC3339Nano)))
+}
+
 func killForRecording(t *testing.T, c *harness.Cluster) {
 	for _, n := range c.Nodes() {
 		must(t, n.Kill())
-		// A node creates both when it starts. The first has paths of this machine, the second is 64 MiB of zeros.
-		must(t, os.RemoveAll(filepath.Join(n.Dir, "runtime")))
-		must(t, os.Remove(filepath.Join(n.Dir, "ballast")))
+		removeRecreatedFiles(t, n)
 	}
+}
+
+// removeRecreatedFiles removes what a node creates when it starts: files with paths of this machine, and 64 MiB of zeros.
+func removeRecreatedFiles(t *testing.T, n *harness.Node) {
+	must(t, os.RemoveAll(filepath.Join(n.Dir, "runtime")))
+	must(t, os.Remove(filepath.Join(n.Dir, "ballast")))
 }
 
 // grow turns a standalone node into a cluster with the spares, and waits until replicas have moved to them.

@@ -29,12 +29,13 @@ var requiredFlags = map[string][]string{
 
 // selectingFlags replace the arguments of their commands.
 var selectingFlags = map[string][]string{
-	"whippet group delete":   {"regex"},
-	"whippet group describe": {"regex"},
-	"whippet topic consume":  {"regex", "topic", "topics"},
-	"whippet topic create":   {"topic", "topics"},
-	"whippet topic delete":   {"regex", "topic", "topics"},
-	"whippet topic describe": {"regex", "topic", "topics"},
+	"whippet group delete":       {"regex"},
+	"whippet group describe":     {"regex"},
+	"whippet topic alter-config": {"from-factor"},
+	"whippet topic consume":      {"regex", "topic", "topics"},
+	"whippet topic create":       {"topic", "topics"},
+	"whippet topic delete":       {"regex", "topic", "topics"},
+	"whippet topic describe":     {"regex", "topic", "topics"},
 }
 
 // finalFlags print something in place of running the command.

@@ -22,6 +22,8 @@ const (
 	secondRelease = "c6ffc5cf"
 	// thirdRelease recovers no partitions, writes no recovery points, and keeps a topic's Kafka id in a rename.
 	thirdRelease = "3208f408"
+	// fourthRelease has no schema registry, and imports nothing from Iggy.
+	fourthRelease = "163dc45e"
 )
 
 var record = flag.String("record", "", "record this checkout as the release with the given commit")
@@ -41,6 +43,8 @@ func TestRecord(t *testing.T) {
 	recordAPI(t, dir)
 	recordSurfaces(t, dir)
 	recordChart(t, dir)
+	recordRegistry(t, dir)
+	recordImport(t, dir)
 	recordServices(t, dir)
 	recordData(t, dir)
 }
@@ -62,6 +66,10 @@ func isFirstRelease(dir string) bool { return filepath.Base(dir) == firstRelease
 func hasServices(dir string) bool { return !isFirstRelease(dir) && filepath.Base(dir) != secondRelease }
 
 func hasOperations(dir string) bool { return hasServices(dir) && filepath.Base(dir) != thirdRelease }
+
+func hasRegistryAndImport(dir string) bool {
+	return hasOperations(dir) && filepath.Base(dir) != fourthRelease
+}
 
 func must(t *testing.T, err error) {
 	t.Helper()

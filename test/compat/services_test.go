@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -117,7 +116,7 @@ func recordServices(t *testing.T, dir string) {
 	// The backup waits a minute for the open transactions. Meanwhile both nodes write recovery points with all of the above.
 	runCommand(t, s.cluster, "backup", "create", filepath.Join(files, "backup"))
 	writeFile(t, filepath.Join(dir, servicesMetrics), []byte(s.metrics(t).String()))
-	writeFile(t, filepath.Join(files, timeFile), []byte(time.Now().UTC().Format(time.RFC3339Nano)))
+	recordTime(t, files)
 	killForRecording(t, s.cluster)
 	killForRecording(t, s.source.cluster)
 	pack(t, files, filepath.Join(dir, servicesArchive))

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10), 0.3.0 (11) and 0.4.0 (12). Add the versions of each
-// release; never edit a row.
+// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10), 0.3.0 (11), 0.4.0 (12) and 0.5.0 (13). Add the
+// versions of each release; never edit a row.
 var releasedFeatures = map[uint16][]string{
 	5: {"EncryptedBatches"},
 	6: {"Restorable"},
@@ -37,6 +37,7 @@ var releasedFeatures = map[uint16][]string{
 		"RetainedProducers", "Scrub", "SkippedCounts", "SpaceClaims", "StableQueueSettings", "TierRepair", "TrackedTransactions",
 		"TrimmedCopies",
 	},
+	13: {"GuardedRenames", "RetainedSchemas", "TokenRevocation"},
 }
 
 // Released nodes have their own copy of these rows. If a feature moved to another version or joined a released one, they would
