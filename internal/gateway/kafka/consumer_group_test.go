@@ -71,7 +71,7 @@ func TestInvalidConsumerHeartbeats(t *testing.T) {
 		"unknown group":      {func(r *heartbeatRequest) { r.MemberEpoch = 4 }, kerr.UnknownMemberID},
 		"unknown assignor":   {func(r *heartbeatRequest) { r.ServerAssignor = new("sticky") }, kerr.UnsupportedAssignor},
 		"invalid pattern":    {pattern("a)(b"), kerr.InvalidRegularExpression},
-		"long pattern":       {pattern(strings.Repeat("a", 100_000)), kerr.InvalidRegularExpression},
+		"long pattern":       {pattern(strings.Repeat("a", 32_767)), kerr.InvalidRegularExpression},
 		"repetitive pattern": {pattern(strings.Repeat(".{1000}", 1000)), kerr.InvalidRegularExpression},
 	} {
 		req := consumerJoin("m", "t")
