@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -79,7 +80,7 @@ func describeConsumerGroup(group *kmsg.ConsumerGroupDescribeResponseGroup, d coo
 	for _, m := range d.Consumer.Members {
 		member := kmsg.ConsumerGroupDescribeResponseGroupMember{
 			MemberID: m.ID, InstanceID: nullIfEmpty(m.Instance), RackID: nullIfEmpty(m.Rack), MemberEpoch: m.Epoch,
-			ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopics: m.Topics, SubscribedTopicRegex: new(m.Pattern),
+			ClientID: m.ClientID, ClientHost: m.Host, SubscribedTopics: withoutLongNames(m.Topics), SubscribedTopicRegex: new(m.Pattern),
 			Assignment: describeAssignment(m.Owned()), TargetAssignment: describeAssignment(m.Target), MemberType: consumerMemberType,
 		}
 		if m.IsClassic() {
@@ -90,6 +91,16 @@ func describeConsumerGroup(group *kmsg.ConsumerGroupDescribeResponseGroup, d coo
 		}
 		group.Members = append(group.Members, member)
 	}
+}
+
+// withoutLongNames omits the names that a response cannot encode. A classic member can subscribe to one, because its subscription is a
+// byte string with its own format.
+func withoutLongNames(topics []string) []string {
+	isLong := func(name string) bool { return len(name) > maxString }
+	if !slices.ContainsFunc(topics, isLong) {
+		return topics
+	}
+	return slices.DeleteFunc(slices.Clone(topics), isLong)
 }
 
 func describeAssignment(assignment []coordinator.AssignedPartition) (a kmsg.Assignment) {

@@ -2,8 +2,11 @@ package kafka
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/gateway"
 )
 
 const (
@@ -17,6 +20,9 @@ const (
 	entrySize = 1 << 10
 	// expansion estimates by how much a request of tiny entries grows when it is decoded and answered.
 	expansion = 32
+	// maxString is the size of the protocol's longest string. The length prefix of a flexible version could express more, and kmsg decodes
+	// such a string, but refuses to encode it.
+	maxString = math.MaxInt16
 )
 
 var be = binary.BigEndian
@@ -87,10 +93,25 @@ func decodeRequest(a *api, version int16, payload []byte) (kmsg.Request, error) 
 	if err := req.ReadFrom(payload); err != nil {
 		return nil, refuse("malformed %s request: %v", a.key.Name(), err)
 	}
+	if hasLongString(req, len(payload)) {
+		return nil, refuse("%s request has a string of more than %d bytes", a.key.Name(), maxString)
+	}
 	return req, checkEntries(req)
 }
 
-// appendResponse encodes a response with its length and header into dst, which must be empty.
+// hasLongString reports whether a request of a size has a string that no response could repeat. It lets kmsg visit the fields, by encoding
+// them again. That would copy the records of a Produce request, whose strings decodedSize has checked.
+func hasLongString(req kmsg.Request, size int) bool {
+	if size <= maxString || !req.IsFlexible() || req.Key() == kmsg.Produce.Int16() {
+		return false
+	}
+	buf := gateway.GetBuffer(size)
+	defer buf.Release()
+	return req.AppendTo(buf.B[:0]) == nil
+}
+
+// appendResponse encodes a response with its length and header into dst, which must be empty. It returns nil if a string
+// exceeds maxString.
 func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	dst = be.AppendUint32(be.AppendUint32(dst, 0), uint32(correlation))
 	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() { // a client must be able to read that one whatever its version
@@ -98,6 +119,9 @@ func appendResponse(dst []byte, correlation int32, resp kmsg.Response) []byte {
 	}
 	clearNewerTags(resp)
 	dst = resp.AppendTo(dst)
+	if dst == nil {
+		return nil
+	}
 	be.PutUint32(dst, uint32(len(dst)-lengthSize))
 	return dst
 }
@@ -152,11 +176,15 @@ func (s *scanner) length() int {
 }
 
 func (s *scanner) skipString() {
-	if s.flexible {
-		s.skip(s.length())
-	} else {
+	if !s.flexible {
 		s.skip(int(s.int16()))
+		return
 	}
+	n := s.length()
+	if n > maxString {
+		s.fail()
+	}
+	s.skip(n)
 }
 
 // stringBytes reads a string that is not compact, without copying it.

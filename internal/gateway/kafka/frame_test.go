@@ -1,11 +1,18 @@
 package kafka
 
 import (
+	"bytes"
+	"encoding/binary"
 	"errors"
+	"math"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
 // encodeRequest returns a request without its length.
@@ -81,4 +88,49 @@ func FuzzDecodeRequest(f *testing.F) {
 			t.Errorf("unexpected error: %v", err)
 		}
 	})
+}
+
+// TestStringsAreLimitedInEveryRequest lengthens each string of each flexible request in turn. Only there can one exceed the limit.
+func TestStringsAreLimitedInEveryRequest(t *testing.T) {
+	compact := func(size int) []byte {
+		return append(binary.AppendUvarint(nil, uint64(size+1)), bytes.Repeat([]byte("x"), size)...)
+	}
+	filled, longest, tooLong := compact(1), compact(math.MaxInt16), compact(math.MaxInt16+1)
+	tested := 0
+	for _, a := range newAPITable() {
+		for version := a.min; version <= a.max; version++ {
+			req := a.key.Request()
+			fill(reflect.ValueOf(req).Elem(), "", "ClusterID") // its tag would need another size too
+			req.SetVersion(version)
+			request := encodeRequest(req)
+			for at := range request {
+				if !req.IsFlexible() || !bytes.HasPrefix(request[at:], filled) {
+					continue
+				}
+				tested++
+				_, err := decode(slices.Concat(request[:at], longest, request[at+len(filled):]))
+				if err != nil {
+					t.Errorf("%s version %d, longest string at byte %d: %v", a.key.Name(), version, at, err)
+				}
+				_, err = decode(slices.Concat(request[:at], tooLong, request[at+len(filled):]))
+				if !errors.Is(err, errRefused) {
+					t.Errorf("%s version %d, too long a string at byte %d: %v", a.key.Name(), version, at, err)
+				}
+			}
+		}
+	}
+	if tested == 0 {
+		t.Error("no string was found")
+	}
+}
+
+func TestResponseWithTooLongAStringClosesTheConnection(t *testing.T) {
+	for _, version := range []int16{0, 5} {
+		resp := &kmsg.ListGroupsResponse{Version: version, Groups: []kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("x", math.MaxInt16+1)}}}
+		c := &conn{g: &Gateway{cfg: Config{Memory: memory.New(1<<30, 1, 0)}}, closing: t.Context()}
+		err := c.respond(&exchange{finish: completed(resp, nil)}, false)
+		if !errors.Is(err, errRefused) {
+			t.Errorf("version %d: %v", version, err)
+		}
+	}
 }

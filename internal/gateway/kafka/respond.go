@@ -61,7 +61,11 @@ func (c *conn) respond(x *exchange, more bool) error {
 	if fetched, ok := resp.(*kmsg.FetchResponse); ok {
 		frame = encodeFetchResponse(buf.B[:0], x.correlation, fetched, c.records.batches)
 	} else {
-		frame = [][]byte{appendResponse(buf.B[:0], x.correlation, resp)}
+		encoded := appendResponse(buf.B[:0], x.correlation, resp)
+		if encoded == nil {
+			return refuse("%s response has a string of more than %d bytes", kmsg.NameForKey(resp.Key()), maxString)
+		}
+		frame = [][]byte{encoded}
 	}
 	if x.cost > gateway.SmallBody { // only the encoded response remains, and the polls account has its records
 		x.cost = c.requests.shrink(x.cost, int64(totalSize(frame)-c.records.size))
