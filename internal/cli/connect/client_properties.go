@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 
@@ -99,6 +100,9 @@ func parseClientProperties(text []byte) (p Properties, err error) {
 		return p, errors.New("the file sets none of bootstrap.servers, security.protocol, sasl.jaas.config and sasl.username")
 	}
 	p.clientID = all["client.id"].Value
+	if len(p.clientID) > math.MaxInt16 { // a request header cannot encode it
+		return p, fmt.Errorf("client.id has %d bytes, and the limit is %d", len(p.clientID), math.MaxInt16)
+	}
 	return p, nil
 }
 

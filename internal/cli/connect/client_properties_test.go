@@ -22,6 +22,7 @@ func TestClientProperties(t *testing.T) {
 		jaas + "username=\"a\"\n password=\"hunter2\";":                                            `end this one with \`,
 		jaas + "username=“a” password=“hunter2”;":                                                  "typographic",
 		jaas + `username="a" password="${file:/s:hunter2}";`:                                       "does not expand",
+		"security.protocol=PLAINTEXT\nclient.id=" + strings.Repeat("x", 1<<15):                     "client.id has 32768 bytes",
 		"sasl.password=hunter2":                                                                    "must both be set",
 		"[kafka]\nuser = 'a'":                                                                      "sets none of",
 	} {
