@@ -32,7 +32,9 @@ func newRelease(t *testing.T) *release {
 		if t.Failed() {
 			r.logState()
 		}
-		r.kubectl("delete", "namespace", r.namespace, "--timeout", "5m")
+		// While the namespace still has pods, Kubernetes would take half of their grace period to delete it.
+		defer r.kubectl("delete", "namespace", r.namespace, "--wait=false")
+		r.kubectl("delete", "statefulsets", "--all", "--cascade", "foreground", "--timeout", "2m")
 	})
 	r.kubectl("label", "namespace", r.namespace, "pod-security.kubernetes.io/enforce=restricted")
 	return r

@@ -20,7 +20,7 @@ zoneFromMachine: false
 # A node that is told to stop keeps serving until the cluster can spare it.
 shutdown: {}
   # The longest that it waits, for example for a node that is down. The pod's grace period is a minute longer.
-  # waitSeconds: 3600
+  # waitSeconds: 1800
   # How long clients may still use a restarted pod's former address: the cluster's DNS and Java each cache it for 30 s. No other node stops
   # meanwhile, so a rolling restart takes this long for each pod.
   # addressCacheSeconds: 65

@@ -37,7 +37,7 @@ The defaults of the next three are here, because "helm upgrade --reuse-values" d
 {{- end }}
 
 {{- define "whippet.shutdown" -}}
-{{- include "whippet.withDefaults" (dict "value" .Values.shutdown "default" (dict "waitSeconds" 3600 "addressCacheSeconds" 65)) }}
+{{- include "whippet.withDefaults" (dict "value" .Values.shutdown "default" (dict "waitSeconds" 1800 "addressCacheSeconds" 65)) }}
 {{- end }}
 
 {{- define "whippet.withDefaults" -}}
