@@ -60,7 +60,7 @@ type grammar struct {
 	Session sessionCmd `cmd:"" name:"session" aliases:"sess" group:"access" help:"Show the status of the login session."`
 	Context contextCmd `cmd:"" name:"context" aliases:"ctx" group:"access" help:"Manage named connection settings and logins."`
 
-	Kubernetes kubernetesCmd `cmd:"" name:"kubernetes" hidden:"" help:"Run a job of the Helm chart."`
+	Kubernetes kubernetesCmd `cmd:"" name:"kubernetes" group:"node" help:"Run a job of the Helm chart."`
 
 	Completion completionCmd `cmd:"" name:"completion" group:"node" help:"Print a shell completion script."`
 }

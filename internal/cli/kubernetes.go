@@ -39,7 +39,7 @@ func (inv *invocation) connectDuringRotation(limit time.Duration) (*client.Clien
 		}
 		if time.Until(deadline) < rotationRetry || !clock.Sleep(inv.ctx, rotationRetry) {
 			return nil, fmt.Errorf("the cluster refuses the Secret's root password after %v (%v): "+
-				"if a command has changed that password, put the new one into the Secret", limit, err)
+				"put the password that currently works into the Secret", limit, err)
 		}
 	}
 }

@@ -17,20 +17,23 @@ import (
 const drainLoginLimit = 3 * time.Minute
 
 type kubernetesDrainCmd struct {
-	podsFlag    `embed:""`
-	StatefulSet kubernetes.StatefulSet `name:"statefulset" required:"" placeholder:"NAME" help:"Name of the StatefulSet."`
-	Nodes       int                    `name:"nodes" required:"" placeholder:"N" help:"Its new number of pods."`
-	Limit       time.Duration          `name:"limit" placeholder:"DURATION" help:"Stop waiting and fail after this long. Default: no limit."`
+	podsFlag `embed:""`
+	Prefix   kubernetes.Prefix `name:"prefix" required:"" placeholder:"TEXT" help:"The names of the pods, without their ordinals."`
+	Nodes    int               `name:"nodes" required:"" placeholder:"N" help:"The new number of pods."`
+	Limit    time.Duration     `name:"limit" placeholder:"DURATION" help:"Stop waiting and fail after this long. Default: no limit."`
+
+	RequireCluster bool `name:"require-cluster" help:"Fail if the cluster cannot be asked, even if no running pod is to be deleted."`
+	KeepOthers     bool `name:"keep-others" help:"Stop draining the nodes whose pods stay."`
 }
 
 // isSurplus reports whether a pod, or its node, is beyond the new size.
 func (c *kubernetesDrainCmd) isSurplus(name string) bool {
-	ordinal, ok := c.StatefulSet.Ordinal(name)
+	ordinal, ok := c.Prefix.Ordinal(name)
 	return ok && ordinal >= c.Nodes
 }
 
-// Run asks the cluster for its nodes, because the job may be older than they are. If no pod is to be deleted, an unreachable cluster
-// does not fail the job: the operation may be its repair.
+// Run asks the cluster for its nodes, because the job may be older than they are. If no running pod is to be deleted, an unreachable
+// cluster does not fail the job: the operation may be its repair.
 func (c *kubernetesDrainCmd) Run(inv *invocation) error {
 	if c.Nodes < 1 {
 		return badUsage("--nodes must be at least 1")
@@ -39,28 +42,44 @@ func (c *kubernetesDrainCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	if len(pods) == 0 {
+	required := c.RequireCluster || slices.ContainsFunc(pods, c.isSurplus)
+	if len(pods) == 0 && !required {
 		inv.out.Line("No pod is running, so there is nothing to drain.")
 		return nil
 	}
-	deletesPods := slices.ContainsFunc(pods, c.isSurplus)
 	var limit time.Duration
-	if deletesPods {
+	if required {
 		limit = drainLoginLimit
 	}
+	var p *wire.Placement
 	conn, err := inv.connectDuringRotation(limit)
-	if err != nil && !deletesPods && inv.ctx.Err() == nil {
+	if err == nil {
+		p, err = conn.Placement(inv.ctx)
+	}
+	if err != nil && !required && inv.ctx.Err() == nil {
 		inv.out.Line("No pod is to be deleted, and the cluster cannot be asked for its nodes: %v", err)
 		return nil
 	}
 	if err != nil {
-		return err
+		return placementFailed(err, "list the nodes")
 	}
-	return c.drain(inv, conn)
+	return c.drain(inv, conn, p.Nodes)
 }
 
-func (c *kubernetesDrainCmd) drain(inv *invocation, conn *client.Client) error {
-	d := surplusDrain{isSurplus: c.isSurplus, conn: conn}
+// drain ignores nodes that join later: the job may outlive its operation, and the next one may add them.
+func (c *kubernetesDrainCmd) drain(inv *invocation, conn *client.Client, nodes []wire.NodePlacement) error {
+	d := surplusDrain{conn: conn}
+	for _, n := range nodes {
+		_, isPod := c.Prefix.Ordinal(n.Name)
+		if c.isSurplus(n.Name) {
+			d.surplus = append(d.surplus, n.Name)
+		} else if c.KeepOthers && isPod && n.State == "draining" {
+			err := conn.RemoveNode(inv.ctx, wire.RemoveNode{Name: n.Name, Undo: true})
+			if err != nil {
+				inv.warn("%s is still being removed, and joins again when you delete its pod: %v", n.Name, err)
+			}
+		}
+	}
 	const resume = `The drain continues: repeat the operation, or keep each node with "whippet cluster remove-node NAME --undo"`
 	err := waitFlags{Limit: c.Limit}.await(inv, resume, d.step)
 	if err != nil {
@@ -69,14 +88,14 @@ func (c *kubernetesDrainCmd) drain(inv *invocation, conn *client.Client) error {
 	if d.refusal != nil {
 		return d.undo(inv.ctx)
 	}
-	inv.out.Line("The cluster has no node beyond %s.", c.StatefulSet.Pod(c.Nodes-1))
+	inv.out.Line("The cluster has no node beyond %s.", c.Prefix.Pod(c.Nodes-1))
 	return nil
 }
 
 // surplusDrain removes all surplus nodes together, so that no replica moves twice.
 type surplusDrain struct {
-	isSurplus func(node string) bool
-	conn      *client.Client
+	surplus []string
+	conn    *client.Client
 
 	started []string // the nodes whose drain it has started, and that have not left yet
 	refusal error    // ends the drain
@@ -91,7 +110,7 @@ func (d *surplusDrain) step(ctx context.Context) (string, error) {
 	d.started = slices.DeleteFunc(d.started, func(name string) bool { return findNode(p, name) == nil })
 	var progress []string
 	for _, n := range p.Nodes {
-		if !d.isSurplus(n.Name) {
+		if !slices.Contains(d.surplus, n.Name) {
 			continue
 		}
 		text := "Starting to drain " + n.Name

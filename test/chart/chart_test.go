@@ -47,6 +47,7 @@ type manifests struct {
 	settings batch.Job
 	check    batch.Job
 	drain    batch.Job
+	rollback batch.Job
 	test     core.Pod
 	claims   []core.PersistentVolumeClaim          // hooks, which delete the claims with their names
 	others   map[string]*unstructured.Unstructured // by kind
@@ -167,6 +168,9 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			case "Job":
 				jobs := map[string]*batch.Job{"settings": &m.settings, "pre-upgrade": &m.check, "drain": &m.drain}
 				into = jobs[cmp.Or(kind.Metadata.Labels["app.kubernetes.io/component"], "pre-upgrade")] // released charts have no such label
+				if kind.Metadata.Annotations["helm.sh/hook"] == "pre-rollback" {
+					into = &m.rollback
+				}
 			case "Pod":
 				into = &m.test
 			case "ServiceAccount", "ClusterRole", "ClusterRoleBinding", "PodMonitor", "PrometheusRule":

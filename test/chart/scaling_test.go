@@ -28,11 +28,8 @@ func TestScalingKeepsThePodTemplate(t *testing.T) {
 	installed := render(t, scaled(3))
 	for _, step := range []struct {
 		nodes   int
-		hooks   string
 		deleted []string
-	}{
-		{6, "pre-rollback", nil}, {4, "pre-upgrade,pre-rollback", []string{"data-whippet-4", "data-whippet-5"}}, {4, "pre-rollback", nil},
-	} {
+	}{{6, nil}, {4, []string{"data-whippet-4", "data-whippet-5"}}, {4, nil}} {
 		m := renderUpgrade(t, installed, scaled(step.nodes))
 		if !reflect.DeepEqual(m.nodes.Spec.Template, installed.nodes.Spec.Template) {
 			t.Errorf("%d nodes: the pod template has changed", step.nodes)
@@ -44,17 +41,25 @@ func TestScalingKeepsThePodTemplate(t *testing.T) {
 				t.Errorf("%s is deleted in the hooks %q", claim.Name, hook)
 			}
 		}
-		if hooks := m.drain.Annotations["helm.sh/hook"]; hooks != step.hooks || !slices.Equal(deleted, step.deleted) {
-			t.Errorf("%d nodes: drains in the hooks %q, deletes the claims %v", step.nodes, hooks, deleted)
+		if !slices.Equal(deleted, step.deleted) || (m.drain.Name != "") != (deleted != nil) {
+			t.Errorf("%d nodes: has the job %q, deletes the claims %v", step.nodes, m.drain.Name, deleted)
 		}
-		wantAll(t, strings.Join(m.drain.Spec.Template.Spec.Containers[0].Args, " "), fmt.Sprintf("--nodes %d ", step.nodes))
+		size := fmt.Sprintf("--nodes %d ", step.nodes)
+		wantAll(t, strings.Join(m.rollback.Spec.Template.Spec.Containers[0].Args, " "), size, "--keep-others")
+		if deleted != nil {
+			wantAll(t, strings.Join(m.drain.Spec.Template.Spec.Containers[0].Args, " "), size, "--require-cluster")
+		}
 		if m.nodes.Spec.PersistentVolumeClaimRetentionPolicy.WhenScaled != apps.RetainPersistentVolumeClaimRetentionPolicyType {
 			t.Errorf("%d nodes: stopping a member's pod would delete its volume", step.nodes)
 		}
-		if *m.drain.Spec.BackoffLimit != 0 {
+		if *m.rollback.Spec.BackoffLimit != 0 {
 			t.Errorf("%d nodes: a drain that was undone would start again", step.nodes)
 		}
 		installed = m
+	}
+	undrained := renderUpgrade(t, installed, parse(t, "drain: {enabled: false}"))
+	if undrained.drain.Name+undrained.rollback.Name != "" || len(undrained.claims) > 0 {
+		t.Errorf("without a drain, the claims %v are deleted", undrained.claims)
 	}
 	secure := renderUpgrade(t, installed, map[string]any{"tls": map[string]any{"secretName": "certificate"}})
 	if secretAt(secure.drain.Spec.Template.Spec, "/etc/whippet/tls/ca.crt") != "certificate" {
@@ -73,14 +78,17 @@ func TestClaimsWithHelm4(t *testing.T) {
 
 	installed.nodes.ManagedFields = []meta.ManagedFieldsEntry{{Manager: "helm", Operation: meta.ManagedFieldsOperationApply}}
 	claim := renderUpgrade(t, installed, nil).claims[0]
-	if claim.Annotations["helm.sh/hook-delete-policy"] != "hook-succeeded" || !reflect.DeepEqual(claim.Spec, core.PersistentVolumeClaimSpec{}) {
+	policy := claim.Annotations["helm.sh/hook-delete-policy"]
+	if policy != "hook-succeeded" || !reflect.DeepEqual(claim.Spec, core.PersistentVolumeClaimSpec{}) {
 		t.Errorf("the hook would conflict with the claim: %+v", claim)
 	}
 }
 
 func TestRenderingWithoutClusterAccess(t *testing.T) {
-	first := renderUpgrade(t, manifests{offline: true}, parse(t, "nodes: 3"))
-	second := renderUpgrade(t, manifests{offline: true}, parse(t, "nodes: 1"))
+	values := scaled(3)
+	first := renderUpgrade(t, manifests{offline: true}, values)
+	values["nodes"] = 1
+	second := renderUpgrade(t, manifests{offline: true}, values)
 	if !reflect.DeepEqual(first.nodes.Spec.Template, second.nodes.Spec.Template) {
 		t.Error("scaling changes the pod template")
 	}
@@ -99,24 +107,37 @@ func TestRenderingWithoutClusterAccess(t *testing.T) {
 	}
 }
 
+// separatedPods returns the indexes of the pods that must not share a machine, "all" or "".
+func separatedPods(m manifests) string {
+	for _, rule := range m.nodes.Spec.Template.Spec.TopologySpreadConstraints {
+		if rule.WhenUnsatisfiable != core.DoNotSchedule {
+			continue
+		}
+		if len(rule.LabelSelector.MatchExpressions) == 0 {
+			return "all"
+		}
+		return strings.Join(rule.LabelSelector.MatchExpressions[0].Values, "")
+	}
+	return ""
+}
+
 func TestPodSpread(t *testing.T) {
-	const required, preferred = core.DoNotSchedule, core.ScheduleAnyway
 	for name, c := range map[string]struct {
-		installed manifests
-		values    string
-		want      core.UnsatisfiableConstraintAction
+		installed    manifests
+		values, want string
 	}{
-		"a new installation":         {manifests{}, "", required},
-		"its upgrade":                {render(t, nil), "", required},
-		"a laptop":                   {manifests{}, "podSpread: preferred", preferred},
-		"its upgrade, without value": {render(t, parse(t, "podSpread: preferred")), "", preferred},
-		"over existing volumes":      {manifests{volumes: 3}, "", preferred},
-		"without cluster access":     {manifests{offline: true}, "", preferred},
-		"on request":                 {manifests{offline: true}, "podSpread: required", required},
+		"a new installation":         {manifests{}, "", "012"},
+		"its growth":                 {render(t, nil), "nodes: 5", "012"},
+		"a larger one":               {manifests{}, "nodes: 5", "01234"},
+		"a smaller one":              {manifests{}, "nodes: 1", "012"},
+		"a laptop":                   {manifests{}, "podSpread: preferred", ""},
+		"its upgrade, without value": {render(t, parse(t, "podSpread: preferred")), "", ""},
+		"over existing volumes":      {manifests{volumes: 3}, "", ""},
+		"without cluster access":     {manifests{offline: true}, "", ""},
+		"on request":                 {manifests{offline: true}, "podSpread: required", "all"},
 	} {
-		pod := renderUpgrade(t, c.installed, parse(t, c.values)).nodes.Spec.Template.Spec
-		if got := pod.TopologySpreadConstraints[0].WhenUnsatisfiable; got != c.want {
-			t.Errorf("%s: got %s, want %s", name, got, c.want)
+		if got := separatedPods(renderUpgrade(t, c.installed, parse(t, c.values))); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
@@ -143,7 +164,7 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 		if !reflect.DeepEqual(installed.secret.Data, m.secret.Data) || strings.Count(m.config.Data["whippet.toml"], "replica_id") != 3 {
 			t.Errorf("%s: the secrets or the founders have changed", release.Name())
 		}
-		if after.Template.Spec.TopologySpreadConstraints[0].WhenUnsatisfiable != core.ScheduleAnyway {
+		if separatedPods(m) != "" {
 			t.Errorf("%s: the upgrade may leave a pod without a machine", release.Name())
 		}
 	}

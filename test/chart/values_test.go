@@ -194,12 +194,24 @@ func TestSecretSettingsComeFromSecrets(t *testing.T) {
 }
 
 func TestSecurityContexts(t *testing.T) {
-	node, jobs := allPods(t, "podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}\nsecurityContext: {runAsUser: 7}")
+	node, jobs := allPods(t, "podSecurityContext: {runAsUser: null, runAsGroup: '', fsGroup: null}\nsecurityContext: {runAsUser: 7}")
 	for _, pod := range append(jobs, node) {
 		c, container := pod.Spec.SecurityContext, pod.Spec.Containers[0].SecurityContext
 		if c.RunAsUser != nil || c.RunAsGroup != nil || c.FSGroup != nil || !*c.RunAsNonRoot ||
 			*container.RunAsUser != 7 || !*container.ReadOnlyRootFilesystem {
 			t.Errorf("%v: %v, %v", pod.Labels, c, container)
+		}
+	}
+}
+
+func TestShutdownWait(t *testing.T) {
+	for values, want := range map[string]int64{"": 1800, "shutdown: {waitSeconds: null}": 1800, "shutdown: {waitSeconds: 0}": 0,
+		"shutdown: {waitSeconds: '7'}": 7, "shutdown: {waitSeconds: 10000000}": 10000000} {
+		m := render(t, parse(t, values))
+		pod := m.nodes.Spec.Template.Spec
+		wait := valueOf(m, pod.Containers[0].Env, "IGGY_CLUSTER_SHUTDOWN_WAIT")
+		if wait != fmt.Sprint(want, "s") || *pod.TerminationGracePeriodSeconds != want+60 {
+			t.Errorf("%q: waits for %s, with a grace period of %d s", values, wait, *pod.TerminationGracePeriodSeconds)
 		}
 	}
 }

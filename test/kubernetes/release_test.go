@@ -34,7 +34,7 @@ func newRelease(t *testing.T) *release {
 		}
 		// While the namespace still has pods, Kubernetes would take half of their grace period to delete it.
 		defer r.kubectl("delete", "namespace", r.namespace, "--wait=false")
-		r.kubectl("delete", "statefulsets", "--all", "--cascade", "foreground", "--timeout", "2m")
+		r.kubectl("delete", "statefulsets", "--all", "--cascade=foreground", "--timeout", "2m")
 	})
 	r.kubectl("label", "namespace", r.namespace, "pod-security.kubernetes.io/enforce=restricted")
 	return r

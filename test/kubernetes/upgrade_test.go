@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -36,8 +37,9 @@ func TestUpgradeFromPreviousRelease(t *testing.T) {
 	r.chart = *chart
 	r.upgrade(quick)
 	r.checkRecords()
-	if rule := r.get("statefulset/whippet", "{.spec.template.spec.topologySpreadConstraints[0].whenUnsatisfiable}"); rule != "ScheduleAnyway" {
-		t.Errorf("the upgrade has tightened the pods' spread to %s", rule)
+	rules := r.get("statefulset/whippet", "{.spec.template.spec.topologySpreadConstraints}")
+	if strings.Contains(rules, "DoNotSchedule") {
+		t.Errorf("the upgrade has tightened the pods' spread: %s", rules)
 	}
 	r.upgrade("nodes=4")
 	r.upgrade("nodes=3")

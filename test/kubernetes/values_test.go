@@ -9,7 +9,8 @@ import (
 // ofPods returns a field of each node's pod.
 func (r *release) ofPods(jsonPath string) []string {
 	r.t.Helper()
-	return strings.Fields(r.kubectl("get", "pods", "--selector", "app.kubernetes.io/name=whippet", "--output", "jsonpath={.items[*]"+jsonPath+"}"))
+	output := "jsonpath={.items[*]" + jsonPath + "}"
+	return strings.Fields(r.kubectl("get", "pods", "--selector", "app.kubernetes.io/name=whippet", "--output", output))
 }
 
 func TestPodsDoNotShareMachines(t *testing.T) {

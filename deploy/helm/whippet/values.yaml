@@ -6,9 +6,12 @@ nodes: 3
 # Deprecated: the number of nodes at the first installation. Only images before 0.6.0 need it.
 founders: ""
 
-# "required" spreads the pods evenly over at least three machines, so that three nodes never share one. "preferred" lets them share
-# machines, as on a laptop. If empty, a new installation gets "required", and an existing one keeps what it has. Without cluster access
-# (Argo CD), the chart cannot tell these apart, and takes "preferred".
+# Whether pods may share a machine. They always prefer not to.
+#   required: never. A pod stays pending until it has a machine of its own.
+#   initial: never those of the first installation, nor the first three. Pods that are added later may, so a scale-up finds a machine.
+#   preferred: all may, as on a laptop.
+# If empty, a new installation gets "initial", and an existing one keeps what it has. Without cluster access (Argo CD), the chart cannot
+# tell these apart, and takes "preferred".
 podSpread: ""
 
 # The label that names a node's zone. Replicas are spread over zones. Empty = no zones.
@@ -117,6 +120,7 @@ upgradeCheck:
 
 # Before an upgrade or a rollback removes pods, a job moves their replicas to the other nodes.
 drain:
+  enabled: true # without it, run "whippet cluster remove-node" yourself before you lower nodes
   timeoutSeconds: 21600 # after which it fails the operation
 
 # Scheduled backups, enabled by setting a backup location in "place". See docs/operations/backup.md.
@@ -136,8 +140,8 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
-# Changes to the security context of every pod and container; null removes a field. By default, they meet the "restricted" standard and run
-# as user 65532. On OpenShift, set podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}.
+# Changes to the security context of every pod and container; "" removes a field. By default, they meet the "restricted" standard and run
+# as user 65532. On OpenShift, set podSecurityContext: {runAsUser: "", runAsGroup: "", fsGroup: ""}.
 podSecurityContext: {}
 securityContext: {}
 

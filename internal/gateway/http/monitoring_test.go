@@ -22,6 +22,19 @@ type alert struct {
 	Annotations      struct{ Description string }
 }
 
+// A chart can read only its own files.
+func TestChartHasTheSameAlerts(t *testing.T) {
+	const inChart = monitoring + "../helm/whippet/alerts.yaml"
+	original, err := os.ReadFile(monitoring + "alerts.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	copied, err := os.ReadFile(inChart)
+	if err != nil || string(copied) != string(original) {
+		t.Errorf("copy deploy/monitoring/alerts.yaml to deploy/helm/whippet: they differ (%v)", err)
+	}
+}
+
 func readAlerts(t *testing.T) (alerts []alert) {
 	t.Helper()
 	var file struct{ Groups []struct{ Rules []alert } }

@@ -9,23 +9,24 @@ import (
 	"strings"
 )
 
-// StatefulSet is the name of a StatefulSet. Its pods and their nodes are named after it.
-type StatefulSet string
+// Prefix is what precedes the ordinal in the names of a StatefulSet's pods, which are also the names of their nodes.
+type Prefix string
 
-// Ordinal returns the index of one of its pods. ok is false for any other name.
-func (s StatefulSet) Ordinal(pod string) (ordinal int, ok bool) {
-	suffix, ok := strings.CutPrefix(pod, string(s)+"-")
-	ordinal, err := strconv.Atoi(suffix)
-	return ordinal, ok && err == nil && ordinal >= 0 && s.Pod(ordinal) == pod
+// Ordinal returns the index of one of these pods. ok is false for any other name.
+func (p Prefix) Ordinal(pod string) (ordinal int, ok bool) {
+	ordinal, err := strconv.Atoi(strings.TrimPrefix(pod, string(p)))
+	return ordinal, err == nil && ordinal >= 0 && p.Pod(ordinal) == pod
 }
 
 // Pod returns the name of a pod.
-func (s StatefulSet) Pod(ordinal int) string { return fmt.Sprintf("%s-%d", s, ordinal) }
+func (p Prefix) Pod(ordinal int) string { return string(p) + strconv.Itoa(ordinal) }
 
 // Pods returns the names of the pods that have an address, ready or not, from the DNS records of their headless Service. It returns none
 // only if the DNS server has said that there are none.
 func Pods(ctx context.Context, service string) ([]string, error) {
-	_, records, err := net.DefaultResolver.LookupSRV(ctx, "replica", "tcp", service)
+	// Otherwise a timeout in one search domain would be forgotten when the next one has no such name.
+	resolver := net.Resolver{PreferGo: true, StrictErrors: true}
+	_, records, err := resolver.LookupSRV(ctx, "replica", "tcp", service)
 	failure, ok := errors.AsType[*net.DNSError](err)
 	if ok && failure.IsNotFound {
 		return nil, nil

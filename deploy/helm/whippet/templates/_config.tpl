@@ -14,12 +14,14 @@ directories. Chart 0.1.0 lists all its nodes there in the same form.
 {{- lookup "apps/v1" "StatefulSet" .Release.Namespace (include "whippet.name" .) | dig "spec" "replicas" 0 | int }}
 {{- end }}
 
-{{- /* The claims of the pods that this upgrade removes, as JSON. */}}
+{{- /* The claims of the nodes that this upgrade drains, as JSON. */}}
 {{- define "whippet.drainedClaims" -}}
 {{- $claims := list }}
 {{- range untilStep (int .Values.nodes) (include "whippet.installedNodes" . | int) 1 }}
 {{- $claim := printf "data-%s-%d" (include "whippet.name" $) . }}
-{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}{{ $claims = append $claims $claim }}{{ end }}
+{{- if and (dig "enabled" true ($.Values.drain | default dict)) (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+{{- $claims = append $claims $claim }}
+{{- end }}
 {{- end }}
 {{- toJson $claims }}
 {{- end }}

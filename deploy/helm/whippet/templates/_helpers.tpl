@@ -57,7 +57,7 @@ ConfigMap into every namespace. The second lookup is for --create-namespace, who
 {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace $name }}
 {{- if .Values.podSpread }}{{ .Values.podSpread }}
 {{- else if $installed }}{{ dig "metadata" "annotations" "whippet/pod-spread" "preferred" $installed }}
-{{- else if and (include "whippet.online" .) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}required
+{{- else if and (include "whippet.online" .) (not (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name))) }}initial
 {{- else }}preferred
 {{- end }}
 {{- end }}

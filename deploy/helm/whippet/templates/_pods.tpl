@@ -24,7 +24,8 @@ annotations: {{- include "whippet.podStrings" (dict "name" "podAnnotations" "own
 {{- end }}
 
 {{- /*
-The defaults of the next three are here, because "helm upgrade --reuse-values" does not read a newer values.yaml. A null removes a default.
+The defaults of the next three are here, because "helm upgrade --reuse-values" does not read a newer values.yaml. In a security context,
+null or "" removes a default.
 */}}
 {{- define "whippet.podSecurityContext" -}}
 {{- $default := dict "runAsNonRoot" true "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532 "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
@@ -37,13 +38,17 @@ The defaults of the next three are here, because "helm upgrade --reuse-values" d
 {{- end }}
 
 {{- define "whippet.shutdown" -}}
-{{- include "whippet.withDefaults" (dict "value" .Values.shutdown "default" (dict "waitSeconds" 1800 "addressCacheSeconds" 65)) }}
+{{- $all := dict "waitSeconds" 1800 "addressCacheSeconds" 65 }}
+{{- range $key, $value := .Values.shutdown }}
+{{- if regexMatch "^[0-9]" (toString $value) }}{{ $_ := set $all $key (int $value) }}{{ end }}
+{{- end }}
+{{- toYaml $all }}
 {{- end }}
 
 {{- define "whippet.withDefaults" -}}
 {{- $all := .default }}
 {{- range $key, $value := .value }}
-{{- if kindIs "invalid" $value }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
+{{- if or (kindIs "invalid" $value) (eq (toString $value) "") }}{{ $_ := unset $all $key }}{{ else }}{{ $_ := set $all $key $value }}{{ end }}
 {{- end }}
 {{- toYaml $all }}
 {{- end }}

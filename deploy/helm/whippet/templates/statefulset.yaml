@@ -5,6 +5,7 @@
 {{- $zoneLabel := include "whippet.zoneLabel" . }}
 {{- $tiered := .Values.tiered | default dict }}
 {{- $shutdown := include "whippet.shutdown" . | fromYaml }}
+{{- $spread := include "whippet.podSpread" . }}
 {{- $passwordFile := include "whippet.passwordFile" . }}
 {{- if $tiered.location }}
 {{- if $tiered.claimName }}{{ fail "set either tiered.location or tiered.claimName" }}{{ end }}
@@ -41,7 +42,9 @@ spec:
   # Nothing in here may depend on the number of nodes, or scaling would restart every pod.
   template:
     metadata:
-      {{- $config := include "whippet.commonConfig" (merge (dict "advertised" (slice $advertised 0 (min $founders (len $advertised)))) .) }}
+      {{- /* Only the founders' addresses need a restart, but without cluster access their number follows the size. */}}
+      {{- if or .Values.founders (include "whippet.online" .) }}{{ $advertised = slice $advertised 0 (min $founders (len $advertised)) }}{{ end }}
+      {{- $config := include "whippet.commonConfig" (merge (dict "advertised" $advertised) .) }}
       {{- $labels := include "whippet.labels" . | fromYaml }}
       {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" (dict "checksum/config" (sha256sum (print $config (include "whippet.secretSettings" .)))) "values" .Values) | nindent 6 }}
     spec:
@@ -59,16 +62,23 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
-          {{- if eq (include "whippet.podSpread" .) "required" }}
-          # With fewer than three usable machines, as during a drain, none gets a second pod.
-          whenUnsatisfiable: DoNotSchedule
-          minDomains: 3
-          nodeTaintsPolicy: Honor
-          {{- else }}
           whenUnsatisfiable: ScheduleAnyway
-          {{- end }}
           labelSelector:
             matchLabels: {{- include "whippet.selector" . | nindent 14 }}
+        {{- if ne $spread "preferred" }}
+        # With fewer domains than minDomains, a machine gets at most maxSkew of the selected pods. Unlike an anti-affinity, this leaves
+        # the other pods free to join them.
+        - maxSkew: 1
+          minDomains: 1000000
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {{- include "whippet.selector" . | nindent 14 }}
+            {{- if eq $spread "initial" }}
+            matchExpressions:
+              - {key: apps.kubernetes.io/pod-index, operator: In, values: {{ until (max 3 $founders | int) | toStrings | toJson }}}
+            {{- end }}
+        {{- end }}
         {{- if $zoneLabel }}
         - maxSkew: 1
           topologyKey: {{ $zoneLabel | quote }}
