@@ -1,6 +1,7 @@
 """load.py librdkafka|iggy HOST TOPIC PARTITIONS: producers and a group with the default settings, until the process is killed."""
 
 import asyncio
+import datetime
 import itertools
 import os
 import sys
@@ -83,7 +84,8 @@ async def iggy():
 
     async def consume():
         client = await connect()
-        consumer = await client.consumer_group(topic, "kafka", topic)
+        # The one departure from the defaults: without a pause, this consumer keeps half a core busy.
+        consumer = await client.consumer_group(topic, "kafka", topic, poll_interval=datetime.timedelta(milliseconds=10))
         await repeat(lambda: consumer.consume_messages(read, asyncio.Event()))
 
     await asyncio.gather(produce(), consume())
