@@ -82,6 +82,8 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	}
 	c.Cluster.Enabled, c.Cluster.AuthEnabled, c.Cluster.Secret = true, true, "a secret of at least thirty-two bytes"
 	c.Cluster.Forwarding = !plan.NoForwarding
+	c.Cluster.ShutdownWait = plan.ShutdownWait.duration()
+	c.Cluster.AddressCacheTime = plan.AddressCache.duration()
 	c.Cluster.TLS.Enabled, c.Cluster.TLS.SelfSigned = n.w.usesTLS(), true
 	if plan.Zones > 0 {
 		c.Zone = fmt.Sprint("zone", n.index%plan.Zones)

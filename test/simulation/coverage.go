@@ -56,6 +56,8 @@ var loggedConditions = map[string]string{
 	"log: an object was uploaded again":    "was uploaded again",
 	"log: a disk has stalled":              stalledDiskMessage,
 	"log: a lost marker was replaced":      lostMarkerMessage,
+	"log: a shutdown was delayed":          "shutdown delayed",
+	"log: a shutdown began":                stoppingMessage,
 }
 
 // conditions lists everything that must sometimes occur.

@@ -71,6 +71,7 @@ func Generate(seed uint64) Plan {
 	addCorruptRecords(&p)
 	addGuards(&p)
 	addDiagnosis(&p)
+	addShutdownWait(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)
 	addThrottled(&p)

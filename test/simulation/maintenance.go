@@ -34,6 +34,10 @@ var maintenanceRows = []row{
 	{name: "destroy when moved", needs: threeNodes, moves: true, run: maintain(destroyWhenMoved)},
 	{name: "destroy when removed", needs: severalNodes, moves: true, run: maintain(destroyWhenRemoved)},
 	{name: "destroy when replicated", needs: severalNodes, moves: true, run: maintain(destroyWhenReplicated)},
+	{
+		name: impatientStops, needs: shutdownsWait, run: maintain(stopImpatiently),
+		sometimes: []string{besideDeadNode, besideRestart, allToldToStop, waitExpired},
+	},
 }
 
 func threeNodes(c Cluster) bool { return c.Nodes >= 3 }
@@ -73,11 +77,18 @@ func (m *maintenance) takeDown(halt func() (release func()), downtime time.Durat
 	m.endWindow()
 	if release = halt(); len(m.redundant) > 0 {
 		const long = model.StallBound + 1500*time.Millisecond
-		m.downSince, downtime = m.now(), pick(m.rng, downtime, long)
-		m.measuring.Store(true)
+		downtime = pick(m.rng, downtime, long)
 	}
+	m.beginWindow()
 	sleep(m.ctx, downtime)
 	return release
+}
+
+func (m *maintenance) beginWindow() {
+	if len(m.redundant) > 0 {
+		m.downSince = m.now()
+		m.measuring.Store(true)
+	}
 }
 
 func (m *maintenance) endWindow() {
@@ -100,12 +111,16 @@ func (m *maintenance) destroy(n *node) (release func()) {
 	}, 2*time.Second) // all nodes have noticed by then, so a later report is about the replacement
 }
 
+// phaseOver is closed at the end of the phase in which the step runs.
+func (m *maintenance) phaseOver() <-chan struct{} {
+	if m.Stays {
+		return m.livenessOver
+	}
+	return m.troubleOver
+}
+
 // awaitReport repeats a question until it returns nil. It gives up at errNothingToDo, and when the step's phase is over.
 func (m *maintenance) awaitReport(what string, ask func(context.Context) error) bool {
-	over := m.troubleOver
-	if m.Stays {
-		over = m.livenessOver
-	}
 	for began := m.now(); ; {
 		ctx, cancel := context.WithTimeout(m.ctx, patience)
 		err := ask(ctx)
@@ -114,7 +129,7 @@ func (m *maintenance) awaitReport(what string, ask func(context.Context) error) 
 			return true
 		}
 		pause := max(reportEvery, (m.now()-began)/10)
-		if errors.Is(err, errNothingToDo) || m.now()-began > reportLimit || !m.sleepUntil(over, pause) {
+		if errors.Is(err, errNothingToDo) || m.now()-began > reportLimit || !m.sleepUntil(m.phaseOver(), pause) {
 			m.log("operator", "cannot go on %s: %v", what, err)
 			return false
 		}

@@ -65,6 +65,7 @@ type process struct {
 	began     model.Time
 	terminate context.CancelFunc
 	started   atomic.Bool
+	stopping  chan struct{} // closed when it begins its shutdown, which may be long after the signal
 	exited    chan struct{}
 	audit     *auditFile
 }
@@ -99,6 +100,7 @@ func (n *node) start() {
 	}
 	ctx, terminate := context.WithCancel(context.Background())
 	p := &process{node: n, began: n.w.now(), terminate: terminate, exited: make(chan struct{}), audit: newAuditFile()}
+	p.stopping = make(chan struct{})
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
 	m := n.machine(p, cfg.Cluster.Enabled)
@@ -233,9 +235,18 @@ func (n *node) stop() (release func()) {
 	if p != nil {
 		n.w.log(n.name, "stops")
 		p.terminate()
-		n.w.within(2*stopLimit, model.ActionsEnd, "the shutdown of "+n.name, func() { <-p.exited })
+		c := n.w.plan.Cluster
+		limit := 2*stopLimit + (c.ShutdownWait + c.AddressCache).duration()
+		n.w.within(limit, model.ActionsEnd, "the shutdown of "+n.name, func() { <-p.exited })
 	}
 	return release
+}
+
+// currentProcess returns nil if none runs.
+func (n *node) currentProcess() *process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.process
 }
 
 // running reports whether a process has started, and is not being stopped.

@@ -47,6 +47,8 @@ type Cluster struct {
 	SmallMemory  bool   `json:",omitzero"`
 	NoForwarding bool   `json:",omitzero"`
 	Skew         Millis `json:",omitzero"` // of all wall clocks, until the first phase begins
+	ShutdownWait Millis `json:",omitzero"` // cluster.shutdown_wait, which applies to the graceful stops of all rows
+	AddressCache Millis `json:",omitzero"` // cluster.address_cache_time
 }
 
 // Mirror makes the cluster copy mirrorTopics from a scripted Kafka cluster.
@@ -182,6 +184,8 @@ func (p Plan) validate() error {
 	for _, s := range p.allSteps() {
 		if findRow(s.Row) == nil {
 			return fmt.Errorf("unknown action or fault %q", s.Row)
+		} else if s.Row == impatientStops && p.Cluster.ShutdownWait == 0 {
+			return fmt.Errorf("the step %q needs a ShutdownWait", s.Row)
 		} else if isQueueRow(s.Row) && p.Queue == nil {
 			return fmt.Errorf("the step %q needs a Queue", s.Row)
 		} else if s.Mirrored != isMirrorRow(s.Row) && !slices.Contains(rowsForMirrorTopics, s.Row) {

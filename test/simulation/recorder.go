@@ -103,6 +103,9 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	})
 	n.w.logLines.Add(1)
 	n.checkDiskVerdict(text)
+	if r.Message == stoppingMessage {
+		close(l.p.stopping)
+	}
 	if advice := copyMetadataAdvice.FindStringSubmatch(text); advice != nil {
 		n.w.advice.Store(&advice)
 	}

@@ -43,6 +43,8 @@ const (
 	Diagnosis Invariant = "S15 diagnosis"
 	SchemaIDs Invariant = "S16 schema ids"
 
+	OrderedShutdowns Invariant = "S17 ordered shutdowns"
+
 	ActionsEnd      Invariant = "L2 actions end"
 	ClientsRecover  Invariant = "L3 clients recover"
 	TransactionsEnd Invariant = "L4 transactions end"
@@ -53,6 +55,7 @@ const (
 	QueuesDrain     Invariant = "L7 queues drain"
 	DisksAreFreed   Invariant = "L8 disks are freed"
 	WritableTables  Invariant = "L9 writable tables"
+	ShutdownsEnd    Invariant = "L10 shutdowns end"
 	ResourcesReturn Invariant = "R1 resources return"
 	NoPanic         Invariant = "R2 no panic or deadlock"
 )
