@@ -52,7 +52,7 @@ func (w *world) removeNode(req wire.RemoveNode) error {
 	return w.operate(fmt.Sprintf("remove-node %+v", req), func(ctx context.Context, c *client.Client) error { return c.RemoveNode(ctx, req) })
 }
 
-func drainNode(s *step) bool {
+func beginDrain(s *step) bool {
 	if !s.beginRemoval() {
 		return false
 	}
@@ -61,6 +61,13 @@ func drainNode(s *step) bool {
 			s.saw("refused")
 		}
 		s.node.leaving.Store(false)
+		return false
+	}
+	return true
+}
+
+func drainNode(s *step) bool {
+	if !beginDrain(s) {
 		return false
 	}
 	sleep(s.ctx, upTo(s.rng, pick(s.rng, 50*time.Millisecond, 2*time.Second)))

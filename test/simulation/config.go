@@ -105,6 +105,7 @@ func (n *node) config(settings clusterSettings) *server.Config {
 				c.Cluster.Join = append(c.Cluster.Join, nodeHost(i))
 			}
 		}
+		c.Instance = n.instanceName()
 	}
 	return c
 }

@@ -82,6 +82,7 @@ func (p *process) interceptDisk(op vfs.Op) (err error) {
 	p.awaitDisk(op)
 	if time.Sleep(delay); err == nil && n.index < maxNodes && !p.Dead() {
 		n.watchDisposal(op)
+		p.watchWipe(op)
 	}
 	return err
 }

@@ -72,6 +72,7 @@ func Generate(seed uint64) Plan {
 	addGuards(&p)
 	addDiagnosis(&p)
 	addShutdownWait(&p)
+	addRedeployment(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)
 	addThrottled(&p)

@@ -32,12 +32,16 @@ type node struct {
 	index      int
 	name, host string
 
-	gone     atomic.Bool  // it has left the cluster, and never starts again
+	gone     atomic.Bool  // it has left the cluster, and does not start unless a step brings it back
 	leaving  atomic.Bool  // an operator may have begun to remove it
 	outages  atomic.Int32 // faults that take it out of every quorum
 	impaired atomic.Int32 // faults that cut some of its links
 	hangs    atomic.Int32
 	skew     atomic.Int64 // of its wall clock
+
+	instance  atomic.Int32 // counts its redeployments
+	evicted   atomic.Bool  // it is known to have been removed, so it is in no quorum
+	rejoining atomic.Bool  // it was started again after its removal, and the cluster has not recovered since
 
 	frozen      atomic.Pointer[freeze]
 	diskHangs   atomic.Int32
@@ -68,6 +72,7 @@ type process struct {
 	stopping  chan struct{} // closed when it begins its shutdown, which may be long after the signal
 	exited    chan struct{}
 	audit     *auditFile
+	mayWipe   bool
 }
 
 // newNode returns a node that is not running yet. One with an index from maxNodes on is standalone and no part of the cluster.
@@ -103,6 +108,7 @@ func (n *node) start() {
 	p.stopping = make(chan struct{})
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
+	p.mayWipe = n.mayWipe(cfg.Instance)
 	m := n.machine(p, cfg.Cluster.Enabled)
 	m.Version = settings.version
 	if n.w.plan.WithinGuarantees && !mayStartAhead {
@@ -155,7 +161,7 @@ func (w *world) memory() int64 {
 func (p *process) supervise(ctx context.Context, cfg *server.Config, m machine.Machine) {
 	n := p.node
 	err := p.serve(ctx, cfg, m)
-	if !p.Dead() && errors.Is(err, server.ErrRemoved) {
+	if !p.Dead() && errors.Is(err, server.ErrRemoved) && !n.rejoining.Load() {
 		n.w.rec.saw(nodeLeft)
 		n.gone.Store(true)
 	}
@@ -189,7 +195,7 @@ func (p *process) serve(ctx context.Context, cfg *server.Config, m machine.Machi
 	case err = <-s.Failed():
 	}
 	if errors.Is(err, server.ErrRemoved) {
-		n.outages.Add(1)
+		n.evicted.Store(true)
 	}
 	_ = s.Close(context.Background()) // it fails on a faulty disk
 	return err
@@ -256,7 +262,7 @@ func (n *node) running() bool {
 	return n.process != nil && n.process.started.Load() && n.holds == 0
 }
 
-func (n *node) available() bool { return n.running() && n.outages.Load() == 0 }
+func (n *node) available() bool { return n.running() && n.outages.Load() == 0 && !n.evicted.Load() }
 
 func (n *node) reachable() bool { return n.available() && n.impaired.Load() == 0 }
 

@@ -68,6 +68,7 @@ func (w *world) observe(ctx context.Context) {
 		if now, _ := w.activity(); quiet && quietSince == now {
 			v.recovered = true
 			w.history.Recovered(v.factors)
+			w.confirmRejoins()
 			if settledAt != now && !w.realClock && w.settle(w.view.Load(), v) {
 				settledAt = now
 			}
