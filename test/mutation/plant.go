@@ -36,7 +36,7 @@ func before(file, anchor, lines string) edit {
 	return edit{file, "\t" + anchor, lines + "\n\t" + anchor}
 }
 
-func all() []bug { return slices.Concat(knownBugs, bugsOf030, linkBugs, mistakes) }
+func all() []bug { return slices.Concat(knownBugs, bugsOf030, linkBugs, mistakes, deploymentMistakes) }
 
 var condition = regexp.MustCompile(`\bplanted\b`)
 

@@ -1,0 +1,39 @@
+package mutation
+
+// deploymentMistakes break what keeps a cluster available while an orchestrator restarts and redeploys its nodes.
+var deploymentMistakes = []bug{
+	{"shutdown-does-not-wait", []edit{
+		before("server/cluster.go", "ctx, cancel := context.WithTimeout(ctx, c.ShutdownWait)", "if planted { return }"),
+	}},
+	// Two nodes check at the same time, and each counts on the other.
+	{"shutdown-without-claim", []edit{
+		before("internal/node/admin/shutdown.go", "s.intent.Store(uint32(intent))", "if planted { intent = waiting }"),
+	}},
+	// A running voter counts although it has not caught up.
+	{"shutdown-ignores-lag", []edit{
+		{"internal/node/admin/shutdown_rule.go", "&& voter.inSync {", "&& (voter.inSync || planted) {"},
+	}},
+	{"shutdown-ignores-address-cache", []edit{
+		{"internal/node/admin/shutdown_rule.go", "n.Uptime < addressCache {", "n.Uptime < addressCache && !planted {"},
+	}},
+	// A shutdown that was delayed once waits until its limit.
+	{"shutdown-keeps-waiting", []edit{
+		after("internal/node/admin/shutdown.go", "reason := s.claimTurnToStop(ctx, addressCache)",
+			`if reason == "" && planted { reason = logged }`),
+	}},
+	// A new node.instance empties the directory of a node that was never removed.
+	{"member-wiped", []edit{
+		{"server/wipe.go", "|| !record.Removed {", "|| !record.Removed && !planted {"},
+	}},
+	// The supervisor's next restart undoes a removal.
+	{"same-instance-rejoins", []edit{
+		before("server/wipe.go", "served, err := vfs.ReadFile(", "if planted { return true }"),
+	}},
+	{"removed-node-stays-out", []edit{
+		before("server/wipe.go", "return vfs.IsNotExist(err) ||", "if planted { return false }"),
+	}},
+	// Each start applies node.password_rotation_file, and so undoes a change by a command.
+	{"restart-resets-root", []edit{
+		{"server/root_rotation.go", "\t\tif same {\n", "\t\tif same && !planted {\n"},
+	}},
+}
