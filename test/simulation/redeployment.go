@@ -68,13 +68,14 @@ func redeployRemovedNode(s *step) bool {
 }
 
 func (w *world) awaitDeparture(n *node) bool {
-	return "" == w.awaitView(10*time.Second, func(v *view) string {
+	problem := w.awaitView(10*time.Second, func(v *view) string {
 		_, listed := v.nodes[n.name]
 		if listed || !n.gone.Load() {
 			return n.name + " has not left"
 		}
 		return ""
 	})
+	return problem == ""
 }
 
 // redeploy restarts the node with a new node.instance.
