@@ -81,6 +81,7 @@ func (r *tour) visitAllCalls() {
 	r.visitLostNode()
 	r.startNode(doomedMachine+1, joining(1))
 	r.awaitReady()
+	r.visitShutdown(doomedMachine + 1)
 	r.remove(1, doomedMachine+1)
 	r.visitLostCoordinator()
 }
@@ -133,6 +134,13 @@ func (r *tour) visitApplications() {
 	r.openTransaction("slow")
 	r.awaitCall(cluster.CodeOutcome)
 	r.awaitCall(cluster.CodeLeases)
+}
+
+// visitShutdown lets a node ask the others whether it may stop. They count it as stopping from then on.
+func (r *tour) visitShutdown(i int) {
+	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
+	defer cancel()
+	r.running[i].admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
 }
 
 // visitStoreFaults loses an object, and then a node's access to the store.
