@@ -52,7 +52,7 @@ type rollout struct {
 	ordered bool       // no exception has permitted a node to stop out of turn
 }
 
-// stopImpatiently checks S17 and L10 only as the plan's outage. Other faults keep a node from knowing what the simulation knows.
+// stopImpatiently checks when the nodes stop only as the plan's outage. Other faults keep a node from knowing what the simulation knows.
 func stopImpatiently(m *maintenance) bool {
 	others := without(m.members(), m.node)
 	if len(others) < 2 {
@@ -105,7 +105,7 @@ func newRollout(m *maintenance) *rollout {
 	return r
 }
 
-// permitDisorder ends the checks of S17 and L1.
+// permitDisorder ends the checks of majorities and stalls.
 func (r *rollout) permitDisorder(cause string) {
 	r.lock.Lock()
 	defer r.lock.Unlock()
