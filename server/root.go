@@ -17,6 +17,11 @@ import (
 // committer commits a command of the node itself.
 type committer func(context.Context, wire.Operation, []byte) error
 
+// setRootHash gives the root user another password.
+func (commit committer) setRootHash(ctx context.Context, hash string) error {
+	return commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
+}
+
 // passwordFile holds the random password of the root user until that is changed.
 func (s *Server) passwordFile() string { return filepath.Join(s.cfg.Path, "root.password") }
 
@@ -43,7 +48,7 @@ func (s *Server) resetRoot(ctx context.Context, commit committer) error {
 	if err != nil {
 		return err
 	}
-	if err := commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil)); err != nil {
+	if err := commit.setRootHash(ctx, hash); err != nil {
 		return fmt.Errorf("reset the root password: %w", err)
 	}
 	s.log.Warn("root password reset")
@@ -70,7 +75,7 @@ func (s *Server) replaceDefaultPassword(ctx context.Context, commit committer) e
 	}
 	hash, err := s.hasher.Hash(ctx, password)
 	if err == nil {
-		err = commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
+		err = commit.setRootHash(ctx, hash)
 	}
 	if err != nil {
 		return fmt.Errorf("replace the default root password: %w", err)

@@ -95,7 +95,7 @@ func (s *Server) setRootPassword(ctx context.Context, password, hash string) err
 	if err != nil || same {
 		return err
 	}
-	err = s.commitAsNode(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
+	err = committer(s.commitAsNode).setRootHash(ctx, hash)
 	if err == nil {
 		s.log.Warn("root password changed, because node.password_rotation_file has changed")
 	}

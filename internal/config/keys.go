@@ -292,7 +292,6 @@ func table() []key {
 		dur("logging.sysinfo_print_interval", func(c *Config) *time.Duration { return &c.Logging.SysinfoInterval }).
 			formerly("system.logging.sysinfo_print_interval"),
 		flag("encryption.enabled", func(c *Config) *bool { return &c.Crypt.Enabled }).formerly("system.encryption.enabled"),
-		str("node.password_rotation_file", "a file", func(c *Config) *string { return &c.PasswordRotationFile }),
 		str("encryption.key", "", func(c *Config) *string { return &c.Crypt.Key }, encryptionKey()).secretly().formerly("system.encryption.key"),
 		str("encryption.key_file", "a file", func(c *Config) *string { return &c.Crypt.KeyFile }),
 		row("encryption.previous_keys", "", toKeyList, same, func(c *Config) *string { return &c.Crypt.PreviousKeys },

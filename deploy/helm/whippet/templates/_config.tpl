@@ -45,7 +45,7 @@ has taken over from Helm 3, until it is told to use server-side apply.
 cluster.nodes = [
 {{- range $i := until (include "whippet.founders" . | int) }}
 {{- $name := printf "%s-%d" (include "whippet.name" $) $i }}
-  { name = "{{ $name }}", ip = "{{ $name }}.{{ include "whippet.name" $ }}-nodes.{{ $.Release.Namespace }}.svc", replica_id = {{ $i }}, ports = { tcp = 8090, tcp_replica = 9090, http = 3000, quic = 8080, websocket = 8092, kafka = 9092 } },
+  { name = "{{ $name }}", ip = "{{ $name }}.{{ include "whippet.nodesHost" $ }}", replica_id = {{ $i }}, ports = { tcp = 8090, tcp_replica = 9090, http = 3000, quic = 8080, websocket = 8092, kafka = 9092 } },
 {{- end }}
 ]
 {{- end }}
