@@ -21,7 +21,7 @@ func TestAbandonedSessionsDoNotEvictLiveOnes(t *testing.T) {
 			link := brief.login(node, rootCredentials)
 			brief.must(link, &wire.GetStreams{}) // the node has applied the login
 			link.nc.Close()
-			eventually(t, func() bool { return len(node.machine.Sessions()) < limit })
+			eventually(t, func() bool { return len(node.Machine.Sessions()) < limit })
 			if i == limit {
 				first.nc.Close() // the session still has a connection to another node
 			}
@@ -41,7 +41,7 @@ func TestPollsContinueWhenALaggingNodeMissesTheEndOfTheSession(t *testing.T) {
 		f.settle()
 		f.createTopic(1)
 		leader := f.running[1].KnownMetadataLeader()
-		f.await("a transfer", func() bool { return controls{f.running[leader]}.Lead(t.Context(), "s.t", 0) == nil })
+		f.await("a transfer", func() bool { return f.running[leader].Lead(t.Context(), "s.t", 0) == nil })
 		lagging := leader%3 + 1
 		c := f.connect(lagging)
 		poll := func() time.Duration {

@@ -17,7 +17,7 @@ import (
 // mighty, which has all.
 type aclCluster struct {
 	t                  *testing.T
-	node               *Server
+	node               *fleetNode
 	root, bare, mighty *raw
 	admin              *broker.Access
 }
@@ -25,7 +25,7 @@ type aclCluster struct {
 const clientHost, otherHost = "127.0.1.1", "127.0.1.2"
 
 func startACLCluster(t *testing.T, f *fleet) *aclCluster {
-	f.option = func(int) Option { return func(o *options) { o.clients = addressedListener{o.clients} } }
+	f.option = func(int) setupOption { return func(o *setup) { o.Clients = addressedListener{o.Clients} } }
 	f.start(1, first)
 	f.start(2, joining(1))
 	f.settle()
@@ -34,9 +34,9 @@ func startACLCluster(t *testing.T, f *fleet) *aclCluster {
 	c.root.must(&wire.CreateUser{Username: "mighty", Password: "password", Permissions: wire.RootPermissions()}, nil)
 	c.root.must(&wire.InitTransactor{ID: "root"}, nil) // creates the coordinators
 	c.bare, c.mighty = c.login("bare"), c.login("mighty")
-	conn := c.node.broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: netip.MustParseAddrPort(clientHost + ":1")})
+	conn := c.node.Broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: netip.MustParseAddrPort(clientHost + ":1")})
 	t.Cleanup(conn.Close)
-	root, _ := c.node.broker.IdentityByName("iggy")
+	root, _ := c.node.Broker.IdentityByName("iggy")
 	conn.ActAs(root)
 	var err error
 	if c.admin, err = conn.Access(); err != nil {
@@ -54,9 +54,9 @@ func (c *aclCluster) login(user string) *raw {
 // setACLs replaces all ACLs.
 func (c *aclCluster) setACLs(bindings ...acl.Binding) {
 	c.t.Helper()
-	_, err := c.node.admin.DeleteACLs(c.t.Context(), c.admin, []acl.Filter{{}})
+	_, err := c.node.Admin.DeleteACLs(c.t.Context(), c.admin, []acl.Filter{{}})
 	if err == nil {
-		err = c.node.admin.CreateACLs(c.t.Context(), c.admin, bindings)
+		err = c.node.Admin.CreateACLs(c.t.Context(), c.admin, bindings)
 	}
 	if err != nil {
 		c.t.Fatal(err)
@@ -123,9 +123,9 @@ func (c *aclCluster) checkCommand(q wire.Request, needs []string) {
 
 func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation string) {
 	user = user.connectionFor(q, map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
-	before := c.node.broker.Metrics().Denied
+	before := c.node.Broker.Metrics().Denied
 	code := user.do(q).code()
-	if counted := c.node.broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {
+	if counted := c.node.Broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {
 		c.t.Errorf("%v, %s: code %d and %d counted denials", q.Code(), situation, code, counted)
 	}
 }
@@ -169,7 +169,7 @@ func TestListsFollowACLs(t *testing.T) {
 				t.Errorf("expiry %d", details.MessageExpiry)
 			}
 		}
-		if denied := c.node.broker.Metrics().Denied; denied != 0 {
+		if denied := c.node.Broker.Metrics().Denied; denied != 0 {
 			t.Errorf("filtered lists count as %d denials", denied)
 		}
 	})

@@ -15,9 +15,9 @@ import (
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
 
-func rootAccess(t *testing.T, s *Server) *broker.Access {
+func rootAccess(t *testing.T, s *fleetNode) *broker.Access {
 	t.Helper()
-	conn := s.broker.ConnectKafka(netip.AddrPort{})
+	conn := s.Broker.ConnectKafka(netip.AddrPort{})
 	t.Cleanup(conn.Close)
 	if err := conn.LoginAnonymous("iggy"); err != nil {
 		t.Fatal(err)
@@ -45,13 +45,13 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		return command.WithClient(ctx, func() bool { cancel(); return false })
 	}
-	if err := s.admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("doomed", "ann")}); err != nil {
+	if err := s.Admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("doomed", "ann")}); err != nil {
 		t.Fatal(err)
 	}
-	_ = s.admin.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
-	_, _ = s.admin.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
-	_ = s.admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
-	if err := s.admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
+	_ = s.Admin.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
+	_, _ = s.Admin.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
+	_ = s.Admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	if err := s.Admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
 		t.Fatalf("the abandoned changes have not been applied: %v", err)
 	}
 	stop(t, s)
@@ -62,7 +62,7 @@ func TestAuditHasADeletionThatFindsNoACL(t *testing.T) {
 	t.Parallel()
 	file := newAuditFile(t)
 	s := start(t, file.configure)
-	if _, err := s.admin.DeleteACLs(t.Context(), rootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
+	if _, err := s.Admin.DeleteACLs(t.Context(), rootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, s)
@@ -80,10 +80,10 @@ func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 		bindings = append(bindings, readACL(long, long))
 		changes = append(changes, quota.Change{Entity: quota.Entity{User: quota.Name(long)}, Value: 1})
 	}
-	if err := s.admin.CreateACLs(t.Context(), access, bindings); err != nil {
+	if err := s.Admin.CreateACLs(t.Context(), access, bindings); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.admin.AlterQuotas(t.Context(), access, changes, false); err != nil {
+	if err := s.Admin.AlterQuotas(t.Context(), access, changes, false); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, s)
@@ -96,13 +96,13 @@ func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
 	file := newAuditFile(t)
 	s := start(t, file.configure)
 	access := rootAccess(t, s)
-	if err := s.admin.CreateNamedTopic(t.Context(), access, admin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
+	if err := s.Admin.CreateNamedTopic(t.Context(), access, admin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
 		t.Fatal(err)
 	}
 	for _, change := range []topicconfig.Change{
 		{Name: "retention.ms", Value: "60000"}, {Name: "retention.ms", Op: topicconfig.Delete}, {Name: "cleanup.policy", Value: "compact"},
 	} {
-		if err := s.admin.AlterTopicConfigs(t.Context(), access, "k", admin.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
+		if err := s.Admin.AlterTopicConfigs(t.Context(), access, "k", admin.ConfigAlteration{Changes: []topicconfig.Change{change}}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -102,7 +102,7 @@ func TestAuditOfSeeksNamesTheTopics(t *testing.T) {
 	root.must(&wire.CreateUser{Username: "ann", Password: "password"}, nil)
 	group := readACL("billing", "ann")
 	group.Type = acl.Group
-	if err := s.admin.CreateACLs(t.Context(), rootAccess(t, s), []acl.Binding{readACL("s.orders", "ann"), group}); err != nil {
+	if err := s.Admin.CreateACLs(t.Context(), rootAccess(t, s), []acl.Binding{readACL("s.orders", "ann"), group}); err != nil {
 		t.Fatal(err)
 	}
 	ann := dial(t, s)

@@ -84,13 +84,13 @@ func TestAwaitOnAConnection(t *testing.T) {
 	}
 	other := login(t, s)
 	other.awaits(pollRequest(stream, topic, 0, 1, 10), false)
-	if err := s.gateway.Close(context.Background()); err != nil {
+	if err := s.Gateway.Close(context.Background()); err != nil {
 		t.Error(err)
 	}
 	if texts := other.texts(); len(texts) > 0 {
 		t.Errorf("got %q", texts)
 	}
-	if took := time.Since(began); took > closeLimit/2 {
+	if took := time.Since(began); took > 5*time.Second { // half of the limit of a graceful stop
 		speed.Missed(t, "took %v", took)
 	}
 }

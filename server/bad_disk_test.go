@@ -84,7 +84,7 @@ func (r *badDiskRig) transferToFirst(topic string) error {
 // terms describes the terms of all groups.
 func (r *badDiskRig) terms() string {
 	var b strings.Builder
-	host := r.fleet.running[2].host
+	host := r.fleet.running[2].Host
 	for _, id := range slices.Sorted(slices.Values(host.RecordedGroups())) {
 		fmt.Fprint(&b, id, ":", host.Group(id).Status().Term, " ")
 	}
@@ -145,7 +145,7 @@ func TestClientsAreServedBesideABadDisk(t *testing.T) {
 				r.useNewClient(2, 3)
 				time.Sleep(2 * clientStallLimit)
 				r.expectNoStall(meters, clientStallLimit)
-				for _, n := range r.fleet.running[2].broker.NodeFaults() {
+				for _, n := range r.fleet.running[2].Broker.NodeFaults() {
 					if n.Condition.CanWrite() == (n.Name == "n1") {
 						r.t.Errorf("n2 sees %s as: %v", n.Name, n.Condition)
 					}
@@ -201,9 +201,9 @@ func TestQueueDoesNotKeepAPrimaryOnASlowDisk(t *testing.T) {
 		}
 		r.delays[1].Store(&diskDelay{850 * time.Millisecond, []vfs.OpKind{vfs.OpSync}})
 		slow := r.fleet.running[1]
-		r.await("the detection", func() bool { return slow.host.Condition(slow.self).Stalled() })
+		r.await("the detection", func() bool { return slow.Host.Condition(slow.Self).Stalled() })
 		detected := time.Now()
-		if r.await("the transfers", func() bool { return !slow.host.LeadsAny() }); time.Since(detected) > 700*time.Millisecond {
+		if r.await("the transfers", func() bool { return !slow.Host.LeadsAny() }); time.Since(detected) > 700*time.Millisecond {
 			r.t.Errorf("the transfers took %v", time.Since(detected))
 		}
 	})
@@ -243,7 +243,7 @@ func TestDiscardedPartitionAvoidsAHungDisk(t *testing.T) {
 		f.await("the failure", func() bool { return f.running[2].Condition() == "8 fenced" })
 		r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
 		c := f.connect(1)
-		f.await("the detection", f.running[1].mesh.Node(3).Hung)
+		f.await("the detection", f.running[1].Mesh.Node(3).Hung)
 		for _, id := range led[2] {
 			if err := c.DiscardPartition(r.ctx, "s", "t", id); err != nil {
 				t.Fatal(err)

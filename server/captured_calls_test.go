@@ -102,7 +102,7 @@ func (r *tour) visitApplications() {
 	awaitParked(r.t, node, 1)
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
-	node.queues.HoldsIsolatedElsewhere(ctx, queue.ShareMember{Group: "q", ID: "m"})
+	node.Queues.HoldsIsolatedElsewhere(ctx, queue.ShareMember{Group: "q", ID: "m"})
 	transactor, err := r.admin.Transactor(r.ctx, "id")
 	r.must(err)
 	send := func(tx *client.Tx) error {
@@ -122,8 +122,8 @@ func (r *tour) visitApplications() {
 
 	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
 	r.kafka().at(kafkaAddressOf(r.entry)).call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
-	node.admin.SampleTraffic(r.ctx)
-	node.router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
+	node.Admin.SampleTraffic(r.ctx)
+	node.Router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
 	for range tourSessions { // in a nearly full table, a leased session ends with its last connection
 		session := newLeasedSession(r.t)
 		link := session.login(node, rootCredentials)
@@ -140,7 +140,7 @@ func (r *tour) visitApplications() {
 func (r *tour) visitShutdown(i int) {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
-	r.running[i].admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
+	r.running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
 }
 
 // visitStoreFaults loses an object, and then a node's access to the store.
@@ -201,7 +201,7 @@ func (r *tour) misdirectCalls() {
 	ask := func(kind string, to uint64, req cluster.Request) {
 		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 		defer cancel()
-		reply, err := r.running[int(to%3+1)].mesh.Ask(ctx, to, &req)
+		reply, err := r.running[int(to%3+1)].Mesh.Ask(ctx, to, &req)
 		r.must(err)
 		r.capture.add(fmt.Sprintf("%s %d -> %s", kind, req.Code, describeReply(reply)))
 	}
@@ -329,12 +329,12 @@ func describeBytes(b []byte) string {
 func (r *tour) visitDiagnosis() {
 	node, group := r.running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
 	r.must(errorOnly(r.admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
-	r.must(errorOnly(node.admin.IggyGroupTrend(r.ctx, rootAccess(r.t, node), group)))
+	r.must(errorOnly(node.Admin.IggyGroupTrend(r.ctx, rootAccess(r.t, node), group)))
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	old := r.capture.successes()[cluster.CodeFindings]
 	old.Body = []byte("{}")
-	reply, err := r.running[int(old.to%3+1)].mesh.Ask(ctx, old.to, &old.Request)
+	reply, err := r.running[int(old.to%3+1)].Mesh.Ask(ctx, old.to, &old.Request)
 	r.must(err)
 	r.capture.add("call 9110 large metadata position wait '{}' -> " + describeReply(reply))
 }

@@ -17,7 +17,7 @@ func TestClientCompressionThroughNodeWithoutReplica(t *testing.T) {
 		f := startFarTopic(machines, nil)
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
-		stream, topic := f.s[f.entry].machine.Catalog().Topic(f.stream, f.topic)
+		stream, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
 		payload := func(offset uint64) string { return fmt.Sprint(offset, strings.Repeat(" leave it at the door", 100)) }
 		const batch = 10
 		var clients []*client.Client

@@ -68,7 +68,7 @@ func TestClientEndsWithItsToken(t *testing.T) {
 		}
 		root.must(&wire.DeletePersonalAccessToken{Name: "app"}, nil)
 		for _, s := range n.s {
-			eventually(t, func() bool { return s.machine.Catalog().UserByID(0).Token("app") == nil })
+			eventually(t, func() bool { return s.Machine.Catalog().UserByID(0).Token("app") == nil })
 		}
 		for p := range uint32(3) {
 			if err := send(p); err == nil || ctx.Err() != nil {

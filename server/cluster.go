@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -55,8 +56,8 @@ func (s *Server) metadataConfig() metadata.Config {
 func (s *Server) openMesh(ctx context.Context, rc *replica.Config, o options) error {
 	c := s.cfg
 	tc := transport.Config{
-		Memory: s.memory, Dial: o.dial, HandshakeTimeout: c.Bus.HandshakeGrace, SilentTimeout: c.Cluster.HeartbeatTimeout,
-		RedialMax: min(c.Bus.Reconnect, time.Second), Hello: transport.Hello{Newest: o.version},
+		Memory: s.memory, Dial: o.Dial, HandshakeTimeout: c.Bus.HandshakeGrace, SilentTimeout: c.Cluster.HeartbeatTimeout,
+		RedialMax: min(c.Bus.Reconnect, time.Second), Hello: transport.Hello{Newest: cmp.Or(o.Version, metadata.Newest)},
 	}
 	if c.Cluster.AuthEnabled {
 		tc.Secret, tc.PreviousSecret = []byte(c.Cluster.Secret), []byte(c.Cluster.PreviousSecret)

@@ -23,7 +23,7 @@ func TestClusterTransfer(t *testing.T) {
 			return &wire.TransferLeader{Kind: wire.TransferPartition, Stream: stream, Topic: topic, Partition: p, Target: target, Keep: keep}
 		}
 		preferred := func(p uint32) uint8 {
-			_, top := n.s[0].machine.Catalog().Topic(stream, topic)
+			_, top := n.s[0].Machine.Catalog().Topic(stream, topic)
 			return top.Partitions[p].Preferred
 		}
 

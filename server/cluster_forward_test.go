@@ -65,7 +65,7 @@ func TestClusterSplitPrimaries(t *testing.T) {
 				t.Fatalf("partition %d: %q", p, got)
 			}
 		}
-		if n.s[n.leader()].router.Counters.Forwarded.Load() < 40 {
+		if n.s[n.leader()].Router.Counters.Forwarded.Load() < 40 {
 			t.Error("sends were not counted as forwarded")
 		}
 	})
@@ -220,7 +220,7 @@ func TestClusterLinkLost(t *testing.T) {
 			at = 1
 		}
 		n.block(0, at, true)
-		eventually(t, func() bool { return !n.s[0].mesh.Node(uint64(at + 1)).Connected() })
+		eventually(t, func() bool { return !n.s[0].Mesh.Node(uint64(at + 1)).Connected() })
 		frame = r.frame(sendTo(t, stream, topic, 0, "third"))
 		began := time.Now()
 		r.write(frame)
@@ -269,12 +269,12 @@ func TestClusterNextAfterUnknown(t *testing.T) {
 // loseLinkUnder sends a frame to node 0 whose answer is lost on the way from node 1, which leads the partition.
 func (n *nodes) loseLinkUnder(r *raw, frame []byte) {
 	n.t.Helper()
-	served := n.s[1].router.Counters.Served.Load()
+	served := n.s[1].Router.Counters.Served.Load()
 	// The primary cannot commit, so that it does not answer before the link breaks.
 	n.block(1, 0, true)
 	n.block(1, 2, true)
 	r.write(frame)
-	eventually(n.t, func() bool { return n.s[1].router.Counters.Served.Load() > served })
+	eventually(n.t, func() bool { return n.s[1].Router.Counters.Served.Load() > served })
 	n.block(0, 1, true)
 	if code := r.read().code(); code != wire.ErrTransientNotCommitted {
 		n.t.Fatalf("code %v", code)
@@ -391,7 +391,7 @@ func TestClusterHoldIsBounded(t *testing.T) {
 		if took := time.Since(began); (took - hold).Abs() > promptly {
 			t.Errorf("refused after %v", took)
 		}
-		if s := n.s[0]; s.router.Held() != 0 || s.memory[memory.Forwards].Used() != 0 {
+		if s := n.s[0]; s.Router.Held() != 0 || s.Memory[memory.Forwards].Used() != 0 {
 			t.Error("refused sends still count as held")
 		}
 		// What is here is served without a primary.

@@ -17,7 +17,7 @@ func TestClusterMovesUnderSends(t *testing.T) {
 	onEitherClock(t, func(t *testing.T, f *fleet) {
 		key, _ := testKey('a')
 		n := startNodes(f, func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key })
-		catalog := n.s[0].machine.Catalog
+		catalog := n.s[0].Machine.Catalog
 		eventually(t, func() bool { return catalog().NodeTable().Seeded() })
 		r := n.login(0)
 		stream, topic := n.topicOn(r, 1)
@@ -54,13 +54,13 @@ func TestClusterMovesUnderSends(t *testing.T) {
 		view := controller.View{Nodes: map[uint8]controller.NodeStatus{from: {Alive: true}, to: {Alive: true}}}
 		move, err := controller.StartMove(catalog(), view, ref, n.roster[from].Name, n.roster[to].Name)
 		if err == nil {
-			err = n.s[0].router.Commit(t.Context(), &metadata.Command{Operation: move.Operation, Body: move.Body}).Err
+			err = n.s[0].Router.Commit(t.Context(), &metadata.Command{Operation: move.Operation, Body: move.Body}).Err
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		sendUntil(func(members []uint8) bool { return members[0] == to })
-		if n.s[to].host.MovedBytes() == 0 {
+		if n.s[to].Host.MovedBytes() == 0 {
 			t.Error("the copy was not counted")
 		}
 		setFactor(3)
@@ -74,10 +74,10 @@ func TestClusterMovesUnderSends(t *testing.T) {
 			}
 		}
 		eventually(t, func() bool {
-			return slices.ContainsFunc(n.s, func(s *Server) bool {
-				part := s.store.Lookup(ref.Group())
-				inSync := slices.DeleteFunc(part.Voters(), func(node uint64) bool { return !s.router.InSync(ref.Group(), s.self, node) })
-				return part.Leadership().Ready && len(inSync) == 3 && len(s.store.Moves()) == 0
+			return slices.ContainsFunc(n.s, func(s *fleetNode) bool {
+				part := s.Store.Lookup(ref.Group())
+				inSync := slices.DeleteFunc(part.Voters(), func(node uint64) bool { return !s.Router.InSync(ref.Group(), s.Self, node) })
+				return part.Leadership().Ready && len(inSync) == 3 && len(s.Store.Moves()) == 0
 			})
 		})
 	})

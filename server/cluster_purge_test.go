@@ -72,11 +72,11 @@ func TestLaggingPrimaryServesNoPurgedMessages(t *testing.T) {
 		}
 
 		purger := f.connect(leader)
-		free := f.fill(primary, metadataDir)
+		free := f.fill(primary, metadataPath)
 		purged := make(chan error, 1)
 		go func() { purged <- purger.PurgeTopic(ctx, "shop", "orders") }() // it waits for the primary
 		eventually(t, func() bool {
-			_, topic := n.s[leader].machine.Catalog().Topic(wire.Name("shop"), wire.Name("orders"))
+			_, topic := n.s[leader].Machine.Catalog().Topic(wire.Name("shop"), wire.Name("orders"))
 			return topic.Purged != 0
 		})
 		for name, c := range clients {

@@ -14,7 +14,7 @@ func TestClusterSessionOnAFollower(t *testing.T) {
 		n := startNodes(f, nil)
 		r := n.login(n.follower())
 		for _, s := range n.s {
-			eventually(t, func() bool { _, ok := s.machine.Session(r.client); return ok })
+			eventually(t, func() bool { _, ok := s.Machine.Session(r.client); return ok })
 		}
 
 		// Wrong password.
@@ -51,14 +51,14 @@ func TestClusterSessionOnAFollower(t *testing.T) {
 		q = n.login(n.follower())
 		q.must(&wire.LogoutUser{}, nil)
 		for _, s := range n.s {
-			eventually(t, func() bool { _, ok := s.machine.Session(q.client); return !ok })
+			eventually(t, func() bool { _, ok := s.Machine.Session(q.client); return !ok })
 		}
 
 		// So does a lost connection.
 		q = n.login(n.follower())
 		_ = q.nc.Close()
 		for _, s := range n.s {
-			eventually(t, func() bool { _, ok := s.machine.Session(q.client); return !ok })
+			eventually(t, func() bool { _, ok := s.Machine.Session(q.client); return !ok })
 		}
 	})
 }
@@ -242,7 +242,7 @@ func TestClusterAnsweredIsSeen(t *testing.T) {
 				t.Helper()
 				index := admin.must(q, nil).h.Op
 				for i, s := range n.s {
-					if has := s.machine.Catalog().Index(); has < index || index == 0 {
+					if has := s.Machine.Catalog().Index(); has < index || index == 0 {
 						t.Fatalf("node %d has answered %T, entry %d, while node %d is at %d", node, q, index, i, has)
 					}
 				}

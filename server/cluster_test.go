@@ -150,7 +150,7 @@ func TestClusterTopicWithoutANode(t *testing.T) {
 		// Both others have to know: whoever takes the partition for somebody else's waits for an election.
 		eventually(t, func() bool {
 			for i, s := range n.s {
-				if i != gone && s.mesh.Node(uint64(gone+1)).Responds() {
+				if i != gone && s.Mesh.Node(uint64(gone+1)).Responds() {
 					return false
 				}
 			}

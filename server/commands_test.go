@@ -88,7 +88,7 @@ func TestStreamsAndTopics(t *testing.T) {
 	r.must(&wire.DeleteStream{Stream: wire.ID(0)}, nil)
 	// The files go by themselves.
 	eventually(t, func() bool {
-		entries, err := s.fs.List(s.cfg.Path + "/streams")
+		entries, err := s.FS.List(s.Config.Path + "/streams")
 		return err != nil || len(entries) == 0
 	})
 }

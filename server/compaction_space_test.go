@@ -23,7 +23,7 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 		p := a.running[1].Catalog().KafkaTopic("s.t").Partitions[0]
 		leader := int(a.running[1].Primary(p))
 		primary, followers := a.running[leader], []int{leader%3 + 1, (leader+1)%3 + 1}
-		applied := func(i int) bool { return a.running[i].host.Group(p.Group()).Status().Applied >= primary.CommitIndex(p) }
+		applied := func(i int) bool { return a.running[i].Host.Group(p.Group()).Status().Applied >= primary.CommitIndex(p) }
 		for _, i := range followers {
 			a.await("the messages", func() bool { return applied(i) })
 			a.disks[i].SetCapacity(a.disks[i].Used() + 1<<20)
@@ -49,6 +49,6 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 		a.disks[followers[0]].SetCapacity(0)
 		a.await("a pass", func() bool { return primary.CompactionStats().Passes > 0 })
 		a.await("the end of the finding", func() bool { return !reported() })
-		a.await("the full follower", func() bool { return applied(followers[1]) && !a.running[followers[1]].host.SpaceLow() })
+		a.await("the full follower", func() bool { return applied(followers[1]) && !a.running[followers[1]].Host.SpaceLow() })
 	})
 }

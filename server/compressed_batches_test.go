@@ -167,7 +167,7 @@ func TestCompressedBatchesWithoutAReplica(t *testing.T) {
 func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 	t.Parallel()
 	s := start(t, func(c *Config) { c.Bus.MaxMessage = 64 << 10 })
-	eventually(t, func() bool { return s.machine.Catalog().Version() == metadata.Newest })
+	eventually(t, func() bool { return s.Machine.Catalog().Version() == metadata.Newest })
 	r := login(t, s)
 	stream, topic := r.topic(1, wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")})
 	keyed := func(size int) wire.Batch {

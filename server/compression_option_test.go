@@ -19,7 +19,7 @@ func TestServerCompressionInACluster(t *testing.T) {
 	onEitherClock(t, func(t *testing.T, f *fleet) {
 		n := startNodes(f, func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
 		eventually(t, func() bool {
-			return !slices.ContainsFunc(n.s, func(s *Server) bool { return !s.machine.Catalog().Supports(metadata.ServerCompression) })
+			return !slices.ContainsFunc(n.s, func(s *fleetNode) bool { return !s.Machine.Catalog().Supports(metadata.ServerCompression) })
 		})
 		admin := n.login(0)
 		stream, topic := n.topicOn(admin, 1, compressionType("zstd"))
@@ -61,10 +61,10 @@ func TestServerCompressionInACluster(t *testing.T) {
 			if !slices.Equal(got, sent) {
 				t.Errorf("node %d has %.3q", i, got)
 			}
-			if size := s.store.Running()[0].Stats().Bytes; size > 10_000 {
+			if size := s.Store.Running()[0].Stats().Bytes; size > 10_000 {
 				t.Errorf("node %d stores %d bytes", i, size)
 			}
-			f := s.broker.Metrics()
+			f := s.Broker.Metrics()
 			if c, held := f.Compression, f.Memory[memory.Compression].Used(); c.InputBytes < 20_000 || c.OutputBytes > c.InputBytes/10 || held != 0 {
 				t.Errorf("node %d: %+v, and %d bytes are still charged", i, c, held)
 			}
@@ -75,14 +75,14 @@ func TestServerCompressionInACluster(t *testing.T) {
 func TestServerCompressionWaitsForMemory(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	eventually(t, func() bool { return s.machine.Catalog().Supports(metadata.ServerCompression) })
-	w, account := login(t, s), &s.broker.Metrics().Memory[memory.Compression]
+	eventually(t, func() bool { return s.Machine.Catalog().Supports(metadata.ServerCompression) })
+	w, account := login(t, s), &s.Broker.Metrics().Memory[memory.Compression]
 	stream, topic := w.topic(1, compressionType("lz4"))
 	account.Add(account.Size)
 	w.write(w.frame(sendTo(t, stream, topic, 0, strings.Repeat("x", 10_000))))
 	eventually(t, func() bool { return account.Waiting() == 1 })
 	account.Give(account.Size)
-	if code, c := w.read().code(), s.broker.Metrics().Compression; code != 0 || c.OutputBytes == 0 || c.OutputBytes > 1000 {
+	if code, c := w.read().code(), s.Broker.Metrics().Compression; code != 0 || c.OutputBytes == 0 || c.OutputBytes > 1000 {
 		t.Errorf("status %v after compressing %+v", code, c)
 	}
 }

@@ -23,7 +23,7 @@ func TestLostMetadata(t *testing.T) {
 	stream, topic := r.topic(1)
 	r.send(stream, topic, wire.PartitionID(0), "old")
 	stop(t, s)
-	metadata, kept := filepath.Join(dir, metadataDir), filepath.Join(dir, "kept")
+	metadata, kept := filepath.Join(dir, metadataPath), filepath.Join(dir, "kept")
 	if err := os.Rename(metadata, kept); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func TestLostFirstSegment(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range 2 {
-			if err := n.s[i].host.StopGroup(t.Context(), n.group(i, stream, topic, 0).ID(), false); err != nil {
+			if err := n.s[i].Host.StopGroup(t.Context(), n.group(i, stream, topic, 0).ID(), false); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -183,7 +183,7 @@ func TestPollThatWaitsForMemoryDelaysNoSend(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		partition := f.startWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 1})[1][0]
-		c, polls := f.loginFrames012(1), &f.running[1].memory[memory.Polls]
+		c, polls := f.loginFrames012(1), &f.running[1].Memory[memory.Polls]
 		polls.Add(polls.Size) // as by clients that do not read their replies
 		began := time.Now()
 		c.start(framePoll(partition, false))

@@ -157,7 +157,7 @@ func (in incident) expectSince(a schema.Affected, began time.Time) {
 func (in incident) expectTrend(want string) {
 	in.t.Helper()
 	for i, s := range in.running {
-		if got, err := s.admin.KafkaGroupTrend(in.ctx, rootAccess(in.t, s), "g"); err != nil || got.State != want {
+		if got, err := s.Admin.KafkaGroupTrend(in.ctx, rootAccess(in.t, s), "g"); err != nil || got.State != want {
 			in.t.Errorf("n%d: got %+v, %v; want %s", i, got, err, want)
 		}
 	}

@@ -57,7 +57,7 @@ func TestEveryEntranceRefusesAUserOnACutOffNode(t *testing.T) {
 		all := slices.Concat(f.commandEntrances(token.Token), f.entrances012(), f.kafkaEntrances(), f.httpEntrances(token.Token))
 		f.settle()
 		// With this fault the node still reaches its peers, so a request that is admitted does not fail for lack of a quorum.
-		defer f.fill(3, metadataDir)()
+		defer f.fill(3, metadataPath)()
 		app.must(&wire.CreateStream{Name: "missed"}, nil)
 		f.await("the node to notice", f.running[3].cutOff)
 		time.Sleep(2 * time.Second) // virtual; the readiness is cached
@@ -215,7 +215,7 @@ func TestWaitingKafkaFetchesGetNothingAfterAMissedRevocation(t *testing.T) {
 func TestAdmissionOfAUserDoesNotAllocate(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		if n := testalloc.PerRun(t, 1000, func() { f.running[3].broker.Standing().Current() }); n != 0 {
+		if n := testalloc.PerRun(t, 1000, func() { f.running[3].Broker.Standing().Current() }); n != 0 {
 			t.Errorf("%v allocations", n)
 		}
 	})

@@ -71,7 +71,7 @@ var faultTable = []faultRow{
 	// It still votes and answers calls. The roster keeps it, because it dismisses its sessions itself, after their last replies.
 	{
 		name:   "announced shutdown",
-		inject: func(r *faultRig) { _, _ = r.fleet.running[3].host.HandOver(r.ctx) },
+		inject: func(r *faultRig) { _, _ = r.fleet.running[3].Host.HandOver(r.ctx) },
 		after:  200 * time.Millisecond,
 		peer:   "Callable Connected Responds", peerClients: "2-brokers leader n3-healthy readyz receive servingz",
 		own: "SeesQuorum", ownClients: servedByAll,
@@ -152,7 +152,7 @@ var faultTable = []faultRow{
 		inject: func(r *faultRig) {
 			r.disks[3].SetCapacity(r.disks[3].Used())
 			r.keepWriting(64 << 10)
-			r.t.Cleanup(r.fill(3, metadataDir))
+			r.t.Cleanup(r.fill(3, metadataPath))
 			r.loginFrames011(1)
 		},
 		peer: "Callable Connected Responds ServesClients Serving TakesReplicas", peerClients: servedByAll,
@@ -224,7 +224,7 @@ func (r *faultRig) delayDisk(by time.Duration, kinds ...vfs.OpKind) {
 }
 
 func (r *faultRig) peerView() map[string]bool {
-	b := r.fleet.running[1].broker
+	b := r.fleet.running[1].Broker
 	n := b.Node(2)
 	return map[string]bool{
 		"Connected": n.Connected(), "Responds": n.Responds(), "Callable": n.Callable(), "Serving": n.Serving(), "Unfit": n.Unfit(),
@@ -234,7 +234,7 @@ func (r *faultRig) peerView() map[string]bool {
 }
 
 func (r *faultRig) ownView() map[string]bool {
-	s := r.fleet.running[3].router.Standing()
+	s := r.fleet.running[3].Router.Standing()
 	return map[string]bool{"SeesQuorum": s.SeesQuorum(), "CutOff": s.CutOff(), "LeftBehind": s.LeftBehind(), "Stranded": s.Stranded()}
 }
 

@@ -28,8 +28,8 @@ const (
 	fromNext     = "\x05\x00\x00\x00\x00\x00\x00\x00\x00"
 )
 
-func newFetcher(t *testing.T, node *Server) *fetcher {
-	_, topic := node.machine.Catalog().Topic(wire.ID(0), wire.ID(0))
+func newFetcher(t *testing.T, node *fleetNode) *fetcher {
+	_, topic := node.Machine.Catalog().Topic(wire.ID(0), wire.ID(0))
 	return &fetcher{newLeasedSession(t), topic.Partitions[0].Created}
 }
 
@@ -94,9 +94,9 @@ func sectionsOf(a answer) string {
 	return strings.Join(sections, " ")
 }
 
-func awaitParked(t *testing.T, node *Server, n int) {
+func awaitParked(t *testing.T, node *fleetNode, n int) {
 	t.Helper()
-	eventually(t, func() bool { return node.broker.Metrics().Parked == n })
+	eventually(t, func() bool { return node.Broker.Metrics().Parked == n })
 }
 
 func TestWaitingReadsOverStreamTransports(t *testing.T) {
@@ -130,7 +130,7 @@ func TestWaitingReadsOverStreamTransports(t *testing.T) {
 			producer, link := connect(), connect()
 			producer.login("iggy", "iggy")
 			stream, topic := producer.topic(2)
-			eventually(t, func() bool { return node.broker.Readiness().Ready }) // a fetch does not wait for a partition that is still starting
+			eventually(t, func() bool { return node.Broker.Readiness().Ready }) // a fetch does not wait for a partition that is still starting
 			f := newFetcher(t, node)
 			f.session = binary.LittleEndian.Uint64(f.tryLogin(link, rootCredentials).body[8:])
 
@@ -279,7 +279,7 @@ func TestDeferredPollLimitsTakeEffect(t *testing.T) {
 	var links []*raw
 	for _, admitted := range []int{3, 1} { // up to the session's limit, then up to the node's
 		f := newFetcher(t, node)
-		link, before := f.login(node, rootCredentials), node.broker.Metrics().Parked
+		link, before := f.login(node, rootCredentials), node.Broker.Metrics().Parked
 		for range admitted {
 			link.write(f.pollFrame(false))
 		}

@@ -18,7 +18,7 @@ func (f *fleet) awaitLinks() {
 	linked := poller.Holds(testwait.Timeout, func() bool {
 		for _, s := range f.running {
 			for i := range f.running {
-				if !s.mesh.Node(uint64(i)).Connected() {
+				if !s.Mesh.Node(uint64(i)).Connected() {
 					return false
 				}
 			}
@@ -35,7 +35,7 @@ func (f *fleet) expectAllAlive() {
 	f.t.Helper()
 	for on, s := range f.running {
 		for i := range f.running {
-			if !s.mesh.Node(uint64(i)).Responds() {
+			if !s.Mesh.Node(uint64(i)).Responds() {
 				f.t.Errorf("n%d takes n%d for dead, although they have just connected", on, i)
 			}
 		}
@@ -68,7 +68,7 @@ func TestNodeIsAliveBeforeItsFirstHeartbeat(t *testing.T) {
 		}
 
 		f.kill(3)
-		f.await("n3 to count as dead", func() bool { return !f.running[1].mesh.Node(3).Responds() && !f.running[2].mesh.Node(3).Responds() })
+		f.await("n3 to count as dead", func() bool { return !f.running[1].Mesh.Node(3).Responds() && !f.running[2].Mesh.Node(3).Responds() })
 		f.start(3, founder(3, 3), slowTicks)
 		f.awaitLinks()
 		f.expectAllAlive()

@@ -17,13 +17,13 @@ type nodes struct {
 
 	roster []config.Node
 	change func(*Config) // applies to every start; nil = none
-	s      []*Server     // nil = not running
+	s      []*fleetNode  // nil = not running
 }
 
 // startNodes starts the founders, and waits until they know each other and accept logins.
 func startNodes(f *fleet, change func(*Config)) *nodes {
 	f.t.Helper()
-	n := &nodes{fleet: f, change: change, s: make([]*Server, 3)}
+	n := &nodes{fleet: f, change: change, s: make([]*fleetNode, 3)}
 	for i := range n.s {
 		n.roster = append(n.roster, config.Node{
 			Name: fmt.Sprint("n", i), Host: hostOf(i), ReplicaID: uint8(i), Ports: config.Ports{TCP: 8090, Replica: 18090},
@@ -39,7 +39,7 @@ func startNodes(f *fleet, change func(*Config)) *nodes {
 	eventually(f.t, func() bool {
 		for i, s := range n.s {
 			for j := range n.s {
-				if i != j && !s.host.Alive(uint64(j+1)) {
+				if i != j && !s.Host.Alive(uint64(j+1)) {
 					return false
 				}
 			}
@@ -123,7 +123,7 @@ func (n *nodes) leader() int {
 	eventually(n.t, func() bool {
 		for i, s := range n.s {
 			if s != nil {
-				if st := s.metadata.Status(); st.Leader == s.self && st.Ready {
+				if st := s.Metadata.Status(); st.Leader == s.Self && st.Ready {
 					at = i
 					return true
 				}
@@ -153,18 +153,18 @@ func (n *nodes) settled(stream, topic wire.Identifier) []int {
 			if s == nil {
 				continue
 			}
-			_, t := s.machine.Catalog().Topic(stream, topic)
+			_, t := s.Machine.Catalog().Topic(stream, topic)
 			if t == nil {
 				return false
 			}
 			var here []int
 			for _, p := range t.Partitions {
-				g := s.host.Group(p.Group())
+				g := s.Host.Group(p.Group())
 				if g == nil {
 					return false
 				}
 				at := int(g.Status().Leader) - 1 // read once: it changes during a transfer
-				if at < 0 || at >= len(n.s) || n.s[at] == nil || !n.s[at].host.Group(p.Group()).Status().Ready {
+				if at < 0 || at >= len(n.s) || n.s[at] == nil || !n.s[at].Host.Group(p.Group()).Status().Ready {
 					return false
 				}
 				here = append(here, at)
@@ -182,11 +182,11 @@ func (n *nodes) settled(stream, topic wire.Identifier) []int {
 // group is a partition's group on a node.
 func (n *nodes) group(node int, stream, topic wire.Identifier, partition uint32) *replica.Group {
 	n.t.Helper()
-	_, t := n.s[node].machine.Catalog().Topic(stream, topic)
+	_, t := n.s[node].Machine.Catalog().Topic(stream, topic)
 	if t == nil {
 		n.t.Fatalf("node %d does not know the topic", node)
 	}
-	return n.s[node].host.Group(t.Partitions[partition].Group())
+	return n.s[node].Host.Group(t.Partitions[partition].Group())
 }
 
 // move puts the primary of a partition on a node.

@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/machine"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -27,8 +27,9 @@ import (
 const restartTime = 5 * time.Millisecond
 
 const (
-	joinSecret = "a secret of at least thirty-two bytes"
-	dataDir    = "/data"
+	joinSecret   = "a secret of at least thirty-two bytes"
+	dataDir      = "/data"
+	metadataPath = "metadata" // within a data directory
 )
 
 // fleet is a set of machines with an in-memory network and disks. Machine i has the address 127.0.0.i and runs the node ni.
@@ -40,11 +41,11 @@ type fleet struct {
 	skew   map[int]func() time.Duration // the errors of the wall clocks
 	fault  func(vfs.Op) error           // decides the outcome of each disk operation
 	log    slog.Handler                 // takes the logs, with the machine in the attribute "on"
-	option func(i int) Option
+	option func(i int) setupOption
 
 	mu        sync.Mutex
 	disks     map[int]*vfs.Mem
-	running   map[int]*Server
+	running   map[int]*fleetNode
 	processes map[int]*simprocess.Process // the latest of each machine
 	blocked   map[[2]int]bool             // by dialing and dialed machine
 	full      map[int]string              // the directory in which writes fail
@@ -55,7 +56,7 @@ type fleet struct {
 // newFleet returns machines on the real clock. Their nodes are stopped when the test ends.
 func newFleet(t *testing.T) *fleet {
 	f := &fleet{
-		t: t, net: simnet.New(1), disks: map[int]*vfs.Mem{}, running: map[int]*Server{},
+		t: t, net: simnet.New(1), disks: map[int]*vfs.Mem{}, running: map[int]*fleetNode{},
 		processes: map[int]*simprocess.Process{}, blocked: map[[2]int]bool{}, full: map[int]string{},
 	}
 	t.Cleanup(func() {
@@ -144,16 +145,16 @@ func (f *fleet) try(i int, changes ...func(*Config)) error {
 	if cfg.SchemaRegistry.Address != "" {
 		m.SchemaRegistry = f.listen(i, 8081)
 	}
-	opts := []Option{WithLogger(slog.New(log).With("on", i)), cheap, func(o *options) { o.useMachine(m) }}
 	if cfg.HTTP.Enabled {
-		opts = append(opts, func(o *options) { o.json = f.listen(i, 3000) })
+		m.HTTP = f.listen(i, 3000)
 	}
+	opts := []setupOption{withLogger(slog.New(log).With("on", i))}
 	if f.option != nil {
 		opts = append(opts, f.option(i))
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
 	defer cancel()
-	s, err := Start(ctx, cfg, opts...)
+	s, err := startOn(ctx, m, cfg, opts)
 	if err == nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -170,7 +171,7 @@ func (f *fleet) start(i int, changes ...func(*Config)) {
 }
 
 // startStandalone starts a standalone node on machine 1.
-func (f *fleet) startStandalone(changes ...func(*Config)) *Server {
+func (f *fleet) startStandalone(changes ...func(*Config)) *fleetNode {
 	f.t.Helper()
 	f.start(1, changes...)
 	return f.running[1]

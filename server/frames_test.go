@@ -57,7 +57,7 @@ func TestFramesThatEndTheConnection(t *testing.T) {
 		{"text", func(*raw) []byte { return bytes.Repeat([]byte("GET / HTTP/1.1\r\n"), 20) }},
 		{"zeros", func(*raw) []byte { return make([]byte, 512) }},
 	}
-	before := s.gateway.Stats().Malformed.Load()
+	before := s.Gateway.Stats().Malformed.Load()
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			r := dial(t, s)
@@ -65,7 +65,7 @@ func TestFramesThatEndTheConnection(t *testing.T) {
 			r.closed()
 		})
 	}
-	if n := s.gateway.Stats().Malformed.Load() - before; n != uint64(len(tests)) {
+	if n := s.Gateway.Stats().Malformed.Load() - before; n != uint64(len(tests)) {
 		t.Errorf("%d of %d counted", n, len(tests))
 	}
 	login(t, s).must(&wire.GetStreams{}, nil)
@@ -87,7 +87,7 @@ func TestTruncatedAtEveryByte(t *testing.T) {
 		c.closed()
 		_ = c.nc.Close()
 	}
-	eventually(t, func() bool { return s.gateway.Stats().Active.Load() == 1 && s.broker.ConnectionCount() == 1 })
+	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 && s.Broker.ConnectionCount() == 1 })
 	if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 10)); len(got) != 0 {
 		t.Fatal(got)
 	}
@@ -212,7 +212,7 @@ func TestHalfOpenBodiesHoldLittleMemory(t *testing.T) {
 		u := dial(t, s)
 		u.write(frame)
 	}
-	bound[0].t.Logf("connections: %d", s.gateway.Stats().Active.Load())
+	bound[0].t.Logf("connections: %d", s.Gateway.Stats().Active.Load())
 	other := login(t, s)
 	other.must(&wire.GetStreams{}, nil)
 	if grown := int64(heap()) - int64(before); grown > conns*3<<20/2 {
@@ -267,7 +267,7 @@ func TestConnectionLimit(t *testing.T) {
 		dial(t, s).must(&wire.Ping{}, nil)
 	}
 	dial(t, s).closed()
-	if s.gateway.Stats().Refused.Load() != 1 {
+	if s.Gateway.Stats().Refused.Load() != 1 {
 		t.Error("not counted")
 	}
 }
@@ -292,7 +292,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		t.Errorf("heap %d MiB", m.HeapAlloc>>20)
 	}
 	_ = r.nc.Close()
-	eventually(t, func() bool { return s.gateway.Stats().Active.Load() == 1 })
+	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 })
 }
 
 func TestManyConnections(t *testing.T) {
@@ -302,7 +302,7 @@ func TestManyConnections(t *testing.T) {
 	for range n {
 		dial(t, s).must(&wire.Ping{}, nil)
 	}
-	eventually(t, func() bool { return s.gateway.Stats().Active.Load() == n })
+	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == n })
 	if g := runtime.NumGoroutine() - before; g > n+100 {
 		t.Errorf("%d goroutines for %d idle connections", g, n)
 	}

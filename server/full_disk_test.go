@@ -36,7 +36,7 @@ func (a *archive) startSmall(nodes int) {
 
 func (a *archive) replica(i int) *replica.Group {
 	s := a.running[i]
-	return s.host.Group(s.Catalog().KafkaTopic("archive").Partitions[0].Group())
+	return s.Host.Group(s.Catalog().KafkaTopic("archive").Partitions[0].Group())
 }
 
 func (a *archive) fillDisks(nodes ...int) {
@@ -47,7 +47,7 @@ func (a *archive) fillDisks(nodes ...int) {
 
 func (a *archive) awaitFull(nodes ...int) {
 	for _, i := range nodes {
-		a.await("a full disk", a.running[i].host.SpaceLow)
+		a.await("a full disk", a.running[i].Host.SpaceLow)
 	}
 }
 
@@ -60,7 +60,7 @@ func (a *archive) awaitSpace() {
 		commit = max(commit, a.replica(i).Status().Commit)
 	}
 	for i, s := range a.running {
-		a.await(fmt.Sprintf("space on n%d", i), func() bool { return !s.host.SpaceLow() && a.replica(i).Status().Applied >= commit })
+		a.await(fmt.Sprintf("space on n%d", i), func() bool { return !s.Host.SpaceLow() && a.replica(i).Status().Applied >= commit })
 	}
 }
 

@@ -17,7 +17,7 @@ func TestGrowingClusterWarnsOfTwoVotersAndStaysHealthy(t *testing.T) {
 			size := i + 1
 			f.start(size, role)
 			f.settle()
-			f.await("the voters", func() bool { return len(f.running[size].store.Metadata().Voters()) == size })
+			f.await("the voters", func() bool { return len(f.running[size].Store.Metadata().Voters()) == size })
 			f.awaitLinks()
 			f.with(size, func(ctx context.Context, c *client.Client) error {
 				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})

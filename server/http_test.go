@@ -22,7 +22,7 @@ func TestPortOfHTTPInUse(t *testing.T) {
 		defer func() { _ = ln.Close() }()
 	}
 	var log logText
-	s := start(t, func(c *Config) { c.HTTP.Enabled = true }, WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	s := start(t, func(c *Config) { c.HTTP.Enabled = true }, withLogger(slog.New(slog.NewTextHandler(&log, nil))))
 	login(t, s)
 	if s.HTTPAddr() != nil || !strings.Contains(log.String(), "HTTP is disabled") {
 		t.Errorf("%v\n%s", s.HTTPAddr(), &log)
@@ -92,7 +92,7 @@ func TestHTTPOnEveryNode(t *testing.T) {
 				do(i, 204, "PUT", "/streams/s/topics/t0/consumer-offsets", fmt.Sprintf(`{"consumer_id":"c","partition_id":%d,"offset":%d}`, p, i))
 			}
 		}
-		leader := int(n.s[0].metadata.Status().Leader) - 1
+		leader := int(n.s[0].Metadata.Status().Leader) - 1
 		for i := range count {
 			for p := range 3 {
 				got, _ := do(i, 200, "GET", fmt.Sprintf("/streams/s/topics/t0/messages?consumer_id=1&partition_id=%d", p), "")

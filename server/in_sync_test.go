@@ -29,7 +29,7 @@ func (f *fleet) foundWithKafka() {
 	f.createTopic(1)
 	f.send(1, "a")
 	for p := range joinPartitions {
-		f.await("a transfer", func() bool { return controls{f.running[1]}.Lead(f.t.Context(), "s.t", p) == nil })
+		f.await("a transfer", func() bool { return f.running[1].Lead(f.t.Context(), "s.t", p) == nil })
 	}
 }
 
@@ -102,10 +102,10 @@ func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 				if p, err := f.connect(2).Placement(t.Context()); err != nil || p.UnderReplicated != joinPartitions {
 					t.Errorf("placement: %+v, %v", p, err)
 				}
-				if !f.running[1].broker.Readiness().Ready || f.running[3].broker.Readiness().Ready {
+				if !f.running[1].Broker.Readiness().Ready || f.running[3].Broker.Readiness().Ready {
 					t.Errorf("n1: %s; n3: %s", f.running[1].Condition(), f.running[3].Condition())
 				}
-				f.await("a transfer", func() bool { return controls{f.running[2]}.Lead(t.Context(), "s.t", 0) == nil })
+				f.await("a transfer", func() bool { return f.running[2].Lead(t.Context(), "s.t", 0) == nil })
 				for range 10 {
 					if time.Sleep(150 * time.Millisecond); !f.listsInSync(0, 1) {
 						t.Fatalf("after a transfer: %+v", f.kafkaMetadataOn(2).Topics)
@@ -162,7 +162,7 @@ func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
 		f.start(4, joining(1))
 		f.await("the removal", func() bool { return f.running[1].Drain(t.Context(), "n3", true) == nil })
 		time.Sleep(10 * time.Second)
-		if r := f.running[4].broker.Readiness(); r.Ready || !r.CaughtUp {
+		if r := f.running[4].Broker.Readiness(); r.Ready || !r.CaughtUp {
 			t.Errorf("%#v", r)
 		}
 		free()
@@ -184,7 +184,7 @@ func TestPartitionsWithoutAnyCopyDoNotBlockStartup(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		for i, s := range f.running {
-			if r := s.broker.Readiness(); r.Ready || !r.CaughtUp {
+			if r := s.Broker.Readiness(); r.Ready || !r.CaughtUp {
 				t.Errorf("n%d: %#v", i, r)
 			}
 		}
@@ -243,7 +243,7 @@ func TestNodeWithoutKafkaListenerLeadsNothing(t *testing.T) {
 		f.stop(3)
 		f.start(3, founder(3, 3), withKafka, func(c *Config) { c.Kafka.Enabled = false })
 		time.Sleep(70 * time.Second) // the balancer's quiet period
-		if led, brokers := f.running[3].store.Led(), f.kafkaMetadataOn(1).Brokers; len(led) > 0 || len(brokers) != 2 {
+		if led, brokers := f.running[3].Store.Led(), f.kafkaMetadataOn(1).Brokers; len(led) > 0 || len(brokers) != 2 {
 			t.Fatalf("n3 leads %v, and the brokers are %v", led, brokers)
 		}
 		consume("after")
@@ -268,7 +268,7 @@ func TestNodeWithHungDiskIsAvoided(t *testing.T) {
 		if len(m.Brokers) != 2 || v.UnderReplicatedCount != 3 || len(v.Findings) != 1 || v.Findings[0].Node != "n1" {
 			t.Errorf("%+v, %+v", m, v)
 		}
-		if nodes[1].broker.MetadataCondition() != broker.Stalled || !nodes[2].broker.Readiness().Ready {
+		if nodes[1].Broker.MetadataCondition() != broker.Stalled || !nodes[2].Broker.Readiness().Ready {
 			t.Errorf("n1: %s; n2: %s", nodes[1].Condition(), nodes[2].Condition())
 		}
 		if _, err := r.connect(2).CreateTopic(r.ctx, "s", "new", client.TopicConfig{Partitions: 6, ReplicationFactor: 1}); err != nil {

@@ -14,64 +14,64 @@ import (
 )
 
 // Catalog returns the node's metadata.
-func (s *Server) Catalog() *metadata.Catalog { return s.machine.Catalog() }
+func (s *fleetNode) Catalog() *metadata.Catalog { return s.Machine.Catalog() }
 
 // CompactionStats returns the totals of the node's passes.
-func (s *Server) CompactionStats() upkeep.CompactionStats { return s.upkeep.CompactionStats() }
+func (s *fleetNode) CompactionStats() upkeep.CompactionStats { return s.Upkeep.CompactionStats() }
 
 // Primary returns the leader of a partition as this node knows it; 0 = none.
-func (s *Server) Primary(p metadata.Partition) uint64 { return s.router.Leader(p.Group()).Leader }
+func (s *fleetNode) Primary(p metadata.Partition) uint64 { return s.Router.Leader(p.Group()).Leader }
 
 // CommitIndex returns the commit index of this node's replica of a partition.
-func (s *Server) CommitIndex(p metadata.Partition) uint64 {
-	return s.store.Lookup(p.Group()).CommitIndex()
+func (s *fleetNode) CommitIndex(p metadata.Partition) uint64 {
+	return s.Store.Lookup(p.Group()).CommitIndex()
 }
 
 // UnroutedPoll polls as for a client that cannot route: from the local replica, or else through this node.
-func (s *Server) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wire.PolledMessages, error) {
+func (s *fleetNode) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wire.PolledMessages, error) {
 	_, t := s.Catalog().Topic(m.Stream, m.Topic)
-	part := s.router.Partition(store.KeyOf(t, t.Partitions[m.Partition.ID]))
-	q := store.Poll{Consumer: part.Consumer(t, m.Consumer, wire.U128{}), Request: *m, MaxBytes: 1 << 20, Budget: s.store.NewBudget(nil)}
+	part := s.Router.Partition(store.KeyOf(t, t.Partitions[m.Partition.ID]))
+	q := store.Poll{Consumer: part.Consumer(t, m.Consumer, wire.U128{}), Request: *m, MaxBytes: 1 << 20, Budget: s.Store.NewBudget(nil)}
 	var out store.Polled
 	defer out.Release()
-	_, err := s.router.Poll(ctx, &q, true, &out)
+	_, err := s.Router.Poll(ctx, &q, true, &out)
 	return &wire.PolledMessages{Count: out.Count, Records: slices.Concat(out.AppendRecords(nil)...)}, err
 }
 
 // Condition returns what the node reports as its readiness.
-func (s *Server) Condition() string { return s.broker.Readiness().String() }
+func (s *fleetNode) Condition() string { return s.Broker.Readiness().String() }
 
 // Drain starts the removal of a node.
-func (s *Server) Drain(ctx context.Context, name string, dead bool) error {
+func (s *fleetNode) Drain(ctx context.Context, name string, dead bool) error {
 	n := s.Catalog().NodeTable().ByName(name)
-	return s.commitAsNode(ctx, metadata.OpDrainNode, (&metadata.DrainNode{ID: n.ID, Joined: n.Joined, Dead: dead}).Append(nil))
+	return s.Commit(ctx, metadata.OpDrainNode, (&metadata.DrainNode{ID: n.ID, Joined: n.Joined, Dead: dead}).Append(nil))
 }
 
 // ForwardedRequests returns how many forwarded requests succeeded, and how many have an unknown outcome.
-func (s *Server) ForwardedRequests() (succeeded, unknown uint64) {
-	return s.router.Counters.Forwarded.Load(), s.router.Counters.ForwardUnknown.Load()
+func (s *fleetNode) ForwardedRequests() (succeeded, unknown uint64) {
+	return s.Router.Counters.Forwarded.Load(), s.Router.Counters.ForwardUnknown.Load()
 }
 
 // ClockStatus describes the node's clock.
-func (s *Server) ClockStatus() clock.Status { return s.clock.Status() }
+func (s *fleetNode) ClockStatus() clock.Status { return s.Clock.Status() }
 
 // UnroutedExport exports the start of a partition of the first topic, as for a backup by a client that cannot route.
-func (s *Server) UnroutedExport(ctx context.Context, partition uint32) error {
+func (s *fleetNode) UnroutedExport(ctx context.Context, partition uint32) error {
 	_, t := s.Catalog().Topic(wire.ID(0), wire.ID(0))
-	c := s.router.Partition(store.KeyOf(t, t.Partitions[partition])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
+	c := s.Router.Partition(store.KeyOf(t, t.Partitions[partition])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
 	var out store.Polled
 	defer out.Release()
-	return s.router.Export(ctx, c, &wire.ExportMessages{PartitionID: partition}, 1<<20, s.store.NewBudget(nil), &out)
+	return s.Router.Export(ctx, c, &wire.ExportMessages{PartitionID: partition}, 1<<20, s.Store.NewBudget(nil), &out)
 }
 
 // UnroutedBounds returns the bounds of a topic's first partition, and the number of gap records in an export from its start.
-func (s *Server) UnroutedBounds(ctx context.Context, stream, topic string) (bounds wire.PartitionBounds, gaps int, err error) {
+func (s *fleetNode) UnroutedBounds(ctx context.Context, stream, topic string) (bounds wire.PartitionBounds, gaps int, err error) {
 	_, t := s.Catalog().Topic(wire.Name(stream), wire.Name(topic))
-	c := s.router.Partition(store.KeyOf(t, t.Partitions[0])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
+	c := s.Router.Partition(store.KeyOf(t, t.Partitions[0])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
 	export := func(q wire.ExportMessages) []byte {
 		var out store.Polled
 		defer out.Release()
-		err = errors.Join(err, s.router.Export(ctx, c, &q, 1<<20, s.store.NewBudget(nil), &out))
+		err = errors.Join(err, s.Router.Export(ctx, c, &q, 1<<20, s.Store.NewBudget(nil), &out))
 		return slices.Concat(out.AppendRecords(nil)...)
 	}
 	records := export(wire.ExportMessages{Packed: true, Gaps: true})
@@ -85,19 +85,19 @@ func (s *Server) UnroutedBounds(ctx context.Context, stream, topic string) (boun
 }
 
 // LocalKafkaOffsets returns the offsets that this node's replica of a coordinator reports.
-func (s *Server) LocalKafkaOffsets(ctx context.Context, coordinator metadata.Partition) ([]store.KafkaOffset, error) {
-	return s.router.Coordinator(coordinator).Local().KafkaOffsets(ctx, store.OffsetQuery{})
+func (s *fleetNode) LocalKafkaOffsets(ctx context.Context, coordinator metadata.Partition) ([]store.KafkaOffset, error) {
+	return s.Router.Coordinator(coordinator).Local().KafkaOffsets(ctx, store.OffsetQuery{})
 }
 
 // VoterCount returns the number of voters in the configuration of this node's replica of a partition.
-func (s *Server) VoterCount(p metadata.Partition) int {
-	return len(s.host.Group(p.Group()).Mover().Members().Voters())
+func (s *fleetNode) VoterCount(p metadata.Partition) int {
+	return len(s.Host.Group(p.Group()).Mover().Members().Voters())
 }
 
 // RecoveryObstacle returns what the node logs when the metadata cannot recover.
-func (s *Server) RecoveryObstacle() string { return s.membership.RecoveryObstacle() }
+func (s *fleetNode) RecoveryObstacle() string { return s.Membership.RecoveryObstacle() }
 
 // KnownMetadataLeader returns the node that this one takes for the metadata leader, or 0.
-func (s *Server) KnownMetadataLeader() int { return int(s.metadata.Status().Leader) }
+func (s *fleetNode) KnownMetadataLeader() int { return int(s.Metadata.Status().Leader) }
 
-func (s *Server) cutOff() bool { return s.router.Standing().CutOff() }
+func (s *fleetNode) cutOff() bool { return s.Router.Standing().CutOff() }

@@ -17,7 +17,7 @@ import (
 func TestForwardedGrantHasTheClientsAddress(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) Option { return func(o *options) { o.kafka = addressedListener{o.kafka} } }
+		f.option = func(int) setupOption { return func(o *setup) { o.Kafka = addressedListener{o.Kafka} } }
 		for i := 1; i <= 3; i++ {
 			f.start(i, founder(i, 3), withKafka)
 		}

@@ -63,7 +63,7 @@ func TestSlowReplicationDoesNotTimeOutPipelinedProduces(t *testing.T) {
 func TestProducesWaitForAFullQueue(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
-		f.option = func(int) Option { return func(o *options) { o.memory = 160 << 20 } }
+		f.option = func(int) setupOption { return func(o *setup) { o.Memory = 160 << 20 } }
 		k, first := slowLeader(f, 64<<10)
 		conns := []*kafkaConn{first}
 		for range 12 {
@@ -156,8 +156,8 @@ func TestNothingOvertakesAnUpdateThatAFullDiskRefuses(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
 		k, c := startHeldTable(f)
-		f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].host.Metrics().Reserve - 1<<10)
-		f.await("a full disk", f.running[1].host.SpaceLow)
+		f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].Host.Metrics().Reserve - 1<<10)
+		f.await("a full disk", f.running[1].Host.SpaceLow)
 		k.want("the refused batch", c.updateUntilRefused(), kerr.KafkaStorageError)
 		c.wantNoFurtherUpdate()
 	})

@@ -201,7 +201,7 @@ func TestKafkaFetchSessionEndsItsLongPoll(t *testing.T) {
 			req.MinBytes, req.MaxWaitMillis, req.IsolationLevel = 1, int32(wait.Milliseconds()), 1
 			began := time.Now()
 			s.send(req)
-			eventually(t, func() bool { return n.s[leader].broker.Metrics().Parked == 1 })
+			eventually(t, func() bool { return n.s[leader].Broker.Metrics().Parked == 1 })
 			event()
 			resp, err := s.receive(req)
 			if err != nil {
@@ -239,11 +239,11 @@ func TestKafkaFetchSessionsAreBounded(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		const notFound = "FETCH_SESSION_ID_NOT_FOUND"
 		node := f.startStandalone(withKafka)
-		k, account := newRawKafka(f, 1), &node.memory[memory.Fetches]
+		k, account := newRawKafka(f, 1), &node.Memory[memory.Fetches]
 		wantSessions := func(count int64) {
 			t.Helper()
 			eventually(t, func() bool {
-				return node.broker.Metrics().FetchSessions == count && (account.Used() == 0) == (count == 0)
+				return node.Broker.Metrics().FetchSessions == count && (account.Used() == 0) == (count == 0)
 			})
 		}
 		open := func() *rawSession {

@@ -109,7 +109,7 @@ func TestReturningNodeListsUnheardPeersForLibrdkafka(t *testing.T) {
 		f.settle()
 		check := func(after string) {
 			eventually(t, func() bool {
-				return f.running[1].broker.Standing().SeesQuorum() && f.countBrokers("apache-kafka-java", "4.4.0") == 2
+				return f.running[1].Broker.Standing().SeesQuorum() && f.countBrokers("apache-kafka-java", "4.4.0") == 2
 			})
 			if got := f.countBrokers("librdkafka", "2.16.0"); got != 3 {
 				t.Errorf("after %s: librdkafka sees %d brokers, want 3", after, got)

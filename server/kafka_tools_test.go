@@ -77,7 +77,7 @@ func TestZonesAreKnownBeforeTheFirstTopic(t *testing.T) {
 			if f.start(i, founder(i, 3), func(c *Config) { c.Zone = fmt.Sprint("zone", i) }); i > 1 {
 				continue
 			}
-			f.running[i].machine.Subscribe(func(cat *metadata.Catalog) {
+			f.running[i].Machine.Subscribe(func(cat *metadata.Catalog) {
 				if cat.Bootstrapped() && len(firstUsable) == 0 {
 					firstUsable <- cat
 				}

@@ -54,7 +54,7 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 			})
 		}
 		f.await("a healthy cluster", func() bool { return look().Healthy && current() && info.Details != nil })
-		if bytes.Contains(info.Details.Append(nil), []byte(f.running[2].cfg.Cluster.Secret)) {
+		if bytes.Contains(info.Details.Append(nil), []byte(f.running[2].Config.Cluster.Secret)) {
 			t.Error("the details of a node have the cluster's secret")
 		}
 

@@ -18,17 +18,17 @@ import (
 // seekToStart creates a Kafka group on the topic, and returns its coordinator.
 func (f *farTopic) seekToStart(group string) metadata.GroupRef {
 	f.t.Helper()
-	_, topic := f.s[f.entry].machine.Catalog().Topic(f.stream, f.topic)
+	_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
 	var change wire.KafkaGroupChange
 	f.must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekStart, Topics: []wire.KafkaPartitions{{Topic: topic.Kafka.Name}}}, &change)
 	if err := change.Err(); err != nil {
 		f.t.Fatal(err)
 	}
-	return metadata.CoordinatorRef(f.s[f.entry].machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
+	return metadata.CoordinatorRef(f.s[f.entry].Machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
 }
 
-func sampleLag(s *Server) []admin.TopicLag {
-	lags, _ := s.admin.SampleLag()
+func sampleLag(s *fleetNode) []admin.TopicLag {
+	lags, _ := s.Admin.SampleLag()
 	return lags
 }
 
@@ -68,7 +68,7 @@ func TestMonitoringWithoutReplicaOfCoordinator(t *testing.T) {
 			})
 			f.settle()
 			entry, members := 1, f.running[1].Catalog().Coordinators()[metadata.CoordinatorOf("g")].Members
-			for slices.Contains(members, uint8(f.running[entry].self-1)) {
+			for slices.Contains(members, uint8(f.running[entry].Self-1)) {
 				entry++
 			}
 			s := f.running[entry]
@@ -98,7 +98,7 @@ func TestMonitoringWithoutReplicaOfCoordinator(t *testing.T) {
 			if lags := sampleLag(s); len(lags) != 2 || !lags[0].Unknown || !lags[1].Unknown {
 				t.Errorf("the history has %+v", lags)
 			}
-			if groups, err := s.router.KafkaGroupCount(t.Context()); counted && (groups != 1 || err != nil) || !counted && err == nil {
+			if groups, err := s.Router.KafkaGroupCount(t.Context()); counted && (groups != 1 || err != nil) || !counted && err == nil {
 				t.Errorf("counted before: %t; now %d groups, %v", counted, groups, err)
 			}
 		})
@@ -114,11 +114,11 @@ func TestShiftWithoutQuorumHasUnknownOutcome(t *testing.T) {
 		f.place(1, f.entry)
 		f.say(0, "a", "b")
 		group := "readers"
-		for i := 0; f.s[f.entry].router.Leader(f.seekToStart(group).Group()).Leader != uint64(f.entry+1); i++ {
+		for i := 0; f.s[f.entry].Router.Leader(f.seekToStart(group).Group()).Leader != uint64(f.entry+1); i++ {
 			group = fmt.Sprint("readers", i)
 		}
 		// The node loses its peers once it has logged the commit, before they can acknowledge it.
-		log := f.s[f.entry].host.Group(f.seekToStart(group).Group())
+		log := f.s[f.entry].Host.Group(f.seekToStart(group).Group())
 		logged := log.Status().LastIndex
 		var cutting sync.WaitGroup
 		defer cutting.Wait()

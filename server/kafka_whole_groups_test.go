@@ -19,7 +19,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
 		f := startFarTopic(machines, withKafka)
 		entry := f.s[f.entry]
-		_, topic := entry.machine.Catalog().Topic(f.stream, f.topic)
+		_, topic := entry.Machine.Catalog().Topic(f.stream, f.topic)
 		const group = "readers"
 		name, day := topic.Kafka.Name, time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
@@ -44,10 +44,10 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 				f.must(&wire.DescribeKafkaGroups{}, &list)
 				f.must(&wire.DescribeKafkaGroups{Name: group}, &one)
 				f.must(&wire.GetTopicActivity{}, &activity)
-				sampled, _ := entry.admin.SampleLag()
+				sampled, _ := entry.Admin.SampleLag()
 				var scraped uint64
 				for _, s := range f.s {
-					_, sums := s.admin.GroupLags()
+					_, sums := s.Admin.GroupLags()
 					for _, l := range sums {
 						scraped += l.Messages
 					}
@@ -65,7 +65,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 			t.Errorf("connections: %+v", connections)
 		}
 		var produces uint64
-		for _, n := range entry.admin.SampleTraffic(ctx) {
+		for _, n := range entry.Admin.SampleTraffic(ctx) {
 			produces += n.Figures.Sends[len(n.Figures.Sends)-1]
 		}
 		if produces < 5 {
@@ -112,7 +112,7 @@ func TestSeekRacesWithJoin(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
 		f := startFarTopic(machines, withKafka)
 		f.say(0, "a", "b")
-		_, topic := f.s[f.entry].machine.Catalog().Topic(f.stream, f.topic)
+		_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 		defer cancel()
 		offsets := []wire.KafkaPosition{{Topic: topic.Kafka.Name, Offset: 1}}

@@ -103,7 +103,7 @@ func (s *leasedSession) tryLogin(link *raw, credentials string) answer {
 	return s.exchange(link, s.frame(wire.OpRegister, 0, slices.Concat(s.versionBlock(), s.secret[:], []byte(credentials))))
 }
 
-func (s *leasedSession) login(node *Server, credentials string) *raw {
+func (s *leasedSession) login(node *fleetNode, credentials string) *raw {
 	s.t.Helper()
 	link := dial(s.t, node)
 	payload, err := s.tryLogin(link, credentials).payload()
@@ -120,7 +120,7 @@ func (s *leasedSession) tryBind(link *raw, session, position uint64) answer {
 	return s.exchange(link, s.frame(wire.OpNonReplicated, 15, append(binary.LittleEndian.AppendUint64(body, position), s.secret[:]...)))
 }
 
-func (s *leasedSession) bind(node *Server) *raw {
+func (s *leasedSession) bind(node *fleetNode) *raw {
 	s.t.Helper()
 	link := dial(s.t, node)
 	a := s.tryBind(link, s.session, s.session)
@@ -131,8 +131,8 @@ func (s *leasedSession) bind(node *Server) *raw {
 	return link
 }
 
-func (s *leasedSession) isMember(node *Server) bool {
-	return len(node.machine.Memberships(s.client)) > 0
+func (s *leasedSession) isMember(node *fleetNode) bool {
+	return len(node.Machine.Memberships(s.client)) > 0
 }
 
 // createGroup returns the request that joins a new group.
@@ -151,7 +151,7 @@ func TestBindRefusalsAffectNobody(t *testing.T) {
 	owner.must(first, owner.createGroup(first))
 	owner.must(first, &wire.CreateUser{Username: "bob", Password: "bob", Status: wire.UserActive})
 	_ = first.nc.Close()
-	eventually(t, func() bool { return !node.broker.HasLink(owner.client) })
+	eventually(t, func() bool { return !node.Broker.HasLink(owner.client) })
 
 	guesser, unknown, link := *owner, newLeasedSession(t), dial(t, node)
 	guesser.secret[31] = 1
@@ -169,7 +169,7 @@ func TestBindRefusalsAffectNobody(t *testing.T) {
 		t.Errorf("another user's login with the client id: %+v", a)
 	}
 
-	if a := owner.tryBind(link, 0, 0); a.code() != 0 || !node.broker.HasLink(owner.client) { // as after a lost login reply
+	if a := owner.tryBind(link, 0, 0); a.code() != 0 || !node.Broker.HasLink(owner.client) { // as after a lost login reply
 		t.Errorf("bind without a number: %v", a.code())
 	}
 	owner.login(node, rootCredentials)
@@ -225,7 +225,7 @@ func TestRepeatedChangesOfALeasedSession(t *testing.T) {
 			t.Errorf("request %d: first %+v %x, again %+v %x", i, first.h, first.body, again.h, again.body)
 		}
 	}
-	if node.machine.Catalog().Stream(wire.Name("r")) == nil {
+	if node.Machine.Catalog().Stream(wire.Name("r")) == nil {
 		t.Error("the stream was not renamed")
 	}
 	token := s.requestFrame(&wire.CreatePersonalAccessToken{Name: "token"})
@@ -281,7 +281,7 @@ func TestStaleOwnerGeneration(t *testing.T) {
 		join := &wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: wire.ID(0)}
 		leave := (*wire.LeaveConsumerGroup)(join)
 		node := n.s[(n.settled(stream, topic)[0]+1)%3]
-		_, created := node.machine.Catalog().Topic(stream, topic)
+		_, created := node.Machine.Catalog().Topic(stream, topic)
 
 		s := newLeasedSession(t)
 		link := s.login(node, rootCredentials)

@@ -34,7 +34,7 @@ func TestStopInTheMiddleOfABody(t *testing.T) {
 	r := login(t, s)
 	stream, topic := r.topic(1)
 	frame := r.frame(sendTo(t, stream, topic, 0, strings.Repeat("x", 10_000)))
-	frames := &s.gateway.Stats().Frames
+	frames := &s.Gateway.Stats().Frames
 	before := frames.Load()
 	r.write(frame[:1000])
 	eventually(t, func() bool { return frames.Load() > before })
@@ -94,23 +94,23 @@ func TestRestartKeepsEverything(t *testing.T) {
 	}
 }
 
-// What was acknowledged is there after a kill, and offsets are not given twice.
+// What was acknowledged is there after a kill, and offsets are not given twice. The load needs the real clock.
 func TestKillUnderLoad(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir()
-	p := startProcess(t, dir)
-	r := loginAt(t, p.Addr())
+	machines := newFleet(t)
+	p := machines.startStandalone()
+	r := login(t, p)
 	stream, topic := r.topic(2)
 	acked := map[uint32]uint64{}
 	for round := range 3 {
 		if round > 0 {
-			p = startProcess(t, dir)
+			p = machines.startStandalone()
 		}
 		stopAt := time.Now().Add(300 * time.Millisecond)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		for part := range uint32(2) {
-			c := loginAt(t, p.Addr())
+			c := login(t, p)
 			wg.Go(func() {
 				for i := 0; ; i++ {
 					f := c.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(part), Batch: batch(t, fmt.Sprint(part))})
@@ -138,13 +138,11 @@ func TestKillUnderLoad(t *testing.T) {
 		}
 		timer := time.NewTimer(time.Until(stopAt))
 		<-timer.C
-		if err := p.Kill(); err != nil {
-			t.Error(err)
-		}
+		machines.kill(1)
 		wg.Wait()
 	}
-	p = startProcess(t, dir)
-	r = loginAt(t, p.Addr())
+	p = machines.startStandalone()
+	r = login(t, p)
 	for part := range uint32(2) {
 		var n uint64
 		for {
@@ -288,12 +286,12 @@ func TestDeletedPartitionsLeaveNoFiles(t *testing.T) {
 func TestSecondNodeOnADirectory(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
-	_, err := tryStart(t, func(c *Config) { c.Path = s.cfg.Path })
-	if err == nil || !strings.Contains(err.Error(), s.cfg.Path) || !strings.Contains(err.Error(), "another process") {
+	_, err := tryStart(t, func(c *Config) { c.Path = s.Config.Path })
+	if err == nil || !strings.Contains(err.Error(), s.Config.Path) || !strings.Contains(err.Error(), "another process") {
 		t.Fatal(err)
 	}
-	_, err = tryStart(t, func(c *Config) { c.Path = s.cfg.Path; c.Fresh = true })
-	if err == nil || !strings.Contains(err.Error(), s.cfg.Path) {
+	_, err = tryStart(t, func(c *Config) { c.Path = s.Config.Path; c.Fresh = true })
+	if err == nil || !strings.Contains(err.Error(), s.Config.Path) {
 		t.Fatal(err)
 	}
 	login(t, s).must(&wire.GetStreams{}, nil)
@@ -404,7 +402,7 @@ func TestRuntimeConfiguration(t *testing.T) {
 	t.Parallel()
 	key := base64.StdEncoding.EncodeToString([]byte("a key that must not be told, ever"[:32]))
 	s := start(t, func(c *Config) { c.Crypt.Key = key; c.Cluster.Secret = "very-secret" })
-	text, err := os.ReadFile(filepath.Join(s.cfg.Path, "runtime", "current_config.toml"))
+	text, err := os.ReadFile(filepath.Join(s.Config.Path, "runtime", "current_config.toml"))
 	if err != nil {
 		t.Fatal(err)
 	}

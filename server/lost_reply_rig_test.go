@@ -71,7 +71,7 @@ func startLossRig(f *fleet, test lossCase, path lossPath) *lossRig {
 		})
 		r.writeProfile(i, sourceProfile)
 	}
-	f.await("a ready cluster", func() bool { return controls{f.running[1]}.CheckReady() == nil })
+	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
 	r.admin = f.connect(1, client.WithRouting(false))
 	r.must(r.sendFive())
 	r.operator = f.connect(at, client.WithRouting(path == lostOverTCP), client.WithDialer(r.lossyDialer(path)))
@@ -82,7 +82,7 @@ func startLossRig(f *fleet, test lossCase, path lossPath) *lossRig {
 	if path == lostBetweenNodes {
 		r.leadOnFirstNode()
 		for i, s := range f.running {
-			s.mesh.Serve(lossyNode{r, s.router, i})
+			s.Mesh.Serve(lossyNode{r, s.Router, i})
 		}
 	}
 	return r
@@ -99,7 +99,7 @@ func (r *lossRig) leadOnFirstNode() {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	for _, id := range groups {
-		r.must(s.router.TransferPartition(ctx, id, s.self))
+		r.must(s.Router.TransferPartition(ctx, id, s.Self))
 	}
 }
 

@@ -1,24 +1,16 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
 
-	"github.com/whippetmq/whippet/internal/base/machine"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// useMachine runs the node on a simulated disk, network and clock.
-func (o *options) useMachine(m machine.Machine) {
-	o.fs, o.clients, o.peers, o.kafka, o.dial, o.audit = m.FS, m.Clients, m.Peers, m.Kafka, m.Dial, m.Audit
-	o.bootID, o.workers, o.memory, o.skew, o.attach = m.BootID, m.Workers, m.Memory, m.Skew, m.Attach
-	o.json, o.registry, o.version = m.HTTP, m.SchemaRegistry, cmp.Or(m.Version, metadata.Newest)
-}
 
 // controls implements machine.Controls.
 type controls struct{ s *Server }
@@ -74,6 +66,20 @@ func (c controls) Lead(ctx context.Context, topic string, id int) error {
 		return err
 	}
 	return c.s.router.TransferPartition(ctx, p.Group(), c.s.self)
+}
+
+func (c controls) Commit(ctx context.Context, op wire.Operation, body []byte) error {
+	return c.s.commitAsNode(ctx, op, body)
+}
+
+func (c controls) Parts() machine.Parts {
+	s := c.s
+	return machine.Parts{
+		Config: s.cfg, FS: s.fs, Clock: s.clock, Memory: s.memory, Secrets: s.secrets,
+		Self: s.self, Mesh: s.mesh, Membership: s.membership, Host: s.host, Machine: s.machine, Metadata: s.metadata,
+		Store: s.store, Router: s.router, Broker: s.broker, Admin: s.admin, Mirrors: s.mirrors, Queues: s.queues,
+		Transactions: s.transactions, Upkeep: s.upkeep, Registry: s.registry, Gateway: s.gateway,
+	}
 }
 
 // findPartition catches up with the metadata leader before it reports a partition as missing.

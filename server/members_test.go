@@ -139,7 +139,7 @@ func clusterOf(c *Config, ip string) {
 }
 
 // withPorts gives a node of a cluster ports that are free, whatever its roster says.
-func withPorts(t *testing.T) Option {
+func withPorts(t *testing.T) setupOption {
 	t.Helper()
 	var ls [2]net.Listener
 	for i := range ls {
@@ -150,5 +150,5 @@ func withPorts(t *testing.T) Option {
 		t.Cleanup(func() { _ = l.Close() })
 		ls[i] = l
 	}
-	return func(o *options) { o.clients, o.peers = ls[0], ls[1] }
+	return func(o *setup) { o.Clients, o.Peers = ls[0], ls[1] }
 }

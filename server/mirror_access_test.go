@@ -24,7 +24,7 @@ func allowReadAtSource(topic, user string) sourcetest.ACL {
 
 // certificateReads reports whether a certificate with a user's name may read a topic of the target.
 func (m *mirrorFixture) certificateReads(user, topic string) bool {
-	who, err := m.running[1].broker.ExternalIdentity(m.t.Context(), user)
+	who, err := m.running[1].Broker.ExternalIdentity(m.t.Context(), user)
 	m.must(err)
 	cat := m.running[1].Catalog()
 	return cat.Authorize(metadata.Subject{User: who.User}, metadata.ActionPoll, cat.KafkaTopicResource(topic)).Allowed()

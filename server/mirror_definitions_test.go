@@ -33,7 +33,7 @@ func (m scriptedMirror) wantPrincipals(want ...string) {
 // awaitPass waits until the mirror has compared its topics and ACLs with the source's, without giving it a topic to create.
 func (m scriptedMirror) awaitPass() {
 	m.t.Helper()
-	m.must(controls{m.running[1]}.CreateTopic(m.t.Context(), "taken", 1))
+	m.must(m.running[1].CreateTopic(m.t.Context(), "taken", 1))
 	m.source.CreateTopic("taken", 1)
 	m.awaitProblems("topic taken")
 }

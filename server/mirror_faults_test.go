@@ -208,10 +208,10 @@ func TestMirrorChangesEndWithoutAQuorum(t *testing.T) {
 		f.kill(2)
 		f.kill(3)
 		s := f.running[1]
-		f.await("the loss of the leader", func() bool { return s.metadata.Status().Leader == 0 })
+		f.await("the loss of the leader", func() bool { return s.Metadata.Status().Leader == 0 })
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		if err := s.mirrors.Pause(ctx, "m"); !errors.Is(err, wire.ErrTransientNotAccepted) || ctx.Err() != nil {
+		if err := s.Mirrors.Pause(ctx, "m"); !errors.Is(err, wire.ErrTransientNotAccepted) || ctx.Err() != nil {
 			t.Errorf("got %v, and the caller's context has %v", err, ctx.Err())
 		}
 	})

@@ -199,7 +199,7 @@ func TestMirrorHandsOverAClassicGroup(t *testing.T) {
 func TestMirrorHoldsOnlyItsOwnGroups(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		m := startGroupMirror(f, 1)
-		m.must(controls{f.running[1]}.CreateTopic(t.Context(), "own", 1))
+		m.must(f.running[1].CreateTopic(t.Context(), "own", 1))
 		m.source.want("join", heartbeatAt(m.source, "active", "t", 0), nil)
 		m.create(func(s *wire.MirrorSettings) { s.ExcludeGroups = "excluded" })
 		m.wantHeld("active", "t.*")

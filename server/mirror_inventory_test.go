@@ -141,7 +141,7 @@ func TestStandbyKeepsWhatItsSourceHolds(t *testing.T) {
 
 func TestPromotionLeavesNothingOut(t *testing.T) {
 	withScriptedSource(t, "topics", func(t *testing.T, m scriptedMirror) {
-		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "taken", 1))
+		m.must(m.running[1].CreateTopic(t.Context(), "taken", 1))
 		for _, name := range []string{"taken", "__debezium-heartbeat.db", "__consumer_offsets"} {
 			m.source.CreateTopic(name, 1)
 		}

@@ -139,7 +139,7 @@ func TestMirrorMetricsShowWhatIsNotCopied(t *testing.T) {
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
 		m.awaitPass()
 		m.await("the metrics", func() bool {
-			got := m.running[1].admin.MirrorMetrics()
+			got := m.running[1].Admin.MirrorMetrics()
 			return got.Problems["m"] == 1 && got.OffsetSyncAge["m"] > 10
 		})
 	})

@@ -121,7 +121,7 @@ func TestQueueThatIsNotCopiedBlocksAPromotion(t *testing.T) {
 		m.must(m.admin.DeleteQueue(ctx, metadata.KafkaStream, "t", "q"))
 		m.wantBlocker(`share.record.lock.duration.ms="1" is refused`)
 
-		m.must(controls{m.running[1]}.CreateTopic(ctx, "own", 1))
+		m.must(m.running[1].CreateTopic(ctx, "own", 1))
 		configure(wire.QueueDeadLetterTopic, "own")
 		m.wantBlocker(`its dead-letter topic "own" is not mirrored`)
 		m.must(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{DeadLetterTopic: "own"}))
@@ -156,7 +156,7 @@ func TestCopiedQueueRefusesLocalChangesUntilItsPromotion(t *testing.T) {
 		m.create()
 		m.awaitSynced("t")
 		m.awaitRound()
-		m.must(controls{m.running[1]}.CreateTopic(ctx, "own", 1))
+		m.must(m.running[1].CreateTopic(ctx, "own", 1))
 		latest := wire.QueuePosition{To: wire.QueueToLatest}
 		m.wantError(m.admin.ResetQueue(ctx, metadata.KafkaStream, "t", "q", latest), "reset it at the source")
 		m.wantError(m.admin.EnsureQueue(ctx, metadata.KafkaStream, "own", "q", client.QueueConfig{}), `but not topic "own"`)

@@ -90,7 +90,7 @@ func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 
 func TestMirrorAdvisesDeletingOnlyAnEmptyTopic(t *testing.T) {
 	withScriptedSource(t, "until its first record", func(t *testing.T, m scriptedMirror) {
-		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "t", 1))
+		m.must(m.running[1].CreateTopic(t.Context(), "t", 1))
 		m.create()
 		m.awaitProblems("delete")
 		m.produce(m.producer(1), "local")
@@ -106,7 +106,7 @@ func TestMirrorReportsASplitTopic(t *testing.T) {
 		s.source.CreateTopic("audit", 1)
 		m := s.copyWithSibling("t")
 		m.create(selecting("u"))
-		m.must(controls{m.running[1]}.CreateTopic(t.Context(), "audit", 1))
+		m.must(m.running[1].CreateTopic(t.Context(), "audit", 1))
 		m.awaitProblems("topic audit: it exists in both clusters")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(selecting("u"), func(s *wire.MirrorSettings) { s.ExcludeTopics = "audit" })))
 		m.awaitProblems()

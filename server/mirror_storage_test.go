@@ -61,7 +61,7 @@ func TestMirrorOfACompactedTopicSurvivesRepairAndRestore(t *testing.T) {
 
 		// A replica on an empty disk and one with a corrupt sparse record each take over the copying.
 		lead := func(i int) {
-			f.await("the new primary", func() bool { return controls{f.running[i]}.Lead(t.Context(), ledgerTopic, 0) == nil })
+			f.await("the new primary", func() bool { return f.running[i].Lead(t.Context(), ledgerTopic, 0) == nil })
 			m.awaitSynced(ledgerTopic)
 			openLedger(f, i).want("1:b1 3:a3 7:b7")
 		}

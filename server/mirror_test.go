@@ -37,7 +37,7 @@ func startMirrorTarget(f *fleet, size int) *mirrorFixture {
 		m.restart(i)
 		m.writeProfile(i, sourceProfile)
 	}
-	f.await("a ready cluster", func() bool { return controls{f.running[1]}.CheckReady() == nil })
+	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
 	m.admin = f.connect(1)
 	return m
 }
@@ -73,7 +73,7 @@ func (m *mirrorFixture) writeProfile(i int, text string) {
 // startWhippetSource starts a standalone node as the source, with the topic "t" of three partitions.
 func (m *mirrorFixture) startWhippetSource(changes ...func(*Config)) {
 	m.start(sourceMachine, append([]func(*Config){withKafka}, changes...)...)
-	m.must(controls{m.running[sourceMachine]}.CreateTopic(m.t.Context(), "t", 3))
+	m.must(m.running[sourceMachine].CreateTopic(m.t.Context(), "t", 3))
 }
 
 // mirrorSettings copy everything, and forward writes.
@@ -214,7 +214,7 @@ func TestMirrorIsPromotedUnderLoadAfterANodeFailure(t *testing.T) {
 				want = append(want, fmt.Sprint(len(want), ":", len(want)))
 			}
 		}()
-		p, err := controls{f.running[1]}.Partition(t.Context(), "t", 0)
+		p, err := f.running[1].Partition(t.Context(), "t", 0)
 		m.must(err)
 		f.kill(p.Leader + 1)
 		m.awaitSynced("t")

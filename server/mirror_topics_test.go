@@ -145,7 +145,7 @@ func TestMirrorFollowsTheSourcesACLs(t *testing.T) {
 		read := add("ALLOW", "READ", "TOPIC", "t")
 		m.awaitProblems("DescribeConfigs")
 
-		m.must(controls{f.running[1]}.CreateTopic(ctx, "t", 1))
+		m.must(f.running[1].CreateTopic(ctx, "t", 1))
 		configs := add("ALLOW", "DESCRIBE_CONFIGS", "TOPIC", "t")
 		m.mustReply(source.DeleteACLs(ctx, describe))
 		m.awaitProblems("a local topic has its name")

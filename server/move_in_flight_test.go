@@ -15,9 +15,9 @@ func TestWatchMissesNoMessageAcrossMove(t *testing.T) {
 		f.place(0, f.far[1])
 		f.say(0, "a")
 		entry := f.s[f.entry]
-		_, topic := entry.machine.Catalog().Topic(f.stream, f.topic)
+		_, topic := entry.Machine.Catalog().Topic(f.stream, f.topic)
 		woken := make(chan struct{}, 2)
-		entry.router.Partition(store.KeyOf(topic, topic.Partitions[0])).Watch(0, func() { woken <- struct{}{} })
+		entry.Router.Partition(store.KeyOf(topic, topic.Partitions[0])).Watch(0, func() { woken <- struct{}{} })
 		for deadline := time.After(patience); ; {
 			select {
 			case <-woken:
@@ -25,7 +25,7 @@ func TestWatchMissesNoMessageAcrossMove(t *testing.T) {
 			case <-deadline:
 				t.Fatal("the watch is not answered")
 			case <-time.After(time.Millisecond):
-				if f.s[f.far[1]].broker.Metrics().Parked > 0 { // parking removes a passed watch before it releases its mutex
+				if f.s[f.far[1]].Broker.Metrics().Parked > 0 { // parking removes a passed watch before it releases its mutex
 					t.Fatal("the watch waits for a further message")
 				}
 			}

@@ -17,7 +17,7 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
 		f := startFarTopic(machines, func(c *Config) { withKafka(c); c.Cluster.ReplicationFactor = "1" })
 		entry := f.s[f.entry]
-		_, topic := entry.machine.Catalog().Topic(f.stream, f.topic)
+		_, topic := entry.Machine.Catalog().Topic(f.stream, f.topic)
 		name := topic.Kafka.Name
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		defer cancel()
@@ -62,16 +62,16 @@ func TestKafkaThroughNodeWithoutReplica(t *testing.T) {
 		}
 
 		const group = "readers"
-		if _, err := entry.broker.FindCoordinator(ctx, group); err != nil {
+		if _, err := entry.Broker.FindCoordinator(ctx, group); err != nil {
 			t.Fatal(err)
 		}
-		f.placeGroups(f.far[1], metadata.CoordinatorRef(entry.machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)]))
+		f.placeGroups(f.far[1], metadata.CoordinatorRef(entry.Machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)]))
 		f.must(&wire.RestoreMessages{Offsets: []wire.RestoredOffset{{Kind: wire.ConsumerKafkaGroup, Name: group, Offset: 1}}}, nil)
 		var lags wire.Lags
 		if f.must(&wire.GetLags{Stream: f.stream, Topic: f.topic, Kafka: true}, &lags); len(lags.Lags) != 1 || lags.Lags[0].Messages() != 2 {
 			t.Errorf("lags: %+v", lags.Lags)
 		}
-		if _, sums := f.s[f.far[0]].admin.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
+		if _, sums := f.s[f.far[0]].Admin.GroupLags(); len(sums) != 1 || sums[0].Messages != 2 {
 			t.Errorf("metrics of the partition's node: %+v", sums)
 		}
 		if groups := ask(cl, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse); len(groups.Groups) != 1 || groups.ErrorCode != 0 {

@@ -27,7 +27,7 @@ func startFarTopic(machines *fleet, change func(*Config), options ...wire.Option
 	t := machines.t
 	t.Helper()
 	n := startNodes(machines, change)
-	eventually(t, func() bool { return n.s[0].machine.Catalog().NodeTable().Seeded() })
+	eventually(t, func() bool { return n.s[0].Machine.Catalog().NodeTable().Seeded() })
 	entry := n.leader()
 	f := &farTopic{nodes: n, raw: n.login(entry), t: t, entry: entry, far: [2]int{(entry + 1) % 3, (entry + 2) % 3}}
 	f.stream, f.topic = f.raw.topic(2, append(options, wire.Option{Key: "replication_factor", Value: wire.StringValue("1")})...)
@@ -39,7 +39,7 @@ func startFarTopic(machines *fleet, change func(*Config), options ...wire.Option
 // place moves the replica of a partition to a node.
 func (f *farTopic) place(partition uint32, node int) {
 	f.t.Helper()
-	_, t := f.s[f.entry].machine.Catalog().Topic(f.stream, f.topic)
+	_, t := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
 	f.placeGroups(node, t.Ref(t.Partitions[partition]))
 }
 
@@ -50,20 +50,20 @@ func (f *farTopic) placeGroups(node int, refs ...metadata.GroupRef) {
 	eventually(f.t, func() bool {
 		var m metadata.SetTargets
 		for _, ref := range refs {
-			if mp, _ := entry.machine.Catalog().Lookup(ref); !slices.Equal(mp.Target(), voters) {
+			if mp, _ := entry.Machine.Catalog().Lookup(ref); !slices.Equal(mp.Target(), voters) {
 				m.Targets = append(m.Targets, metadata.Target{Group: ref, Epoch: mp.Epoch(), Voters: voters, Preferred: voters[0], Manual: true})
 			}
 		}
 		if len(m.Targets) > 0 {
 			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
 			defer cancel()
-			entry.router.Commit(ctx, &metadata.Command{Operation: metadata.OpSetTargets, Body: m.Append(nil)})
+			entry.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpSetTargets, Body: m.Append(nil)})
 			return false
 		}
 		return !slices.ContainsFunc(refs, func(ref metadata.GroupRef) bool {
-			return slices.ContainsFunc(f.s, func(s *Server) bool {
-				mp, _ := s.machine.Catalog().Lookup(ref)
-				return mp.Moving() || !slices.Equal(mp.Members, voters) || s.router.Leader(ref.Group()).Leader != uint64(node+1)
+			return slices.ContainsFunc(f.s, func(s *fleetNode) bool {
+				mp, _ := s.Machine.Catalog().Lookup(ref)
+				return mp.Moving() || !slices.Equal(mp.Members, voters) || s.Router.Leader(ref.Group()).Leader != uint64(node+1)
 			})
 		})
 	})
@@ -142,7 +142,7 @@ func TestNodeWithoutReplicaServesClients(t *testing.T) {
 			t.Errorf("activity: %+v", a)
 		}
 		entry := f.s[f.entry]
-		if r := entry.broker.Readiness(); r.Partitions != 0 || entry.broker.Stats().MessagesCount != 0 {
+		if r := entry.Broker.Readiness(); r.Partitions != 0 || entry.Broker.Stats().MessagesCount != 0 {
 			t.Errorf("the node counts replicas of its own: %+v", r)
 		}
 
@@ -150,7 +150,7 @@ func TestNodeWithoutReplicaServesClients(t *testing.T) {
 		f.must(&wire.ExportMessages{MaxBytes: 1 << 20}, &exported)
 		f.must(&wire.PurgeTopic{Stream: stream, Topic: topic}, nil)
 		for _, node := range f.far { // not through the directory or a cache
-			if left := f.s[node].broker.Stats().MessagesCount; left != 0 {
+			if left := f.s[node].Broker.Stats().MessagesCount; left != 0 {
 				t.Errorf("node %d has %d messages after the purge was acknowledged", node, left)
 			}
 		}
@@ -198,7 +198,7 @@ func TestUnreachablePartitionIsNotEmpty(t *testing.T) {
 				t.Errorf("request %d: status %d", i, code)
 			}
 		}
-		if r := f.s[f.entry].broker.Readiness(); r.Unhealthy > 0 {
+		if r := f.s[f.entry].Broker.Readiness(); r.Unhealthy > 0 {
 			t.Errorf("the partition of another node affects readiness: %+v", r)
 		}
 	})
@@ -279,10 +279,10 @@ func TestSizeLimitAcrossNodes(t *testing.T) {
 		}
 
 		// Without the size of partition 0, partition 1 may take the whole limit.
-		_, topic := f.s[f.entry].machine.Catalog().Topic(f.stream, f.topic)
+		_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
 		f.halt(f.far[0])
 		fill(1, 6)
-		local := f.s[f.far[1]].store.Local(store.KeyOf(topic, topic.Partitions[1]))
+		local := f.s[f.far[1]].Store.Local(store.KeyOf(topic, topic.Partitions[1]))
 		eventually(t, func() bool { return local.Stats().Bytes <= 8*mib })
 		if kept := local.Stats().Messages; kept != 7 {
 			t.Errorf("%d messages kept while another size is unknown", kept)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -64,14 +65,14 @@ func TestFeatureOutsideTheCore(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				const entry, primary = 0, 2
 				var runs atomic.Int32
-				f.option = func(i int) Option {
+				f.option = func(i int) setupOption {
 					trimmed := func() {
 						if runs.Add(1); i == primary {
 							f.kill(primary)
 						}
 					}
-					return func(o *options) {
-						o.extend = func(s *Server) { addTrimFirst(s.broker, s.router, s.machine.Catalog, tt.effect, trimmed) }
+					return func(o *setup) {
+						o.Extend = func(s machine.Parts) { addTrimFirst(s.Broker, s.Router, s.Machine.Catalog, tt.effect, trimmed) }
 					}
 				}
 				n := startNodes(f, nil)

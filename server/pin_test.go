@@ -98,17 +98,17 @@ func TestPinsReachTheLeaders(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, c := startPinNodes(f)
 		pin := n.s[0].Catalog().Pin(0, wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name("s.t")})
-		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), errorOnly(n.s[0].router.EnsureCoordinators(t.Context()))); err != nil {
+		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), errorOnly(n.s[0].Router.EnsureCoordinators(t.Context()))); err != nil {
 			t.Fatal(err)
 		}
 		f.settle()
 		ctx, cancel := context.WithTimeout(metadata.WithPins(t.Context(), pin), time.Minute)
 		defer cancel()
 		for i, s := range n.s {
-			if res := s.router.Commit(ctx, &metadata.Command{Operation: metadata.OpReserveProducerIDs}); res.Code() != wire.ErrStalePin {
+			if res := s.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpReserveProducerIDs}); res.Code() != wire.ErrStalePin {
 				t.Errorf("an entry through node %d: %v", i, res.Err)
 			}
-			coordinator := s.router.Coordinator(s.Catalog().Coordinators()[metadata.CoordinatorOf("g")])
+			coordinator := s.Router.Coordinator(s.Catalog().Coordinators()[metadata.CoordinatorOf("g")])
 			group := wire.KafkaGroupRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "g"}
 			for _, q := range []wire.Request{&wire.RemoveKafkaGroup{Name: "g"}, &wire.DeleteKafkaGroup{Group: group}} {
 				if code := wire.StatusOf(coordinator.RunGroupCommand(ctx, metadata.Subject{}, q, nil)); code != wire.ErrStalePin {

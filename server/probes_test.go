@@ -10,17 +10,17 @@ import (
 )
 
 // withHTTP gives every start of a node an HTTP port.
-func withHTTP(t *testing.T) Option {
-	return func(o *options) {
+func withHTTP(t *testing.T) setupOption {
+	return func(o *setup) {
 		var err error
-		if o.json, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
+		if o.HTTP, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 // probe returns the status of a health probe.
-func probe(t *testing.T, s *Server, path string) int {
+func probe(t *testing.T, s *fleetNode, path string) int {
 	t.Helper()
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return dialAddr(ctx, s.HTTPAddr()) }
 	reply, err := (&http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}).Get("http://" + s.Bound().HTTP + path)
@@ -45,7 +45,7 @@ func TestProbesWithLeaderlessPartition(t *testing.T) {
 
 		// The partition depends on both other nodes now, so a rolling restart must not go on.
 		eventually(t, func() bool {
-			r := n.s[1].broker.Readiness()
+			r := n.s[1].Broker.Readiness()
 			return r.Metadata == broker.Healthy && r.Conditions[broker.Fenced]+r.Conditions[broker.Failed] == 1 && probe(t, n.s[1], caughtUp) == 503
 		})
 		n.halt(2)

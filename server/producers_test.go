@@ -19,9 +19,9 @@ type partitionWriter struct {
 	incarnation   uint64
 }
 
-func newPartitionWriter(t *testing.T, s *Server, stream, topic wire.Identifier) *partitionWriter {
-	eventually(t, func() bool { return s.machine.Catalog().Version() == metadata.Newest })
-	_, known := s.machine.Catalog().Topic(stream, topic)
+func newPartitionWriter(t *testing.T, s *fleetNode, stream, topic wire.Identifier) *partitionWriter {
+	eventually(t, func() bool { return s.Machine.Catalog().Version() == metadata.Newest })
+	_, known := s.Machine.Catalog().Topic(stream, topic)
 	w := &partitionWriter{dial(t, s), stream, topic, known.Partitions[0].Created}
 	login := loginBody("iggy", "iggy")
 	login.Version.Protocol = 12290

@@ -123,7 +123,7 @@ func (r *workerRig) expectBacklog(backlog, locked uint64) {
 func (r *workerRig) callsDuring(f func()) uint64 {
 	count := func() (n uint64) {
 		for _, s := range r.fleet.running {
-			n += s.router.Counters.Served.Load()
+			n += s.Router.Counters.Served.Load()
 		}
 		return n
 	}

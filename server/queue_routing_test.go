@@ -134,7 +134,7 @@ func TestQueueIsServedAcrossPrimaries(t *testing.T) {
 		w.expect(2, 9, 0, "b2#1")
 
 		n.crash(2)
-		eventually(t, func() bool { return !n.s[0].host.Alive(3) && n.leader() != 2 })
+		eventually(t, func() bool { return !n.s[0].Host.Alive(3) && n.leader() != 2 })
 		down := slices.IndexFunc(w.progress(), func(p wire.QueuePartition) bool { return p.Unavailable })
 		if down < 0 {
 			t.Fatal("the partition of a dead node is reported as available")
@@ -157,7 +157,7 @@ func TestIdleWorkersShareTheirWatches(t *testing.T) {
 			workers[i/100].ask(1, 20*time.Second)
 		}
 		time.Sleep(time.Second)
-		calls := &n.s[1].router.Counters.Served
+		calls := &n.s[1].Router.Counters.Served
 		before := calls.Load()
 		producer.put(1, "x")
 		if time.Sleep(time.Second); calls.Load()-before > 12 {
@@ -336,7 +336,7 @@ func TestWorkerThatDoesNotReadIsLimited(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		s := f.startStandalone()
 		w := newRawWorker(login(t, s), 1)
-		deaf, polls := rawWorker{login(t, s), w.QueueRef}, &s.memory[memory.Polls]
+		deaf, polls := rawWorker{login(t, s), w.QueueRef}, &s.Memory[memory.Polls]
 		deaf.nc.(*simnet.Conn).LimitWindow(1)
 		for range 24 {
 			deaf.ask(1, 30*time.Second)

@@ -69,7 +69,7 @@ type coldQueue struct {
 // startColdQueue offloads released messages, and then fresh ones. Each has an object of its own, and all can be delivered.
 func startColdQueue(f *fleet, size, released, fresh int) coldQueue {
 	const delay = 30 * time.Second
-	c := coldQueue{coldTopic: startColdTopic(f, true, func(o *options) { o.memory = 32 << 20 })}
+	c := coldQueue{coldTopic: startColdTopic(f, true, func(o *setup) { o.Memory = 32 << 20 })}
 	s, _ := c.s[c.entry].Catalog().Topic(c.stream, c.topic)
 	c.queue = c.admin.Queue(s.Name, "t", "q")
 	for i := range released + fresh {

@@ -64,7 +64,7 @@ func TestQuotaChargesRefusedSends(t *testing.T) {
 func TestQuotaOnRequestsLeavesMemoryToOthers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		account := &n.running[1].memory[memory.Requests]
+		account := &n.running[1].Memory[memory.Requests]
 		account.Size = 4 << 20
 		n.limit(ofTenant, quota.RequestPercentage, 0.0001)
 		n.frames("tenant").do(&wire.GetMe{})

@@ -78,13 +78,13 @@ func (n *tenants) check(err error) {
 // limit sets a quota, or removes it if the value is 0.
 func (n *tenants) limit(entity quota.Entity, key quota.Key, value float64) {
 	n.t.Helper()
-	conn := n.running[1].broker.ConnectKafka(netip.AddrPort{})
+	conn := n.running[1].Broker.ConnectKafka(netip.AddrPort{})
 	defer conn.Close()
 	n.check(conn.LoginAnonymous("iggy"))
 	access, err := conn.Access()
 	n.check(err)
 	changes := []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}
-	n.check(n.running[1].admin.AlterQuotas(n.t.Context(), access, changes, false))
+	n.check(n.running[1].Admin.AlterQuotas(n.t.Context(), access, changes, false))
 }
 
 func (n *tenants) iggy(user string, opts ...client.Option) *client.Client {
@@ -344,7 +344,7 @@ func TestQuotaHoldsEachProtocolToItsRate(t *testing.T) {
 				if _, rate := n.measure(test.load); math.Abs(rate-1) > 0.05 {
 					t.Errorf("%.3f of the quota", rate)
 				}
-				if got := n.running[1].broker.Throttled(test.key); got < 45*time.Second {
+				if got := n.running[1].Broker.Throttled(test.key); got < 45*time.Second {
 					t.Errorf("the metric has %v of throttling", got)
 				}
 				if test.numbered {
@@ -389,7 +389,7 @@ func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
 		n.wantAscending()
 		throttling := 0
 		for _, s := range n.running {
-			if s.broker.Throttled(quota.ProducerByteRate) > 0 {
+			if s.Broker.Throttled(quota.ProducerByteRate) > 0 {
 				throttling++
 			}
 		}
@@ -452,7 +452,7 @@ func TestQuotaInDebtRefusesAfterFiveSeconds(t *testing.T) {
 func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		account := &n.running[1].memory[memory.Requests]
+		account := &n.running[1].Memory[memory.Requests]
 		account.Size = 4 << 20
 		n.limit(ofTenant, quota.ProducerByteRate, 1)
 		for range 8 {
@@ -544,8 +544,8 @@ func (c addressedConn) RemoteAddr() net.Addr {
 
 func TestQuotaOnConnections(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) Option {
-			return func(o *options) { o.clients, o.kafka = addressedListener{o.clients}, addressedListener{o.kafka} }
+		f.option = func(int) setupOption {
+			return func(o *setup) { o.Clients, o.Kafka = addressedListener{o.Clients}, addressedListener{o.Kafka} }
 		}
 		n := startTenants(f)
 		do, first := n.http("tenant"), n.frames("tenant")
@@ -637,7 +637,7 @@ func TestQuotaChangesWhileClientsWait(t *testing.T) {
 				}
 			}
 		})
-		f.await("throttling", func() bool { return n.running[1].broker.Throttled(quota.ProducerByteRate) > 0 })
+		f.await("throttling", func() bool { return n.running[1].Broker.Throttled(quota.ProducerByteRate) > 0 })
 		for _, rate := range []float64{2 * tenantRate, tenantRate, 0} {
 			for _, key := range keys {
 				n.limit(ofTenant, key, rate)

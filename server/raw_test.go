@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // start runs a node on a free port with iggy/iggy as root.
-func start(t testing.TB, change func(*Config), opts ...Option) *Server {
+func start(t testing.TB, change func(*Config), opts ...setupOption) *fleetNode {
 	t.Helper()
 	s, err := tryStart(t, change, opts...)
 	if err != nil {
@@ -28,7 +28,7 @@ func start(t testing.TB, change func(*Config), opts ...Option) *Server {
 }
 
 // startIn runs a node on a directory; the test stops it itself, and starts it again.
-func startIn(t testing.TB, dir string) *Server {
+func startIn(t testing.TB, dir string) *fleetNode {
 	t.Helper()
 	s, err := tryStart(t, func(c *Config) { c.Path = dir })
 	if err != nil {
@@ -37,7 +37,7 @@ func startIn(t testing.TB, dir string) *Server {
 	return s
 }
 
-func tryStart(t testing.TB, change func(*Config), opts ...Option) (*Server, error) {
+func tryStart(t testing.TB, change func(*Config), opts ...setupOption) (*fleetNode, error) {
 	t.Helper()
 	cfg := DefaultConfig()
 	cfg.Path = t.TempDir()
@@ -53,20 +53,18 @@ func tryStart(t testing.TB, change func(*Config), opts ...Option) (*Server, erro
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	return Start(ctx, cfg, append([]Option{WithLogger(log), cheap, withFS(modestDisk{vfs.OS()})}, opts...)...)
+	return startOn(ctx, machine.Machine{FS: modestDisk{vfs.OS()}}, cfg, append([]setupOption{withLogger(log)}, opts...))
 }
 
-func stop(t testing.TB, s *Server) {
+func stop(t testing.TB, s *fleetNode) {
 	t.Helper()
 	if err := s.Close(context.Background()); err != nil {
 		t.Errorf("close: %v", err)
 	}
 }
 
-// cheap is for every test that is not about the cost of passwords.
-var cheap = WithHasher(credential.Config{Cheap: true})
-
-func withFS(fs vfs.FS) Option { return func(o *options) { o.fs = fs } }
+// withFS replaces the node's file system.
+func withFS(fs vfs.FS) setupOption { return func(o *setup) { o.FS = fs } }
 
 // smallDisk is an in-memory disk of 32 MiB. A node fills an eighth of its disk with ballast, up to 64 MiB, and every clone copies that.
 func smallDisk(seed uint64) *vfs.Mem {
@@ -89,7 +87,7 @@ type raw struct {
 
 const patience = 30 * time.Second
 
-func dial(t testing.TB, s *Server) *raw {
+func dial(t testing.TB, s *fleetNode) *raw {
 	t.Helper()
 	return dialAt(t, s.Addr())
 }
@@ -105,16 +103,11 @@ func dialAt(t testing.TB, addr net.Addr) *raw {
 }
 
 // login signs in as root.
-func login(t testing.TB, s *Server) *raw {
+func login(t testing.TB, s *fleetNode) *raw {
 	t.Helper()
 	r := dial(t, s)
 	r.login("iggy", "iggy")
 	return r
-}
-
-func loginAt(t testing.TB, addr net.Addr) *raw {
-	t.Helper()
-	return loginAs(t, addr, wire.NewID())
 }
 
 func loginAs(t testing.TB, addr net.Addr, client wire.U128) *raw {

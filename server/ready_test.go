@@ -24,18 +24,18 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		}
 		n.isolate(2, true)
 		n.restart(2)
-		if got := n.s[2].broker.Readiness(); got.Ready || got.Metadata != broker.Leaderless {
+		if got := n.s[2].Broker.Readiness(); got.Ready || got.Metadata != broker.Leaderless {
 			t.Errorf("without the others: %+v", got)
 		}
 		n.isolate(2, false)
-		eventually(t, func() bool { return n.s[2].broker.Readiness().Ready })
+		eventually(t, func() bool { return n.s[2].Broker.Readiness().Ready })
 		for p := range uint32(3) {
 			if here, there := n.group(2, stream, topic, p).Status(), n.group(0, stream, topic, p).Status(); here.Applied < 100 ||
 				here.Applied < there.Applied {
 				t.Errorf("partition %d is ready with %d of %d entries", p, here.Applied, there.Applied)
 			}
 		}
-		eventually(t, func() bool { return n.s[0].broker.Readiness().Ready })
+		eventually(t, func() bool { return n.s[0].Broker.Readiness().Ready })
 		status := func() []string {
 			var st wire.ClusterStatusReply
 			r.must(&wire.ClusterStatus{Flags: wire.ClusterStatusGroups}, &st)
@@ -45,7 +45,7 @@ func TestReadyWhenCaughtUp(t *testing.T) {
 		n.halt(1)
 		eventually(t, func() bool { return slices.Equal(status(), []string{wire.NodeReady, "", wire.NodeReady}) })
 		n.halt(2)
-		eventually(t, func() bool { got := n.s[0].broker.Readiness(); return !got.Ready && got.Unhealthy == 3 })
+		eventually(t, func() bool { got := n.s[0].Broker.Readiness(); return !got.Ready && got.Unhealthy == 3 })
 	})
 }
 
@@ -59,7 +59,7 @@ func TestDistantNodeIsReadyWithCoordinators(t *testing.T) {
 			f.net.SlowDown(hostOf(i), hostOf(2), 200*time.Millisecond)
 			f.net.SlowDown(hostOf(2), hostOf(i), 200*time.Millisecond)
 		}
-		if got := n.s[2].broker.ComputeReadiness(); !got.Ready || !got.CaughtUp {
+		if got := n.s[2].Broker.ComputeReadiness(); !got.Ready || !got.CaughtUp {
 			t.Errorf("the distant node: %v", got)
 		}
 	})

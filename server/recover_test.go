@@ -94,11 +94,11 @@ func (a *archive) awaitFailureDetection() {
 	a.await("the detection of the failed nodes", func() bool {
 		for _, s := range a.running {
 			for i := range a.processes {
-				if s.host.Alive(uint64(i)) != (a.running[i] != nil) {
+				if s.Host.Alive(uint64(i)) != (a.running[i] != nil) {
 					return false
 				}
 			}
-			if a.running[int(s.store.Metadata().Leadership().Leader)] == nil {
+			if a.running[int(s.Store.Metadata().Leadership().Leader)] == nil {
 				return false
 			}
 		}

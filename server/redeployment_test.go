@@ -182,7 +182,7 @@ func (f *fleet) tryRootLogin(password string) error {
 func (f *fleet) expectRootPassword(passwords ...string) {
 	f.t.Helper()
 	f.settle()
-	time.Sleep(2 * rotationPause)
+	time.Sleep(4 * time.Second) // the node reads the file twice
 	for n, password := range passwords {
 		err := f.tryRootLogin(password)
 		if (err == nil) != (n == 0) {
@@ -238,7 +238,7 @@ func TestStandaloneRootPasswordFollowsItsFile(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.writeRotationFile(1, "iggy")
 		f.start(1, withRotationFile)
-		f.await("the first reading", func() bool { return len(f.glob(1, rotationRecord)) == 1 })
+		f.await("the first reading", func() bool { return len(f.glob(1, "root.rotation")) == 1 })
 		f.writeRotationFile(1, "second")
 		f.await("the new password", func() bool { return f.tryRootLogin("second") == nil })
 	})

@@ -140,7 +140,7 @@ func TestClusterPurge(t *testing.T) {
 func TestDeleteSegments(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	run := func() (*Server, *raw) {
+	run := func() (*fleetNode, *raw) {
 		s, err := tryStart(t, func(c *Config) { c.Path, c.Cleaner.Interval = dir, 50*time.Millisecond })
 		if err != nil {
 			t.Fatal(err)

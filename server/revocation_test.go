@@ -15,7 +15,7 @@ import (
 )
 
 // loginWithToken opens a session with a personal access token or a ticket.
-func loginWithToken(t *testing.T, s *Server, token string) *raw {
+func loginWithToken(t *testing.T, s *fleetNode, token string) *raw {
 	t.Helper()
 	r, code := signIn(t, s, tokenBody(token))
 	if code != 0 {
@@ -55,7 +55,7 @@ func TestDeletedTokenEndsSessions(t *testing.T) {
 		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
 		Strategy: wire.FromFirst(), Count: 1,
 	}}))
-	eventually(t, func() bool { return s.broker.Metrics().Parked == 1 })
+	eventually(t, func() bool { return s.Broker.Metrics().Parked == 1 })
 
 	root.must(&wire.DeletePersonalAccessToken{Name: "deleted"}, nil)
 	root.newToken("deleted") // another token of the same name

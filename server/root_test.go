@@ -34,7 +34,7 @@ func (l *logText) String() string {
 }
 
 // startWith runs a node whose root credentials are exactly those.
-func startWith(t *testing.T, dir string, root func(*Config), opts ...Option) (*Server, *logText) {
+func startWith(t *testing.T, dir string, root func(*Config), opts ...setupOption) (*fleetNode, *logText) {
 	t.Helper()
 	log := new(logText)
 	s, err := tryStart(t, func(c *Config) {
@@ -42,7 +42,7 @@ func startWith(t *testing.T, dir string, root func(*Config), opts ...Option) (*S
 		if root != nil {
 			root(c)
 		}
-	}, append(opts, WithLogger(slog.New(slog.NewTextHandler(log, nil))))...)
+	}, append(opts, withLogger(slog.New(slog.NewTextHandler(log, nil))))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestResetRootPasswordOfACluster(t *testing.T) {
 		n.halt(reset)
 		n.restart(reset)
 		// The others commit the reset. The node must not take the new password for an outdated one while its own catalog lags.
-		free := f.fill(reset, metadataDir)
+		free := f.fill(reset, metadataPath)
 		time.Sleep(20 * time.Second)
 		free()
 		f.await("the node to catch up", func() bool { return n.s[reset].Condition() == wire.NodeReady })

@@ -25,8 +25,8 @@ func (s *Server) SchemaRegistryAddr() net.Addr {
 
 func (s *Server) listenRegistry(o options) (net.Listener, error) {
 	address := s.cfg.SchemaRegistry.Address
-	if o.registry != nil || address == "" {
-		return o.registry, nil
+	if o.SchemaRegistry != nil || address == "" {
+		return o.SchemaRegistry, nil
 	}
 	ln, err := net.Listen("tcp", address)
 	if err != nil {

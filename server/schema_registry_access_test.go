@@ -118,7 +118,7 @@ func TestRegistryBoundsClientsWithoutALogin(t *testing.T) {
 			r.must(err)
 			r.run("GET / => no response…")
 			r.must(errorOf(io.WriteString(conn, sent)))
-			r.must(conn.SetReadDeadline(time.Now().Add(f.running[1].cfg.Bus.HandshakeGrace + time.Second)))
+			r.must(conn.SetReadDeadline(time.Now().Add(f.running[1].Config.Bus.HandshakeGrace + time.Second)))
 			r.must(errors.Join(errorOf(io.ReadAll(conn)), conn.Close()))
 		}
 		r.run("GET / => {}")

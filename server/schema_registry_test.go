@@ -99,7 +99,7 @@ func onRegistry(t *testing.T, run func(*testing.T, *fleet, registryClient), chan
 
 func TestRegistryIsOffByDefault(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		if s := f.startStandalone(); s.SchemaRegistryAddr() != nil || s.registry != nil || s.Bound().SchemaRegistry != "" {
+		if s := f.startStandalone(); s.SchemaRegistryAddr() != nil || s.Registry != nil || s.Bound().SchemaRegistry != "" {
 			t.Errorf("the registry is at %v", s.SchemaRegistryAddr())
 		}
 	})

@@ -161,7 +161,7 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 
 		flushed := f.disks[1].CrashClone(1) // the topic is not persisted
 		f.kill(1)
-		f.disks[1], f.option = flushed, func(int) Option { return func(o *options) { o.bootID = "after a power failure" } }
+		f.disks[1], f.option = flushed, func(int) setupOption { return func(o *setup) { o.BootID = "after a power failure" } }
 		f.start(1, withRegistry)
 		r.run(`GET /subjects/s/versions?deleted=true => [2]`)
 		login(t, f.running[1]).must(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}, nil)
@@ -346,7 +346,7 @@ func TestRetentionSparesSchemasWithoutARegistry(t *testing.T) {
 func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
-		f.option = func(int) Option { return func(o *options) { o.version = metadata.RetainedSchemas.Version() - 1 } }
+		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.RetainedSchemas.Version() - 1 } }
 		f.startRegistries(3)
 		f.registry(1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
 		f.registry(1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)

@@ -96,14 +96,14 @@ func TestFencedReplicaNamesItsSuccessor(t *testing.T) {
 		a.write(1)
 		id := a.placed().Group()
 		a.await("the transfer", func() bool {
-			leader, _ := a.running[1].router.TransferLeadership(t.Context(), id, 2)
+			leader, _ := a.running[1].Router.TransferLeadership(t.Context(), id, 2)
 			return leader.Leader == 2
 		})
 		broken.Store(true)
 		a.write(1)
 		a.await("the new leader", func() bool {
-			leader := a.running[2].router.Leader(id)
-			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.running[1].router.Leader(id)
+			leader := a.running[2].Router.Leader(id)
+			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.running[1].Router.Leader(id)
 		})
 	})
 }
@@ -122,7 +122,7 @@ func TestSuspendedReplicaUsesTheLeader(t *testing.T) {
 			return nil
 		}
 		start(2)
-		a.await("the leader", func() bool { return a.replica(2) != nil && a.running[2].router.Leader(a.placed().Group()).Leader != 0 })
+		a.await("the leader", func() bool { return a.replica(2) != nil && a.running[2].Router.Leader(a.placed().Group()).Leader != 0 })
 		a.c = a.connect(2, client.WithRouting(false))
 		a.write(1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -181,7 +181,7 @@ func TestScrubRetriesWhenAPeerReturns(t *testing.T) {
 			t.Fatalf("%d damaged segments, findings %q", damaged, a.segmentFindings())
 		}
 		a.start(3, founder(3, 3))
-		a.await("the repairs", func() bool { return len(a.running[1].host.Damage())+len(a.running[2].host.Damage()) == 0 })
+		a.await("the repairs", func() bool { return len(a.running[1].Host.Damage())+len(a.running[2].Host.Damage()) == 0 })
 	})
 }
 
@@ -200,7 +200,7 @@ func TestReplicaThatCannotOpenItsFilesMayHaveACopy(t *testing.T) {
 			return nil
 		}
 		expectRetry := func(peer string) {
-			host := a.running[2].host
+			host := a.running[2].Host
 			host.Scrub(t.Context(), a.placed().Group(), file, func(int) error { return nil })
 			if damage := host.Damage(); len(damage) != 1 || damage[0].NoCopy {
 				t.Errorf("the other replica is %s: %+v", peer, damage)
@@ -213,7 +213,7 @@ func TestReplicaThatCannotOpenItsFilesMayHaveACopy(t *testing.T) {
 		expectRetry("running")
 		a.stop(3)
 		start(3)
-		a.await("the node", func() bool { return a.running[2].mesh.Node(3).Responds() })
+		a.await("the node", func() bool { return a.running[2].Mesh.Node(3).Responds() })
 		expectRetry("not running")
 	})
 }
@@ -311,7 +311,7 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 			if copies() != 3*joinPartitions {
 				t.Fatal("a copy was deleted before the repair")
 			}
-			for _, m := range f.running[1].admin.CollectMoves(t.Context()) {
+			for _, m := range f.running[1].Admin.CollectMoves(t.Context()) {
 				if m.Step == "await repair" {
 					return true
 				}
@@ -338,7 +338,7 @@ func TestOnlyReplicaWithACorruptHeaderSurvivesAMove(t *testing.T) {
 				free := a.fill(2, "streams") // keeps the move from finishing
 				a.start(2, joining(1))
 				id := slices.Collect(a.running[1].Catalog().Replicated())[0].Group()
-				a.await("the learner", func() bool { return !a.running[1].host.Group(id).Mover().Members().Sole() })
+				a.await("the learner", func() bool { return !a.running[1].Host.Group(id).Mover().Members().Sole() })
 				a.stop(1)
 				a.flipBits(1, a.glob(1, segmentPattern)[0], at, 1)
 				a.start(1, first)

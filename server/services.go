@@ -24,14 +24,14 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.upkeep = upkeep.New(upkeep.Config{
 		Host: s.host, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory, Keys: s.keys,
 		Retention:  upkeep.RetentionConfig{Off: !c.Cleaner.Enabled, Interval: c.Cleaner.Interval, KeepUnread: c.Cleaner.KeepUnread},
-		UploadRate: int64(c.Tiered.UploadRate), MaxBacklog: o.uploadBacklog,
+		UploadRate: int64(c.Tiered.UploadRate), MaxBacklog: o.UploadBacklog,
 	})
 	mc := mirror.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
 		Queues: s.queues, Upkeep: s.upkeep, MaxBatch: bc.KafkaBatchLimit(), Audit: s.audit, AWS: o.aws,
 	}
 	if dir := c.Mirror.ProfilesDir; dir != "" {
-		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.dial
+		mc.Profiles.FS, mc.Profiles.Dir, mc.Dial = s.fs, inDataDir(c, dir), o.Dial
 	}
 	s.mirrors = mirror.New(mc)
 	objects := keeper.New(keeper.Config{
@@ -48,8 +48,8 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(), Machine: c.Machine,
 		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) },
 	})
-	if o.extend != nil {
-		o.extend(s)
+	if o.Extend != nil {
+		o.Extend(controls{s}.Parts())
 	}
 
 	s.store.Start(s.queues.Observer(), s.upkeep.Observer())

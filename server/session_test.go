@@ -253,9 +253,9 @@ func TestDisconnectLogsOut(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	r := login(t, s)
-	before := len(s.machine.Sessions())
+	before := len(s.Machine.Sessions())
 	_ = r.nc.Close()
-	eventually(t, func() bool { return len(s.machine.Sessions()) == before-1 })
+	eventually(t, func() bool { return len(s.Machine.Sessions()) == before-1 })
 }
 
 func TestMetadataRequestsOnce(t *testing.T) {

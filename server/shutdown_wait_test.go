@@ -151,7 +151,7 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 func (f *fleet) ledBy(i int) (count int) {
 	s := f.running[i]
 	for _, p := range s.Catalog().Partitions() {
-		if s.router.Leader(p.Group()).Leader == s.self {
+		if s.Router.Leader(p.Group()).Leader == s.Self {
 			count++
 		}
 	}
@@ -203,7 +203,7 @@ func TestAddressOutlastsTheListeners(t *testing.T) {
 func TestShutdownWaitsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) Option { return func(o *options) { o.version = metadata.OrderedShutdowns.Version() - 1 } }
+		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.OrderedShutdowns.Version() - 1 } }
 		f.foundPatiently(3, 0)
 		if !f.beginStop(1).endsWithin(time.Second) {
 			t.Fatal("n1 waits in a healthy cluster")

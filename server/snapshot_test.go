@@ -42,7 +42,7 @@ func TestSnapshot(t *testing.T) {
 	s := start(t, func(c *Config) {
 		c.HTTP.JWT.EncodingSecret, c.HTTP.JWT.DecodingSecret = secret, secret
 		c.Logging.FileEnabled, c.Logging.MaxFileSize = true, 2000 // of several files
-	}, WithLogger(nil))
+	}, withLogger(nil))
 	r := login(t, s)
 	stream, topic := r.topic(1)
 	r.send(stream, topic, wire.PartitionID(0), secret)

@@ -53,7 +53,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 				f.settle()
 				testMissedRevocation(t, f, func() (repair func()) {
 					if fault == "full" {
-						return f.fill(3, metadataDir)
+						return f.fill(3, metadataPath)
 					}
 					if fault == "link" { // with an error that leads to no relay
 						block := func(on bool) { f.block(1, 3, on); f.block(3, 1, on) }

@@ -37,7 +37,7 @@ func newHangingDisk() *hangingDisk {
 }
 
 // hang stalls the disk, causes a flush with a login, and returns once that flush is waiting.
-func (d *hangingDisk) hang(t *testing.T, s *Server) {
+func (d *hangingDisk) hang(t *testing.T, s *fleetNode) {
 	d.hung.Store(true)
 	var login sync.WaitGroup
 	login.Go(func() {
@@ -55,7 +55,7 @@ func (d *hangingDisk) hang(t *testing.T, s *Server) {
 func TestProbesFailWhileFlushHangs(t *testing.T) {
 	t.Parallel()
 	disk := newHangingDisk()
-	s := start(t, nil, withFS(disk), withHTTP(t), func(o *options) { o.stallLimit = 50 * time.Millisecond })
+	s := start(t, nil, withFS(disk), withHTTP(t), func(o *setup) { o.StallLimit = 50 * time.Millisecond })
 	all := func(status int) func() bool {
 		return func() bool {
 			return probe(t, s, "/healthz") == status && probe(t, s, "/servingz") == status && probe(t, s, "/readyz") == status
@@ -114,7 +114,7 @@ func TestWatchdogStarvesWhileFlushHangs(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "20000")
 	disk, skipped := newHangingDisk(), &lineCounter{text: "not notifying the systemd watchdog"}
-	s := start(t, nil, withFS(disk), WithLogger(slog.New(slog.NewTextHandler(skipped, nil))))
+	s := start(t, nil, withFS(disk), withLogger(slog.New(slog.NewTextHandler(skipped, nil))))
 	awaitSkips := func() {
 		want := skipped.count.Load() + 3
 		eventually(t, func() bool { return skipped.count.Load() >= want })

@@ -49,7 +49,7 @@ func wantStoppedCoordinator(f *fleet, k *rawKafka, log *logText, name string) {
 			f.t.Errorf("the %s lacks the remedy: %s", where, text)
 		}
 	}
-	if offline := f.running[1].admin.TransactionMetrics().OfflineCoordinators; offline != 1 {
+	if offline := f.running[1].Admin.TransactionMetrics().OfflineCoordinators; offline != 1 {
 		f.t.Errorf("%d coordinators count as offline", offline)
 	}
 	k.producer("other")
@@ -143,7 +143,7 @@ func TestCoordinatorWithoutFilesStaysOffline(t *testing.T) {
 		}
 		n.restart(2)
 		wantStoppedCoordinator(f, k, log, p.name)
-		if r := f.running[1].broker.ComputeReadiness(); !r.CaughtUp {
+		if r := f.running[1].Broker.ComputeReadiness(); !r.CaughtUp {
 			t.Errorf("the node cannot serve its other clients: %v", r)
 		}
 		recoverCoordinator(f, p.name, true)

@@ -23,7 +23,7 @@ func TestPlacementUsesTheLocalSizeOfATieredPartition(t *testing.T) {
 			t.Helper()
 			time.Sleep(2 * time.Second) // statistics are cached
 			for i, s := range a.running {
-				if size := s.admin.GroupSizes(t.Context())[id]; size == 0 || size>>20 != want {
+				if size := s.Admin.GroupSizes(t.Context())[id]; size == 0 || size>>20 != want {
 					t.Errorf("n%d plans with %d bytes, want %d MiB", i, size, want)
 				}
 			}
@@ -38,7 +38,12 @@ func TestPlacementUsesTheLocalSizeOfATieredPartition(t *testing.T) {
 
 func TestMirrorPausesWhileUploadsAreBehind(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.option = func(int) Option { return func(o *options) { o.objects, o.uploadBacklog = a.objects, 1 } }
+		a.option = func(int) setupOption {
+			return func(o *setup) {
+				withObjectStore(a.objects)(o)
+				o.UploadBacklog = 1
+			}
+		}
 		m := offloadedMirror(a)
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		m.append("c")

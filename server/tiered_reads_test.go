@@ -41,11 +41,11 @@ type coldTopic struct {
 }
 
 // startColdTopic starts three nodes. With replicated, the client's node follows partition 0; otherwise it has no replica.
-func startColdTopic(machines *fleet, replicated bool, more ...Option) *coldTopic {
+func startColdTopic(machines *fleet, replicated bool, more ...setupOption) *coldTopic {
 	c := &coldTopic{objects: simstore.New()}
-	machines.option = func(int) Option {
-		return func(o *options) {
-			for _, option := range append([]Option{WithObjectStore(c.objects)}, more...) {
+	machines.option = func(int) setupOption {
+		return func(o *setup) {
+			for _, option := range append([]setupOption{withObjectStore(c.objects)}, more...) {
 				option(o)
 			}
 		}
@@ -345,7 +345,7 @@ func checkColdPolls(t *testing.T, c *coldTopic) {
 	time.Sleep(time.Second)
 	c.takes(0, coldLatency, func() {
 		eventually(t, func() bool {
-			return !slices.ContainsFunc(c.s, func(s *Server) bool { return s.memory[memory.Polls].Used() > 0 })
+			return !slices.ContainsFunc(c.s, func(s *fleetNode) bool { return s.Memory[memory.Polls].Used() > 0 })
 		})
 		c.say(1, "other")
 		var lags wire.Lags
@@ -434,7 +434,7 @@ func TestColdKafkaFetch(t *testing.T) {
 func TestLastMessagesAreFoundBeyondTheCache(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		c := startColdTopic(machines, true, func(o *options) { o.memory = 32 << 20 })
+		c := startColdTopic(machines, true, func(o *setup) { o.Memory = 32 << 20 })
 		p := c.kafka.producer("p")
 		p.topic = "cold"
 		c.kafka.want("produce", p.produce(12, 0, 0, "aborted"), nil)

@@ -28,7 +28,7 @@ type lostCluster struct {
 	key     []byte
 }
 
-func clusterIn(objects *simstore.Store, s *Server) *lostCluster {
+func clusterIn(objects *simstore.Store, s *fleetNode) *lostCluster {
 	return &lostCluster{objects: objects, id: fmt.Sprintf("%x", s.Catalog().KafkaClusterID())}
 }
 
@@ -148,7 +148,7 @@ func TestRebuildChangesNoRead(t *testing.T) {
 		c.seal()
 		c.configure("segment.ms", "86400000") // which causes a new sample
 		lost := clusterIn(c.objects, c.s[0])
-		lost.key = c.s[0].secrets[0]
+		lost.key = c.s[0].Secrets[0]
 		lost.awaitSample(f)
 
 		_ = c.admin.Close()
@@ -275,7 +275,7 @@ func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
 			c.Crypt.Key, _ = testKey(1)
 		}
 		lost := a.uploadOn(1, frequentPoints, encrypted)
-		key := a.running[1].secrets[0]
+		key := a.running[1].Secrets[0]
 		lost.key = key
 		if p := lost.awaitSample(a.fleet); bytes.Contains(a.objects.Content(lost.id+"/"+p.Name()), []byte("Catalog")) {
 			t.Error("the recovery point is not encrypted")
@@ -437,7 +437,7 @@ func TestRecoveryPointKeepsTheOffsetsOfAnUnavailablePartition(t *testing.T) {
 		}
 		lost.awaitSample(a.fleet)
 		for i, s := range a.running {
-			if s.store.Metadata().Leadership().Ready {
+			if s.Store.Metadata().Leadership().Ready {
 				a.kill(i)
 				break
 			}

@@ -116,7 +116,7 @@ func (a *archive) linkStores() (links [4]*simstore.Link) {
 	for i := range links {
 		links[i] = simstore.NewLink(a.objects)
 	}
-	a.option = func(i int) Option { return WithObjectStore(links[i]) }
+	a.option = func(i int) setupOption { return withObjectStore(links[i]) }
 	return links
 }
 
@@ -169,7 +169,7 @@ func TestRestartWithoutAccessIsNotReady(t *testing.T) {
 		links[3].SetFaults(simstore.Faults{Down: true})
 		restart()
 		a.await("the cause", func() bool {
-			err := controls{a.running[3]}.CheckReady()
+			err := a.running[3].CheckReady()
 			if err == nil {
 				t.Fatal("the node is ready")
 			}
@@ -191,7 +191,7 @@ func TestOnlyALoneOutageMovesLeaders(t *testing.T) {
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		a.write(1)
-		part := a.running[1].store.Running()[0]
+		part := a.running[1].Store.Running()[0]
 		before := part.Leadership()
 		time.Sleep(time.Minute)
 		a.objects.SetFaults(simstore.Faults{})

@@ -35,11 +35,11 @@ func withStores(t *testing.T, run func(*testing.T, *storeFixture)) {
 
 func newStoreFixture(f *fleet) *storeFixture {
 	s := &storeFixture{fleet: f, shared: simstore.New(), others: map[int]objstore.Store{}}
-	f.option = func(i int) Option {
+	f.option = func(i int) setupOption {
 		if other, set := s.others[i]; set {
-			return WithObjectStore(other)
+			return withObjectStore(other)
 		}
-		return WithObjectStore(s.shared)
+		return withObjectStore(s.shared)
 	}
 	return s
 }
@@ -229,7 +229,7 @@ func TestCollectionAcrossAFailover(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			s.start(i, founder(i, 3), shortDeleteDelay)
 		}
-		s.await("a ready cluster", func() bool { return controls{s.running[1]}.CheckReady() == nil })
+		s.await("a ready cluster", func() bool { return s.running[1].CheckReady() == nil })
 		c := s.connect(2)
 		s.must(errors.Join(s.createTiered(c, "kept"), s.createTiered(c, "purged"), s.createTiered(c, "deleted")))
 		kept := s.upload(c, "kept")

@@ -28,7 +28,7 @@ func withArchive(t *testing.T, run func(*testing.T, *archive)) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		a := &archive{fleet: f, objects: simstore.New()}
-		f.option = func(int) Option { return WithObjectStore(a.objects) }
+		f.option = func(int) setupOption { return withObjectStore(a.objects) }
 		run(t, a)
 	})
 }

@@ -57,14 +57,18 @@ func startTour(f *fleet, layout tourLayout) *tour {
 		links: map[int]*simstore.Link{}, audits: map[int]*auditBuffer{}, succeeded: map[wire.Code]bool{},
 		capture: capture{lines: map[string][]string{}, latest: map[wire.Code]sentCall{}},
 	}
-	f.option = func(i int) Option {
+	f.option = func(i int) setupOption {
 		r.links[i], r.audits[i] = simstore.NewLink(r.objects), new(auditBuffer)
-		return func(o *options) { o.objects, o.audit, o.wrapPeers = r.links[i], r.audits[i], r.capture.tap }
+		return func(o *setup) {
+			withObjectStore(r.links[i])(o)
+			o.Audit = r.audits[i]
+			o.WrapPeers = r.capture.tap
+		}
 	}
 	for i := 1; i <= 3; i++ {
 		r.startNode(i, founder(i, 3))
 	}
-	f.await("a ready cluster", func() bool { return controls{f.running[1]}.CheckReady() == nil })
+	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
 	setup := login(f.t, f.running[1])
 	setup.must(&wire.CreateUser{Username: "nobody", Password: "password"}, nil)
 	// The ID 0 of the root user and of the first stream would look like a missing field.
@@ -115,7 +119,7 @@ func (r *tour) arrange() {
 			case slices.Max(p.Members) > 2:
 				r.assign(ref, 0, 1, 2)
 			case !r.agreeOnLeader(ref, leader):
-				_ = s.router.TransferPartition(ctx, ref.Group(), uint64(leader)) // the next round checks it
+				_ = s.Router.TransferPartition(ctx, ref.Group(), uint64(leader)) // the next round checks it
 			default:
 				continue
 			}
@@ -129,7 +133,7 @@ func (r *tour) agreeOnLeader(ref metadata.GroupRef, leader int) bool {
 	for i := 1; i <= emptyMachine; i++ {
 		known := r.running[i].KnownMetadataLeader()
 		if ref != metadata.MetadataRef {
-			known = int(r.running[i].router.Leader(ref.Group()).Leader)
+			known = int(r.running[i].Router.Leader(ref.Group()).Leader)
 		}
 		if known != leader {
 			return false
@@ -143,7 +147,7 @@ func (r *tour) assign(ref metadata.GroupRef, voters ...uint8) {
 	s := r.running[1]
 	p, _ := s.Catalog().Lookup(ref)
 	m := metadata.SetTargets{Targets: []metadata.Target{{Group: ref, Epoch: p.Epoch(), Voters: voters, Preferred: voters[0], Manual: true}}}
-	r.must(s.commitAsNode(r.ctx, metadata.OpSetTargets, m.Append(nil)))
+	r.must(s.Commit(r.ctx, metadata.OpSetTargets, m.Append(nil)))
 }
 
 // absent has values that name nothing, by the field of a request.

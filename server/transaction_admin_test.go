@@ -74,7 +74,7 @@ func (o operator) wantBlocked(topic string, unavailable uint32, want ...string) 
 
 func (n *nodes) transactionMetrics() (sum admin.TransactionMetrics) {
 	for _, s := range n.s {
-		m := s.admin.TransactionMetrics()
+		m := s.Admin.TransactionMetrics()
 		sum.IDs, sum.Open, sum.PendingMarkers = sum.IDs+m.IDs, sum.Open+m.Open, sum.PendingMarkers+m.PendingMarkers
 		sum.Committed, sum.Aborted, sum.OldestAge = sum.Committed+m.Committed, sum.Aborted+m.Aborted, max(sum.OldestAge, m.OldestAge)
 		sum.BlockedOffsets, sum.Blocked = sum.BlockedOffsets+m.BlockedOffsets, append(sum.Blocked, m.Blocked...)
@@ -196,7 +196,7 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 			t.Errorf("abort with a dead participant: %v", err)
 		}
 		o.wantBlocked("here", 0)
-		if pending := n.s[0].admin.TransactionMetrics().PendingMarkers + n.s[1].admin.TransactionMetrics().PendingMarkers; pending != 2 {
+		if pending := n.s[0].Admin.TransactionMetrics().PendingMarkers + n.s[1].Admin.TransactionMetrics().PendingMarkers; pending != 2 {
 			t.Errorf("%d pending markers", pending)
 		}
 
@@ -205,15 +205,15 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		asking, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		if list, err := n.s[0].admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
+		if list, err := n.s[0].Admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
 			t.Errorf("without coordinators: %+v, %v", list, err)
 		}
 		number := txn.Number(d.Number)
-		_, unreachable := n.s[0].admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
+		_, unreachable := n.s[0].Admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
 		if !unreachable[number.Coordinator()] {
 			t.Error("the coordinator counts as reachable")
 		}
-		if _, _, err := n.s[0].admin.DescribeTransaction(asking, store.Client{}, p.name); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if _, _, err := n.s[0].Admin.DescribeTransaction(asking, store.Client{}, p.name); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("describe without the coordinator: %v", err)
 		}
 	})

@@ -74,7 +74,7 @@ func TestTransactionCannotContinueWithoutItsFirstBatch(t *testing.T) {
 func TestProducersThatAwaitAGrantLeaveMemoryToOthers(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) Option { return func(o *options) { o.memory = 128 << 20 } }
+		f.option = func(int) setupOption { return func(o *setup) { o.Memory = 128 << 20 } }
 		n, k := startRawKafka(f)
 		k.createTopicOn("alone", 2)
 		k.createTopicOn("busy", 1)
@@ -91,7 +91,7 @@ func TestProducersThatAwaitAGrantLeaveMemoryToOthers(t *testing.T) {
 
 		p.topic = "busy"
 		held := p.produceRequest(12, 0, 0, value)
-		for range n.s[1].memory[memory.Requests].Size/int64(len(value)) + 4 {
+		for range n.s[1].Memory[memory.Requests].Size/int64(len(value)) + 4 {
 			k.connect(kafkaAddressOf(1)).send(held)
 		}
 		time.Sleep(200 * time.Millisecond) // virtual: the requests arrive
@@ -131,9 +131,9 @@ func TestUndeliverableMarkers(t *testing.T) {
 		k.wantCommitted("t", 0, "a")
 
 		time.Sleep(5 * time.Second)
-		before := n.s[2].router.Counters.Served.Load()
+		before := n.s[2].Router.Counters.Served.Load()
 		time.Sleep(10 * time.Second)
-		if calls := n.s[2].router.Counters.Served.Load() - before; calls > uint64(len(producers)) {
+		if calls := n.s[2].Router.Counters.Served.Load() - before; calls > uint64(len(producers)) {
 			t.Errorf("%d waiting transactions have caused %d calls in 10 s", len(producers), calls)
 		}
 		if want := fmt.Sprintf("stream=%d topic=%d partition=0 transactions=", alone.Stream, alone.ID); !strings.Contains(log.String(), want) {
@@ -175,7 +175,7 @@ func TestTransactionOfALostCoordinatorIsAborted(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		k.wantCommitted("t", 0, "next")
 		p.wantOffset("g", -1)
-		if aborts := f.running[1].transactions.LostAborts(); aborts != 2 {
+		if aborts := f.running[1].Transactions.LostAborts(); aborts != 2 {
 			t.Errorf("%d aborts were counted, want those of the partition and of the group", aborts)
 		}
 	})

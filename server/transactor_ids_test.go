@@ -44,7 +44,7 @@ func TestTransactionWithADeadPartitionDoesNotBegin(t *testing.T) {
 		f.startWithTopic(client.TopicConfig{Partitions: 3})
 		r := newTxRig(t, f.connect(1), "reader")
 		r.topic("sole", client.TopicConfig{ReplicationFactor: 1})
-		_, sole := f.running[1].store.Catalog().Topic(wire.Name("s"), wire.Name("sole"))
+		_, sole := f.running[1].Store.Catalog().Topic(wire.Name("s"), wire.Name("sole"))
 		dead := int(cluster.NodeID(sole.Partitions[0].Members[0]))
 		f.kill(dead)
 		time.Sleep(8 * time.Second)

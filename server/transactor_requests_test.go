@@ -227,7 +227,7 @@ func TestTransactorUsesUpItsEpochs(t *testing.T) {
 func TestTransactionTakesItsMemoryAtOnce(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.startWithTopic(client.TopicConfig{Partitions: 6})
-		raw, account := login(t, f.running[1]), &f.running[1].memory[memory.Forwards]
+		raw, account := login(t, f.running[1]), &f.running[1].Memory[memory.Forwards]
 		account.Size = 4000
 		q := raw.transaction(raw.initTransactor("x"), strings.Repeat("x", 2000), 0, 1, 2, 3, 4, 5)
 		account.Add(3000)

@@ -29,7 +29,7 @@ type quicClient struct {
 	frames *raw // encodes the requests
 }
 
-func dialQUIC(t *testing.T, s *Server) *quicClient {
+func dialQUIC(t *testing.T, s *fleetNode) *quicClient {
 	t.Helper()
 	qc, err := quic.DialAddr(withPatience(t), s.Bound().QUIC, &tls.Config{InsecureSkipVerify: true}, nil)
 	if err != nil {
@@ -39,7 +39,7 @@ func dialQUIC(t *testing.T, s *Server) *quicClient {
 	return &quicClient{qc, &raw{t: t, client: wire.NewID()}}
 }
 
-func loginQUIC(t *testing.T, s *Server) *quicClient {
+func loginQUIC(t *testing.T, s *fleetNode) *quicClient {
 	t.Helper()
 	c := dialQUIC(t, s)
 	if _, err := c.exchange(c.frames.frame(loginBody("iggy", "iggy"))); err != nil {

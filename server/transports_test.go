@@ -3,8 +3,7 @@ package server
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
-	"encoding/pem"
+	"crypto/x509/pkix"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -26,21 +26,10 @@ import (
 // certificateIn writes a certificate for the loopback into a directory.
 func certificateIn(t testing.TB, dir string) config.TLS {
 	t.Helper()
-	pair, err := loopbackCertificate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
+	issued := testca.New(t, "ca").Issue(pkix.Name{CommonName: "localhost"})
 	c := config.TLS{Enabled: true, CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}
-	for name, block := range map[string]*pem.Block{
-		c.CertFile: {Type: "CERTIFICATE", Bytes: pair.Certificate[0]}, c.KeyFile: {Type: "PRIVATE KEY", Bytes: key},
-	} {
-		if err := os.WriteFile(name, pem.EncodeToMemory(block), 0o600); err != nil {
-			t.Fatal(err)
-		}
+	if err := errors.Join(os.Rename(issued.CertFile, c.CertFile), os.Rename(issued.KeyFile, c.KeyFile)); err != nil {
+		t.Fatal(err)
 	}
 	return c
 }
@@ -274,7 +263,7 @@ func TestIdleConnections(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = nc.Close() })
 	}
-	eventually(t, func() bool { return s.gateway.Stats().Active.Load() == most })
+	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == most })
 	if each := (heap() - before) / most; each > 100<<10 { // both ends of half of them are in this process
 		t.Errorf("%d bytes for each", each)
 	}
@@ -323,7 +312,7 @@ func TestRoutingOverTransports(t *testing.T) {
 		webSockets, quics = append(webSockets, ln), append(quics, socket)
 	}
 	f := newFleet(t)
-	f.option = func(i int) Option { return func(o *options) { o.webSocket, o.quic = webSockets[i], quics[i] } }
+	f.option = func(i int) setupOption { return func(o *setup) { o.WebSocket, o.QUIC = webSockets[i], quics[i] } }
 	n := startNodes(f, func(c *Config) {
 		allTransports(c)
 		for i := range count {

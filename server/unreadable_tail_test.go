@@ -79,7 +79,7 @@ func TestRepairFromAQuarantinedLog(t *testing.T) {
 		start(2)
 		start(3)
 		a.await("n2 to find that no copy is readable", func() bool {
-			damage := a.running[2].host.Damage()
+			damage := a.running[2].Host.Damage()
 			return len(damage) == 1 && damage[0].NoCopy
 		})
 		noDownloads.Store(true) // n3 could otherwise complete its own copy first, and serve that

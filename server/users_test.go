@@ -11,7 +11,7 @@ import (
 )
 
 // signIn tries credentials on a node.
-func signIn(t *testing.T, s *Server, body wire.Request) (*raw, wire.ErrorCode) {
+func signIn(t *testing.T, s *fleetNode, body wire.Request) (*raw, wire.ErrorCode) {
 	t.Helper()
 	r := dial(t, s)
 	a := r.do(body)

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/machine"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 	"github.com/whippetmq/whippet/server"
 )

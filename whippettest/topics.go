@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/base/machine"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )

@@ -25,6 +25,7 @@ var layers = [][]string{
 	{"ops"},
 	{"server"},
 	{"gateway"},
+	{"node/machine"},
 	{"node/registry"},
 	{"node/admin"},
 	{"node/broker", "node/mirror", "node/keeper"},

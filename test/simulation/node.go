@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
-	"github.com/whippetmq/whippet/internal/base/machine"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/simulation/model"

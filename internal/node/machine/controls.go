@@ -1,6 +1,10 @@
 package machine
 
-import "context"
+import (
+	"context"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // Controls operate a running node without a connection, so they work whatever a test does to credentials, TLS and the network.
 // Topics have their Kafka names.
@@ -16,6 +20,10 @@ type Controls interface {
 	Partition(ctx context.Context, topic string, id int) (Partition, error)
 	// Lead makes the node the leader of a partition.
 	Lead(ctx context.Context, topic string, id int) error
+	// Commit appends an operation of the node itself to the metadata log, and returns its result.
+	Commit(ctx context.Context, op wire.Operation, body []byte) error
+	// Parts returns what the node consists of.
+	Parts() Parts
 }
 
 // Partition names nodes by their replica IDs.

@@ -9,13 +9,15 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/cluster"
 )
 
 // Machine replaces what a node gets from the operating system. A zero field keeps the real thing.
 type Machine struct {
 	FS                          vfs.FS
 	Clients, Peers, Kafka, HTTP net.Listener
-	SchemaRegistry              net.Listener
+	SchemaRegistry, WebSocket   net.Listener
+	QUIC                        net.PacketConn
 	Dial                        func(ctx context.Context, address string) (net.Conn, error)
 	BootID                      string // changes after a power loss
 	Workers                     int    // goroutines that start and stop partitions
@@ -27,6 +29,14 @@ type Machine struct {
 	Audit io.WriteCloser
 	// Skew returns how far the wall clock is ahead of the true time. It is called concurrently, and may change at any time.
 	Skew func() time.Duration
+	// StallLimit is how long a flush may take before the health probes fail.
+	StallLimit time.Duration
+	// UploadBacklog is how many bytes of a tiered partition may wait for their upload.
+	UploadBacklog uint64
+	// WrapPeers intercepts the node's calls to other nodes.
+	WrapPeers func(cluster.Peers) cluster.Peers
+	// Extend may register more commands and calls. It runs before the services start, when the node has no gateways yet.
+	Extend func(Parts)
 	// Attach receives the node's controls before a successful server.Start returns.
 	Attach func(Controls)
 }
