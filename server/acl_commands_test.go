@@ -122,7 +122,7 @@ func (c *aclCluster) checkCommand(q wire.Request, needs []string) {
 }
 
 func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation string) {
-	user = user.connectionFor(q, map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
+	user = connectionFor(user, q, map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
 	before := c.node.Broker.Metrics().Denied
 	code := user.do(q).code()
 	if counted := c.node.Broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {

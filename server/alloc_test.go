@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -64,7 +65,7 @@ func ours() int64 {
 // Gateway and broker allocate nothing per send, poll and ping, measured from the
 // socket and back; the whole node at most perBatch objects.
 func TestAllocationsPerBatch(t *testing.T) {
-	if raceEnabled {
+	if testrace.Enabled {
 		t.Skip("the race detector allocates")
 	}
 	rate := runtime.MemProfileRate
@@ -133,7 +134,7 @@ func TestAllocationsPerBatch(t *testing.T) {
 
 // With many sends in flight a turn of the log serves many batches.
 func TestAllocationsPipelined(t *testing.T) {
-	if raceEnabled {
+	if testrace.Enabled {
 		t.Skip("the race detector allocates")
 	}
 	s := start(t, nil)

@@ -3,31 +3,15 @@ package server
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/node/admin"
-	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
 )
-
-func rootAccess(t *testing.T, s *fleetNode) *broker.Access {
-	t.Helper()
-	conn := s.Broker.ConnectKafka(netip.AddrPort{})
-	t.Cleanup(conn.Close)
-	if err := conn.LoginAnonymous("iggy"); err != nil {
-		t.Fatal(err)
-	}
-	access, err := conn.Access()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return access
-}
 
 func readACL(topic, user string) acl.Binding {
 	b := acl.Binding{Principal: "User:" + user, Host: "*", Operation: acl.Read, Permission: acl.Allow}

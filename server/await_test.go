@@ -18,7 +18,7 @@ import (
 
 // awaits has a connection wait for messages for longer than a test has patience. The answer to the ping shows that it does, and that
 // other requests go on.
-func (r *raw) awaits(q *wire.PollMessages, onPrimary bool) {
+func awaits(r *raw, q *wire.PollMessages, onPrimary bool) {
 	r.t.Helper()
 	wait := wire.AwaitMessages{PollMessages: *q, Wait: 60_000}
 	var req wire.Request = &wait
@@ -33,31 +33,13 @@ func (r *raw) awaits(q *wire.PollMessages, onPrimary bool) {
 	}
 }
 
-// texts are the messages of the next answer.
-func (r *raw) texts() []string {
-	r.t.Helper()
-	payload, err := r.read().payload()
-	var pm wire.PolledMessages
-	if err == nil {
-		err = pm.Decode(payload)
-	}
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	var texts []string
-	for m := range pm.Messages() {
-		texts = append(texts, string(m.Payload))
-	}
-	return texts
-}
-
 // One connection waits and sends; a client that will not ask for more, and a node that stops, do not wait for the end of a wait.
 func TestAwaitOnAConnection(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	r := login(t, s)
 	stream, topic := r.topic(1)
-	r.awaits(pollRequest(stream, topic, 0, 0, 10), false)
+	awaits(r, pollRequest(stream, topic, 0, 0, 10), false)
 	r.write(r.frame(sendTo(t, stream, topic, 0, "a")))
 	var got []string
 	for range 2 { // either may be written first
@@ -75,7 +57,7 @@ func TestAwaitOnAConnection(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	began := time.Now()
-	r.awaits(pollRequest(stream, topic, 0, 1, 10), false)
+	awaits(r, pollRequest(stream, topic, 0, 1, 10), false)
 	if err := r.nc.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +65,7 @@ func TestAwaitOnAConnection(t *testing.T) {
 		t.Errorf("got %q", texts)
 	}
 	other := login(t, s)
-	other.awaits(pollRequest(stream, topic, 0, 1, 10), false)
+	awaits(other, pollRequest(stream, topic, 0, 1, 10), false)
 	if err := s.Gateway.Close(context.Background()); err != nil {
 		t.Error(err)
 	}
@@ -134,13 +116,13 @@ func TestClusterAwait(t *testing.T) {
 		member.wantAssigned(0)
 		readers := []*raw{n.login(0), n.login(1), n.login(2)}
 		for _, r := range readers {
-			r.awaits(q, false)
+			awaits(r, q, false)
 		}
-		member.awaits(&inGroup, false)
+		awaits(member.raw, &inGroup, false)
 		session := n.login(2)
 		link := n.login(0)
 		link.must(&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: session.client, Session: session.session}}, nil)
-		link.awaits(q, true)
+		awaits(link, q, true)
 		producer.send(stream, topic, wire.PartitionID(0), "a")
 		for i, r := range append(readers, member.raw, link) {
 			if got := r.texts(); !slices.Equal(got, []string{"a"}) {
@@ -149,8 +131,8 @@ func TestClusterAwait(t *testing.T) {
 		}
 
 		q.Strategy = wire.FromOffset(1)
-		link.awaits(q, true)
-		readers[1].awaits(q, false)
+		awaits(link, q, true)
+		awaits(readers[1], q, false)
 		n.move(stream, topic, 0, 2)
 		if code := link.read().code(); code != wire.ErrTransientNotAccepted {
 			t.Errorf("the former primary answers %v", code)

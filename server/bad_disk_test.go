@@ -3,10 +3,8 @@ package server
 import (
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,89 +12,17 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// diskDelay delays some kinds of operations on the logs and the probe. Other files are used under mutexes, which stop the virtual time.
-type diskDelay struct {
-	by    time.Duration
-	kinds []vfs.OpKind
-}
-
-// badDiskRig is a failoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
-type badDiskRig struct {
-	*failoverRig
-	delays [4]atomic.Pointer[diskDelay]
-	admin  *client.Client
-}
-
-func (r *badDiskRig) delay(node int, op vfs.Op) {
-	d := r.delays[node].Load()
-	if d == nil || !slices.Contains(d.kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
-		return
-	}
-	for end := time.Now().Add(d.by); time.Now().Before(end) && r.delays[node].Load() == d && r.ctx.Err() == nil; {
-		time.Sleep(50 * time.Millisecond)
-	}
-}
-
-func runBadDiskRig(t *testing.T, run func(*badDiskRig)) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		ctx, cancel := context.WithCancel(context.Background())
-		r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: ctx}}
-		defer func() {
-			cancel()
-			r.running.Wait()
-			for _, c := range r.clients {
-				_ = c.Close()
-			}
-		}()
-		for i := 1; i <= 3; i++ {
-			f.fault = func(op vfs.Op) error { r.delay(i, op); return nil }
-			f.start(i, founder(i, 3), withKafka)
-		}
-		f.awaitReady()
-		r.admin = r.connect(2)
-		f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
-		for name, persisted := range map[string]bool{"t": false, "p": true, "k": false} {
-			cfg := client.TopicConfig{Partitions: 1, Persisted: persisted}
-			if _, err := r.admin.EnsureTopic(ctx, "s", name, cfg); err != nil {
-				t.Fatal(err)
-			}
-			f.await(name+" on n1", func() bool { return r.transferToFirst(name) == nil })
-		}
-		run(r)
-	})
-}
-
-func (r *badDiskRig) transferToFirst(topic string) error {
-	req := wire.TransferLeader{Kind: wire.TransferMetadata, Target: "n1"}
-	if topic != "" {
-		req.Kind, req.Stream, req.Topic = wire.TransferPartition, wire.Name("s"), wire.Name(topic)
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
-	defer cancel()
-	_, err := r.admin.TransferLeader(ctx, req)
-	return err
-}
-
 // terms describes the terms of all groups.
-func (r *badDiskRig) terms() string {
+func terms(r *badDiskRig) string {
 	var b strings.Builder
 	host := r.fleet.running[2].Host
 	for _, id := range slices.Sorted(slices.Values(host.RecordedGroups())) {
 		fmt.Fprint(&b, id, ":", host.Group(id).Status().Term, " ")
 	}
 	return b.String()
-}
-
-func (r *badDiskRig) sendPersisted() *stallMeter {
-	c := r.connect(2)
-	return r.repeat("persisted send", func(int) error {
-		_, err := c.Send(r.ctx, "s", "p", wire.PartitionID(0), client.Message{Payload: []byte("m")})
-		return err
-	})
 }
 
 func TestFollowerWithAHungDiskReturnsTheLatestOffset(t *testing.T) {
@@ -177,13 +103,13 @@ func TestLeadersStayWhenAllDisksAreSlow(t *testing.T) {
 	runBadDiskRig(t, func(r *badDiskRig) {
 		r.sendPersisted()
 		time.Sleep(time.Second)
-		before := r.terms()
+		before := terms(r)
 		for _, by := range []time.Duration{400 * time.Millisecond, 1500 * time.Millisecond, time.Hour, 0} {
 			for node := 1; node <= 3; node++ {
 				r.delays[node].Store(&diskDelay{by + by/time.Duration(node), []vfs.OpKind{vfs.OpSync}})
 			}
-			if time.Sleep(5 * time.Second); r.terms() != before {
-				r.t.Fatalf("with flushes of %v, the terms went from %s to %s", by, before, r.terms())
+			if time.Sleep(5 * time.Second); terms(r) != before {
+				r.t.Fatalf("with flushes of %v, the terms went from %s to %s", by, before, terms(r))
 			}
 		}
 	})
@@ -225,11 +151,6 @@ func TestSuccessorOfAHungLeaderStopsListingIt(t *testing.T) {
 			t.Errorf("n1 lists %d brokers and n2 %d, want 2", n1, n2)
 		}
 	})
-}
-
-// mountDisk subjects the disk of a founder that is about to start to r.delays.
-func (r *badDiskRig) mountDisk(c *Config) {
-	r.fault = func(op vfs.Op) error { r.delay(c.ReplicaID+1, op); return nil }
 }
 
 func TestDiscardedPartitionAvoidsAHungDisk(t *testing.T) {

@@ -98,18 +98,18 @@ func resetSampleObjects(root *raw) {
 	root.do(&wire.CreateUser{Username: "victim", Password: "password"})
 }
 
-func (r *raw) ownAttachment() wire.Attachment {
+func ownAttachment(r *raw) wire.Attachment {
 	return wire.Attachment{ClientID: r.client, Session: r.session}
 }
 
 // connectionFor returns the connection on which a user sends a sample. Polls on the primary are authorized only after an attachment.
-func (r *raw) connectionFor(q wire.Request, user string) *raw {
+func connectionFor(r *raw, q wire.Request, user string) *raw {
 	if code := q.Code(); code != wire.CodePollMessagesOnPrimary && code != wire.CodeAwaitMessagesOnPrimary {
 		return r
 	}
 	attached := dialAt(r.t, r.addr)
 	attached.login(user, "password")
-	attached.must(&wire.AttachConsumerSession{Attachment: r.ownAttachment()}, nil)
+	attached.must(&wire.AttachConsumerSession{Attachment: ownAttachment(r)}, nil)
 	return attached
 }
 

@@ -1,52 +1,30 @@
 package server
 
 import (
-	"context"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
 	"log/slog"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
-	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
-	"github.com/whippetmq/whippet/wire"
 )
 
-func onlyUsage(usage x509.ExtKeyUsage) func(*x509.Certificate) {
-	return func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{usage} }
-}
-
-func validBetween(from, to time.Duration) func(*x509.Certificate) {
-	return func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Now().Add(from), time.Now().Add(to) }
-}
-
-// renewFiles replaces the files of old. In virtual time, their modification time then differs from the real one that they had.
-func renewFiles(t *testing.T, old, renewed *testca.Certificate) {
-	t.Helper()
-	if err := errors.Join(os.Rename(renewed.CertFile, old.CertFile), os.Rename(renewed.KeyFile, old.KeyFile),
-		os.Chtimes(old.CertFile, time.Now(), time.Now())); err != nil {
-		t.Fatal(err)
-	}
-}
-
 func TestInvalidRenewalKeepsTheWorkingCertificate(t *testing.T) {
-	valid := validBetween(0, time.Hour)
+	valid := testca.ValidBetween(0, time.Hour)
 	for name, tc := range map[string]struct {
 		change                        func(*x509.Certificate)
 		otherCA, forPeers, forClients bool
 	}{
 		"valid":            {change: valid, forPeers: true, forClients: true},
-		"only for servers": {change: onlyUsage(x509.ExtKeyUsageServerAuth), forClients: true},
-		"only for clients": {change: onlyUsage(x509.ExtKeyUsageClientAuth), forPeers: true},
-		"expired":          {change: validBetween(-time.Hour, -time.Minute)},
-		"not yet valid":    {change: validBetween(time.Minute, time.Hour)},
+		"only for servers": {change: testca.OnlyUsage(x509.ExtKeyUsageServerAuth), forClients: true},
+		"only for clients": {change: testca.OnlyUsage(x509.ExtKeyUsageClientAuth), forPeers: true},
+		"expired":          {change: testca.ValidBetween(-time.Hour, -time.Minute)},
+		"not yet valid":    {change: testca.ValidBetween(time.Minute, time.Hour)},
 		"another CA":       {change: valid, otherCA: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +39,7 @@ func TestInvalidRenewalKeepsTheWorkingCertificate(t *testing.T) {
 				if tc.otherCA {
 					ca = testca.New(t, "other")
 				}
-				renewFiles(t, old, ca.Issue(pkix.Name{CommonName: "new"}, tc.change))
+				testca.RenewFiles(t, old, ca.Issue(pkix.Name{CommonName: "new"}, tc.change))
 				toPeers, _ := peer.GetClientCertificate(nil)
 				toClients, _ := listener.GetCertificate(nil)
 				if toPeers.Leaf.Equal(old.Leaf) == tc.forPeers || toClients.Leaf.Equal(old.Leaf) == tc.forClients {
@@ -81,8 +59,8 @@ func TestPeerCertificateExpiresWithItsCA(t *testing.T) {
 		const day = 24 * time.Hour
 		var log strings.Builder
 		s := &Server{log: slog.New(slog.NewTextHandler(&log, nil))}
-		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, validBetween(0, 20*day))
-		own := ca.Issue(pkix.Name{CommonName: "node"}, validBetween(0, 365*day))
+		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, testca.ValidBetween(0, 20*day))
+		own := ca.Issue(pkix.Name{CommonName: "node"}, testca.ValidBetween(0, 365*day))
 		files := config.ClusterTLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile, CAFile: ca.CertFile}
 		if _, _, err := s.peerTLS(files); err != nil {
 			t.Fatal(err)
@@ -98,46 +76,5 @@ func TestPeerCertificateExpiresWithItsCA(t *testing.T) {
 		if strings.Count(log.String(), "\n") != 2 {
 			t.Errorf("want one warning and one error:\n%s", &log)
 		}
-	})
-}
-
-func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
-	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		forAYear, subject := validBetween(-time.Hour, 365*24*time.Hour), pkix.Name{CommonName: "node"}
-		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, forAYear)
-		using := func(cert *testca.Certificate) func(*Config) {
-			return func(c *Config) {
-				c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("s", 32)
-				c.Cluster.TLS = config.ClusterTLS{Enabled: true, CertFile: cert.CertFile, KeyFile: cert.KeyFile, CAFile: ca.CertFile}
-			}
-		}
-		check := func(healthy bool) {
-			t.Helper()
-			time.Sleep(2 * lookEvery)
-			f.with(1, func(ctx context.Context, c *client.Client) error {
-				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-				if err != nil {
-					return err
-				}
-				h := schema.ClusterHealthOf(info)
-				if h.Healthy != healthy ||
-					!strings.Contains(caseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
-					t.Errorf("want healthy = %v, and a warning: %+v", healthy, h)
-				}
-				return nil
-			})
-		}
-		second := ca.Issue(subject)
-		f.start(1, first, using(ca.Issue(subject, forAYear)))
-		f.start(2, using(second), func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{hostOf(1) + ":18090"} })
-		f.settle()
-		check(true)
-		renewFiles(t, second, ca.Issue(subject, onlyUsage(x509.ExtKeyUsageServerAuth)))
-		check(false)
-		renewFiles(t, second, ca.Issue(subject))
-		check(true)
-		renewFiles(t, second, ca.Issue(subject, forAYear))
-		f.expectDiagnosis(2*lookEvery, "two_voters")
 	})
 }

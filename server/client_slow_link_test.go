@@ -14,7 +14,7 @@ import (
 const slowClientRate = 125_000
 
 // limitClients sets the capacity between the clients and each node, in both directions.
-func (r *failoverRig) limitClients(c simnet.Capacity) {
+func limitClients(r *failoverRig, c simnet.Capacity) {
 	for node := 1; node <= 3; node++ {
 		r.net.Limit("127.0.1.1", hostOf(node), c)
 		r.net.Limit(hostOf(node), "127.0.1.1", c)
@@ -32,7 +32,7 @@ func TestGoConsumerProgressesOnASlowLink(t *testing.T) {
 				r.t.Fatal(err)
 			}
 		}
-		r.limitClients(simnet.Capacity{Rate: slowClientRate})
+		limitClients(r, simnet.Capacity{Rate: slowClientRate})
 		for _, routing := range []bool{true, false} {
 			c := r.fleet.connect(1, client.WithRouting(routing))
 			ctx, cancel := context.WithTimeout(r.ctx, count*size/slowClientRate*time.Second+3*time.Second)
@@ -62,7 +62,7 @@ func TestGoProducerProgressesOnASlowLink(t *testing.T) {
 	runFailoverRig(t, 2, func(r *failoverRig) {
 		c := r.connect(1)
 		for _, window := range []int{0, 64 << 10} {
-			r.limitClients(simnet.Capacity{Rate: slowClientRate, Window: window})
+			limitClients(r, simnet.Capacity{Rate: slowClientRate, Window: window})
 			start := time.Now()
 			_, err := c.Send(r.ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, 8*slowClientRate)})
 			if took := time.Since(start); err != nil || took > 9*time.Second {

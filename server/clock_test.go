@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -11,22 +10,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-const clockDay = 24 * time.Hour
-
-// skewClock gives machine i a wall clock that is wrong by what was last passed to set.
-func (f *fleet) skewClock(i int, initial time.Duration) (set func(time.Duration)) {
-	var skew atomic.Int64
-	skew.Store(int64(initial))
-	f.skew = map[int]func() time.Duration{i: func() time.Duration { return time.Duration(skew.Load()) }}
-	return func(d time.Duration) {
-		skew.Store(int64(d))
-		time.Sleep(2 * time.Second)
-	}
-}
-
-func checkingRetentionOften(c *Config) { c.Cleaner.Interval = time.Second }
-
-func (f *fleet) createExpiringTopic(i int, retention time.Duration) {
+func createExpiringTopic(f *fleet, i int, retention time.Duration) {
 	f.t.Helper()
 	f.with(i, func(ctx context.Context, c *client.Client) error {
 		_, err := c.CreateStream(ctx, "s")
@@ -38,7 +22,7 @@ func (f *fleet) createExpiringTopic(i int, retention time.Duration) {
 }
 
 // sendStampedNow sends a message to each partition, and checks that it gets the true time.
-func (f *fleet) sendStampedNow(i int, text string) {
+func sendStampedNow(f *fleet, i int, text string) {
 	f.t.Helper()
 	before := time.Now()
 	f.send(i, text)
@@ -63,9 +47,9 @@ func TestMessagesSentAfterAClockCorrectionSurviveARestart(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		set := f.skewClock(1, -8*clockDay)
 		f.start(1, checkingRetentionOften)
-		f.createExpiringTopic(1, 7*clockDay)
+		createExpiringTopic(f, 1, 7*clockDay)
 		set(0)
-		f.sendStampedNow(1, "after")
+		sendStampedNow(f, 1, "after")
 		f.stop(1)
 		f.start(1, checkingRetentionOften)
 		time.Sleep(5 * time.Second)
@@ -78,12 +62,12 @@ func TestTimestampsReturnFromTheFuture(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		set := f.skewClock(1, 365*clockDay)
 		f.start(1, checkingRetentionOften)
-		f.createExpiringTopic(1, time.Minute)
+		createExpiringTopic(f, 1, time.Minute)
 		f.send(1, "future")
 		f.stop(1)
 		set(0)
 		f.start(1, checkingRetentionOften)
-		f.sendStampedNow(1, "now")
+		sendStampedNow(f, 1, "now")
 		time.Sleep(45 * time.Second)
 		f.expect(1, "future", "now")
 		time.Sleep(20 * time.Second)
@@ -96,11 +80,11 @@ func TestClockStepsDeleteNothingEarly(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		set := f.skewClock(1, 0)
 		f.start(1, checkingRetentionOften)
-		f.createExpiringTopic(1, time.Minute)
+		createExpiringTopic(f, 1, time.Minute)
 		set(-clockDay)
 		f.send(1, "behind")
 		set(0)
-		f.sendStampedNow(1, "right")
+		sendStampedNow(f, 1, "right")
 		set(clockDay)
 		set(0)
 		f.expect(1, "behind", "right")
@@ -121,8 +105,8 @@ func TestNodeWithAWrongClockDestroysNothing(t *testing.T) {
 			f.settle()
 			f.await("the comparison of the clocks", func() bool { return f.running[1].ClockStatus().Outvoted })
 			time.Sleep(2 * time.Second)
-			f.createExpiringTopic(2, 7*clockDay)
-			f.sendStampedNow(2, "kept")
+			createExpiringTopic(f, 2, 7*clockDay)
+			sendStampedNow(f, 2, "kept")
 			if s := f.running[2].ClockStatus(); !s.Trusted {
 				t.Errorf("a correct node: %+v", s)
 			}

@@ -14,25 +14,6 @@ import (
 // hold is how long a request waits for a primary.
 const hold = 5 * time.Second
 
-func sendTo(t testing.TB, stream, topic wire.Identifier, p uint32, text string) *wire.SendMessages {
-	t.Helper()
-	return &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(p), Batch: batch(t, text)}
-}
-
-// capabilities declares what a connection is.
-func (r *raw) capabilities(flags uint64) wire.CapabilitiesReply {
-	r.t.Helper()
-	var c wire.CapabilitiesReply
-	r.must(&wire.Capabilities{Version: 1, Flags: flags}, &c)
-	return c
-}
-
-func (r *raw) all(stream, topic wire.Identifier, p uint32) []string {
-	r.t.Helper()
-	got, _ := r.poll(pollRequest(stream, topic, p, 0, 100_000))
-	return got
-}
-
 // The founding requirement: sends that alternate between partitions with
 // different primaries neither move the session nor stall.
 func TestClusterSplitPrimaries(t *testing.T) {
@@ -204,7 +185,7 @@ func TestClusterLinkLost(t *testing.T) {
 
 		// Under the request.
 		frame := r.frame(sendTo(t, stream, topic, 0, "second"))
-		n.loseLinkUnder(r, frame)
+		loseLinkUnder(n, r, frame)
 		// The same frame again, as a released client does: it is there once, whatever became of the first.
 		if code := r.repeat(frame).code(); code != 0 {
 			t.Fatal(code)
@@ -248,7 +229,7 @@ func TestClusterNextAfterUnknown(t *testing.T) {
 		r.reuses = true
 		stream, topic := n.topicOn(r, 1)
 		n.move(stream, topic, 0, 1)
-		n.loseLinkUnder(r, r.frame(sendTo(t, stream, topic, 0, "lost")))
+		loseLinkUnder(n, r, r.frame(sendTo(t, stream, topic, 0, "lost")))
 		var want []string
 		for i := range 10 {
 			want = append(want, fmt.Sprint(i))
@@ -267,7 +248,7 @@ func TestClusterNextAfterUnknown(t *testing.T) {
 }
 
 // loseLinkUnder sends a frame to node 0 whose answer is lost on the way from node 1, which leads the partition.
-func (n *nodes) loseLinkUnder(r *raw, frame []byte) {
+func loseLinkUnder(n *nodes, r *raw, frame []byte) {
 	n.t.Helper()
 	served := n.s[1].Router.Counters.Served.Load()
 	// The primary cannot commit, so that it does not answer before the link breaks.

@@ -7,7 +7,7 @@ import (
 )
 
 // put sends one batch to partition 0. The key of a message is its first letter.
-func (f *farTopic) put(payloads ...string) {
+func put(f *farTopic, payloads ...string) {
 	f.t.Helper()
 	var messages []wire.Message
 	for _, p := range payloads {
@@ -42,9 +42,9 @@ func TestWaitingReadsAcrossCompactionGap(t *testing.T) {
 		// The pass deletes the offset at which the fetch waits.
 		link.write(fetcher.fetchFrame(7, 0))
 		awaitParked(t, entry, 1)
-		f.put("a0", "b1", "a2", "a3", "a4", "c5")
+		put(f, "a0", "b1", "a2", "a3", "a4", "c5")
 		eventually(t, func() bool { return f.details().MessagesCount == 3 })
-		f.put("d6")
+		put(f, "d6")
 		wantFetched("0:b1,a4,c5,d6→7")
 
 		for _, node := range []int{f.far[0], f.entry} { // through a proxy, and from a replica that has moved here
@@ -62,7 +62,7 @@ func TestWaitingReadsAcrossCompactionGap(t *testing.T) {
 
 		link.write(fetcher.fetchFrame(1, 0))
 		awaitParked(t, entry, 1)
-		f.put("e7")
+		put(f, "e7")
 		wantFetched("0:e7→8")
 		f.wantPolled(f.awaitFrom(0, 0), "b1,a4,c5,d6,e7")
 	})

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"testing"
 	"time"
@@ -18,21 +16,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// The table takes a third of a disk.
-const (
-	tableDisk = 6 << 20
-	tableKeys = 120
-)
-
-// tableRecord returns the nth update of the table, which does not compress.
-func tableRecord(n, partitions int) *kgo.Record {
-	value := make([]byte, tableDisk/3/tableKeys)
-	_, _ = rand.NewChaCha8([32]byte{byte(n), byte(n >> 8)}).Read(value)
-	return &kgo.Record{Topic: "s.t", Partition: int32(n % partitions), Key: fmt.Append(nil, n%tableKeys), Value: value}
-}
-
 // holdingNode returns a node that has refused a send for a pass, or 0.
-func (f *fleet) holdingNode() int {
+func holdingNode(f *fleet) int {
 	for i, s := range f.running {
 		if s.CompactionStats().HeldSends > 0 {
 			return i
@@ -81,11 +66,11 @@ func TestBurstWaitsForCompaction(t *testing.T) {
 				reader := 1
 				if tt.failover {
 					poller := testwait.Poller{MinPause: time.Millisecond, MaxPause: time.Millisecond}
-					if !poller.Holds(time.Minute, func() bool { return a.holdingNode() != 0 }) {
+					if !poller.Holds(time.Minute, func() bool { return holdingNode(a.fleet) != 0 }) {
 						t.Fatal("no send was held")
 					}
-					reader = a.holdingNode()%3 + 1
-					a.kill(a.holdingNode())
+					reader = holdingNode(a.fleet)%3 + 1
+					a.kill(holdingNode(a.fleet))
 				}
 				a.must(producer.Flush(ctx))
 				for i, s := range a.running {
@@ -141,7 +126,7 @@ func TestGoProducerContinuesAfterAHold(t *testing.T) {
 			}
 			a.must(producer.Flush(ctx))
 		}
-		if a.holdingNode() == 0 || stored+refused != sent {
+		if holdingNode(a.fleet) == 0 || stored+refused != sent {
 			t.Errorf("%d sent, %d stored, %d refused; %+v", sent, stored, refused, a.running[1].CompactionStats())
 		}
 	})

@@ -28,13 +28,13 @@ func compressedForm(t *testing.T, plain wire.Batch, codec compressed.Codec) wire
 }
 
 // negotiateCompression waits until the node offers compression.
-func (r *raw) negotiateCompression() *raw {
+func negotiateCompression(r *raw) *raw {
 	eventually(r.t, func() bool { return r.capabilities(wire.WantCompressed).Flags&wire.CanCompress != 0 })
 	return r
 }
 
 // sendAs sends a batch to partition 0 under a request number, and repeats that until the outcome is final.
-func (r *raw) sendAs(number uint64, stream, topic wire.Identifier, b wire.Batch) (offset uint64, err error) {
+func sendAs(r *raw, number uint64, stream, topic wire.Identifier, b wire.Batch) (offset uint64, err error) {
 	r.t.Helper()
 	var a answer
 	eventually(r.t, func() bool {
@@ -90,11 +90,11 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 		stream, topic := n.topicOn(n.login(0), 1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 		primary := n.settled(stream, topic)[0]
 		follower := (primary + 1) % 3
-		local, forwarded := n.login(primary).negotiateCompression(), n.login(follower).negotiateCompression()
+		local, forwarded := negotiateCompression(n.login(primary)), negotiateCompression(n.login(follower))
 		first, second := batch(t, repetitive("abc")...), batch(t, repetitive("def")...)
 		wantOffset := func(r *raw, b wire.Batch, want uint64) {
 			t.Helper()
-			if got, err := r.sendAs(100, stream, topic, b); err != nil || got != want {
+			if got, err := sendAs(r, 100, stream, topic, b); err != nil || got != want {
 				t.Fatalf("offset %d, %v; want %d", got, err, want)
 			}
 		}
@@ -106,7 +106,7 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 		wantOffset(forwarded, compressedForm(t, second, compressed.Zstd), 3)
 		n.restart(primary)
 		for node := range 3 {
-			for r, want := range map[*raw]string{n.login(node): "abcdef", n.login(node).negotiateCompression(): "(abc)(def)"} {
+			for r, want := range map[*raw]string{n.login(node): "abcdef", negotiateCompression(n.login(node)): "(abc)(def)"} {
 				eventually(t, func() bool { return describePolled(t, r.do(pollRequest(stream, topic, 0, 0, 10))) == want })
 			}
 		}
@@ -121,10 +121,10 @@ func TestCompressedBatchesWithoutAReplica(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
 		f := startFarTopic(machines, nil)
-		f.negotiateCompression()
+		negotiateCompression(f.raw)
 		send := func(r *raw, number uint64, letters string) {
 			t.Helper()
-			if _, err := r.sendAs(number, f.stream, f.topic, compressedForm(t, batch(t, repetitive(letters)...), compressed.LZ4)); err != nil {
+			if _, err := sendAs(r, number, f.stream, f.topic, compressedForm(t, batch(t, repetitive(letters)...), compressed.LZ4)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -154,7 +154,7 @@ func TestCompressedBatchesWithoutAReplica(t *testing.T) {
 		wait := f.awaitFrom(0, 9)
 		wait.Least = 2000
 		f.write(f.frame(wait))
-		send(f.nodes.login(f.far[1]).negotiateCompression(), 100, "jk")
+		send(negotiateCompression(f.nodes.login(f.far[1])), 100, "jk")
 		if got := describePolled(t, f.read()); got != "(jk)" {
 			t.Errorf("the waiting read returned %q", got)
 		}
@@ -181,7 +181,7 @@ func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 	want := func(name string, b wire.Batch, code wire.ErrorCode) {
 		t.Helper()
 		number++
-		if offset, err := r.sendAs(number, stream, topic, b); wire.StatusOf(err) != code || offset != 0 {
+		if offset, err := sendAs(r, number, stream, topic, b); wire.StatusOf(err) != code || offset != 0 {
 			t.Errorf("%s: offset %d, %v; want status %d", name, offset, err, code)
 		}
 	}
@@ -192,7 +192,7 @@ func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 		return b
 	}
 	want("before command 9000", valid, wire.ErrInvalidCommand)
-	r.negotiateCompression()
+	negotiateCompression(r)
 	want("above the frame limit", keyed(64<<10), wire.ErrTooBigMessagePayload)
 	want("wrong plain length", changed(176), wire.ErrInvalidFormat)
 	want("corrupt", changed(len(valid)-1), wire.ErrInvalidBatchChecksum)
@@ -211,7 +211,7 @@ func TestPrimaryAppliesItsLimitToThePlainLength(t *testing.T) {
 		n.restart(2)
 		n.move(stream, topic, 0, 2)
 		large := compressedForm(t, batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)
-		if _, err := n.login(0).negotiateCompression().sendAs(100, stream, topic, large); wire.StatusOf(err) != wire.ErrTooBigMessagePayload {
+		if _, err := sendAs(negotiateCompression(n.login(0)), 100, stream, topic, large); wire.StatusOf(err) != wire.ErrTooBigMessagePayload {
 			t.Error(err)
 		}
 	})

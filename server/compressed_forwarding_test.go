@@ -17,15 +17,15 @@ func TestAlignedPollsEndAtBatchBoundaries(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, machines *fleet) {
 		f := startFarTopic(machines, nil)
-		f.negotiateCompression()
+		negotiateCompression(f.raw)
 		for i, letters := range []string{"abc", "def", "ghi"} {
 			b := compressedForm(t, batch(t, repetitive(letters)...), compressed.LZ4)
-			if _, err := f.sendAs(uint64(100+i), f.stream, f.topic, b); err != nil {
+			if _, err := sendAs(f.raw, uint64(100+i), f.stream, f.topic, b); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for _, node := range []int{f.entry, f.far[0]} {
-			r, plainOnly := f.nodes.login(node).negotiateCompression(), f.nodes.login(node)
+			r, plainOnly := negotiateCompression(f.nodes.login(node)), f.nodes.login(node)
 			for _, c := range []struct {
 				from           uint64
 				count          uint32
@@ -51,7 +51,7 @@ func TestPrimaryAppliesItsLimitToAForwardedRestore(t *testing.T) {
 		n.restart(2)
 		n.move(stream, topic, 0, 2)
 		restore := &wire.RestoreMessages{Records: compressedForm(t, batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)}
-		r, code := n.login(0).negotiateCompression(), wire.ErrTransientNotAccepted
+		r, code := negotiateCompression(n.login(0)), wire.ErrTransientNotAccepted
 		eventually(t, func() bool { code = r.do(restore).code(); return code != wire.ErrTransientNotAccepted })
 		if code != wire.ErrTooBigMessagePayload {
 			t.Errorf("status %d", code)

@@ -60,7 +60,7 @@ func testClientsAreSentAway(t *testing.T, callsWork bool, cut func(f *fleet, on 
 		if last, inDoubt := late.persist(late.sendRequest(led[2][0])); !last.evicted || inDoubt {
 			t.Errorf("a send after the cut ended with %v; in doubt: %v", last, inDoubt)
 		}
-		if last := f.dialFrames(1).persistLogin(); !last.closed {
+		if last := persistLogin(f.dialFrames(1)); !last.closed {
 			t.Errorf("a login ended with %v", last)
 		}
 		for _, q := range []wire.Request{extended.sendRequest(led[2][0]), framePoll(led[2][0], false), framePoll(led[2][0], true)} {
@@ -80,34 +80,13 @@ func testClientsAreSentAway(t *testing.T, callsWork bool, cut func(f *fleet, on 
 }
 
 // persistLogin repeats a login on one connection until that closes, or for 30 s.
-func (c *frameClient) persistLogin() (last frameReply) {
+func persistLogin(c *frameClient) (last frameReply) {
 	for end := time.Now().Add(30 * time.Second); !last.closed && time.Now().Before(end); {
 		c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, rootLogin011()))
 		last = c.read()
 		time.Sleep(50 * time.Millisecond)
 	}
 	return last
-}
-
-// askForBrokers returns the number of brokers in a node's Metadata response, or -1 if it closes the connection.
-func (f *fleet) askForBrokers(i int) int {
-	f.t.Helper()
-	nc, err := f.net.Dialer("127.0.1.3")(f.t.Context(), hostOf(i)+":9092")
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	defer func() { _ = nc.Close() }()
-	req, resp := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()
-	_, _ = nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1))
-	frame := make([]byte, 64<<10)
-	n, err := nc.Read(frame) // the simulated network delivers a write whole
-	if err != nil {
-		return -1
-	}
-	if err := resp.ReadFrom(frame[8:n]); err != nil {
-		f.t.Fatal(err)
-	}
-	return len(resp.Brokers)
 }
 
 func TestCutOffNodeNeverClaimsToBeTheOnlyBroker(t *testing.T) {

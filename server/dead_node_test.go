@@ -15,8 +15,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func withoutBalancing(c *Config) { c.Cluster.AutoBalance = false }
-
 // The partitions were created on n1, n2 and n4, and cannot move while n3 is down.
 func TestRecoveryElectionOfUnmovedPartitionSkipsDeadNode(t *testing.T) {
 	t.Parallel()

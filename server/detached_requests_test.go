@@ -11,9 +11,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// promptly is virtual time: a few round trips, and far less than any wait for a partition.
-const promptly = 100 * time.Millisecond
-
 func frameCommit(partition uint32, offset uint64) *wire.StoreConsumerOffset {
 	poll := framePoll(partition, false)
 	return &wire.StoreConsumerOffset{

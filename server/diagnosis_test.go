@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,34 +18,11 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
-	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// caseOf returns the first case of a kind, or zero.
-func caseOf(h schema.ClusterHealth, kind string) schema.Affected {
-	if i := slices.IndexFunc(h.Diagnosis, func(d schema.Diagnosis) bool { return d.Kind == kind }); i >= 0 {
-		return h.Diagnosis[i].Affected[0]
-	}
-	return schema.Affected{}
-}
-
-// expectDiagnosis waits for as long as a rule needs, and then expects exactly these kinds from every node.
-func (f *fleet) expectDiagnosis(after time.Duration, kinds ...string) (h schema.ClusterHealth) {
-	f.t.Helper()
-	time.Sleep(after)
-	for i := range f.running {
-		h = f.verdictOn(i)
-		if !slices.EqualFunc(h.Diagnosis, kinds, func(d schema.Diagnosis, kind string) bool { return d.Kind == kind }) {
-			f.t.Fatalf("n%d: want %v, got %+v", i, kinds, h.Diagnosis)
-		}
-		if h.Healthy != (len(kinds) == 0 || h.Diagnosis[0].Severity == "warning") {
-			f.t.Fatalf("n%d: the verdict contradicts the diagnosis: %+v", i, h)
-		}
-	}
-	return h
-}
 
 // incident is a cluster with the topic s.t, in which a test causes a problem.
 type incident struct {
@@ -342,30 +321,13 @@ func TestDiagnosisOfFillingDisk(t *testing.T) {
 	})
 }
 
-func TestDiagnosisOfFillingDiskWithTiering(t *testing.T) {
-	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
-		a.configure("remote.storage.enable=true")
-		a.disks[1].SetCapacity(1 << 30)
-		for range 7 {
-			a.write(1)
-			time.Sleep(time.Minute)
-		}
-		if got := caseOf(a.expectDiagnosis(0, "disk_filling"), "disk_filling"); !strings.Contains(got.NextStep, "local.retention.bytes") {
-			t.Errorf("the next step would delete records: %+v", got)
-		}
-		a.configure("local.retention.bytes=50000000")
-		a.expectDiagnosis(0)
-	})
-}
-
 func TestDiagnosisOfFewReplicas(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		for i, kind := range []string{"one_replica", "two_replicas"} {
-			in.setFactor(1, fmt.Sprint(i+1), nil)
+			setFactor(in.mirrorFixture.fleet, 1, fmt.Sprint(i+1), nil)
 			in.expectWarning(30*time.Second, kind, "s.t", fmt.Sprint("--from-factor ", i+1))
 		}
-		in.setFactor(1, "3", nil)
+		setFactor(in.mirrorFixture.fleet, 1, "3", nil)
 		in.expectDiagnosis(30 * time.Second)
 	})
 }
@@ -404,18 +366,6 @@ func TestDiagnosisOfMirror(t *testing.T) {
 	})
 }
 
-func TestDiagnosisOfStalledUploads(t *testing.T) {
-	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
-		a.configure("remote.storage.enable=true")
-		a.objects.SetFaults(simstore.Faults{Down: true})
-		a.write(1)
-		a.await("the warning", func() bool { return strings.Contains(fmt.Sprint(a.verdictOn(1).Diagnosis), "Uploads of archive") })
-		a.objects.SetFaults(simstore.Faults{})
-		a.await("its end", func() bool { return len(a.verdictOn(1).Diagnosis) == 0 })
-	})
-}
-
 func TestDiagnosisUnderSteadyLoadAndRollingRestart(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		in.setConfig("retention.ms", "120000")
@@ -438,5 +388,47 @@ func TestDiagnosisUnderSteadyLoadAndRollingRestart(t *testing.T) {
 			time.Sleep(5 * time.Second) // it observes its peers
 		}
 		in.expectDiagnosis(55 * time.Second)
+	})
+}
+
+func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
+	t.Parallel()
+	const twoChecks = 20 * time.Second // of a node's certificate files
+	inVirtualTime(t, func(t *testing.T, f *fleet) {
+		forAYear, subject := testca.ValidBetween(-time.Hour, 365*24*time.Hour), pkix.Name{CommonName: "node"}
+		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, forAYear)
+		using := func(cert *testca.Certificate) func(*Config) {
+			return func(c *Config) {
+				c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("s", 32)
+				c.Cluster.TLS = config.ClusterTLS{Enabled: true, CertFile: cert.CertFile, KeyFile: cert.KeyFile, CAFile: ca.CertFile}
+			}
+		}
+		check := func(healthy bool) {
+			t.Helper()
+			time.Sleep(twoChecks)
+			f.with(1, func(ctx context.Context, c *client.Client) error {
+				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+				if err != nil {
+					return err
+				}
+				h := schema.ClusterHealthOf(info)
+				if h.Healthy != healthy ||
+					!strings.Contains(caseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
+					t.Errorf("want healthy = %v, and a warning: %+v", healthy, h)
+				}
+				return nil
+			})
+		}
+		second := ca.Issue(subject)
+		f.start(1, first, using(ca.Issue(subject, forAYear)))
+		f.start(2, using(second), func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{hostOf(1) + ":18090"} })
+		f.settle()
+		check(true)
+		testca.RenewFiles(t, second, ca.Issue(subject, testca.OnlyUsage(x509.ExtKeyUsageServerAuth)))
+		check(false)
+		testca.RenewFiles(t, second, ca.Issue(subject))
+		check(true)
+		testca.RenewFiles(t, second, ca.Issue(subject, forAYear))
+		f.expectDiagnosis(twoChecks, "two_voters")
 	})
 }

@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"encoding/base64"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,36 +9,9 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// testKey is a key as the configuration takes it, and its id.
-func testKey(fill byte) (text, id string) {
-	key := bytes.Repeat([]byte{fill}, 32)
-	return base64.StdEncoding.EncodeToString(key), record.IDOfKey(key).String()
-}
-
-// holds reports whether any file below a directory has a text in it.
-func holds(t testing.TB, fs vfs.FS, dir, text string) bool {
-	t.Helper()
-	entries, err := fs.List(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return slices.ContainsFunc(entries, func(e vfs.DirEntry) bool {
-		name := filepath.Join(dir, e.Name)
-		if e.Dir {
-			return holds(t, fs, name, text)
-		}
-		b, err := vfs.ReadFile(fs, name, 1<<30)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return bytes.Contains(b, []byte(text))
-	})
-}
 
 // TestEncryption switches it on over an old directory, changes the key, and switches it off again. Everything stays readable as long as
 // the keys are there, and without one that is needed the node does not start.

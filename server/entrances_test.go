@@ -54,7 +54,7 @@ func TestEveryEntranceRefusesAUserOnACutOffNode(t *testing.T) {
 		app, token := dial(t, f.running[1]), wire.RawToken{}
 		app.login("app", "password")
 		app.must(&wire.CreatePersonalAccessToken{Name: "first"}, &token)
-		all := slices.Concat(f.commandEntrances(token.Token), f.entrances012(), f.kafkaEntrances(), f.httpEntrances(token.Token))
+		all := slices.Concat(commandEntrances(f, token.Token), entrances012(f), kafkaEntrances(f), httpEntrances(f, token.Token))
 		f.settle()
 		// With this fault the node still reaches its peers, so a request that is admitted does not fail for lack of a quorum.
 		defer f.fill(3, metadataPath)()
@@ -75,7 +75,7 @@ func TestEveryEntranceRefusesAUserOnACutOffNode(t *testing.T) {
 	})
 }
 
-func (f *fleet) commandEntrances(token string) (all []entrance) {
+func commandEntrances(f *fleet, token string) (all []entrance) {
 	names := defaultSampleNames(f.t, "app")
 	names.token = token
 	for _, sample := range accessCases(names) {
@@ -97,7 +97,7 @@ func (p healthProbe) Append(dst []byte) []byte {
 }
 
 // entrances012 returns the reads that only protocol 0.12 has.
-func (f *fleet) entrances012() (all []entrance) {
+func entrances012(f *fleet) (all []entrance) {
 	const second, limit = uint64(time.Second / time.Microsecond), uint32(1 << 20)
 	created := f.running[3].Catalog().KafkaTopic("s.t").Partitions[0].Created
 	for code, body := range map[wire.Code][]byte{
@@ -120,7 +120,7 @@ func (f *fleet) entrances012() (all []entrance) {
 }
 
 // kafkaEntrances returns the APIs that the node advertises. A refusal closes the connection, so each is first shown to get a response.
-func (f *fleet) kafkaEntrances() (all []entrance) {
+func kafkaEntrances(f *fleet) (all []entrance) {
 	k := &rawKafka{t: f.t, dial: f.dialer(), login: "\x00app\x00password"}
 	connect := func() *kafkaConn { return k.connect(kafkaAddressOf(3)) }
 	for _, api := range connect().call(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
@@ -141,7 +141,7 @@ func (f *fleet) kafkaEntrances() (all []entrance) {
 }
 
 // httpEntrances returns the operations of the OpenAPI document, which the gateway's tests keep complete.
-func (f *fleet) httpEntrances(accessToken string) (all []entrance) {
+func httpEntrances(f *fleet, accessToken string) (all []entrance) {
 	var api struct{ Paths map[string]map[string]any }
 	text, err := os.ReadFile("../docs/openapi.yaml")
 	if err == nil {

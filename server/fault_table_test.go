@@ -2,7 +2,6 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"net/http"
 	"slices"
@@ -28,8 +27,7 @@ type faultRow struct {
 }
 
 const (
-	faultSettles = 6 * time.Second
-	notRunning   = "not running"
+	notRunning = "not running"
 
 	usable          = "Callable Connected Responds ServesClients Serving TakesLeadership TakesReplicas"
 	servedByAll     = "3-brokers leader n3-healthy readyz receive servingz"
@@ -79,27 +77,27 @@ var faultTable = []faultRow{
 	{
 		name: "cut links",
 		inject: func(r *faultRig) {
-			r.onLinks(func(n3, other string, on bool) { r.net.Cut(n3, other, on); r.net.Cut(other, n3, on) })
+			onLinks(r, func(n3, other string, on bool) { r.net.Cut(n3, other, on); r.net.Cut(other, n3, on) })
 		},
 		peer: "Gone", peerClients: servedWithoutN3,
 		own: "CutOff Stranded", ownClients: sentAway,
 	},
 	{
 		name:   "inbound firewall",
-		inject: func(r *faultRig) { r.onLinks(func(n3, other string, on bool) { r.net.Block(other, n3, on) }) },
+		inject: func(r *faultRig) { onLinks(r, func(n3, other string, on bool) { r.net.Block(other, n3, on) }) },
 		peer:   "Gone", peerClients: servedWithoutN3,
 		own: "CutOff Stranded", ownClients: sentAway,
 	},
 	{
 		name:   "outbound firewall",
-		inject: func(r *faultRig) { r.onLinks(r.net.Block) },
+		inject: func(r *faultRig) { onLinks(r, r.net.Block) },
 		peer:   "Connected Gone", peerClients: servedWithoutN3,
 		own: "CutOff Stranded", ownClients: sentAway,
 	},
 	// n3 cannot tell this from the next row.
 	{
 		name:   "rejecting firewall",
-		inject: func(r *faultRig) { r.onLinks(r.net.Reject) },
+		inject: func(r *faultRig) { onLinks(r, r.net.Reject) },
 		peer:   "Gone", peerClients: servedWithoutN3,
 		own: "", ownClients: sentAway,
 	},
@@ -114,7 +112,7 @@ var faultTable = []faultRow{
 		name: "congested link",
 		inject: func(r *faultRig) {
 			r.net.Limit(hostOf(1), hostOf(3), simnet.Capacity{Rate: 256 << 10, Window: 32 << 10})
-			r.keepWriting(128 << 10)
+			keepWriting(r, 128<<10)
 		},
 		peer: usable, peerClients: servedByAll,
 		own: "SeesQuorum", ownClients: "3-brokers leader n3-healthy receive servingz",
@@ -122,27 +120,27 @@ var faultTable = []faultRow{
 	// It answers the calls that need no disk.
 	{
 		name:   "hung disk",
-		inject: func(r *faultRig) { r.delayDisk(time.Hour, vfs.OpWrite, vfs.OpSync) },
+		inject: func(r *faultRig) { delayDisk(r, time.Hour, vfs.OpWrite, vfs.OpSync) },
 		peer:   "Callable Connected Responds Serving Unfit", peerClients: servedWithoutN3,
 		own: "CutOff LeftBehind SeesQuorum Stranded", ownClients: "closes-Kafka",
 	},
 	{
 		name:   "hung flushes",
-		inject: func(r *faultRig) { r.delayDisk(time.Hour, vfs.OpSync) },
+		inject: func(r *faultRig) { delayDisk(r, time.Hour, vfs.OpSync) },
 		peer:   "Callable Connected Responds Serving Unfit", peerClients: servedWithoutN3,
 		own: "CutOff LeftBehind SeesQuorum Stranded", ownClients: "closes-Kafka",
 	},
 	// Sessions stay, since it still follows the metadata. Kafka's clients need only nodes that lead something.
 	{
 		name:   "slow disk",
-		inject: func(r *faultRig) { r.delayDisk(700*time.Millisecond, vfs.OpSync) },
+		inject: func(r *faultRig) { delayDisk(r, 700*time.Millisecond, vfs.OpSync) },
 		peer:   "Callable Connected Responds Serving Unfit", peerClients: "2-brokers leader n3-healthy readyz receive servingz",
 		own: "SeesQuorum", ownClients: "2-brokers leader n3-healthy receive",
 	},
 	// Placement judges it by its free space, and it still serves reads and deletions.
 	{
 		name:   "full disk",
-		inject: func(r *faultRig) { r.disks[3].SetCapacity(r.disks[3].Used()); r.keepWriting(64 << 10) },
+		inject: func(r *faultRig) { r.disks[3].SetCapacity(r.disks[3].Used()); keepWriting(r, 64<<10) },
 		peer:   "Callable Connected Responds ServesClients Serving TakesReplicas", peerClients: servedByAll,
 		own: "SeesQuorum", ownClients: "3-brokers leader n3-healthy receive servingz",
 	},
@@ -151,7 +149,7 @@ var faultTable = []faultRow{
 		name: "full metadata disk",
 		inject: func(r *faultRig) {
 			r.disks[3].SetCapacity(r.disks[3].Used())
-			r.keepWriting(64 << 10)
+			keepWriting(r, 64<<10)
 			r.t.Cleanup(r.fill(3, metadataPath))
 			r.loginFrames011(1)
 		},
@@ -160,46 +158,10 @@ var faultTable = []faultRow{
 	},
 }
 
-// faultRig is a cluster with a queue on a persisted topic, and sessions that precede the fault.
-type faultRig struct {
-	*badDiskRig
-
-	led      map[int][]uint32
-	sessions map[int]*frameClient
-}
-
 var faultQueue = wire.QueueRef{Stream: wire.Name("s"), Topic: wire.Name("idle"), Name: "q"}
 
-func startFaultRig(f *fleet) *faultRig {
-	r := &faultRig{badDiskRig: &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: f.t.Context()}}}
-	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, r.mountDisk,
-		func(c *Config) { c.HTTP.Enabled = true })
-	r.admin = f.connect(1)
-	f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
-	f.with(1, func(ctx context.Context, c *client.Client) error {
-		if _, err := c.CreateTopic(ctx, "s", "idle", client.TopicConfig{Partitions: 3}); err != nil {
-			return err
-		}
-		return c.EnsureQueue(ctx, "s", "idle", "q", client.QueueConfig{})
-	})
-	login(f.t, f.running[1]).must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
-	r.sessions = map[int]*frameClient{1: f.loginApp(1), 3: f.loginApp(3)}
-	f.settle()
-	return r
-}
-
-// loginApp opens a session of the user "app" as the Go client does. An Iggy client would be evicted after its first refusal.
-func (f *fleet) loginApp(i int) *frameClient {
-	c, q := f.dialFrames(i), rootLogin011()
-	q.Username, q.Password = "app", "password"
-	c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, q))
-	c.readLogin()
-	c.do(&wire.Capabilities{})
-	return c
-}
-
 // onLinks applies a fault between n3 and each other node until the test ends.
-func (r *faultRig) onLinks(set func(n3, other string, on bool)) {
+func onLinks(r *faultRig, set func(n3, other string, on bool)) {
 	for _, other := range []string{hostOf(1), hostOf(2)} {
 		set(hostOf(3), other, true)
 		r.t.Cleanup(func() { set(hostOf(3), other, false) })
@@ -207,7 +169,7 @@ func (r *faultRig) onLinks(set func(n3, other string, on bool)) {
 }
 
 // keepWriting gives n3 messages of a size to replicate until the test ends.
-func (r *faultRig) keepWriting(size int) {
+func keepWriting(r *faultRig, size int) {
 	r.t.Cleanup(r.running.Wait)
 	r.running.Go(func() {
 		for ; r.ctx.Err() == nil; time.Sleep(200 * time.Millisecond) {
@@ -218,28 +180,13 @@ func (r *faultRig) keepWriting(size int) {
 	})
 }
 
-func (r *faultRig) delayDisk(by time.Duration, kinds ...vfs.OpKind) {
+func delayDisk(r *faultRig, by time.Duration, kinds ...vfs.OpKind) {
 	r.delays[3].Store(&diskDelay{by, kinds})
-	r.keepWriting(1)
-}
-
-func (r *faultRig) peerView() map[string]bool {
-	b := r.fleet.running[1].Broker
-	n := b.Node(2)
-	return map[string]bool{
-		"Connected": n.Connected(), "Responds": n.Responds(), "Callable": n.Callable(), "Serving": n.Serving(), "Unfit": n.Unfit(),
-		"ServesClients": b.ServesClients(2), "TakesReplicas": n.TakesReplicas(), "TakesLeadership": n.TakesLeadership(),
-		"Gone": !n.Responds() && n.Gone(faultSettles),
-	}
-}
-
-func (r *faultRig) ownView() map[string]bool {
-	s := r.fleet.running[3].Router.Standing()
-	return map[string]bool{"SeesQuorum": s.SeesQuorum(), "CutOff": s.CutOff(), "LeftBehind": s.LeftBehind(), "Stranded": s.Stranded()}
+	keepWriting(r, 1)
 }
 
 // clientView is what the clients of node i are told.
-func (r *faultRig) clientView(i int) map[string]bool {
+func clientView(r *faultRig, i int) map[string]bool {
 	var roster wire.Roster
 	if reply := r.sessions[i].do(&wire.GetClusterMetadata{}); !reply.ok() || roster.Decode(reply.body) != nil {
 		r.t.Fatalf("the roster of n%d: %v", i, reply)
@@ -256,7 +203,7 @@ func (r *faultRig) clientView(i int) map[string]bool {
 	}
 }
 
-func (r *faultRig) expectAnswers(what, want string, ask func() map[string]bool) {
+func expectAnswers(r *faultRig, what, want string, ask func() map[string]bool) {
 	if want == notRunning {
 		return
 	}
@@ -275,10 +222,10 @@ func TestFaultTable(t *testing.T) {
 				r := startFaultRig(f)
 				row.inject(r)
 				time.Sleep(cmp.Or(row.after, faultSettles)) // virtual
-				r.expectAnswers("peer", row.peer, r.peerView)
-				r.expectAnswers("own", row.own, r.ownView)
-				r.expectAnswers("peerClients", row.peerClients, func() map[string]bool { return r.clientView(1) })
-				r.expectAnswers("ownClients", row.ownClients, func() map[string]bool { return r.clientView(3) })
+				expectAnswers(r, "peer", row.peer, r.peerView)
+				expectAnswers(r, "own", row.own, r.ownView)
+				expectAnswers(r, "peerClients", row.peerClients, func() map[string]bool { return clientView(r, 1) })
+				expectAnswers(r, "ownClients", row.ownClients, func() map[string]bool { return clientView(r, 3) })
 			})
 		})
 	}

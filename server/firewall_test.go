@@ -9,12 +9,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// blockInbound drops the connections of nodes 2 and 3 to node 1, but not those of node 1 to them.
-func (f *fleet) blockInbound(on bool) {
-	f.net.Block(hostOf(2), hostOf(1), on)
-	f.net.Block(hostOf(3), hostOf(1), on)
-}
-
 // The primary's heartbeats still arrive, so its followers see no reason for an election.
 func TestPrimaryBehindAnInboundFirewallIsReplaced(t *testing.T) {
 	t.Parallel()

@@ -12,7 +12,7 @@ import (
 )
 
 // awaitLinks waits until all running nodes are linked, but not for a heartbeat. Machine i must run the node with ID i.
-func (f *fleet) awaitLinks() {
+func awaitLinks(f *fleet) {
 	f.t.Helper()
 	poller := testwait.Poller{MinPause: time.Millisecond, MaxPause: time.Millisecond}
 	linked := poller.Holds(testwait.Timeout, func() bool {
@@ -31,7 +31,7 @@ func (f *fleet) awaitLinks() {
 	synctest.Wait() // the accepting side of the last link completes its handshake
 }
 
-func (f *fleet) expectAllAlive() {
+func expectAllAlive(f *fleet) {
 	f.t.Helper()
 	for on, s := range f.running {
 		for i := range f.running {
@@ -50,8 +50,8 @@ func TestNodeIsAliveBeforeItsFirstHeartbeat(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.start(i, founder(i, 3), slowTicks)
 		}
-		f.awaitLinks()
-		f.expectAllAlive()
+		awaitLinks(f)
+		expectAllAlive(f)
 
 		f.with(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateStream(ctx, "s")
@@ -70,7 +70,7 @@ func TestNodeIsAliveBeforeItsFirstHeartbeat(t *testing.T) {
 		f.kill(3)
 		f.await("n3 to count as dead", func() bool { return !f.running[1].Mesh.Node(3).Responds() && !f.running[2].Mesh.Node(3).Responds() })
 		f.start(3, founder(3, 3), slowTicks)
-		f.awaitLinks()
-		f.expectAllAlive()
+		awaitLinks(f)
+		expectAllAlive(f)
 	})
 }

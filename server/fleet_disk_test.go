@@ -1,12 +1,18 @@
 package server
 
 import (
+	"bytes"
 	"errors"
 	"path"
+	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
+	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 )
 
@@ -97,3 +103,90 @@ func (f *fleet) replaceWithFile(i int, dir string) {
 		f.t.Fatal(err)
 	}
 }
+
+// stored counts the messages of a node's first partition that a file system has.
+func stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
+	t.Helper()
+	dir = filepath.Join(dir, "streams", "0", "topics", "0", "partitions")
+	parts, err := fs.List(dir)
+	if err != nil {
+		return 0 // not durable itself
+	}
+	for _, p := range parts {
+		err := segment.Dump(fs, filepath.Join(dir, p.Name), func(item segment.DumpItem) error {
+			if r, ok := item.(*segment.DumpRecord); ok && r.DumpData != nil && !r.Corrupt() {
+				n += r.Count
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return n
+}
+
+// copyDirBetweenDisks replaces a directory on the disk of a stopped node by that of another.
+func (f *fleet) copyDirBetweenDisks(from, to int, dir string) {
+	entries, err := f.disks[from].List(dir)
+	err = errors.Join(err, f.disks[to].RemoveAll(dir), f.disks[to].MkdirAll(dir))
+	for _, e := range entries {
+		if name := filepath.Join(dir, e.Name); e.Dir {
+			f.copyDirBetweenDisks(from, to, name)
+		} else {
+			b, readErr := vfs.ReadFile(f.disks[from], name, 64<<20)
+			err = errors.Join(err, readErr, vfs.ReplaceFile(f.disks[to], name, b))
+		}
+	}
+	if err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// partitionFiles lists the files of a node's partitions whose paths contain a text.
+func (f *fleet) partitionFiles(i int, text string) (files []string) {
+	for dirs := []string{filepath.Join(dataDir, store.StreamsDir)}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := f.disks[i].List(dirs[0])
+		for _, e := range entries {
+			if name := filepath.Join(dirs[0], e.Name); e.Dir {
+				dirs = append(dirs, name)
+			} else if strings.Contains(name, text) {
+				files = append(files, name)
+			}
+		}
+	}
+	return files
+}
+
+// holds reports whether any file below a directory has a text in it.
+func holds(t testing.TB, fs vfs.FS, dir, text string) bool {
+	t.Helper()
+	entries, err := fs.List(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.ContainsFunc(entries, func(e vfs.DirEntry) bool {
+		name := filepath.Join(dir, e.Name)
+		if e.Dir {
+			return holds(t, fs, name, text)
+		}
+		b, err := vfs.ReadFile(fs, name, 1<<30)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return bytes.Contains(b, []byte(text))
+	})
+}
+
+// smallDisk is an in-memory disk of 32 MiB. A node fills an eighth of its disk with ballast, up to 64 MiB, and every clone copies that.
+func smallDisk(seed uint64) *vfs.Mem {
+	disk := vfs.NewMem(seed)
+	disk.SetCapacity(32 << 20)
+	return disk
+}
+
+// The table takes a third of a disk.
+const (
+	tableDisk = 6 << 20
+	tableKeys = 120
+)

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/wire"
@@ -122,76 +121,56 @@ func (f *fleet) wipe(nodes ...int) {
 	}
 }
 
-// cutLinks stops or resumes the traffic between node i and others. Clients still reach them all.
-func (f *fleet) cutLinks(on bool, i int, others ...int) {
-	for _, other := range others {
-		f.net.Cut(hostOf(i), hostOf(other), on)
-		f.net.Cut(hostOf(other), hostOf(i), on)
-	}
+// awaitFailureDetection waits until each running node knows a running metadata leader, and which of the others are down.
+func (f *fleet) awaitFailureDetection() {
+	f.t.Helper()
+	f.await("the detection of the failed nodes", func() bool {
+		for _, s := range f.running {
+			for i := range f.processes {
+				if s.Host.Alive(uint64(i)) != (f.running[i] != nil) {
+					return false
+				}
+			}
+			if f.running[int(s.Store.Metadata().Leadership().Leader)] == nil {
+				return false
+			}
+		}
+		return true
+	})
 }
 
-// with runs a client that knows the address of one node.
-func (f *fleet) with(i int, use func(context.Context, *client.Client) error) {
+// awaitReplicas waits until no group moves and the nodes hold these numbers of replicas, in ascending order.
+func (f *fleet) awaitReplicas(want ...int) {
 	f.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	c, err := client.New(client.Options{
-		Username: "iggy", Password: "iggy", Dialer: f.dialer(), Addresses: []string{hostOf(i) + ":8090"},
+	f.await(fmt.Sprint("replicas ", want), func() bool {
+		cat, held := f.running[1].Catalog(), make([]int, len(want))
+		for p := range cat.Replicated() {
+			if p.Moving() {
+				return false
+			}
+			for _, id := range p.Members {
+				held[id]++
+			}
+		}
+		slices.Sort(held)
+		return slices.Equal(held, want)
 	})
-	if err == nil {
-		defer c.Close()
-		if err = c.Connect(ctx); err == nil {
-			err = use(ctx, c)
+}
+
+// holdBackCatalog cuts a node off from the nodes 1 to last. The function that it returns ends the cut half a second later.
+func (f *fleet) holdBackCatalog(i, last int) (releaseSoon func()) {
+	cut := func(on bool) {
+		for other := 1; other <= last; other++ {
+			f.net.Cut(hostOf(other), hostOf(i), on)
+			f.net.Cut(hostOf(i), hostOf(other), on)
 		}
 	}
-	if err != nil {
-		f.t.Fatalf("client of n%d: %v", i, err)
-	}
+	cut(true)
+	return func() { time.AfterFunc(500*time.Millisecond, func() { cut(false) }) }
 }
 
-const joinPartitions = 4
-
-func (f *fleet) createTopic(i int) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		_, err := c.CreateStream(ctx, "s")
-		if err == nil {
-			_, err = c.CreateTopic(ctx, "s", "t", client.TopicConfig{Partitions: joinPartitions})
-		}
-		return err
-	})
-}
-
-// send appends a message to each partition, through node i.
-func (f *fleet) send(i int, text string) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		for p := range uint32(joinPartitions) {
-			if _, err := c.Send(ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte(text)}); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-// expect reads each partition through node i.
-func (f *fleet) expect(i int, want ...string) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		for p := range uint32(joinPartitions) {
-			polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Partition: p, Strategy: wire.FromFirst(), Count: 100})
-			if err != nil {
-				return err
-			}
-			var got []string
-			for m := range polled.Messages() {
-				got = append(got, string(m.Payload))
-			}
-			if !slices.Equal(got, want) {
-				return fmt.Errorf("partition %d has %q, want %q", p, got, want)
-			}
-		}
-		return nil
-	})
+// blockInbound drops the connections of nodes 2 and 3 to node 1, but not those of node 1 to them.
+func (f *fleet) blockInbound(on bool) {
+	f.net.Block(hostOf(2), hostOf(1), on)
+	f.net.Block(hostOf(3), hostOf(1), on)
 }

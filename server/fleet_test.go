@@ -2,23 +2,20 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
@@ -78,38 +75,10 @@ func inVirtualTime(t *testing.T, run func(*testing.T, *fleet)) {
 // unplanned elections, and assert no upper bound on time.
 func onEitherClock(t *testing.T, run func(*testing.T, *fleet)) {
 	t.Parallel()
-	if raceEnabled {
+	if testrace.Enabled {
 		run(t, newFleet(t))
 	} else {
 		inVirtualTime(t, run)
-	}
-}
-
-func hostOf(i int) string { return fmt.Sprint("127.0.0.", i) }
-
-func standalone(*Config) {}
-
-func first(c *Config) { c.Cluster.Enabled = true }
-
-// joining names the seeds by the address that their clients use.
-func joining(seeds ...int) func(*Config) {
-	return func(c *Config) {
-		c.Cluster.Enabled = true
-		for _, i := range seeds {
-			c.Cluster.Join = append(c.Cluster.Join, hostOf(i))
-		}
-	}
-}
-
-// founder is node i of the founders 1 to count.
-func founder(i, count int) func(*Config) {
-	return func(c *Config) {
-		c.Cluster.Enabled, c.ReplicaID = true, i-1
-		for id := range count {
-			c.Cluster.Nodes = append(c.Cluster.Nodes, config.Node{
-				Name: fmt.Sprint("n", id+1), Host: hostOf(id + 1), ReplicaID: uint8(id), Ports: config.Ports{TCP: 8090, Replica: 18090},
-			})
-		}
 	}
 }
 
@@ -213,76 +182,4 @@ func (f *fleet) kill(i int) {
 	delete(f.running, i)
 	f.disks[i] = f.processes[i].Kill(f.disks[i])
 	f.killed.Go(func() { _ = s.Close(context.Background()) }) // it cannot hand anything over
-}
-
-// peerDialer returns the dialer of a process, which obeys block.
-func (f *fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
-	return func(ctx context.Context, address string) (net.Conn, error) {
-		conn, err := p.Dial(ctx, address)
-		if err != nil {
-			return nil, err
-		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
-		var to int
-		if _, _ = fmt.Sscanf(address, "127.0.0.%d", &to); f.blocked[[2]int{i, to}] {
-			return nil, errors.Join(errors.New("blocked"), conn.Close())
-		}
-		return conn, nil
-	}
-}
-
-// block closes the connections that one node has opened to another and refuses new ones, or ends that. They carry the first node's
-// requests and their replies. Unlike with a cut of the network, both ends notice at once.
-func (f *fleet) block(from, to int, on bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.blocked[[2]int{from, to}] = on
-	for _, conn := range f.net.Conns(hostOf(from)) {
-		if on && conn.RemoteAddr().String() == hostOf(to)+":18090" {
-			_ = conn.Close()
-		}
-	}
-}
-
-// dialer returns the dialer of clients.
-func (f *fleet) dialer() simnet.Dialer { return f.net.Dialer("127.0.1.1") }
-
-// connect returns a Go client of the root user that knows the address of one node. It is closed when the test ends.
-func (f *fleet) connect(i int, opts ...client.Option) *client.Client {
-	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
-	defer cancel()
-	c, err := client.Connect(ctx, "iggy://iggy:iggy@"+hostOf(i)+":8090", append([]client.Option{client.WithDialer(f.dialer())}, opts...)...)
-	if err != nil {
-		f.t.Fatalf("connect to n%d: %v", i, err)
-	}
-	f.t.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
-// fleetListener has an address that knows its network, so that dialAddr works with simulated and real nodes alike.
-type fleetListener struct {
-	net.Listener
-
-	dial simnet.Dialer
-}
-
-type fleetAddr struct {
-	net.Addr
-
-	dial simnet.Dialer
-}
-
-func (l fleetListener) Addr() net.Addr { return fleetAddr{l.Listener.Addr(), l.dial} }
-
-func (f *fleet) listen(i, port int) net.Listener {
-	return fleetListener{f.net.Listen(fmt.Sprint(hostOf(i), ":", port)), f.dialer()}
-}
-
-func dialAddr(ctx context.Context, addr net.Addr) (net.Conn, error) {
-	if simulated, ok := addr.(fleetAddr); ok {
-		return simulated.dial(ctx, addr.String())
-	}
-	return new(net.Dialer).DialContext(ctx, "tcp", addr.String())
 }

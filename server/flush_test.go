@@ -1,35 +1,10 @@
 package server
 
 import (
-	"path/filepath"
 	"testing"
 
-	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// stored counts the messages of a node's first partition that a file system has.
-func stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
-	t.Helper()
-	dir = filepath.Join(dir, "streams", "0", "topics", "0", "partitions")
-	parts, err := fs.List(dir)
-	if err != nil {
-		return 0 // not durable itself
-	}
-	for _, p := range parts {
-		err := segment.Dump(fs, filepath.Join(dir, p.Name), func(item segment.DumpItem) error {
-			if r, ok := item.(*segment.DumpRecord); ok && r.DumpData != nil && !r.Corrupt() {
-				n += r.Count
-			}
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	return n
-}
 
 // TestFlush: whatever node is asked, when a flush is answered a quorum of the disks has what was acknowledged before, should all nodes
 // lose their power now.

@@ -10,7 +10,7 @@ import (
 )
 
 // restartSuperseded starts a founder again as soon as it has left its second cluster, as "whippet server" does.
-func (f *fleet) restartSuperseded(i, founders int) {
+func restartSuperseded(f *fleet, i, founders int) {
 	f.t.Helper()
 	if err := f.awaitFailure(i); !errors.Is(err, cluster.ErrSuperseded) {
 		f.t.Fatal(err)
@@ -44,7 +44,7 @@ func TestReplacementTakesNoEntriesFromSecondCluster(t *testing.T) {
 			f.net.Cut(hostOf(1), hostOf(i), true)
 		}
 		f.start(1, founder(1, 5))
-		f.restartSuperseded(early, 5)
+		restartSuperseded(f, early, 5)
 		time.Sleep(500 * time.Millisecond) // virtual: less than the pause between two dials
 		if f.running[early].Catalog().Bootstrapped() {
 			t.Fatalf("n%d has the catalog of the second cluster", early)
@@ -53,7 +53,7 @@ func TestReplacementTakesNoEntriesFromSecondCluster(t *testing.T) {
 			f.net.Cut(hostOf(1), hostOf(i), false)
 		}
 		for _, i := range others {
-			f.restartSuperseded(i, 5)
+			restartSuperseded(f, i, 5)
 		}
 		for _, s := range f.running { // some partitions have lost all their replicas, so not all nodes become ready
 			f.await("the survivor's topic", func() bool { return s.Catalog().KafkaTopic("s.t") != nil })

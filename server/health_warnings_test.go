@@ -18,7 +18,7 @@ func TestGrowingClusterWarnsOfTwoVotersAndStaysHealthy(t *testing.T) {
 			f.start(size, role)
 			f.settle()
 			f.await("the voters", func() bool { return len(f.running[size].Store.Metadata().Voters()) == size })
-			f.awaitLinks()
+			awaitLinks(f)
 			f.with(size, func(ctx context.Context, c *client.Client) error {
 				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
 				if err != nil {

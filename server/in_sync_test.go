@@ -13,27 +13,12 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// foundWithKafka starts three founders with a topic, all of whose partitions n1 leads.
-func (f *fleet) foundWithKafka() {
-	for i := 1; i <= 3; i++ {
-		f.start(i, founder(i, 3), withKafka)
-	}
-	f.settle()
-	f.createTopic(1)
-	f.send(1, "a")
-	for p := range joinPartitions {
-		f.await("a transfer", func() bool { return f.running[1].Lead(f.t.Context(), "s.t", p) == nil })
-	}
-}
-
-func (f *fleet) kafkaMetadataOn(i int) *kmsg.MetadataResponse {
+func kafkaMetadataOn(f *fleet, i int) *kmsg.MetadataResponse {
 	f.t.Helper()
 	c := f.kafkaClient(i)
 	defer c.Close()
@@ -45,26 +30,15 @@ func (f *fleet) kafkaMetadataOn(i int) *kmsg.MetadataResponse {
 }
 
 // listsInSync reports whether all running nodes list the brokers as the in-sync replicas of each partition.
-func (f *fleet) listsInSync(brokers ...int32) bool {
+func listsInSync(f *fleet, brokers ...int32) bool {
 	for i := range f.running {
-		for _, p := range f.kafkaMetadataOn(i).Topics[0].Partitions {
+		for _, p := range kafkaMetadataOn(f, i).Topics[0].Partitions {
 			if slices.Sort(p.ISR); !slices.Equal(p.ISR, brokers) {
 				return false
 			}
 		}
 	}
 	return true
-}
-
-func (f *fleet) verdictOn(i int) (v schema.ClusterHealth) {
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		if err == nil {
-			v = schema.ClusterHealthOf(info)
-		}
-		return err
-	})
-	return v
 }
 
 func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
@@ -89,14 +63,14 @@ func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				f.foundWithKafka()
-				if time.Sleep(10 * time.Second); !f.listsInSync(0, 1, 2) {
+				if time.Sleep(10 * time.Second); !listsInSync(f, 0, 1, 2) {
 					t.Fatal("idle replicas are out of sync")
 				}
 				heal := fault(f)
 				for range 2 { // the second time, the first announcement has expired
 					time.Sleep(7 * time.Second)
-					if v := f.verdictOn(2); !f.listsInSync(0, 1) || v.UnderReplicatedCount != joinPartitions || v.OfflineCount != 0 {
-						t.Fatalf("%+v, %+v", v, f.kafkaMetadataOn(2).Topics)
+					if v := f.verdictOn(2); !listsInSync(f, 0, 1) || v.UnderReplicatedCount != joinPartitions || v.OfflineCount != 0 {
+						t.Fatalf("%+v, %+v", v, kafkaMetadataOn(f, 2).Topics)
 					}
 				}
 				if p, err := f.connect(2).Placement(t.Context()); err != nil || p.UnderReplicated != joinPartitions {
@@ -107,12 +81,12 @@ func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 				}
 				f.await("a transfer", func() bool { return f.running[2].Lead(t.Context(), "s.t", 0) == nil })
 				for range 10 {
-					if time.Sleep(150 * time.Millisecond); !f.listsInSync(0, 1) {
-						t.Fatalf("after a transfer: %+v", f.kafkaMetadataOn(2).Topics)
+					if time.Sleep(150 * time.Millisecond); !listsInSync(f, 0, 1) {
+						t.Fatalf("after a transfer: %+v", kafkaMetadataOn(f, 2).Topics)
 					}
 				}
 				heal()
-				f.await("the recovery", func() bool { return f.verdictOn(2).Healthy && f.listsInSync(0, 1, 2) })
+				f.await("the recovery", func() bool { return f.verdictOn(2).Healthy && listsInSync(f, 0, 1, 2) })
 			})
 		})
 	}
@@ -123,12 +97,12 @@ func TestStoppedNodeIsUnlistedAtOnce(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.foundWithKafka()
 		f.stop(3)
-		if m := f.kafkaMetadataOn(2); len(m.Brokers) != 2 || !f.listsInSync(0, 1) {
+		if m := kafkaMetadataOn(f, 2); len(m.Brokers) != 2 || !listsInSync(f, 0, 1) {
 			t.Errorf("%+v", m)
 		}
 		f.start(3, founder(3, 3), withKafka)
 		f.settle()
-		f.await("its return", func() bool { return f.listsInSync(0, 1, 2) })
+		f.await("its return", func() bool { return listsInSync(f, 0, 1, 2) })
 	})
 }
 
@@ -143,7 +117,7 @@ func TestRestartedNodeIsNotListedBeforeItsReplicasRun(t *testing.T) {
 		f.start(3, founder(3, 3), withKafka)
 		for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
 			for i := 1; i <= 3; i++ {
-				for _, topic := range f.kafkaMetadataOn(i).Topics {
+				for _, topic := range kafkaMetadataOn(f, i).Topics {
 					if slices.Contains(topic.Partitions[0].ISR, 2) {
 						t.Fatalf("n%d lists n3 as in sync, %v after its start", i, time.Since(began))
 					}
@@ -243,7 +217,7 @@ func TestNodeWithoutKafkaListenerLeadsNothing(t *testing.T) {
 		f.stop(3)
 		f.start(3, founder(3, 3), withKafka, func(c *Config) { c.Kafka.Enabled = false })
 		time.Sleep(70 * time.Second) // the balancer's quiet period
-		if led, brokers := f.running[3].Store.Led(), f.kafkaMetadataOn(1).Brokers; len(led) > 0 || len(brokers) != 2 {
+		if led, brokers := f.running[3].Store.Led(), kafkaMetadataOn(f, 1).Brokers; len(led) > 0 || len(brokers) != 2 {
 			t.Fatalf("n3 leads %v, and the brokers are %v", led, brokers)
 		}
 		consume("after")
@@ -253,7 +227,7 @@ func TestNodeWithoutKafkaListenerLeadsNothing(t *testing.T) {
 		}
 		f.stop(3)
 		f.start(3, founder(3, 3), withKafka)
-		f.await("the recovery", func() bool { return f.verdictOn(1).Healthy && f.listsInSync(0, 1, 2) })
+		f.await("the recovery", func() bool { return f.verdictOn(1).Healthy && listsInSync(f, 0, 1, 2) })
 	})
 }
 
@@ -264,7 +238,7 @@ func TestNodeWithHungDiskIsAvoided(t *testing.T) {
 		r.delays[1].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
 		r.sendPersisted()
 		time.Sleep(4 * time.Second)
-		m, v := r.kafkaMetadataOn(2), r.verdictOn(2)
+		m, v := kafkaMetadataOn(r.failoverRig.fleet, 2), r.verdictOn(2)
 		if len(m.Brokers) != 2 || v.UnderReplicatedCount != 3 || len(v.Findings) != 1 || v.Findings[0].Node != "n1" {
 			t.Errorf("%+v, %+v", m, v)
 		}
@@ -280,18 +254,4 @@ func TestNodeWithHungDiskIsAvoided(t *testing.T) {
 			}
 		}
 	})
-}
-
-func TestMissingListeners(t *testing.T) {
-	nodes := []cluster.Node{
-		{Node: config.Node{ReplicaID: 0, Ports: config.Ports{Kafka: 1}}, Kafka: map[string]string{"external": "a:1", "new": "a:2"}},
-		{Node: config.Node{ReplicaID: 1, Ports: config.Ports{Kafka: 1}}, Kafka: map[string]string{"external": "b:1"}},
-		{Node: config.Node{ReplicaID: 2}},
-	}
-	all := []string{"", "external"}
-	for open := range len(all) + 1 {
-		if got := missingListeners(nodes, 2, all[:open]); !slices.Equal(got, all[open:]) {
-			t.Errorf("with %q: %q", all[:open], got)
-		}
-	}
 }

@@ -33,7 +33,7 @@ func plainProduce(bytes int, timeout time.Duration) *kmsg.ProduceRequest {
 }
 
 // wantStored reads a response that must be a success, and returns its offset.
-func (c *kafkaConn) wantStored() int64 {
+func wantStored(c *kafkaConn) int64 {
 	c.t.Helper()
 	resp, err := c.receive(smallProduce(-1))
 	if err != nil || produceCode(resp.(*kmsg.ProduceResponse)) != 0 {
@@ -49,12 +49,12 @@ func TestSlowReplicationDoesNotTimeOutPipelinedProduces(t *testing.T) {
 		for range 30 {
 			bulk.send(plainProduce(500<<10, 3*time.Second))
 		}
-		bulk.wantStored()
+		wantStored(bulk)
 		other := k.connect(k.leader("t", 0)())
 		other.send(plainProduce(1, 5*time.Second))
-		other.wantStored()
+		wantStored(other)
 		for range 29 {
-			bulk.wantStored()
+			wantStored(bulk)
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestProducesWaitForAFullQueue(t *testing.T) {
 			c.send(plainProduce(150<<10, time.Minute))
 		}
 		for _, c := range conns {
-			c.wantStored()
+			wantStored(c)
 		}
 	})
 }
@@ -95,7 +95,7 @@ func startHeldTable(f *fleet) (*rawKafka, *kafkaConn) {
 	k.fetch("table", 0)
 	for n := range tableKeys / 2 {
 		c.send(tableUpdate(n, time.Minute))
-		c.wantStored()
+		wantStored(c)
 	}
 	f.await("the first pass", func() bool { return f.running[1].CompactionStats().Passes > 0 })
 	return k, c
@@ -109,14 +109,14 @@ func tableUpdate(n int, timeout time.Duration) *kmsg.ProduceRequest {
 }
 
 // updateUntilRefused returns the first error code.
-func (c *kafkaConn) updateUntilRefused() (code int16) {
+func updateUntilRefused(c *kafkaConn) (code int16) {
 	for n := 0; code == 0 && n < 3*tableKeys; n++ {
 		code = c.produce(tableUpdate(n, time.Minute))
 	}
 	return code
 }
 
-func (c *kafkaConn) wantNoFurtherUpdate() {
+func wantNoFurtherUpdate(c *kafkaConn) {
 	c.t.Helper()
 	successor := tableUpdate(0, time.Minute)
 	c.send(successor)
@@ -134,21 +134,21 @@ func TestHoldRefusesOnePartitionUntilTheConnectionEnds(t *testing.T) {
 		}})
 		k.fetch("t", 0)
 		began := time.Now()
-		k.want("the held batch", c.updateUntilRefused(), kerr.KafkaStorageError)
+		k.want("the held batch", updateUntilRefused(c), kerr.KafkaStorageError)
 		for range 5 {
 			k.want("a successor", c.produce(tableUpdate(0, time.Minute)), kerr.KafkaStorageError)
 			c.send(plainProduce(1, time.Minute))
-			c.wantStored()
+			wantStored(c)
 		}
 		if took := time.Since(began); took < time.Second/2 || took > 3*time.Second {
 			t.Errorf("the connection waited for %v", took)
 		}
 		time.Sleep(40 * time.Second) // virtual; the lag ends
 		k.want("a successor after the hold", c.produce(tableUpdate(0, time.Minute)), kerr.KafkaStorageError)
-		c.wantNoFurtherUpdate()
+		wantNoFurtherUpdate(c)
 		c = k.connect(k.seed)
 		c.send(tableUpdate(0, time.Minute))
-		c.wantStored()
+		wantStored(c)
 	})
 }
 
@@ -158,7 +158,7 @@ func TestNothingOvertakesAnUpdateThatAFullDiskRefuses(t *testing.T) {
 		k, c := startHeldTable(f)
 		f.disks[1].SetCapacity(f.disks[1].Used() + f.running[1].Host.Metrics().Reserve - 1<<10)
 		f.await("a full disk", f.running[1].Host.SpaceLow)
-		k.want("the refused batch", c.updateUntilRefused(), kerr.KafkaStorageError)
-		c.wantNoFurtherUpdate()
+		k.want("the refused batch", updateUntilRefused(c), kerr.KafkaStorageError)
+		wantNoFurtherUpdate(c)
 	})
 }

@@ -80,7 +80,7 @@ func TestKafkaFetchSessionEqualsFullFetches(t *testing.T) {
 				k.want("EndTxn", producer.end(5, rng.IntN(2) == 0), nil)
 				sequences = [3]int32{}
 			case event < 58:
-				k.deleteRecords(position{at.topic, at.partition, -1})
+				deleteRecords(k, position{at.topic, at.partition, -1})
 			case event < 64:
 				n.move(stream, wire.Name(at.topic), uint32(at.partition), max(0, rng.IntN(8)-5))
 			case event < 65:

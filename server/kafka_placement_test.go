@@ -67,7 +67,7 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 }
 
 // countBrokers returns how many brokers the first node lists to a client.
-func (f *fleet) countBrokers(software, version string) int {
+func countBrokers(f *fleet, software, version string) int {
 	f.t.Helper()
 	c := f.kafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
 	defer c.Close()
@@ -87,10 +87,10 @@ func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
 		}
 		f.settle()
 		f.stop(3)
-		eventually(t, func() bool { return f.countBrokers("apache-kafka-java", "4.4.0") == 2 })
+		eventually(t, func() bool { return countBrokers(f, "apache-kafka-java", "4.4.0") == 2 })
 		for _, want := range []int{3, 3, 2} {
 			for software, version := range map[string]string{"librdkafka": "2.16.0", "confluent-kafka-go": "2.16.0", "binding": "1-rdkafka-2"} {
-				if got := f.countBrokers(software, version); got != want {
+				if got := countBrokers(f, software, version); got != want {
 					t.Errorf("%s sees %d brokers, want %d", software, got, want)
 				}
 			}
@@ -109,9 +109,9 @@ func TestReturningNodeListsUnheardPeersForLibrdkafka(t *testing.T) {
 		f.settle()
 		check := func(after string) {
 			eventually(t, func() bool {
-				return f.running[1].Broker.Standing().SeesQuorum() && f.countBrokers("apache-kafka-java", "4.4.0") == 2
+				return f.running[1].Broker.Standing().SeesQuorum() && countBrokers(f, "apache-kafka-java", "4.4.0") == 2
 			})
-			if got := f.countBrokers("librdkafka", "2.16.0"); got != 3 {
+			if got := countBrokers(f, "librdkafka", "2.16.0"); got != 3 {
 				t.Errorf("after %s: librdkafka sees %d brokers, want 3", after, got)
 			}
 		}
@@ -126,7 +126,7 @@ func TestReturningNodeListsUnheardPeersForLibrdkafka(t *testing.T) {
 		check("an isolation")
 
 		time.Sleep(35 * time.Second)
-		if got := f.countBrokers("librdkafka", "2.16.0"); got != 2 {
+		if got := countBrokers(f, "librdkafka", "2.16.0"); got != 2 {
 			t.Errorf("in the end librdkafka sees %d brokers, want 2", got)
 		}
 	})

@@ -45,7 +45,7 @@ func TestRaisedRetentionAppliesBeforeTheOldLimit(t *testing.T) {
 	short, long := inImage(t, listeners, roll, "KAFKA_LOG_RETENTION_MS=15000"), inImage(t, listeners, roll, "KAFKA_LOG_RETENTION_MS=604800000")
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1, short)
-		n := &tenants{f, f.connect(1)}
+		n := &tenants{fleet: f, root: f.connect(1)}
 		n.check(errorOnly(n.root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
 		n.check(errorOnly(n.root.Send(t.Context(), "kafka", "orders", wire.PartitionID(0), client.Message{Payload: []byte("kept")})))
 		f.stop(1)
@@ -69,7 +69,7 @@ func TestTopicsFollowTheVariablesOfUp(t *testing.T) {
 	conflicting := inImage(t, "KAFKA_LOG_CLEANER_MIN_COMPACTION_LAG_MS=9000")
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1, limited)
-		n := &tenants{f, f.connect(1)}
+		n := &tenants{fleet: f, root: f.connect(1)}
 		n.check(errorOnly(n.root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
 		f.stop(1)
 		f.start(1, none)

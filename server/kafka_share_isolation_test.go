@@ -14,7 +14,7 @@ func TestShareConsumerHoldsOneIsolatedRecordAcrossNodes(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, k := startRawKafka(f)
-		k.wantErrors("configs", alterGroupConfigs(wire.QueueStart+"=earliest", wire.QueueMaxDeliveries+"=2"))
+		wantErrors(k, "configs", alterGroupConfigs(wire.QueueStart+"=earliest", wire.QueueMaxDeliveries+"=2"))
 		next := (k.metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
 		if k.metadata("t").Topics[0].Partitions[1].Leader != next {
 			n.move(wire.Name(metadata.KafkaStream), wire.Name("t"), 1, int(next))

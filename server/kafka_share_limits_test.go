@@ -18,7 +18,7 @@ func TestShareGroupSeeksByRecordTime(t *testing.T) {
 		t.Run(start, func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				n, k := startShareNode(f)
-				k.wantErrors("the start", alterGroupConfigs(wire.QueueStart+"="+start))
+				wantErrors(k, "the start", alterGroupConfigs(wire.QueueStart+"="+start))
 				producer, now := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner())), time.Now()
 				defer producer.Close()
 				for i, value := range []string{"older", "old", "new", "ahead"} {

@@ -141,14 +141,14 @@ var (
 )
 
 // wantShareGroup compares the listed type and state of "g", and the start offset and lag of each partition.
-func (k *rawKafka) wantShareGroup(want string) {
+func wantShareGroup(k *rawKafka, want string) {
 	k.t.Helper()
 	got := ""
-	for _, g := range k.wantErrors("list", &kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse).Groups {
+	for _, g := range wantErrors(k, "list", &kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse).Groups {
 		got += g.GroupType + " " + g.GroupState
 	}
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Version: 1, Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "g"}}}
-	for _, t := range k.wantErrors("offsets", req).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics {
+	for _, t := range wantErrors(k, "offsets", req).(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0].Topics {
 		for _, p := range t.Partitions {
 			got += fmt.Sprintf(" %d+%d", p.StartOffset, p.Lag)
 		}
@@ -163,18 +163,18 @@ func TestShareGroupAcrossNodes(t *testing.T) {
 		n, k := startRawKafka(f)
 		for partition := range int32(3) {
 			f.produceJobs(partition, "a", "b", "c")
-			k.wantErrors("reset", alterShareOffset(partition, int64(partition)))
+			wantErrors(k, "reset", alterShareOffset(partition, int64(partition)))
 		}
-		k.wantErrors("an unknown partition", alterShareOffset(3, 0), kerr.UnknownTopicOrPartition)
-		k.wantErrors("a negative offset", alterShareOffset(0, -1), kerr.OffsetOutOfRange)
-		k.wantErrors("join", shareHeartbeatOf(0))
+		wantErrors(k, "an unknown partition", alterShareOffset(3, 0), kerr.UnknownTopicOrPartition)
+		wantErrors(k, "a negative offset", alterShareOffset(0, -1), kerr.OffsetOutOfRange)
+		wantErrors(k, "join", shareHeartbeatOf(0))
 		for _, req := range []kmsg.Request{alterShareOffset(0, 0), deleteShareOffsets, deleteShareGroup} {
-			k.wantErrors("with a member", req, kerr.NonEmptyGroup)
+			wantErrors(k, "with a member", req, kerr.NonEmptyGroup)
 		}
 		c := k.shareConsumer("m")
 		c.fetch("a:1 b:1 c:1")
 		c.fetch("", shareAcks(1, shareAccept))
-		k.wantShareGroup("share Stable 0+2 1+2 2+1")
+		wantShareGroup(k, "share Stable 0+2 1+2 2+1")
 
 		next := (k.metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
 		n.move(wire.Name(metadata.KafkaStream), wire.Name("t"), 0, int(next))
@@ -184,12 +184,12 @@ func TestShareGroupAcrossNodes(t *testing.T) {
 		}
 		k.shareConsumer("m").fetch("a:1 c:1")
 
-		k.wantErrors("leave", shareHeartbeatOf(-1))
-		k.wantErrors("deleting the offsets", deleteShareOffsets)
-		k.wantShareGroup("share Empty")
-		k.wantErrors("deleting the group", deleteShareGroup)
-		k.wantShareGroup("")
-		k.wantErrors("deleting it again", deleteShareGroup, kerr.GroupIDNotFound)
+		wantErrors(k, "leave", shareHeartbeatOf(-1))
+		wantErrors(k, "deleting the offsets", deleteShareOffsets)
+		wantShareGroup(k, "share Empty")
+		wantErrors(k, "deleting the group", deleteShareGroup)
+		wantShareGroup(k, "")
+		wantErrors(k, "deleting it again", deleteShareGroup, kerr.GroupIDNotFound)
 	})
 }
 
@@ -209,11 +209,11 @@ func TestShareGroupIsAQueue(t *testing.T) {
 		c.fetch("b:1")
 		n.check(q.Acknowledge(t.Context(), received[0].Release(time.Second, nil)))
 		c.fetch("a:2", shareWaiting, shareAcks(1, shareAccept))
-		k.wantShareGroup("share Empty 0+1 0+0 0+0")
+		wantShareGroup(k, "share Empty 0+1 0+0 0+0")
 
 		n.check(n.root.PurgeTopic(t.Context(), metadata.KafkaStream, "t"))
 		c.fetch("ack:UNKNOWN_TOPIC_ID UNKNOWN_TOPIC_ID", shareAcks(0, shareAccept))
-		k.wantErrors("DeleteGroups", deleteShareGroup)
+		wantErrors(k, "DeleteGroups", deleteShareGroup)
 		if queues, err := n.root.AllQueues(t.Context()); err != nil || len(queues) > 0 {
 			t.Errorf("queues %v, error %v", queues, err)
 		}
@@ -232,18 +232,18 @@ func TestShareGroupPermissions(t *testing.T) {
 			return n.rawKafka(name)
 		}
 		worker, outsider := user("worker", wire.GlobalPermissions{PollMessages: true}), user("outsider", wire.GlobalPermissions{})
-		worker.wantErrors("a join of a group that another user has configured", shareHeartbeatOf(0))
+		wantErrors(worker, "a join of a group that another user has configured", shareHeartbeatOf(0))
 		worker.shareConsumer("m").fetch("a:1")
-		outsider.wantErrors("removing a member", shareHeartbeatOf(-1), kerr.GroupAuthorizationFailed)
-		outsider.wantErrors("describing", &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}, kerr.GroupAuthorizationFailed)
+		wantErrors(outsider, "removing a member", shareHeartbeatOf(-1), kerr.GroupAuthorizationFailed)
+		wantErrors(outsider, "describing", &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}, kerr.GroupAuthorizationFailed)
 		c := root.shareConsumer("x")
 		c.kafkaConn = outsider.at(outsider.seed)
 		c.fetch("TOPIC_AUTHORIZATION_FAILED")
-		worker.wantErrors("leave", shareHeartbeatOf(-1))
+		wantErrors(worker, "leave", shareHeartbeatOf(-1))
 		for _, req := range []kmsg.Request{alterShareOffset(0, 1), deleteShareOffsets, deleteShareGroup, alterGroupConfigs(wire.QueueStart)} {
-			worker.wantErrors(kmsg.NameForKey(req.Key()), req, kerr.GroupAuthorizationFailed)
+			wantErrors(worker, kmsg.NameForKey(req.Key()), req, kerr.GroupAuthorizationFailed)
 		}
-		worker.wantShareGroup("share Empty 0+1 0+0 0+0")
+		wantShareGroup(worker, "share Empty 0+1 0+0 0+0")
 	})
 }
 
@@ -257,7 +257,7 @@ func TestShareGroupConfigs(t *testing.T) {
 				{ResourceType: group, ResourceName: "g"},
 			}}
 			got := ""
-			for _, c := range k.wantErrors("describing", req).(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
+			for _, c := range wantErrors(k, "describing", req).(*kmsg.DescribeConfigsResponse).Resources[0].Configs {
 				if c.Source == kmsg.ConfigSourceGroupConfig {
 					got += c.Name + "=" + *c.Value
 				}
@@ -266,24 +266,24 @@ func TestShareGroupConfigs(t *testing.T) {
 				t.Errorf("the group sets %q, want %q", got, want)
 			}
 		}
-		k.wantErrors("deleting a config", alterGroupConfigs(wire.QueueStart))
+		wantErrors(k, "deleting a config", alterGroupConfigs(wire.QueueStart))
 		for _, validateOnly := range []bool{false, true} {
 			for _, config := range []string{"share.isolation.level=read_uncommitted", "nope=1", wire.QueueLockDuration + "=soon"} {
 				req := alterGroupConfigs(wire.QueueMaxDeliveries, config)
 				req.ValidateOnly = validateOnly
-				k.wantErrors(config, req, kerr.InvalidConfig)
+				wantErrors(k, config, req, kerr.InvalidConfig)
 			}
 		}
 		valid := alterGroupConfigs(wire.QueueMaxDeliveries + "=9")
 		valid.ValidateOnly = true
-		k.wantErrors("validating", valid)
+		wantErrors(k, "validating", valid)
 		wantSet("share.delivery.count.limit=3")
-		k.wantErrors("replacing all", &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
+		wantErrors(k, "replacing all", &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 			ResourceType: group, ResourceName: "g", Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: wire.QueueBackoff, Value: new("5")}},
 		}}})
 		wantSet("whippet.backoff.ms=5")
 		list := &kmsg.ListConfigResourcesRequest{Version: 1, ResourceTypes: []int8{int8(group)}}
-		if got := k.wantErrors("listing", list).(*kmsg.ListConfigResourcesResponse).ConfigResources; len(got) != 1 || got[0].Name != "g" {
+		if got := wantErrors(k, "listing", list).(*kmsg.ListConfigResourcesResponse).ConfigResources; len(got) != 1 || got[0].Name != "g" {
 			t.Errorf("listed %v", got)
 		}
 	})
@@ -313,7 +313,7 @@ func TestWaitingShareFetchSeesChanges(t *testing.T) {
 			c.send(c.request(shareWaiting))
 		}
 		time.Sleep(time.Second)
-		k.wantErrors("a close over another connection",
+		wantErrors(k, "a close over another connection",
 			&kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: new("g"), MemberID: &closed.member, ShareSessionEpoch: -1})
 		n.check(cmp.Or(gone.Close(), n.root.UpdatePermissions(t.Context(), "tenant", new(wire.Permissions))))
 		f.produceJobs(0, "a")

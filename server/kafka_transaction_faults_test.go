@@ -2,10 +2,8 @@ package server
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -18,16 +16,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func kafkaAddressOf(node int) string { return hostOf(node) + ":9092" }
-
-// nodeAt is the inverse of kafkaAddressOf.
-func nodeAt(address string) (node int) {
-	_, _ = fmt.Sscanf(address, "127.0.0.%d", &node) // the address is one of the fleet
-	return node
-}
-
 // idAwayFrom returns a transactional id whose coordinator is not on a node.
-func (k *rawKafka) idAwayFrom(node int) string {
+func idAwayFrom(k *rawKafka, node int) string {
 	for i := range 100 {
 		if id := fmt.Sprint("id-", i); nodeAt(k.coordinator(transactionKey, id)()) != node {
 			return id
@@ -35,15 +25,6 @@ func (k *rawKafka) idAwayFrom(node int) string {
 	}
 	k.t.Fatalf("n%d leads all coordinators", node)
 	return ""
-}
-
-// wantClosedBy expects a request to close its connection without a response.
-func (c *kafkaConn) wantClosedBy(req kmsg.Request) {
-	c.t.Helper()
-	c.send(req)
-	if resp, err := c.receive(req); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		c.t.Errorf("%s on an old connection: got %+v and %v, want a closed connection", kmsg.NameForKey(req.Key()), resp, err)
-	}
 }
 
 // KAFKA-17754: the client has given up on a connection and repeated its request on another. The first attempt arrives much later.
@@ -88,7 +69,7 @@ func TestKafkaTransactionSurvivesItsCoordinator(t *testing.T) {
 	for _, endVersion := range []int16{4, 5} {
 		inVirtualTime(t, func(t *testing.T, f *fleet) {
 			n, k := startRawKafka(f)
-			p := k.producer(k.idAwayFrom(0))
+			p := k.producer(idAwayFrom(k, 0))
 			for partition := range int32(3) {
 				k.want("produce", p.produce(12, partition, 0, "a"), nil)
 			}
@@ -122,7 +103,7 @@ func TestKafkaTransactionSurvivesItsCoordinator(t *testing.T) {
 }
 
 // createTopicOn creates a topic of two partitions, whose only replicas are on one node.
-func (k *rawKafka) createTopicOn(name string, node int32) {
+func createTopicOn(k *rawKafka, name string, node int32) {
 	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	topic.ReplicaAssignment = []kmsg.CreateTopicsRequestTopicReplicaAssignment{
 		{Partition: 0, Replicas: []int32{node}}, {Partition: 1, Replicas: []int32{node}},
@@ -136,8 +117,8 @@ func TestKafkaTransactionAwaitsAParticipant(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
-		p := k.producer(k.idAwayFrom(2))
+		createTopicOn(k, "alone", 2)
+		p := k.producer(idAwayFrom(k, 2))
 		p.topic = "alone"
 		k.want("produce", p.produce(12, 0, 0, "a"), nil)
 		n.halt(2)
@@ -172,8 +153,8 @@ func TestKafkaProduceWithoutTheCoordinator(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		_, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
-		p := k.producer(k.idAwayFrom(2))
+		createTopicOn(k, "alone", 2)
+		p := k.producer(idAwayFrom(k, 2))
 		p.topic = "alone"
 		k.want("produce", p.produce(12, 0, 0, "a"), nil)
 
@@ -209,7 +190,7 @@ func TestKafkaTransactionOnNodeThatHasMissedTheTopic(t *testing.T) {
 		n, k := startRawKafka(f)
 		leader := n.leader()
 		k.seed = kafkaAddressOf(leader)
-		p := k.producer(k.idAwayFrom(leader))
+		p := k.producer(idAwayFrom(k, leader))
 		p.topic = "new"
 		lagging := nodeAt(p.ownCoordinator()())
 		adding, committing := k.at(kafkaAddressOf(lagging)), k.connect(kafkaAddressOf(lagging))
@@ -282,9 +263,9 @@ func TestKafkaTransactionPermissions(t *testing.T) {
 		} {
 			root.want(api+" with another user's id", code, kerr.TransactionalIDAuthorizationFailed)
 		}
-		root.want("DescribeProducers", bob.describeProducers("t", 0).ErrorCode, kerr.TopicAuthorizationFailed)
+		root.want("DescribeProducers", describeProducers(bob, "t", 0).ErrorCode, kerr.TopicAuthorizationFailed)
 		for k, want := range map[*rawKafka][]string{alice: {"alice's"}, bob: nil, root: {"alice's", "root's"}} {
-			if got, _ := k.listTransactions(func(*kmsg.ListTransactionsRequest) {}); !slices.Equal(got, want) {
+			if got, _ := listTransactions(k, func(*kmsg.ListTransactionsRequest) {}); !slices.Equal(got, want) {
 				t.Errorf("%q lists %q, want %q", k.login, got, want)
 			}
 		}

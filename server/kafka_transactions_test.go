@@ -47,7 +47,7 @@ func TestKafkaTransactionRequests(t *testing.T) {
 }
 
 // transactionVersion returns the finalized level of transaction.version, or 0.
-func (k *rawKafka) transactionVersion(address string, version int16) int16 {
+func transactionVersion(k *rawKafka, address string, version int16) int16 {
 	req := &kmsg.ApiVersionsRequest{Version: version, ClientSoftwareName: "raw", ClientSoftwareVersion: "1"}
 	resp := k.at(address).call(req).(*kmsg.ApiVersionsResponse)
 	for _, f := range resp.FinalizedFeatures {
@@ -60,7 +60,7 @@ func (k *rawKafka) transactionVersion(address string, version int16) int16 {
 
 func checkFeatures(k *rawKafka) {
 	for version, want := range []int16{0, 0, 0, 2, 2} {
-		if got := k.transactionVersion(k.seed, int16(version)); got != want {
+		if got := transactionVersion(k, k.seed, int16(version)); got != want {
 			k.t.Errorf("ApiVersions %d has transaction.version %d, want %d", version, got, want)
 		}
 	}
@@ -403,7 +403,7 @@ func checkLaterOffsetChanges(k *rawKafka) {
 	}
 }
 
-func (k *rawKafka) describeProducers(topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
+func describeProducers(k *rawKafka, topic string, partition int32) kmsg.DescribeProducersResponseTopicPartition {
 	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: topic, Partitions: []int32{partition}}}}
 	code := func(r *kmsg.DescribeProducersResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 	return routed(k, k.leader("t", 0), req, code).Topics[0].Partitions[0]
@@ -429,7 +429,7 @@ func checkDescribeTransactions(k *rawKafka) {
 	}
 	wantProducer := func(start int64) {
 		k.t.Helper()
-		active := k.describeProducers("t", 0).ActiveProducers
+		active := describeProducers(k, "t", 0).ActiveProducers
 		if len(active) != 1 || active[0].ProducerID != p.id || active[0].ProducerEpoch != int32(p.epoch) || active[0].LastSequence != 1 ||
 			active[0].LastTimestamp < began || active[0].LastTimestamp > time.Now().UnixMilli() || active[0].CurrentTxnStartOffset != start {
 			k.t.Errorf("got %+v, want producer %d with a transaction at %d", active, p.id, start)
@@ -442,12 +442,12 @@ func checkDescribeTransactions(k *rawKafka) {
 		k.t.Errorf("the completed transaction: %+v", got)
 	}
 	wantProducer(-1)
-	k.want("an unknown topic", k.describeProducers("missing", 0).ErrorCode, kerr.UnknownTopicOrPartition)
-	k.want("an unknown partition", k.describeProducers("t", 3).ErrorCode, kerr.UnknownTopicOrPartition)
+	k.want("an unknown topic", describeProducers(k, "missing", 0).ErrorCode, kerr.UnknownTopicOrPartition)
+	k.want("an unknown partition", describeProducers(k, "t", 3).ErrorCode, kerr.UnknownTopicOrPartition)
 }
 
 // listTransactions asks all nodes. It returns their ids, sorted, and the last response.
-func (k *rawKafka) listTransactions(change func(*kmsg.ListTransactionsRequest)) (ids []string, resp *kmsg.ListTransactionsResponse) {
+func listTransactions(k *rawKafka, change func(*kmsg.ListTransactionsRequest)) (ids []string, resp *kmsg.ListTransactionsResponse) {
 	req := &kmsg.ListTransactionsRequest{Version: 2, DurationFilterMillis: -1}
 	change(req)
 	for _, b := range k.metadata("t").Brokers {
@@ -480,14 +480,14 @@ func checkListTransactions(k *rawKafka) {
 		"pattern":          {func(r *request) { r.TransactionalIDPattern = new("open-.*") }, []string{"open-old", "open-recent"}},
 		"part of an id":    {func(r *request) { r.TransactionalIDPattern = new("open|empty") }, []string{"empty"}},
 	} {
-		if got, _ := k.listTransactions(tc.change); !slices.Equal(got, tc.want) {
+		if got, _ := listTransactions(k, tc.change); !slices.Equal(got, tc.want) {
 			k.t.Errorf("%s: got %q, want %q", what, got, tc.want)
 		}
 	}
-	_, resp := k.listTransactions(func(r *request) { r.StateFilters = []string{"Ongoing", "Dead", "other"} })
+	_, resp := listTransactions(k, func(r *request) { r.StateFilters = []string{"Ongoing", "Dead", "other"} })
 	if !slices.Equal(resp.UnknownStateFilters, []string{"other"}) {
 		k.t.Errorf("unknown states: %q", resp.UnknownStateFilters)
 	}
-	_, resp = k.listTransactions(func(r *request) { r.TransactionalIDPattern = new("a)(b") })
+	_, resp = listTransactions(k, func(r *request) { r.TransactionalIDPattern = new("a)(b") })
 	k.want("an invalid pattern", resp.ErrorCode, kerr.InvalidRegularExpression)
 }

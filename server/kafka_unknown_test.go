@@ -15,18 +15,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// seekToStart creates a Kafka group on the topic, and returns its coordinator.
-func (f *farTopic) seekToStart(group string) metadata.GroupRef {
-	f.t.Helper()
-	_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
-	var change wire.KafkaGroupChange
-	f.must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekStart, Topics: []wire.KafkaPartitions{{Topic: topic.Kafka.Name}}}, &change)
-	if err := change.Err(); err != nil {
-		f.t.Fatal(err)
-	}
-	return metadata.CoordinatorRef(f.s[f.entry].Machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
-}
-
 func sampleLag(s *fleetNode) []admin.TopicLag {
 	lags, _ := s.Admin.SampleLag()
 	return lags

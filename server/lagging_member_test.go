@@ -10,18 +10,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// holdBackCatalog cuts a node off from the nodes 1 to last. The function that it returns ends the cut half a second later.
-func (f *fleet) holdBackCatalog(i, last int) (releaseSoon func()) {
-	cut := func(on bool) {
-		for other := 1; other <= last; other++ {
-			f.net.Cut(hostOf(other), hostOf(i), on)
-			f.net.Cut(hostOf(i), hostOf(other), on)
-		}
-	}
-	cut(true)
-	return func() { time.AfterFunc(500*time.Millisecond, func() { cut(false) }) }
-}
-
 // The node has missed the topic, and its links to the other nodes have timed out.
 func TestNodeThatWasCutOffRefusesToDiscardHealthyPartition(t *testing.T) {
 	t.Parallel()

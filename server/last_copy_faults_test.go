@@ -18,14 +18,14 @@ import (
 )
 
 // stopAbruptly stops a node, and keeps its disk as a kill leaves it.
-func (f *fleet) stopAbruptly(i int) {
+func stopAbruptly(f *fleet, i int) {
 	killed := f.disks[i].KillClone()
 	f.stop(i)
 	f.disks[i] = killed
 }
 
 // startWithUnreadableLogs starts the first node. Until heal is called, it can read only the headers of the segments below a directory.
-func (f *fleet) startWithUnreadableLogs(dir string) (heal func(), err error) {
+func startWithUnreadableLogs(f *fleet, dir string) (heal func(), err error) {
 	const segmentHeader = 128
 	var healed atomic.Bool
 	f.fault = func(op vfs.Op) error {
@@ -40,7 +40,7 @@ func (f *fleet) startWithUnreadableLogs(dir string) (heal func(), err error) {
 	return func() { healed.Store(true) }, err
 }
 
-func (f *fleet) createPersistedTopic() {
+func createPersistedTopic(f *fleet) {
 	f.t.Helper()
 	f.with(1, func(ctx context.Context, c *client.Client) error {
 		_, err := c.CreateStream(ctx, "s")
@@ -52,7 +52,7 @@ func (f *fleet) createPersistedTopic() {
 }
 
 // losePowerAndPartitions stops a node as a power failure does, after which its partitions' directories are gone.
-func (f *fleet) losePowerAndPartitions(i int) {
+func losePowerAndPartitions(f *fleet, i int) {
 	crashed := f.disks[i].RemountClone(1)
 	f.stop(i)
 	f.disks[i] = crashed
@@ -68,10 +68,10 @@ func TestUnreadableLogIsKeptWhenAVoterIsDeclaredDead(t *testing.T) {
 		f.grow(3)
 		f.stop(2)
 		f.send(1, "b")
-		f.stopAbruptly(1)
+		stopAbruptly(f, 1)
 		f.stop(3)
 		f.start(2, joining(1))
-		heal, err := f.startWithUnreadableLogs(store.StreamsDir)
+		heal, err := startWithUnreadableLogs(f, store.StreamsDir)
 		if err != nil {
 			f.t.Fatal(err)
 		}
@@ -95,8 +95,8 @@ func TestUnreadableMetadataOfTheOnlyVoterIsKept(t *testing.T) {
 			t.Fatalf("the metadata has the assignment %v", p.Assignment())
 		}
 		f.with(1, func(ctx context.Context, c *client.Client) error { return errorOf(c.CreateStream(ctx, "acknowledged")) })
-		f.stopAbruptly(1)
-		heal, err := f.startWithUnreadableLogs("metadata")
+		stopAbruptly(f, 1)
+		heal, err := startWithUnreadableLogs(f, "metadata")
 		if !errors.Is(err, syscall.EIO) {
 			t.Errorf("start: %v", err)
 		}
@@ -117,11 +117,11 @@ func TestMissingPersistedPartitionIsLostAfterAPowerFailure(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1, standalone)
-		f.createPersistedTopic()
+		createPersistedTopic(f)
 		f.send(1, "a")
-		f.losePowerAndPartitions(1)
+		losePowerAndPartitions(f, 1)
 		f.start(1, standalone)
-		if _, err := f.pollWithoutRouting(1, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
+		if _, err := pollWithoutRouting(f, 1, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
 			t.Errorf("poll: %v", err)
 		}
 	})
@@ -135,11 +135,11 @@ func TestMissingPersistedReplicaElectsNoLaggingOne(t *testing.T) {
 		f.start(2, joining(1))
 		f.start(3, joining(1))
 		f.settle()
-		f.createPersistedTopic()
+		createPersistedTopic(f)
 		f.send(1, "a")
 		f.stop(2)
 		f.send(1, "b")
-		f.losePowerAndPartitions(1)
+		losePowerAndPartitions(f, 1)
 		f.stop(3)
 		f.start(1, first)
 		f.start(2, joining(1))
@@ -163,7 +163,7 @@ func TestNewPersistedPartitionSurvivesAPowerFailure(t *testing.T) {
 			return nil
 		}
 		f.start(1, standalone)
-		f.createPersistedTopic()
+		createPersistedTopic(f)
 		f.expect(1)
 		for _, crashed := range *crashes.Load() {
 			f.stop(1)
@@ -186,7 +186,7 @@ func TestRestartedCoordinatorWithoutALeaderIsNotEmpty(t *testing.T) {
 		if offsets, err := f.running[1].LocalKafkaOffsets(t.Context(), coordinator); err != nil || len(offsets) != 1 {
 			t.Fatalf("%d offsets, %v", len(offsets), err)
 		}
-		f.stopAbruptly(1)
+		stopAbruptly(f, 1)
 		f.stop(2)
 		f.stop(3)
 		f.start(1, first)
@@ -197,7 +197,7 @@ func TestRestartedCoordinatorWithoutALeaderIsNotEmpty(t *testing.T) {
 			return nil
 		}
 		f.start(2, joining(1))
-		f.await("the partitions", func() bool { return errorOf(f.pollWithoutRouting(1, 0)) == nil })
+		f.await("the partitions", func() bool { return errorOf(pollWithoutRouting(f, 1, 0)) == nil })
 		if offsets, err := f.running[1].LocalKafkaOffsets(t.Context(), coordinator); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("%d offsets, %v", len(offsets), err)
 		}

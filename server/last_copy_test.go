@@ -57,23 +57,8 @@ func TestUnreadableOnlyCopyKeepsItsMessages(t *testing.T) {
 	}
 }
 
-// partitionFiles lists the files of a node's partitions whose paths contain a text.
-func (f *fleet) partitionFiles(i int, text string) (files []string) {
-	for dirs := []string{filepath.Join(dataDir, store.StreamsDir)}; len(dirs) > 0; dirs = dirs[1:] {
-		entries, _ := f.disks[i].List(dirs[0])
-		for _, e := range entries {
-			if name := filepath.Join(dirs[0], e.Name); e.Dir {
-				dirs = append(dirs, name)
-			} else if strings.Contains(name, text) {
-				files = append(files, name)
-			}
-		}
-	}
-	return files
-}
-
 // shortenLogs cuts the second half off each segment of a stopped node, and returns the function that undoes it.
-func (f *fleet) shortenLogs(i int) (restore func()) {
+func shortenLogs(f *fleet, i int) (restore func()) {
 	intact := map[string][]byte{}
 	write := func(name string, data []byte, err error) {
 		if err = errors.Join(err, vfs.ReplaceFile(f.disks[i], name, data)); err != nil {
@@ -93,7 +78,7 @@ func (f *fleet) shortenLogs(i int) (restore func()) {
 }
 
 // pollWithoutRouting reads the first message of a partition as a client does that stays on node i.
-func (f *fleet) pollWithoutRouting(i int, partition uint32) (*wire.PolledMessages, error) {
+func pollWithoutRouting(f *fleet, i int, partition uint32) (*wire.PolledMessages, error) {
 	return f.running[i].UnroutedPoll(context.Background(), &wire.PollMessages{
 		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.ID(0), Topic: wire.ID(0), Partition: wire.SomePartition(partition),
 		Strategy: wire.FromFirst(), Count: 1,
@@ -105,7 +90,7 @@ func TestCorruptOnlyCopyStaysInPlace(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.grow(1)
 		f.stop(1)
-		restore := f.shortenLogs(1)
+		restore := shortenLogs(f, 1)
 		f.start(1, first)
 		f.start(2, joining(1))
 		time.Sleep(15 * time.Second) // the moves begin, and the starts are retried
@@ -113,7 +98,7 @@ func TestCorruptOnlyCopyStaysInPlace(t *testing.T) {
 			t.Fatalf("set aside: %v", moved)
 		}
 		for i := range f.running {
-			if _, err := f.pollWithoutRouting(i, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
+			if _, err := pollWithoutRouting(f, i, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
 				t.Errorf("poll through n%d: %v", i, err)
 			}
 		}
@@ -131,8 +116,8 @@ func TestCorruptReplicaWaitsForACopy(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			f.stop(i)
 		}
-		f.shortenLogs(1)
-		f.shortenLogs(2)
+		shortenLogs(f, 1)
+		shortenLogs(f, 2)
 		f.start(1, first)
 		f.start(2, joining(1))
 		f.await("the failure", func() bool { return f.running[1].Condition() == "4 fenced" })
@@ -159,7 +144,7 @@ func TestMissingDirectoryIsALostPartition(t *testing.T) {
 					t.Fatal(err)
 				}
 				f.start(1, mode)
-				if _, err := f.pollWithoutRouting(1, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
+				if _, err := pollWithoutRouting(f, 1, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
 					t.Fatalf("poll: %v", err)
 				}
 				if name == "cluster" {
@@ -170,7 +155,7 @@ func TestMissingDirectoryIsALostPartition(t *testing.T) {
 					t.Fatal(err)
 				}
 				f.start(1, mode)
-				if polled, err := f.pollWithoutRouting(1, 1); err != nil || polled.Count != 1 {
+				if polled, err := pollWithoutRouting(f, 1, 1); err != nil || polled.Count != 1 {
 					t.Errorf("after the directory has returned: %d messages, %v", polled.Count, err)
 				}
 			})
@@ -186,7 +171,7 @@ func TestCutOffReplicaServesNoCompactedMessages(t *testing.T) {
 			return c.UpdateTopic(ctx, "s", "t", "t", wire.Options{{Key: "cleanup.policy", Value: wire.StringValue("compact")}})
 		})
 		for p := range uint32(joinPartitions) {
-			if polled, err := f.pollWithoutRouting(3, p); err != nil || polled.Count != 1 {
+			if polled, err := pollWithoutRouting(f, 3, p); err != nil || polled.Count != 1 {
 				t.Fatalf("%d messages, %v", polled.Count, err)
 			}
 		}
@@ -196,16 +181,16 @@ func TestCutOffReplicaServesNoCompactedMessages(t *testing.T) {
 		}
 		time.Sleep(store.MaxStaleness)
 		for p := range uint32(joinPartitions) {
-			if polled, err := f.pollWithoutRouting(3, p); !errors.Is(err, wire.ErrTransientNotAccepted) {
+			if polled, err := pollWithoutRouting(f, 3, p); !errors.Is(err, wire.ErrTransientNotAccepted) {
 				t.Errorf("partition %d: %d messages, %v", p, polled.Count, err)
 			}
 		}
 		time.Sleep(5 * time.Second) // no node leads for n3 any more
 		for range 2 {
-			_, _ = f.pollWithoutRouting(3, 0)
+			_, _ = pollWithoutRouting(f, 3, 0)
 		}
 		began := time.Now()
-		if _, err := f.pollWithoutRouting(3, 0); err == nil || time.Since(began) > 0 {
+		if _, err := pollWithoutRouting(f, 3, 0); err == nil || time.Since(began) > 0 {
 			t.Errorf("a repeated poll took %v: %v", time.Since(began), err)
 		}
 		if err := f.running[3].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
@@ -215,7 +200,7 @@ func TestCutOffReplicaServesNoCompactedMessages(t *testing.T) {
 			f.net.Cut(hostOf(i), hostOf(3), false)
 			f.net.Cut(hostOf(3), hostOf(i), false)
 		}
-		f.await("a poll", func() bool { return errorOf(f.pollWithoutRouting(3, 0)) == nil })
+		f.await("a poll", func() bool { return errorOf(pollWithoutRouting(f, 3, 0)) == nil })
 	})
 }
 
@@ -237,7 +222,7 @@ func TestRestartedReplicaWithoutAPrimaryIsNotEmpty(t *testing.T) {
 		f.disks[a] = killed
 		f.start(a, first)
 		time.Sleep(10 * time.Second)
-		if polled, err := f.pollWithoutRouting(a, 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if polled, err := pollWithoutRouting(f, a, 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("%d messages, %v", polled.Count, err)
 		}
 		if err := f.running[a].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {

@@ -13,7 +13,7 @@ import (
 )
 
 // failMetadataReads makes the metadata log unreadable on the nodes that start from now on, while the result is true.
-func (f *fleet) failMetadataReads() *atomic.Bool {
+func failMetadataReads(f *fleet) *atomic.Bool {
 	var failing atomic.Bool
 	failing.Store(true)
 	f.fault = func(op vfs.Op) error {
@@ -36,7 +36,7 @@ func TestUnreadableMetadataIsKeptWithoutQuorum(t *testing.T) {
 				f.stop(1)
 				f.wipe(others[1:]...)
 				f.await("the loss of the quorum", func() bool { return strings.Contains(f.running[2].Condition(), "metadata leaderless") })
-				failing := f.failMetadataReads()
+				failing := failMetadataReads(f)
 				f.refused(1, "the files are kept", first)
 				failing.Store(false)
 				f.wipe(2)
@@ -57,7 +57,7 @@ func TestUnreadableMetadataIsSetAsideAndPutBack(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.grow(3)
 		f.stop(1)
-		failing := f.failMetadataReads()
+		failing := failMetadataReads(f)
 		for i := 2; i <= 3; i++ { // so that n1 cannot resynchronize
 			f.block(i, 1, true)
 		}
@@ -115,7 +115,7 @@ func TestUnreadableMetadataTailIsNotTruncated(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		f.stopAbruptly(1)
+		stopAbruptly(f, 1)
 		before := f.readFile(1, f.only(1, "metadata/*/*.log"))
 		var healed atomic.Bool
 		f.fault = func(op vfs.Op) error {

@@ -18,14 +18,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func topicCreation(version int16, partitions int32, names ...string) *kmsg.CreateTopicsRequest {
-	req := &kmsg.CreateTopicsRequest{Version: version, TimeoutMillis: 30_000}
-	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: partitions, ReplicationFactor: -1})
-	}
-	return req
-}
-
 func topicDeletion(version int16, timeoutMillis int32) *kmsg.DeleteTopicsRequest {
 	return &kmsg.DeleteTopicsRequest{Version: version, TimeoutMillis: timeoutMillis, TopicNames: []string{"s.t"}}
 }
@@ -65,7 +57,7 @@ func leavingClients() map[string]func(n *tenants) (attempt func()) {
 	const patience = 500 * time.Millisecond
 	clients := map[string]func(n *tenants) func(){
 		"Iggy": func(n *tenants) func() {
-			c := n.frames("tenant")
+			c := frames(n, "tenant")
 			return func() {
 				c.start(&wire.DeleteTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
 				time.Sleep(patience)
@@ -114,8 +106,8 @@ func leavingClients() map[string]func(n *tenants) (attempt func()) {
 }
 
 // incurDebt makes the tenant's next change wait 3 s for a quota.
-func (n *tenants) incurDebt(key quota.Key) {
-	c := n.frames("tenant")
+func incurDebt(n *tenants, key quota.Key) {
+	c := frames(n, "tenant")
 	create := &wire.CreateTopic{Stream: wire.Name("s"), Name: "debt", PartitionsCount: 1}
 	n.limit(ofTenant, key, map[quota.Key]float64{quota.ControllerMutationRate: 1.0 / 13, quota.RequestPercentage: 0.002}[key])
 	if reply := c.do(create); !reply.ok() {
@@ -124,7 +116,7 @@ func (n *tenants) incurDebt(key quota.Key) {
 }
 
 // wantMessagesLater checks the topic s/t once every wait has ended.
-func (n *tenants) wantMessagesLater(want uint64) {
+func wantMessagesLater(n *tenants, want uint64) {
 	n.t.Helper()
 	time.Sleep(15 * time.Second)
 	if topic, err := n.root.Topic(n.t.Context(), "s", "t"); err != nil || topic.MessagesCount != want {
@@ -140,9 +132,9 @@ func TestThrottledChangeEndsWithItsClient(t *testing.T) {
 					n := startTenants(f)
 					n.limit(ofTenant, quota.ConsumerByteRate, tenantRate)
 					attempt := login(n)
-					n.incurDebt(key)
+					incurDebt(n, key)
 					attempt()
-					n.wantMessagesLater(0)
+					wantMessagesLater(n, 0)
 				})
 			})
 		}
@@ -166,7 +158,7 @@ func TestChangeWithoutLeaderEndsWithItsClient(t *testing.T) {
 				attempt()
 				time.Sleep(50 * time.Millisecond) // the close arrives
 				f.block(1, 2, false)
-				n.wantMessagesLater(0)
+				wantMessagesLater(n, 0)
 			})
 		})
 	}
@@ -175,10 +167,10 @@ func TestChangeWithoutLeaderEndsWithItsClient(t *testing.T) {
 func TestThrottledChangeEndsWithItsTimeout(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		n.fill(1)
+		fill(n, 1)
 		k, goClient := n.rawKafka("tenant"), n.iggy("tenant")
 		c := k.connect(k.seed)
-		n.incurDebt(quota.ControllerMutationRate)
+		incurDebt(n, quota.ControllerMutationRate)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		if err := goClient.DeleteTopic(ctx, "s", "t"); !errors.Is(err, context.DeadlineExceeded) {
@@ -193,7 +185,7 @@ func TestThrottledChangeEndsWithItsTimeout(t *testing.T) {
 			{Topic: "s.t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: -1}}},
 		}}
 		k.want("DeleteRecords", c.call(trim).(*kmsg.DeleteRecordsResponse).Topics[0].Partitions[0].ErrorCode, kerr.RequestTimedOut)
-		n.wantMessagesLater(1)
+		wantMessagesLater(n, 1)
 	})
 }
 
@@ -201,7 +193,7 @@ func TestThrottledSendEndsWithItsClient(t *testing.T) {
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
 		n := startTenants(f)
 		n.limit(ofTenant, quota.ProducerByteRate, 10_000)
-		k, iggy := n.rawKafka("tenant"), n.frames("tenant")
+		k, iggy := n.rawKafka("tenant"), frames(n, "tenant")
 		produce := func(acks int16, size int) *kmsg.ProduceRequest {
 			records := oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", size))
 			return &kmsg.ProduceRequest{Version: 11, Acks: acks, Topics: []kmsg.ProduceRequestTopic{
@@ -217,6 +209,6 @@ func TestThrottledSendEndsWithItsClient(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		n.check(errors.Join(waiting.Close(), silent.Close(), iggy.nc.Close()))
-		n.wantMessagesLater(1 + 3)
+		wantMessagesLater(n, 1+3)
 	})
 }

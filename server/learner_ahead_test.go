@@ -2,32 +2,13 @@ package server
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// copyDirBetweenDisks replaces a directory on the disk of a stopped node by that of another.
-func (f *fleet) copyDirBetweenDisks(from, to int, dir string) {
-	entries, err := f.disks[from].List(dir)
-	err = errors.Join(err, f.disks[to].RemoveAll(dir), f.disks[to].MkdirAll(dir))
-	for _, e := range entries {
-		if name := filepath.Join(dir, e.Name); e.Dir {
-			f.copyDirBetweenDisks(from, to, name)
-		} else {
-			b, readErr := vfs.ReadFile(f.disks[from], name, 64<<20)
-			err = errors.Join(err, readErr, vfs.ReplaceFile(f.disks[to], name, b))
-		}
-	}
-	if err != nil {
-		f.t.Fatal(err)
-	}
-}
 
 // This is the procedure of docs/operations/lost-quorum.md. The voter n1 misses a change that the learner n4 has.
 func TestMetadataIsRecoveredFromLearner(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"log/slog"
+	"slices"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/config"
@@ -32,6 +33,33 @@ func TestReadableLines(t *testing.T) {
 		log.Warn("moved", "error", errors.New("gone"))
 		if out.String() != want {
 			t.Errorf("%s\nwant\n%s", out.String(), want)
+		}
+	}
+}
+
+// TestLogTail: of several log files the end is taken, whatever the limit cuts.
+func TestLogTail(t *testing.T) {
+	f, err := openRotating(t.TempDir()+"/whippet.log", 10, 0, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := &logFiles{file: f}
+	defer l.close()
+	var all []byte
+	for i := range byte(9) {
+		line := slices.Concat(bytes.Repeat([]byte{'a' + i}, 6), []byte("\n"))
+		all = append(all, line...)
+		if _, err := f.Write(line); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for limit := range len(all) + 10 {
+		var out bytes.Buffer
+		if err := l.tail(&out, int64(limit)); err != nil {
+			t.Fatal(err)
+		}
+		if want := all[max(0, len(all)-limit):]; !bytes.Equal(out.Bytes(), want) {
+			t.Fatalf("the last %d bytes are %q, not %q", limit, out.Bytes(), want)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package server
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestWaitingFetchReportsLostPartition(t *testing.T) {
 	t.Parallel()

@@ -14,10 +14,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func errorOf[T any](_ T, err error) error { return err }
-
 // expectLost checks through every node that the reads of a partition name the cause, and that the views for operators still work.
-func (f *fleet) expectLost(lost uint32) {
+func expectLost(f *fleet, lost uint32) {
 	f.t.Helper()
 	consumer := wire.SingleConsumer(wire.ID(1))
 	poll := wire.PollMessages{
@@ -72,7 +70,7 @@ func TestFailedSoleReplicaNeverReadsAsEmpty(t *testing.T) {
 		breakPartitions(t, f.disks[2], filepath.Join(dataDir, store.StreamsDir))
 		f.start(2, joining(1))
 		f.await("the failure", func() bool { return f.running[2].Condition() == "2 fenced" })
-		f.expectLost(uint32(slices.IndexFunc(partitions, func(p metadata.Partition) bool { return p.Holds(1) })))
+		expectLost(f, uint32(slices.IndexFunc(partitions, func(p metadata.Partition) bool { return p.Holds(1) })))
 		f.with(1, func(ctx context.Context, c *client.Client) error {
 			if err := c.PurgeTopic(ctx, "s", "t"); !errors.Is(err, wire.ErrCannotReadMessage) {
 				t.Errorf("purge: %v", err)
@@ -103,6 +101,6 @@ func TestEmptiedReplicasNeverReadAsEmpty(t *testing.T) {
 		f.start(voter, joining(voter%3+1), manual)
 		f.start(4, joining(voter%3+1), manual)
 		time.Sleep(10 * time.Second) // virtual: several recovery elections
-		f.expectLost(lost.ID)
+		expectLost(f, lost.ID)
 	})
 }

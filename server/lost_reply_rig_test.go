@@ -32,7 +32,6 @@ const (
 
 	// forwardingNode is the operator's node if a reply is lost between nodes. Node 1 leads all groups then.
 	forwardingNode = 3
-	clientsHost    = "127.0.1.1"
 )
 
 // lossRig loses the first reply to an operator's command. The topic s/t has one partition with five messages.

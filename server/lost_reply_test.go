@@ -129,8 +129,6 @@ func TestMetadataChangeSurvivesTheFailureOfItsNode(t *testing.T) {
 	})
 }
 
-func errorOnly[T any](_ T, err error) error { return err }
-
 func lossSteps(steps ...lossStep) lossStep {
 	return func(r *lossRig, c *client.Client) (err error) {
 		for _, step := range steps {

@@ -132,12 +132,6 @@ func TestDataOfAnotherNode(t *testing.T) {
 	}
 }
 
-// clusterOf makes a cluster of one node of a configuration.
-func clusterOf(c *Config, ip string) {
-	c.Cluster.Enabled, c.Cluster.Name, c.ReplicaID = true, "test", 0
-	c.Cluster.Nodes = []config.Node{{Name: "n0", Host: ip, Ports: config.Ports{TCP: 1, Replica: 2}}}
-}
-
 // withPorts gives a node of a cluster ports that are free, whatever its roster says.
 func withPorts(t *testing.T) setupOption {
 	t.Helper()

@@ -23,16 +23,16 @@ func allowReadAtSource(topic, user string) sourcetest.ACL {
 }
 
 // certificateReads reports whether a certificate with a user's name may read a topic of the target.
-func (m *mirrorFixture) certificateReads(user, topic string) bool {
+func certificateReads(m *mirrorFixture, user, topic string) bool {
 	who, err := m.running[1].Broker.ExternalIdentity(m.t.Context(), user)
 	m.must(err)
 	cat := m.running[1].Catalog()
 	return cat.Authorize(metadata.Subject{User: who.User}, metadata.ActionPoll, cat.KafkaTopicResource(topic)).Allowed()
 }
 
-func (m *mirrorFixture) awaitReads(user, topic string, want bool) {
+func awaitReads(m *mirrorFixture, user, topic string, want bool) {
 	m.t.Helper()
-	m.await(fmt.Sprintf("%s reads %s: %t", user, topic, want), func() bool { return m.certificateReads(user, topic) == want })
+	m.await(fmt.Sprintf("%s reads %s: %t", user, topic, want), func() bool { return certificateReads(m, user, topic) == want })
 }
 
 func TestDeactivationHoldsOnAStandby(t *testing.T) {
@@ -46,15 +46,15 @@ func TestDeactivationHoldsOnAStandby(t *testing.T) {
 		}
 		m.create(copyingACLs)
 		m.awaitSynced("t")
-		if m.certificateReads("CN=back", "t") || !m.certificateReads("CN=other", "t") {
+		if certificateReads(m, "CN=back", "t") || !certificateReads(m, "CN=other", "t") {
 			t.Error("the standby does not deny exactly the inactive users")
 		}
 		m.must(source.DeleteUser(ctx, "CN=deleted"))
 		m.must(source.UpdateUser(ctx, "CN=back", nil, new(wire.UserActive)))
-		m.awaitReads("CN=back", "t", true)
+		awaitReads(m, "CN=back", "t", true)
 		m.mustReply(m.admin.FailOverMirror(ctx, "m"))
 		m.must(m.admin.DeleteMirror(ctx, "m"))
-		if m.certificateReads("CN=deleted", "t") {
+		if certificateReads(m, "CN=deleted", "t") {
 			t.Error("deleting the user or the mirror has lifted the revocation")
 		}
 	})
@@ -69,8 +69,8 @@ func TestImportedACLsFollowTheSource(t *testing.T) {
 		m.must(err)
 		m.mustReply(m.admin.CreateACLs(t.Context(), wire.CreateACLs{ACLs: append(all, allowRead("t", "local")), Lenient: true}))
 		m.source.SetACLs()
-		m.awaitPass()
-		m.wantPrincipals("User:local")
+		awaitPass(m)
+		wantPrincipals(m, "User:local")
 	})
 }
 
@@ -83,7 +83,7 @@ func TestRevokedACLStaysRevokedAfterAFailover(t *testing.T) {
 		for _, name := range []string{"stray", "later"} {
 			m.source.CreateTopic(name, 1)
 			m.await(name, func() bool { return m.running[1].Catalog().KafkaTopic(name) != nil })
-			if m.certificateReads("contractor", "t") || !m.certificateReads("contractor", name) {
+			if certificateReads(m.mirrorFixture, "contractor", "t") || !certificateReads(m.mirrorFixture, "contractor", name) {
 				t.Errorf("the source's ACL must apply to %s from its creation, and not to the promoted topic", name)
 			}
 		}
@@ -102,7 +102,7 @@ func TestSecondMirrorLeavesPromotedTopicsAlone(t *testing.T) {
 		m.source.SetACLs(denyAtSource("t", "*"), allowReadAtSource("t", "revoked"), allowReadAtSource(acl.Wildcard, "contractor"))
 		m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
 		m.awaitSynced("u")
-		if m.wantPrincipals("User:contractor"); m.certificateReads("contractor", "t") || !m.certificateReads("contractor", "u") {
+		if wantPrincipals(m, "User:contractor"); certificateReads(m.mirrorFixture, "contractor", "t") || !certificateReads(m.mirrorFixture, "contractor", "u") {
 			t.Error("the wildcard must apply to the copied topic, and not to the promoted one")
 		}
 	})
@@ -124,8 +124,8 @@ func TestSecondMirrorRestoresNoRevokedGroupACL(t *testing.T) {
 			m.source.CreateTopic("u", 1)
 			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
 			m.awaitSynced("u")
-			m.wantPrincipals()
-			m.awaitProblems("is not copied after a promotion")
+			wantPrincipals(m)
+			awaitProblems(m.mirrorFixture, "is not copied after a promotion")
 		})
 	}
 }
@@ -144,7 +144,7 @@ func TestSecondMirrorRevokesTheCopiesOfTheFirst(t *testing.T) {
 			m.source.SetACLs()
 			m.create(copyingACLs, func(s *wire.MirrorSettings) { s.Topics = "u" })
 			m.awaitSynced("u")
-			m.wantPrincipals("User:shop")
+			wantPrincipals(m, "User:shop")
 		})
 	}
 }
@@ -156,7 +156,7 @@ func TestEmptiedSourceDeletesNoACL(t *testing.T) {
 		m.source.DeleteTopic("t")
 		m.source.SetACLs()
 		m.awaitStopped("t", "deleted")
-		m.wantPrincipals("User:shop")
+		wantPrincipals(m, "User:shop")
 	})
 }
 
@@ -169,8 +169,8 @@ func TestRevocationAfterAPurge(t *testing.T) {
 		m.copyAll(copyingACLs)
 		m.source.CreateTopic("t", 1)
 		m.source.SetACLs()
-		m.awaitProblems("the source has removed the ACL")
-		m.wantPrincipals("User:denied")
+		awaitProblems(m.mirrorFixture, "the source has removed the ACL")
+		wantPrincipals(m, "User:denied")
 	})
 	withScriptedSource(t, "a later topic does not", func(_ *testing.T, m scriptedMirror) {
 		m.source.SetACLs(allowReadAtSource("t", "shop"))
@@ -182,8 +182,8 @@ func TestRevocationAfterAPurge(t *testing.T) {
 		m.awaitSynced("u")
 		m.source.CreateTopic("v", 1) // for another pass
 		m.awaitSynced("v")
-		m.awaitProblems("the source has removed the ACL")
-		m.wantPrincipals("User:shop")
+		awaitProblems(m.mirrorFixture, "the source has removed the ACL")
+		wantPrincipals(m, "User:shop")
 	})
 }
 
@@ -195,9 +195,9 @@ func TestRevocationAfterAPurgeOfAllTopics(t *testing.T) {
 		m.mustReply(source.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{allow}}))
 		m.create(copyingACLs)
 		m.awaitSynced("t")
-		m.awaitReads("CN=contractor", "t", true)
+		awaitReads(m, "CN=contractor", "t", true)
 		m.must(source.PurgeStream(ctx, metadata.KafkaStream))
 		m.mustReply(source.DeleteACLs(ctx, allow))
-		m.awaitReads("CN=contractor", "t", false)
+		awaitReads(m, "CN=contractor", "t", false)
 	})
 }

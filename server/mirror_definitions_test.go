@@ -19,7 +19,7 @@ func denyAtSource(topic, user string) sourcetest.ACL {
 	return sourcetest.TopicACL(topic, "User:"+user, kmsg.ACLOperationWrite, kmsg.ACLPermissionTypeDeny)
 }
 
-func (m scriptedMirror) wantPrincipals(want ...string) {
+func wantPrincipals(m scriptedMirror, want ...string) {
 	m.t.Helper()
 	var got []string
 	for b := range m.running[1].Catalog().ACLs().All() {
@@ -31,14 +31,14 @@ func (m scriptedMirror) wantPrincipals(want ...string) {
 }
 
 // awaitPass waits until the mirror has compared its topics and ACLs with the source's, without giving it a topic to create.
-func (m scriptedMirror) awaitPass() {
+func awaitPass(m scriptedMirror) {
 	m.t.Helper()
 	m.must(m.running[1].CreateTopic(m.t.Context(), "taken", 1))
 	m.source.CreateTopic("taken", 1)
-	m.awaitProblems("topic taken")
+	awaitProblems(m.mirrorFixture, "topic taken")
 }
 
-func (m scriptedMirror) retention() time.Duration {
+func retention(m scriptedMirror) time.Duration {
 	return time.Duration(m.running[1].Catalog().KafkaTopic("t").Config.MessageExpiry) * time.Microsecond
 }
 
@@ -65,7 +65,7 @@ func TestPromotionIsFinal(t *testing.T) {
 		m.source.SetACLs(denyAtSource("t", "*"))
 		m.source.CreateTopic("u", 1)
 		m.awaitSynced("u")
-		if m.wantPrincipals(); m.running[1].Catalog().KafkaTopic("t") != nil {
+		if wantPrincipals(m); m.running[1].Catalog().KafkaTopic("t") != nil {
 			t.Error("the topic is copied again")
 		}
 		m.source.Close()
@@ -77,12 +77,12 @@ func TestPromotionIsFinal(t *testing.T) {
 		m.copyAll(copyingACLs)
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
 		m.source.SetACLs(denyAtSource("*", "*"))
-		m.awaitPass()
-		m.wantPrincipals("User:ann")
+		awaitPass(m)
+		wantPrincipals(m, "User:ann")
 		m.source.SetACLs(denyAtSource("*", "*"), denyAtSource("u", "bob"))
 		m.source.CreateTopic("u", 1)
 		m.awaitSynced("u")
-		m.wantPrincipals("User:ann", "User:*", "User:bob") // a new topic needs its denies, and the promoted one keeps only its own
+		wantPrincipals(m, "User:ann", "User:*", "User:bob") // a new topic needs its denies, and the promoted one keeps only its own
 	})
 }
 
@@ -99,8 +99,8 @@ func TestMirrorAuditsItsChangesAndKeepsLocalACLs(t *testing.T) {
 		m.source.SetACLs()
 		m.source.Grow("t", 2)
 		m.source.Configure("t", "retention.ms=3600000")
-		m.await("the retention", func() bool { return m.retention() == time.Hour })
-		m.wantPrincipals("User:ann")
+		m.await("the retention", func() bool { return retention(m) == time.Hour })
+		wantPrincipals(m, "User:ann")
 		m.stop(1)
 		file.want(t, nil,
 			`event=admin operation=CreateACLs details="mirror":"m" details=User:bob result=success`,
@@ -128,7 +128,7 @@ func TestMirrorOverridesNeedNoSource(t *testing.T) {
 			settings := mirrorSettings()
 			settings.Configs = map[string]string{"retention.ms": "7200000", "retention.bytes": "-1"}
 			m.must(m.admin.UpdateMirror(t.Context(), settings))
-			m.await("the override", func() bool { return m.retention() == 2*time.Hour })
+			m.await("the override", func() bool { return retention(m) == 2*time.Hour })
 			if !m.running[1].Catalog().KafkaTopic("t").Kafka.Compacted() {
 				t.Error("another config was reset")
 			}
@@ -142,7 +142,7 @@ func TestMirrorIgnoresTheConfigsOfARecreatedTopic(t *testing.T) {
 		m.source.SetRelease(kversion.V2_4_0())
 		m.copyAll()
 		m.source.Configure("t", "retention.ms=3600000")
-		m.await("the retention", func() bool { return m.retention() == time.Hour })
+		m.await("the retention", func() bool { return retention(m) == time.Hour })
 		m.unobserved(func() {
 			m.source.CreateTopic("t", 1, "retention.ms=1000")
 			verifiable := time.Now().Add(5 * time.Second)
@@ -153,8 +153,8 @@ func TestMirrorIgnoresTheConfigsOfARecreatedTopic(t *testing.T) {
 				return nil
 			})
 		})
-		if m.awaitStopped("t", "truncated"); m.retention() != time.Hour {
-			t.Errorf("the retention is %v", m.retention())
+		if m.awaitStopped("t", "truncated"); retention(m) != time.Hour {
+			t.Errorf("the retention is %v", retention(m))
 		}
 	})
 }

@@ -129,7 +129,7 @@ func TestMirrorRaces(t *testing.T) {
 		})
 		m.await("a slow fetch", delayed.Load)
 		m.log.LoseTail(1)
-		m.rawSender()(0, "never copied", kerr.RequestTimedOut)
+		rawSender(m)(0, "never copied", kerr.RequestTimedOut)
 		m.awaitStopped("t", "truncated")
 	})
 	withScriptedSource(t, "a pause during an update", func(t *testing.T, m scriptedMirror) {
@@ -191,7 +191,7 @@ func TestMirrorOnAFullDisk(t *testing.T) {
 			t.Errorf("%d fetches in 20 s", fetches.Load())
 		}
 		m.log.Trim(2)
-		m.await("the source's log start", func() bool { return m.firstLocalOffset() == 2 })
+		m.await("the source's log start", func() bool { return firstLocalOffset(m.mirrorFixture) == 2 })
 		m.disks[1].SetCapacity(1 << 40)
 		m.awaitSynced("t")
 	})

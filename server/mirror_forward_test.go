@@ -13,7 +13,7 @@ import (
 )
 
 // slowDown gives the source a round trip of 100 ms, and makes it refuse the batches that contain "poison".
-func (m scriptedMirror) slowDown() {
+func slowDown(m scriptedMirror) {
 	m.source.Intercept(func(req kmsg.Request) kmsg.Response {
 		time.Sleep(100 * time.Millisecond)
 		if p, ok := req.(*kmsg.ProduceRequest); ok && bytes.Contains(p.Topics[0].Partitions[0].Records, []byte("poison")) {
@@ -25,7 +25,7 @@ func (m scriptedMirror) slowDown() {
 }
 
 // pipeline sends a batch without a producer id for each value before it reads a reply, as librdkafka does by default.
-func (m scriptedMirror) pipeline(values ...string) (answers []kmsg.ProduceResponseTopicPartition) {
+func pipeline(m scriptedMirror, values ...string) (answers []kmsg.ProduceResponseTopicPartition) {
 	conn, err := m.dialer()(m.t.Context(), kafkaAddressOf(1))
 	m.must(err)
 	defer conn.Close()
@@ -51,12 +51,12 @@ func (m scriptedMirror) pipeline(values ...string) (answers []kmsg.ProduceRespon
 func TestForwardingKeepsUpOverASlowLink(t *testing.T) {
 	withScriptedSource(t, "many small batches", func(t *testing.T, m scriptedMirror) {
 		m.copyAll()
-		m.slowDown()
+		slowDown(m)
 		values, want, began := []string{}, []string{"0:a", "1:b"}, time.Now()
 		for i := range 200 {
 			values, want = append(values, fmt.Sprint(i)), append(want, fmt.Sprint(i+2, ":", i))
 		}
-		for i, a := range m.pipeline(values...) {
+		for i, a := range pipeline(m, values...) {
 			if a.ErrorCode != 0 || a.BaseOffset != int64(i+2) {
 				t.Fatalf("batch %d: %+v", i, a)
 			}
@@ -68,8 +68,8 @@ func TestForwardingKeepsUpOverASlowLink(t *testing.T) {
 	})
 	withScriptedSource(t, "a refused batch fails alone", func(t *testing.T, m scriptedMirror) {
 		m.copyAll()
-		m.slowDown()
-		for i, a := range m.pipeline("c", "d", "poison", "e") {
+		slowDown(m)
+		for i, a := range pipeline(m, "c", "d", "poison", "e") {
 			if (a.ErrorCode != 0) != (i == 2) {
 				t.Errorf("batch %d: %+v", i, a)
 			}

@@ -21,9 +21,9 @@ import (
 // retentionCheck is the time in which every partition has its limits enforced.
 const retentionCheck = 61 * time.Second
 
-func (m *mirrorFixture) localTopic() *metadata.Topic { return m.running[1].Catalog().KafkaTopic("t") }
+func localTopic(m *mirrorFixture) *metadata.Topic { return m.running[1].Catalog().KafkaTopic("t") }
 
-func (m *mirrorFixture) firstLocalOffset() uint64 {
+func firstLocalOffset(m *mirrorFixture) uint64 {
 	m.t.Helper()
 	polled, err := m.admin.Poll(m.t.Context(), client.PollRequest{Stream: "kafka", Topic: "t", Strategy: wire.FromOffset(0), Count: 1})
 	m.must(err)
@@ -33,31 +33,31 @@ func (m *mirrorFixture) firstLocalOffset() uint64 {
 	return wire.Unlimited
 }
 
-func (m *mirrorFixture) wantNothingDeleted() {
+func wantNothingDeleted(m *mirrorFixture) {
 	m.t.Helper()
-	if time.Sleep(retentionCheck); m.firstLocalOffset() != 0 {
-		m.t.Fatalf("the log starts at %d", m.firstLocalOffset())
+	if time.Sleep(retentionCheck); firstLocalOffset(m) != 0 {
+		m.t.Fatalf("the log starts at %d", firstLocalOffset(m))
 	}
 }
 
 // wantRefusedBeforePause expects that a promotion of all topics fails without changing the state of "t".
-func (m *mirrorFixture) wantRefusedBeforePause(o client.PromoteMirrorOptions, why string) {
+func wantRefusedBeforePause(m *mirrorFixture, o client.PromoteMirrorOptions, why string) {
 	m.t.Helper()
-	before := m.localTopic().Mirror.Revision
-	if m.wantError(errorOf(m.admin.PromoteMirror(m.t.Context(), "m", o)), why); m.localTopic().Mirror.Revision != before {
+	before := localTopic(m).Mirror.Revision
+	if m.wantError(errorOf(m.admin.PromoteMirror(m.t.Context(), "m", o)), why); localTopic(m).Mirror.Revision != before {
 		m.t.Fatalf("%s: writes were paused", why)
 	}
 }
 
 // wantInventoryBlocker expects a reason in the status of "t", and from a promotion.
-func (m *mirrorFixture) wantInventoryBlocker(why string) {
+func wantInventoryBlocker(m *mirrorFixture, why string) {
 	m.t.Helper()
 	m.awaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(fmt.Sprint(t.Blockers), why) })
-	m.wantRefusedBeforePause(client.PromoteMirrorOptions{}, why)
+	wantRefusedBeforePause(m, client.PromoteMirrorOptions{}, why)
 }
 
 // exceedSizeLimit copies three times the topic's retention.bytes, in several segments.
-func (m scriptedMirror) exceedSizeLimit(changes ...func(*wire.MirrorSettings)) {
+func exceedSizeLimit(m scriptedMirror, changes ...func(*wire.MirrorSettings)) {
 	m.source.Configure("t", "retention.bytes=500000")
 	m.copyAll(changes...)
 	for range 5 {
@@ -68,48 +68,48 @@ func (m scriptedMirror) exceedSizeLimit(changes ...func(*wire.MirrorSettings)) {
 
 func TestMirrorDeletesOnlyWhatItsSourceDeleted(t *testing.T) {
 	withScriptedSource(t, "the size limit blocks a promotion", func(t *testing.T, m scriptedMirror) {
-		m.exceedSizeLimit()
-		m.wantNothingDeleted()
-		m.wantInventoryBlocker("set retention.bytes=2097152 at the source")
+		exceedSizeLimit(m)
+		wantNothingDeleted(m.mirrorFixture)
+		wantInventoryBlocker(m.mirrorFixture, "set retention.bytes=2097152 at the source")
 		m.source.Configure("t", "retention.bytes=2097152")
 		m.mustReply(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}))
-		m.wantNothingDeleted()
+		wantNothingDeleted(m.mirrorFixture)
 	})
 	withScriptedSource(t, "an override lifts it", func(t *testing.T, m scriptedMirror) {
-		m.exceedSizeLimit(overriding("retention.ms", "-1"))
-		m.wantInventoryBlocker("whippet mirror update m --set retention.bytes=-1")
+		exceedSizeLimit(m, overriding("retention.ms", "-1"))
+		wantInventoryBlocker(m.mirrorFixture, "whippet mirror update m --set retention.bytes=-1")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(overriding("retention.bytes", "-1"))))
 		m.promote("t")
-		m.wantNothingDeleted()
+		wantNothingDeleted(m.mirrorFixture)
 	})
 	withScriptedSource(t, "a failover raises it", func(t *testing.T, m scriptedMirror) {
-		m.exceedSizeLimit()
+		exceedSizeLimit(m)
 		m.source.Close()
 		status, err := m.admin.FailOverMirror(t.Context(), "m")
 		if m.must(err); !strings.Contains(fmt.Sprint(status.Topics[0].Notes), "raised retention.bytes") {
 			t.Errorf("the notes are %q", status.Topics[0].Notes)
 		}
-		m.wantNothingDeleted()
+		wantNothingDeleted(m.mirrorFixture)
 	})
 	withScriptedSource(t, "expiry", func(t *testing.T, m scriptedMirror) {
 		m.source.Configure("t", "retention.ms=1000")
 		m.copyAll(overriding("retention.bytes", "-1"))
 		time.Sleep(retentionCheck) // the first check only starts the delay of the seal
-		m.wantNothingDeleted()
+		wantNothingDeleted(m.mirrorFixture)
 		if notes := m.awaitSynced("t").Notes; !strings.Contains(fmt.Sprint(notes), "older than retention.ms") {
 			t.Errorf("the notes are %q", notes)
 		}
 		m.log.Trim(2)
 		m.append("c")
-		m.awaitTopic("t", func(wire.MirrorTopic) bool { return m.firstLocalOffset() == 2 })
+		m.awaitTopic("t", func(wire.MirrorTopic) bool { return firstLocalOffset(m.mirrorFixture) == 2 })
 	})
 	withScriptedSource(t, "its own limit applies", func(t *testing.T, m scriptedMirror) {
-		m.exceedSizeLimit(overriding("retention.bytes", "400000"))
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 && m.firstLocalOffset() > 0 })
+		exceedSizeLimit(m, overriding("retention.bytes", "400000"))
+		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 && firstLocalOffset(m.mirrorFixture) > 0 })
 
 		m.source.Configure("t", "retention.bytes=-1")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
-		m.wantInventoryBlocker("and at 0 in the source")
+		wantInventoryBlocker(m.mirrorFixture, "and at 0 in the source")
 		verified, err := m.admin.VerifyMirror(t.Context(), "m", "t", 0, 0)
 		if m.must(err); !strings.Contains(verified.Difference, "and at 0 in the source") {
 			t.Errorf("verified %+v", verified)
@@ -130,11 +130,11 @@ func TestStandbyKeepsWhatItsSourceHolds(t *testing.T) {
 			m.mustReply(east.Send(ctx, "kafka", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, 500_000)}))
 			m.awaitSynced("t")
 		}
-		m.wantInventoryBlocker("max_topic_size=1048576 would delete")
+		wantInventoryBlocker(m, "max_topic_size=1048576 would delete")
 		f.kill(sourceMachine)
 		m.mustReply(m.admin.FailOverMirror(ctx, "m"))
-		if m.wantNothingDeleted(); m.localTopic().Config.MaxTopicSize != 3<<20 {
-			t.Errorf("the limit is %d", m.localTopic().Config.MaxTopicSize)
+		if wantNothingDeleted(m); localTopic(m).Config.MaxTopicSize != 3<<20 {
+			t.Errorf("the limit is %d", localTopic(m).Config.MaxTopicSize)
 		}
 	})
 }
@@ -149,7 +149,7 @@ func TestPromotionLeavesNothingOut(t *testing.T) {
 		m.copyAll()
 		m.awaitSynced("__debezium-heartbeat.db")
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-		m.wantRefusedBeforePause(client.PromoteMirrorOptions{}, "topic taken: not copied, because a local topic has its name")
+		wantRefusedBeforePause(m.mirrorFixture, client.PromoteMirrorOptions{}, "topic taken: not copied, because a local topic has its name")
 		status, err := m.admin.Mirror(t.Context(), "m")
 		explains := func(t wire.MirrorMissingTopic, why string) bool { return strings.Contains(t.Reason, why) }
 		if m.must(err); len(status.Topics) != 2 || !slices.EqualFunc(status.Missing, []string{"cleanup.policy", "has its name"}, explains) {
@@ -162,7 +162,7 @@ func TestPromotionLeavesNothingOut(t *testing.T) {
 	withScriptedSource(t, "ACLs", func(_ *testing.T, m scriptedMirror) {
 		m.source.SetACLs(sourcetest.TopicACL("t", "no type", kmsg.ACLOperationRead, kmsg.ACLPermissionTypeAllow))
 		m.copyAll(copyingACLs)
-		m.wantInventoryBlocker("is not copied")
+		wantInventoryBlocker(m.mirrorFixture, "is not copied")
 	})
 }
 
@@ -174,9 +174,9 @@ func TestMirrorReportsAStreamWithoutTopics(t *testing.T) {
 			m.mustReply(f.connect(sourceMachine).CreateStream(t.Context(), name))
 		}
 		m.create(func(s *wire.MirrorSettings) { s.ExcludeTopics = `excluded\..*` })
-		m.awaitProblems(`stream "empty" is not copied`)
+		awaitProblems(m, `stream "empty" is not copied`)
 		m.mustReply(m.admin.CreateStream(t.Context(), "empty"))
-		m.awaitProblems()
+		awaitProblems(m)
 	})
 }
 
@@ -186,10 +186,10 @@ func TestMirrorBehindAnOpenTransaction(t *testing.T) {
 		m.copyAll()
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		open := m.log.Begin(sourcetest.Record{Value: "c"})
-		m.wantRefusedBeforePause(client.PromoteMirrorOptions{DenyWrites: true, Force: true}, "open transaction")
-		m.wantInventoryBlocker("open transaction")
+		wantRefusedBeforePause(m.mirrorFixture, client.PromoteMirrorOptions{DenyWrites: true, Force: true}, "open transaction")
+		wantInventoryBlocker(m.mirrorFixture, "open transaction")
 		open.Abort()
-		m.wantInventoryBlocker("written directly") // the producer may begin its next one
+		wantInventoryBlocker(m.mirrorFixture, "written directly") // the producer may begin its next one
 	})
 	withScriptedSource(t, "the lag time grows", func(t *testing.T, m scriptedMirror) {
 		m.copyAll()
@@ -211,7 +211,7 @@ func TestMirrorBehindAnOpenTransaction(t *testing.T) {
 		}}
 		open := m.log.Begin(sourcetest.Record{Value: "c"})
 		k.want("before a fetch has shown the transaction", conn.produce(write), kerr.NotEnoughReplicas)
-		m.rawSender()(0, "idempotent", kerr.NotEnoughReplicas)
+		rawSender(m)(0, "idempotent", kerr.NotEnoughReplicas)
 		open.Commit()
 		m.awaitSynced("t")
 		k.want("after the transaction", conn.produce(write), nil)
@@ -235,7 +235,7 @@ func TestCancelledPromotionHarmsNoProducer(t *testing.T) {
 		})
 		m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{DenyWrites: true})), "omits")
 		m.source.Intercept(nil)
-		m.wantInventoryBlocker("the last attempt was cancelled")
+		wantInventoryBlocker(m.mirrorFixture, "the last attempt was cancelled")
 		m.produce(m.producer(1), "c")
 		m.promote("t")
 	})
@@ -249,7 +249,7 @@ func TestMirrorReportsThrottledWrites(t *testing.T) {
 			topic := kmsg.ProduceResponseTopic{Topic: "t", TopicID: req.Topics[0].TopicID, Partitions: answers}
 			return &kmsg.ProduceResponse{ThrottleMillis: 100, Topics: []kmsg.ProduceResponseTopic{topic}}
 		})
-		m.rawSender()(0, "c", nil)
+		rawSender(m)(0, "c", nil)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(t.Partitions[0].Problem, "raise the quota") })
 	})
 }
@@ -261,7 +261,7 @@ func TestPausedPromotionReadsTheOffsetsOnce(t *testing.T) {
 		m.copyAll()
 		var reads atomic.Int32
 		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
-			if fetch, ok := req.(*kmsg.OffsetFetchRequest); ok && fetch.RequireStable && m.localTopic().Mirror.State == wire.MirrorPromoting {
+			if fetch, ok := req.(*kmsg.OffsetFetchRequest); ok && fetch.RequireStable && localTopic(m.mirrorFixture).Mirror.State == wire.MirrorPromoting {
 				reads.Add(1)
 			}
 			return nil

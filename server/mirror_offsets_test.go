@@ -14,7 +14,7 @@ import (
 )
 
 // copyGroup creates the mirror, and waits until it has the offset 1 of group "g" in "t".
-func (m scriptedMirror) copyGroup() *groupMirror {
+func copyGroup(m scriptedMirror) *groupMirror {
 	m.t.Helper()
 	m.source.Commit("g", "t", 0, 1)
 	m.copyAll()
@@ -24,7 +24,7 @@ func (m scriptedMirror) copyGroup() *groupMirror {
 }
 
 // delayFetches makes each fetch take longer than a round of offsets. It returns when the first one waits.
-func (m scriptedMirror) delayFetches() {
+func delayFetches(m scriptedMirror) {
 	waiting := make(chan struct{})
 	m.source.Intercept(func(req kmsg.Request) kmsg.Response {
 		if req.Key() == kmsg.Fetch.Int16() {
@@ -41,8 +41,8 @@ func (m scriptedMirror) delayFetches() {
 
 func TestMirrorStoresNoOffsetAheadOfItsRecords(t *testing.T) {
 	withScriptedSource(t, "a truncation that the fetcher has not seen", func(_ *testing.T, m scriptedMirror) {
-		groups := m.copyGroup()
-		m.delayFetches()
+		groups := copyGroup(m)
+		delayFetches(m)
 		m.log.LoseTail(1)
 		m.append("x")
 		m.source.Commit("g", "t", 0, 2)
@@ -52,7 +52,7 @@ func TestMirrorStoresNoOffsetAheadOfItsRecords(t *testing.T) {
 	withScriptedSource(t, "output in a partition that the copy lacks", func(_ *testing.T, m scriptedMirror) {
 		m.stop(1)
 		m.start(1, withKafka, func(c *Config) { c.Mirror.ProfilesDir, c.Metadata.MaxPartitions = profilesDir, 1 })
-		groups := m.copyGroup()
+		groups := copyGroup(m)
 		m.source.Grow("t", 2)
 		m.source.Partition("t", 1).Append(sourcetest.Record{Value: "output"})
 		m.source.Commit("g", "t", 0, 2)
@@ -64,7 +64,7 @@ func TestMirrorStoresNoOffsetAheadOfItsRecords(t *testing.T) {
 func TestMirroredOffsetsOutlastAnOutage(t *testing.T) {
 	withScriptedSource(t, "late failover", func(t *testing.T, m scriptedMirror) {
 		const expiryPass = 61 * time.Second
-		m.copyGroup()
+		copyGroup(m)
 		m.must(m.admin.PauseMirror(t.Context(), "m"))
 		m.must(m.admin.Close())
 		m.unobserved(func() { time.Sleep(coordinator.OffsetRetention + time.Hour) })
@@ -79,7 +79,7 @@ func TestPromotionAwaitsOtherTopicsOnlyForNewCommits(t *testing.T) {
 	withScriptedSource(t, "open transaction", func(t *testing.T, m scriptedMirror) {
 		m.source.CreateTopic("busy", 1)
 		m.source.CreateTopic("input", 1)
-		groups := m.copyGroup()
+		groups := copyGroup(m)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		open := m.source.Partition("busy", 0).Begin(sourcetest.Record{Value: "output"})
 		m.source.Commit("pipeline", "input", 0, 0)
@@ -104,16 +104,16 @@ func TestMirrorReportsAGroupThatItMayNotDescribe(t *testing.T) {
 		})
 		m.copyAll()
 		newGroupMirror(m.mirrorFixture).wantHeld("g", "t")
-		m.awaitProblems("lacks Describe")
+		awaitProblems(m.mirrorFixture, "lacks Describe")
 	})
 }
 
 func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
 	withScriptedSource(t, "its offset is below the log start", func(t *testing.T, m scriptedMirror) {
 		m.append("c")
-		m.copyGroup()
+		copyGroup(m)
 		m.log.Trim(2)
-		m.await("the log start", func() bool { return m.firstLocalOffset() == 2 })
+		m.await("the log start", func() bool { return firstLocalOffset(m.mirrorFixture) == 2 })
 		m.unobserved(m.source.Close)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Partitions[0].End == 3 })
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
@@ -122,7 +122,7 @@ func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
 	withScriptedSource(t, "its first offset is delayed", func(t *testing.T, m scriptedMirror) {
 		m.source.CreateTopic("sink", 1)
 		m.log.Trim(1)
-		groups := m.copyGroup()
+		groups := copyGroup(m)
 		m.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
 		m.source.Commit("late", "t", 0, 2)
 		groups.awaitMirror("a waiting round", reportsProblem("sink/0 is copied up to offset 0"))
@@ -134,10 +134,10 @@ func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
 
 func TestMirrorMetricsShowWhatIsNotCopied(t *testing.T) {
 	withScriptedSource(t, "after a restart", func(t *testing.T, m scriptedMirror) {
-		m.copyGroup()
+		copyGroup(m)
 		m.unobserved(func() { m.log.Begin(sourcetest.Record{Value: "undecided"}) })
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
-		m.awaitPass()
+		awaitPass(m)
 		m.await("the metrics", func() bool {
 			got := m.running[1].Admin.MirrorMetrics()
 			return got.Problems["m"] == 1 && got.OffsetSyncAge["m"] > 10

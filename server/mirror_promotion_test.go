@@ -16,11 +16,11 @@ import (
 )
 
 // rawSender returns a function that sends one batch of an idempotent producer, and expects an error code.
-func (m scriptedMirror) rawSender() func(sequence int32, value string, want *kerr.Error) {
-	return m.rawSenderAs(time.Now().UnixMicro())
+func rawSender(m scriptedMirror) func(sequence int32, value string, want *kerr.Error) {
+	return rawSenderAs(m.mirrorFixture, time.Now().UnixMicro())
 }
 
-func (m *mirrorFixture) rawSenderAs(id int64) func(sequence int32, value string, want *kerr.Error) {
+func rawSenderAs(m *mirrorFixture, id int64) func(sequence int32, value string, want *kerr.Error) {
 	k := &rawKafka{t: m.t, dial: m.dialer()}
 	conn := k.connect(kafkaAddressOf(1))
 	return func(sequence int32, value string, want *kerr.Error) {
@@ -43,7 +43,7 @@ func TestMirrorRemembersAProducerIDOfAWrongClock(t *testing.T) {
 		source.CreateTopic("t", 1)
 		m.create()
 		m.awaitSynced("t")
-		send := m.rawSenderAs(id)
+		send := rawSenderAs(m, id)
 		send(0, "a", nil)
 		m.promote("t")
 		send(0, "a", nil)
@@ -54,7 +54,7 @@ func TestMirrorRemembersAProducerIDOfAWrongClock(t *testing.T) {
 func TestMirrorForwarding(t *testing.T) {
 	withScriptedSource(t, "order and deduplication", func(t *testing.T, m scriptedMirror) {
 		m.copyAll(func(s *wire.MirrorSettings) { s.Forward = false })
-		send := m.rawSender()
+		send := rawSender(m)
 		send(0, "c", kerr.NotEnoughReplicas)
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
 		m.awaitSynced("t")
@@ -71,7 +71,7 @@ func TestMirrorForwarding(t *testing.T) {
 	withScriptedSource(t, "the login may not write", func(t *testing.T, m scriptedMirror) {
 		m.source.SetACLs(sourcetest.TopicACL("t", "User:*", kmsg.ACLOperationWrite, kmsg.ACLPermissionTypeDeny))
 		m.copyAll()
-		send := m.rawSender()
+		send := rawSender(m)
 		send(0, "c", kerr.NotEnoughReplicas)
 		if got := m.awaitSynced("t").Partitions[0].Problem; !strings.Contains(got, "needs Write") {
 			t.Errorf("the problem is %q", got)
@@ -88,7 +88,7 @@ func TestMirrorForwarding(t *testing.T) {
 			m.append("other")
 			open.Commit()
 		})
-		m.rawSender()(0, "lost", kerr.RequestTimedOut)
+		rawSender(m)(0, "lost", kerr.RequestTimedOut)
 		m.wantRecords(1, "0:a", "1:b", "2:c", "3:other")
 	})
 }

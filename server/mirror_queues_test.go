@@ -18,7 +18,7 @@ import (
 )
 
 // wantJobs receives from the queue "q" of "t". A job has the form "offset:deliveries".
-func (m *groupMirror) wantJobs(c *client.Client, limit int, want string) []client.Delivery {
+func wantJobs(m *groupMirror, c *client.Client, limit int, want string) []client.Delivery {
 	m.t.Helper()
 	jobs, err := c.Queue(metadata.KafkaStream, "t", "q").Receive(m.t.Context(), limit, 5*time.Second)
 	var got []string
@@ -31,7 +31,7 @@ func (m *groupMirror) wantJobs(c *client.Client, limit int, want string) []clien
 	return jobs
 }
 
-func (m *groupMirror) acknowledge(c *client.Client, acks ...wire.Acknowledgement) {
+func acknowledge(m *groupMirror, c *client.Client, acks ...wire.Acknowledgement) {
 	m.t.Helper()
 	m.must(c.Queue(metadata.KafkaStream, "t", "q").Acknowledge(m.t.Context(), acks...))
 }
@@ -42,14 +42,14 @@ func TestQueueSurvivesAFailover(t *testing.T) {
 		m.source.createTopic("dead")
 		old, config := f.connect(sourceMachine), client.QueueConfig{DeadLetterTopic: "dead", OrderByKey: true, LockDuration: time.Hour}
 		m.must(old.CreateQueue(ctx, metadata.KafkaStream, "t", "q", config))
-		jobs := m.wantJobs(old, 3, "[0:1 1:1 2:1]")
-		m.acknowledge(old, jobs[0].Release(time.Second, nil), jobs[1].Accept())
+		jobs := wantJobs(m, old, 3, "[0:1 1:1 2:1]")
+		acknowledge(m, old, jobs[0].Release(time.Second, nil), jobs[1].Accept())
 		original, err := old.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
 		m.must(err)
 		m.create()
 		m.awaitSynced("t")
 		m.awaitRound()
-		m.wantBlocker(`queue "q" has workers or locked messages at the source`)
+		wantBlocker(m, `queue "q" has workers or locked messages at the source`)
 		m.must(m.admin.EnsureQueue(ctx, metadata.KafkaStream, "t", "q", config))
 		m.wantError(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{MaxDeliveries: 9}), "change them at the source")
 
@@ -59,8 +59,8 @@ func TestQueueSurvivesAFailover(t *testing.T) {
 		if m.must(err); !maps.Equal(copied.Configs, original.Configs) {
 			t.Errorf("the copy has the configs %v, want %v", copied.Configs, original.Configs)
 		}
-		jobs = m.wantJobs(m.admin, 3, "[0:2 2:1]")
-		m.acknowledge(m.admin, jobs[0].Reject(nil), jobs[1].Accept())
+		jobs = wantJobs(m, m.admin, 3, "[0:2 2:1]")
+		acknowledge(m, m.admin, jobs[0].Reject(nil), jobs[1].Accept())
 		f.await("the dead letter", func() bool {
 			q, err := m.admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
 			return err == nil && q.Partitions[0].DeadLettered == 1
@@ -76,12 +76,12 @@ func TestQueueGoesBackAndMovesAgain(t *testing.T) {
 		m.create()
 		m.awaitSynced("t")
 		m.awaitRound()
-		m.acknowledge(m.admin, m.wantJobs(m.admin, 1, "[0:1]")[0].Accept())
-		jobs := m.wantJobs(old, 3, "[0:1 1:1 2:1]")
-		m.acknowledge(old, jobs[0].Return(), jobs[1].Return(), jobs[2].Accept())
-		m.wantBlocker(`queue "q" has committed at the source`)
+		acknowledge(m, m.admin, wantJobs(m, m.admin, 1, "[0:1]")[0].Accept())
+		jobs := wantJobs(m, old, 3, "[0:1 1:1 2:1]")
+		acknowledge(m, old, jobs[0].Return(), jobs[1].Return(), jobs[2].Accept())
+		wantBlocker(m, `queue "q" has committed at the source`)
 		m.promote("t")
-		m.wantJobs(m.admin, 3, "[1:1]")
+		wantJobs(m, m.admin, 3, "[1:1]")
 	})
 }
 
@@ -97,7 +97,7 @@ func TestMirrorHandsOverAShareGroup(t *testing.T) {
 			defer cancel()
 			return worker.PollFetches(ctx).Records()
 		}
-		if newGroupMirror(s.mirrorFixture).wantBlocker(`queue "q" has members at the source`); len(poll()) > 0 {
+		if wantBlocker(newGroupMirror(s.mirrorFixture), `queue "q" has members at the source`); len(poll()) > 0 {
 			t.Fatal("both clusters serve the group")
 		}
 		s.source.Commit("q", "t", 0, 1)
@@ -110,20 +110,20 @@ func TestMirrorHandsOverAShareGroup(t *testing.T) {
 
 func TestQueueThatIsNotCopiedBlocksAPromotion(t *testing.T) {
 	withScriptedSource(t, "each cause and its remedy", func(t *testing.T, s scriptedMirror) {
-		m, ctx := s.copyGroup(), t.Context()
+		m, ctx := copyGroup(s), t.Context()
 		configure := func(name, value string) {
 			s.source.SetGroupType("q", sourcetest.ShareProtocol, map[string]string{name: value})
 		}
 		m.must(m.admin.CreateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{}))
 		configure(wire.QueueLockDuration, "1")
 		s.source.Commit("q", "t", 0, 1)
-		m.wantBlocker("a queue that was created in this cluster has its name")
+		wantBlocker(m, "a queue that was created in this cluster has its name")
 		m.must(m.admin.DeleteQueue(ctx, metadata.KafkaStream, "t", "q"))
-		m.wantBlocker(`share.record.lock.duration.ms="1" is refused`)
+		wantBlocker(m, `share.record.lock.duration.ms="1" is refused`)
 
 		m.must(m.running[1].CreateTopic(ctx, "own", 1))
 		configure(wire.QueueDeadLetterTopic, "own")
-		m.wantBlocker(`its dead-letter topic "own" is not mirrored`)
+		wantBlocker(m, `its dead-letter topic "own" is not mirrored`)
 		m.must(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", client.QueueConfig{DeadLetterTopic: "own"}))
 
 		s.source.Intercept(func(req kmsg.Request) kmsg.Response {
@@ -134,18 +134,18 @@ func TestQueueThatIsNotCopiedBlocksAPromotion(t *testing.T) {
 			denied := kmsg.DescribeConfigsResponseResource{ResourceName: "q", ErrorCode: kerr.GroupAuthorizationFailed.Code}
 			return &kmsg.DescribeConfigsResponse{Version: asked.Version, Resources: []kmsg.DescribeConfigsResponseResource{denied}}
 		})
-		m.wantBlocker("grant the profile's user DescribeConfigs")
+		wantBlocker(m, "grant the profile's user DescribeConfigs")
 		s.source.Intercept(nil)
 
 		s.source.Commit("q", "t", 0, -1)
-		m.wantBlocker("Kafka has stored no start offset for t/0")
+		wantBlocker(m, "Kafka has stored no start offset for t/0")
 		s.source.Commit("q", "t", 0, 1)
 
 		s.source.SetGroupType("g", sourcetest.ShareProtocol, nil)
-		m.wantBlocker("a consumer group in this cluster has its name")
+		wantBlocker(m, "a consumer group in this cluster has its name")
 		s.source.DeleteGroup("g")
 		m.promote("t")
-		m.wantJobs(m.admin, 2, "[1:1]")
+		wantJobs(m, m.admin, 2, "[1:1]")
 	})
 }
 
@@ -183,7 +183,7 @@ func TestRevokedDeadLetterSenderBlocksAPromotion(t *testing.T) {
 		m.awaitRound()
 		allowed.Global.PollMessages = false
 		m.must(old.UpdatePermissions(ctx, "alice", allowed))
-		m.wantBlocker("does not confirm that the queue may send to it")
+		wantBlocker(m, "does not confirm that the queue may send to it")
 		m.promote("dead")
 		m.must(m.admin.UpdateQueue(ctx, metadata.KafkaStream, "t", "q", config))
 		m.promote("t")
@@ -214,7 +214,7 @@ func TestRunningShareConsumerGetsANewCopyAfterItsHandover(t *testing.T) {
 		}
 		wantJobs("[t1]")
 		s.source.SetMembers("q", 1, "u")
-		newGroupMirror(s.mirrorFixture).beginSecondStage()
+		beginSecondStage(newGroupMirror(s.mirrorFixture))
 		s.awaitSynced("u")
 		s.source.Partition("t", 0).Append(sourcetest.Record{Value: "c"})
 		wantJobs("[t2]")

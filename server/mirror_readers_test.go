@@ -16,13 +16,13 @@ import (
 )
 
 // wantBlocker expects a text in the refusal of a promotion, and then in the status of "t".
-func (m *groupMirror) wantBlocker(text string) {
+func wantBlocker(m *groupMirror, text string) {
 	m.t.Helper()
 	m.wantError(errorOf(m.admin.PromoteMirror(m.t.Context(), "m", client.PromoteMirrorOptions{})), text)
 	m.awaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(fmt.Sprint(t.Blockers), text) })
 }
 
-func (m *groupMirror) awaitAdmitted(group string) {
+func awaitAdmitted(m *groupMirror, group string) {
 	m.t.Helper()
 	m.target.eventually("the handover", func() bool { return heartbeatAt(m.target, group, "t", 0) == 0 })
 }
@@ -30,23 +30,23 @@ func (m *groupMirror) awaitAdmitted(group string) {
 func TestGroupGoesBackAndMovesAgain(t *testing.T) {
 	withScriptedSource(t, "twice", func(_ *testing.T, s scriptedMirror) {
 		s.append("c", "d")
-		m := s.copyGroup()
+		m := copyGroup(s)
 		m.commitAt(1, "g", "t", 2)
 		s.source.SetMembers("g", 1, "t")
 		m.wantHeld("g", "t")
 		s.source.Commit("g", "t", 0, 3)
 		s.source.SetMembers("g", 0)
-		m.awaitAdmitted("g")
+		awaitAdmitted(m, "g")
 		m.wantOffset("g", 3)
 
 		s.source.Commit("g", "t", 0, 4)
-		m.wantBlocker(`group "g": it has been used here, and has later offsets at the source`)
+		wantBlocker(m, `group "g": it has been used here, and has later offsets at the source`)
 		m.target.want("leave", heartbeatAt(m.target, "g", "t", -1), nil)
 		m.promote("t")
 		m.wantOffset("g", 4)
 	})
 	withScriptedSource(t, "a moved group restarts without the source", func(_ *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
+		m := copyGroup(s)
 		m.commitAt(1, "g", "t", 2)
 		s.source.Hang(true)
 		m.wantAdmitted("g", "t")
@@ -55,19 +55,19 @@ func TestGroupGoesBackAndMovesAgain(t *testing.T) {
 
 func TestReaderWithoutMembersBlocksAPromotion(t *testing.T) {
 	withScriptedSource(t, "assigned partitions", func(_ *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
+		m := copyGroup(s)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		s.source.Commit("g", "t", 0, 2)
-		m.wantBlocker(`group "g" has committed at the source in the last 30s`)
+		wantBlocker(m, `group "g" has committed at the source in the last 30s`)
 		s.unobserved(func() {})
-		m.wantBlocker("a new metadata leader must watch the source's commits")
+		wantBlocker(m, "a new metadata leader must watch the source's commits")
 		m.promote("t")
 	})
 	withScriptedSource(t, "the last commit of a member does not", func(t *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
+		m := copyGroup(s)
 		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		s.source.SetMembers("g", 1, "t")
-		m.wantBlocker(`group "g" has members at the source`)
+		wantBlocker(m, `group "g" has members at the source`)
 		s.source.Commit("g", "t", 0, 2)
 		s.source.SetMembers("g", 0)
 		m.mustReply(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}))
@@ -83,8 +83,8 @@ func TestIggyConsumerThatWentBackBlocksAPromotion(t *testing.T) {
 		m.awaitRound()
 		m.must(m.admin.StoreConsumerOffset(ctx, consumer, metadata.KafkaStream, "t", 0, 0))
 		m.must(f.connect(sourceMachine).StoreConsumerOffset(ctx, consumer, metadata.KafkaStream, "t", 0, 2))
-		m.wantBlocker(`consumer "c" has committed at the source`)
-		m.wantBlocker(`consumer "c": it has been used here, and has a later offset at the source`)
+		wantBlocker(m, `consumer "c" has committed at the source`)
+		wantBlocker(m, `consumer "c": it has been used here, and has a later offset at the source`)
 		m.must(m.admin.DeleteConsumerOffset(ctx, consumer, metadata.KafkaStream, "t", 0))
 		m.promote("t")
 		if got, err := m.admin.ConsumerOffset(ctx, consumer, metadata.KafkaStream, "t", 0); err != nil || got.StoredOffset != 2 {
@@ -96,13 +96,13 @@ func TestIggyConsumerThatWentBackBlocksAPromotion(t *testing.T) {
 func TestHandoverIgnoresOpenTransactions(t *testing.T) {
 	withScriptedSource(t, "in another topic", func(_ *testing.T, s scriptedMirror) {
 		s.source.CreateTopic("sink", 1)
-		m := s.copyGroup()
+		m := copyGroup(s)
 		first := s.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
 		m.awaitMirror("a waiting round", reportsProblem("sink/0 is copied up to offset 0"))
 		s.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
 		s.source.Commit("g", "t", 0, 2)
 		s.source.Commit("stays", "t", 0, 2)
-		m.awaitAdmitted("g")
+		awaitAdmitted(m, "g")
 		m.wantOffset("stays", -1)
 		m.target.want("leave", heartbeatAt(m.target, "g", "t", -1), nil)
 		first.Commit()
@@ -110,10 +110,10 @@ func TestHandoverIgnoresOpenTransactions(t *testing.T) {
 		m.wantOffset("g", 2)
 	})
 	withScriptedSource(t, "that the group has read past", func(_ *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
+		m := copyGroup(s)
 		s.log.Begin(sourcetest.Record{Value: "undecided"})
 		s.source.Commit("g", "t", 0, 3)
-		m.awaitAdmitted("g")
+		awaitAdmitted(m, "g")
 		m.wantOffset("g", 2)
 	})
 }
@@ -121,11 +121,11 @@ func TestHandoverIgnoresOpenTransactions(t *testing.T) {
 func TestGroupWithAnEmptyID(t *testing.T) {
 	withScriptedSource(t, "is named with its remedy", func(t *testing.T, s scriptedMirror) {
 		s.source.Commit("", "t", 0, 1)
-		m := s.copyGroup()
+		m := copyGroup(s)
 		if groups := m.awaitRound().Groups; len(groups) != 1 || groups[0].Pending {
 			t.Errorf("groups %+v", groups)
 		}
-		m.wantBlocker("add '^$' to --exclude-groups of the mirror")
+		wantBlocker(m, "add '^$' to --exclude-groups of the mirror")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeGroups = "^$" })))
 		m.promote("t")
 	})
@@ -135,11 +135,11 @@ func TestSchemaRegistryRunsInOneCluster(t *testing.T) {
 	withScriptedSource(t, "rolling restart", func(t *testing.T, s scriptedMirror) {
 		s.source.SetGroupType("registry", "sr", nil)
 		s.source.SetMembers("registry", 1)
-		m := s.copyGroup()
+		m := copyGroup(s)
 		if groups := m.awaitRound().Groups; len(groups) != 2 || groups[1].SourceMembers != 1 || groups[1].Pending {
 			t.Errorf("groups %+v", groups)
 		}
-		m.wantBlocker(`group "registry" of type "sr" has members at the source`)
+		wantBlocker(m, `group "registry" of type "sr" has members at the source`)
 		join := func() int16 {
 			req := &kmsg.JoinGroupRequest{
 				Version: 5, Group: "registry", ProtocolType: "sr", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,

@@ -15,7 +15,7 @@ import (
 )
 
 // subscribe sends a heartbeat with topics for a member of the group "g".
-func (m *groupMirror) subscribe(member string, epoch int32, topics ...string) *kmsg.ConsumerGroupHeartbeatResponse {
+func subscribe(m *groupMirror, member string, epoch int32, topics ...string) *kmsg.ConsumerGroupHeartbeatResponse {
 	req := &kmsg.ConsumerGroupHeartbeatRequest{
 		Version: 1, Group: "g", MemberID: member, MemberEpoch: epoch, RebalanceTimeoutMillis: 1000, SubscribedTopicNames: topics,
 		Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
@@ -25,7 +25,7 @@ func (m *groupMirror) subscribe(member string, epoch int32, topics ...string) *k
 }
 
 // runSecondService lets the group "g" read a new topic "u" at the source, up to offset 1.
-func (m scriptedMirror) runSecondService() {
+func runSecondService(m scriptedMirror) {
 	m.source.CreateTopic("u", 1)
 	m.source.Partition("u", 0).Append(sourcetest.Record{Value: "a"}, sourcetest.Record{Value: "b"})
 	m.source.Commit("g", "u", 0, 1)
@@ -35,36 +35,36 @@ func (m scriptedMirror) runSecondService() {
 func TestServicesThatShareAGroupMoveSeparately(t *testing.T) {
 	for name, promote := range map[string]bool{"after its topic's promotion": true, "before it": false} {
 		withScriptedSource(t, "the first moves "+name, func(_ *testing.T, s scriptedMirror) {
-			s.runSecondService()
-			m := s.copyGroup()
+			runSecondService(s)
+			m := copyGroup(s)
 			if promote {
 				m.promote("t")
 			}
-			first := m.subscribe("first", 0, "t")
+			first := subscribe(m, "first", 0, "t")
 			m.target.want("the first service", first.ErrorCode, nil)
-			m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
-			further := m.subscribe("first", first.MemberEpoch, "t", "u")
+			m.target.want("the second service", subscribe(m, "second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+			further := subscribe(m, "first", first.MemberEpoch, "t", "u")
 			if m.target.want("a further topic", further.ErrorCode, nil); len(further.Assignment.Topics) != 1 {
 				m.t.Errorf("assigned %v before the handover", further.Assignment.Topics)
 			}
 			s.source.Commit("g", "u", 0, 2)
 			s.source.SetMembers("g", 0)
-			m.target.eventually("the handover", func() bool { return m.subscribe("second", 0, "u").ErrorCode == 0 })
+			m.target.eventually("the handover", func() bool { return subscribe(m, "second", 0, "u").ErrorCode == 0 })
 			(&rawProducer{rawKafka: m.target, topic: "u"}).wantOffset("g", 2)
 		})
 	}
 	withScriptedSource(t, "the second topic is not copied yet", func(t *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
-		m.target.want("the first service", m.subscribe("first", 0, "t").ErrorCode, nil)
+		m := copyGroup(s)
+		m.target.want("the first service", subscribe(m, "first", 0, "t").ErrorCode, nil)
 		m.must(m.admin.PauseMirror(t.Context(), "m"))
-		s.runSecondService()
+		runSecondService(s)
 		s.source.SetMembers("g", 0)
-		m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+		m.target.want("the second service", subscribe(m, "second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
 	})
 	withScriptedSource(t, "the second topic fails over", func(t *testing.T, s scriptedMirror) {
-		m := s.copyGroup()
-		m.target.want("the first service", m.subscribe("first", 0, "t").ErrorCode, nil)
-		s.runSecondService()
+		m := copyGroup(s)
+		m.target.want("the first service", subscribe(m, "first", 0, "t").ErrorCode, nil)
+		runSecondService(s)
 		m.awaitSynced("u")
 		m.awaitRound()
 		s.source.Partition("t", 0).Begin(sourcetest.Record{Value: "delays all offsets"})
@@ -81,9 +81,9 @@ func TestServicesThatShareAGroupMoveSeparately(t *testing.T) {
 
 func TestGroupWaitsForTheFirstCopyOfASecondStage(t *testing.T) {
 	withScriptedSource(t, "the first stage is promoted", func(t *testing.T, s scriptedMirror) {
-		m := s.promoteFirstStage()
+		m := promoteFirstStage(s)
 		s.source.Hang(true)
-		m.beginSecondStage()
+		beginSecondStage(m)
 		m.wantHeld("g", "u")
 		s.source.Hang(false)
 		m.target.eventually("the handover", func() bool { return heartbeatAt(m.target, "g", "u", 0) == 0 })
@@ -99,7 +99,7 @@ func TestRunningGroupGetsANewCopyAfterItsHandover(t *testing.T) {
 		"consumer, by pattern":          {kgo.ConsumeTopics("^[tu]$"), kgo.ConsumeRegex(), kgo.ServerSideBalancer()},
 	} {
 		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
-			m := s.promoteFirstStage()
+			m := promoteFirstStage(s)
 			service := m.kafkaClient(1, append(options, kgo.ConsumerGroup("g"), kgo.MetadataMinAge(time.Second), kgo.MetadataMaxAge(time.Second))...)
 			defer service.Close()
 			wantNext := func(value string) {
@@ -124,7 +124,7 @@ func TestRunningGroupGetsANewCopyAfterItsHandover(t *testing.T) {
 			}
 			readsFirstTopic("before")
 			s.source.SetMembers("g", 1, "u")
-			m.beginSecondStage()
+			beginSecondStage(m)
 			m.awaitSynced("u")
 			m.awaitRound()
 			m.awaitRound()
@@ -142,8 +142,8 @@ func TestRunningGroupGetsANewCopyAfterItsHandover(t *testing.T) {
 }
 
 // promoteFirstStage moves only "t". The group "g" has the offset 1 in "u" at the source, and no members.
-func (m scriptedMirror) promoteFirstStage() *groupMirror {
-	m.runSecondService()
+func promoteFirstStage(m scriptedMirror) *groupMirror {
+	runSecondService(m)
 	m.source.SetMembers("g", 0)
 	m.create(func(s *wire.MirrorSettings) { s.Topics = "t" })
 	m.awaitSynced("t")
@@ -153,6 +153,6 @@ func (m scriptedMirror) promoteFirstStage() *groupMirror {
 	return target
 }
 
-func (m *groupMirror) beginSecondStage() {
+func beginSecondStage(m *groupMirror) {
 	m.must(m.admin.UpdateMirror(m.t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.Topics = "t|u" })))
 }

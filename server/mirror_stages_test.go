@@ -24,7 +24,7 @@ func reportsNote(text string) func(*wire.MirrorStatus) bool {
 }
 
 // copyWithSibling waits until a new mirror named "sibling" has copied a topic.
-func (m scriptedMirror) copyWithSibling(topic string) *groupMirror {
+func copyWithSibling(m scriptedMirror, topic string) *groupMirror {
 	m.create(func(s *wire.MirrorSettings) { s.Name, s.Topics = "sibling", topic })
 	m.await("the sibling's copy", func() bool {
 		status, err := m.admin.Mirror(m.t.Context(), "sibling")
@@ -34,7 +34,7 @@ func (m scriptedMirror) copyWithSibling(topic string) *groupMirror {
 }
 
 // wantMissing waits until the topic "t" is a problem, and checks that it blocks the promotion of the whole mirror.
-func (m *groupMirror) wantMissing(why string) {
+func wantMissing(m *groupMirror, why string) {
 	m.t.Helper()
 	if got := m.awaitMirror(why, reportsProblem(why)).Missing; len(got) != 1 || got[0].Name != "t" || !strings.Contains(got[0].Reason, why) {
 		m.t.Errorf("missing: %+v, want t with %q", got, why)
@@ -44,7 +44,7 @@ func (m *groupMirror) wantMissing(why string) {
 
 func TestOverlappingMirrorsLeaveNoGroupBehind(t *testing.T) {
 	withScriptedSource(t, "until the first selects them", func(t *testing.T, s scriptedMirror) {
-		m := s.copyWithSibling("t")
+		m := copyWithSibling(s, "t")
 		selectGroups := func(groups, excluded string) {
 			m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) {
 				s.Name, s.Topics, s.Groups, s.ExcludeGroups = "sibling", "t", groups, excluded
@@ -54,12 +54,12 @@ func TestOverlappingMirrorsLeaveNoGroupBehind(t *testing.T) {
 		m.create()
 		for _, patterns := range [][2]string{{"search", ""}, {"", ""}, {".*", "billing"}} {
 			selectGroups(patterns[0], patterns[1])
-			m.wantMissing("it belongs to mirror sibling")
+			wantMissing(m, "it belongs to mirror sibling")
 			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})), "extend --groups of mirror sibling")
 		}
 		selectGroups("search|billing", "")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "t" })))
-		m.awaitProblems()
+		awaitProblems(m.mirrorFixture)
 		m.await("the sibling's promotion", func() bool {
 			return errorOf(m.admin.PromoteMirror(t.Context(), "sibling", client.PromoteMirrorOptions{})) == nil
 		})
@@ -68,20 +68,20 @@ func TestOverlappingMirrorsLeaveNoGroupBehind(t *testing.T) {
 
 func TestSecondMirrorSkipsTheTopicsOfTheFirst(t *testing.T) {
 	withScriptedSource(t, "at each stage", func(t *testing.T, s scriptedMirror) {
-		m := s.copyWithSibling("t")
+		m := copyWithSibling(s, "t")
 		s.source.CreateTopic("u", 1)
 		m.create()
-		m.wantMissing("it belongs to mirror sibling")
+		wantMissing(m, "it belongs to mirror sibling")
 		m.promote("u")
 		m.mustReply(m.admin.FailOverMirror(t.Context(), "sibling"))
-		m.wantMissing("promoted earlier")
+		wantMissing(m, "promoted earlier")
 		m.must(m.admin.DeleteMirror(t.Context(), "sibling"))
-		m.wantMissing("promoted earlier")
+		wantMissing(m, "promoted earlier")
 		m.must(m.admin.UpdateTopic(t.Context(), metadata.KafkaStream, "t", "renamed", nil))
-		m.wantMissing("--exclude-topics of mirror m")
+		wantMissing(m, "--exclude-topics of mirror m")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeTopics = "t" })))
 		m.mustReply(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{}))
-		m.awaitProblems()
+		awaitProblems(m.mirrorFixture)
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
 		m.must(m.admin.DeleteTopic(t.Context(), metadata.KafkaStream, "renamed")) // as for a failback
 		m.awaitSynced("t")
@@ -92,9 +92,9 @@ func TestMirrorAdvisesDeletingOnlyAnEmptyTopic(t *testing.T) {
 	withScriptedSource(t, "until its first record", func(t *testing.T, m scriptedMirror) {
 		m.must(m.running[1].CreateTopic(t.Context(), "t", 1))
 		m.create()
-		m.awaitProblems("delete")
+		awaitProblems(m.mirrorFixture, "delete")
 		m.produce(m.producer(1), "local")
-		m.awaitProblems("rename that topic")
+		awaitProblems(m.mirrorFixture, "rename that topic")
 		if status, err := m.admin.Mirror(t.Context(), "m"); err != nil || strings.Contains(fmt.Sprint(status), "delete") {
 			t.Errorf("got %+v, %v", status, err)
 		}
@@ -104,12 +104,12 @@ func TestMirrorAdvisesDeletingOnlyAnEmptyTopic(t *testing.T) {
 func TestMirrorReportsASplitTopic(t *testing.T) {
 	withScriptedSource(t, "until it is excluded", func(t *testing.T, s scriptedMirror) {
 		s.source.CreateTopic("audit", 1)
-		m := s.copyWithSibling("t")
+		m := copyWithSibling(s, "t")
 		m.create(selecting("u"))
 		m.must(m.running[1].CreateTopic(t.Context(), "audit", 1))
-		m.awaitProblems("topic audit: it exists in both clusters")
+		awaitProblems(m.mirrorFixture, "topic audit: it exists in both clusters")
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(selecting("u"), func(s *wire.MirrorSettings) { s.ExcludeTopics = "audit" })))
-		m.awaitProblems()
+		awaitProblems(m.mirrorFixture)
 		m.awaitMirror("the note", reportsNote("audit: in both clusters"))
 	})
 }
@@ -135,7 +135,7 @@ func TestImportSkipsTheDenyOfAPromotion(t *testing.T) {
 		want(true, 2, 1)
 		m.must(m.admin.DeleteMirror(t.Context(), "m"))
 		want(false, 2, 1)
-		m.wantPrincipals("User:ann", "User:*")
+		wantPrincipals(m, "User:ann", "User:*")
 		m.mustReply(m.admin.CreateACLs(t.Context(), wire.CreateACLs{ACLs: exported, Lenient: true})) // as a restore does
 		want(false, 0, 0)
 	})
@@ -148,8 +148,8 @@ func TestOffsetsWaitForTheOutputInASibling(t *testing.T) {
 	} {
 		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
 			s.source.CreateTopic("sink", 1)
-			s.copyWithSibling("sink")
-			m := s.copyGroup()
+			copyWithSibling(s, "sink")
+			m := copyGroup(s)
 			m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(selecting("t"))))
 			output := s.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
 			s.source.Commit("g", "t", 0, 2)
@@ -157,7 +157,7 @@ func TestOffsetsWaitForTheOutputInASibling(t *testing.T) {
 			const why = "mirror sibling of the same source: sink/0 is copied up to offset 0"
 			m.awaitMirror("a waiting round", reportsProblem(why))
 			m.wantError(errorOf(m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})), why)
-			m.awaitAdmitted("moving")
+			awaitAdmitted(m, "moving")
 			m.wantOffset("g", 1)
 			release(m, output)
 			m.awaitRound()
@@ -168,15 +168,15 @@ func TestOffsetsWaitForTheOutputInASibling(t *testing.T) {
 
 func TestOutageAdmitsAGroupOnlyToTopicsThatItHasRead(t *testing.T) {
 	withScriptedSource(t, "restart", func(t *testing.T, s scriptedMirror) {
-		s.runSecondService()
-		m := s.copyGroup()
+		runSecondService(s)
+		m := copyGroup(s)
 		m.commitAt(1, "g", "t", 2)
 		s.source.Hang(true)
-		m.target.want("the second service", m.subscribe("second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
+		m.target.want("the second service", subscribe(m, "second", 0, "u").ErrorCode, kerr.CoordinatorLoadInProgress)
 		var epoch int32
 		var assigned []kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic
 		heartbeat := func() int {
-			reply := m.subscribe("first", epoch, "t", "u")
+			reply := subscribe(m, "first", epoch, "t", "u")
 			m.target.want("heartbeat", reply.ErrorCode, nil)
 			if epoch = reply.MemberEpoch; reply.Assignment != nil {
 				assigned = reply.Assignment.Topics
@@ -184,7 +184,7 @@ func TestOutageAdmitsAGroupOnlyToTopicsThatItHasRead(t *testing.T) {
 			return len(assigned)
 		}
 		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(time.Second) {
-			if heartbeat() != 1 || m.running[1].Catalog().KafkaTopicByID(assigned[0].TopicID) != m.localTopic() {
+			if heartbeat() != 1 || m.running[1].Catalog().KafkaTopicByID(assigned[0].TopicID) != localTopic(m.mirrorFixture) {
 				t.Fatalf("assigned %v, want only t", assigned)
 			}
 		}

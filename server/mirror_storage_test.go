@@ -11,19 +11,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// wantVerification verifies partition 0 of a topic through each node.
-func (m *mirrorFixture) wantVerification(topic string, want wire.MirrorVerification) {
-	m.t.Helper()
-	for i := 1; i <= m.size; i++ {
-		got, err := m.connect(i).VerifyMirror(m.t.Context(), "m", topic, 0, 0)
-		if m.must(err); *got != want {
-			m.t.Fatalf("n%d reports %+v, want %+v", i, *got, want)
-		}
-	}
-}
-
 // findSparseRecord returns a node's only segment, and the last sparse record that a dump of it shows.
-func (m *mirrorFixture) findSparseRecord(i int) (file string, found *segment.DumpRecord) {
+func findSparseRecord(m *mirrorFixture, i int) (file string, found *segment.DumpRecord) {
 	m.t.Helper()
 	file = m.partitionFiles(i, ".log")[0]
 	m.must(segment.Dump(m.disks[i], filepath.Dir(filepath.Dir(file)), func(item segment.DumpItem) error {
@@ -70,7 +59,7 @@ func TestMirrorOfACompactedTopicSurvivesRepairAndRestore(t *testing.T) {
 		m.writeProfile(2, sourceProfile)
 		lead(2)
 		f.stop(3)
-		file, sparse := m.findSparseRecord(3)
+		file, sparse := findSparseRecord(m, 3)
 		f.flipBits(3, file, sparse.Position+record.HeaderSize+9, 1)
 		m.restart(3)
 		lead(3)

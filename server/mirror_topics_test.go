@@ -19,17 +19,12 @@ import (
 )
 
 // awaitProblems waits until the mirror has exactly one problem for each text, in that order.
-func (m *mirrorFixture) awaitProblems(texts ...string) {
+func awaitProblems(m *mirrorFixture, texts ...string) {
 	m.t.Helper()
 	m.await(fmt.Sprintf("the problems %q", texts), func() bool {
 		status, err := m.admin.Mirror(m.t.Context(), "m")
 		return err == nil && slices.EqualFunc(status.Problems, texts, strings.Contains)
 	})
-}
-
-func (m *mirrorFixture) mustReply(_ any, err error) {
-	m.t.Helper()
-	m.must(err)
 }
 
 func TestMirrorKeepsIggyNamesOptionsAndGroups(t *testing.T) {
@@ -60,7 +55,7 @@ func TestMirrorKeepsIggyNamesOptionsAndGroups(t *testing.T) {
 			{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(1 << 30)}, {Key: wire.OptMessageExpiry, Value: wire.Uint64Value(wire.Never)},
 		}))
 		f.await("the source's changes", equal)
-		m.awaitProblems()
+		awaitProblems(m)
 		if groups, err := m.admin.ConsumerGroups(ctx, stream, topic); len(groups) != 1 || groups[0].Name != "workers" {
 			t.Errorf("groups %+v, %v", groups, err)
 		}
@@ -139,16 +134,16 @@ func TestMirrorFollowsTheSourcesACLs(t *testing.T) {
 		}
 		describe, group := add("ALLOW", "DESCRIBE", "TOPIC", "t"), add("ALLOW", "READ", "GROUP", "visible")
 		m.create(func(s *wire.MirrorSettings) { s.ACLs = true })
-		m.awaitProblems("list the source's ACLs: CLUSTER_AUTHORIZATION_FAILED")
+		awaitProblems(m, "list the source's ACLs: CLUSTER_AUTHORIZATION_FAILED")
 		add("ALLOW", "DESCRIBE", "CLUSTER", "kafka-cluster")
-		m.awaitProblems("may not read")
+		awaitProblems(m, "may not read")
 		read := add("ALLOW", "READ", "TOPIC", "t")
-		m.awaitProblems("DescribeConfigs")
+		awaitProblems(m, "DescribeConfigs")
 
 		m.must(f.running[1].CreateTopic(ctx, "t", 1))
 		configs := add("ALLOW", "DESCRIBE_CONFIGS", "TOPIC", "t")
 		m.mustReply(source.DeleteACLs(ctx, describe))
-		m.awaitProblems("a local topic has its name")
+		awaitProblems(m, "a local topic has its name")
 		m.must(m.admin.DeleteTopic(ctx, metadata.KafkaStream, "t"))
 		m.awaitSynced("t")
 		if got, err := m.admin.ACLs(ctx, wire.ACL{}); !reflect.DeepEqual(got, []wire.ACL{read, configs, group}) {
@@ -185,7 +180,7 @@ func TestMirrorTopicThatLacksPartitionsIsNotPromoted(t *testing.T) {
 func TestTopicAtTheSourceDoesNotReopenACompletedMirror(t *testing.T) {
 	for name, topics := range map[string][]string{"whole": nil, "by name": {"t"}} {
 		withScriptedSource(t, name, func(t *testing.T, s scriptedMirror) {
-			m := s.copyGroup()
+			m := copyGroup(s)
 			autoCreates := func(name string) bool {
 				m.mustReply(m.producer(1).Request(t.Context(), &kmsg.MetadataRequest{
 					AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}},
@@ -194,7 +189,7 @@ func TestTopicAtTheSourceDoesNotReopenACompletedMirror(t *testing.T) {
 			}
 			m.mustReply(m.admin.FailOverMirror(t.Context(), "m", topics...))
 			s.unobserved(func() { s.source.CreateTopic("stray", 1) })
-			m.awaitProblems("topic stray was copied after the last promotion")
+			awaitProblems(m.mirrorFixture, "topic stray was copied after the last promotion")
 			if !autoCreates("new") {
 				t.Error("automatic topic creation has stopped")
 			}

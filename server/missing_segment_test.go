@@ -26,7 +26,7 @@ func TestReaderRepairsAMissingSegment(t *testing.T) {
 		leader := a.restartForLeader(start, 2, 3)
 		g := a.replica(leader)
 		segments := g.Log().Segments()
-		intact := a.remember(leader, segments[1].File)
+		intact := remember(a.fleet, leader, segments[1].File)
 		a.must(a.disks[leader].RemoveAll(path.Dir(segments[1].File)))
 		if a.expectFrom(leader, 0); !intact() || !g.Status().Ready {
 			t.Error("the leader has not restored the segment")
@@ -47,7 +47,7 @@ func TestReplicationRepairsAMissingSegment(t *testing.T) {
 		a.write(3)
 		leader := a.restartForLeader(start, 1, 2)
 		file := a.replica(leader).Log().Segments()[2].File
-		intact := a.remember(leader, file)
+		intact := remember(a.fleet, leader, file)
 		a.must(a.disks[leader].Remove(file))
 		start(3)
 		last := a.replica(leader).Status().LastIndex

@@ -1,8 +1,6 @@
 package server
 
-import (
-	"testing"
-)
+import "testing"
 
 func TestIdempotentProducerWithoutReplicaAndAcrossMove(t *testing.T) {
 	t.Parallel()

@@ -17,10 +17,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func defaultFactor(factor string) func(*Config) {
-	return func(c *Config) { c.Cluster.ReplicationFactor = factor }
-}
-
 func TestFirstTopicOfNewClusterHasDefaultFactor(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
@@ -77,21 +73,6 @@ func breakPartitions(t *testing.T, disk *vfs.Mem, dir string) {
 	for _, e := range entries {
 		breakPartitions(t, disk, filepath.Join(dir, e.Name))
 	}
-}
-
-// messageCounts asks each node for the messages in the topic.
-func (f *fleet) messageCounts() map[int]uint64 {
-	counts := map[int]uint64{}
-	for i := range f.running {
-		f.with(i, func(ctx context.Context, c *client.Client) error {
-			topic, err := c.Topic(ctx, "s", "t")
-			if err == nil {
-				counts[i] = topic.MessagesCount
-			}
-			return err
-		})
-	}
-	return counts
 }
 
 func TestFailedReplicaDoesNotReadAsEmpty(t *testing.T) {

@@ -32,12 +32,12 @@ func TestEveryCommandWithoutPermissions(t *testing.T) {
 
 		for _, c := range accessCases(sampleNames{
 			stream: id, topic: id, group: id, otherUser: wire.Name("secret-user"), kafkaTopic: "secret-stream.secret-topic",
-			batch: batch(t, "x"), caller: "alice", token: token.Token, ownSession: alice.ownAttachment(), foreignSession: root.ownAttachment(),
+			batch: batch(t, "x"), caller: "alice", token: token.Token, ownSession: ownAttachment(alice), foreignSession: ownAttachment(root),
 		}) {
 			conn := dial(t, s) // some samples end or change their session
 			conn.login("alice", "password")
 			q, want := c.request, c.permission.without
-			if a := conn.connectionFor(q, "alice").do(q); a.code() != want || bytes.Contains(a.body, []byte("secret-")) {
+			if a := connectionFor(conn, q, "alice").do(q); a.code() != want || bytes.Contains(a.body, []byte("secret-")) {
 				t.Errorf("%v %+v: code %d with %q, want %d and no names", q.Code(), q, a.code(), a.body, want)
 			}
 		}
@@ -93,7 +93,7 @@ func TestEveryCommandWithEachPermission(t *testing.T) {
 					continue
 				}
 				q, allowed := c.request, slices.Contains(strings.Fields(c.permission.flags[flag.scope]), flag.name)
-				code := alice.connectionFor(q, "alice").do(q).code()
+				code := connectionFor(alice, q, "alice").do(q).code()
 				if (code != wire.ErrUnauthorized) != allowed || code == wire.ErrFeatureUnavailable {
 					t.Errorf("%v %+v with %s at scope %d: code %d, want allowed = %t", q.Code(), q, flag.name, flag.scope, code, allowed)
 				}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -13,25 +12,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// awaitReplicas waits until no group moves and the nodes hold these numbers of replicas, in ascending order.
-func (f *fleet) awaitReplicas(want ...int) {
-	f.t.Helper()
-	f.await(fmt.Sprint("replicas ", want), func() bool {
-		cat, held := f.running[1].Catalog(), make([]int, len(want))
-		for p := range cat.Replicated() {
-			if p.Moving() {
-				return false
-			}
-			for _, id := range p.Members {
-				held[id]++
-			}
-		}
-		slices.Sort(held)
-		return slices.Equal(held, want)
-	})
-}
-
-func (f *fleet) setFactor(i int, factor string, want error) {
+func setFactor(f *fleet, i int, factor string, want error) {
 	f.t.Helper()
 	f.with(i, func(ctx context.Context, c *client.Client) error {
 		err := c.UpdateTopic(ctx, "s", "t", "t", wire.Options{{Key: metadata.OptReplicationFactor, Value: wire.StringValue(factor)}})
@@ -52,16 +33,16 @@ func TestReplicationFactorAndBalancing(t *testing.T) {
 		f.createTopic(1)
 		f.send(1, "a")
 		f.awaitReplicas(4, 4)
-		f.setFactor(1, "3", wire.ErrInvalidReplicationFactor)
+		setFactor(f, 1, "3", wire.ErrInvalidReplicationFactor)
 
 		f.start(3, joining(1), settings)
 		f.start(4, joining(1), settings)
 		f.awaitReplicas(2, 2, 2, 2)
 		f.send(4, "b")
-		f.setFactor(3, "1", nil)
+		setFactor(f, 3, "1", nil)
 		f.awaitReplicas(1, 1, 1, 1)
 		f.send(3, "c")
-		f.setFactor(2, "4", nil)
+		setFactor(f, 2, "4", nil)
 		f.awaitReplicas(4, 4, 4, 4)
 		for i := range f.running {
 			f.expect(i, "a", "b", "c")

@@ -14,14 +14,14 @@ import (
 )
 
 // losePower restarts a node with a part of its unflushed writes, which the seed chooses.
-func (f *fleet) losePower(i int, seed uint64, changes ...func(*Config)) {
+func losePower(f *fleet, i int, seed uint64, changes ...func(*Config)) {
 	f.kill(i)
 	f.disks[i] = f.disks[i].RemountClone(seed)
 	f.start(i, changes...)
 }
 
 // sendToFirstPartition returns the offset of a message to the topic "t".
-func (f *fleet) sendToFirstPartition(i int, stream, text string) (offset uint64) {
+func sendToFirstPartition(f *fleet, i int, stream, text string) (offset uint64) {
 	f.t.Helper()
 	f.with(i, func(ctx context.Context, c *client.Client) error {
 		sent, err := c.Send(ctx, stream, "t", wire.PartitionID(0), client.Message{Payload: []byte(text)})
@@ -36,11 +36,11 @@ func TestNoOffsetIsUsedTwiceAfterPowerFailures(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1)
 		f.createTopic(1)
-		last := f.sendToFirstPartition(1, "s", "first")
+		last := sendToFirstPartition(f, 1, "s", "first")
 		for round := range uint64(8) {
-			switch f.losePower(1, round); round % 4 { // nothing is sent between these restarts
+			switch losePower(f, 1, round); round % 4 { // nothing is sent between these restarts
 			case 1:
-				f.losePower(1, round)
+				losePower(f, 1, round)
 			case 2:
 				f.stop(1)
 				f.start(1)
@@ -48,16 +48,16 @@ func TestNoOffsetIsUsedTwiceAfterPowerFailures(t *testing.T) {
 				f.kill(1)
 				f.start(1)
 			}
-			next := f.sendToFirstPartition(1, "s", "after the gap")
+			next := sendToFirstPartition(f, 1, "s", "after the gap")
 			if next < last+partition.MinGap || next > last+1+partition.MinGap {
 				t.Fatalf("round %d: offset %d follows %d", round, next, last)
 			}
-			last = f.sendToFirstPartition(1, "s", "unflushed")
+			last = sendToFirstPartition(f, 1, "s", "unflushed")
 		}
 		for _, stop := range []func(int){f.kill, f.stop} {
 			stop(1)
 			f.start(1)
-			if last++; f.sendToFirstPartition(1, "s", "no gap") != last {
+			if last++; sendToFirstPartition(f, 1, "s", "no gap") != last {
 				t.Fatal("a restart with the page cache has skipped offsets")
 			}
 		}
@@ -68,9 +68,9 @@ func TestPersistedTopicGetsNoGap(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1)
-		f.createPersistedTopic()
+		createPersistedTopic(f)
 		f.send(1, "a")
-		if f.losePower(1, 1); f.sendToFirstPartition(1, "s", "b") != 1 {
+		if losePower(f, 1, 1); sendToFirstPartition(f, 1, "s", "b") != 1 {
 			t.Error("offsets were skipped")
 		}
 	})
@@ -84,13 +84,13 @@ func TestGapIsWrittenBeforeThePartitionMoves(t *testing.T) {
 		f.send(1, "a")
 		f.stop(1)
 		f.start(1, first)
-		f.losePower(1, 1, first)
+		losePower(f, 1, 1, first)
 		f.start(2, joining(1))
 		f.start(3, joining(1))
 		f.settle()
 		f.awaitReplicas(joinPartitions, joinPartitions, joinPartitions)
 		f.stop(1)
-		if got := f.sendToFirstPartition(2, "s", "b"); got != 1+partition.MinGap {
+		if got := sendToFirstPartition(f, 2, "s", "b"); got != 1+partition.MinGap {
 			t.Errorf("the new primary continues at %d", got)
 		}
 	})
@@ -102,12 +102,12 @@ func TestReadersCrossTheGapOfAPowerFailure(t *testing.T) {
 		ctx, m := t.Context(), startMirrorTarget(f, 1)
 		m.startWhippetSource()
 		m.create()
-		f.sendToFirstPartition(sourceMachine, "kafka", "a")
+		sendToFirstPartition(f, sourceMachine, "kafka", "a")
 		m.awaitSynced("t")
 		f.stop(sourceMachine)
 		f.start(sourceMachine, withKafka)
-		f.losePower(sourceMachine, 1, withKafka)
-		f.sendToFirstPartition(sourceMachine, "kafka", "b")
+		losePower(f, sourceMachine, 1, withKafka)
+		sendToFirstPartition(f, sourceMachine, "kafka", "b")
 
 		var got []string
 		note := func(r client.Received) { got = append(got, fmt.Sprintf("%s@%d", r.Payload, r.Offset)) }

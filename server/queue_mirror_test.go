@@ -21,7 +21,7 @@ func TestMirrorCopiesNoGroupWithTheNameOfAQueue(t *testing.T) {
 		m.must(m.admin.CreateQueue(t.Context(), metadata.KafkaStream, "t", "q", client.QueueConfig{}))
 		m.source.Commit("q", "t", 0, 1)
 		const cause = "a queue in this cluster has its name"
-		m.awaitProblems(cause)
+		awaitProblems(m.mirrorFixture, cause)
 
 		worker := m.kafkaClient(1, kgo.ShareGroup("q"), kgo.ConsumeTopics("t"))
 		defer worker.Close()
@@ -37,7 +37,7 @@ func TestMirrorCopiesNoGroupWithTheNameOfAQueue(t *testing.T) {
 		if len(status.Groups) != 1 || !status.Groups[0].Pending {
 			t.Errorf("the group is not reported as pending: %+v", status.Groups)
 		}
-		newGroupMirror(m.mirrorFixture).wantBlocker(cause)
+		wantBlocker(newGroupMirror(m.mirrorFixture), cause)
 		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.ExcludeGroups = "q" })))
 		m.promote("t")
 	})

@@ -264,7 +264,7 @@ func TestQueueAppliesAccessControl(t *testing.T) {
 		root.expect(1, 1, time.Second, "secret#1")
 
 		group := wire.KafkaGroupRef{Stream: root.Stream, Topic: root.Topic, Name: "g"}
-		root.initTransactor("creates the coordinators")
+		initTransactor(root.raw, "creates the coordinators")
 		root.must(&wire.SetKafkaOffsets{Group: group, Offsets: []wire.KafkaOffset{{}}}, nil)
 		root.manage(&wire.PutQueue{QueueRef: wire.QueueRef(group), Create: true}, wire.ErrQueueConflict)
 		root.manage(&wire.ResetQueue{QueueRef: root.QueueRef, QueuePosition: wire.QueuePosition{To: wire.QueueToLatest}}, 0)

@@ -17,7 +17,7 @@ import (
 func TestQuotaChargesAPollWithAnOversizedBody(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f, func(c *Config) { c.HTTP.MaxRequestSize = 1000 })
-		n.fill(3)
+		fill(n, 3)
 		do := n.http("tenant")
 		n.limit(ofTenant, quota.ConsumerByteRate, 1)
 		for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
@@ -49,7 +49,7 @@ func TestQuotaLimitsAutomaticTopicCreation(t *testing.T) {
 func TestQuotaChargesRefusedSends(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		c := n.frames("tenant")
+		c := frames(n, "tenant")
 		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
 		began := time.Now()
 		for range 21 {
@@ -67,11 +67,11 @@ func TestQuotaOnRequestsLeavesMemoryToOthers(t *testing.T) {
 		account := &n.running[1].Memory[memory.Requests]
 		account.Size = 4 << 20
 		n.limit(ofTenant, quota.RequestPercentage, 0.0001)
-		n.frames("tenant").do(&wire.GetMe{})
+		frames(n, "tenant").do(&wire.GetMe{})
 		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
 		for range 4 {
-			n.frames("tenant").start(&wire.CommitTransaction{ID: "x", Sends: []wire.TransactionSend{{Batch: batch}}})
-			c := n.frames("tenant")
+			frames(n, "tenant").start(&wire.CommitTransaction{ID: "x", Sends: []wire.TransactionSend{{Batch: batch}}})
+			c := frames(n, "tenant")
 			refused := c.sendRequest(99)
 			refused.Batch = batch
 			c.start(refused)

@@ -13,12 +13,8 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/quota"
 )
 
-func (n *tenants) rawKafka(user string) *rawKafka {
-	return &rawKafka{t: n.t, dial: n.dialer(), seed: hostOf(1) + ":9092", login: "\x00" + user + "\x00" + user, conns: map[string]*kafkaConn{}}
-}
-
 // kafkaServes reports whether a user's new connection gets an answer. It stays open.
-func (n *tenants) kafkaServes(user string) bool {
+func kafkaServes(n *tenants, user string) bool {
 	k := n.rawKafka(user)
 	k.login = ""
 	c := k.connect(k.seed)
@@ -63,7 +59,7 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 		c.send(produce(11, 0))
 		call("after acks=0", c, produce(11, -1), 10*time.Second, 5*time.Second)
 		began := time.Now()
-		if iggy := n.frames("tenant"); !iggy.do(iggy.sendRequest(1)).ok() {
+		if iggy := frames(n, "tenant"); !iggy.do(iggy.sendRequest(1)).ok() {
 			t.Error("Iggy has the empty client id, and should not be throttled")
 		}
 		wantTook(t, "another client id", began, 0)
@@ -171,7 +167,7 @@ func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 					})
 				}
 				running.Wait()
-				n.wantMessagesLater(producers)
+				wantMessagesLater(n, producers)
 			})
 		})
 	}
@@ -306,7 +302,7 @@ func TestRetriesKeepTheirPositionInAQuota(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Second)
-		iggy, do := n.frames("tenant"), n.http("tenant")
+		iggy, do := frames(n, "tenant"), n.http("tenant")
 		repeat("Iggy", func() bool { return iggy.do(iggy.sendRequest(0)).ok() })
 		repeat("HTTP", func() bool {
 			resp, _ := do("POST", "/streams/s/topics/t/messages", httpMessage(10))

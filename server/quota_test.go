@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -32,73 +31,14 @@ const (
 	tenantMessage = 32 << 10
 )
 
-var ofTenant = quota.Entity{User: quota.Name("tenant")}
-
-func withAllProtocols(c *Config) {
-	withKafka(c)
-	c.Kafka.AnonymousUser, c.HTTP.Enabled = "", true
-}
-
-// tenants is a fleet with the topic s/t of three partitions, and the users "tenant" and "neighbour", who may use and manage all topics.
-type tenants struct {
-	*fleet
-
-	root *client.Client
-}
-
-func startTenants(f *fleet, changes ...func(*Config)) *tenants {
-	f.t.Helper()
-	f.start(1, append([]func(*Config){withAllProtocols}, changes...)...)
-	n := addTenants(f)
-	_, err := n.root.EnsureTopic(f.t.Context(), "s", "t", client.TopicConfig{Partitions: 3})
-	n.check(err)
-	return n
-}
-
-func addTenants(f *fleet) *tenants {
-	f.t.Helper()
-	n := &tenants{f, f.connect(1)}
-	for _, name := range []string{"tenant", "neighbour"} {
-		_, err := n.root.CreateUser(f.t.Context(), wire.CreateUser{
-			Username: name, Password: name, Status: wire.UserActive,
-			Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ManageStreams: true, PollMessages: true, SendMessages: true}},
-		})
-		n.check(err)
-	}
-	return n
-}
-
-func (n *tenants) check(err error) {
-	n.t.Helper()
-	if err != nil {
-		n.t.Fatal(err)
-	}
-}
-
-// limit sets a quota, or removes it if the value is 0.
-func (n *tenants) limit(entity quota.Entity, key quota.Key, value float64) {
-	n.t.Helper()
-	conn := n.running[1].Broker.ConnectKafka(netip.AddrPort{})
-	defer conn.Close()
-	n.check(conn.LoginAnonymous("iggy"))
-	access, err := conn.Access()
-	n.check(err)
-	changes := []quota.Change{{Entity: entity, Key: key, Value: value, Remove: value == 0}}
-	n.check(n.running[1].Admin.AlterQuotas(n.t.Context(), access, changes, false))
-}
-
-func (n *tenants) iggy(user string, opts ...client.Option) *client.Client {
-	return n.connect(1, append(opts, client.WithCredentials(user, user))...)
-}
-
-func (n *tenants) kafka(user string, opts ...kgo.Opt) *kgo.Client {
+func kafkaAs(n *tenants, user string, opts ...kgo.Opt) *kgo.Client {
 	c := n.kafkaClient(1, append(opts, kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	n.t.Cleanup(c.Close)
 	return c
 }
 
-func (n *tenants) tryFrames(user string) (*frameClient, frameReply) {
+func tryFrames(n *tenants, user string) (*frameClient, frameReply) {
 	c, login := n.dialFrames(1), rootLogin011()
 	login.Username, login.Password = user, user
 	c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, login))
@@ -110,35 +50,13 @@ func (n *tenants) tryFrames(user string) (*frameClient, frameReply) {
 	return c, reply
 }
 
-func (n *tenants) frames(user string) *frameClient {
+func frames(n *tenants, user string) *frameClient {
 	n.t.Helper()
-	c, reply := n.tryFrames(user)
+	c, reply := tryFrames(n, user)
 	if c.session == 0 {
 		n.t.Fatalf("login: %v", reply)
 	}
 	return c
-}
-
-// http returns a function that makes a user's requests over one connection.
-func (n *tenants) http(user string) func(method, path, body string) (*http.Response, string) {
-	c := n.iggy(user)
-	token, err := c.CreateToken(n.t.Context(), wire.NewID().Hex()[:20], time.Hour)
-	n.check(errors.Join(err, c.Close()))
-	transport := &http.Transport{DialContext: func(ctx context.Context, _, to string) (net.Conn, error) { return n.dialer()(ctx, to) }}
-	n.t.Cleanup(transport.CloseIdleConnections)
-	return func(method, path, body string) (*http.Response, string) {
-		req, _ := http.NewRequest(method, "http://"+hostOf(1)+":3000"+path, strings.NewReader(body))
-		req.Header.Set("Authorization", "Bearer "+token)
-		req.Header.Set("Content-Type", "application/json")
-		resp, err := transport.RoundTrip(req)
-		if err != nil {
-			n.t.Error(err)
-			return new(http.Response), ""
-		}
-		defer resp.Body.Close()
-		text, _ := io.ReadAll(resp.Body)
-		return resp, string(text)
-	}
 }
 
 func numbered(i int) []byte {
@@ -148,7 +66,7 @@ func numbered(i int) []byte {
 func numberOf(payload []byte) int { return int(binary.BigEndian.Uint64(payload)) }
 
 // fill sends numbered messages as root, to the partitions in turn.
-func (n *tenants) fill(count int) {
+func fill(n *tenants, count int) {
 	for i := range count {
 		_, err := n.root.Send(n.t.Context(), "s", "t", wire.PartitionID(uint32(i%3)), client.Message{Payload: numbered(i)})
 		n.check(err)
@@ -181,7 +99,7 @@ func produceWithGo(opts ...client.Option) tenantLoad {
 }
 
 func produceWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
-	c := n.kafka("tenant", kgo.MaxBufferedRecords(6), kgo.ProducerBatchMaxBytes(tenantMessage+1000))
+	c := kafkaAs(n, "tenant", kgo.MaxBufferedRecords(6), kgo.ProducerBatchMaxBytes(tenantMessage+1000))
 	for i := 0; ctx.Err() == nil; i++ {
 		c.Produce(n.t.Context(), &kgo.Record{Topic: "s.t", Value: numbered(i)}, func(_ *kgo.Record, err error) {
 			if moved.Add(tenantMessage); err != nil {
@@ -195,7 +113,7 @@ func produceWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
 }
 
 func transactWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
-	c := n.frames("tenant")
+	c := frames(n, "tenant")
 	var reply wire.TransactorReply
 	err := reply.Decode(c.do(&wire.InitTransactor{ID: "id"}).body)
 	for i, producer := 0, reply.Producer; ctx.Err() == nil && err == nil; i++ {
@@ -238,7 +156,7 @@ func consumeWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
 
 func consumeWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
 	var assignments atomic.Int32
-	c := n.kafka("tenant", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("s.t"), kgo.SessionTimeout(6*time.Second),
+	c := kafkaAs(n, "tenant", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("s.t"), kgo.SessionTimeout(6*time.Second),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assignments.Add(1) }))
 	for received := inOrder(n.t, moved); ctx.Err() == nil; {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { received(r.Value) })
@@ -278,7 +196,7 @@ func overHTTP(method, query, body string) tenantLoad {
 }
 
 // measure runs loads together for a minute, and returns the rate of each relative to tenantRate.
-func (n *tenants) measure(loads ...tenantLoad) (shares []float64, sum float64) {
+func measure(n *tenants, loads ...tenantLoad) (shares []float64, sum float64) {
 	ctx, cancel := context.WithCancel(n.t.Context())
 	var running sync.WaitGroup
 	moved := make([]atomic.Int64, len(loads))
@@ -296,7 +214,7 @@ func (n *tenants) measure(loads ...tenantLoad) (shares []float64, sum float64) {
 }
 
 // wantAscending checks that the numbers of the messages in each partition rise, and that together they have no gap.
-func (n *tenants) wantAscending() {
+func wantAscending(n *tenants) {
 	seen, highest := 0, -1
 	for partition := range uint32(3) {
 		polled, err := n.root.Poll(n.t.Context(), client.PollRequest{
@@ -338,17 +256,17 @@ func TestQuotaHoldsEachProtocolToItsRate(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				n := startTenants(f)
 				if test.key == quota.ConsumerByteRate {
-					n.fill(300)
+					fill(n, 300)
 				}
 				n.limit(ofTenant, test.key, tenantRate)
-				if _, rate := n.measure(test.load); math.Abs(rate-1) > 0.05 {
+				if _, rate := measure(n, test.load); math.Abs(rate-1) > 0.05 {
 					t.Errorf("%.3f of the quota", rate)
 				}
 				if got := n.running[1].Broker.Throttled(test.key); got < 45*time.Second {
 					t.Errorf("the metric has %v of throttling", got)
 				}
 				if test.numbered {
-					n.wantAscending()
+					wantAscending(n)
 				}
 			})
 		})
@@ -370,7 +288,7 @@ func TestQuotaIsSharedByAllProtocolsAndSparesOthers(t *testing.T) {
 				}
 			}
 		}
-		shares, sum := n.measure(produceWithGo(), produceWithFranz, overHTTP("POST", "", httpMessage(tenantMessage)),
+		shares, sum := measure(n, produceWithGo(), produceWithFranz, overHTTP("POST", "", httpMessage(tenantMessage)),
 			sendQuickly(n.iggy("neighbour"), tenantMessage), sendQuickly(n.root, 8*tenantRate))
 		if math.Abs(sum-1) > 0.05 || min(shares[0], shares[1], shares[2]) < 0.1 {
 			t.Errorf("Iggy, Kafka and HTTP got %.3f of the quota", shares[:3])
@@ -383,10 +301,10 @@ func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
 		f.startWithTopic(client.TopicConfig{Partitions: 3})
 		n := addTenants(f)
 		n.limit(ofTenant, quota.ProducerByteRate, tenantRate)
-		if _, rate := n.measure(produceWithGo(client.WithRouting(false))); math.Abs(rate-1) > 0.05 {
+		if _, rate := measure(n, produceWithGo(client.WithRouting(false))); math.Abs(rate-1) > 0.05 {
 			t.Errorf("%.3f of the quota", rate)
 		}
-		n.wantAscending()
+		wantAscending(n)
 		throttling := 0
 		for _, s := range n.running {
 			if s.Broker.Throttled(quota.ProducerByteRate) > 0 {
@@ -399,18 +317,11 @@ func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
 	})
 }
 
-func wantTook(t *testing.T, what string, began time.Time, want time.Duration) {
-	t.Helper()
-	if took := time.Since(began); (took - want).Abs() > 200*time.Millisecond {
-		t.Errorf("%s took %v, want %v", what, took, want)
-	}
-}
-
 func TestQuotaInDebtRefusesAfterFiveSeconds(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		n.fill(3)
-		c, do := n.frames("tenant"), n.http("tenant")
+		fill(n, 3)
+		c, do := frames(n, "tenant"), n.http("tenant")
 		for _, key := range []quota.Key{quota.ProducerByteRate, quota.ConsumerByteRate} {
 			n.limit(ofTenant, key, 1)
 		}
@@ -456,7 +367,7 @@ func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
 		account.Size = 4 << 20
 		n.limit(ofTenant, quota.ProducerByteRate, 1)
 		for range 8 {
-			c := n.frames("tenant")
+			c := frames(n, "tenant")
 			send := c.sendRequest(0)
 			send.Batch, _ = wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
 			c.start(send)
@@ -475,7 +386,7 @@ func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
 func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n := startTenants(f)
-		c, do, kafka := n.frames("tenant"), n.http("tenant"), n.rawKafka("tenant")
+		c, do, kafka := frames(n, "tenant"), n.http("tenant"), n.rawKafka("tenant")
 		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
 		for range 11 {
 			c.do(&wire.GetMe{})
@@ -548,28 +459,28 @@ func TestQuotaOnConnections(t *testing.T) {
 			return func(o *setup) { o.Clients, o.Kafka = addressedListener{o.Clients}, addressedListener{o.Kafka} }
 		}
 		n := startTenants(f)
-		do, first := n.http("tenant"), n.frames("tenant")
+		do, first := n.http("tenant"), frames(n, "tenant")
 		time.Sleep(time.Second) // the connections that created the token have closed
 		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 1)
-		if c, _ := n.tryFrames("tenant"); c.session != 0 || !c.read().closed {
+		if c, _ := tryFrames(n, "tenant"); c.session != 0 || !c.read().closed {
 			t.Error("a second Iggy connection was not closed")
 		}
-		if n.kafkaServes("tenant") || !n.kafkaServes("neighbour") || !n.kafkaServes("iggy") || !n.kafkaServes("iggy") {
+		if kafkaServes(n, "tenant") || !kafkaServes(n, "neighbour") || !kafkaServes(n, "iggy") || !kafkaServes(n, "iggy") {
 			t.Error("only the tenant's Kafka connection should be closed")
 		}
 		if resp, text := do("GET", "/streams", ""); resp.StatusCode != http.StatusTooManyRequests || !resp.Close {
 			t.Errorf("HTTP: status %d: %s", resp.StatusCode, text)
 		}
 		_ = first.nc.Close()
-		if time.Sleep(time.Second); !n.kafkaServes("tenant") {
+		if time.Sleep(time.Second); !kafkaServes(n, "tenant") {
 			t.Error("a closed connection still counts")
 		}
 		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 0)
 
 		n.limit(quota.Entity{IP: quota.Name("127.0.1.1")}, quota.ConnectionsMax, 1) // which root's client holds
-		n.frames("tenant")                                                          // from 127.0.1.2
+		frames(n, "tenant")                                                         // from 127.0.1.2
 		probe, _ := do("GET", "/healthz", "")
-		if resp, _ := do("GET", "/streams", ""); n.kafkaServes("iggy") || probe.StatusCode != 200 || resp.StatusCode != 429 {
+		if resp, _ := do("GET", "/streams", ""); kafkaServes(n, "iggy") || probe.StatusCode != 200 || resp.StatusCode != 429 {
 			t.Errorf("beyond the address's limit: status %d for a probe and %d for a request", probe.StatusCode, resp.StatusCode)
 		}
 
@@ -644,6 +555,6 @@ func TestQuotaChangesWhileClientsWait(t *testing.T) {
 			}
 		}
 		clients.Wait()
-		n.wantAscending()
+		wantAscending(n)
 	})
 }

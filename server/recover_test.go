@@ -88,24 +88,6 @@ func (a *archive) recoverAndSend(o client.RecoverOptions, source string, next, r
 	a.write(1)
 }
 
-// awaitFailureDetection waits until each running node knows a running metadata leader, and which of the others are down.
-func (a *archive) awaitFailureDetection() {
-	a.t.Helper()
-	a.await("the detection of the failed nodes", func() bool {
-		for _, s := range a.running {
-			for i := range a.processes {
-				if s.Host.Alive(uint64(i)) != (a.running[i] != nil) {
-					return false
-				}
-			}
-			if a.running[int(s.Store.Metadata().Leadership().Leader)] == nil {
-				return false
-			}
-		}
-		return true
-	})
-}
-
 func (a *archive) expectOffsets(i int, from uint64, want ...uint64) {
 	a.t.Helper()
 	c := a.connect(i, client.WithRouting(false))

@@ -24,7 +24,7 @@ func pod(i, listed int, instance string) func(*Config) {
 	}
 }
 
-func (f *fleet) startPods(count int) {
+func startPods(f *fleet, count int) {
 	// With cluster.join, a founder waits until the others have told it that they are empty too.
 	failures := make([]error, count)
 	var starting sync.WaitGroup
@@ -44,7 +44,7 @@ func (f *fleet) startPods(count int) {
 func TestMembersTrustTheirDirectoriesOverTheList(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startPods(3)
+		startPods(f, 3)
 		for _, i := range []int{5, 4} { // so that their ids differ from their places in the list
 			f.start(i, pod(i, 5, "first"))
 		}
@@ -63,7 +63,7 @@ func TestMembersTrustTheirDirectoriesOverTheList(t *testing.T) {
 func TestAddedMajorityFoundsNoSecondCluster(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startPods(1)
+		startPods(f, 1)
 		f.stop(1)
 		var starting sync.WaitGroup
 		for _, i := range []int{2, 3} {
@@ -85,7 +85,7 @@ func TestAddedMajorityFoundsNoSecondCluster(t *testing.T) {
 func TestRemovedNodeRejoinsOnlyAsAnotherInstance(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startPods(4)
+		startPods(f, 4)
 		f.remove(1, 4)
 		for range 2 {
 			f.refused(4, "another node.instance", pod(4, 4, "first"))
@@ -109,7 +109,7 @@ func TestRemovedNodeRejoinsOnlyAsAnotherInstance(t *testing.T) {
 func TestMemberKeepsItsDataAsAnotherInstance(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startPods(1)
+		startPods(f, 1)
 		f.stop(1)
 		f.start(1, pod(1, 1, "second"))
 		f.expect(1, "a")
@@ -119,7 +119,7 @@ func TestMemberKeepsItsDataAsAnotherInstance(t *testing.T) {
 func TestInterruptedWipeOfARemovedNodeIsRepeated(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startPods(4)
+		startPods(f, 4)
 		f.remove(1, 4)
 		for _, last := range []string{"metadata", "node.meta", "cluster.meta"} {
 			f.fault = func(op vfs.Op) error {
@@ -143,7 +143,7 @@ func TestHealthWarnsOfSharedMachines(t *testing.T) {
 			f.start(i+1, founder(i+1, 4), func(c *Config) { c.Machine = machine })
 		}
 		f.settle()
-		f.awaitLinks()
+		awaitLinks(f)
 		f.expectDiagnosis(0)
 		f.stop(3)
 		f.start(3, founder(3, 4), func(c *Config) { c.Machine = "a" })
@@ -159,7 +159,7 @@ const rotationFile = "/password"
 
 func withRotationFile(c *Config) { c.PasswordRotationFile = rotationFile }
 
-func (f *fleet) writeRotationFile(i int, password string) {
+func writeRotationFile(f *fleet, i int, password string) {
 	f.t.Helper()
 	if f.disks[i] == nil {
 		f.disks[i] = vfs.NewMem(uint64(i))
@@ -170,7 +170,7 @@ func (f *fleet) writeRotationFile(i int, password string) {
 	}
 }
 
-func (f *fleet) tryRootLogin(password string) error {
+func tryRootLogin(f *fleet, password string) error {
 	c, err := client.Connect(f.t.Context(), "iggy://iggy:"+password+"@"+hostOf(1)+":8090", client.WithDialer(f.dialer()))
 	if err != nil {
 		return err
@@ -179,12 +179,12 @@ func (f *fleet) tryRootLogin(password string) error {
 }
 
 // expectRootPassword lets the nodes read their files, and then expects that of all these passwords only the first works.
-func (f *fleet) expectRootPassword(passwords ...string) {
+func expectRootPassword(f *fleet, passwords ...string) {
 	f.t.Helper()
 	f.settle()
 	time.Sleep(4 * time.Second) // the node reads the file twice
 	for n, password := range passwords {
-		err := f.tryRootLogin(password)
+		err := tryRootLogin(f, password)
 		if (err == nil) != (n == 0) {
 			f.t.Fatalf("login with %q: %v", password, err)
 		}
@@ -199,25 +199,25 @@ func TestRootPasswordFollowsItsFile(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
 				start := func(i int) { f.start(i, founder(i, count), withRotationFile) }
 				for i := 1; i <= count; i++ {
-					f.writeRotationFile(i, "stale")
+					writeRotationFile(f, i, "stale")
 					start(i)
 				}
-				f.expectRootPassword("iggy", "stale") // only a change counts
+				expectRootPassword(f, "iggy", "stale") // only a change counts
 
 				for i := 1; i <= count; i++ {
-					f.writeRotationFile(i, "second")
+					writeRotationFile(f, i, "second")
 				}
-				f.expectRootPassword("second", "iggy")
+				expectRootPassword(f, "second", "iggy")
 
-				f.writeRotationFile(1, "")
-				f.expectRootPassword("second")
+				writeRotationFile(f, 1, "")
+				expectRootPassword(f, "second")
 
 				f.stop(1)
 				for i := 1; i <= count; i++ {
-					f.writeRotationFile(i, "third")
+					writeRotationFile(f, i, "third")
 				}
 				start(1)
-				f.expectRootPassword("third", "second")
+				expectRootPassword(f, "third", "second")
 
 				// A restart does not undo a change by a command.
 				c := f.connect(1, client.WithCredentials("iggy", "third"))
@@ -227,7 +227,7 @@ func TestRootPasswordFollowsItsFile(t *testing.T) {
 				}
 				f.stop(1)
 				start(1)
-				f.expectRootPassword("by-command", "third")
+				expectRootPassword(f, "by-command", "third")
 			})
 		})
 	}
@@ -236,10 +236,10 @@ func TestRootPasswordFollowsItsFile(t *testing.T) {
 func TestStandaloneRootPasswordFollowsItsFile(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.writeRotationFile(1, "iggy")
+		writeRotationFile(f, 1, "iggy")
 		f.start(1, withRotationFile)
 		f.await("the first reading", func() bool { return len(f.glob(1, "root.rotation")) == 1 })
-		f.writeRotationFile(1, "second")
-		f.await("the new password", func() bool { return f.tryRootLogin("second") == nil })
+		writeRotationFile(f, 1, "second")
+		f.await("the new password", func() bool { return tryRootLogin(f, "second") == nil })
 	})
 }

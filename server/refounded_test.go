@@ -7,7 +7,7 @@ import (
 )
 
 // refoundWithoutSurvivor empties two of three founders, and lets them form a cluster while n1, which has the data, is down.
-func (f *fleet) refoundWithoutSurvivor() {
+func refoundWithoutSurvivor(f *fleet) {
 	for i := 1; i <= 3; i++ {
 		f.start(i, founder(i, 3))
 	}
@@ -24,7 +24,7 @@ func (f *fleet) refoundWithoutSurvivor() {
 func TestUnusedSecondClusterYieldsToSurvivor(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.refoundWithoutSurvivor()
+		refoundWithoutSurvivor(f)
 		f.start(1, founder(1, 3))
 		for i := 2; i <= 3; i++ {
 			if err := f.awaitFailure(i); !strings.Contains(err.Error(), "its next start") {
@@ -46,7 +46,7 @@ func TestUsedSecondClusterLeavesTheChoiceToTheOperator(t *testing.T) {
 	t.Parallel()
 	for _, keep := range []string{"a", "second"} {
 		inVirtualTime(t, func(t *testing.T, f *fleet) {
-			f.refoundWithoutSurvivor()
+			refoundWithoutSurvivor(f)
 			f.createTopic(2)
 			f.send(2, "second")
 			f.start(1, founder(1, 3))

@@ -7,9 +7,6 @@ import (
 	"github.com/whippetmq/whippet/client"
 )
 
-// stallBound is how long a fault may keep a client from a partition that has a quorum.
-const stallBound = 3 * time.Second
-
 // Whichever node leads the metadata, one of the three cuts separates it from another.
 func TestOneCutLinkIsRelayed(t *testing.T) {
 	t.Parallel()

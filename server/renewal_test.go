@@ -34,8 +34,8 @@ func TestListenerRefusesOnlyRenewalsThatClientsReject(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		type chain = []*testca.Certificate
 		root, other, subject := testca.New(t, "root"), testca.New(t, "other"), pkix.Name{CommonName: "intermediate"}
-		mid, newMid := root.Issue(subject, testca.AsCA, validBetween(0, time.Hour)), root.Issue(subject, testca.AsCA)
-		expired := root.Issue(pkix.Name{CommonName: "expired"}, testca.AsCA, validBetween(-time.Hour, -time.Minute))
+		mid, newMid := root.Issue(subject, testca.AsCA, testca.ValidBetween(0, time.Hour)), root.Issue(subject, testca.AsCA)
+		expired := root.Issue(pkix.Name{CommonName: "expired"}, testca.AsCA, testca.ValidBetween(-time.Hour, -time.Minute))
 		crossSigned := expired.Issue(subject, testca.AsCA)
 		leaf := func(ca *testca.Certificate, names ...string) *testca.Certificate {
 			return ca.Issue(pkix.Name{CommonName: "node"}, func(c *x509.Certificate) { c.DNSNames, c.IPAddresses = names, nil })
@@ -66,7 +66,7 @@ func TestListenerRefusesOnlyRenewalsThatClientsReject(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 			writeBundle(t, tc.next[0].CertFile, tc.next...)
-			renewFiles(t, old, tc.next[0])
+			testca.RenewFiles(t, old, tc.next[0])
 			s.certificates.check(s.log)
 			presented, _ := secure.GetCertificate(nil)
 			got, kept := s.certificates.statuses()[0], presented.Leaf.Equal(old.Leaf)
@@ -94,7 +94,7 @@ func TestDoubtfulRenewalIsLoadedWithAWarning(t *testing.T) {
 		"wrong key after expiry": {names: "node", expired: true, wrongKey: true, refusal: "is refused"},
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
-			long := validBetween(0, 2*expiryNotice)
+			long := testca.ValidBetween(0, 2*expiryNotice)
 			upper := testca.New(t, "root").Issue(pkix.Name{CommonName: "upper"}, testca.AsCA, long)
 			lower := upper.Issue(pkix.Name{CommonName: "lower"}, testca.AsCA, long)
 			issue := func(names string, bundled int, validity func(*x509.Certificate)) *testca.Certificate {
@@ -102,7 +102,7 @@ func TestDoubtfulRenewalIsLoadedWithAWarning(t *testing.T) {
 				writeBundle(t, leaf.CertFile, []*testca.Certificate{leaf, lower, upper}[:1+bundled]...)
 				return leaf
 			}
-			old, next := issue("node alias", 2, validBetween(0, time.Hour)), issue(tc.names, tc.bundled, long)
+			old, next := issue("node alias", 2, testca.ValidBetween(0, time.Hour)), issue(tc.names, tc.bundled, long)
 			s := &Server{log: slog.New(slog.DiscardHandler), cfg: &Config{AdvertisedAddress: "node"}}
 			secure, err := s.tlsOf("tcp.tls", config.TLS{Enabled: true, CertFile: old.CertFile, KeyFile: old.KeyFile})
 			if err != nil {
@@ -114,7 +114,7 @@ func TestDoubtfulRenewalIsLoadedWithAWarning(t *testing.T) {
 			if tc.wrongKey {
 				next.KeyFile = upper.KeyFile
 			}
-			renewFiles(t, old, next)
+			testca.RenewFiles(t, old, next)
 			s.certificates.check(s.log)
 			presented, _ := secure.GetCertificate(nil)
 			got, kept := s.certificates.statuses()[0], presented.Leaf.Equal(old.Leaf)
@@ -153,7 +153,7 @@ func TestCAChangesInAnyOrderWithoutRejectingTheOwnCertificate(t *testing.T) {
 				case "remove":
 					writeBundle(t, caFile, newCA)
 				case "renew":
-					renewFiles(t, own, newCA.Issue(pkix.Name{CommonName: "node"}))
+					testca.RenewFiles(t, own, newCA.Issue(pkix.Name{CommonName: "node"}))
 				}
 				s.certificates.check(s.log)
 				toPeers, _ := peer.GetClientCertificate(nil)

@@ -12,7 +12,7 @@ import (
 )
 
 // segmentFiles lists the segments of a node's partitions with their sizes.
-func (f *fleet) segmentFiles(i int) map[string]int64 {
+func segmentFiles(f *fleet, i int) map[string]int64 {
 	sizes := map[string]int64{}
 	for _, name := range f.glob(i, segmentPattern) {
 		if info, err := f.disks[i].Stat(name); err == nil { // otherwise it was just deleted
@@ -55,10 +55,10 @@ func TestClusterRetention(t *testing.T) {
 				}
 			}()
 			eventually(t, func() bool {
-				first := f.segmentFiles(0)
+				first := segmentFiles(f, 0)
 				last = fmt.Sprint(first)
 				for i := 1; i < len(n.s); i++ {
-					if files := f.segmentFiles(i); !maps.Equal(files, first) {
+					if files := segmentFiles(f, i); !maps.Equal(files, first) {
 						last += fmt.Sprint("\n", files)
 						return false
 					}

@@ -24,14 +24,7 @@ func loginWithToken(t *testing.T, s *fleetNode, token string) *raw {
 	return r
 }
 
-func (r *raw) newToken(name string) string {
-	r.t.Helper()
-	var token wire.RawToken
-	r.must(&wire.CreatePersonalAccessToken{Name: name}, &token)
-	return token.Token
-}
-
-func (r *raw) newTicket() string {
+func newTicket(r *raw) string {
 	r.t.Helper()
 	var ticket wire.TicketReply
 	r.must(&wire.Ticket{}, &ticket)
@@ -46,8 +39,8 @@ func TestDeletedTokenEndsSessions(t *testing.T) {
 	stream, topic := root.groupTopic(2, 0)
 	token := root.newToken("deleted")
 	direct, leaving, kept := loginWithToken(t, s, token), loginWithToken(t, s, token), loginWithToken(t, s, root.newToken("kept"))
-	byTicket := loginWithToken(t, s, direct.newTicket())
-	ticket := byTicket.newTicket()
+	byTicket := loginWithToken(t, s, newTicket(direct))
+	ticket := newTicket(byTicket)
 	loginWithToken(t, s, token).join(stream, topic) // and never sends another request
 	other := root.join(stream, topic)
 	waiting := loginWithToken(t, s, token)
@@ -79,13 +72,13 @@ func TestTicketNeedsCurrentPassword(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)
 	byPassword := login(t, s)
-	byTicket, byToken := loginWithToken(t, s, byPassword.newTicket()), loginWithToken(t, s, byPassword.newToken("t"))
+	byTicket, byToken := loginWithToken(t, s, newTicket(byPassword)), loginWithToken(t, s, byPassword.newToken("t"))
 	byToken.must(&wire.ChangePassword{User: wire.ID(0), CurrentPassword: "iggy", NewPassword: "another"}, nil)
 	for _, r := range []*raw{byPassword, byTicket} {
 		r.must(&wire.GetStreams{}, nil)
 		r.want(&wire.Ticket{}, wire.ErrUnauthorized)
 	}
-	loginWithToken(t, s, byToken.newTicket())
+	loginWithToken(t, s, newTicket(byToken))
 }
 
 // A session whose credential is no longer valid cannot exchange itself for an access token.

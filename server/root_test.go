@@ -1,53 +1,16 @@
 package server
 
 import (
-	"bytes"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// logText is what a node has logged.
-type logText struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
-
-func (l *logText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logText) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-// startWith runs a node whose root credentials are exactly those.
-func startWith(t *testing.T, dir string, root func(*Config), opts ...setupOption) (*fleetNode, *logText) {
-	t.Helper()
-	log := new(logText)
-	s, err := tryStart(t, func(c *Config) {
-		c.Path, c.Root.Default = dir, false
-		if root != nil {
-			root(c)
-		}
-	}, append(opts, withLogger(slog.New(slog.NewTextHandler(log, nil))))...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s, log
-}
 
 const randomPassword = "generated a random root password"
 

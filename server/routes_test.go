@@ -10,31 +10,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// withContext writes the partition context into a request's header.
-func withContext(frame []byte, c command.Context) []byte {
-	binary.LittleEndian.PutUint64(frame[200:], c.Incarnation)
-	binary.LittleEndian.PutUint64(frame[208:], c.OwnerGeneration)
-	binary.LittleEndian.PutUint64(frame[216:], c.MetadataPosition)
-	return frame
-}
-
-func (s *leasedSession) doIn(link *raw, c command.Context, q wire.Request) answer {
+func doIn(s *leasedSession, link *raw, c command.Context, q wire.Request) answer {
 	return s.exchange(link, withContext(s.requestFrame(q), c))
-}
-
-// route looks up partition 0 of a topic, as a client whose watermark is its session number.
-func (s *leasedSession) route(link *raw, stream, topic wire.Identifier) command.Route {
-	s.t.Helper()
-	le := binary.LittleEndian
-	frame := s.frame(wire.OpNonReplicated, 105, le.AppendUint32(topic.Append(stream.Append(nil)), 0))
-	a := s.exchange(link, withContext(frame, command.Context{MetadataPosition: s.session}))
-	if a.code() != 0 || len(a.body) != 25 {
-		s.t.Fatalf("route: %v, %x", a.code(), a.body)
-	}
-	b := a.body
-	return command.Route{
-		Incarnation: le.Uint64(b), MetadataPosition: le.Uint64(b[8:]), View: le.Uint32(b[16:]), Partitions: le.Uint32(b[20:]), Replica: b[24],
-	}
 }
 
 func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
@@ -74,7 +51,7 @@ func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
 		poll := pollRequest(stream, topic, 0, 0, 1)
 		store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: stream, Topic: topic, Partition: poll.Partition}
 		for _, q := range []wire.Request{poll, store} {
-			steady(func() bool { return s.doIn(link, at, q).code() == command.ErrNotPrimary })
+			steady(func() bool { return doIn(s, link, at, q).code() == command.ErrNotPrimary })
 		}
 		steady(func() bool { return s.exchange(link, first).code() == command.ErrNotPrimary })
 		steady(func() bool { // the repetition of a forwarded send is recognized on another link
@@ -86,8 +63,8 @@ func TestNodeIsAProxyUntilTheSessionReachesThePrimary(t *testing.T) {
 		}
 
 		_ = direct.nc.Close()
-		steady(func() bool { return s.doIn(link, at, store).code() == 0 }) // forwarded again
-		steady(func() bool {                                               // the partition entry ends with its members, and those in sync
+		steady(func() bool { return doIn(s, link, at, store).code() == 0 }) // forwarded again
+		steady(func() bool {                                                // the partition entry ends with its members, and those in sync
 			return bytes.HasSuffix(s.must(link, &wire.GetTopic{Stream: stream, Topic: topic}), []byte{3, 0, 1, 2, 3, 0, 1, 2})
 		})
 	})
@@ -112,7 +89,7 @@ func TestProxyRouteIsHonouredAfterTheLinkOpens(t *testing.T) {
 		poll := pollRequest(stream, topic, 0, 0, 1)
 		store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: stream, Topic: topic, Partition: poll.Partition}
 		for _, q := range []wire.Request{sendTo(t, stream, topic, 0, "a"), poll, store} {
-			if code := s.doIn(link, at, q).code(); code != 0 {
+			if code := doIn(s, link, at, q).code(); code != 0 {
 				t.Errorf("%v on the proxy route: %v", q.Code(), code)
 			}
 		}
@@ -127,7 +104,7 @@ func TestStaleContextsAreRefused(t *testing.T) {
 	join, id := s.createGroup(link), wire.ID(0)
 	old := s.route(link, id, id).Incarnation
 	s.must(link, &wire.DeletePartitions{Stream: id, Topic: id, PartitionsCount: 2})
-	if a := s.doIn(link, command.Context{Incarnation: old}, sendTo(t, id, id, 0, "x")); a.code() != command.ErrStaleIncarnation {
+	if a := doIn(s, link, command.Context{Incarnation: old}, sendTo(t, id, id, 0, "x")); a.code() != command.ErrStaleIncarnation {
 		t.Errorf("send to a deleted partition: %v", a.code())
 	}
 	s.must(link, &wire.CreatePartitions{Stream: id, Topic: id, PartitionsCount: 1})
@@ -140,24 +117,24 @@ func TestStaleContextsAreRefused(t *testing.T) {
 	store := &wire.StoreConsumerOffset{Consumer: poll.Consumer, Stream: id, Topic: id, Partition: poll.Partition}
 	for _, q := range []wire.Request{send, poll, store, new(store.Target())} {
 		for _, incarnation := range []uint64{0, old, now.Incarnation + 1, 1 << 62} {
-			if a := s.doIn(link, command.Context{Incarnation: incarnation}, q); a.code() != command.ErrStaleIncarnation || a.head[220] != 0 {
+			if a := doIn(s, link, command.Context{Incarnation: incarnation}, q); a.code() != command.ErrStaleIncarnation || a.head[220] != 0 {
 				t.Errorf("%v for incarnation %d of %d: %v", q.Code(), incarnation, now.Incarnation, a.code())
 			}
 		}
-		if a := s.doIn(link, now, q); a.code() != 0 {
+		if a := doIn(s, link, now, q); a.code() != 0 {
 			t.Errorf("%v: %v", q.Code(), a.code())
 		}
 	}
 
-	body := s.doIn(link, now, poll).body
+	body := doIn(s, link, now, poll).body
 	polled := command.Context{Incarnation: binary.LittleEndian.Uint64(body[16:]), OwnerGeneration: binary.LittleEndian.Uint64(body[24:])}
-	if polled.Incarnation != now.Incarnation || polled.OwnerGeneration == 0 || s.doIn(link, polled, store).code() != 0 {
+	if polled.Incarnation != now.Incarnation || polled.OwnerGeneration == 0 || doIn(s, link, polled, store).code() != 0 {
 		t.Fatalf("context of a poll: %+v", polled)
 	}
 	s.must(link, &wire.LeaveConsumerGroup{Stream: id, Topic: id, Group: id})
 	s.must(link, join)
 	for _, q := range []wire.Request{poll, store, pollRequest(id, id, 0, 0, 1)} {
-		if a := s.doIn(link, polled, q); a.code() != wire.ErrConsumerGroupPartitionNotOwned {
+		if a := doIn(s, link, polled, q); a.code() != wire.ErrConsumerGroupPartitionNotOwned {
 			t.Errorf("%v for an earlier ownership: %v", q.Code(), a.code())
 		}
 	}

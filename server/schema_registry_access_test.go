@@ -17,7 +17,7 @@ import (
 )
 
 // createApp creates the user "app", and returns a connection of it.
-func (f *fleet) createApp(permissions *wire.Permissions) *raw {
+func createApp(f *fleet, permissions *wire.Permissions) *raw {
 	login(f.t, f.running[1]).must(&wire.CreateUser{Username: "app", Password: "password", Permissions: permissions}, nil)
 	app := dial(f.t, f.running[1])
 	app.login("app", "password")
@@ -27,7 +27,7 @@ func (f *fleet) createApp(permissions *wire.Permissions) *raw {
 func TestRegistryPermissions(t *testing.T) {
 	file := newAuditFile(t)
 	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		f.createApp(nil)
+		createApp(f, nil)
 		root, app := f.connect(1), r.as("app", "password")
 		allow := func(operation, kind, name string) {
 			r.must(errorOf(root.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
@@ -77,7 +77,7 @@ func TestRegistryPermissions(t *testing.T) {
 func TestRegistryChecksRevocationOnEachRequest(t *testing.T) {
 	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
 		const served, refused = "GET /subjects => []", "GET /subjects => 401 …"
-		root, app, token := f.connect(1), f.createApp(nil), wire.RawToken{}
+		root, app, token := f.connect(1), createApp(f, nil), wire.RawToken{}
 		for _, header := range []string{"", "Basic ?", "Bearer x", "Bearer a.b.c", "Digest x"} {
 			r.with("Authorization", header).run(refused)
 		}
@@ -103,7 +103,7 @@ func TestRegistryHasKafkasAnonymousUser(t *testing.T) {
 	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
 		anonymous := r.with("Authorization", "")
 		anonymous.run("GET /subjects => 401 …")
-		f.createApp(nil)
+		createApp(f, nil)
 		anonymous.run("GET /subjects => []\nPOST /subjects/s/versions {INT} => 40301 …")
 		r.as("app", "wrong").run("GET /subjects => 401 …")
 	}, func(c *Config) { c.Kafka.AnonymousUser = "app" })
@@ -127,7 +127,7 @@ func TestRegistryBoundsClientsWithoutALogin(t *testing.T) {
 
 func TestRegistryTopicIsClosedOnEveryProtocol(t *testing.T) {
 	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		app, stream, topic := f.createApp(wire.RootPermissions()), wire.Name("kafka"), wire.Name("_schemas")
+		app, stream, topic := createApp(f, wire.RootPermissions()), wire.Name("kafka"), wire.Name("_schemas")
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		before := r.call("GET /status")
 		batch, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})

@@ -25,8 +25,8 @@ type registryClient struct {
 	header  http.Header
 }
 
-// registry returns a client of the root user.
-func (f *fleet) registry(node int) registryClient {
+// registryOn returns a client of the root user.
+func registryOn(f *fleet, node int) registryClient {
 	return registryClient{f, hostOf(node) + ":8081", http.Header{"Content-Type": {"application/json"}}}.as("iggy", "iggy")
 }
 
@@ -93,7 +93,7 @@ func onRegistry(t *testing.T, run func(*testing.T, *fleet, registryClient), chan
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.start(1, append(changes, withRegistry)...)
-		run(t, f, f.registry(1))
+		run(t, f, registryOn(f, 1))
 	})
 }
 

@@ -14,10 +14,11 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func (f *fleet) startRegistries(count int) {
+func startRegistries(f *fleet, count int) {
 	for i := 1; i <= count; i++ {
 		f.start(i, founder(i, count), withRegistry)
 	}
@@ -52,17 +53,17 @@ func (r registryClient) wantSkip() {
 // With four nodes, one has no replica of the topic.
 func TestRegistryWritersOnAllNodesGetDistinctIDs(t *testing.T) {
 	onEitherClock(t, func(t *testing.T, f *fleet) {
-		f.startRegistries(4)
+		startRegistries(f, 4)
 		ids := make([]int, 24)
 		var writers sync.WaitGroup
 		for n := range ids {
 			writers.Go(func() {
-				id, reply := f.registry(n%4 + 1).registerFixed(n)
-				for attempt := 0; raceEnabled && id == 0 && attempt < 10; attempt++ { // on the real clock, a request may time out
-					id, reply = f.registry(n%4 + 1).registerFixed(n)
+				id, reply := registryOn(f, n%4+1).registerFixed(n)
+				for attempt := 0; testrace.Enabled && id == 0 && attempt < 10; attempt++ { // on the real clock, a request may time out
+					id, reply = registryOn(f, n%4+1).registerFixed(n)
 				}
-				got := f.registry((n+1)%4 + 1).call(fmt.Sprint("GET /schemas/ids/", id))
-				if ids[n] = id; !strings.Contains(got, fmt.Sprintf("F%d_", n)) && (!raceEnabled || !strings.HasPrefix(got, "503")) {
+				got := registryOn(f, (n+1)%4+1).call(fmt.Sprint("GET /schemas/ids/", id))
+				if ids[n] = id; !strings.Contains(got, fmt.Sprintf("F%d_", n)) && (!testrace.Enabled || !strings.HasPrefix(got, "503")) {
 					t.Errorf("registered %s, but another node has %s", reply, got)
 				}
 			})
@@ -77,9 +78,9 @@ func TestRegistryWritersOnAllNodesGetDistinctIDs(t *testing.T) {
 func TestRegistryWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startRegistries(3)
-		f.createApp(nil)
-		majority, alone := f.registry(1), f.registry(3)
+		startRegistries(f, 3)
+		createApp(f, nil)
+		majority, alone := registryOn(f, 1), registryOn(f, 3)
 		majority.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		if d := f.running[1].Catalog().KafkaTopic("_schemas").Config.Durability; d != wire.DurabilityPersisted {
 			t.Errorf("durability %v", d)
@@ -231,7 +232,7 @@ func TestRegistryReplaysALogBeyondItsLimit(t *testing.T) {
 func TestRegistryTopicIsTieredWithOthers(t *testing.T) {
 	withStores(t, func(t *testing.T, s *storeFixture) {
 		s.start(1, withRegistry)
-		r, root := s.registry(1), s.connect(1)
+		r, root := registryOn(s.fleet, 1), s.connect(1)
 		s.must(s.createTiered(root, "t"))
 		r.configureTopic("cleanup.policy=compact")
 		r.run(`
@@ -256,7 +257,7 @@ func TestRegistryOnAMirror(t *testing.T) {
 			m.admin = f.connect(1)
 			m.startWhippetSource(withRegistry)
 			m.create(func(s *wire.MirrorSettings) { s.ACLs = copyACLs })
-			source, target := f.registry(sourceMachine), f.registry(1)
+			source, target := registryOn(f, sourceMachine), registryOn(f, 1)
 			target.run(`
 				POST /subjects/s/versions {INT} => 42205 …selected by mirror m…
 				GET /schemas/ids/1 => 503 …exclude the topic…`)
@@ -294,35 +295,35 @@ func TestPromotionTakesOverAnotherRegistrysTopic(t *testing.T) {
 		m.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
 		m.create()
 		m.awaitSynced("_schemas")
-		f.registry(1).run(`GET /schemas/ids/5 => …int…`)
+		registryOn(f, 1).run(`GET /schemas/ids/5 => …int…`)
 		f.kill(sourceMachine)
 		m.must(errorOf(m.admin.FailOverMirror(t.Context(), "m")))
-		f.registry(1).wantSkip()
+		registryOn(f, 1).wantSkip()
 	})
 }
 
 func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startRegistries(5)
-		f.registry(1).run(`POST /subjects/s/versions {INT} => …"id":1,…`)
+		startRegistries(f, 5)
+		registryOn(f, 1).run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		holders := f.running[1].Catalog().KafkaTopic("_schemas").Partitions[0].Members
 		survivor, lost := int(holders[0])+1, []int{int(holders[1]) + 1, int(holders[2]) + 1}
-		r := f.registry(survivor)
+		r := registryOn(f, survivor)
 		r.run(`GET /subjects => ["s"]`)
 		f.stop(survivor)
-		f.registry(lost[0]).run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
+		registryOn(f, lost[0]).run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
 		f.kill(lost[0])
 		f.kill(lost[1])
 		f.start(survivor, founder(survivor, 5), withRegistry)
-		(&archive{fleet: f}).awaitFailureDetection()
+		f.awaitFailureDetection()
 		r.must(errorOf(f.connect(survivor).RecoverPartition(t.Context(), "kafka", "_schemas", 0, client.RecoverOptions{Force: true})))
 		for _, i := range lost { // for the coordinators
 			f.start(i, founder(i, 5), withRegistry)
 		}
 		f.settle()
 		for i := range f.running {
-			f.registry(i).run(`GET /subjects/s/versions => [1]`)
+			registryOn(f, i).run(`GET /subjects/s/versions => [1]`)
 		}
 		r.wantSkip()
 	})
@@ -347,9 +348,9 @@ func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(_ *testing.T, f *fleet) {
 		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.RetainedSchemas.Version() - 1 } }
-		f.startRegistries(3)
-		f.registry(1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
-		f.registry(1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
+		startRegistries(f, 3)
+		registryOn(f, 1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
+		registryOn(f, 1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // scrubNow runs a pass on all nodes, and returns the sums of their results.
-func (f *fleet) scrubNow(c *client.Client) (repaired, damaged uint64) {
+func scrubNow(f *fleet, c *client.Client) (repaired, damaged uint64) {
 	f.t.Helper()
 	nodes, err := c.StartScrub(f.t.Context(), client.ScrubOptions{})
 	f.await("the end of the scrub", func() bool {
@@ -36,7 +36,7 @@ func (f *fleet) scrubNow(c *client.Client) (repaired, damaged uint64) {
 }
 
 // remember returns a function that reports whether a file still begins with its present content.
-func (f *fleet) remember(i int, name string) (intact func() bool) {
+func remember(f *fleet, i int, name string) (intact func() bool) {
 	before := f.readFile(i, name)
 	return func() bool {
 		now, _ := vfs.ReadFile(f.disks[i], name, 64<<20)
@@ -66,13 +66,13 @@ func TestScheduledScrubRepairsFromPeers(t *testing.T) {
 		a.await("the last segment", func() bool { return len(a.glob(2, segmentPattern)) == 4 })
 		logs, meta := a.glob(2, segmentPattern), a.only(2, "metadata/*/*.log")
 		index := strings.TrimSuffix(logs[2], ".log") + ".index"
-		intact := []func() bool{a.remember(2, logs[0]), a.remember(2, logs[1]), a.remember(2, meta)}
+		intact := []func() bool{remember(a.fleet, 2, logs[0]), remember(a.fleet, 2, logs[1]), remember(a.fleet, 2, meta)}
 		a.flipBits(2, logs[0], 500_000, 1)
 		a.must(a.disks[2].Remove(logs[1]))
 		a.flipBits(2, index, 3, 1)
 		a.disks[2].BreakSector(meta, 100)
 		a.await("the repairs", func() bool { return !slices.ContainsFunc(intact, func(is func() bool) bool { return !is() }) })
-		if repaired, damaged := a.scrubNow(a.c); repaired != 4 || damaged != 0 || a.readFile(2, index)[3] != 0 {
+		if repaired, damaged := scrubNow(a.fleet, a.c); repaired != 4 || damaged != 0 || a.readFile(2, index)[3] != 0 {
 			t.Errorf("%d repairs and %d damaged segments, want 4 and 0, and an intact index", repaired, damaged)
 		}
 	})
@@ -177,7 +177,7 @@ func TestScrubRetriesWhenAPeerReturns(t *testing.T) {
 		file := a.glob(1, segmentPattern)[0]
 		a.flipBits(1, file, 500_000, 1)
 		a.flipBits(2, file, 500_000, 1)
-		if _, damaged := a.scrubNow(a.c); damaged != 2 || !strings.Contains(a.segmentFindings(), "being retried") {
+		if _, damaged := scrubNow(a.fleet, a.c); damaged != 2 || !strings.Contains(a.segmentFindings(), "being retried") {
 			t.Fatalf("%d damaged segments, findings %q", damaged, a.segmentFindings())
 		}
 		a.start(3, founder(3, 3))
@@ -224,7 +224,7 @@ func TestDamageWithoutACopyIsReportedUntilItIsDeleted(t *testing.T) {
 		a.configure("")
 		a.write(2)
 		a.flipBits(1, a.glob(1, segmentPattern)[1], 500_000, 1)
-		if _, damaged := a.scrubNow(a.c); damaged != 1 {
+		if _, damaged := scrubNow(a.fleet, a.c); damaged != 1 {
 			t.Fatalf("%d damaged segments", damaged)
 		}
 		a.stop(1)
@@ -243,7 +243,7 @@ func TestOnlyCopyOfTheMetadataIsReplacedByACheckpoint(t *testing.T) {
 		a.write(1)
 		file := a.only(1, "metadata/*/*.log")
 		a.flipBits(1, file, int64(bytes.Index(a.readFile(1, file), []byte("archive"))), 1)
-		a.scrubNow(a.c)
+		scrubNow(a.fleet, a.c)
 		a.await("the deletion of the segment", func() bool { return !slices.Contains(a.glob(1, "metadata/*/*.log"), file) })
 		if found := a.segmentFindings(); found != "" {
 			t.Error(found)
@@ -267,16 +267,16 @@ func TestOnlyReplicaIsRepairedFromObjects(t *testing.T) {
 		a.start(1, standalone)
 		a.expectFrom(1, 0)
 
-		intact := a.remember(1, logs[0])
+		intact := remember(a.fleet, 1, logs[0])
 		a.flipBits(1, logs[0], 500_000, 1)
-		if _, damaged := a.scrubNow(a.c); damaged != 0 || !intact() {
+		if _, damaged := scrubNow(a.fleet, a.c); damaged != 0 || !intact() {
 			t.Errorf("the scrub has not repaired the segment, and reports %d damaged ones", damaged)
 		}
 	})
 }
 
 // lowerFactorBesideCorruption corrupts one of two different messages on each of three nodes, in the active segments.
-func (f *fleet) lowerFactorBesideCorruption() {
+func lowerFactorBesideCorruption(f *fleet) {
 	f.grow(3)
 	f.send(1, "even")
 	f.send(1, "uneven")
@@ -303,7 +303,7 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 			}
 			return nil
 		}
-		f.lowerFactorBesideCorruption()
+		lowerFactorBesideCorruption(f)
 		copies := func() int {
 			return len(f.glob(1, segmentPattern)) + len(f.glob(2, segmentPattern)) + len(f.glob(3, segmentPattern))
 		}
@@ -320,7 +320,7 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 		})
 		repairsFail.Store(false)
 		f.await("the lower factor", func() bool { return copies() == joinPartitions })
-		if _, damaged := f.scrubNow(f.connect(1)); damaged != 0 {
+		if _, damaged := scrubNow(f, f.connect(1)); damaged != 0 {
 			t.Errorf("%d of the remaining segments are corrupt", damaged)
 		}
 		f.expect(1, "a", "even", "uneven")

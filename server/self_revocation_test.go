@@ -25,7 +25,7 @@ func TestSessionDeletesItsOwnToken(t *testing.T) {
 			root.newToken("other")
 			token := root.newToken("own")
 			deleter, bystander := loginWithToken(t, s, token), loginWithToken(t, s, token)
-			byTicket := loginWithToken(t, s, deleter.newTicket())
+			byTicket := loginWithToken(t, s, newTicket(deleter))
 
 			bystander.must(&wire.DeletePersonalAccessToken{Name: "other"}, nil)
 			deleter.must(&wire.DeletePersonalAccessToken{Name: "own"}, nil)

@@ -7,24 +7,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// bare sends a frame with a body that need not be one of the command's.
-func (r *raw) bare(h wire.RequestHeader, body []byte) answer {
-	r.t.Helper()
-	r.write(wire.AppendRequest(nil, h, body))
-	return r.read()
-}
-
-// nonReplicated is the header of a read with any code.
-func (r *raw) nonReplicated(code wire.Code) wire.RequestHeader {
-	return wire.RequestHeader{Client: r.client, Session: r.session, Request: r.request + 1, Operation: wire.OpNonReplicated, Code: code}
-}
-
-// replicated is the header of a replicated request; without a session it carries one all the same.
-func (r *raw) replicated(op wire.Operation) wire.RequestHeader {
-	r.request++
-	return wire.RequestHeader{Client: r.client, Session: max(r.session, 1), Request: r.request, Operation: op}
-}
-
 func TestWithoutSession(t *testing.T) {
 	t.Parallel()
 	s := start(t, nil)

@@ -25,7 +25,7 @@ func patientFounder(i, count int, addressCache time.Duration) func(*Config) {
 }
 
 // foundPatiently starts a cluster with a message in each partition.
-func (f *fleet) foundPatiently(count int, addressCache time.Duration) {
+func foundPatiently(f *fleet, count int, addressCache time.Duration) {
 	for i := 1; i <= count; i++ {
 		f.start(i, patientFounder(i, count, addressCache))
 	}
@@ -39,7 +39,7 @@ func (f *fleet) foundPatiently(count int, addressCache time.Duration) {
 type shutdown chan struct{}
 
 // beginStop tells a node to stop. The fleet no longer lists it as running.
-func (f *fleet) beginStop(i int) shutdown {
+func beginStop(f *fleet, i int) shutdown {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	s := f.running[i]
@@ -64,9 +64,9 @@ func (s shutdown) endsWithin(limit time.Duration) bool {
 func TestShutdownWaitsWhileItWouldCostAMajority(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundPatiently(3, 0)
+		foundPatiently(f, 3, 0)
 		f.kill(1)
-		stop := f.beginStop(3)
+		stop := beginStop(f, 3)
 		if stop.endsWithin(time.Minute) {
 			t.Fatal("n3 has stopped while n1 is down")
 		}
@@ -105,14 +105,14 @@ func TestShutdownWaitEnds(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				f.foundPatiently(c.nodes, 0)
+				foundPatiently(f, c.nodes, 0)
 				for _, i := range c.killed {
 					f.kill(i)
 				}
 				began := time.Now()
 				var stops []shutdown
 				for _, i := range c.stopped {
-					stops = append(stops, f.beginStop(i))
+					stops = append(stops, beginStop(f, i))
 				}
 				for _, stop := range stops {
 					<-stop
@@ -130,10 +130,10 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 	// The second signal arrives before, during and after each round trip of the first node.
 	for delay := time.Duration(0); delay <= 2*time.Millisecond; delay += 500 * time.Microsecond {
 		inVirtualTime(t, func(t *testing.T, f *fleet) {
-			f.foundPatiently(3, 0)
-			stops := map[int]shutdown{2: f.beginStop(2)}
+			foundPatiently(f, 3, 0)
+			stops := map[int]shutdown{2: beginStop(f, 2)}
 			time.Sleep(delay)
-			stops[3] = f.beginStop(3)
+			stops[3] = beginStop(f, 3)
 			stopped := slices.DeleteFunc([]int{2, 3}, func(i int) bool { return !stops[i].endsWithin(promptStop) })
 			if len(stopped) != 1 {
 				t.Fatalf("after a delay of %v, the nodes %v have stopped", delay, stopped)
@@ -148,7 +148,7 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 }
 
 // ledBy counts the partitions that a node leads.
-func (f *fleet) ledBy(i int) (count int) {
+func ledBy(f *fleet, i int) (count int) {
 	s := f.running[i]
 	for _, p := range s.Catalog().Partitions() {
 		if s.Router.Leader(p.Group()).Leader == s.Self {
@@ -162,13 +162,13 @@ func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
 	t.Parallel()
 	const cache = 2 * time.Minute
 	for name, wait := range map[string]func(*fleet){
-		"the next node stops":    func(f *fleet) { <-f.beginStop(2) },
-		"the balancer moves one": func(f *fleet) { f.await("n3 to lead", func() bool { return f.ledBy(3) > 0 }) },
+		"the next node stops":    func(f *fleet) { <-beginStop(f, 2) },
+		"the balancer moves one": func(f *fleet) { f.await("n3 to lead", func() bool { return ledBy(f, 3) > 0 }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				f.foundPatiently(3, cache)
+				foundPatiently(f, 3, cache)
 				f.stop(3)
 				f.start(3, patientFounder(3, 3, cache))
 				restarted := time.Now()
@@ -184,9 +184,9 @@ func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
 func TestAddressOutlastsTheListeners(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundPatiently(1, time.Minute)
+		foundPatiently(f, 1, time.Minute)
 		s := f.running[1]
-		stop := f.beginStop(1)
+		stop := beginStop(f, 1)
 		f.await("a refused connection", func() bool {
 			conn, err := dialAddr(t.Context(), s.Addr())
 			if err == nil {
@@ -204,11 +204,11 @@ func TestShutdownWaitsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.OrderedShutdowns.Version() - 1 } }
-		f.foundPatiently(3, 0)
-		if !f.beginStop(1).endsWithin(time.Second) {
+		foundPatiently(f, 3, 0)
+		if !beginStop(f, 1).endsWithin(time.Second) {
 			t.Fatal("n1 waits in a healthy cluster")
 		}
-		if f.beginStop(2).endsWithin(time.Minute) {
+		if beginStop(f, 2).endsWithin(time.Minute) {
 			t.Fatal("n2 has stopped while n1 is down")
 		}
 	})

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -89,32 +88,5 @@ func TestSnapshot(t *testing.T) {
 		wire.ErrInvalidCommand)
 	for _, c := range []wire.SnapshotCompression{wire.SnapshotBzip2, wire.SnapshotZstd, wire.SnapshotLzma, wire.SnapshotXz} {
 		r.want(&wire.GetSnapshot{Compression: c, Types: []wire.SnapshotType{wire.SnapshotAll}}, wire.ErrFeatureUnavailable)
-	}
-}
-
-// TestLogTail: of several log files the end is taken, whatever the limit cuts.
-func TestLogTail(t *testing.T) {
-	f, err := openRotating(t.TempDir()+"/whippet.log", 10, 0, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	l := &logFiles{file: f}
-	defer l.close()
-	var all []byte
-	for i := range byte(9) {
-		line := slices.Concat(bytes.Repeat([]byte{'a' + i}, 6), []byte("\n"))
-		all = append(all, line...)
-		if _, err := f.Write(line); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for limit := range len(all) + 10 {
-		var out bytes.Buffer
-		if err := l.tail(&out, int64(limit)); err != nil {
-			t.Fatal(err)
-		}
-		if want := all[max(0, len(all)-limit):]; !bytes.Equal(out.Bytes(), want) {
-			t.Fatalf("the last %d bytes are %q, not %q", limit, out.Bytes(), want)
-		}
 	}
 }

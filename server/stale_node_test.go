@@ -2,10 +2,7 @@ package server
 
 import (
 	"context"
-	"encoding/json"
-	"net"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,28 +11,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// callHTTP returns the status of a request to a node, and the token that a login has issued.
-func (f *fleet) callHTTP(node int, method, path, token, body string) (status int, issued string) {
-	f.t.Helper()
-	web := &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return f.dialer()(ctx, to) },
-	}}
-	q, _ := http.NewRequestWithContext(f.t.Context(), method, "http://"+hostOf(node)+":3000"+path, strings.NewReader(body))
-	q.Header.Set("Authorization", "Bearer "+token)
-	q.Header.Set("Content-Type", "application/json")
-	r, err := web.Do(q)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	defer func() { _ = r.Body.Close() }()
-	var reply struct {
-		Access struct{ Token string } `json:"access_token"`
-	}
-	_ = json.NewDecoder(r.Body).Decode(&reply)
-	return r.StatusCode, reply.Access.Token
-}
 
 // A revocation succeeds without a node that cannot receive or store it, and that node can still forward requests to the others.
 func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -214,5 +215,34 @@ func TestFullFollowersOffloadWithoutTheirPrimary(t *testing.T) {
 		a.start(1, founder(1, 3))
 		a.awaitFiles(a.sent)
 		a.expectFrom(1, 0)
+	})
+}
+
+func TestDiagnosisOfFillingDiskWithTiering(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.start(1)
+		a.configure("remote.storage.enable=true")
+		a.disks[1].SetCapacity(1 << 30)
+		for range 7 {
+			a.write(1)
+			time.Sleep(time.Minute)
+		}
+		if got := caseOf(a.expectDiagnosis(0, "disk_filling"), "disk_filling"); !strings.Contains(got.NextStep, "local.retention.bytes") {
+			t.Errorf("the next step would delete records: %+v", got)
+		}
+		a.configure("local.retention.bytes=50000000")
+		a.expectDiagnosis(0)
+	})
+}
+
+func TestDiagnosisOfStalledUploads(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		a.start(1)
+		a.configure("remote.storage.enable=true")
+		a.objects.SetFaults(simstore.Faults{Down: true})
+		a.write(1)
+		a.await("the warning", func() bool { return strings.Contains(fmt.Sprint(a.verdictOn(1).Diagnosis), "Uploads of archive") })
+		a.objects.SetFaults(simstore.Faults{})
+		a.await("its end", func() bool { return len(a.verdictOn(1).Diagnosis) == 0 })
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func (f *fleet) awaitLocalStart(c *client.Client, topic string, offset uint64) {
+func awaitLocalStart(f *fleet, c *client.Client, topic string, offset uint64) {
 	f.t.Helper()
 	f.await("the offload", func() bool {
 		status, err := c.TieredTopic(f.t.Context(), metadata.KafkaStream, topic)
@@ -32,7 +32,7 @@ func offloadedMirror(a *archive) scriptedMirror {
 		s.Configs = map[string]string{"remote.storage.enable": "true", "local.retention.bytes": "0", "segment.ms": "1000"}
 	})
 	time.Sleep(time.Minute) // the interval of retention checks
-	a.awaitLocalStart(m.admin, "t", 2)
+	awaitLocalStart(a.fleet, m.admin, "t", 2)
 	a.objects.SetFaults(simstore.Faults{Latency: coldLatency})
 	return m
 }
@@ -48,12 +48,12 @@ func TestTieredMirrorResumesVerifiesAndIsPromoted(t *testing.T) {
 		}
 		a.objects.SetFaults(simstore.Faults{Latency: coldLatency})
 		time.Sleep(time.Minute)
-		a.awaitLocalStart(m.admin, "t", 3)
+		awaitLocalStart(a.fleet, m.admin, "t", 3)
 		m.wantVerification("t", wire.MirrorVerification{Next: 3, End: 3, Records: 3})
 		m.promote("t")
 		m.produce(m.producer(1), "local")
 		time.Sleep(time.Minute)
-		a.awaitLocalStart(m.admin, "t", 4)
+		awaitLocalStart(a.fleet, m.admin, "t", 4)
 		m.wantRecords(1, "0:a", "1:b", "2:c", "3:local")
 	})
 }

@@ -52,14 +52,6 @@ func (a *archive) configure(configs string) {
 	a.must(err)
 }
 
-func parseChanges(configs string) (changes []wire.ConfigChange) {
-	for field := range strings.FieldsSeq(configs) {
-		name, value, _ := strings.Cut(field, "=")
-		changes = append(changes, wire.ConfigChange{Name: name, Value: value})
-	}
-	return changes
-}
-
 func (a *archive) expectPreview(configs string, deleted uint64) {
 	a.t.Helper()
 	q := wire.ConfigureKafkaTopic{Name: "archive", DryRun: true, Preview: &wire.Preview{}, Configs: parseChanges(configs)}

@@ -72,7 +72,7 @@ func (o operator) wantBlocked(topic string, unavailable uint32, want ...string) 
 	}
 }
 
-func (n *nodes) transactionMetrics() (sum admin.TransactionMetrics) {
+func transactionMetrics(n *nodes) (sum admin.TransactionMetrics) {
 	for _, s := range n.s {
 		m := s.Admin.TransactionMetrics()
 		sum.IDs, sum.Open, sum.PendingMarkers = sum.IDs+m.IDs, sum.Open+m.Open, sum.PendingMarkers+m.PendingMarkers
@@ -125,7 +125,7 @@ func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
+		createTopicOn(k, "alone", 2)
 		o, ctx := operator{f.connect(0), t}, t.Context()
 		p, later := k.producer("stuck"), k.producer("later")
 		k.want("produce", p.produce(12, 0, 0, "first"), nil)
@@ -153,7 +153,7 @@ func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 		if d = o.describe("stuck"); d.State != "Ongoing" || !d.GroupOffsets || d.PartitionsCount != 2 || d.Partitions[1].Topic != "alone" {
 			t.Errorf("stuck: %+v", d)
 		}
-		m := n.transactionMetrics()
+		m := transactionMetrics(n)
 		if m.IDs != 2 || m.Open != 2 || m.Committed != 1 || m.BlockedOffsets != 3 || len(m.Blocked) != 2 ||
 			min(m.OldestAge, m.Blocked[0].Age) < 20*time.Second || m.Blocked[0].Age > 30*time.Second {
 			t.Errorf("metrics: %+v", m)
@@ -168,7 +168,7 @@ func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 		k.want("commit after the abort", p.commit(5), kerr.ProducerFenced)
 		k.want("commit", later.commit(5), nil)
 		k.wantCommitted("t", 0, "first", "second")
-		if m := n.transactionMetrics(); m.Aborted != 1 || m.BlockedOffsets != 0 {
+		if m := transactionMetrics(n); m.Aborted != 1 || m.BlockedOffsets != 0 {
 			t.Errorf("metrics: %+v", m)
 		}
 	})
@@ -178,10 +178,10 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
-		k.createTopicOn("here", 0)
+		createTopicOn(k, "alone", 2)
+		createTopicOn(k, "here", 0)
 		o, ctx := operator{f.connect(0), t}, t.Context()
-		p := k.producer(k.idAwayFrom(2))
+		p := k.producer(idAwayFrom(k, 2))
 		for _, p.topic = range []string{"alone", "here"} {
 			k.want("produce", p.produce(12, 0, 0, "a"), nil)
 		}

@@ -26,8 +26,8 @@ func TestTransactionalBatchCannotOvertakeARefusedOne(t *testing.T) {
 	t.Parallel()
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
-		p := k.producer(k.idAwayFrom(2))
+		createTopicOn(k, "alone", 2)
+		p := k.producer(idAwayFrom(k, 2))
 		time.Sleep(2 * time.Minute) // the next producer gets a higher id on any node
 		younger := k.producer("younger")
 		k.want("produce", younger.produce(12, 0, 0, "purged"), nil)
@@ -76,9 +76,9 @@ func TestProducersThatAwaitAGrantLeaveMemoryToOthers(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.option = func(int) setupOption { return func(o *setup) { o.Memory = 128 << 20 } }
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
-		k.createTopicOn("busy", 1)
-		p := k.producer(k.idAwayFrom(2))
+		createTopicOn(k, "alone", 2)
+		createTopicOn(k, "busy", 1)
+		p := k.producer(idAwayFrom(k, 2))
 		p.topic = "busy"
 		value := strings.Repeat("x", 256<<10)
 		plain := p.produceRequest(12, 1, 0, "")
@@ -109,7 +109,7 @@ func TestUndeliverableMarkers(t *testing.T) {
 		log := new(logText)
 		f.log = slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn})
 		n, k := startRawKafka(f)
-		k.createTopicOn("alone", 2)
+		createTopicOn(k, "alone", 2)
 		var producers []rawProducer
 		for i := range 100 {
 			p := k.producer(fmt.Sprint(i))

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -233,10 +232,6 @@ func (l *ledger) restore(node int, v *backup.Vault, m *backup.Manifest, changes 
 	l.stop(node)
 	l.start(node, changes...)
 	return openLedger(l.fleet, node)
-}
-
-func ledgerVault() *backup.Vault {
-	return &backup.Vault{Store: backup.Directory(vfs.NewMem(1), "/backups")}
 }
 
 func wantManifest(t *testing.T, m *backup.Manifest, format int, messages uint64) {

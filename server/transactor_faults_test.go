@@ -220,7 +220,7 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 		led := f.startWithTopic(client.TopicConfig{Partitions: 3})
 		r := newTxRig(t, f.connect(2), "reader")
 		runner := login(t, f.running[1])
-		q := runner.transaction(runner.initTransactor("x"), "abandoned", led[2][0], led[3][0])
+		q := sendTransaction(runner, initTransactor(runner, "x"), "abandoned", led[2][0], led[3][0])
 		f.net.Cut(hostOf(1), hostOf(3), true)
 		runner.write(runner.frame(q))
 		time.Sleep(100 * time.Millisecond)
@@ -231,7 +231,7 @@ func TestAbandonedTransactionTimesOut(t *testing.T) {
 		r.has("t")
 		f.await("the message after the transaction", func() bool { return len(r.read("t")) > 0 })
 		r.has("t", "later")
-		login(t, f.running[2]).wantOutcome(q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
+		wantOutcome(login(t, f.running[2]), q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
 	})
 }
 
@@ -242,13 +242,13 @@ func TestTransactorOverARelayedLink(t *testing.T) {
 		raw := login(t, f.running[1])
 		var producers []*wire.ResolveTransaction
 		for i := range 12 {
-			producers = append(producers, raw.initTransactor(fmt.Sprint("id-", i)))
+			producers = append(producers, initTransactor(raw, fmt.Sprint("id-", i)))
 		}
 		f.cutLinks(true, 1, 2)
 		time.Sleep(10 * time.Second)
 		raw = login(t, f.running[1])
 		for _, p := range producers {
-			raw.wantOutcome(raw.transaction(p, "a", 0, 1, 2), wire.OutcomeCommitted, 0)
+			wantOutcome(raw, sendTransaction(raw, p, "a", 0, 1, 2), wire.OutcomeCommitted, 0)
 		}
 		f.cutLinks(false, 1, 2)
 	})

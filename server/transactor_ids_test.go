@@ -15,16 +15,16 @@ func TestReusedEpochWithOtherContentsIsAConflict(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, f *fleet) {
 		f.startWithTopic(client.TopicConfig{Partitions: 3})
 		raw := login(t, f.running[1])
-		producer := raw.initTransactor("x")
-		next := raw.wantOutcome(raw.transaction(producer, "one", 0), wire.OutcomeCommitted, 0).Next
+		producer := initTransactor(raw, "x")
+		next := wantOutcome(raw, sendTransaction(raw, producer, "one", 0), wire.OutcomeCommitted, 0).Next
 		for node := 1; node <= 3; node++ {
 			raw = login(t, f.running[node])
-			raw.wantOutcome(raw.transaction(producer, "one", 0), wire.OutcomeCommitted, 0)
-			raw.wantOutcome(producer, wire.OutcomeCommitted, 0)
-			withOffset := raw.transaction(producer, "one", 0)
+			wantOutcome(raw, sendTransaction(raw, producer, "one", 0), wire.OutcomeCommitted, 0)
+			wantOutcome(raw, producer, wire.OutcomeCommitted, 0)
+			withOffset := sendTransaction(raw, producer, "one", 0)
 			withOffset.Offsets = offsetIn("t", 0)
-			for _, q := range []wire.Request{raw.transaction(producer, "two", 0), raw.transaction(producer, "one", 0, 0), withOffset} {
-				if got := raw.wantOutcome(q, wire.OutcomeConflict, wire.ErrInvalidCommand).Next; got != next {
+			for _, q := range []wire.Request{sendTransaction(raw, producer, "two", 0), sendTransaction(raw, producer, "one", 0, 0), withOffset} {
+				if got := wantOutcome(raw, q, wire.OutcomeConflict, wire.ErrInvalidCommand).Next; got != next {
 					t.Errorf("the next producer is %v, want %v", got, next)
 				}
 			}
@@ -49,18 +49,18 @@ func TestTransactionWithADeadPartitionDoesNotBegin(t *testing.T) {
 		f.kill(dead)
 		time.Sleep(8 * time.Second)
 		raw := login(t, f.running[dead%3+1])
-		producer := raw.initTransactor("x")
-		send, offset := raw.transaction(producer, "lost", 0, 0), raw.transaction(producer, "lost", 0)
+		producer := initTransactor(raw, "x")
+		send, offset := sendTransaction(raw, producer, "lost", 0, 0), sendTransaction(raw, producer, "lost", 0)
 		send.Sends[1].Topic, offset.Offsets = wire.Name("sole"), offsetIn("sole", 0)
 		for _, q := range []*wire.CommitTransaction{send, offset} {
 			began := time.Now()
 			q.Producer = producer.Producer
-			result := raw.wantOutcome(q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
+			result := wantOutcome(raw, q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
 			if took := time.Since(began); took > 3*time.Second || !strings.Contains(result.Refusal.Reason, "s/sole has no leader") {
 				t.Errorf("after %v: %s", took, result.Refusal.Reason)
 			}
 			producer.Producer = result.Next
-			producer.Producer = raw.wantOutcome(raw.transaction(producer, "a", 0), wire.OutcomeCommitted, 0).Next
+			producer.Producer = wantOutcome(raw, sendTransaction(raw, producer, "a", 0), wire.OutcomeCommitted, 0).Next
 		}
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func (r *raw) initTransactor(id string) *wire.ResolveTransaction {
+func initTransactor(r *raw, id string) *wire.ResolveTransaction {
 	r.t.Helper()
 	var reply wire.TransactorReply
 	if r.must(&wire.InitTransactor{ID: id}, &reply); reply.Refusal.Code != 0 {
@@ -22,8 +22,8 @@ func (r *raw) initTransactor(id string) *wire.ResolveTransaction {
 	return &wire.ResolveTransaction{ID: id, Producer: reply.Producer}
 }
 
-// transaction sends a payload to partitions of s/t.
-func (r *raw) transaction(of *wire.ResolveTransaction, payload string, partitions ...uint32) *wire.CommitTransaction {
+// sendTransaction sends a payload to partitions of s/t.
+func sendTransaction(r *raw, of *wire.ResolveTransaction, payload string, partitions ...uint32) *wire.CommitTransaction {
 	q := &wire.CommitTransaction{ID: of.ID, Producer: of.Producer}
 	for _, p := range partitions {
 		q.Sends = append(q.Sends, wire.TransactionSend{
@@ -33,7 +33,7 @@ func (r *raw) transaction(of *wire.ResolveTransaction, payload string, partition
 	return q
 }
 
-func (r *raw) wantOutcome(q wire.Request, outcome wire.TransactionOutcome, code wire.ErrorCode) (result wire.TransactionResult) {
+func wantOutcome(r *raw, q wire.Request, outcome wire.TransactionOutcome, code wire.ErrorCode) (result wire.TransactionResult) {
 	r.t.Helper()
 	if r.must(q, &result); result.Outcome != outcome || result.Refusal.Code != code {
 		r.t.Fatalf("%v: outcome %d with %d (%v), want %d with %d", q.Code(), result.Outcome, result.Refusal.Code, &result.Refusal, outcome, code)
@@ -51,12 +51,12 @@ func TestRacingCopiesOfATransactionAgree(t *testing.T) {
 			}
 		}
 		nodes := []*raw{login(t, f.running[1]), login(t, f.running[2]), login(t, f.running[3])}
-		producer, outcomes := nodes[0].initTransactor("x"), map[wire.TransactionOutcome]int{}
+		producer, outcomes := initTransactor(nodes[0], "x"), map[wire.TransactionOutcome]int{}
 		var want []string
 		for round := range 40 {
 			payload := strings.Repeat("x", round+1)
 			for i, n := range nodes {
-				n.write(n.frame(n.transaction(producer, payload, uint32(i))))
+				n.write(n.frame(sendTransaction(n, producer, payload, uint32(i))))
 				time.Sleep(time.Duration(round) * time.Millisecond)
 			}
 			var results []wire.TransactionResult
@@ -100,7 +100,7 @@ func TestTransactionIsCheckedLikeItsParts(t *testing.T) {
 		r.topic("compacted", client.TopicConfig{Compacted: true})
 		r.topic("packed", client.TopicConfig{ServerCompression: client.Zstd})
 		root := login(t, s)
-		producer := root.initTransactor("x")
+		producer := initTransactor(root, "x")
 		compress := func(payload string) wire.Batch {
 			b, _ := compressed.Compress(nil, batch(t, payload), compressed.Zstd)
 			return b
@@ -133,27 +133,27 @@ func TestTransactionIsCheckedLikeItsParts(t *testing.T) {
 			},
 		} {
 			t.Log(name)
-			q := root.transaction(producer, "lost", 0, 0)
+			q := sendTransaction(root, producer, "lost", 0, 0)
 			q.Offsets = append(q.Offsets, offset)
 			c.change(q, &q.Sends[1])
-			producer.Producer = root.wantOutcome(q, wire.OutcomeAborted, c.want).Next
+			producer.Producer = wantOutcome(root, q, wire.OutcomeAborted, c.want).Next
 		}
 
 		// A repeated request reports the commit even if it has become invalid.
-		q := root.transaction(producer, strings.Repeat("x", 10_000), 0)
+		q := sendTransaction(root, producer, strings.Repeat("x", 10_000), 0)
 		q.Sends[0].Topic = wire.Name("packed")
-		next := root.wantOutcome(q, wire.OutcomeCommitted, 0).Next
+		next := wantOutcome(root, q, wire.OutcomeCommitted, 0).Next
 		if packed, err := r.Topic(r.ctx, "s", "packed"); err != nil || packed.SizeBytes > 2000 {
 			t.Errorf("the topic with compression: %+v, %v", packed, err)
 		}
 		r.must(r.DeleteTopic(r.ctx, "s", "packed"))
-		if result := root.wantOutcome(q, wire.OutcomeCommitted, 0); !result.Duplicate || result.Next != next {
+		if result := wantOutcome(root, q, wire.OutcomeCommitted, 0); !result.Duplicate || result.Next != next {
 			t.Errorf("repeated: %+v", result)
 		}
 		// A request that arrives after its resolution has no effect, although the previous transaction was committed.
 		producer.Producer = next
-		root.wantOutcome(producer, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
-		root.wantOutcome(root.transaction(producer, "late", 0), wire.OutcomeAborted, wire.ErrTransientNotAccepted)
+		wantOutcome(root, producer, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
+		wantOutcome(root, sendTransaction(root, producer, "late", 0), wire.OutcomeAborted, wire.ErrTransientNotAccepted)
 
 		half := textMessage(strings.Repeat("x", 1<<19))
 		r.fails(r.tr.Do(r.ctx, func(tx *client.Tx) error { tx.Send("s", "t", half, half); return nil }), client.ErrMessageTooLarge)
@@ -183,10 +183,10 @@ func TestTransactorPermissions(t *testing.T) {
 		}
 		sender, reader := as("sender", wire.GlobalPermissions{SendMessages: true}), as("reader", wire.GlobalPermissions{PollMessages: true})
 		offsets := []wire.TransactionOffset{{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.Name("s"), Topic: wire.Name("t")}}
-		q := sender.transaction(sender.initTransactor("sender's"), "denied", 0)
+		q := sendTransaction(sender, initTransactor(sender, "sender's"), "denied", 0)
 		q.Offsets = offsets
-		q.Producer = sender.wantOutcome(q, wire.OutcomeAborted, wire.ErrUnauthorized).Next
-		reader.wantOutcome(reader.transaction(reader.initTransactor("reader's"), "denied", 0), wire.OutcomeAborted, wire.ErrUnauthorized)
+		q.Producer = wantOutcome(sender, q, wire.OutcomeAborted, wire.ErrUnauthorized).Next
+		wantOutcome(reader, sendTransaction(reader, initTransactor(reader, "reader's"), "denied", 0), wire.OutcomeAborted, wire.ErrUnauthorized)
 
 		q.Sends = nil
 		for _, foreign := range []wire.Request{q, &wire.InitTransactor{ID: q.ID}, &wire.ResolveTransaction{ID: q.ID, Producer: q.Producer}} {
@@ -209,17 +209,17 @@ func TestTransactorUsesUpItsEpochs(t *testing.T) {
 		raw := login(t, f.startStandalone())
 		r := newTxRig(t, f.connect(1), "reader")
 		r.topic("t", client.TopicConfig{})
-		producer := raw.initTransactor("x")
+		producer := initTransactor(raw, "x")
 		for producer.Producer.Epoch < math.MaxInt16-1 {
-			producer.Producer = raw.wantOutcome(producer, wire.OutcomeAborted, wire.ErrTransientNotAccepted).Next
+			producer.Producer = wantOutcome(raw, producer, wire.OutcomeAborted, wire.ErrTransientNotAccepted).Next
 		}
-		last := raw.transaction(producer, "a", 0)
-		next := raw.wantOutcome(last, wire.OutcomeCommitted, 0).Next
-		if again := raw.wantOutcome(last, wire.OutcomeCommitted, 0); next.ID == last.Producer.ID || again.Next != next {
+		last := sendTransaction(raw, producer, "a", 0)
+		next := wantOutcome(raw, last, wire.OutcomeCommitted, 0).Next
+		if again := wantOutcome(raw, last, wire.OutcomeCommitted, 0); next.ID == last.Producer.ID || again.Next != next {
 			t.Fatalf("producer %v follows %v, and %v after a retry", next, last.Producer, again.Next)
 		}
 		producer.Producer = next
-		raw.wantOutcome(raw.transaction(producer, "b", 0), wire.OutcomeCommitted, 0)
+		wantOutcome(raw, sendTransaction(raw, producer, "b", 0), wire.OutcomeCommitted, 0)
 		r.has("t", "a", "b")
 	})
 }
@@ -229,11 +229,11 @@ func TestTransactionTakesItsMemoryAtOnce(t *testing.T) {
 		f.startWithTopic(client.TopicConfig{Partitions: 6})
 		raw, account := login(t, f.running[1]), &f.running[1].Memory[memory.Forwards]
 		account.Size = 4000
-		q := raw.transaction(raw.initTransactor("x"), strings.Repeat("x", 2000), 0, 1, 2, 3, 4, 5)
+		q := sendTransaction(raw, initTransactor(raw, "x"), strings.Repeat("x", 2000), 0, 1, 2, 3, 4, 5)
 		account.Add(3000)
 		raw.want(q, wire.ErrTransientNotAccepted)
 		account.Give(3000)
-		if raw.wantOutcome(q, wire.OutcomeCommitted, 0); account.Used() != 0 {
+		if wantOutcome(raw, q, wire.OutcomeCommitted, 0); account.Used() != 0 {
 			t.Errorf("%d bytes are still held", account.Used())
 		}
 	})

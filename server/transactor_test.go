@@ -146,9 +146,9 @@ func TestTransactorCommitsAllOrNothing(t *testing.T) {
 		raw, beyond := login(t, f.running[2]), wire.TransactionOffset{
 			Consumer: wire.SingleConsumer(wire.Name("c")), Stream: wire.Name("s"), Topic: wire.Name("in"), Offset: 2,
 		}
-		q := raw.transaction(raw.initTransactor("raw"), "lost", 0, 1, 2)
+		q := sendTransaction(raw, initTransactor(raw, "raw"), "lost", 0, 1, 2)
 		q.Offsets = append(q.Offsets, beyond)
-		raw.wantOutcome(q, wire.OutcomeAborted, wire.ErrInvalidOffset)
+		wantOutcome(raw, q, wire.OutcomeAborted, wire.ErrInvalidOffset)
 		r.has("t")
 		r.has("out")
 		_, err := r.ConsumerOffset(r.ctx, beyond.Consumer, "s", "in", 0)

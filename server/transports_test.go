@@ -34,12 +34,6 @@ func certificateIn(t testing.TB, dir string) config.TLS {
 	return c
 }
 
-// allTransports has a node listen for every transport.
-func allTransports(c *Config) {
-	c.QUIC.Enabled, c.WebSocket.Enabled = true, true
-	c.QUIC.Address, c.WebSocket.Address = "127.0.0.1:0", "127.0.0.1:0"
-}
-
 // The client does the same over every transport.
 func TestTransports(t *testing.T) {
 	t.Parallel()

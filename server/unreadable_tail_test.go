@@ -24,7 +24,7 @@ func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 		f.settle()
 		f.createTopic(1)
 		f.send(1, "a")
-		f.stopAbruptly(1)
+		stopAbruptly(f, 1)
 
 		var givenUp atomic.Int32
 		f.fault = func(op vfs.Op) error {
@@ -84,7 +84,7 @@ func TestRepairFromAQuarantinedLog(t *testing.T) {
 		})
 		noDownloads.Store(true) // n3 could otherwise complete its own copy first, and serve that
 		unreadable.Store(false)
-		if repaired, damaged := a.scrubNow(a.connect(1)); damaged != 0 {
+		if repaired, damaged := scrubNow(a.fleet, a.connect(1)); damaged != 0 {
 			a.t.Fatalf("%d ranges were repaired, and %d segments are still corrupt", repaired, damaged)
 		}
 		noDownloads.Store(false)

@@ -10,26 +10,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// signIn tries credentials on a node.
-func signIn(t *testing.T, s *fleetNode, body wire.Request) (*raw, wire.ErrorCode) {
-	t.Helper()
-	r := dial(t, s)
-	a := r.do(body)
-	if code := a.code(); code != 0 {
-		return nil, code
-	}
-	var lr wire.LoginReply
-	payload, err := a.payload()
-	if err == nil {
-		err = lr.Decode(payload)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.session = lr.Session
-	return r, 0
-}
-
 func tokenBody(token string) *wire.LoginRegisterWithPat {
 	return &wire.LoginRegisterWithPat{Version: loginBody("", "").Version, Token: token}
 }

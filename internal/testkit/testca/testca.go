@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,6 +35,25 @@ func New(t testing.TB, name string) *Certificate {
 // AsCA is a change that lets a certificate issue others.
 func AsCA(c *x509.Certificate) {
 	c.IsCA, c.BasicConstraintsValid, c.KeyUsage, c.ExtKeyUsage = true, true, x509.KeyUsageCertSign, nil
+}
+
+// OnlyUsage is a change that restricts a certificate to one purpose.
+func OnlyUsage(usage x509.ExtKeyUsage) func(*x509.Certificate) {
+	return func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{usage} }
+}
+
+// ValidBetween is a change that sets the validity period, relative to the time of issue.
+func ValidBetween(from, to time.Duration) func(*x509.Certificate) {
+	return func(c *x509.Certificate) { c.NotBefore, c.NotAfter = time.Now().Add(from), time.Now().Add(to) }
+}
+
+// RenewFiles replaces the files of old. In virtual time, their modification time then differs from the real one that they had.
+func RenewFiles(t testing.TB, old, renewed *Certificate) {
+	t.Helper()
+	if err := errors.Join(os.Rename(renewed.CertFile, old.CertFile), os.Rename(renewed.KeyFile, old.KeyFile),
+		os.Chtimes(old.CertFile, time.Now(), time.Now())); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Issue signs a certificate for clients and for servers on 127.0.0.1, valid from an hour ago for a day, after the changes.

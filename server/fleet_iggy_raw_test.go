@@ -3,75 +3,15 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/node/machine"
-	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// start runs a node on a free port with iggy/iggy as root.
-func start(t testing.TB, change func(*Config), opts ...setupOption) *fleetNode {
-	t.Helper()
-	s, err := tryStart(t, change, opts...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { stop(t, s) })
-	return s
-}
-
-// startIn runs a node on a directory; the test stops it itself, and starts it again.
-func startIn(t testing.TB, dir string) *fleetNode {
-	t.Helper()
-	s, err := tryStart(t, func(c *Config) { c.Path = dir })
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
-}
-
-func tryStart(t testing.TB, change func(*Config), opts ...setupOption) (*fleetNode, error) {
-	t.Helper()
-	cfg := DefaultConfig()
-	cfg.Path = t.TempDir()
-	cfg.TCP.Address = "127.0.0.1:0"
-	cfg.Root.Default = true
-	cfg.HTTP.Enabled, cfg.QUIC.Enabled, cfg.WebSocket.Enabled = false, false, false
-	if change != nil {
-		change(cfg)
-	}
-	log := slog.New(slog.DiscardHandler)
-	if testing.Verbose() {
-		log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug}))
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	return startOn(ctx, machine.Machine{FS: modestDisk{vfs.OS()}}, cfg, append([]setupOption{withLogger(log)}, opts...))
-}
-
-func stop(t testing.TB, s *fleetNode) {
-	t.Helper()
-	if err := s.Close(context.Background()); err != nil {
-		t.Errorf("close: %v", err)
-	}
-}
-
-// withFS replaces the node's file system.
-func withFS(fs vfs.FS) setupOption { return func(o *setup) { o.FS = fs } }
-
-// smallDisk is an in-memory disk of 32 MiB. A node fills an eighth of its disk with ballast, up to 64 MiB, and every clone copies that.
-func smallDisk(seed uint64) *vfs.Mem {
-	disk := vfs.NewMem(seed)
-	disk.SetCapacity(32 << 20)
-	return disk
-}
 
 // raw is a client that writes frames as it likes.
 type raw struct {
@@ -84,8 +24,6 @@ type raw struct {
 	// reuses has all partition operations go under the number of the next metadata operation, as some clients do.
 	reuses bool
 }
-
-const patience = 30 * time.Second
 
 func dial(t testing.TB, s *fleetNode) *raw {
 	t.Helper()
@@ -394,7 +332,91 @@ func (r *raw) tryPoll(req wire.Request) (out []string, pm wire.PolledMessages, e
 	return out, pm, nil
 }
 
-func eventually(t testing.TB, ok func() bool) {
+// join makes the session a member.
+func (r *raw) join(stream, topic wire.Identifier) *member {
+	r.t.Helper()
+	r.must(&wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: groupG}, nil)
+	return &member{r, stream, topic}
+}
+
+// group describes group "g".
+func (r *raw) group(stream, topic wire.Identifier) (d wire.GroupDetails) {
+	r.t.Helper()
+	r.must(&wire.GetConsumerGroup{Stream: stream, Topic: topic, Group: groupG}, &d)
+	return d
+}
+
+// groupTopic makes a topic with a group and so many messages in each partition.
+func (r *raw) groupTopic(partitions uint32, messages int) (stream, topic wire.Identifier) {
+	r.t.Helper()
+	stream, topic = r.topic(partitions)
+	r.must(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"}, nil)
+	for p := range partitions {
+		for i := range messages {
+			r.send(stream, topic, wire.PartitionID(p), fmt.Sprintf("%d/%d", p, i))
+		}
+	}
+	return stream, topic
+}
+
+// bare sends a frame with a body that need not be one of the command's.
+func (r *raw) bare(h wire.RequestHeader, body []byte) answer {
+	r.t.Helper()
+	r.write(wire.AppendRequest(nil, h, body))
+	return r.read()
+}
+
+// nonReplicated is the header of a read with any code.
+func (r *raw) nonReplicated(code wire.Code) wire.RequestHeader {
+	return wire.RequestHeader{Client: r.client, Session: r.session, Request: r.request + 1, Operation: wire.OpNonReplicated, Code: code}
+}
+
+// replicated is the header of a replicated request; without a session it carries one all the same.
+func (r *raw) replicated(op wire.Operation) wire.RequestHeader {
+	r.request++
+	return wire.RequestHeader{Client: r.client, Session: max(r.session, 1), Request: r.request, Operation: op}
+}
+
+func sendTo(t testing.TB, stream, topic wire.Identifier, p uint32, text string) *wire.SendMessages {
 	t.Helper()
-	testwait.For(t, "the condition", ok)
+	return &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(p), Batch: batch(t, text)}
+}
+
+// capabilities declares what a connection is.
+func (r *raw) capabilities(flags uint64) wire.CapabilitiesReply {
+	r.t.Helper()
+	var c wire.CapabilitiesReply
+	r.must(&wire.Capabilities{Version: 1, Flags: flags}, &c)
+	return c
+}
+
+func (r *raw) all(stream, topic wire.Identifier, p uint32) []string {
+	r.t.Helper()
+	got, _ := r.poll(pollRequest(stream, topic, p, 0, 100_000))
+	return got
+}
+
+// texts are the messages of the next answer.
+func (r *raw) texts() []string {
+	r.t.Helper()
+	payload, err := r.read().payload()
+	var pm wire.PolledMessages
+	if err == nil {
+		err = pm.Decode(payload)
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	var texts []string
+	for m := range pm.Messages() {
+		texts = append(texts, string(m.Payload))
+	}
+	return texts
+}
+
+func (r *raw) newToken(name string) string {
+	r.t.Helper()
+	var token wire.RawToken
+	r.must(&wire.CreatePersonalAccessToken{Name: name}, &token)
+	return token.Token
 }

@@ -1,8 +1,6 @@
 package server
 
-import (
-	"github.com/whippetmq/whippet/internal/base/vfs"
-)
+import "github.com/whippetmq/whippet/internal/base/vfs"
 
 // modestDisk makes a node on the real file system cheap, and independent of what other processes write. It reports a size of at most
 // 16 MiB, because the ballast file is an eighth of that, and it skips flushes. Tests of power failures use a [vfs.Mem].
@@ -44,3 +42,6 @@ func withoutFlushes(f vfs.File, err error) (vfs.File, error) {
 
 func (unflushedFile) Sync() error     { return nil }
 func (unflushedFile) Datasync() error { return nil }
+
+// withFS replaces the node's file system.
+func withFS(fs vfs.FS) setupOption { return func(o *setup) { o.FS = fs } }

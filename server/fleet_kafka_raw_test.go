@@ -3,10 +3,12 @@ package server
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
 	"net"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -263,4 +265,13 @@ func batchOfRecord(attributes int16, id int64, epoch int16, sequence int32, r km
 	b.Length = int32(49 + len(b.Records))
 	b.CRC = int32(crc32.Checksum(b.AppendTo(nil)[21:], crc32.MakeTable(crc32.Castagnoli)))
 	return b.AppendTo(nil)
+}
+
+// wantClosedBy expects a request to close its connection without a response.
+func (c *kafkaConn) wantClosedBy(req kmsg.Request) {
+	c.t.Helper()
+	c.send(req)
+	if resp, err := c.receive(req); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		c.t.Errorf("%s on an old connection: got %+v and %v, want a closed connection", kmsg.NameForKey(req.Key()), resp, err)
+	}
 }
