@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -7,15 +7,16 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // A node that must leave its cluster closes itself, and its owner closes it too. If the second call waited for a mutex, virtual time would
 // stop, and this test would never end.
 func TestSecondCloseWaitsForTheFirst(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		var closing, flushed atomic.Bool
 		flushing := make(chan struct{})
-		f.fault = func(op vfs.Op) error {
+		f.Fault = func(op vfs.Op) error {
 			if op.Kind == vfs.OpSync && closing.Swap(false) {
 				close(flushing)
 				time.Sleep(100 * time.Millisecond)
@@ -23,8 +24,8 @@ func TestSecondCloseWaitsForTheFirst(t *testing.T) {
 			}
 			return nil
 		}
-		f.start(1, standalone)
-		s, firstResult := f.running[1], make(chan error)
+		f.Start(1, fleet.Standalone)
+		s, firstResult := f.Running[1], make(chan error)
 		closing.Store(true)
 		go func() { firstResult <- s.Close(context.Background()) }()
 		<-flushing

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -13,17 +13,19 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // Somebody else has the port: that matters when it was asked for.
 func TestPortOfHTTPInUse(t *testing.T) {
-	if ln, err := net.Listen("tcp", DefaultConfig().HTTP.Address); err == nil { // else it is in use already
+	if ln, err := net.Listen("tcp", server.DefaultConfig().HTTP.Address); err == nil { // else it is in use already
 		defer func() { _ = ln.Close() }()
 	}
-	var log logText
-	s := start(t, func(c *Config) { c.HTTP.Enabled = true }, withLogger(slog.New(slog.NewTextHandler(&log, nil))))
-	login(t, s)
+	var log fleet.LogText
+	s := fleet.Start(t, func(c *server.Config) { c.HTTP.Enabled = true }, fleet.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+	fleet.Login(t, s)
 	if s.HTTPAddr() != nil || !strings.Contains(log.String(), "HTTP is disabled") {
 		t.Errorf("%v\n%s", s.HTTPAddr(), &log)
 	}
@@ -32,7 +34,7 @@ func TestPortOfHTTPInUse(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = ln.Close() }()
-	_, err = tryStart(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address = true, ln.Addr().String() })
+	_, err = fleet.TryStart(t, func(c *server.Config) { c.HTTP.Enabled, c.HTTP.Address = true, ln.Addr().String() })
 	if err == nil || !strings.Contains(err.Error(), "http.address: ") {
 		t.Errorf("%v", err)
 	}
@@ -41,23 +43,23 @@ func TestPortOfHTTPInUse(t *testing.T) {
 // A token of one node is good on all, what one is told the others know, and every node takes writes and sends.
 func TestHTTPOnEveryNode(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const count = 3
-		n := startNodes(f, func(c *Config) {
+		n := fleet.StartNodes(f, func(c *server.Config) {
 			c.HTTP.Enabled = true
 			for i := range c.Cluster.Nodes {
 				c.Cluster.Nodes[i].Ports.HTTP = 3000
 			}
 		})
 
-		dial := func(ctx context.Context, _, address string) (net.Conn, error) { return f.dialer()(ctx, address) }
+		dial := func(ctx context.Context, _, address string) (net.Conn, error) { return f.Dialer()(ctx, address) }
 		client := http.Client{Transport: &http.Transport{DialContext: dial},
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 		defer client.CloseIdleConnections()
 		token := ""
 		do := func(node, want int, method, path, body string) (string, http.Header) {
 			t.Helper()
-			r, _ := http.NewRequestWithContext(t.Context(), method, "http://"+n.s[node].HTTPAddr().String()+path, strings.NewReader(body))
+			r, _ := http.NewRequestWithContext(t.Context(), method, "http://"+n.S[node].HTTPAddr().String()+path, strings.NewReader(body))
 			r.Header.Set("Content-Type", "application/json")
 			r.Header.Set("Authorization", "Bearer "+token)
 			resp, err := client.Do(r)
@@ -81,7 +83,7 @@ func TestHTTPOnEveryNode(t *testing.T) {
 			client.CloseIdleConnections()
 			do(i, 200, "GET", fmt.Sprintf("/streams/s/topics/t%d", i), "")
 		}
-		n.settled(wire.Name("s"), wire.Name("t0"))
+		n.Settled(wire.Name("s"), wire.Name("t0"))
 		for i := range count {
 			for p, key := range []string{"AAAAAA==", "AQAAAA==", "AgAAAA=="} {
 				got, _ := do(i, 201, "POST", "/streams/s/topics/t0/messages",
@@ -92,7 +94,7 @@ func TestHTTPOnEveryNode(t *testing.T) {
 				do(i, 204, "PUT", "/streams/s/topics/t0/consumer-offsets", fmt.Sprintf(`{"consumer_id":"c","partition_id":%d,"offset":%d}`, p, i))
 			}
 		}
-		leader := int(n.s[0].Metadata.Status().Leader) - 1
+		leader := int(n.S[0].Metadata.Status().Leader) - 1
 		for i := range count {
 			for p := range 3 {
 				got, _ := do(i, 200, "GET", fmt.Sprintf("/streams/s/topics/t0/messages?consumer_id=1&partition_id=%d", p), "")
@@ -103,7 +105,7 @@ func TestHTTPOnEveryNode(t *testing.T) {
 			const newest = "/streams?consistency=linearizable"
 			if i == leader {
 				do(i, 200, "GET", newest, "")
-			} else if _, h := do(i, 307, "GET", newest, ""); h.Get("Location") != "http://"+n.s[leader].HTTPAddr().String()+newest {
+			} else if _, h := do(i, 307, "GET", newest, ""); h.Get("Location") != "http://"+n.S[leader].HTTPAddr().String()+newest {
 				t.Errorf("sent to %s", h.Get("Location"))
 			}
 		}
@@ -112,25 +114,25 @@ func TestHTTPOnEveryNode(t *testing.T) {
 
 func TestHTTPConnectionWithoutRequestIsClosed(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const grace = 300 * time.Millisecond
-		s := f.startStandalone(func(c *Config) { c.HTTP.Enabled, c.Bus.HandshakeGrace = true, grace })
-		used := dialAt(t, s.HTTPAddr())
+		s := f.StartStandalone(func(c *server.Config) { c.HTTP.Enabled, c.Bus.HandshakeGrace = true, grace })
+		used := fleet.DialAt(t, s.HTTPAddr())
 		ping := func() {
 			t.Helper()
-			used.write([]byte("GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"))
+			used.Write([]byte("GET /ping HTTP/1.1\r\nHost: x\r\n\r\n"))
 			reply := make([]byte, 4096)
-			if n, err := used.nc.Read(reply); !strings.HasPrefix(string(reply[:n]), "HTTP/1.1 200") {
+			if n, err := used.Conn.Read(reply); !strings.HasPrefix(string(reply[:n]), "HTTP/1.1 200") {
 				t.Fatalf("%q, %v", reply[:n], err)
 			}
 		}
 		ping()
-		silent, http2 := dialAt(t, s.HTTPAddr()), dialAt(t, s.HTTPAddr())
+		silent, http2 := fleet.DialAt(t, s.HTTPAddr()), fleet.DialAt(t, s.HTTPAddr())
 		const prefaceAndSettings = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
-		http2.write([]byte(prefaceAndSettings))
-		for name, c := range map[string]*raw{"silent": silent, "HTTP/2": http2} {
-			_ = c.nc.SetReadDeadline(time.Now().Add(2 * grace))
-			if _, err := io.Copy(io.Discard, c.nc); errors.Is(err, os.ErrDeadlineExceeded) {
+		http2.Write([]byte(prefaceAndSettings))
+		for name, c := range map[string]*fleet.Raw{"silent": silent, "HTTP/2": http2} {
+			_ = c.Conn.SetReadDeadline(time.Now().Add(2 * grace))
+			if _, err := io.Copy(io.Discard, c.Conn); errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("the %s connection is still open", name)
 			}
 		}

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"bytes"
@@ -22,6 +22,8 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -29,100 +31,102 @@ import (
 // A released client writes header and body one after the other. A stop between them is told like any other: then it repeats the send.
 func TestStopInTheMiddleOfABody(t *testing.T) {
 	t.Parallel()
-	s := startIn(t, t.TempDir())
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	frame := r.frame(sendTo(t, stream, topic, 0, strings.Repeat("x", 10_000)))
+	s := fleet.StartIn(t, t.TempDir())
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	frame := r.Frame(fleet.SendTo(t, stream, topic, 0, strings.Repeat("x", 10_000)))
 	frames := &s.Gateway.Stats().Frames
 	before := frames.Load()
-	r.write(frame[:1000])
-	eventually(t, func() bool { return frames.Load() > before })
-	stop(t, s)
-	r.dismissed()
+	r.Write(frame[:1000])
+	fleet.Eventually(t, func() bool { return frames.Load() > before })
+	fleet.Stop(t, s)
+	r.Dismissed()
 }
 
 func TestRestartKeepsEverything(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	r := login(t, s)
-	stream, topic := r.topic(3)
+	s := fleet.StartIn(t, dir)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(3)
 	for i := range 30 {
-		r.send(stream, topic, wire.PartitionID(uint32(i%3)), fmt.Sprint(i))
+		r.Send(stream, topic, wire.PartitionID(uint32(i%3)), fmt.Sprint(i))
 	}
-	r.must(&wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(1),
+	r.Must(&wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(1),
 		Offset: 4, Ack: 1}, nil)
-	frame := r.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "dup")})
-	r.write(frame)
-	first := r.read()
-	session := r.session
-	stop(t, s)
-	r.dismissed()
+	frame := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "dup")})
+	r.Write(frame)
+	first := r.Read()
+	session := r.Session
+	fleet.Stop(t, s)
+	r.Dismissed()
 
 	for round := range 3 {
-		s = startIn(t, dir)
-		q := dial(t, s)
-		q.client = r.client
-		q.login("iggy", "iggy")
-		if q.session <= session {
-			t.Fatalf("session %d after %d", q.session, session)
+		s = fleet.StartIn(t, dir)
+		q := fleet.Dial(t, s)
+		q.Client = r.Client
+		q.Login("iggy", "iggy")
+		if q.Session <= session {
+			t.Fatalf("session %d after %d", q.Session, session)
 		}
-		session = q.session
+		session = q.Session
 		for p := range uint32(3) {
-			got, _ := q.poll(pollRequest(stream, topic, p, 0, 100))
+			got, _ := q.Poll(fleet.PollRequest(stream, topic, p, 0, 100))
 			if want := 10; len(got) < want || got[1] != fmt.Sprint(3+p) {
 				t.Fatalf("partition %d: %q", p, got)
 			}
 		}
 		var o wire.OffsetReply
-		q.must(&wire.GetConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(1)},
+		q.Must(&wire.GetConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(1)},
 			&o)
 		if o.StoredOffset != 4 {
 			t.Fatalf("offset %d", o.StoredOffset)
 		}
 		// The request identity outlives the restart.
-		q.write(frame)
-		if a := q.read(); a.code() != 0 || !bytes.Equal(a.body, first.body) {
-			t.Fatalf("round %d: %x, was %x, %v", round, a.body, first.body, a.code())
+		q.Write(frame)
+		if a := q.Read(); a.Code() != 0 || !bytes.Equal(a.Body, first.Body) {
+			t.Fatalf("round %d: %x, was %x, %v", round, a.Body, first.Body, a.Code())
 		}
-		q.request = uint64(1000 * (round + 1))
-		if c := q.send(stream, topic, wire.PartitionID(2), "more"); c.BaseOffset != uint64(10+round) {
+		q.Request = uint64(1000 * (round + 1))
+		if c := q.Send(stream, topic, wire.PartitionID(2), "more"); c.BaseOffset != uint64(10+round) {
 			t.Fatalf("offset %d", c.BaseOffset)
 		}
-		stop(t, s)
+		fleet.Stop(t, s)
 	}
 }
 
 // What was acknowledged is there after a kill, and offsets are not given twice. The load needs the real clock.
 func TestKillUnderLoad(t *testing.T) {
 	t.Parallel()
-	machines := newFleet(t)
-	p := machines.startStandalone()
-	r := login(t, p)
-	stream, topic := r.topic(2)
+	machines := fleet.New(t)
+	p := machines.StartStandalone()
+	r := fleet.Login(t, p)
+	stream, topic := r.Topic(2)
 	acked := map[uint32]uint64{}
 	for round := range 3 {
 		if round > 0 {
-			p = machines.startStandalone()
+			p = machines.StartStandalone()
 		}
 		stopAt := time.Now().Add(300 * time.Millisecond)
 		var wg sync.WaitGroup
 		var mu sync.Mutex
 		for part := range uint32(2) {
-			c := login(t, p)
+			c := fleet.Login(t, p)
 			wg.Go(func() {
 				for i := 0; ; i++ {
-					f := c.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(part), Batch: batch(t, fmt.Sprint(part))})
-					if _, err := c.nc.Write(f); err != nil {
+					f := c.Frame(&wire.SendMessages{
+						Stream: stream, Topic: topic, Partitioning: wire.PartitionID(part), Batch: fleet.Batch(t, fmt.Sprint(part)),
+					})
+					if _, err := c.Conn.Write(f); err != nil {
 						return
 					}
-					a, err := c.tryRead(patience)
+					a, err := c.TryRead(fleet.Patience)
 					if err != nil {
 						return
 					}
 					var sc wire.SendConfirmations
-					if a.code() != 0 || sc.Decode(a.body) != nil {
-						t.Error(a.code())
+					if a.Code() != 0 || sc.Decode(a.Body) != nil {
+						t.Error(a.Code())
 						return
 					}
 					mu.Lock()
@@ -137,15 +141,15 @@ func TestKillUnderLoad(t *testing.T) {
 		}
 		timer := time.NewTimer(time.Until(stopAt))
 		<-timer.C
-		machines.kill(1)
+		machines.Kill(1)
 		wg.Wait()
 	}
-	p = machines.startStandalone()
-	r = login(t, p)
+	p = machines.StartStandalone()
+	r = fleet.Login(t, p)
 	for part := range uint32(2) {
 		var n uint64
 		for {
-			got, pm := r.poll(pollRequest(stream, topic, part, n, 1000))
+			got, pm := r.Poll(fleet.PollRequest(stream, topic, part, n, 1000))
 			if len(got) == 0 {
 				if n < acked[part] {
 					t.Fatalf("partition %d: %d messages, %d acknowledged, current %d", part, n, acked[part], pm.CurrentOffset)
@@ -162,31 +166,31 @@ func TestKillUnderLoad(t *testing.T) {
 // They can tell that nothing of it was done, and do it elsewhere.
 func TestStopDismissesClients(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, testStopDismissesClients)
+	fleet.InVirtualTime(t, testStopDismissesClients)
 }
 
-func testStopDismissesClients(t *testing.T, f *fleet) {
-	s := f.startStandalone()
-	released, own := login(t, s), login(t, s)
-	own.capabilities(wire.WantFence)
-	released.must(&wire.CreateStream{Name: "before"}, nil)
+func testStopDismissesClients(t *testing.T, f *fleet.Fleet) {
+	s := f.StartStandalone()
+	released, own := fleet.Login(t, s), fleet.Login(t, s)
+	own.Capabilities(wire.WantFence)
+	released.Must(&wire.CreateStream{Name: "before"}, nil)
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close(context.Background()) }()
-	if a := released.read(); a.eviction != wire.EvictNoSession || a.ev.Client != released.client {
+	if a := released.Read(); a.Eviction != wire.EvictNoSession || a.EvictionHeader.Client != released.Client {
 		t.Errorf("the client is told %+v", a)
 	}
 	for range 2 {
-		if a := released.do(&wire.CreateStream{Name: "after"}); a.eviction != wire.EvictNoSession {
+		if a := released.Do(&wire.CreateStream{Name: "after"}); a.Eviction != wire.EvictNoSession {
 			t.Errorf("a request after that ends with %+v", a)
 		}
 	}
-	own.closed()
+	own.Closed()
 	if err := <-closed; err != nil {
 		t.Fatal(err)
 	}
-	s = f.startStandalone()
+	s = f.StartStandalone()
 	var streams wire.Streams
-	login(t, s).must(&wire.GetStreams{}, &streams)
+	fleet.Login(t, s).Must(&wire.GetStreams{}, &streams)
 	if len(streams.Streams) != 1 {
 		t.Errorf("there are %d streams", len(streams.Streams))
 	}
@@ -196,41 +200,41 @@ func testStopDismissesClients(t *testing.T, f *fleet) {
 // node runs starts, and has what was acknowledged before.
 func TestCopyOfARunningNodeStarts(t *testing.T) {
 	t.Parallel()
-	mem := smallDisk(1)
-	s := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem))
-	r := login(t, s)
-	stream, topic := r.topic(2)
+	mem := fleet.SmallDisk(1)
+	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(2)
 	for i := range 20 {
-		r.send(stream, topic, wire.PartitionID(uint32(i%2)), fmt.Sprint(i))
+		r.Send(stream, topic, wire.PartitionID(uint32(i%2)), fmt.Sprint(i))
 		if i%5 != 4 {
 			continue
 		}
-		clone := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem.KillClone()))
-		q := login(t, clone)
+		clone := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem.KillClone()))
+		q := fleet.Login(t, clone)
 		for p := range uint32(2) {
-			if got, _ := q.poll(pollRequest(stream, topic, p, 0, 100)); len(got) != (i+2-int(p))/2 {
+			if got, _ := q.Poll(fleet.PollRequest(stream, topic, p, 0, 100)); len(got) != (i+2-int(p))/2 {
 				t.Fatalf("after %d sends partition %d has %q", i+1, p, got)
 			}
 		}
-		q.send(stream, topic, wire.PartitionID(0), "more")
+		q.Send(stream, topic, wire.PartitionID(0), "more")
 	}
 }
 
 // A durable topic outlives a power cut.
 func TestPowerCut(t *testing.T) {
 	t.Parallel()
-	mem := smallDisk(7)
-	s := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem))
-	r := login(t, s)
-	stream, topic := r.topic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
+	mem := fleet.SmallDisk(7)
+	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 	for i := range 15 {
-		r.send(stream, topic, wire.PartitionID(0), fmt.Sprint(i))
+		r.Send(stream, topic, wire.PartitionID(0), fmt.Sprint(i))
 		if i%5 != 4 {
 			continue
 		}
-		clone := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem.CrashClone(uint64(i))))
-		q := login(t, clone)
-		if got, _ := q.poll(pollRequest(stream, topic, 0, 0, 100)); len(got) != i+1 {
+		clone := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem.CrashClone(uint64(i))))
+		q := fleet.Login(t, clone)
+		if got, _ := q.Poll(fleet.PollRequest(stream, topic, 0, 0, 100)); len(got) != i+1 {
 			t.Fatalf("%d of %d messages", len(got), i+1)
 		}
 	}
@@ -239,21 +243,21 @@ func TestPowerCut(t *testing.T) {
 func TestDeletedPartitionsLeaveNoFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	r := login(t, s)
-	stream, topic := r.topic(2)
-	r.send(stream, topic, wire.PartitionID(0), "old")
-	r.must(&wire.DeleteTopic{Stream: stream, Topic: topic}, nil)
+	s := fleet.StartIn(t, dir)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(2)
+	r.Send(stream, topic, wire.PartitionID(0), "old")
+	r.Must(&wire.DeleteTopic{Stream: stream, Topic: topic}, nil)
 	// The same numbers again: nothing of the old topic shows.
 	var td wire.TopicDetails
-	r.must(&wire.CreateTopic{Stream: stream, PartitionsCount: 2, Name: "again"}, &td)
-	if got, _ := r.poll(pollRequest(stream, wire.ID(td.ID), 0, 0, 10)); len(got) != 0 {
+	r.Must(&wire.CreateTopic{Stream: stream, PartitionsCount: 2, Name: "again"}, &td)
+	if got, _ := r.Poll(fleet.PollRequest(stream, wire.ID(td.ID), 0, 0, 10)); len(got) != 0 {
 		t.Fatal(got)
 	}
-	if c := r.send(stream, wire.ID(td.ID), wire.PartitionID(0), "new"); c.BaseOffset != 0 {
+	if c := r.Send(stream, wire.ID(td.ID), wire.PartitionID(0), "new"); c.BaseOffset != 0 {
 		t.Fatal(c)
 	}
-	stop(t, s)
+	fleet.Stop(t, s)
 	// A leftover of a partition that nobody knows, and a directory that is not ours.
 	leftover := filepath.Join(dir, "streams", "5", "topics", "5", "partitions", "0-2")
 	foreign := filepath.Join(dir, "streams", "5", "topics", "5", "partitions", "notes")
@@ -268,43 +272,43 @@ func TestDeletedPartitionsLeaveNoFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s = startIn(t, dir)
-	eventually(t, func() bool { _, err := os.Stat(leftover); return os.IsNotExist(err) })
+	s = fleet.StartIn(t, dir)
+	fleet.Eventually(t, func() bool { _, err := os.Stat(leftover); return os.IsNotExist(err) })
 	for _, d := range empty {
-		eventually(t, func() bool { _, err := os.Stat(filepath.Join(dir, "streams", d[:1])); return os.IsNotExist(err) })
+		fleet.Eventually(t, func() bool { _, err := os.Stat(filepath.Join(dir, "streams", d[:1])); return os.IsNotExist(err) })
 	}
 	if _, err := os.Stat(foreign); err != nil {
 		t.Error("a foreign directory was removed")
 	}
-	if got, _ := login(t, s).poll(pollRequest(stream, wire.ID(td.ID), 0, 0, 10)); len(got) != 1 {
+	if got, _ := fleet.Login(t, s).Poll(fleet.PollRequest(stream, wire.ID(td.ID), 0, 0, 10)); len(got) != 1 {
 		t.Fatal(got)
 	}
-	stop(t, s)
+	fleet.Stop(t, s)
 }
 
 func TestSecondNodeOnADirectory(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	_, err := tryStart(t, func(c *Config) { c.Path = s.Config.Path })
+	s := fleet.Start(t, nil)
+	_, err := fleet.TryStart(t, func(c *server.Config) { c.Path = s.Config.Path })
 	if err == nil || !strings.Contains(err.Error(), s.Config.Path) || !strings.Contains(err.Error(), "another process") {
 		t.Fatal(err)
 	}
-	_, err = tryStart(t, func(c *Config) { c.Path = s.Config.Path; c.Fresh = true })
+	_, err = fleet.TryStart(t, func(c *server.Config) { c.Path = s.Config.Path; c.Fresh = true })
 	if err == nil || !strings.Contains(err.Error(), s.Config.Path) {
 		t.Fatal(err)
 	}
-	login(t, s).must(&wire.GetStreams{}, nil)
+	fleet.Login(t, s).Must(&wire.GetStreams{}, nil)
 }
 
 func TestFresh(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	login(t, s).topic(1)
-	stop(t, s)
-	s = start(t, func(c *Config) { c.Path = dir; c.Fresh = true })
+	s := fleet.StartIn(t, dir)
+	fleet.Login(t, s).Topic(1)
+	fleet.Stop(t, s)
+	s = fleet.Start(t, func(c *server.Config) { c.Path = dir; c.Fresh = true })
 	var list wire.Streams
-	login(t, s).must(&wire.GetStreams{}, &list)
+	fleet.Login(t, s).Must(&wire.GetStreams{}, &list)
 	if len(list.Streams) != 0 {
 		t.Fatal(list)
 	}
@@ -321,7 +325,7 @@ func TestFreshLeavesForeignFiles(t *testing.T) {
 	if err := os.WriteFile(mine, []byte("mine"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, err := tryStart(t, func(c *Config) { c.Path = dir; c.Fresh = true })
+	_, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir; c.Fresh = true })
 	if err == nil || !strings.Contains(err.Error(), dir) || !strings.Contains(err.Error(), "node.meta") {
 		t.Fatal(err)
 	}
@@ -341,37 +345,45 @@ func TestWrongConfigurationOpensNothing(t *testing.T) {
 	}
 	defer func() { _ = busy.Close() }()
 	for name, tt := range map[string]struct {
-		change func(*Config)
+		change func(*server.Config)
 		want   string
 	}{
-		"cluster of none":   {func(c *Config) { c.Cluster.Enabled, c.ReplicaID = true, 0 }, "--replica-id"},
-		"not in the roster": {func(c *Config) { clusterOf(c, "127.0.0.1"); c.ReplicaID = 1 }, "--replica-id"},
-		"open to strangers": {func(c *Config) { clusterOf(c, "192.0.2.1") }, "cluster.auth.enabled"},
-		"short secret": {func(c *Config) { clusterOf(c, "192.0.2.1"); c.Cluster.AuthEnabled = true; c.Cluster.Secret = "short" },
+		"cluster of none":   {func(c *server.Config) { c.Cluster.Enabled, c.ReplicaID = true, 0 }, "--replica-id"},
+		"not in the roster": {func(c *server.Config) { fleet.ClusterOf(c, "127.0.0.1"); c.ReplicaID = 1 }, "--replica-id"},
+		"open to strangers": {func(c *server.Config) { fleet.ClusterOf(c, "192.0.2.1") }, "cluster.auth.enabled"},
+		"short secret": {func(c *server.Config) {
+			fleet.ClusterOf(c, "192.0.2.1")
+			c.Cluster.AuthEnabled = true
+			c.Cluster.Secret = "short"
+		},
 			"cluster.auth.shared_secret"},
-		"root of a cluster": {func(c *Config) { clusterOf(c, "127.0.0.1"); c.Root.Default = false }, "WHIPPET_ROOT_USERNAME"},
-		"encryption":        {func(c *Config) { c.Crypt.Enabled = true }, "encryption.enabled"},
-		"no transport":      {func(c *Config) { c.TCP.Enabled = false }, "tcp.enabled"},
-		"port taken":        {func(c *Config) { c.TCP.Address = busy.Addr().String() }, "tcp.address"},
-		"port of a member taken": {func(c *Config) {
-			clusterOf(c, "127.0.0.1")
+		"root of a cluster": {func(c *server.Config) { fleet.ClusterOf(c, "127.0.0.1"); c.Root.Default = false }, "WHIPPET_ROOT_USERNAME"},
+		"encryption":        {func(c *server.Config) { c.Crypt.Enabled = true }, "encryption.enabled"},
+		"no transport":      {func(c *server.Config) { c.TCP.Enabled = false }, "tcp.enabled"},
+		"port taken":        {func(c *server.Config) { c.TCP.Address = busy.Addr().String() }, "tcp.address"},
+		"port of a member taken": {func(c *server.Config) {
+			fleet.ClusterOf(c, "127.0.0.1")
 			c.Cluster.Nodes[0].Ports.TCP = uint16(busy.Addr().(*net.TCPAddr).Port)
 		}, "ports.tcp of n0"},
-		"no certificate": {func(c *Config) { c.TCP.TLS.Enabled = true; c.TCP.TLS.SelfSigned = false; c.TCP.TLS.CertFile = "/none" },
+		"no certificate": {func(c *server.Config) {
+			c.TCP.TLS.Enabled = true
+			c.TCP.TLS.SelfSigned = false
+			c.TCP.TLS.CertFile = "/none"
+		},
 			"tcp.tls.cert_file"},
-		"telemetry": {func(c *Config) { c.Telemetry.Enabled = true }, "telemetry.enabled"},
-		"no authority": {func(c *Config) {
-			clusterOf(c, "127.0.0.1")
+		"telemetry": {func(c *server.Config) { c.Telemetry.Enabled = true }, "telemetry.enabled"},
+		"no authority": {func(c *server.Config) {
+			fleet.ClusterOf(c, "127.0.0.1")
 			c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("x", 32)
 			c.Cluster.TLS.Enabled = true
 		}, "cluster.tls.ca_file"},
-		"half a root":       {func(c *Config) { c.Root.Default = false; c.Root.Username = "admin" }, "WHIPPET_ROOT_PASSWORD"},
-		"short root":        {func(c *Config) { c.Root.Username = "ad" }, "WHIPPET_ROOT_USERNAME"},
-		"directory is file": {func(c *Config) { c.Path = "/dev/null/x" }, "/dev/null"},
+		"half a root":       {func(c *server.Config) { c.Root.Default = false; c.Root.Username = "admin" }, "WHIPPET_ROOT_PASSWORD"},
+		"short root":        {func(c *server.Config) { c.Root.Username = "ad" }, "WHIPPET_ROOT_USERNAME"},
+		"directory is file": {func(c *server.Config) { c.Path = "/dev/null/x" }, "/dev/null"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")
-			_, err := tryStart(t, func(c *Config) { c.Path = dir; tt.change(c) })
+			_, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir; tt.change(c) })
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Fatalf("%v lacks %s", err, tt.want)
 			}
@@ -385,7 +397,7 @@ func TestWrongConfigurationOpensNothing(t *testing.T) {
 func TestRuntimeConfiguration(t *testing.T) {
 	t.Parallel()
 	key := base64.StdEncoding.EncodeToString([]byte("a key that must not be told, ever"[:32]))
-	s := start(t, func(c *Config) { c.Crypt.Key = key; c.Cluster.Secret = "very-secret" })
+	s := fleet.Start(t, func(c *server.Config) { c.Crypt.Key = key; c.Cluster.Secret = "very-secret" })
 	text, err := os.ReadFile(filepath.Join(s.Config.Path, "runtime", "current_config.toml"))
 	if err != nil {
 		t.Fatal(err)
@@ -401,24 +413,24 @@ func TestRuntimeConfiguration(t *testing.T) {
 
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { c.TCP.TLS.Enabled, c.TCP.TLS.SelfSigned = true, true })
+	s := fleet.Start(t, func(c *server.Config) { c.TCP.TLS.Enabled, c.TCP.TLS.SelfSigned = true, true })
 	nc, err := tls.Dial("tcp", s.Addr().String(), &tls.Config{InsecureSkipVerify: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = nc.Close() }()
-	r := &raw{t: t, nc: nc, client: wire.NewID()}
-	r.login("iggy", "iggy")
-	stream, topic := r.topic(1)
-	r.send(stream, topic, wire.PartitionID(0), "a", "b")
-	if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 10)); len(got) != 2 {
+	r := &fleet.Raw{T: t, Conn: nc, Client: wire.NewID()}
+	r.Login("iggy", "iggy")
+	stream, topic := r.Topic(1)
+	r.Send(stream, topic, wire.PartitionID(0), "a", "b")
+	if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); len(got) != 2 {
 		t.Fatal(got)
 	}
-	plain := dial(t, s)
-	plain.write(plain.frame(&wire.Ping{}))
-	_ = plain.nc.SetReadDeadline(time.Now().Add(patience))
-	if a, err := plain.tryRead(patience); err == nil {
-		t.Fatalf("plain text answered: %+v", a.h)
+	plain := fleet.Dial(t, s)
+	plain.Write(plain.Frame(&wire.Ping{}))
+	_ = plain.Conn.SetReadDeadline(time.Now().Add(fleet.Patience))
+	if a, err := plain.TryRead(fleet.Patience); err == nil {
+		t.Fatalf("plain text answered: %+v", a.Header)
 	}
 }
 
@@ -426,28 +438,28 @@ func TestTLS(t *testing.T) {
 func TestCloseUnderLoad(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, err := tryStart(t, func(c *Config) { c.Path = dir })
+	s, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir })
 	if err != nil {
 		t.Fatal(err)
 	}
-	setup := login(t, s)
-	stream, topic := setup.topic(1)
+	setup := fleet.Login(t, s)
+	stream, topic := setup.Topic(1)
 	var mu sync.Mutex
 	acked := 0
 	var wg sync.WaitGroup
 	for range 4 {
-		c := login(t, s)
+		c := fleet.Login(t, s)
 		wg.Go(func() {
 			for {
-				f := c.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")})
-				if _, err := c.nc.Write(f); err != nil {
+				f := c.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x")})
+				if _, err := c.Conn.Write(f); err != nil {
 					return
 				}
-				a, err := c.tryRead(patience)
+				a, err := c.TryRead(fleet.Patience)
 				if err != nil {
 					return
 				}
-				if a.code() == 0 && a.eviction == 0 {
+				if a.Code() == 0 && a.Eviction == 0 {
 					mu.Lock()
 					acked++
 					mu.Unlock()
@@ -455,15 +467,15 @@ func TestCloseUnderLoad(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, func() bool { mu.Lock(); defer mu.Unlock(); return acked > 500 })
+	fleet.Eventually(t, func() bool { mu.Lock(); defer mu.Unlock(); return acked > 500 })
 	began := time.Now()
-	stop(t, s)
+	fleet.Stop(t, s)
 	if d := time.Since(began); d > 3*time.Second {
 		speed.Missed(t, "close took %v", d)
 	}
 	wg.Wait()
-	s = start(t, func(c *Config) { c.Path = dir })
-	_, pm := login(t, s).poll(pollRequest(stream, topic, 0, 0, 1))
+	s = fleet.Start(t, func(c *server.Config) { c.Path = dir })
+	_, pm := fleet.Login(t, s).Poll(fleet.PollRequest(stream, topic, 0, 0, 1))
 	if int(pm.CurrentOffset)+1 < acked {
 		t.Fatalf("%d messages, %d acknowledged", pm.CurrentOffset+1, acked)
 	}
@@ -478,17 +490,17 @@ func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem(3)
 	mem.SetCapacity(24 << 20)
-	s := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem))
-	r := login(t, s)
-	stream, topic := r.topic(2)
-	r.send(stream, topic, wire.PartitionID(1), "kept")
+	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(2)
+	r.Send(stream, topic, wire.PartitionID(1), "kept")
 	payload := string(make([]byte, 256<<10))
 	full := false
 	for range 200 {
-		a := r.do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, payload)})
-		if a.code() != 0 {
-			if a.h.Status != wire.ErrCannotAppendMessage {
-				t.Fatal(a.code())
+		a := r.Do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, payload)})
+		if a.Code() != 0 {
+			if a.Header.Status != wire.ErrCannotAppendMessage {
+				t.Fatal(a.Code())
 			}
 			full = true
 			break
@@ -497,18 +509,18 @@ func TestFullDisk(t *testing.T) {
 	if !full {
 		t.Fatal("the disk did not fill up")
 	}
-	if got, _ := r.poll(pollRequest(stream, topic, 1, 0, 10)); len(got) != 1 || got[0] != "kept" {
+	if got, _ := r.Poll(fleet.PollRequest(stream, topic, 1, 0, 10)); len(got) != 1 || got[0] != "kept" {
 		t.Fatal(got)
 	}
-	if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 1)); len(got) != 1 {
+	if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 1)); len(got) != 1 {
 		t.Fatal(len(got))
 	}
 	mem.SetCapacity(512 << 20)
-	eventually(t, func() bool {
-		a := r.do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, payload)})
-		return a.code() == 0
+	fleet.Eventually(t, func() bool {
+		a := r.Do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, payload)})
+		return a.Code() == 0
 	})
-	r.must(&wire.CreateStream{Name: "again"}, nil)
+	r.Must(&wire.CreateStream{Name: "again"}, nil)
 }
 
 // TestReplayOnAFullDisk: what was done before the disk was full is answered as it was then, and consumers get on, which lets retention
@@ -520,53 +532,53 @@ func TestReplayOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem(3)
 	mem.SetCapacity(24 << 20)
-	s := start(t, func(c *Config) { c.Path = "/node" }, withFS(mem))
-	r := login(t, s)
-	stream, topic := r.topic(1)
+	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
 	var frames [][]byte
-	var first []answer
+	var first []fleet.Answer
 	for _, q := range []wire.Request{
 		&wire.CreateStream{Name: "once"},
-		sendTo(t, stream, topic, 0, "kept"),
+		fleet.SendTo(t, stream, topic, 0, "kept"),
 		&wire.StoreConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(7)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0),
 			Offset: 0, Ack: 1},
 	} {
-		frame := r.frame(q)
-		r.write(frame)
-		a := r.read()
-		if a.code() != 0 {
-			t.Fatalf("%s: %v", q.Code(), a.code())
+		frame := r.Frame(q)
+		r.Write(frame)
+		a := r.Read()
+		if a.Code() != 0 {
+			t.Fatalf("%s: %v", q.Code(), a.Code())
 		}
 		frames, first = append(frames, frame), append(first, a)
 	}
-	other := login(t, s)
-	small := sendTo(t, stream, topic, 0, "x")
-	for _, fill := range []*wire.SendMessages{sendTo(t, stream, topic, 0, string(make([]byte, 256<<10))),
-		sendTo(t, stream, topic, 0, string(make([]byte, 4<<10))), small} {
-		for other.do(fill).code() == 0 {
+	other := fleet.Login(t, s)
+	small := fleet.SendTo(t, stream, topic, 0, "x")
+	for _, fill := range []*wire.SendMessages{fleet.SendTo(t, stream, topic, 0, string(make([]byte, 256<<10))),
+		fleet.SendTo(t, stream, topic, 0, string(make([]byte, 4<<10))), small} {
+		for other.Do(fill).Code() == 0 {
 		}
 	}
-	other.want(small, wire.ErrCannotAppendMessage)
+	other.Want(small, wire.ErrCannotAppendMessage)
 	for i, frame := range frames {
 		if i == 1 {
-			r.reconnect()
+			r.Reconnect()
 		}
-		r.write(frame)
-		if again := r.read(); again.code() != 0 || !slices.Equal(again.body, first[i].body) {
-			t.Errorf("request %d: the replay is answered %v with % x, the first was with % x", i, again.code(), again.body, first[i].body)
+		r.Write(frame)
+		if again := r.Read(); again.Code() != 0 || !slices.Equal(again.Body, first[i].Body) {
+			t.Errorf("request %d: the replay is answered %v with % x, the first was with % x", i, again.Code(), again.Body, first[i].Body)
 		}
 	}
-	poll := pollRequest(stream, topic, 0, 0, 2)
+	poll := fleet.PollRequest(stream, topic, 0, 0, 2)
 	poll.AutoCommit = true
-	if got, _ := r.poll(poll); len(got) != 2 || got[0] != "kept" {
+	if got, _ := r.Poll(poll); len(got) != 2 || got[0] != "kept" {
 		t.Errorf("a poll with auto-commit has %d messages", len(got))
 	}
-	other.want(small, wire.ErrCannotAppendMessage)
+	other.Want(small, wire.ErrCannotAppendMessage)
 }
 
 func TestCloseTwiceAndCancelledStart(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
+	s := fleet.Start(t, nil)
 	if err := s.Close(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -575,10 +587,10 @@ func TestCloseTwiceAndCancelledStart(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	cfg := DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Path, cfg.TCP.Address = filepath.Join(t.TempDir(), "x"), "127.0.0.1:0"
 	cfg.HTTP.Enabled = false
-	if _, err := Start(ctx, cfg, WithLogger(slog.New(slog.DiscardHandler))); err == nil {
+	if _, err := server.Start(ctx, cfg, server.WithLogger(slog.New(slog.DiscardHandler))); err == nil {
 		t.Fatal("started")
 	}
 }
@@ -588,27 +600,27 @@ func TestCloseTwiceAndCancelledStart(t *testing.T) {
 func TestFailedMetadata(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
-	mem := smallDisk(1)
+	mem := fleet.SmallDisk(1)
 	fs := vfs.NewFaulty(mem, func(op vfs.Op) error {
 		if op.Kind == vfs.OpSync && strings.Contains(op.Name, "/metadata/") && broken.CompareAndSwap(true, false) {
 			return syscall.EIO
 		}
 		return nil
 	})
-	at := func(c *Config) { c.Path = "/node" }
-	s := start(t, at, withFS(fs))
-	r := login(t, s)
-	stream, _ := r.topic(1)
+	at := func(c *server.Config) { c.Path = "/node" }
+	s := fleet.Start(t, at, fleet.WithFS(fs))
+	r := fleet.Login(t, s)
+	stream, _ := r.Topic(1)
 	select {
 	case err := <-s.Failed():
 		t.Fatalf("a node that is well has failed: %v", err)
 	default:
 	}
 	broken.Store(true)
-	r.write(r.frame(&wire.CreateTopic{Stream: stream, Name: "more", PartitionsCount: 1}))
+	r.Write(r.Frame(&wire.CreateTopic{Stream: stream, Name: "more", PartitionsCount: 1}))
 	if err := <-s.Failed(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("the node failed with %v", err)
 	}
-	stop(t, s)
-	login(t, start(t, at, withFS(mem))).must(&wire.CreateTopic{Stream: stream, Name: "again", PartitionsCount: 1}, nil)
+	fleet.Stop(t, s)
+	fleet.Login(t, fleet.Start(t, at, fleet.WithFS(mem))).Must(&wire.CreateTopic{Stream: stream, Name: "again", PartitionsCount: 1}, nil)
 }

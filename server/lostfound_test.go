@@ -1,9 +1,12 @@
-package server
+package server_test
 
 import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 // The data directory is the top of an ext4 volume.
@@ -15,7 +18,7 @@ func TestFreshLeavesLostAndFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // on the empty volume, then on the data of a node
-		stop(t, start(t, func(c *Config) { c.Path = dir; c.Fresh = true }))
+		fleet.Stop(t, fleet.Start(t, func(c *server.Config) { c.Path = dir; c.Fresh = true }))
 		if _, err := os.Stat(kept); err != nil {
 			t.Fatal(err)
 		}

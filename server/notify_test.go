@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"net"
@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // TestNotify is what systemd hears of a node: that it is ready, that it lives, and that it stops.
@@ -18,7 +20,7 @@ func TestNotify(t *testing.T) {
 	defer func() { _ = socket.Close() }()
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "2000")
-	s := start(t, nil)
+	s := fleet.Start(t, nil)
 	var told []string
 	hear := func(state string) {
 		t.Helper()
@@ -38,6 +40,6 @@ func TestNotify(t *testing.T) {
 	}
 	told = nil
 	hear("WATCHDOG=1") // again
-	stop(t, s)
+	fleet.Stop(t, s)
 	hear("STOPPING=1")
 }

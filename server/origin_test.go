@@ -1,10 +1,13 @@
-package server
+package server_test
 
 import (
 	"net/http"
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 // The WebSocket port accepts the same web pages as the HTTP port.
@@ -12,16 +15,18 @@ func TestWebSocketOrigins(t *testing.T) {
 	t.Parallel()
 	const app, other = "https://app.example", "https://other.example"
 	for name, tt := range map[string]struct {
-		change func(*Config)
+		change func(*server.Config)
 		want   map[string]bool
 	}{
-		"default": {func(*Config) {}, map[string]bool{app: true, other: true}},
-		"list":    {func(c *Config) { c.HTTP.CORS.AllowedOrigins = []string{app} }, map[string]bool{app: true, other: false, "null": false}},
-		"off":     {func(c *Config) { c.HTTP.CORS.Enabled = false }, map[string]bool{app: false}},
+		"default": {func(*server.Config) {}, map[string]bool{app: true, other: true}},
+		"list": {func(c *server.Config) {
+			c.HTTP.CORS.AllowedOrigins = []string{app}
+		}, map[string]bool{app: true, other: false, "null": false}},
+		"off": {func(c *server.Config) { c.HTTP.CORS.Enabled = false }, map[string]bool{app: false}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			address := start(t, func(c *Config) {
+			address := fleet.Start(t, func(c *server.Config) {
 				c.WebSocket.Enabled, c.WebSocket.Address = true, "127.0.0.1:0"
 				tt.change(c)
 			}).Bound().WebSocket

@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"archive/zip"
@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -38,18 +40,18 @@ func unpack(t *testing.T, packed []byte) map[string]string {
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	const secret = "never-to-be-seen-by-anybody-else"
-	s := start(t, func(c *Config) {
+	s := fleet.Start(t, func(c *server.Config) {
 		c.HTTP.JWT.EncodingSecret, c.HTTP.JWT.DecodingSecret = secret, secret
 		c.Logging.FileEnabled, c.Logging.MaxFileSize = true, 2000 // of several files
-	}, withLogger(nil))
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	r.send(stream, topic, wire.PartitionID(0), secret)
-	r.must(&wire.CreateUser{Username: "bob", Password: secret}, nil)
+	}, fleet.WithLogger(nil))
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	r.Send(stream, topic, wire.PartitionID(0), secret)
+	r.Must(&wire.CreateUser{Username: "bob", Password: secret}, nil)
 	var token wire.RawToken
-	r.must(&wire.CreatePersonalAccessToken{Name: "t"}, &token)
+	r.Must(&wire.CreatePersonalAccessToken{Name: "t"}, &token)
 	for range 20 {
-		r.must(&wire.UpdateStream{Stream: stream, Name: "s"}, nil)
+		r.Must(&wire.UpdateStream{Stream: stream, Name: "s"}, nil)
 	}
 
 	program := filepath.Base(os.Args[0])
@@ -57,7 +59,7 @@ func TestSnapshot(t *testing.T) {
 	take := func(c wire.SnapshotCompression, types ...wire.SnapshotType) map[string]string {
 		t.Helper()
 		var archive wire.Snapshot
-		r.must(&wire.GetSnapshot{Compression: c, Types: types}, &archive)
+		r.Must(&wire.GetSnapshot{Compression: c, Types: types}, &archive)
 		return unpack(t, archive.ZIP)
 	}
 	for _, c := range []wire.SnapshotCompression{wire.SnapshotStored, wire.SnapshotDeflated} {
@@ -84,9 +86,9 @@ func TestSnapshot(t *testing.T) {
 	if files := take(wire.SnapshotStored, wire.SnapshotTest, wire.SnapshotTest); len(files) != 1 || files["test.txt"] != "test\n" {
 		t.Errorf("%q", files)
 	}
-	r.want(&wire.GetSnapshot{Compression: wire.SnapshotStored, Types: []wire.SnapshotType{wire.SnapshotAll, wire.SnapshotTest}},
+	r.Want(&wire.GetSnapshot{Compression: wire.SnapshotStored, Types: []wire.SnapshotType{wire.SnapshotAll, wire.SnapshotTest}},
 		wire.ErrInvalidCommand)
 	for _, c := range []wire.SnapshotCompression{wire.SnapshotBzip2, wire.SnapshotZstd, wire.SnapshotLzma, wire.SnapshotXz} {
-		r.want(&wire.GetSnapshot{Compression: c, Types: []wire.SnapshotType{wire.SnapshotAll}}, wire.ErrFeatureUnavailable)
+		r.Want(&wire.GetSnapshot{Compression: c, Types: []wire.SnapshotType{wire.SnapshotAll}}, wire.ErrFeatureUnavailable)
 	}
 }

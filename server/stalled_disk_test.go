@@ -1,4 +1,4 @@
-package server
+package server_test
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // hangingDisk holds every flush up from hang until release.
@@ -26,7 +27,7 @@ type hangingDisk struct {
 func newHangingDisk() *hangingDisk {
 	released := make(chan struct{})
 	d := &hangingDisk{release: sync.OnceFunc(func() { close(released) })}
-	d.FS = vfs.NewFaulty(modestDisk{vfs.OS()}, func(op vfs.Op) error {
+	d.FS = vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
 		if d.hung.Load() && (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncVolume) {
 			d.holding.Store(true)
 			<-released
@@ -37,7 +38,7 @@ func newHangingDisk() *hangingDisk {
 }
 
 // hang stalls the disk, causes a flush with a login, and returns once that flush is waiting.
-func (d *hangingDisk) hang(t *testing.T, s *fleetNode) {
+func (d *hangingDisk) hang(t *testing.T, s *fleet.Node) {
 	d.hung.Store(true)
 	var login sync.WaitGroup
 	login.Go(func() {
@@ -49,22 +50,22 @@ func (d *hangingDisk) hang(t *testing.T, s *fleetNode) {
 		d.release()
 		login.Wait()
 	})
-	eventually(t, d.holding.Load)
+	fleet.Eventually(t, d.holding.Load)
 }
 
 func TestProbesFailWhileFlushHangs(t *testing.T) {
 	t.Parallel()
 	disk := newHangingDisk()
-	s := start(t, nil, withFS(disk), withHTTP(t), func(o *setup) { o.StallLimit = 50 * time.Millisecond })
+	s := fleet.Start(t, nil, fleet.WithFS(disk), withHTTP(t), func(o *fleet.Setup) { o.StallLimit = 50 * time.Millisecond })
 	all := func(status int) func() bool {
 		return func() bool {
 			return probe(t, s, "/healthz") == status && probe(t, s, "/servingz") == status && probe(t, s, "/readyz") == status
 		}
 	}
 	disk.hang(t, s)
-	eventually(t, all(503))
+	fleet.Eventually(t, all(503))
 	disk.release()
-	eventually(t, all(200))
+	fleet.Eventually(t, all(200))
 }
 
 // lineCounter counts the log lines that contain a text.
@@ -108,16 +109,16 @@ func TestWatchdogStarvesWhileFlushHangs(t *testing.T) {
 		reader.Wait()
 	})
 	fedSoFar := func() int64 {
-		notify("marker")
+		server.Notify("marker")
 		return <-markers
 	}
 	t.Setenv("NOTIFY_SOCKET", name)
 	t.Setenv("WATCHDOG_USEC", "20000")
 	disk, skipped := newHangingDisk(), &lineCounter{text: "not notifying the systemd watchdog"}
-	s := start(t, nil, withFS(disk), withLogger(slog.New(slog.NewTextHandler(skipped, nil))))
+	s := fleet.Start(t, nil, fleet.WithFS(disk), fleet.WithLogger(slog.New(slog.NewTextHandler(skipped, nil))))
 	awaitSkips := func() {
 		want := skipped.count.Load() + 3
-		eventually(t, func() bool { return skipped.count.Load() >= want })
+		fleet.Eventually(t, func() bool { return skipped.count.Load() >= want })
 	}
 	disk.hang(t, s)
 	awaitSkips()
@@ -127,5 +128,5 @@ func TestWatchdogStarvesWhileFlushHangs(t *testing.T) {
 		t.Errorf("fed %d times while a flush hung", got-before)
 	}
 	disk.release()
-	eventually(t, func() bool { return fed.Load() > before })
+	fleet.Eventually(t, func() bool { return fed.Load() > before })
 }

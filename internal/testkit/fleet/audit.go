@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"bytes"
@@ -7,21 +7,23 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/server"
 )
 
-// auditFile is an audit log in a real file, which a test reads after the node has stopped.
-type auditFile string
+// AuditFile is an audit log in a real file, which a test reads after the node has stopped.
+type AuditFile string
 
-func newAuditFile(t *testing.T) auditFile {
-	return auditFile(filepath.Join(t.TempDir(), "audit.jsonl"))
+func NewAuditFile(t *testing.T) AuditFile {
+	return AuditFile(filepath.Join(t.TempDir(), "audit.jsonl"))
 }
 
-func (a auditFile) configure(c *Config) {
+func (a AuditFile) Configure(c *server.Config) {
 	c.Audit.File, c.Audit.Events = string(a), []string{"login", "denied", "admin", "access"}
 }
 
-// want checks that each pattern, such as `event=login user=ann`, matches a line, and that no line has a secret. A value is a substring.
-func (a auditFile) want(t *testing.T, secrets []string, patterns ...string) {
+// Want checks that each pattern, such as `event=login user=ann`, matches a line, and that no line has a secret. A value is a substring.
+func (a AuditFile) Want(t *testing.T, secrets []string, patterns ...string) {
 	t.Helper()
 	text, err := os.ReadFile(string(a))
 	if err != nil {

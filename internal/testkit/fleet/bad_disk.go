@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -11,122 +11,123 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// diskDelay delays some kinds of operations on the logs and the probe. Other files are used under mutexes, which stop the virtual time.
-type diskDelay struct {
+// DiskDelay delays some kinds of operations on the logs and the probe. Other files are used under mutexes, which stop the virtual time.
+type DiskDelay struct {
 	by    time.Duration
 	kinds []vfs.OpKind
 }
 
-// badDiskRig is a failoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
-type badDiskRig struct {
-	*failoverRig
-	delays [4]atomic.Pointer[diskDelay]
-	admin  *client.Client
+// BadDiskRig is a FailoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
+type BadDiskRig struct {
+	*FailoverRig
+	Delays [4]atomic.Pointer[DiskDelay]
+	Admin  *client.Client
 }
 
-func (r *badDiskRig) delay(node int, op vfs.Op) {
-	d := r.delays[node].Load()
+func (r *BadDiskRig) Delay(node int, op vfs.Op) {
+	d := r.Delays[node].Load()
 	if d == nil || !slices.Contains(d.kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
 		return
 	}
-	for end := time.Now().Add(d.by); time.Now().Before(end) && r.delays[node].Load() == d && r.ctx.Err() == nil; {
+	for end := time.Now().Add(d.by); time.Now().Before(end) && r.Delays[node].Load() == d && r.Ctx.Err() == nil; {
 		time.Sleep(50 * time.Millisecond)
 	}
 }
 
-func runBadDiskRig(t *testing.T, run func(*badDiskRig)) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+func RunBadDiskRig(t *testing.T, run func(*BadDiskRig)) {
+	InVirtualTime(t, func(t *testing.T, f *Fleet) {
 		ctx, cancel := context.WithCancel(context.Background())
-		r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: ctx}}
+		r := &BadDiskRig{FailoverRig: &FailoverRig{Fleet: f, Ctx: ctx}}
 		defer func() {
 			cancel()
-			r.running.Wait()
-			for _, c := range r.clients {
+			r.Running.Wait()
+			for _, c := range r.Clients {
 				_ = c.Close()
 			}
 		}()
 		for i := 1; i <= 3; i++ {
-			f.fault = func(op vfs.Op) error { r.delay(i, op); return nil }
-			f.start(i, founder(i, 3), withKafka)
+			f.Fault = func(op vfs.Op) error { r.Delay(i, op); return nil }
+			f.Start(i, Founder(i, 3), WithKafka)
 		}
-		f.awaitReady()
-		r.admin = r.connect(2)
-		f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
+		f.AwaitReady()
+		r.Admin = r.Connect(2)
+		f.Await("the metadata on n1", func() bool { return r.TransferToFirst("") == nil })
 		for name, persisted := range map[string]bool{"t": false, "p": true, "k": false} {
 			cfg := client.TopicConfig{Partitions: 1, Persisted: persisted}
-			if _, err := r.admin.EnsureTopic(ctx, "s", name, cfg); err != nil {
+			if _, err := r.Admin.EnsureTopic(ctx, "s", name, cfg); err != nil {
 				t.Fatal(err)
 			}
-			f.await(name+" on n1", func() bool { return r.transferToFirst(name) == nil })
+			f.Await(name+" on n1", func() bool { return r.TransferToFirst(name) == nil })
 		}
 		run(r)
 	})
 }
 
-func (r *badDiskRig) transferToFirst(topic string) error {
+func (r *BadDiskRig) TransferToFirst(topic string) error {
 	req := wire.TransferLeader{Kind: wire.TransferMetadata, Target: "n1"}
 	if topic != "" {
 		req.Kind, req.Stream, req.Topic = wire.TransferPartition, wire.Name("s"), wire.Name(topic)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	ctx, cancel := context.WithTimeout(r.Ctx, time.Second)
 	defer cancel()
-	_, err := r.admin.TransferLeader(ctx, req)
+	_, err := r.Admin.TransferLeader(ctx, req)
 	return err
 }
 
-func (r *badDiskRig) sendPersisted() *stallMeter {
-	c := r.connect(2)
-	return r.repeat("persisted send", func(int) error {
-		_, err := c.Send(r.ctx, "s", "p", wire.PartitionID(0), client.Message{Payload: []byte("m")})
+func (r *BadDiskRig) SendPersisted() *StallMeter {
+	c := r.Connect(2)
+	return r.Repeat("persisted send", func(int) error {
+		_, err := c.Send(r.Ctx, "s", "p", wire.PartitionID(0), client.Message{Payload: []byte("m")})
 		return err
 	})
 }
 
-// mountDisk subjects the disk of a founder that is about to start to r.delays.
-func (r *badDiskRig) mountDisk(c *Config) {
-	r.fault = func(op vfs.Op) error { r.delay(c.ReplicaID+1, op); return nil }
+// MountDisk subjects the disk of a founder that is about to start to r.delays.
+func (r *BadDiskRig) MountDisk(c *server.Config) {
+	r.Fault = func(op vfs.Op) error { r.Delay(c.ReplicaID+1, op); return nil }
 }
 
-// faultRig is a cluster with a queue on a persisted topic, and sessions that precede the fault.
-type faultRig struct {
-	*badDiskRig
+// FaultRig is a cluster with a queue on a persisted topic, and sessions that precede the fault.
+type FaultRig struct {
+	*BadDiskRig
 
-	led      map[int][]uint32
-	sessions map[int]*frameClient
+	Led      map[int][]uint32
+	Sessions map[int]*FrameClient
 }
 
-func startFaultRig(f *fleet) *faultRig {
-	r := &faultRig{badDiskRig: &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: f.t.Context()}}}
-	r.led = f.startWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, withKafka, r.mountDisk,
-		func(c *Config) { c.HTTP.Enabled = true })
-	r.admin = f.connect(1)
-	f.await("the metadata on n1", func() bool { return r.transferToFirst("") == nil })
-	f.with(1, func(ctx context.Context, c *client.Client) error {
+func StartFaultRig(f *Fleet) *FaultRig {
+	r := &FaultRig{BadDiskRig: &BadDiskRig{FailoverRig: &FailoverRig{Fleet: f, Ctx: f.T.Context()}}}
+	r.Led = f.StartWithTopic(client.TopicConfig{Partitions: 3, Persisted: true}, WithKafka, r.MountDisk,
+		func(c *server.Config) { c.HTTP.Enabled = true })
+	r.Admin = f.Connect(1)
+	f.Await("the metadata on n1", func() bool { return r.TransferToFirst("") == nil })
+	f.With(1, func(ctx context.Context, c *client.Client) error {
 		if _, err := c.CreateTopic(ctx, "s", "idle", client.TopicConfig{Partitions: 3}); err != nil {
 			return err
 		}
 		return c.EnsureQueue(ctx, "s", "idle", "q", client.QueueConfig{})
 	})
-	login(f.t, f.running[1]).must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
-	r.sessions = map[int]*frameClient{1: f.loginApp(1), 3: f.loginApp(3)}
-	f.settle()
+	Login(f.T, f.Running[1]).Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
+	r.Sessions = map[int]*FrameClient{1: f.loginApp(1), 3: f.loginApp(3)}
+	f.Settle()
 	return r
 }
 
-func (r *faultRig) peerView() map[string]bool {
-	b := r.fleet.running[1].Broker
+func (r *FaultRig) PeerView() map[string]bool {
+	b := r.Fleet.Running[1].Broker
 	n := b.Node(2)
 	return map[string]bool{
 		"Connected": n.Connected(), "Responds": n.Responds(), "Callable": n.Callable(), "Serving": n.Serving(), "Unfit": n.Unfit(),
 		"ServesClients": b.ServesClients(2), "TakesReplicas": n.TakesReplicas(), "TakesLeadership": n.TakesLeadership(),
-		"Gone": !n.Responds() && n.Gone(faultSettles),
+		"Gone": !n.Responds() && n.Gone(FaultSettles),
 	}
 }
 
-func (r *faultRig) ownView() map[string]bool {
-	s := r.fleet.running[3].Router.Standing()
+func (r *FaultRig) OwnView() map[string]bool {
+	s := r.Fleet.Running[3].Router.Standing()
 	return map[string]bool{"SeesQuorum": s.SeesQuorum(), "CutOff": s.CutOff(), "LeftBehind": s.LeftBehind(), "Stranded": s.Stranded()}
 }

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -19,13 +19,13 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// with runs a client that knows the address of one node.
-func (f *fleet) with(i int, use func(context.Context, *client.Client) error) {
-	f.t.Helper()
+// With runs a client that knows the address of one node.
+func (f *Fleet) With(i int, use func(context.Context, *client.Client) error) {
+	f.T.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := client.New(client.Options{
-		Username: "iggy", Password: "iggy", Dialer: f.dialer(), Addresses: []string{hostOf(i) + ":8090"},
+		Username: "iggy", Password: "iggy", Dialer: f.Dialer(), Addresses: []string{HostOf(i) + ":8090"},
 	})
 	if err == nil {
 		defer c.Close()
@@ -34,28 +34,28 @@ func (f *fleet) with(i int, use func(context.Context, *client.Client) error) {
 		}
 	}
 	if err != nil {
-		f.t.Fatalf("client of n%d: %v", i, err)
+		f.T.Fatalf("client of n%d: %v", i, err)
 	}
 }
 
-const joinPartitions = 4
+const JoinPartitions = 4
 
-func (f *fleet) createTopic(i int) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
+func (f *Fleet) CreateTopic(i int) {
+	f.T.Helper()
+	f.With(i, func(ctx context.Context, c *client.Client) error {
 		_, err := c.CreateStream(ctx, "s")
 		if err == nil {
-			_, err = c.CreateTopic(ctx, "s", "t", client.TopicConfig{Partitions: joinPartitions})
+			_, err = c.CreateTopic(ctx, "s", "t", client.TopicConfig{Partitions: JoinPartitions})
 		}
 		return err
 	})
 }
 
-// send appends a message to each partition, through node i.
-func (f *fleet) send(i int, text string) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		for p := range uint32(joinPartitions) {
+// Send appends a message to each partition, through node i.
+func (f *Fleet) Send(i int, text string) {
+	f.T.Helper()
+	f.With(i, func(ctx context.Context, c *client.Client) error {
+		for p := range uint32(JoinPartitions) {
 			if _, err := c.Send(ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte(text)}); err != nil {
 				return err
 			}
@@ -64,11 +64,11 @@ func (f *fleet) send(i int, text string) {
 	})
 }
 
-// expect reads each partition through node i.
-func (f *fleet) expect(i int, want ...string) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
-		for p := range uint32(joinPartitions) {
+// Expect reads each partition through node i.
+func (f *Fleet) Expect(i int, want ...string) {
+	f.T.Helper()
+	f.With(i, func(ctx context.Context, c *client.Client) error {
+		for p := range uint32(JoinPartitions) {
 			polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Partition: p, Strategy: wire.FromFirst(), Count: 100})
 			if err != nil {
 				return err
@@ -85,19 +85,19 @@ func (f *fleet) expect(i int, want ...string) {
 	})
 }
 
-// callHTTP returns the status of a request to a node, and the token that a login has issued.
-func (f *fleet) callHTTP(node int, method, path, token, body string) (status int, issued string) {
-	f.t.Helper()
+// CallHTTP returns the status of a request to a node, and the token that a login has issued.
+func (f *Fleet) CallHTTP(node int, method, path, token, body string) (status int, issued string) {
+	f.T.Helper()
 	web := &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return f.dialer()(ctx, to) },
+		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return f.Dialer()(ctx, to) },
 	}}
-	q, _ := http.NewRequestWithContext(f.t.Context(), method, "http://"+hostOf(node)+":3000"+path, strings.NewReader(body))
+	q, _ := http.NewRequestWithContext(f.T.Context(), method, "http://"+HostOf(node)+":3000"+path, strings.NewReader(body))
 	q.Header.Set("Authorization", "Bearer "+token)
 	q.Header.Set("Content-Type", "application/json")
 	r, err := web.Do(q)
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 	defer func() { _ = r.Body.Close() }()
 	var reply struct {
@@ -107,54 +107,54 @@ func (f *fleet) callHTTP(node int, method, path, token, body string) (status int
 	return r.StatusCode, reply.Access.Token
 }
 
-// connect returns a Go client of the root user that knows the address of one node. It is closed when the test ends.
-func (f *fleet) connect(i int, opts ...client.Option) *client.Client {
-	f.t.Helper()
-	ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+// Connect returns a Go client of the root user that knows the address of one node. It is closed when the test ends.
+func (f *Fleet) Connect(i int, opts ...client.Option) *client.Client {
+	f.T.Helper()
+	ctx, cancel := context.WithTimeout(f.T.Context(), Patience)
 	defer cancel()
-	c, err := client.Connect(ctx, "iggy://iggy:iggy@"+hostOf(i)+":8090", append([]client.Option{client.WithDialer(f.dialer())}, opts...)...)
+	c, err := client.Connect(ctx, "iggy://iggy:iggy@"+HostOf(i)+":8090", append([]client.Option{client.WithDialer(f.Dialer())}, opts...)...)
 	if err != nil {
-		f.t.Fatalf("connect to n%d: %v", i, err)
+		f.T.Fatalf("connect to n%d: %v", i, err)
 	}
-	f.t.Cleanup(func() { _ = c.Close() })
+	f.T.Cleanup(func() { _ = c.Close() })
 	return c
 }
 
-// signIn tries credentials on a node.
-func signIn(t *testing.T, s *fleetNode, body wire.Request) (*raw, wire.ErrorCode) {
+// SignIn tries credentials on a node.
+func SignIn(t *testing.T, s *Node, body wire.Request) (*Raw, wire.ErrorCode) {
 	t.Helper()
-	r := dial(t, s)
-	a := r.do(body)
-	if code := a.code(); code != 0 {
+	r := Dial(t, s)
+	a := r.Do(body)
+	if code := a.Code(); code != 0 {
 		return nil, code
 	}
 	var lr wire.LoginReply
-	payload, err := a.payload()
+	payload, err := a.Payload()
 	if err == nil {
 		err = lr.Decode(payload)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.session = lr.Session
+	r.Session = lr.Session
 	return r, 0
 }
 
 // loginApp opens a session of the user "app" as the Go client does. An Iggy client would be evicted after its first refusal.
-func (f *fleet) loginApp(i int) *frameClient {
-	c, q := f.dialFrames(i), rootLogin011()
+func (f *Fleet) loginApp(i int) *FrameClient {
+	c, q := f.DialFrames(i), RootLogin011()
 	q.Username, q.Password = "app", "password"
-	c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, q))
-	c.readLogin()
-	c.do(&wire.Capabilities{})
+	c.Write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.ID}, q))
+	c.ReadLogin()
+	c.Do(&wire.Capabilities{})
 	return c
 }
 
-// messageCounts asks each node for the messages in the topic.
-func (f *fleet) messageCounts() map[int]uint64 {
+// MessageCounts asks each node for the messages in the topic.
+func (f *Fleet) MessageCounts() map[int]uint64 {
 	counts := map[int]uint64{}
-	for i := range f.running {
-		f.with(i, func(ctx context.Context, c *client.Client) error {
+	for i := range f.Running {
+		f.With(i, func(ctx context.Context, c *client.Client) error {
 			topic, err := c.Topic(ctx, "s", "t")
 			if err == nil {
 				counts[i] = topic.MessagesCount
@@ -165,7 +165,7 @@ func (f *fleet) messageCounts() map[int]uint64 {
 	return counts
 }
 
-func rootAccess(t *testing.T, s *fleetNode) *broker.Access {
+func RootAccess(t *testing.T, s *Node) *broker.Access {
 	t.Helper()
 	conn := s.Broker.ConnectKafka(netip.AddrPort{})
 	t.Cleanup(conn.Close)
@@ -179,7 +179,7 @@ func rootAccess(t *testing.T, s *fleetNode) *broker.Access {
 	return access
 }
 
-func parseChanges(configs string) (changes []wire.ConfigChange) {
+func ParseChanges(configs string) (changes []wire.ConfigChange) {
 	for field := range strings.FieldsSeq(configs) {
 		name, value, _ := strings.Cut(field, "=")
 		changes = append(changes, wire.ConfigChange{Name: name, Value: value})
@@ -187,10 +187,10 @@ func parseChanges(configs string) (changes []wire.ConfigChange) {
 	return changes
 }
 
-func ledgerVault() *backup.Vault {
+func LedgerVault() *backup.Vault {
 	return &backup.Vault{Store: backup.Directory(vfs.NewMem(1), "/backups")}
 }
 
-func errorOnly[T any](_ T, err error) error { return err }
+func ErrorOnly[T any](_ T, err error) error { return err }
 
-func errorOf[T any](_ T, err error) error { return err }
+func ErrorOf[T any](_ T, err error) error { return err }

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"bytes"
@@ -17,17 +17,17 @@ import (
 )
 
 // mount returns the file system for a start of node i. A machine without a disk gets an empty one.
-func (f *fleet) mount(i int, p *simprocess.Process) vfs.FS {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.disks[i] == nil {
-		f.disks[i] = vfs.NewMem(uint64(i))
+func (f *Fleet) mount(i int, p *simprocess.Process) vfs.FS {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	if f.Disks[i] == nil {
+		f.Disks[i] = vfs.NewMem(uint64(i))
 	}
-	fault := f.fault
-	return p.Mount(f.disks[i], func(op vfs.Op) error {
-		f.mu.Lock()
+	fault := f.Fault
+	return p.Mount(f.Disks[i], func(op vfs.Op) error {
+		f.Mu.Lock()
 		full := f.full[i]
-		f.mu.Unlock()
+		f.Mu.Unlock()
 		switch {
 		case full != "" && op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, full):
 			return syscall.ENOSPC
@@ -38,24 +38,24 @@ func (f *fleet) mount(i int, p *simprocess.Process) vfs.FS {
 	})
 }
 
-// fill makes the writes below a directory of a node's data directory fail with ENOSPC, until free is called.
-func (f *fleet) fill(i int, dir string) (free func()) {
+// Fill makes the writes below a directory of a node's data directory fail with ENOSPC, until free is called.
+func (f *Fleet) Fill(i int, dir string) (free func()) {
 	set := func(dir string) {
-		f.mu.Lock()
-		defer f.mu.Unlock()
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
 		f.full[i] = dir
 	}
-	set(path.Join(dataDir, dir))
+	set(path.Join(DataDir, dir))
 	return func() { set("") }
 }
 
-// glob returns the sorted paths on a disk that match a pattern, which is relative to the data directory.
-func (f *fleet) glob(i int, pattern string) []string {
-	found := []string{dataDir}
+// Glob returns the sorted paths on a disk that match a pattern, which is relative to the data directory.
+func (f *Fleet) Glob(i int, pattern string) []string {
+	found := []string{DataDir}
 	for part := range strings.SplitSeq(pattern, "/") {
 		var below []string
 		for _, dir := range found {
-			entries, _ := f.disks[i].List(dir) // it may be a file, or just deleted
+			entries, _ := f.Disks[i].List(dir) // it may be a file, or just deleted
 			for _, e := range entries {
 				if ok, _ := path.Match(part, e.Name); ok {
 					below = append(below, path.Join(dir, e.Name))
@@ -67,45 +67,45 @@ func (f *fleet) glob(i int, pattern string) []string {
 	return found
 }
 
-// segmentPattern matches the segments of all partitions.
-const segmentPattern = "streams/*/topics/*/partitions/*/*/*.log"
+// SegmentPattern matches the segments of all partitions.
+const SegmentPattern = "streams/*/topics/*/partitions/*/*/*.log"
 
-// only returns the one path that matches a pattern.
-func (f *fleet) only(i int, pattern string) string {
-	f.t.Helper()
-	found := f.glob(i, pattern)
+// Only returns the one path that matches a pattern.
+func (f *Fleet) Only(i int, pattern string) string {
+	f.T.Helper()
+	found := f.Glob(i, pattern)
 	if len(found) != 1 {
-		f.t.Fatalf("%s on n%d: %q", pattern, i, found)
+		f.T.Fatalf("%s on n%d: %q", pattern, i, found)
 	}
 	return found[0]
 }
 
-func (f *fleet) readFile(i int, name string) []byte {
-	f.t.Helper()
-	data, err := vfs.ReadFile(f.disks[i], name, 64<<20)
+func (f *Fleet) ReadFile(i int, name string) []byte {
+	f.T.Helper()
+	data, err := vfs.ReadFile(f.Disks[i], name, 64<<20)
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 	return data
 }
 
-func (f *fleet) flipBits(i int, name string, at int64, mask byte) {
-	f.t.Helper()
-	if !f.disks[i].Corrupt(name, at, mask) {
-		f.t.Fatalf("%s on n%d has no byte %d", name, i, at)
+func (f *Fleet) FlipBits(i int, name string, at int64, mask byte) {
+	f.T.Helper()
+	if !f.Disks[i].Corrupt(name, at, mask) {
+		f.T.Fatalf("%s on n%d has no byte %d", name, i, at)
 	}
 }
 
-// replaceWithFile puts an empty file in the place of a directory.
-func (f *fleet) replaceWithFile(i int, dir string) {
-	f.t.Helper()
-	if err := errors.Join(f.disks[i].RemoveAll(dir), vfs.ReplaceFile(f.disks[i], dir, nil)); err != nil {
-		f.t.Fatal(err)
+// ReplaceWithFile puts an empty file in the place of a directory.
+func (f *Fleet) ReplaceWithFile(i int, dir string) {
+	f.T.Helper()
+	if err := errors.Join(f.Disks[i].RemoveAll(dir), vfs.ReplaceFile(f.Disks[i], dir, nil)); err != nil {
+		f.T.Fatal(err)
 	}
 }
 
-// stored counts the messages of a node's first partition that a file system has.
-func stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
+// Stored counts the messages of a node's first partition that a file system has.
+func Stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
 	t.Helper()
 	dir = filepath.Join(dir, "streams", "0", "topics", "0", "partitions")
 	parts, err := fs.List(dir)
@@ -126,27 +126,27 @@ func stored(t *testing.T, fs vfs.FS, dir string) (n uint32) {
 	return n
 }
 
-// copyDirBetweenDisks replaces a directory on the disk of a stopped node by that of another.
-func (f *fleet) copyDirBetweenDisks(from, to int, dir string) {
-	entries, err := f.disks[from].List(dir)
-	err = errors.Join(err, f.disks[to].RemoveAll(dir), f.disks[to].MkdirAll(dir))
+// CopyDirBetweenDisks replaces a directory on the disk of a stopped node by that of another.
+func (f *Fleet) CopyDirBetweenDisks(from, to int, dir string) {
+	entries, err := f.Disks[from].List(dir)
+	err = errors.Join(err, f.Disks[to].RemoveAll(dir), f.Disks[to].MkdirAll(dir))
 	for _, e := range entries {
 		if name := filepath.Join(dir, e.Name); e.Dir {
-			f.copyDirBetweenDisks(from, to, name)
+			f.CopyDirBetweenDisks(from, to, name)
 		} else {
-			b, readErr := vfs.ReadFile(f.disks[from], name, 64<<20)
-			err = errors.Join(err, readErr, vfs.ReplaceFile(f.disks[to], name, b))
+			b, readErr := vfs.ReadFile(f.Disks[from], name, 64<<20)
+			err = errors.Join(err, readErr, vfs.ReplaceFile(f.Disks[to], name, b))
 		}
 	}
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 }
 
-// partitionFiles lists the files of a node's partitions whose paths contain a text.
-func (f *fleet) partitionFiles(i int, text string) (files []string) {
-	for dirs := []string{filepath.Join(dataDir, store.StreamsDir)}; len(dirs) > 0; dirs = dirs[1:] {
-		entries, _ := f.disks[i].List(dirs[0])
+// PartitionFiles lists the files of a node's partitions whose paths contain a text.
+func (f *Fleet) PartitionFiles(i int, text string) (files []string) {
+	for dirs := []string{filepath.Join(DataDir, store.StreamsDir)}; len(dirs) > 0; dirs = dirs[1:] {
+		entries, _ := f.Disks[i].List(dirs[0])
 		for _, e := range entries {
 			if name := filepath.Join(dirs[0], e.Name); e.Dir {
 				dirs = append(dirs, name)
@@ -158,8 +158,8 @@ func (f *fleet) partitionFiles(i int, text string) (files []string) {
 	return files
 }
 
-// holds reports whether any file below a directory has a text in it.
-func holds(t testing.TB, fs vfs.FS, dir, text string) bool {
+// Holds reports whether any file below a directory has a text in it.
+func Holds(t testing.TB, fs vfs.FS, dir, text string) bool {
 	t.Helper()
 	entries, err := fs.List(dir)
 	if err != nil {
@@ -168,7 +168,7 @@ func holds(t testing.TB, fs vfs.FS, dir, text string) bool {
 	return slices.ContainsFunc(entries, func(e vfs.DirEntry) bool {
 		name := filepath.Join(dir, e.Name)
 		if e.Dir {
-			return holds(t, fs, name, text)
+			return Holds(t, fs, name, text)
 		}
 		b, err := vfs.ReadFile(fs, name, 1<<30)
 		if err != nil {
@@ -178,8 +178,8 @@ func holds(t testing.TB, fs vfs.FS, dir, text string) bool {
 	})
 }
 
-// smallDisk is an in-memory disk of 32 MiB. A node fills an eighth of its disk with ballast, up to 64 MiB, and every clone copies that.
-func smallDisk(seed uint64) *vfs.Mem {
+// SmallDisk is an in-memory disk of 32 MiB. A node fills an eighth of its disk with ballast, up to 64 MiB, and every clone copies that.
+func SmallDisk(seed uint64) *vfs.Mem {
 	disk := vfs.NewMem(seed)
 	disk.SetCapacity(32 << 20)
 	return disk
@@ -187,6 +187,6 @@ func smallDisk(seed uint64) *vfs.Mem {
 
 // The table takes a third of a disk.
 const (
-	tableDisk = 6 << 20
-	tableKeys = 120
+	TableDisk = 6 << 20
+	TableKeys = 120
 )

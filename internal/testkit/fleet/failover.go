@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -13,33 +13,33 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// failoverRig is a cluster of three nodes in which n1 leads the metadata. Topic "t" has one partition with three replicas.
-type failoverRig struct {
-	*fleet
-	ctx     context.Context // ends the workload
-	running sync.WaitGroup
-	clients []*client.Client
-	frozen  [4]atomic.Bool // by node: clients' bytes do not reach it, and its replies do not reach them
-	moves   atomic.Int32   // of sessions
+// FailoverRig is a cluster of three nodes in which n1 leads the metadata. Topic "t" has one partition with three replicas.
+type FailoverRig struct {
+	*Fleet
+	Ctx     context.Context // ends the workload
+	Running sync.WaitGroup
+	Clients []*client.Client
+	Frozen  [4]atomic.Bool // by node: clients' bytes do not reach it, and its replies do not reach them
+	Moves   atomic.Int32   // of sessions
 }
 
-func runFailoverRig(t *testing.T, primary int, run func(*failoverRig)) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+func RunFailoverRig(t *testing.T, primary int, run func(*FailoverRig)) {
+	InVirtualTime(t, func(t *testing.T, f *Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3))
+			f.Start(i, Founder(i, 3))
 		}
-		f.awaitReady()
+		f.AwaitReady()
 		ctx, cancel := context.WithCancel(context.Background())
-		r := &failoverRig{fleet: f, ctx: ctx}
+		r := &FailoverRig{Fleet: f, Ctx: ctx}
 		defer func() {
 			cancel()
 			r.heal()
-			r.running.Wait()
-			for _, c := range r.clients {
+			r.Running.Wait()
+			for _, c := range r.Clients {
 				_ = c.Close()
 			}
 		}()
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			if _, err := c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1}); err != nil {
 				return err
 			}
@@ -47,7 +47,7 @@ func runFailoverRig(t *testing.T, primary int, run func(*failoverRig)) {
 				{Kind: wire.TransferMetadata, Target: "n1"},
 				{Kind: wire.TransferPartition, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: fmt.Sprint("n", primary)},
 			} {
-				f.await("a transfer to "+req.Target, func() bool { _, err := c.TransferLeader(ctx, req); return err == nil })
+				f.Await("a transfer to "+req.Target, func() bool { _, err := c.TransferLeader(ctx, req); return err == nil })
 			}
 			return nil
 		})
@@ -56,16 +56,16 @@ func runFailoverRig(t *testing.T, primary int, run func(*failoverRig)) {
 }
 
 // OnSessionMove implements client.HookSessionMove.
-func (r *failoverRig) OnSessionMove(string) { r.moves.Add(1) }
+func (r *FailoverRig) OnSessionMove(string) { r.Moves.Add(1) }
 
 // Dial implements client.Dialer.
-func (r *failoverRig) Dial(ctx context.Context, to string) (net.Conn, error) {
-	conn, err := r.net.Dialer("127.0.1.1")(ctx, to)
+func (r *FailoverRig) Dial(ctx context.Context, to string) (net.Conn, error) {
+	conn, err := r.Net.Dialer("127.0.1.1")(ctx, to)
 	if err != nil {
 		return nil, err
 	}
 	host, _, _ := net.SplitHostPort(to)
-	return &freezingConn{Conn: conn, frozen: &r.frozen[host[len(host)-1]-'0']}, nil
+	return &freezingConn{Conn: conn, frozen: &r.Frozen[host[len(host)-1]-'0']}, nil
 }
 
 // freezingConn is a connection to a process that may be stopped: its kernel accepts bytes, and the connection does not break.
@@ -98,39 +98,39 @@ func (c *freezingConn) Close() error {
 	return c.Conn.Close()
 }
 
-func (r *failoverRig) isolate(node int) { r.cutLinks(true, node, node%3+1, (node+1)%3+1) }
+func (r *FailoverRig) Isolate(node int) { r.CutLinks(true, node, node%3+1, (node+1)%3+1) }
 
-func (r *failoverRig) hang(node int) {
-	r.isolate(node)
-	r.frozen[node].Store(true)
+func (r *FailoverRig) Hang(node int) {
+	r.Isolate(node)
+	r.Frozen[node].Store(true)
 }
 
-func (r *failoverRig) kill(node int) {
-	r.net.CloseAll(hostOf(node))
-	r.isolate(node)
+func (r *FailoverRig) Kill(node int) {
+	r.Net.CloseAll(HostOf(node))
+	r.Isolate(node)
 }
 
-func (r *failoverRig) heal() {
+func (r *FailoverRig) heal() {
 	for node := 1; node <= 3; node++ {
-		r.cutLinks(false, node, node%3+1)
-		r.frozen[node].Store(false)
+		r.CutLinks(false, node, node%3+1)
+		r.Frozen[node].Store(false)
 	}
 }
 
-// connect returns a client with default options, which tries the nodes in the given order.
-func (r *failoverRig) connect(nodes ...int) *client.Client {
-	r.t.Helper()
+// Connect returns a client with default options, which tries the nodes in the given order.
+func (r *FailoverRig) Connect(nodes ...int) *client.Client {
+	r.T.Helper()
 	o := client.Options{Username: "iggy", Password: "iggy", Dialer: r, Hooks: []client.Hook{r}}
 	for _, i := range nodes {
-		o.Addresses = append(o.Addresses, hostOf(i)+":8090")
+		o.Addresses = append(o.Addresses, HostOf(i)+":8090")
 	}
 	c, err := client.New(o)
 	if err == nil {
-		r.clients = append(r.clients, c)
-		err = c.Connect(r.ctx)
+		r.Clients = append(r.Clients, c)
+		err = c.Connect(r.Ctx)
 	}
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	return c
 }

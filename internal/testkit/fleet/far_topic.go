@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -7,45 +7,46 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// farTopic is a topic with one replica of each partition, and a client on a node that has none of them.
-type farTopic struct {
-	*nodes
-	*raw
+// FarTopic is a topic with one replica of each partition, and a client on a node that has none of them.
+type FarTopic struct {
+	*Nodes
+	*Raw
 
-	t             *testing.T
-	entry         int    // the client's node, which leads the metadata at first
-	far           [2]int // the nodes of the two partitions
-	stream, topic wire.Identifier
+	T             *testing.T
+	Entry         int    // the client's node, which leads the metadata at first
+	Far           [2]int // the nodes of the two partitions
+	Stream, Topic wire.Identifier
 }
 
-func startFarTopic(machines *fleet, change func(*Config), options ...wire.Option) *farTopic {
-	t := machines.t
+func StartFarTopic(machines *Fleet, change func(*server.Config), options ...wire.Option) *FarTopic {
+	t := machines.T
 	t.Helper()
-	n := startNodes(machines, change)
-	eventually(t, func() bool { return n.s[0].Machine.Catalog().NodeTable().Seeded() })
-	entry := n.leader()
-	f := &farTopic{nodes: n, raw: n.login(entry), t: t, entry: entry, far: [2]int{(entry + 1) % 3, (entry + 2) % 3}}
-	f.stream, f.topic = f.raw.topic(2, append(options, wire.Option{Key: "replication_factor", Value: wire.StringValue("1")})...)
-	f.place(0, f.far[0])
-	f.place(1, f.far[1])
+	n := StartNodes(machines, change)
+	Eventually(t, func() bool { return n.S[0].Machine.Catalog().NodeTable().Seeded() })
+	entry := n.Leader()
+	f := &FarTopic{Nodes: n, Raw: n.Login(entry), T: t, Entry: entry, Far: [2]int{(entry + 1) % 3, (entry + 2) % 3}}
+	f.Stream, f.Topic = f.Raw.Topic(2, append(options, wire.Option{Key: "replication_factor", Value: wire.StringValue("1")})...)
+	f.Place(0, f.Far[0])
+	f.Place(1, f.Far[1])
 	return f
 }
 
-// place moves the replica of a partition to a node.
-func (f *farTopic) place(partition uint32, node int) {
-	f.t.Helper()
-	_, t := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
-	f.placeGroups(node, t.Ref(t.Partitions[partition]))
+// Place moves the replica of a partition to a node.
+func (f *FarTopic) Place(partition uint32, node int) {
+	f.T.Helper()
+	_, t := f.S[f.Entry].Machine.Catalog().Topic(f.Stream, f.Topic)
+	f.PlaceGroups(node, t.Ref(t.Partitions[partition]))
 }
 
-// placeGroups makes a node the only voter of groups, and waits until all nodes know it as their leader.
-func (f *farTopic) placeGroups(node int, refs ...metadata.GroupRef) {
-	f.t.Helper()
-	entry, voters := f.s[f.entry], []uint8{uint8(node)}
-	eventually(f.t, func() bool {
+// PlaceGroups makes a node the only voter of groups, and waits until all nodes know it as their leader.
+func (f *FarTopic) PlaceGroups(node int, refs ...metadata.GroupRef) {
+	f.T.Helper()
+	entry, voters := f.S[f.Entry], []uint8{uint8(node)}
+	Eventually(f.T, func() bool {
 		var m metadata.SetTargets
 		for _, ref := range refs {
 			if mp, _ := entry.Machine.Catalog().Lookup(ref); !slices.Equal(mp.Target(), voters) {
@@ -53,13 +54,13 @@ func (f *farTopic) placeGroups(node int, refs ...metadata.GroupRef) {
 			}
 		}
 		if len(m.Targets) > 0 {
-			ctx, cancel := context.WithTimeout(f.t.Context(), patience)
+			ctx, cancel := context.WithTimeout(f.T.Context(), Patience)
 			defer cancel()
 			entry.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpSetTargets, Body: m.Append(nil)})
 			return false
 		}
 		return !slices.ContainsFunc(refs, func(ref metadata.GroupRef) bool {
-			return slices.ContainsFunc(f.s, func(s *fleetNode) bool {
+			return slices.ContainsFunc(f.S, func(s *Node) bool {
 				mp, _ := s.Machine.Catalog().Lookup(ref)
 				return mp.Moving() || !slices.Equal(mp.Members, voters) || s.Router.Leader(ref.Group()).Leader != uint64(node+1)
 			})
@@ -67,36 +68,36 @@ func (f *farTopic) placeGroups(node int, refs ...metadata.GroupRef) {
 	})
 }
 
-func (f *farTopic) say(partition uint32, payloads ...string) {
-	f.t.Helper()
-	f.replay(f.stream, f.topic, wire.PartitionID(partition), payloads...)
+func (f *FarTopic) Say(partition uint32, payloads ...string) {
+	f.T.Helper()
+	f.Replay(f.Stream, f.Topic, wire.PartitionID(partition), payloads...)
 }
 
-func (f *farTopic) details() (d wire.TopicDetails) {
-	f.t.Helper()
-	f.must(&wire.GetTopic{Stream: f.stream, Topic: f.topic}, &d)
+func (f *FarTopic) Details() (d wire.TopicDetails) {
+	f.T.Helper()
+	f.Must(&wire.GetTopic{Stream: f.Stream, Topic: f.Topic}, &d)
 	return d
 }
 
-func (f *farTopic) wantPolled(req wire.Request, want string) {
-	f.t.Helper()
-	if got, _ := f.poll(req); strings.Join(got, ",") != want {
-		f.t.Errorf("%s: %q, want %q", req.Code(), got, want)
+func (f *FarTopic) WantPolled(req wire.Request, want string) {
+	f.T.Helper()
+	if got, _ := f.Poll(req); strings.Join(got, ",") != want {
+		f.T.Errorf("%s: %q, want %q", req.Code(), got, want)
 	}
 }
 
-func (f *farTopic) awaitFrom(partition uint32, offset uint64) *wire.AwaitMessages {
-	return &wire.AwaitMessages{PollMessages: *pollRequest(f.stream, f.topic, partition, offset, 10), Wait: 60_000}
+func (f *FarTopic) AwaitFrom(partition uint32, offset uint64) *wire.AwaitMessages {
+	return &wire.AwaitMessages{PollMessages: *PollRequest(f.Stream, f.Topic, partition, offset, 10), Wait: 60_000}
 }
 
-// seekToStart creates a Kafka group on the topic, and returns its coordinator.
-func (f *farTopic) seekToStart(group string) metadata.GroupRef {
-	f.t.Helper()
-	_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
+// SeekToStart creates a Kafka group on the topic, and returns its coordinator.
+func (f *FarTopic) SeekToStart(group string) metadata.GroupRef {
+	f.T.Helper()
+	_, topic := f.S[f.Entry].Machine.Catalog().Topic(f.Stream, f.Topic)
 	var change wire.KafkaGroupChange
-	f.must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekStart, Topics: []wire.KafkaPartitions{{Topic: topic.Kafka.Name}}}, &change)
+	f.Must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekStart, Topics: []wire.KafkaPartitions{{Topic: topic.Kafka.Name}}}, &change)
 	if err := change.Err(); err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
-	return metadata.CoordinatorRef(f.s[f.entry].Machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
+	return metadata.CoordinatorRef(f.S[f.Entry].Machine.Catalog().Coordinators()[metadata.CoordinatorOf(group)])
 }

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -10,32 +10,32 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// caseOf returns the first case of a kind, or zero.
-func caseOf(h schema.ClusterHealth, kind string) schema.Affected {
+// CaseOf returns the first case of a kind, or zero.
+func CaseOf(h schema.ClusterHealth, kind string) schema.Affected {
 	if i := slices.IndexFunc(h.Diagnosis, func(d schema.Diagnosis) bool { return d.Kind == kind }); i >= 0 {
 		return h.Diagnosis[i].Affected[0]
 	}
 	return schema.Affected{}
 }
 
-// expectDiagnosis waits for as long as a rule needs, and then expects exactly these kinds from every node.
-func (f *fleet) expectDiagnosis(after time.Duration, kinds ...string) (h schema.ClusterHealth) {
-	f.t.Helper()
+// ExpectDiagnosis waits for as long as a rule needs, and then expects exactly these kinds from every node.
+func (f *Fleet) ExpectDiagnosis(after time.Duration, kinds ...string) (h schema.ClusterHealth) {
+	f.T.Helper()
 	time.Sleep(after)
-	for i := range f.running {
-		h = f.verdictOn(i)
+	for i := range f.Running {
+		h = f.VerdictOn(i)
 		if !slices.EqualFunc(h.Diagnosis, kinds, func(d schema.Diagnosis, kind string) bool { return d.Kind == kind }) {
-			f.t.Fatalf("n%d: want %v, got %+v", i, kinds, h.Diagnosis)
+			f.T.Fatalf("n%d: want %v, got %+v", i, kinds, h.Diagnosis)
 		}
 		if h.Healthy != (len(kinds) == 0 || h.Diagnosis[0].Severity == "warning") {
-			f.t.Fatalf("n%d: the verdict contradicts the diagnosis: %+v", i, h)
+			f.T.Fatalf("n%d: the verdict contradicts the diagnosis: %+v", i, h)
 		}
 	}
 	return h
 }
 
-func (f *fleet) verdictOn(i int) (v schema.ClusterHealth) {
-	f.with(i, func(ctx context.Context, c *client.Client) error {
+func (f *Fleet) VerdictOn(i int) (v schema.ClusterHealth) {
+	f.With(i, func(ctx context.Context, c *client.Client) error {
 		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
 		if err == nil {
 			v = schema.ClusterHealthOf(info)

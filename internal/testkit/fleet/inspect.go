@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -14,21 +14,21 @@ import (
 )
 
 // Catalog returns the node's metadata.
-func (s *fleetNode) Catalog() *metadata.Catalog { return s.Machine.Catalog() }
+func (s *Node) Catalog() *metadata.Catalog { return s.Machine.Catalog() }
 
 // CompactionStats returns the totals of the node's passes.
-func (s *fleetNode) CompactionStats() upkeep.CompactionStats { return s.Upkeep.CompactionStats() }
+func (s *Node) CompactionStats() upkeep.CompactionStats { return s.Upkeep.CompactionStats() }
 
 // Primary returns the leader of a partition as this node knows it; 0 = none.
-func (s *fleetNode) Primary(p metadata.Partition) uint64 { return s.Router.Leader(p.Group()).Leader }
+func (s *Node) Primary(p metadata.Partition) uint64 { return s.Router.Leader(p.Group()).Leader }
 
 // CommitIndex returns the commit index of this node's replica of a partition.
-func (s *fleetNode) CommitIndex(p metadata.Partition) uint64 {
+func (s *Node) CommitIndex(p metadata.Partition) uint64 {
 	return s.Store.Lookup(p.Group()).CommitIndex()
 }
 
 // UnroutedPoll polls as for a client that cannot route: from the local replica, or else through this node.
-func (s *fleetNode) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wire.PolledMessages, error) {
+func (s *Node) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wire.PolledMessages, error) {
 	_, t := s.Catalog().Topic(m.Stream, m.Topic)
 	part := s.Router.Partition(store.KeyOf(t, t.Partitions[m.Partition.ID]))
 	q := store.Poll{Consumer: part.Consumer(t, m.Consumer, wire.U128{}), Request: *m, MaxBytes: 1 << 20, Budget: s.Store.NewBudget(nil)}
@@ -39,24 +39,24 @@ func (s *fleetNode) UnroutedPoll(ctx context.Context, m *wire.PollMessages) (*wi
 }
 
 // Condition returns what the node reports as its readiness.
-func (s *fleetNode) Condition() string { return s.Broker.Readiness().String() }
+func (s *Node) Condition() string { return s.Broker.Readiness().String() }
 
 // Drain starts the removal of a node.
-func (s *fleetNode) Drain(ctx context.Context, name string, dead bool) error {
+func (s *Node) Drain(ctx context.Context, name string, dead bool) error {
 	n := s.Catalog().NodeTable().ByName(name)
 	return s.Commit(ctx, metadata.OpDrainNode, (&metadata.DrainNode{ID: n.ID, Joined: n.Joined, Dead: dead}).Append(nil))
 }
 
 // ForwardedRequests returns how many forwarded requests succeeded, and how many have an unknown outcome.
-func (s *fleetNode) ForwardedRequests() (succeeded, unknown uint64) {
+func (s *Node) ForwardedRequests() (succeeded, unknown uint64) {
 	return s.Router.Counters.Forwarded.Load(), s.Router.Counters.ForwardUnknown.Load()
 }
 
 // ClockStatus describes the node's clock.
-func (s *fleetNode) ClockStatus() clock.Status { return s.Clock.Status() }
+func (s *Node) ClockStatus() clock.Status { return s.Clock.Status() }
 
 // UnroutedExport exports the start of a partition of the first topic, as for a backup by a client that cannot route.
-func (s *fleetNode) UnroutedExport(ctx context.Context, partition uint32) error {
+func (s *Node) UnroutedExport(ctx context.Context, partition uint32) error {
 	_, t := s.Catalog().Topic(wire.ID(0), wire.ID(0))
 	c := s.Router.Partition(store.KeyOf(t, t.Partitions[partition])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
 	var out store.Polled
@@ -65,7 +65,7 @@ func (s *fleetNode) UnroutedExport(ctx context.Context, partition uint32) error 
 }
 
 // UnroutedBounds returns the bounds of a topic's first partition, and the number of gap records in an export from its start.
-func (s *fleetNode) UnroutedBounds(ctx context.Context, stream, topic string) (bounds wire.PartitionBounds, gaps int, err error) {
+func (s *Node) UnroutedBounds(ctx context.Context, stream, topic string) (bounds wire.PartitionBounds, gaps int, err error) {
 	_, t := s.Catalog().Topic(wire.Name(stream), wire.Name(topic))
 	c := s.Router.Partition(store.KeyOf(t, t.Partitions[0])).Consumer(t, wire.SingleConsumer(wire.ID(0)), wire.U128{})
 	export := func(q wire.ExportMessages) []byte {
@@ -85,19 +85,19 @@ func (s *fleetNode) UnroutedBounds(ctx context.Context, stream, topic string) (b
 }
 
 // LocalKafkaOffsets returns the offsets that this node's replica of a coordinator reports.
-func (s *fleetNode) LocalKafkaOffsets(ctx context.Context, coordinator metadata.Partition) ([]store.KafkaOffset, error) {
+func (s *Node) LocalKafkaOffsets(ctx context.Context, coordinator metadata.Partition) ([]store.KafkaOffset, error) {
 	return s.Router.Coordinator(coordinator).Local().KafkaOffsets(ctx, store.OffsetQuery{})
 }
 
 // VoterCount returns the number of voters in the configuration of this node's replica of a partition.
-func (s *fleetNode) VoterCount(p metadata.Partition) int {
+func (s *Node) VoterCount(p metadata.Partition) int {
 	return len(s.Host.Group(p.Group()).Mover().Members().Voters())
 }
 
 // RecoveryObstacle returns what the node logs when the metadata cannot recover.
-func (s *fleetNode) RecoveryObstacle() string { return s.Membership.RecoveryObstacle() }
+func (s *Node) RecoveryObstacle() string { return s.Membership.RecoveryObstacle() }
 
 // KnownMetadataLeader returns the node that this one takes for the metadata leader, or 0.
-func (s *fleetNode) KnownMetadataLeader() int { return int(s.Metadata.Status().Leader) }
+func (s *Node) KnownMetadataLeader() int { return int(s.Metadata.Status().Leader) }
 
-func (s *fleetNode) cutOff() bool { return s.Router.Standing().CutOff() }
+func (s *Node) CutOff() bool { return s.Router.Standing().CutOff() }

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"fmt"
@@ -8,29 +8,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// position is a partition with a fetch offset.
-type position struct {
-	topic     string
-	partition int32
-	offset    int64
+// Position is a partition with a fetch offset.
+type Position struct {
+	Topic     string
+	Partition int32
+	Offset    int64
 }
 
-// rawSession is the client's side of a fetch session.
-type rawSession struct {
-	*kafkaConn
+// RawSession is the client's side of a fetch session.
+type RawSession struct {
+	*KafkaConn
 
-	id, epoch int32
+	ID, Epoch int32
 }
 
-// request returns the session's next request, which adds or changes the given partitions.
-func (s *rawSession) request(positions ...position) *kmsg.FetchRequest {
+// Request returns the session's next request, which adds or changes the given partitions.
+func (s *RawSession) Request(positions ...Position) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.SessionID, req.SessionEpoch = 12, s.id, s.epoch
+	req.Version, req.SessionID, req.SessionEpoch = 12, s.ID, s.Epoch
 	for _, at := range positions {
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.partition, at.offset, 1<<20
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != at.topic {
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: at.topic})
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = at.Partition, at.Offset, 1<<20
+		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != at.Topic {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: at.Topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
 		t.Partitions = append(t.Partitions, p)
@@ -38,21 +38,21 @@ func (s *rawSession) request(positions ...position) *kmsg.FetchRequest {
 	return req
 }
 
-// advance follows a response as a client does.
-func (s *rawSession) advance(response kmsg.Response) *kmsg.FetchResponse {
+// Advance follows a response as a client does.
+func (s *RawSession) Advance(response kmsg.Response) *kmsg.FetchResponse {
 	resp := response.(*kmsg.FetchResponse)
 	if resp.ErrorCode == 0 {
-		if s.id, s.epoch = resp.SessionID, s.epoch+1; s.id == 0 {
-			s.epoch = 0
+		if s.ID, s.Epoch = resp.SessionID, s.Epoch+1; s.ID == 0 {
+			s.Epoch = 0
 		}
 	}
 	return resp
 }
 
-func (s *rawSession) fetch(req *kmsg.FetchRequest) *kmsg.FetchResponse { return s.advance(s.call(req)) }
+func (s *RawSession) Fetch(req *kmsg.FetchRequest) *kmsg.FetchResponse { return s.Advance(s.Call(req)) }
 
-// summarize describes each partition as "id:log start-high watermark", with a star if it has records, or by its error.
-func summarize(resp *kmsg.FetchResponse) string {
+// Summarize describes each partition as "id:log start-high watermark", with a star if it has records, or by its error.
+func Summarize(resp *kmsg.FetchResponse) string {
 	if resp.ErrorCode != 0 {
 		return kerr.TypedErrorForCode(resp.ErrorCode).Message
 	}
@@ -71,22 +71,22 @@ func summarize(resp *kmsg.FetchResponse) string {
 	return strings.Join(parts, " ")
 }
 
-func (s *rawSession) want(what string, req *kmsg.FetchRequest, want string) {
-	s.t.Helper()
-	if got := summarize(s.fetch(req)); got != want {
-		s.t.Errorf("%s: got %q, want %q", what, got, want)
+func (s *RawSession) Want(what string, req *kmsg.FetchRequest, want string) {
+	s.T.Helper()
+	if got := Summarize(s.Fetch(req)); got != want {
+		s.T.Errorf("%s: got %q, want %q", what, got, want)
 	}
 }
 
-func (k *rawKafka) append(topic string, partition int32) int16 {
-	k.t.Helper()
-	return k.submit(&kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: oneRecordBatch(0, -1, -1, -1, "x")}}},
+func (k *RawKafka) Append(topic string, partition int32) int16 {
+	k.T.Helper()
+	return k.Submit(&kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
+		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: OneRecordBatch(0, -1, -1, -1, "x")}}},
 	}})
 }
 
-func (k *rawKafka) deleteTopic(name string) {
-	k.t.Helper()
+func (k *RawKafka) DeleteTopic(name string) {
+	k.T.Helper()
 	req := &kmsg.DeleteTopicsRequest{Version: 5, TimeoutMillis: 30000, TopicNames: []string{name}}
-	k.want("DeleteTopics", k.at(k.seed).call(req).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil)
+	k.Want("DeleteTopics", k.At(k.Seed).Call(req).(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode, nil)
 }

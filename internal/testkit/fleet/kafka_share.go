@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"fmt"
@@ -9,27 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// shareConsumer is a share session of the group "g", by default for partition 0 of "t".
-type shareConsumer struct {
-	*kafkaConn
+// ShareConsumer is a share session of the group "g", by default for partition 0 of "t".
+type ShareConsumer struct {
+	*KafkaConn
 
-	member string
-	topic  [16]byte
+	Member string
+	Topic  [16]byte
 	epoch  int32
 }
 
-type shareOption = func(*kmsg.ShareFetchRequest)
+type ShareOption = func(*kmsg.ShareFetchRequest)
 
-func (k *rawKafka) shareConsumer(member string) *shareConsumer {
-	return &shareConsumer{kafkaConn: k.connect(k.leader("t", 0)()), member: member, topic: k.metadata("t").Topics[0].TopicID}
+func (k *RawKafka) ShareConsumer(member string) *ShareConsumer {
+	return &ShareConsumer{KafkaConn: k.Connect(k.Leader("t", 0)()), Member: member, Topic: k.Metadata("t").Topics[0].TopicID}
 }
 
-func shareWaiting(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 50_000 }
+func ShareWaiting(r *kmsg.ShareFetchRequest) { r.MaxWaitMillis = 50_000 }
 
-func (c *shareConsumer) request(options ...shareOption) *kmsg.ShareFetchRequest {
+func (c *ShareConsumer) Request(options ...ShareOption) *kmsg.ShareFetchRequest {
 	req := &kmsg.ShareFetchRequest{
-		Version: 2, GroupID: new("g"), MemberID: &c.member, ShareSessionEpoch: c.epoch, MaxBytes: 1 << 20, MaxRecords: 100,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: c.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
+		Version: 2, GroupID: new("g"), MemberID: &c.Member, ShareSessionEpoch: c.epoch, MaxBytes: 1 << 20, MaxRecords: 100,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: c.Topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
 	}
 	for _, option := range options {
 		option(req)
@@ -37,18 +37,18 @@ func (c *shareConsumer) request(options ...shareOption) *kmsg.ShareFetchRequest 
 	return req
 }
 
-func (c *shareConsumer) fetch(want string, options ...shareOption) *kmsg.ShareFetchResponse {
-	c.t.Helper()
-	c.send(c.request(options...))
-	return c.wantResponse(want)
+func (c *ShareConsumer) Fetch(want string, options ...ShareOption) *kmsg.ShareFetchResponse {
+	c.T.Helper()
+	c.Send(c.Request(options...))
+	return c.WantResponse(want)
 }
 
-// wantResponse compares the names of the errors, and the acquired records as VALUE:DELIVERIES.
-func (c *shareConsumer) wantResponse(want string) *kmsg.ShareFetchResponse {
-	c.t.Helper()
-	received, err := c.receive(c.request())
+// WantResponse compares the names of the errors, and the acquired records as VALUE:DELIVERIES.
+func (c *ShareConsumer) WantResponse(want string) *kmsg.ShareFetchResponse {
+	c.T.Helper()
+	received, err := c.Receive(c.Request())
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
 	resp, got := received.(*kmsg.ShareFetchResponse), []string{}
 	note := func(prefix string, code int16) {
@@ -75,7 +75,7 @@ func (c *shareConsumer) wantResponse(want string) *kmsg.ShareFetchResponse {
 		}
 	}
 	if strings.Join(got, " ") != want {
-		c.t.Fatalf("%s got %q, want %q", c.member, got, want)
+		c.T.Fatalf("%s got %q, want %q", c.Member, got, want)
 	}
 	return resp
 }

@@ -1,23 +1,23 @@
-package server
+package fleet
 
 import (
 	"bytes"
 	"sync"
 )
 
-// logText is what a node has logged.
-type logText struct {
+// LogText is what a node has logged.
+type LogText struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (l *logText) Write(p []byte) (int, error) {
+func (l *LogText) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(p)
 }
 
-func (l *logText) String() string {
+func (l *LogText) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()

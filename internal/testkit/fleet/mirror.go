@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -11,74 +11,75 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 const (
-	sourceMachine = 9
-	profilesDir   = "/profiles"
-	sourceProfile = "hosts = ['127.0.0.9:9092']\n"
+	SourceMachine = 9
+	ProfilesDir   = "/profiles"
+	SourceProfile = "hosts = ['127.0.0.9:9092']\n"
 )
 
-// mirrorFixture is a cluster, from machine 1 on, whose profile "p" allows a source on sourceMachine. Its mirror is named "m".
-type mirrorFixture struct {
-	*fleet
+// MirrorFixture is a cluster, from machine 1 on, whose profile "p" allows a source on SourceMachine. Its mirror is named "m".
+type MirrorFixture struct {
+	*Fleet
 
-	size  int
-	admin *client.Client
+	Size  int
+	Admin *client.Client
 }
 
-// startMirrorTarget starts a standalone node, or a cluster of that size.
-func startMirrorTarget(f *fleet, size int) *mirrorFixture {
-	f.kafkaOptions(1) // a mirror uses franz-go, and needs its build tag
-	m := &mirrorFixture{fleet: f, size: size}
+// StartMirrorTarget starts a standalone node, or a cluster of that size.
+func StartMirrorTarget(f *Fleet, size int) *MirrorFixture {
+	f.KafkaOptions(1) // a mirror uses franz-go, and needs its build tag
+	m := &MirrorFixture{Fleet: f, Size: size}
 	for i := 1; i <= size; i++ {
-		m.restart(i)
-		m.writeProfile(i, sourceProfile)
+		m.Restart(i)
+		m.WriteProfile(i, SourceProfile)
 	}
-	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
-	m.admin = f.connect(1)
+	f.Await("a ready cluster", func() bool { return f.Running[1].CheckReady() == nil })
+	m.Admin = f.Connect(1)
 	return m
 }
 
-func (m *mirrorFixture) restart(i int) {
-	role := standalone
-	if m.size > 1 {
-		role = founder(i, m.size)
+func (m *MirrorFixture) Restart(i int) {
+	role := Standalone
+	if m.Size > 1 {
+		role = Founder(i, m.Size)
 	}
-	m.start(i, role, withKafka, func(c *Config) { c.Mirror.ProfilesDir = profilesDir })
+	m.Start(i, role, WithKafka, func(c *server.Config) { c.Mirror.ProfilesDir = ProfilesDir })
 }
 
-func (m *mirrorFixture) must(err error) {
-	m.t.Helper()
+func (m *MirrorFixture) Must(err error) {
+	m.T.Helper()
 	if err != nil {
-		m.t.Fatal(err)
+		m.T.Fatal(err)
 	}
 }
 
-func (m *mirrorFixture) wantError(err error, text string) {
-	m.t.Helper()
+func (m *MirrorFixture) WantError(err error, text string) {
+	m.T.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
-		m.t.Fatalf("got %v, want %q", err, text)
+		m.T.Fatalf("got %v, want %q", err, text)
 	}
 }
 
-func (m *mirrorFixture) writeProfile(i int, text string) {
-	_, err := vfs.MakeDirs(m.disks[i], profilesDir)
-	m.must(err)
-	m.must(vfs.ReplaceFile(m.disks[i], profilesDir+"/p.toml", []byte(text)))
+func (m *MirrorFixture) WriteProfile(i int, text string) {
+	_, err := vfs.MakeDirs(m.Disks[i], ProfilesDir)
+	m.Must(err)
+	m.Must(vfs.ReplaceFile(m.Disks[i], ProfilesDir+"/p.toml", []byte(text)))
 }
 
-// startWhippetSource starts a standalone node as the source, with the topic "t" of three partitions.
-func (m *mirrorFixture) startWhippetSource(changes ...func(*Config)) {
-	m.start(sourceMachine, append([]func(*Config){withKafka}, changes...)...)
-	m.must(m.running[sourceMachine].CreateTopic(m.t.Context(), "t", 3))
+// StartWhippetSource starts a standalone node as the source, with the topic "t" of three partitions.
+func (m *MirrorFixture) StartWhippetSource(changes ...func(*server.Config)) {
+	m.Start(SourceMachine, append([]func(*server.Config){WithKafka}, changes...)...)
+	m.Must(m.Running[SourceMachine].CreateTopic(m.T.Context(), "t", 3))
 }
 
-// mirrorSettings copy everything, and forward writes.
-func mirrorSettings(changes ...func(*wire.MirrorSettings)) wire.MirrorSettings {
+// MirrorSettings copy everything, and forward writes.
+func MirrorSettings(changes ...func(*wire.MirrorSettings)) wire.MirrorSettings {
 	s := wire.MirrorSettings{
-		Name: "m", Profile: "p", Bootstrap: []string{kafkaAddressOf(sourceMachine)}, Topics: ".*", Groups: ".*", Forward: true,
+		Name: "m", Profile: "p", Bootstrap: []string{KafkaAddressOf(SourceMachine)}, Topics: ".*", Groups: ".*", Forward: true,
 	}
 	for _, change := range changes {
 		change(&s)
@@ -86,70 +87,70 @@ func mirrorSettings(changes ...func(*wire.MirrorSettings)) wire.MirrorSettings {
 	return s
 }
 
-func (m *mirrorFixture) create(changes ...func(*wire.MirrorSettings)) {
-	m.t.Helper()
-	m.must(m.admin.CreateMirror(m.t.Context(), mirrorSettings(changes...)))
+func (m *MirrorFixture) Create(changes ...func(*wire.MirrorSettings)) {
+	m.T.Helper()
+	m.Must(m.Admin.CreateMirror(m.T.Context(), MirrorSettings(changes...)))
 }
 
-// awaitTopic waits until the status of a topic satisfies a condition.
-func (m *mirrorFixture) awaitTopic(name string, done func(wire.MirrorTopic) bool) wire.MirrorTopic {
-	m.t.Helper()
+// AwaitTopic waits until the status of a topic satisfies a condition.
+func (m *MirrorFixture) AwaitTopic(name string, done func(wire.MirrorTopic) bool) wire.MirrorTopic {
+	m.T.Helper()
 	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		status, err := m.admin.Mirror(m.t.Context(), "m")
+		status, err := m.Admin.Mirror(m.T.Context(), "m")
 		if err == nil {
 			if i := slices.IndexFunc(status.Topics, func(t wire.MirrorTopic) bool { return t.Name == name && done(t) }); i >= 0 {
 				return status.Topics[i]
 			}
 		}
 		if time.Now().After(deadline) {
-			m.t.Fatalf("timed out waiting for topic %s: %+v, %v", name, status, err)
+			m.T.Fatalf("timed out waiting for topic %s: %+v, %v", name, status, err)
 		}
 	}
 }
 
-// awaitSynced waits until a topic has everything that the source has now.
-func (m *mirrorFixture) awaitSynced(name string) wire.MirrorTopic {
-	m.t.Helper()
+// AwaitSynced waits until a topic has everything that the source has now.
+func (m *MirrorFixture) AwaitSynced(name string) wire.MirrorTopic {
+	m.T.Helper()
 	now := uint64(time.Now().UnixMicro())
-	return m.awaitTopic(name, func(t wire.MirrorTopic) bool { return t.Synced > now })
+	return m.AwaitTopic(name, func(t wire.MirrorTopic) bool { return t.Synced > now })
 }
 
-func (m *mirrorFixture) awaitStopped(name, reason string) {
-	m.t.Helper()
-	m.awaitTopic(name, func(t wire.MirrorTopic) bool {
+func (m *MirrorFixture) AwaitStopped(name, reason string) {
+	m.T.Helper()
+	m.AwaitTopic(name, func(t wire.MirrorTopic) bool {
 		return t.State == wire.MirrorStopped && strings.Contains(t.Reason, reason)
 	})
 }
 
-// promote waits until nothing blocks a topic, and promotes it.
-func (m *mirrorFixture) promote(name string) {
-	m.t.Helper()
-	m.awaitTopic(name, func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-	_, err := m.admin.PromoteMirror(m.t.Context(), "m", client.PromoteMirrorOptions{Topics: []string{name}})
-	m.must(err)
+// Promote waits until nothing blocks a topic, and promotes it.
+func (m *MirrorFixture) Promote(name string) {
+	m.T.Helper()
+	m.AwaitTopic(name, func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
+	_, err := m.Admin.PromoteMirror(m.T.Context(), "m", client.PromoteMirrorOptions{Topics: []string{name}})
+	m.Must(err)
 }
 
-// producer returns a client of a machine that writes to partition 0 of "t", unless a record names another.
-func (m *mirrorFixture) producer(machine int, opts ...kgo.Opt) *kgo.Client {
-	c := m.kafkaClient(machine, append(opts, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	m.t.Cleanup(c.Close)
+// Producer returns a client of a machine that writes to partition 0 of "t", unless a record names another.
+func (m *MirrorFixture) Producer(machine int, opts ...kgo.Opt) *kgo.Client {
+	c := m.KafkaClient(machine, append(opts, kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
+	m.T.Cleanup(c.Close)
 	return c
 }
 
-// produce writes a value, and returns it as "offset:value".
-func (m *mirrorFixture) produce(c *kgo.Client, value string) string {
-	m.t.Helper()
-	ctx, cancel := context.WithTimeout(m.t.Context(), time.Minute)
+// Produce writes a value, and returns it as "offset:value".
+func (m *MirrorFixture) Produce(c *kgo.Client, value string) string {
+	m.T.Helper()
+	ctx, cancel := context.WithTimeout(m.T.Context(), time.Minute)
 	defer cancel()
 	r, err := c.ProduceSync(ctx, kgo.KeyStringRecord(value, value)).First()
-	m.must(err)
+	m.Must(err)
 	return fmt.Sprint(r.Offset, ":", value)
 }
 
-// wantRecords reads partition 0 of "t" through a machine until it is idle. A record has the form "offset:value".
-func (m *mirrorFixture) wantRecords(machine int, want ...string) {
-	m.t.Helper()
-	c := m.kafkaClient(machine, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
+// WantRecords reads partition 0 of "t" through a machine until it is idle. A record has the form "offset:value".
+func (m *MirrorFixture) WantRecords(machine int, want ...string) {
+	m.T.Helper()
+	c := m.KafkaClient(machine, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"t": {0: kgo.NewOffset().AtStart()}}))
 	defer c.Close()
 	var got []string
 	for idle := false; !idle; {
@@ -157,28 +158,28 @@ func (m *mirrorFixture) wantRecords(machine int, want ...string) {
 		if len(got) < len(want) {
 			wait = time.Minute
 		}
-		ctx, cancel := context.WithTimeout(m.t.Context(), wait)
+		ctx, cancel := context.WithTimeout(m.T.Context(), wait)
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, fmt.Sprint(r.Offset, ":", string(r.Value))) })
 		idle = ctx.Err() != nil
 		cancel()
 	}
 	if !slices.Equal(got, want) {
-		m.t.Fatalf("machine %d has %q, want %q", machine, got, want)
+		m.T.Fatalf("machine %d has %q, want %q", machine, got, want)
 	}
 }
 
-// wantVerification verifies partition 0 of a topic through each node.
-func (m *mirrorFixture) wantVerification(topic string, want wire.MirrorVerification) {
-	m.t.Helper()
-	for i := 1; i <= m.size; i++ {
-		got, err := m.connect(i).VerifyMirror(m.t.Context(), "m", topic, 0, 0)
-		if m.must(err); *got != want {
-			m.t.Fatalf("n%d reports %+v, want %+v", i, *got, want)
+// WantVerification verifies partition 0 of a topic through each node.
+func (m *MirrorFixture) WantVerification(topic string, want wire.MirrorVerification) {
+	m.T.Helper()
+	for i := 1; i <= m.Size; i++ {
+		got, err := m.Connect(i).VerifyMirror(m.T.Context(), "m", topic, 0, 0)
+		if m.Must(err); *got != want {
+			m.T.Fatalf("n%d reports %+v, want %+v", i, *got, want)
 		}
 	}
 }
 
-func (m *mirrorFixture) mustReply(_ any, err error) {
-	m.t.Helper()
-	m.must(err)
+func (m *MirrorFixture) MustReply(_ any, err error) {
+	m.T.Helper()
+	m.Must(err)
 }

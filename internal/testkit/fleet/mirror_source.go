@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"testing"
@@ -9,48 +9,48 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// scriptedMirror is a standalone node and a scripted source, whose topic "t" has one partition with the records a and b.
-type scriptedMirror struct {
-	*mirrorFixture
+// ScriptedMirror is a standalone node and a scripted source, whose topic "t" has one partition with the records a and b.
+type ScriptedMirror struct {
+	*MirrorFixture
 
-	source *sourcetest.Source
-	log    *sourcetest.Partition
+	Source *sourcetest.Source
+	Log    *sourcetest.Partition
 }
 
-func withScriptedSource(t *testing.T, name string, run func(*testing.T, scriptedMirror)) {
+func WithScriptedSource(t *testing.T, name string, run func(*testing.T, ScriptedMirror)) {
 	t.Run(name, func(t *testing.T) {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
-			m := scriptedMirror{mirrorFixture: startMirrorTarget(f, 1), source: sourcetest.Start(f.listen(sourceMachine, 9092))}
-			t.Cleanup(m.source.Close)
-			m.source.CreateTopic("t", 1)
-			m.log = m.source.Partition("t", 0)
-			m.append("a", "b")
+		InVirtualTime(t, func(t *testing.T, f *Fleet) {
+			m := ScriptedMirror{MirrorFixture: StartMirrorTarget(f, 1), Source: sourcetest.Start(f.Listen(SourceMachine, 9092))}
+			t.Cleanup(m.Source.Close)
+			m.Source.CreateTopic("t", 1)
+			m.Log = m.Source.Partition("t", 0)
+			m.Append("a", "b")
 			run(t, m)
 		})
 	})
 }
 
-func (m scriptedMirror) append(values ...string) {
+func (m ScriptedMirror) Append(values ...string) {
 	for _, v := range values {
-		m.source.Partition("t", 0).Append(sourcetest.Record{Key: v, Value: v})
+		m.Source.Partition("t", 0).Append(sourcetest.Record{Key: v, Value: v})
 	}
 }
 
-func (m scriptedMirror) copyAll(changes ...func(*wire.MirrorSettings)) {
-	m.t.Helper()
-	m.create(changes...)
-	m.awaitSynced("t")
+func (m ScriptedMirror) CopyAll(changes ...func(*wire.MirrorSettings)) {
+	m.T.Helper()
+	m.Create(changes...)
+	m.AwaitSynced("t")
 }
 
-// unobserved changes the source while the node is down.
-func (m scriptedMirror) unobserved(change func()) {
-	m.stop(1)
+// Unobserved changes the source while the node is down.
+func (m ScriptedMirror) Unobserved(change func()) {
+	m.Stop(1)
 	change()
-	m.restart(1)
+	m.Restart(1)
 }
 
-// forgetEpochs answers as a broker that has no history of its leader epochs.
-func forgetEpochs(req kmsg.Request) kmsg.Response {
+// ForgetEpochs answers as a broker that has no history of its leader epochs.
+func ForgetEpochs(req kmsg.Request) kmsg.Response {
 	resp, ok := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	if !ok {
 		return nil

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -10,17 +10,17 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 )
 
-func hostOf(i int) string { return fmt.Sprint("127.0.0.", i) }
+func HostOf(i int) string { return fmt.Sprint("127.0.0.", i) }
 
 // peerDialer returns the dialer of a process, which obeys block.
-func (f *fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
+func (f *Fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := p.Dial(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		f.mu.Lock()
-		defer f.mu.Unlock()
+		f.Mu.Lock()
+		defer f.Mu.Unlock()
 		var to int
 		if _, _ = fmt.Sscanf(address, "127.0.0.%d", &to); f.blocked[[2]int{i, to}] {
 			return nil, errors.Join(errors.New("blocked"), conn.Close())
@@ -29,23 +29,23 @@ func (f *fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
 	}
 }
 
-// block closes the connections that one node has opened to another and refuses new ones, or ends that. They carry the first node's
+// Block closes the connections that one node has opened to another and refuses new ones, or ends that. They carry the first node's
 // requests and their replies. Unlike with a cut of the network, both ends notice at once.
-func (f *fleet) block(from, to int, on bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (f *Fleet) Block(from, to int, on bool) {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
 	f.blocked[[2]int{from, to}] = on
-	for _, conn := range f.net.Conns(hostOf(from)) {
-		if on && conn.RemoteAddr().String() == hostOf(to)+":18090" {
+	for _, conn := range f.Net.Conns(HostOf(from)) {
+		if on && conn.RemoteAddr().String() == HostOf(to)+":18090" {
 			_ = conn.Close()
 		}
 	}
 }
 
-// dialer returns the dialer of clients.
-func (f *fleet) dialer() simnet.Dialer { return f.net.Dialer("127.0.1.1") }
+// Dialer returns the dialer of clients.
+func (f *Fleet) Dialer() simnet.Dialer { return f.Net.Dialer("127.0.1.1") }
 
-// fleetListener has an address that knows its network, so that dialAddr works with simulated and real nodes alike.
+// fleetListener has an address that knows its network, so that DialAddr works with simulated and real nodes alike.
 type fleetListener struct {
 	net.Listener
 
@@ -60,32 +60,32 @@ type fleetAddr struct {
 
 func (l fleetListener) Addr() net.Addr { return fleetAddr{l.Listener.Addr(), l.dial} }
 
-func (f *fleet) listen(i, port int) net.Listener {
-	return fleetListener{f.net.Listen(fmt.Sprint(hostOf(i), ":", port)), f.dialer()}
+func (f *Fleet) Listen(i, port int) net.Listener {
+	return fleetListener{f.Net.Listen(fmt.Sprint(HostOf(i), ":", port)), f.Dialer()}
 }
 
-func dialAddr(ctx context.Context, addr net.Addr) (net.Conn, error) {
+func DialAddr(ctx context.Context, addr net.Addr) (net.Conn, error) {
 	if simulated, ok := addr.(fleetAddr); ok {
 		return simulated.dial(ctx, addr.String())
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", addr.String())
 }
 
-// cutLinks stops or resumes the traffic between node i and others. Clients still reach them all.
-func (f *fleet) cutLinks(on bool, i int, others ...int) {
+// CutLinks stops or resumes the traffic between node i and others. Clients still reach them all.
+func (f *Fleet) CutLinks(on bool, i int, others ...int) {
 	for _, other := range others {
-		f.net.Cut(hostOf(i), hostOf(other), on)
-		f.net.Cut(hostOf(other), hostOf(i), on)
+		f.Net.Cut(HostOf(i), HostOf(other), on)
+		f.Net.Cut(HostOf(other), HostOf(i), on)
 	}
 }
 
-func kafkaAddressOf(node int) string { return hostOf(node) + ":9092" }
+func KafkaAddressOf(node int) string { return HostOf(node) + ":9092" }
 
-// nodeAt is the inverse of kafkaAddressOf.
-func nodeAt(address string) (node int) {
+// NodeAt is the inverse of KafkaAddressOf.
+func NodeAt(address string) (node int) {
 	_, _ = fmt.Sscanf(address, "127.0.0.%d", &node) // the address is one of the fleet
 	return node
 }
 
-// clientsHost is the address from which clients connect.
-const clientsHost = "127.0.1.1"
+// ClientsHost is the address from which clients connect.
+const ClientsHost = "127.0.1.1"

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -8,51 +8,52 @@ import (
 	"github.com/whippetmq/whippet/internal/gateway/tcp"
 	"github.com/whippetmq/whippet/internal/node/machine"
 	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/server"
 )
 
-// fleetNode is a running server, with access to its parts.
-type fleetNode struct {
-	*Server
+// Node is a running server, with access to its parts.
+type Node struct {
+	*server.Server
 	machine.Controls
 	machine.Parts
 
 	Gateway *tcp.Gateway
 }
 
-// setup is what a node starts with besides its configuration.
-type setup struct {
+// Setup is what a node starts with besides its configuration.
+type Setup struct {
 	machine.Machine
 
-	options []Option
+	options []server.Option
 }
 
-// setupOption changes the setup of a node that is about to start.
-type setupOption func(*setup)
+// Option changes the setup of a node that is about to start.
+type Option func(*Setup)
 
-// withLogger is server.WithLogger.
-func withLogger(log *slog.Logger) setupOption {
-	return func(s *setup) { s.options = append(s.options, WithLogger(log)) }
+// WithLogger is server.WithLogger.
+func WithLogger(log *slog.Logger) Option {
+	return func(s *Setup) { s.options = append(s.options, server.WithLogger(log)) }
 }
 
-// withObjectStore is server.WithObjectStore.
-func withObjectStore(store objstore.Store) setupOption {
-	return func(s *setup) { s.options = append(s.options, WithObjectStore(store)) }
+// WithObjectStore is server.WithObjectStore.
+func WithObjectStore(store objstore.Store) Option {
+	return func(s *Setup) { s.options = append(s.options, server.WithObjectStore(store)) }
 }
 
 // startOn starts a node that hashes passwords cheaply.
-func startOn(ctx context.Context, m machine.Machine, cfg *Config, opts []setupOption) (*fleetNode, error) {
-	s := setup{Machine: m, options: []Option{WithHasher(credential.Config{Cheap: true})}}
+func startOn(ctx context.Context, m machine.Machine, cfg *server.Config, opts []Option) (*Node, error) {
+	s := Setup{Machine: m, options: []server.Option{server.WithHasher(credential.Config{Cheap: true})}}
 	for _, opt := range opts {
 		opt(&s)
 	}
-	n := new(fleetNode)
+	n := new(Node)
 	s.Attach = func(c machine.Controls) {
 		n.Controls = c
 		n.Parts = c.Parts()
 		n.Gateway = n.Parts.Gateway.(*tcp.Gateway)
 	}
 	var err error
-	n.Server, err = Start(machine.NewContext(ctx, s.Machine), cfg, s.options...)
+	n.Server, err = server.Start(machine.NewContext(ctx, s.Machine), cfg, s.options...)
 	if err != nil {
 		return nil, err
 	}

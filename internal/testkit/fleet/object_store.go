@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"strings"
@@ -11,67 +11,67 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// storeFixture gives each machine an object store, or none.
-type storeFixture struct {
-	*fleet
+// StoreFixture gives each machine an object store, or none.
+type StoreFixture struct {
+	*Fleet
 
-	shared *simstore.Store
-	others map[int]objstore.Store // in place of the shared one
+	Shared *simstore.Store
+	Others map[int]objstore.Store // in place of the shared one
 }
 
-func withStores(t *testing.T, run func(*testing.T, *storeFixture)) {
+func WithStores(t *testing.T, run func(*testing.T, *StoreFixture)) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) { run(t, newStoreFixture(f)) })
+	InVirtualTime(t, func(t *testing.T, f *Fleet) { run(t, NewStoreFixture(f)) })
 }
 
-func newStoreFixture(f *fleet) *storeFixture {
-	s := &storeFixture{fleet: f, shared: simstore.New(), others: map[int]objstore.Store{}}
-	f.option = func(i int) setupOption {
-		if other, set := s.others[i]; set {
-			return withObjectStore(other)
+func NewStoreFixture(f *Fleet) *StoreFixture {
+	s := &StoreFixture{Fleet: f, Shared: simstore.New(), Others: map[int]objstore.Store{}}
+	f.Option = func(i int) Option {
+		if other, set := s.Others[i]; set {
+			return WithObjectStore(other)
 		}
-		return withObjectStore(s.shared)
+		return WithObjectStore(s.Shared)
 	}
 	return s
 }
 
-func (s *storeFixture) must(err error) {
-	s.t.Helper()
+func (s *StoreFixture) Must(err error) {
+	s.T.Helper()
 	if err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
 }
 
-func (s *storeFixture) wantError(err error, text string) {
-	s.t.Helper()
+func (s *StoreFixture) WantError(err error, text string) {
+	s.T.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
-		s.t.Fatalf("got %v, want %q", err, text)
+		s.T.Fatalf("got %v, want %q", err, text)
 	}
 }
 
-func (s *storeFixture) createTiered(c *client.Client, name string) error {
-	_, err := c.ConfigureKafkaTopic(s.t.Context(), wire.ConfigureKafkaTopic{Name: name, Create: true, Configs: []wire.ConfigChange{
+func (s *StoreFixture) CreateTiered(c *client.Client, name string) error {
+	_, err := c.ConfigureKafkaTopic(s.T.Context(), wire.ConfigureKafkaTopic{Name: name, Create: true, Configs: []wire.ConfigChange{
 		{Name: metadata.KafkaRemoteStorage, Value: "true"}, {Name: metadata.KafkaSegmentBytes, Value: "1048576"},
 	}})
 	return err
 }
 
-// upload sends to a topic until the store has another object, and returns all objects.
-func (s *storeFixture) upload(c *client.Client, topic string) []string {
-	s.t.Helper()
-	before := s.shared.Names("/data/")
+// Upload sends to a topic until the store has another object, and returns all objects.
+func (s *StoreFixture) Upload(c *client.Client, topic string) []string {
+	s.T.Helper()
+	before := s.Shared.Names("/data/")
 	for _, size := range []int{1 << 20, 1} {
-		_, err := c.Send(s.t.Context(), metadata.KafkaStream, topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
-		s.must(err)
+		_, err := c.Send(s.T.Context(), metadata.KafkaStream, topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
+		s.Must(err)
 	}
-	s.await("an upload", func() bool { return len(s.shared.Names("/data/")) > len(before) })
-	return s.shared.Names("/data/")
+	s.Await("an upload", func() bool { return len(s.Shared.Names("/data/")) > len(before) })
+	return s.Shared.Names("/data/")
 }
 
-func (s *storeFixture) awaitStatus(c *client.Client, what string, done func(*wire.ObjectStoreStatus) bool) {
-	s.t.Helper()
-	s.await(what, func() bool {
-		status, err := c.ObjectStore(s.t.Context())
+func (s *StoreFixture) AwaitStatus(c *client.Client, what string, done func(*wire.ObjectStoreStatus) bool) {
+	s.T.Helper()
+	s.Await(what, func() bool {
+		status, err := c.ObjectStore(s.T.Context())
 		return err == nil && done(status)
 	})
 }

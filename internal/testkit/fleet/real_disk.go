@@ -1,25 +1,25 @@
-package server
+package fleet
 
 import "github.com/whippetmq/whippet/internal/base/vfs"
 
-// modestDisk makes a node on the real file system cheap, and independent of what other processes write. It reports a size of at most
+// ModestDisk makes a node on the real file system cheap, and independent of what other processes write. It reports a size of at most
 // 16 MiB, because the ballast file is an eighth of that, and it skips flushes. Tests of power failures use a [vfs.Mem].
-type modestDisk struct{ vfs.FS }
+type ModestDisk struct{ vfs.FS }
 
-func (d modestDisk) Free(dir string) (free, total uint64, err error) {
+func (d ModestDisk) Free(dir string) (free, total uint64, err error) {
 	free, total, err = d.FS.Free(dir)
 	return free, min(total, 16<<20), err
 }
 
-func (d modestDisk) Create(name string) (vfs.File, error) { return withoutFlushes(d.FS.Create(name)) }
+func (d ModestDisk) Create(name string) (vfs.File, error) { return withoutFlushes(d.FS.Create(name)) }
 
-func (d modestDisk) OpenFile(name string, flag int) (vfs.File, error) {
+func (d ModestDisk) OpenFile(name string, flag int) (vfs.File, error) {
 	return withoutFlushes(d.FS.OpenFile(name, flag))
 }
 
-func (modestDisk) SyncDir(string) error { return nil }
+func (ModestDisk) SyncDir(string) error { return nil }
 
-func (d modestDisk) OpenVolume(dir string) (vfs.Volume, error) {
+func (d ModestDisk) OpenVolume(dir string) (vfs.Volume, error) {
 	v, err := d.FS.OpenVolume(dir)
 	if err != nil {
 		return nil, err
@@ -43,5 +43,5 @@ func withoutFlushes(f vfs.File, err error) (vfs.File, error) {
 func (unflushedFile) Sync() error     { return nil }
 func (unflushedFile) Datasync() error { return nil }
 
-// withFS replaces the node's file system.
-func withFS(fs vfs.FS) setupOption { return func(o *setup) { o.FS = fs } }
+// WithFS replaces the node's file system.
+func WithFS(fs vfs.FS) Option { return func(o *Setup) { o.FS = fs } }

@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"context"
@@ -8,32 +8,33 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/machine"
+	"github.com/whippetmq/whippet/server"
 )
 
-// start runs a node on a free port with iggy/iggy as root.
-func start(t testing.TB, change func(*Config), opts ...setupOption) *fleetNode {
+// Start runs a node on a free port with iggy/iggy as root.
+func Start(t testing.TB, change func(*server.Config), opts ...Option) *Node {
 	t.Helper()
-	s, err := tryStart(t, change, opts...)
+	s, err := TryStart(t, change, opts...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { stop(t, s) })
+	t.Cleanup(func() { Stop(t, s) })
 	return s
 }
 
-// startIn runs a node on a directory; the test stops it itself, and starts it again.
-func startIn(t testing.TB, dir string) *fleetNode {
+// StartIn runs a node on a directory; the test stops it itself, and starts it again.
+func StartIn(t testing.TB, dir string) *Node {
 	t.Helper()
-	s, err := tryStart(t, func(c *Config) { c.Path = dir })
+	s, err := TryStart(t, func(c *server.Config) { c.Path = dir })
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func tryStart(t testing.TB, change func(*Config), opts ...setupOption) (*fleetNode, error) {
+func TryStart(t testing.TB, change func(*server.Config), opts ...Option) (*Node, error) {
 	t.Helper()
-	cfg := DefaultConfig()
+	cfg := server.DefaultConfig()
 	cfg.Path = t.TempDir()
 	cfg.TCP.Address = "127.0.0.1:0"
 	cfg.Root.Default = true
@@ -47,26 +48,26 @@ func tryStart(t testing.TB, change func(*Config), opts ...setupOption) (*fleetNo
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	return startOn(ctx, machine.Machine{FS: modestDisk{vfs.OS()}}, cfg, append([]setupOption{withLogger(log)}, opts...))
+	return startOn(ctx, machine.Machine{FS: ModestDisk{vfs.OS()}}, cfg, append([]Option{WithLogger(log)}, opts...))
 }
 
-func stop(t testing.TB, s *fleetNode) {
+func Stop(t testing.TB, s *Node) {
 	t.Helper()
 	if err := s.Close(context.Background()); err != nil {
 		t.Errorf("close: %v", err)
 	}
 }
 
-// startWith runs a node whose root credentials are exactly those.
-func startWith(t *testing.T, dir string, root func(*Config), opts ...setupOption) (*fleetNode, *logText) {
+// StartWith runs a node whose root credentials are exactly those.
+func StartWith(t *testing.T, dir string, root func(*server.Config), opts ...Option) (*Node, *LogText) {
 	t.Helper()
-	log := new(logText)
-	s, err := tryStart(t, func(c *Config) {
+	log := new(LogText)
+	s, err := TryStart(t, func(c *server.Config) {
 		c.Path, c.Root.Default = dir, false
 		if root != nil {
 			root(c)
 		}
-	}, append(opts, withLogger(slog.New(slog.NewTextHandler(log, nil))))...)
+	}, append(opts, WithLogger(slog.New(slog.NewTextHandler(log, nil))))...)
 	if err != nil {
 		t.Fatal(err)
 	}

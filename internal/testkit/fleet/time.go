@@ -1,4 +1,4 @@
-package server
+package fleet
 
 import (
 	"sync/atomic"
@@ -8,38 +8,38 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
-const clockDay = 24 * time.Hour
+const ClockDay = 24 * time.Hour
 
-// skewClock gives machine i a wall clock that is wrong by what was last passed to set.
-func (f *fleet) skewClock(i int, initial time.Duration) (set func(time.Duration)) {
+// SkewClock gives machine i a wall clock that is wrong by what was last passed to set.
+func (f *Fleet) SkewClock(i int, initial time.Duration) (set func(time.Duration)) {
 	var skew atomic.Int64
 	skew.Store(int64(initial))
-	f.skew = map[int]func() time.Duration{i: func() time.Duration { return time.Duration(skew.Load()) }}
+	f.Skew = map[int]func() time.Duration{i: func() time.Duration { return time.Duration(skew.Load()) }}
 	return func(d time.Duration) {
 		skew.Store(int64(d))
 		time.Sleep(2 * time.Second)
 	}
 }
 
-func wantTook(t *testing.T, what string, began time.Time, want time.Duration) {
+func WantTook(t *testing.T, what string, began time.Time, want time.Duration) {
 	t.Helper()
 	if took := time.Since(began); (took - want).Abs() > 200*time.Millisecond {
 		t.Errorf("%s took %v, want %v", what, took, want)
 	}
 }
 
-const patience = 30 * time.Second
+const Patience = 30 * time.Second
 
-func eventually(t testing.TB, ok func() bool) {
+func Eventually(t testing.TB, ok func() bool) {
 	t.Helper()
 	testwait.For(t, "the condition", ok)
 }
 
-// promptly is virtual time: a few round trips, and far less than any wait for a partition.
-const promptly = 100 * time.Millisecond
+// Promptly is virtual time: a few round trips, and far less than any wait for a partition.
+const Promptly = 100 * time.Millisecond
 
-// stallBound is how long a fault may keep a client from a partition that has a quorum.
-const stallBound = 3 * time.Second
+// StallBound is how long a fault may keep a client from a partition that has a quorum.
+const StallBound = 3 * time.Second
 
-// faultSettles is how long the nodes may take to notice a fault.
-const faultSettles = 6 * time.Second
+// FaultSettles is how long the nodes may take to notice a fault.
+const FaultSettles = 6 * time.Second

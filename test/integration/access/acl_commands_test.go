@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"net/netip"
@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,22 +18,22 @@ import (
 // mighty, which has all.
 type aclCluster struct {
 	t                  *testing.T
-	node               *fleetNode
-	root, bare, mighty *raw
+	node               *fleet.Node
+	root, bare, mighty *fleet.Raw
 	admin              *broker.Access
 }
 
 const clientHost, otherHost = "127.0.1.1", "127.0.1.2"
 
-func startACLCluster(t *testing.T, f *fleet) *aclCluster {
-	f.option = func(int) setupOption { return func(o *setup) { o.Clients = addressedListener{o.Clients} } }
-	f.start(1, first)
-	f.start(2, joining(1))
-	f.settle()
-	c := &aclCluster{t: t, node: f.running[2], root: login(t, f.running[1])}
-	c.root.must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
-	c.root.must(&wire.CreateUser{Username: "mighty", Password: "password", Permissions: wire.RootPermissions()}, nil)
-	c.root.must(&wire.InitTransactor{ID: "root"}, nil) // creates the coordinators
+func startACLCluster(t *testing.T, f *fleet.Fleet) *aclCluster {
+	f.Option = func(int) fleet.Option { return func(o *fleet.Setup) { o.Clients = addressedListener{o.Clients} } }
+	f.Start(1, fleet.First)
+	f.Start(2, fleet.Joining(1))
+	f.Settle()
+	c := &aclCluster{t: t, node: f.Running[2], root: fleet.Login(t, f.Running[1])}
+	c.root.Must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
+	c.root.Must(&wire.CreateUser{Username: "mighty", Password: "password", Permissions: wire.RootPermissions()}, nil)
+	c.root.Must(&wire.InitTransactor{ID: "root"}, nil) // creates the coordinators
 	c.bare, c.mighty = c.login("bare"), c.login("mighty")
 	conn := c.node.Broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: netip.MustParseAddrPort(clientHost + ":1")})
 	t.Cleanup(conn.Close)
@@ -45,9 +46,9 @@ func startACLCluster(t *testing.T, f *fleet) *aclCluster {
 	return c
 }
 
-func (c *aclCluster) login(user string) *raw {
-	r := dial(c.t, c.node)
-	r.login(user, "password")
+func (c *aclCluster) login(user string) *fleet.Raw {
+	r := fleet.Dial(c.t, c.node)
+	r.Login(user, "password")
 	return r
 }
 
@@ -80,7 +81,7 @@ func bindingFor(need string, p acl.Permission, host string) acl.Binding {
 // client's host, so a forwarded command passes only with its address. The HTTP and Kafka gateways have the same test for their tables.
 func TestEveryCommandUnderACLs(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startACLCluster(t, f)
 		for _, sample := range accessCases(defaultSampleNames(t, "bare")) {
 			if sample.acl != "" {
@@ -121,10 +122,10 @@ func (c *aclCluster) checkCommand(q wire.Request, needs []string) {
 	c.expect(allowed, q, false, "allowed")
 }
 
-func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation string) {
-	user = connectionFor(user, q, map[*raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
+func (c *aclCluster) expect(user *fleet.Raw, q wire.Request, denied bool, situation string) {
+	user = connectionFor(user, q, map[*fleet.Raw]string{c.bare: "bare", c.mighty: "mighty"}[user])
 	before := c.node.Broker.Metrics().Denied
-	code := user.do(q).code()
+	code := user.Do(q).Code()
 	if counted := c.node.Broker.Metrics().Denied - before; (code == wire.ErrUnauthorized) != denied || (counted == 1) != denied {
 		c.t.Errorf("%v, %s: code %d and %d counted denials", q.Code(), situation, code, counted)
 	}
@@ -132,37 +133,37 @@ func (c *aclCluster) expect(user *raw, q wire.Request, denied bool, situation st
 
 func TestListsFollowACLs(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startACLCluster(t, f)
 		resetSampleObjects(c.root)
 		s, topic := wire.Name("s"), wire.Name("t")
-		c.root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
+		c.root.Must(&wire.CreateStream{Name: "secret-stream"}, nil)
 		expiry := wire.Options{{Key: wire.OptMessageExpiry, Value: wire.Uint64Value(1 << 40)}}
-		c.root.must(&wire.UpdateTopic{Stream: s, Topic: topic, Name: "t", Options: expiry}, nil)
-		c.root.must(&wire.CreateTopic{Stream: s, Name: "secret", PartitionsCount: 1}, nil)
-		c.root.must(&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "secret"}, nil)
+		c.root.Must(&wire.UpdateTopic{Stream: s, Topic: topic, Name: "t", Options: expiry}, nil)
+		c.root.Must(&wire.CreateTopic{Stream: s, Name: "secret", PartitionsCount: 1}, nil)
+		c.root.Must(&wire.CreateConsumerGroup{Stream: s, Topic: topic, Name: "secret"}, nil)
 		c.setACLs(bindingFor("topic read", acl.Allow, "*"), bindingFor("group read", acl.Allow, "*"),
 			bindingFor("topic describe s.secret", acl.Deny, "*"), bindingFor("group describe secret", acl.Deny, "*"))
 		for _, q := range []wire.Request{
 			&wire.GetStream{Stream: s}, &wire.GetTopics{Stream: s}, &wire.GetKafkaTopics{}, &wire.GetConsumerGroups{Stream: s, Topic: topic},
 		} {
-			for _, user := range []*raw{c.bare, c.mighty} {
-				if a := user.must(q, nil); len(a.body) < 10 || strings.Contains(string(a.body), "secret") {
-					t.Errorf("%v: %q", q.Code(), a.body)
+			for _, user := range []*fleet.Raw{c.bare, c.mighty} {
+				if a := user.Must(q, nil); len(a.Body) < 10 || strings.Contains(string(a.Body), "secret") {
+					t.Errorf("%v: %q", q.Code(), a.Body)
 				}
 			}
 		}
-		for user, want := range map[*raw]int{c.bare: 1, c.mighty: 2} {
+		for user, want := range map[*fleet.Raw]int{c.bare: 1, c.mighty: 2} {
 			var streams wire.Streams
 			var activity wire.TopicActivities
-			user.must(&wire.GetStreams{}, &streams)
-			user.must(&wire.GetTopicActivity{}, &activity)
+			user.Must(&wire.GetStreams{}, &streams)
+			user.Must(&wire.GetTopicActivity{}, &activity)
 			if len(streams.Streams) != want || streams.Streams[0].TopicsCount != 1 ||
 				len(activity.Streams) != want || len(activity.Streams[0].Topics) != 1 {
 				t.Errorf("want %d streams and one topic: %+v, %+v", want, streams, activity)
 			}
 			var details wire.TopicDetails
-			if user.must(&wire.GetTopic{Stream: s, Topic: topic}, &details); (len(details.Derived) > 0) != (user == c.mighty) {
+			if user.Must(&wire.GetTopic{Stream: s, Topic: topic}, &details); (len(details.Derived) > 0) != (user == c.mighty) {
 				t.Errorf("options %v", details.Derived)
 			}
 			if (details.MessageExpiry != wire.Never) != (user == c.mighty) {
@@ -177,11 +178,11 @@ func TestListsFollowACLs(t *testing.T) {
 
 func TestTransactionsFollowACLs(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startACLCluster(t, f)
 		resetSampleObjects(c.root)
 		s, topic := wire.Name("s"), wire.Name("t")
-		c.root.send(s, topic, wire.PartitionID(0), "input")
+		c.root.Send(s, topic, wire.PartitionID(0), "input")
 		needs := []string{"transactional_id write", "topic write", "topic read", "group read"}
 		for missing := 1; missing <= len(needs); missing++ {
 			var allows []acl.Binding
@@ -193,10 +194,10 @@ func TestTransactionsFollowACLs(t *testing.T) {
 			c.setACLs(allows...)
 			var transactor wire.TransactorReply
 			var result wire.TransactionResult
-			c.bare.must(&wire.InitTransactor{ID: "x"}, &transactor)
-			c.bare.must(&wire.CommitTransaction{
+			c.bare.Must(&wire.InitTransactor{ID: "x"}, &transactor)
+			c.bare.Must(&wire.CommitTransaction{
 				ID: "x", Producer: transactor.Producer,
-				Sends:   []wire.TransactionSend{{Stream: s, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "output")}},
+				Sends:   []wire.TransactionSend{{Stream: s, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "output")}},
 				Offsets: []wire.TransactionOffset{{Stream: s, Topic: topic, Consumer: wire.SingleConsumer(wire.Name("g"))}},
 			}, &result)
 			if denied := missing < len(needs); (result.Outcome == wire.OutcomeCommitted) == denied ||
@@ -209,11 +210,11 @@ func TestTransactionsFollowACLs(t *testing.T) {
 
 func TestHostsMatchOnEveryTransport(t *testing.T) {
 	t.Parallel()
-	s := start(t, allTransports)
-	root, at := login(t, s), s.Bound()
-	root.must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
-	eventually(t, func() bool { return s.Catalog().Supports(metadata.ACLs) })
-	root.must(&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("cluster describe", acl.Allow, "127.0.0.1").Wire()}}, nil)
+	s := fleet.Start(t, fleet.AllTransports)
+	root, at := fleet.Login(t, s), s.Bound()
+	root.Must(&wire.CreateUser{Username: "bare", Password: "password"}, nil)
+	fleet.Eventually(t, func() bool { return s.Catalog().Supports(metadata.ACLs) })
+	root.Must(&wire.CreateACLs{ACLs: []wire.ACL{bindingFor("cluster describe", acl.Allow, "127.0.0.1").Wire()}}, nil)
 	for scheme, address := range map[string]string{"iggy": at.TCP, "iggy+ws": at.WebSocket, "iggy+quic": at.QUIC} {
 		c, err := client.Connect(t.Context(), scheme+"://bare:password@"+address)
 		if err != nil {

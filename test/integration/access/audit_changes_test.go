@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 func readACL(topic, user string) acl.Binding {
@@ -22,9 +23,9 @@ func readACL(topic, user string) acl.Binding {
 // A client that disconnects ends the context of its request, but not the change that it has proposed.
 func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 	t.Parallel()
-	file := newAuditFile(t)
-	s := start(t, file.configure)
-	access := rootAccess(t, s)
+	file := fleet.NewAuditFile(t)
+	s := fleet.Start(t, file.Configure)
+	access := fleet.RootAccess(t, s)
 	leaving := func() context.Context { // right after the check that lets its change start
 		ctx, cancel := context.WithCancel(t.Context())
 		return command.WithClient(ctx, func() bool { cancel(); return false })
@@ -34,31 +35,31 @@ func TestAuditHasTheChangesOfAClientThatDisconnects(t *testing.T) {
 	}
 	_ = s.Admin.CreateACLs(leaving(), access, []acl.Binding{readACL("payroll", "ann")}) // the outcomes are unknown
 	_, _ = s.Admin.DeleteACLs(leaving(), access, []acl.Filter{readACL("doomed", "ann").Filter()})
-	_ = s.Admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: ofTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
+	_ = s.Admin.AlterQuotas(leaving(), access, []quota.Change{{Entity: fleet.OfTenant, Key: quota.ProducerByteRate, Value: 77}}, false)
 	if err := s.Admin.CreateACLs(t.Context(), access, []acl.Binding{readACL("last", "ann")}); err != nil || access.Catalog.Quotas() == nil {
 		t.Fatalf("the abandoned changes have not been applied: %v", err)
 	}
-	stop(t, s)
-	file.want(t, nil, `operation=CreateACLs details=payroll`, `operation=DeleteACLs details=doomed`, `operation=AlterQuotas details=rate=77`)
+	fleet.Stop(t, s)
+	file.Want(t, nil, `operation=CreateACLs details=payroll`, `operation=DeleteACLs details=doomed`, `operation=AlterQuotas details=rate=77`)
 }
 
 func TestAuditHasADeletionThatFindsNoACL(t *testing.T) {
 	t.Parallel()
-	file := newAuditFile(t)
-	s := start(t, file.configure)
-	if _, err := s.Admin.DeleteACLs(t.Context(), rootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
+	file := fleet.NewAuditFile(t)
+	s := fleet.Start(t, file.Configure)
+	if _, err := s.Admin.DeleteACLs(t.Context(), fleet.RootAccess(t, s), []acl.Filter{readACL("gone", "ann").Filter()}); err != nil {
 		t.Fatal(err)
 	}
-	stop(t, s)
-	file.want(t, nil, `operation=DeleteACLs result=success details=gone`)
+	fleet.Stop(t, s)
+	file.Want(t, nil, `operation=DeleteACLs result=success details=gone`)
 }
 
 func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 	t.Parallel()
-	file := newAuditFile(t)
-	s := start(t, file.configure)
-	access := rootAccess(t, s)
-	bindings, changes := []acl.Binding{readACL("payroll", "ann")}, []quota.Change{{Entity: ofTenant, Value: 77}}
+	file := fleet.NewAuditFile(t)
+	s := fleet.Start(t, file.Configure)
+	access := fleet.RootAccess(t, s)
+	bindings, changes := []acl.Binding{readACL("payroll", "ann")}, []quota.Change{{Entity: fleet.OfTenant, Value: 77}}
 	for i := range 49 {
 		long := fmt.Sprint(i, strings.Repeat("<", 1000)) // six bytes each in JSON
 		bindings = append(bindings, readACL(long, long))
@@ -70,16 +71,16 @@ func TestAuditHasEveryEntryOfAChangeWithLongNames(t *testing.T) {
 	if err := s.Admin.AlterQuotas(t.Context(), access, changes, false); err != nil {
 		t.Fatal(err)
 	}
-	stop(t, s)
-	file.want(t, []string{"truncated"}, `operation=CreateACLs details=payroll`, `operation=CreateACLs details=User:48`,
+	fleet.Stop(t, s)
+	file.Want(t, []string{"truncated"}, `operation=CreateACLs details=payroll`, `operation=CreateACLs details=User:48`,
 		`operation=AlterQuotas details=rate=77`, `operation=AlterQuotas details=48`)
 }
 
 func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
 	t.Parallel()
-	file := newAuditFile(t)
-	s := start(t, file.configure)
-	access := rootAccess(t, s)
+	file := fleet.NewAuditFile(t)
+	s := fleet.Start(t, file.Configure)
+	access := fleet.RootAccess(t, s)
 	if err := s.Admin.CreateNamedTopic(t.Context(), access, admin.NewKafkaTopic{Name: "k", Partitions: 1, Factor: -1}); err != nil {
 		t.Fatal(err)
 	}
@@ -90,6 +91,6 @@ func TestAuditNamesChangedAndDeletedTopicConfigs(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	stop(t, s)
-	file.want(t, nil, `operation=UpdateTopic resource=TOPIC:k details=Reset`, `operation=UpdateTopic resource=TOPIC:k details=compact`)
+	fleet.Stop(t, s)
+	file.Want(t, nil, `operation=UpdateTopic resource=TOPIC:k details=Reset`, `operation=UpdateTopic resource=TOPIC:k details=compact`)
 }

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"errors"
@@ -9,17 +9,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestAuditOfKafkaClients(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		file, ctx := newAuditFile(t), t.Context()
-		s := f.startStandalone(file.configure, withKafka)
-		login(t, s).must(&wire.CreateUser{Username: "ann", Password: "secret of ann", Status: wire.UserActive}, nil)
-		root := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		ann := f.kafkaClient(1, kgo.ClientID("bill\ning"), kgo.SASL(plain.Auth{User: "ann", Pass: "secret of ann"}.AsMechanism()))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		file, ctx := fleet.NewAuditFile(t), t.Context()
+		s := f.StartStandalone(file.Configure, fleet.WithKafka)
+		fleet.Login(t, s).Must(&wire.CreateUser{Username: "ann", Password: "secret of ann", Status: wire.UserActive}, nil)
+		root := f.KafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		ann := f.KafkaClient(1, kgo.ClientID("bill\ning"), kgo.SASL(plain.Auth{User: "ann", Pass: "secret of ann"}.AsMechanism()))
 		defer root.Close()
 		defer ann.Close()
 		admin, check := kadm.NewClient(root), func(_ any, err error) {
@@ -48,8 +49,8 @@ func TestAuditOfKafkaClients(t *testing.T) {
 		}
 		check(admin.AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{limit}))
 		check(admin.DeleteTopic(ctx, "orders"))
-		f.stopAll()
-		file.want(t, []string{"secret of ann", "private payload"},
+		f.StopAll()
+		file.Want(t, []string{"secret of ann", "private payload"},
 			`event=login user=ann mechanism=PLAIN protocol=Kafka listener=main client_id=bill\ning result=success`,
 			`event=login user=iggy mechanism=anonymous`,
 			`event=admin operation=CreateTopic resource=TOPIC:orders`,

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"bytes"
@@ -22,6 +22,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -33,7 +34,7 @@ const capturedCalls = "testdata/calls.txt"
 // Order and further calls do not matter, because they depend on the schedule.
 func TestCapturedCalls(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		r := startTour(f, tourLayout{entry: emptyMachine, primaries: 2, coordinators: 3})
 		r.visitAllCalls()
 		wildcards := strings.NewReplacer(`\?`, `.`, `\*`, `.*`, `#`, `-?\d+`)
@@ -50,12 +51,12 @@ func TestCapturedCalls(t *testing.T) {
 					name, capturedCalls, strings.Join(r.capture.like(subject), "\n"))
 			}
 		}
-		for _, constant := range r.matchesIn("../internal/node/cluster/request.go", `Code\w+ +wire\.Code = \d+`) {
+		for _, constant := range r.matchesIn("../../../internal/node/cluster/request.go", `Code\w+ +wire\.Code = \d+`) {
 			if words := strings.Fields(constant); words[0] != "CodeQuery" {
 				require(words[0], "call "+words[3])
 			}
 		}
-		for i, kind := range r.matchesIn("../internal/node/route/query.go", `(?m)^\tQuery\w+`) {
+		for i, kind := range r.matchesIn("../../../internal/node/route/query.go", `(?m)^\tQuery\w+`) {
 			require(strings.TrimSpace(kind), fmt.Sprint("query ", i+1))
 		}
 	})
@@ -65,7 +66,7 @@ func (r *tour) matchesIn(file, pattern string) []string {
 	text, err := os.ReadFile(file)
 	matches := regexp.MustCompile(pattern).FindAllString(string(text), -1)
 	if len(matches) == 0 {
-		r.t.Fatalf("nothing in %s matches %s: %v", file, pattern, err)
+		r.T.Fatalf("nothing in %s matches %s: %v", file, pattern, err)
 	}
 	return matches
 }
@@ -79,56 +80,56 @@ func (r *tour) visitAllCalls() {
 	r.visitCompaction()
 	r.misdirectCalls()
 	r.visitLostNode()
-	r.startNode(doomedMachine+1, joining(1))
-	r.awaitReady()
+	r.startNode(doomedMachine+1, fleet.Joining(1))
+	r.AwaitReady()
 	r.visitShutdown(doomedMachine + 1)
-	r.remove(1, doomedMachine+1)
+	r.Remove(1, doomedMachine+1)
 	r.visitLostCoordinator()
 }
 
 func (r *tour) awaitCall(code wire.Code) {
-	r.t.Helper()
-	r.await(fmt.Sprint("a call of ", code), func() bool { return r.capture.successes()[code].to != 0 })
+	r.T.Helper()
+	r.Await(fmt.Sprint("a call of ", code), func() bool { return r.capture.successes()[code].to != 0 })
 }
 
 // visitApplications causes the calls that no operator command makes.
 func (r *tour) visitApplications() {
-	node := r.running[r.entry]
-	reader := &fetcher{newLeasedSession(r.t), r.groupOf("t").Created}
-	link, fetch := reader.login(node, rootCredentials), reader.fetchFrame(2, 0)
+	node := r.Running[r.entry]
+	reader := &fleet.Fetcher{fleet.NewLeasedSession(r.T), r.groupOf("t").Created}
+	link, fetch := reader.Login(node, fleet.RootCredentials), reader.FetchFrame(2, 0)
 	fetch[wire.HeaderSize+9] = 1 // the stream
-	link.write(fetch)            // s/t has one message, so both readers watch for more
-	r.must(errorOnly(r.admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
-	awaitParked(r.t, node, 1)
+	link.Write(fetch)            // s/t has one message, so both readers watch for more
+	r.Must(fleet.ErrorOnly(r.Admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
+	fleet.AwaitParked(r.T, node, 1)
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	node.Queues.HoldsIsolatedElsewhere(ctx, queue.ShareMember{Group: "q", ID: "m"})
-	transactor, err := r.admin.Transactor(r.ctx, "id")
-	r.must(err)
+	transactor, err := r.Admin.Transactor(r.ctx, "id")
+	r.Must(err)
 	send := func(tx *client.Tx) error {
 		tx.Send("s", "t", client.Message{Payload: []byte("once")})
 		return nil
 	}
-	r.must(transactor.Do(r.ctx, send))
-	link.read()
-	r.must(errorOnly(r.admin.Transactor(r.ctx, "id")))
-	r.wantError(transactor.Do(r.ctx, send), "fenced")
+	r.Must(transactor.Do(r.ctx, send))
+	link.Read()
+	r.Must(fleet.ErrorOnly(r.Admin.Transactor(r.ctx, "id")))
+	r.WantError(transactor.Do(r.ctx, send), "fenced")
 
-	pinned, err := r.admin.Pin(r.ctx, wire.Object{Kind: wire.ObjectTopic, Stream: tourStream, Topic: tourTopic})
-	r.must(err)
-	r.must(r.admin.UpdateTopic(pinned, "s", "t", "t", nil))
-	r.must(errorOnly(r.admin.DeleteRecords(pinned, "s.t", 0, 1)))
-	r.must(errorOnly(r.admin.ClaimObjectStore(pinned, client.ClaimOptions{})))
+	pinned, err := r.Admin.Pin(r.ctx, wire.Object{Kind: wire.ObjectTopic, Stream: tourStream, Topic: tourTopic})
+	r.Must(err)
+	r.Must(r.Admin.UpdateTopic(pinned, "s", "t", "t", nil))
+	r.Must(fleet.ErrorOnly(r.Admin.DeleteRecords(pinned, "s.t", 0, 1)))
+	r.Must(fleet.ErrorOnly(r.Admin.ClaimObjectStore(pinned, client.ClaimOptions{})))
 
 	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
-	r.kafka().at(kafkaAddressOf(r.entry)).call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
+	r.kafka().At(fleet.KafkaAddressOf(r.entry)).Call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
 	node.Admin.SampleTraffic(r.ctx)
 	node.Router.AllReplicasLost(r.ctx, store.KeysOf(node.Catalog().KafkaTopic("s.t"))[0])
 	for range tourSessions { // in a nearly full table, a leased session ends with its last connection
-		session := newLeasedSession(r.t)
-		link := session.login(node, rootCredentials)
-		session.must(link, &wire.GetStreams{})
-		r.must(link.nc.Close())
+		session := fleet.NewLeasedSession(r.T)
+		link := session.Login(node, fleet.RootCredentials)
+		session.Must(link, &wire.GetStreams{})
+		r.Must(link.Conn.Close())
 		time.Sleep(100 * time.Millisecond)
 	}
 	r.openTransaction("slow")
@@ -140,13 +141,13 @@ func (r *tour) visitApplications() {
 func (r *tour) visitShutdown(i int) {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
-	r.running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
+	r.Running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
 }
 
 // visitStoreFaults loses an object, and then a node's access to the store.
 func (r *tour) visitStoreFaults() {
 	r.objects.Lose(r.objects.Names("/data/")[0])
-	r.must(errorOnly(r.admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
+	r.Must(fleet.ErrorOnly(r.Admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
 	r.awaitCall(cluster.CodeReplaceObjects)
 
 	r.configure("relayed", 1, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=0")
@@ -157,42 +158,44 @@ func (r *tour) visitStoreFaults() {
 	r.awaitTier("relayed", 1, 1)
 	r.awaitCall(cluster.CodeProbeStore)
 	r.links[emptyMachine].SetFaults(simstore.Faults{})
-	r.must(r.admin.DeleteTopic(r.ctx, "s", "relayed"))
+	r.Must(r.Admin.DeleteTopic(r.ctx, "s", "relayed"))
 }
 
 // visitSizeLimit lets a partition grow until one on another node has to shrink.
 func (r *tour) visitSizeLimit() {
 	limits := wire.Options{}.Set(wire.OptSegmentSize, wire.Uint64Value(1<<20)).Set(wire.OptMaxTopicSize, wire.Uint64Value(4<<20))
-	r.must(errorOnly(r.admin.CreateTopic(r.ctx, "s", "limited", client.TopicConfig{Partitions: 2, ReplicationFactor: 1, Options: limits})))
-	t := r.running[1].Catalog().KafkaTopic("s.limited")
+	r.Must(fleet.ErrorOnly(r.Admin.CreateTopic(r.ctx, "s", "limited", client.TopicConfig{
+		Partitions: 2, ReplicationFactor: 1, Options: limits,
+	})))
+	t := r.Running[1].Catalog().KafkaTopic("s.limited")
 	for i, p := range t.Partitions {
 		r.assign(t.Ref(p), uint8(i))
 	}
 	r.arrange()
 	for _, p := range []uint32{0, 0, 0, 1, 1} {
-		r.must(errorOnly(r.admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
+		r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
 	}
 }
 
 // visitCompaction runs a pass on a replicated partition.
 func (r *tour) visitCompaction() {
 	lag := wire.Options{}.Set("max.compaction.lag.ms", wire.StringValue("1000"))
-	r.must(errorOnly(r.admin.CreateTopic(r.ctx, "s", "keyed", client.TopicConfig{Partitions: 1, Compacted: true, Options: lag})))
-	r.must(errorOnly(r.admin.Send(r.ctx, "s", "keyed", wire.PartitionID(0), client.Tombstone([]byte("k")))))
+	r.Must(fleet.ErrorOnly(r.Admin.CreateTopic(r.ctx, "s", "keyed", client.TopicConfig{Partitions: 1, Compacted: true, Options: lag})))
+	r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", "keyed", wire.PartitionID(0), client.Tombstone([]byte("k")))))
 	r.awaitCall(cluster.CodeClaimSpace)
-	r.must(r.admin.DeleteTopic(r.ctx, "s", "keyed"))
+	r.Must(r.Admin.DeleteTopic(r.ctx, "s", "keyed"))
 }
 
 // visitLostCoordinator leaves a coordinator without a quorum, and a move without its destination.
 func (r *tour) visitLostCoordinator() {
-	r.assign(metadata.CoordinatorRef(r.running[1].Catalog().Coordinators()[0]), 1, 2, 3)
-	r.awaitReady()
-	r.kill(3)
-	r.kill(4)
+	r.assign(metadata.CoordinatorRef(r.Running[1].Catalog().Coordinators()[0]), 1, 2, 3)
+	r.AwaitReady()
+	r.Kill(3)
+	r.Kill(4)
 	r.assign(r.groupOf("t"), 0, 1, 3)
 	time.Sleep(5 * time.Second) // the others time them out
-	r.operator = login(r.t, r.running[1])
-	r.operator.must(&wire.GetPlacement{}, nil)
+	r.operator = fleet.Login(r.T, r.Running[1])
+	r.operator.Must(&wire.GetPlacement{}, nil)
 	r.askInVain(&wire.DiscardPartition{Stream: wire.Name("kafka"), Topic: wire.Name("__consumer_offsets")}, new(wire.PlacementChange))
 }
 
@@ -201,8 +204,8 @@ func (r *tour) misdirectCalls() {
 	ask := func(kind string, to uint64, req cluster.Request) {
 		ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 		defer cancel()
-		reply, err := r.running[int(to%3+1)].Mesh.Ask(ctx, to, &req)
-		r.must(err)
+		reply, err := r.Running[int(to%3+1)].Mesh.Ask(ctx, to, &req)
+		r.Must(err)
 		r.capture.add(fmt.Sprintf("%s %d -> %s", kind, req.Code, describeReply(reply)))
 	}
 	calls := r.capture.successes()
@@ -327,14 +330,14 @@ func describeBytes(b []byte) string {
 
 // visitDiagnosis asks for a trend, which only HTTP offers, and for findings in the way of release 0.4.0, which must get no warnings.
 func (r *tour) visitDiagnosis() {
-	node, group := r.running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
-	r.must(errorOnly(r.admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
-	r.must(errorOnly(node.Admin.IggyGroupTrend(r.ctx, rootAccess(r.t, node), group)))
+	node, group := r.Running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
+	r.Must(fleet.ErrorOnly(r.Admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
+	r.Must(fleet.ErrorOnly(node.Admin.IggyGroupTrend(r.ctx, fleet.RootAccess(r.T, node), group)))
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	old := r.capture.successes()[cluster.CodeFindings]
 	old.Body = []byte("{}")
-	reply, err := r.running[int(old.to%3+1)].Mesh.Ask(ctx, old.to, &old.Request)
-	r.must(err)
+	reply, err := r.Running[int(old.to%3+1)].Mesh.Ask(ctx, old.to, &old.Request)
+	r.Must(err)
 	r.capture.add("call 9110 large metadata position wait '{}' -> " + describeReply(reply))
 }

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"cmp"
@@ -29,8 +29,8 @@ func backupAccess(sampleNames) []accessCase {
 
 func (r *tour) visitBackups() {
 	r.ask(&wire.ExportCatalog{}, nil) // it has salts and times
-	backup, err := metadata.ReadBackup(r.running[1].Catalog().Backup())
-	r.must(err)
+	backup, err := metadata.ReadBackup(r.Running[1].Catalog().Backup())
+	r.Must(err)
 	var export wire.PolledMessages
 	r.ask(&wire.ExportMessages{StreamID: 1, Offset: 1, MaxBytes: 1, Packed: true, Gaps: true}, &export, "Records")
 	r.askTwice(&wire.DeleteUser{User: wire.Name("bob")}, nil)
@@ -52,7 +52,7 @@ func (r *tour) visitBackups() {
 
 func restoreLosses() []lossCase {
 	backUpAndDelete := lossSteps(createLossUser, createLossQueue, func(r *lossRig, c *client.Client) (err error) {
-		r.backup, err = metadata.ReadBackup(r.running[1].Catalog().Backup())
+		r.backup, err = metadata.ReadBackup(r.Running[1].Catalog().Backup())
 		if polled, err := c.ExportMessages(r.ctx, wire.ExportMessages{MaxBytes: 1 << 20}); err == nil {
 			r.records = polled.Records
 		}

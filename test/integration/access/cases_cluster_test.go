@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"errors"
@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -71,8 +72,8 @@ func (r *tour) visitCluster() {
 // visitLostNode loses the only replicas of two topics.
 func (r *tour) visitLostNode() {
 	s, doomed := tourStream, fmt.Sprint("n", doomedMachine)
-	r.startNode(doomedMachine, joining(1))
-	r.awaitReady()
+	r.startNode(doomedMachine, fleet.Joining(1))
+	r.AwaitReady()
 	for _, topic := range []string{"a", "b"} {
 		r.configure(topic, 1)
 		r.assign(r.groupOf(topic), 0)
@@ -84,7 +85,7 @@ func (r *tour) visitLostNode() {
 	r.askInVain(discard, new(wire.PlacementChange))
 	r.askInVain(recovery, new(wire.PartitionRecovery))
 	r.askInVain(&wire.DiscardPartition{Stream: wire.Name("kafka"), Topic: wire.Name("__consumer_offsets")}, new(wire.PlacementChange))
-	r.kill(doomedMachine)
+	r.Kill(doomedMachine)
 	time.Sleep(5 * time.Second) // the others time it out
 	r.askInVain(&wire.DeleteRecords{Name: "s.a"}, new(wire.DeletedRecords))
 	r.askInVain(&wire.RemoveNode{Name: doomed, Dead: true}, new(wire.PlacementChange))
@@ -99,7 +100,7 @@ func clusterLosses() []lossCase {
 		return func(r *lossRig, c *client.Client) error {
 			_, err := c.EnsureTopic(r.ctx, "s", "single", client.TopicConfig{ReplicationFactor: 1})
 			for ; err == nil; time.Sleep(100 * time.Millisecond) {
-				_, t := r.running[1].Catalog().Topic(wire.Name("s"), wire.Name("single"))
+				_, t := r.Running[1].Catalog().Topic(wire.Name("s"), wire.Name("single"))
 				if p := t.Partitions[0]; p.Moving() {
 					continue
 				} else if from := fmt.Sprint("n", p.Members[0]+1); from != to {
@@ -114,11 +115,11 @@ func clusterLosses() []lossCase {
 	transfer := func(to string) lossStep {
 		return func(r *lossRig, c *client.Client) error {
 			q := wire.TransferLeader{Kind: wire.TransferPartition, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: to}
-			return errorOnly(c.TransferLeader(r.ctx, q))
+			return fleet.ErrorOnly(c.TransferLeader(r.ctx, q))
 		}
 	}
 	killSecond := func(r *lossRig, _ *client.Client) error {
-		r.kill(2)
+		r.Kill(2)
 		time.Sleep(5 * time.Second) // the others time it out
 		return nil
 	}
@@ -130,7 +131,7 @@ func clusterLosses() []lossCase {
 			run: func(r *lossRig, c *client.Client) error { return c.DiscardPartition(r.ctx, "s", "single", 0) }},
 		{code: wire.CodeRecoverPartition, nodes: 3, unobserved: true, prepare: lossSteps(place("n2"), killSecond),
 			run: func(r *lossRig, c *client.Client) error {
-				return errorOnly(c.RecoverPartition(r.ctx, "s", "single", 0, client.RecoverOptions{Force: true}))
+				return fleet.ErrorOnly(c.RecoverPartition(r.ctx, "s", "single", 0, client.RecoverOptions{Force: true}))
 			}},
 		{code: wire.CodeRemoveNode, effect: command.Idempotent, nodes: 4, run: func(r *lossRig, c *client.Client) error {
 			err := c.RemoveNode(r.ctx, wire.RemoveNode{Name: "n4"})
@@ -140,7 +141,7 @@ func clusterLosses() []lossCase {
 			return err
 		}},
 		{code: wire.CodeStartScrub, call: cluster.CodeScrub, effect: command.Idempotent, run: func(r *lossRig, c *client.Client) error {
-			return errorOnly(c.StartScrub(r.ctx, client.ScrubOptions{}))
+			return fleet.ErrorOnly(c.StartScrub(r.ctx, client.ScrubOptions{}))
 		}},
 	}
 }

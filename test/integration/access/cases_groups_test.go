@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -84,18 +85,18 @@ func (r *tour) visitGroups() {
 	r.ask(&wire.DescribeKafkaGroups{Name: "k"}, new(wire.KafkaGroups))
 	r.ask(&wire.SeekKafkaGroup{Name: "k", To: wire.SeekEnd}, new(wire.KafkaGroupChange))
 	r.askTwice(&wire.DeleteKafkaGroup{Group: k}, nil)
-	r.operator.must(commit, nil)
+	r.operator.Must(commit, nil)
 	r.askTwice(&wire.RemoveKafkaGroup{Name: "k"}, new(wire.KafkaGroupChange))
 	r.askTwice(&wire.DeleteConsumerOffset{Consumer: who, Stream: s, Topic: t, Partition: p, Ack: wire.AckQuorum}, nil)
 	r.askTwice(&wire.DeleteConsumerGroup{Stream: s, Topic: t, Group: g}, nil)
 
-	r.operator.must(commit, nil)
+	r.operator.Must(commit, nil)
 	member := r.kafka()
-	member.want("join", heartbeatAt(member, "k", "s.t", 0), nil)
+	member.Want("join", fleet.HeartbeatAt(member, "k", "s.t", 0), nil)
 	r.askInVain(commit, nil)
 	r.askInVain(&wire.SeekKafkaGroup{Name: "k", To: wire.SeekEnd}, new(wire.KafkaGroupChange))
 	r.askInVain(&wire.RemoveKafkaGroup{Name: "k"}, new(wire.KafkaGroupChange))
-	member.want("leave", heartbeatAt(member, "k", "s.t", -1), nil)
+	member.Want("leave", fleet.HeartbeatAt(member, "k", "s.t", -1), nil)
 }
 
 var lossConsumer = wire.SingleConsumer(wire.ID(7))
@@ -103,7 +104,7 @@ var lossConsumer = wire.SingleConsumer(wire.ID(7))
 func groupLosses() []lossCase {
 	createGroup := func(name string) lossStep {
 		return func(r *lossRig, c *client.Client) error {
-			return errorOnly(c.CreateConsumerGroup(r.ctx, "s", "t", name))
+			return fleet.ErrorOnly(c.CreateConsumerGroup(r.ctx, "s", "t", name))
 		}
 	}
 	join := func(r *lossRig, c *client.Client) error { return c.JoinConsumerGroup(r.ctx, "s", "t", "joined") }
@@ -114,7 +115,7 @@ func groupLosses() []lossCase {
 		return lossCase{
 			code: wire.CodeSeekKafkaGroup, variant: fmt.Sprint(" ", to), effect: command.Idempotent, call: cluster.CodeKafkaGroup,
 			prepare: commitKafka, run: func(r *lossRig, c *client.Client) error {
-				return errorOnly(c.SeekKafkaGroup(r.ctx, wire.SeekKafkaGroup{Name: "k", To: to, Value: value}))
+				return fleet.ErrorOnly(c.SeekKafkaGroup(r.ctx, wire.SeekKafkaGroup{Name: "k", To: to, Value: value}))
 			},
 		}
 	}
@@ -130,7 +131,7 @@ func groupLosses() []lossCase {
 			}),
 		[]lossCase{
 			{code: wire.CodePollMessages, call: wire.CodePollMessages, run: func(r *lossRig, c *client.Client) error {
-				return errorOnly(c.Poll(r.ctx, client.PollRequest{Stream: "s", Topic: "t", Consumer: lossConsumer, AutoCommit: true}))
+				return fleet.ErrorOnly(c.Poll(r.ctx, client.PollRequest{Stream: "s", Topic: "t", Consumer: lossConsumer, AutoCommit: true}))
 			}},
 			{code: wire.CodeJoinConsumerGroup, effect: command.Idempotent, prepare: createGroup("joined"), run: join},
 			{code: wire.CodeLeaveConsumerGroup, effect: command.Idempotent, prepare: createGroup("joined"),

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -27,28 +28,28 @@ func mirrorAccess(n sampleNames) []accessCase {
 
 func (r *tour) visitMirrors() {
 	control := func(a wire.MirrorAction) *wire.ControlMirror { return &wire.ControlMirror{Name: "m", Action: a} }
-	create, verify := &wire.PutMirror{Create: true, Settings: mirrorSettings()}, &wire.VerifyMirror{Name: "m", Topic: "t"}
+	create, verify := &wire.PutMirror{Create: true, Settings: fleet.MirrorSettings()}, &wire.VerifyMirror{Name: "m", Topic: "t"}
 	r.askInVain(&wire.GetMirrors{Name: "m"}, new(wire.Mirrors))
 	r.askInVain(verify, new(wire.VerifiedMirror))
-	unusable := mirrorSettings(func(s *wire.MirrorSettings) { s.Profile = "none" })
+	unusable := fleet.MirrorSettings(func(s *wire.MirrorSettings) { s.Profile = "none" })
 	r.askInVain(&wire.PutMirror{Create: true, Settings: unusable}, new(wire.Mirrors))
 
-	m := newGroupMirror(r.mirrorFixture)
-	r.start(sourceMachine, withKafka)
-	m.source = newRawKafka(r.fleet, sourceMachine)
+	m := fleet.NewGroupMirror(r.MirrorFixture)
+	r.Start(fleet.SourceMachine, fleet.WithKafka)
+	m.Source = fleet.NewRawKafka(r.Fleet, fleet.SourceMachine)
 	for range 3 {
-		m.source.want("produce", m.source.append("t", 0), nil)
+		m.Source.Want("produce", m.Source.Append("t", 0), nil)
 	}
-	m.commitAt(sourceMachine, "moved", "t", 2)
-	r.must(r.connect(sourceMachine).StoreConsumerOffset(r.ctx, wire.SingleConsumer(wire.ID(7)), "kafka", "t", 0, 1))
-	m.source.want("join", heartbeatAt(m.source, "moved", "t", 0), nil)
+	m.CommitAt(fleet.SourceMachine, "moved", "t", 2)
+	r.Must(r.Connect(fleet.SourceMachine).StoreConsumerOffset(r.ctx, wire.SingleConsumer(wire.ID(7)), "kafka", "t", 0, 1))
+	m.Source.Want("join", fleet.HeartbeatAt(m.Source, "moved", "t", 0), nil)
 	r.holdWholeGroup(m)
 	r.askTwice(create, new(wire.Mirrors))
-	r.awaitSynced("t")
+	r.AwaitSynced("t")
 	r.arrange()
-	r.awaitSynced("t")
-	m.awaitRound()
-	m.wantHeld("moved", "t")
+	r.AwaitSynced("t")
+	m.AwaitRound()
+	m.WantHeld("moved", "t")
 	r.ask(&wire.GetMirrors{}, new(wire.Mirrors))
 	r.ask(verify, new(wire.VerifiedMirror))
 	r.askInVain(control(wire.MirrorPromote), new(wire.Mirrors))
@@ -56,30 +57,31 @@ func (r *tour) visitMirrors() {
 	r.ask(control(wire.MirrorResume), new(wire.Mirrors))
 	r.ask(control(wire.MirrorFailover), new(wire.Mirrors))
 	r.askTwice(control(wire.MirrorDelete), new(wire.Mirrors))
-	r.stop(sourceMachine)
+	r.Stop(fleet.SourceMachine)
 }
 
 // holdWholeGroup joins without topics while a mirror has none, which needs the handover of the whole group.
-func (r *tour) holdWholeGroup(m *groupMirror) {
-	r.create(func(s *wire.MirrorSettings) { s.Topics = "none" })
+func (r *tour) holdWholeGroup(m *fleet.GroupMirror) {
+	r.Create(func(s *wire.MirrorSettings) { s.Topics = "none" })
 	r.arrange()
 	req := &kmsg.JoinGroupRequest{
 		Version: 5, Group: "moved", ProtocolType: "consumer", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: new(kmsg.ConsumerMemberMetadata).AppendTo(nil)}},
 	}
 	code := func(r *kmsg.JoinGroupResponse) int16 { return r.ErrorCode }
-	m.target.want("join", code(routed(m.target, m.target.coordinator(groupKey, req.Group), req, code)), kerr.CoordinatorLoadInProgress)
-	r.must(r.admin.DeleteMirror(r.ctx, "m"))
+	m.Target.Want("join", code(fleet.Routed(m.Target, m.Target.Coordinator(fleet.GroupKey, req.Group), req, code)),
+		kerr.CoordinatorLoadInProgress)
+	r.Must(r.Admin.DeleteMirror(r.ctx, "m"))
 }
 
 func mirrorLosses() []lossCase {
 	source := func(r *lossRig, _ *client.Client) error {
-		r.kafkaOptions(1) // a mirror uses franz-go, and needs its build tag
-		r.startWhippetSource()
+		r.KafkaOptions(1) // a mirror uses franz-go, and needs its build tag
+		r.StartWhippetSource()
 		return nil
 	}
 	settings := func(topics string) wire.MirrorSettings {
-		return mirrorSettings(func(s *wire.MirrorSettings) { s.Topics = topics })
+		return fleet.MirrorSettings(func(s *wire.MirrorSettings) { s.Topics = topics })
 	}
 	create := func(r *lossRig, c *client.Client) error { return c.CreateMirror(r.ctx, settings("none")) }
 	update := func(topics string) lossStep {
@@ -93,8 +95,8 @@ func mirrorLosses() []lossCase {
 	idle := lossSteps(source, create)
 	copying := lossSteps(source, func(r *lossRig, _ *client.Client) error {
 		r.leadOnFirstNode() // a new supervisor would begin its checks again
-		r.create()
-		r.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
+		r.Create()
+		r.AwaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
 		return nil
 	})
 	return []lossCase{
@@ -105,10 +107,10 @@ func mirrorLosses() []lossCase {
 		{code: wire.CodeControlMirror, variant: " resume", prepare: lossSteps(idle, pause), run: resume, meanwhile: pause},
 		{code: wire.CodeControlMirror, variant: " promote", effect: command.Idempotent, call: cluster.CodeMirrorPromote, prepare: copying,
 			run: func(r *lossRig, c *client.Client) error {
-				r.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-				return errorOnly(c.PromoteMirror(r.ctx, "m", client.PromoteMirrorOptions{}))
+				r.AwaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
+				return fleet.ErrorOnly(c.PromoteMirror(r.ctx, "m", client.PromoteMirrorOptions{}))
 			}},
 		{code: wire.CodeControlMirror, variant: " failover", effect: command.Idempotent, call: cluster.CodeMirrorPromote, prepare: copying,
-			run: func(r *lossRig, c *client.Client) error { return errorOnly(c.FailOverMirror(r.ctx, "m")) }},
+			run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.FailOverMirror(r.ctx, "m")) }},
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"time"
@@ -39,10 +39,10 @@ func (r *tour) visitQueues() {
 	r.ask(&wire.ExportQueueProgress{StreamID: 1, Queue: "q"}, &export)
 	r.ask(&wire.RestoreQueueProgress{StreamID: 1, Queue: "q", Progress: export.Progress}, new(wire.Queues))
 	r.askInVain(&wire.RestoreQueueProgress{StreamID: 1, Queue: "q", Progress: []byte{0xff}}, new(wire.Queues))
-	worker := r.admin.Queue("s", "t", "q")
+	worker := r.Admin.Queue("s", "t", "q")
 	jobs, err := worker.Receive(r.ctx, 3, time.Second)
-	r.must(err)
-	r.must(worker.Acknowledge(r.ctx, jobs[0].Accept()))
+	r.Must(err)
+	r.Must(worker.Acknowledge(r.ctx, jobs[0].Accept()))
 	r.ask(&wire.GetQueues{QueueRef: q}, new(wire.Queues))
 }
 

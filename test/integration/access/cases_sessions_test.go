@@ -1,8 +1,9 @@
-package server
+package access
 
 import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,7 +18,7 @@ var sessionCommands = featureCases{
 func sessionAccess(n sampleNames) []accessCase {
 	return []accessCase{
 		{&wire.Ping{}, anyUser, ""},
-		{loginBody(n.caller, "password"), anyUser, ""},
+		{fleet.LoginBody(n.caller, "password"), anyUser, ""},
 		{tokenBody(n.token), anyUser, ""},
 		{&wire.LoginUser{Username: n.caller, Password: "password"}, anyUserGets(wire.ErrInvalidFormat), ""},
 		{&wire.LoginWithPersonalAccessToken{Token: n.token}, anyUserGets(wire.ErrInvalidFormat), ""},

@@ -1,9 +1,10 @@
-package server
+package access
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -84,32 +85,32 @@ type sampleNames struct {
 func defaultSampleNames(t *testing.T, caller string) sampleNames {
 	return sampleNames{
 		stream: wire.Name("s"), topic: wire.Name("t"), group: wire.Name("g"), otherUser: wire.Name("victim"), kafkaTopic: "s.t",
-		batch: batch(t, "x"), caller: caller, token: "none",
+		batch: fleet.Batch(t, "x"), caller: caller, token: "none",
 	}
 }
 
 // resetSampleObjects recreates the topic s/t with the group g, and the user victim.
-func resetSampleObjects(root *raw) {
+func resetSampleObjects(root *fleet.Raw) {
 	s, t := wire.Name("s"), wire.Name("t")
-	root.do(&wire.DeleteStream{Stream: wire.ID(0)})
-	root.must(&wire.CreateStream{Name: "s"}, nil)
-	root.must(&wire.CreateTopic{Stream: s, Name: "t", PartitionsCount: 1}, nil)
-	root.must(&wire.CreateConsumerGroup{Stream: s, Topic: t, Name: "g"}, nil)
-	root.do(&wire.CreateUser{Username: "victim", Password: "password"})
+	root.Do(&wire.DeleteStream{Stream: wire.ID(0)})
+	root.Must(&wire.CreateStream{Name: "s"}, nil)
+	root.Must(&wire.CreateTopic{Stream: s, Name: "t", PartitionsCount: 1}, nil)
+	root.Must(&wire.CreateConsumerGroup{Stream: s, Topic: t, Name: "g"}, nil)
+	root.Do(&wire.CreateUser{Username: "victim", Password: "password"})
 }
 
-func ownAttachment(r *raw) wire.Attachment {
-	return wire.Attachment{ClientID: r.client, Session: r.session}
+func ownAttachment(r *fleet.Raw) wire.Attachment {
+	return wire.Attachment{ClientID: r.Client, Session: r.Session}
 }
 
 // connectionFor returns the connection on which a user sends a sample. Polls on the primary are authorized only after an attachment.
-func connectionFor(r *raw, q wire.Request, user string) *raw {
+func connectionFor(r *fleet.Raw, q wire.Request, user string) *fleet.Raw {
 	if code := q.Code(); code != wire.CodePollMessagesOnPrimary && code != wire.CodeAwaitMessagesOnPrimary {
 		return r
 	}
-	attached := dialAt(r.t, r.addr)
-	attached.login(user, "password")
-	attached.must(&wire.AttachConsumerSession{Attachment: ownAttachment(r)}, nil)
+	attached := fleet.DialAt(r.T, r.Addr)
+	attached.Login(user, "password")
+	attached.Must(&wire.AttachConsumerSession{Attachment: ownAttachment(r)}, nil)
 	return attached
 }
 

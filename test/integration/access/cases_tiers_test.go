@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -31,9 +32,9 @@ func tierAccess(n sampleNames) []accessCase {
 }
 
 func (r *tour) awaitTier(topic string, localStart, uploadedEnd uint64) {
-	r.t.Helper()
-	r.await("the upload", func() bool {
-		t, err := r.admin.TieredTopic(r.ctx, "s", topic)
+	r.T.Helper()
+	r.Await("the upload", func() bool {
+		t, err := r.Admin.TieredTopic(r.ctx, "s", topic)
 		return err == nil && t.Partitions[0].LocalStart == localStart && t.Partitions[0].UploadedEnd == uploadedEnd
 	})
 }
@@ -54,8 +55,8 @@ func (r *tour) visitTiers() {
 	r.ask(&wire.GetObjectStore{CountUnreferenced: true}, new(wire.ObjectStore))
 	r.ask(&wire.ClaimObjectStore{}, new(wire.ClaimedObjectStore))
 
-	plan, err := r.running[1].Catalog().PlanImport("s", "imported", 1, 1)
-	r.must(err)
+	plan, err := r.Running[1].Catalog().PlanImport("s", "imported", 1, 1)
+	r.Must(err)
 	stream, topic := plan.StreamByID(1), slices.Collect(plan.Topics())[0]
 	topic.Partitions[0].First = 2
 	r.ask(&wire.RestoreTopic{Entry: (&metadata.RestoreTopic{Stream: *stream, Topic: topic}).Append(nil)}, nil)
@@ -69,12 +70,12 @@ func (r *tour) visitTiers() {
 
 func tierLosses() []lossCase {
 	createTiered := func(r *lossRig, c *client.Client) error {
-		return errorOnly(c.CreateTopic(r.ctx, "s", "tiered", client.TopicConfig{Tiered: true}))
+		return fleet.ErrorOnly(c.CreateTopic(r.ctx, "s", "tiered", client.TopicConfig{Tiered: true}))
 	}
 	return []lossCase{
 		{code: wire.CodeClaimObjectStore, call: cluster.CodeClaimStore, unobserved: true, prepare: createTiered,
 			run: func(r *lossRig, c *client.Client) error {
-				return errorOnly(c.ClaimObjectStore(r.ctx, client.ClaimOptions{}))
+				return fleet.ErrorOnly(c.ClaimObjectStore(r.ctx, client.ClaimOptions{}))
 			}},
 		importLoss(),
 		giveUpLoss(),
@@ -85,7 +86,7 @@ func tierLosses() []lossCase {
 func importLoss() lossCase {
 	return lossCase{code: wire.CodeImportObjects, effect: command.Idempotent, call: cluster.CodeQuery, unobserved: true,
 		prepare: func(r *lossRig, c *client.Client) error {
-			cat, err := r.running[1].Catalog().PlanImport("s", "imported", 1, 1)
+			cat, err := r.Running[1].Catalog().PlanImport("s", "imported", 1, 1)
 			for t := range cat.Topics() {
 				t.Partitions[0].First = 2
 				err = cmp.Or(err, c.RestoreTopic(r.ctx, (&metadata.RestoreTopic{Stream: *cat.StreamByID(t.Stream), Topic: t}).Append(nil)))
@@ -93,7 +94,7 @@ func importLoss() lossCase {
 			return err
 		},
 		run: func(r *lossRig, c *client.Client) error {
-			t, run := r.running[1].Catalog().KafkaTopic("s.imported"), tier.Run{Objects: []tier.Object{{Next: 2}}}
+			t, run := r.Running[1].Catalog().KafkaTopic("s.imported"), tier.Run{Objects: []tier.Object{{Next: 2}}}
 			return c.ImportObjects(r.ctx, wire.ImportObjects{StreamID: t.Stream, TopicID: t.ID, Objects: partition.AppendRun(nil, run)})
 		}}
 }
@@ -103,7 +104,7 @@ func giveUpLoss() lossCase {
 	return lossCase{code: wire.CodeGiveUpObject, effect: command.Idempotent, call: cluster.CodeCommitGiveUp, unobserved: true,
 		prepare: lossSteps(importLoss().prepare, importLoss().run),
 		run: func(r *lossRig, c *client.Client) error {
-			name := tier.Name{Group: r.running[1].Catalog().KafkaTopic("s.imported").Partitions[0].Group(), Epoch: tier.ImportEpoch, Next: 2}
+			name := tier.Name{Group: r.Running[1].Catalog().KafkaTopic("s.imported").Partitions[0].Group(), Epoch: tier.ImportEpoch, Next: 2}
 			return c.GiveUpObject(r.ctx, "s", "imported", 0, name.String(), client.GiveUpOptions{})
 		}}
 }

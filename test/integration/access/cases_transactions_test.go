@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,9 +37,9 @@ func transactionAccess(n sampleNames) []accessCase {
 
 // openTransaction leaves a record in s/t uncommitted.
 func (r *tour) openTransaction(id string) {
-	p := r.kafka().producer(id)
-	p.topic = "s.t"
-	p.want("produce", p.produce(12, 0, 0, "open"), nil)
+	p := r.kafka().Producer(id)
+	p.Topic = "s.t"
+	p.Want("produce", p.Produce(12, 0, 0, "open"), nil)
 }
 
 func (r *tour) visitTransactions() {
@@ -80,8 +81,8 @@ func transactionLosses() []lossCase {
 		return nil
 	}
 	leaveOpen := func(r *lossRig, _ *client.Client) error {
-		p := newRawKafka(r.fleet, 1).producer("id")
-		p.want("add", p.add(3, 0), nil)
+		p := fleet.NewRawKafka(r.Fleet, 1).Producer("id")
+		p.Want("add", p.Add(3, 0), nil)
 		return nil
 	}
 	describe := func(r *lossRig, c *client.Client) error {

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"errors"
@@ -7,6 +7,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -86,7 +87,7 @@ func (r *tour) visitUsers() {
 }
 
 func createLossUser(r *lossRig, c *client.Client) error {
-	return errorOnly(c.CreateUser(r.ctx, wire.CreateUser{Username: "bob", Password: "first", Status: wire.UserActive}))
+	return fleet.ErrorOnly(c.CreateUser(r.ctx, wire.CreateUser{Username: "bob", Password: "first", Status: wire.UserActive}))
 }
 
 func userLosses() []lossCase {
@@ -100,7 +101,7 @@ func userLosses() []lossCase {
 		return func(r *lossRig, c *client.Client) error { return c.ChangePassword(r.ctx, "bob", from, to) }
 	}
 	issue := func(name string) lossStep {
-		return func(r *lossRig, c *client.Client) error { return errorOnly(c.CreateToken(r.ctx, name, 0)) }
+		return func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.CreateToken(r.ctx, name, 0)) }
 	}
 	limit := func(rate float64) lossStep {
 		return func(r *lossRig, c *client.Client) error {
@@ -125,8 +126,8 @@ func userLosses() []lossCase {
 			},
 			func(r *lossRig, c *client.Client) error { return c.DeleteToken(r.ctx, "token") }),
 		opposites(command.Once, wire.CodeCreateACLs, wire.CodeDeleteACLs,
-			func(r *lossRig, c *client.Client) error { return errorOnly(c.CreateACLs(r.ctx, grant)) },
-			func(r *lossRig, c *client.Client) error { return errorOnly(c.DeleteACLs(r.ctx, wire.ACL{})) }),
+			func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.CreateACLs(r.ctx, grant)) },
+			func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.DeleteACLs(r.ctx, wire.ACL{})) }),
 		[]lossCase{
 			{code: wire.CodeUpdateUser, effect: effect, prepare: createLossUser, run: status(wire.UserActive), meanwhile: status(wire.UserInactive)},
 			{code: wire.CodeUpdatePermissions, effect: effect, prepare: createLossUser, run: permit(wire.RootPermissions()), meanwhile: permit(nil)},
@@ -134,6 +135,6 @@ func userLosses() []lossCase {
 				run: password("first", "second"), meanwhile: password("second", "first")},
 			{code: wire.CodeAlterQuotas, run: limit(1000), meanwhile: limit(2000)},
 			{code: wire.CodeDeleteUserTokens, prepare: issue("old"), meanwhile: issue("new"),
-				run: func(r *lossRig, c *client.Client) error { return errorOnly(c.DeleteTokens(r.ctx)) }},
+				run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.DeleteTokens(r.ctx)) }},
 		})
 }

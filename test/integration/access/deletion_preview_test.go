@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -9,14 +9,15 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestPreviewCoversRemotePartitionsAndReportsUnreachableOnes(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundWithKafka()
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.FoundWithKafka()
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "orders", Create: true, PartitionsCount: 3, ReplicationFactor: 1})
 			for p := uint32(0); p < 3 && err == nil; p++ {
 				_, err = c.Send(ctx, "kafka", "orders", wire.PartitionID(p), client.Message{Payload: make([]byte, 900_000)})
@@ -26,7 +27,7 @@ func TestPreviewCoversRemotePartitionsAndReportsUnreachableOnes(t *testing.T) {
 		time.Sleep(time.Second)
 		expect := func(q wire.ConfigureKafkaTopic, texts ...string) {
 			q.Name, q.DryRun, q.Preview = "orders", true, &wire.Preview{}
-			f.with(1, func(ctx context.Context, c *client.Client) error {
+			f.With(1, func(ctx context.Context, c *client.Client) error {
 				reply, err := c.ConfigureKafkaTopic(ctx, q)
 				for _, want := range texts {
 					if err == nil && !strings.Contains(schema.DeletionOf(reply.Deletion, units.Size).Summary, want) {
@@ -40,7 +41,7 @@ func TestPreviewCoversRemotePartitionsAndReportsUnreachableOnes(t *testing.T) {
 		size := wire.ConfigureKafkaTopic{Options: wire.Options{{Key: wire.OptMaxTopicSize, Value: wire.Uint64Value(2e6)}}}
 		expect(age, "deletes 3 of 3 records")
 		expect(size, "deletes 1 of 3 records", "empties 1 partition")
-		f.stop(3)
+		f.Stop(3)
 		expect(age, "deletes at least 2 records", "unknown in 1 partition")
 		expect(size, "unknown in 1 partition")
 	})

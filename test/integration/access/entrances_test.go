@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"maps"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testalloc"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -49,17 +50,17 @@ type entrance struct {
 
 func TestEveryEntranceRefusesAUserOnACutOffNode(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		startFaultRig(f)
-		app, token := dial(t, f.running[1]), wire.RawToken{}
-		app.login("app", "password")
-		app.must(&wire.CreatePersonalAccessToken{Name: "first"}, &token)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		fleet.StartFaultRig(f)
+		app, token := fleet.Dial(t, f.Running[1]), wire.RawToken{}
+		app.Login("app", "password")
+		app.Must(&wire.CreatePersonalAccessToken{Name: "first"}, &token)
 		all := slices.Concat(commandEntrances(f, token.Token), entrances012(f), kafkaEntrances(f), httpEntrances(f, token.Token))
-		f.settle()
+		f.Settle()
 		// With this fault the node still reaches its peers, so a request that is admitted does not fail for lack of a quorum.
-		defer f.fill(3, metadataPath)()
-		app.must(&wire.CreateStream{Name: "missed"}, nil)
-		f.await("the node to notice", f.running[3].cutOff)
+		defer f.Fill(3, fleet.MetadataDir)()
+		app.Must(&wire.CreateStream{Name: "missed"}, nil)
+		f.Await("the node to notice", f.Running[3].CutOff)
 		time.Sleep(2 * time.Second) // virtual; the readiness is cached
 
 		unvisited := maps.Clone(openEntrances)
@@ -75,17 +76,17 @@ func TestEveryEntranceRefusesAUserOnACutOffNode(t *testing.T) {
 	})
 }
 
-func commandEntrances(f *fleet, token string) (all []entrance) {
-	names := defaultSampleNames(f.t, "app")
+func commandEntrances(f *fleet.Fleet, token string) (all []entrance) {
+	names := defaultSampleNames(f.T, "app")
 	names.token = token
 	for _, sample := range accessCases(names) {
-		c, q := dial(f.t, f.running[3]), sample.request
-		c.login("app", "password")
-		c.capabilities(0)
-		all = append(all, entrance{q.Code().String(), func() bool { return c.do(q).code() == wire.ErrTransientNotAccepted }})
+		c, q := fleet.Dial(f.T, f.Running[3]), sample.request
+		c.Login("app", "password")
+		c.Capabilities(0)
+		all = append(all, entrance{q.Code().String(), func() bool { return c.Do(q).Code() == wire.ErrTransientNotAccepted }})
 	}
 	return append(all, entrance{"health probe", func() bool {
-		return !f.dialFrames(3).do(healthProbe{&wire.GetClusterInfo{Health: true}}).ok()
+		return !f.DialFrames(3).Do(healthProbe{&wire.GetClusterInfo{Health: true}}).Ok()
 	}})
 }
 
@@ -93,47 +94,47 @@ func commandEntrances(f *fleet, token string) (all []entrance) {
 type healthProbe struct{ *wire.GetClusterInfo }
 
 func (p healthProbe) Append(dst []byte) []byte {
-	return loginBody("app", "password").Append(p.GetClusterInfo.Append(dst))
+	return fleet.LoginBody("app", "password").Append(p.GetClusterInfo.Append(dst))
 }
 
 // entrances012 returns the reads that only protocol 0.12 has.
-func entrances012(f *fleet) (all []entrance) {
+func entrances012(f *fleet.Fleet) (all []entrance) {
 	const second, limit = uint64(time.Second / time.Microsecond), uint32(1 << 20)
-	created := f.running[3].Catalog().KafkaTopic("s.t").Partitions[0].Created
+	created := f.Running[3].Catalog().KafkaTopic("s.t").Partitions[0].Created
 	for code, body := range map[wire.Code][]byte{
-		v012.CodeGetPartitionRoute: packFields("\x02\x01s\x02\x01t", uint32(0)),
-		v012.CodePollMessagesDeferred: packFields(fetchAddress, true, uint32(0), "\x01", uint64(0), uint32(1), false,
+		v012.CodeGetPartitionRoute: fleet.PackFields("\x02\x01s\x02\x01t", uint32(0)),
+		v012.CodePollMessagesDeferred: fleet.PackFields(fleet.FetchAddress, true, uint32(0), "\x01", uint64(0), uint32(1), false,
 			second, uint32(1), limit, 5*second),
-		v012.CodeFetchMessages: packFields(fetchAddress, second, 5*second, uint32(1), uint32(1), limit, false,
+		v012.CodeFetchMessages: fleet.PackFields(fleet.FetchAddress, second, 5*second, uint32(1), uint32(1), limit, false,
 			uint32(1), uint32(0), "\x01", uint64(0), limit, created, uint64(0)),
 	} {
-		c := f.dialFrames(3)
-		c.writeBody(wire.OpRegister, 0, []byte("\x02\x30\x00\x00\x03raw\x011"+strings.Repeat("7", 32)+"\x03app\x08password\x00\x00\x00\x00"))
-		c.readLogin()
-		c.incarnation = created
+		c := f.DialFrames(3)
+		c.WriteBody(wire.OpRegister, 0, []byte("\x02\x30\x00\x00\x03raw\x011"+strings.Repeat("7", 32)+"\x03app\x08password\x00\x00\x00\x00"))
+		c.ReadLogin()
+		c.Incarnation = created
 		all = append(all, entrance{"0.12 " + code.String(), func() bool {
-			c.writeBody(wire.OpNonReplicated, code, body)
-			return c.await().status == wire.ErrTransientNotAccepted
+			c.WriteBody(wire.OpNonReplicated, code, body)
+			return c.Await().Status == wire.ErrTransientNotAccepted
 		}})
 	}
 	return all
 }
 
 // kafkaEntrances returns the APIs that the node advertises. A refusal closes the connection, so each is first shown to get a response.
-func kafkaEntrances(f *fleet) (all []entrance) {
-	k := &rawKafka{t: f.t, dial: f.dialer(), login: "\x00app\x00password"}
-	connect := func() *kafkaConn { return k.connect(kafkaAddressOf(3)) }
-	for _, api := range connect().call(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
+func kafkaEntrances(f *fleet.Fleet) (all []entrance) {
+	k := &fleet.RawKafka{T: f.T, Dial: f.Dialer(), Login: "\x00app\x00password"}
+	connect := func() *fleet.KafkaConn { return k.Connect(fleet.KafkaAddressOf(3)) }
+	for _, api := range connect().Call(&kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
 		req := kmsg.RequestForKey(api.ApiKey)
 		req.SetVersion(api.MaxVersion)
 		if produce, ok := req.(*kmsg.ProduceRequest); ok {
 			produce.Acks = -1
 		}
-		connect().call(req)
+		connect().Call(req)
 		c := connect()
 		all = append(all, entrance{"Kafka " + kmsg.NameForKey(api.ApiKey), func() bool {
-			c.send(req)
-			_, err := c.receive(req)
+			c.Send(req)
+			_, err := c.Receive(req)
 			return err != nil && !os.IsTimeout(err)
 		}})
 	}
@@ -141,17 +142,17 @@ func kafkaEntrances(f *fleet) (all []entrance) {
 }
 
 // httpEntrances returns the operations of the OpenAPI document, which the gateway's tests keep complete.
-func httpEntrances(f *fleet, accessToken string) (all []entrance) {
+func httpEntrances(f *fleet.Fleet, accessToken string) (all []entrance) {
 	var api struct{ Paths map[string]map[string]any }
-	text, err := os.ReadFile("../docs/openapi.yaml")
+	text, err := os.ReadFile("../../../docs/openapi.yaml")
 	if err == nil {
 		err = yaml.Unmarshal(text, &api)
 	}
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 	const appLogin = `{"username": "app", "password": "password"}`
-	_, token := f.callHTTP(3, "POST", "/users/login", "", appLogin)
+	_, token := f.CallHTTP(3, "POST", "/users/login", "", appLogin)
 	bodies := map[string]string{
 		"/users/login": appLogin, "/users/refresh-token": `{"token": "` + token + `"}`,
 		"/personal-access-tokens/login": `{"token": "` + accessToken + `"}`,
@@ -161,7 +162,7 @@ func httpEntrances(f *fleet, accessToken string) (all []entrance) {
 		for _, method := range []string{"GET", "POST", "PUT", "PATCH", "DELETE"} {
 			if operations[strings.ToLower(method)] != nil {
 				all = append(all, entrance{method + " " + path, func() bool {
-					status, _ := f.callHTTP(3, method, parameter.ReplaceAllString(path, "0"), token, bodies[path])
+					status, _ := f.CallHTTP(3, method, parameter.ReplaceAllString(path, "0"), token, bodies[path])
 					return status == http.StatusServiceUnavailable
 				}})
 			}
@@ -173,38 +174,38 @@ func httpEntrances(f *fleet, accessToken string) (all []entrance) {
 // The node keeps leading a partition that has no other replica, and root can still produce to it.
 func TestWaitingKafkaFetchesGetNothingAfterAMissedRevocation(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka, defaultFactor("1"))
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, fleet.DefaultFactor("1"))
 		}
-		f.settle()
-		k := newRawKafka(f, 1)
-		leader := int(f.running[1].Catalog().KafkaTopic("t").Partitions[0].Preferred) + 1
+		f.Settle()
+		k := fleet.NewRawKafka(f, 1)
+		leader := int(f.Running[1].Catalog().KafkaTopic("t").Partitions[0].Preferred) + 1
 		others := slices.DeleteFunc([]int{1, 2, 3}, func(i int) bool { return i == leader })
-		root, producer := f.connect(others[0]), login(t, f.running[leader])
-		producer.must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
-		k.login = "\x00app\x00password"
-		consumer, worker := k.connect(kafkaAddressOf(leader)), k.shareConsumer("m")
-		waiting := map[*kafkaConn]kmsg.Request{
-			worker.kafkaConn: worker.request(shareWaiting),
+		root, producer := f.Connect(others[0]), fleet.Login(t, f.Running[leader])
+		producer.Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
+		k.Login = "\x00app\x00password"
+		consumer, worker := k.Connect(fleet.KafkaAddressOf(leader)), k.ShareConsumer("m")
+		waiting := map[*fleet.KafkaConn]kmsg.Request{
+			worker.KafkaConn: worker.Request(fleet.ShareWaiting),
 			consumer: &kmsg.FetchRequest{
 				Version: 4, ReplicaID: -1, MaxWaitMillis: 50_000, MinBytes: 1, MaxBytes: 1 << 20,
 				Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{PartitionMaxBytes: 1 << 20}}}},
 			},
 		}
 		for c, req := range waiting {
-			c.send(req)
+			c.Send(req)
 		}
 		time.Sleep(time.Second) // virtual
-		f.cutLinks(true, leader, others...)
-		defer f.cutLinks(false, leader, others...)
-		f.await("the cut", f.running[leader].cutOff)
+		f.CutLinks(true, leader, others...)
+		defer f.CutLinks(false, leader, others...)
+		f.Await("the cut", f.Running[leader].CutOff)
 		if err := root.DeleteUser(t.Context(), "app"); err != nil {
 			t.Fatal(err)
 		}
-		producer.send(wire.ID(0), wire.ID(0), wire.PartitionID(0), "secret")
+		producer.Send(wire.ID(0), wire.ID(0), wire.PartitionID(0), "secret")
 		for c, req := range waiting {
-			if resp, err := c.receive(req); os.IsTimeout(err) || err == nil && strings.Contains(string(resp.AppendTo(nil)), "secret") {
+			if resp, err := c.Receive(req); os.IsTimeout(err) || err == nil && strings.Contains(string(resp.AppendTo(nil)), "secret") {
 				t.Errorf("%s: got %+v and %v, want an end without the record", kmsg.NameForKey(req.Key()), resp, err)
 			}
 		}
@@ -213,9 +214,9 @@ func TestWaitingKafkaFetchesGetNothingAfterAMissedRevocation(t *testing.T) {
 
 // Root's password takes a shortcut, so the other allocation tests do not cover this part of the admission.
 func TestAdmissionOfAUserDoesNotAllocate(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		if n := testalloc.PerRun(t, 1000, func() { f.running[3].Broker.Standing().Current() }); n != 0 {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		if n := testalloc.PerRun(t, 1000, func() { f.Running[3].Broker.Standing().Current() }); n != 0 {
 			t.Errorf("%v allocations", n)
 		}
 	})

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -11,38 +11,42 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // A node restarts with metadata from before a revocation that it had applied. Until it has caught up, it serves only root and metrics.
 func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		start := func(i int) { f.start(i, founder(i, 3), withKafka, func(c *Config) { c.HTTP.Enabled = true }) }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		start := func(i int) {
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) { c.HTTP.Enabled = true })
+		}
 		for i := 1; i <= 3; i++ {
 			start(i)
 		}
-		f.awaitReady()
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.AwaitReady()
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "tenant", Password: "password", Status: wire.UserActive,
 				Permissions: &wire.Permissions{Global: wire.GlobalPermissions{ReadStreams: true, ReadServers: true}}})
 			return err
 		})
 		const tenantLogin = `{"username": "tenant", "password": "password"}`
-		_, tenant := f.callHTTP(3, "POST", "/users/login", "", tenantLogin)
+		_, tenant := f.CallHTTP(3, "POST", "/users/login", "", tenantLogin)
 
-		f.stop(3)
-		old := f.disks[3].KillClone()
+		f.Stop(3)
+		old := f.Disks[3].KillClone()
 		start(3)
-		f.awaitReady()
-		f.with(3, func(ctx context.Context, c *client.Client) error { return c.UpdatePermissions(ctx, "tenant", nil) })
-		f.createTopic(3)
-		f.stop(3)
-		f.disks[3] = old
-		f.cutLinks(true, 3, 1, 2)
+		f.AwaitReady()
+		f.With(3, func(ctx context.Context, c *client.Client) error { return c.UpdatePermissions(ctx, "tenant", nil) })
+		f.CreateTopic(3)
+		f.Stop(3)
+		f.Disks[3] = old
+		f.CutLinks(true, 3, 1, 2)
 		start(3)
 
-		kafka := f.kafkaClient(3, kgo.SASL(plain.Auth{User: "tenant", Pass: "password"}.AsMechanism()))
+		kafka := f.KafkaClient(3, kgo.SASL(plain.Auth{User: "tenant", Pass: "password"}.AsMechanism()))
 		defer kafka.Close()
 		metadata := func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -53,7 +57,7 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 		if metadata() == nil {
 			t.Error("a Kafka client was served")
 		}
-		_, root := f.callHTTP(3, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
+		_, root := f.CallHTTP(3, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
 		for _, c := range []struct {
 			method, path, token, body string
 			want                      int
@@ -66,14 +70,14 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 			{"GET", "/streams/s/topics/t/consumer-offsets?consumer_id=c", root, "", http.StatusServiceUnavailable},
 			{"GET", "/cluster/info", root, "", http.StatusOK},
 		} {
-			if status, _ := f.callHTTP(3, c.method, c.path, c.token, c.body); status != c.want {
+			if status, _ := f.CallHTTP(3, c.method, c.path, c.token, c.body); status != c.want {
 				t.Errorf("%s %s: status %d, want %d", c.method, c.path, status, c.want)
 			}
 		}
 
-		f.cutLinks(false, 3, 1, 2)
-		f.awaitReady()
-		if status, _ := f.callHTTP(3, "GET", "/streams", tenant, ""); status != http.StatusForbidden {
+		f.CutLinks(false, 3, 1, 2)
+		f.AwaitReady()
+		if status, _ := f.CallHTTP(3, "GET", "/streams", tenant, ""); status != http.StatusForbidden {
 			t.Errorf("after catching up: status %d", status)
 		}
 		if err := metadata(); err != nil {

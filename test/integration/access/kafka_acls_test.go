@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -16,13 +17,13 @@ import (
 // Each node leads one of the partitions, so two of them ask another node for their grants. The ACLs allow only the client's host.
 func TestForwardedGrantHasTheClientsAddress(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) setupOption { return func(o *setup) { o.Kafka = addressedListener{o.Kafka} } }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Option = func(int) fleet.Option { return func(o *fleet.Setup) { o.Kafka = addressedListener{o.Kafka} } }
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka)
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
 		}
-		f.awaitReady()
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.AwaitReady()
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "tenant", Password: "password", Status: wire.UserActive})
 			return err
 		})
@@ -31,13 +32,13 @@ func TestForwardedGrantHasTheClientsAddress(t *testing.T) {
 				Type: kind, Pattern: acl.Literal, Name: "x", Principal: "User:tenant", Host: "127.0.1.3", Operation: acl.All, Permission: acl.Allow,
 			}
 		}
-		root := f.kafkaClient(1)
+		root := f.KafkaClient(1)
 		defer root.Close()
 		created, err := aclprobe.CreateACLs(allow(acl.Topic), allow(acl.TransactionalID)).RequestWith(t.Context(), root)
 		if err != nil || len(aclprobe.Errors(created)) > 0 {
 			t.Fatalf("%+v, %v", created, err)
 		}
-		producer := f.kafkaClient(1, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("x"),
+		producer := f.KafkaClient(1, kgo.TransactionalID("x"), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("x"),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.SASL(plain.Auth{User: "tenant", Pass: "password"}.AsMechanism()))
 		defer producer.Close()
 		if err = producer.BeginTransaction(); err == nil {

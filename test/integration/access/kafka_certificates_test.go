@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"crypto/tls"
@@ -13,7 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/server"
 )
 
 // answersMetadata reports whether a Kafka connection is served.
@@ -29,18 +31,18 @@ func answersMetadata(c net.Conn) bool {
 
 func TestClientCertificatesInACluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		ca := testca.New(t, "ca")
 		own := ca.Issue(pkix.Name{CommonName: "node"})
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka, func(c *Config) {
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) {
 				c.Kafka.TLS.Enabled, c.Kafka.TLS.CertFile, c.Kafka.TLS.KeyFile = true, own.CertFile, own.KeyFile
 				c.Kafka.ClientAuth, c.Kafka.ClientCAFile, c.Kafka.Mechanisms = "required", ca.CertFile, []string{}
 			})
 		}
-		f.settle()
+		f.Settle()
 		connect := func(node int, certificate *testca.Certificate) net.Conn {
-			c, err := f.dialer()(t.Context(), hostOf(node)+":9092")
+			c, err := f.Dialer()(t.Context(), fleet.HostOf(node)+":9092")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,8 +59,8 @@ func TestClientCertificatesInACluster(t *testing.T) {
 				}
 			})
 		}
-		if logins.Wait(); f.running[1].Catalog().UserCount() != 2 {
-			t.Errorf("there are %d users, want root and one more", f.running[1].Catalog().UserCount())
+		if logins.Wait(); f.Running[1].Catalog().UserCount() != 2 {
+			t.Errorf("there are %d users, want root and one more", f.Running[1].Catalog().UserCount())
 		}
 
 		brief := connect(2, ca.Issue(pkix.Name{CommonName: "app"}, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(3 * time.Second) }))
@@ -70,8 +72,8 @@ func TestClientCertificatesInACluster(t *testing.T) {
 			t.Error("a connection outlives its certificate, or ends before it")
 		}
 
-		f.kill(2)
-		f.kill(3)
+		f.Kill(2)
+		f.Kill(3)
 		if !answersMetadata(connect(1, app)) || answersMetadata(connect(1, ca.Issue(pkix.Name{CommonName: "new"}))) {
 			t.Error("without a quorum, exactly the existing users should log in")
 		}

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -18,7 +18,9 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,7 +38,7 @@ const (
 
 // lossRig loses the first reply to an operator's command. The topic s/t has one partition with five messages.
 type lossRig struct {
-	*mirrorFixture
+	*fleet.MirrorFixture
 
 	ctx      context.Context
 	operator *client.Client
@@ -52,35 +54,35 @@ type lossRig struct {
 	backup     *metadata.Catalog
 }
 
-func startLossRig(f *fleet, test lossCase, path lossPath) *lossRig {
-	r := &lossRig{mirrorFixture: &mirrorFixture{fleet: f, size: max(1, test.nodes)}, ctx: f.t.Context(), test: test}
+func startLossRig(f *fleet.Fleet, test lossCase, path lossPath) *lossRig {
+	r := &lossRig{MirrorFixture: &fleet.MirrorFixture{Fleet: f, Size: max(1, test.nodes)}, ctx: f.T.Context(), test: test}
 	r.stateAtLoss = make(chan string, 1)
 	at := 1
 	if path == lostBetweenNodes {
-		r.size, at = max(r.size, 3), forwardingNode
+		r.Size, at = max(r.Size, 3), forwardingNode
 	}
-	newStoreFixture(f)
-	for i := 1; i <= r.size; i++ {
-		role := standalone
-		if r.size > 1 {
-			role = founder(i, r.size)
+	fleet.NewStoreFixture(f)
+	for i := 1; i <= r.Size; i++ {
+		role := fleet.Standalone
+		if r.Size > 1 {
+			role = fleet.Founder(i, r.Size)
 		}
-		f.start(i, role, withKafka, func(c *Config) {
-			c.Mirror.ProfilesDir, c.HTTP.Enabled, c.Cluster.Rebalance = profilesDir, path == lostOverHTTP && i == 1, false
+		f.Start(i, role, fleet.WithKafka, func(c *server.Config) {
+			c.Mirror.ProfilesDir, c.HTTP.Enabled, c.Cluster.Rebalance = fleet.ProfilesDir, path == lostOverHTTP && i == 1, false
 		})
-		r.writeProfile(i, sourceProfile)
+		r.WriteProfile(i, fleet.SourceProfile)
 	}
-	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
-	r.admin = f.connect(1, client.WithRouting(false))
-	r.must(r.sendFive())
-	r.operator = f.connect(at, client.WithRouting(path == lostOverTCP), client.WithDialer(r.lossyDialer(path)))
-	r.must(r.operator.UpdateStream(r.ctx, "s", "s")) // its session has a request number to remember, or to forget
+	f.Await("a ready cluster", func() bool { return f.Running[1].CheckReady() == nil })
+	r.Admin = f.Connect(1, client.WithRouting(false))
+	r.Must(r.sendFive())
+	r.operator = f.Connect(at, client.WithRouting(path == lostOverTCP), client.WithDialer(r.lossyDialer(path)))
+	r.Must(r.operator.UpdateStream(r.ctx, "s", "s")) // its session has a request number to remember, or to forget
 	if test.prepare != nil {
-		r.must(test.prepare(r, r.admin))
+		r.Must(test.prepare(r, r.Admin))
 	}
 	if path == lostBetweenNodes {
 		r.leadOnFirstNode()
-		for i, s := range f.running {
+		for i, s := range f.Running {
 			s.Mesh.Serve(lossyNode{r, s.Router, i})
 		}
 	}
@@ -88,7 +90,7 @@ func startLossRig(f *fleet, test lossCase, path lossPath) *lossRig {
 }
 
 func (r *lossRig) leadOnFirstNode() {
-	s := r.running[1]
+	s := r.Running[1]
 	groups := []group.ID{group.Metadata}
 	for p := range s.Catalog().Replicated() {
 		if p.Holds(0) {
@@ -98,22 +100,22 @@ func (r *lossRig) leadOnFirstNode() {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
 	for _, id := range groups {
-		r.must(s.Router.TransferPartition(ctx, id, s.Self))
+		r.Must(s.Router.TransferPartition(ctx, id, s.Self))
 	}
 }
 
 // cutReplies delays everything that the nodes send to clients, or ends that.
 func (r *lossRig) cutReplies(on bool) {
-	for i := range r.running {
-		r.net.Cut(hostOf(i), clientsHost, on)
+	for i := range r.Running {
+		r.Net.Cut(fleet.HostOf(i), fleet.ClientsHost, on)
 	}
 }
 
 // sendFive creates the topic if it is missing.
 func (r *lossRig) sendFive() error {
-	_, err := r.admin.EnsureTopic(r.ctx, "s", "t", client.TopicConfig{})
+	_, err := r.Admin.EnsureTopic(r.ctx, "s", "t", client.TopicConfig{})
 	if job := (client.Message{Payload: []byte("job")}); err == nil {
-		_, err = r.admin.Send(r.ctx, "s", "t", wire.PartitionID(0), job, job, job, job, job)
+		_, err = r.Admin.Send(r.ctx, "s", "t", wire.PartitionID(0), job, job, job, job, job)
 	}
 	return err
 }
@@ -123,10 +125,10 @@ func (r *lossRig) interfere() {
 	time.Sleep(100 * time.Millisecond) // in which the session of a broken connection ends
 	var err error
 	if r.test.meanwhile != nil {
-		err = r.test.meanwhile(r, r.admin)
+		err = r.test.meanwhile(r, r.Admin)
 	}
 	if err = errors.Join(err, r.sendFive()); err != nil {
-		r.t.Errorf("the other client: %v", err)
+		r.T.Errorf("the other client: %v", err)
 	}
 	r.stateAtLoss <- r.state()
 }
@@ -138,7 +140,7 @@ func (r *lossRig) state() string {
 		text, unprintable := json.Marshal(v)
 		fmt.Fprintf(&b, "%T %s %v\n", v, text, errors.Join(err, unprintable))
 	}
-	c, cat := r.admin, r.running[1].Catalog()
+	c, cat := r.Admin, r.Running[1].Catalog()
 	for s := range cat.Streams() {
 		add(s.Name, nil)
 		for t := range s.Topics() {
@@ -183,14 +185,14 @@ func (r *lossRig) lossyDialer(path lossPath) simnet.Dialer {
 	return func(ctx context.Context, address string) (conn net.Conn, err error) {
 		due := new(atomic.Bool)
 		dial := func(ctx context.Context, _, address string) (net.Conn, error) {
-			conn, err := r.dialer()(ctx, address)
+			conn, err := r.Dialer()(ctx, address)
 			if err != nil || path == lostBetweenNodes {
 				return conn, err
 			}
 			return &breakingConn{conn, r, due}, nil
 		}
 		if path == lostOverHTTP {
-			conn, err = rest.DialWith(ctx, hostOf(1)+":3000", &http.Transport{DialContext: dial})
+			conn, err = rest.DialWith(ctx, fleet.HostOf(1)+":3000", &http.Transport{DialContext: dial})
 		} else {
 			conn, err = dial(ctx, "tcp", address)
 		}
@@ -262,8 +264,8 @@ func (n lossyNode) Serve(from uint64, req *cluster.Request, answer func(*cluster
 		}
 		go func() {
 			n.r.interfere()
-			n.r.block(forwardingNode, n.machine, true)
-			n.r.block(forwardingNode, n.machine, false)
+			n.r.Block(forwardingNode, n.machine, true)
+			n.r.Block(forwardingNode, n.machine, false)
 			answer(reply)
 		}()
 	})

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"encoding/binary"
@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -69,14 +70,14 @@ func TestLostReplyDoesNoHarm(t *testing.T) {
 				continue
 			}
 			t.Run(fmt.Sprintf("%v%s/%s", test.code, test.variant, path), func(t *testing.T) {
-				inVirtualTime(t, func(_ *testing.T, f *fleet) { startLossRig(f, test, path).loseReply(path) })
+				fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) { startLossRig(f, test, path).loseReply(path) })
 			})
 		}
 	}
 }
 
 func (r *lossRig) loseReply(path lossPath) {
-	t, test := r.t, r.test
+	t, test := r.T, r.test
 	r.armed.Store(true)
 	err := test.run(r, r.operator)
 	r.armed.Store(false)
@@ -109,20 +110,20 @@ func (r *lossRig) loseReply(path lossPath) {
 
 // A node that fails logs nobody out, so the cluster still knows the request, and the client learns its result.
 func TestMetadataChangeSurvivesTheFailureOfItsNode(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		r := startLossRig(f, lossCase{nodes: 3}, lostOverTCP)
 		r.leadOnFirstNode()
-		operator, purged := f.connect(3), make(chan error, 1)
-		r.must(operator.UpdateStream(r.ctx, "s", "s"))
-		f.net.Cut(hostOf(3), clientsHost, true)
+		operator, purged := f.Connect(3), make(chan error, 1)
+		r.Must(operator.UpdateStream(r.ctx, "s", "s"))
+		f.Net.Cut(fleet.HostOf(3), fleet.ClientsHost, true)
 		go func() { purged <- operator.PurgeTopic(r.ctx, "s", "t") }()
-		f.await("the purge", func() bool {
-			topic, err := r.admin.Topic(r.ctx, "s", "t")
+		f.Await("the purge", func() bool {
+			topic, err := r.Admin.Topic(r.ctx, "s", "t")
 			return err == nil && topic.MessagesCount == 0
 		})
-		r.must(r.sendFive())
+		r.Must(r.sendFive())
 		want := r.state()
-		f.kill(3)
+		f.Kill(3)
 		if err, got := <-purged, r.state(); err != nil || got != want {
 			t.Errorf("got %v, and the state:\n%s\nwant:\n%s", err, got, want)
 		}

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -62,44 +63,44 @@ func TestFeatureOutsideTheCore(t *testing.T) {
 		"is not repeated without an effect": {want: wire.ErrTransientNotCommitted, runs: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				const entry, primary = 0, 2
 				var runs atomic.Int32
-				f.option = func(i int) setupOption {
+				f.Option = func(i int) fleet.Option {
 					trimmed := func() {
 						if runs.Add(1); i == primary {
-							f.kill(primary)
+							f.Kill(primary)
 						}
 					}
-					return func(o *setup) {
+					return func(o *fleet.Setup) {
 						o.Extend = func(s machine.Parts) { addTrimFirst(s.Broker, s.Router, s.Machine.Catalog, tt.effect, trimmed) }
 					}
 				}
-				n := startNodes(f, nil)
-				root := n.login(entry)
-				stream, topic := n.topicOn(root, 1)
-				n.move(stream, topic, 0, primary)
-				root.replay(stream, topic, wire.PartitionID(0), "a", "b", "c")
+				n := fleet.StartNodes(f, nil)
+				root := n.Login(entry)
+				stream, topic := n.TopicOn(root, 1)
+				n.Move(stream, topic, 0, primary)
+				root.Replay(stream, topic, wire.PartitionID(0), "a", "b", "c")
 				q := &trimFirst{wire.DeleteSegments{Stream: stream, Topic: topic, SegmentsCount: 3}}
 
-				root.must(&wire.CreateUser{Username: "nobody", Password: "password"}, nil)
-				nobody := dial(t, n.s[entry])
-				nobody.login("nobody", "password")
-				nobody.want(q, wire.ErrUnauthorized)
+				root.Must(&wire.CreateUser{Username: "nobody", Password: "password"}, nil)
+				nobody := fleet.Dial(t, n.S[entry])
+				nobody.Login("nobody", "password")
+				nobody.Want(q, wire.ErrUnauthorized)
 				var reply wire.DeletedRecords
 				for _, node := range []int{entry, primary} {
-					if n.login(node).must(q, &reply); reply.Refusal != (wire.Refusal{Code: wire.ErrInvalidOffset, Reason: "3 are too many"}) {
+					if n.Login(node).Must(q, &reply); reply.Refusal != (wire.Refusal{Code: wire.ErrInvalidOffset, Reason: "3 are too many"}) {
 						t.Errorf("n%d refuses with %+v", node, reply.Refusal)
 					}
 				}
 
 				q.SegmentsCount = 2
-				payload, err := root.do(q).payload()
+				payload, err := root.Do(q).Payload()
 				if !errors.Is(err, tt.want) || err == nil && (reply.Decode(payload) != nil || reply != wire.DeletedRecords{Start: 2}) {
 					t.Errorf("got %+v, %v", reply, err)
 				}
 				time.Sleep(time.Minute) // for a retry in the background
-				if left, _ := root.poll(pollRequest(stream, topic, 0, 0, 10)); len(left) != 1 || runs.Load() != tt.runs {
+				if left, _ := root.Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); len(left) != 1 || runs.Load() != tt.runs {
 					t.Errorf("%q are left after %d runs", left, runs.Load())
 				}
 			})

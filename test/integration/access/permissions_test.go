@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"bytes"
@@ -9,36 +9,37 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // A user without permissions gets the expected status and learns no name. The HTTP gateway has the same test for its routes.
 func TestEveryCommandWithoutPermissions(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone()
-		f.await("the newest cluster version", func() bool { return s.Catalog().Supports(metadata.Feature(metadata.Newest)) })
-		root, id := login(t, s), wire.ID(0)
-		root.must(&wire.CreateStream{Name: "secret-stream"}, nil)
-		root.must(&wire.CreateTopic{Stream: id, Name: "secret-topic", PartitionsCount: 1}, nil)
-		root.must(&wire.CreateConsumerGroup{Stream: id, Topic: id, Name: "secret-group"}, nil)
-		root.send(id, id, wire.PartitionID(0), "secret-message")
-		root.must(&wire.CreatePersonalAccessToken{Name: "secret-token"}, nil)
-		root.must(&wire.CreateUser{Username: "secret-user", Password: "password"}, nil)
-		root.must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
-		alice := dial(t, s)
-		alice.login("alice", "password")
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone()
+		f.Await("the newest cluster version", func() bool { return s.Catalog().Supports(metadata.Feature(metadata.Newest)) })
+		root, id := fleet.Login(t, s), wire.ID(0)
+		root.Must(&wire.CreateStream{Name: "secret-stream"}, nil)
+		root.Must(&wire.CreateTopic{Stream: id, Name: "secret-topic", PartitionsCount: 1}, nil)
+		root.Must(&wire.CreateConsumerGroup{Stream: id, Topic: id, Name: "secret-group"}, nil)
+		root.Send(id, id, wire.PartitionID(0), "secret-message")
+		root.Must(&wire.CreatePersonalAccessToken{Name: "secret-token"}, nil)
+		root.Must(&wire.CreateUser{Username: "secret-user", Password: "password"}, nil)
+		root.Must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
+		alice := fleet.Dial(t, s)
+		alice.Login("alice", "password")
 		var token wire.RawToken
-		alice.must(&wire.CreatePersonalAccessToken{Name: "first"}, &token)
+		alice.Must(&wire.CreatePersonalAccessToken{Name: "first"}, &token)
 
 		for _, c := range accessCases(sampleNames{
 			stream: id, topic: id, group: id, otherUser: wire.Name("secret-user"), kafkaTopic: "secret-stream.secret-topic",
-			batch: batch(t, "x"), caller: "alice", token: token.Token, ownSession: ownAttachment(alice), foreignSession: ownAttachment(root),
+			batch: fleet.Batch(t, "x"), caller: "alice", token: token.Token, ownSession: ownAttachment(alice), foreignSession: ownAttachment(root),
 		}) {
-			conn := dial(t, s) // some samples end or change their session
-			conn.login("alice", "password")
+			conn := fleet.Dial(t, s) // some samples end or change their session
+			conn.Login("alice", "password")
 			q, want := c.request, c.permission.without
-			if a := connectionFor(conn, q, "alice").do(q); a.code() != want || bytes.Contains(a.body, []byte("secret-")) {
-				t.Errorf("%v %+v: code %d with %q, want %d and no names", q.Code(), q, a.code(), a.body, want)
+			if a := connectionFor(conn, q, "alice").Do(q); a.Code() != want || bytes.Contains(a.Body, []byte("secret-")) {
+				t.Errorf("%v %+v: code %d with %q, want %d and no names", q.Code(), q, a.Code(), a.Body, want)
 			}
 		}
 	})
@@ -74,17 +75,17 @@ func TestEveryCommandWithEachPermission(t *testing.T) {
 	if len(flags) != 20 {
 		t.Fatalf("%d flags", len(flags))
 	}
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone()
-		root, alice := login(t, s), dial(t, s)
-		root.must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
-		alice.login("alice", "password")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone()
+		root, alice := fleet.Login(t, s), fleet.Dial(t, s)
+		root.Must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
+		alice.Login("alice", "password")
 		reset := func(flag singleFlag) {
-			root.do(&wire.DeleteStream{Stream: wire.ID(1)})
-			root.do(&wire.DeleteUser{User: wire.Name("new")})
-			root.must(&wire.DeleteACLs{Filters: []wire.ACL{{}}}, nil)
+			root.Do(&wire.DeleteStream{Stream: wire.ID(1)})
+			root.Do(&wire.DeleteUser{User: wire.Name("new")})
+			root.Must(&wire.DeleteACLs{Filters: []wire.ACL{{}}}, nil)
 			resetSampleObjects(root)
-			root.must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: flag.permissions}, nil)
+			root.Must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: flag.permissions}, nil)
 		}
 		for _, flag := range flags {
 			reset(flag)
@@ -93,7 +94,7 @@ func TestEveryCommandWithEachPermission(t *testing.T) {
 					continue
 				}
 				q, allowed := c.request, slices.Contains(strings.Fields(c.permission.flags[flag.scope]), flag.name)
-				code := connectionFor(alice, q, "alice").do(q).code()
+				code := connectionFor(alice, q, "alice").Do(q).Code()
 				if (code != wire.ErrUnauthorized) != allowed || code == wire.ErrFeatureUnavailable {
 					t.Errorf("%v %+v with %s at scope %d: code %d, want allowed = %t", q.Code(), q, flag.name, flag.scope, code, allowed)
 				}

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -21,10 +22,10 @@ type pinnedChange struct {
 func createPinTargets(t *testing.T, c *client.Client) {
 	ctx := t.Context()
 	if err := errors.Join(
-		errorOnly(c.CreateStream(ctx, "s")), errorOnly(c.CreateTopic(ctx, "s", "t", client.TopicConfig{})),
-		errorOnly(c.CreateConsumerGroup(ctx, "s", "t", "g")), c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{}),
-		errorOnly(c.CreateUser(ctx, wire.CreateUser{Username: "ann", Password: "secret", Status: wire.UserActive})),
-		errorOnly(c.CreateToken(ctx, "token", 0)),
+		fleet.ErrorOnly(c.CreateStream(ctx, "s")), fleet.ErrorOnly(c.CreateTopic(ctx, "s", "t", client.TopicConfig{})),
+		fleet.ErrorOnly(c.CreateConsumerGroup(ctx, "s", "t", "g")), c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{}),
+		fleet.ErrorOnly(c.CreateUser(ctx, wire.CreateUser{Username: "ann", Password: "secret", Status: wire.UserActive})),
+		fleet.ErrorOnly(c.CreateToken(ctx, "token", 0)),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -38,8 +39,8 @@ func pinnedChanges(c *client.Client) []pinnedChange {
 	topic, kafka, queue := object(wire.ObjectTopic, ""), object(wire.ObjectKafkaTopic, "s.t"), object(wire.ObjectQueue, "q")
 	configure := wire.ConfigureKafkaTopic{Name: "s.t", Configs: []wire.ConfigChange{{Name: "retention.ms", Value: "60000"}}}
 	return []pinnedChange{
-		{"configure", kafka, func(ctx context.Context) error { return errorOnly(c.ConfigureKafkaTopic(ctx, configure)) }},
-		{"trim", kafka, func(ctx context.Context) error { return errorOnly(c.DeleteRecords(ctx, "s.t", 0, 0)) }},
+		{"configure", kafka, func(ctx context.Context) error { return fleet.ErrorOnly(c.ConfigureKafkaTopic(ctx, configure)) }},
+		{"trim", kafka, func(ctx context.Context) error { return fleet.ErrorOnly(c.DeleteRecords(ctx, "s.t", 0, 0)) }},
 		{"rewind", topic, func(ctx context.Context) error {
 			return c.RewindConsumerOffset(ctx, wire.SingleConsumer(wire.ID(1)), "s", "t", 0)
 		}},
@@ -60,17 +61,17 @@ func pinnedChanges(c *client.Client) []pinnedChange {
 	}
 }
 
-func startPinNodes(f *fleet) (*nodes, *client.Client) {
-	n := startNodes(f, nil)
-	eventually(f.t, func() bool { return n.s[0].Catalog().Supports(metadata.PinnedRequests) })
-	f.settle()
-	c := f.connect(1)
-	createPinTargets(f.t, c)
+func startPinNodes(f *fleet.Fleet) (*fleet.Nodes, *client.Client) {
+	n := fleet.StartNodes(f, nil)
+	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().Supports(metadata.PinnedRequests) })
+	f.Settle()
+	c := f.Connect(1)
+	createPinTargets(f.T, c)
 	return n, c
 }
 
 func TestPinnedCommandsSpareASuccessor(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, c := startPinNodes(f)
 		var pinned []context.Context
 		for _, change := range pinnedChanges(c) {
@@ -80,7 +81,7 @@ func TestPinnedCommandsSpareASuccessor(t *testing.T) {
 			}
 			pinned = append(pinned, ctx)
 		}
-		f.settle()
+		f.Settle()
 		createPinTargets(t, c)
 		for i, change := range pinnedChanges(c) {
 			if err := change.run(pinned[i]); !errors.Is(err, wire.ErrStalePin) {
@@ -95,16 +96,16 @@ func TestPinnedCommandsSpareASuccessor(t *testing.T) {
 
 // The client's node may have checked a pin just before it ended, so the node that makes the change has to check it again.
 func TestPinsReachTheLeaders(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, c := startPinNodes(f)
-		pin := n.s[0].Catalog().Pin(0, wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name("s.t")})
-		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), errorOnly(n.s[0].Router.EnsureCoordinators(t.Context()))); err != nil {
+		pin := n.S[0].Catalog().Pin(0, wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name("s.t")})
+		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), fleet.ErrorOnly(n.S[0].Router.EnsureCoordinators(t.Context()))); err != nil {
 			t.Fatal(err)
 		}
-		f.settle()
+		f.Settle()
 		ctx, cancel := context.WithTimeout(metadata.WithPins(t.Context(), pin), time.Minute)
 		defer cancel()
-		for i, s := range n.s {
+		for i, s := range n.S {
 			if res := s.Router.Commit(ctx, &metadata.Command{Operation: metadata.OpReserveProducerIDs}); res.Code() != wire.ErrStalePin {
 				t.Errorf("an entry through node %d: %v", i, res.Err)
 			}
@@ -120,22 +121,22 @@ func TestPinsReachTheLeaders(t *testing.T) {
 }
 
 func TestPinnedFrames(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, _ := startPinNodes(f)
-		r := n.login(n.follower())
+		r := n.Login(n.Follower())
 		var pin wire.Pins
-		r.must(&wire.GetPin{Object: wire.Object{Kind: wire.ObjectStream, Stream: wire.Name("s")}}, &pin)
+		r.Must(&wire.GetPin{Object: wire.Object{Kind: wire.ObjectStream, Stream: wire.Name("s")}}, &pin)
 		deletion := func(pins wire.Pins, size int) []byte {
 			var h wire.RequestHeader
-			frame := r.frame(&wire.DeleteStream{Stream: wire.Name("s")})
+			frame := r.Frame(&wire.DeleteStream{Stream: wire.Name("s")})
 			_ = h.DecodeLoose(frame)
 			frame = wire.AppendRequest(nil, h, pins.Append(frame[wire.HeaderSize:]))
 			wire.PutPinsSize(frame, size)
 			return frame
 		}
 		expect := func(what string, frame []byte, want wire.ErrorCode) {
-			r.write(frame)
-			if _, err := r.read().payload(); wire.StatusOf(err) != want {
+			r.Write(frame)
+			if _, err := r.Read().Payload(); wire.StatusOf(err) != want {
 				t.Errorf("%s: got %v, want %v", what, err, want)
 			}
 		}
@@ -150,18 +151,18 @@ func TestPinnedFrames(t *testing.T) {
 }
 
 func TestPinnedDeletionSparesANewKafkaGroup(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, _ := startPinNodes(f)
 		group := wire.KafkaGroupRef{Stream: wire.Name("s"), Topic: wire.Name("t"), Name: "billing"}
 		create := &wire.SetKafkaOffsets{Group: group, Offsets: []wire.KafkaOffset{{}}}
-		r, c := n.login(0), f.connect(0)
-		r.must(create, nil)
+		r, c := n.Login(0), f.Connect(0)
+		r.Must(create, nil)
 		pinned, err := c.Pin(t.Context(), wire.Object{Kind: wire.ObjectKafkaGroup, Name: wire.Name(group.Name)})
 		if err = errors.Join(err, c.RemoveKafkaGroup(pinned, group.Name)); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Second)
-		r.must(create, nil)
+		r.Must(create, nil)
 		for _, err := range []error{c.RemoveKafkaGroup(pinned, group.Name), c.DeleteKafkaGroup(pinned, "s", "t", group.Name)} {
 			if !errors.Is(err, wire.ErrStalePin) {
 				t.Errorf("the deletion of the successor: %v", err)

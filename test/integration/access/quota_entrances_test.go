@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"net/http"
@@ -11,15 +11,17 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestQuotaChargesAPollWithAnOversizedBody(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f, func(c *Config) { c.HTTP.MaxRequestSize = 1000 })
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f, func(c *server.Config) { c.HTTP.MaxRequestSize = 1000 })
 		fill(n, 3)
-		do := n.http("tenant")
-		n.limit(ofTenant, quota.ConsumerByteRate, 1)
+		do := n.HTTP("tenant")
+		n.Limit(fleet.OfTenant, quota.ConsumerByteRate, 1)
 		for _, want := range []int{http.StatusOK, http.StatusTooManyRequests} {
 			if resp, _ := do("GET", "/streams/s/topics/t/messages", strings.Repeat(" ", 1001)); resp.StatusCode != want {
 				t.Errorf("status %d, want %d", resp.StatusCode, want)
@@ -29,52 +31,52 @@ func TestQuotaChargesAPollWithAnOversizedBody(t *testing.T) {
 }
 
 func TestQuotaLimitsAutomaticTopicCreation(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f, func(c *Config) { c.Kafka.AutoCreate = true })
-		n.limit(ofTenant, quota.ControllerMutationRate, 0.01)
-		k := n.rawKafka("tenant")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f, func(c *server.Config) { c.Kafka.AutoCreate = true })
+		n.Limit(fleet.OfTenant, quota.ControllerMutationRate, 0.01)
+		k := n.RawKafka("tenant")
 		ask := func(name string, want *kerr.Error) {
 			t.Helper()
 			req := &kmsg.MetadataRequest{Version: 12, AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}
-			k.want(name, k.at(k.seed).call(req).(*kmsg.MetadataResponse).Topics[0].ErrorCode, want)
+			k.Want(name, k.At(k.Seed).Call(req).(*kmsg.MetadataResponse).Topics[0].ErrorCode, want)
 		}
 		ask("first", nil)
 		ask("second", kerr.LeaderNotAvailable)
 		ask("first", nil)
-		n.limit(ofTenant, quota.ControllerMutationRate, 0)
+		n.Limit(fleet.OfTenant, quota.ControllerMutationRate, 0)
 		ask("second", nil)
 	})
 }
 
 func TestQuotaChargesRefusedSends(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
 		c := frames(n, "tenant")
-		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
+		n.Limit(fleet.OfTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
 		began := time.Now()
 		for range 21 {
-			if reply := c.do(c.sendRequest(99)); reply.ok() {
+			if reply := c.Do(c.SendRequest(99)); reply.Ok() {
 				t.Fatal("a send to a missing partition has succeeded")
 			}
 		}
-		wantTook(t, "21 refused sends", began, 2*time.Second)
+		fleet.WantTook(t, "21 refused sends", began, 2*time.Second)
 	})
 }
 
 func TestQuotaOnRequestsLeavesMemoryToOthers(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		account := &n.running[1].Memory[memory.Requests]
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		account := &n.Running[1].Memory[memory.Requests]
 		account.Size = 4 << 20
-		n.limit(ofTenant, quota.RequestPercentage, 0.0001)
-		frames(n, "tenant").do(&wire.GetMe{})
+		n.Limit(fleet.OfTenant, quota.RequestPercentage, 0.0001)
+		frames(n, "tenant").Do(&wire.GetMe{})
 		batch, _ := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
 		for range 4 {
-			frames(n, "tenant").start(&wire.CommitTransaction{ID: "x", Sends: []wire.TransactionSend{{Batch: batch}}})
+			frames(n, "tenant").Start(&wire.CommitTransaction{ID: "x", Sends: []wire.TransactionSend{{Batch: batch}}})
 			c := frames(n, "tenant")
-			refused := c.sendRequest(99)
+			refused := c.SendRequest(99)
 			refused.Batch = batch
-			c.start(refused)
+			c.Start(refused)
 			time.Sleep(50 * time.Millisecond)
 		}
 		if used := account.Used(); used == 0 || used > account.Size/8+10<<10 {

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"fmt"
@@ -11,19 +11,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // kafkaServes reports whether a user's new connection gets an answer. It stays open.
-func kafkaServes(n *tenants, user string) bool {
-	k := n.rawKafka(user)
-	k.login = ""
-	c := k.connect(k.seed)
+func kafkaServes(n *fleet.Tenants, user string) bool {
+	k := n.RawKafka(user)
+	k.Login = ""
+	c := k.Connect(k.Seed)
 	for _, req := range []kmsg.Request{
 		&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"},
-		&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte(n.rawKafka(user).login)}, &kmsg.MetadataRequest{Version: 12},
+		&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte(n.RawKafka(user).Login)}, &kmsg.MetadataRequest{Version: 12},
 	} {
 		_, _ = c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)) // the read reports a closed connection
-		if _, err := c.receive(req); err != nil {
+		if _, err := c.Receive(req); err != nil {
 			return false
 		}
 	}
@@ -31,22 +32,22 @@ func kafkaServes(n *tenants, user string) bool {
 }
 
 func TestQuotaThrottlesKafkaRequests(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		k := n.rawKafka("tenant")
-		c, other := k.connect(k.seed), k.connect(k.seed)
-		n.limit(quota.Entity{ClientID: quota.Name("raw")}, quota.ProducerByteRate, 10_000)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		k := n.RawKafka("tenant")
+		c, other := k.Connect(k.Seed), k.Connect(k.Seed)
+		n.Limit(quota.Entity{ClientID: quota.Name("raw")}, quota.ProducerByteRate, 10_000)
 		produce := func(version, acks int16) *kmsg.ProduceRequest {
-			records := oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 50_000))
+			records := fleet.OneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 50_000))
 			return &kmsg.ProduceRequest{Version: version, Acks: acks, TimeoutMillis: 1000, Topics: []kmsg.ProduceRequestTopic{
 				{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
 			}}
 		}
-		call := func(what string, c *kafkaConn, req kmsg.Request, took, throttle time.Duration) kmsg.Response {
+		call := func(what string, c *fleet.KafkaConn, req kmsg.Request, took, throttle time.Duration) kmsg.Response {
 			t.Helper()
 			began := time.Now()
-			resp := c.call(req)
-			wantTook(t, what, began, took)
+			resp := c.Call(req)
+			fleet.WantTook(t, what, began, took)
 			if millis, _ := resp.(kmsg.ThrottleResponse).Throttle(); (time.Duration(millis)*time.Millisecond - throttle).Abs() > time.Second/10 {
 				t.Errorf("%s: a throttle time of %d ms, want %v", what, millis, throttle)
 			}
@@ -56,40 +57,41 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 		call("another API", c, &kmsg.MetadataRequest{Version: 12}, 0, 0)
 		call("another connection", other, produce(11, -1), 3*time.Second, 5*time.Second)
 		call("a version before KIP-219", c, produce(5, -1), 5*time.Second, 5*time.Second)
-		c.send(produce(11, 0))
+		c.Send(produce(11, 0))
 		call("after acks=0", c, produce(11, -1), 10*time.Second, 5*time.Second)
 		began := time.Now()
-		if iggy := frames(n, "tenant"); !iggy.do(iggy.sendRequest(1)).ok() {
+		if iggy := frames(n, "tenant"); !iggy.Do(iggy.SendRequest(1)).Ok() {
 			t.Error("Iggy has the empty client id, and should not be throttled")
 		}
-		wantTook(t, "another client id", began, 0)
+		fleet.WantTook(t, "another client id", began, 0)
 
-		n.limit(ofTenant, quota.ConsumerByteRate, 5000)
-		s := &rawSession{kafkaConn: c}
-		fetch := func(positions ...position) *kmsg.FetchRequest {
-			req := s.request(positions...)
+		n.Limit(fleet.OfTenant, quota.ConsumerByteRate, 5000)
+		s := &fleet.RawSession{KafkaConn: c}
+		fetch := func(positions ...fleet.Position) *kmsg.FetchRequest {
+			req := s.Request(positions...)
 			req.MaxBytes = 1 << 20
 			return req
 		}
-		if resp := s.advance(call("one batch", c, fetch(position{"s.t", 0, 0}), 0, 8*time.Second)); summarize(resp) != "0:0-5*" {
-			t.Errorf("the first fetch: %s", summarize(resp))
+		if resp := s.Advance(call("one batch", c, fetch(fleet.Position{"s.t", 0, 0}), 0, 8*time.Second)); fleet.Summarize(resp) != "0:0-5*" {
+			t.Errorf("the first fetch: %s", fleet.Summarize(resp))
 		}
-		id := s.id
-		if resp := s.advance(call("in debt", c, fetch(position{"s.t", 0, 1}), 2*time.Second, 6*time.Second)); len(resp.Topics) > 0 || s.id != id {
-			t.Errorf("in debt: %q in session %d, want nothing in session %d", summarize(resp), s.id, id)
+		id := s.ID
+		if resp := s.Advance(call("in debt", c, fetch(fleet.Position{"s.t", 0, 1}), 2*time.Second, 6*time.Second)); len(resp.Topics) > 0 ||
+			s.ID != id {
+			t.Errorf("in debt: %q in session %d, want nothing in session %d", fleet.Summarize(resp), s.ID, id)
 		}
 		time.Sleep(5 * time.Second)
-		if resp := s.advance(call("after the pause", c, fetch(), time.Second, 10*time.Second)); summarize(resp) != "0:0-5*" {
-			t.Errorf("the session has forgotten the refused request's offset: %q", summarize(resp))
+		if resp := s.Advance(call("after the pause", c, fetch(), time.Second, 10*time.Second)); fleet.Summarize(resp) != "0:0-5*" {
+			t.Errorf("the session has forgotten the refused request's offset: %q", fleet.Summarize(resp))
 		}
 
-		n.limit(ofTenant, quota.RequestPercentage, 0.001)
+		n.Limit(fleet.OfTenant, quota.RequestPercentage, 0.001)
 		call("a request", c, &kmsg.MetadataRequest{Version: 12}, 0, 8*time.Second)
 		call("a heartbeat", c, &kmsg.HeartbeatRequest{Version: 4, Group: "g"}, 0, 0)
-		c.send(&kmsg.MetadataRequest{Version: 12})
+		c.Send(&kmsg.MetadataRequest{Version: 12})
 		time.Sleep(time.Second)
 		began = time.Now()
-		f.stop(1)
+		f.Stop(1)
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("a shutdown with a waiting request took %v", took)
 		}
@@ -97,21 +99,21 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 }
 
 func TestFirstSmallProducePassesADebt(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		n.limit(ofTenant, quota.ProducerByteRate, 10_000)
-		k := n.rawKafka("tenant")
-		produce := func(what string, c *kafkaConn, size int, took time.Duration) (throttleMillis int32) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		n.Limit(fleet.OfTenant, quota.ProducerByteRate, 10_000)
+		k := n.RawKafka("tenant")
+		produce := func(what string, c *fleet.KafkaConn, size int, took time.Duration) (throttleMillis int32) {
 			t.Helper()
-			records, began := oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", size)), time.Now()
-			resp := c.call(&kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
+			records, began := fleet.OneRecordBatch(0, -1, -1, -1, strings.Repeat("x", size)), time.Now()
+			resp := c.Call(&kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 				{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: records}}},
 			}}).(*kmsg.ProduceResponse)
-			k.want(what, resp.Topics[0].Partitions[0].ErrorCode, nil)
-			wantTook(t, what, began, took)
+			k.Want(what, resp.Topics[0].Partitions[0].ErrorCode, nil)
+			fleet.WantTook(t, what, began, took)
 			return resp.ThrottleMillis
 		}
-		worker, job, largerJob := k.connect(k.seed), k.connect(k.seed), k.connect(k.seed)
+		worker, job, largerJob := k.Connect(k.Seed), k.Connect(k.Seed), k.Connect(k.Seed)
 		produce("the backlog", worker, 50_000, 0)
 		produce("the first request", job, 3800, 0)
 		produce("the second request", job, 3800, 3400*time.Millisecond)
@@ -121,9 +123,9 @@ func TestFirstSmallProducePassesADebt(t *testing.T) {
 		}
 		time.Sleep(30 * time.Second)
 		for range 13 {
-			produce("a burst of 5 s", k.connect(k.seed), 3800, 0)
+			produce("a burst of 5 s", k.Connect(k.Seed), 3800, 0)
 		}
-		produce("a first request beyond the burst", k.connect(k.seed), 3800, 25100*time.Millisecond)
+		produce("a first request beyond the burst", k.Connect(k.Seed), 3800, 25100*time.Millisecond)
 	})
 }
 
@@ -142,21 +144,23 @@ func TestProducersThatTimeOutShareTheirQuota(t *testing.T) {
 		"short request.timeout.ms": {7 * time.Second, 7 * time.Second, false, 10_000, 99_000},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				n := startTenants(f)
-				n.limit(ofTenant, quota.ProducerByteRate, tc.rate)
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				n := fleet.StartTenants(f)
+				n.Limit(fleet.OfTenant, quota.ProducerByteRate, tc.rate)
 				req := &kmsg.ProduceRequest{Version: 11, Acks: -1, TimeoutMillis: int32(tc.timeout.Milliseconds()), Topics: []kmsg.ProduceRequestTopic{{
-					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", tc.size))}},
+					Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{
+						{Records: fleet.OneRecordBatch(0, -1, -1, -1, strings.Repeat("x", tc.size))},
+					},
 				}}}
 				var running sync.WaitGroup
 				deadline := time.Now().Add(producers * batchTime)
 				for i := range producers {
 					running.Go(func() {
-						for k := n.rawKafka("tenant"); time.Now().Before(deadline); {
-							c := k.connect(k.seed)
-							c.send(req)
+						for k := n.RawKafka("tenant"); time.Now().Before(deadline); {
+							c := k.Connect(k.Seed)
+							c.Send(req)
 							timeout := time.AfterFunc(tc.patience, func() { _ = c.SetReadDeadline(time.Now()) })
-							_, err := c.receive(req)
+							_, err := c.Receive(req)
 							if timeout.Stop(); err == nil {
 								return
 							} else if tc.closeArrives {
@@ -193,24 +197,24 @@ func quotaEntry(text string) (entry kmsg.AlterClientQuotasRequestEntry) {
 }
 
 func TestQuotaAPIsOfKafka(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		root, tenant := n.rawKafka("iggy"), n.rawKafka("tenant")
-		alter := func(k *rawKafka, validateOnly bool, entries map[string]*kerr.Error) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		root, tenant := n.RawKafka("iggy"), n.RawKafka("tenant")
+		alter := func(k *fleet.RawKafka, validateOnly bool, entries map[string]*kerr.Error) {
 			t.Helper()
 			req := &kmsg.AlterClientQuotasRequest{Version: 1, ValidateOnly: validateOnly}
 			var texts []string
 			for text := range entries {
 				texts, req.Entries = append(texts, text), append(req.Entries, quotaEntry(text))
 			}
-			for i, e := range k.at(k.seed).call(req).(*kmsg.AlterClientQuotasResponse).Entries {
-				k.want(texts[i], e.ErrorCode, entries[texts[i]])
+			for i, e := range k.At(k.Seed).Call(req).(*kmsg.AlterClientQuotasResponse).Entries {
+				k.Want(texts[i], e.ErrorCode, entries[texts[i]])
 			}
 		}
 		type component = kmsg.DescribeClientQuotasRequestComponent
-		describe := func(k *rawKafka, want string, strict bool, components ...component) {
+		describe := func(k *fleet.RawKafka, want string, strict bool, components ...component) {
 			t.Helper()
-			resp := k.at(k.seed).call(&kmsg.DescribeClientQuotasRequest{Strict: strict, Components: components}).(*kmsg.DescribeClientQuotasResponse)
+			resp := k.At(k.Seed).Call(&kmsg.DescribeClientQuotasRequest{Strict: strict, Components: components}).(*kmsg.DescribeClientQuotasResponse)
 			var got []string
 			if resp.ErrorCode != 0 {
 				got = append(got, kerr.TypedErrorForCode(resp.ErrorCode).Message)
@@ -248,7 +252,7 @@ func TestQuotaAPIsOfKafka(t *testing.T) {
 		alter(root, true, entries)
 		describe(root, "", false)
 		alter(root, false, entries)
-		n.limit(quota.Entity{User: quota.Name("hidden")}, quota.ConnectionsMax, 1)
+		n.Limit(quota.Entity{User: quota.Name("hidden")}, quota.ConnectionsMax, 1)
 		const ofA, ofClients = "user=a producer_byte_rate=100 request_percentage=0.5", "user=a client-id consumer_byte_rate=7"
 		describe(root, ofA+" "+ofClients+" ip=10.0.0.1 connection_creation_rate=5", false)
 		anyUser := component{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}
@@ -267,9 +271,9 @@ func TestQuotaAPIsOfKafka(t *testing.T) {
 func TestRetriesKeepTheirPositionInAQuota(t *testing.T) {
 	const producers, round = 12, 12 * 7 * time.Second
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		n.limit(ofTenant, quota.ProducerByteRate, 1000)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		n.Limit(fleet.OfTenant, quota.ProducerByteRate, 1000)
 		var running sync.WaitGroup
 		end := time.Now().Add(3 * round)
 		repeat := func(who string, attempt func() bool) {
@@ -288,22 +292,24 @@ func TestRetriesKeepTheirPositionInAQuota(t *testing.T) {
 		}
 		for i := range producers {
 			req := &kmsg.ProduceRequest{Version: 8 + int16(i%2), Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
-				Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 6800+i))}},
+				Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{
+					{Records: fleet.OneRecordBatch(0, -1, -1, -1, strings.Repeat("x", 6800+i))},
+				},
 			}}}
-			k := n.rawKafka("tenant")
-			c := k.connect(k.seed)
+			k := n.RawKafka("tenant")
+			c := k.Connect(k.Seed)
 			repeat(fmt.Sprint("producer ", i), func() bool {
-				c.send(req)
-				_, err := c.receive(req)
+				c.Send(req)
+				_, err := c.Receive(req)
 				if err != nil {
-					c = k.connect(k.seed)
+					c = k.Connect(k.Seed)
 				}
 				return err == nil
 			})
 		}
 		time.Sleep(time.Second)
-		iggy, do := frames(n, "tenant"), n.http("tenant")
-		repeat("Iggy", func() bool { return iggy.do(iggy.sendRequest(0)).ok() })
+		iggy, do := frames(n, "tenant"), n.HTTP("tenant")
+		repeat("Iggy", func() bool { return iggy.Do(iggy.SendRequest(0)).Ok() })
 		repeat("HTTP", func() bool {
 			resp, _ := do("POST", "/streams/s/topics/t/messages", httpMessage(10))
 			return resp.StatusCode < 300

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -22,6 +22,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -31,30 +32,30 @@ const (
 	tenantMessage = 32 << 10
 )
 
-func kafkaAs(n *tenants, user string, opts ...kgo.Opt) *kgo.Client {
-	c := n.kafkaClient(1, append(opts, kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism()),
+func kafkaAs(n *fleet.Tenants, user string, opts ...kgo.Opt) *kgo.Client {
+	c := n.KafkaClient(1, append(opts, kgo.SASL(plain.Auth{User: user, Pass: user}.AsMechanism()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
-	n.t.Cleanup(c.Close)
+	n.T.Cleanup(c.Close)
 	return c
 }
 
-func tryFrames(n *tenants, user string) (*frameClient, frameReply) {
-	c, login := n.dialFrames(1), rootLogin011()
+func tryFrames(n *fleet.Tenants, user string) (*fleet.FrameClient, fleet.FrameReply) {
+	c, login := n.DialFrames(1), fleet.RootLogin011()
 	login.Username, login.Password = user, user
-	c.write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.id}, login))
-	reply := c.read()
+	c.Write(wire.AppendCommand(nil, wire.RequestHeader{Client: c.ID}, login))
+	reply := c.Read()
 	var session wire.LoginReply
-	if payload, err := wire.SplitResult(reply.body); err == nil && session.Decode(payload) == nil {
-		c.session = session.Session
+	if payload, err := wire.SplitResult(reply.Body); err == nil && session.Decode(payload) == nil {
+		c.Session = session.Session
 	}
 	return c, reply
 }
 
-func frames(n *tenants, user string) *frameClient {
-	n.t.Helper()
+func frames(n *fleet.Tenants, user string) *fleet.FrameClient {
+	n.T.Helper()
 	c, reply := tryFrames(n, user)
-	if c.session == 0 {
-		n.t.Fatalf("login: %v", reply)
+	if c.Session == 0 {
+		n.T.Fatalf("login: %v", reply)
 	}
 	return c
 }
@@ -66,10 +67,10 @@ func numbered(i int) []byte {
 func numberOf(payload []byte) int { return int(binary.BigEndian.Uint64(payload)) }
 
 // fill sends numbered messages as root, to the partitions in turn.
-func fill(n *tenants, count int) {
+func fill(n *fleet.Tenants, count int) {
 	for i := range count {
-		_, err := n.root.Send(n.t.Context(), "s", "t", wire.PartitionID(uint32(i%3)), client.Message{Payload: numbered(i)})
-		n.check(err)
+		_, err := n.Root.Send(n.T.Context(), "s", "t", wire.PartitionID(uint32(i%3)), client.Message{Payload: numbered(i)})
+		n.Check(err)
 	}
 }
 
@@ -78,56 +79,56 @@ func httpMessage(size int) string {
 }
 
 // A tenantLoad works as fast as it can until ctx ends, and adds the bytes that it has moved.
-type tenantLoad func(ctx context.Context, n *tenants, moved *atomic.Int64)
+type tenantLoad func(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64)
 
 func produceWithGo(opts ...client.Option) tenantLoad {
-	return func(ctx context.Context, n *tenants, moved *atomic.Int64) {
+	return func(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
 		// The buffer takes 10 s of the quota, so sends are refused and repeated.
-		p := n.iggy("tenant", opts...).Producer("s", "t", client.WithBatchMessages(1), client.WithMaxBufferedBytes(10*tenantRate),
+		p := n.Iggy("tenant", opts...).Producer("s", "t", client.WithBatchMessages(1), client.WithMaxBufferedBytes(10*tenantRate),
 			client.WithDeliveryTimeout(2*time.Minute))
 		for i := 0; ctx.Err() == nil; i++ {
 			_ = p.Enqueue(ctx, client.Message{Key: []byte{byte(i % 3)}, Payload: numbered(i)}, func(_ client.Confirmation, err error) {
 				if moved.Add(tenantMessage); err != nil {
-					n.t.Errorf("message %d: %v", i, err)
+					n.T.Errorf("message %d: %v", i, err)
 				}
 			})
 		}
-		if err := p.Close(n.t.Context()); err != nil {
-			n.t.Error(err)
+		if err := p.Close(n.T.Context()); err != nil {
+			n.T.Error(err)
 		}
 	}
 }
 
-func produceWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
+func produceWithFranz(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
 	c := kafkaAs(n, "tenant", kgo.MaxBufferedRecords(6), kgo.ProducerBatchMaxBytes(tenantMessage+1000))
 	for i := 0; ctx.Err() == nil; i++ {
-		c.Produce(n.t.Context(), &kgo.Record{Topic: "s.t", Value: numbered(i)}, func(_ *kgo.Record, err error) {
+		c.Produce(n.T.Context(), &kgo.Record{Topic: "s.t", Value: numbered(i)}, func(_ *kgo.Record, err error) {
 			if moved.Add(tenantMessage); err != nil {
-				n.t.Errorf("record %d: %v", i, err)
+				n.T.Errorf("record %d: %v", i, err)
 			}
 		})
 	}
-	if err := c.Flush(n.t.Context()); err != nil {
-		n.t.Error(err)
+	if err := c.Flush(n.T.Context()); err != nil {
+		n.T.Error(err)
 	}
 }
 
-func transactWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
+func transactWithGo(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
 	c := frames(n, "tenant")
 	var reply wire.TransactorReply
-	err := reply.Decode(c.do(&wire.InitTransactor{ID: "id"}).body)
+	err := reply.Decode(c.Do(&wire.InitTransactor{ID: "id"}).Body)
 	for i, producer := 0, reply.Producer; ctx.Err() == nil && err == nil; i++ {
-		send := c.sendRequest(0)
+		send := c.SendRequest(0)
 		send.Batch, _ = wire.BuildBatch(nil, []wire.Message{{Payload: numbered(i)}})
 		var result wire.TransactionResult
 		q := &wire.CommitTransaction{ID: "id", Producer: producer, Sends: []wire.TransactionSend{wire.TransactionSend(*send)}}
-		if err = result.Decode(c.do(q).body); result.Outcome == wire.OutcomeCommitted {
+		if err = result.Decode(c.Do(q).Body); result.Outcome == wire.OutcomeCommitted {
 			moved.Add(tenantMessage)
 		}
 		producer = result.Next
 	}
 	if err != nil {
-		n.t.Error(err)
+		n.T.Error(err)
 	}
 }
 
@@ -143,52 +144,52 @@ func inOrder(t *testing.T, moved *atomic.Int64) func(payload []byte) {
 	}
 }
 
-func consumeWithGo(ctx context.Context, n *tenants, moved *atomic.Int64) {
-	received := inOrder(n.t, moved)
-	for m, err := range n.iggy("tenant").Consumer("s", "t", "g", client.InGroup()).Messages(ctx) {
+func consumeWithGo(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
+	received := inOrder(n.T, moved)
+	for m, err := range n.Iggy("tenant").Consumer("s", "t", "g", client.InGroup()).Messages(ctx) {
 		if err != nil {
-			n.t.Error(err)
+			n.T.Error(err)
 			return
 		}
 		received(m.Payload)
 	}
 }
 
-func consumeWithFranz(ctx context.Context, n *tenants, moved *atomic.Int64) {
+func consumeWithFranz(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
 	var assignments atomic.Int32
 	c := kafkaAs(n, "tenant", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("s.t"), kgo.SessionTimeout(6*time.Second),
 		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { assignments.Add(1) }))
-	for received := inOrder(n.t, moved); ctx.Err() == nil; {
+	for received := inOrder(n.T, moved); ctx.Err() == nil; {
 		c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { received(r.Value) })
 	}
 	if assignments.Load() != 1 {
-		n.t.Errorf("%d assignments, want 1", assignments.Load())
+		n.T.Errorf("%d assignments, want 1", assignments.Load())
 	}
 }
 
 // fetchWith012 repeats a deferred poll of partition 0.
-func fetchWith012(ctx context.Context, n *tenants, moved *atomic.Int64) {
-	c := n.dialFrames(1)
-	c.writeBody(wire.OpRegister, 0, []byte("\x02\x30\x00\x00\x03raw\x011"+strings.Repeat("7", 32)+"\x06tenant\x06tenant\x00\x00\x00\x00"))
-	c.readLogin()
-	c.incarnation = n.running[1].Catalog().KafkaTopic("s.t").Partitions[0].Created
+func fetchWith012(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
+	c := n.DialFrames(1)
+	c.WriteBody(wire.OpRegister, 0, []byte("\x02\x30\x00\x00\x03raw\x011"+strings.Repeat("7", 32)+"\x06tenant\x06tenant\x00\x00\x00\x00"))
+	c.ReadLogin()
+	c.Incarnation = n.Running[1].Catalog().KafkaTopic("s.t").Partitions[0].Created
 	for ctx.Err() == nil {
-		c.writeBody(wire.OpNonReplicated, 106, packFields(fetchAddress, true, uint32(0), "\x01", uint64(0), uint32(100), false,
+		c.WriteBody(wire.OpNonReplicated, 106, fleet.PackFields(fleet.FetchAddress, true, uint32(0), "\x01", uint64(0), uint32(100), false,
 			uint64(1e6), uint32(1), uint32(16<<20), uint64(10e6)))
-		reply := c.await()
-		if moved.Add(int64(len(reply.body))); len(reply.body) < tenantMessage {
-			n.t.Errorf("%v with %d bytes", reply, len(reply.body))
+		reply := c.Await()
+		if moved.Add(int64(len(reply.Body))); len(reply.Body) < tenantMessage {
+			n.T.Errorf("%v with %d bytes", reply, len(reply.Body))
 			return
 		}
 	}
 }
 
 func overHTTP(method, query, body string) tenantLoad {
-	return func(ctx context.Context, n *tenants, moved *atomic.Int64) {
-		for do := n.http("tenant"); ctx.Err() == nil; {
+	return func(ctx context.Context, n *fleet.Tenants, moved *atomic.Int64) {
+		for do := n.HTTP("tenant"); ctx.Err() == nil; {
 			resp, text := do(method, "/streams/s/topics/t/messages"+query, body)
 			if moved.Add(int64(max(len(body), len(text)))); resp.StatusCode/100 != 2 {
-				n.t.Errorf("status %d: %s", resp.StatusCode, text)
+				n.T.Errorf("status %d: %s", resp.StatusCode, text)
 				return
 			}
 		}
@@ -196,8 +197,8 @@ func overHTTP(method, query, body string) tenantLoad {
 }
 
 // measure runs loads together for a minute, and returns the rate of each relative to tenantRate.
-func measure(n *tenants, loads ...tenantLoad) (shares []float64, sum float64) {
-	ctx, cancel := context.WithCancel(n.t.Context())
+func measure(n *fleet.Tenants, loads ...tenantLoad) (shares []float64, sum float64) {
+	ctx, cancel := context.WithCancel(n.T.Context())
 	var running sync.WaitGroup
 	moved := make([]atomic.Int64, len(loads))
 	for i, load := range loads {
@@ -214,17 +215,17 @@ func measure(n *tenants, loads ...tenantLoad) (shares []float64, sum float64) {
 }
 
 // wantAscending checks that the numbers of the messages in each partition rise, and that together they have no gap.
-func wantAscending(n *tenants) {
+func wantAscending(n *fleet.Tenants) {
 	seen, highest := 0, -1
 	for partition := range uint32(3) {
-		polled, err := n.root.Poll(n.t.Context(), client.PollRequest{
+		polled, err := n.Root.Poll(n.T.Context(), client.PollRequest{
 			Stream: "s", Topic: "t", Partition: partition, Strategy: wire.FromOffset(0), Count: 1000,
 		})
-		n.check(err)
+		n.Check(err)
 		last := -1
 		for m := range polled.Messages() {
 			if numberOf(m.Payload) <= last {
-				n.t.Errorf("partition %d: message %d follows %d", partition, numberOf(m.Payload), last)
+				n.T.Errorf("partition %d: message %d follows %d", partition, numberOf(m.Payload), last)
 			}
 			last, seen = numberOf(m.Payload), seen+1
 		}
@@ -232,7 +233,7 @@ func wantAscending(n *tenants) {
 		highest = max(highest, last)
 	}
 	if seen == 0 || seen != highest+1 {
-		n.t.Errorf("%d messages up to number %d", seen, highest)
+		n.T.Errorf("%d messages up to number %d", seen, highest)
 	}
 }
 
@@ -253,16 +254,16 @@ func TestQuotaHoldsEachProtocolToItsRate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				n := startTenants(f)
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				n := fleet.StartTenants(f)
 				if test.key == quota.ConsumerByteRate {
 					fill(n, 300)
 				}
-				n.limit(ofTenant, test.key, tenantRate)
+				n.Limit(fleet.OfTenant, test.key, tenantRate)
 				if _, rate := measure(n, test.load); math.Abs(rate-1) > 0.05 {
 					t.Errorf("%.3f of the quota", rate)
 				}
-				if got := n.running[1].Broker.Throttled(test.key); got < 45*time.Second {
+				if got := n.Running[1].Broker.Throttled(test.key); got < 45*time.Second {
 					t.Errorf("the metric has %v of throttling", got)
 				}
 				if test.numbered {
@@ -274,11 +275,11 @@ func TestQuotaHoldsEachProtocolToItsRate(t *testing.T) {
 }
 
 func TestQuotaIsSharedByAllProtocolsAndSparesOthers(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ProducerByteRate, tenantRate)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		n.Limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ProducerByteRate, tenantRate)
 		sendQuickly := func(c *client.Client, size int) tenantLoad {
-			return func(ctx context.Context, _ *tenants, _ *atomic.Int64) {
+			return func(ctx context.Context, _ *fleet.Tenants, _ *atomic.Int64) {
 				for ; ctx.Err() == nil; time.Sleep(5 * time.Second) {
 					began := time.Now()
 					_, err := c.Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
@@ -289,7 +290,7 @@ func TestQuotaIsSharedByAllProtocolsAndSparesOthers(t *testing.T) {
 			}
 		}
 		shares, sum := measure(n, produceWithGo(), produceWithFranz, overHTTP("POST", "", httpMessage(tenantMessage)),
-			sendQuickly(n.iggy("neighbour"), tenantMessage), sendQuickly(n.root, 8*tenantRate))
+			sendQuickly(n.Iggy("neighbour"), tenantMessage), sendQuickly(n.Root, 8*tenantRate))
 		if math.Abs(sum-1) > 0.05 || min(shares[0], shares[1], shares[2]) < 0.1 {
 			t.Errorf("Iggy, Kafka and HTTP got %.3f of the quota", shares[:3])
 		}
@@ -297,16 +298,16 @@ func TestQuotaIsSharedByAllProtocolsAndSparesOthers(t *testing.T) {
 }
 
 func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		n := addTenants(f)
-		n.limit(ofTenant, quota.ProducerByteRate, tenantRate)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		n := fleet.AddTenants(f)
+		n.Limit(fleet.OfTenant, quota.ProducerByteRate, tenantRate)
 		if _, rate := measure(n, produceWithGo(client.WithRouting(false))); math.Abs(rate-1) > 0.05 {
 			t.Errorf("%.3f of the quota", rate)
 		}
 		wantAscending(n)
 		throttling := 0
-		for _, s := range n.running {
+		for _, s := range n.Running {
 			if s.Broker.Throttled(quota.ProducerByteRate) > 0 {
 				throttling++
 			}
@@ -318,22 +319,22 @@ func TestQuotaChargesAForwardedSendOnce(t *testing.T) {
 }
 
 func TestQuotaInDebtRefusesAfterFiveSeconds(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
 		fill(n, 3)
-		c, do := frames(n, "tenant"), n.http("tenant")
+		c, do := frames(n, "tenant"), n.HTTP("tenant")
 		for _, key := range []quota.Key{quota.ProducerByteRate, quota.ConsumerByteRate} {
-			n.limit(ofTenant, key, 1)
+			n.Limit(fleet.OfTenant, key, 1)
 		}
-		for what, q := range map[string]wire.Request{"send": c.sendRequest(0), "poll": framePoll(1, false)} {
-			if reply := c.do(q); !reply.ok() {
+		for what, q := range map[string]wire.Request{"send": c.SendRequest(0), "poll": fleet.FramePoll(1, false)} {
+			if reply := c.Do(q); !reply.Ok() {
 				t.Fatalf("the first %s: %v", what, reply)
 			}
 			began := time.Now()
-			c.start(q)
-			c.do(&wire.Ping{})
-			wantTook(t, "a ping behind a "+what, began, 0)
-			if reply := c.read(); reply.status != wire.ErrTransientNotAccepted || time.Since(began) < 4*time.Second {
+			c.Start(q)
+			c.Do(&wire.Ping{})
+			fleet.WantTook(t, "a ping behind a "+what, began, 0)
+			if reply := c.Read(); reply.Status != wire.ErrTransientNotAccepted || time.Since(began) < 4*time.Second {
 				t.Errorf("a %s in debt: %v after %v", what, reply, time.Since(began))
 			}
 		}
@@ -343,35 +344,36 @@ func TestQuotaInDebtRefusesAfterFiveSeconds(t *testing.T) {
 			if resp.StatusCode != http.StatusTooManyRequests || len(resp.Header.Get("Retry-After")) < 3 || !strings.Contains(text, "_byte_rate") {
 				t.Errorf("%s: status %d, retry after %q: %s", method, resp.StatusCode, resp.Header.Get("Retry-After"), text)
 			}
-			wantTook(t, method, began, 5*time.Second)
+			fleet.WantTook(t, method, began, 5*time.Second)
 		}
-		if _, text := n.http("iggy")("GET", "/metrics", ""); !strings.Contains(text, `throttled_seconds_total{quota="producer_byte_rate"} 1`) {
+		if _, text := n.HTTP("iggy")("GET", "/metrics", ""); !strings.Contains(text, `throttled_seconds_total{quota="producer_byte_rate"} 1`) {
 			t.Errorf("the metrics lack 10 s of throttling:\n%s", text)
 		}
-		for key, q := range map[quota.Key]wire.Request{quota.ProducerByteRate: c.sendRequest(0), quota.ConsumerByteRate: framePoll(1, false)} {
-			c.start(q)
+		for key, q := range map[quota.Key]wire.Request{quota.ProducerByteRate: c.SendRequest(0),
+			quota.ConsumerByteRate: fleet.FramePoll(1, false)} {
+			c.Start(q)
 			time.Sleep(time.Second)
 			began := time.Now()
-			if n.limit(ofTenant, key, 1e9); !c.await().ok() {
+			if n.Limit(fleet.OfTenant, key, 1e9); !c.Await().Ok() {
 				t.Errorf("a higher %v has not released the request", key)
 			}
-			wantTook(t, "the release", began, 0)
+			fleet.WantTook(t, "the release", began, 0)
 		}
 	})
 }
 
 func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		account := &n.running[1].Memory[memory.Requests]
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		account := &n.Running[1].Memory[memory.Requests]
 		account.Size = 4 << 20
-		n.limit(ofTenant, quota.ProducerByteRate, 1)
+		n.Limit(fleet.OfTenant, quota.ProducerByteRate, 1)
 		for range 8 {
 			c := frames(n, "tenant")
-			send := c.sendRequest(0)
+			send := c.SendRequest(0)
 			send.Batch, _ = wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, 200<<10)}})
-			c.start(send)
-			c.start(send)
+			c.Start(send)
+			c.Start(send)
 			time.Sleep(50 * time.Millisecond)
 		}
 		if used := account.Used(); used == 0 || used > account.Size/8+10<<10 {
@@ -384,31 +386,31 @@ func TestQuotaLeavesRequestMemoryToOthers(t *testing.T) {
 }
 
 func TestQuotaOnRequestsAndPartitions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		c, do, kafka := frames(n, "tenant"), n.http("tenant"), n.rawKafka("tenant")
-		n.limit(ofTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		c, do, kafka := frames(n, "tenant"), n.HTTP("tenant"), n.RawKafka("tenant")
+		n.Limit(fleet.OfTenant, quota.RequestPercentage, 0.05) // 5 requests a second, and a burst of 10
 		for range 11 {
-			c.do(&wire.GetMe{})
+			c.Do(&wire.GetMe{})
 		}
 		for what, request := range map[string]func(){
-			"read": func() { c.do(&wire.GetMe{}) }, "send": func() { c.do(c.sendRequest(0)) }, "poll": func() { c.do(framePoll(0, false)) },
-			"HTTP": func() { do("GET", "/streams", "") }, "Kafka": func() { kafka.metadata("s.t") },
+			"read": func() { c.Do(&wire.GetMe{}) }, "send": func() { c.Do(c.SendRequest(0)) }, "poll": func() { c.Do(fleet.FramePoll(0, false)) },
+			"HTTP": func() { do("GET", "/streams", "") }, "Kafka": func() { kafka.Metadata("s.t") },
 		} {
 			began := time.Now()
 			for range 10 {
 				request()
-				c.do(&wire.Ping{})
+				c.Do(&wire.Ping{})
 				do("GET", "/healthz", "")
 			}
-			wantTook(t, "10 requests: "+what, began, 2*time.Second)
+			fleet.WantTook(t, "10 requests: "+what, began, 2*time.Second)
 		}
-		n.limit(ofTenant, quota.RequestPercentage, 0)
+		n.Limit(fleet.OfTenant, quota.RequestPercentage, 0)
 
-		n.limit(ofTenant, quota.ControllerMutationRate, 1) // a burst of 10
-		iggy := n.iggy("tenant")
+		n.Limit(fleet.OfTenant, quota.ControllerMutationRate, 1) // a burst of 10
+		iggy := n.Iggy("tenant")
 		_, err := iggy.CreateTopic(t.Context(), "s", "large", client.TopicConfig{Partitions: 12})
-		n.check(err)
+		n.Check(err)
 		const backoff = 180 * time.Millisecond // the Go client is refused, and by then pauses for up to twice this between attempts
 		began := time.Now()
 		for _, step := range []struct {
@@ -419,9 +421,9 @@ func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 			{"an unrelated change", 0, func() { _, err = iggy.CreateStream(t.Context(), "other") }},
 			{"Iggy", 2*time.Second + backoff, func() { err = iggy.CreatePartitions(t.Context(), "s", "large", 1) }},
 			{"Kafka", 3 * time.Second, func() {
-				refused := kafka.at(kafka.seed).call(topicCreation(7, 3, "k")).(*kmsg.CreateTopicsResponse)
+				refused := kafka.At(kafka.Seed).Call(fleet.TopicCreation(7, 3, "k")).(*kmsg.CreateTopicsResponse)
 				time.Sleep(time.Duration(refused.ThrottleMillis+1) * time.Millisecond)
-				kafka.createTopic("k")
+				kafka.CreateTopic("k")
 			}},
 			{"HTTP", 6 * time.Second, func() {
 				if resp, text := do("DELETE", "/streams/s/topics/large", ""); resp.StatusCode != http.StatusNoContent {
@@ -430,8 +432,8 @@ func TestQuotaOnRequestsAndPartitions(t *testing.T) {
 			}},
 		} {
 			step.run()
-			n.check(err)
-			wantTook(t, step.what, began, step.end)
+			n.Check(err)
+			fleet.WantTook(t, step.what, began, step.end)
 		}
 		if resp, text := do("POST", "/kafka/topics", `{"name":"more"}`); resp.StatusCode != http.StatusTooManyRequests {
 			t.Errorf("after 13 deleted partitions: status %d: %s", resp.StatusCode, text)
@@ -454,15 +456,15 @@ func (c addressedConn) RemoteAddr() net.Addr {
 }
 
 func TestQuotaOnConnections(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) setupOption {
-			return func(o *setup) { o.Clients, o.Kafka = addressedListener{o.Clients}, addressedListener{o.Kafka} }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Option = func(int) fleet.Option {
+			return func(o *fleet.Setup) { o.Clients, o.Kafka = addressedListener{o.Clients}, addressedListener{o.Kafka} }
 		}
-		n := startTenants(f)
-		do, first := n.http("tenant"), frames(n, "tenant")
+		n := fleet.StartTenants(f)
+		do, first := n.HTTP("tenant"), frames(n, "tenant")
 		time.Sleep(time.Second) // the connections that created the token have closed
-		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 1)
-		if c, _ := tryFrames(n, "tenant"); c.session != 0 || !c.read().closed {
+		n.Limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 1)
+		if c, _ := tryFrames(n, "tenant"); c.Session != 0 || !c.Read().Closed {
 			t.Error("a second Iggy connection was not closed")
 		}
 		if kafkaServes(n, "tenant") || !kafkaServes(n, "neighbour") || !kafkaServes(n, "iggy") || !kafkaServes(n, "iggy") {
@@ -471,28 +473,28 @@ func TestQuotaOnConnections(t *testing.T) {
 		if resp, text := do("GET", "/streams", ""); resp.StatusCode != http.StatusTooManyRequests || !resp.Close {
 			t.Errorf("HTTP: status %d: %s", resp.StatusCode, text)
 		}
-		_ = first.nc.Close()
+		_ = first.Conn.Close()
 		if time.Sleep(time.Second); !kafkaServes(n, "tenant") {
 			t.Error("a closed connection still counts")
 		}
-		n.limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 0)
+		n.Limit(quota.Entity{User: quota.Part{Kind: quota.Default}}, quota.ConnectionsMax, 0)
 
-		n.limit(quota.Entity{IP: quota.Name("127.0.1.1")}, quota.ConnectionsMax, 1) // which root's client holds
+		n.Limit(quota.Entity{IP: quota.Name("127.0.1.1")}, quota.ConnectionsMax, 1) // which root's client holds
 		frames(n, "tenant")                                                         // from 127.0.1.2
 		probe, _ := do("GET", "/healthz", "")
 		if resp, _ := do("GET", "/streams", ""); kafkaServes(n, "iggy") || probe.StatusCode != 200 || resp.StatusCode != 429 {
 			t.Errorf("beyond the address's limit: status %d for a probe and %d for a request", probe.StatusCode, resp.StatusCode)
 		}
 
-		n.limit(quota.Entity{IP: quota.Part{Kind: quota.Default}}, quota.ConnectionCreationRate, 2) // a burst of 20
-		var conns []*frameClient
+		n.Limit(quota.Entity{IP: quota.Part{Kind: quota.Default}}, quota.ConnectionCreationRate, 2) // a burst of 20
+		var conns []*fleet.FrameClient
 		for range 30 {
-			conns = append(conns, n.dialFrames(1))
+			conns = append(conns, n.DialFrames(1))
 		}
 		served := 0
 		for _, c := range conns {
-			c.start(&wire.Ping{})
-			if _, err := io.ReadFull(c.nc, make([]byte, wire.HeaderSize)); err == nil {
+			c.Start(&wire.Ping{})
+			if _, err := io.ReadFull(c.Conn, make([]byte, wire.HeaderSize)); err == nil {
 				served++
 			}
 		}
@@ -503,14 +505,14 @@ func TestQuotaOnConnections(t *testing.T) {
 }
 
 func TestQuotasSurviveARestart(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
-		n.limit(quota.Entity{User: quota.Name("a\nb"), ClientID: quota.Part{Kind: quota.Default}}, quota.RequestPercentage, 0.5)
-		n.limit(quota.Entity{IP: quota.Name("0::1")}, quota.ConnectionsMax, 3)
-		f.stop(1)
-		f.start(1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
+		n.Limit(quota.Entity{User: quota.Name("a\nb"), ClientID: quota.Part{Kind: quota.Default}}, quota.RequestPercentage, 0.5)
+		n.Limit(quota.Entity{IP: quota.Name("0::1")}, quota.ConnectionsMax, 3)
+		f.Stop(1)
+		f.Start(1)
 		want := `[user="a\nb", client-id=<default>: request_percentage=0.5 ip="::1": connections_max=3]`
-		if got := fmt.Sprint(f.running[1].Catalog().Quotas().Changes()); got != want {
+		if got := fmt.Sprint(f.Running[1].Catalog().Quotas().Changes()); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	})
@@ -518,14 +520,14 @@ func TestQuotasSurviveARestart(t *testing.T) {
 
 // It also runs under the race detector.
 func TestQuotaChangesWhileClientsWait(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f)
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f)
 		keys := []quota.Key{quota.ProducerByteRate, quota.ConsumerByteRate}
 		for _, key := range keys {
-			n.limit(ofTenant, key, tenantRate)
+			n.Limit(fleet.OfTenant, key, tenantRate)
 		}
 		const count = 30
-		c := n.iggy("tenant")
+		c := n.Iggy("tenant")
 		var clients sync.WaitGroup
 		clients.Go(func() {
 			p := c.Producer("s", "t", client.WithBatchMessages(1))
@@ -548,10 +550,10 @@ func TestQuotaChangesWhileClientsWait(t *testing.T) {
 				}
 			}
 		})
-		f.await("throttling", func() bool { return n.running[1].Broker.Throttled(quota.ProducerByteRate) > 0 })
+		f.Await("throttling", func() bool { return n.Running[1].Broker.Throttled(quota.ProducerByteRate) > 0 })
 		for _, rate := range []float64{2 * tenantRate, tenantRate, 0} {
 			for _, key := range keys {
-				n.limit(ofTenant, key, rate)
+				n.Limit(fleet.OfTenant, key, rate)
 			}
 		}
 		clients.Wait()

@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,7 +20,7 @@ func TestRandomRootPassword(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "root.password")
-	s, log := startWith(t, dir, nil)
+	s, log := fleet.StartWith(t, dir, nil)
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -30,23 +32,23 @@ func TestRandomRootPassword(t *testing.T) {
 	if len(password) < 20 {
 		t.Errorf("a password of %d bytes", len(password))
 	}
-	dial(t, s).login("iggy", password)
-	eventually(t, func() bool {
+	fleet.Dial(t, s).Login("iggy", password)
+	fleet.Eventually(t, func() bool {
 		return strings.Contains(log.String(), randomPassword+`" username=iggy file=`+file)
 	})
-	stop(t, s)
+	fleet.Stop(t, s)
 
-	s, again := startWith(t, dir, nil)
-	eventually(t, func() bool { return strings.Contains(again.String(), randomPassword) })
-	r := dial(t, s)
-	r.login("iggy", password)
-	r.must(&wire.CreateStream{Name: "other changes do not count"}, nil)
+	s, again := fleet.StartWith(t, dir, nil)
+	fleet.Eventually(t, func() bool { return strings.Contains(again.String(), randomPassword) })
+	r := fleet.Dial(t, s)
+	r.Login("iggy", password)
+	r.Must(&wire.CreateStream{Name: "other changes do not count"}, nil)
 	if _, err := os.Stat(file); err != nil {
 		t.Error(err)
 	}
-	r.must(&wire.ChangePassword{User: wire.ID(0), CurrentPassword: password, NewPassword: "chosen"}, nil)
-	eventually(t, func() bool { _, err := os.Stat(file); return errors.Is(err, os.ErrNotExist) })
-	stop(t, s)
+	r.Must(&wire.ChangePassword{User: wire.ID(0), CurrentPassword: password, NewPassword: "chosen"}, nil)
+	fleet.Eventually(t, func() bool { _, err := os.Stat(file); return errors.Is(err, os.ErrNotExist) })
+	fleet.Stop(t, s)
 	if strings.Contains(log.String()+again.String(), password) {
 		t.Error("the password is in the log")
 	}
@@ -55,10 +57,10 @@ func TestRandomRootPassword(t *testing.T) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, log = startWith(t, dir, nil)
-	eventually(t, func() bool { _, err := os.Stat(file); return errors.Is(err, os.ErrNotExist) })
-	dial(t, s).login("iggy", "chosen")
-	stop(t, s)
+	s, log = fleet.StartWith(t, dir, nil)
+	fleet.Eventually(t, func() bool { _, err := os.Stat(file); return errors.Is(err, os.ErrNotExist) })
+	fleet.Dial(t, s).Login("iggy", "chosen")
+	fleet.Stop(t, s)
 	if strings.Contains(log.String(), randomPassword) {
 		t.Error(log.String())
 	}
@@ -67,7 +69,7 @@ func TestRandomRootPassword(t *testing.T) {
 // TestRootPasswordIsKeptFirst: no root user has a password that nobody can read, whenever the start fails.
 func TestRootPasswordIsKeptFirst(t *testing.T) {
 	t.Parallel()
-	mem := smallDisk(1)
+	mem := fleet.SmallDisk(1)
 	const file = "/node/root.password"
 	var passwords []string
 	for _, fail := range []struct {
@@ -80,7 +82,7 @@ func TestRootPasswordIsKeptFirst(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := tryStart(t, func(c *Config) { c.Path, c.Root.Default = "/node", false }, withFS(broken)); err == nil {
+		if _, err := fleet.TryStart(t, func(c *server.Config) { c.Path, c.Root.Default = "/node", false }, fleet.WithFS(broken)); err == nil {
 			t.Fatalf("started without %s", fail.name)
 		}
 		text, _ := vfs.ReadFile(mem, file, 100)
@@ -90,9 +92,9 @@ func TestRootPasswordIsKeptFirst(t *testing.T) {
 		t.Fatalf("passwords %q", passwords)
 	}
 	clone := mem.CrashClone(1)
-	s, _ := startWith(t, "/node", nil, withFS(clone))
-	defer stop(t, s)
-	dial(t, s).login("iggy", strings.TrimSpace(passwords[1]))
+	s, _ := fleet.StartWith(t, "/node", nil, fleet.WithFS(clone))
+	defer fleet.Stop(t, s)
+	fleet.Dial(t, s).Login("iggy", strings.TrimSpace(passwords[1]))
 }
 
 // TestRootPasswordOfAFailedStart is used by the next one.
@@ -102,28 +104,28 @@ func TestRootPasswordOfAFailedStart(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "root.password"), []byte("left-behind\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s, _ := startWith(t, dir, nil)
-	defer stop(t, s)
-	dial(t, s).login("iggy", "left-behind")
+	s, _ := fleet.StartWith(t, dir, nil)
+	defer fleet.Stop(t, s)
+	fleet.Dial(t, s).Login("iggy", "left-behind")
 }
 
 func TestOtherRootCredentials(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	given := func(user, password string) func(*Config) {
-		return func(c *Config) { c.Root.Username, c.Root.Password = user, password }
+	given := func(user, password string) func(*server.Config) {
+		return func(c *server.Config) { c.Root.Username, c.Root.Password = user, password }
 	}
 	const differ = "do not match the root user"
 	for _, tt := range []struct {
 		user, password string
 		said           bool
 	}{{"admin", "first-one", false}, {"admin", "first-one", false}, {"admin", "other-one", true}, {"iggy", "first-one", true}} {
-		s, log := startWith(t, dir, given(tt.user, tt.password))
-		dial(t, s).login("admin", "first-one")
+		s, log := fleet.StartWith(t, dir, given(tt.user, tt.password))
+		fleet.Dial(t, s).Login("admin", "first-one")
 		if tt.said {
-			eventually(t, func() bool { return strings.Contains(log.String(), differ) })
+			fleet.Eventually(t, func() bool { return strings.Contains(log.String(), differ) })
 		}
-		stop(t, s)
+		fleet.Stop(t, s)
 		if strings.Contains(log.String(), differ) != tt.said || strings.Contains(log.String(), "-one") {
 			t.Errorf("with %s and %s: %s", tt.user, tt.password, log.String())
 		}
@@ -132,29 +134,32 @@ func TestOtherRootCredentials(t *testing.T) {
 
 func TestConfiguredRootPasswordReplacesTheDefault(t *testing.T) {
 	t.Parallel()
-	secure := func(c *Config) { c.Root.Default, c.Root.Username, c.Root.Password = false, "admin", "chosen" }
+	secure := func(c *server.Config) { c.Root.Default, c.Root.Username, c.Root.Password = false, "admin", "chosen" }
 	t.Run("standalone", func(t *testing.T) {
 		dir := t.TempDir()
-		stop(t, startIn(t, dir))
-		s, log := startWith(t, dir, nil)
-		eventually(t, func() bool { return strings.Contains(log.String(), "has the default password") })
-		stop(t, s)
-		s, _ = startWith(t, dir, secure)
-		defer stop(t, s)
-		if _, code := signIn(t, s, loginBody("iggy", "iggy")); code != wire.ErrInvalidCredentials {
+		fleet.Stop(t, fleet.StartIn(t, dir))
+		s, log := fleet.StartWith(t, dir, nil)
+		fleet.Eventually(t, func() bool { return strings.Contains(log.String(), "has the default password") })
+		fleet.Stop(t, s)
+		s, _ = fleet.StartWith(t, dir, secure)
+		defer fleet.Stop(t, s)
+		if _, code := fleet.SignIn(t, s, fleet.LoginBody("iggy", "iggy")); code != wire.ErrInvalidCredentials {
 			t.Errorf("the default password: %v", code)
 		}
-		dial(t, s).login("iggy", "chosen")
+		fleet.Dial(t, s).Login("iggy", "chosen")
 	})
 	t.Run("cluster", func(t *testing.T) {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 			for i := 1; i <= 3; i++ {
-				f.start(i, founder(i, 3))
+				f.Start(i, fleet.Founder(i, 3))
 			}
-			f.awaitReady()
-			f.stop(3)
-			f.start(3, founder(3, 3), secure)
-			f.await("the new password", func() bool { _, code := signIn(t, f.running[1], loginBody("iggy", "chosen")); return code == 0 })
+			f.AwaitReady()
+			f.Stop(3)
+			f.Start(3, fleet.Founder(3, 3), secure)
+			f.Await("the new password", func() bool {
+				_, code := fleet.SignIn(t, f.Running[1], fleet.LoginBody("iggy", "chosen"))
+				return code == 0
+			})
 		})
 	})
 }
@@ -162,52 +167,52 @@ func TestConfiguredRootPasswordReplacesTheDefault(t *testing.T) {
 func TestResetRootPassword(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	stop(t, startIn(t, dir))
-	s, _ := startWith(t, dir, func(c *Config) { c.Root.Reset = true })
+	fleet.Stop(t, fleet.StartIn(t, dir))
+	s, _ := fleet.StartWith(t, dir, func(c *server.Config) { c.Root.Reset = true })
 	text, err := os.ReadFile(filepath.Join(dir, "root.password"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	dial(t, s).login("iggy", strings.TrimSpace(string(text)))
-	if _, code := signIn(t, s, loginBody("iggy", "iggy")); code != wire.ErrInvalidCredentials {
+	fleet.Dial(t, s).Login("iggy", strings.TrimSpace(string(text)))
+	if _, code := fleet.SignIn(t, s, fleet.LoginBody("iggy", "iggy")); code != wire.ErrInvalidCredentials {
 		t.Errorf("the forgotten password: %v", code)
 	}
-	stop(t, s)
-	s, _ = startWith(t, dir, func(c *Config) { c.Root.Reset, c.Root.Username, c.Root.Password = true, "iggy", "chosen" })
-	dial(t, s).login("iggy", "chosen")
-	eventually(t, func() bool {
+	fleet.Stop(t, s)
+	s, _ = fleet.StartWith(t, dir, func(c *server.Config) { c.Root.Reset, c.Root.Username, c.Root.Password = true, "iggy", "chosen" })
+	fleet.Dial(t, s).Login("iggy", "chosen")
+	fleet.Eventually(t, func() bool {
 		_, err := os.Stat(filepath.Join(dir, "root.password"))
 		return errors.Is(err, os.ErrNotExist)
 	})
-	stop(t, s)
+	fleet.Stop(t, s)
 }
 
 // TestResetRootPasswordOfACluster: it is enough to start one node so.
 func TestResetRootPasswordOfACluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		reset := -1
-		n := startNodes(f, func(c *Config) {
+		n := fleet.StartNodes(f, func(c *server.Config) {
 			if c.ReplicaID == reset {
 				c.Root.Default, c.Root.Reset = false, true
 			}
 		})
-		reset = n.follower()
-		n.halt(reset)
-		n.restart(reset)
+		reset = n.Follower()
+		n.Halt(reset)
+		n.Restart(reset)
 		// The others commit the reset. The node must not take the new password for an outdated one while its own catalog lags.
-		free := f.fill(reset, metadataPath)
+		free := f.Fill(reset, fleet.MetadataDir)
 		time.Sleep(20 * time.Second)
 		free()
-		f.await("the node to catch up", func() bool { return n.s[reset].Condition() == wire.NodeReady })
+		f.Await("the node to catch up", func() bool { return n.S[reset].Condition() == wire.NodeReady })
 		var password string
-		eventually(t, func() bool {
-			text, _ := vfs.ReadFile(f.disks[reset], filepath.Join(dataDir, "root.password"), 100)
+		fleet.Eventually(t, func() bool {
+			text, _ := vfs.ReadFile(f.Disks[reset], filepath.Join(fleet.DataDir, "root.password"), 100)
 			password = strings.TrimSpace(string(text))
 			return password != ""
 		})
-		for _, s := range n.s {
-			eventually(t, func() bool { _, code := signIn(t, s, loginBody("iggy", password)); return code == 0 })
+		for _, s := range n.S {
+			fleet.Eventually(t, func() bool { _, code := fleet.SignIn(t, s, fleet.LoginBody("iggy", password)); return code == 0 })
 		}
 	})
 }

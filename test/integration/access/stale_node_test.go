@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,50 +19,50 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []string{"full", "hung", "link"} {
 		t.Run(fault, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				r := &badDiskRig{failoverRig: &failoverRig{fleet: f, ctx: ctx}}
+				r := &fleet.BadDiskRig{FailoverRig: &fleet.FailoverRig{Fleet: f, Ctx: ctx}}
 				for i := 1; i <= 3; i++ {
-					f.fault = func(op vfs.Op) error { r.delay(i, op); return nil }
-					f.start(i, founder(i, 3), withKafka, func(c *Config) { c.HTTP.Enabled = true })
+					f.Fault = func(op vfs.Op) error { r.Delay(i, op); return nil }
+					f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) { c.HTTP.Enabled = true })
 				}
-				f.settle()
+				f.Settle()
 				testMissedRevocation(t, f, func() (repair func()) {
 					if fault == "full" {
-						return f.fill(3, metadataPath)
+						return f.Fill(3, fleet.MetadataDir)
 					}
 					if fault == "link" { // with an error that leads to no relay
-						block := func(on bool) { f.block(1, 3, on); f.block(3, 1, on) }
+						block := func(on bool) { f.Block(1, 3, on); f.Block(3, 1, on) }
 						block(true)
 						return func() { block(false) }
 					}
-					r.delays[3].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
-					return func() { r.delays[3].Store(nil) }
+					r.Delays[3].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+					return func() { r.Delays[3].Store(nil) }
 				})
 			})
 		})
 	}
 }
 
-func testMissedRevocation(t *testing.T, f *fleet, breakNode func() (repair func())) {
-	root, node := login(t, f.running[1]), f.running[3]
-	stream, topic := root.topic(1)
-	root.send(stream, topic, wire.PartitionID(0), "secret")
-	root.must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
-	rootToken := root.newToken("leaked")
+func testMissedRevocation(t *testing.T, f *fleet.Fleet, breakNode func() (repair func())) {
+	root, node := fleet.Login(t, f.Running[1]), f.Running[3]
+	stream, topic := root.Topic(1)
+	root.Send(stream, topic, wire.PartitionID(0), "secret")
+	root.Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
+	rootToken := root.NewToken("leaked")
 	const appLogin = `{"username": "app", "password": "password"}`
-	_, appToken := f.callHTTP(3, "POST", "/users/login", "", appLogin)
-	k := newRawKafka(f, 1)
-	k.login = "\x00app\x00password"
-	kafka := k.connect(hostOf(3) + ":9092")
+	_, appToken := f.CallHTTP(3, "POST", "/users/login", "", appLogin)
+	k := fleet.NewRawKafka(f, 1)
+	k.Login = "\x00app\x00password"
+	kafka := k.Connect(fleet.HostOf(3) + ":9092")
 	batch, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("revoked")}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	requests := []wire.Request{
 		&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch},
-		pollRequest(stream, topic, 0, 0, 1),
+		fleet.PollRequest(stream, topic, 0, 0, 1),
 		&wire.StoreConsumerOffset{
 			Consumer: wire.SingleConsumer(wire.ID(1)), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Ack: wire.AckQuorum,
 		},
@@ -68,22 +70,22 @@ func testMissedRevocation(t *testing.T, f *fleet, breakNode func() (repair func(
 		&wire.ExportMessages{MaxBytes: 1 << 10},
 		&wire.CreatePersonalAccessToken{Name: "new"},
 	}
-	var sessions []*raw
+	var sessions []*fleet.Raw
 	for range requests {
-		app := dial(t, node)
-		app.login("app", "password")
-		app.capabilities(0) // an Iggy client would be evicted instead
+		app := fleet.Dial(t, node)
+		app.Login("app", "password")
+		app.Capabilities(0) // an Iggy client would be evicted instead
 		sessions = append(sessions, app)
 	}
 
 	repair := breakNode()
-	root.must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
-	root.must(&wire.DeletePersonalAccessToken{Name: "leaked"}, nil)
-	f.await("the node to notice", node.cutOff)
+	root.Must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
+	root.Must(&wire.DeletePersonalAccessToken{Name: "leaked"}, nil)
+	f.Await("the node to notice", node.CutOff)
 	for i, q := range requests {
-		sessions[i].want(q, wire.ErrTransientNotAccepted)
+		sessions[i].Want(q, wire.ErrTransientNotAccepted)
 	}
-	kafka.wantClosedBy(kmsg.NewPtrListOffsetsRequest())
+	kafka.WantClosedBy(kmsg.NewPtrListOffsetsRequest())
 	for _, c := range []struct{ method, path, token, body string }{
 		{"POST", "/users/login", "", appLogin},
 		{"POST", "/users/refresh-token", "", `{"token": "` + appToken + `"}`},
@@ -91,17 +93,17 @@ func testMissedRevocation(t *testing.T, f *fleet, breakNode func() (repair func(
 		{"GET", "/users", rootToken, ""},
 		{"GET", "/servingz", "", ""},
 	} {
-		if status, _ := f.callHTTP(3, c.method, c.path, c.token, c.body); status != http.StatusServiceUnavailable {
+		if status, _ := f.CallHTTP(3, c.method, c.path, c.token, c.body); status != http.StatusServiceUnavailable {
 			t.Errorf("%s %s: status %d", c.method, c.path, status)
 		}
 	}
-	if status, _ := f.callHTTP(3, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`); status != http.StatusOK {
+	if status, _ := f.CallHTTP(3, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`); status != http.StatusOK {
 		t.Errorf("root's login: status %d", status)
 	}
 
 	repair()
-	f.await("the denial", func() bool {
-		status, _ := f.callHTTP(3, "GET", "/users", appToken, "")
+	f.Await("the denial", func() bool {
+		status, _ := f.CallHTTP(3, "GET", "/users", appToken, "")
 		return status == http.StatusForbidden
 	})
 }

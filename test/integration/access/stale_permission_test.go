@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"testing"
@@ -7,32 +7,33 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // These commands are authorized before the node catches up, and the metadata does not authorize them again.
 func TestRevocationThatArrivesWhileACommandCatchesUp(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
-		f.settle()
-		root, node := n.login(n.leader()), n.follower()
-		stream, topic := root.topic(1)
-		root.must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
-		alice := dial(t, n.s[node])
-		alice.login("alice", "password")
-		k.login = "\x00alice\x00password"
-		kafka := k.connect(kafkaAddressOf(node))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
+		f.Settle()
+		root, node := n.Login(n.Leader()), n.Follower()
+		stream, topic := root.Topic(1)
+		root.Must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
+		alice := fleet.Dial(t, n.S[node])
+		alice.Login("alice", "password")
+		k.Login = "\x00alice\x00password"
+		kafka := k.Connect(fleet.KafkaAddressOf(node))
 		reduced := wire.RootPermissions()
 		reduced.Global.ManageServers, reduced.Global.ManageUsers = false, false
 		revoke := func() {
-			root.must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: wire.RootPermissions()}, nil)
-			f.settle()
-			leader := n.leader()
-			f.cutLinks(true, node, leader)
-			root.must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: reduced}, nil)
-			alice.must(&wire.GetImportTarget{}, nil) // the node has not seen the revocation
-			time.AfterFunc(time.Millisecond, func() { f.cutLinks(false, node, leader) })
+			root.Must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: wire.RootPermissions()}, nil)
+			f.Settle()
+			leader := n.Leader()
+			f.CutLinks(true, node, leader)
+			root.Must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: reduced}, nil)
+			alice.Must(&wire.GetImportTarget{}, nil) // the node has not seen the revocation
+			time.AfterFunc(time.Millisecond, func() { f.CutLinks(false, node, leader) })
 		}
 		for _, q := range []wire.Request{
 			&wire.MoveReplica{Stream: stream, Topic: topic, Cancel: true},
@@ -43,12 +44,12 @@ func TestRevocationThatArrivesWhileACommandCatchesUp(t *testing.T) {
 			&wire.ExportCatalog{},
 		} {
 			revoke()
-			if code := alice.do(q).code(); code != wire.ErrUnauthorized {
+			if code := alice.Do(q).Code(); code != wire.ErrUnauthorized {
 				t.Errorf("%v: status %d, want a denial", q.Code(), code)
 			}
 		}
 		revoke()
-		resp := kafka.call(kmsg.NewPtrAlterPartitionAssignmentsRequest()).(*kmsg.AlterPartitionAssignmentsResponse)
-		k.want("reassignment", resp.ErrorCode, kerr.ClusterAuthorizationFailed)
+		resp := kafka.Call(kmsg.NewPtrAlterPartitionAssignmentsRequest()).(*kmsg.AlterPartitionAssignmentsResponse)
+		k.Want("reassignment", resp.ErrorCode, kerr.ClusterAuthorizationFailed)
 	})
 }

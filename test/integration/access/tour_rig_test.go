@@ -1,4 +1,4 @@
-package server
+package access
 
 import (
 	"bytes"
@@ -16,7 +16,9 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -32,11 +34,11 @@ const (
 
 // tour sends every operator command to one node of a cluster, and records what happens.
 type tour struct {
-	*mirrorFixture
+	*fleet.MirrorFixture
 	tourLayout
 
 	ctx              context.Context
-	operator, nobody *raw
+	operator, nobody *fleet.Raw
 	objects          *simstore.Store
 	links            map[int]*simstore.Link
 	audits           map[int]*auditBuffer
@@ -50,57 +52,57 @@ type auditBuffer struct{ bytes.Buffer }
 
 func (*auditBuffer) Close() error { return nil }
 
-func startTour(f *fleet, layout tourLayout) *tour {
-	f.kafkaOptions(1) // a mirror uses franz-go, and needs its build tag
+func startTour(f *fleet.Fleet, layout tourLayout) *tour {
+	f.KafkaOptions(1) // a mirror uses franz-go, and needs its build tag
 	r := &tour{
-		mirrorFixture: &mirrorFixture{fleet: f}, tourLayout: layout, ctx: f.t.Context(), objects: simstore.New(),
+		MirrorFixture: &fleet.MirrorFixture{Fleet: f}, tourLayout: layout, ctx: f.T.Context(), objects: simstore.New(),
 		links: map[int]*simstore.Link{}, audits: map[int]*auditBuffer{}, succeeded: map[wire.Code]bool{},
 		capture: capture{lines: map[string][]string{}, latest: map[wire.Code]sentCall{}},
 	}
-	f.option = func(i int) setupOption {
+	f.Option = func(i int) fleet.Option {
 		r.links[i], r.audits[i] = simstore.NewLink(r.objects), new(auditBuffer)
-		return func(o *setup) {
-			withObjectStore(r.links[i])(o)
+		return func(o *fleet.Setup) {
+			fleet.WithObjectStore(r.links[i])(o)
 			o.Audit = r.audits[i]
 			o.WrapPeers = r.capture.tap
 		}
 	}
 	for i := 1; i <= 3; i++ {
-		r.startNode(i, founder(i, 3))
+		r.startNode(i, fleet.Founder(i, 3))
 	}
-	f.await("a ready cluster", func() bool { return f.running[1].CheckReady() == nil })
-	setup := login(f.t, f.running[1])
-	setup.must(&wire.CreateUser{Username: "nobody", Password: "password"}, nil)
+	f.Await("a ready cluster", func() bool { return f.Running[1].CheckReady() == nil })
+	setup := fleet.Login(f.T, f.Running[1])
+	setup.Must(&wire.CreateUser{Username: "nobody", Password: "password"}, nil)
 	// The ID 0 of the root user and of the first stream would look like a missing field.
-	setup.must(&wire.CreateUser{Username: "operator", Password: "password", Permissions: wire.RootPermissions()}, nil)
-	setup.must(&wire.CreateStream{Name: "first"}, nil)
-	setup.must(&wire.InitTransactor{ID: "idle"}, nil) // creates the coordinators
-	r.startNode(emptyMachine, joining(1))
-	f.awaitReady()
+	setup.Must(&wire.CreateUser{Username: "operator", Password: "password", Permissions: wire.RootPermissions()}, nil)
+	setup.Must(&wire.CreateStream{Name: "first"}, nil)
+	setup.Must(&wire.InitTransactor{ID: "idle"}, nil) // creates the coordinators
+	r.startNode(emptyMachine, fleet.Joining(1))
+	f.AwaitReady()
 	r.arrange()
-	node := f.running[r.entry]
-	r.admin, r.operator, r.nobody = f.connect(r.entry, client.WithRouting(false)), dial(f.t, node), dial(f.t, node)
-	r.must(r.admin.Login(r.ctx, "operator", "password"))
-	r.operator.login("operator", "password")
-	r.nobody.login("nobody", "password")
+	node := f.Running[r.entry]
+	r.Admin, r.operator, r.nobody = f.Connect(r.entry, client.WithRouting(false)), fleet.Dial(f.T, node), fleet.Dial(f.T, node)
+	r.Must(r.Admin.Login(r.ctx, "operator", "password"))
+	r.operator.Login("operator", "password")
+	r.nobody.Login("nobody", "password")
 	return r
 }
 
-func (r *tour) startNode(i int, role func(*Config)) {
-	r.start(i, role, withKafka, withoutBalancing, func(c *Config) {
+func (r *tour) startNode(i int, role func(*server.Config)) {
+	r.Start(i, role, fleet.WithKafka, fleet.WithoutBalancing, func(c *server.Config) {
 		c.Cluster.Rebalance, c.Cluster.MetadataVoters, c.Heartbeat.Enabled = false, "3", false
-		c.Mirror.ProfilesDir, c.Cleaner.Interval, c.Tiered.RecoveryInterval = profilesDir, time.Second, 5*time.Second
+		c.Mirror.ProfilesDir, c.Cleaner.Interval, c.Tiered.RecoveryInterval = fleet.ProfilesDir, time.Second, 5*time.Second
 		c.Audit.File, c.Audit.Events, c.Metadata.MaxClients = "audit.jsonl", []string{"denied", "admin"}, tourSessions
 	})
-	r.writeProfile(i, sourceProfile)
+	r.WriteProfile(i, fleet.SourceProfile)
 }
 
 // arrange restores the layout, and waits until all nodes know it. A group with one replica stays where it is.
 func (r *tour) arrange() {
-	r.t.Helper()
-	s := r.running[1]
-	r.await("the layout", func() bool {
-		ctx, cancel := context.WithTimeout(r.ctx, patience)
+	r.T.Helper()
+	s := r.Running[1]
+	r.Await("the layout", func() bool {
+		ctx, cancel := context.WithTimeout(r.ctx, fleet.Patience)
 		defer cancel()
 		done := true
 		groups := maps.Collect(s.Catalog().Assignments())
@@ -131,9 +133,9 @@ func (r *tour) arrange() {
 
 func (r *tour) agreeOnLeader(ref metadata.GroupRef, leader int) bool {
 	for i := 1; i <= emptyMachine; i++ {
-		known := r.running[i].KnownMetadataLeader()
+		known := r.Running[i].KnownMetadataLeader()
 		if ref != metadata.MetadataRef {
-			known = int(r.running[i].Router.Leader(ref.Group()).Leader)
+			known = int(r.Running[i].Router.Leader(ref.Group()).Leader)
 		}
 		if known != leader {
 			return false
@@ -144,10 +146,10 @@ func (r *tour) agreeOnLeader(ref metadata.GroupRef, leader int) bool {
 
 // assign starts to move a group, without an audit event.
 func (r *tour) assign(ref metadata.GroupRef, voters ...uint8) {
-	s := r.running[1]
+	s := r.Running[1]
 	p, _ := s.Catalog().Lookup(ref)
 	m := metadata.SetTargets{Targets: []metadata.Target{{Group: ref, Epoch: p.Epoch(), Voters: voters, Preferred: voters[0], Manual: true}}}
-	r.must(s.Commit(r.ctx, metadata.OpSetTargets, m.Append(nil)))
+	r.Must(s.Commit(r.ctx, metadata.OpSetTargets, m.Append(nil)))
 }
 
 // absent has values that name nothing, by the field of a request.
@@ -163,7 +165,7 @@ var absent = []struct {
 // ask sends a command that must succeed. Before that it sends it without permissions, and with each name that it has replaced by an absent
 // one. reply may be nil if there is no payload, or if it describes the node that answers. The varying fields of the reply are not compared.
 func (r *tour) ask(q wire.Request, reply wire.Reply, varying ...string) {
-	r.t.Helper()
+	r.T.Helper()
 	r.record(r.nobody, "without permissions", q, reply, varying)
 	for _, a := range absent {
 		other := reflect.New(reflect.TypeOf(q).Elem())
@@ -174,47 +176,47 @@ func (r *tour) ask(q wire.Request, reply wire.Reply, varying ...string) {
 		}
 	}
 	if r.succeeded[q.Code()] = r.record(r.operator, "with permissions", q, reply, varying); !r.succeeded[q.Code()] {
-		r.t.Errorf("on n%d: %s", r.entry, r.transcript[len(r.transcript)-1])
+		r.T.Errorf("on n%d: %s", r.entry, r.transcript[len(r.transcript)-1])
 	}
 }
 
 // askTwice also repeats the command, which most creations and deletions refuse.
 func (r *tour) askTwice(q wire.Request, reply wire.Reply, varying ...string) {
-	r.t.Helper()
+	r.T.Helper()
 	r.ask(q, reply, varying...)
 	r.record(r.operator, "again", q, reply, varying)
 }
 
 func (r *tour) askInVain(q wire.Request, reply wire.Reply, varying ...string) {
-	r.t.Helper()
+	r.T.Helper()
 	if r.record(r.operator, "in vain", q, reply, varying) {
-		r.t.Errorf("on n%d: %s", r.entry, r.transcript[len(r.transcript)-1])
+		r.T.Errorf("on n%d: %s", r.entry, r.transcript[len(r.transcript)-1])
 	}
 }
 
 // record adds the result of a command to the transcript, and reports whether it is a success.
-func (r *tour) record(user *raw, how string, q wire.Request, reply wire.Reply, varying []string) bool {
-	r.t.Helper()
-	a := user.do(q)
+func (r *tour) record(user *fleet.Raw, how string, q wire.Request, reply wire.Reply, varying []string) bool {
+	r.T.Helper()
+	a := user.Do(q)
 	var text []byte
 	var reason string
-	if payload, _ := a.payload(); reply != nil && len(payload) > 0 {
-		r.must(reply.Decode(payload))
+	if payload, _ := a.Payload(); reply != nil && len(payload) > 0 {
+		r.Must(reply.Decode(payload))
 		var err error
 		text, err = json.Marshal(reply)
-		r.must(err)
+		r.Must(err)
 		if m := refusalReason.FindSubmatch(text); m != nil {
-			r.must(json.Unmarshal(m[1], &reason))
+			r.Must(json.Unmarshal(m[1], &reason))
 		}
 	}
 	result := maskFields(string(text), append(varying, byChance)...)
-	r.transcript = append(r.transcript, fmt.Sprintf("%v %s: %d %s", q.Code(), how, a.code(), result))
-	if a.code() != 0 || reason != "" {
-		body := fmt.Sprintf("%x", a.body)
+	r.transcript = append(r.transcript, fmt.Sprintf("%v %s: %d %s", q.Code(), how, a.Code(), result))
+	if a.Code() != 0 || reason != "" {
+		body := fmt.Sprintf("%x", a.Body)
 		if n := len(reason); n > 0 {
 			body = strings.Replace(body, fmt.Sprintf("%x%x", binary.LittleEndian.AppendUint32(nil, uint32(n)), reason), "<reason>", 1)
 		}
-		r.capture.add(fmt.Sprintf("client %v -> %d [%s]", q.Code(), a.h.Status, body))
+		r.capture.add(fmt.Sprintf("client %v -> %d [%s]", q.Code(), a.Header.Status, body))
 		return false
 	}
 	if command.EffectOf(q) != command.Read {
@@ -241,15 +243,15 @@ func maskFields(text string, keys ...string) string {
 
 // auditEvents stops the nodes, and returns their events in sorted order. Repetitions are added up, because a log merges them by time.
 func (r *tour) auditEvents() (events []string) {
-	r.stopAll()
-	r.killed.Wait()
+	r.StopAll()
+	r.Killed.Wait()
 	counts := map[string]float64{}
 	for _, log := range r.audits {
 		for line := range bytes.Lines(log.Bytes()) {
 			var e map[string]any
-			r.must(json.Unmarshal(line, &e))
+			r.Must(json.Unmarshal(line, &e))
 			text, err := json.Marshal(e)
-			r.must(err)
+			r.Must(err)
 			counts[maskFields(string(text), "time", "node", "index", "count")] += e["count"].(float64)
 		}
 	}
@@ -263,14 +265,14 @@ func (r *tour) auditEvents() (events []string) {
 var tourStream, tourTopic = wire.Name("s"), wire.Name("t")
 
 func (r *tour) write(topic string, sizes ...int) {
-	r.t.Helper()
+	r.T.Helper()
 	for _, size := range sizes {
-		r.must(errorOnly(r.admin.Send(r.ctx, "s", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})))
+		r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})))
 	}
 }
 
 func (r *tour) configure(topic string, factor uint32, configs ...string) {
-	r.t.Helper()
+	r.T.Helper()
 	q := &wire.ConfigureKafkaTopic{Name: "s." + topic, Create: true, PartitionsCount: 1, ReplicationFactor: factor}
 	for _, config := range configs {
 		name, value, _ := strings.Cut(config, "=")
@@ -279,9 +281,9 @@ func (r *tour) configure(topic string, factor uint32, configs ...string) {
 	r.askTwice(q, new(wire.KafkaTopicChange), "ID")
 }
 
-func (r *tour) kafka() *rawKafka { return newGroupMirror(r.mirrorFixture).target }
+func (r *tour) kafka() *fleet.RawKafka { return fleet.NewGroupMirror(r.MirrorFixture).Target }
 
 func (r *tour) groupOf(topic string) metadata.GroupRef {
-	t := r.running[1].Catalog().KafkaTopic("s." + topic)
+	t := r.Running[1].Catalog().KafkaTopic("s." + topic)
 	return t.Ref(t.Partitions[0])
 }

@@ -1,9 +1,10 @@
-package server
+package access
 
 import (
 	"slices"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -12,7 +13,7 @@ func TestTheNodeDoesNotMatter(t *testing.T) {
 	t.Parallel()
 	var onLeader []string
 	for _, entry := range []int{1, 2, emptyMachine} {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 			r := startTour(f, tourLayout{entry: entry, primaries: 1, coordinators: 1})
 			r.visitFeatures()
 			r.visitLostNode()

@@ -1,29 +1,30 @@
-package server
+package access
 
 import (
 	"errors"
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // The node that takes the creation has not yet applied the deletion.
 func TestTokenCreationInFlightFailsAfterDeletion(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		n, ctx, leader := addTenants(f), t.Context(), f.running[1].KnownMetadataLeader()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		n, ctx, leader := fleet.AddTenants(f), t.Context(), f.Running[1].KnownMetadataLeader()
 		lagging := leader%3 + 1
-		token, err := n.iggy("tenant").CreateToken(ctx, "leaked", 0)
-		n.check(err)
-		root, holder := f.connect(leader), f.connect(lagging, client.WithToken(token))
+		token, err := n.Iggy("tenant").CreateToken(ctx, "leaked", 0)
+		n.Check(err)
+		root, holder := f.Connect(leader), f.Connect(lagging, client.WithToken(token))
 		_, err = holder.CreateToken(ctx, "child", 0)
-		n.check(err)
+		n.Check(err)
 
-		releaseSoon := f.holdBackCatalog(lagging, 3)
+		releaseSoon := f.HoldBackCatalog(lagging, 3)
 		releaseSoon()
 		created := make(chan error, 1)
-		go func() { created <- errorOnly(holder.CreateToken(ctx, "late", 0)) }()
+		go func() { created <- fleet.ErrorOnly(holder.CreateToken(ctx, "late", 0)) }()
 		if count, err := root.DeleteUserTokens(ctx, "tenant"); count != 2 || err != nil {
 			t.Errorf("deleted %d tokens: %v", count, err)
 		}

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -13,28 +14,28 @@ import (
 // get that error, so the requests are forwarded instead.
 func TestRequestsForAddedNodeAreForwarded(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
-		old := f.loginFrames012As(1, "rust-sdk")
-		f.start(4, joining(1))
-		f.await("the new node", func() bool { return len(f.running[1].Catalog().NodeTable().Active()) == 4 })
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
+		old := f.LoginFrames012As(1, "rust-sdk")
+		f.Start(4, fleet.Joining(1))
+		f.Await("the new node", func() bool { return len(f.Running[1].Catalog().NodeTable().Active()) == 4 })
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateTopic(ctx, "s", "wide", client.TopicConfig{Partitions: 8, ReplicationFactor: 1})
 			return err
 		})
 		var added uint32
-		f.await("a primary on the new node", func() bool {
-			for _, p := range f.running[1].Catalog().KafkaTopic("s.wide").Partitions {
-				if added, old.incarnation = p.ID, p.Created; f.running[1].Primary(p) == 4 {
+		f.Await("a primary on the new node", func() bool {
+			for _, p := range f.Running[1].Catalog().KafkaTopic("s.wide").Partitions {
+				if added, old.Incarnation = p.ID, p.Created; f.Running[1].Primary(p) == 4 {
 					return true
 				}
 			}
 			return false
 		})
-		send := old.sendRequest(added)
+		send := old.SendRequest(added)
 		send.Topic = wire.Name("wide")
-		old.writeBody(wire.OpNonReplicated, 105, binary.LittleEndian.AppendUint32(send.Topic.Append(send.Stream.Append(nil)), added))
-		if lookup, sent := old.await(), old.do(send); !lookup.ok() || !sent.ok() {
+		old.WriteBody(wire.OpNonReplicated, 105, binary.LittleEndian.AppendUint32(send.Topic.Append(send.Stream.Append(nil)), added))
+		if lookup, sent := old.Await(), old.Do(send); !lookup.Ok() || !sent.Ok() {
 			t.Errorf("lookup: %v; send: %v", lookup, sent)
 		}
 	})

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"bytes"
@@ -13,37 +13,38 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // While all nodes run, a disturbance in the middle of sends fails none of them. Each is stored once and in order.
 func TestGoClientSendsSucceedDuringDisturbances(t *testing.T) {
-	transfer := func(kind wire.TransferKind) func(*failoverRig, int) {
-		return func(r *failoverRig, round int) {
+	transfer := func(kind wire.TransferKind) func(*fleet.FailoverRig, int) {
+		return func(r *fleet.FailoverRig, round int) {
 			req := wire.TransferLeader{Kind: kind, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: fmt.Sprint("n", (round+1)%3+1)}
-			r.await("a transfer to "+req.Target, func() bool { _, err := r.clients[0].TransferLeader(r.ctx, req); return err == nil })
+			r.Await("a transfer to "+req.Target, func() bool { _, err := r.Clients[0].TransferLeader(r.Ctx, req); return err == nil })
 		}
 	}
 	for _, tt := range []struct {
 		name         string
-		disturb      func(r *failoverRig, round int)
+		disturb      func(r *fleet.FailoverRig, round int)
 		stallLimit   time.Duration
 		sessionsStay bool
 	}{
 		{"primary is transferred", transfer(wire.TransferPartition), time.Second, true},
 		{"metadata leader is transferred", transfer(wire.TransferMetadata), time.Second, true},
-		{"link between nodes is closed", func(r *failoverRig, round int) {
+		{"link between nodes is closed", func(r *fleet.FailoverRig, round int) {
 			from, to := round%3+1, (round+1+round/3%2)%3+1
-			r.block(from, to, true)
-			r.block(from, to, false)
-		}, clientStallLimit, false},
-		{"connections of a node are reset", func(r *failoverRig, round int) {
-			r.net.ResetSome(hostOf(round%3+1), rand.New(rand.NewPCG(uint64(round), 0)))
-		}, clientStallLimit, false},
+			r.Block(from, to, true)
+			r.Block(from, to, false)
+		}, fleet.ClientStallLimit, false},
+		{"connections of a node are reset", func(r *fleet.FailoverRig, round int) {
+			r.Net.ResetSome(fleet.HostOf(round%3+1), rand.New(rand.NewPCG(uint64(round), 0)))
+		}, fleet.ClientStallLimit, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			runFailoverRig(t, 1, func(r *failoverRig) {
-				r.connect(3) // the operator
+			fleet.RunFailoverRig(t, 1, func(r *fleet.FailoverRig) {
+				r.Connect(3) // the operator
 				senders := []*numberedSender{newNumberedSender(r, "single", 1, 1), newNumberedSender(r, "pipelined", 2, 16)}
 				for round := range 6 {
 					var sending sync.WaitGroup
@@ -58,8 +59,8 @@ func TestGoClientSendsSucceedDuringDisturbances(t *testing.T) {
 					sending.Wait()
 					time.Sleep(time.Second)
 				}
-				if moves := r.moves.Load(); tt.sessionsStay && moves > 0 {
-					r.t.Errorf("%d sessions have moved", moves)
+				if moves := r.Moves.Load(); tt.sessionsStay && moves > 0 {
+					r.T.Errorf("%d sessions have moved", moves)
 				}
 				expectNumbered(r, senders)
 			})
@@ -67,9 +68,9 @@ func TestGoClientSendsSucceedDuringDisturbances(t *testing.T) {
 	}
 }
 
-// numberedSender sends its name and ascending numbers to the partition of a failoverRig.
+// numberedSender sends its name and ascending numbers to the partition of a FailoverRig.
 type numberedSender struct {
-	r        *failoverRig
+	r        *fleet.FailoverRig
 	name     string
 	client   *client.Client
 	producer *client.Producer // nil = it waits for each send
@@ -77,8 +78,8 @@ type numberedSender struct {
 	sent     int
 }
 
-func newNumberedSender(r *failoverRig, name string, node, window int) *numberedSender {
-	s := &numberedSender{r: r, name: name, client: r.connect(node), window: window}
+func newNumberedSender(r *fleet.FailoverRig, name string, node, window int) *numberedSender {
+	s := &numberedSender{r: r, name: name, client: r.Connect(node), window: window}
 	if window > 1 {
 		s.producer = s.client.Producer("s", "t", client.WithBatchMessages(2))
 	}
@@ -93,11 +94,11 @@ func (s *numberedSender) next() client.Message {
 // sendUntil keeps sends in flight, and expects each to succeed within a limit.
 func (s *numberedSender) sendUntil(over *atomic.Bool, limit time.Duration) {
 	for !over.Load() {
-		ctx, cancel := context.WithTimeout(s.r.ctx, limit)
+		ctx, cancel := context.WithTimeout(s.r.Ctx, limit)
 		err := s.sendWindow(ctx)
 		cancel()
 		if err != nil {
-			s.r.t.Errorf("%s send %d: %v", s.name, s.sent, err)
+			s.r.T.Errorf("%s send %d: %v", s.name, s.sent, err)
 			return
 		}
 	}
@@ -111,7 +112,7 @@ func (s *numberedSender) sendWindow(ctx context.Context) error {
 	for range s.window {
 		if err := s.producer.Enqueue(ctx, s.next(), func(_ client.Confirmation, err error) {
 			if err != nil {
-				s.r.t.Errorf("%s send: %v", s.name, err)
+				s.r.T.Errorf("%s send: %v", s.name, err)
 			}
 		}); err != nil {
 			return err
@@ -121,22 +122,22 @@ func (s *numberedSender) sendWindow(ctx context.Context) error {
 }
 
 // expectNumbered expects the partition to have exactly the messages of the senders, each in its order.
-func expectNumbered(r *failoverRig, senders []*numberedSender) {
-	polled, err := r.clients[0].Poll(r.ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 100_000})
+func expectNumbered(r *fleet.FailoverRig, senders []*numberedSender) {
+	polled, err := r.Clients[0].Poll(r.Ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 100_000})
 	if err != nil {
-		r.t.Fatal(err)
+		r.T.Fatal(err)
 	}
 	defer polled.Release()
 	stored := make([]int, len(senders))
 	for m := range polled.Messages() {
 		i := slices.IndexFunc(senders, func(s *numberedSender) bool { return bytes.HasPrefix(m.Payload, []byte(s.name)) })
 		if stored[i]++; string(m.Payload) != senders[i].name+strconv.Itoa(stored[i]) {
-			r.t.Fatalf("offset %d has %q, want number %d", m.Offset, m.Payload, stored[i])
+			r.T.Fatalf("offset %d has %q, want number %d", m.Offset, m.Payload, stored[i])
 		}
 	}
 	for i, s := range senders {
 		if stored[i] != s.sent || s.sent == 0 {
-			r.t.Errorf("%d of %d %s sends were stored", stored[i], s.sent, s.name)
+			r.T.Errorf("%d of %d %s sends were stored", stored[i], s.sent, s.name)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,12 +19,12 @@ func TestGoClientIsServedDuringFaults(t *testing.T) {
 	const leader = 1
 	faults := []struct {
 		name   string
-		inject func(r *failoverRig, node int)
+		inject func(r *fleet.FailoverRig, node int)
 	}{
-		{"killed", (*failoverRig).kill},
-		{"hung", (*failoverRig).hang},
-		{"isolated", (*failoverRig).isolate},
-		{"link to the next node cut", func(r *failoverRig, node int) { r.cutLinks(true, node, node%3+1) }},
+		{"killed", (*fleet.FailoverRig).Kill},
+		{"hung", (*fleet.FailoverRig).Hang},
+		{"isolated", (*fleet.FailoverRig).Isolate},
+		{"link to the next node cut", func(r *fleet.FailoverRig, node int) { r.CutLinks(true, node, node%3+1) }},
 	}
 	targets := []struct {
 		name                   string
@@ -42,13 +44,13 @@ func TestGoClientIsServedDuringFaults(t *testing.T) {
 				continue
 			}
 			t.Run(fault.name+"/"+target.name, func(t *testing.T) {
-				runFailoverRig(t, target.primary, func(r *failoverRig) {
-					meters := r.startWorkload(target.session)
+				fleet.RunFailoverRig(t, target.primary, func(r *fleet.FailoverRig) {
+					meters := r.StartWorkload(target.session)
 					fault.inject(r, target.node)
-					time.Sleep(failoverPace)
-					r.useNewClient(target.node, target.node%3+1, (target.node+1)%3+1) // its logins also change the metadata
-					time.Sleep(2 * clientStallLimit)                                  // a group member trusts its assignment for 5 s
-					r.expectNoStall(meters, clientStallLimit)
+					time.Sleep(fleet.FailoverPace)
+					r.UseNewClient(target.node, target.node%3+1, (target.node+1)%3+1) // its logins also change the metadata
+					time.Sleep(2 * fleet.ClientStallLimit)                            // a group member trusts its assignment for 5 s
+					r.ExpectNoStall(meters, fleet.ClientStallLimit)
 				})
 			})
 		}
@@ -59,22 +61,22 @@ func TestGoClientIsServedDuringFaults(t *testing.T) {
 func TestGoClientIsServedBesideLeaderlessPartitions(t *testing.T) {
 	t.Parallel()
 	const partitions, victim = 24, 3
-	for name, inject := range map[string]func(*failoverRig, int){
-		"killed": (*failoverRig).kill, "hung": (*failoverRig).hang, "isolated": (*failoverRig).isolate,
+	for name, inject := range map[string]func(*fleet.FailoverRig, int){
+		"killed": (*fleet.FailoverRig).Kill, "hung": (*fleet.FailoverRig).Hang, "isolated": (*fleet.FailoverRig).Isolate,
 	} {
 		t.Run(name, func(t *testing.T) {
-			runFailoverRig(t, victim, func(r *failoverRig) {
-				c := r.connect(2)
-				_, err := c.CreateTopic(r.ctx, "s", "single", client.TopicConfig{Partitions: partitions, ReplicationFactor: 1})
+			fleet.RunFailoverRig(t, victim, func(r *fleet.FailoverRig) {
+				c := r.Connect(2)
+				_, err := c.CreateTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: partitions, ReplicationFactor: 1})
 				if err != nil {
-					r.t.Fatal(err)
+					r.T.Fatal(err)
 				}
-				placement, err := c.TopicPlacement(r.ctx, "s", "single")
+				placement, err := c.TopicPlacement(r.Ctx, "s", "single")
 				if err != nil {
-					r.t.Fatal(err)
+					r.T.Fatal(err)
 				}
 				send := func(topic string, partition uint32) error {
-					_, err := c.Send(r.ctx, "s", topic, wire.PartitionID(partition), client.Message{Payload: []byte("m")})
+					_, err := c.Send(r.Ctx, "s", topic, wire.PartitionID(partition), client.Message{Payload: []byte("m")})
 					return err
 				}
 				var healthy []uint32
@@ -83,28 +85,28 @@ func TestGoClientIsServedBesideLeaderlessPartitions(t *testing.T) {
 						healthy = append(healthy, p.ID)
 						continue
 					}
-					r.repeat("send to a doomed partition", func(int) error { _ = send("single", p.ID); return nil })
+					r.Repeat("send to a doomed partition", func(int) error { _ = send("single", p.ID); return nil })
 				}
-				meters := map[string]*stallMeter{
-					"sends that fail over": r.repeat("send", func(int) error { return send("t", 0) }),
-					"first sends": r.repeat("first send", func(i int) error {
+				meters := map[string]*fleet.StallMeter{
+					"sends that fail over": r.Repeat("send", func(int) error { return send("t", 0) }),
+					"first sends": r.Repeat("first send", func(i int) error {
 						return send("single", healthy[i/4%len(healthy)])
 					}),
-					"group member": new(stallMeter),
+					"group member": new(fleet.StallMeter),
 				}
-				r.running.Go(func() {
-					for m, err := range c.Consumer("s", "single", "group", client.InGroup()).Messages(r.ctx) {
+				r.Running.Go(func() {
+					for m, err := range c.Consumer("s", "single", "group", client.InGroup()).Messages(r.Ctx) {
 						if err == nil && slices.Contains(healthy, m.Partition) {
-							meters["group member"].step()
+							meters["group member"].Step()
 						}
 					}
 				})
 				time.Sleep(time.Second)
 				inject(r, victim)
-				time.Sleep(2 * clientStallLimit)
-				r.expectNoStall(meters, clientStallLimit)
+				time.Sleep(2 * fleet.ClientStallLimit)
+				r.ExpectNoStall(meters, fleet.ClientStallLimit)
 				delete(meters, "sends that fail over")
-				r.expectNoStall(meters, time.Second)
+				r.ExpectNoStall(meters, time.Second)
 			})
 		})
 	}
@@ -115,13 +117,13 @@ func TestGoClientStaysOnSlowNode(t *testing.T) {
 	t.Parallel()
 	for name, primary := range map[string]int{"session node": 2, "session node and primary": 3} {
 		t.Run(name, func(t *testing.T) {
-			runFailoverRig(t, primary, func(r *failoverRig) {
-				meters := r.startWorkload(3)
-				r.net.SlowDown(hostOf(3), "127.0.1.1", 2*time.Second)
+			fleet.RunFailoverRig(t, primary, func(r *fleet.FailoverRig) {
+				meters := r.StartWorkload(3)
+				r.Net.SlowDown(fleet.HostOf(3), "127.0.1.1", 2*time.Second)
 				time.Sleep(10 * time.Second)
-				r.expectNoStall(meters, 10*time.Second)
-				if n := r.moves.Load(); n != 0 {
-					r.t.Errorf("%d sessions moved", n)
+				r.ExpectNoStall(meters, 10*time.Second)
+				if n := r.Moves.Load(); n != 0 {
+					r.T.Errorf("%d sessions moved", n)
 				}
 			})
 		})
@@ -131,30 +133,30 @@ func TestGoClientStaysOnSlowNode(t *testing.T) {
 // Without a quorum no node is better than another.
 func TestGoClientKeepsSessionWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	runFailoverRig(t, 2, func(r *failoverRig) {
-		r.startWorkload(3)
-		c := r.connect(3)
-		r.isolate(1)
-		r.isolate(2)
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		r.StartWorkload(3)
+		c := r.Connect(3)
+		r.Isolate(1)
+		r.Isolate(2)
 		time.Sleep(4 * time.Second)
-		if _, err := c.Session(r.ctx); err != nil || r.moves.Load() != 0 {
-			r.t.Errorf("%d sessions moved: %v", r.moves.Load(), err)
+		if _, err := c.Session(r.Ctx); err != nil || r.Moves.Load() != 0 {
+			r.T.Errorf("%d sessions moved: %v", r.Moves.Load(), err)
 		}
 	})
 }
 
 func TestGoClientWithoutRoutingLeavesIsolatedNode(t *testing.T) {
 	t.Parallel()
-	runFailoverRig(t, 2, func(r *failoverRig) {
-		c, err := client.Connect(r.ctx, "iggy://iggy:iggy@"+hostOf(3)+":8090", client.WithDialer(r), client.WithRouting(false))
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		c, err := client.Connect(r.Ctx, "iggy://iggy:iggy@"+fleet.HostOf(3)+":8090", client.WithDialer(r), client.WithRouting(false))
 		if err != nil {
-			r.t.Fatal(err)
+			r.T.Fatal(err)
 		}
 		defer c.Close()
-		r.isolate(3)
+		r.Isolate(3)
 		time.Sleep(2 * time.Second)
-		if _, err := c.Send(r.ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("m")}); err != nil {
-			r.t.Error(err)
+		if _, err := c.Send(r.Ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("m")}); err != nil {
+			r.T.Error(err)
 		}
 	})
 }
@@ -162,13 +164,13 @@ func TestGoClientWithoutRoutingLeavesIsolatedNode(t *testing.T) {
 // With cluster.forwarding = false only the metadata leader accepts changes, so the session has to follow it.
 func TestGoClientChangesMetadataWithoutForwarding(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), func(c *Config) { c.Cluster.Forwarding = false })
+			f.Start(i, fleet.Founder(i, 3), func(c *server.Config) { c.Cluster.Forwarding = false })
 		}
-		f.awaitReady()
+		f.AwaitReady()
 		for i := 1; i <= 3; i++ {
-			f.with(i, func(ctx context.Context, c *client.Client) error {
+			f.With(i, func(ctx context.Context, c *client.Client) error {
 				ctx, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				_, err := c.CreateStream(ctx, fmt.Sprint("s", i))

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"fmt"
@@ -9,29 +9,31 @@ import (
 
 	"github.com/whippetmq/whippet/internal/node/controller"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // An encrypted partition goes from three replicas to one, moves to another node and returns to three, while a client sends.
 func TestClusterMovesUnderSends(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		key, _ := testKey('a')
-		n := startNodes(f, func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key })
-		catalog := n.s[0].Machine.Catalog
-		eventually(t, func() bool { return catalog().NodeTable().Seeded() })
-		r := n.login(0)
-		stream, topic := n.topicOn(r, 1)
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		key, _ := fleet.TestKey('a')
+		n := fleet.StartNodes(f, func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key })
+		catalog := n.S[0].Machine.Catalog
+		fleet.Eventually(t, func() bool { return catalog().NodeTable().Seeded() })
+		r := n.Login(0)
+		stream, topic := n.TopicOn(r, 1)
 		partition := func() (metadata.GroupRef, metadata.Partition) {
 			_, top := catalog().Topic(stream, topic)
 			return top.Ref(top.Partitions[0]), top.Partitions[0]
 		}
-		dirs := func(node uint8) []string { return f.glob(int(node), "streams/*/topics/*/partitions/*") }
+		dirs := func(node uint8) []string { return f.Glob(int(node), "streams/*/topics/*/partitions/*") }
 		var sent []string
 		sendUntil := func(reached func(members []uint8) bool) {
 			t.Helper()
-			eventually(t, func() bool {
+			fleet.Eventually(t, func() bool {
 				sent = append(sent, fmt.Sprint("message ", len(sent)))
-				r.sendLarge(stream, topic, 0, sent[len(sent)-1])
+				r.SendLarge(stream, topic, 0, sent[len(sent)-1])
 				_, mp := partition()
 				for node := range uint8(3) {
 					if found := len(dirs(node)); found > 1 || found == 1 != mp.Holds(node) {
@@ -44,7 +46,7 @@ func TestClusterMovesUnderSends(t *testing.T) {
 		setFactor := func(factor int) {
 			t.Helper()
 			options := wire.Options{}.Set(metadata.OptReplicationFactor, wire.Uint32Value(uint32(factor)))
-			r.must(&wire.UpdateTopic{Stream: stream, Topic: topic, Name: "t", Options: options}, nil)
+			r.Must(&wire.UpdateTopic{Stream: stream, Topic: topic, Name: "t", Options: options}, nil)
 			sendUntil(func(members []uint8) bool { return len(members) == factor })
 		}
 
@@ -52,15 +54,15 @@ func TestClusterMovesUnderSends(t *testing.T) {
 		ref, mp := partition()
 		from, to := mp.Members[0], (mp.Members[0]+1)%3
 		view := controller.View{Nodes: map[uint8]controller.NodeStatus{from: {Alive: true}, to: {Alive: true}}}
-		move, err := controller.StartMove(catalog(), view, ref, n.roster[from].Name, n.roster[to].Name)
+		move, err := controller.StartMove(catalog(), view, ref, n.Roster[from].Name, n.Roster[to].Name)
 		if err == nil {
-			err = n.s[0].Router.Commit(t.Context(), &metadata.Command{Operation: move.Operation, Body: move.Body}).Err
+			err = n.S[0].Router.Commit(t.Context(), &metadata.Command{Operation: move.Operation, Body: move.Body}).Err
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		sendUntil(func(members []uint8) bool { return members[0] == to })
-		if n.s[to].Host.MovedBytes() == 0 {
+		if n.S[to].Host.MovedBytes() == 0 {
 			t.Error("the copy was not counted")
 		}
 		setFactor(3)
@@ -69,12 +71,12 @@ func TestClusterMovesUnderSends(t *testing.T) {
 			if name := filepath.Base(dirs(node)[0]); strings.Count(name, "-") != 2 {
 				t.Errorf("node %d: the directory %s names no epoch", node, name)
 			}
-			if got := n.login(int(node)).all(stream, topic, 0); !slices.Equal(got, sent) {
+			if got := n.Login(int(node)).All(stream, topic, 0); !slices.Equal(got, sent) {
 				t.Errorf("node %d has %d messages, %d were sent", node, len(got), len(sent))
 			}
 		}
-		eventually(t, func() bool {
-			return slices.ContainsFunc(n.s, func(s *fleetNode) bool {
+		fleet.Eventually(t, func() bool {
+			return slices.ContainsFunc(n.S, func(s *fleet.Node) bool {
 				part := s.Store.Lookup(ref.Group())
 				inSync := slices.DeleteFunc(part.Voters(), func(node uint64) bool { return !s.Router.InSync(ref.Group(), s.Self, node) })
 				return part.Leadership().Ready && len(inSync) == 3 && len(s.Store.Moves()) == 0

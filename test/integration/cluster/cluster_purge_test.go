@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,10 +35,10 @@ func (d *sessionCutter) Dial(ctx context.Context, address string) (net.Conn, err
 // A client that knows of a purge takes every message for a new one. A primary whose metadata lags must not serve it the purged ones.
 func TestLaggingPrimaryServesNoPurgedMessages(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const maxFrame = 2 << 20
-		n := startNodes(f, func(c *Config) { c.Bus.MaxMessage = maxFrame })
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		n := fleet.StartNodes(f, func(c *server.Config) { c.Bus.MaxMessage = maxFrame })
+		ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 		defer cancel()
 		must := func(err error) {
 			t.Helper()
@@ -44,15 +46,15 @@ func TestLaggingPrimaryServesNoPurgedMessages(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		leader := n.leader()
+		leader := n.Leader()
 		primary := (leader + 1) % 3
-		cutter := &sessionCutter{next: f.dialer()}
-		routed, forwarded := f.connect(leader), f.connect(leader, client.WithRouting(false))
-		sessionless := f.connect(leader, client.WithDialer(cutter))
+		cutter := &sessionCutter{next: f.Dialer()}
+		routed, forwarded := f.Connect(leader), f.Connect(leader, client.WithRouting(false))
+		sessionless := f.Connect(leader, client.WithDialer(cutter))
 		_, err := routed.EnsureTopic(ctx, "shop", "orders", client.TopicConfig{Partitions: 1})
 		must(err)
-		n.settled(wire.Name("shop"), wire.Name("orders"))
-		n.move(wire.Name("shop"), wire.Name("orders"), 0, primary)
+		n.Settled(wire.Name("shop"), wire.Name("orders"))
+		n.Move(wire.Name("shop"), wire.Name("orders"), 0, primary)
 		_, err = routed.CreateConsumerGroup(ctx, "shop", "orders", "g")
 		must(err)
 		must(forwarded.JoinConsumerGroup(ctx, "shop", "orders", "g"))
@@ -68,15 +70,15 @@ func TestLaggingPrimaryServesNoPurgedMessages(t *testing.T) {
 		}
 		clients := map[string]*client.Client{"routed": routed, "forwarded": forwarded, "sessionless": sessionless}
 		for _, c := range clients {
-			eventually(t, func() bool { return served(c, patience) })
+			fleet.Eventually(t, func() bool { return served(c, fleet.Patience) })
 		}
 
-		purger := f.connect(leader)
-		free := f.fill(primary, metadataPath)
+		purger := f.Connect(leader)
+		free := f.Fill(primary, fleet.MetadataDir)
 		purged := make(chan error, 1)
 		go func() { purged <- purger.PurgeTopic(ctx, "shop", "orders") }() // it waits for the primary
-		eventually(t, func() bool {
-			_, topic := n.s[leader].Machine.Catalog().Topic(wire.Name("shop"), wire.Name("orders"))
+		fleet.Eventually(t, func() bool {
+			_, topic := n.S[leader].Machine.Catalog().Topic(wire.Name("shop"), wire.Name("orders"))
 			return topic.Purged != 0
 		})
 		for name, c := range clients {
@@ -90,7 +92,7 @@ func TestLaggingPrimaryServesNoPurgedMessages(t *testing.T) {
 		}
 		cutter.cut.Store(true)
 		must(cutter.session.Close())
-		eventually(t, func() bool {
+		fleet.Eventually(t, func() bool {
 			ctx, cancel := context.WithTimeout(ctx, refusalWait)
 			defer cancel()
 			_, err := sessionless.Ping(ctx)

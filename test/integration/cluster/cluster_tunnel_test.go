@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -52,13 +54,13 @@ func TestClientFallsBackToForwarding(t *testing.T) {
 	t.Parallel()
 	const stranger = 9
 	for name, elsewhere := range map[string]string{
-		"nowhere": "", "one node": hostOf(0) + ":8090", "another cluster": hostOf(stranger) + ":8090",
+		"nowhere": "", "one node": fleet.HostOf(0) + ":8090", "another cluster": fleet.HostOf(stranger) + ":8090",
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				n := startNodes(f, nil)
-				f.start(stranger, standalone)
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				n := fleet.StartNodes(f, nil)
+				f.Start(stranger, fleet.Standalone)
+				ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 				defer cancel()
 				must := func(err error) {
 					t.Helper()
@@ -66,7 +68,7 @@ func TestClientFallsBackToForwarding(t *testing.T) {
 						t.Fatal(err)
 					}
 				}
-				d := &tunnel{next: f.dialer(), node: n.s[0].Addr().String(), elsewhere: elsewhere}
+				d := &tunnel{next: f.Dialer(), node: n.S[0].Addr().String(), elsewhere: elsewhere}
 				c := d.connect(ctx, t)
 				_, err := c.EnsureTopic(ctx, "shop", name, client.TopicConfig{Partitions: 3})
 				must(err)
@@ -92,7 +94,7 @@ func TestClientFallsBackToForwarding(t *testing.T) {
 				}
 				if elsewhere == "" { // it routes again when it can
 					d.open.Store(true)
-					f.await("data links", func() bool { send(); return c.RouterStats().Links >= 3 })
+					f.Await("data links", func() bool { send(); return c.RouterStats().Links >= 3 })
 				}
 			})
 		})
@@ -101,11 +103,11 @@ func TestClientFallsBackToForwarding(t *testing.T) {
 
 func TestClientNamesUnreachablePrimary(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, func(c *Config) { c.Cluster.Forwarding = false })
-		stream, topic := n.topicOn(n.login(0), 1)
-		primary := n.s[n.settled(stream, topic)[0]].Addr().String()
-		c := (&tunnel{next: f.dialer(), node: n.s[0].Addr().String()}).connect(t.Context(), t)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, func(c *server.Config) { c.Cluster.Forwarding = false })
+		stream, topic := n.TopicOn(n.Login(0), 1)
+		primary := n.S[n.Settled(stream, topic)[0]].Addr().String()
+		c := (&tunnel{next: f.Dialer(), node: n.S[0].Addr().String()}).connect(t.Context(), t)
 		spell := func(id wire.Identifier) string {
 			if number, ok := id.Number(); ok {
 				return client.ID(number)
@@ -122,7 +124,7 @@ func TestClientNamesUnreachablePrimary(t *testing.T) {
 				return err
 			},
 		} {
-			eventually(t, func() bool { // a deadline may pass before the first dial
+			fleet.Eventually(t, func() bool { // a deadline may pass before the first dial
 				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 				defer cancel()
 				err := request(ctx)

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -12,52 +12,53 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // The partitions were created on n1, n2 and n4, and cannot move while n3 is down.
 func TestRecoveryElectionOfUnmovedPartitionSkipsDeadNode(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, first, withoutBalancing)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.First, fleet.WithoutBalancing)
 		for i := 2; i <= 4; i++ {
-			f.start(i, joining(1), withoutBalancing)
-			f.settle()
+			f.Start(i, fleet.Joining(1), fleet.WithoutBalancing)
+			f.Settle()
 		}
-		f.stop(3)
+		f.Stop(3)
 		time.Sleep(3 * time.Second) // virtual: the others notice
-		f.createTopic(1)
-		f.send(1, "a")
-		f.stop(4)
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Stop(4)
 		time.Sleep(3 * time.Second)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			return c.RemoveNode(ctx, wire.RemoveNode{Name: "n4", Dead: true})
 		})
-		f.stop(2)
+		f.Stop(2)
 		time.Sleep(3 * time.Second) // the primaries step down
 		// A lock file that is not empty makes the next start one after a power loss.
-		if err := vfs.ReplaceFile(f.disks[2], filepath.Join(dataDir, nodedir.LockName), []byte{1}); err != nil {
+		if err := vfs.ReplaceFile(f.Disks[2], filepath.Join(fleet.DataDir, nodedir.LockName), []byte{1}); err != nil {
 			t.Fatal(err)
 		}
-		f.start(2, joining(1), withoutBalancing)
-		f.send(1, "b")
-		f.expect(1, "a", "b")
+		f.Start(2, fleet.Joining(1), fleet.WithoutBalancing)
+		f.Send(1, "b")
+		f.Expect(1, "a", "b")
 	})
 }
 
 // A dead node cannot bring a log back, so the other replicas alone decide whether a partition is lost.
 func TestPartitionIsLostWithoutConfirmationOfDeadNode(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
 		for i := 3; i >= 1; i-- {
-			f.stop(i)
-			breakPartitions(t, f.disks[i], filepath.Join(dataDir, store.StreamsDir))
+			f.Stop(i)
+			breakPartitions(t, f.Disks[i], filepath.Join(fleet.DataDir, store.StreamsDir))
 		}
-		f.start(1, first)
-		f.start(2, joining(1))
-		f.await("the failure", func() bool { return f.running[1].Condition() == "4 fenced" && f.running[2].Condition() == "4 fenced" })
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Await("the failure", func() bool { return f.Running[1].Condition() == "4 fenced" && f.Running[2].Condition() == "4 fenced" })
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			if err := c.RemoveNode(ctx, wire.RemoveNode{Name: "n3", Dead: true}); err != nil {
 				return err
 			}

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -20,22 +20,24 @@ import (
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // incident is a cluster with the topic s.t, in which a test causes a problem.
 type incident struct {
-	*mirrorFixture
+	*fleet.MirrorFixture
 
 	ctx context.Context
 }
 
 func stageIncident(t *testing.T, nodes int, run func(incident)) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		in := incident{startMirrorTarget(f, nodes), t.Context()}
-		in.mustReply(in.admin.EnsureTopic(in.ctx, "s", "t", client.TopicConfig{Partitions: 3}))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		in := incident{fleet.StartMirrorTarget(f, nodes), t.Context()}
+		in.MustReply(in.Admin.EnsureTopic(in.ctx, "s", "t", client.TopicConfig{Partitions: 3}))
 		run(in)
 	})
 }
@@ -48,7 +50,7 @@ func (in incident) repeat(pause time.Duration, step func(context.Context)) (stop
 			step(ctx)
 		}
 	})
-	in.t.Cleanup(g.Close)
+	in.T.Cleanup(g.Close)
 	return g.Close
 }
 
@@ -60,8 +62,8 @@ func (in incident) load(c *client.Client, size int) (stop func()) {
 
 // consumeAs joins a Kafka group, and commits up to limit records after each pause.
 func (in incident) consumeAs(group string, limit int, pause time.Duration) (stop func()) {
-	c := in.kafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"), kgo.DisableAutoCommit())
-	in.t.Cleanup(c.Close)
+	c := in.KafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"), kgo.DisableAutoCommit())
+	in.T.Cleanup(c.Close)
 	end := in.repeat(pause, func(ctx context.Context) { _ = c.CommitRecords(ctx, c.PollRecords(ctx, limit).Records()...) })
 	return func() {
 		end()
@@ -70,181 +72,181 @@ func (in incident) consumeAs(group string, limit int, pause time.Duration) (stop
 }
 
 func (in incident) workOnQueue() (stop func()) {
-	q := in.admin.Queue("s", "t", "q")
+	q := in.Admin.Queue("s", "t", "q")
 	return in.repeat(time.Second, func(ctx context.Context) {
 		_ = q.Work(ctx, func(context.Context, client.Delivery) error { return nil })
 	})
 }
 
 func (in incident) setConfig(name, value string) {
-	in.mustReply(in.admin.ConfigureKafkaTopic(in.ctx, wire.ConfigureKafkaTopic{
+	in.MustReply(in.Admin.ConfigureKafkaTopic(in.ctx, wire.ConfigureKafkaTopic{
 		Name: "s.t", Configs: []wire.ConfigChange{{Op: wire.ConfigSet, Name: name, Value: value}},
 	}))
 }
 
 func (in incident) newUser(name string, may wire.GlobalPermissions) *client.Client {
-	in.mustReply(in.admin.CreateUser(in.ctx, wire.CreateUser{
+	in.MustReply(in.Admin.CreateUser(in.ctx, wire.CreateUser{
 		Username: name, Password: "secret", Status: wire.UserActive, Permissions: &wire.Permissions{Global: may},
 	}))
-	c := in.connect(1)
-	in.must(c.Login(in.ctx, name, "secret"))
+	c := in.Connect(1)
+	in.Must(c.Login(in.ctx, name, "secret"))
 	return c
 }
 
 func (in incident) diagnosisFor(c *client.Client) []wire.Diagnosis {
 	info, err := c.ClusterInfo(in.ctx, wire.GetClusterInfo{Health: true})
-	in.must(err)
+	in.Must(err)
 	return info.Health.Diagnosis
 }
 
 // expectWarning expects one kind, whose first case has some texts. A user who may only read servers must learn none of its names.
 func (in incident) expectWarning(after time.Duration, kind string, texts ...string) schema.Affected {
-	in.t.Helper()
-	got := caseOf(in.expectDiagnosis(after, kind), kind)
+	in.T.Helper()
+	got := fleet.CaseOf(in.ExpectDiagnosis(after, kind), kind)
 	for _, text := range texts {
 		if !strings.Contains(got.Text+" "+got.NextStep, text) {
-			in.t.Errorf("%q is missing in %+v", text, got)
+			in.T.Errorf("%q is missing in %+v", text, got)
 		}
 	}
 	seen := in.diagnosisFor(in.newUser(kind, wire.GlobalPermissions{ReadServers: true}))
 	if (len(seen) > 0) != (kind == "disk_filling") || strings.Contains(fmt.Sprint(seen), "s.t") {
-		in.t.Errorf("a user without permissions on topics sees %+v", seen)
+		in.T.Errorf("a user without permissions on topics sees %+v", seen)
 	}
 	return got
 }
 
 // expectHiddenByDeny expects that a deny on a group or queue hides its warning from a reader of its topic.
 func (in incident) expectHiddenByDeny(group string) {
-	in.t.Helper()
+	in.T.Helper()
 	reader := in.newUser("reader", wire.GlobalPermissions{ReadServers: true, ReadStreams: true, PollMessages: true})
 	before := in.diagnosisFor(reader)
-	in.mustReply(in.admin.CreateACLs(in.ctx, wire.CreateACLs{ACLs: []wire.ACL{{
+	in.MustReply(in.Admin.CreateACLs(in.ctx, wire.CreateACLs{ACLs: []wire.ACL{{
 		ResourceType: "GROUP", PatternType: "LITERAL", Name: group, Principal: "User:reader", Host: "*", Operation: "ALL", Permission: "DENY",
 	}}}))
 	if after := in.diagnosisFor(reader); len(before) != 1 || len(after) != 0 {
-		in.t.Errorf("the reader sees %+v, and after the deny %+v", before, after)
+		in.T.Errorf("the reader sees %+v, and after the deny %+v", before, after)
 	}
 }
 
 func (in incident) expectSince(a schema.Affected, began time.Time) {
-	in.t.Helper()
+	in.T.Helper()
 	if a.Since == nil || time.UnixMicro(int64(*a.Since)).Sub(began).Abs() > 20*time.Second {
-		in.t.Errorf("%+v does not begin at %v", a, began)
+		in.T.Errorf("%+v does not begin at %v", a, began)
 	}
 }
 
 func (in incident) expectTrend(want string) {
-	in.t.Helper()
-	for i, s := range in.running {
-		if got, err := s.Admin.KafkaGroupTrend(in.ctx, rootAccess(in.t, s), "g"); err != nil || got.State != want {
-			in.t.Errorf("n%d: got %+v, %v; want %s", i, got, err, want)
+	in.T.Helper()
+	for i, s := range in.Running {
+		if got, err := s.Admin.KafkaGroupTrend(in.ctx, fleet.RootAccess(in.T, s), "g"); err != nil || got.State != want {
+			in.T.Errorf("n%d: got %+v, %v; want %s", i, got, err, want)
 		}
 	}
 }
 
 func TestDiagnosisOfStuckGroup(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
-		in.mustReply(in.admin.Send(in.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{{Payload: []byte("a")}}, 7)...))
+		in.MustReply(in.Admin.Send(in.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{{Payload: []byte("a")}}, 7)...))
 		stop := in.consumeAs("g", 7, time.Hour)
-		in.expectDiagnosis(2 * time.Minute)
+		in.ExpectDiagnosis(2 * time.Minute)
 		in.expectTrend("caught_up") // from repeated samples
 		began := time.Now()
-		in.load(in.admin, 1)
-		in.expectDiagnosis(4 * time.Minute)
+		in.load(in.Admin, 1)
+		in.ExpectDiagnosis(4 * time.Minute)
 		in.expectSince(in.expectWarning(90*time.Second, "group_stuck", "offset 7 of s.t/1", "seek g --topic s.t:1 --to-offset 8"), began)
 		in.expectTrend("stalled")
 		in.expectHiddenByDeny("g")
 		stop()
-		in.mustReply(in.admin.SeekKafkaGroup(in.ctx, wire.SeekKafkaGroup{
+		in.MustReply(in.Admin.SeekKafkaGroup(in.ctx, wire.SeekKafkaGroup{
 			Name: "g", To: wire.SeekOffset, Value: 8, Topics: []wire.KafkaPartitions{{Topic: "s.t", Partitions: []uint32{1}}},
 		}))
 		in.consumeAs("g", 40, 5*time.Second)
-		in.expectDiagnosis(time.Minute)
+		in.ExpectDiagnosis(time.Minute)
 		in.expectTrend("catching_up")
 	})
 }
 
 func TestDiagnosisOfStuckIggyGroup(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.load(in.admin, 1)
+		in.load(in.Admin, 1)
 		for _, name := range []string{"g", "unused"} {
-			in.mustReply(in.admin.CreateConsumerGroup(in.ctx, "s", "t", name))
+			in.MustReply(in.Admin.CreateConsumerGroup(in.ctx, "s", "t", name))
 		}
-		in.must(in.admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
+		in.Must(in.Admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
 		in.expectWarning(330*time.Second, "group_stuck", "offset 0 of s.t/1", "--kind iggy")
 		in.expectHiddenByDeny("g")
-		in.must(in.admin.StoreConsumerOffset(in.ctx, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.Name("g")}, "s", "t", 1, 0))
-		in.expectDiagnosis(20 * time.Second)
+		in.Must(in.Admin.StoreConsumerOffset(in.ctx, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.Name("g")}, "s", "t", 1, 0))
+		in.ExpectDiagnosis(20 * time.Second)
 	})
 }
 
 func TestDiagnosisOfStoppedGroup(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.load(in.admin, 1)
+		in.load(in.Admin, 1)
 		crash := in.consumeAs("g", 100, 5*time.Second)
-		in.expectDiagnosis(5 * time.Minute)
+		in.ExpectDiagnosis(5 * time.Minute)
 		crash()
-		in.expectDiagnosis(4 * time.Minute)
+		in.ExpectDiagnosis(4 * time.Minute)
 		in.expectWarning(2*time.Minute, "group_stuck", "has stopped reading s.t", "crashed")
 		in.setConfig("retention.ms", "420000")
-		in.expectDiagnosis(0, "group_losing_records", "group_stuck")
+		in.ExpectDiagnosis(0, "group_losing_records", "group_stuck")
 		in.consumeAs("g", 1000, 5*time.Second)
-		in.expectDiagnosis(time.Minute)
+		in.ExpectDiagnosis(time.Minute)
 	})
 }
 
 func TestDiagnosisForgetsATopicThatAGroupWithoutMembersHasLeft(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.mustReply(in.admin.CreateTopic(in.ctx, "s", "next", client.TopicConfig{}))
-		c := in.kafkaClient(1)
-		in.t.Cleanup(c.Close)
+		in.MustReply(in.Admin.CreateTopic(in.ctx, "s", "next", client.TopicConfig{}))
+		c := in.KafkaClient(1)
+		in.T.Cleanup(c.Close)
 		commitIn := func(topic string, partition int32) (stop func()) {
 			var offsets kadm.Offsets
 			offsets.AddOffset(topic, partition, 0, -1)
 			return in.repeat(5*time.Second, func(ctx context.Context) { _, _ = kadm.NewClient(c).CommitOffsets(ctx, "g", offsets) })
 		}
-		in.load(in.admin, 1)
+		in.load(in.Admin, 1)
 		leave := commitIn("s.t", 1)
-		in.expectDiagnosis(6*time.Minute, "group_stuck")
+		in.ExpectDiagnosis(6*time.Minute, "group_stuck")
 		leave()
 		commitIn("s.next", 0)
-		in.expectDiagnosis(3 * time.Minute)
+		in.ExpectDiagnosis(3 * time.Minute)
 	})
 }
 
 func TestDiagnosisOfStoppedIggyGroup(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.mustReply(in.admin.CreateConsumerGroup(in.ctx, "s", "t", "g"))
-		in.must(in.admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
-		in.expectDiagnosis(5 * time.Minute)
-		in.must(in.admin.LeaveConsumerGroup(in.ctx, "s", "t", "g"))
-		in.load(in.admin, 1)
+		in.MustReply(in.Admin.CreateConsumerGroup(in.ctx, "s", "t", "g"))
+		in.Must(in.Admin.JoinConsumerGroup(in.ctx, "s", "t", "g"))
+		in.ExpectDiagnosis(5 * time.Minute)
+		in.Must(in.Admin.LeaveConsumerGroup(in.ctx, "s", "t", "g"))
+		in.load(in.Admin, 1)
 		in.expectWarning(6*time.Minute, "group_stuck", "has stopped reading s.t")
-		in.must(in.admin.DeleteConsumerGroup(in.ctx, "s", "t", "g"))
-		in.expectDiagnosis(0)
+		in.Must(in.Admin.DeleteConsumerGroup(in.ctx, "s", "t", "g"))
+		in.ExpectDiagnosis(0)
 	})
 }
 
 func TestDiagnosisOfSlowGroup(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
 		in.setConfig("retention.ms", "200000")
-		in.load(in.admin, 1)
+		in.load(in.Admin, 1)
 		stop := in.consumeAs("g", 2, 5*time.Second)
-		in.expectDiagnosis(3 * time.Minute)
+		in.ExpectDiagnosis(3 * time.Minute)
 		in.expectWarning(40*time.Second, "group_losing_records", "about to lose", "--set retention.ms")
 		in.setConfig("retention.ms", "3600000")
-		in.expectDiagnosis(0)
+		in.ExpectDiagnosis(0)
 		in.expectWarning(2*time.Minute, "group_falling_behind", "0.4 of 2.0 records per second")
 		in.expectTrend("falling_behind")
 		stop()
 		in.consumeAs("g", 40, 5*time.Second)
-		in.expectDiagnosis(time.Minute)
+		in.ExpectDiagnosis(time.Minute)
 	})
 }
 
 func TestDiagnosisOfRebalances(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.load(in.admin, 1)
+		in.load(in.Admin, 1)
 		in.consumeAs("g", 100, time.Second)
 		for range 7 {
 			crash := in.consumeAs("g", 100, time.Second)
@@ -253,152 +255,152 @@ func TestDiagnosisOfRebalances(t *testing.T) {
 			time.Sleep(15 * time.Second)
 		}
 		in.expectWarning(0, "group_rebalancing", "keeps restarting")
-		in.expectDiagnosis(2 * time.Minute)
+		in.ExpectDiagnosis(2 * time.Minute)
 	})
 }
 
 func TestDiagnosisOfOpenTransaction(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
-		began, p := time.Now(), in.producer(1, kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
-		in.must(p.BeginTransaction())
-		in.must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t"}, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
-		in.expectDiagnosis(50 * time.Second)
+		began, p := time.Now(), in.Producer(1, kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
+		in.Must(p.BeginTransaction())
+		in.Must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t"}, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
+		in.ExpectDiagnosis(50 * time.Second)
 		in.expectSince(in.expectWarning(20*time.Second, "transaction_blocking", "transaction blocked s.t"), began)
-		open, err := in.admin.DescribeTransaction(in.ctx, "x")
-		in.must(err)
-		in.must(in.admin.AbortTransaction(in.ctx, open.Transaction))
-		in.expectDiagnosis(time.Second)
+		open, err := in.Admin.DescribeTransaction(in.ctx, "x")
+		in.Must(err)
+		in.Must(in.Admin.AbortTransaction(in.ctx, open.Transaction))
+		in.ExpectDiagnosis(time.Second)
 	})
 }
 
 func TestDiagnosisOfQueue(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
-		in.must(in.admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{LockDuration: 5 * time.Minute}))
-		in.expectDiagnosis(70 * time.Second)
+		in.Must(in.Admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{LockDuration: 5 * time.Minute}))
+		in.ExpectDiagnosis(70 * time.Second)
 		began := time.Now()
 		for p := range uint32(3) {
-			in.mustReply(in.admin.Send(in.ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte("job")}))
+			in.MustReply(in.Admin.Send(in.ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte("job")}))
 		}
-		in.expectDiagnosis(50 * time.Second)
+		in.ExpectDiagnosis(50 * time.Second)
 		in.expectSince(in.expectWarning(15*time.Second, "queue_without_worker", "3 jobs"), began)
 		in.expectHiddenByDeny("q")
-		q := in.admin.Queue("s", "t", "q")
+		q := in.Admin.Queue("s", "t", "q")
 		jobs, err := q.Receive(in.ctx, 1, time.Second)
-		in.must(err)
-		in.expectDiagnosis(70 * time.Second) // the worker is busy
-		in.must(q.Acknowledge(in.ctx, jobs[0].Reject(nil)))
+		in.Must(err)
+		in.ExpectDiagnosis(70 * time.Second) // the worker is busy
+		in.Must(q.Acknowledge(in.ctx, jobs[0].Reject(nil)))
 		in.expectWarning(time.Second, "queue_dropping", "dropped 1 job", "queue update s.t q --dead-letter")
-		in.mustReply(in.admin.CreateTopic(in.ctx, "s", "dead", client.TopicConfig{}))
-		in.must(in.admin.UpdateQueue(in.ctx, "s", "t", "q", client.QueueConfig{DeadLetterTopic: "s/dead"}))
-		in.expectDiagnosis(5 * time.Second)
+		in.MustReply(in.Admin.CreateTopic(in.ctx, "s", "dead", client.TopicConfig{}))
+		in.Must(in.Admin.UpdateQueue(in.ctx, "s", "t", "q", client.QueueConfig{DeadLetterTopic: "s/dead"}))
+		in.ExpectDiagnosis(5 * time.Second)
 	})
 }
 
 func TestDiagnosisOfThrottledUser(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
 		limit := func(rate float64) {
-			in.must(in.admin.AlterQuotas(in.ctx, wire.AlterQuotas{Changes: []wire.QuotaChange{
+			in.Must(in.Admin.AlterQuotas(in.ctx, wire.AlterQuotas{Changes: []wire.QuotaChange{
 				{Entity: wire.QuotaEntity{{Type: "user", Name: "bob"}}, QuotaValue: wire.QuotaValue{Key: "producer_byte_rate", Value: rate}},
 			}}))
 		}
 		bob := in.newUser("bob", wire.GlobalPermissions{SendMessages: true, ReadStreams: true})
 		limit(1024)
 		in.load(bob, 800)
-		in.expectDiagnosis(50 * time.Second)
+		in.ExpectDiagnosis(50 * time.Second)
 		in.expectWarning(time.Minute, "tenant_throttled", "bob", "producer_byte_rate")
 		limit(1 << 20)
-		in.expectDiagnosis(40 * time.Second)
+		in.ExpectDiagnosis(40 * time.Second)
 	})
 }
 
 func TestDiagnosisOfFillingDisk(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
-		in.disks[1].SetCapacity(1 << 30)
-		in.load(in.admin, 10_000)
+		in.Disks[1].SetCapacity(1 << 30)
+		in.load(in.Admin, 10_000)
 		in.expectWarning(7*time.Minute, "disk_filling", "Growing most: s.t", "s.t --set retention.bytes")
 		in.setConfig("retention.bytes", "50000000")
-		in.expectDiagnosis(0)
+		in.ExpectDiagnosis(0)
 	})
 }
 
 func TestDiagnosisOfFewReplicas(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		for i, kind := range []string{"one_replica", "two_replicas"} {
-			setFactor(in.mirrorFixture.fleet, 1, fmt.Sprint(i+1), nil)
+			setFactor(in.MirrorFixture.Fleet, 1, fmt.Sprint(i+1), nil)
 			in.expectWarning(30*time.Second, kind, "s.t", fmt.Sprint("--from-factor ", i+1))
 		}
-		setFactor(in.mirrorFixture.fleet, 1, "3", nil)
-		in.expectDiagnosis(30 * time.Second)
+		setFactor(in.MirrorFixture.Fleet, 1, "3", nil)
+		in.ExpectDiagnosis(30 * time.Second)
 	})
 }
 
 func TestDiagnosisOfMirror(t *testing.T) {
-	withScriptedSource(t, "paused, then stopped", func(t *testing.T, m scriptedMirror) {
-		m.copyAll()
-		m.must(m.admin.PauseMirror(t.Context(), "m"))
-		m.expectDiagnosis(0, "mirror_stopped")
-		m.must(m.admin.ResumeMirror(t.Context(), "m", client.ResumeMirrorOptions{}))
-		m.expectDiagnosis(0)
-		m.source.DeleteTopic("t")
-		m.awaitStopped("t", "deleted")
-		incident{m.mirrorFixture, t.Context()}.expectWarning(0, "mirror_stopped", "stopped copying t", "deleted")
-		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
-		m.expectDiagnosis(time.Second)
+	fleet.WithScriptedSource(t, "paused, then stopped", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.CopyAll()
+		m.Must(m.Admin.PauseMirror(t.Context(), "m"))
+		m.ExpectDiagnosis(0, "mirror_stopped")
+		m.Must(m.Admin.ResumeMirror(t.Context(), "m", client.ResumeMirrorOptions{}))
+		m.ExpectDiagnosis(0)
+		m.Source.DeleteTopic("t")
+		m.AwaitStopped("t", "deleted")
+		incident{m.MirrorFixture, t.Context()}.expectWarning(0, "mirror_stopped", "stopped copying t", "deleted")
+		m.MustReply(m.Admin.FailOverMirror(t.Context(), "m"))
+		m.ExpectDiagnosis(time.Second)
 	})
-	withScriptedSource(t, "failing first copy", func(t *testing.T, m scriptedMirror) {
-		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+	fleet.WithScriptedSource(t, "failing first copy", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.Source.Intercept(func(req kmsg.Request) kmsg.Response {
 			if fetch, ok := req.(*kmsg.FetchRequest); ok {
 				return &kmsg.FetchResponse{Version: fetch.Version, ErrorCode: kerr.UnknownServerError.Code}
 			}
 			return nil
 		})
-		m.create()
-		m.expectDiagnosis(4 * time.Minute)
-		m.expectDiagnosis(2*time.Minute, "mirror_stopped")
-		m.source.Intercept(nil)
-		m.expectDiagnosis(time.Minute)
+		m.Create()
+		m.ExpectDiagnosis(4 * time.Minute)
+		m.ExpectDiagnosis(2*time.Minute, "mirror_stopped")
+		m.Source.Intercept(nil)
+		m.ExpectDiagnosis(time.Minute)
 	})
-	withScriptedSource(t, "unreachable source", func(t *testing.T, m scriptedMirror) {
-		m.copyAll()
-		m.expectDiagnosis(time.Minute)
-		m.source.Close()
-		incident{m.mirrorFixture, t.Context()}.expectWarning(6*time.Minute, "mirror_stopped", "not in sync", "mirror status m")
+	fleet.WithScriptedSource(t, "unreachable source", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.CopyAll()
+		m.ExpectDiagnosis(time.Minute)
+		m.Source.Close()
+		incident{m.MirrorFixture, t.Context()}.expectWarning(6*time.Minute, "mirror_stopped", "not in sync", "mirror status m")
 	})
 }
 
 func TestDiagnosisUnderSteadyLoadAndRollingRestart(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		in.setConfig("retention.ms", "120000")
-		in.must(in.admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{}))
-		in.load(in.admin, 100)
+		in.Must(in.Admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{}))
+		in.load(in.Admin, 100)
 		in.workOnQueue()
 		in.consumeAs("g", 1000, 5*time.Second)
 		abandon := in.consumeAs("abandoned", 1000, 5*time.Second)
-		in.expectDiagnosis(30 * time.Second)
+		in.ExpectDiagnosis(30 * time.Second)
 		abandon()
 		for range 12 {
-			in.expectDiagnosis(30 * time.Second)
+			in.ExpectDiagnosis(30 * time.Second)
 		}
 		for i := 1; i <= 3; i++ {
-			in.stop(i)
+			in.Stop(i)
 			stopped := time.Now()
-			in.expectSince(caseOf(in.expectDiagnosis(10*time.Second, "node_down", "under_replicated"), "node_down"), stopped)
-			in.restart(i)
-			in.awaitReady()
+			in.expectSince(fleet.CaseOf(in.ExpectDiagnosis(10*time.Second, "node_down", "under_replicated"), "node_down"), stopped)
+			in.Restart(i)
+			in.AwaitReady()
 			time.Sleep(5 * time.Second) // it observes its peers
 		}
-		in.expectDiagnosis(55 * time.Second)
+		in.ExpectDiagnosis(55 * time.Second)
 	})
 }
 
 func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	const twoChecks = 20 * time.Second // of a node's certificate files
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		forAYear, subject := testca.ValidBetween(-time.Hour, 365*24*time.Hour), pkix.Name{CommonName: "node"}
 		ca := testca.New(t, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, forAYear)
-		using := func(cert *testca.Certificate) func(*Config) {
-			return func(c *Config) {
+		using := func(cert *testca.Certificate) func(*server.Config) {
+			return func(c *server.Config) {
 				c.Cluster.AuthEnabled, c.Cluster.Secret = true, strings.Repeat("s", 32)
 				c.Cluster.TLS = config.ClusterTLS{Enabled: true, CertFile: cert.CertFile, KeyFile: cert.KeyFile, CAFile: ca.CertFile}
 			}
@@ -406,29 +408,29 @@ func TestHealthReportsTheCertificateOfAnotherNode(t *testing.T) {
 		check := func(healthy bool) {
 			t.Helper()
 			time.Sleep(twoChecks)
-			f.with(1, func(ctx context.Context, c *client.Client) error {
+			f.With(1, func(ctx context.Context, c *client.Client) error {
 				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
 				if err != nil {
 					return err
 				}
 				h := schema.ClusterHealthOf(info)
 				if h.Healthy != healthy ||
-					!strings.Contains(caseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
+					!strings.Contains(fleet.CaseOf(h, "certificate").Text, "n2: the certificate of cluster.tls is valid only until") {
 					t.Errorf("want healthy = %v, and a warning: %+v", healthy, h)
 				}
 				return nil
 			})
 		}
 		second := ca.Issue(subject)
-		f.start(1, first, using(ca.Issue(subject, forAYear)))
-		f.start(2, using(second), func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{hostOf(1) + ":18090"} })
-		f.settle()
+		f.Start(1, fleet.First, using(ca.Issue(subject, forAYear)))
+		f.Start(2, using(second), func(c *server.Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{fleet.HostOf(1) + ":18090"} })
+		f.Settle()
 		check(true)
 		testca.RenewFiles(t, second, ca.Issue(subject, testca.OnlyUsage(x509.ExtKeyUsageServerAuth)))
 		check(false)
 		testca.RenewFiles(t, second, ca.Issue(subject))
 		check(true)
 		testca.RenewFiles(t, second, ca.Issue(subject, forAYear))
-		f.expectDiagnosis(twoChecks, "two_voters")
+		f.ExpectDiagnosis(twoChecks, "two_voters")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -9,27 +9,28 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // librdkafka ignores a leader with a lower epoch than it has seen. With a higher one it asks where its epoch ends, and starts over.
 func TestLeaderEpochRisesAcrossADiscard(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		start := func(i int) { f.start(i, founder(i, 3), withKafka, defaultFactor("1")) }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		start := func(i int) { f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, fleet.DefaultFactor("1")) }
 		for i := 1; i <= 3; i++ {
 			start(i)
 		}
-		f.settle()
-		f.createTopic(1)
-		f.stop(3)
+		f.Settle()
+		f.CreateTopic(1)
+		f.Stop(3)
 		start(3)
-		f.awaitReady()
-		f.send(1, "old")
-		partitions := slices.Collect(f.running[1].Catalog().Replicated())
+		f.AwaitReady()
+		f.Send(1, "old")
+		partitions := slices.Collect(f.Running[1].Catalog().Replicated())
 		lost := slices.DeleteFunc(partitions, func(p metadata.Partition) bool { return !p.Holds(2) })
 		id := int32(lost[0].ID)
 		endOfEpoch := func(epoch int32) (current int32, end int64) {
-			c := f.kafkaClient(1)
+			c := f.KafkaClient(1)
 			defer c.Close()
 			asked := []kmsg.OffsetForLeaderEpochRequestTopicPartition{{Partition: id, CurrentLeaderEpoch: -1, LeaderEpoch: epoch}}
 			req := kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: "s.t", Partitions: asked}}}
@@ -42,17 +43,17 @@ func TestLeaderEpochRisesAcrossADiscard(t *testing.T) {
 		const latest = 1<<31 - 1
 		before, _ := endOfEpoch(latest)
 
-		f.wipe(3)
+		f.Wipe(3)
 		start(3)
-		f.await("the loss", func() bool { return f.running[3].Catalog().TopicCount() == 1 })
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.Await("the loss", func() bool { return f.Running[3].Catalog().TopicCount() == 1 })
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			for _, p := range lost {
-				f.await("the discard", func() bool { return c.DiscardPartition(ctx, "s", "t", p.ID) == nil })
+				f.Await("the discard", func() bool { return c.DiscardPartition(ctx, "s", "t", p.ID) == nil })
 			}
 			return nil
 		})
-		f.awaitReady()
-		f.send(1, "new")
+		f.AwaitReady()
+		f.Send(1, "new")
 		if after, _ := endOfEpoch(latest); after <= before {
 			t.Errorf("the leader epoch went from %d to %d", before, after)
 		}

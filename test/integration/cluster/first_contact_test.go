@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -8,16 +8,18 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/server"
 )
 
 // awaitLinks waits until all running nodes are linked, but not for a heartbeat. Machine i must run the node with ID i.
-func awaitLinks(f *fleet) {
-	f.t.Helper()
+func awaitLinks(f *fleet.Fleet) {
+	f.T.Helper()
 	poller := testwait.Poller{MinPause: time.Millisecond, MaxPause: time.Millisecond}
 	linked := poller.Holds(testwait.Timeout, func() bool {
-		for _, s := range f.running {
-			for i := range f.running {
+		for _, s := range f.Running {
+			for i := range f.Running {
 				if !s.Mesh.Node(uint64(i)).Connected() {
 					return false
 				}
@@ -26,17 +28,17 @@ func awaitLinks(f *fleet) {
 		return true
 	})
 	if !linked {
-		f.t.Fatal("timed out waiting for the links")
+		f.T.Fatal("timed out waiting for the links")
 	}
 	synctest.Wait() // the accepting side of the last link completes its handshake
 }
 
-func expectAllAlive(f *fleet) {
-	f.t.Helper()
-	for on, s := range f.running {
-		for i := range f.running {
+func expectAllAlive(f *fleet.Fleet) {
+	f.T.Helper()
+	for on, s := range f.Running {
+		for i := range f.Running {
 			if !s.Mesh.Node(uint64(i)).Responds() {
-				f.t.Errorf("n%d takes n%d for dead, although they have just connected", on, i)
+				f.T.Errorf("n%d takes n%d for dead, although they have just connected", on, i)
 			}
 		}
 	}
@@ -45,31 +47,31 @@ func expectAllAlive(f *fleet) {
 // The first heartbeat is answered up to three ticks after a link comes up. If the peer counted as dead meanwhile, metadata changes would
 // not wait for it, and each node would campaign for all partitions of a new topic.
 func TestNodeIsAliveBeforeItsFirstHeartbeat(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		slowTicks := func(c *Config) { c.Cluster.HeartbeatTimeout = 5 * time.Second }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		slowTicks := func(c *server.Config) { c.Cluster.HeartbeatTimeout = 5 * time.Second }
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), slowTicks)
+			f.Start(i, fleet.Founder(i, 3), slowTicks)
 		}
 		awaitLinks(f)
 		expectAllAlive(f)
 
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateStream(ctx, "s")
 			if err == nil {
 				_, err = c.CreateTopic(ctx, "s", "t", client.TopicConfig{Partitions: 6})
 			}
 			return err
 		})
-		for _, p := range f.running[1].Catalog().KafkaTopic("s.t").Partitions {
-			f.await("a primary", func() bool { return f.running[1].Primary(p) != 0 })
-			if got, want := f.running[1].Primary(p), cluster.NodeID(p.Preferred); got != want {
+		for _, p := range f.Running[1].Catalog().KafkaTopic("s.t").Partitions {
+			f.Await("a primary", func() bool { return f.Running[1].Primary(p) != 0 })
+			if got, want := f.Running[1].Primary(p), cluster.NodeID(p.Preferred); got != want {
 				t.Errorf("the first primary of partition %d is n%d, want the preferred n%d", p.ID, got, want)
 			}
 		}
 
-		f.kill(3)
-		f.await("n3 to count as dead", func() bool { return !f.running[1].Mesh.Node(3).Responds() && !f.running[2].Mesh.Node(3).Responds() })
-		f.start(3, founder(3, 3), slowTicks)
+		f.Kill(3)
+		f.Await("n3 to count as dead", func() bool { return !f.Running[1].Mesh.Node(3).Responds() && !f.Running[2].Mesh.Node(3).Responds() })
+		f.Start(3, fleet.Founder(3, 3), slowTicks)
 		awaitLinks(f)
 		expectAllAlive(f)
 	})

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"errors"
@@ -7,56 +7,57 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // restartSuperseded starts a founder again as soon as it has left its second cluster, as "whippet server" does.
-func restartSuperseded(f *fleet, i, founders int) {
-	f.t.Helper()
-	if err := f.awaitFailure(i); !errors.Is(err, cluster.ErrSuperseded) {
-		f.t.Fatal(err)
+func restartSuperseded(f *fleet.Fleet, i, founders int) {
+	f.T.Helper()
+	if err := f.AwaitFailure(i); !errors.Is(err, cluster.ErrSuperseded) {
+		f.T.Fatal(err)
 	}
-	f.start(i, founder(i, founders))
+	f.Start(i, fleet.Founder(i, founders))
 }
 
 // Four of five founders are emptied. The first to meet the survivor restarts as a replacement while the other three still have a leader.
 func TestReplacementTakesNoEntriesFromSecondCluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		start := func(from int) {
 			for i := from; i <= 5; i++ {
-				f.start(i, founder(i, 5))
+				f.Start(i, fleet.Founder(i, 5))
 			}
 		}
 		start(1)
-		f.createTopic(1)
-		f.send(1, "a")
-		f.settle()
-		f.stop(1)
-		f.wipe(2, 3, 4, 5)
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Settle()
+		f.Stop(1)
+		f.Wipe(2, 3, 4, 5)
 		start(2)
-		f.await("the second cluster", func() bool { return f.running[2].Condition() == "ready" })
+		f.Await("the second cluster", func() bool { return f.Running[2].Condition() == "ready" })
 		others := []int{2, 3, 4, 5}
-		if others[0] == f.running[2].KnownMetadataLeader() {
+		if others[0] == f.Running[2].KnownMetadataLeader() {
 			slices.Reverse(others)
 		}
 		early, others := others[0], others[1:]
 		for _, i := range others {
-			f.net.Cut(hostOf(1), hostOf(i), true)
+			f.Net.Cut(fleet.HostOf(1), fleet.HostOf(i), true)
 		}
-		f.start(1, founder(1, 5))
+		f.Start(1, fleet.Founder(1, 5))
 		restartSuperseded(f, early, 5)
 		time.Sleep(500 * time.Millisecond) // virtual: less than the pause between two dials
-		if f.running[early].Catalog().Bootstrapped() {
+		if f.Running[early].Catalog().Bootstrapped() {
 			t.Fatalf("n%d has the catalog of the second cluster", early)
 		}
 		for _, i := range others {
-			f.net.Cut(hostOf(1), hostOf(i), false)
+			f.Net.Cut(fleet.HostOf(1), fleet.HostOf(i), false)
 		}
 		for _, i := range others {
 			restartSuperseded(f, i, 5)
 		}
-		for _, s := range f.running { // some partitions have lost all their replicas, so not all nodes become ready
-			f.await("the survivor's topic", func() bool { return s.Catalog().KafkaTopic("s.t") != nil })
+		for _, s := range f.Running { // some partitions have lost all their replicas, so not all nodes become ready
+			f.Await("the survivor's topic", func() bool { return s.Catalog().KafkaTopic("s.t") != nil })
 		}
 	})
 }
@@ -64,26 +65,26 @@ func TestReplacementTakesNoEntriesFromSecondCluster(t *testing.T) {
 // The copy is taken while n3 has never run, so it still has the mark of a founder that may belong to a second cluster.
 func TestFounderStartsFromCopyTakenBeforeAllFoundersConnected(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, founder(1, 3))
-		f.start(2, founder(2, 3))
-		f.createTopic(1)
-		f.send(1, "a")
-		f.stop(2)
-		old := f.disks[2].KillClone()
-		f.start(2, founder(2, 3))
-		f.start(3, founder(3, 3))
-		f.settle()
-		f.stop(2)
-		f.send(1, "b")
-		f.disks[2] = old
-		f.start(2, founder(2, 3))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Founder(1, 3))
+		f.Start(2, fleet.Founder(2, 3))
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Stop(2)
+		old := f.Disks[2].KillClone()
+		f.Start(2, fleet.Founder(2, 3))
+		f.Start(3, fleet.Founder(3, 3))
+		f.Settle()
+		f.Stop(2)
+		f.Send(1, "b")
+		f.Disks[2] = old
+		f.Start(2, fleet.Founder(2, 3))
 		select {
-		case err := <-f.running[2].Failed():
+		case err := <-f.Running[2].Failed():
 			t.Fatal(err)
 		case <-time.After(5 * time.Second):
 		}
-		f.settle()
-		f.expect(2, "a", "b")
+		f.Settle()
+		f.Expect(2, "a", "b")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -7,25 +7,27 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestGrowingClusterWarnsOfTwoVotersAndStaysHealthy(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		for i, role := range []func(*Config){first, joining(1), joining(1)} {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		for i, role := range []func(*server.Config){fleet.First, fleet.Joining(1), fleet.Joining(1)} {
 			size := i + 1
-			f.start(size, role)
-			f.settle()
-			f.await("the voters", func() bool { return len(f.running[size].Store.Metadata().Voters()) == size })
+			f.Start(size, role)
+			f.Settle()
+			f.Await("the voters", func() bool { return len(f.Running[size].Store.Metadata().Voters()) == size })
 			awaitLinks(f)
-			f.with(size, func(ctx context.Context, c *client.Client) error {
+			f.With(size, func(ctx context.Context, c *client.Client) error {
 				info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
 				if err != nil {
 					return err
 				}
 				health := schema.ClusterHealthOf(info)
-				warned := strings.Contains(caseOf(health, "two_voters").Text, "both n1 and n2 are needed")
+				warned := strings.Contains(fleet.CaseOf(health, "two_voters").Text, "both n1 and n2 are needed")
 				if !health.Healthy || warned != (size == 2) {
 					t.Errorf("with %d nodes: %+v", size, health)
 				}

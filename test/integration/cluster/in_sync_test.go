@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -15,23 +15,25 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func kafkaMetadataOn(f *fleet, i int) *kmsg.MetadataResponse {
-	f.t.Helper()
-	c := f.kafkaClient(i)
+func kafkaMetadataOn(f *fleet.Fleet, i int) *kmsg.MetadataResponse {
+	f.T.Helper()
+	c := f.KafkaClient(i)
 	defer c.Close()
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(f.t.Context(), c.SeedBrokers()[0])
+	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(f.T.Context(), c.SeedBrokers()[0])
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 	return resp
 }
 
 // listsInSync reports whether all running nodes list the brokers as the in-sync replicas of each partition.
-func listsInSync(f *fleet, brokers ...int32) bool {
-	for i := range f.running {
+func listsInSync(f *fleet.Fleet, brokers ...int32) bool {
+	for i := range f.Running {
 		for _, p := range kafkaMetadataOn(f, i).Topics[0].Partitions {
 			if slices.Sort(p.ISR); !slices.Equal(p.ISR, brokers) {
 				return false
@@ -43,50 +45,50 @@ func listsInSync(f *fleet, brokers ...int32) bool {
 
 func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]func(*fleet) (heal func()){
-		"full disk": func(f *fleet) func() {
-			defer f.send(1, "b")
-			return f.fill(3, "streams")
+	for name, fault := range map[string]func(*fleet.Fleet) (heal func()){
+		"full disk": func(f *fleet.Fleet) func() {
+			defer f.Send(1, "b")
+			return f.Fill(3, "streams")
 		},
-		"replaced disk": func(f *fleet) func() {
-			f.wipe(3)
-			defer f.start(3, founder(3, 3), withKafka)
-			return f.fill(3, "streams")
+		"replaced disk": func(f *fleet.Fleet) func() {
+			f.Wipe(3)
+			defer f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
+			return f.Fill(3, "streams")
 		},
-		"idle replicas that cannot start": func(f *fleet) func() {
-			f.stop(3)
-			f.replaceWithFile(3, f.only(3, "streams/*/topics/*/partitions"))
-			f.start(3, founder(3, 3), withKafka)
-			return func() { f.wipe(3); f.start(3, founder(3, 3), withKafka) }
+		"idle replicas that cannot start": func(f *fleet.Fleet) func() {
+			f.Stop(3)
+			f.ReplaceWithFile(3, f.Only(3, "streams/*/topics/*/partitions"))
+			f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
+			return func() { f.Wipe(3); f.Start(3, fleet.Founder(3, 3), fleet.WithKafka) }
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				f.foundWithKafka()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				f.FoundWithKafka()
 				if time.Sleep(10 * time.Second); !listsInSync(f, 0, 1, 2) {
 					t.Fatal("idle replicas are out of sync")
 				}
 				heal := fault(f)
 				for range 2 { // the second time, the first announcement has expired
 					time.Sleep(7 * time.Second)
-					if v := f.verdictOn(2); !listsInSync(f, 0, 1) || v.UnderReplicatedCount != joinPartitions || v.OfflineCount != 0 {
+					if v := f.VerdictOn(2); !listsInSync(f, 0, 1) || v.UnderReplicatedCount != fleet.JoinPartitions || v.OfflineCount != 0 {
 						t.Fatalf("%+v, %+v", v, kafkaMetadataOn(f, 2).Topics)
 					}
 				}
-				if p, err := f.connect(2).Placement(t.Context()); err != nil || p.UnderReplicated != joinPartitions {
+				if p, err := f.Connect(2).Placement(t.Context()); err != nil || p.UnderReplicated != fleet.JoinPartitions {
 					t.Errorf("placement: %+v, %v", p, err)
 				}
-				if !f.running[1].Broker.Readiness().Ready || f.running[3].Broker.Readiness().Ready {
-					t.Errorf("n1: %s; n3: %s", f.running[1].Condition(), f.running[3].Condition())
+				if !f.Running[1].Broker.Readiness().Ready || f.Running[3].Broker.Readiness().Ready {
+					t.Errorf("n1: %s; n3: %s", f.Running[1].Condition(), f.Running[3].Condition())
 				}
-				f.await("a transfer", func() bool { return f.running[2].Lead(t.Context(), "s.t", 0) == nil })
+				f.Await("a transfer", func() bool { return f.Running[2].Lead(t.Context(), "s.t", 0) == nil })
 				for range 10 {
 					if time.Sleep(150 * time.Millisecond); !listsInSync(f, 0, 1) {
 						t.Fatalf("after a transfer: %+v", kafkaMetadataOn(f, 2).Topics)
 					}
 				}
 				heal()
-				f.await("the recovery", func() bool { return f.verdictOn(2).Healthy && listsInSync(f, 0, 1, 2) })
+				f.Await("the recovery", func() bool { return f.VerdictOn(2).Healthy && listsInSync(f, 0, 1, 2) })
 			})
 		})
 	}
@@ -94,27 +96,27 @@ func TestReplicaWithoutTheLogIsOutOfSync(t *testing.T) {
 
 func TestStoppedNodeIsUnlistedAtOnce(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundWithKafka()
-		f.stop(3)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.FoundWithKafka()
+		f.Stop(3)
 		if m := kafkaMetadataOn(f, 2); len(m.Brokers) != 2 || !listsInSync(f, 0, 1) {
 			t.Errorf("%+v", m)
 		}
-		f.start(3, founder(3, 3), withKafka)
-		f.settle()
-		f.await("its return", func() bool { return listsInSync(f, 0, 1, 2) })
+		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
+		f.Settle()
+		f.Await("its return", func() bool { return listsInSync(f, 0, 1, 2) })
 	})
 }
 
 // The node is back before the leaders have missed it. A rolling restart that believed the list would stop the next node.
 func TestRestartedNodeIsNotListedBeforeItsReplicasRun(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundWithKafka()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.FoundWithKafka()
 		time.Sleep(3 * time.Second)
-		f.stop(3)
-		f.replaceWithFile(3, f.only(3, "streams/*/topics/*/partitions"))
-		f.start(3, founder(3, 3), withKafka)
+		f.Stop(3)
+		f.ReplaceWithFile(3, f.Only(3, "streams/*/topics/*/partitions"))
+		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
 		for began := time.Now(); time.Since(began) < 3*time.Second; time.Sleep(50 * time.Millisecond) {
 			for i := 1; i <= 3; i++ {
 				for _, topic := range kafkaMetadataOn(f, i).Topics {
@@ -129,35 +131,35 @@ func TestRestartedNodeIsNotListedBeforeItsReplicasRun(t *testing.T) {
 
 func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		f.kill(3)
-		free := f.fill(4, "streams")
-		f.start(4, joining(1))
-		f.await("the removal", func() bool { return f.running[1].Drain(t.Context(), "n3", true) == nil })
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		f.Kill(3)
+		free := f.Fill(4, "streams")
+		f.Start(4, fleet.Joining(1))
+		f.Await("the removal", func() bool { return f.Running[1].Drain(t.Context(), "n3", true) == nil })
 		time.Sleep(10 * time.Second)
-		if r := f.running[4].Broker.Readiness(); r.Ready || !r.CaughtUp {
+		if r := f.Running[4].Broker.Readiness(); r.Ready || !r.CaughtUp {
 			t.Errorf("%#v", r)
 		}
 		free()
-		f.settle()
+		f.Settle()
 	})
 }
 
 // Otherwise no node would pass its startup probe, and an operator could not reach the cluster to recover the partitions.
 func TestPartitionsWithoutAnyCopyDoNotBlockStartup(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundWithKafka()
-		f.stopAll()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.FoundWithKafka()
+		f.StopAll()
 		for i := 1; i <= 3; i++ {
-			if err := f.disks[i].RemoveAll(f.only(i, "streams")); err != nil {
+			if err := f.Disks[i].RemoveAll(f.Only(i, "streams")); err != nil {
 				t.Fatal(err)
 			}
-			f.start(i, founder(i, 3), withKafka)
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
 		}
 		time.Sleep(10 * time.Second)
-		for i, s := range f.running {
+		for i, s := range f.Running {
 			if r := s.Broker.Readiness(); r.Ready || !r.CaughtUp {
 				t.Errorf("n%d: %#v", i, r)
 			}
@@ -167,21 +169,21 @@ func TestPartitionsWithoutAnyCopyDoNotBlockStartup(t *testing.T) {
 
 func TestProbeHealthWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateUser(ctx, wire.CreateUser{Username: "guest", Password: "password", Status: wire.UserActive})
 			return err
 		})
-		f.kill(2)
-		f.kill(3)
+		f.Kill(2)
+		f.Kill(3)
 		time.Sleep(5 * time.Second)
 		for login, want := range map[[2]string]error{
 			{"iggy", "iggy"}: nil, {"guest", "password"}: wire.ErrUnauthorized,
 			{"iggy", "wrong"}: wire.ErrTransientNotAccepted, // the other nodes may know a newer password
 		} {
 			c, err := client.New(client.Options{
-				Addresses: []string{hostOf(2) + ":8090", hostOf(1) + ":8090"}, Username: login[0], Password: login[1], Dialer: f.dialer(),
+				Addresses: []string{fleet.HostOf(2) + ":8090", fleet.HostOf(1) + ":8090"}, Username: login[0], Password: login[1], Dialer: f.Dialer(),
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -190,7 +192,7 @@ func TestProbeHealthWithoutQuorum(t *testing.T) {
 			if _ = c.Close(); !errors.Is(err, want) {
 				t.Errorf("%q: got %v, want %v", login, err, want)
 			} else if err == nil {
-				if v := schema.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != joinPartitions {
+				if v := schema.ClusterHealthOf(info); v.Healthy || len(v.NodesDown) != 2 || v.OfflineCount != fleet.JoinPartitions {
 					t.Errorf("%+v", v)
 				}
 			}
@@ -200,52 +202,52 @@ func TestProbeHealthWithoutQuorum(t *testing.T) {
 
 func TestNodeWithoutKafkaListenerLeadsNothing(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.foundWithKafka()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.FoundWithKafka()
 		consume := func(group string) {
-			c := f.kafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"))
+			c := f.KafkaClient(1, kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"))
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
 			defer cancel()
-			for n := 0; n < joinPartitions; n += c.PollFetches(ctx).NumRecords() {
+			for n := 0; n < fleet.JoinPartitions; n += c.PollFetches(ctx).NumRecords() {
 				if ctx.Err() != nil {
 					t.Fatalf("group %s has read %d records", group, n)
 				}
 			}
 		}
 		consume("before")
-		f.stop(3)
-		f.start(3, founder(3, 3), withKafka, func(c *Config) { c.Kafka.Enabled = false })
+		f.Stop(3)
+		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka, func(c *server.Config) { c.Kafka.Enabled = false })
 		time.Sleep(70 * time.Second) // the balancer's quiet period
-		if led, brokers := f.running[3].Store.Led(), kafkaMetadataOn(f, 1).Brokers; len(led) > 0 || len(brokers) != 2 {
+		if led, brokers := f.Running[3].Store.Led(), kafkaMetadataOn(f, 1).Brokers; len(led) > 0 || len(brokers) != 2 {
 			t.Fatalf("n3 leads %v, and the brokers are %v", led, brokers)
 		}
 		consume("after")
-		v := f.verdictOn(1)
+		v := f.VerdictOn(1)
 		if v.Healthy || len(v.Findings) != 1 || v.Findings[0].Node != "n3" || !strings.Contains(v.Findings[0].Problem, "Kafka listener") {
 			t.Errorf("%+v", v)
 		}
-		f.stop(3)
-		f.start(3, founder(3, 3), withKafka)
-		f.await("the recovery", func() bool { return f.verdictOn(1).Healthy && listsInSync(f, 0, 1, 2) })
+		f.Stop(3)
+		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
+		f.Await("the recovery", func() bool { return f.VerdictOn(1).Healthy && listsInSync(f, 0, 1, 2) })
 	})
 }
 
 func TestNodeWithHungDiskIsAvoided(t *testing.T) {
 	t.Parallel()
-	runBadDiskRig(t, func(r *badDiskRig) {
-		t, nodes := r.t, r.fleet.running
-		r.delays[1].Store(&diskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
-		r.sendPersisted()
+	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
+		t, nodes := r.T, r.Fleet.Running
+		r.Delays[1].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
+		r.SendPersisted()
 		time.Sleep(4 * time.Second)
-		m, v := kafkaMetadataOn(r.failoverRig.fleet, 2), r.verdictOn(2)
+		m, v := kafkaMetadataOn(r.FailoverRig.Fleet, 2), r.VerdictOn(2)
 		if len(m.Brokers) != 2 || v.UnderReplicatedCount != 3 || len(v.Findings) != 1 || v.Findings[0].Node != "n1" {
 			t.Errorf("%+v, %+v", m, v)
 		}
 		if nodes[1].Broker.MetadataCondition() != broker.Stalled || !nodes[2].Broker.Readiness().Ready {
 			t.Errorf("n1: %s; n2: %s", nodes[1].Condition(), nodes[2].Condition())
 		}
-		if _, err := r.connect(2).CreateTopic(r.ctx, "s", "new", client.TopicConfig{Partitions: 6, ReplicationFactor: 1}); err != nil {
+		if _, err := r.Connect(2).CreateTopic(r.Ctx, "s", "new", client.TopicConfig{Partitions: 6, ReplicationFactor: 1}); err != nil {
 			t.Fatal(err)
 		}
 		for _, p := range nodes[2].Catalog().KafkaTopic("s.new").Partitions {

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -11,45 +11,47 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestStandaloneGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, standalone)
-		f.createTopic(1)
-		f.send(1, "a")
-		kafkaID := f.running[1].Catalog().KafkaClusterID()
-		f.refused(2, "standalone node: restart it", joining(1))
-		f.stop(1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Standalone)
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		kafkaID := f.Running[1].Catalog().KafkaClusterID()
+		f.Refused(2, "standalone node: restart it", fleet.Joining(1))
+		f.Stop(1)
 
-		f.start(1, first)
-		f.start(2, joining(1))
-		f.start(3, joining(2), func(c *Config) { c.Zone = "z" })
-		f.settle()
-		f.send(3, "b")
-		f.start(4, joining(9, 3)) // nothing runs on the first seed
-		f.settle()
-		f.send(4, "c")
-		if f.running[4].Catalog().KafkaClusterID() != kafkaID || f.entry(4, "n3").Zone != "z" {
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Start(3, fleet.Joining(2), func(c *server.Config) { c.Zone = "z" })
+		f.Settle()
+		f.Send(3, "b")
+		f.Start(4, fleet.Joining(9, 3)) // nothing runs on the first seed
+		f.Settle()
+		f.Send(4, "c")
+		if f.Running[4].Catalog().KafkaClusterID() != kafkaID || f.Entry(4, "n3").Zone != "z" {
 			t.Error("the Kafka cluster ID has changed, or the zone is lost")
 		}
 
-		f.remove(4, 1)
-		if err := f.try(1, first); !errors.Is(err, ErrRemoved) {
+		f.Remove(4, 1)
+		if err := f.Try(1, fleet.First); !errors.Is(err, server.ErrRemoved) {
 			t.Fatalf("the removed node starts: %v", err)
 		}
-		f.settle()
+		f.Settle()
 		for i := 2; i <= 4; i++ {
-			f.stop(i)
+			f.Stop(i)
 		}
 		for i := 2; i <= 4; i++ {
-			f.start(i, joining(1))
+			f.Start(i, fleet.Joining(1))
 		}
-		f.settle()
-		f.expect(2, "a", "b", "c")
-		f.with(3, func(ctx context.Context, c *client.Client) error { // the IDs now begin with a gap
+		f.Settle()
+		f.Expect(2, "a", "b", "c")
+		f.With(3, func(ctx context.Context, c *client.Client) error { // the IDs now begin with a gap
 			status, err := c.ClusterStatus(ctx, true)
 			if err != nil {
 				return err
@@ -66,64 +68,64 @@ func TestStandaloneGrowsAndShrinks(t *testing.T) {
 
 func TestJoinIsRefused(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, first)
-		f.start(2, joining(1))
-		f.settle()
-		for want, change := range map[string]func(*Config){
-			"different secret":          func(c *Config) { c.Cluster.Secret += "!" },
-			`already named "n2"`:        func(c *Config) { c.NodeName = "n2" },
-			`cluster.name: got "other"`: func(c *Config) { c.Cluster.Name = "other" },
-			"cannot reach this node at": func(c *Config) { c.Cluster.Address = "127.0.0.99:18090" },
-			"encryption.enabled: got tr": func(c *Config) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Settle()
+		for want, change := range map[string]func(*server.Config){
+			"different secret":          func(c *server.Config) { c.Cluster.Secret += "!" },
+			`already named "n2"`:        func(c *server.Config) { c.NodeName = "n2" },
+			`cluster.name: got "other"`: func(c *server.Config) { c.Cluster.Name = "other" },
+			"cannot reach this node at": func(c *server.Config) { c.Cluster.Address = "127.0.0.99:18090" },
+			"encryption.enabled: got tr": func(c *server.Config) {
 				c.Crypt.Enabled, c.Crypt.Key = true, base64.StdEncoding.EncodeToString(make([]byte, 32))
 			},
 		} {
-			f.refused(3, want, joining(1), change)
+			f.Refused(3, want, fleet.Joining(1), change)
 		}
-		f.start(3, joining(1)) // the refusals have left nothing behind
-		f.stop(3)
-		delete(f.disks, 3) // as after a crash between its addition and its first write
-		f.start(3, joining(2))
-		f.settle()
-		f.stop(3)
-		f.refused(3, `belongs to node "n3"`, joining(1), func(c *Config) { c.NodeName = "x" })
-		f.refused(3, "cluster.enabled: got false", standalone)
+		f.Start(3, fleet.Joining(1)) // the refusals have left nothing behind
+		f.Stop(3)
+		delete(f.Disks, 3) // as after a crash between its addition and its first write
+		f.Start(3, fleet.Joining(2))
+		f.Settle()
+		f.Stop(3)
+		f.Refused(3, `belongs to node "n3"`, fleet.Joining(1), func(c *server.Config) { c.NodeName = "x" })
+		f.Refused(3, "cluster.enabled: got false", fleet.Standalone)
 	})
 }
 
 // An empty directory under a known name replaces that node, also at another address. The first node must not found a second cluster.
 func TestEmptiedNodesAreReplacedInPlace(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		before := *f.entry(1, "n3")
-		f.stop(3)
-		f.start(7, joining(2), func(c *Config) { c.NodeName = "n3" })
-		f.settle()
-		if n := f.entry(1, "n3"); n.ID != before.ID || n.Joined != before.Joined || n.Endpoints.Host != hostOf(7) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		before := *f.Entry(1, "n3")
+		f.Stop(3)
+		f.Start(7, fleet.Joining(2), func(c *server.Config) { c.NodeName = "n3" })
+		f.Settle()
+		if n := f.Entry(1, "n3"); n.ID != before.ID || n.Joined != before.Joined || n.Endpoints.Host != fleet.HostOf(7) {
 			t.Errorf("%+v replaces %+v", n, before)
 		}
-		f.stop(1)
-		delete(f.disks, 1)
-		f.start(1, first)
-		f.settle()
-		f.stop(2)
-		f.send(1, "b") // the quorum is now the two replacements
-		f.expect(7, "a", "b")
+		f.Stop(1)
+		delete(f.Disks, 1)
+		f.Start(1, fleet.First)
+		f.Settle()
+		f.Stop(2)
+		f.Send(1, "b") // the quorum is now the two replacements
+		f.Expect(7, "a", "b")
 	})
 }
 
 // A founder with seeds never founds a cluster while one of them is unreachable, and joining nodes never found one.
 func TestEmptyNodesDoNotFoundASecondCluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		startAll := func(nodes ...int) []error {
 			errs := make([]error, len(nodes))
 			var wg sync.WaitGroup
 			for at, i := range nodes {
 				wg.Go(func() {
-					errs[at] = f.try(i, founder(1, 1), joining(1, 2, 3), func(c *Config) {
+					errs[at] = f.Try(i, fleet.Founder(1, 1), fleet.Joining(1, 2, 3), func(c *server.Config) {
 						if i != 1 {
 							c.ReplicaID = -1
 						}
@@ -139,57 +141,57 @@ func TestEmptyNodesDoNotFoundASecondCluster(t *testing.T) {
 		if err := errors.Join(startAll(1, 2, 3)...); err != nil {
 			t.Fatal(err)
 		}
-		f.settle()
-		for i := range f.running {
-			f.stop(i)
+		f.Settle()
+		for i := range f.Running {
+			f.Stop(i)
 		}
-		delete(f.disks, 1)
+		delete(f.Disks, 1)
 		if startAll(1)[0] == nil {
 			t.Fatal("the emptied founder started alone")
 		}
 		if err := errors.Join(startAll(1, 2, 3)...); err != nil {
 			t.Fatal(err)
 		}
-		f.settle()
+		f.Settle()
 	})
 }
 
 // Node 1 is away while it is removed and its ID is reused. Node 3 is away while all other nodes are replaced.
 func TestNodesThatWereAway(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3))
+			f.Start(i, fleet.Founder(i, 3))
 		}
-		f.createTopic(1)
-		f.send(1, "a")
-		f.start(4, joining(1))
-		f.settle()
-		f.stop(1)
-		f.remove(2, 1)
-		f.settle()
-		f.start(5, joining(2))
-		f.settle()
-		if n := f.entry(5, "n5"); n.ID != 0 {
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Start(4, fleet.Joining(1))
+		f.Settle()
+		f.Stop(1)
+		f.Remove(2, 1)
+		f.Settle()
+		f.Start(5, fleet.Joining(2))
+		f.Settle()
+		if n := f.Entry(5, "n5"); n.ID != 0 {
 			t.Fatalf("the ID was not reused: %+v", n)
 		}
-		f.start(1, founder(1, 3))
-		f.awaitRemoved(1)
-		f.refused(1, ErrRemoved.Error(), founder(1, 3))
+		f.Start(1, fleet.Founder(1, 3))
+		f.AwaitRemoved(1)
+		f.Refused(1, server.ErrRemoved.Error(), fleet.Founder(1, 3))
 
-		f.stop(3)
-		f.start(6, joining(5))
-		f.start(7, joining(5))
-		f.start(9, joining(5))
-		f.await("the new nodes", func() bool { return len(f.running[5].Catalog().NodeTable().Active()) == 7 })
+		f.Stop(3)
+		f.Start(6, fleet.Joining(5))
+		f.Start(7, fleet.Joining(5))
+		f.Start(9, fleet.Joining(5))
+		f.Await("the new nodes", func() bool { return len(f.Running[5].Catalog().NodeTable().Active()) == 7 })
 		for _, i := range []int{2, 4, 5} {
-			f.remove(6, i)
+			f.Remove(6, i)
 		}
-		f.disks[8] = f.disks[3] // it returns at another address, so only its seed connects it to the cluster
-		f.start(8, joining(7), func(c *Config) { c.NodeName = "n3" })
-		f.settle()
-		f.expect(8, "a")
-		if record, err := nodedir.ReadMembership(f.disks[8], dataDir); err != nil || record.Node != 3 {
+		f.Disks[8] = f.Disks[3] // it returns at another address, so only its seed connects it to the cluster
+		f.Start(8, fleet.Joining(7), func(c *server.Config) { c.NodeName = "n3" })
+		f.Settle()
+		f.Expect(8, "a")
+		if record, err := nodedir.ReadMembership(f.Disks[8], fleet.DataDir); err != nil || record.Node != 3 {
 			t.Errorf("%+v, %v", record, err)
 		}
 	})

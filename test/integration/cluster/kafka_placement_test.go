@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"fmt"
@@ -9,21 +9,24 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		withZones := func(c *Config) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		withZones := func(c *server.Config) {
 			for i := range c.Cluster.Nodes {
 				c.Cluster.Nodes[i].Rack = fmt.Sprint("zone", c.Cluster.Nodes[i].ReplicaID)
 			}
 		}
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka, withZones)
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, withZones)
 		}
-		f.settle()
-		c := f.kafkaClient(1)
+		f.Settle()
+		c := f.KafkaClient(1)
 		defer c.Close()
 		create := kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{{
 			Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
@@ -34,7 +37,7 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 		}
 		awaitPlacement := func(want string) {
 			t.Helper()
-			eventually(t, func() bool {
+			fleet.Eventually(t, func() bool {
 				resp, err := (&kmsg.MetadataRequest{}).RequestWith(t.Context(), c.SeedBrokers()[0])
 				if err != nil || len(resp.Topics) == 0 || len(resp.Brokers) < 3 || resp.Brokers[2].Rack == nil {
 					return false
@@ -50,8 +53,8 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 		}
 		awaitPlacement("2 [2 0 1] zone2")
 
-		f.stop(3)
-		eventually(t, func() bool {
+		f.Stop(3)
+		fleet.Eventually(t, func() bool {
 			resp, err := (&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeFencedBrokers: true}).RequestWith(t.Context(), c.SeedBrokers()[0])
 			return err == nil && len(resp.Brokers) == 3 && !resp.Brokers[0].IsFenced && resp.Brokers[2].IsFenced && *resp.Brokers[2].Rack == "zone2"
 		})
@@ -67,13 +70,13 @@ func TestKafkaClientsSeeZonesAndTheirReplicaAssignments(t *testing.T) {
 }
 
 // countBrokers returns how many brokers the first node lists to a client.
-func countBrokers(f *fleet, software, version string) int {
-	f.t.Helper()
-	c := f.kafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
+func countBrokers(f *fleet.Fleet, software, version string) int {
+	f.T.Helper()
+	c := f.KafkaClient(1, kgo.SoftwareNameAndVersion(software, version))
 	defer c.Close()
-	resp, err := (&kmsg.MetadataRequest{}).RequestWith(f.t.Context(), c.SeedBrokers()[0])
+	resp, err := (&kmsg.MetadataRequest{}).RequestWith(f.T.Context(), c.SeedBrokers()[0])
 	if err != nil {
-		f.t.Fatal(err)
+		f.T.Fatal(err)
 	}
 	return len(resp.Brokers)
 }
@@ -81,13 +84,13 @@ func countBrokers(f *fleet, software, version string) int {
 // librdkafka finds a group's new coordinator only while Metadata still lists the old one.
 func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka)
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
 		}
-		f.settle()
-		f.stop(3)
-		eventually(t, func() bool { return countBrokers(f, "apache-kafka-java", "4.4.0") == 2 })
+		f.Settle()
+		f.Stop(3)
+		fleet.Eventually(t, func() bool { return countBrokers(f, "apache-kafka-java", "4.4.0") == 2 })
 		for _, want := range []int{3, 3, 2} {
 			for software, version := range map[string]string{"librdkafka": "2.16.0", "confluent-kafka-go": "2.16.0", "binding": "1-rdkafka-2"} {
 				if got := countBrokers(f, software, version); got != want {
@@ -102,27 +105,27 @@ func TestMetadataListsAFailedNodeForLibrdkafkaForAWhile(t *testing.T) {
 // A node that returns has a quorum before it has heard from all peers, and cannot know for how long the others have been down.
 func TestReturningNodeListsUnheardPeersForLibrdkafka(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka)
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
 		}
-		f.settle()
+		f.Settle()
 		check := func(after string) {
-			eventually(t, func() bool {
-				return f.running[1].Broker.Standing().SeesQuorum() && countBrokers(f, "apache-kafka-java", "4.4.0") == 2
+			fleet.Eventually(t, func() bool {
+				return f.Running[1].Broker.Standing().SeesQuorum() && countBrokers(f, "apache-kafka-java", "4.4.0") == 2
 			})
 			if got := countBrokers(f, "librdkafka", "2.16.0"); got != 3 {
 				t.Errorf("after %s: librdkafka sees %d brokers, want 3", after, got)
 			}
 		}
-		f.kill(1)
-		f.kill(3)
-		f.start(1, founder(1, 3), withKafka)
+		f.Kill(1)
+		f.Kill(3)
+		f.Start(1, fleet.Founder(1, 3), fleet.WithKafka)
 		check("a restart")
 
-		f.cutLinks(true, 1, 2)
+		f.CutLinks(true, 1, 2)
 		time.Sleep(35 * time.Second)
-		f.cutLinks(false, 1, 2)
+		f.CutLinks(false, 1, 2)
 		check("an isolation")
 
 		time.Sleep(35 * time.Second)

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -7,26 +7,27 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // The node has missed the topic, and its links to the other nodes have timed out.
 func TestNodeThatWasCutOffRefusesToDiscardHealthyPartition(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		leader := f.running[1].KnownMetadataLeader()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		leader := f.Running[1].KnownMetadataLeader()
 		lagging := leader%3 + 1
-		c := f.loginFrames011(lagging)
-		release := f.holdBackCatalog(lagging, 3)
-		f.with(leader, func(ctx context.Context, c *client.Client) error {
+		c := f.LoginFrames011(lagging)
+		release := f.HoldBackCatalog(lagging, 3)
+		f.With(leader, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateTopic(ctx, "s", "new", client.TopicConfig{Partitions: 1})
 			return err
 		})
 		release()
-		c.start(&wire.DiscardPartition{Stream: wire.Name("s"), Topic: wire.Name("new")})
-		if reply := c.await(); !regexp.MustCompile("has a (primary|quorum)").Match(reply.body) {
-			t.Errorf("got status %d and %q, want the refusal for a healthy partition", reply.status, reply.body)
+		c.Start(&wire.DiscardPartition{Stream: wire.Name("s"), Topic: wire.Name("new")})
+		if reply := c.Await(); !regexp.MustCompile("has a (primary|quorum)").Match(reply.Body) {
+			t.Errorf("got status %d and %q, want the refusal for a healthy partition", reply.Status, reply.Body)
 		}
 	})
 }
@@ -34,23 +35,23 @@ func TestNodeThatWasCutOffRefusesToDiscardHealthyPartition(t *testing.T) {
 // n4 has no vote, so it keeps its leader while it is cut off.
 func TestLaggingMemberDoesNotAdmitNodeAsRemovedOne(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, first)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.First)
 		for i := 2; i <= 5; i++ {
-			f.start(i, joining(1))
-			f.settle()
+			f.Start(i, fleet.Joining(1))
+			f.Settle()
 		}
-		former := f.entry(1, "n5").Joined
-		f.wipe(5)
+		former := f.Entry(1, "n5").Joined
+		f.Wipe(5)
 		time.Sleep(3 * time.Second) // virtual: the others notice
-		release := f.holdBackCatalog(4, 3)
-		f.remove(1, 5)
-		if f.entry(4, "n5") == nil {
+		release := f.HoldBackCatalog(4, 3)
+		f.Remove(1, 5)
+		if f.Entry(4, "n5") == nil {
 			t.Fatal("n4 does not lag")
 		}
 		release()
-		f.start(5, joining(4))
-		f.await("n5 to be added as a new node", func() bool { n := f.entry(1, "n5"); return n != nil && n.Joined != former })
-		f.settle()
+		f.Start(5, fleet.Joining(4))
+		f.Await("n5 to be added as a new node", func() bool { n := f.Entry(1, "n5"); return n != nil && n.Joined != former })
+		f.Settle()
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -7,24 +7,25 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // Iggy 0.9's clients repeat a send with an unknown outcome in a new session, which stores it twice.
 func TestRemovalInterruptsNoForwardedSend(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(4)
-		leaving := f.running[4]
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(4)
+		leaving := f.Running[4]
 		for i := 1; i <= 3; i++ {
-			f.net.SlowDown(hostOf(4), hostOf(i), 100*time.Millisecond) // a send is always in flight
+			f.Net.SlowDown(fleet.HostOf(4), fleet.HostOf(i), 100*time.Millisecond) // a send is always in flight
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		var senders sync.WaitGroup
 		defer senders.Wait()
 		defer cancel()
 		c, err := client.New(client.Options{
-			Username: "iggy", Password: "iggy", Dialer: f.dialer(), Addresses: []string{hostOf(4) + ":8090"}, NoRouting: true,
+			Username: "iggy", Password: "iggy", Dialer: f.Dialer(), Addresses: []string{fleet.HostOf(4) + ":8090"}, NoRouting: true,
 		})
 		if err == nil {
 			defer c.Close()
@@ -33,15 +34,15 @@ func TestRemovalInterruptsNoForwardedSend(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for p := range uint32(joinPartitions) {
+		for p := range uint32(fleet.JoinPartitions) {
 			senders.Go(func() {
 				for err := error(nil); err == nil; {
 					_, err = c.Send(ctx, "s", "t", wire.PartitionID(p), client.Message{Payload: []byte("m")})
 				}
 			})
 		}
-		f.await("forwarded sends", func() bool { succeeded, _ := leaving.ForwardedRequests(); return succeeded > 20 })
-		f.remove(1, 4)
+		f.Await("forwarded sends", func() bool { succeeded, _ := leaving.ForwardedRequests(); return succeeded > 20 })
+		f.Remove(1, 4)
 		if _, unknown := leaving.ForwardedRequests(); unknown != 0 {
 			t.Errorf("%d forwarded sends have an unknown outcome", unknown)
 		}
@@ -50,20 +51,20 @@ func TestRemovalInterruptsNoForwardedSend(t *testing.T) {
 
 func TestRemovalDoesNotHoldSends(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(4)
-		c, done := f.loginFrames011(4), make(chan struct{})
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(4)
+		c, done := f.LoginFrames011(4), make(chan struct{})
 		go func() {
 			defer close(done)
-			for last := (frameReply{}); last.ok(); time.Sleep(time.Millisecond) {
+			for last := (fleet.FrameReply{}); last.Ok(); time.Sleep(time.Millisecond) {
 				began, inDoubt := time.Now(), false
-				last, inDoubt = c.persist(c.sendRequest(0))
-				if took := time.Since(began); took > stallBound || inDoubt || !last.ok() && !last.evicted {
+				last, inDoubt = c.Persist(c.SendRequest(0))
+				if took := time.Since(began); took > fleet.StallBound || inDoubt || !last.Ok() && !last.Evicted {
 					t.Errorf("a send ended with %v after %v; in doubt: %v", last, took, inDoubt)
 				}
 			}
 		}()
-		f.remove(1, 4)
+		f.Remove(1, 4)
 		<-done
 	})
 }

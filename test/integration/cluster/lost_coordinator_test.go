@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -9,22 +9,23 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 func TestLostCoordinatorIsDiscarded(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
-		p := k.producer("g")
-		k.want("offset", p.sendOffset(5, "g", 1), nil)
-		k.want("commit", p.commit(5), nil)
-		p.wantOffset("g", 1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
+		p := k.Producer("g")
+		k.Want("offset", p.SendOffset(5, "g", 1), nil)
+		k.Want("commit", p.Commit(5), nil)
+		p.WantOffset("g", 1)
 		id := metadata.CoordinatorOf("g")
 		discard := func(id uint32, want string) {
 			t.Helper()
 			var err error
-			f.await("the replicas' attempts to start", func() bool {
-				err = f.connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", id)
+			f.Await("the replicas' attempts to start", func() bool {
+				err = f.Connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", id)
 				return strings.Contains(fmt.Sprint(err), want) || !strings.Contains(fmt.Sprint(err), "its replica is starting")
 			})
 			if !strings.Contains(fmt.Sprint(err), want) {
@@ -34,28 +35,28 @@ func TestLostCoordinatorIsDiscarded(t *testing.T) {
 		discard(uint32(id), "has a leader")
 		discard(16, "coordinator 16 does not exist")
 
-		dir := f.only(0, fmt.Sprintf("coordinators/%d-*", id))
-		f.fault = func(op vfs.Op) error {
+		dir := f.Only(0, fmt.Sprintf("coordinators/%d-*", id))
+		f.Fault = func(op vfs.Op) error {
 			if strings.HasPrefix(op.Name, dir+"/") && op.Kind == vfs.OpRead {
 				return syscall.EIO
 			}
 			return nil
 		}
-		f.stopAll()
-		n.restart(0)
-		n.restart(1)
+		f.StopAll()
+		n.Restart(0)
+		n.Restart(1)
 		discard(uint32(id), "may recover with node n2")
-		n.restart(2)
+		n.Restart(2)
 		discard(uint32(id), "none of its records is readable")
-		f.await("a discard between the replicas' attempts to start", func() bool {
-			return f.connect(0).ForceDiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id)) == nil
+		f.Await("a discard between the replicas' attempts to start", func() bool {
+			return f.Connect(0).ForceDiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id)) == nil
 		})
-		clear(k.conns)
-		p.wantOffset("g", -1)
-		p = k.producer("g")
-		k.want("offset", p.sendOffset(5, "g", 2), nil)
-		k.want("commit", p.commit(5), nil)
-		p.wantOffset("g", 2)
+		clear(k.Conns)
+		p.WantOffset("g", -1)
+		p = k.Producer("g")
+		k.Want("offset", p.SendOffset(5, "g", 2), nil)
+		k.Want("commit", p.Commit(5), nil)
+		p.WantOffset("g", 2)
 	})
 }
 
@@ -64,16 +65,16 @@ func TestSlowCoordinatorIsNotDiscarded(t *testing.T) {
 	t.Parallel()
 	for name, kind := range map[string]vfs.OpKind{"starting": vfs.OpRead, "electing": vfs.OpWrite} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				n, k := startRawKafka(f)
-				p := k.producer("g")
-				k.want("offset", p.sendOffset(5, "g", 1), nil)
-				k.want("commit", p.commit(5), nil)
-				p.wantOffset("g", 1)
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				n, k := fleet.StartRawKafka(f)
+				p := k.Producer("g")
+				k.Want("offset", p.SendOffset(5, "g", 1), nil)
+				k.Want("commit", p.Commit(5), nil)
+				p.WantOffset("g", 1)
 				id := metadata.CoordinatorOf("g")
-				dir := f.only(0, fmt.Sprintf("coordinators/%d-*", id))
+				dir := f.Only(0, fmt.Sprintf("coordinators/%d-*", id))
 				hang, resume := context.WithCancel(t.Context())
-				f.fault = func(op vfs.Op) error {
+				f.Fault = func(op vfs.Op) error {
 					if strings.HasPrefix(op.Name, dir+"/") && op.Kind == kind && hang.Err() == nil {
 						if kind == vfs.OpWrite {
 							return syscall.ENOSPC
@@ -82,17 +83,17 @@ func TestSlowCoordinatorIsNotDiscarded(t *testing.T) {
 					}
 					return nil
 				}
-				f.stopAll()
+				f.StopAll()
 				for i := range 3 {
-					n.restart(i)
+					n.Restart(i)
 				}
-				err := f.connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id))
+				err := f.Connect(0).DiscardPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id))
 				if !strings.Contains(fmt.Sprint(err), "may recover") {
 					t.Errorf("the discard returned %v", err)
 				}
 				resume()
-				clear(k.conns)
-				p.wantOffset("g", 1)
+				clear(k.Conns)
+				p.WantOffset("g", 1)
 			})
 		})
 	}

@@ -1,19 +1,23 @@
-package server
+package cluster
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+)
 
 func TestWaitingFetchReportsLostPartition(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, nil)
-		f.halt(f.far[0])
-		f.replaceWithFile(f.far[0], f.only(f.far[0], "streams/*/topics/*/partitions/0-*"))
-		f.restart(f.far[0])
-		entry := f.s[f.entry]
-		fetcher := newFetcher(t, entry)
-		link := fetcher.login(entry, rootCredentials)
-		link.write(fetcher.fetchFrame(1, 0))
-		if got := sectionsOf(link.read()); got != "0!4011" {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, nil)
+		f.Halt(f.Far[0])
+		f.ReplaceWithFile(f.Far[0], f.Only(f.Far[0], "streams/*/topics/*/partitions/0-*"))
+		f.Restart(f.Far[0])
+		entry := f.S[f.Entry]
+		fetcher := fleet.NewFetcher(t, entry)
+		link := fetcher.Login(entry, fleet.RootCredentials)
+		link.Write(fetcher.FetchFrame(1, 0))
+		if got := fleet.SectionsOf(link.Read()); got != "0!4011" {
 			t.Errorf("fetched %s", got)
 		}
 	})

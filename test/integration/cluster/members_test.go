@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"errors"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 // TestMembersCannotChange edits the roster of a node of three that has worked: whatever would change the members is refused with what
@@ -16,16 +18,16 @@ import (
 // have recorded no names, are judged by the ids.
 func TestMembersCannotChange(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
 		const at = 2
-		record := filepath.Join(dataDir, "members.meta")
-		recorded := func() bool { _, err := f.disks[at].Stat(record); return err == nil }
-		eventually(t, recorded)
-		n.halt(at)
+		record := filepath.Join(fleet.DataDir, "members.meta")
+		recorded := func() bool { _, err := f.Disks[at].Stat(record); return err == nil }
+		fleet.Eventually(t, recorded)
+		n.Halt(at)
 		edit := func(change func(r []config.Node) []config.Node) {
-			roster := change(slices.Clone(n.roster))
-			n.change = func(c *Config) { c.Cluster.Nodes = roster }
+			roster := change(slices.Clone(n.Roster))
+			n.Change = func(c *server.Config) { c.Cluster.Nodes = roster }
 		}
 		fourth := func(r []config.Node) []config.Node {
 			r = append(r, r[0])
@@ -52,22 +54,22 @@ func TestMembersCannotChange(t *testing.T) {
 			{"renamed again", false, func(r []config.Node) []config.Node { return r }, []string{`node 1 ("x") is called "n1"`}},
 		} {
 			if tt.old {
-				if err := errors.Join(f.disks[at].RemoveAll(record), f.disks[at].RemoveAll(filepath.Join(dataDir, "cluster.meta"))); err != nil {
+				if err := errors.Join(f.Disks[at].RemoveAll(record), f.Disks[at].RemoveAll(filepath.Join(fleet.DataDir, "cluster.meta"))); err != nil {
 					t.Fatal(err)
 				}
 			}
 			edit(tt.edit)
-			err := n.tryRestart(at)
+			err := n.TryRestart(at)
 			if (err == nil) != (tt.want == nil) {
 				t.Fatalf("%s: the start ended with %v", tt.name, err)
 			}
 			if err == nil {
-				n.login(at)
-				eventually(t, recorded)
-				n.halt(at)
+				n.Login(at)
+				fleet.Eventually(t, recorded)
+				n.Halt(at)
 				continue
 			}
-			for _, w := range append(tt.want, dataDir) {
+			for _, w := range append(tt.want, fleet.DataDir) {
 				if !strings.Contains(err.Error(), w) {
 					t.Errorf("%s: %v lacks %s", tt.name, err, w)
 				}
@@ -81,8 +83,8 @@ func TestMembersOfAClusterThatNeverWorked(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, name := range []string{"wrong", "right"} {
-		s, err := tryStart(t, func(c *Config) {
-			clusterOf(c, "127.0.0.1")
+		s, err := fleet.TryStart(t, func(c *server.Config) {
+			fleet.ClusterOf(c, "127.0.0.1")
 			c.Path = dir
 			other := c.Cluster.Nodes[0]
 			other.Name, other.ReplicaID = name, 1
@@ -91,7 +93,7 @@ func TestMembersOfAClusterThatNeverWorked(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stop(t, s)
+		fleet.Stop(t, s)
 	}
 }
 
@@ -99,27 +101,29 @@ func TestMembersOfAClusterThatNeverWorked(t *testing.T) {
 func TestDataOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	alone, member := t.TempDir(), t.TempDir()
-	stop(t, startIn(t, alone))
-	in := func(dir string, change func(*Config)) error {
-		s, err := tryStart(t, func(c *Config) { c.Path = dir; change(c) }, withPorts(t))
+	fleet.Stop(t, fleet.StartIn(t, alone))
+	in := func(dir string, change func(*server.Config)) error {
+		s, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir; change(c) }, withPorts(t))
 		if err == nil {
-			stop(t, s)
+			fleet.Stop(t, s)
 		}
 		return err
 	}
-	cluster := func(c *Config) { clusterOf(c, "127.0.0.1") }
+	cluster := func(c *server.Config) { fleet.ClusterOf(c, "127.0.0.1") }
 	if err := in(member, cluster); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
 		name, dir string
-		change    func(*Config)
+		change    func(*server.Config)
 		want      string
 	}{
-		{"alone, now joining", alone, func(c *Config) { c.Cluster.Enabled, c.Cluster.Join = true, []string{"127.0.0.1:1"} }, "without --join"},
-		{"in a cluster, now alone", member, func(*Config) {}, "cluster.enabled: got false"},
-		{"in another cluster", member, func(c *Config) { cluster(c); c.Cluster.Name = "other" }, `cluster.name: got "other"`},
-		{"another replica", member, func(c *Config) {
+		{"alone, now joining", alone, func(c *server.Config) {
+			c.Cluster.Enabled, c.Cluster.Join = true, []string{"127.0.0.1:1"}
+		}, "without --join"},
+		{"in a cluster, now alone", member, func(*server.Config) {}, "cluster.enabled: got false"},
+		{"in another cluster", member, func(c *server.Config) { cluster(c); c.Cluster.Name = "other" }, `cluster.name: got "other"`},
+		{"another replica", member, func(c *server.Config) {
 			cluster(c)
 			c.Cluster.Nodes[0].ReplicaID, c.ReplicaID = 1, 1
 		}, "--replica-id: got 1"},
@@ -133,7 +137,7 @@ func TestDataOfAnotherNode(t *testing.T) {
 }
 
 // withPorts gives a node of a cluster ports that are free, whatever its roster says.
-func withPorts(t *testing.T) setupOption {
+func withPorts(t *testing.T) fleet.Option {
 	t.Helper()
 	var ls [2]net.Listener
 	for i := range ls {
@@ -144,5 +148,5 @@ func withPorts(t *testing.T) setupOption {
 		t.Cleanup(func() { _ = l.Close() })
 		ls[i] = l
 	}
-	return func(o *setup) { o.Clients, o.Peers = ls[0], ls[1] }
+	return func(o *fleet.Setup) { o.Clients, o.Peers = ls[0], ls[1] }
 }

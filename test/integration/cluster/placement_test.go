@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -9,12 +9,14 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func setFactor(f *fleet, i int, factor string, want error) {
-	f.t.Helper()
-	f.with(i, func(ctx context.Context, c *client.Client) error {
+func setFactor(f *fleet.Fleet, i int, factor string, want error) {
+	f.T.Helper()
+	f.With(i, func(ctx context.Context, c *client.Client) error {
 		err := c.UpdateTopic(ctx, "s", "t", "t", wire.Options{{Key: metadata.OptReplicationFactor, Value: wire.StringValue(factor)}})
 		if !errors.Is(err, want) {
 			return fmt.Errorf("factor %s: got %w, want %w", factor, err, want)
@@ -25,41 +27,41 @@ func setFactor(f *fleet, i int, factor string, want error) {
 
 func TestReplicationFactorAndBalancing(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		settings := func(c *Config) { c.Cluster.ReplicationFactor = "2" }
-		f.start(1, first, settings)
-		f.start(2, joining(1), settings)
-		f.settle()
-		f.createTopic(1)
-		f.send(1, "a")
-		f.awaitReplicas(4, 4)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		settings := func(c *server.Config) { c.Cluster.ReplicationFactor = "2" }
+		f.Start(1, fleet.First, settings)
+		f.Start(2, fleet.Joining(1), settings)
+		f.Settle()
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.AwaitReplicas(4, 4)
 		setFactor(f, 1, "3", wire.ErrInvalidReplicationFactor)
 
-		f.start(3, joining(1), settings)
-		f.start(4, joining(1), settings)
-		f.awaitReplicas(2, 2, 2, 2)
-		f.send(4, "b")
+		f.Start(3, fleet.Joining(1), settings)
+		f.Start(4, fleet.Joining(1), settings)
+		f.AwaitReplicas(2, 2, 2, 2)
+		f.Send(4, "b")
 		setFactor(f, 3, "1", nil)
-		f.awaitReplicas(1, 1, 1, 1)
-		f.send(3, "c")
+		f.AwaitReplicas(1, 1, 1, 1)
+		f.Send(3, "c")
 		setFactor(f, 2, "4", nil)
-		f.awaitReplicas(4, 4, 4, 4)
-		for i := range f.running {
-			f.expect(i, "a", "b", "c")
+		f.AwaitReplicas(4, 4, 4, 4)
+		for i := range f.Running {
+			f.Expect(i, "a", "b", "c")
 		}
 	})
 }
 
 func TestAutoBalanceCanBeSwitchedOff(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		settings := func(c *Config) { c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = "1", false }
-		f.start(1, first, settings)
-		f.settle()
-		f.createTopic(1)
-		f.start(2, joining(1), settings)
-		f.await("the second node", func() bool { return len(f.running[1].Catalog().NodeTable().Active()) == 2 })
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		settings := func(c *server.Config) { c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = "1", false }
+		f.Start(1, fleet.First, settings)
+		f.Settle()
+		f.CreateTopic(1)
+		f.Start(2, fleet.Joining(1), settings)
+		f.Await("the second node", func() bool { return len(f.Running[1].Catalog().NodeTable().Active()) == 2 })
 		time.Sleep(10 * time.Second) // virtual: a hundred turns of the controller
-		f.awaitReplicas(0, 4)
+		f.AwaitReplicas(0, 4)
 	})
 }

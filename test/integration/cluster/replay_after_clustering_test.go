@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,11 +16,11 @@ import (
 func TestGoClientRepeatsASendAfterItsNodeHasBecomeACluster(t *testing.T) {
 	t.Parallel()
 	for _, keepsData := range []bool{true, false} {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 			const producerHost = "127.0.1.2"
-			f.start(1, standalone)
-			f.createTopic(1)
-			c := f.connect(1, client.WithDialer(f.net.Dialer(producerHost)))
+			f.Start(1, fleet.Standalone)
+			f.CreateTopic(1)
+			c := f.Connect(1, client.WithDialer(f.Net.Dialer(producerHost)))
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
@@ -29,7 +30,7 @@ func TestGoClientRepeatsASendAfterItsNodeHasBecomeACluster(t *testing.T) {
 			}
 			stored := func() string {
 				var texts []string
-				f.with(1, func(ctx context.Context, c *client.Client) error {
+				f.With(1, func(ctx context.Context, c *client.Client) error {
 					polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 10})
 					if err == nil {
 						for m := range polled.Messages() {
@@ -44,22 +45,22 @@ func TestGoClientRepeatsASendAfterItsNodeHasBecomeACluster(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			f.net.Cut(hostOf(1), producerHost, true)
+			f.Net.Cut(fleet.HostOf(1), producerHost, true)
 			sent := make(chan error, 1)
 			go func() { sent <- send("repeated") }()
 			want, wantErr := "[before repeated]", error(nil)
-			f.await("the first attempt", func() bool { return stored() == want })
-			f.net.CloseAll(producerHost)
+			f.Await("the first attempt", func() bool { return stored() == want })
+			f.Net.CloseAll(producerHost)
 			if keepsData {
-				f.stop(1)
-				f.start(1, first)
+				f.Stop(1)
+				f.Start(1, fleet.First)
 			} else {
-				f.wipe(1)
-				f.start(1, first)
-				f.createTopic(1)
+				f.Wipe(1)
+				f.Start(1, fleet.First)
+				f.CreateTopic(1)
 				want, wantErr = "[]", client.ErrOutcomeUnknown
 			}
-			f.net.Cut(hostOf(1), producerHost, false)
+			f.Net.Cut(fleet.HostOf(1), producerHost, false)
 			if err := <-sent; !errors.Is(err, wantErr) || stored() != want {
 				t.Errorf("got %v and %s, want %v and %s", err, stored(), wantErr, want)
 			}

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -6,18 +6,20 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // The client of a cluster of one sends over its session, so only that can repeat a send. Without forwarding it has to follow the primary.
 func TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const pausedHost = "127.0.1.2"
-		noForwarding := func(c *Config) { c.Cluster.Forwarding = false }
-		f.start(1, first, noForwarding)
-		f.createTopic(1)
-		c := f.connect(1, client.WithDialer(f.net.Dialer(pausedHost)))
+		noForwarding := func(c *server.Config) { c.Cluster.Forwarding = false }
+		f.Start(1, fleet.First, noForwarding)
+		f.CreateTopic(1)
+		c := f.Connect(1, client.WithDialer(f.Net.Dialer(pausedHost)))
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -29,17 +31,17 @@ func TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		f.net.Freeze(pausedHost, true)
+		f.Net.Freeze(pausedHost, true)
 		sent := make(chan error, 1)
 		go func() { sent <- send("repeated") }()
-		f.start(2, joining(1), noForwarding)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+		f.Start(2, fleet.Joining(1), noForwarding)
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			req := wire.TransferLeader{Kind: wire.TransferPartition, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: "n2"}
-			f.await("a transfer to n2", func() bool { _, err := c.TransferLeader(ctx, req); return err == nil })
+			f.Await("a transfer to n2", func() bool { _, err := c.TransferLeader(ctx, req); return err == nil })
 			return nil
 		})
-		f.net.CloseAll(pausedHost)
-		f.net.Freeze(pausedHost, false)
+		f.Net.CloseAll(pausedHost)
+		f.Net.Freeze(pausedHost, false)
 		if err := <-sent; err != nil {
 			t.Fatal(err)
 		}

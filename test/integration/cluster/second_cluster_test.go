@@ -1,44 +1,46 @@
-package server
+package cluster
 
 import (
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // Founders that were removed and emptied found a second cluster with the same name, ID and secret, at the seed addresses of the first.
 func TestRefoundedClusterIsAnotherCluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 2; i++ {
-			f.start(i, founder(i, 2))
+			f.Start(i, fleet.Founder(i, 2))
 		}
-		f.settle()
-		f.start(3, joining(1))
-		f.start(4, joining(1))
-		f.settle()
+		f.Settle()
+		f.Start(3, fleet.Joining(1))
+		f.Start(4, fleet.Joining(1))
+		f.Settle()
 		for i := 1; i <= 2; i++ {
-			f.remove(3, i)
-			delete(f.disks, i)
+			f.Remove(3, i)
+			delete(f.Disks, i)
 		}
-		f.stop(3)
-		f.stop(4)
+		f.Stop(3)
+		f.Stop(4)
 		for i := 1; i <= 2; i++ {
-			f.start(i, founder(i, 2))
+			f.Start(i, fleet.Founder(i, 2))
 		}
-		f.settle()
+		f.Settle()
 
-		f.start(3, joining(1))      // without a leader it exchanges node tables with its seed
-		time.Sleep(5 * time.Second) // virtual
-		for i, s := range f.running {
+		f.Start(3, fleet.Joining(1)) // without a leader it exchanges node tables with its seed
+		time.Sleep(5 * time.Second)  // virtual
+		for i, s := range f.Running {
 			select {
 			case err := <-s.Failed():
 				t.Fatalf("n%d: %v", i, err)
 			default:
 			}
 		}
-		f.start(4, joining(1))
-		f.createTopic(1)
-		f.createTopic(3)
-		f.refused(5, "belong to different clusters", joining(1, 3))
+		f.Start(4, fleet.Joining(1))
+		f.CreateTopic(1)
+		f.CreateTopic(3)
+		f.Refused(5, "belong to different clusters", fleet.Joining(1, 3))
 	})
 }

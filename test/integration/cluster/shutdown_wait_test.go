@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 const (
@@ -16,36 +18,36 @@ const (
 )
 
 // patientFounder is a founder whose shutdown waits.
-func patientFounder(i, count int, addressCache time.Duration) func(*Config) {
-	return func(c *Config) {
-		founder(i, count)(c)
+func patientFounder(i, count int, addressCache time.Duration) func(*server.Config) {
+	return func(c *server.Config) {
+		fleet.Founder(i, count)(c)
 		c.Cluster.ShutdownWait = testShutdownWait
 		c.Cluster.AddressCacheTime = addressCache
 	}
 }
 
 // foundPatiently starts a cluster with a message in each partition.
-func foundPatiently(f *fleet, count int, addressCache time.Duration) {
+func foundPatiently(f *fleet.Fleet, count int, addressCache time.Duration) {
 	for i := 1; i <= count; i++ {
-		f.start(i, patientFounder(i, count, addressCache))
+		f.Start(i, patientFounder(i, count, addressCache))
 	}
-	f.settle()
-	f.createTopic(1)
-	f.send(1, "a")
-	f.settle()
+	f.Settle()
+	f.CreateTopic(1)
+	f.Send(1, "a")
+	f.Settle()
 }
 
 // shutdown is a graceful shutdown in progress.
 type shutdown chan struct{}
 
 // beginStop tells a node to stop. The fleet no longer lists it as running.
-func beginStop(f *fleet, i int) shutdown {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	s := f.running[i]
-	delete(f.running, i)
+func beginStop(f *fleet.Fleet, i int) shutdown {
+	f.Mu.Lock()
+	defer f.Mu.Unlock()
+	s := f.Running[i]
+	delete(f.Running, i)
 	done := make(shutdown)
-	f.killed.Go(func() {
+	f.Killed.Go(func() {
 		defer close(done)
 		_ = s.Close(context.Background()) // the tests look at its time
 	})
@@ -63,18 +65,18 @@ func (s shutdown) endsWithin(limit time.Duration) bool {
 
 func TestShutdownWaitsWhileItWouldCostAMajority(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		foundPatiently(f, 3, 0)
-		f.kill(1)
+		f.Kill(1)
 		stop := beginStop(f, 3)
 		if stop.endsWithin(time.Minute) {
 			t.Fatal("n3 has stopped while n1 is down")
 		}
-		f.send(2, "b")
+		f.Send(2, "b")
 
 		// A running node is not enough: n1 must have what n3 would take with it.
-		free := f.fill(1, "streams")
-		f.start(1, patientFounder(1, 3, 0))
+		free := f.Fill(1, "streams")
+		f.Start(1, patientFounder(1, 3, 0))
 		if stop.endsWithin(time.Minute) {
 			t.Fatal("n3 has stopped while n1 cannot catch up")
 		}
@@ -82,8 +84,8 @@ func TestShutdownWaitsWhileItWouldCostAMajority(t *testing.T) {
 		if !stop.endsWithin(time.Minute) {
 			t.Fatal("n3 still waits")
 		}
-		f.send(1, "c")
-		f.expect(2, "a", "b", "c")
+		f.Send(1, "c")
+		f.Expect(2, "a", "b", "c")
 	})
 }
 
@@ -104,10 +106,10 @@ func TestShutdownWaitEnds(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				foundPatiently(f, c.nodes, 0)
 				for _, i := range c.killed {
-					f.kill(i)
+					f.Kill(i)
 				}
 				began := time.Now()
 				var stops []shutdown
@@ -129,7 +131,7 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 	t.Parallel()
 	// The second signal arrives before, during and after each round trip of the first node.
 	for delay := time.Duration(0); delay <= 2*time.Millisecond; delay += 500 * time.Microsecond {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 			foundPatiently(f, 3, 0)
 			stops := map[int]shutdown{2: beginStop(f, 2)}
 			time.Sleep(delay)
@@ -138,8 +140,8 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 			if len(stopped) != 1 {
 				t.Fatalf("after a delay of %v, the nodes %v have stopped", delay, stopped)
 			}
-			f.send(1, "b")
-			f.start(stopped[0], patientFounder(stopped[0], 3, 0))
+			f.Send(1, "b")
+			f.Start(stopped[0], patientFounder(stopped[0], 3, 0))
 			if !stops[5-stopped[0]].endsWithin(promptStop) {
 				t.Fatal("the second node still waits")
 			}
@@ -148,8 +150,8 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 }
 
 // ledBy counts the partitions that a node leads.
-func ledBy(f *fleet, i int) (count int) {
-	s := f.running[i]
+func ledBy(f *fleet.Fleet, i int) (count int) {
+	s := f.Running[i]
 	for _, p := range s.Catalog().Partitions() {
 		if s.Router.Leader(p.Group()).Leader == s.Self {
 			count++
@@ -161,16 +163,16 @@ func ledBy(f *fleet, i int) (count int) {
 func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
 	t.Parallel()
 	const cache = 2 * time.Minute
-	for name, wait := range map[string]func(*fleet){
-		"the next node stops":    func(f *fleet) { <-beginStop(f, 2) },
-		"the balancer moves one": func(f *fleet) { f.await("n3 to lead", func() bool { return ledBy(f, 3) > 0 }) },
+	for name, wait := range map[string]func(*fleet.Fleet){
+		"the next node stops":    func(f *fleet.Fleet) { <-beginStop(f, 2) },
+		"the balancer moves one": func(f *fleet.Fleet) { f.Await("n3 to lead", func() bool { return ledBy(f, 3) > 0 }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				foundPatiently(f, 3, cache)
-				f.stop(3)
-				f.start(3, patientFounder(3, 3, cache))
+				f.Stop(3)
+				f.Start(3, patientFounder(3, 3, cache))
 				restarted := time.Now()
 				wait(f)
 				if waited := time.Since(restarted); waited < cache-time.Second || waited > cache+promptStop {
@@ -183,12 +185,12 @@ func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
 
 func TestAddressOutlastsTheListeners(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		foundPatiently(f, 1, time.Minute)
-		s := f.running[1]
+		s := f.Running[1]
 		stop := beginStop(f, 1)
-		f.await("a refused connection", func() bool {
-			conn, err := dialAddr(t.Context(), s.Addr())
+		f.Await("a refused connection", func() bool {
+			conn, err := fleet.DialAddr(t.Context(), s.Addr())
 			if err == nil {
 				_ = conn.Close()
 			}
@@ -202,8 +204,10 @@ func TestAddressOutlastsTheListeners(t *testing.T) {
 
 func TestShutdownWaitsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.OrderedShutdowns.Version() - 1 } }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Option = func(int) fleet.Option {
+			return func(o *fleet.Setup) { o.Version = metadata.OrderedShutdowns.Version() - 1 }
+		}
 		foundPatiently(f, 3, 0)
 		if !beginStop(f, 1).endsWithin(time.Second) {
 			t.Fatal("n1 waits in a healthy cluster")

@@ -1,4 +1,4 @@
-package server
+package cluster
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,15 +17,15 @@ func TestSendWhileOthersStart(t *testing.T) {
 	t.Parallel()
 	goOn := make(chan struct{})
 	defer close(goOn)
-	s := start(t, nil, withFS(vfs.NewFaulty(modestDisk{vfs.OS()}, func(op vfs.Op) error {
+	s := fleet.Start(t, nil, fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
 		if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/0-") {
 			<-goOn
 		}
 		return nil
 	})))
-	r := login(t, s)
-	r.must(&wire.CreateStream{Name: "s"}, nil)
-	r.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 2}, nil)
+	r := fleet.Login(t, s)
+	r.Must(&wire.CreateStream{Name: "s"}, nil)
+	r.Must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 2}, nil)
 
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"encoding/binary"
@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -71,21 +72,21 @@ func TestAllocationsPerBatch(t *testing.T) {
 	rate := runtime.MemProfileRate
 	runtime.MemProfileRate = 1
 	defer func() { runtime.MemProfileRate = rate }()
-	s := start(t, nil)
-	r := login(t, s)
-	stream, topic := r.topic(1)
+	s := fleet.Start(t, nil)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
 	payloads := make([]string, 100)
 	for i := range payloads {
 		payloads[i] = string(make([]byte, 100))
 	}
-	frame := r.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, payloads...)})
-	number := r.request
+	frame := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, payloads...)})
+	number := r.Request
 	reply := make([]byte, 1<<20)
 	exchange := func(size int) {
-		if _, err := r.nc.Write(frame); err != nil {
+		if _, err := r.Conn.Write(frame); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(r.nc, reply[:size]); err != nil {
+		if _, err := io.ReadFull(r.Conn, reply[:size]); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -113,18 +114,18 @@ func TestAllocationsPerBatch(t *testing.T) {
 		t.Fatal(c)
 	}
 
-	frame = r.frame(pollRequest(stream, topic, 0, 10, 1000))
-	if _, err := r.nc.Write(frame); err != nil {
+	frame = r.Frame(fleet.PollRequest(stream, topic, 0, 10, 1000))
+	if _, err := r.Conn.Write(frame); err != nil {
 		t.Fatal(err)
 	}
-	size := len(r.read().body) + wire.HeaderSize
+	size := len(r.Read().Body) + wire.HeaderSize
 	got = mallocs(2000, func() { exchange(size) })
 	t.Logf("poll: %.2f allocations per reply of %d bytes", got, size)
 	if got > 0.5 {
 		t.Errorf("a poll allocates %.1f objects", got)
 	}
 
-	frame = r.frame(&wire.Ping{})
+	frame = r.Frame(&wire.Ping{})
 	got = mallocs(2000, func() { exchange(wire.HeaderSize) })
 	t.Logf("ping: %.2f allocations", got)
 	if got > 0.5 {
@@ -137,27 +138,27 @@ func TestAllocationsPipelined(t *testing.T) {
 	if testrace.Enabled {
 		t.Skip("the race detector allocates")
 	}
-	s := start(t, nil)
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	one := r.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0),
-		Batch: batch(t, string(make([]byte, 10_000)))})
+	s := fleet.Start(t, nil)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	one := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0),
+		Batch: fleet.Batch(t, string(make([]byte, 10_000)))})
 	const depth = 64
 	var frames []byte
 	for range depth {
 		frames = append(frames, one...)
 	}
-	number := r.request
+	number := r.Request
 	reply := make([]byte, depth*(wire.HeaderSize+24))
 	got := mallocs(100, func() {
 		for i := range depth {
 			binary.LittleEndian.PutUint64(frames[i*len(one)+requestNumberAt:], number)
 			number++
 		}
-		if _, err := r.nc.Write(frames); err != nil {
+		if _, err := r.Conn.Write(frames); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadFull(r.nc, reply); err != nil {
+		if _, err := io.ReadFull(r.Conn, reply); err != nil {
 			t.Fatal(err)
 		}
 	}) / depth

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
@@ -18,34 +19,34 @@ import (
 
 // awaits has a connection wait for messages for longer than a test has patience. The answer to the ping shows that it does, and that
 // other requests go on.
-func awaits(r *raw, q *wire.PollMessages, onPrimary bool) {
-	r.t.Helper()
+func awaits(r *fleet.Raw, q *wire.PollMessages, onPrimary bool) {
+	r.T.Helper()
 	wait := wire.AwaitMessages{PollMessages: *q, Wait: 60_000}
 	var req wire.Request = &wait
 	if onPrimary {
 		req = &wire.AwaitMessagesOnPrimary{AwaitMessages: wait}
 	}
-	h := r.header(req.Code())
+	h := r.Header(req.Code())
 	h.Request = 1 << 62
-	r.write(wire.AppendCommand(nil, h, req))
-	if a := r.do(&wire.Ping{}); a.h.Request == h.Request {
-		r.t.Fatalf("did not wait: %v, %d bytes", a.code(), len(a.body))
+	r.Write(wire.AppendCommand(nil, h, req))
+	if a := r.Do(&wire.Ping{}); a.Header.Request == h.Request {
+		r.T.Fatalf("did not wait: %v, %d bytes", a.Code(), len(a.Body))
 	}
 }
 
 // One connection waits and sends; a client that will not ask for more, and a node that stops, do not wait for the end of a wait.
 func TestAwaitOnAConnection(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	awaits(r, pollRequest(stream, topic, 0, 0, 10), false)
-	r.write(r.frame(sendTo(t, stream, topic, 0, "a")))
+	s := fleet.Start(t, nil)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	awaits(r, fleet.PollRequest(stream, topic, 0, 0, 10), false)
+	r.Write(r.Frame(fleet.SendTo(t, stream, topic, 0, "a")))
 	var got []string
 	for range 2 { // either may be written first
-		if a := r.read(); a.h.Operation == wire.OpNonReplicated {
+		if a := r.Read(); a.Header.Operation == wire.OpNonReplicated {
 			var pm wire.PolledMessages
-			if err := pm.Decode(a.body); err != nil {
+			if err := pm.Decode(a.Body); err != nil {
 				t.Fatal(err)
 			}
 			for m := range pm.Messages() {
@@ -57,19 +58,19 @@ func TestAwaitOnAConnection(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	began := time.Now()
-	awaits(r, pollRequest(stream, topic, 0, 1, 10), false)
-	if err := r.nc.(*net.TCPConn).CloseWrite(); err != nil {
+	awaits(r, fleet.PollRequest(stream, topic, 0, 1, 10), false)
+	if err := r.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
-	if texts := r.texts(); len(texts) > 0 {
+	if texts := r.Texts(); len(texts) > 0 {
 		t.Errorf("got %q", texts)
 	}
-	other := login(t, s)
-	awaits(other, pollRequest(stream, topic, 0, 1, 10), false)
+	other := fleet.Login(t, s)
+	awaits(other, fleet.PollRequest(stream, topic, 0, 1, 10), false)
 	if err := s.Gateway.Close(context.Background()); err != nil {
 		t.Error(err)
 	}
-	if texts := other.texts(); len(texts) > 0 {
+	if texts := other.Texts(); len(texts) > 0 {
 		t.Errorf("got %q", texts)
 	}
 	if took := time.Since(began); took > 5*time.Second { // half of the limit of a graceful stop
@@ -80,20 +81,20 @@ func TestAwaitOnAConnection(t *testing.T) {
 // A released client sees the same frame, whether the answer to its poll was delayed or not.
 func TestQuietFrames(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, standalone)
-		r := login(t, f.running[1])
-		stream, topic := r.topic(1)
-		first := r.do(pollRequest(stream, topic, 0, 0, 10))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Standalone)
+		r := fleet.Login(t, f.Running[1])
+		stream, topic := r.Topic(1)
+		first := r.Do(fleet.PollRequest(stream, topic, 0, 0, 10))
 		began, delayed := time.Now(), 0
 		for delayed < 3 {
 			from := time.Now()
-			a := r.do(pollRequest(stream, topic, 0, 0, 10))
+			a := r.Do(fleet.PollRequest(stream, topic, 0, 0, 10))
 			if time.Since(from) > 20*time.Millisecond && time.Since(began) > time.Second {
 				delayed++
 			}
-			if !bytes.Equal(a.head, first.head) || !bytes.Equal(a.body, first.body) {
-				t.Fatalf("%x %x, at first %x %x", a.head, a.body, first.head, first.body)
+			if !bytes.Equal(a.Head, first.Head) || !bytes.Equal(a.Body, first.Body) {
+				t.Fatalf("%x %x, at first %x %x", a.Head, a.Body, first.Head, first.Body)
 			}
 		}
 	})
@@ -103,29 +104,29 @@ func TestQuietFrames(t *testing.T) {
 // link to the primary, which says so when it is that no more.
 func TestClusterAwait(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		producer := n.login(0)
-		stream, topic := producer.groupTopic(1, 0)
-		n.settled(stream, topic)
-		n.move(stream, topic, 0, 0)
-		q := pollRequest(stream, topic, 0, 0, 10)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		producer := n.Login(0)
+		stream, topic := producer.GroupTopic(1, 0)
+		n.Settled(stream, topic)
+		n.Move(stream, topic, 0, 0)
+		q := fleet.PollRequest(stream, topic, 0, 0, 10)
 		inGroup := *q
-		inGroup.Consumer = wire.GroupConsumer(groupG)
-		member := n.login(1).join(stream, topic)
-		member.wantAssigned(0)
-		readers := []*raw{n.login(0), n.login(1), n.login(2)}
+		inGroup.Consumer = wire.GroupConsumer(fleet.GroupG)
+		member := n.Login(1).Join(stream, topic)
+		member.WantAssigned(0)
+		readers := []*fleet.Raw{n.Login(0), n.Login(1), n.Login(2)}
 		for _, r := range readers {
 			awaits(r, q, false)
 		}
-		awaits(member.raw, &inGroup, false)
-		session := n.login(2)
-		link := n.login(0)
-		link.must(&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: session.client, Session: session.session}}, nil)
+		awaits(member.Raw, &inGroup, false)
+		session := n.Login(2)
+		link := n.Login(0)
+		link.Must(&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: session.Client, Session: session.Session}}, nil)
 		awaits(link, q, true)
-		producer.send(stream, topic, wire.PartitionID(0), "a")
-		for i, r := range append(readers, member.raw, link) {
-			if got := r.texts(); !slices.Equal(got, []string{"a"}) {
+		producer.Send(stream, topic, wire.PartitionID(0), "a")
+		for i, r := range append(readers, member.Raw, link) {
+			if got := r.Texts(); !slices.Equal(got, []string{"a"}) {
 				t.Errorf("reader %d got %q", i, got)
 			}
 		}
@@ -133,12 +134,12 @@ func TestClusterAwait(t *testing.T) {
 		q.Strategy = wire.FromOffset(1)
 		awaits(link, q, true)
 		awaits(readers[1], q, false)
-		n.move(stream, topic, 0, 2)
-		if code := link.read().code(); code != wire.ErrTransientNotAccepted {
+		n.Move(stream, topic, 0, 2)
+		if code := link.Read().Code(); code != wire.ErrTransientNotAccepted {
 			t.Errorf("the former primary answers %v", code)
 		}
-		producer.send(stream, topic, wire.PartitionID(0), "b")
-		if got := readers[1].texts(); !slices.Equal(got, []string{"b"}) {
+		producer.Send(stream, topic, wire.PartitionID(0), "b")
+		if got := readers[1].Texts(); !slices.Equal(got, []string{"b"}) {
 			t.Errorf("after the move: %q", got)
 		}
 	})
@@ -146,19 +147,19 @@ func TestClusterAwait(t *testing.T) {
 
 // The Go client's consumer waits at the primary, and goes after it. If it asked again and again, an hour would pass between two messages.
 func TestClusterConsumerWaits(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		producer := n.login(0)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		producer := n.Login(0)
+		ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 		defer cancel()
-		c := f.connect(0)
+		c := f.Connect(0)
 		name := func(id wire.Identifier) string {
 			number, _ := id.Number()
 			return client.ID(number)
 		}
 		for _, opts := range [][]client.ConsumerOption{nil, {client.InGroup()}} {
-			stream, topic := producer.groupTopic(1, 1)
-			n.settled(stream, topic)
+			stream, topic := producer.GroupTopic(1, 1)
+			n.Settled(stream, topic)
 			k := c.Consumer(name(stream), name(topic), "g", append(opts, client.WithPollInterval(time.Hour))...)
 			got := 0
 			for _, err := range k.Messages(ctx) {
@@ -169,9 +170,9 @@ func TestClusterConsumerWaits(t *testing.T) {
 					break
 				}
 				if got%2 == 0 {
-					n.move(stream, topic, 0, got/2)
+					n.Move(stream, topic, 0, got/2)
 				}
-				producer.send(stream, topic, wire.PartitionID(0), "a")
+				producer.Send(stream, topic, wire.PartitionID(0), "a")
 			}
 			if got != 6 {
 				t.Errorf("%d messages", got)
@@ -184,24 +185,24 @@ func TestClusterConsumerWaits(t *testing.T) {
 // one until its poll's wait is over.
 func TestWaitingReadersMissNoMessage(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		producer := n.login(0)
-		stream, topic := n.topicOn(producer, 1)
-		next := pollRequest(stream, topic, 0, 0, 10)
-		received := make(chan struct{}, 4*len(n.s))
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		producer := n.Login(0)
+		stream, topic := n.TopicOn(producer, 1)
+		next := fleet.PollRequest(stream, topic, 0, 0, 10)
+		received := make(chan struct{}, 4*len(n.S))
 		var reading sync.WaitGroup
 		defer reading.Wait()
-		for i := range 2 * len(n.s) {
-			r, q := n.login(i%len(n.s)), *next
-			defer func() { _ = r.nc.Close() }()
+		for i := range 2 * len(n.S) {
+			r, q := n.Login(i%len(n.S)), *next
+			defer func() { _ = r.Conn.Close() }()
 			reading.Go(func() {
 				for {
-					if _, err := r.nc.Write(r.frame(&wire.AwaitMessages{PollMessages: q, Wait: 10_000})); err != nil {
+					if _, err := r.Conn.Write(r.Frame(&wire.AwaitMessages{PollMessages: q, Wait: 10_000})); err != nil {
 						return
 					}
 					var polled wire.PolledMessages
-					if a, err := r.tryRead(patience); err != nil || polled.Decode(a.body) != nil {
+					if a, err := r.TryRead(fleet.Patience); err != nil || polled.Decode(a.Body) != nil {
 						return
 					}
 					for range polled.Count {
@@ -214,12 +215,12 @@ func TestWaitingReadersMissNoMessage(t *testing.T) {
 		for round := range 100 {
 			for range 2 {
 				time.Sleep(rand.N(4 * simnet.Tick))
-				producer.send(stream, topic, wire.PartitionID(0), "a")
+				producer.Send(stream, topic, wire.PartitionID(0), "a")
 			}
 			for range cap(received) {
 				select {
 				case <-received:
-				case <-time.After(promptly):
+				case <-time.After(fleet.Promptly):
 					t.Fatalf("a reader lacks a message of round %d", round)
 				}
 			}

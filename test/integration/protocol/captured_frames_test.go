@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -9,14 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // frameReplay sends captured frames to a new node. The numbers that the capture got from its own node are replaced.
 type frameReplay struct {
-	*leasedSession
+	*fleet.LeasedSession
 
-	link               *raw
+	link               *fleet.Raw
 	incarnation, owner uint64
 }
 
@@ -27,10 +28,10 @@ func (r *frameReplay) adapt(frame []byte) {
 			le.PutUint64(frame[at:], value)
 		}
 	}
-	replace(184, r.session)
+	replace(184, r.Session)
 	replace(200, r.incarnation)
 	replace(208, r.owner)
-	replace(216, r.session) // any position that the node has applied
+	replace(216, r.Session) // any position that the node has applied
 	if le.Uint32(frame[196:]) == 109 {
 		replace(len(frame)-16, r.incarnation)
 		replace(len(frame)-8, r.owner)
@@ -65,9 +66,9 @@ func TestCapturedSessionOfTheRustClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := start(t, nil)
+	node := fleet.Start(t, nil)
 	le := binary.LittleEndian
-	r := frameReplay{leasedSession: newLeasedSession(t), link: dial(t, node)}
+	r := frameReplay{LeasedSession: fleet.NewLeasedSession(t), link: fleet.Dial(t, node)}
 	var waiting uint64 // the request number of the fetch that finds no messages
 	for line := range strings.Lines(string(capture)) {
 		name, digits, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -79,7 +80,7 @@ func TestCapturedSessionOfTheRustClient(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.adapt(frame)
-		r.link.write(frame)
+		r.link.Write(frame)
 		number := le.Uint64(frame[168:])
 		if name == "waiting_fetch" {
 			waiting = number
@@ -88,21 +89,21 @@ func TestCapturedSessionOfTheRustClient(t *testing.T) {
 		if name == "cancel" { // it has no reply
 			continue
 		}
-		a := r.read(r.link)
-		if waiting != 0 && a.h.Request == waiting { // leaving the group ends the wait, unless the cancel is first
-			waiting, a = 0, r.read(r.link)
+		a := r.Read(r.link)
+		if waiting != 0 && a.Header.Request == waiting { // leaving the group ends the wait, unless the cancel is first
+			waiting, a = 0, r.Read(r.link)
 		}
 		want := map[string]wire.ErrorCode{"change_feed": wire.ErrFeatureUnavailable}[name]
-		if a.code() != want || a.h.Request != number || !bytes.Equal(a.head[224:232], frame[200:208]) {
-			t.Fatalf("%s: %v, %+v", name, a.code(), a.h)
+		if a.Code() != want || a.Header.Request != number || !bytes.Equal(a.Head[224:232], frame[200:208]) {
+			t.Fatalf("%s: %v, %+v", name, a.Code(), a.Header)
 		}
-		if marked := a.head[220] == 1 && a.h.Op != 0 && a.h.Op == a.h.Commit; marked != (frame[176] >= 128) {
-			t.Errorf("%s: committed mark %d, %+v", name, a.head[220], a.h)
+		if marked := a.Head[220] == 1 && a.Header.Op != 0 && a.Header.Op == a.Header.Commit; marked != (frame[176] >= 128) {
+			t.Errorf("%s: committed mark %d, %+v", name, a.Head[220], a.Header)
 		}
-		body, _ := a.payload()
+		body, _ := a.Payload()
 		switch name {
 		case "login":
-			r.session = le.Uint64(body[4:])
+			r.Session = le.Uint64(body[4:])
 			if version := le.Uint32(body[12:]); version != 12290 {
 				t.Errorf("protocol version %d", version)
 			}

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -7,22 +7,23 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // The client's node holds no replica. Its batches stay compressed whether it routes them itself or has them forwarded.
 func TestClientCompressionThroughNodeWithoutReplica(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, nil)
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 		defer cancel()
-		stream, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
+		stream, topic := f.S[f.Entry].Machine.Catalog().Topic(f.Stream, f.Topic)
 		payload := func(offset uint64) string { return fmt.Sprint(offset, strings.Repeat(" leave it at the door", 100)) }
 		const batch = 10
 		var clients []*client.Client
 		for i, codec := range []client.Compression{client.Zstd, client.LZ4} {
-			c := f.connect(f.entry, client.WithCompression(codec), client.WithRouting(i == 0))
+			c := f.Connect(f.Entry, client.WithCompression(codec), client.WithRouting(i == 0))
 			clients = append(clients, c)
 			var messages []client.Message
 			for k := range batch {
@@ -34,8 +35,8 @@ func TestClientCompressionThroughNodeWithoutReplica(t *testing.T) {
 				}
 			}
 		}
-		eventually(t, func() bool { return f.details().MessagesCount == 4*batch })
-		if stored, plain := f.details().SizeBytes, uint64(4*batch*len(payload(0))); stored > plain/4 {
+		fleet.Eventually(t, func() bool { return f.Details().MessagesCount == 4*batch })
+		if stored, plain := f.Details().SizeBytes, uint64(4*batch*len(payload(0))); stored > plain/4 {
 			t.Errorf("%d bytes stored for %d of payload", stored, plain)
 		}
 		for i, c := range clients {

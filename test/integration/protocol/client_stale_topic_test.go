@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,8 +16,8 @@ func TestConsumerStartedAfterPurgeKeepsCommittedOffset(t *testing.T) {
 	t.Parallel()
 	for name, option := range map[string]client.ConsumerOption{"single": client.WithPartitions(0), "group": client.InGroup()} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				f.start(1, standalone)
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				f.Start(1, fleet.Standalone)
 				first := func(ctx context.Context, c *client.Client, want string) error {
 					k := c.Consumer("s", "t", "worker", option)
 					for m, err := range k.Messages(ctx) {
@@ -30,14 +31,14 @@ func TestConsumerStartedAfterPurgeKeepsCommittedOffset(t *testing.T) {
 					}
 					return ctx.Err()
 				}
-				f.with(1, func(ctx context.Context, c *client.Client) error {
+				f.With(1, func(ctx context.Context, c *client.Client) error {
 					if _, err := c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1}); err != nil {
 						return err
 					}
 					if _, err := c.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("purged")}); err != nil {
 						return err
 					}
-					f.with(1, func(ctx context.Context, other *client.Client) error {
+					f.With(1, func(ctx context.Context, other *client.Client) error {
 						if err := other.PurgeTopic(ctx, "s", "t"); err != nil {
 							return err
 						}
@@ -57,15 +58,15 @@ func TestConsumerStartedAfterPurgeKeepsCommittedOffset(t *testing.T) {
 
 func TestProducerSendsToPartitionThatAnotherClientAdded(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, standalone)
-		f.createTopic(1)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Standalone)
+		f.CreateTopic(1)
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			if err := c.Warm(ctx, "s", "t"); err != nil {
 				return err
 			}
-			f.with(1, func(ctx context.Context, other *client.Client) error { return other.CreatePartitions(ctx, "s", "t", 1) })
-			p := c.Producer("s", "t", client.WithPartitioner(client.FixedPartition(joinPartitions)))
+			f.With(1, func(ctx context.Context, other *client.Client) error { return other.CreatePartitions(ctx, "s", "t", 1) })
+			p := c.Producer("s", "t", client.WithPartitioner(client.FixedPartition(fleet.JoinPartitions)))
 			_, err := p.Send(ctx, client.Message{Payload: []byte("m")})
 			return err
 		})

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -8,6 +8,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,22 +30,22 @@ func compressedForm(t *testing.T, plain wire.Batch, codec compressed.Codec) wire
 }
 
 // negotiateCompression waits until the node offers compression.
-func negotiateCompression(r *raw) *raw {
-	eventually(r.t, func() bool { return r.capabilities(wire.WantCompressed).Flags&wire.CanCompress != 0 })
+func negotiateCompression(r *fleet.Raw) *fleet.Raw {
+	fleet.Eventually(r.T, func() bool { return r.Capabilities(wire.WantCompressed).Flags&wire.CanCompress != 0 })
 	return r
 }
 
 // sendAs sends a batch to partition 0 under a request number, and repeats that until the outcome is final.
-func sendAs(r *raw, number uint64, stream, topic wire.Identifier, b wire.Batch) (offset uint64, err error) {
-	r.t.Helper()
-	var a answer
-	eventually(r.t, func() bool {
-		r.request = number - 1
-		a = r.do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: b})
-		return a.code() != wire.ErrTransientNotCommitted && a.code() != wire.ErrTransientNotAccepted
+func sendAs(r *fleet.Raw, number uint64, stream, topic wire.Identifier, b wire.Batch) (offset uint64, err error) {
+	r.T.Helper()
+	var a fleet.Answer
+	fleet.Eventually(r.T, func() bool {
+		r.Request = number - 1
+		a = r.Do(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: b})
+		return a.Code() != wire.ErrTransientNotCommitted && a.Code() != wire.ErrTransientNotAccepted
 	})
 	var sent wire.SendConfirmations
-	payload, err := a.payload()
+	payload, err := a.Payload()
 	if err != nil || sent.Decode(payload) != nil {
 		return 0, err
 	}
@@ -51,9 +53,9 @@ func sendAs(r *raw, number uint64, stream, topic wire.Identifier, b wire.Batch) 
 }
 
 // describePolled returns the first letter of each message of a poll reply. A batch is in parentheses if it came compressed.
-func describePolled(t *testing.T, a answer) (text string) {
+func describePolled(t *testing.T, a fleet.Answer) (text string) {
 	t.Helper()
-	payload, err := a.payload()
+	payload, err := a.Payload()
 	var reply wire.PolledMessages
 	if err != nil || reply.DecodeLoose(payload) != nil {
 		return ""
@@ -82,17 +84,17 @@ func describePolled(t *testing.T, a answer) (text string) {
 }
 
 func TestCompressedBatchesInACluster(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, func(c *Config) {
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, func(c *server.Config) {
 			c.Crypt.Enabled = true
-			c.Crypt.Key, _ = testKey(1)
+			c.Crypt.Key, _ = fleet.TestKey(1)
 		})
-		stream, topic := n.topicOn(n.login(0), 1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
-		primary := n.settled(stream, topic)[0]
+		stream, topic := n.TopicOn(n.Login(0), 1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
+		primary := n.Settled(stream, topic)[0]
 		follower := (primary + 1) % 3
-		local, forwarded := negotiateCompression(n.login(primary)), negotiateCompression(n.login(follower))
-		first, second := batch(t, repetitive("abc")...), batch(t, repetitive("def")...)
-		wantOffset := func(r *raw, b wire.Batch, want uint64) {
+		local, forwarded := negotiateCompression(n.Login(primary)), negotiateCompression(n.Login(follower))
+		first, second := fleet.Batch(t, repetitive("abc")...), fleet.Batch(t, repetitive("def")...)
+		wantOffset := func(r *fleet.Raw, b wire.Batch, want uint64) {
 			t.Helper()
 			if got, err := sendAs(r, 100, stream, topic, b); err != nil || got != want {
 				t.Fatalf("offset %d, %v; want %d", got, err, want)
@@ -102,15 +104,15 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 		wantOffset(local, first, 0) // a retry may change its form
 		wantOffset(forwarded, compressedForm(t, second, compressed.LZ4), 3)
 
-		n.crash(primary)
+		n.Crash(primary)
 		wantOffset(forwarded, compressedForm(t, second, compressed.Zstd), 3)
-		n.restart(primary)
+		n.Restart(primary)
 		for node := range 3 {
-			for r, want := range map[*raw]string{n.login(node): "abcdef", negotiateCompression(n.login(node)): "(abc)(def)"} {
-				eventually(t, func() bool { return describePolled(t, r.do(pollRequest(stream, topic, 0, 0, 10))) == want })
+			for r, want := range map[*fleet.Raw]string{n.Login(node): "abcdef", negotiateCompression(n.Login(node)): "(abc)(def)"} {
+				fleet.Eventually(t, func() bool { return describePolled(t, r.Do(fleet.PollRequest(stream, topic, 0, 0, 10))) == want })
 			}
 		}
-		_, polled := n.login(follower).poll(pollRequest(stream, topic, 0, 3, 10))
+		_, polled := n.Login(follower).Poll(fleet.PollRequest(stream, topic, 0, 3, 10))
 		if !bytes.Equal(wire.Batch(polled.Records).Frames(), second.Frames()) {
 			t.Error("the messages are not those that were sent")
 		}
@@ -119,46 +121,47 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 
 func TestCompressedBatchesWithoutAReplica(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, nil)
-		negotiateCompression(f.raw)
-		send := func(r *raw, number uint64, letters string) {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, nil)
+		negotiateCompression(f.Raw)
+		send := func(r *fleet.Raw, number uint64, letters string) {
 			t.Helper()
-			if _, err := sendAs(r, number, f.stream, f.topic, compressedForm(t, batch(t, repetitive(letters)...), compressed.LZ4)); err != nil {
+			if _, err := sendAs(r, number, f.Stream, f.Topic, compressedForm(t, fleet.Batch(t, repetitive(letters)...),
+				compressed.LZ4)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		for i, letters := range []string{"abc", "def", "ghi"} {
-			send(f.raw, uint64(100+i), letters)
+			send(f.Raw, uint64(100+i), letters)
 		}
-		next := pollRequest(f.stream, f.topic, 0, 0, 0)
+		next := fleet.PollRequest(f.Stream, f.Topic, 0, 0, 0)
 		next.Strategy.Kind, next.AutoCommit = wire.StrategyNext, true
-		get := &wire.GetConsumerOffset{Consumer: next.Consumer, Stream: f.stream, Topic: f.topic, Partition: next.Partition}
+		get := &wire.GetConsumerOffset{Consumer: next.Consumer, Stream: f.Stream, Topic: f.Topic, Partition: next.Partition}
 		for _, step := range []struct {
 			count     uint32
 			want      string
 			committed uint64
 		}{{1, "a", 0}, {6, "bc(def)g", 6}, {5, "hi", 8}} {
 			next.Count = step.count
-			got := describePolled(t, f.do(next))
+			got := describePolled(t, f.Do(next))
 			var offset wire.OffsetReply
-			if f.must(get, &offset); got != step.want || offset.StoredOffset != step.committed {
+			if f.Must(get, &offset); got != step.want || offset.StoredOffset != step.committed {
 				t.Errorf("polled %q and committed offset %d, want %+v", got, offset.StoredOffset, step)
 			}
 		}
-		if got := describePolled(t, f.nodes.login(f.entry).do(pollRequest(f.stream, f.topic, 0, 2, 5))); got != "cdefg" {
+		if got := describePolled(t, f.Nodes.Login(f.Entry).Do(fleet.PollRequest(f.Stream, f.Topic, 0, 2, 5))); got != "cdefg" {
 			t.Errorf("a client without compression polled %q", got)
 		}
 
 		// The minimum size of a waiting read applies to the plain length.
-		wait := f.awaitFrom(0, 9)
+		wait := f.AwaitFrom(0, 9)
 		wait.Least = 2000
-		f.write(f.frame(wait))
-		send(negotiateCompression(f.nodes.login(f.far[1])), 100, "jk")
-		if got := describePolled(t, f.read()); got != "(jk)" {
+		f.Write(f.Frame(wait))
+		send(negotiateCompression(f.Nodes.Login(f.Far[1])), 100, "jk")
+		if got := describePolled(t, f.Read()); got != "(jk)" {
 			t.Errorf("the waiting read returned %q", got)
 		}
-		if d := f.details(); d.MessagesCount != 11 || d.SizeBytes > 3000 {
+		if d := f.Details(); d.MessagesCount != 11 || d.SizeBytes > 3000 {
 			t.Errorf("the topic has %d messages in %d bytes", d.MessagesCount, d.SizeBytes)
 		}
 	})
@@ -166,10 +169,10 @@ func TestCompressedBatchesWithoutAReplica(t *testing.T) {
 
 func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { c.Bus.MaxMessage = 64 << 10 })
-	eventually(t, func() bool { return s.Machine.Catalog().Version() == metadata.Newest })
-	r := login(t, s)
-	stream, topic := r.topic(1, wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")})
+	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxMessage = 64 << 10 })
+	fleet.Eventually(t, func() bool { return s.Machine.Catalog().Version() == metadata.Newest })
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1, wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")})
 	keyed := func(size int) wire.Batch {
 		plain, err := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, size), Headers: wire.KeyHeaders([]byte("k"), false)}})
 		if err != nil {
@@ -197,21 +200,21 @@ func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 	want("wrong plain length", changed(176), wire.ErrInvalidFormat)
 	want("corrupt", changed(len(valid)-1), wire.ErrInvalidBatchChecksum)
 	want("producer fields", changed(184), wire.ErrInvalidCommand)
-	want("no key", compressedForm(t, batch(t, repetitive("a")...), compressed.LZ4), wire.ErrInvalidKeyValueLength)
+	want("no key", compressedForm(t, fleet.Batch(t, repetitive("a")...), compressed.LZ4), wire.ErrInvalidKeyValueLength)
 	want("valid", valid, 0)
 }
 
 func TestPrimaryAppliesItsLimitToThePlainLength(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		stream, topic := n.topicOn(n.login(0), 1)
-		n.halt(2)
-		n.change = func(c *Config) { c.Bus.MaxMessage = 64 << 10 }
-		n.restart(2)
-		n.move(stream, topic, 0, 2)
-		large := compressedForm(t, batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)
-		if _, err := sendAs(negotiateCompression(n.login(0)), 100, stream, topic, large); wire.StatusOf(err) != wire.ErrTooBigMessagePayload {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		stream, topic := n.TopicOn(n.Login(0), 1)
+		n.Halt(2)
+		n.Change = func(c *server.Config) { c.Bus.MaxMessage = 64 << 10 }
+		n.Restart(2)
+		n.Move(stream, topic, 0, 2)
+		large := compressedForm(t, fleet.Batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)
+		if _, err := sendAs(negotiateCompression(n.Login(0)), 100, stream, topic, large); wire.StatusOf(err) != wire.ErrTooBigMessagePayload {
 			t.Error(err)
 		}
 	})

@@ -1,10 +1,12 @@
-package server
+package protocol
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,27 +17,27 @@ func (p alignedPoll) Append(dst []byte) []byte { return append(p.PollMessages.Ap
 
 func TestAlignedPollsEndAtBatchBoundaries(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, nil)
-		negotiateCompression(f.raw)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, nil)
+		negotiateCompression(f.Raw)
 		for i, letters := range []string{"abc", "def", "ghi"} {
-			b := compressedForm(t, batch(t, repetitive(letters)...), compressed.LZ4)
-			if _, err := sendAs(f.raw, uint64(100+i), f.stream, f.topic, b); err != nil {
+			b := compressedForm(t, fleet.Batch(t, repetitive(letters)...), compressed.LZ4)
+			if _, err := sendAs(f.Raw, uint64(100+i), f.Stream, f.Topic, b); err != nil {
 				t.Fatal(err)
 			}
 		}
-		for _, node := range []int{f.entry, f.far[0]} {
-			r, plainOnly := negotiateCompression(f.nodes.login(node)), f.nodes.login(node)
+		for _, node := range []int{f.Entry, f.Far[0]} {
+			r, plainOnly := negotiateCompression(f.Nodes.Login(node)), f.Nodes.Login(node)
 			for _, c := range []struct {
 				from           uint64
 				count          uint32
 				aligned, exact string
 			}{{0, 9, "(abc)(def)(ghi)", "(abc)(def)(ghi)"}, {0, 2, "ab", "ab"}, {1, 3, "bc", "bcd"}, {1, 7, "bc(def)", "bc(def)gh"}} {
-				poll := pollRequest(f.stream, f.topic, 0, c.from, c.count)
-				eventually(t, func() bool { return describePolled(t, r.do(poll)) == c.exact })
-				eventually(t, func() bool { return describePolled(t, r.do(alignedPoll{poll})) == c.aligned })
-				eventually(t, func() bool { return describePolled(t, r.do(&wire.AwaitMessages{PollMessages: *poll})) == c.aligned })
-				eventually(t, func() bool { return len(describePolled(t, plainOnly.do(alignedPoll{poll}))) == int(c.count) })
+				poll := fleet.PollRequest(f.Stream, f.Topic, 0, c.from, c.count)
+				fleet.Eventually(t, func() bool { return describePolled(t, r.Do(poll)) == c.exact })
+				fleet.Eventually(t, func() bool { return describePolled(t, r.Do(alignedPoll{poll})) == c.aligned })
+				fleet.Eventually(t, func() bool { return describePolled(t, r.Do(&wire.AwaitMessages{PollMessages: *poll})) == c.aligned })
+				fleet.Eventually(t, func() bool { return len(describePolled(t, plainOnly.Do(alignedPoll{poll}))) == int(c.count) })
 			}
 		}
 	})
@@ -43,16 +45,16 @@ func TestAlignedPollsEndAtBatchBoundaries(t *testing.T) {
 
 func TestPrimaryAppliesItsLimitToAForwardedRestore(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		stream, topic := n.topicOn(n.login(0), 1)
-		n.halt(2)
-		n.change = func(c *Config) { c.Bus.MaxMessage = 64 << 10 }
-		n.restart(2)
-		n.move(stream, topic, 0, 2)
-		restore := &wire.RestoreMessages{Records: compressedForm(t, batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)}
-		r, code := negotiateCompression(n.login(0)), wire.ErrTransientNotAccepted
-		eventually(t, func() bool { code = r.do(restore).code(); return code != wire.ErrTransientNotAccepted })
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		stream, topic := n.TopicOn(n.Login(0), 1)
+		n.Halt(2)
+		n.Change = func(c *server.Config) { c.Bus.MaxMessage = 64 << 10 }
+		n.Restart(2)
+		n.Move(stream, topic, 0, 2)
+		restore := &wire.RestoreMessages{Records: compressedForm(t, fleet.Batch(t, strings.Repeat("x", 100<<10)), compressed.LZ4)}
+		r, code := negotiateCompression(n.Login(0)), wire.ErrTransientNotAccepted
+		fleet.Eventually(t, func() bool { code = r.Do(restore).Code(); return code != wire.ErrTransientNotAccepted })
 		if code != wire.ErrTooBigMessagePayload {
 			t.Errorf("status %d", code)
 		}

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"slices"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,24 +18,26 @@ func compressionType(value string) wire.Option {
 
 // Sends of both protocols, local and forwarded, on encrypted replicas. Each is repeated after the codec has changed.
 func TestServerCompressionInACluster(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=" })
-		eventually(t, func() bool {
-			return !slices.ContainsFunc(n.s, func(s *fleetNode) bool { return !s.Machine.Catalog().Supports(metadata.ServerCompression) })
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, func(c *server.Config) {
+			c.Crypt.Enabled, c.Crypt.Key = true, "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 		})
-		admin := n.login(0)
-		stream, topic := n.topicOn(admin, 1, compressionType("zstd"))
+		fleet.Eventually(t, func() bool {
+			return !slices.ContainsFunc(n.S, func(s *fleet.Node) bool { return !s.Machine.Catalog().Supports(metadata.ServerCompression) })
+		})
+		admin := n.Login(0)
+		stream, topic := n.TopicOn(admin, 1, compressionType("zstd"))
 		var sent []string
 		var repeats []func()
-		for i, s := range n.s {
+		for i, s := range n.S {
 			payload, offset := strings.Repeat(string(rune('a'+i)), 10_000), uint64(len(sent))
 			sent = append(sent, payload, payload)
-			old, idempotent := &partitionWriter{raw: n.login(i)}, newPartitionWriter(t, s, stream, topic)
-			old.must(&wire.Capabilities{Version: 1}, new(wire.CapabilitiesReply)) // a retry then needs no earlier failure
-			frame := old.frame(sendTo(t, stream, topic, 0, payload))
+			old, idempotent := &partitionWriter{Raw: n.Login(i)}, newPartitionWriter(t, s, stream, topic)
+			old.Must(&wire.Capabilities{Version: 1}, new(wire.CapabilitiesReply)) // a retry then needs no earlier failure
+			frame := old.Frame(fleet.SendTo(t, stream, topic, 0, payload))
 			send := func() {
 				var got wire.SendConfirmations
-				if reply, err := old.decided(frame).payload(); err != nil || got.Decode(reply) != nil || got.Confirmations[0].BaseOffset != offset {
+				if reply, err := old.decided(frame).Payload(); err != nil || got.Decode(reply) != nil || got.Confirmations[0].BaseOffset != offset {
 					t.Fatalf("node %d: %+v, %v; want offset %d", i, got, err, offset)
 				}
 				idempotent.wantOffset(offset+1, 1, uint32(i), payload)
@@ -43,7 +47,7 @@ func TestServerCompressionInACluster(t *testing.T) {
 		}
 		for _, codec := range []string{"lz4", "none"} {
 			update := &wire.UpdateTopic{Stream: stream, Topic: topic, Name: "t", Options: wire.Options{compressionType(codec)}}
-			if code := (&partitionWriter{raw: admin}).decided(admin.frame(update)).code(); code != 0 {
+			if code := (&partitionWriter{Raw: admin}).decided(admin.Frame(update)).Code(); code != 0 {
 				t.Fatalf("change to %s: %v", codec, code)
 			}
 			for _, send := range repeats {
@@ -51,11 +55,11 @@ func TestServerCompressionInACluster(t *testing.T) {
 			}
 		}
 
-		for i, s := range n.s {
+		for i, s := range n.S {
 			var got []string
-			reader := n.login(i)
-			eventually(t, func() bool {
-				got, _, _ = reader.tryPoll(pollRequest(stream, topic, 0, 0, 100))
+			reader := n.Login(i)
+			fleet.Eventually(t, func() bool {
+				got, _, _ = reader.TryPoll(fleet.PollRequest(stream, topic, 0, 0, 100))
 				return len(got) >= len(sent)
 			})
 			if !slices.Equal(got, sent) {
@@ -74,15 +78,15 @@ func TestServerCompressionInACluster(t *testing.T) {
 
 func TestServerCompressionWaitsForMemory(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	eventually(t, func() bool { return s.Machine.Catalog().Supports(metadata.ServerCompression) })
-	w, account := login(t, s), &s.Broker.Metrics().Memory[memory.Compression]
-	stream, topic := w.topic(1, compressionType("lz4"))
+	s := fleet.Start(t, nil)
+	fleet.Eventually(t, func() bool { return s.Machine.Catalog().Supports(metadata.ServerCompression) })
+	w, account := fleet.Login(t, s), &s.Broker.Metrics().Memory[memory.Compression]
+	stream, topic := w.Topic(1, compressionType("lz4"))
 	account.Add(account.Size)
-	w.write(w.frame(sendTo(t, stream, topic, 0, strings.Repeat("x", 10_000))))
-	eventually(t, func() bool { return account.Waiting() == 1 })
+	w.Write(w.Frame(fleet.SendTo(t, stream, topic, 0, strings.Repeat("x", 10_000))))
+	fleet.Eventually(t, func() bool { return account.Waiting() == 1 })
 	account.Give(account.Size)
-	if code, c := w.read().code(), s.Broker.Metrics().Compression; code != 0 || c.OutputBytes == 0 || c.OutputBytes > 1000 {
+	if code, c := w.Read().Code(), s.Broker.Metrics().Compression; code != 0 || c.OutputBytes == 0 || c.OutputBytes > 1000 {
 		t.Errorf("status %v after compressing %+v", code, c)
 	}
 }

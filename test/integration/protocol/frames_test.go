@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -9,22 +9,24 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // sized is a ping whose size field says something else.
-func sized(r *raw, size uint32) []byte {
-	f := r.frame(&wire.Ping{})
+func sized(r *fleet.Raw, size uint32) []byte {
+	f := r.Frame(&wire.Ping{})
 	binary.LittleEndian.PutUint32(f[48:], size)
 	return f
 }
 
 func TestFramesThatEndTheConnection(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	change := func(at int, v ...byte) func(*raw) []byte {
-		return func(r *raw) []byte {
-			f := wire.AppendCommand(nil, wire.RequestHeader{Client: r.client, Session: 5, Request: 5}, &wire.CreateStream{Name: "x"})
+	s := fleet.Start(t, nil)
+	change := func(at int, v ...byte) func(*fleet.Raw) []byte {
+		return func(r *fleet.Raw) []byte {
+			f := wire.AppendCommand(nil, wire.RequestHeader{Client: r.Client, Session: 5, Request: 5}, &wire.CreateStream{Name: "x"})
 			copy(f[at:], v)
 			return f
 		}
@@ -32,14 +34,14 @@ func TestFramesThatEndTheConnection(t *testing.T) {
 	zeros := make([]byte, 16)
 	tests := []struct {
 		name  string
-		frame func(*raw) []byte
+		frame func(*fleet.Raw) []byte
 	}{
-		{"size 0", func(r *raw) []byte { return sized(r, 0) }},
-		{"size 1", func(r *raw) []byte { return sized(r, 1) }},
-		{"size 255", func(r *raw) []byte { return sized(r, 255) }},
-		{"size above the limit", func(r *raw) []byte { return sized(r, 64<<20+1) }},
-		{"size 2^31", func(r *raw) []byte { return sized(r, 1<<31) }},
-		{"size 2^32-1", func(r *raw) []byte { return sized(r, 1<<32-1) }},
+		{"size 0", func(r *fleet.Raw) []byte { return sized(r, 0) }},
+		{"size 1", func(r *fleet.Raw) []byte { return sized(r, 1) }},
+		{"size 255", func(r *fleet.Raw) []byte { return sized(r, 255) }},
+		{"size above the limit", func(r *fleet.Raw) []byte { return sized(r, 64<<20+1) }},
+		{"size 2^31", func(r *fleet.Raw) []byte { return sized(r, 1<<31) }},
+		{"size 2^32-1", func(r *fleet.Raw) []byte { return sized(r, 1<<32-1) }},
 		{"unknown command byte", change(60, 30)},
 		{"command byte 255", change(60, 255)},
 		{"a reply", change(60, 8)},
@@ -54,41 +56,41 @@ func TestFramesThatEndTheConnection(t *testing.T) {
 		{"session 0", change(184, zeros[:8]...)},
 		{"request 0", change(168, zeros[:8]...)},
 		{"register with a session", change(176, 1)},
-		{"text", func(*raw) []byte { return bytes.Repeat([]byte("GET / HTTP/1.1\r\n"), 20) }},
-		{"zeros", func(*raw) []byte { return make([]byte, 512) }},
+		{"text", func(*fleet.Raw) []byte { return bytes.Repeat([]byte("GET / HTTP/1.1\r\n"), 20) }},
+		{"zeros", func(*fleet.Raw) []byte { return make([]byte, 512) }},
 	}
 	before := s.Gateway.Stats().Malformed.Load()
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			r := dial(t, s)
-			r.write(tt.frame(r))
-			r.closed()
+			r := fleet.Dial(t, s)
+			r.Write(tt.frame(r))
+			r.Closed()
 		})
 	}
 	if n := s.Gateway.Stats().Malformed.Load() - before; n != uint64(len(tests)) {
 		t.Errorf("%d of %d counted", n, len(tests))
 	}
-	login(t, s).must(&wire.GetStreams{}, nil)
+	fleet.Login(t, s).Must(&wire.GetStreams{}, nil)
 }
 
 // A frame that ends anywhere gets no answer and leaves nothing behind.
 func TestTruncatedAtEveryByte(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	whole := r.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")})
+	s := fleet.Start(t, nil)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	whole := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x")})
 	for n := 0; n < len(whole); n += 1 + n/300*7 {
-		c := dial(t, s)
-		c.write(whole[:n])
-		if err := c.nc.(*net.TCPConn).CloseWrite(); err != nil {
+		c := fleet.Dial(t, s)
+		c.Write(whole[:n])
+		if err := c.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 			t.Fatal(err)
 		}
-		c.closed()
-		_ = c.nc.Close()
+		c.Closed()
+		_ = c.Conn.Close()
 	}
-	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 && s.Broker.ConnectionCount() == 1 })
-	if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 10)); len(got) != 0 {
+	fleet.Eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 && s.Broker.ConnectionCount() == 1 })
+	if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); len(got) != 0 {
 		t.Fatal(got)
 	}
 }
@@ -98,11 +100,11 @@ func TestTruncatedAtEveryByte(t *testing.T) {
 func TestBodiesOfEveryLength(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s, err := tryStart(t, func(c *Config) { c.Path = dir })
+	s, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir })
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := login(t, s)
+	r := fleet.Login(t, s)
 	id, name := wire.ID(0), wire.Name("name")
 	cons := wire.SingleConsumer(wire.ID(1))
 	for _, req := range []wire.Request{
@@ -111,13 +113,13 @@ func TestBodiesOfEveryLength(t *testing.T) {
 			Options: wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(1 << 20)}}},
 		&wire.UpdateTopic{Stream: id, Topic: id, Name: "topic2"}, &wire.GetTopic{Stream: id, Topic: name}, &wire.GetTopics{Stream: name},
 		&wire.CreatePartitions{Stream: id, Topic: id, PartitionsCount: 1}, &wire.DeletePartitions{Stream: id, Topic: id, PartitionsCount: 1},
-		pollRequest(id, id, 0, 0, 10), &wire.GetConsumerOffset{Consumer: cons, Stream: id, Topic: id, Partition: wire.SomePartition(0)},
+		fleet.PollRequest(id, id, 0, 0, 10), &wire.GetConsumerOffset{Consumer: cons, Stream: id, Topic: id, Partition: wire.SomePartition(0)},
 		&wire.StoreConsumerOffset{Consumer: cons, Stream: id, Topic: id, Partition: wire.SomePartition(0), Ack: 1},
 		&wire.DeleteConsumerOffset{Consumer: cons, Stream: id, Topic: id, Partition: wire.SomePartition(0), Ack: 1},
-		&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: r.client, Session: 1}}, &wire.GetClient{ClientID: 1},
+		&wire.AttachConsumerSession{Attachment: wire.Attachment{ClientID: r.Client, Session: 1}}, &wire.GetClient{ClientID: 1},
 		&wire.DescribeOptions{Scope: 1},
 		&wire.Capabilities{Version: 1}, &wire.ClusterStatus{}, &wire.SendMessages{Stream: id, Topic: id, Partitioning: wire.PartitionID(0),
-			Batch: batch(t, "x")},
+			Batch: fleet.Batch(t, "x")},
 		&wire.CreateUser{Username: "user", Password: "password"}, &wire.DeleteTopic{Stream: id, Topic: id}, &wire.DeleteStream{Stream: id},
 	} {
 		body := req.Append(nil)
@@ -125,71 +127,71 @@ func TestBodiesOfEveryLength(t *testing.T) {
 		var out []byte
 		n := 0
 		for cut := 0; cut <= len(body); cut += step {
-			h := r.header(req.Code())
+			h := r.Header(req.Code())
 			h.SetCommand(req.Code(), body[:cut])
 			out = wire.AppendRequest(out, h, body[:cut])
 			n++
 		}
 		for _, more := range [][]byte{{0}, {0xff}, bytes.Repeat([]byte{0xff}, 300)} {
 			long := append(bytes.Clone(body), more...)
-			h := r.header(req.Code())
+			h := r.Header(req.Code())
 			h.SetCommand(req.Code(), long)
 			out = wire.AppendRequest(out, h, long)
 			n++
 		}
 		sent := make(chan error, 1)
 		go func() {
-			_, err := r.nc.Write(out)
+			_, err := r.Conn.Write(out)
 			sent <- err
 		}()
 		for range n {
-			r.read()
+			r.Read()
 		}
 		if err := <-sent; err != nil {
 			t.Fatal(err)
 		}
 	}
-	r.must(&wire.Ping{}, nil)
-	stop(t, s)
-	if s, err = tryStart(t, func(c *Config) { c.Path = dir }); err != nil {
+	r.Must(&wire.Ping{}, nil)
+	fleet.Stop(t, s)
+	if s, err = fleet.TryStart(t, func(c *server.Config) { c.Path = dir }); err != nil {
 		t.Fatal(err)
 	}
-	login(t, s).must(&wire.GetStreams{}, nil)
-	stop(t, s)
+	fleet.Login(t, s).Must(&wire.GetStreams{}, nil)
+	fleet.Stop(t, s)
 }
 
 func TestSlowBytes(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	r := dial(t, s)
-	f := r.frame(loginBody("iggy", "iggy"))
+	s := fleet.Start(t, nil)
+	r := fleet.Dial(t, s)
+	f := r.Frame(fleet.LoginBody("iggy", "iggy"))
 	for i := range f {
-		r.write(f[i : i+1])
+		r.Write(f[i : i+1])
 	}
-	if a := r.read(); a.code() != 0 {
-		t.Fatal(a.code())
+	if a := r.Read(); a.Code() != 0 {
+		t.Fatal(a.Code())
 	}
 }
 
 func TestUnfinishedFramesAreCutOff(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, testUnfinishedFramesAreCutOff)
+	fleet.InVirtualTime(t, testUnfinishedFramesAreCutOff)
 }
 
-func testUnfinishedFramesAreCutOff(t *testing.T, f *fleet) {
-	s := f.startStandalone(func(c *Config) { c.Bus.HandshakeGrace = 50 * time.Millisecond })
-	r := dial(t, s)
-	r.write(r.frame(&wire.Ping{})[:100])
-	r.closed()
+func testUnfinishedFramesAreCutOff(t *testing.T, f *fleet.Fleet) {
+	s := f.StartStandalone(func(c *server.Config) { c.Bus.HandshakeGrace = 50 * time.Millisecond })
+	r := fleet.Dial(t, s)
+	r.Write(r.Frame(&wire.Ping{})[:100])
+	r.Closed()
 	// Silence between frames is no reason.
-	q := login(t, s)
+	q := fleet.Login(t, s)
 	time.Sleep(200 * time.Millisecond) // virtual
-	q.must(&wire.Ping{}, nil)
+	q.Must(&wire.Ping{}, nil)
 }
 
 // A connection that announces a large body and sends little of it holds little memory.
 func TestHalfOpenBodiesHoldLittleMemory(t *testing.T) {
-	s := start(t, nil)
+	s := fleet.Start(t, nil)
 	heap := func() uint64 {
 		runtime.GC()
 		var m runtime.MemStats
@@ -197,24 +199,24 @@ func TestHalfOpenBodiesHoldLittleMemory(t *testing.T) {
 		return m.HeapAlloc
 	}
 	const conns = 12
-	bound := make([]*raw, conns)
+	bound := make([]*fleet.Raw, conns)
 	for i := range bound {
-		bound[i] = login(t, s)
+		bound[i] = fleet.Login(t, s)
 	}
 	before := heap()
 	for i := range conns {
-		h := bound[i].header(wire.CodeSendMessages)
+		h := bound[i].Header(wire.CodeSendMessages)
 		h.Operation = wire.OpSendMessages
 		frame := wire.AppendRequest(nil, h, make([]byte, 5000))
 		binary.LittleEndian.PutUint32(frame[48:], 64<<20)
-		bound[i].write(frame)
+		bound[i].Write(frame)
 		// Before sign-in not even that is kept.
-		u := dial(t, s)
-		u.write(frame)
+		u := fleet.Dial(t, s)
+		u.Write(frame)
 	}
-	bound[0].t.Logf("connections: %d", s.Gateway.Stats().Active.Load())
-	other := login(t, s)
-	other.must(&wire.GetStreams{}, nil)
+	bound[0].T.Logf("connections: %d", s.Gateway.Stats().Active.Load())
+	other := fleet.Login(t, s)
+	other.Must(&wire.GetStreams{}, nil)
 	if grown := int64(heap()) - int64(before); grown > conns*3<<20/2 {
 		t.Errorf("%d half-open bodies of 64 MiB hold %d KiB", conns, grown>>10)
 	}
@@ -223,19 +225,19 @@ func TestHalfOpenBodiesHoldLittleMemory(t *testing.T) {
 // Before sign-in a large body is read away, and the request answered as without it.
 func TestLargeBodyBeforeSignIn(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	r := dial(t, s)
+	s := fleet.Start(t, nil)
+	r := fleet.Dial(t, s)
 	body := make([]byte, 1<<20)
-	if a := r.bare(r.replicated(wire.OpSendMessages), body); a.eviction != wire.EvictNoSession {
-		t.Fatal(a.eviction)
+	if a := r.Bare(r.Replicated(wire.OpSendMessages), body); a.Eviction != wire.EvictNoSession {
+		t.Fatal(a.Eviction)
 	}
-	if a := r.bare(r.nonReplicated(wire.CodePollMessages), body); a.h.Status != wire.ErrUnauthenticated {
-		t.Fatal(a.h.Status)
+	if a := r.Bare(r.NonReplicated(wire.CodePollMessages), body); a.Header.Status != wire.ErrUnauthenticated {
+		t.Fatal(a.Header.Status)
 	}
-	if a := r.bare(wire.RequestHeader{Client: r.client, Operation: wire.OpRegister}, body); a.eviction != wire.EvictMalformedLogin {
-		t.Fatal(a.eviction)
+	if a := r.Bare(wire.RequestHeader{Client: r.Client, Operation: wire.OpRegister}, body); a.Eviction != wire.EvictMalformedLogin {
+		t.Fatal(a.Eviction)
 	}
-	r.login("iggy", "iggy")
+	r.Login("iggy", "iggy")
 }
 
 // The largest batch that a frame holds goes through, in the body's growing buffers too.
@@ -244,29 +246,29 @@ func TestLargestFrame(t *testing.T) {
 		t.Skip("large payloads are slow under the race detector")
 	}
 	t.Parallel()
-	s := start(t, func(c *Config) { c.Bus.MaxMessage = 8 << 20 })
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	req := &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")}
-	overhead := len(r.frame(req)) - 1
+	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxMessage = 8 << 20 })
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	req := &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x")}
+	overhead := len(r.Frame(req)) - 1
 	payload := string(bytes.Repeat([]byte("payload."), 1<<20))[:8<<20-overhead]
-	r.send(stream, topic, wire.PartitionID(0), payload)
+	r.Send(stream, topic, wire.PartitionID(0), payload)
 	// The reply is larger by 16 bytes of prefix less the send's metadata: a first message is served all the same.
-	got, _ := r.poll(pollRequest(stream, topic, 0, 0, 1))
+	got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 1))
 	if len(got) != 1 || got[0] != payload {
 		t.Fatal("payload changed on the way")
 	}
-	r.write(sized(r, 8<<20+1))
-	r.closed()
+	r.Write(sized(r, 8<<20+1))
+	r.Closed()
 }
 
 func TestConnectionLimit(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { c.Bus.MaxConnections = 3 })
+	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxConnections = 3 })
 	for range 3 {
-		dial(t, s).must(&wire.Ping{}, nil)
+		fleet.Dial(t, s).Must(&wire.Ping{}, nil)
 	}
-	dial(t, s).closed()
+	fleet.Dial(t, s).Closed()
 	if s.Gateway.Stats().Refused.Load() != 1 {
 		t.Error("not counted")
 	}
@@ -274,35 +276,35 @@ func TestConnectionLimit(t *testing.T) {
 
 // A client that sends and does not read is held back, not served from memory without bound.
 func TestClientThatDoesNotRead(t *testing.T) {
-	s := start(t, func(c *Config) { c.Bus.ClientQueue = 16 })
-	r := login(t, s)
-	stream, topic := r.topic(1)
+	s := fleet.Start(t, func(c *server.Config) { c.Bus.ClientQueue = 16 })
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
 	big := string(make([]byte, 512<<10))
-	r.send(stream, topic, wire.PartitionID(0), big)
-	frames := bytes.Repeat(r.frame(pollRequest(stream, topic, 0, 0, 1)), 5000)
-	_ = r.nc.SetWriteDeadline(time.Now().Add(2 * time.Second))
-	n, err := r.nc.Write(frames)
+	r.Send(stream, topic, wire.PartitionID(0), big)
+	frames := bytes.Repeat(r.Frame(fleet.PollRequest(stream, topic, 0, 0, 1)), 5000)
+	_ = r.Conn.SetWriteDeadline(time.Now().Add(2 * time.Second))
+	n, err := r.Conn.Write(frames)
 	t.Logf("%d of %d bytes taken, %v", n, len(frames), err)
-	other := login(t, s)
-	other.must(&wire.GetStreams{}, nil)
+	other := fleet.Login(t, s)
+	other.Must(&wire.GetStreams{}, nil)
 	runtime.GC() // the garbage of earlier tests
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	if m.HeapAlloc > 200<<20 {
 		t.Errorf("heap %d MiB", m.HeapAlloc>>20)
 	}
-	_ = r.nc.Close()
-	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 })
+	_ = r.Conn.Close()
+	fleet.Eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == 1 })
 }
 
 func TestManyConnections(t *testing.T) {
-	s := start(t, nil)
+	s := fleet.Start(t, nil)
 	const n = 1500
 	before := runtime.NumGoroutine() // includes the parallel tests that wait for their turn
 	for range n {
-		dial(t, s).must(&wire.Ping{}, nil)
+		fleet.Dial(t, s).Must(&wire.Ping{}, nil)
 	}
-	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == n })
+	fleet.Eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == n })
 	if g := runtime.NumGoroutine() - before; g > n+100 {
 		t.Errorf("%d goroutines for %d idle connections", g, n)
 	}
@@ -311,23 +313,25 @@ func TestManyConnections(t *testing.T) {
 // Replies to what was read come before the connection ends.
 func TestHalfClose(t *testing.T) {
 	t.Parallel()
-	s := start(t, nil)
-	r := login(t, s)
-	stream, topic := r.topic(1)
+	s := fleet.Start(t, nil)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
 	var out []byte
 	for range 20 {
-		out = append(out, r.frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: batch(t, "x")})...)
+		out = append(out, r.Frame(&wire.SendMessages{
+			Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x"),
+		})...)
 	}
-	r.write(out)
-	if err := r.nc.(*net.TCPConn).CloseWrite(); err != nil {
+	r.Write(out)
+	if err := r.Conn.(*net.TCPConn).CloseWrite(); err != nil {
 		t.Fatal(err)
 	}
 	for range 20 {
-		if a := r.read(); a.code() != 0 {
-			t.Fatal(a.code())
+		if a := r.Read(); a.Code() != 0 {
+			t.Fatal(a.Code())
 		}
 	}
-	if n, _ := io.Copy(io.Discard, r.nc); n != 0 {
+	if n, _ := io.Copy(io.Discard, r.Conn); n != 0 {
 		t.Fatal(n)
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"slices"
@@ -11,30 +11,31 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // burstRig is a connection to a standalone node, whose writes to the partitions' logs are counted.
 type burstRig struct {
-	*kafkaConn
+	*fleet.KafkaConn
 
-	node   *tenants
+	node   *fleet.Tenants
 	writes atomic.Int32
 }
 
-func startBurstRig(f *fleet) *burstRig {
+func startBurstRig(f *fleet.Fleet) *burstRig {
 	r := new(burstRig)
-	f.fault = func(op vfs.Op) error {
+	f.Fault = func(op vfs.Op) error {
 		if op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/partitions/") && strings.HasSuffix(op.Name, ".log") {
 			r.writes.Add(1)
 		}
 		return nil
 	}
-	r.node = startTenants(f)
-	k := r.node.rawKafka("tenant")
-	k.eventually("the first record", func() bool {
-		return k.at(k.seed).call(smallProduce(-1)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
+	r.node = fleet.StartTenants(f)
+	k := r.node.RawKafka("tenant")
+	k.Eventually("the first record", func() bool {
+		return k.At(k.Seed).Call(smallProduce(-1)).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode == 0
 	})
-	r.kafkaConn = k.at(k.seed)
+	r.KafkaConn = k.At(k.Seed)
 	r.writes.Store(0)
 	return r
 }
@@ -43,7 +44,7 @@ func smallProduce(acks int16) *kmsg.ProduceRequest { return produceOf(acks, "x")
 
 func produceOf(acks int16, value string) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Version: 11, Acks: acks, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
-		{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, value)}}},
+		{Topic: "s.t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: fleet.OneRecordBatch(0, -1, -1, -1, value)}}},
 	}}
 }
 
@@ -55,20 +56,20 @@ func framesOf(requests ...kmsg.Request) (frames []byte) {
 }
 
 func (r *burstRig) write(frames []byte) {
-	r.t.Helper()
+	r.T.Helper()
 	_, err := r.Write(frames)
-	r.node.check(err)
+	r.node.Check(err)
 }
 
 // wantOffsets reads a response for each offset, and returns how long that took.
 func (r *burstRig) wantOffsets(offsets ...int64) time.Duration {
-	r.t.Helper()
+	r.T.Helper()
 	began := time.Now()
 	for _, want := range offsets {
-		resp, err := r.receive(smallProduce(-1))
-		r.node.check(err)
+		resp, err := r.Receive(smallProduce(-1))
+		r.node.Check(err)
 		if got := resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0]; got.ErrorCode != 0 || got.BaseOffset != want {
-			r.t.Fatalf("error %d and offset %d, want offset %d", got.ErrorCode, got.BaseOffset, want)
+			r.T.Fatalf("error %d and offset %d, want offset %d", got.ErrorCode, got.BaseOffset, want)
 		}
 	}
 	return time.Since(began)
@@ -84,7 +85,7 @@ func TestPipelinedProducesShareAWrite(t *testing.T) {
 		"the first has no response": {[]int16{0, 1, 0, -1}, []int64{2, 4}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				r := startBurstRig(f)
 				var frames []byte
 				for _, acks := range c.acks {
@@ -121,7 +122,7 @@ func TestBurstDoesNotWaitForTheNextRequest(t *testing.T) {
 		"a request that is larger than a burst": framesOf(produceOf(-1, strings.Repeat("x", 400<<10)))[:1000],
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				r := startBurstRig(f)
 				r.write(next)
 				alone := r.wantOffsets(1)
@@ -135,9 +136,9 @@ func TestBurstDoesNotWaitForTheNextRequest(t *testing.T) {
 }
 
 func TestBurstEndsWhileItsReaderWaitsForAQuota(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		r := startBurstRig(f)
-		r.node.limit(quota.Entity{ClientID: quota.Name("raw")}, quota.ProducerByteRate, 200)
+		r.node.Limit(quota.Entity{ClientID: quota.Name("raw")}, quota.ProducerByteRate, 200)
 		r.write(framesOf(produceOf(-1, strings.Repeat("x", 1000)), smallProduce(-1), smallProduce(-1)))
 		if took := r.wantOffsets(1); took > 10*time.Millisecond {
 			t.Errorf("the first response took %v", took)

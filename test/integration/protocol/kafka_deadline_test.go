@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"crypto/tls"
@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/server"
 )
 
 func TestSilentKafkaConnection(t *testing.T) {
@@ -28,11 +30,11 @@ func TestSilentKafkaConnection(t *testing.T) {
 		"SASL with TLS":        {"", config.ClientAuthNone, grace},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				ca := testca.New(t, "ca")
 				own := ca.Issue(pkix.Name{CommonName: "node"})
-				s := f.startStandalone(func(cfg *Config) {
-					withKafka(cfg)
+				s := f.StartStandalone(func(cfg *server.Config) {
+					fleet.WithKafka(cfg)
 					if cfg.Kafka.AnonymousUser = c.anonymous; c.clientAuth != "" {
 						cfg.Kafka.TLS, cfg.Kafka.ClientAuth = config.TLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile}, c.clientAuth
 					}
@@ -40,15 +42,15 @@ func TestSilentKafkaConnection(t *testing.T) {
 						cfg.Kafka.ClientCAFile = ca.CertFile
 					}
 				})
-				k, began := &rawKafka{t: t, dial: f.dialer()}, time.Now()
-				silent, late := k.connect(s.Bound().Kafka), k.connect(s.Bound().Kafka)
+				k, began := &fleet.RawKafka{T: t, Dial: f.Dialer()}, time.Now()
+				silent, late := k.Connect(s.Bound().Kafka), k.Connect(s.Bound().Kafka)
 				if c.clientAuth != "" {
 					late.Conn = tls.Client(late.Conn, ca.Client(own))
 				}
 				time.Sleep(c.limit - time.Second)
-				late.call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
-				login := late.call(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00iggy\x00iggy")})
-				k.want("a late login", login.(*kmsg.SASLAuthenticateResponse).ErrorCode, nil)
+				late.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+				login := late.Call(&kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00iggy\x00iggy")})
+				k.Want("a late login", login.(*kmsg.SASLAuthenticateResponse).ErrorCode, nil)
 				_, _ = io.Copy(io.Discard, silent)
 				if got := time.Since(began).Round(time.Second); got != c.limit {
 					t.Errorf("closed after %v, want %v", got, c.limit)

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"testing"
@@ -6,28 +6,29 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 func TestRetryAfterManyProducersAndAFailover(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
-		p, leader := k.producer("a"), k.leader("t", 0)()
-		k.want("produce", p.produce(12, 0, 0, "payment"), nil)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
+		p, leader := k.Producer("a"), k.Leader("t", 0)()
+		k.Want("produce", p.Produce(12, 0, 0, "payment"), nil)
 		const perRequest, others = 64, partition.MaxProducers + 64
 		for first := int64(0); first < others; first += perRequest {
 			req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t"}}}
 			for id := first; id < first+perRequest; id++ {
-				batch := kmsg.ProduceRequestTopicPartition{Records: oneRecordBatch(0, id, 0, 0, "x")}
+				batch := kmsg.ProduceRequestTopicPartition{Records: fleet.OneRecordBatch(0, id, 0, 0, "x")}
 				req.Topics[0].Partitions = append(req.Topics[0].Partitions, batch)
 			}
-			k.want("other producers", k.submit(req), nil)
+			k.Want("other producers", k.Submit(req), nil)
 		}
-		n.halt(nodeAt(leader))
-		n.restart(nodeAt(leader))
-		clear(k.conns)
-		k.eventually("the retry", func() bool { return p.produce(12, 0, 0, "payment") == 0 })
-		if got := k.fetch("t", 0).HighWatermark; got != 1+others {
+		n.Halt(fleet.NodeAt(leader))
+		n.Restart(fleet.NodeAt(leader))
+		clear(k.Conns)
+		k.Eventually("the retry", func() bool { return p.Produce(12, 0, 0, "payment") == 0 })
+		if got := k.Fetch("t", 0).HighWatermark; got != 1+others {
 			t.Errorf("the partition has %d records, want %d", got, 1+others)
 		}
 	})

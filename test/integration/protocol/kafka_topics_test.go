@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -10,19 +10,20 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // With four nodes, each partition is trimmed through its primary, a follower and a node without a replica.
 func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const nodes = 4
-		f.grow(nodes)
+		f.Grow(nodes)
 		for i := 1; i <= nodes; i++ {
-			f.send(i, "b")
-			f.with(i, func(ctx context.Context, c *client.Client) error {
-				for p := range uint32(joinPartitions) {
+			f.Send(i, "b")
+			f.With(i, func(ctx context.Context, c *client.Client) error {
+				for p := range uint32(fleet.JoinPartitions) {
 					if start, err := c.DeleteRecords(ctx, "s.t", p, uint64(i)); err != nil || start != uint64(i) {
 						return fmt.Errorf("partition %d starts at %d, want %d: %w", p, start, i, err)
 					}
@@ -33,14 +34,14 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 				return nil
 			})
 		}
-		f.expect(1, "b")
+		f.Expect(1, "b")
 
 		var (
 			topic *wire.KafkaTopic
 			info  *wire.ClusterInfo
 		)
 		look := func() schema.ClusterHealth {
-			f.with(1, func(ctx context.Context, c *client.Client) (err error) {
+			f.With(1, func(ctx context.Context, c *client.Client) (err error) {
 				if topic, err = c.DescribeKafkaTopic(ctx, "s.t"); err == nil {
 					info, err = c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true, Node: "n2"})
 				}
@@ -53,14 +54,14 @@ func TestTrimAndHealthThroughEveryNode(t *testing.T) {
 				return !p.Known || p.Start != nodes || p.End != nodes+1 || p.FileBytes <= p.Bytes
 			})
 		}
-		f.await("a healthy cluster", func() bool { return look().Healthy && current() && info.Details != nil })
-		if bytes.Contains(info.Details.Append(nil), []byte(f.running[2].Config.Cluster.Secret)) {
+		f.Await("a healthy cluster", func() bool { return look().Healthy && current() && info.Details != nil })
+		if bytes.Contains(info.Details.Append(nil), []byte(f.Running[2].Config.Cluster.Secret)) {
 			t.Error("the details of a node have the cluster's secret")
 		}
 
 		down := schema.DescribedNodeOf(info, "n2").BrokerID
-		f.kill(2)
-		f.await("a report of the failure", func() bool {
+		f.Kill(2)
+		f.Await("a report of the failure", func() bool {
 			health := look()
 			var degraded []schema.NamedPartition
 			for _, p := range topic.Partitions {

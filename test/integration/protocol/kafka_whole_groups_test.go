@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -16,15 +17,15 @@ import (
 // The node that is asked holds none of the group's partitions.
 func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, withKafka)
-		entry := f.s[f.entry]
-		_, topic := entry.Machine.Catalog().Topic(f.stream, f.topic)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, fleet.WithKafka)
+		entry := f.S[f.Entry]
+		_, topic := entry.Machine.Catalog().Topic(f.Stream, f.Topic)
 		const group = "readers"
 		name, day := topic.Kafka.Name, time.Date(1999, 1, 1, 0, 0, 0, 0, time.UTC)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*fleet.Patience)
 		defer cancel()
-		member := f.kafkaClient(f.entry, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumerGroup(group), kgo.ConsumeTopics(name),
+		member := f.KafkaClient(f.Entry, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ConsumerGroup(group), kgo.ConsumeTopics(name),
 			kgo.DisableAutoCommit(), kgo.ClientID("worker"))
 		defer member.Close()
 		for i := range 5 { // three in partition 0, and two in partition 1
@@ -38,15 +39,15 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 		}
 		awaitLag := func(want uint64) {
 			t.Helper()
-			f.await("the same lag in the list, the details, the activity, the history and the metrics", func() bool {
+			f.Await("the same lag in the list, the details, the activity, the history and the metrics", func() bool {
 				var list, one wire.KafkaGroups
 				var activity wire.TopicActivities
-				f.must(&wire.DescribeKafkaGroups{}, &list)
-				f.must(&wire.DescribeKafkaGroups{Name: group}, &one)
-				f.must(&wire.GetTopicActivity{}, &activity)
+				f.Must(&wire.DescribeKafkaGroups{}, &list)
+				f.Must(&wire.DescribeKafkaGroups{Name: group}, &one)
+				f.Must(&wire.GetTopicActivity{}, &activity)
 				sampled, _ := entry.Admin.SampleLag()
 				var scraped uint64
-				for _, s := range f.s {
+				for _, s := range f.S {
 					_, sums := s.Admin.GroupLags()
 					for _, l := range sums {
 						scraped += l.Messages
@@ -59,7 +60,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 		}
 		awaitLag(5) // without a commit
 		var connections wire.Connections
-		if f.must(&wire.GetConnections{}, &connections); !slices.ContainsFunc(connections.Connections, func(c wire.Connection) bool {
+		if f.Must(&wire.GetConnections{}, &connections); !slices.ContainsFunc(connections.Connections, func(c wire.Connection) bool {
 			return c.KafkaClientID == "worker" && c.User == "iggy" && c.ConsumerGroupsCount == 1 && slices.Equal(c.Groups, []string{group})
 		}) {
 			t.Errorf("connections: %+v", connections)
@@ -74,32 +75,32 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 
 		seek := &wire.SeekKafkaGroup{Name: group, To: wire.SeekTime, Value: day.Add(2 * time.Hour).UnixMicro()}
 		var change wire.KafkaGroupChange
-		if f.must(seek, &change); change.Status != wire.ErrConsumerGroupPartitionNotOwned {
+		if f.Must(seek, &change); change.Status != wire.ErrConsumerGroupPartitionNotOwned {
 			t.Errorf("with a member: %+v", change)
 		}
 		member.Close()
 		seek.Topics = []wire.KafkaPartitions{{Topic: name}}
-		if f.must(seek, &change); len(change.Offsets) != 2 || change.Offsets[0].Offset != 1 || change.Offsets[1].Offset != 1 {
+		if f.Must(seek, &change); len(change.Offsets) != 2 || change.Offsets[0].Offset != 1 || change.Offsets[1].Offset != 1 {
 			t.Errorf("by the records' time: %+v", change)
 		}
 		var stats wire.Stats
-		if f.must(&wire.GetStats{}, &stats); stats.ConsumerGroupsCount != 1 {
+		if f.Must(&wire.GetStats{}, &stats); stats.ConsumerGroupsCount != 1 {
 			t.Errorf("%d groups", stats.ConsumerGroupsCount)
 		}
 		awaitLag(3)
 
 		// What cannot be reached is unknown, not zero.
-		f.crash(f.far[0])
-		f.want(&wire.SeekKafkaGroup{Name: group, To: wire.SeekEnd}, wire.ErrTransientNotAccepted) // it moves neither partition
+		f.Crash(f.Far[0])
+		f.Want(&wire.SeekKafkaGroup{Name: group, To: wire.SeekEnd}, wire.ErrTransientNotAccepted) // it moves neither partition
 		var list wire.KafkaGroups
-		f.must(&wire.DescribeKafkaGroups{Name: group}, &list)
+		f.Must(&wire.DescribeKafkaGroups{Name: group}, &list)
 		if g := list.Groups[0]; g.Lag != wire.UnknownOffset || g.Offsets[0].Committed != 1 || g.Offsets[0].End != wire.UnknownOffset ||
 			g.Offsets[1].Lag() != 1 {
 			t.Errorf("without a partition: %+v", g)
 		}
-		f.crash(f.far[1])
-		f.must(&wire.DescribeKafkaGroups{}, &list)
-		f.must(&wire.GetConnections{}, &connections)
+		f.Crash(f.Far[1])
+		f.Must(&wire.DescribeKafkaGroups{}, &list)
+		f.Must(&wire.GetConnections{}, &connections)
 		if !list.Incomplete || len(connections.Unreachable) != 2 {
 			t.Errorf("without a quorum: %+v, %v", list, connections.Unreachable)
 		}
@@ -109,21 +110,21 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 // A member that joins during a seek starts at the new offset if the seek succeeds, and at the old one if it is refused.
 func TestSeekRacesWithJoin(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, withKafka)
-		f.say(0, "a", "b")
-		_, topic := f.s[f.entry].Machine.Catalog().Topic(f.stream, f.topic)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, fleet.WithKafka)
+		f.Say(0, "a", "b")
+		_, topic := f.S[f.Entry].Machine.Catalog().Topic(f.Stream, f.Topic)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*fleet.Patience)
 		defer cancel()
 		offsets := []wire.KafkaPosition{{Topic: topic.Kafka.Name, Offset: 1}}
 		// The seek comes later each round, until a member has joined first.
 		for delay, want := time.Duration(0), int64(1); want == 1; delay += simnet.Tick + delay/4 {
 			group := fmt.Sprint("readers", int64(delay))
-			f.seekToStart(group)
-			member := f.kafkaClient(f.entry, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic.Kafka.Name), kgo.DisableAutoCommit())
+			f.SeekToStart(group)
+			member := f.KafkaClient(f.Entry, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic.Kafka.Name), kgo.DisableAutoCommit())
 			time.Sleep(delay)
 			var change wire.KafkaGroupChange
-			f.must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekOffsets, Offsets: offsets}, &change)
+			f.Must(&wire.SeekKafkaGroup{Name: group, To: wire.SeekOffsets, Offsets: offsets}, &change)
 			if change.Status == wire.ErrConsumerGroupPartitionNotOwned {
 				want = 0
 			}

@@ -1,18 +1,22 @@
-package server
+package protocol
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+)
 
 func TestIdempotentProducerWithoutReplicaAndAcrossMove(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		f := startFarTopic(machines, nil)
-		w := newPartitionWriter(t, f.s[f.entry], f.stream, f.topic)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, nil)
+		w := newPartitionWriter(t, f.S[f.Entry], f.Stream, f.Topic)
 		w.wantOffset(0, 1, 0, "a", "b")
 		w.wantOffset(0, 1, 0, "a", "b")
-		f.place(0, f.far[1])
+		f.Place(0, f.Far[1])
 		w.wantOffset(0, 1, 0, "a", "b")
 		w.wantRefusal(92, 1, 3)
 		w.wantOffset(2, 1, 2, "c")
-		f.wantPolled(pollRequest(f.stream, f.topic, 0, 0, 10), "a,b,c")
+		f.WantPolled(fleet.PollRequest(f.Stream, f.Topic, 0, 0, 10), "a,b,c")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -9,46 +9,47 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // joinClassicAlone makes a member with the classic protocol the only one of a group.
-func joinClassicAlone(c *kafkaConn, group, topic string) (member string, generation int32) {
+func joinClassicAlone(c *fleet.KafkaConn, group, topic string) (member string, generation int32) {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
-	joined := c.call(&kmsg.JoinGroupRequest{
+	joined := c.Call(&kmsg.JoinGroupRequest{
 		Version: 3, Group: group, SessionTimeoutMillis: 45_000, RebalanceTimeoutMillis: 45_000, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	}).(*kmsg.JoinGroupResponse)
-	c.call(&kmsg.SyncGroupRequest{Group: group, MemberID: joined.MemberID, Generation: joined.Generation})
+	c.Call(&kmsg.SyncGroupRequest{Group: group, MemberID: joined.MemberID, Generation: joined.Generation})
 	return joined.MemberID, joined.Generation
 }
 
 func TestRenameFencesTheReadersOfItsNewName(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(0, withKafka)
-		k := newRawKafka(f, 0)
-		k.createTopic("successor")
-		k.createTopic("other")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(0, fleet.WithKafka)
+		k := fleet.NewRawKafka(f, 0)
+		k.CreateTopic("successor")
+		k.CreateTopic("other")
 		reader := func(topic string) (commit func() int16) {
-			c := k.at(k.coordinator(groupKey, topic)())
+			c := k.At(k.Coordinator(fleet.GroupKey, topic)())
 			member, generation := joinClassicAlone(c, topic, topic)
 			return func() int16 {
-				return c.call(&kmsg.OffsetCommitRequest{
+				return c.Call(&kmsg.OffsetCommitRequest{
 					Version: 9, Group: topic, MemberID: member, Generation: generation,
 					Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 5}}}},
 				}).(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 			}
 		}
 		rename := func(from, to string) {
-			f.with(0, func(ctx context.Context, c *client.Client) error {
+			f.With(0, func(ctx context.Context, c *client.Client) error {
 				return c.UpdateTopic(ctx, metadata.KafkaStream, from, to, nil)
 			})
 		}
 		commit, commitOther := reader("t"), reader("other")
-		k.want("a commit before the rename", commit(), nil)
+		k.Want("a commit before the rename", commit(), nil)
 		rename("t", "retired")
 		rename("successor", "t")
-		k.want("a commit of the old position", commit(), kerr.UnknownMemberID)
-		k.want("a commit in another topic", commitOther(), nil)
-		k.want("a commit after joining again", reader("t")(), nil)
+		k.Want("a commit of the old position", commit(), kerr.UnknownMemberID)
+		k.Want("a commit in another topic", commitOther(), nil)
+		k.Want("a commit after joining again", reader("t")(), nil)
 	})
 }

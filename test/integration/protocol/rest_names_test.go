@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,8 +17,8 @@ func TestAwkwardNamesOverHTTP(t *testing.T) {
 		t.Skip("slow under the race detector, and sequential")
 	}
 	t.Parallel()
-	s := start(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	s := fleet.Start(t, func(c *server.Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" })
+	ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 	defer cancel()
 	var name string
 	want := func(err, want error) {

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -11,6 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,8 +20,8 @@ import (
 func TestClientOverHTTP(t *testing.T) {
 	t.Parallel()
 	files := certificateIn(t, t.TempDir())
-	s := start(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address, c.HTTP.TLS = true, "127.0.0.1:0", files })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	s := fleet.Start(t, func(c *server.Config) { c.HTTP.Enabled, c.HTTP.Address, c.HTTP.TLS = true, "127.0.0.1:0", files })
+	ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 	defer cancel()
 	connect := func(url string, opts ...client.Option) *client.Client {
 		t.Helper()
@@ -172,8 +174,8 @@ func TestClientOverHTTP(t *testing.T) {
 // With a key the server has neither payloads nor headers, over any transport; who has another key hears of it.
 func TestEncryptingClient(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" })
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	s := fleet.Start(t, func(c *server.Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" })
+	ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 	defer cancel()
 	urls := []string{"iggy://iggy:iggy@" + s.Bound().TCP, "iggy+http://iggy:iggy@" + s.HTTPAddr().String()}
 	connect := func(url string, key []byte) *client.Client {

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"context"
@@ -14,11 +14,13 @@ import (
 	"github.com/quic-go/quic-go"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func withPatience(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -26,23 +28,23 @@ func withPatience(t *testing.T) context.Context {
 // quicClient uses a stream for each request, as Iggy's clients do.
 type quicClient struct {
 	*quic.Conn
-	frames *raw // encodes the requests
+	frames *fleet.Raw // encodes the requests
 }
 
-func dialQUIC(t *testing.T, s *fleetNode) *quicClient {
+func dialQUIC(t *testing.T, s *fleet.Node) *quicClient {
 	t.Helper()
 	qc, err := quic.DialAddr(withPatience(t), s.Bound().QUIC, &tls.Config{InsecureSkipVerify: true}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	context.AfterFunc(withPatience(t), func() { _ = qc.CloseWithError(0, "the test is over") })
-	return &quicClient{qc, &raw{t: t, client: wire.NewID()}}
+	return &quicClient{qc, &fleet.Raw{T: t, Client: wire.NewID()}}
 }
 
-func loginQUIC(t *testing.T, s *fleetNode) *quicClient {
+func loginQUIC(t *testing.T, s *fleet.Node) *quicClient {
 	t.Helper()
 	c := dialQUIC(t, s)
-	if _, err := c.exchange(c.frames.frame(loginBody("iggy", "iggy"))); err != nil {
+	if _, err := c.exchange(c.frames.Frame(fleet.LoginBody("iggy", "iggy"))); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -74,7 +76,7 @@ func pingFrame(number uint64, body int) []byte {
 // A client that gives up on a request cancels its stream. The connection, and so the session, goes on.
 func TestCanceledQUICStreamKeepsTheConnection(t *testing.T) {
 	t.Parallel()
-	s := start(t, allTransports)
+	s := fleet.Start(t, fleet.AllTransports)
 	for name, abandon := range map[string]func(*quic.Stream){
 		"before the request": func(stream *quic.Stream) { stream.CancelWrite(0) },
 		"before the reply": func(stream *quic.Stream) {
@@ -102,8 +104,8 @@ func TestCanceledQUICStreamKeepsTheConnection(t *testing.T) {
 func TestConcurrentLargeQUICRequests(t *testing.T) {
 	t.Parallel()
 	for _, streams := range []int64{1, 10_000} {
-		s := start(t, func(c *Config) {
-			allTransports(c)
+		s := fleet.Start(t, func(c *server.Config) {
+			fleet.AllTransports(c)
 			c.QUIC.MaxStreams, c.QUIC.ReceiveWindow, c.QUIC.StreamReceiveWindow = streams, 512<<10, 512<<10
 		})
 		c := loginQUIC(t, s)
@@ -122,7 +124,7 @@ func TestConcurrentLargeQUICRequests(t *testing.T) {
 // What arrives on a stream that is not being read stays in the node's memory, outside its budget.
 func TestQUICBuffersLittleBeforeLogin(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { allTransports(c); c.Bus.HandshakeGrace = 2 * patience })
+	s := fleet.Start(t, func(c *server.Config) { fleet.AllTransports(c); c.Bus.HandshakeGrace = 2 * fleet.Patience })
 	c := dialQUIC(t, s)
 	for _, size := range []int{1, 100 << 10, 100 << 10, 100 << 10, 100 << 10} { // the node waits for the rest of the first stream
 		stream, err := c.OpenStreamSync(c.Context())
@@ -143,7 +145,10 @@ func TestQUICBuffersLittleBeforeLogin(t *testing.T) {
 func TestProducerRespectsWebSocketMessageLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 64 << 10
-	s := start(t, func(c *Config) { allTransports(c); c.WebSocket.MaxMessage, c.WebSocket.MaxFrame = limit, limit })
+	s := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
+		c.WebSocket.MaxMessage, c.WebSocket.MaxFrame = limit, limit
+	})
 	ctx := withPatience(t)
 	for url, want := range map[string]int{"iggy://iggy:iggy@" + s.Bound().TCP: 64 << 20, "iggy+ws://iggy:iggy@" + s.Bound().WebSocket: limit} {
 		c, err := client.Connect(ctx, url, client.WithReconnect(client.Reconnect{Disabled: true}))

@@ -1,4 +1,4 @@
-package server
+package protocol
 
 import (
 	"bytes"
@@ -18,7 +18,9 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -38,9 +40,9 @@ func certificateIn(t testing.TB, dir string) config.TLS {
 func TestTransports(t *testing.T) {
 	t.Parallel()
 	files := certificateIn(t, t.TempDir())
-	plain := start(t, allTransports).Bound()
-	secure := start(t, func(c *Config) {
-		allTransports(c)
+	plain := fleet.Start(t, fleet.AllTransports).Bound()
+	secure := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
 		c.TCP.TLS, c.WebSocket.TLS, c.QUIC.CertFile, c.QUIC.KeyFile = files, files, files.CertFile, files.KeyFile
 	}).Bound()
 	for scheme, address := range map[string]string{
@@ -54,7 +56,7 @@ func TestTransports(t *testing.T) {
 			if address == secure.TCP || address == secure.WebSocket || address == secure.QUIC {
 				url += "?tls_ca_file=" + files.CertFile
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 			defer cancel()
 			c, err := client.Connect(ctx, url)
 			if err != nil {
@@ -94,9 +96,9 @@ func TestTransports(t *testing.T) {
 // The roster names the ports of all transports, so that clients stay with theirs.
 func TestRosterOfTransports(t *testing.T) {
 	t.Parallel()
-	s := start(t, allTransports)
+	s := fleet.Start(t, fleet.AllTransports)
 	var roster wire.Roster
-	login(t, s).must(&wire.GetClusterMetadata{}, &roster)
+	fleet.Login(t, s).Must(&wire.GetClusterMetadata{}, &roster)
 	n, b := roster.Nodes[0], s.Bound()
 	got := fmt.Sprintf("%s %d %d %d %d", n.IP, n.TCP, n.QUIC, n.WebSocket, n.HTTP)
 	port := func(a string) string { return a[strings.LastIndex(a, ":")+1:] }
@@ -110,12 +112,12 @@ func TestCertificateIsReadAgain(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	files := certificateIn(t, dir)
-	s := start(t, func(c *Config) {
-		allTransports(c)
+	s := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
 		c.TCP.TLS = files
 		c.QUIC.CertFile, c.QUIC.KeyFile = files.CertFile, files.KeyFile
 	})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
 	defer cancel()
 	accepted := func(how string) error {
 		c, err := client.Connect(ctx, how, client.WithReconnect(client.Reconnect{Disabled: true}))
@@ -156,8 +158,8 @@ func TestCertificateIsReadAgain(t *testing.T) {
 // Who does not speak a port's language, or begins and does not go on, is closed and disturbs nobody.
 func TestStrangersAtTheDoor(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) {
-		allTransports(c)
+	s := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
 		c.TCP.TLS, c.WebSocket.TLS = config.TLS{Enabled: true, SelfSigned: true}, config.TLS{Enabled: true, SelfSigned: true}
 		c.Bus.HandshakeGrace = 300 * time.Millisecond
 	})
@@ -171,7 +173,7 @@ func TestStrangersAtTheDoor(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, _ = nc.Write(b)
-			_ = nc.SetReadDeadline(time.Now().Add(patience))
+			_ = nc.SetReadDeadline(time.Now().Add(fleet.Patience))
 			if _, err := io.Copy(io.Discard, nc); errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("%s at %s: the connection stays open", what, address)
 			}
@@ -196,13 +198,17 @@ func TestStrangersAtTheDoor(t *testing.T) {
 // Frames above the limit end the connection of every transport.
 func TestOversizedFrames(t *testing.T) {
 	t.Parallel()
-	s := start(t, func(c *Config) { allTransports(c); c.Bus.MaxMessage = 1 << 20; c.WebSocket.MaxMessage = 1 << 20 })
+	s := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
+		c.Bus.MaxMessage = 1 << 20
+		c.WebSocket.MaxMessage = 1 << 20
+	})
 	for _, url := range []string{"iggy+ws://iggy:iggy@" + s.Bound().WebSocket, "iggy+quic://iggy:iggy@" + s.Bound().QUIC} {
 		o, err := client.ParseConnectionString(url)
 		if err != nil {
 			t.Fatal(err)
 		}
-		o.Reconnect.Disabled, o.RequestTimeout = true, patience
+		o.Reconnect.Disabled, o.RequestTimeout = true, fleet.Patience
 		c, err := client.New(o)
 		if err != nil {
 			t.Fatal(err)
@@ -216,7 +222,7 @@ func TestOversizedFrames(t *testing.T) {
 		began := time.Now()
 		if _, err := c.Producer("big", "t").Send(t.Context(), client.Message{Payload: make([]byte, 2<<20)}); err == nil {
 			t.Errorf("%.9s: a frame above the limit was accepted", url)
-		} else if took := time.Since(began); took > patience/2 {
+		} else if took := time.Since(began); took > fleet.Patience/2 {
 			speed.Missed(t, "%.9s: a frame above the limit: %v after %v", url, err, took)
 		}
 		_ = c.Close()
@@ -229,8 +235,8 @@ func TestIdleConnections(t *testing.T) {
 		t.Skip("a thousand handshakes")
 	}
 	const most = 1000
-	s := start(t, func(c *Config) {
-		allTransports(c)
+	s := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
 		c.TCP.TLS = config.TLS{Enabled: true, SelfSigned: true}
 		c.Bus.MaxConnections, c.Bus.HandshakeGrace = most+1, time.Hour
 	})
@@ -257,7 +263,7 @@ func TestIdleConnections(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = nc.Close() })
 	}
-	eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == most })
+	fleet.Eventually(t, func() bool { return s.Gateway.Stats().Active.Load() == most })
 	if each := (heap() - before) / most; each > 100<<10 { // both ends of half of them are in this process
 		t.Errorf("%d bytes for each", each)
 	}
@@ -305,26 +311,28 @@ func TestRoutingOverTransports(t *testing.T) {
 		}
 		webSockets, quics = append(webSockets, ln), append(quics, socket)
 	}
-	f := newFleet(t)
-	f.option = func(i int) setupOption { return func(o *setup) { o.WebSocket, o.QUIC = webSockets[i], quics[i] } }
-	n := startNodes(f, func(c *Config) {
-		allTransports(c)
+	f := fleet.New(t)
+	f.Option = func(i int) fleet.Option {
+		return func(o *fleet.Setup) { o.WebSocket, o.QUIC = webSockets[i], quics[i] }
+	}
+	n := fleet.StartNodes(f, func(c *server.Config) {
+		fleet.AllTransports(c)
 		for i := range count {
 			c.Cluster.Nodes[i].Advertised = "127.0.0.1"
 			c.Cluster.Nodes[i].Ports.WebSocket = uint16(webSockets[i].Addr().(*net.TCPAddr).Port)
 			c.Cluster.Nodes[i].Ports.QUIC = uint16(quics[i].LocalAddr().(*net.UDPAddr).Port)
 		}
 	})
-	r := n.login(0)
-	stream, topic := r.topic(count)
+	r := n.Login(0)
+	stream, topic := r.Topic(count)
 	for i := range count {
-		n.move(stream, topic, uint32(i), i)
+		n.Move(stream, topic, uint32(i), i)
 	}
-	for scheme, address := range map[string]func(Bound) string{
-		"iggy+ws": func(b Bound) string { return b.WebSocket }, "iggy+quic": func(b Bound) string { return b.QUIC },
+	for scheme, address := range map[string]func(server.Bound) string{
+		"iggy+ws": func(b server.Bound) string { return b.WebSocket }, "iggy+quic": func(b server.Bound) string { return b.QUIC },
 	} {
 		hook := &dialled{to: map[string]bool{}}
-		c, err := client.Connect(t.Context(), scheme+"://iggy:iggy@"+address(n.s[0].Bound()), client.WithHooks(hook))
+		c, err := client.Connect(t.Context(), scheme+"://iggy:iggy@"+address(n.S[0].Bound()), client.WithHooks(hook))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -338,7 +346,7 @@ func TestRoutingOverTransports(t *testing.T) {
 		}
 		_ = c.Close()
 		for i := range count {
-			if a := address(n.s[i].Bound()); !hook.to[a] {
+			if a := address(n.S[i].Bound()); !hook.to[a] {
 				t.Errorf("%s: node %d at %s was not connected to, but %v", scheme, i, a, hook.to)
 			}
 		}
@@ -354,7 +362,7 @@ func TestAnswersOverQUICAreCut(t *testing.T) {
 		t.Skip("large payloads are slow under the race detector")
 	}
 	t.Parallel()
-	s := start(t, allTransports)
+	s := fleet.Start(t, fleet.AllTransports)
 	o, err := client.ParseConnectionString("iggy+quic://iggy:iggy@" + s.Bound().QUIC)
 	if err != nil {
 		t.Fatal(err)

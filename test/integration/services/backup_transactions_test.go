@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // midwayStore calls a function after a backup has read the consumer offsets, and before it copies the messages.
@@ -23,7 +24,7 @@ func (s midwayStore) Put(ctx context.Context, name string, b []byte) error {
 
 func TestBackupRecordsConcurrentTransactions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		l := startLedger(f)
 		w := l.writer("w")
 		w.write("earlier").commit()
@@ -38,7 +39,7 @@ func TestBackupRecordsConcurrentTransactions(t *testing.T) {
 			{"idle again", func() {}, false},
 			{"left open", func() { w.write("b") }, true},
 		} {
-			v := ledgerVault()
+			v := fleet.LedgerVault()
 			v.Store = midwayStore{v.Store, step.midway}
 			l.backUp(v)
 			m, err := v.Find(t.Context(), "")

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"testing"
@@ -7,38 +7,39 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestShareConsumerHoldsOneIsolatedRecordAcrossNodes(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
 		wantErrors(k, "configs", alterGroupConfigs(wire.QueueStart+"=earliest", wire.QueueMaxDeliveries+"=2"))
-		next := (k.metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
-		if k.metadata("t").Topics[0].Partitions[1].Leader != next {
-			n.move(wire.Name(metadata.KafkaStream), wire.Name("t"), 1, int(next))
+		next := (k.Metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
+		if k.Metadata("t").Topics[0].Partitions[1].Leader != next {
+			n.Move(wire.Name(metadata.KafkaStream), wire.Name("t"), 1, int(next))
 		}
-		f.produceJobs(0, "bad")
-		f.produceJobs(1, "good")
+		f.ProduceJobs(0, "bad")
+		f.ProduceJobs(1, "good")
 		second := func(r *kmsg.ShareFetchRequest) { r.Topics[0].Partitions[0].Partition = 1 }
-		connect := func(member string) (a, b *shareConsumer) {
-			a = k.shareConsumer(member)
-			return a, &shareConsumer{kafkaConn: k.connect(k.leader("t", 1)()), member: member, topic: a.topic}
+		connect := func(member string) (a, b *fleet.ShareConsumer) {
+			a = k.ShareConsumer(member)
+			return a, &fleet.ShareConsumer{KafkaConn: k.Connect(k.Leader("t", 1)()), Member: member, Topic: a.Topic}
 		}
 		a, b := connect("crashing")
-		a.fetch("bad:1")
-		b.fetch("good:1", second)
+		a.Fetch("bad:1")
+		b.Fetch("good:1", second)
 		_, _ = a.Close(), b.Close() // the crash
 		time.Sleep(time.Second)
 
 		a, b = connect("restarted")
-		a.fetch("bad:2")
+		a.Fetch("bad:2")
 		for range 3 {
-			b.fetch("", second, shareWaiting)
+			b.Fetch("", second, fleet.ShareWaiting)
 		}
-		a.fetch("", shareAcks(0, shareReject))
-		b.fetch("", second)
-		b.fetch("good:2", second)
+		a.Fetch("", shareAcks(0, shareReject))
+		b.Fetch("", second)
+		b.Fetch("good:2", second)
 	})
 }

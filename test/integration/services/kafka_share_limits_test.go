@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"slices"
@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,20 +17,20 @@ func TestShareGroupSeeksByRecordTime(t *testing.T) {
 	t.Parallel()
 	for start, want := range map[string]string{"by_duration:PT1H": "new:1 ahead:1", "latest": ""} {
 		t.Run(start, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				n, k := startShareNode(f)
 				wantErrors(k, "the start", alterGroupConfigs(wire.QueueStart+"="+start))
-				producer, now := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner())), time.Now()
+				producer, now := f.KafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner())), time.Now()
 				defer producer.Close()
 				for i, value := range []string{"older", "old", "new", "ahead"} {
 					r := &kgo.Record{Topic: "t", Value: []byte(value), Timestamp: now.AddDate(0, 0, i-2)}
-					n.check(producer.ProduceSync(t.Context(), r).FirstErr())
+					n.Check(producer.ProduceSync(t.Context(), r).FirstErr())
 				}
 				time.Sleep(time.Second)
-				k.shareConsumer("a").fetch(want)
+				k.ShareConsumer("a").Fetch(want)
 				at := wire.QueuePosition{To: wire.QueueToTime, Value: uint64(now.Add(-30 * time.Hour).UnixMicro())}
-				n.check(n.root.ResetQueue(t.Context(), metadata.KafkaStream, "t", "g", at))
-				k.shareConsumer("b").fetch("old:1 new:1 ahead:1")
+				n.Check(n.Root.ResetQueue(t.Context(), metadata.KafkaStream, "t", "g", at))
+				k.ShareConsumer("b").Fetch("old:1 new:1 ahead:1")
 			})
 		})
 	}
@@ -37,16 +38,16 @@ func TestShareGroupSeeksByRecordTime(t *testing.T) {
 
 func TestShareFetchFillsItsLimitWithSmallBatches(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f)
-		producer := f.kafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		producer := f.KafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer producer.Close()
 		for range 100 {
-			n.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+			n.Check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr())
 		}
 		const limit = 5000
-		c := k.shareConsumer("a")
-		resp := c.call(c.request(func(r *kmsg.ShareFetchRequest) { r.MaxBytes = limit })).(*kmsg.ShareFetchResponse)
+		c := k.ShareConsumer("a")
+		resp := c.Call(c.Request(func(r *kmsg.ShareFetchRequest) { r.MaxBytes = limit })).(*kmsg.ShareFetchResponse)
 		if got := len(resp.Topics[0].Partitions[0].Records); got < limit*9/10 || got > limit {
 			t.Errorf("got %d of %d bytes", got, limit)
 		}
@@ -55,11 +56,11 @@ func TestShareFetchFillsItsLimitWithSmallBatches(t *testing.T) {
 
 func TestShareFetchOmitsMostOfABatchThatIsNotLocked(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, k := startShareNode(f, wire.QueueOrderByKey+"=true")
-		f.produceJobs(0, slices.Concat([]string{"a1", "a2"}, slices.Repeat([]string{"a3"}, 50), slices.Repeat([]string{"b1"}, 50))...)
-		c := k.shareConsumer("m")
-		for _, resp := range []*kmsg.ShareFetchResponse{c.fetch("a1:1 b1:1"), c.fetch("a2:1", shareAcks(0, shareAccept))} {
+		f.ProduceJobs(0, slices.Concat([]string{"a1", "a2"}, slices.Repeat([]string{"a3"}, 50), slices.Repeat([]string{"b1"}, 50))...)
+		c := k.ShareConsumer("m")
+		for _, resp := range []*kmsg.ShareFetchResponse{c.Fetch("a1:1 b1:1"), c.Fetch("a2:1", shareAcks(0, shareAccept))} {
 			if size := len(resp.Topics[0].Partitions[0].Records); size > 100 {
 				t.Errorf("the response has %d bytes of records", size)
 			}

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -16,9 +17,9 @@ import (
 const shareAccept, shareRelease, shareReject, shareRenew = 1, 2, 3, 4
 
 // startShareNode starts one node with the topic "t", and the share group "g" that starts at the earliest offset.
-func startShareNode(f *fleet, configs ...string) (*tenants, *rawKafka) {
-	n := startTenants(f, withKafka)
-	k := newRawKafka(f, 1)
+func startShareNode(f *fleet.Fleet, configs ...string) (*fleet.Tenants, *fleet.RawKafka) {
+	n := fleet.StartTenants(f, fleet.WithKafka)
+	k := fleet.NewRawKafka(f, 1)
 	wantErrors(k, "configs", alterGroupConfigs(append(configs, wire.QueueStart+"=earliest")...))
 	return n, k
 }
@@ -38,24 +39,24 @@ func alterGroupConfigs(configs ...string) *kmsg.IncrementalAlterConfigsRequest {
 }
 
 // wantErrors sends a request to the coordinator of "g", and compares the errors at any depth of the response.
-func wantErrors(k *rawKafka, what string, req kmsg.Request, want ...*kerr.Error) kmsg.Response {
-	k.t.Helper()
-	resp := routed(k, k.coordinator(groupKey, "g"), req, func(r kmsg.Response) int16 { return cmp.Or(aclprobe.Errors(r)...) })
+func wantErrors(k *fleet.RawKafka, what string, req kmsg.Request, want ...*kerr.Error) kmsg.Response {
+	k.T.Helper()
+	resp := fleet.Routed(k, k.Coordinator(fleet.GroupKey, "g"), req, func(r kmsg.Response) int16 { return cmp.Or(aclprobe.Errors(r)...) })
 	if got := aclprobe.Errors(resp); !slices.EqualFunc(got, want, func(code int16, e *kerr.Error) bool { return code == e.Code }) {
-		k.t.Errorf("%s: errors %v, want %v", what, got, want)
+		k.T.Errorf("%s: errors %v, want %v", what, got, want)
 	}
 	return resp
 }
 
-func shareEpoch(epoch int32) shareOption {
+func shareEpoch(epoch int32) fleet.ShareOption {
 	return func(r *kmsg.ShareFetchRequest) { r.ShareSessionEpoch = epoch }
 }
 
-func shareLimit(records int32, mode int8) shareOption {
+func shareLimit(records int32, mode int8) fleet.ShareOption {
 	return func(r *kmsg.ShareFetchRequest) { r.MaxRecords, r.ShareAcquireMode = records, mode }
 }
 
-func shareAcks(first int64, types ...int8) shareOption {
+func shareAcks(first int64, types ...int8) fleet.ShareOption {
 	return func(r *kmsg.ShareFetchRequest) {
 		r.Topics[0].Partitions[0].AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
 			{FirstOffset: first, LastOffset: first + int64(len(types)) - 1, AcknowledgeTypes: types},

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"cmp"
@@ -15,93 +15,94 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestShareSessionHoldsLocks(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f)
-		f.produceJobs(0, "a", "b", "c")
-		f.produceJobs(0, "d", "e")
-		a, b := k.shareConsumer("a"), k.shareConsumer("b")
-		a.fetch("SHARE_SESSION_NOT_FOUND", shareEpoch(1))
-		a.fetch("INVALID_REQUEST", shareAcks(0, shareAccept))
-		a.fetch("a:1 b:1 c:1", shareLimit(1, 0))
-		a.fetch("INVALID_SHARE_SESSION_EPOCH", shareEpoch(7))
-		n.rawKafka("tenant").shareConsumer("a").fetch("SHARE_SESSION_NOT_FOUND", shareEpoch(-1))
-		b.fetch("d:1", shareLimit(1, 1))
-		a.fetch("ack:INVALID_RECORD_STATE e:1", shareAcks(2, shareAccept, shareAccept))
-		a.fetch("a:2 c:2", shareAcks(0, shareRelease, shareReject, shareRelease))
+		f.ProduceJobs(0, "a", "b", "c")
+		f.ProduceJobs(0, "d", "e")
+		a, b := k.ShareConsumer("a"), k.ShareConsumer("b")
+		a.Fetch("SHARE_SESSION_NOT_FOUND", shareEpoch(1))
+		a.Fetch("INVALID_REQUEST", shareAcks(0, shareAccept))
+		a.Fetch("a:1 b:1 c:1", shareLimit(1, 0))
+		a.Fetch("INVALID_SHARE_SESSION_EPOCH", shareEpoch(7))
+		n.RawKafka("tenant").ShareConsumer("a").Fetch("SHARE_SESSION_NOT_FOUND", shareEpoch(-1))
+		b.Fetch("d:1", shareLimit(1, 1))
+		a.Fetch("ack:INVALID_RECORD_STATE e:1", shareAcks(2, shareAccept, shareAccept))
+		a.Fetch("a:2 c:2", shareAcks(0, shareRelease, shareReject, shareRelease))
 
-		successor := k.shareConsumer("a")
-		successor.fetch("")
-		n.check(a.Close())
+		successor := k.ShareConsumer("a")
+		successor.Fetch("")
+		n.Check(a.Close())
 		time.Sleep(time.Second)
-		successor.fetch("", shareEpoch(-1), shareAcks(0, shareAccept))
-		b.fetch("c:3 e:2")
+		successor.Fetch("", shareEpoch(-1), shareAcks(0, shareAccept))
+		b.Fetch("c:3 e:2")
 
-		idle := k.shareConsumer("idle")
-		idle.send(idle.request(shareWaiting))
+		idle := k.ShareConsumer("idle")
+		idle.Send(idle.Request(fleet.ShareWaiting))
 		time.Sleep(time.Second)
 		began := time.Now()
-		n.check(b.Close())
-		idle.wantResponse("c:4 d:2 e:3")
-		wantTook(t, "the release after a disconnection", began, 0)
+		n.Check(b.Close())
+		idle.WantResponse("c:4 d:2 e:3")
+		fleet.WantTook(t, "the release after a disconnection", began, 0)
 	})
 }
 
 func TestShareLocksExpireUnlessRenewed(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, k := startShareNode(f, wire.QueueLockDuration+"=20000")
-		f.produceJobs(0, "a", "b")
-		a, b, began := k.shareConsumer("a"), k.shareConsumer("b"), time.Now()
-		if millis := a.fetch("a:1 b:1").AcquisitionLockTimeoutMillis; millis != 20_000 {
+		f.ProduceJobs(0, "a", "b")
+		a, b, began := k.ShareConsumer("a"), k.ShareConsumer("b"), time.Now()
+		if millis := a.Fetch("a:1 b:1").AcquisitionLockTimeoutMillis; millis != 20_000 {
 			t.Errorf("the locks last %d ms", millis)
 		}
-		b.fetch("")
+		b.Fetch("")
 		time.Sleep(10 * time.Second)
-		a.fetch("", shareAcks(0, shareRenew))
-		b.fetch("b:2", shareWaiting)
-		wantTook(t, "the expiry", began, 20*time.Second)
-		a.fetch("ack:INVALID_RECORD_STATE", shareAcks(1, shareAccept))
-		b.fetch("a:2", shareWaiting, shareAcks(1, shareAccept))
-		wantTook(t, "the expiry after a renewal", began, 30*time.Second)
+		a.Fetch("", shareAcks(0, shareRenew))
+		b.Fetch("b:2", fleet.ShareWaiting)
+		fleet.WantTook(t, "the expiry", began, 20*time.Second)
+		a.Fetch("ack:INVALID_RECORD_STATE", shareAcks(1, shareAccept))
+		b.Fetch("a:2", fleet.ShareWaiting, shareAcks(1, shareAccept))
+		fleet.WantTook(t, "the expiry after a renewal", began, 30*time.Second)
 	})
 }
 
 func TestShareFetchRotatesAndIsolatesTheLastDelivery(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, k := startShareNode(f, wire.QueueMaxDeliveries+"=2")
-		f.produceJobs(0, "a", "b")
-		f.produceJobs(1, "x", "y", "z")
-		c := k.shareConsumer("a")
-		c.fetch("a:1", shareLimit(1, 1), func(r *kmsg.ShareFetchRequest) {
+		f.ProduceJobs(0, "a", "b")
+		f.ProduceJobs(1, "x", "y", "z")
+		c := k.ShareConsumer("a")
+		c.Fetch("a:1", shareLimit(1, 1), func(r *kmsg.ShareFetchRequest) {
 			r.Topics[0].Partitions = []kmsg.ShareFetchRequestTopicPartition{{Partition: 0}, {Partition: 1}}
 		})
-		c.fetch("x:1", shareLimit(1, 1))
-		c.fetch("b:1", func(r *kmsg.ShareFetchRequest) { r.MaxBytes = 1 })
-		c.fetch("y:1 z:1", shareAcks(0, shareRelease))
-		f.produceJobs(1, "w")
-		c.fetch("a:2")
-		c.fetch("", func(r *kmsg.ShareFetchRequest) {
-			r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: c.topic, Partitions: []int32{1}}}
+		c.Fetch("x:1", shareLimit(1, 1))
+		c.Fetch("b:1", func(r *kmsg.ShareFetchRequest) { r.MaxBytes = 1 })
+		c.Fetch("y:1 z:1", shareAcks(0, shareRelease))
+		f.ProduceJobs(1, "w")
+		c.Fetch("a:2")
+		c.Fetch("", func(r *kmsg.ShareFetchRequest) {
+			r.ForgottenTopicsData = []kmsg.ShareFetchRequestForgottenTopicsData{{TopicID: c.Topic, Partitions: []int32{1}}}
 		})
 	})
 }
 
 // franz-go has its next fetch in flight before the application acknowledges a record, and sends the acknowledgement only afterwards.
 func TestShareConsumerOfOrderedQueueDoesNotStall(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, _ := startShareNode(f, wire.QueueOrderByKey+"=true")
-		f.produceJobs(0, "a1", "a2", "b1", "a3", "b2")
-		c := f.kafkaClient(1, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+		f.ProduceJobs(0, "a1", "a2", "b1", "a3", "b2")
+		c := f.KafkaClient(1, kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
 		defer c.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for i, want := range []string{"a1b1", "a2b2", "a3"} {
 			began, got := time.Now(), ""
 			fetches := c.PollFetches(ctx)
-			n.check(fetches.Err())
+			n.Check(fetches.Err())
 			fetches.EachRecord(func(r *kgo.Record) { got += string(r.Value) })
 			if took := time.Since(began); got != want || i > 0 && took > 20*time.Millisecond {
 				t.Errorf("got %s after %v, want %s", got, took, want)
@@ -112,16 +113,16 @@ func TestShareConsumerOfOrderedQueueDoesNotStall(t *testing.T) {
 }
 
 func TestShareFetchIsThrottledButAcknowledges(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f)
-		f.produceJobs(0, strings.Repeat("a", 50_000))
-		n.limit(ofTenant, quota.ConsumerByteRate, 5000)
-		c := n.rawKafka("tenant").shareConsumer("a")
-		if millis := c.fetch("aaaaa:1").ThrottleMillis; millis < 7000 {
+		f.ProduceJobs(0, strings.Repeat("a", 50_000))
+		n.Limit(fleet.OfTenant, quota.ConsumerByteRate, 5000)
+		c := n.RawKafka("tenant").ShareConsumer("a")
+		if millis := c.Fetch("aaaaa:1").ThrottleMillis; millis < 7000 {
 			t.Errorf("a throttle time of %d ms", millis)
 		}
-		c.fetch("", shareAcks(0, shareRelease))
-		k.shareConsumer("b").fetch("aaaaa:2")
+		c.Fetch("", shareAcks(0, shareRelease))
+		k.ShareConsumer("b").Fetch("aaaaa:2")
 	})
 }
 
@@ -141,8 +142,8 @@ var (
 )
 
 // wantShareGroup compares the listed type and state of "g", and the start offset and lag of each partition.
-func wantShareGroup(k *rawKafka, want string) {
-	k.t.Helper()
+func wantShareGroup(k *fleet.RawKafka, want string) {
+	k.T.Helper()
 	got := ""
 	for _, g := range wantErrors(k, "list", &kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse).Groups {
 		got += g.GroupType + " " + g.GroupState
@@ -154,15 +155,15 @@ func wantShareGroup(k *rawKafka, want string) {
 		}
 	}
 	if got != want {
-		k.t.Errorf("the group is %q, want %q", got, want)
+		k.T.Errorf("the group is %q, want %q", got, want)
 	}
 }
 
 func TestShareGroupAcrossNodes(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
 		for partition := range int32(3) {
-			f.produceJobs(partition, "a", "b", "c")
+			f.ProduceJobs(partition, "a", "b", "c")
 			wantErrors(k, "reset", alterShareOffset(partition, int64(partition)))
 		}
 		wantErrors(k, "an unknown partition", alterShareOffset(3, 0), kerr.UnknownTopicOrPartition)
@@ -171,18 +172,18 @@ func TestShareGroupAcrossNodes(t *testing.T) {
 		for _, req := range []kmsg.Request{alterShareOffset(0, 0), deleteShareOffsets, deleteShareGroup} {
 			wantErrors(k, "with a member", req, kerr.NonEmptyGroup)
 		}
-		c := k.shareConsumer("m")
-		c.fetch("a:1 b:1 c:1")
-		c.fetch("", shareAcks(1, shareAccept))
+		c := k.ShareConsumer("m")
+		c.Fetch("a:1 b:1 c:1")
+		c.Fetch("", shareAcks(1, shareAccept))
 		wantShareGroup(k, "share Stable 0+2 1+2 2+1")
 
-		next := (k.metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
-		n.move(wire.Name(metadata.KafkaStream), wire.Name("t"), 0, int(next))
-		resp := c.fetch("ack:NOT_LEADER_FOR_PARTITION NOT_LEADER_FOR_PARTITION", shareAcks(0, shareAccept))
+		next := (k.Metadata("t").Topics[0].Partitions[0].Leader + 1) % 3
+		n.Move(wire.Name(metadata.KafkaStream), wire.Name("t"), 0, int(next))
+		resp := c.Fetch("ack:NOT_LEADER_FOR_PARTITION NOT_LEADER_FOR_PARTITION", shareAcks(0, shareAccept))
 		if resp.Topics[0].Partitions[0].CurrentLeader.LeaderID != next || len(resp.NodeEndpoints) != 1 {
 			t.Errorf("the response does not name node %d: %+v", next, resp)
 		}
-		k.shareConsumer("m").fetch("a:1 c:1")
+		k.ShareConsumer("m").Fetch("a:1 c:1")
 
 		wantErrors(k, "leave", shareHeartbeatOf(-1))
 		wantErrors(k, "deleting the offsets", deleteShareOffsets)
@@ -194,51 +195,51 @@ func TestShareGroupAcrossNodes(t *testing.T) {
 }
 
 func TestShareGroupIsAQueue(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startTenants(f, withKafka)
-		k := newRawKafka(f, 1)
-		f.produceJobs(0, "a", "b")
-		q := n.root.Queue(metadata.KafkaStream, "t", "g")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartTenants(f, fleet.WithKafka)
+		k := fleet.NewRawKafka(f, 1)
+		f.ProduceJobs(0, "a", "b")
+		q := n.Root.Queue(metadata.KafkaStream, "t", "g")
 		received, err := q.Receive(t.Context(), 1, time.Second)
-		n.check(err)
-		if listed := k.at(k.seed).call(&kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse); len(listed.Groups) != 1 {
+		n.Check(err)
+		if listed := k.At(k.Seed).Call(&kmsg.ListGroupsRequest{Version: 5}).(*kmsg.ListGroupsResponse); len(listed.Groups) != 1 {
 			t.Errorf("before the first FindCoordinator: %+v", listed)
 		}
-		k.want("a consumer's join", heartbeatAt(k, "g", "t", 0), kerr.GroupIDNotFound)
-		c := k.shareConsumer("m")
-		c.fetch("b:1")
-		n.check(q.Acknowledge(t.Context(), received[0].Release(time.Second, nil)))
-		c.fetch("a:2", shareWaiting, shareAcks(1, shareAccept))
+		k.Want("a consumer's join", fleet.HeartbeatAt(k, "g", "t", 0), kerr.GroupIDNotFound)
+		c := k.ShareConsumer("m")
+		c.Fetch("b:1")
+		n.Check(q.Acknowledge(t.Context(), received[0].Release(time.Second, nil)))
+		c.Fetch("a:2", fleet.ShareWaiting, shareAcks(1, shareAccept))
 		wantShareGroup(k, "share Empty 0+1 0+0 0+0")
 
-		n.check(n.root.PurgeTopic(t.Context(), metadata.KafkaStream, "t"))
-		c.fetch("ack:UNKNOWN_TOPIC_ID UNKNOWN_TOPIC_ID", shareAcks(0, shareAccept))
+		n.Check(n.Root.PurgeTopic(t.Context(), metadata.KafkaStream, "t"))
+		c.Fetch("ack:UNKNOWN_TOPIC_ID UNKNOWN_TOPIC_ID", shareAcks(0, shareAccept))
 		wantErrors(k, "DeleteGroups", deleteShareGroup)
-		if queues, err := n.root.AllQueues(t.Context()); err != nil || len(queues) > 0 {
+		if queues, err := n.Root.AllQueues(t.Context()); err != nil || len(queues) > 0 {
 			t.Errorf("queues %v, error %v", queues, err)
 		}
 	})
 }
 
 func TestShareGroupPermissions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, root := startShareNode(f)
-		f.produceJobs(0, "a")
-		user := func(name string, global wire.GlobalPermissions) *rawKafka {
-			_, err := n.root.CreateUser(t.Context(), wire.CreateUser{
+		f.ProduceJobs(0, "a")
+		user := func(name string, global wire.GlobalPermissions) *fleet.RawKafka {
+			_, err := n.Root.CreateUser(t.Context(), wire.CreateUser{
 				Username: name, Password: name, Status: wire.UserActive, Permissions: &wire.Permissions{Global: global},
 			})
-			n.check(err)
-			return n.rawKafka(name)
+			n.Check(err)
+			return n.RawKafka(name)
 		}
 		worker, outsider := user("worker", wire.GlobalPermissions{PollMessages: true}), user("outsider", wire.GlobalPermissions{})
 		wantErrors(worker, "a join of a group that another user has configured", shareHeartbeatOf(0))
-		worker.shareConsumer("m").fetch("a:1")
+		worker.ShareConsumer("m").Fetch("a:1")
 		wantErrors(outsider, "removing a member", shareHeartbeatOf(-1), kerr.GroupAuthorizationFailed)
 		wantErrors(outsider, "describing", &kmsg.ShareGroupDescribeRequest{Version: 1, GroupIDs: []string{"g"}}, kerr.GroupAuthorizationFailed)
-		c := root.shareConsumer("x")
-		c.kafkaConn = outsider.at(outsider.seed)
-		c.fetch("TOPIC_AUTHORIZATION_FAILED")
+		c := root.ShareConsumer("x")
+		c.KafkaConn = outsider.At(outsider.Seed)
+		c.Fetch("TOPIC_AUTHORIZATION_FAILED")
 		wantErrors(worker, "leave", shareHeartbeatOf(-1))
 		for _, req := range []kmsg.Request{alterShareOffset(0, 1), deleteShareOffsets, deleteShareGroup, alterGroupConfigs(wire.QueueStart)} {
 			wantErrors(worker, kmsg.NameForKey(req.Key()), req, kerr.GroupAuthorizationFailed)
@@ -248,7 +249,7 @@ func TestShareGroupPermissions(t *testing.T) {
 }
 
 func TestShareGroupConfigs(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, k := startShareNode(f, wire.QueueMaxDeliveries+"=3")
 		const group = kmsg.ConfigResourceTypeGroupConfig
 		wantSet := func(want string) {
@@ -290,35 +291,35 @@ func TestShareGroupConfigs(t *testing.T) {
 }
 
 func TestShareFetchReadsEveryKindOfBatch(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f)
-		_, err := n.root.Send(t.Context(), metadata.KafkaStream, "t", wire.PartitionID(0),
+		_, err := n.Root.Send(t.Context(), metadata.KafkaStream, "t", wire.PartitionID(0),
 			client.Message{Payload: []byte("a")}, client.Message{Payload: []byte("b")}, client.Message{Payload: []byte("c")})
-		n.check(err)
-		p := k.producer("p")
-		k.want("transactions", cmp.Or(p.produce(12, 0, 0, "lost"), p.abort(5), p.produce(12, 0, 0, "kept")), nil)
-		c := k.shareConsumer("m")
-		c.fetch("a:1 b:1 c:1")
-		c.fetch("a:2 c:2", shareAcks(0, shareRelease, shareAccept, shareRelease))
-		k.want("commit", p.commit(5), nil)
-		k.shareConsumer("other").fetch("kept:1", shareWaiting)
+		n.Check(err)
+		p := k.Producer("p")
+		k.Want("transactions", cmp.Or(p.Produce(12, 0, 0, "lost"), p.Abort(5), p.Produce(12, 0, 0, "kept")), nil)
+		c := k.ShareConsumer("m")
+		c.Fetch("a:1 b:1 c:1")
+		c.Fetch("a:2 c:2", shareAcks(0, shareRelease, shareAccept, shareRelease))
+		k.Want("commit", p.Commit(5), nil)
+		k.ShareConsumer("other").Fetch("kept:1", fleet.ShareWaiting)
 	})
 }
 
 func TestWaitingShareFetchSeesChanges(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f)
-		closed, denied, gone := k.shareConsumer("closed"), n.rawKafka("tenant").shareConsumer("denied"), k.shareConsumer("gone")
-		for _, c := range []*shareConsumer{closed, denied, gone} {
-			c.send(c.request(shareWaiting))
+		closed, denied, gone := k.ShareConsumer("closed"), n.RawKafka("tenant").ShareConsumer("denied"), k.ShareConsumer("gone")
+		for _, c := range []*fleet.ShareConsumer{closed, denied, gone} {
+			c.Send(c.Request(fleet.ShareWaiting))
 		}
 		time.Sleep(time.Second)
 		wantErrors(k, "a close over another connection",
-			&kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: new("g"), MemberID: &closed.member, ShareSessionEpoch: -1})
-		n.check(cmp.Or(gone.Close(), n.root.UpdatePermissions(t.Context(), "tenant", new(wire.Permissions))))
-		f.produceJobs(0, "a")
-		closed.wantResponse("")
-		denied.wantResponse("TOPIC_AUTHORIZATION_FAILED")
-		k.shareConsumer("m").fetch("a:1")
+			&kmsg.ShareAcknowledgeRequest{Version: 2, GroupID: new("g"), MemberID: &closed.Member, ShareSessionEpoch: -1})
+		n.Check(cmp.Or(gone.Close(), n.Root.UpdatePermissions(t.Context(), "tenant", new(wire.Permissions))))
+		f.ProduceJobs(0, "a")
+		closed.WantResponse("")
+		denied.WantResponse("TOPIC_AUTHORIZATION_FAILED")
+		k.ShareConsumer("m").Fetch("a:1")
 	})
 }

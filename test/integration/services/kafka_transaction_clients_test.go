@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // requestCounts is a hook that counts a client's requests by API.
@@ -32,8 +34,8 @@ func TestFranzGoProcessesExactlyOnce(t *testing.T) {
 	t.Parallel()
 	for name, versions := range map[string]*kversion.Versions{"version 1": kversion.V3_6_0(), "version 2": kversion.Stable()} {
 		t.Run(name, func(t *testing.T) {
-			onEitherClock(t, func(t *testing.T, f *fleet) {
-				startNodes(f, withKafka)
+			fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+				fleet.StartNodes(f, fleet.WithKafka)
 				ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 				defer cancel()
 				check := func(err error) {
@@ -43,7 +45,7 @@ func TestFranzGoProcessesExactlyOnce(t *testing.T) {
 					}
 				}
 				options := func(opts ...kgo.Opt) []kgo.Opt {
-					return f.kafkaOptions(0, append(opts, kgo.MaxVersions(versions), kgo.AllowAutoTopicCreation(),
+					return f.KafkaOptions(0, append(opts, kgo.MaxVersions(versions), kgo.AllowAutoTopicCreation(),
 						kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 				}
 				connect := func(opts ...kgo.Opt) *kgo.Client {

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"bytes"
@@ -10,11 +10,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // slowDown gives the source a round trip of 100 ms, and makes it refuse the batches that contain "poison".
-func slowDown(m scriptedMirror) {
-	m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+func slowDown(m fleet.ScriptedMirror) {
+	m.Source.Intercept(func(req kmsg.Request) kmsg.Response {
 		time.Sleep(100 * time.Millisecond)
 		if p, ok := req.(*kmsg.ProduceRequest); ok && bytes.Contains(p.Topics[0].Partitions[0].Records, []byte("poison")) {
 			answers := []kmsg.ProduceResponseTopicPartition{{ErrorCode: kerr.InvalidTimestamp.Code}}
@@ -25,32 +27,32 @@ func slowDown(m scriptedMirror) {
 }
 
 // pipeline sends a batch without a producer id for each value before it reads a reply, as librdkafka does by default.
-func pipeline(m scriptedMirror, values ...string) (answers []kmsg.ProduceResponseTopicPartition) {
-	conn, err := m.dialer()(m.t.Context(), kafkaAddressOf(1))
-	m.must(err)
+func pipeline(m fleet.ScriptedMirror, values ...string) (answers []kmsg.ProduceResponseTopicPartition) {
+	conn, err := m.Dialer()(m.T.Context(), fleet.KafkaAddressOf(1))
+	m.Must(err)
 	defer conn.Close()
 	var frames []byte
 	for i, v := range values {
 		req := &kmsg.ProduceRequest{Version: 8, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{
-			{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: oneRecordBatch(0, -1, -1, -1, v)}}},
+			{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: fleet.OneRecordBatch(0, -1, -1, -1, v)}}},
 		}}
 		frames = append(frames, new(kmsg.RequestFormatter).AppendRequest(nil, req, int32(i))...)
 	}
-	m.mustReply(conn.Write(frames))
+	m.MustReply(conn.Write(frames))
 	for range values {
 		var size uint32
-		m.must(binary.Read(conn, binary.BigEndian, &size))
+		m.Must(binary.Read(conn, binary.BigEndian, &size))
 		frame, resp := make([]byte, size), kmsg.ProduceResponse{Version: 8}
-		m.mustReply(io.ReadFull(conn, frame))
-		m.must(resp.ReadFrom(frame[4:]))
+		m.MustReply(io.ReadFull(conn, frame))
+		m.Must(resp.ReadFrom(frame[4:]))
 		answers = append(answers, resp.Topics[0].Partitions[0])
 	}
 	return answers
 }
 
 func TestForwardingKeepsUpOverASlowLink(t *testing.T) {
-	withScriptedSource(t, "many small batches", func(t *testing.T, m scriptedMirror) {
-		m.copyAll()
+	fleet.WithScriptedSource(t, "many small batches", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.CopyAll()
 		slowDown(m)
 		values, want, began := []string{}, []string{"0:a", "1:b"}, time.Now()
 		for i := range 200 {
@@ -64,16 +66,16 @@ func TestForwardingKeepsUpOverASlowLink(t *testing.T) {
 		if took := time.Since(began); took > 1500*time.Millisecond {
 			t.Errorf("the writes took %v", took)
 		}
-		m.wantRecords(1, want...)
+		m.WantRecords(1, want...)
 	})
-	withScriptedSource(t, "a refused batch fails alone", func(t *testing.T, m scriptedMirror) {
-		m.copyAll()
+	fleet.WithScriptedSource(t, "a refused batch fails alone", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.CopyAll()
 		slowDown(m)
 		for i, a := range pipeline(m, "c", "d", "poison", "e") {
 			if (a.ErrorCode != 0) != (i == 2) {
 				t.Errorf("batch %d: %+v", i, a)
 			}
 		}
-		m.wantRecords(1, "0:a", "1:b", "2:c", "3:d", "4:e")
+		m.WantRecords(1, "0:a", "1:b", "2:c", "3:d", "4:e")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"testing"
@@ -9,24 +9,26 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // copyGroup creates the mirror, and waits until it has the offset 1 of group "g" in "t".
-func copyGroup(m scriptedMirror) *groupMirror {
-	m.t.Helper()
-	m.source.Commit("g", "t", 0, 1)
-	m.copyAll()
-	groups := newGroupMirror(m.mirrorFixture)
-	groups.awaitRound()
+func copyGroup(m fleet.ScriptedMirror) *fleet.GroupMirror {
+	m.T.Helper()
+	m.Source.Commit("g", "t", 0, 1)
+	m.CopyAll()
+	groups := fleet.NewGroupMirror(m.MirrorFixture)
+	groups.AwaitRound()
 	return groups
 }
 
 // delayFetches makes each fetch take longer than a round of offsets. It returns when the first one waits.
-func delayFetches(m scriptedMirror) {
+func delayFetches(m fleet.ScriptedMirror) {
 	waiting := make(chan struct{})
-	m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+	m.Source.Intercept(func(req kmsg.Request) kmsg.Response {
 		if req.Key() == kmsg.Fetch.Int16() {
 			select {
 			case waiting <- struct{}{}:
@@ -40,61 +42,61 @@ func delayFetches(m scriptedMirror) {
 }
 
 func TestMirrorStoresNoOffsetAheadOfItsRecords(t *testing.T) {
-	withScriptedSource(t, "a truncation that the fetcher has not seen", func(_ *testing.T, m scriptedMirror) {
+	fleet.WithScriptedSource(t, "a truncation that the fetcher has not seen", func(_ *testing.T, m fleet.ScriptedMirror) {
 		groups := copyGroup(m)
 		delayFetches(m)
-		m.log.LoseTail(1)
-		m.append("x")
-		m.source.Commit("g", "t", 0, 2)
-		m.awaitStopped("t", "truncated")
-		groups.wantOffset("g", 1)
+		m.Log.LoseTail(1)
+		m.Append("x")
+		m.Source.Commit("g", "t", 0, 2)
+		m.AwaitStopped("t", "truncated")
+		groups.WantOffset("g", 1)
 	})
-	withScriptedSource(t, "output in a partition that the copy lacks", func(_ *testing.T, m scriptedMirror) {
-		m.stop(1)
-		m.start(1, withKafka, func(c *Config) { c.Mirror.ProfilesDir, c.Metadata.MaxPartitions = profilesDir, 1 })
+	fleet.WithScriptedSource(t, "output in a partition that the copy lacks", func(_ *testing.T, m fleet.ScriptedMirror) {
+		m.Stop(1)
+		m.Start(1, fleet.WithKafka, func(c *server.Config) { c.Mirror.ProfilesDir, c.Metadata.MaxPartitions = fleet.ProfilesDir, 1 })
 		groups := copyGroup(m)
-		m.source.Grow("t", 2)
-		m.source.Partition("t", 1).Append(sourcetest.Record{Value: "output"})
-		m.source.Commit("g", "t", 0, 2)
-		groups.awaitMirror("the delay", reportsProblem("has 1 of the source's 2 partitions"))
-		groups.wantOffset("g", 1)
+		m.Source.Grow("t", 2)
+		m.Source.Partition("t", 1).Append(sourcetest.Record{Value: "output"})
+		m.Source.Commit("g", "t", 0, 2)
+		groups.AwaitMirror("the delay", reportsProblem("has 1 of the source's 2 partitions"))
+		groups.WantOffset("g", 1)
 	})
 }
 
 func TestMirroredOffsetsOutlastAnOutage(t *testing.T) {
-	withScriptedSource(t, "late failover", func(t *testing.T, m scriptedMirror) {
+	fleet.WithScriptedSource(t, "late failover", func(t *testing.T, m fleet.ScriptedMirror) {
 		const expiryPass = 61 * time.Second
 		copyGroup(m)
-		m.must(m.admin.PauseMirror(t.Context(), "m"))
-		m.must(m.admin.Close())
-		m.unobserved(func() { time.Sleep(coordinator.OffsetRetention + time.Hour) })
+		m.Must(m.Admin.PauseMirror(t.Context(), "m"))
+		m.Must(m.Admin.Close())
+		m.Unobserved(func() { time.Sleep(coordinator.OffsetRetention + time.Hour) })
 		time.Sleep(expiryPass)
-		m.mustReply(m.connect(1).FailOverMirror(t.Context(), "m"))
+		m.MustReply(m.Connect(1).FailOverMirror(t.Context(), "m"))
 		time.Sleep(expiryPass)
-		newGroupMirror(m.mirrorFixture).wantOffset("g", 1)
+		fleet.NewGroupMirror(m.MirrorFixture).WantOffset("g", 1)
 	})
 }
 
 func TestPromotionAwaitsOtherTopicsOnlyForNewCommits(t *testing.T) {
-	withScriptedSource(t, "open transaction", func(t *testing.T, m scriptedMirror) {
-		m.source.CreateTopic("busy", 1)
-		m.source.CreateTopic("input", 1)
+	fleet.WithScriptedSource(t, "open transaction", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.Source.CreateTopic("busy", 1)
+		m.Source.CreateTopic("input", 1)
 		groups := copyGroup(m)
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-		open := m.source.Partition("busy", 0).Begin(sourcetest.Record{Value: "output"})
-		m.source.Commit("pipeline", "input", 0, 0)
-		m.promote("t")
-		groups.wantOffset("g", 1)
-		_, err := m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{Topics: []string{"input"}})
-		m.wantError(err, "busy/0 is copied up to offset 0 of 1")
+		m.AwaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
+		open := m.Source.Partition("busy", 0).Begin(sourcetest.Record{Value: "output"})
+		m.Source.Commit("pipeline", "input", 0, 0)
+		m.Promote("t")
+		groups.WantOffset("g", 1)
+		_, err := m.Admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{Topics: []string{"input"}})
+		m.WantError(err, "busy/0 is copied up to offset 0 of 1")
 		open.Commit()
-		m.promote("input")
+		m.Promote("input")
 	})
 }
 
 func TestMirrorReportsAGroupThatItMayNotDescribe(t *testing.T) {
-	withScriptedSource(t, "one attempt to join", func(_ *testing.T, m scriptedMirror) {
-		m.source.Intercept(func(req kmsg.Request) kmsg.Response {
+	fleet.WithScriptedSource(t, "one attempt to join", func(_ *testing.T, m fleet.ScriptedMirror) {
+		m.Source.Intercept(func(req kmsg.Request) kmsg.Response {
 			resp, ok := req.ResponseKind().(*kmsg.FindCoordinatorResponse)
 			if !ok {
 				return nil
@@ -102,44 +104,44 @@ func TestMirrorReportsAGroupThatItMayNotDescribe(t *testing.T) {
 			resp.Coordinators = []kmsg.FindCoordinatorResponseCoordinator{{Key: "g", NodeID: -1, ErrorCode: kerr.GroupAuthorizationFailed.Code}}
 			return resp
 		})
-		m.copyAll()
-		newGroupMirror(m.mirrorFixture).wantHeld("g", "t")
-		awaitProblems(m.mirrorFixture, "lacks Describe")
+		m.CopyAll()
+		fleet.NewGroupMirror(m.MirrorFixture).WantHeld("g", "t")
+		awaitProblems(m.MirrorFixture, "lacks Describe")
 	})
 }
 
 func TestGroupSkipsNothingAfterAFailover(t *testing.T) {
-	withScriptedSource(t, "its offset is below the log start", func(t *testing.T, m scriptedMirror) {
-		m.append("c")
+	fleet.WithScriptedSource(t, "its offset is below the log start", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.Append("c")
 		copyGroup(m)
-		m.log.Trim(2)
-		m.await("the log start", func() bool { return firstLocalOffset(m.mirrorFixture) == 2 })
-		m.unobserved(m.source.Close)
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Partitions[0].End == 3 })
-		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
-		newGroupMirror(m.mirrorFixture).wantOffset("g", 2)
+		m.Log.Trim(2)
+		m.Await("the log start", func() bool { return firstLocalOffset(m.MirrorFixture) == 2 })
+		m.Unobserved(m.Source.Close)
+		m.AwaitTopic("t", func(t wire.MirrorTopic) bool { return t.Partitions[0].End == 3 })
+		m.MustReply(m.Admin.FailOverMirror(t.Context(), "m"))
+		fleet.NewGroupMirror(m.MirrorFixture).WantOffset("g", 2)
 	})
-	withScriptedSource(t, "its first offset is delayed", func(t *testing.T, m scriptedMirror) {
-		m.source.CreateTopic("sink", 1)
-		m.log.Trim(1)
+	fleet.WithScriptedSource(t, "its first offset is delayed", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.Source.CreateTopic("sink", 1)
+		m.Log.Trim(1)
 		groups := copyGroup(m)
-		m.source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
-		m.source.Commit("late", "t", 0, 2)
-		groups.awaitMirror("a waiting round", reportsProblem("sink/0 is copied up to offset 0"))
-		m.source.Close()
-		m.mustReply(m.admin.FailOverMirror(t.Context(), "m"))
-		groups.wantOffset("late", 1)
+		m.Source.Partition("sink", 0).Begin(sourcetest.Record{Value: "undecided"})
+		m.Source.Commit("late", "t", 0, 2)
+		groups.AwaitMirror("a waiting round", reportsProblem("sink/0 is copied up to offset 0"))
+		m.Source.Close()
+		m.MustReply(m.Admin.FailOverMirror(t.Context(), "m"))
+		groups.WantOffset("late", 1)
 	})
 }
 
 func TestMirrorMetricsShowWhatIsNotCopied(t *testing.T) {
-	withScriptedSource(t, "after a restart", func(t *testing.T, m scriptedMirror) {
+	fleet.WithScriptedSource(t, "after a restart", func(t *testing.T, m fleet.ScriptedMirror) {
 		copyGroup(m)
-		m.unobserved(func() { m.log.Begin(sourcetest.Record{Value: "undecided"}) })
-		m.must(m.admin.UpdateMirror(t.Context(), mirrorSettings()))
+		m.Unobserved(func() { m.Log.Begin(sourcetest.Record{Value: "undecided"}) })
+		m.Must(m.Admin.UpdateMirror(t.Context(), fleet.MirrorSettings()))
 		awaitPass(m)
-		m.await("the metrics", func() bool {
-			got := m.running[1].Admin.MirrorMetrics()
+		m.Await("the metrics", func() bool {
+			got := m.Running[1].Admin.MirrorMetrics()
 			return got.Problems["m"] == 1 && got.OffsetSyncAge["m"] > 10
 		})
 	})

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"bytes"
@@ -9,7 +9,9 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -29,65 +31,67 @@ func (l *acceptCounter) Accept() (net.Conn, error) {
 }
 
 func TestMirrorDialsOnlyTheHostsOfItsProfile(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		m, unlisted := startMirrorTarget(f, 2), &acceptCounter{Listener: f.listen(8, 9092)}
-		defer sourcetest.Start(f.listen(sourceMachine, 9092), unlisted).Close()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		m, unlisted := fleet.StartMirrorTarget(f, 2), &acceptCounter{Listener: f.Listen(8, 9092)}
+		defer sourcetest.Start(f.Listen(fleet.SourceMachine, 9092), unlisted).Close()
 		create := func(machine int) error {
-			return m.admin.CreateMirror(t.Context(), mirrorSettings(func(s *wire.MirrorSettings) { s.Bootstrap[0] = kafkaAddressOf(machine) }))
+			return m.Admin.CreateMirror(t.Context(), fleet.MirrorSettings(func(s *wire.MirrorSettings) {
+				s.Bootstrap[0] = fleet.KafkaAddressOf(machine)
+			}))
 		}
-		m.wantError(create(8), `"127.0.0.8:9092" is not in the hosts of profile p`)
-		m.wantError(create(sourceMachine), `broker 1 advertises "127.0.0.8:9092"`)
+		m.WantError(create(8), `"127.0.0.8:9092" is not in the hosts of profile p`)
+		m.WantError(create(fleet.SourceMachine), `broker 1 advertises "127.0.0.8:9092"`)
 		if n := unlisted.accepted.Load(); n > 0 {
 			t.Errorf("the unlisted address got %d connections", n)
 		}
-		m.writeProfile(1, "hosts = ['127.0.0.*:9092']")
-		m.wantError(create(sourceMachine), "n2 cannot use the source")
-		m.writeProfile(2, "hosts = ['127.0.0.*:9092']")
-		m.wantError(create(1), "the source is this cluster")
-		m.must(create(sourceMachine))
+		m.WriteProfile(1, "hosts = ['127.0.0.*:9092']")
+		m.WantError(create(fleet.SourceMachine), "n2 cannot use the source")
+		m.WriteProfile(2, "hosts = ['127.0.0.*:9092']")
+		m.WantError(create(1), "the source is this cluster")
+		m.Must(create(fleet.SourceMachine))
 	})
 }
 
 func TestMirrorPasswordIsRotatedAndNeverStored(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const secret = "correct-horse"
 		var seen bytes.Buffer
-		f.log = slog.NewTextHandler(&seen, &slog.HandlerOptions{Level: slog.LevelDebug})
-		m, needsLogin := startMirrorTarget(f, 1), func(c *Config) { c.Kafka.AnonymousUser = "" }
-		m.startWhippetSource(needsLogin)
+		f.Log = slog.NewTextHandler(&seen, &slog.HandlerOptions{Level: slog.LevelDebug})
+		m, needsLogin := fleet.StartMirrorTarget(f, 1), func(c *server.Config) { c.Kafka.AnonymousUser = "" }
+		m.StartWhippetSource(needsLogin)
 		usePassword := func(password string) {
-			m.writeProfile(1, sourceProfile+"insecure = true\nsasl = {mechanism = 'PLAIN', username = 'iggy', password = '"+password+"'}")
+			m.WriteProfile(1, fleet.SourceProfile+"insecure = true\nsasl = {mechanism = 'PLAIN', username = 'iggy', password = '"+password+"'}")
 		}
 		usePassword(secret)
-		refusal := m.admin.CreateMirror(t.Context(), mirrorSettings())
-		m.wantError(refusal, "SASL_AUTHENTICATION_FAILED")
+		refusal := m.Admin.CreateMirror(t.Context(), fleet.MirrorSettings())
+		m.WantError(refusal, "SASL_AUTHENTICATION_FAILED")
 		usePassword("iggy")
-		m.create()
-		m.awaitSynced("t")
+		m.Create()
+		m.AwaitSynced("t")
 
-		m.must(f.connect(sourceMachine).ChangePassword(t.Context(), "iggy", "iggy", secret))
-		f.stop(sourceMachine)
-		f.start(sourceMachine, withKafka, needsLogin)
+		m.Must(f.Connect(fleet.SourceMachine).ChangePassword(t.Context(), "iggy", "iggy", secret))
+		f.Stop(fleet.SourceMachine)
+		f.Start(fleet.SourceMachine, fleet.WithKafka, needsLogin)
 		usePassword(secret)
-		m.awaitSynced("t")
+		m.AwaitSynced("t")
 
-		status, err := m.admin.Mirror(t.Context(), "m")
-		m.must(err)
-		f.stopAll()
+		status, err := m.Admin.Mirror(t.Context(), "m")
+		m.Must(err)
+		f.StopAll()
 		fmt.Fprint(&seen, refusal, status)
 		var readAll func(dir string)
 		readAll = func(dir string) {
-			entries, err := f.disks[1].List(dir)
-			m.must(err)
+			entries, err := f.Disks[1].List(dir)
+			m.Must(err)
 			for _, e := range entries {
 				if name := path.Join(dir, e.Name); e.Dir {
 					readAll(name)
 				} else {
-					seen.Write(f.readFile(1, name))
+					seen.Write(f.ReadFile(1, name))
 				}
 			}
 		}
-		if readAll(dataDir); bytes.Contains(seen.Bytes(), []byte(secret)) {
+		if readAll(fleet.DataDir); bytes.Contains(seen.Bytes(), []byte(secret)) {
 			t.Error("the password is in a reply, the log or the data directory")
 		}
 	})

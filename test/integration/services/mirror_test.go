@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -9,47 +9,48 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestMirrorForwardsAndFailsOver(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		m := startMirrorTarget(f, 1)
-		m.startWhippetSource()
-		m.produce(m.producer(sourceMachine), "direct")
-		m.create()
-		m.awaitSynced("t")
-		moved := m.producer(1, kgo.MetadataMinAge(100*time.Millisecond))
-		m.produce(moved, "forwarded")
-		m.wantRecords(sourceMachine, "0:direct", "1:forwarded")
-		m.wantError(m.admin.DeleteMirror(t.Context(), "m"), "not promoted")
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		m := fleet.StartMirrorTarget(f, 1)
+		m.StartWhippetSource()
+		m.Produce(m.Producer(fleet.SourceMachine), "direct")
+		m.Create()
+		m.AwaitSynced("t")
+		moved := m.Producer(1, kgo.MetadataMinAge(100*time.Millisecond))
+		m.Produce(moved, "forwarded")
+		m.WantRecords(fleet.SourceMachine, "0:direct", "1:forwarded")
+		m.WantError(m.Admin.DeleteMirror(t.Context(), "m"), "not promoted")
 
-		f.kill(sourceMachine)
-		status, err := m.admin.FailOverMirror(t.Context(), "m")
-		m.must(err)
+		f.Kill(fleet.SourceMachine)
+		status, err := m.Admin.FailOverMirror(t.Context(), "m")
+		m.Must(err)
 		if got := status.Topics[0]; got.State != wire.MirrorPromoted || got.Partitions[0].End != 2 || got.LagOffsets != 0 || got.Synced == 0 {
 			t.Errorf("after the failover: %+v", got)
 		}
-		m.must(m.admin.DeleteMirror(t.Context(), "m"))
-		m.produce(moved, "local")
-		m.wantRecords(1, "0:direct", "1:forwarded", "2:local")
+		m.Must(m.Admin.DeleteMirror(t.Context(), "m"))
+		m.Produce(moved, "local")
+		m.WantRecords(1, "0:direct", "1:forwarded", "2:local")
 	})
 }
 
 func TestMirrorIsPromotedUnderLoadAfterANodeFailure(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		m := startMirrorTarget(f, 3)
-		m.startWhippetSource()
-		m.create()
-		m.awaitSynced("t")
-		old := m.producer(sourceMachine)
-		want := []string{m.produce(old, "direct")}
-		m.awaitSynced("t")
-		_, err := m.admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})
-		m.wantError(err, "partition 0 was written directly")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		m := fleet.StartMirrorTarget(f, 3)
+		m.StartWhippetSource()
+		m.Create()
+		m.AwaitSynced("t")
+		old := m.Producer(fleet.SourceMachine)
+		want := []string{m.Produce(old, "direct")}
+		m.AwaitSynced("t")
+		_, err := m.Admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})
+		m.WantError(err, "partition 0 was written directly")
 
-		moved, stopped := m.producer(1, kgo.ProducerLinger(0)), make(chan struct{})
-		want = append(want, m.produce(moved, "first"))
+		moved, stopped := m.Producer(1, kgo.ProducerLinger(0)), make(chan struct{})
+		want = append(want, m.Produce(moved, "first"))
 		load, stop := context.WithCancel(t.Context())
 		go func() {
 			defer close(stopped)
@@ -58,16 +59,16 @@ func TestMirrorIsPromotedUnderLoadAfterANodeFailure(t *testing.T) {
 				want = append(want, fmt.Sprint(len(want), ":", len(want)))
 			}
 		}()
-		p, err := f.running[1].Partition(t.Context(), "t", 0)
-		m.must(err)
-		f.kill(p.Leader + 1)
-		m.awaitSynced("t")
-		m.promote("t")
+		p, err := f.Running[1].Partition(t.Context(), "t", 0)
+		m.Must(err)
+		f.Kill(p.Leader + 1)
+		m.AwaitSynced("t")
+		m.Promote("t")
 		stop()
 		<-stopped
-		m.wantRecords((p.Leader+1)%3+1, append(want, m.produce(moved, "local"))...)
+		m.WantRecords((p.Leader+1)%3+1, append(want, m.Produce(moved, "local"))...)
 
-		m.produce(old, "stranded")
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return t.Stranded == 1 })
+		m.Produce(old, "stranded")
+		m.AwaitTopic("t", func(t wire.MirrorTopic) bool { return t.Stranded == 1 })
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"errors"
@@ -8,20 +8,21 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // The dead-letter topic has one replica, so two of the three primaries send to another node.
 func TestDeadLettersOutlastAForbiddenOrDeletedTopic(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		check := func(_ any, err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		ctx, root, owner := t.Context(), f.connect(1), f.connect(2)
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		ctx, root, owner := t.Context(), f.Connect(1), f.Connect(2)
 		allowed := &wire.Permissions{Global: wire.GlobalPermissions{PollMessages: true, SendMessages: true}}
 		createTarget := func() {
 			check(root.CreateTopic(ctx, "s", "dead", client.TopicConfig{Partitions: 1, ReplicationFactor: 1}))
@@ -41,7 +42,7 @@ func TestDeadLettersOutlastAForbiddenOrDeletedTopic(t *testing.T) {
 		}
 		awaitDead := func(dead uint64, problem string) {
 			t.Helper()
-			f.await(fmt.Sprintf("%d dead messages and %q", dead, problem), func() bool {
+			f.Await(fmt.Sprintf("%d dead messages and %q", dead, problem), func() bool {
 				s, err := root.QueueStatus(ctx, "s", "t", "q")
 				check(nil, err)
 				total, complete := s.Total()
@@ -72,7 +73,7 @@ func TestDeadLettersOutlastAForbiddenOrDeletedTopic(t *testing.T) {
 
 		check(nil, root.DeleteTopic(ctx, "s", "dead"))
 		rejectThree()
-		f.kill(3)
+		f.Kill(3)
 		awaitDead(3, "does not exist")
 		check(nil, root.UpdateQueue(ctx, "s", "t", "q", client.QueueConfig{Configs: map[string]string{wire.QueueDeadLetterTopic: ""}}))
 		awaitDead(0, "")
@@ -80,15 +81,15 @@ func TestDeadLettersOutlastAForbiddenOrDeletedTopic(t *testing.T) {
 }
 
 func TestDeadLetterIsFlushedBeforeItsMessageIsFinished(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		check := func(_ any, err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		f.startStandalone()
-		ctx, c := t.Context(), f.connect(1)
+		f.StartStandalone()
+		ctx, c := t.Context(), f.Connect(1)
 		check(c.CreateStream(ctx, "s"))
 		for _, topic := range []string{"dead", "t"} { // stored reads the first
 			check(c.CreateTopic(ctx, "s", topic, client.TopicConfig{Partitions: 1}))
@@ -100,14 +101,14 @@ func TestDeadLetterIsFlushedBeforeItsMessageIsFinished(t *testing.T) {
 			got, err := q.Receive(ctx, 1, time.Second)
 			check(nil, err)
 			check(nil, q.Acknowledge(ctx, got[0].Reject(nil)))
-			f.await("an empty queue", func() bool {
+			f.Await("an empty queue", func() bool {
 				s, err := c.QueueStatus(ctx, "s", "t", "q")
 				check(nil, err)
 				total, complete := s.Total()
 				return complete && total.Backlog == 0
 			})
 			for seed := range uint64(10) {
-				if n := stored(t, f.disks[1].CrashClone(seed), dataDir); n != finished {
+				if n := fleet.Stored(t, f.Disks[1].CrashClone(seed), fleet.DataDir); n != finished {
 					t.Fatalf("%d of %d dead letters survive a power failure", n, finished)
 				}
 			}

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"errors"
@@ -6,14 +6,15 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestWorkersResumeTheQueueOfARecreatedTopic(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		startTenants(f, withKafka)
-		k := newRawKafka(f, 1)
-		ctx, c, ordered := t.Context(), f.connect(1), client.QueueConfig{OrderByKey: true}
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		fleet.StartTenants(f, fleet.WithKafka)
+		k := fleet.NewRawKafka(f, 1)
+		ctx, c, ordered := t.Context(), f.Connect(1), client.QueueConfig{OrderByKey: true}
 		createTopic := func() error {
 			_, err := c.EnsureTopic(ctx, "kafka", "t", client.TopicConfig{Partitions: 1})
 			return err
@@ -22,8 +23,8 @@ func TestWorkersResumeTheQueueOfARecreatedTopic(t *testing.T) {
 			c.DeleteTopic(ctx, "kafka", "t"), createTopic()); err != nil {
 			t.Fatal(err)
 		}
-		f.produceJobs(0, "a1", "a2", "b1")
-		k.shareConsumer("m").fetch("a1:1 b1:1")
+		f.ProduceJobs(0, "a1", "a2", "b1")
+		k.ShareConsumer("m").Fetch("a1:1 b1:1")
 		if got, err := c.Queue("kafka", "t", "go").Receive(ctx, 3, time.Second); len(got) != 2 {
 			t.Errorf("the Go worker got %d messages of 2 keys: %v", len(got), err)
 		}
@@ -32,15 +33,15 @@ func TestWorkersResumeTheQueueOfARecreatedTopic(t *testing.T) {
 
 // Two of the three primaries are on other nodes than the client's.
 func TestQueueStatusCountsSkippedMessages(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		check := func(_ any, err error) {
 			t.Helper()
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		ctx, c, m := t.Context(), f.connect(1), client.Message{Payload: []byte("job")}
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		ctx, c, m := t.Context(), f.Connect(1), client.Message{Payload: []byte("job")}
 		q := c.Queue("s", "t", "q")
 		for p := range uint32(3) {
 			check(c.Send(ctx, "s", "t", wire.PartitionID(p), m, m, m))
@@ -48,7 +49,7 @@ func TestQueueStatusCountsSkippedMessages(t *testing.T) {
 			check(nil, err)
 			check(nil, q.Acknowledge(ctx, got[0].Reject(errors.New("bad"))))
 			awaitCounts := func(skipped, trimmed uint64) {
-				f.await("the counts of skipped messages", func() bool {
+				f.Await("the counts of skipped messages", func() bool {
 					s, err := c.QueueStatus(ctx, "s", "t", "q")
 					return err == nil && s.Partitions[p].Skipped == skipped && s.Partitions[p].Trimmed == trimmed
 				})

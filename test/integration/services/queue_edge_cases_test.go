@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"strings"
@@ -8,12 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestQueueResetPastTheEndIsRefused(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		w := newRawWorker(login(t, f.startStandalone()), 2)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		w := newRawWorker(fleet.Login(t, f.StartStandalone()), 2)
 		w.put(0, "a", "b")
 		w.put(1, "c")
 		reset := &wire.ResetQueue{QueueRef: w.QueueRef, QueuePosition: wire.QueuePosition{To: wire.QueueToOffset, Value: 2}}
@@ -28,46 +29,46 @@ func TestQueueResetPastTheEndIsRefused(t *testing.T) {
 
 // A consumer that has lost its connection is still processing its records. One that closes its session is not.
 func TestOrderedQueueKeepsTheLocksOfADisconnectedShareConsumer(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f, wire.QueueOrderByKey+"=true")
-		f.produceJobs(0, "a1", "a2")
-		a, b, began := k.shareConsumer("a"), k.shareConsumer("b"), time.Now()
-		a.fetch("a1:1")
-		n.check(a.Close())
-		b.fetch("a1:2", shareWaiting)
-		wantTook(t, "the redelivery", began, 30*time.Second)
-		b.fetch("", shareEpoch(-1))
-		k.shareConsumer("c").fetch("a1:3")
+		f.ProduceJobs(0, "a1", "a2")
+		a, b, began := k.ShareConsumer("a"), k.ShareConsumer("b"), time.Now()
+		a.Fetch("a1:1")
+		n.Check(a.Close())
+		b.Fetch("a1:2", fleet.ShareWaiting)
+		fleet.WantTook(t, "the redelivery", began, 30*time.Second)
+		b.Fetch("", shareEpoch(-1))
+		k.ShareConsumer("c").Fetch("a1:3")
 	})
 }
 
 // An ordered queue commits its locks, which a partition on a full disk cannot do.
 func TestStalledPartitionDoesNotWithholdLockedMessages(t *testing.T) {
-	for name, receive := range map[string]func(*tenants, *rawKafka) time.Time{
-		"Kafka": func(_ *tenants, k *rawKafka) time.Time {
-			c, began := k.shareConsumer("a"), time.Now()
-			c.fetch("a:1", func(r *kmsg.ShareFetchRequest) {
+	for name, receive := range map[string]func(*fleet.Tenants, *fleet.RawKafka) time.Time{
+		"Kafka": func(_ *fleet.Tenants, k *fleet.RawKafka) time.Time {
+			c, began := k.ShareConsumer("a"), time.Now()
+			c.Fetch("a:1", func(r *kmsg.ShareFetchRequest) {
 				r.Topics[0].Partitions = []kmsg.ShareFetchRequestTopicPartition{{Partition: 0}, {Partition: 1}}
 			})
 			return began
 		},
-		"Go": func(n *tenants, _ *rawKafka) time.Time {
+		"Go": func(n *fleet.Tenants, _ *fleet.RawKafka) time.Time {
 			began := time.Now()
-			got, err := n.root.Queue(metadata.KafkaStream, "t", "g").Receive(n.t.Context(), 10, 0)
-			if n.check(err); len(got) != 1 || string(got[0].Payload) != "a" {
-				n.t.Errorf("received %v", got)
+			got, err := n.Root.Queue(metadata.KafkaStream, "t", "g").Receive(n.T.Context(), 10, 0)
+			if n.Check(err); len(got) != 1 || string(got[0].Payload) != "a" {
+				n.T.Errorf("received %v", got)
 			}
 			return began
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				n, k := startShareNode(f, wire.QueueOrderByKey+"=true")
-				_, err := n.root.Queue(metadata.KafkaStream, "t", "g").Receive(t.Context(), 10, 0)
-				n.check(err)
-				f.produceJobs(0, "a")
-				f.produceJobs(1, "x")
-				defer f.fill(1, strings.TrimPrefix(f.only(1, "streams/1/topics/0/partitions/1-*"), dataDir))()
+				_, err := n.Root.Queue(metadata.KafkaStream, "t", "g").Receive(t.Context(), 10, 0)
+				n.Check(err)
+				f.ProduceJobs(0, "a")
+				f.ProduceJobs(1, "x")
+				defer f.Fill(1, strings.TrimPrefix(f.Only(1, "streams/1/topics/0/partitions/1-*"), fleet.DataDir))()
 				if took := time.Since(receive(n, k)); took > time.Second {
 					t.Errorf("the message arrived after %v", took)
 				}
@@ -77,14 +78,14 @@ func TestStalledPartitionDoesNotWithholdLockedMessages(t *testing.T) {
 }
 
 func TestStalledPartitionDelaysOnlyOneReceive(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		startShareNode(f, wire.QueueOrderByKey+"=true")
-		w := rawWorker{login(t, f.running[1]), wire.QueueRef{Stream: wire.Name(metadata.KafkaStream), Topic: wire.Name("t"), Name: "g"}}
+		w := rawWorker{fleet.Login(t, f.Running[1]), wire.QueueRef{Stream: wire.Name(metadata.KafkaStream), Topic: wire.Name("t"), Name: "g"}}
 		w.manage(&wire.PutQueue{QueueRef: w.QueueRef, Create: true}, 0)
 		w.expect(1, 1, 0)
-		f.produceJobs(1, "x")
-		f.produceJobs(0, "a", "b", "c", "d", "e", "f")
-		free := f.fill(1, strings.TrimPrefix(f.only(1, "streams/1/topics/0/partitions/1-*"), dataDir))
+		f.ProduceJobs(1, "x")
+		f.ProduceJobs(0, "a", "b", "c", "d", "e", "f")
+		free := f.Fill(1, strings.TrimPrefix(f.Only(1, "streams/1/topics/0/partitions/1-*"), fleet.DataDir))
 		defer free()
 		for received, slow := 0, 0; received < 6; {
 			began := time.Now()
@@ -105,14 +106,14 @@ func TestStalledPartitionDelaysOnlyOneReceive(t *testing.T) {
 }
 
 func TestShareConsumerCannotFetchAheadOfAnIsolatedRecord(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, k := startShareNode(f, wire.QueueMaxDeliveries+"=2")
-		f.produceJobs(0, "a", "b")
-		crashed, c := k.shareConsumer("crashed"), k.shareConsumer("c")
-		crashed.fetch("a:1 b:1")
-		n.check(crashed.Close())
-		c.fetch("a:2", shareWaiting)
-		c.fetch("")
-		c.fetch("b:2", shareAcks(0, shareAccept))
+		f.ProduceJobs(0, "a", "b")
+		crashed, c := k.ShareConsumer("crashed"), k.ShareConsumer("c")
+		crashed.Fetch("a:1 b:1")
+		n.Check(crashed.Close())
+		c.Fetch("a:2", fleet.ShareWaiting)
+		c.Fetch("")
+		c.Fetch("b:2", shareAcks(0, shareAccept))
 	})
 }

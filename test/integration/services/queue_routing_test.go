@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"fmt"
@@ -11,55 +11,56 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // rawWorker uses the queue "q" over one connection.
 type rawWorker struct {
-	*raw
+	*fleet.Raw
 	wire.QueueRef
 }
 
 // startQueueNodes returns a cluster in which node i leads partition i of a topic with a queue, and a worker on node 0.
-func startQueueNodes(f *fleet, options ...wire.Option) (*nodes, rawWorker) {
-	n := startNodes(f, nil)
-	eventually(f.t, func() bool { return n.s[0].Catalog().Supports(metadata.ShareGroups) })
-	f.settle()
-	w := newRawWorker(n.login(0), 3, options...)
+func startQueueNodes(f *fleet.Fleet, options ...wire.Option) (*fleet.Nodes, rawWorker) {
+	n := fleet.StartNodes(f, nil)
+	fleet.Eventually(f.T, func() bool { return n.S[0].Catalog().Supports(metadata.ShareGroups) })
+	f.Settle()
+	w := newRawWorker(n.Login(0), 3, options...)
 	for i := 0; i < 3 && len(options) == 0; i++ {
-		n.settled(w.Stream, w.Topic)
-		n.move(w.Stream, w.Topic, uint32(i), i)
+		n.Settled(w.Stream, w.Topic)
+		n.Move(w.Stream, w.Topic, uint32(i), i)
 	}
 	return n, w
 }
 
-func newRawWorker(r *raw, partitions uint32, options ...wire.Option) rawWorker {
+func newRawWorker(r *fleet.Raw, partitions uint32, options ...wire.Option) rawWorker {
 	w := rawWorker{r, wire.QueueRef{Name: "q"}}
-	w.Stream, w.Topic = r.topic(partitions, options...)
+	w.Stream, w.Topic = r.Topic(partitions, options...)
 	w.manage(&wire.PutQueue{QueueRef: w.QueueRef, Create: true}, 0)
 	return w
 }
 
 func (w rawWorker) manage(q wire.Request, want wire.ErrorCode) (reply wire.Queues) {
-	w.t.Helper()
-	if w.must(q, &reply); reply.Refusal.Code != want {
-		w.t.Fatalf("%v: got %v (%v), want %v", q.Code(), reply.Refusal.Code, &reply.Refusal, want)
+	w.T.Helper()
+	if w.Must(q, &reply); reply.Refusal.Code != want {
+		w.T.Fatalf("%v: got %v (%v), want %v", q.Code(), reply.Refusal.Code, &reply.Refusal, want)
 	}
 	return reply
 }
 
 func (w rawWorker) progress() []wire.QueuePartition {
-	w.t.Helper()
+	w.T.Helper()
 	return w.manage(&wire.GetQueues{QueueRef: w.QueueRef}, 0).Queues[0].Partitions
 }
 
 func (w rawWorker) put(partition uint32, texts ...string) {
-	w.send(w.Stream, w.Topic, wire.PartitionID(partition), texts...)
+	w.Send(w.Stream, w.Topic, wire.PartitionID(partition), texts...)
 }
 
 func (w rawWorker) ask(count uint32, wait time.Duration, acks ...wire.Acknowledgement) {
-	w.write(w.frame(&wire.ReceiveMessages{QueueRef: w.QueueRef, Count: count, WaitMillis: uint32(wait.Milliseconds()), Acks: acks}))
+	w.Write(w.Frame(&wire.ReceiveMessages{QueueRef: w.QueueRef, Count: count, WaitMillis: uint32(wait.Milliseconds()), Acks: acks}))
 }
 
 // rawDeliveries is a reply with its messages as TEXT#DELIVERY, and an accept for each.
@@ -70,13 +71,13 @@ type rawDeliveries struct {
 }
 
 func (w rawWorker) reply() (d rawDeliveries) {
-	w.t.Helper()
-	payload, err := w.read().payload()
+	w.T.Helper()
+	payload, err := w.Read().Payload()
 	if err == nil {
 		err = d.Decode(payload)
 	}
 	if err != nil {
-		w.t.Fatal(err)
+		w.T.Fatal(err)
 	}
 	for _, p := range d.Partitions {
 		for m, n := range p.Messages() {
@@ -89,7 +90,7 @@ func (w rawWorker) reply() (d rawDeliveries) {
 
 // expect makes a number of requests, which must return these messages in any order.
 func (w rawWorker) expect(requests int, count uint32, wait time.Duration, want ...string) (accepts []wire.Acknowledgement) {
-	w.t.Helper()
+	w.T.Helper()
 	var got []string
 	for range requests {
 		w.ask(count, wait)
@@ -97,14 +98,14 @@ func (w rawWorker) expect(requests int, count uint32, wait time.Duration, want .
 		got, accepts = append(got, d.texts...), append(accepts, d.accepts...)
 	}
 	if slices.Sort(got); !slices.Equal(got, want) {
-		w.t.Fatalf("received %q, want %q", got, want)
+		w.T.Fatalf("received %q, want %q", got, want)
 	}
 	return accepts
 }
 
 func TestQueueIsServedAcrossPrimaries(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, w := startQueueNodes(f, wire.Option{Key: metadata.OptReplicationFactor, Value: wire.Uint32Value(1)})
 		for p := range uint32(3) {
 			w.put(p, fmt.Sprint("a", p), fmt.Sprint("b", p))
@@ -112,7 +113,7 @@ func TestQueueIsServedAcrossPrimaries(t *testing.T) {
 		acks := w.expect(3, 1, 0, "a0#1", "a1#1", "a2#1") // no partition is drained before the others
 		unknown, lost := acks[0], acks[1]
 		unknown.Receipt.Partition, lost.Kind = 3, wire.AckRenew
-		other := rawWorker{n.login(1), w.QueueRef}
+		other := rawWorker{n.Login(1), w.QueueRef}
 		other.ask(9, 0, append(acks, unknown, lost)...)
 		if d := other.reply(); len(d.texts) != 1 || d.LockMillis != 30_000 || len(d.Failed) != 2 || d.Failed[0].Index != 3 ||
 			d.Failed[0].Refusal.Code != wire.ErrStaleReceipt || d.Failed[1].Index != 4 || d.Failed[1].Refusal.Code != wire.ErrLockLost {
@@ -128,13 +129,13 @@ func TestQueueIsServedAcrossPrimaries(t *testing.T) {
 			return &wire.ResetQueue{QueueRef: w.QueueRef, QueuePosition: at}
 		}
 		w.manage(reset(wire.QueuePosition{To: "middle"}), wire.ErrInvalidQueue)
-		w.want(reset(wire.QueuePosition{To: wire.QueueToLatest, Partition: wire.SomePartition(3)}), wire.ErrPartitionNotFound)
+		w.Want(reset(wire.QueuePosition{To: wire.QueueToLatest, Partition: wire.SomePartition(3)}), wire.ErrPartitionNotFound)
 		w.manage(reset(wire.QueuePosition{To: wire.QueueToLatest}), 0)
 		w.manage(reset(wire.QueuePosition{To: wire.QueueToOffset, Value: 1, Partition: wire.SomePartition(2)}), 0)
 		w.expect(2, 9, 0, "b2#1")
 
-		n.crash(2)
-		eventually(t, func() bool { return !n.s[0].Host.Alive(3) && n.leader() != 2 })
+		n.Crash(2)
+		fleet.Eventually(t, func() bool { return !n.S[0].Host.Alive(3) && n.Leader() != 2 })
 		down := slices.IndexFunc(w.progress(), func(p wire.QueuePartition) bool { return p.Unavailable })
 		if down < 0 {
 			t.Fatal("the partition of a dead node is reported as available")
@@ -147,17 +148,17 @@ func TestQueueIsServedAcrossPrimaries(t *testing.T) {
 
 func TestIdleWorkersShareTheirWatches(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, producer := startQueueNodes(f)
 		var workers []rawWorker
 		for i := range 1000 {
 			if i%100 == 0 {
-				workers = append(workers, rawWorker{n.login(0), producer.QueueRef})
+				workers = append(workers, rawWorker{n.Login(0), producer.QueueRef})
 			}
 			workers[i/100].ask(1, 20*time.Second)
 		}
 		time.Sleep(time.Second)
-		calls := &n.s[1].Router.Counters.Served
+		calls := &n.S[1].Router.Counters.Served
 		before := calls.Load()
 		producer.put(1, "x")
 		if time.Sleep(time.Second); calls.Load()-before > 12 {
@@ -169,7 +170,7 @@ func TestIdleWorkersShareTheirWatches(t *testing.T) {
 
 		began := time.Now()
 		producer.put(2, slices.Repeat([]string{"y"}, 499)...)
-		eventually(t, func() bool { return producer.progress()[2].Locked == 499 })
+		fleet.Eventually(t, func() bool { return producer.progress()[2].Locked == 499 })
 		producer.manage(&wire.DeleteQueue{QueueRef: producer.QueueRef}, 0)
 		delivered, refused := 0, 0
 		for i := range 1000 {
@@ -186,9 +187,9 @@ func TestIdleWorkersShareTheirWatches(t *testing.T) {
 
 func TestWaitingWorkerFollowsThePrimaries(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, w := startQueueNodes(f)
-		producer := rawWorker{n.login(1), w.QueueRef}
+		producer := rawWorker{n.Login(1), w.QueueRef}
 		after := func(partition uint32, limit time.Duration, event func()) {
 			t.Helper()
 			w.ask(1, 30*time.Second)
@@ -200,33 +201,33 @@ func TestWaitingWorkerFollowsThePrimaries(t *testing.T) {
 			if len(d.texts) != 1 || time.Since(sent) > limit {
 				t.Fatalf("received %q after %v", d.texts, time.Since(sent))
 			}
-			w.must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: d.accepts}, nil)
+			w.Must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: d.accepts}, nil)
 		}
 		after(2, 10*time.Millisecond, func() {})
-		after(0, 200*time.Millisecond, func() { n.move(w.Stream, w.Topic, 0, 2) })
+		after(0, 200*time.Millisecond, func() { n.Move(w.Stream, w.Topic, 0, 2) })
 		after(3, 200*time.Millisecond, func() {
-			producer.must(&wire.CreatePartitions{Stream: w.Stream, Topic: w.Topic, PartitionsCount: 1}, nil)
+			producer.Must(&wire.CreatePartitions{Stream: w.Stream, Topic: w.Topic, PartitionsCount: 1}, nil)
 		})
-		after(1, 10*time.Millisecond, func() { n.isolate(2, true) })
+		after(1, 10*time.Millisecond, func() { n.Isolate(2, true) })
 		after(2, 200*time.Millisecond, func() { time.Sleep(3 * time.Second) })
 
-		n.isolate(0, true)
+		n.Isolate(0, true)
 		time.Sleep(3 * time.Second)
-		w.want(&wire.ReceiveMessages{QueueRef: w.QueueRef, Count: 1}, wire.ErrTransientNotAccepted) // unknown is not empty
+		w.Want(&wire.ReceiveMessages{QueueRef: w.QueueRef, Count: 1}, wire.ErrTransientNotAccepted) // unknown is not empty
 	})
 }
 
 // The cut is silent, so the primary still has its lease when the acknowledgement arrives.
 func TestIsolatedPrimaryConfirmsNoAccept(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		_, w := startQueueNodes(f)
 		time.Sleep(5 * time.Second) // the primary gets its lease
 		w.put(0, "a")
 		accepts := w.expect(1, 1, 0, "a#1")
-		f.cutLinks(true, 0, 1, 2)
+		f.CutLinks(true, 0, 1, 2)
 		var reply wire.Deliveries
-		w.must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: accepts}, &reply)
+		w.Must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: accepts}, &reply)
 		if len(reply.Failed) != 1 || reply.Failed[0].Refusal.Code != wire.ErrTransientNotCommitted {
 			t.Errorf("got the failures %+v, want an unknown outcome", reply.Failed)
 		}
@@ -235,19 +236,19 @@ func TestIsolatedPrimaryConfirmsNoAccept(t *testing.T) {
 
 func TestQueueAppliesAccessControl(t *testing.T) {
 	t.Parallel()
-	file := newAuditFile(t)
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone(file.configure)
-		root := newRawWorker(login(t, s), 1)
-		root.must(&wire.CreateUser{Username: "ann", Password: "password", Permissions: wire.RootPermissions()}, nil)
-		root.must(&wire.AlterQuotas{Changes: []wire.QuotaChange{
+	file := fleet.NewAuditFile(t)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone(file.Configure)
+		root := newRawWorker(fleet.Login(t, s), 1)
+		root.Must(&wire.CreateUser{Username: "ann", Password: "password", Permissions: wire.RootPermissions()}, nil)
+		root.Must(&wire.AlterQuotas{Changes: []wire.QuotaChange{
 			{Entity: wire.QuotaEntity{{Type: "user", Name: "ann"}}, QuotaValue: wire.QuotaValue{Key: "consumer_byte_rate", Value: 10_000}},
 		}}, nil)
-		ann, began := rawWorker{dial(t, s), root.QueueRef}, time.Now()
-		ann.login("ann", "password")
+		ann, began := rawWorker{fleet.Dial(t, s), root.QueueRef}, time.Now()
+		ann.Login("ann", "password")
 		for range 20 {
 			root.put(0, strings.Repeat("x", 10_000))
-			root.must(&wire.AcknowledgeMessages{QueueRef: root.QueueRef, Acks: ann.expect(1, 1, 0, strings.Repeat("x", 20)+"#1")}, nil)
+			root.Must(&wire.AcknowledgeMessages{QueueRef: root.QueueRef, Acks: ann.expect(1, 1, 0, strings.Repeat("x", 20)+"#1")}, nil)
 		}
 		if took := time.Since(began); took < 8*time.Second {
 			t.Errorf("200 kB at 10 kB/s took %v", took)
@@ -256,44 +257,44 @@ func TestQueueAppliesAccessControl(t *testing.T) {
 		time.Sleep(5 * time.Second) // pays off the debt
 		ann.ask(1, 20*time.Second)
 		time.Sleep(time.Second)
-		root.must(&wire.UpdatePermissions{User: wire.Name("ann")}, nil)
+		root.Must(&wire.UpdatePermissions{User: wire.Name("ann")}, nil)
 		root.put(0, "secret")
-		if code := ann.read().code(); code != wire.ErrUnauthorized {
+		if code := ann.Read().Code(); code != wire.ErrUnauthorized {
 			t.Errorf("a receive that outlasted its permission: %v", code)
 		}
 		root.expect(1, 1, time.Second, "secret#1")
 
 		group := wire.KafkaGroupRef{Stream: root.Stream, Topic: root.Topic, Name: "g"}
-		initTransactor(root.raw, "creates the coordinators")
-		root.must(&wire.SetKafkaOffsets{Group: group, Offsets: []wire.KafkaOffset{{}}}, nil)
+		initTransactor(root.Raw, "creates the coordinators")
+		root.Must(&wire.SetKafkaOffsets{Group: group, Offsets: []wire.KafkaOffset{{}}}, nil)
 		root.manage(&wire.PutQueue{QueueRef: wire.QueueRef(group), Create: true}, wire.ErrQueueConflict)
 		root.manage(&wire.ResetQueue{QueueRef: root.QueueRef, QueuePosition: wire.QueuePosition{To: wire.QueueToLatest}}, 0)
 		root.manage(&wire.DeleteQueue{QueueRef: root.QueueRef}, 0)
-		f.stopAll()
-		file.want(t, []string{"secret"}, "event=access user=ann operation=READ", "event=denied user=ann operation=READ",
+		f.StopAll()
+		file.Want(t, []string{"secret"}, "event=access user=ann operation=READ", "event=denied user=ann operation=READ",
 			"operation=PutQueue resource=GROUP:q", "operation=ResetQueue details=latest", `operation=DeleteQueue details=.t"`)
 	})
 }
 
 func TestQueuesAreRestored(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, standalone)
-		f.start(2, standalone)
-		w := newRawWorker(login(t, f.running[1]), 2)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Standalone)
+		f.Start(2, fleet.Standalone)
+		w := newRawWorker(fleet.Login(t, f.Running[1]), 2)
 		w.manage(&wire.PutQueue{QueueRef: w.QueueRef, Update: true, Configs: map[string]string{wire.QueueStart: "latest"}}, 0)
 		w.put(1, "a", "b", "c", "d")
 		accepts := w.expect(1, 3, 0, "a#1", "b#1", "c#1")
-		w.must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: slices.Delete(accepts, 1, 2)}, nil)
+		w.Must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: slices.Delete(accepts, 1, 2)}, nil)
 		vault := &backup.Vault{Store: backup.Directory(vfs.OS(), t.TempDir())}
-		manifest, err := backup.Create(t.Context(), f.connect(1), vault, backup.Options{})
+		manifest, err := backup.Create(t.Context(), f.Connect(1), vault, backup.Options{})
 		for i := 0; i < 2 && err == nil; i++ { // a restore can be repeated
-			err = backup.Restore(t.Context(), f.connect(2), vault, manifest)
+			err = backup.Restore(t.Context(), f.Connect(2), vault, manifest)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.raw = login(t, f.running[2])
+		w.Raw = fleet.Login(t, f.Running[2])
 		w.expect(1, 9, 0, "b#1", "d#1")
 		if q := w.manage(&wire.GetQueues{AllTopics: true}, 0).Queues[0]; q.Owner != "iggy" || q.Configs[wire.QueueStart] != "latest" {
 			t.Errorf("restored %+v", q)
@@ -303,24 +304,24 @@ func TestQueuesAreRestored(t *testing.T) {
 
 func TestWaitingReceiveDelaysNeitherAcksNorShutdown(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, standalone)
-		w := newRawWorker(login(t, f.running[1]), 1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.Standalone)
+		w := newRawWorker(fleet.Login(t, f.Running[1]), 1)
 		w.put(0, "a")
 		ack := w.expect(1, 1, 0, "a#1")[0]
 		ack.Kind = wire.AckReturn
 
-		c, receive := f.loginFrames011(1), &wire.ReceiveMessages{QueueRef: w.QueueRef, Count: 1, WaitMillis: 30_000}
+		c, receive := f.LoginFrames011(1), &wire.ReceiveMessages{QueueRef: w.QueueRef, Count: 1, WaitMillis: 30_000}
 		began, delivered := time.Now(), 0
-		c.start(receive)
-		c.start(receive)
-		c.start(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: []wire.Acknowledgement{ack}}) // passes both
+		c.Start(receive)
+		c.Start(receive)
+		c.Start(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: []wire.Acknowledgement{ack}}) // passes both
 		for i := range 3 {
 			if i == 2 {
-				f.stop(1) // answers the request that still waits
+				f.Stop(1) // answers the request that still waits
 			}
 			var d wire.Deliveries
-			if reply := c.read(); d.Decode(reply.body) != nil || d.Refusal.Code != 0 || len(d.Failed) > 0 {
+			if reply := c.Read(); d.Decode(reply.Body) != nil || d.Refusal.Code != 0 || len(d.Failed) > 0 {
 				t.Fatalf("reply %d: %+v", i, reply)
 			}
 			delivered += len(d.Partitions)
@@ -333,11 +334,11 @@ func TestWaitingReceiveDelaysNeitherAcksNorShutdown(t *testing.T) {
 
 func TestWorkerThatDoesNotReadIsLimited(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone()
-		w := newRawWorker(login(t, s), 1)
-		deaf, polls := rawWorker{login(t, s), w.QueueRef}, &s.Memory[memory.Polls]
-		deaf.nc.(*simnet.Conn).LimitWindow(1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone()
+		w := newRawWorker(fleet.Login(t, s), 1)
+		deaf, polls := rawWorker{fleet.Login(t, s), w.QueueRef}, &s.Memory[memory.Polls]
+		deaf.Conn.(*simnet.Conn).LimitWindow(1)
 		for range 24 {
 			deaf.ask(1, 30*time.Second)
 			w.put(0, strings.Repeat("x", 1<<20))
@@ -349,17 +350,17 @@ func TestWorkerThatDoesNotReadIsLimited(t *testing.T) {
 		if used := polls.Used() >> 20; used < 8 || used > 20 {
 			t.Errorf("its replies hold %d MiB, want about 16", used)
 		}
-		_ = deaf.nc.Close()
-		eventually(t, func() bool { return polls.Used() == 0 })
+		_ = deaf.Conn.Close()
+		fleet.Eventually(t, func() bool { return polls.Used() == 0 })
 	})
 }
 
 // TestConcurrentWorkers is for the race detector.
 func TestConcurrentWorkers(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone()
-		w := newRawWorker(login(t, s), 3)
-		producer, seen := rawWorker{login(t, s), w.QueueRef}, map[string]bool{}
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone()
+		w := newRawWorker(fleet.Login(t, s), 3)
+		producer, seen := rawWorker{fleet.Login(t, s), w.QueueRef}, map[string]bool{}
 		for i := range uint32(60) {
 			w.ask(1, 30*time.Second)
 			producer.put(i%3, fmt.Sprint(i))

@@ -1,46 +1,47 @@
-package server
+package services
 
 import (
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // configureWithout changes the queue while a node is cut off from the metadata leader. It returns a worker on that node.
-func (w rawWorker) configureWithout(f *fleet, n *nodes, node int, cfg client.QueueConfig) (_ rawWorker, catchUp func()) {
+func (w rawWorker) configureWithout(f *fleet.Fleet, n *fleet.Nodes, node int, cfg client.QueueConfig) (_ rawWorker, catchUp func()) {
 	status := w.manage(&wire.GetQueues{QueueRef: w.QueueRef}, 0).Queues[0]
-	leader := n.leader()
-	admin, lagging := f.connect(leader), rawWorker{n.login(node), w.QueueRef}
-	if _, err := admin.EnsureTopic(f.t.Context(), "dead", "letters", client.TopicConfig{Partitions: 1}); err != nil {
-		f.t.Fatal(err)
+	leader := n.Leader()
+	admin, lagging := f.Connect(leader), rawWorker{n.Login(node), w.QueueRef}
+	if _, err := admin.EnsureTopic(f.T.Context(), "dead", "letters", client.TopicConfig{Partitions: 1}); err != nil {
+		f.T.Fatal(err)
 	}
-	f.settle()
-	f.cutLinks(true, node, leader)
-	if err := admin.UpdateQueue(f.t.Context(), status.Stream, status.Topic, "q", cfg); err != nil {
-		f.t.Fatal(err)
+	f.Settle()
+	f.CutLinks(true, node, leader)
+	if err := admin.UpdateQueue(f.T.Context(), status.Stream, status.Topic, "q", cfg); err != nil {
+		f.T.Fatal(err)
 	}
-	return lagging, func() { f.cutLinks(false, node, leader) }
+	return lagging, func() { f.CutLinks(false, node, leader) }
 }
 
 func TestQueuePrimaryWithStaleCatalogKeepsRejectedMessages(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, w := startQueueNodes(f)
-		node := n.follower()
+		node := n.Follower()
 		w.put(uint32(node), "skipped", "dead")
 		reject := func(w rawWorker, text string) {
 			acks := w.expect(1, 1, time.Second, text)
 			acks[0].Kind = wire.AckReject
-			w.must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: acks}, new(wire.Deliveries))
+			w.Must(&wire.AcknowledgeMessages{QueueRef: w.QueueRef, Acks: acks}, new(wire.Deliveries))
 		}
 		reject(w, "skipped#1")
-		eventually(t, func() bool { return w.progress()[node].Start == 1 })
+		fleet.Eventually(t, func() bool { return w.progress()[node].Start == 1 })
 		lagging, catchUp := w.configureWithout(f, n, node, client.QueueConfig{DeadLetterTopic: "dead/letters"})
 		reject(lagging, "dead#1")
 		catchUp()
-		eventually(t, func() bool { return len(n.s[node].Catalog().Queue("q").Configs) > 0 && w.progress()[node].Start == 2 })
+		fleet.Eventually(t, func() bool { return len(n.S[node].Catalog().Queue("q").Configs) > 0 && w.progress()[node].Start == 2 })
 		if p := w.progress()[node]; p.DeadLettered != 1 {
 			t.Fatalf("want one dead letter, got %+v", p)
 		}
@@ -49,20 +50,20 @@ func TestQueuePrimaryWithStaleCatalogKeepsRejectedMessages(t *testing.T) {
 
 func TestNewQueuePrimaryWithStaleCatalogKeepsTheOrder(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, w := startQueueNodes(f)
-		node, partition := n.follower(), uint32(n.follower()+1)%3
+		node, partition := n.Follower(), uint32(n.Follower()+1)%3
 		m := wire.Message{Payload: []byte("a"), Headers: wire.KeyHeaders([]byte("key"), false)}
 		batch, err := wire.BuildBatch(nil, []wire.Message{m, m})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.must(&wire.SendMessages{Stream: w.Stream, Topic: w.Topic, Partitioning: wire.PartitionID(partition), Batch: batch}, nil)
+		w.Must(&wire.SendMessages{Stream: w.Stream, Topic: w.Topic, Partitioning: wire.PartitionID(partition), Batch: batch}, nil)
 		lagging, catchUp := w.configureWithout(f, n, node, client.QueueConfig{Configs: map[string]string{wire.QueueOrderByKey: "true"}})
-		if err := n.group(int(partition), w.Stream, w.Topic, partition).TransferLeader(t.Context(), uint64(node)+1); err != nil {
+		if err := n.Group(int(partition), w.Stream, w.Topic, partition).TransferLeader(t.Context(), uint64(node)+1); err != nil {
 			t.Fatal(err)
 		}
-		if n.s[node].Catalog().Queue("q").Settings.OrderByKey {
+		if n.S[node].Catalog().Queue("q").Settings.OrderByKey {
 			t.Fatal("the new primary does not lag")
 		}
 		time.AfterFunc(5*time.Second, catchUp)

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"errors"
@@ -13,24 +13,26 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // createApp creates the user "app", and returns a connection of it.
-func createApp(f *fleet, permissions *wire.Permissions) *raw {
-	login(f.t, f.running[1]).must(&wire.CreateUser{Username: "app", Password: "password", Permissions: permissions}, nil)
-	app := dial(f.t, f.running[1])
-	app.login("app", "password")
+func createApp(f *fleet.Fleet, permissions *wire.Permissions) *fleet.Raw {
+	fleet.Login(f.T, f.Running[1]).Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: permissions}, nil)
+	app := fleet.Dial(f.T, f.Running[1])
+	app.Login("app", "password")
 	return app
 }
 
 func TestRegistryPermissions(t *testing.T) {
-	file := newAuditFile(t)
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	file := fleet.NewAuditFile(t)
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		createApp(f, nil)
-		root, app := f.connect(1), r.as("app", "password")
+		root, app := f.Connect(1), r.as("app", "password")
 		allow := func(operation, kind, name string) {
-			r.must(errorOf(root.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
+			r.must(fleet.ErrorOf(root.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
 				ResourceType: kind, PatternType: "LITERAL", Name: name, Principal: "User:app", Host: "*", Operation: operation, Permission: "ALLOW",
 			}}})))
 		}
@@ -68,27 +70,27 @@ func TestRegistryPermissions(t *testing.T) {
 			PUT /config {"compatibility":"NONE"} => {…}
 			PUT /mode/t {"mode":"IMPORT"} => {…}
 			POST /subjects/t/versions {STRING,"id":9} => …"id":9,…`)
-		f.stop(1)
-		file.want(t, nil, "event=login user=app protocol=HTTP", "event=denied user=app operation=WRITE resource=TOPIC:t",
+		f.Stop(1)
+		file.Want(t, nil, "event=login user=app protocol=HTTP", "event=denied user=app operation=WRITE resource=TOPIC:t",
 			"event=admin user=app operation=RegisterSchema details=t-key", "user=app operation=SetSchemaMode details=IMPORT")
-	}, file.configure)
+	}, file.Configure)
 }
 
 func TestRegistryChecksRevocationOnEachRequest(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		const served, refused = "GET /subjects => []", "GET /subjects => 401 …"
-		root, app, token := f.connect(1), createApp(f, nil), wire.RawToken{}
+		root, app, token := f.Connect(1), createApp(f, nil), wire.RawToken{}
 		for _, header := range []string{"", "Basic ?", "Bearer x", "Bearer a.b.c", "Digest x"} {
 			r.with("Authorization", header).run(refused)
 		}
-		app.must(&wire.CreatePersonalAccessToken{Name: "token"}, &token)
+		app.Must(&wire.CreatePersonalAccessToken{Name: "token"}, &token)
 		r.as("iggy", token.Token).run(refused)
-		_, jwt := f.callHTTP(1, "POST", "/personal-access-tokens/login", "", `{"token": "`+token.Token+`"}`)
+		_, jwt := f.CallHTTP(1, "POST", "/personal-access-tokens/login", "", `{"token": "`+token.Token+`"}`)
 		for _, expected := range []string{served, refused} {
 			r.as("app", token.Token).run(expected)
 			r.with("Authorization", "Bearer "+token.Token).run(expected)
 			r.with("Authorization", "Bearer "+jwt).run(expected)
-			r.must(errorOf(root.DeleteUserTokens(t.Context(), "app")))
+			r.must(fleet.ErrorOf(root.DeleteUserTokens(t.Context(), "app")))
 		}
 		r.as("app", "password").run(served)
 		r.must(root.ChangePassword(t.Context(), "app", "password", "another"))
@@ -96,37 +98,37 @@ func TestRegistryChecksRevocationOnEachRequest(t *testing.T) {
 		r.as("app", "another").run(served)
 		r.must(root.UpdateUser(t.Context(), "app", nil, new(wire.UserInactive)))
 		r.as("app", "another").run(refused)
-	}, func(c *Config) { c.HTTP.Enabled = true })
+	}, func(c *server.Config) { c.HTTP.Enabled = true })
 }
 
 func TestRegistryHasKafkasAnonymousUser(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, f *fleet.Fleet, r registryClient) {
 		anonymous := r.with("Authorization", "")
 		anonymous.run("GET /subjects => 401 …")
 		createApp(f, nil)
 		anonymous.run("GET /subjects => []\nPOST /subjects/s/versions {INT} => 40301 …")
 		r.as("app", "wrong").run("GET /subjects => 401 …")
-	}, func(c *Config) { c.Kafka.AnonymousUser = "app" })
+	}, func(c *server.Config) { c.Kafka.AnonymousUser = "app" })
 }
 
 func TestRegistryBoundsClientsWithoutALogin(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		for _, sent := range []string{
 			"", "GET / HT", "OPTIONS * HTTP/1.1\r\nHost: h\r\n\r\n", "POST /subjects/s HTTP/1.1\r\nHost: h\r\nContent-Length: 100\r\n\r\n",
 		} {
-			conn, err := f.dialer()(t.Context(), r.address)
+			conn, err := f.Dialer()(t.Context(), r.address)
 			r.must(err)
 			r.run("GET / => no response…")
-			r.must(errorOf(io.WriteString(conn, sent)))
-			r.must(conn.SetReadDeadline(time.Now().Add(f.running[1].Config.Bus.HandshakeGrace + time.Second)))
-			r.must(errors.Join(errorOf(io.ReadAll(conn)), conn.Close()))
+			r.must(fleet.ErrorOf(io.WriteString(conn, sent)))
+			r.must(conn.SetReadDeadline(time.Now().Add(f.Running[1].Config.Bus.HandshakeGrace + time.Second)))
+			r.must(errors.Join(fleet.ErrorOf(io.ReadAll(conn)), conn.Close()))
 		}
 		r.run("GET / => {}")
-	}, func(c *Config) { c.Bus.MaxConnections = 1 })
+	}, func(c *server.Config) { c.Bus.MaxConnections = 1 })
 }
 
 func TestRegistryTopicIsClosedOnEveryProtocol(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		app, stream, topic := createApp(f, wire.RootPermissions()), wire.Name("kafka"), wire.Name("_schemas")
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		before := r.call("GET /status")
@@ -140,32 +142,32 @@ func TestRegistryTopicIsClosedOnEveryProtocol(t *testing.T) {
 			&wire.CreatePartitions{Stream: stream, Topic: topic, PartitionsCount: 1},
 			&wire.DeletePartitions{Stream: stream, Topic: topic, PartitionsCount: 1}, &wire.InitTransactor{ID: "whippet-schema-registry"},
 		} {
-			app.want(q, wire.ErrUnauthorized)
+			app.Want(q, wire.ErrUnauthorized)
 		}
-		app.want(&wire.UpdateStream{Stream: stream, Name: "other"}, wire.ErrCannotChangePermissions)
-		producer := f.kafkaClient(1, kgo.SASL(plain.Auth{User: "app", Pass: "password"}.AsMechanism()))
+		app.Want(&wire.UpdateStream{Stream: stream, Name: "other"}, wire.ErrCannotChangePermissions)
+		producer := f.KafkaClient(1, kgo.SASL(plain.Auth{User: "app", Pass: "password"}.AsMechanism()))
 		defer producer.Close()
 		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "_schemas"}).FirstErr(); !errors.Is(err, kerr.TopicAuthorizationFailed) {
 			t.Errorf("Kafka: %v", err)
 		}
-		_, token := f.callHTTP(1, "POST", "/users/login", "", `{"username": "app", "password": "password"}`)
+		_, token := f.CallHTTP(1, "POST", "/users/login", "", `{"username": "app", "password": "password"}`)
 		const send = `{"partitioning": {"kind": "balanced", "value": ""}, "messages": [{"payload": "eA=="}]}`
-		if status, _ := f.callHTTP(1, "POST", "/streams/kafka/topics/_schemas/messages", token, send); status != http.StatusForbidden {
+		if status, _ := f.CallHTTP(1, "POST", "/streams/kafka/topics/_schemas/messages", token, send); status != http.StatusForbidden {
 			t.Errorf("HTTP: status %d", status)
 		}
 		r.run("GET /status => " + before)
-	}, withKafka, func(c *Config) { c.HTTP.Enabled = true })
+	}, fleet.WithKafka, func(c *server.Config) { c.HTTP.Enabled = true })
 }
 
 func TestRegistryCanRequireALogin(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, _ *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, _ *fleet.Fleet, r registryClient) {
 		r.with("Authorization", "").run("GET /subjects => 401 …")
-	}, func(c *Config) { c.Kafka.AnonymousUser, c.SchemaRegistry.AnonymousAccess = "iggy", "deny" })
+	}, func(c *server.Config) { c.Kafka.AnonymousUser, c.SchemaRegistry.AnonymousAccess = "iggy", "deny" })
 }
 
 func TestRegistryAppliesTheRequestQuota(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		addTenants(f).limit(ofTenant, quota.RequestPercentage, 0.02) // two requests per second
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
+		fleet.AddTenants(f).Limit(fleet.OfTenant, quota.RequestPercentage, 0.02) // two requests per second
 		for user, throttled := range map[string]bool{"tenant": true, "neighbour": false} {
 			began := time.Now()
 			r.as(user, user).run(strings.Repeat("GET / => {}\n", 30))

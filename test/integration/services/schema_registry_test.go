@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -13,21 +13,23 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func withRegistry(c *Config) { c.SchemaRegistry.Address = "127.0.0.1:8081" }
+func withRegistry(c *server.Config) { c.SchemaRegistry.Address = "127.0.0.1:8081" }
 
 // registryClient sends requests to one address of a fleet.
 type registryClient struct {
-	f       *fleet
+	f       *fleet.Fleet
 	address string
 	header  http.Header
 }
 
 // registryOn returns a client of the root user.
-func registryOn(f *fleet, node int) registryClient {
-	return registryClient{f, hostOf(node) + ":8081", http.Header{"Content-Type": {"application/json"}}}.as("iggy", "iggy")
+func registryOn(f *fleet.Fleet, node int) registryClient {
+	return registryClient{f, fleet.HostOf(node) + ":8081", http.Header{"Content-Type": {"application/json"}}}.as("iggy", "iggy")
 }
 
 func (r registryClient) with(header, value string) registryClient {
@@ -44,10 +46,10 @@ func (r registryClient) as(user, password string) registryClient {
 func (r registryClient) call(request string) string {
 	web := &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return r.f.dialer()(ctx, to) },
+		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return r.f.Dialer()(ctx, to) },
 	}}
 	parts := strings.SplitN(request+" ", " ", 3)
-	q, _ := http.NewRequestWithContext(r.f.t.Context(), parts[0], "http://"+r.address+parts[1], strings.NewReader(parts[2]))
+	q, _ := http.NewRequestWithContext(r.f.T.Context(), parts[0], "http://"+r.address+parts[1], strings.NewReader(parts[2]))
 	q.Header = r.header
 	response, err := web.Do(q)
 	if err != nil {
@@ -70,43 +72,43 @@ func (r registryClient) call(request string) string {
 
 // run takes lines of "REQUEST => RESULT", where … in a result matches anything. INT, LONG and STRING stand for a member with that schema.
 func (r registryClient) run(script string) {
-	r.f.t.Helper()
+	r.f.T.Helper()
 	members := strings.NewReplacer("INT", `"schema":"\"int\""`, "LONG", `"schema":"\"long\""`, "STRING", `"schema":"\"string\""`)
 	for line := range strings.Lines(strings.TrimSpace(script)) {
 		request, want, _ := strings.Cut(members.Replace(strings.TrimSpace(line)), " => ")
 		pattern := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(want), "…", ".*") + "$")
 		if got := r.call(request); !pattern.MatchString(got) {
-			r.f.t.Errorf("%.200s\n got %.1000s\nwant %s", request, got, want)
+			r.f.T.Errorf("%.200s\n got %.1000s\nwant %s", request, got, want)
 		}
 	}
 }
 
 func (r registryClient) must(err error) {
-	r.f.t.Helper()
+	r.f.T.Helper()
 	if err != nil {
-		r.f.t.Fatal(err)
+		r.f.T.Fatal(err)
 	}
 }
 
 // onRegistry runs a test on a standalone node.
-func onRegistry(t *testing.T, run func(*testing.T, *fleet, registryClient), changes ...func(*Config)) {
+func onRegistry(t *testing.T, run func(*testing.T, *fleet.Fleet, registryClient), changes ...func(*server.Config)) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, append(changes, withRegistry)...)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, append(changes, withRegistry)...)
 		run(t, f, registryOn(f, 1))
 	})
 }
 
 func TestRegistryIsOffByDefault(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		if s := f.startStandalone(); s.SchemaRegistryAddr() != nil || s.Registry != nil || s.Bound().SchemaRegistry != "" {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		if s := f.StartStandalone(); s.SchemaRegistryAddr() != nil || s.Registry != nil || s.Bound().SchemaRegistry != "" {
 			t.Errorf("the registry is at %v", s.SchemaRegistryAddr())
 		}
 	})
 }
 
 func TestRegistryReplies(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`
 			GET / => {}
 			GET /contexts => ["."]
@@ -123,8 +125,8 @@ func TestRegistryReplies(t *testing.T) {
 			POST /compatibility/subjects/s/versions/latest?verbose=true {INT} => {"is_compatible":false,"messages":["…TYPE_MISMATCH…"]}
 			POST /subjects/a%2Fb/versions {INT} => {"subject":"a/b","version":1,"id":1,…
 			POST /subjects/%2E%2E/versions {INT} => {"subject":"..","version":1,"id":1,…`)
-		f.kill(1)
-		f.start(1, withRegistry)
+		f.Kill(1)
+		f.Start(1, withRegistry)
 		r.run(`
 			GET /subjects/ => ["..","a/b","s"]
 			GET /subjects?offset=1&limit=1 => ["a/b"]
@@ -157,13 +159,13 @@ func TestRegistryReplies(t *testing.T) {
 			GET /schemas/ids/2 => 40403 …
 			POST /subjects/s/versions {STRING} => …"version":1,"id":3,…
 			GET /status => {"subjects":3,"schemas":2,"highest_id":3,"log_bytes":…,"writable":true,"warnings":[]}`)
-	}, func(c *Config) {
+	}, func(c *server.Config) {
 		c.Kafka.DefaultTopicConfigs = map[string]string{"retention.ms": "1000", "retention.bytes": "1", "cleanup.policy": "compact,delete"}
 	})
 }
 
 func TestRegistryConfigsAndModes(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, _ *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, _ *fleet.Fleet, r registryClient) {
 		r.run(`
 			GET /config => {"compatibilityLevel":"BACKWARD"}
 			PUT /config {"compatibility":"full","alias":null,"validateFields":false} => {"compatibility":"FULL"}
@@ -193,7 +195,7 @@ func TestRegistryConfigsAndModes(t *testing.T) {
 }
 
 func TestRegistryServesProtobufInBothForms(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, _ *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, _ *fleet.Fleet, r registryClient) {
 		const user = `"schemaType":"PROTOBUF","references":[{"name":"m.proto","subject":"m","version":-1}]`
 		r.run(`
 			POST /subjects/m/versions {"schemaType":"PROTOBUF","schema":"syntax='proto3'; message M {}"} => …"id":1,…
@@ -201,13 +203,13 @@ func TestRegistryServesProtobufInBothForms(t *testing.T) {
 			GET /subjects/m/versions/1/referencedby => [2]
 			DELETE /subjects/m/versions/1 => 42206 …`)
 		descriptor := r.call("GET /schemas/ids/2/schema?format=serialized")
-		r.must(errorOf(base64.StdEncoding.DecodeString(descriptor)))
+		r.must(fleet.ErrorOf(base64.StdEncoding.DecodeString(descriptor)))
 		r.run(`POST /subjects/v/versions {` + user + `,"schema":"` + descriptor + `"} => …"id":2,…"version":1}]…message U…`)
 	})
 }
 
 func TestRegistryStoresNoBadInput(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`
 			GET /associations/resources/-/t => 404 …
 			PATCH /subjects => 405 …
@@ -246,24 +248,24 @@ func TestRegistryStoresNoBadInput(t *testing.T) {
 		r.with("Content-Type", "text/plain").run(`POST /subjects/s/versions {INT} => 415 …`)
 		r.with("Sec-Fetch-Site", "cross-site").run(`POST /subjects/s/versions {INT} => 40301 …`)
 		r.run(`POST /subjects/s/versions ` + strings.Repeat("7", 4<<20) + ` => 42209 …4 MiB`)
-		if cat := f.running[1].Catalog(); cat.TopicCount() != 0 || cat.ACLs() != nil || cat.Coordinators() != nil {
+		if cat := f.Running[1].Catalog(); cat.TopicCount() != 0 || cat.ACLs() != nil || cat.Coordinators() != nil {
 			t.Errorf("%d topics, %d ACLs and %d coordinators were created", cat.TopicCount(), cat.ACLs().Len(), len(cat.Coordinators()))
 		}
 	})
 }
 
 func TestRegistryServesTheConsole(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		_, token := f.callHTTP(1, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
+		_, token := f.CallHTTP(1, "POST", "/users/login", "", `{"username": "iggy", "password": "iggy"}`)
 		r = r.with("Authorization", "Bearer "+token)
 		r.run(`POST /subjects/a%2Fb/versions {"schema":"{\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"DECODED\"]}"} => …"id":1,…`)
-		f.createTopic(1)
-		r.must(errorOf(f.connect(1).Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: []byte{0, 0, 0, 0, 1, 0}})))
-		r.address = hostOf(1) + ":3000"
+		f.CreateTopic(1)
+		r.must(fleet.ErrorOf(f.Connect(1).Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: []byte{0, 0, 0, 0, 1, 0}})))
+		r.address = fleet.HostOf(1) + ":3000"
 		r.run(`
 			GET /schema-registry/subjects => {"configured":true,"subjects":["a/b"]}
 			GET /schema-registry/subjects/-?name=a%2Fb => {"subject":"a/b",…
 			GET /schema-registry/subjects/a%2Fb => {"subject":"a/b","version":1,"versions":[1],"id":1,"type":"AVRO",…
 			GET /streams/s/topics/t/messages/search => …DECODED…`)
-	}, func(c *Config) { c.HTTP.Enabled = true })
+	}, func(c *server.Config) { c.HTTP.Enabled = true })
 }

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"encoding/json"
@@ -14,25 +14,27 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func startRegistries(f *fleet, count int) {
+func startRegistries(f *fleet.Fleet, count int) {
 	for i := 1; i <= count; i++ {
-		f.start(i, founder(i, count), withRegistry)
+		f.Start(i, fleet.Founder(i, count), withRegistry)
 	}
-	f.settle()
+	f.Settle()
 }
 
 // configureTopic changes the registry's topic as root, or creates it.
 func (r registryClient) configureTopic(configs string) {
-	r.f.t.Helper()
-	q := wire.ConfigureKafkaTopic{Name: "_schemas", Configs: parseChanges(configs)}
-	if r.f.running[1].Catalog().KafkaTopic(q.Name) == nil {
+	r.f.T.Helper()
+	q := wire.ConfigureKafkaTopic{Name: "_schemas", Configs: fleet.ParseChanges(configs)}
+	if r.f.Running[1].Catalog().KafkaTopic(q.Name) == nil {
 		q.Create, q.PartitionsCount = true, 1
 	}
-	r.must(errorOf(r.f.connect(1).ConfigureKafkaTopic(r.f.t.Context(), q)))
+	r.must(fleet.ErrorOf(r.f.Connect(1).ConfigureKafkaTopic(r.f.T.Context(), q)))
 }
 
 // registerFixed registers a schema that depends on a number, and returns its id, or 0.
@@ -44,15 +46,15 @@ func (r registryClient) registerFixed(n int) (id int, reply string) {
 }
 
 func (r registryClient) wantSkip() {
-	r.f.t.Helper()
+	r.f.T.Helper()
 	if id, reply := r.registerFixed(0); id <= 10_000 {
-		r.f.t.Errorf("got %s, want an id above 10,000", reply)
+		r.f.T.Errorf("got %s, want an id above 10,000", reply)
 	}
 }
 
 // With four nodes, one has no replica of the topic.
 func TestRegistryWritersOnAllNodesGetDistinctIDs(t *testing.T) {
-	onEitherClock(t, func(t *testing.T, f *fleet) {
+	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
 		startRegistries(f, 4)
 		ids := make([]int, 24)
 		var writers sync.WaitGroup
@@ -77,17 +79,17 @@ func TestRegistryWritersOnAllNodesGetDistinctIDs(t *testing.T) {
 
 func TestRegistryWithoutAQuorum(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		startRegistries(f, 3)
 		createApp(f, nil)
 		majority, alone := registryOn(f, 1), registryOn(f, 3)
 		majority.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-		if d := f.running[1].Catalog().KafkaTopic("_schemas").Config.Durability; d != wire.DurabilityPersisted {
+		if d := f.Running[1].Catalog().KafkaTopic("_schemas").Config.Durability; d != wire.DurabilityPersisted {
 			t.Errorf("durability %v", d)
 		}
 		time.Sleep(2 * time.Second) // virtual; an idle node must follow the topic by then, and a request would make it catch up
-		f.cutLinks(true, 3, 1, 2)
-		f.await("the cut", f.running[3].cutOff)
+		f.CutLinks(true, 3, 1, 2)
+		f.Await("the cut", f.Running[3].CutOff)
 		majority.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
 		began := time.Now()
 		alone.run(`POST /subjects/t/versions {STRING} => 50002 …not stored…quorum`)
@@ -100,8 +102,8 @@ func TestRegistryWithoutAQuorum(t *testing.T) {
 			GET /subjects/s/versions/latest => 503 …
 			GET /subjects/t/versions => 503 …`)
 		alone.as("app", "password").run(`GET /schemas/ids/1 => 503 …login…`) // the node may have missed a revocation
-		f.cutLinks(false, 3, 1, 2)
-		f.settle()
+		f.CutLinks(false, 3, 1, 2)
+		f.Settle()
 		alone.run(`POST /subjects/t/versions {STRING} => …"id":3,…`)
 	})
 }
@@ -119,15 +121,15 @@ func (r registryClient) joinAsRegistry(other *kgo.Client) {
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "v0"}},
 	}
 	for range 2 { // the first response only assigns the member's id
-		joined, err := join.RequestWith(r.f.t.Context(), other)
+		joined, err := join.RequestWith(r.f.T.Context(), other)
 		r.must(err)
 		join.MemberID = joined.MemberID
 	}
 }
 
 func TestRegistryYieldsOnlyToAWriterOfItsTopic(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		other := f.kafkaClient(1)
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
+		other := f.KafkaClient(1)
 		defer other.Close()
 		r.joinAsRegistry(other)
 		r.run(`
@@ -135,13 +137,13 @@ func TestRegistryYieldsOnlyToAWriterOfItsTopic(t *testing.T) {
 			POST /subjects/s/versions {LONG} => …"id":2,…`)
 		r.must(other.ProduceSync(t.Context(), foreignSchema("other", 3)).FirstErr())
 		r.run(`POST /subjects/t/versions {STRING} => 42205 …has members`)
-	}, withKafka)
+	}, fleet.WithKafka)
 }
 
 func TestRegistryAdoptsATopic(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.configureTopic("cleanup.policy=compact retention.ms=604800000")
-		other := f.kafkaClient(1)
+		other := f.KafkaClient(1)
 		defer other.Close()
 		mode := &kgo.Record{Topic: "_schemas", Key: []byte(`{"keytype":"MODE"}`), Value: []byte(`{"mode":"READWRITE"}`)}
 		r.must(other.ProduceSync(t.Context(), foreignSchema("s", 5), mode).FirstErr())
@@ -151,7 +153,7 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 			POST /subjects/s/versions {INT} => …"id":5,…
 			POST /subjects/s/versions {LONG} => 42205 …"schema-registry" has members
 			GET /status => …"writable":false,…is not protected…`)
-		f.await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), "take it over") })
+		f.Await("the member to expire", func() bool { return strings.Contains(r.call("GET /status"), "take it over") })
 		r.run(`
 			POST /subjects/s/versions {LONG} => 42205 …PUT /mode
 			PUT /mode {"mode":"READWRITE"} => {…}
@@ -160,21 +162,21 @@ func TestRegistryAdoptsATopic(t *testing.T) {
 			DELETE /subjects/s/versions/1 => 1
 			DELETE /subjects/s/versions/1?permanent=true => 1`)
 
-		flushed := f.disks[1].CrashClone(1) // the topic is not persisted
-		f.kill(1)
-		f.disks[1], f.option = flushed, func(int) setupOption { return func(o *setup) { o.BootID = "after a power failure" } }
-		f.start(1, withRegistry)
+		flushed := f.Disks[1].CrashClone(1) // the topic is not persisted
+		f.Kill(1)
+		f.Disks[1], f.Option = flushed, func(int) fleet.Option { return func(o *fleet.Setup) { o.BootID = "after a power failure" } }
+		f.Start(1, withRegistry)
 		r.run(`GET /subjects/s/versions?deleted=true => [2]`)
-		login(t, f.running[1]).must(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}, nil)
+		fleet.Login(t, f.Running[1]).Must(&wire.CreatePartitions{Stream: wire.ID(0), Topic: wire.ID(0), PartitionsCount: 1}, nil)
 		r.run(`POST /subjects/t/versions {LONG} => 42205 …2 partitions…`)
-	}, withKafka)
+	}, fleet.WithKafka)
 }
 
 func TestRegistryAndOpenTransactions(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
 		begin := func(id string) *kgo.Client {
-			c := f.kafkaClient(1, kgo.TransactionalID(id))
+			c := f.KafkaClient(1, kgo.TransactionalID(id))
 			t.Cleanup(c.Close)
 			r.must(c.BeginTransaction())
 			r.must(c.ProduceSync(t.Context(), foreignSchema(id, 7)).FirstErr())
@@ -188,35 +190,35 @@ func TestRegistryAndOpenTransactions(t *testing.T) {
 			POST /subjects/t/versions {STRING} => 50002 …not stored…open transaction…`)
 		r.must(other.EndTransaction(t.Context(), kgo.TryCommit))
 		r.run(`POST /subjects/t/versions {STRING} => …"id":8,…`)
-	}, withKafka)
+	}, fleet.WithKafka)
 }
 
 func TestRegistryStartsOverWithItsTopic(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-		r.must(f.connect(1).PurgeTopic(t.Context(), "kafka", "_schemas"))
+		r.must(f.Connect(1).PurgeTopic(t.Context(), "kafka", "_schemas"))
 		r.run(`GET /schemas/ids/1 => 40403 …`)
 		r.wantSkip()
 		r.wantLossUntilAnImport()
-	}, withAllProtocols)
+	}, fleet.WithAllProtocols)
 }
 
 func (r registryClient) wantLossUntilAnImport() {
-	r.f.t.Helper()
+	r.f.T.Helper()
 	r.run(`GET /status => …trimmed or purged…`)
-	r.f.expectDiagnosis(0, "schema_registry")
+	r.f.ExpectDiagnosis(0, "schema_registry")
 	r.run(`
 		PUT /mode?force=true {"mode":"IMPORT"} => {…}
 		PUT /mode {"mode":"READWRITE"} => {…}
 		POST /subjects/s/versions {LONG} => {…}
 		GET /status => …"warnings":[]}`)
-	r.f.expectDiagnosis(0)
+	r.f.ExpectDiagnosis(0)
 }
 
 func TestRegistryReplaysALogBeyondItsLimit(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.configureTopic("")
-		other, filler := f.kafkaClient(1, kgo.ProducerBatchMaxBytes(2<<20)), make([]byte, 1<<20)
+		other, filler := f.KafkaClient(1, kgo.ProducerBatchMaxBytes(2<<20)), make([]byte, 1<<20)
 		defer other.Close()
 		for range 64 {
 			r.must(other.ProduceSync(t.Context(), &kgo.Record{Topic: "_schemas", Value: filler}).FirstErr())
@@ -226,23 +228,23 @@ func TestRegistryReplaysALogBeyondItsLimit(t *testing.T) {
 			POST /subjects/s/versions {INT} => …"id":5,…
 			POST /subjects/s/versions {LONG} => 42205 …64 MiB
 			GET /status => …"44 more records have problems"]}`)
-	}, withKafka)
+	}, fleet.WithKafka)
 }
 
 func TestRegistryTopicIsTieredWithOthers(t *testing.T) {
-	withStores(t, func(t *testing.T, s *storeFixture) {
-		s.start(1, withRegistry)
-		r, root := registryOn(s.fleet, 1), s.connect(1)
-		s.must(s.createTiered(root, "t"))
+	fleet.WithStores(t, func(t *testing.T, s *fleet.StoreFixture) {
+		s.Start(1, withRegistry)
+		r, root := registryOn(s.Fleet, 1), s.Connect(1)
+		s.Must(s.CreateTiered(root, "t"))
 		r.configureTopic("cleanup.policy=compact")
 		r.run(`
 			POST /subjects/s/versions {INT} => 42205 …import…
 			GET /status => …"writable":false,…cannot be tiered…`)
-		s.must(root.DeleteTopic(t.Context(), "kafka", "_schemas"))
+		s.Must(root.DeleteTopic(t.Context(), "kafka", "_schemas"))
 		r.run(`
 			POST /subjects/s/versions {INT} => …"id":1,…
 			GET /status => …not tiered yet…`)
-		s.await("an upload", func() bool { return len(s.shared.Names("/data/")) > 0 })
+		s.Await("an upload", func() bool { return len(s.Shared.Names("/data/")) > 0 })
 		r.run(`GET /status => …"writable":true,"warnings":[]}`)
 	})
 }
@@ -250,30 +252,30 @@ func TestRegistryTopicIsTieredWithOthers(t *testing.T) {
 func TestRegistryOnAMirror(t *testing.T) {
 	t.Parallel()
 	for _, copyACLs := range []bool{false, true} {
-		inVirtualTime(t, func(t *testing.T, f *fleet) {
-			m := startMirrorTarget(f, 1)
-			f.stop(1)
-			f.start(1, withKafka, withRegistry, func(c *Config) { c.Mirror.ProfilesDir = profilesDir })
-			m.admin = f.connect(1)
-			m.startWhippetSource(withRegistry)
-			m.create(func(s *wire.MirrorSettings) { s.ACLs = copyACLs })
-			source, target := registryOn(f, sourceMachine), registryOn(f, 1)
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+			m := fleet.StartMirrorTarget(f, 1)
+			f.Stop(1)
+			f.Start(1, fleet.WithKafka, withRegistry, func(c *server.Config) { c.Mirror.ProfilesDir = fleet.ProfilesDir })
+			m.Admin = f.Connect(1)
+			m.StartWhippetSource(withRegistry)
+			m.Create(func(s *wire.MirrorSettings) { s.ACLs = copyACLs })
+			source, target := registryOn(f, fleet.SourceMachine), registryOn(f, 1)
 			target.run(`
 				POST /subjects/s/versions {INT} => 42205 …selected by mirror m…
 				GET /schemas/ids/1 => 503 …exclude the topic…`)
 			source.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-			m.awaitSynced("_schemas")
+			m.AwaitSynced("_schemas")
 			source.run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
 			target.run(`
 				GET /schemas/ids/2/schema => "long"
 				GET /schemas/ids/3 => 40403 …
 				POST /subjects/s/versions {LONG} => …"id":2,…
 				DELETE /subjects/s => 42205 …copied by mirror m…`)
-			f.cutLinks(true, 1, sourceMachine)
+			f.CutLinks(true, 1, fleet.SourceMachine)
 			source.run(`POST /subjects/t/versions {STRING} => …"id":3,…`)
 			target.run(`GET /schemas/ids/3 => 503 …`)
-			f.kill(sourceMachine)
-			m.must(errorOf(m.admin.FailOverMirror(t.Context(), "m")))
+			f.Kill(fleet.SourceMachine)
+			m.Must(fleet.ErrorOf(m.Admin.FailOverMirror(t.Context(), "m")))
 			target.run(`GET /status => …"writable":true,"warnings":[]}`)
 			target.wantSkip()
 		})
@@ -282,47 +284,47 @@ func TestRegistryOnAMirror(t *testing.T) {
 
 func TestPromotionTakesOverAnotherRegistrysTopic(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		m := startMirrorTarget(f, 1)
-		f.stop(1)
-		f.start(1, withKafka, withRegistry, func(c *Config) { c.Mirror.ProfilesDir = profilesDir })
-		m.admin = f.connect(1)
-		m.startWhippetSource()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		m := fleet.StartMirrorTarget(f, 1)
+		f.Stop(1)
+		f.Start(1, fleet.WithKafka, withRegistry, func(c *server.Config) { c.Mirror.ProfilesDir = fleet.ProfilesDir })
+		m.Admin = f.Connect(1)
+		m.StartWhippetSource()
 		q := wire.ConfigureKafkaTopic{Name: "_schemas", Create: true, PartitionsCount: 1}
-		m.must(errorOf(f.connect(sourceMachine).ConfigureKafkaTopic(t.Context(), q)))
-		other := f.kafkaClient(sourceMachine)
+		m.Must(fleet.ErrorOf(f.Connect(fleet.SourceMachine).ConfigureKafkaTopic(t.Context(), q)))
+		other := f.KafkaClient(fleet.SourceMachine)
 		defer other.Close()
-		m.must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
-		m.create()
-		m.awaitSynced("_schemas")
+		m.Must(other.ProduceSync(t.Context(), foreignSchema("s", 5)).FirstErr())
+		m.Create()
+		m.AwaitSynced("_schemas")
 		registryOn(f, 1).run(`GET /schemas/ids/5 => …int…`)
-		f.kill(sourceMachine)
-		m.must(errorOf(m.admin.FailOverMirror(t.Context(), "m")))
+		f.Kill(fleet.SourceMachine)
+		m.Must(fleet.ErrorOf(m.Admin.FailOverMirror(t.Context(), "m")))
 		registryOn(f, 1).wantSkip()
 	})
 }
 
 func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		startRegistries(f, 5)
 		registryOn(f, 1).run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-		holders := f.running[1].Catalog().KafkaTopic("_schemas").Partitions[0].Members
+		holders := f.Running[1].Catalog().KafkaTopic("_schemas").Partitions[0].Members
 		survivor, lost := int(holders[0])+1, []int{int(holders[1]) + 1, int(holders[2]) + 1}
 		r := registryOn(f, survivor)
 		r.run(`GET /subjects => ["s"]`)
-		f.stop(survivor)
+		f.Stop(survivor)
 		registryOn(f, lost[0]).run(`POST /subjects/s/versions {LONG} => …"id":2,…`)
-		f.kill(lost[0])
-		f.kill(lost[1])
-		f.start(survivor, founder(survivor, 5), withRegistry)
-		f.awaitFailureDetection()
-		r.must(errorOf(f.connect(survivor).RecoverPartition(t.Context(), "kafka", "_schemas", 0, client.RecoverOptions{Force: true})))
+		f.Kill(lost[0])
+		f.Kill(lost[1])
+		f.Start(survivor, fleet.Founder(survivor, 5), withRegistry)
+		f.AwaitFailureDetection()
+		r.must(fleet.ErrorOf(f.Connect(survivor).RecoverPartition(t.Context(), "kafka", "_schemas", 0, client.RecoverOptions{Force: true})))
 		for _, i := range lost { // for the coordinators
-			f.start(i, founder(i, 5), withRegistry)
+			f.Start(i, fleet.Founder(i, 5), withRegistry)
 		}
-		f.settle()
-		for i := range f.running {
+		f.Settle()
+		for i := range f.Running {
 			registryOn(f, i).run(`GET /subjects/s/versions => [1]`)
 		}
 		r.wantSkip()
@@ -330,14 +332,14 @@ func TestRegistrySkipsIDsAfterARecovery(t *testing.T) {
 }
 
 func TestRetentionSparesSchemasWithoutARegistry(t *testing.T) {
-	onRegistry(t, func(_ *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(_ *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-		f.stop(1)
-		f.start(1)
+		f.Stop(1)
+		f.Start(1)
 		r.configureTopic("retention.ms=1000 retention.bytes=0 segment.ms=60000")
 		time.Sleep(5 * time.Minute) // virtual; several checks of retention
-		f.stop(1)
-		f.start(1, withRegistry)
+		f.Stop(1)
+		f.Start(1, withRegistry)
 		r.run(`
 			GET /schemas/ids/1/schema => "int"
 			POST /subjects/s/versions {LONG} => …"id":2,…`)
@@ -346,8 +348,10 @@ func TestRetentionSparesSchemasWithoutARegistry(t *testing.T) {
 
 func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(_ *testing.T, f *fleet) {
-		f.option = func(int) setupOption { return func(o *setup) { o.Version = metadata.RetainedSchemas.Version() - 1 } }
+	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
+		f.Option = func(int) fleet.Option {
+			return func(o *fleet.Setup) { o.Version = metadata.RetainedSchemas.Version() - 1 }
+		}
 		startRegistries(f, 3)
 		registryOn(f, 1).configureTopic("cleanup.policy=compact,delete retention.ms=604800000")
 		registryOn(f, 1).run(`POST /subjects/t/versions {LONG} => 42205 …retention…`)
@@ -355,47 +359,47 @@ func TestRegistryRefusesRetentionThatOlderNodesEnforce(t *testing.T) {
 }
 
 func TestRegistryForgetsDeletedRecords(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`POST /subjects/s/versions {INT} => …"id":1,…`)
-		login(t, f.running[1]).must(&wire.DeleteRecords{Name: "_schemas", Before: wire.EndOffset}, nil)
+		fleet.Login(t, f.Running[1]).Must(&wire.DeleteRecords{Name: "_schemas", Before: wire.EndOffset}, nil)
 		r.run(`GET /subjects => []`)
-		f.expectDiagnosis(0, "schema_registry")
+		f.ExpectDiagnosis(0, "schema_registry")
 		r.wantSkip()
 		r.wantLossUntilAnImport()
-		login(t, f.running[1]).must(&wire.DeleteRecords{Name: "_schemas", Before: 5}, nil) // the import's markers remain
+		fleet.Login(t, f.Running[1]).Must(&wire.DeleteRecords{Name: "_schemas", Before: 5}, nil) // the import's markers remain
 		r.wantLossUntilAnImport()
-	}, withAllProtocols)
+	}, fleet.WithAllProtocols)
 }
 
 func TestRegistryTopicIsNotAutoCreated(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
-		c := f.kafkaClient(1)
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
+		c := f.KafkaClient(1)
 		defer c.Close()
 		q := kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: new("_schemas")}, {Topic: new("t")}}}
-		r.must(errorOf(q.RequestWith(t.Context(), c)))
-		if cat := f.running[1].Catalog(); cat.KafkaTopic("_schemas") != nil || cat.KafkaTopic("t") == nil {
+		r.must(fleet.ErrorOf(q.RequestWith(t.Context(), c)))
+		if cat := f.Running[1].Catalog(); cat.KafkaTopic("_schemas") != nil || cat.KafkaTopic("t") == nil {
 			t.Error("want only the topic t")
 		}
-	}, withKafka, func(c *Config) { c.Kafka.AutoCreate = true })
+	}, fleet.WithKafka, func(c *server.Config) { c.Kafka.AutoCreate = true })
 }
 
 func TestRegistryReportsItsProblems(t *testing.T) {
-	onRegistry(t, func(t *testing.T, f *fleet, r registryClient) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		r.run(`
 			PUT /mode {"mode":"IMPORT"} => {…}
 			GET /status => …"writable":false,…IMPORT…READWRITE…`)
-		f.expectDiagnosis(0, "schema_registry")
+		f.ExpectDiagnosis(0, "schema_registry")
 		r.run(`PUT /mode {"mode":"READWRITE"} => {…}`)
-		f.expectDiagnosis(0)
+		f.ExpectDiagnosis(0)
 
-		other, invalid := f.kafkaClient(1), foreignSchema("s", 5)
+		other, invalid := f.KafkaClient(1), foreignSchema("s", 5)
 		defer other.Close()
 		invalid.Value = []byte(`{"id":5,"schema":"?"}`)
 		r.must(other.ProduceSync(t.Context(), invalid).FirstErr())
 		r.run(`GET /status => …"writable":true,…(id 5) does not compile…`)
 
-		f.disks[1].SetCapacity(f.disks[1].Used())
-		defer f.disks[1].SetCapacity(0)
-		f.await("the full disk", func() bool { return strings.Contains(r.call("GET /status"), `"writable":false,"reason":"a disk`) })
-	}, withAllProtocols, withKafka)
+		f.Disks[1].SetCapacity(f.Disks[1].Used())
+		defer f.Disks[1].SetCapacity(0)
+		f.Await("the full disk", func() bool { return strings.Contains(r.call("GET /status"), `"writable":false,"reason":"a disk`) })
+	}, fleet.WithAllProtocols, fleet.WithKafka)
 }

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -72,8 +73,8 @@ func (o operator) wantBlocked(topic string, unavailable uint32, want ...string) 
 	}
 }
 
-func transactionMetrics(n *nodes) (sum admin.TransactionMetrics) {
-	for _, s := range n.s {
+func transactionMetrics(n *fleet.Nodes) (sum admin.TransactionMetrics) {
+	for _, s := range n.S {
 		m := s.Admin.TransactionMetrics()
 		sum.IDs, sum.Open, sum.PendingMarkers = sum.IDs+m.IDs, sum.Open+m.Open, sum.PendingMarkers+m.PendingMarkers
 		sum.Committed, sum.Aborted, sum.OldestAge = sum.Committed+m.Committed, sum.Aborted+m.Aborted, max(sum.OldestAge, m.OldestAge)
@@ -84,21 +85,21 @@ func transactionMetrics(n *nodes) (sum admin.TransactionMetrics) {
 
 func TestOperatorListsTransactionsInPages(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		_, k := startRawKafka(f)
-		o := operator{f.connect(1), t}
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		_, k := fleet.StartRawKafka(f)
+		o := operator{f.Connect(1), t}
 		if _, err := o.DescribeTransaction(t.Context(), "a"); !errors.Is(err, client.ErrNotFound) || o.ids(wire.ListTransactions{}) != nil {
 			t.Errorf("before the first producer: %v", err)
 		}
 		open := []string{"a/b", "..", "line\nbreak", "<script>", "007"}
 		all := slices.Clone(open)
 		for _, id := range open {
-			p := k.producer(id)
-			k.want("produce", p.produce(12, 0, 0, "x"), nil)
+			p := k.Producer(id)
+			k.Want("produce", p.Produce(12, 0, 0, "x"), nil)
 		}
 		for i := range 40 {
 			all = append(all, fmt.Sprint("idle-", i))
-			k.producer(all[len(all)-1])
+			k.Producer(all[len(all)-1])
 		}
 		slices.Sort(all)
 		for _, limit := range []uint32{0, 1, 2, 45} {
@@ -117,28 +118,28 @@ func TestOperatorListsTransactionsInPages(t *testing.T) {
 				t.Errorf("abort %q: %v", id, err)
 			}
 		}
-		k.wantCommitted("t", 0)
+		k.WantCommitted("t", 0)
 	})
 }
 
 func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
 		createTopicOn(k, "alone", 2)
-		o, ctx := operator{f.connect(0), t}, t.Context()
-		p, later := k.producer("stuck"), k.producer("later")
-		k.want("produce", p.produce(12, 0, 0, "first"), nil)
+		o, ctx := operator{f.Connect(0), t}, t.Context()
+		p, later := k.Producer("stuck"), k.Producer("later")
+		k.Want("produce", p.Produce(12, 0, 0, "first"), nil)
 		first := o.describe("stuck").Transaction
-		k.want("commit", p.commit(5), nil)
+		k.Want("commit", p.Commit(5), nil)
 		if err := o.AbortTransaction(ctx, first); !errors.Is(err, client.ErrTransactionNotOpen) {
 			t.Errorf("abort after the commit: %v", err)
 		}
-		k.want("produce", p.produce(12, 0, 0, "aborted"), nil)
-		k.want("offset", p.sendOffset(5, "g", 1), nil)
-		p.topic = "alone"
-		k.want("produce", p.produce(12, 0, 0, "aborted"), nil)
-		k.want("produce", later.produce(12, 0, 0, "second"), nil)
+		k.Want("produce", p.Produce(12, 0, 0, "aborted"), nil)
+		k.Want("offset", p.SendOffset(5, "g", 1), nil)
+		p.Topic = "alone"
+		k.Want("produce", p.Produce(12, 0, 0, "aborted"), nil)
+		k.Want("produce", later.Produce(12, 0, 0, "second"), nil)
 		if err := o.AbortTransaction(ctx, first); !errors.Is(err, client.ErrTransactionNotOpen) {
 			t.Errorf("a late abort of the previous transaction: %v", err)
 		}
@@ -165,9 +166,9 @@ func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 			}
 		}
 		o.wantBlocked("", 0, "t/0 3-5 later false")
-		k.want("commit after the abort", p.commit(5), kerr.ProducerFenced)
-		k.want("commit", later.commit(5), nil)
-		k.wantCommitted("t", 0, "first", "second")
+		k.Want("commit after the abort", p.Commit(5), kerr.ProducerFenced)
+		k.Want("commit", later.Commit(5), nil)
+		k.WantCommitted("t", 0, "first", "second")
 		if m := transactionMetrics(n); m.Aborted != 1 || m.BlockedOffsets != 0 {
 			t.Errorf("metrics: %+v", m)
 		}
@@ -176,44 +177,44 @@ func TestOperatorAbortsTheTransactionThatBlocksConsumers(t *testing.T) {
 
 func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
 		createTopicOn(k, "alone", 2)
 		createTopicOn(k, "here", 0)
-		o, ctx := operator{f.connect(0), t}, t.Context()
-		p := k.producer(idAwayFrom(k, 2))
-		for _, p.topic = range []string{"alone", "here"} {
-			k.want("produce", p.produce(12, 0, 0, "a"), nil)
+		o, ctx := operator{f.Connect(0), t}, t.Context()
+		p := k.Producer(idAwayFrom(k, 2))
+		for _, p.Topic = range []string{"alone", "here"} {
+			k.Want("produce", p.Produce(12, 0, 0, "a"), nil)
 		}
-		n.halt(2)
+		n.Halt(2)
 		time.Sleep(10 * time.Second)
-		d := o.describe(p.name)
+		d := o.describe(p.Name)
 		if len(d.Partitions) != 2 || d.Partitions[0].Blocked() != wire.UnknownOffset || d.Partitions[1].Blocked() != 1 {
 			t.Errorf("with a dead participant: %+v", d)
 		}
-		o.wantBlocked("", 2, "here/0 0-1 "+p.name+" false")
-		if err := o.AbortTransaction(ctx, d.Transaction); err != nil || o.describe(p.name).State != "PrepareAbort" {
+		o.wantBlocked("", 2, "here/0 0-1 "+p.Name+" false")
+		if err := o.AbortTransaction(ctx, d.Transaction); err != nil || o.describe(p.Name).State != "PrepareAbort" {
 			t.Errorf("abort with a dead participant: %v", err)
 		}
 		o.wantBlocked("here", 0)
-		if pending := n.s[0].Admin.TransactionMetrics().PendingMarkers + n.s[1].Admin.TransactionMetrics().PendingMarkers; pending != 2 {
+		if pending := n.S[0].Admin.TransactionMetrics().PendingMarkers + n.S[1].Admin.TransactionMetrics().PendingMarkers; pending != 2 {
 			t.Errorf("%d pending markers", pending)
 		}
 
 		// No coordinator has a quorum now. The node is asked directly, since it sends its clients away.
-		n.halt(1)
+		n.Halt(1)
 		time.Sleep(10 * time.Second)
 		asking, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
-		if list, err := n.s[0].Admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
+		if list, err := n.S[0].Admin.ListTransactions(asking, store.Client{}, &wire.ListTransactions{}); err != nil || !list.Incomplete {
 			t.Errorf("without coordinators: %+v, %v", list, err)
 		}
 		number := txn.Number(d.Number)
-		_, unreachable := n.s[0].Admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
+		_, unreachable := n.S[0].Admin.FindTransactions(asking, store.Client{}, []txn.Number{number})
 		if !unreachable[number.Coordinator()] {
 			t.Error("the coordinator counts as reachable")
 		}
-		if _, _, err := n.s[0].Admin.DescribeTransaction(asking, store.Client{}, p.name); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if _, _, err := n.S[0].Admin.DescribeTransaction(asking, store.Client{}, p.Name); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("describe without the coordinator: %v", err)
 		}
 	})
@@ -221,10 +222,10 @@ func TestOperatorIsToldWhatIsUnavailable(t *testing.T) {
 
 func TestOperatorNeedsTheCoordinatorsPermissions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		_, k := startRawKafka(f)
-		k.createTopic("hidden")
-		root, ctx := operator{f.connect(0), t}, t.Context()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		_, k := fleet.StartRawKafka(f)
+		k.CreateTopic("hidden")
+		root, ctx := operator{f.Connect(0), t}, t.Context()
 		permissions := &wire.Permissions{Streams: []wire.StreamPermissions{ // stream 0, topic 0
 			{Topics: []wire.TopicPermissions{{ReadTopic: true, SendMessages: true}}},
 		}}
@@ -232,18 +233,18 @@ func TestOperatorNeedsTheCoordinatorsPermissions(t *testing.T) {
 		if _, err := root.CreateUser(ctx, user); err != nil {
 			t.Fatal(err)
 		}
-		conn, err := client.Connect(ctx, "iggy://alice:password@"+hostOf(1)+":8090", client.WithDialer(f.dialer()))
+		conn, err := client.Connect(ctx, "iggy://alice:password@"+fleet.HostOf(1)+":8090", client.WithDialer(f.Dialer()))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		alice, asAlice := operator{conn, t}, k.another()
-		asAlice.login = "\x00alice\x00password"
-		foreign, own := k.producer("root's"), asAlice.producer("alice's")
-		k.want("produce", foreign.produce(12, 0, 0, "a"), nil)
-		k.want("produce", own.produce(12, 1, 0, "a"), nil)
-		manager := rawProducer{k, own.name, own.id, own.epoch, "hidden"}
-		k.want("produce", manager.produce(12, 0, 0, "a"), nil)
+		alice, asAlice := operator{conn, t}, k.Another()
+		asAlice.Login = "\x00alice\x00password"
+		foreign, own := k.Producer("root's"), asAlice.Producer("alice's")
+		k.Want("produce", foreign.Produce(12, 0, 0, "a"), nil)
+		k.Want("produce", own.Produce(12, 1, 0, "a"), nil)
+		manager := fleet.RawProducer{k, own.Name, own.ID, own.Epoch, "hidden"}
+		k.Want("produce", manager.Produce(12, 0, 0, "a"), nil)
 
 		if got := alice.ids(wire.ListTransactions{All: true}); !slices.Equal(got, []string{"alice's"}) {
 			t.Errorf("alice lists %q", got)

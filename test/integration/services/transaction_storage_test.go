@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"bytes"
@@ -14,13 +14,15 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // ledger is the Kafka topic "ledger", with one partition, as clients of both protocols see it through one node. The key of a message is the
 // first letter of its value.
 type ledger struct {
-	*fleet
+	*fleet.Fleet
 
 	node  int
 	iggy  *client.Client
@@ -30,51 +32,51 @@ type ledger struct {
 const ledgerTopic = "ledger"
 
 func (l *ledger) must(err error) {
-	l.t.Helper()
+	l.T.Helper()
 	if err != nil {
-		l.t.Fatal(err)
+		l.T.Fatal(err)
 	}
 }
 
 func (l *ledger) kafka(opts ...kgo.Opt) *kgo.Client {
-	c := l.kafkaClient(l.node, opts...)
-	l.t.Cleanup(c.Close)
+	c := l.KafkaClient(l.node, opts...)
+	l.T.Cleanup(c.Close)
 	return c
 }
 
 // openLedger connects to a running node.
-func openLedger(f *fleet, node int) *ledger {
-	l := &ledger{fleet: f, node: node, iggy: f.connect(node)}
+func openLedger(f *fleet.Fleet, node int) *ledger {
+	l := &ledger{Fleet: f, node: node, iggy: f.Connect(node)}
 	l.admin = kadm.NewClient(l.kafka())
 	return l
 }
 
 // create creates the topic with configs of the form name=value.
 func (l *ledger) create(configs ...string) *ledger {
-	l.t.Helper()
+	l.T.Helper()
 	set := map[string]*string{}
 	for _, c := range configs {
 		name, value, _ := strings.Cut(c, "=")
 		set[name] = &value
 	}
-	l.must(errorOf(l.admin.CreateTopic(l.t.Context(), 1, -1, set, ledgerTopic)))
+	l.must(fleet.ErrorOf(l.admin.CreateTopic(l.T.Context(), 1, -1, set, ledgerTopic)))
 	return l
 }
 
 // startLedger starts a standalone node with the topic.
-func startLedger(f *fleet, configs ...string) *ledger {
-	f.start(1, withKafka)
+func startLedger(f *fleet.Fleet, configs ...string) *ledger {
+	f.Start(1, fleet.WithKafka)
 	return openLedger(f, 1).create(configs...)
 }
 
 // offsets returns the log start, the last stable offset and the high watermark.
 func (l *ledger) offsets() (o [3]int64) {
-	l.t.Helper()
+	l.T.Helper()
 	for i, list := range []func(context.Context, ...string) (kadm.ListedOffsets, error){
 		l.admin.ListStartOffsets, l.admin.ListCommittedOffsets, l.admin.ListEndOffsets,
 	} {
-		l.await("the offsets", func() bool {
-			listed, err := list(l.t.Context(), ledgerTopic)
+		l.Await("the offsets", func() bool {
+			listed, err := list(l.T.Context(), ledgerTopic)
 			found, ok := listed.Lookup(ledgerTopic, 0)
 			o[i] = found.Offset
 			return err == nil && ok && found.Err == nil
@@ -84,14 +86,14 @@ func (l *ledger) offsets() (o [3]int64) {
 }
 
 func (l *ledger) awaitOffsets(start, stable, end int64) {
-	l.t.Helper()
+	l.T.Helper()
 	want := [3]int64{start, stable, end}
 	defer func() {
-		if l.t.Failed() {
-			l.t.Log("the offsets are", l.offsets())
+		if l.T.Failed() {
+			l.T.Log("the offsets are", l.offsets())
 		}
 	}()
-	l.await(fmt.Sprint("the offsets ", want), func() bool { return l.offsets() == want })
+	l.Await(fmt.Sprint("the offsets ", want), func() bool { return l.offsets() == want })
 }
 
 // ledgerWriter is a transactional producer.
@@ -109,46 +111,46 @@ func (l *ledger) writer(id string, opts ...kgo.Opt) *ledgerWriter {
 
 // write sends one batch, and begins a transaction if none is open.
 func (w *ledgerWriter) write(values ...string) *ledgerWriter {
-	w.t.Helper()
+	w.T.Helper()
 	if !w.open {
 		w.must(w.producer.BeginTransaction())
 		w.open = true
 	}
 	sent := kgo.AbortingFirstErrPromise(w.producer)
 	for _, v := range values {
-		w.producer.Produce(w.t.Context(), &kgo.Record{Key: []byte(v[:1]), Value: []byte(v)}, sent.Promise())
+		w.producer.Produce(w.T.Context(), &kgo.Record{Key: []byte(v[:1]), Value: []byte(v)}, sent.Promise())
 	}
-	w.must(w.producer.Flush(w.t.Context()))
+	w.must(w.producer.Flush(w.T.Context()))
 	w.must(sent.Err())
 	return w
 }
 
 // end ends the transaction, and waits for its marker.
 func (w *ledgerWriter) end(how kgo.TransactionEndTry) {
-	w.t.Helper()
+	w.T.Helper()
 	before := w.offsets()[2]
-	w.must(w.producer.EndTransaction(w.t.Context(), how))
+	w.must(w.producer.EndTransaction(w.T.Context(), how))
 	w.open = false
-	w.await("the marker", func() bool { return w.offsets()[2] > before })
+	w.Await("the marker", func() bool { return w.offsets()[2] > before })
 }
 
-func (w *ledgerWriter) commit() { w.t.Helper(); w.end(kgo.TryCommit) }
-func (w *ledgerWriter) abort()  { w.t.Helper(); w.end(kgo.TryAbort) }
+func (w *ledgerWriter) commit() { w.T.Helper(); w.end(kgo.TryCommit) }
+func (w *ledgerWriter) abort()  { w.T.Helper(); w.end(kgo.TryAbort) }
 
 // consume returns "offset:value" of the messages that a Kafka consumer gets until its position has reached an offset.
 func (l *ledger) consume(level kgo.IsolationLevel, start, end int64) string {
-	l.t.Helper()
-	c := l.kafkaClient(l.node, kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
+	l.T.Helper()
+	c := l.KafkaClient(l.node, kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{ledgerTopic: {0: kgo.NewOffset().At(start)}}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(l.t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(l.T.Context(), time.Minute)
 	defer cancel()
 	var got []string
 	for position := start; position < end; {
 		fetches := c.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
-			l.t.Fatalf("the consumer is at offset %d of %d after %v: %v", position, end, got, err)
+			l.T.Fatalf("the consumer is at offset %d of %d after %v: %v", position, end, got, err)
 		}
 		for r := range fetches.RecordsAll() {
 			if position = r.Offset + 1; !r.Attrs.IsControl() {
@@ -161,77 +163,77 @@ func (l *ledger) consume(level kgo.IsolationLevel, start, end int64) string {
 
 // poll is consume for an Iggy consumer, which commits what it reads.
 func (l *ledger) poll() string {
-	l.t.Helper()
+	l.T.Helper()
 	var got []string
 	for next := uint64(0); ; {
-		polled, err := l.iggy.Poll(l.t.Context(), client.PollRequest{Stream: "kafka", Topic: ledgerTopic, Strategy: wire.FromOffset(next)})
+		polled, err := l.iggy.Poll(l.T.Context(), client.PollRequest{Stream: "kafka", Topic: ledgerTopic, Strategy: wire.FromOffset(next)})
 		if l.must(err); polled.Count == 0 {
 			return strings.Join(got, " ")
 		}
 		for m := range polled.Messages() {
 			got, next = append(got, fmt.Sprintf("%d:%s", m.Offset, m.Payload)), m.Offset+1
 		}
-		l.must(l.iggy.StoreConsumerOffset(l.t.Context(), wire.SingleConsumer(wire.ID(1)), "kafka", ledgerTopic, 0, next-1))
+		l.must(l.iggy.StoreConsumerOffset(l.T.Context(), wire.SingleConsumer(wire.ID(1)), "kafka", ledgerTopic, 0, next-1))
 	}
 }
 
 // want checks that consumers of both protocols get the same committed messages and reach the end.
 func (l *ledger) want(messages string) {
-	l.t.Helper()
+	l.T.Helper()
 	o := l.offsets()
 	if got := l.consume(kgo.ReadCommitted(), o[0], o[1]); got != messages {
-		l.t.Fatalf("a Kafka consumer got %q, want %q", got, messages)
+		l.T.Fatalf("a Kafka consumer got %q, want %q", got, messages)
 	}
 	if got := l.poll(); got != messages {
-		l.t.Fatalf("an Iggy consumer got %q, want %q", got, messages)
+		l.T.Fatalf("an Iggy consumer got %q, want %q", got, messages)
 	}
-	lags, err := l.iggy.Lags(l.t.Context(), "kafka", ledgerTopic)
+	lags, err := l.iggy.Lags(l.T.Context(), "kafka", ledgerTopic)
 	l.must(err)
 	for _, lag := range lags {
 		if o[1] == o[2] && lag.Messages() != 0 {
-			l.t.Fatalf("an Iggy consumer that has read everything has lag: %+v", lag)
+			l.T.Fatalf("an Iggy consumer that has read everything has lag: %+v", lag)
 		}
 	}
 }
 
 // awaitStored waits until the log has only these messages, committed or not.
 func (l *ledger) awaitStored(messages string) {
-	l.t.Helper()
-	l.await("a log with "+messages, func() bool {
+	l.T.Helper()
+	l.Await("a log with "+messages, func() bool {
 		o := l.offsets()
 		return l.consume(kgo.ReadUncommitted(), o[0], o[2]) == messages
 	})
 }
 
 func (l *ledger) deleteRecords(below int64) {
-	l.t.Helper()
+	l.T.Helper()
 	var offsets kadm.Offsets
 	offsets.AddOffset(ledgerTopic, 0, below, -1)
-	deleted, err := l.admin.DeleteRecords(l.t.Context(), offsets)
+	deleted, err := l.admin.DeleteRecords(l.T.Context(), offsets)
 	l.must(err)
 	l.must(deleted.Error())
 }
 
 // backUp creates and verifies a backup, and returns its warnings too.
 func (l *ledger) backUp(v *backup.Vault) (m *backup.Manifest, warnings []string) {
-	l.t.Helper()
-	m, err := backup.Create(l.t.Context(), l.iggy, v, backup.Options{Warn: func(w string) { warnings = append(warnings, w) }})
+	l.T.Helper()
+	m, err := backup.Create(l.T.Context(), l.iggy, v, backup.Options{Warn: func(w string) { warnings = append(warnings, w) }})
 	l.must(err)
-	l.must(backup.Verify(l.t.Context(), v, m))
+	l.must(backup.Verify(l.T.Context(), v, m))
 	return m, warnings
 }
 
 // restore restores a backup into a new standalone node, twice, and restarts that.
-func (l *ledger) restore(node int, v *backup.Vault, m *backup.Manifest, changes ...func(*Config)) *ledger {
-	l.t.Helper()
-	changes = append(changes, withKafka)
-	l.start(node, changes...)
+func (l *ledger) restore(node int, v *backup.Vault, m *backup.Manifest, changes ...func(*server.Config)) *ledger {
+	l.T.Helper()
+	changes = append(changes, fleet.WithKafka)
+	l.Start(node, changes...)
 	for range 2 {
-		l.with(node, func(ctx context.Context, c *client.Client) error { return backup.Restore(ctx, c, v, m) })
+		l.With(node, func(ctx context.Context, c *client.Client) error { return backup.Restore(ctx, c, v, m) })
 	}
-	l.stop(node)
-	l.start(node, changes...)
-	return openLedger(l.fleet, node)
+	l.Stop(node)
+	l.Start(node, changes...)
+	return openLedger(l.Fleet, node)
 }
 
 func wantManifest(t *testing.T, m *backup.Manifest, format int, messages uint64) {
@@ -245,7 +247,7 @@ var compactedLedger = []string{"cleanup.policy=compact", "max.compaction.lag.ms=
 
 func TestCompactionOfTransactions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		l := startLedger(f, compactedLedger...)
 		w, slow := l.writer("w"), l.writer("slow")
 
@@ -268,8 +270,8 @@ func TestCompactionOfTransactions(t *testing.T) {
 
 		slow.abort()
 		l.awaitStored("4:b4 12:a12")
-		f.kill(1)
-		f.start(1, withKafka)
+		f.Kill(1)
+		f.Start(1, fleet.WithKafka)
 		l.awaitOffsets(0, 15, 15)
 		l.want("4:b4 12:a12")
 
@@ -284,11 +286,11 @@ func TestCompactionOfTransactions(t *testing.T) {
 
 func TestBackupOfTransactions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		key, _ := testKey('k')
-		encrypted := func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
-		f.start(1, withKafka, encrypted)
-		l, v := openLedger(f, 1).create(), ledgerVault()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		key, _ := fleet.TestKey('k')
+		encrypted := func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
+		f.Start(1, fleet.WithKafka, encrypted)
+		l, v := openLedger(f, 1).create(), fleet.LedgerVault()
 		l.must(v.Encrypt(bytes.Repeat([]byte{7}, 32)))
 		w, slow := l.writer("w", kgo.ProducerBatchCompression(kgo.NoCompression())), l.writer("slow")
 
@@ -325,10 +327,10 @@ func TestBackupOfTransactions(t *testing.T) {
 		restored.want("1:a confidential value 2:b 8:c")
 		restored.writer("w").write("d").commit()
 		restored.want("1:a confidential value 2:b 8:c 10:d")
-		m, _ = restored.backUp(ledgerVault())
+		m, _ = restored.backUp(fleet.LedgerVault())
 		wantManifest(t, m, 5, 4)
-		for node, disk := range f.disks {
-			if holds(t, disk, dataDir, "confidential") {
+		for node, disk := range f.Disks {
+			if fleet.Holds(t, disk, fleet.DataDir, "confidential") {
 				t.Errorf("n%d has stored a message unencrypted", node)
 			}
 		}
@@ -337,11 +339,11 @@ func TestBackupOfTransactions(t *testing.T) {
 
 func TestBackupOfCompactedTransactions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		key, _ := testKey('k')
-		encrypted := func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
-		f.start(1, withKafka, encrypted)
-		l, v := openLedger(f, 1).create(compactedLedger...), ledgerVault()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		key, _ := fleet.TestKey('k')
+		encrypted := func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
+		f.Start(1, fleet.WithKafka, encrypted)
+		l, v := openLedger(f, 1).create(compactedLedger...), fleet.LedgerVault()
 		w := l.writer("w")
 
 		w.write("a0").abort()
@@ -369,8 +371,8 @@ func TestBackupOfCompactedTransactions(t *testing.T) {
 // The log start may be inside a committed batch, inside an aborted one, or above the stable offset.
 func TestDeleteRecordsOfTransactions(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		l, v := startLedger(f), ledgerVault()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		l, v := startLedger(f), fleet.LedgerVault()
 		w := l.writer("w")
 		w.write("a", "b").commit()
 		w.write("x", "y", "z").abort()
@@ -408,7 +410,7 @@ func TestDeleteRecordsOfTransactions(t *testing.T) {
 
 func TestPurgeDuringATransaction(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		l := startLedger(f)
 		w, other := l.writer("w"), l.writer("other")
 		other.write("x", "y", "z").abort()
@@ -427,7 +429,7 @@ func TestPurgeDuringATransaction(t *testing.T) {
 
 func TestRetentionStopsAtAnOpenTransaction(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		l := startLedger(f, "retention.ms=300000", "segment.ms=1000")
 		w, slow := l.writer("w"), l.writer("slow")
 		w.write("a").commit()
@@ -449,17 +451,17 @@ func TestRetentionStopsAtAnOpenTransaction(t *testing.T) {
 // With one replica, two of the three nodes forward what a backup asks for.
 func TestBackupOfTransactionsInACluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
-			f.start(i, founder(i, 3), withKafka, func(c *Config) { c.Cluster.ReplicationFactor = "1" })
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) { c.Cluster.ReplicationFactor = "1" })
 		}
-		f.awaitReady()
-		l, v := openLedger(f, 1).create(), ledgerVault()
+		f.AwaitReady()
+		l, v := openLedger(f, 1).create(), fleet.LedgerVault()
 		w := l.writer("w")
 		w.write("x", "y").abort()
 		w.write("a").commit()
 		w.write("open")
-		for i, s := range f.running {
+		for i, s := range f.Running {
 			bounds, gaps, err := s.UnroutedBounds(t.Context(), "kafka", ledgerTopic)
 			if want := (wire.PartitionBounds{Stable: 5, Next: 6, Transactional: true}); err != nil || bounds != want || gaps != 3 {
 				t.Errorf("n%d reports %+v and exports %d gaps: %v", i, bounds, gaps, err)
@@ -472,15 +474,15 @@ func TestBackupOfTransactionsInACluster(t *testing.T) {
 
 func TestRestoreOfTransactionsNeedsTheClusterVersion(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(4, withKafka)
-		l, v := openLedger(f, 4).create(), ledgerVault()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(4, fleet.WithKafka)
+		l, v := openLedger(f, 4).create(), fleet.LedgerVault()
 		l.writer("w").write("a").commit()
 		m, _ := l.backUp(v)
 
-		f.start(1, founder(1, 3), withKafka) // the version does not rise while a founder is missing
-		f.start(2, founder(2, 3), withKafka)
-		to := f.connect(1)
+		f.Start(1, fleet.Founder(1, 3), fleet.WithKafka) // the version does not rise while a founder is missing
+		f.Start(2, fleet.Founder(2, 3), fleet.WithKafka)
+		to := f.Connect(1)
 		err := backup.Restore(t.Context(), to, v, m)
 		if !errors.Is(err, wire.ErrFeatureUnavailable) || !strings.Contains(err.Error(), "transactions, which need cluster version 11") {
 			t.Fatalf("restore: %v", err)
@@ -488,7 +490,7 @@ func TestRestoreOfTransactionsNeedsTheClusterVersion(t *testing.T) {
 		if streams, err := to.Streams(t.Context()); err != nil || len(streams) > 0 {
 			t.Fatalf("the refused restore has left %v: %v", streams, err)
 		}
-		f.start(3, founder(3, 3), withKafka)
+		f.Start(3, fleet.Founder(3, 3), fleet.WithKafka)
 		l.must(backup.Restore(t.Context(), to, v, m))
 		openLedger(f, 1).want("0:a")
 	})

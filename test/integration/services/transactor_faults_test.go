@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"bytes"
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -69,15 +70,15 @@ func (c *lossyConn) Read(b []byte) (int, error) {
 func TestTransactorAfterLostRequestsAndReplies(t *testing.T) {
 	for _, delivered := range []bool{false, true} {
 		t.Run(fmt.Sprint("delivered ", delivered), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) { checkLostTransaction(t, f, delivered) })
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) { checkLostTransaction(t, f, delivered) })
 		})
 	}
 }
 
-func checkLostTransaction(t *testing.T, f *fleet, delivered bool) {
-	f.startStandalone()
-	lossy := &lossyDialer{Dialer: f.dialer()}
-	r := newTxRig(t, f.connect(1, client.WithDialer(lossy), client.WithRequestTimeout(5*time.Second)), "x")
+func checkLostTransaction(t *testing.T, f *fleet.Fleet, delivered bool) {
+	f.StartStandalone()
+	lossy := &lossyDialer{Dialer: f.Dialer()}
+	r := newTxRig(t, f.Connect(1, client.WithDialer(lossy), client.WithRequestTimeout(5*time.Second)), "x")
 	r.topic("out", client.TopicConfig{})
 	lossy.fault.Store(&lossyFault{delivered: delivered})
 	r.must(r.commit("out", "doomed 1"))
@@ -120,7 +121,7 @@ func checkLostTransaction(t *testing.T, f *fleet, delivered bool) {
 
 	fourth := inDoubt("doomed 4")
 	resolves(second)
-	newTxRig(t, f.connect(1), "x")
+	newTxRig(t, f.Connect(1), "x")
 	lossy.down.Store(false)
 	r.fails(r.commit("out", "zombie"), client.ErrFenced)
 	_, err = r.tr.Resolve(r.ctx, fourth)
@@ -130,15 +131,15 @@ func checkLostTransaction(t *testing.T, f *fleet, delivered bool) {
 
 // Members join and stall, so partitions move while their messages are being processed, and every node is killed once.
 func TestTransactorsProcessExactlyOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
 		for from := 1; from <= 3; from++ {
 			for to := 1; to <= 3; to++ {
-				f.net.SlowDown(hostOf(from), hostOf(to), 5*time.Millisecond)
+				f.Net.SlowDown(fleet.HostOf(from), fleet.HostOf(to), 5*time.Millisecond)
 			}
 		}
-		all := client.WithAddresses(hostOf(1)+":8090", hostOf(2)+":8090", hostOf(3)+":8090")
-		r := newTxRig(t, f.connect(1, all), "main")
+		all := client.WithAddresses(fleet.HostOf(1)+":8090", fleet.HostOf(2)+":8090", fleet.HostOf(3)+":8090")
+		r := newTxRig(t, f.Connect(1, all), "main")
 		var want []string
 		for i := range 240 {
 			want = append(want, fmt.Sprintf("%03d", i))
@@ -153,7 +154,7 @@ func TestTransactorsProcessExactlyOnce(t *testing.T) {
 		var committed, conflicts atomic.Int64
 		var holding atomic.Bool
 		work := func(node int, stall time.Duration) {
-			w := newTxRig(t, f.connect(node, all), fmt.Sprint("worker-", node))
+			w := newTxRig(t, f.Connect(node, all), fmt.Sprint("worker-", node))
 			w.ctx = ctx
 			k := w.Consumer("s", "t", "g", client.InGroup(), client.CommitManually(), client.WithPollMessages(7))
 			workers.Go(func() {
@@ -182,22 +183,22 @@ func TestTransactorsProcessExactlyOnce(t *testing.T) {
 			})
 		}
 		work(1, 40*time.Second)
-		f.await("the stall", holding.Load)
+		f.Await("the stall", holding.Load)
 		work(2, 0)
-		f.await("a conflict", func() bool { return conflicts.Load() > 0 })
+		f.Await("a conflict", func() bool { return conflicts.Load() > 0 })
 		work(3, 0)
 		for node := 1; node <= 3; node++ {
 			for i := range 30 {
 				want = append(want, fmt.Sprint(node, "-", i))
 			}
 			r.topic("t", client.TopicConfig{Partitions: 3}, want[len(want)-30:]...)
-			f.kill(node)
+			f.Kill(node)
 			before := committed.Load()
-			f.await("progress without a node", func() bool { return committed.Load() > before })
-			f.start(node, founder(node, 3))
-			f.settle()
+			f.Await("progress without a node", func() bool { return committed.Load() > before })
+			f.Start(node, fleet.Founder(node, 3))
+			f.Settle()
 		}
-		f.await("all offsets", func() bool {
+		f.Await("all offsets", func() bool {
 			for p := range uint32(3) {
 				if o, err := r.ConsumerOffset(ctx, wire.GroupConsumer(wire.Name("g")), "s", "t", p); err != nil || o.StoredOffset != o.CurrentOffset {
 					return false
@@ -216,40 +217,40 @@ func TestTransactorsProcessExactlyOnce(t *testing.T) {
 
 // The node that runs a transaction dies between two writes, and the client does not return. The timeout releases the partitions.
 func TestAbandonedTransactionTimesOut(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		led := f.startWithTopic(client.TopicConfig{Partitions: 3})
-		r := newTxRig(t, f.connect(2), "reader")
-		runner := login(t, f.running[1])
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		led := f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		r := newTxRig(t, f.Connect(2), "reader")
+		runner := fleet.Login(t, f.Running[1])
 		q := sendTransaction(runner, initTransactor(runner, "x"), "abandoned", led[2][0], led[3][0])
-		f.net.Cut(hostOf(1), hostOf(3), true)
-		runner.write(runner.frame(q))
+		f.Net.Cut(fleet.HostOf(1), fleet.HostOf(3), true)
+		runner.Write(runner.Frame(q))
 		time.Sleep(100 * time.Millisecond)
-		f.kill(1)
+		f.Kill(1)
 		_, err := r.Send(r.ctx, "s", "t", wire.PartitionID(led[2][0]), textMessage("later"))
 		r.must(err)
 		time.Sleep(5 * time.Second)
 		r.has("t")
-		f.await("the message after the transaction", func() bool { return len(r.read("t")) > 0 })
+		f.Await("the message after the transaction", func() bool { return len(r.read("t")) > 0 })
 		r.has("t", "later")
-		wantOutcome(login(t, f.running[2]), q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
+		wantOutcome(fleet.Login(t, f.Running[2]), q, wire.OutcomeAborted, wire.ErrTransientNotAccepted)
 	})
 }
 
 // The node of the session reaches the second one only through the third. The ids select different coordinators.
 func TestTransactorOverARelayedLink(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		raw := login(t, f.running[1])
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		raw := fleet.Login(t, f.Running[1])
 		var producers []*wire.ResolveTransaction
 		for i := range 12 {
 			producers = append(producers, initTransactor(raw, fmt.Sprint("id-", i)))
 		}
-		f.cutLinks(true, 1, 2)
+		f.CutLinks(true, 1, 2)
 		time.Sleep(10 * time.Second)
-		raw = login(t, f.running[1])
+		raw = fleet.Login(t, f.Running[1])
 		for _, p := range producers {
 			wantOutcome(raw, sendTransaction(raw, p, "a", 0, 1, 2), wire.OutcomeCommitted, 0)
 		}
-		f.cutLinks(false, 1, 2)
+		f.CutLinks(false, 1, 2)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"slices"
@@ -8,17 +8,18 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestReusedEpochWithOtherContentsIsAConflict(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		raw := login(t, f.running[1])
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		raw := fleet.Login(t, f.Running[1])
 		producer := initTransactor(raw, "x")
 		next := wantOutcome(raw, sendTransaction(raw, producer, "one", 0), wire.OutcomeCommitted, 0).Next
 		for node := 1; node <= 3; node++ {
-			raw = login(t, f.running[node])
+			raw = fleet.Login(t, f.Running[node])
 			wantOutcome(raw, sendTransaction(raw, producer, "one", 0), wire.OutcomeCommitted, 0)
 			wantOutcome(raw, producer, wire.OutcomeCommitted, 0)
 			withOffset := sendTransaction(raw, producer, "one", 0)
@@ -29,7 +30,7 @@ func TestReusedEpochWithOtherContentsIsAConflict(t *testing.T) {
 				}
 			}
 		}
-		newTxRig(t, f.connect(1), "reader").has("t", "one")
+		newTxRig(t, f.Connect(1), "reader").has("t", "one")
 	})
 }
 
@@ -40,15 +41,15 @@ func offsetIn(topic string, partition uint32) []wire.TransactionOffset {
 }
 
 func TestTransactionWithADeadPartitionDoesNotBegin(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		r := newTxRig(t, f.connect(1), "reader")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		r := newTxRig(t, f.Connect(1), "reader")
 		r.topic("sole", client.TopicConfig{ReplicationFactor: 1})
-		_, sole := f.running[1].Store.Catalog().Topic(wire.Name("s"), wire.Name("sole"))
+		_, sole := f.Running[1].Store.Catalog().Topic(wire.Name("s"), wire.Name("sole"))
 		dead := int(cluster.NodeID(sole.Partitions[0].Members[0]))
-		f.kill(dead)
+		f.Kill(dead)
 		time.Sleep(8 * time.Second)
-		raw := login(t, f.running[dead%3+1])
+		raw := fleet.Login(t, f.Running[dead%3+1])
 		producer := initTransactor(raw, "x")
 		send, offset := sendTransaction(raw, producer, "lost", 0, 0), sendTransaction(raw, producer, "lost", 0)
 		send.Sends[1].Topic, offset.Offsets = wire.Name("sole"), offsetIn("sole", 0)
@@ -66,9 +67,9 @@ func TestTransactionWithADeadPartitionDoesNotBegin(t *testing.T) {
 }
 
 func TestReplacedTransactorStaysFencedAfterItsIDIsGone(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
-		zombie, successor, unnamed := newTxRig(t, f.connect(1), "x"), newTxRig(t, f.connect(2), "x"), newTxRig(t, f.connect(3), "")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
+		zombie, successor, unnamed := newTxRig(t, f.Connect(1), "x"), newTxRig(t, f.Connect(2), "x"), newTxRig(t, f.Connect(3), "")
 		successor.must(successor.commit("t", "successor"))
 		for _, id := range []string{"x", unnamed.tr.ID()} {
 			d, err := zombie.DescribeTransaction(zombie.ctx, id)

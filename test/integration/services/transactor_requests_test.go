@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"math"
@@ -10,60 +10,62 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
-func initTransactor(r *raw, id string) *wire.ResolveTransaction {
-	r.t.Helper()
+func initTransactor(r *fleet.Raw, id string) *wire.ResolveTransaction {
+	r.T.Helper()
 	var reply wire.TransactorReply
-	if r.must(&wire.InitTransactor{ID: id}, &reply); reply.Refusal.Code != 0 {
-		r.t.Fatal(&reply.Refusal)
+	if r.Must(&wire.InitTransactor{ID: id}, &reply); reply.Refusal.Code != 0 {
+		r.T.Fatal(&reply.Refusal)
 	}
 	return &wire.ResolveTransaction{ID: id, Producer: reply.Producer}
 }
 
 // sendTransaction sends a payload to partitions of s/t.
-func sendTransaction(r *raw, of *wire.ResolveTransaction, payload string, partitions ...uint32) *wire.CommitTransaction {
+func sendTransaction(r *fleet.Raw, of *wire.ResolveTransaction, payload string, partitions ...uint32) *wire.CommitTransaction {
 	q := &wire.CommitTransaction{ID: of.ID, Producer: of.Producer}
 	for _, p := range partitions {
 		q.Sends = append(q.Sends, wire.TransactionSend{
-			Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(p), Batch: batch(r.t, payload),
+			Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(p), Batch: fleet.Batch(r.T, payload),
 		})
 	}
 	return q
 }
 
-func wantOutcome(r *raw, q wire.Request, outcome wire.TransactionOutcome, code wire.ErrorCode) (result wire.TransactionResult) {
-	r.t.Helper()
-	if r.must(q, &result); result.Outcome != outcome || result.Refusal.Code != code {
-		r.t.Fatalf("%v: outcome %d with %d (%v), want %d with %d", q.Code(), result.Outcome, result.Refusal.Code, &result.Refusal, outcome, code)
+func wantOutcome(r *fleet.Raw, q wire.Request, outcome wire.TransactionOutcome, code wire.ErrorCode) (result wire.TransactionResult) {
+	r.T.Helper()
+	if r.Must(q, &result); result.Outcome != outcome || result.Refusal.Code != code {
+		r.T.Fatalf("%v: outcome %d with %d (%v), want %d with %d", q.Code(), result.Outcome, result.Refusal.Code, &result.Refusal, outcome, code)
 	}
 	return result
 }
 
 // The copies of a request name different partitions, as after a change of the partition count. At most one copy may take effect.
 func TestRacingCopiesOfATransactionAgree(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3})
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3})
 		for from := 1; from <= 3; from++ {
 			for to := 1; to <= 3; to++ {
-				f.net.SlowDown(hostOf(from), hostOf(to), 4*time.Millisecond)
+				f.Net.SlowDown(fleet.HostOf(from), fleet.HostOf(to), 4*time.Millisecond)
 			}
 		}
-		nodes := []*raw{login(t, f.running[1]), login(t, f.running[2]), login(t, f.running[3])}
+		nodes := []*fleet.Raw{fleet.Login(t, f.Running[1]), fleet.Login(t, f.Running[2]), fleet.Login(t, f.Running[3])}
 		producer, outcomes := initTransactor(nodes[0], "x"), map[wire.TransactionOutcome]int{}
 		var want []string
 		for round := range 40 {
 			payload := strings.Repeat("x", round+1)
 			for i, n := range nodes {
-				n.write(n.frame(sendTransaction(n, producer, payload, uint32(i))))
+				n.Write(n.Frame(sendTransaction(n, producer, payload, uint32(i))))
 				time.Sleep(time.Duration(round) * time.Millisecond)
 			}
 			var results []wire.TransactionResult
 			originals := 0
 			for _, n := range nodes {
 				var result wire.TransactionResult
-				body, err := n.read().payload()
+				body, err := n.Read().Payload()
 				if err != nil || result.Decode(body) != nil {
 					t.Fatalf("round %d: %v, %x", round, err, body)
 				}
@@ -85,7 +87,7 @@ func TestRacingCopiesOfATransactionAgree(t *testing.T) {
 			t.Errorf("outcomes %v, want both commits and aborts", outcomes)
 		}
 		time.Sleep(time.Second)
-		got := newTxRig(t, f.connect(1), "reader").read("t")
+		got := newTxRig(t, f.Connect(1), "reader").read("t")
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("the topic has %q, want %q", got, want)
 		}
@@ -93,16 +95,16 @@ func TestRacingCopiesOfATransactionAgree(t *testing.T) {
 }
 
 func TestTransactionIsCheckedLikeItsParts(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone(func(c *Config) { c.Bus.MaxMessage = 1 << 20 })
-		r := newTxRig(t, f.connect(1), "client")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone(func(c *server.Config) { c.Bus.MaxMessage = 1 << 20 })
+		r := newTxRig(t, f.Connect(1), "client")
 		r.topic("t", client.TopicConfig{}, "plain")
 		r.topic("compacted", client.TopicConfig{Compacted: true})
 		r.topic("packed", client.TopicConfig{ServerCompression: client.Zstd})
-		root := login(t, s)
+		root := fleet.Login(t, s)
 		producer := initTransactor(root, "x")
 		compress := func(payload string) wire.Batch {
-			b, _ := compressed.Compress(nil, batch(t, payload), compressed.Zstd)
+			b, _ := compressed.Compress(nil, fleet.Batch(t, payload), compressed.Zstd)
 			return b
 		}
 		offset := wire.TransactionOffset{Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.Name("s"), Topic: wire.Name("t")}
@@ -168,17 +170,17 @@ func TestTransactionIsCheckedLikeItsParts(t *testing.T) {
 }
 
 func TestTransactorPermissions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		s := f.startStandalone()
-		root := newTxRig(t, f.connect(1), "root's")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		s := f.StartStandalone()
+		root := newTxRig(t, f.Connect(1), "root's")
 		root.topic("t", client.TopicConfig{Partitions: 2}, "a")
-		as := func(name string, global wire.GlobalPermissions) *raw {
+		as := func(name string, global wire.GlobalPermissions) *fleet.Raw {
 			_, err := root.CreateUser(root.ctx, wire.CreateUser{
 				Username: name, Password: "password", Status: wire.UserActive, Permissions: &wire.Permissions{Global: global},
 			})
 			root.must(err)
-			r := dial(t, s)
-			r.login(name, "password")
+			r := fleet.Dial(t, s)
+			r.Login(name, "password")
 			return r
 		}
 		sender, reader := as("sender", wire.GlobalPermissions{SendMessages: true}), as("reader", wire.GlobalPermissions{PollMessages: true})
@@ -190,9 +192,9 @@ func TestTransactorPermissions(t *testing.T) {
 
 		q.Sends = nil
 		for _, foreign := range []wire.Request{q, &wire.InitTransactor{ID: q.ID}, &wire.ResolveTransaction{ID: q.ID, Producer: q.Producer}} {
-			reader.want(foreign, wire.ErrUnauthorized)
+			reader.Want(foreign, wire.ErrUnauthorized)
 		}
-		r := newTxRig(t, f.connect(1, client.WithCredentials("sender", "password")), "sender's")
+		r := newTxRig(t, f.Connect(1, client.WithCredentials("sender", "password")), "sender's")
 		r.must(r.tr.Do(r.ctx, func(tx *client.Tx) error {
 			tx.SendWith(client.FixedPartition(1), "s", "t", textMessage("b"))
 			return nil
@@ -205,9 +207,9 @@ func TestTransactorPermissions(t *testing.T) {
 
 func TestTransactorUsesUpItsEpochs(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		raw := login(t, f.startStandalone())
-		r := newTxRig(t, f.connect(1), "reader")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		raw := fleet.Login(t, f.StartStandalone())
+		r := newTxRig(t, f.Connect(1), "reader")
 		r.topic("t", client.TopicConfig{})
 		producer := initTransactor(raw, "x")
 		for producer.Producer.Epoch < math.MaxInt16-1 {
@@ -225,13 +227,13 @@ func TestTransactorUsesUpItsEpochs(t *testing.T) {
 }
 
 func TestTransactionTakesItsMemoryAtOnce(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 6})
-		raw, account := login(t, f.running[1]), &f.running[1].Memory[memory.Forwards]
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 6})
+		raw, account := fleet.Login(t, f.Running[1]), &f.Running[1].Memory[memory.Forwards]
 		account.Size = 4000
 		q := sendTransaction(raw, initTransactor(raw, "x"), strings.Repeat("x", 2000), 0, 1, 2, 3, 4, 5)
 		account.Add(3000)
-		raw.want(q, wire.ErrTransientNotAccepted)
+		raw.Want(q, wire.ErrTransientNotAccepted)
 		account.Give(3000)
 		if wantOutcome(raw, q, wire.OutcomeCommitted, 0); account.Used() != 0 {
 			t.Errorf("%d bytes are still held", account.Used())

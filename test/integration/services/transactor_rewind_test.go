@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -16,7 +17,7 @@ var errHandler = errors.New("the handler failed")
 // process copies messages to s/out until it has committed last. A failure of handle goes to onError, and the loop continues.
 func (r *txRig) process(k *client.Consumer, last string, handle func(string) error, onError func(client.Received, error)) {
 	r.Helper()
-	ctx, cancel := context.WithTimeout(r.ctx, patience)
+	ctx, cancel := context.WithTimeout(r.ctx, fleet.Patience)
 	defer cancel()
 	for m, err := range k.Messages(ctx) {
 		if r.must(err); string(m.Payload) == "filtered" {
@@ -45,9 +46,9 @@ func (r *txRig) process(k *client.Consumer, last string, handle func(string) err
 }
 
 func TestFailedFunctionRewindsItsConsumer(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		r := newTxRig(t, f.connect(1), "x")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		r := newTxRig(t, f.Connect(1), "x")
 		r.topic("in", client.TopicConfig{}, "a", "error", "panic", "d")
 		r.topic("out", client.TopicConfig{})
 		attempts := map[string]int{}
@@ -64,9 +65,9 @@ func TestFailedFunctionRewindsItsConsumer(t *testing.T) {
 }
 
 func TestRetryCountsFailedTransactions(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		r := newTxRig(t, f.connect(1), "x")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		r := newTxRig(t, f.Connect(1), "x")
 		r.topic("in", client.TopicConfig{}, "a", "bad", "filtered", "bad", "c")
 		r.topic("out", client.TopicConfig{})
 		r.topic("dead", client.TopicConfig{})
@@ -92,9 +93,9 @@ func TestRetryCountsFailedTransactions(t *testing.T) {
 }
 
 func TestSeekOutlastsAFailedTransaction(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		r := newTxRig(t, f.connect(1), "x")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		r := newTxRig(t, f.Connect(1), "x")
 		r.topic("in", client.TopicConfig{}, "a", "b", "c", "d")
 		k := r.Consumer("s", "in", "c", client.CommitManually())
 		earlier := r.take(k, "a")
@@ -110,12 +111,12 @@ func TestSeekOutlastsAFailedTransaction(t *testing.T) {
 }
 
 func TestTransactorOfADeletedUser(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		root := newTxRig(t, f.connect(1), "x")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		root := newTxRig(t, f.Connect(1), "x")
 		_, err := root.CreateUser(root.ctx, wire.CreateUser{Username: "leaver", Password: "password", Status: wire.UserActive})
 		root.must(err)
-		c := f.connect(1, client.WithCredentials("leaver", "password"))
+		c := f.Connect(1, client.WithCredentials("leaver", "password"))
 		root.must(root.DeleteUser(root.ctx, "leaver"))
 		_, err = c.Transactor(root.ctx, "unused")
 		if root.fails(err, client.ErrUnauthorized); !strings.Contains(err.Error(), "deleted") {

@@ -1,4 +1,4 @@
-package server
+package services
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -86,7 +88,7 @@ func (r *txRig) copy(k *client.Consumer, messages ...client.Received) error {
 // take returns the next messages of a consumer, whose texts must be the given ones.
 func (r *txRig) take(k *client.Consumer, want ...string) (got []client.Received) {
 	r.Helper()
-	ctx, cancel := context.WithTimeout(r.ctx, patience)
+	ctx, cancel := context.WithTimeout(r.ctx, fleet.Patience)
 	defer cancel()
 	for m, err := range k.Messages(ctx) {
 		r.must(err)
@@ -124,9 +126,9 @@ func (r *txRig) has(topic string, want ...string) {
 }
 
 func TestTransactorCommitsAllOrNothing(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startWithTopic(client.TopicConfig{Partitions: 3}, withKafka)
-		r := newTxRig(t, f.connect(1, client.WithCompression(client.Zstd)), "", client.WithTransactionKeys())
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3}, fleet.WithKafka)
+		r := newTxRig(t, f.Connect(1, client.WithCompression(client.Zstd)), "", client.WithTransactionKeys())
 		r.topic("in", client.TopicConfig{}, "a", "b")
 		r.topic("out", client.TopicConfig{Persisted: true})
 		k := r.Consumer("s", "in", "c", client.CommitManually())
@@ -143,7 +145,7 @@ func TestTransactorCommitsAllOrNothing(t *testing.T) {
 		stop := errors.New("stop")
 		r.fails(r.tr.Do(r.ctx, func(tx *client.Tx) error { fill(tx); return stop }), stop)
 		// This one fails in a partition, after others may have been written.
-		raw, beyond := login(t, f.running[2]), wire.TransactionOffset{
+		raw, beyond := fleet.Login(t, f.Running[2]), wire.TransactionOffset{
 			Consumer: wire.SingleConsumer(wire.Name("c")), Stream: wire.Name("s"), Topic: wire.Name("in"), Offset: 2,
 		}
 		q := sendTransaction(raw, initTransactor(raw, "raw"), "lost", 0, 1, 2)
@@ -161,7 +163,7 @@ func TestTransactorCommitsAllOrNothing(t *testing.T) {
 		r.take(k, "b")
 		r.take(r.Consumer("s", "in", "c"), "b")
 
-		kafka := f.kafkaClient(1, kgo.ConsumeTopics("s.t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		kafka := f.KafkaClient(1, kgo.ConsumeTopics("s.t"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer kafka.Close()
 		ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
 		defer cancel()
@@ -178,12 +180,12 @@ func TestTransactorCommitsAllOrNothing(t *testing.T) {
 }
 
 func TestTransactorIsFenced(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		old := newTxRig(t, f.connect(1), "x")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		old := newTxRig(t, f.Connect(1), "x")
 		old.topic("out", client.TopicConfig{})
 		old.must(old.commit("out", "a"))
-		successor := newTxRig(t, f.connect(1), "x")
+		successor := newTxRig(t, f.Connect(1), "x")
 		for range 2 {
 			old.fails(old.commit("out", "zombie"), client.ErrFenced)
 			old.must(successor.commit("out", "b"))
@@ -196,10 +198,10 @@ func TestTransactorIsFenced(t *testing.T) {
 		old.has("out", "c")
 
 		// A server that has lost the id cannot tell which instance was the last.
-		other := newTxRig(t, f.connect(1), "y")
-		f.wipe(1)
-		f.startStandalone()
-		fresh := newTxRig(t, f.connect(1), "y")
+		other := newTxRig(t, f.Connect(1), "y")
+		f.Wipe(1)
+		f.StartStandalone()
+		fresh := newTxRig(t, f.Connect(1), "y")
 		fresh.topic("new", client.TopicConfig{})
 		old.fails(successor.commit("new", "d"), client.ErrFenced)
 		old.fails(other.commit("new", "zombie"), client.ErrFenced)
@@ -209,9 +211,9 @@ func TestTransactorIsFenced(t *testing.T) {
 }
 
 func TestTransactorRewindsItsConsumer(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.startStandalone()
-		r, rival := newTxRig(t, f.connect(1), "x"), newTxRig(t, f.connect(1), "y")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone()
+		r, rival := newTxRig(t, f.Connect(1), "x"), newTxRig(t, f.Connect(1), "y")
 		r.topic("in", client.TopicConfig{}, "a", "b", "c", "d", "e", "f")
 		r.topic("out", client.TopicConfig{})
 		k, k2 := r.Consumer("s", "in", "c", client.CommitManually()), rival.Consumer("s", "in", "c", client.CommitManually())
@@ -269,8 +271,8 @@ func TestTransactorRewindsItsConsumer(t *testing.T) {
 
 func TestTransactorOverEveryTransport(t *testing.T) {
 	t.Parallel()
-	at := start(t, func(c *Config) {
-		allTransports(c)
+	at := fleet.Start(t, func(c *server.Config) {
+		fleet.AllTransports(c)
 		c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0"
 	}).Bound()
 	for scheme, address := range map[string]string{"iggy": at.TCP, "iggy+ws": at.WebSocket, "iggy+quic": at.QUIC, "iggy+http": at.HTTP} {
@@ -296,7 +298,7 @@ func TestTransactorOverEveryTransport(t *testing.T) {
 			r.must(r.copy(k, r.take(k, large)...))
 			r.fails(r.copy(rival, stale...), client.ErrConflict)
 			r.take(rival, "c")
-			eventually(t, func() bool { return len(r.read("out")) >= 2 })
+			fleet.Eventually(t, func() bool { return len(r.read("out")) >= 2 })
 			r.has("out", "a", large)
 			newTxRig(t, c, scheme)
 			r.fails(r.commit("out", "zombie"), client.ErrFenced)
@@ -307,7 +309,7 @@ func TestTransactorOverEveryTransport(t *testing.T) {
 // Over HTTP, a user who may only send cannot learn the number of partitions.
 func TestServerPartitionsTheTransactionOfASender(t *testing.T) {
 	t.Parallel()
-	at := start(t, func(c *Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" }).Bound()
+	at := fleet.Start(t, func(c *server.Config) { c.HTTP.Enabled, c.HTTP.Address = true, "127.0.0.1:0" }).Bound()
 	connect := func(login string) *txRig {
 		c, err := client.Connect(t.Context(), "iggy+http://"+login+"@"+at.HTTP)
 		if err != nil {
@@ -333,7 +335,7 @@ func TestServerPartitionsTheTransactionOfASender(t *testing.T) {
 	slices.SortStableFunc(keys, func(a, b string) int {
 		return int(wire.KeyPartition([]byte(a), 5)) - int(wire.KeyPartition([]byte(b), 5))
 	})
-	eventually(t, func() bool { return len(root.read("t")) >= len(keys) })
+	fleet.Eventually(t, func() bool { return len(root.read("t")) >= len(keys) })
 	root.has("t", keys...)
 	root.fails(sender.tr.Do(root.ctx, func(tx *client.Tx) error {
 		tx.SendWith(client.Murmur2Partitioner(), "s", "t", client.Message{Key: []byte("k"), Payload: []byte("v")})

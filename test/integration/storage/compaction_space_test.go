@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"crypto/rand"
@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -14,22 +15,22 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startSmall(3)
 		ctx := t.Context()
-		a.must(errorOnly(a.c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
+		a.must(fleet.ErrorOnly(a.c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
 		for i := range 24 {
 			m := client.Message{Payload: make([]byte, 128<<10), Headers: wire.KeyHeaders(fmt.Append(nil, i%12), false)}
 			_, _ = rand.Read(m.Payload)
-			a.must(errorOnly(a.c.Send(ctx, "s", "t", wire.PartitionID(0), m)))
+			a.must(fleet.ErrorOnly(a.c.Send(ctx, "s", "t", wire.PartitionID(0), m)))
 		}
-		p := a.running[1].Catalog().KafkaTopic("s.t").Partitions[0]
-		leader := int(a.running[1].Primary(p))
-		primary, followers := a.running[leader], []int{leader%3 + 1, (leader+1)%3 + 1}
-		applied := func(i int) bool { return a.running[i].Host.Group(p.Group()).Status().Applied >= primary.CommitIndex(p) }
+		p := a.Running[1].Catalog().KafkaTopic("s.t").Partitions[0]
+		leader := int(a.Running[1].Primary(p))
+		primary, followers := a.Running[leader], []int{leader%3 + 1, (leader+1)%3 + 1}
+		applied := func(i int) bool { return a.Running[i].Host.Group(p.Group()).Status().Applied >= primary.CommitIndex(p) }
 		for _, i := range followers {
-			a.await("the messages", func() bool { return applied(i) })
-			a.disks[i].SetCapacity(a.disks[i].Used() + 1<<20)
+			a.Await("the messages", func() bool { return applied(i) })
+			a.Disks[i].SetCapacity(a.Disks[i].Used() + 1<<20)
 		}
 		a.must(a.c.UpdateTopic(ctx, "s", "t", "t", wire.Options{}.Set("segment.ms", wire.StringValue("1000"))))
-		a.await("a failed pass", func() bool { return primary.CompactionStats().Failures > 0 })
+		a.Await("a failed pass", func() bool { return primary.CompactionStats().Failures > 0 })
 		if stats := primary.CompactionStats(); stats.WrittenBytes > 0 {
 			t.Fatalf("the image fits on no follower: %+v", stats)
 		}
@@ -46,9 +47,9 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 			t.Error("no health finding says that a follower lacks between 0.5 and 1 MiB")
 		}
 
-		a.disks[followers[0]].SetCapacity(0)
-		a.await("a pass", func() bool { return primary.CompactionStats().Passes > 0 })
-		a.await("the end of the finding", func() bool { return !reported() })
-		a.await("the full follower", func() bool { return applied(followers[1]) && !a.running[followers[1]].Host.SpaceLow() })
+		a.Disks[followers[0]].SetCapacity(0)
+		a.Await("a pass", func() bool { return primary.CompactionStats().Passes > 0 })
+		a.Await("the end of the finding", func() bool { return !reported() })
+		a.Await("the full follower", func() bool { return applied(followers[1]) && !a.Running[followers[1]].Host.SpaceLow() })
 	})
 }

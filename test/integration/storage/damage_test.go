@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -18,19 +20,19 @@ import (
 func TestLostMetadata(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	r.send(stream, topic, wire.PartitionID(0), "old")
-	stop(t, s)
-	metadata, kept := filepath.Join(dir, metadataPath), filepath.Join(dir, "kept")
+	s := fleet.StartIn(t, dir)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	r.Send(stream, topic, wire.PartitionID(0), "old")
+	fleet.Stop(t, s)
+	metadata, kept := filepath.Join(dir, fleet.MetadataDir), filepath.Join(dir, "kept")
 	if err := os.Rename(metadata, kept); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		s, err := tryStart(t, func(c *Config) { c.Path = dir })
+		s, err := fleet.TryStart(t, func(c *server.Config) { c.Path = dir })
 		if err == nil {
-			stop(t, s)
+			fleet.Stop(t, s)
 			t.Fatal("started")
 		}
 		if !strings.Contains(err.Error(), metadata) || !strings.Contains(err.Error(), "is missing") {
@@ -43,11 +45,11 @@ func TestLostMetadata(t *testing.T) {
 	if err := os.Rename(kept, metadata); err != nil {
 		t.Fatal(err)
 	}
-	s = startIn(t, dir)
-	if got, _ := login(t, s).poll(pollRequest(stream, topic, 0, 0, 10)); len(got) != 1 {
+	s = fleet.StartIn(t, dir)
+	if got, _ := fleet.Login(t, s).Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); len(got) != 1 {
 		t.Fatal(got)
 	}
-	stop(t, s)
+	fleet.Stop(t, s)
 }
 
 // TestDamageIsNeverServed changes one byte of a partition's log at a time, between two runs of the node: a poll gives what
@@ -55,16 +57,16 @@ func TestLostMetadata(t *testing.T) {
 func TestDamageIsNeverServed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	r := login(t, s)
-	stream, topic := r.topic(1)
+	s := fleet.StartIn(t, dir)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
 	var sent []string
 	for i := range 4 {
 		one, two := strings.Repeat(fmt.Sprint(i), 40), strings.Repeat(fmt.Sprint("x", i), 50)
-		r.send(stream, topic, wire.PartitionID(0), one, two)
+		r.Send(stream, topic, wire.PartitionID(0), one, two)
 		sent = append(sent, one, two)
 	}
-	stop(t, s)
+	fleet.Stop(t, s)
 	files, err := filepath.Glob(filepath.Join(dir, "streams/*/topics/*/partitions/*/*/*.log"))
 	if err != nil || len(files) != 1 {
 		t.Fatal(files, err)
@@ -84,19 +86,19 @@ func TestDamageIsNeverServed(t *testing.T) {
 		if err := os.WriteFile(files[0], damaged, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		s = startIn(t, dir)
-		q := login(t, s)
+		s = fleet.StartIn(t, dir)
+		q := fleet.Login(t, s)
 		var got []string
 		for len(got) < len(sent) {
-			a := q.do(pollRequest(stream, topic, 0, uint64(len(got)), 100))
-			if code := a.code(); code != 0 {
+			a := q.Do(fleet.PollRequest(stream, topic, 0, uint64(len(got)), 100))
+			if code := a.Code(); code != 0 {
 				if code != wire.ErrCannotReadMessage {
 					t.Fatalf("byte %d: %v, want code 4011", at, code)
 				}
 				refused++
 				break
 			}
-			payload, err := a.payload()
+			payload, err := a.Payload()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -115,13 +117,14 @@ func TestDamageIsNeverServed(t *testing.T) {
 			t.Fatalf("byte %d: %q, sent was %q", at, got, sent)
 		}
 		// What is behind the damaged batch is there all the same, if the partition has an end to go on from.
-		if next := len(got) + 2; len(got) < len(sent) && next < len(sent) && q.do(pollRequest(stream, topic, 0, uint64(next), 100)).code() == 0 {
-			if rest, _ := q.poll(pollRequest(stream, topic, 0, uint64(next), 100)); !slices.Equal(rest, sent[next:]) {
+		if next := len(got) + 2; len(got) < len(sent) && next < len(sent) &&
+			q.Do(fleet.PollRequest(stream, topic, 0, uint64(next), 100)).Code() == 0 {
+			if rest, _ := q.Poll(fleet.PollRequest(stream, topic, 0, uint64(next), 100)); !slices.Equal(rest, sent[next:]) {
 				t.Fatalf("byte %d: %q behind the damage, sent was %q", at, rest, sent[next:])
 			}
 			behind++
 		}
-		stop(t, s)
+		fleet.Stop(t, s)
 	}
 	if refused == 0 || behind == 0 {
 		t.Errorf("%d times damage was noticed, %d times the rest was served", refused, behind)
@@ -132,37 +135,37 @@ func TestDamageIsNeverServed(t *testing.T) {
 // everything, and the log is what it was.
 func TestClusterDamageIsMended(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		n := startNodes(machines, nil)
-		r := n.login(0)
-		stream, topic := n.topicOn(r, 1)
-		n.settled(stream, topic)
-		n.move(stream, topic, 0, 0)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		n := fleet.StartNodes(machines, nil)
+		r := n.Login(0)
+		stream, topic := n.TopicOn(r, 1)
+		n.Settled(stream, topic)
+		n.Move(stream, topic, 0, 0)
 		var sent []string
 		for i := range 50 {
 			text := fmt.Sprintf("%03d %s", i, strings.Repeat("x", 200))
-			r.send(stream, topic, wire.PartitionID(0), text)
+			r.Send(stream, topic, wire.PartitionID(0), text)
 			sent = append(sent, text)
 		}
-		eventually(t, func() bool {
-			return n.group(2, stream, topic, 0).Status().Applied == n.group(0, stream, topic, 0).Status().Applied
+		fleet.Eventually(t, func() bool {
+			return n.Group(2, stream, topic, 0).Status().Applied == n.Group(0, stream, topic, 0).Status().Applied
 		})
-		n.halt(2)
-		file := n.only(2, segmentPattern)
-		whole := n.readFile(2, file)
-		n.flipBits(2, file, int64(bytes.Index(whole, []byte(sent[25]))+10), 1)
-		n.restart(2)
-		f := n.login(2)
+		n.Halt(2)
+		file := n.Only(2, fleet.SegmentPattern)
+		whole := n.ReadFile(2, file)
+		n.FlipBits(2, file, int64(bytes.Index(whole, []byte(sent[25]))+10), 1)
+		n.Restart(2)
+		f := n.Login(2)
 		var got []string
-		eventually(t, func() bool { // the partition may still be starting, and the poll empty
-			more, _ := f.poll(pollRequest(stream, topic, 0, uint64(len(got)), 100))
+		fleet.Eventually(t, func() bool { // the partition may still be starting, and the poll empty
+			more, _ := f.Poll(fleet.PollRequest(stream, topic, 0, uint64(len(got)), 100))
 			got = append(got, more...)
 			return len(got) >= len(sent)
 		})
 		if !slices.Equal(got, sent) {
 			t.Fatalf("%d messages: %q", len(got), got)
 		}
-		if !bytes.HasPrefix(n.readFile(2, file), whole) {
+		if !bytes.HasPrefix(n.ReadFile(2, file), whole) {
 			t.Error("the log is not what it was")
 		}
 	})
@@ -174,22 +177,22 @@ func TestDamageBehindTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	for name, at := range map[string]int{"header": 8, "body": 256 + 48 + 4} {
 		t.Run(name, func(t *testing.T) {
-			f := newFleet(t)
-			r := login(t, f.startStandalone())
-			stream, topic := r.topic(1)
+			f := fleet.New(t)
+			r := fleet.Login(t, f.StartStandalone())
+			stream, topic := r.Topic(1)
 			for i := range 4 {
-				r.send(stream, topic, wire.PartitionID(0), fmt.Sprintf("message %d", i))
+				r.Send(stream, topic, wire.PartitionID(0), fmt.Sprintf("message %d", i))
 			}
-			f.kill(1)
-			file := f.only(1, segmentPattern)
-			f.flipBits(1, file, int64(bytes.Index(f.readFile(1, file), []byte("message 1"))-256-48+at), 1)
-			r = login(t, f.startStandalone())
-			if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 10)); !slices.Equal(got, []string{"message 0"}) {
+			f.Kill(1)
+			file := f.Only(1, fleet.SegmentPattern)
+			f.FlipBits(1, file, int64(bytes.Index(f.ReadFile(1, file), []byte("message 1"))-256-48+at), 1)
+			r = fleet.Login(t, f.StartStandalone())
+			if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); !slices.Equal(got, []string{"message 0"}) {
 				t.Errorf("before the damage: %q", got)
 			}
-			r.want(pollRequest(stream, topic, 0, 1, 10), wire.ErrCannotReadMessage)
-			r.send(stream, topic, wire.PartitionID(0), "message 4")
-			if got, _ := r.poll(pollRequest(stream, topic, 0, 2, 10)); !slices.Equal(got, []string{"message 2", "message 3", "message 4"}) {
+			r.Want(fleet.PollRequest(stream, topic, 0, 1, 10), wire.ErrCannotReadMessage)
+			r.Send(stream, topic, wire.PartitionID(0), "message 4")
+			if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 2, 10)); !slices.Equal(got, []string{"message 2", "message 3", "message 4"}) {
 				t.Errorf("behind the damage: %q", got)
 			}
 		})
@@ -200,52 +203,52 @@ func TestDamageBehindTheCheckpoint(t *testing.T) {
 // everything, not the rest as if there had never been more. While no primary is to be had he is told to try again.
 func TestLostFirstSegment(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		n := startNodes(machines, nil)
-		r := n.login(0)
-		stream, topic := r.topic(1, wire.Option{Key: "segment_size", Value: wire.Uint64Value(1 << 20)})
-		n.settled(stream, topic)
-		n.move(stream, topic, 0, 0)
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		n := fleet.StartNodes(machines, nil)
+		r := n.Login(0)
+		stream, topic := r.Topic(1, wire.Option{Key: "segment_size", Value: wire.Uint64Value(1 << 20)})
+		n.Settled(stream, topic)
+		n.Move(stream, topic, 0, 0)
 		var sent []string
 		for i := range 8 {
 			text := fmt.Sprintf("%d %s", i, strings.Repeat("x", 300<<10))
-			r.send(stream, topic, wire.PartitionID(0), text)
+			r.Send(stream, topic, wire.PartitionID(0), text)
 			sent = append(sent, text)
 		}
-		eventually(t, func() bool {
-			return n.group(2, stream, topic, 0).Status().Applied == n.group(0, stream, topic, 0).Status().Applied
+		fleet.Eventually(t, func() bool {
+			return n.Group(2, stream, topic, 0).Status().Applied == n.Group(0, stream, topic, 0).Status().Applied
 		})
-		n.halt(2)
-		files := n.glob(2, segmentPattern)
+		n.Halt(2)
+		files := n.Glob(2, fleet.SegmentPattern)
 		if len(files) < 2 {
 			t.Fatal(files)
 		}
-		if err := n.disks[2].Remove(files[0]); err != nil {
+		if err := n.Disks[2].Remove(files[0]); err != nil {
 			t.Fatal(err)
 		}
 		for i := range 2 {
-			if err := n.s[i].Host.StopGroup(t.Context(), n.group(i, stream, topic, 0).ID(), false); err != nil {
+			if err := n.S[i].Host.StopGroup(t.Context(), n.Group(i, stream, topic, 0).ID(), false); err != nil {
 				t.Fatal(err)
 			}
 		}
-		n.restart(2)
-		f := n.login(2)
+		n.Restart(2)
+		f := n.Login(2)
 		var code wire.ErrorCode
-		eventually(t, func() bool { // a partition that is still starting has nothing to show
-			code = f.do(pollRequest(stream, topic, 0, 0, 100)).code()
+		fleet.Eventually(t, func() bool { // a partition that is still starting has nothing to show
+			code = f.Do(fleet.PollRequest(stream, topic, 0, 0, 100)).Code()
 			return code != 0
 		})
 		if code != wire.ErrTransientNotAccepted {
 			t.Errorf("without a primary: %v", code)
 		}
 		for i := range 2 {
-			n.halt(i)
-			n.restart(i)
+			n.Halt(i)
+			n.Restart(i)
 		}
-		f = n.login(2)
+		f = n.Login(2)
 		var got []string
-		eventually(t, func() bool {
-			more, _, err := f.tryPoll(pollRequest(stream, topic, 0, uint64(len(got)), 100))
+		fleet.Eventually(t, func() bool {
+			more, _, err := f.TryPoll(fleet.PollRequest(stream, topic, 0, uint64(len(got)), 100))
 			if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) {
 				t.Fatal(err)
 			}

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/segment"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -21,20 +23,22 @@ func TestEncryption(t *testing.T) {
 	}
 	t.Parallel()
 	dir := t.TempDir()
-	a, idA := testKey('a')
-	b, idB := testKey('b')
+	a, idA := fleet.TestKey('a')
+	b, idB := fleet.TestKey('b')
 	file := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(file, []byte(b+"\n"+a+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	set := func(enabled bool, key, file string) func(*Config) {
-		return func(c *Config) { c.Path, c.Crypt.Enabled, c.Crypt.Key, c.Crypt.KeyFile = dir, enabled, key, file }
+	set := func(enabled bool, key, file string) func(*server.Config) {
+		return func(c *server.Config) {
+			c.Path, c.Crypt.Enabled, c.Crypt.Key, c.Crypt.KeyFile = dir, enabled, key, file
+		}
 	}
 	var stream, topic wire.Identifier
 	var all []string
 	for i, step := range []struct {
 		name      string
-		change    func(*Config)
+		change    func(*server.Config)
 		missing   string // id of the key without which the node does not start
 		encrypted bool
 	}{
@@ -48,7 +52,7 @@ func TestEncryption(t *testing.T) {
 		{name: "from a file", change: set(true, "", file), encrypted: true},
 		{name: "off again", change: set(false, a+" "+b, "")},
 	} {
-		s, err := tryStart(t, step.change)
+		s, err := fleet.TryStart(t, step.change)
 		if step.missing != "" {
 			if err == nil || !strings.Contains(err.Error(), "key "+step.missing+" is missing") || !strings.Contains(err.Error(), ".log") {
 				t.Fatalf("%s: the start ended with %v", step.name, err)
@@ -58,30 +62,30 @@ func TestEncryption(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", step.name, err)
 		}
-		r := login(t, s)
+		r := fleet.Login(t, s)
 		if i == 0 {
-			stream, topic = r.topic(1)
+			stream, topic = r.Topic(1)
 		}
 		marker := "marker of " + step.name
-		r.send(stream, topic, wire.PartitionID(0), marker, "and "+marker)
+		r.Send(stream, topic, wire.PartitionID(0), marker, "and "+marker)
 		all = append(all, marker, "and "+marker)
 		for range 2 { // from memory, then from the files
-			if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 100)); !slices.Equal(got, all) {
+			if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 100)); !slices.Equal(got, all) {
 				t.Errorf("%s: got %q", step.name, got)
 			}
-			if got, _ := r.poll(pollRequest(stream, topic, 0, uint64(len(all)-1), 100)); !slices.Equal(got, all[len(all)-1:]) {
+			if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, uint64(len(all)-1), 100)); !slices.Equal(got, all[len(all)-1:]) {
 				t.Errorf("%s: the last one is %q", step.name, got)
 			}
-			stop(t, s)
-			if holds(t, vfs.OS(), dir, marker) == step.encrypted {
+			fleet.Stop(t, s)
+			if fleet.Holds(t, vfs.OS(), dir, marker) == step.encrypted {
 				t.Errorf("%s: the message is in the files: %v", step.name, !step.encrypted)
 			}
-			if s, err = tryStart(t, step.change); err != nil {
+			if s, err = fleet.TryStart(t, step.change); err != nil {
 				t.Fatal(err)
 			}
-			r = login(t, s)
+			r = fleet.Login(t, s)
 		}
-		stop(t, s)
+		fleet.Stop(t, s)
 	}
 }
 
@@ -89,19 +93,19 @@ func TestEncryption(t *testing.T) {
 func TestKeyThatNothingNeeds(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	a, _ := testKey('a')
-	s := start(t, func(c *Config) { c.Path, c.Crypt.Enabled, c.Crypt.Key = dir, true, a })
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	r.send(stream, topic, wire.PartitionID(0), "x")
-	r.must(&wire.DeleteStream{Stream: stream}, nil)
-	eventually(t, func() bool {
+	a, _ := fleet.TestKey('a')
+	s := fleet.Start(t, func(c *server.Config) { c.Path, c.Crypt.Enabled, c.Crypt.Key = dir, true, a })
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	r.Send(stream, topic, wire.PartitionID(0), "x")
+	r.Must(&wire.DeleteStream{Stream: stream}, nil)
+	fleet.Eventually(t, func() bool {
 		left, _ := os.ReadDir(filepath.Join(dir, "streams"))
 		return len(left) == 0
 	})
-	stop(t, s)
+	fleet.Stop(t, s)
 	for range 2 {
-		stop(t, startIn(t, dir))
+		fleet.Stop(t, fleet.StartIn(t, dir))
 	}
 }
 
@@ -109,34 +113,34 @@ func TestKeyThatNothingNeeds(t *testing.T) {
 // to decrypt it, is mended like any other.
 func TestEncryptionInACluster(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		a, _ := testKey('a')
-		n := startNodes(f, func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, a })
-		r := n.login(0)
-		stream, topic := n.topicOn(r, 1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		a, _ := fleet.TestKey('a')
+		n := fleet.StartNodes(f, func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, a })
+		r := n.Login(0)
+		stream, topic := n.TopicOn(r, 1)
 		const marker = "a marker of plain text"
 		var want []string
-		send := func(r *raw) {
-			r.replay(stream, topic, wire.PartitionID(0), marker, "second")
+		send := func(r *fleet.Raw) {
+			r.Replay(stream, topic, wire.PartitionID(0), marker, "second")
 			want = append(want, marker, "second")
 		}
 		for range 3 {
 			send(r)
 		}
-		old := n.settled(stream, topic)[0]
-		n.halt(old)
-		led := n.settled(stream, topic)[0]
-		r = n.login(led)
+		old := n.Settled(stream, topic)[0]
+		n.Halt(old)
+		led := n.Settled(stream, topic)[0]
+		r = n.Login(led)
 		send(r)
-		n.restart(old)
-		n.settled(stream, topic)
-		file := func(node int) string { return n.group(node, stream, topic, 0).Log().Segments()[0].File }
-		whole := f.readFile(led, file(led))
-		eventually(t, func() bool {
-			return n.group(old, stream, topic, 0).Log().LastIndex() == n.group(led, stream, topic, 0).Log().LastIndex()
+		n.Restart(old)
+		n.Settled(stream, topic)
+		file := func(node int) string { return n.Group(node, stream, topic, 0).Log().Segments()[0].File }
+		whole := f.ReadFile(led, file(led))
+		fleet.Eventually(t, func() bool {
+			return n.Group(old, stream, topic, 0).Log().LastIndex() == n.Group(led, stream, topic, 0).Log().LastIndex()
 		})
 		var at int64
-		err := segment.Dump(f.disks[old], filepath.Dir(filepath.Dir(file(old))), func(i segment.DumpItem) error {
+		err := segment.Dump(f.Disks[old], filepath.Dir(filepath.Dir(file(old))), func(i segment.DumpItem) error {
 			if r, ok := i.(*segment.DumpRecord); ok && r.DumpData != nil && r.Key != "" && at == 0 {
 				at = r.Position
 			}
@@ -147,20 +151,20 @@ func TestEncryptionInACluster(t *testing.T) {
 		}
 		damaged := file(old)
 		for what, offset := range map[string]int64{"key": 112, "nonce": 120, "tag": 136, "checksum": 152, "body": 300} {
-			n.halt(old)
-			f.flipBits(old, damaged, at+offset, 4)
-			n.restart(old)
-			n.settled(stream, topic)
-			r := n.login(old)
-			if got, _ := r.poll(pollRequest(stream, topic, 0, 0, 100)); !slices.Equal(got, want) {
+			n.Halt(old)
+			f.FlipBits(old, damaged, at+offset, 4)
+			n.Restart(old)
+			n.Settled(stream, topic)
+			r := n.Login(old)
+			if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 100)); !slices.Equal(got, want) {
 				t.Errorf("%s damaged: got %q", what, got)
 			}
-			if !bytes.HasPrefix(f.readFile(old, damaged), whole) {
+			if !bytes.HasPrefix(f.ReadFile(old, damaged), whole) {
 				t.Errorf("%s damaged: the file is not what it was", what)
 			}
 		}
-		for i, disk := range f.disks {
-			if holds(t, disk.KillClone(), dataDir, marker) {
+		for i, disk := range f.Disks {
+			if fleet.Holds(t, disk.KillClone(), fleet.DataDir, marker) {
 				t.Errorf("node %d has plain text in its files", i)
 			}
 		}

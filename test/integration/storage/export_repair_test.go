@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"slices"
@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -15,14 +17,14 @@ import (
 func TestExportAfterARepairHasWholeBatches(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := startIn(t, dir)
-	r := login(t, s)
-	stream, topic := r.topic(1)
-	sent := r.send(stream, topic, wire.PartitionID(0), slices.Repeat([]string{strings.Repeat("x", 10_000)}, 30)...)
-	stop(t, s)
+	s := fleet.StartIn(t, dir)
+	r := fleet.Login(t, s)
+	stream, topic := r.Topic(1)
+	sent := r.Send(stream, topic, wire.PartitionID(0), slices.Repeat([]string{strings.Repeat("x", 10_000)}, 30)...)
+	fleet.Stop(t, s)
 
 	var unreadable atomic.Bool
-	s = start(t, func(c *Config) { c.Path = dir }, withFS(vfs.NewFaulty(modestDisk{vfs.OS()}, func(op vfs.Op) error {
+	s = fleet.Start(t, func(c *server.Config) { c.Path = dir }, fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
 		switch {
 		case !strings.Contains(op.Name, "partitions") || !strings.HasSuffix(op.Name, ".log"):
 		case op.Kind == vfs.OpOpen: // by the repair
@@ -32,18 +34,18 @@ func TestExportAfterARepairHasWholeBatches(t *testing.T) {
 		}
 		return nil
 	})))
-	r = login(t, s)
-	eventually(t, func() bool {
-		got, _, _ := r.tryPoll(pollRequest(stream, topic, 0, 0, 30))
+	r = fleet.Login(t, s)
+	fleet.Eventually(t, func() bool {
+		got, _, _ := r.TryPoll(fleet.PollRequest(stream, topic, 0, 0, 30))
 		return len(got) == 30
 	})
 	for _, repair := range []bool{true, false} { // the second time with the outline that a poll of a slice leaves
 		unreadable.Store(repair)
 		var out wire.PolledMessages
-		r.must(&wire.ExportMessages{StreamID: sent.StreamID, TopicID: sent.TopicID, MaxBytes: 50_000}, &out)
+		r.Must(&wire.ExportMessages{StreamID: sent.StreamID, TopicID: sent.TopicID, MaxBytes: 50_000}, &out)
 		if out.Count != 30 || unreadable.Load() {
 			t.Errorf("with a repair: %t; %d of the batch's 30 messages, still unreadable: %t", repair, out.Count, unreadable.Load())
 		}
-		r.poll(pollRequest(stream, topic, 0, 1, 1))
+		r.Poll(fleet.PollRequest(stream, topic, 0, 1, 1))
 	}
 }

@@ -1,8 +1,9 @@
-package server
+package storage
 
 import (
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -10,23 +11,23 @@ import (
 // lose their power now.
 func TestFlush(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n := startNodes(f, nil)
-		r := n.login(0)
-		stream, topic := n.topicOn(r, 1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n := fleet.StartNodes(f, nil)
+		r := n.Login(0)
+		stream, topic := n.TopicOn(r, 1)
 		const batches = 5
 		var sent uint32
-		for node := range n.s {
-			r := n.login(node)
+		for node := range n.S {
+			r := n.Login(node)
 			for range batches {
-				r.send(stream, topic, wire.PartitionID(0), "a", "b")
+				r.Send(stream, topic, wire.PartitionID(0), "a", "b")
 				sent += 2
 			}
-			r.must(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic, Fsync: node > 0}, nil)
+			r.Must(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic, Fsync: node > 0}, nil)
 			for seed := range uint64(10) {
 				have := 0
-				for _, disk := range f.disks {
-					if stored(t, disk.CrashClone(seed), dataDir) == sent {
+				for _, disk := range f.Disks {
+					if fleet.Stored(t, disk.CrashClone(seed), fleet.DataDir) == sent {
 						have++
 					}
 				}
@@ -37,25 +38,25 @@ func TestFlush(t *testing.T) {
 		}
 
 		// Refusals.
-		r.want(&wire.FlushUnsavedBuffer{Stream: wire.ID(9), Topic: topic}, wire.ErrStreamIdNotFound)
-		r.want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: wire.ID(9)}, wire.ErrTopicIdNotFound)
-		r.want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic, PartitionID: 9}, wire.ErrPartitionNotFound)
-		r.must(&wire.CreateUser{Username: "reader", Password: "secret",
+		r.Want(&wire.FlushUnsavedBuffer{Stream: wire.ID(9), Topic: topic}, wire.ErrStreamIdNotFound)
+		r.Want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: wire.ID(9)}, wire.ErrTopicIdNotFound)
+		r.Want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic, PartitionID: 9}, wire.ErrPartitionNotFound)
+		r.Must(&wire.CreateUser{Username: "reader", Password: "secret",
 			Permissions: &wire.Permissions{Global: wire.GlobalPermissions{PollMessages: true}}}, nil)
-		reader, code := signIn(t, n.s[1], loginBody("reader", "secret"))
+		reader, code := fleet.SignIn(t, n.S[1], fleet.LoginBody("reader", "secret"))
 		if code != 0 {
 			t.Fatal(code)
 		}
-		reader.want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic}, wire.ErrUnauthorized)
+		reader.Want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic}, wire.ErrUnauthorized)
 
 		// No quorum.
-		led := n.settled(stream, topic)[0]
-		r = n.login(led)
-		for i := range n.s {
+		led := n.Settled(stream, topic)[0]
+		r = n.Login(led)
+		for i := range n.S {
 			if i != led {
-				n.halt(i)
+				n.Halt(i)
 			}
 		}
-		r.want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic}, wire.ErrTransientNotAccepted)
+		r.Want(&wire.FlushUnsavedBuffer{Stream: stream, Topic: topic}, wire.ErrTransientNotAccepted)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"errors"
@@ -9,14 +9,15 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // One node of three is full, and the others are asked for more than its emergency space.
 func TestCatalogLeavesSpaceOnAFullMinority(t *testing.T) {
-	streams := func(a *archive, name string) error { return errorOf(a.c.CreateStream(a.t.Context(), name)) }
+	streams := func(a *archive, name string) error { return fleet.ErrorOf(a.c.CreateStream(a.T.Context(), name)) }
 	groups := func(a *archive, name string) error {
-		return errorOf(a.c.CreateConsumerGroup(a.t.Context(), metadata.KafkaStream, "archive", name))
+		return fleet.ErrorOf(a.c.CreateConsumerGroup(a.T.Context(), metadata.KafkaStream, "archive", name))
 	}
 	grants := func(a *archive, name string) error { return a.addACL(name, "ALLOW") }
 	for name, tt := range map[string]struct {
@@ -39,7 +40,7 @@ func TestCatalogLeavesSpaceOnAFullMinority(t *testing.T) {
 					a.must(a.c.StoreConsumerOffset(ctx, consumer, metadata.KafkaStream, "archive", 0, 0))
 				}
 				if time.Sleep(time.Second); tt.down { // the others have its report
-					a.kill(3)
+					a.Kill(3)
 					time.Sleep(10 * time.Second)
 				}
 				created, err := -1, error(nil)
@@ -47,7 +48,7 @@ func TestCatalogLeavesSpaceOnAFullMinority(t *testing.T) {
 					err = tt.create(a, fmt.Sprintf("n%0240d", created+1))
 					time.Sleep(10 * time.Millisecond)
 				}
-				if free, _, _ := a.disks[3].Free(""); !errors.Is(err, wire.ErrCannotWriteToFile) || (created == 0) != (tt.commits > 0) {
+				if free, _, _ := a.Disks[3].Free(""); !errors.Is(err, wire.ErrCannotWriteToFile) || (created == 0) != (tt.commits > 0) {
 					t.Errorf("after %d creations, %d bytes are free: %v", created, free, err)
 				}
 				if err := groups(a, "old"); !errors.Is(err, client.ErrAlreadyExists) {
@@ -55,21 +56,21 @@ func TestCatalogLeavesSpaceOnAFullMinority(t *testing.T) {
 				}
 
 				if !tt.down {
-					a.kill(3)
+					a.Kill(3)
 				}
-				a.start(3, founder(3, 3))
-				a.c = a.connect(3)
+				a.Start(3, fleet.Founder(3, 3))
+				a.c = a.Connect(3)
 				a.must(a.addACL("intruder", "DENY"))
 				a.must(a.c.PurgeTopic(ctx, metadata.KafkaStream, "archive"))
 				a.awaitSpace()
-				a.await("a creation", func() bool { return tt.create(a, strings.Repeat("x", 241)) == nil })
+				a.Await("a creation", func() bool { return tt.create(a, strings.Repeat("x", 241)) == nil })
 			})
 		})
 	}
 }
 
 func (a *archive) addACL(user, permission string) error {
-	return errorOf(a.c.CreateACLs(a.t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
+	return fleet.ErrorOf(a.c.CreateACLs(a.T.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
 		ResourceType: "TOPIC", PatternType: "LITERAL", Name: "*", Principal: "User:" + user, Host: "*", Operation: "READ", Permission: permission,
 	}}}))
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"errors"
@@ -14,53 +14,54 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // startSmall starts nodes with 160 KiB of emergency space, and writes three segments of a partition that n1 leads.
 func (a *archive) startSmall(nodes int) {
 	for i := 1; i <= nodes; i++ {
-		a.disks[i] = vfs.NewMem(uint64(i))
-		a.disks[i].SetCapacity(1 << 20)
-		a.start(i, founder(i, nodes))
-		a.disks[i].SetCapacity(0)
+		a.Disks[i] = vfs.NewMem(uint64(i))
+		a.Disks[i].SetCapacity(1 << 20)
+		a.Start(i, fleet.Founder(i, nodes))
+		a.Disks[i].SetCapacity(0)
 	}
-	a.settle()
+	a.Settle()
 	a.configure("")
 	a.write(3)
-	for i := range a.running {
-		a.await("the segments", func() bool { return len(a.glob(i, segmentPattern)) == 4 })
+	for i := range a.Running {
+		a.Await("the segments", func() bool { return len(a.Glob(i, fleet.SegmentPattern)) == 4 })
 	}
-	a.await("n1 to lead", func() bool { return a.replica(1).Status().Ready })
+	a.Await("n1 to lead", func() bool { return a.replica(1).Status().Ready })
 }
 
 func (a *archive) replica(i int) *replica.Group {
-	s := a.running[i]
+	s := a.Running[i]
 	return s.Host.Group(s.Catalog().KafkaTopic("archive").Partitions[0].Group())
 }
 
 func (a *archive) fillDisks(nodes ...int) {
 	for _, i := range nodes {
-		a.disks[i].SetCapacity(a.disks[i].Used() + 24<<10)
+		a.Disks[i].SetCapacity(a.Disks[i].Used() + 24<<10)
 	}
 }
 
 func (a *archive) awaitFull(nodes ...int) {
 	for _, i := range nodes {
-		a.await("a full disk", a.running[i].Host.SpaceLow)
+		a.Await("a full disk", a.Running[i].Host.SpaceLow)
 	}
 }
 
 // awaitSpace waits until no disk is full, and every replica has a new message.
 func (a *archive) awaitSpace() {
-	a.t.Helper()
-	a.await("a send", func() bool { return a.trySend() == nil })
+	a.T.Helper()
+	a.Await("a send", func() bool { return a.trySend() == nil })
 	var commit uint64
-	for i := range a.running {
+	for i := range a.Running {
 		commit = max(commit, a.replica(i).Status().Commit)
 	}
-	for i, s := range a.running {
-		a.await(fmt.Sprintf("space on n%d", i), func() bool { return !s.Host.SpaceLow() && a.replica(i).Status().Applied >= commit })
+	for i, s := range a.Running {
+		a.Await(fmt.Sprintf("space on n%d", i), func() bool { return !s.Host.SpaceLow() && a.replica(i).Status().Applied >= commit })
 	}
 }
 
@@ -77,20 +78,20 @@ func TestTrimPassesAMessageThatFollowersCannotWrite(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
 				a.startSmall(tt.nodes)
-				a.c = a.connect(1, client.WithRequestTimeout(500*time.Millisecond))
+				a.c = a.Connect(1, client.WithRequestTimeout(500*time.Millisecond))
 				for _, i := range tt.full {
-					a.disks[i].SetCapacity(a.disks[i].Used() + 200<<10)
+					a.Disks[i].SetCapacity(a.Disks[i].Used() + 200<<10)
 				}
 				time.Sleep(time.Second) // the nodes measure their disks, which are above the reserve
 				if err, quorum := a.trySend(), 2*len(tt.full) < tt.nodes; (err == nil) != quorum {
 					t.Fatalf("the send: %v", err)
 				}
 				if tt.restart {
-					a.kill(1)
-					a.start(1, founder(1, tt.nodes))
+					a.Kill(1)
+					a.Start(1, fleet.Founder(1, tt.nodes))
 				}
-				a.c = a.connect(1)
-				a.await("the trim", func() bool { return a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 2) == nil })
+				a.c = a.Connect(1)
+				a.Await("the trim", func() bool { return a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 2) == nil })
 				a.awaitFiles(2)
 				a.awaitSpace()
 				a.expectFrom(tt.nodes, 2)
@@ -109,7 +110,7 @@ func TestTrimToTheEndFreesTheActiveSegment(t *testing.T) {
 				a.sent++
 				a.fillDisks(nodes...)
 				a.awaitFull(nodes...)
-				a.must(errorOnly(a.c.DeleteRecords(t.Context(), "archive", 0, wire.EndOffset)))
+				a.must(fleet.ErrorOnly(a.c.DeleteRecords(t.Context(), "archive", 0, wire.EndOffset)))
 				a.awaitFiles(4)
 				a.awaitSpace()
 				a.expectFrom(len(nodes), 4)
@@ -142,23 +143,23 @@ func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
 					t.Fatalf("%d commits succeeded", commits)
 				}
 				for range 600 {
-					a.must(login(t, a.running[1]).nc.Close())
+					a.must(fleet.Login(t, a.Running[1]).Conn.Close())
 					time.Sleep(5 * time.Millisecond)
 				}
-				if free, _, _ := a.disks[last].Free(""); free < 30<<10 {
+				if free, _, _ := a.Disks[last].Free(""); free < 30<<10 {
 					t.Fatalf("%d bytes are left", free)
 				}
 
-				a.c = a.connect(last)
+				a.c = a.Connect(last)
 				inactive := wire.UserInactive
 				a.must(errors.Join(
 					a.c.ChangePassword(ctx, "app", "secret", "another"), a.c.UpdatePermissions(ctx, "app", nil),
 					a.c.UpdateUser(ctx, "app", nil, &inactive),
 				))
 				a.must(a.c.DeleteConsumerOffset(ctx, consumer, metadata.KafkaStream, "archive", 0))
-				a.kill(last)
-				a.start(last, founder(last, tt.nodes))
-				a.c = a.connect(last)
+				a.Kill(last)
+				a.Start(last, fleet.Founder(last, tt.nodes))
+				a.c = a.Connect(last)
 				a.must(a.c.DeleteSegments(ctx, metadata.KafkaStream, "archive", 0, 3))
 				a.awaitFiles(3)
 				a.awaitSpace()
@@ -171,22 +172,22 @@ func TestTrafficLeavesSpaceForTheRemedy(t *testing.T) {
 func TestDeletionReachesAFullLearnerOfTheMetadata(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startSmall(3)
-		a.start(4, joining(1))
-		a.awaitReady()
+		a.Start(4, fleet.Joining(1))
+		a.AwaitReady()
 		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n3", "n4"))
-		a.await("the move", func() bool { return !a.placed().Moving() })
-		a.await("the deletion on n3", func() bool { return a.disks[3].Used() < 1<<20 })
-		a.cutLinks(true, 4, 1, 2, 3)
+		a.Await("the move", func() bool { return !a.placed().Moving() })
+		a.Await("the deletion on n3", func() bool { return a.Disks[3].Used() < 1<<20 })
+		a.CutLinks(true, 4, 1, 2, 3)
 		a.fillDisks(1, 2, 3)
-		a.disks[4].SetCapacity(a.disks[4].Used() + 400<<10) // below its reserve, but it keeps its ballast
+		a.Disks[4].SetCapacity(a.Disks[4].Used() + 400<<10) // below its reserve, but it keeps its ballast
 		a.awaitFull(1, 2, 3)
 		for range 200 {
-			a.must(login(t, a.running[1]).nc.Close())
+			a.must(fleet.Login(t, a.Running[1]).Conn.Close())
 			time.Sleep(50 * time.Millisecond)
 		}
 		a.must(a.c.DeleteTopic(t.Context(), metadata.KafkaStream, "archive"))
-		a.cutLinks(false, 4, 1, 2, 3)
-		a.await("the deletion on n4", func() bool { return len(a.glob(4, segmentPattern)) == 0 })
+		a.CutLinks(false, 4, 1, 2, 3)
+		a.Await("the deletion on n4", func() bool { return len(a.Glob(4, fleet.SegmentPattern)) == 0 })
 	})
 }
 
@@ -197,17 +198,17 @@ func TestTrimWorksBesideASnapshotThatDoesNotFit(t *testing.T) {
 		a.write(1)
 		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 1))
 		a.awaitFiles(1)
-		a.kill(3)
-		a.disks[3] = vfs.NewMem(3)
-		a.disks[3].SetCapacity(3 << 20)
-		a.start(3, founder(3, 3))
+		a.Kill(3)
+		a.Disks[3] = vfs.NewMem(3)
+		a.Disks[3].SetCapacity(3 << 20)
+		a.Start(3, fleet.Founder(3, 3))
 		a.fillDisks(2)
 		a.awaitFull(2)
 		time.Sleep(10 * time.Second)
 		if a.trySend() == nil {
 			t.Fatal("a send succeeds without a quorum")
 		}
-		a.c = a.connect(1)
+		a.c = a.Connect(1)
 		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 3))
 		a.awaitSpace()
 	})
@@ -216,15 +217,15 @@ func TestTrimWorksBesideASnapshotThatDoesNotFit(t *testing.T) {
 func TestSegmentsAreDeletedWhileTheMetadataLeadersReplicaIsStuck(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startSmall(3)
-		a.stop(3)
-		a.replaceWithFile(3, a.only(3, "streams/*/topics/*/partitions"))
-		a.start(3, founder(3, 3))
-		a.await("the metadata on n3", func() bool {
+		a.Stop(3)
+		a.ReplaceWithFile(3, a.Only(3, "streams/*/topics/*/partitions"))
+		a.Start(3, fleet.Founder(3, 3))
+		a.Await("the metadata on n3", func() bool {
 			_, err := a.c.TransferLeader(t.Context(), wire.TransferLeader{Kind: wire.TransferMetadata, Target: "n3"})
 			return err == nil
 		})
 		a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 2))
-		a.await("the deletion", func() bool { return len(a.glob(1, segmentPattern)) == 2 })
+		a.Await("the deletion", func() bool { return len(a.Glob(1, fleet.SegmentPattern)) == 2 })
 	})
 }
 
@@ -241,8 +242,8 @@ func TestRejectedJobDoesNotKeepTheDisksFull(t *testing.T) {
 		a.must(err)
 		a.write(2)
 		a.configure("retention.ms=1000")
-		for i := range a.running {
-			a.await("the segments", func() bool {
+		for i := range a.Running {
+			a.Await("the segments", func() bool {
 				log := a.replica(i).Log()
 				return log.Segments()[0].Generation > 0 && log.Extent().Bytes > 2<<20
 			})
@@ -269,12 +270,12 @@ func TestLocalLimitsSealTheActiveSegment(t *testing.T) {
 	for name, cfg := range map[string]client.TopicConfig{"age": {LocalRetention: time.Second}, "size": {LocalRetentionBytes: 1 << 20}} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
-				a.start(1)
-				a.c = a.connect(1)
+				a.Start(1)
+				a.c = a.Connect(1)
 				_, err := a.c.EnsureTopic(t.Context(), metadata.KafkaStream, "archive", cfg)
 				a.must(err)
 				a.write(1)
-				a.await("an upload", func() bool { return len(a.objects.Names("/data/")) == 1 })
+				a.Await("an upload", func() bool { return len(a.objects.Names("/data/")) == 1 })
 				if cfg.LocalRetentionBytes > 0 {
 					a.write(1) // the newer segments must reach the limit
 				}
@@ -289,23 +290,23 @@ func TestRemediesFreeAQuarantinedLog(t *testing.T) {
 		remedy func(*archive) error
 		kept   int
 	}{
-		"purge": {func(a *archive) error { return a.c.PurgeTopic(a.t.Context(), metadata.KafkaStream, "archive") }, 0},
+		"purge": {func(a *archive) error { return a.c.PurgeTopic(a.T.Context(), metadata.KafkaStream, "archive") }, 0},
 		"trim": {func(a *archive) error {
-			return a.c.DeleteSegments(a.t.Context(), metadata.KafkaStream, "archive", 0, 3)
+			return a.c.DeleteSegments(a.T.Context(), metadata.KafkaStream, "archive", 0, 3)
 		}, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
 				a.startSmall(3)
-				a.stop(3)
-				a.must(a.disks[3].Remove(a.glob(3, segmentPattern)[1]))
+				a.Stop(3)
+				a.must(a.Disks[3].Remove(a.Glob(3, fleet.SegmentPattern)[1]))
 				a.fillDisks(3)
-				a.start(3, founder(3, 3))
-				quarantined := func() int { return len(a.glob(3, "streams/*/topics/*/partitions/*/damaged/*/*.log")) }
-				a.await("the quarantine", func() bool { return quarantined() == 3 })
+				a.Start(3, fleet.Founder(3, 3))
+				quarantined := func() int { return len(a.Glob(3, "streams/*/topics/*/partitions/*/damaged/*/*.log")) }
+				a.Await("the quarantine", func() bool { return quarantined() == 3 })
 				a.awaitFull(3)
 				a.must(tt.remedy(a))
-				a.await("the deletion", func() bool { return quarantined() <= tt.kept })
+				a.Await("the deletion", func() bool { return quarantined() <= tt.kept })
 			})
 		})
 	}
@@ -315,16 +316,16 @@ func TestRemediesFreeAQuarantinedLog(t *testing.T) {
 func TestPurgeIsAcknowledgedByAFollowerThatStaysFull(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startSmall(3)
-		r := login(t, a.running[3])
-		a.createTopic(1)
-		a.settle()
+		r := fleet.Login(t, a.Running[3])
+		a.CreateTopic(1)
+		a.Settle()
 		a.fillDisks(3)
 		a.awaitFull(3)
-		a.await("a send", func() bool {
+		a.Await("a send", func() bool {
 			_, err := a.c.Send(t.Context(), "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, 900<<10)})
 			return err == nil
 		})
-		r.must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")}, nil)
+		r.Must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")}, nil)
 	})
 }
 
@@ -333,19 +334,19 @@ func TestDiskFillsWhileASnapshotIsInstalled(t *testing.T) {
 		t.Run(step, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
 				a.startSmall(3)
-				a.stop(3)
+				a.Stop(3)
 				a.write(2)
 				a.must(a.c.DeleteSegments(t.Context(), metadata.KafkaStream, "archive", 0, 4))
 				a.awaitFiles(4)
 				var refusals atomic.Int32
-				a.fault = func(op vfs.Op) error {
+				a.Fault = func(op vfs.Op) error {
 					if op.Kind == vfs.OpRename && regexp.MustCompile(source).MatchString(op.Name) && refusals.Add(1) <= 3 {
 						return syscall.ENOSPC
 					}
 					return nil
 				}
-				a.start(3, founder(3, 3))
-				a.await("further attempts", func() bool { return refusals.Load() > 3 })
+				a.Start(3, fleet.Founder(3, 3))
+				a.Await("further attempts", func() bool { return refusals.Load() > 3 })
 				a.awaitSpace()
 			})
 		})

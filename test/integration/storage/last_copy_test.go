@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"context"
@@ -16,6 +16,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -24,49 +26,49 @@ func TestUnreadableOnlyCopyKeepsItsMessages(t *testing.T) {
 	t.Parallel()
 	for name, moving := range map[string]bool{"alone": false, "moving": true} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(_ *testing.T, f *fleet) {
+			fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
 				const segmentHeader = 128
 				var unreadable atomic.Bool
-				f.fault = func(op vfs.Op) error {
+				f.Fault = func(op vfs.Op) error {
 					segment := strings.Contains(op.Name, "partitions") && strings.HasSuffix(op.Name, ".log")
 					if unreadable.Load() && segment && op.Kind == vfs.OpRead && op.Off+int64(op.Len) > segmentHeader {
 						return syscall.EIO
 					}
 					return nil
 				}
-				f.start(1, first)
-				f.createTopic(1)
-				f.send(1, "acknowledged")
-				killed := f.disks[1].KillClone()
-				f.stop(1)
-				f.disks[1] = killed
+				f.Start(1, fleet.First)
+				f.CreateTopic(1)
+				f.Send(1, "acknowledged")
+				killed := f.Disks[1].KillClone()
+				f.Stop(1)
+				f.Disks[1] = killed
 
 				unreadable.Store(true)
-				f.start(1, first)
+				f.Start(1, fleet.First)
 				if moving {
-					f.start(2, joining(1)) // the default replication factor becomes 2
+					f.Start(2, fleet.Joining(1)) // the default replication factor becomes 2
 				}
 				time.Sleep(15 * time.Second)
 				unreadable.Store(false)
-				f.stop(1)
-				f.start(1, first)
+				f.Stop(1)
+				f.Start(1, fleet.First)
 				time.Sleep(15 * time.Second)
-				f.expect(1, "acknowledged")
+				f.Expect(1, "acknowledged")
 			})
 		})
 	}
 }
 
 // shortenLogs cuts the second half off each segment of a stopped node, and returns the function that undoes it.
-func shortenLogs(f *fleet, i int) (restore func()) {
+func shortenLogs(f *fleet.Fleet, i int) (restore func()) {
 	intact := map[string][]byte{}
 	write := func(name string, data []byte, err error) {
-		if err = errors.Join(err, vfs.ReplaceFile(f.disks[i], name, data)); err != nil {
-			f.t.Fatal(err)
+		if err = errors.Join(err, vfs.ReplaceFile(f.Disks[i], name, data)); err != nil {
+			f.T.Fatal(err)
 		}
 	}
-	for _, name := range f.partitionFiles(i, ".log") {
-		data, err := vfs.ReadFile(f.disks[i], name, 1<<20)
+	for _, name := range f.PartitionFiles(i, ".log") {
+		data, err := vfs.ReadFile(f.Disks[i], name, 1<<20)
 		intact[name] = data
 		write(name, data[:len(data)/2], err)
 	}
@@ -78,8 +80,8 @@ func shortenLogs(f *fleet, i int) (restore func()) {
 }
 
 // pollWithoutRouting reads the first message of a partition as a client does that stays on node i.
-func pollWithoutRouting(f *fleet, i int, partition uint32) (*wire.PolledMessages, error) {
-	return f.running[i].UnroutedPoll(context.Background(), &wire.PollMessages{
+func pollWithoutRouting(f *fleet.Fleet, i int, partition uint32) (*wire.PolledMessages, error) {
+	return f.Running[i].UnroutedPoll(context.Background(), &wire.PollMessages{
 		Consumer: wire.SingleConsumer(wire.ID(1)), Stream: wire.ID(0), Topic: wire.ID(0), Partition: wire.SomePartition(partition),
 		Strategy: wire.FromFirst(), Count: 1,
 	})
@@ -87,74 +89,74 @@ func pollWithoutRouting(f *fleet, i int, partition uint32) (*wire.PolledMessages
 
 func TestCorruptOnlyCopyStaysInPlace(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(1)
-		f.stop(1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(1)
+		f.Stop(1)
 		restore := shortenLogs(f, 1)
-		f.start(1, first)
-		f.start(2, joining(1))
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
 		time.Sleep(15 * time.Second) // the moves begin, and the starts are retried
-		if moved := f.partitionFiles(1, "damaged"); len(moved) > 0 {
+		if moved := f.PartitionFiles(1, "damaged"); len(moved) > 0 {
 			t.Fatalf("set aside: %v", moved)
 		}
-		for i := range f.running {
+		for i := range f.Running {
 			if _, err := pollWithoutRouting(f, i, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
 				t.Errorf("poll through n%d: %v", i, err)
 			}
 		}
 		restore()
-		f.settle()
-		f.expect(2, "a")
+		f.Settle()
+		f.Expect(2, "a")
 	})
 }
 
 func TestCorruptReplicaWaitsForACopy(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		f.send(1, "b")
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		f.Send(1, "b")
 		for i := 1; i <= 3; i++ {
-			f.stop(i)
+			f.Stop(i)
 		}
 		shortenLogs(f, 1)
 		shortenLogs(f, 2)
-		f.start(1, first)
-		f.start(2, joining(1))
-		f.await("the failure", func() bool { return f.running[1].Condition() == "4 fenced" })
-		if moved := f.partitionFiles(1, "damaged"); len(moved) > 0 {
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Await("the failure", func() bool { return f.Running[1].Condition() == "4 fenced" })
+		if moved := f.PartitionFiles(1, "damaged"); len(moved) > 0 {
 			t.Fatalf("set aside: %v", moved)
 		}
-		f.start(3, joining(1))
-		f.settle()
-		f.expect(1, "a", "b")
+		f.Start(3, fleet.Joining(1))
+		f.Settle()
+		f.Expect(1, "a", "b")
 	})
 }
 
 func TestMissingDirectoryIsALostPartition(t *testing.T) {
 	t.Parallel()
-	for name, mode := range map[string]func(*Config){"standalone": standalone, "cluster": first} {
+	for name, mode := range map[string]func(*server.Config){"standalone": fleet.Standalone, "cluster": fleet.First} {
 		t.Run(name, func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T, f *fleet) {
-				f.start(1, mode)
-				f.createTopic(1)
-				f.send(1, "a")
-				f.stop(1)
-				streams, away := filepath.Join(dataDir, store.StreamsDir), filepath.Join(dataDir, "away")
-				if err := f.disks[1].Rename(streams, away); err != nil {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				f.Start(1, mode)
+				f.CreateTopic(1)
+				f.Send(1, "a")
+				f.Stop(1)
+				streams, away := filepath.Join(fleet.DataDir, store.StreamsDir), filepath.Join(fleet.DataDir, "away")
+				if err := f.Disks[1].Rename(streams, away); err != nil {
 					t.Fatal(err)
 				}
-				f.start(1, mode)
+				f.Start(1, mode)
 				if _, err := pollWithoutRouting(f, 1, 0); !errors.Is(err, wire.ErrCannotReadMessage) {
 					t.Fatalf("poll: %v", err)
 				}
 				if name == "cluster" {
-					f.with(1, func(ctx context.Context, c *client.Client) error { return c.DiscardPartition(ctx, "s", "t", 0) })
+					f.With(1, func(ctx context.Context, c *client.Client) error { return c.DiscardPartition(ctx, "s", "t", 0) })
 				}
-				f.stop(1)
-				if err := errors.Join(f.disks[1].RemoveAll(streams), f.disks[1].Rename(away, streams)); err != nil {
+				f.Stop(1)
+				if err := errors.Join(f.Disks[1].RemoveAll(streams), f.Disks[1].Rename(away, streams)); err != nil {
 					t.Fatal(err)
 				}
-				f.start(1, mode)
+				f.Start(1, mode)
 				if polled, err := pollWithoutRouting(f, 1, 1); err != nil || polled.Count != 1 {
 					t.Errorf("after the directory has returned: %d messages, %v", polled.Count, err)
 				}
@@ -165,22 +167,22 @@ func TestMissingDirectoryIsALostPartition(t *testing.T) {
 
 func TestCutOffReplicaServesNoCompactedMessages(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(3)
-		f.with(1, func(ctx context.Context, c *client.Client) error {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		f.With(1, func(ctx context.Context, c *client.Client) error {
 			return c.UpdateTopic(ctx, "s", "t", "t", wire.Options{{Key: "cleanup.policy", Value: wire.StringValue("compact")}})
 		})
-		for p := range uint32(joinPartitions) {
+		for p := range uint32(fleet.JoinPartitions) {
 			if polled, err := pollWithoutRouting(f, 3, p); err != nil || polled.Count != 1 {
 				t.Fatalf("%d messages, %v", polled.Count, err)
 			}
 		}
 		for i := 1; i <= 2; i++ {
-			f.net.Cut(hostOf(i), hostOf(3), true)
-			f.net.Cut(hostOf(3), hostOf(i), true)
+			f.Net.Cut(fleet.HostOf(i), fleet.HostOf(3), true)
+			f.Net.Cut(fleet.HostOf(3), fleet.HostOf(i), true)
 		}
 		time.Sleep(store.MaxStaleness)
-		for p := range uint32(joinPartitions) {
+		for p := range uint32(fleet.JoinPartitions) {
 			if polled, err := pollWithoutRouting(f, 3, p); !errors.Is(err, wire.ErrTransientNotAccepted) {
 				t.Errorf("partition %d: %d messages, %v", p, polled.Count, err)
 			}
@@ -193,39 +195,39 @@ func TestCutOffReplicaServesNoCompactedMessages(t *testing.T) {
 		if _, err := pollWithoutRouting(f, 3, 0); err == nil || time.Since(began) > 0 {
 			t.Errorf("a repeated poll took %v: %v", time.Since(began), err)
 		}
-		if err := f.running[3].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if err := f.Running[3].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("export: %v", err)
 		}
 		for i := 1; i <= 2; i++ {
-			f.net.Cut(hostOf(i), hostOf(3), false)
-			f.net.Cut(hostOf(3), hostOf(i), false)
+			f.Net.Cut(fleet.HostOf(i), fleet.HostOf(3), false)
+			f.Net.Cut(fleet.HostOf(3), fleet.HostOf(i), false)
 		}
-		f.await("a poll", func() bool { return errorOf(pollWithoutRouting(f, 3, 0)) == nil })
+		f.Await("a poll", func() bool { return fleet.ErrorOf(pollWithoutRouting(f, 3, 0)) == nil })
 	})
 }
 
 // After a kill, a replica has applied only its checkpoint until it hears from a primary.
 func TestRestartedReplicaWithoutAPrimaryIsNotEmpty(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, first, defaultFactor("2"))
-		f.start(2, joining(1), defaultFactor("2"))
-		f.start(3, joining(1), defaultFactor("2"))
-		f.awaitReady()
-		f.createTopic(1)
-		f.send(1, "a")
-		holders := slices.Collect(f.running[1].Catalog().Replicated())[0].Members
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.First, fleet.DefaultFactor("2"))
+		f.Start(2, fleet.Joining(1), fleet.DefaultFactor("2"))
+		f.Start(3, fleet.Joining(1), fleet.DefaultFactor("2"))
+		f.AwaitReady()
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		holders := slices.Collect(f.Running[1].Catalog().Replicated())[0].Members
 		a, b := int(holders[0])+1, int(holders[1])+1
-		f.stop(b)
-		killed := f.disks[a].KillClone()
-		f.stop(a)
-		f.disks[a] = killed
-		f.start(a, first)
+		f.Stop(b)
+		killed := f.Disks[a].KillClone()
+		f.Stop(a)
+		f.Disks[a] = killed
+		f.Start(a, fleet.First)
 		time.Sleep(10 * time.Second)
 		if polled, err := pollWithoutRouting(f, a, 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("%d messages, %v", polled.Count, err)
 		}
-		if err := f.running[a].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
+		if err := f.Running[a].UnroutedExport(t.Context(), 0); !errors.Is(err, wire.ErrTransientNotAccepted) {
 			t.Errorf("export: %v", err)
 		}
 	})
@@ -233,10 +235,10 @@ func TestRestartedReplicaWithoutAPrimaryIsNotEmpty(t *testing.T) {
 
 func TestCatalogIsNotExportedWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.grow(2)
-		f.with(2, func(ctx context.Context, c *client.Client) error {
-			f.stop(1)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(2)
+		f.With(2, func(ctx context.Context, c *client.Client) error {
+			f.Stop(1)
 			time.Sleep(3 * time.Second) // any lease ends
 			ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 			defer cancel()
@@ -250,34 +252,34 @@ func TestCatalogIsNotExportedWithoutQuorum(t *testing.T) {
 
 func TestMoveNeedsTheEncryptionKey(t *testing.T) {
 	t.Parallel()
-	withKeys := func(letters ...string) func(*Config) {
+	withKeys := func(letters ...string) func(*server.Config) {
 		var keys []string
 		for _, l := range letters {
 			keys = append(keys, base64.StdEncoding.EncodeToString([]byte(strings.Repeat(l, 32))))
 		}
-		return func(c *Config) {
+		return func(c *server.Config) {
 			c.Crypt.Enabled, c.Crypt.Key, c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = true, strings.Join(keys, ","), "1", false
 		}
 	}
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		f.start(1, first, withKeys("o", "n"))
-		f.createTopic(1)
-		f.send(1, "a")
-		f.start(2, joining(1), withKeys("n", "o"))
-		f.awaitReady()
-		f.stop(2)
-		f.start(2, joining(1), withKeys("n"))
-		f.awaitReady()
-		f.with(1, func(ctx context.Context, c *client.Client) error { return c.MoveReplica(ctx, "s", "t", 0, "n1", "n2") })
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1, fleet.First, withKeys("o", "n"))
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Start(2, fleet.Joining(1), withKeys("n", "o"))
+		f.AwaitReady()
+		f.Stop(2)
+		f.Start(2, fleet.Joining(1), withKeys("n"))
+		f.AwaitReady()
+		f.With(1, func(ctx context.Context, c *client.Client) error { return c.MoveReplica(ctx, "s", "t", 0, "n1", "n2") })
 		time.Sleep(15 * time.Second)
-		if !slices.ContainsFunc(slices.Collect(f.running[1].Catalog().Replicated()), metadata.Partition.Moving) {
+		if !slices.ContainsFunc(slices.Collect(f.Running[1].Catalog().Replicated()), metadata.Partition.Moving) {
 			t.Fatal("the partition has moved to a node without its key")
 		}
-		f.expect(2, "a")
-		f.stop(2)
-		f.start(2, joining(1), withKeys("n", "o"))
-		f.awaitReady()
-		f.expect(2, "a")
+		f.Expect(2, "a")
+		f.Stop(2)
+		f.Start(2, fleet.Joining(1), withKeys("n", "o"))
+		f.AwaitReady()
+		f.Expect(2, "a")
 	})
 }
 
@@ -286,20 +288,20 @@ func TestVoterRemembersAMissingEncryptionKey(t *testing.T) {
 	key := func(letter string) string {
 		return base64.StdEncoding.EncodeToString([]byte(strings.Repeat(letter, 32)))
 	}
-	withKeys := func(keys string) func(*Config) {
-		return func(c *Config) { c.Crypt.Enabled, c.Crypt.Key = true, keys }
+	withKeys := func(keys string) func(*server.Config) {
+		return func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, keys }
 	}
-	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
 		both := withKeys(key("o") + "," + key("n"))
-		f.start(1, first, both)
-		f.start(2, joining(1), both)
-		f.settle()
-		f.stop(2)
-		f.start(2, joining(1), withKeys(key("n")))
-		f.settle()
-		f.createTopic(1)
-		f.send(1, "a")
-		f.stop(2)
-		f.refused(2, "is missing", joining(1), withKeys(key("n")))
+		f.Start(1, fleet.First, both)
+		f.Start(2, fleet.Joining(1), both)
+		f.Settle()
+		f.Stop(2)
+		f.Start(2, fleet.Joining(1), withKeys(key("n")))
+		f.Settle()
+		f.CreateTopic(1)
+		f.Send(1, "a")
+		f.Stop(2)
+		f.Refused(2, "is missing", fleet.Joining(1), withKeys(key("n")))
 	})
 }

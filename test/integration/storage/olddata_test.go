@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"fmt"
@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -32,31 +33,31 @@ func TestOlderDataDirectories(t *testing.T) {
 			stream, topic := wire.Name("orders"), wire.Name("events")
 			want := [][]string{{"first-0", "first-1", "first-2", "first-3", "first-4", "last-0", "last-1"}, {"other-0", "other-1"}}
 			for round := range 2 { // the second one reads what this build made of it
-				s := startIn(t, dir)
-				r := login(t, s)
+				s := fleet.StartIn(t, dir)
+				r := fleet.Login(t, s)
 				var streams wire.Streams
-				r.must(&wire.GetStreams{}, &streams)
+				r.Must(&wire.GetStreams{}, &streams)
 				if len(streams.Streams) != 2 || streams.Streams[0].Name != "orders" || streams.Streams[1].Name != "later" {
 					t.Errorf("streams %+v", streams)
 				}
 				for p := range want {
-					if got, _ := r.poll(pollRequest(stream, topic, uint32(p), 0, 100)); !slices.Equal(got, want[p]) {
+					if got, _ := r.Poll(fleet.PollRequest(stream, topic, uint32(p), 0, 100)); !slices.Equal(got, want[p]) {
 						t.Errorf("partition %d: %q, want %q", p, got, want[p])
 					}
 				}
 				var o wire.OffsetReply
-				r.must(&wire.GetConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(7)), Stream: stream, Topic: topic,
+				r.Must(&wire.GetConsumerOffset{Consumer: wire.SingleConsumer(wire.ID(7)), Stream: stream, Topic: topic,
 					Partition: wire.SomePartition(0)}, &o)
 				if o.StoredOffset != 5 {
 					t.Errorf("stored offset %d", o.StoredOffset)
 				}
 				more := fmt.Sprint("new-", round)
 				next := uint64(len(want[1]) + partition.MinGap) // the page cache of the killed build is lost
-				if c := r.send(stream, topic, wire.PartitionID(1), more); c.BaseOffset != next {
+				if c := r.Send(stream, topic, wire.PartitionID(1), more); c.BaseOffset != next {
 					t.Errorf("sent at offset %d, want %d", c.BaseOffset, next)
 				}
 				want[1] = append(want[1], more)
-				stop(t, s)
+				fleet.Stop(t, s)
 			}
 		})
 	}

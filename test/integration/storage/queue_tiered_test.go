@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"strings"
@@ -8,14 +8,15 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func TestQueueReadsOffloadedMessages(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startColdTopic(f, true)
-		s, _ := c.s[c.entry].Catalog().Topic(c.stream, c.topic)
+		s, _ := c.S[c.Entry].Catalog().Topic(c.Stream, c.Topic)
 		ctx, stream, topic := t.Context(), s.Name, "t"
 		check := func(err error) {
 			t.Helper()
@@ -32,17 +33,17 @@ func TestQueueReadsOffloadedMessages(t *testing.T) {
 			return got[0]
 		}
 		plain := c.admin.Queue(stream, topic, "plain")
-		c.say(0, "old")
+		c.Say(0, "old")
 		check(plain.Acknowledge(ctx, expect(plain, time.Second, "old").Release(time.Millisecond, nil)))
 		c.seal()
 		c.offload(1) // the queue holds the message, but not its local copy
 
 		c.objects.SetFaults(simstore.Faults{Down: true})
-		c.say(0, "new")
+		c.Say(0, "new")
 		check(plain.Acknowledge(ctx, expect(plain, time.Second, "new").Accept()))
 		check(c.admin.CreateQueue(ctx, stream, topic, "ordered", client.QueueConfig{OrderByKey: true}))
 		ordered := c.admin.Queue(stream, topic, "ordered")
-		f.await("the outage in the status", func() bool {
+		f.Await("the outage in the status", func() bool {
 			if got, _ := ordered.Receive(ctx, 1, 0); len(got) > 0 {
 				t.Fatal("a message has overtaken one whose key is unknown")
 			}
@@ -67,14 +68,14 @@ type coldQueue struct {
 }
 
 // startColdQueue offloads released messages, and then fresh ones. Each has an object of its own, and all can be delivered.
-func startColdQueue(f *fleet, size, released, fresh int) coldQueue {
+func startColdQueue(f *fleet.Fleet, size, released, fresh int) coldQueue {
 	const delay = 30 * time.Second
-	c := coldQueue{coldTopic: startColdTopic(f, true, func(o *setup) { o.Memory = 32 << 20 })}
-	s, _ := c.s[c.entry].Catalog().Topic(c.stream, c.topic)
+	c := coldQueue{coldTopic: startColdTopic(f, true, func(o *fleet.Setup) { o.Memory = 32 << 20 })}
+	s, _ := c.S[c.Entry].Catalog().Topic(c.Stream, c.Topic)
 	c.queue = c.admin.Queue(s.Name, "t", "q")
 	for i := range released + fresh {
-		if c.say(0, strings.Repeat("x", size)); i < released {
-			c.say(0, "accepted")
+		if c.Say(0, strings.Repeat("x", size)); i < released {
+			c.Say(0, "accepted")
 			c.acknowledge(c.receive().Release(delay, nil), c.receive().Accept())
 		}
 		c.seal()
@@ -85,27 +86,27 @@ func startColdQueue(f *fleet, size, released, fresh int) coldQueue {
 }
 
 func (c coldQueue) receive() client.Delivery {
-	c.t.Helper()
-	got, err := c.queue.Receive(c.t.Context(), 1, time.Minute)
+	c.T.Helper()
+	got, err := c.queue.Receive(c.T.Context(), 1, time.Minute)
 	if err != nil || len(got) != 1 {
-		c.t.Fatalf("received %d messages: %v", len(got), err)
+		c.T.Fatalf("received %d messages: %v", len(got), err)
 	}
 	return got[0]
 }
 
 func (c coldQueue) acknowledge(acks ...wire.Acknowledgement) {
-	c.t.Helper()
-	if err := c.queue.Acknowledge(c.t.Context(), acks...); err != nil {
-		c.t.Fatal(err)
+	c.T.Helper()
+	if err := c.queue.Acknowledge(c.T.Context(), acks...); err != nil {
+		c.T.Fatal(err)
 	}
 }
 
 // startLoads asks for messages without waiting, which loads first their footers and then their blocks.
 func (c coldQueue) startLoads() {
-	c.t.Helper()
+	c.T.Helper()
 	for range 2 {
-		if got, err := c.queue.Receive(c.t.Context(), 1, 0); err != nil || len(got) > 0 {
-			c.t.Fatalf("received %d messages before their load: %v", len(got), err)
+		if got, err := c.queue.Receive(c.T.Context(), 1, 0); err != nil || len(got) > 0 {
+			c.T.Fatalf("received %d messages before their load: %v", len(got), err)
 		}
 		time.Sleep(2 * coldLatency)
 	}
@@ -113,7 +114,7 @@ func (c coldQueue) startLoads() {
 
 func TestScatteredRedeliveriesLeaveTheCacheToOtherReaders(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		const released = 8
 		c := startColdQueue(f, 200<<10, released, 0)
 		c.startLoads()
@@ -130,7 +131,7 @@ func TestScatteredRedeliveriesLeaveTheCacheToOtherReaders(t *testing.T) {
 // The cache holds only one of the two messages.
 func TestLoadedRedeliveryDoesNotWaitForTheNextLoad(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startColdQueue(f, 700<<10, 1, 1)
 		c.startLoads()
 		began := time.Now()
@@ -145,16 +146,16 @@ func TestQueueThatCannotFindItsStartReportsTheCause(t *testing.T) {
 		m, ctx := offloadedMirror(a), t.Context()
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		lastHour := client.QueueConfig{Configs: map[string]string{wire.QueueStart: "by_duration:PT1H"}}
-		m.must(m.admin.CreateQueue(ctx, metadata.KafkaStream, "t", "q", lastHour))
+		m.Must(m.Admin.CreateQueue(ctx, metadata.KafkaStream, "t", "q", lastHour))
 		const cause = "the object store is unavailable"
-		s, err := m.admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
-		if m.must(err); !s.Partitions[0].Unavailable || !strings.Contains(s.Partitions[0].Problem, cause) {
+		s, err := m.Admin.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+		if m.Must(err); !s.Partitions[0].Unavailable || !strings.Contains(s.Partitions[0].Problem, cause) {
 			t.Errorf("during the outage: %+v", s.Partitions[0])
 		}
-		m.wantError(errorOf(backup.Create(ctx, m.admin, ledgerVault(), backup.Options{})), cause)
+		m.WantError(fleet.ErrorOf(backup.Create(ctx, m.Admin, fleet.LedgerVault(), backup.Options{})), cause)
 
 		a.objects.SetFaults(simstore.Faults{})
-		if got, err := m.admin.Queue(metadata.KafkaStream, "t", "q").Receive(ctx, 1, time.Minute); len(got) != 1 || got[0].Offset != 0 {
+		if got, err := m.Admin.Queue(metadata.KafkaStream, "t", "q").Receive(ctx, 1, time.Minute); len(got) != 1 || got[0].Offset != 0 {
 			t.Errorf("after the outage: %v, %v", got, err)
 		}
 	})

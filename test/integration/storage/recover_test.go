@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -22,6 +22,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -29,24 +30,24 @@ import (
 const resumed = 1_000_000_000
 
 func (a *archive) placed() metadata.Partition {
-	return a.running[1].Catalog().KafkaTopic("archive").Partitions[0]
+	return a.Running[1].Catalog().KafkaTopic("archive").Partitions[0]
 }
 
 // foundWithReplicasOn starts a cluster whose topic is on some nodes other than n1.
 func (a *archive) foundWithReplicasOn(size int, configs string, nodes ...uint8) (start func(int)) {
-	start = func(i int) { a.start(i, founder(i, size), withKafka) }
+	start = func(i int) { a.Start(i, fleet.Founder(i, size), fleet.WithKafka) }
 	for i := 1; i <= size; i++ {
 		start(i)
 	}
-	a.settle()
+	a.Settle()
 	a.configure(configs)
 	factor := wire.Options{}.Set("replication_factor", wire.Uint32Value(uint32(len(nodes))))
-	a.must(a.c.UpdateTopic(a.t.Context(), metadata.KafkaStream, "archive", "archive", factor))
+	a.must(a.c.UpdateTopic(a.T.Context(), metadata.KafkaStream, "archive", "archive", factor))
 	for _, to := range nodes {
 		a.awaitFactor(len(nodes))
 		if members := a.placed().Members; !slices.Contains(members, to-1) {
 			from := members[slices.IndexFunc(members, func(id uint8) bool { return !slices.Contains(nodes, id+1) })] + 1
-			a.must(a.c.MoveReplica(a.t.Context(), metadata.KafkaStream, "archive", 0, fmt.Sprint("n", from), fmt.Sprint("n", to)))
+			a.must(a.c.MoveReplica(a.T.Context(), metadata.KafkaStream, "archive", 0, fmt.Sprint("n", from), fmt.Sprint("n", to)))
 		}
 	}
 	a.awaitFactor(len(nodes))
@@ -54,58 +55,58 @@ func (a *archive) foundWithReplicasOn(size int, configs string, nodes ...uint8) 
 }
 
 func (a *archive) awaitFactor(n int) {
-	a.t.Helper()
-	a.await("the replicas", func() bool { return !a.placed().Moving() && len(a.placed().Members) == n })
+	a.T.Helper()
+	a.Await("the replicas", func() bool { return !a.placed().Moving() && len(a.placed().Members) == n })
 }
 
 func (a *archive) tryRecover(o client.RecoverOptions) (*wire.PartitionRecovery, error) {
-	return a.connect(1).RecoverPartition(a.t.Context(), metadata.KafkaStream, "archive", 0, o)
+	return a.Connect(1).RecoverPartition(a.T.Context(), metadata.KafkaStream, "archive", 0, o)
 }
 
 func (a *archive) wantRefusal(err error, text string) {
-	if a.t.Helper(); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), text) {
-		a.t.Fatalf("got %v, want a refusal with %q", err, text)
+	if a.T.Helper(); !errors.Is(err, client.ErrRefused) || !strings.Contains(err.Error(), text) {
+		a.T.Fatalf("got %v, want a refusal with %q", err, text)
 	}
 }
 
 func (a *archive) wantNoDiscard(text string) {
-	a.t.Helper()
-	a.wantRefusal(a.connect(1).DiscardPartition(a.t.Context(), metadata.KafkaStream, "archive", 0), text)
+	a.T.Helper()
+	a.wantRefusal(a.Connect(1).DiscardPartition(a.T.Context(), metadata.KafkaStream, "archive", 0), text)
 }
 
 // recoverAndSend checks the report of a recovery, and sends one more message.
 func (a *archive) recoverAndSend(o client.RecoverOptions, source string, next, resumeAt uint64, lost ...wire.LostOffsets) {
-	a.t.Helper()
+	a.T.Helper()
 	r, err := a.tryRecover(o)
 	a.must(err)
 	chosen := func(c wire.PartitionCopy) bool {
 		return c.Source == source && c.Next == next && reflect.DeepEqual(c.Lost, lost)
 	}
 	if r.Source != source || r.ResumeAt != resumeAt || source != "" && !slices.ContainsFunc(r.Copies, chosen) {
-		a.t.Fatalf("the report: %+v", r)
+		a.T.Fatalf("the report: %+v", r)
 	}
-	a.c, a.sent = a.connect(1), resumeAt
+	a.c, a.sent = a.Connect(1), resumeAt
 	a.write(1)
 }
 
 func (a *archive) expectOffsets(i int, from uint64, want ...uint64) {
-	a.t.Helper()
-	c := a.connect(i, client.WithRouting(false))
+	a.T.Helper()
+	c := a.Connect(i, client.WithRouting(false))
 	var got []uint64
 	for before := -1; len(got) > before; {
 		before = len(got)
-		polled, err := c.Poll(a.t.Context(), client.PollRequest{
+		polled, err := c.Poll(a.T.Context(), client.PollRequest{
 			Stream: metadata.KafkaStream, Topic: "archive", Strategy: wire.FromOffset(from), Count: 10,
 		})
 		a.must(err)
 		for m := range polled.Messages() {
 			if got, from = append(got, m.Offset), m.Offset+1; !bytes.Equal(m.Payload, archived(m.Offset)) {
-				a.t.Errorf("offset %d has another message", m.Offset)
+				a.T.Errorf("offset %d has another message", m.Offset)
 			}
 		}
 	}
 	if !slices.Equal(got, want) {
-		a.t.Fatalf("n%d returns the offsets %d, want %d", i, got, want)
+		a.T.Fatalf("n%d returns the offsets %d, want %d", i, got, want)
 	}
 }
 
@@ -117,18 +118,18 @@ func TestRecoverFromALaggingReplica(t *testing.T) {
 		a.expectOffsets(2, 0, 0, 1)
 		_, err := a.tryRecover(client.RecoverOptions{Force: true})
 		a.wantRefusal(err, "has a leader")
-		a.stop(2)
+		a.Stop(2)
 		a.write(1)
-		consumer := a.kafkaClient(1, kgo.ConsumeTopics("archive"))
+		consumer := a.KafkaClient(1, kgo.ConsumeTopics("archive"))
 		defer consumer.Close()
 		for read := 0; read < 3; {
 			read += consumer.PollFetches(t.Context()).NumRecords()
 		}
-		longer := a.glob(3, segmentPattern)
-		a.kill(3)
-		a.kill(4)
+		longer := a.Glob(3, fleet.SegmentPattern)
+		a.Kill(3)
+		a.Kill(4)
 		start(2)
-		a.awaitFailureDetection()
+		a.AwaitFailureDetection()
 
 		a.wantNoDiscard("node n2 still has offsets 0 to 1")
 		_, err = a.tryRecover(client.RecoverOptions{})
@@ -152,15 +153,15 @@ func TestRecoverFromALaggingReplica(t *testing.T) {
 		start(3)
 		start(4)
 		a.awaitFactor(3)
-		a.awaitReady()
-		for i := range a.running {
+		a.AwaitReady()
+		for i := range a.Running {
 			a.expectOffsets(i, 0, 0, 1, resumed)
 		}
-		if kept := a.partitionFiles(3, longer[2]); len(kept) != 1 {
-			t.Errorf("the longer log was deleted: %v", a.glob(3, segmentPattern))
+		if kept := a.PartitionFiles(3, longer[2]); len(kept) != 1 {
+			t.Errorf("the longer log was deleted: %v", a.Glob(3, fleet.SegmentPattern))
 		}
 		a.must(a.c.DeleteTopic(t.Context(), metadata.KafkaStream, "archive"))
-		a.await("the deletion of the longer log", func() bool { return len(a.glob(3, segmentPattern)) == 0 })
+		a.Await("the deletion of the longer log", func() bool { return len(a.Glob(3, fleet.SegmentPattern)) == 0 })
 	})
 }
 
@@ -168,18 +169,18 @@ func TestRecoverFromACorruptSurvivor(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		start := a.foundWithReplicasOn(3, "", 2, 3)
 		a.write(3)
-		a.stop(2)
-		a.wipe(3)
-		a.flipBits(2, a.glob(2, segmentPattern)[1], 5000, 1)
+		a.Stop(2)
+		a.Wipe(3)
+		a.FlipBits(2, a.Glob(2, fleet.SegmentPattern)[1], 5000, 1)
 		start(2)
 		start(3)
 		time.Sleep(15 * time.Second) // the resynchronization reaches the corrupt batch
 		a.wantNoDiscard("whippet partition recover")
 		a.recoverAndSend(client.RecoverOptions{}, "n2", 3, 3, wire.LostOffsets{First: 1, Next: 2})
 		a.awaitFactor(2)
-		a.wipe(2)
+		a.Wipe(2)
 		start(2)
-		a.awaitReady()
+		a.AwaitReady()
 		a.expectOffsets(2, 0, 0, 2, 3)
 	})
 }
@@ -188,7 +189,7 @@ func TestRecoverFromTheDestinationOfAMove(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		var source atomic.Value
 		var copied atomic.Bool
-		a.fault = func(op vfs.Op) error { // the source cannot log the promotion
+		a.Fault = func(op vfs.Op) error { // the source cannot log the promotion
 			if dir, ok := source.Load().(string); ok && strings.Contains(op.Name, "incoming-complete") {
 				copied.Store(true)
 			} else if ok && copied.Load() && op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, dir+"/") {
@@ -198,11 +199,11 @@ func TestRecoverFromTheDestinationOfAMove(t *testing.T) {
 		}
 		start := a.foundWithReplicasOn(3, "", 2)
 		a.write(2)
-		source.Store(path.Dir(a.glob(2, segmentPattern)[0]))
+		source.Store(path.Dir(a.Glob(2, fleet.SegmentPattern)[0]))
 		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n2", "n3"))
-		a.await("the failure", func() bool { return strings.Contains(a.running[2].Condition(), "fenced") })
-		a.kill(2)
-		delete(a.disks, 2)
+		a.Await("the failure", func() bool { return strings.Contains(a.Running[2].Condition(), "fenced") })
+		a.Kill(2)
+		delete(a.Disks, 2)
 		start(2)
 		time.Sleep(10 * time.Second) // the recovery election finds no voter with a log
 		a.wantNoDiscard("node n3 still has offsets 0 to 1")
@@ -216,20 +217,20 @@ func TestRecoverFromObjects(t *testing.T) {
 		start := a.foundWithReplicasOn(3, "remote.storage.enable=true local.retention.ms=1000", 2)
 		a.write(2)
 		a.awaitTiers(0, 2, 2, "")
-		a.wipe(2)
-		a.awaitFailureDetection()
+		a.Wipe(2)
+		a.AwaitFailureDetection()
 		const refusal = "the object store still has offsets 0 to 1"
-		a.wantRefusal(a.connect(1).RemoveNode(t.Context(), wire.RemoveNode{Name: "n2", Dead: true, Discard: true}), refusal)
+		a.wantRefusal(a.Connect(1).RemoveNode(t.Context(), wire.RemoveNode{Name: "n2", Dead: true, Discard: true}), refusal)
 		start(2)
-		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.Await("the failure", func() bool { return a.Running[2].Condition() == "1 fenced" })
 		a.wantNoDiscard(refusal)
 		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, 2, resumed)
 		a.awaitTiers(0, resumed+1, resumed+1, "")
 		a.expectOffsets(1, 0, 0, 1, resumed)
 
-		a.wipe(2) // the first recovery must not repeat itself
+		a.Wipe(2) // the first recovery must not repeat itself
 		start(2)
-		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.Await("the failure", func() bool { return a.Running[2].Condition() == "1 fenced" })
 		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, resumed+1, 2*resumed)
 		a.expectOffsets(1, 0, 0, 1, resumed, 2*resumed)
 	})
@@ -237,13 +238,13 @@ func TestRecoverFromObjects(t *testing.T) {
 
 func TestRecoverTakesHolesFromObjects(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("remote.storage.enable=true")
 		a.write(4)
 		a.awaitTiers(0, 0, 4, "")
-		a.stop(1)
-		a.must(a.disks[1].Remove(a.glob(1, segmentPattern)[1]))
-		a.start(1, standalone)
+		a.Stop(1)
+		a.must(a.Disks[1].Remove(a.Glob(1, fleet.SegmentPattern)[1]))
+		a.Start(1, fleet.Standalone)
 		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4)
 		a.expectOffsets(1, 0, 0, 1, 2, 3, 4)
 	})
@@ -254,10 +255,10 @@ func TestRecoveryWithALossWaitsForAnUnreachableCopy(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		start := a.foundWithReplicasOn(3, "", 2, 3)
 		a.write(2)
-		a.stop(3)
-		a.flipBits(2, a.glob(2, segmentPattern)[0], 5000, 1)
-		a.awaitFailureDetection()
-		a.await("the loss of the leader", func() bool { return a.replica(2).Status().Leader == 0 })
+		a.Stop(3)
+		a.FlipBits(2, a.Glob(2, fleet.SegmentPattern)[0], 5000, 1)
+		a.AwaitFailureDetection()
+		a.Await("the loss of the leader", func() bool { return a.replica(2).Status().Leader == 0 })
 		_, err := a.tryRecover(client.RecoverOptions{})
 		a.wantRefusal(err, "n3 may have a better copy")
 		start(3)
@@ -272,13 +273,13 @@ func TestTrimmedRecordsAreNotRecoveredFromObjects(t *testing.T) {
 		a.write(2)
 		a.awaitTiers(0, 2, 2, "")
 		time.Sleep(30 * time.Second) // for the samples that the changes of the topic cause
-		a.must(errorOf(a.c.DeleteRecords(t.Context(), "archive", 0, 1)))
-		clusterIn(a.objects, a.running[1]).awaitPoint(a.fleet, func(p *tier.Point) bool {
+		a.must(fleet.ErrorOf(a.c.DeleteRecords(t.Context(), "archive", 0, 1)))
+		clusterIn(a.objects, a.Running[1]).awaitPoint(a.Fleet, func(p *tier.Point) bool {
 			return p.PositionOf(a.placed().Group(), 0).Floor.Start == 1
 		})
-		a.wipe(2)
+		a.Wipe(2)
 		start(2)
-		a.await("the failure", func() bool { return a.running[2].Condition() == "1 fenced" })
+		a.Await("the failure", func() bool { return a.Running[2].Condition() == "1 fenced" })
 		a.recoverAndSend(client.RecoverOptions{}, wire.ObjectsSource, 2, resumed)
 		a.expectOffsets(1, 0, 1, resumed)
 	})
@@ -287,34 +288,34 @@ func TestTrimmedRecordsAreNotRecoveredFromObjects(t *testing.T) {
 func TestRecoverOnAStandaloneNode(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		restart := func(damage func(segments []string)) {
-			a.stop(1)
-			damage(a.glob(1, segmentPattern))
-			a.start(1, standalone)
+			a.Stop(1)
+			damage(a.Glob(1, fleet.SegmentPattern))
+			a.Start(1, fleet.Standalone)
 		}
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("")
 		a.write(3)
-		restart(func(segments []string) { a.flipBits(1, segments[0], 5000, 1) }) // it still has a primary
-		damaged := path.Dir(path.Dir(a.glob(1, segmentPattern)[0]))
+		restart(func(segments []string) { a.FlipBits(1, segments[0], 5000, 1) }) // it still has a primary
+		damaged := path.Dir(path.Dir(a.Glob(1, fleet.SegmentPattern)[0]))
 		a.recoverAndSend(client.RecoverOptions{}, "n1", 3, 3, wire.LostOffsets{First: 0, Next: 1})
 		a.expectOffsets(1, 0, 1, 2, 3)
 		a.awaitFactor(1)
-		a.must(a.disks[1].RemoveAll(damaged))
+		a.must(a.Disks[1].RemoveAll(damaged))
 
-		restart(func(segments []string) { a.must(a.disks[1].Remove(segments[2])) }) // it cannot start
+		restart(func(segments []string) { a.must(a.Disks[1].Remove(segments[2])) }) // it cannot start
 		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4, wire.LostOffsets{First: 2, Next: 3})
 		a.expectOffsets(1, 0, 1, 3, 4)
 
 		a.must(a.c.PurgeTopic(t.Context(), metadata.KafkaStream, "archive"))
 		a.awaitFactor(1)
-		restart(func([]string) { a.must(a.disks[1].RemoveAll(path.Dir(damaged))) })
+		restart(func([]string) { a.must(a.Disks[1].RemoveAll(path.Dir(damaged))) })
 		_, err := a.tryRecover(client.RecoverOptions{})
 		a.wantRefusal(err, "no copy is left")
 		a.recoverAndSend(client.RecoverOptions{Force: true}, "", 0, resumed)
 
-		a.stop(1)
-		a.start(1, first)
-		a.start(2, joining(1))
+		a.Stop(1)
+		a.Start(1, fleet.First)
+		a.Start(2, fleet.Joining(1))
 		a.awaitFactor(2)
 		a.expectOffsets(2, 0, resumed)
 	})
@@ -325,16 +326,16 @@ func TestRecoverFromAQuarantinedLog(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		start := a.foundWithReplicasOn(3, "", 2, 3)
 		a.write(3)
-		a.stop(2)
-		a.kill(3)
-		disk, oldest := a.disks[2], a.glob(2, segmentPattern)[0]
+		a.Stop(2)
+		a.Kill(3)
+		disk, oldest := a.Disks[2], a.Glob(2, fleet.SegmentPattern)[0]
 		copied, err := vfs.ReadFile(disk, oldest, 1<<30)
 		a.must(err)
 		a.must(snapshot.Dir{FS: disk, Path: path.Dir(path.Dir(oldest))}.Quarantine())
 		a.must(disk.MkdirAll(path.Dir(oldest)))
 		a.must(vfs.ReplaceFile(disk, oldest, copied))
 		start(2)
-		a.awaitFailureDetection()
+		a.AwaitFailureDetection()
 		a.recoverAndSend(client.RecoverOptions{Force: true}, "n2", 3, resumed)
 		a.expectOffsets(1, 0, 0, 1, 2, resumed)
 	})
@@ -343,23 +344,23 @@ func TestRecoverFromAQuarantinedLog(t *testing.T) {
 func TestRecoverAfterAHalfFinishedRecovery(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		var failing, failed atomic.Bool
-		a.fault = func(op vfs.Op) error {
+		a.Fault = func(op vfs.Op) error {
 			if failing.Load() && op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") {
 				failed.Store(true)
 				return syscall.EIO
 			}
 			return nil
 		}
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("")
 		a.write(4)
-		a.stop(1)
-		a.flipBits(1, a.glob(1, segmentPattern)[2], 5000, 1) // the segments before it are moved
-		a.start(1, standalone)
+		a.Stop(1)
+		a.FlipBits(1, a.Glob(1, fleet.SegmentPattern)[2], 5000, 1) // the segments before it are moved
+		a.Start(1, fleet.Standalone)
 		failing.Store(true)
 		_, err := a.tryRecover(client.RecoverOptions{})
 		a.must(err)
-		a.await("the failure", failed.Load)
+		a.Await("the failure", failed.Load)
 		_, err = a.tryRecover(client.RecoverOptions{})
 		a.wantRefusal(err, "finish the previous recovery")
 		failing.Store(false)
@@ -372,11 +373,11 @@ func TestRecoverAfterAHalfFinishedRecovery(t *testing.T) {
 
 // corruptRecord restarts the standalone node with a flipped bit in the last selected record.
 func (a *archive) corruptRecord(selected func(*segment.DumpRecord) bool) {
-	a.stop(1)
-	dir := path.Dir(path.Dir(a.glob(1, segmentPattern)[0]))
+	a.Stop(1)
+	dir := path.Dir(path.Dir(a.Glob(1, fleet.SegmentPattern)[0]))
 	var current, file string
 	var position int64
-	a.must(segment.Dump(a.disks[1], dir, func(item segment.DumpItem) error {
+	a.must(segment.Dump(a.Disks[1], dir, func(item segment.DumpItem) error {
 		if s, ok := item.(*segment.DumpSegment); ok {
 			current = path.Join(dir, s.File)
 		} else if r, ok := item.(*segment.DumpRecord); ok && r.DumpData != nil && selected(r) {
@@ -384,16 +385,16 @@ func (a *archive) corruptRecord(selected func(*segment.DumpRecord) bool) {
 		}
 		return nil
 	}))
-	a.flipBits(1, file, position+200, 1)
-	a.start(1, standalone, withKafka)
+	a.FlipBits(1, file, position+200, 1)
+	a.Start(1, fleet.Standalone, fleet.WithKafka)
 }
 
 // A Kafka consumer drops a producer's batches from the start of an abort until it sees the marker.
 func TestRecoverWithoutAnAbortMarker(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, standalone, withKafka)
+		a.Start(1, fleet.Standalone, fleet.WithKafka)
 		a.configure("")
-		producer := a.kafkaClient(1, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		producer := a.KafkaClient(1, kgo.TransactionalID("x"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 			a.must(producer.BeginTransaction())
 			a.must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: "archive", Value: []byte("v")}).FirstErr())
@@ -401,8 +402,8 @@ func TestRecoverWithoutAnAbortMarker(t *testing.T) {
 		}
 		producer.Close()
 		a.corruptRecord(func(r *segment.DumpRecord) bool { return r.Marker == "abort" })
-		a.must(errorOnly(a.tryRecover(client.RecoverOptions{})))
-		consumer := a.kafkaClient(1, kgo.ConsumeTopics("archive"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		a.must(fleet.ErrorOnly(a.tryRecover(client.RecoverOptions{})))
+		consumer := a.KafkaClient(1, kgo.ConsumeTopics("archive"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer consumer.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		defer cancel()
@@ -414,7 +415,7 @@ func TestRecoverWithoutAnAbortMarker(t *testing.T) {
 
 func TestRecoverWithoutACompactedRecord(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("cleanup.policy=compact max.compaction.lag.ms=3000")
 		a.write(2)
 		a.awaitFiles(2)
@@ -429,31 +430,31 @@ func TestRecoverWithoutACompactedRecord(t *testing.T) {
 
 func TestRecoverACoordinator(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		n, k := startRawKafka(f)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
 		commit := func(offset int64) {
-			p := k.producer("g")
-			k.want("offset", p.sendOffset(5, "g", offset), nil)
-			k.want("commit", p.commit(5), nil)
-			p.wantOffset("g", offset)
+			p := k.Producer("g")
+			k.Want("offset", p.SendOffset(5, "g", offset), nil)
+			k.Want("commit", p.Commit(5), nil)
+			p.WantOffset("g", offset)
 		}
 		commit(1)
 		id := metadata.CoordinatorOf("g")
 		time.Sleep(time.Second) // the followers apply it
-		f.stopAll()
+		f.StopAll()
 		for i := range 3 { // only the checkpoints are left
-			if err := f.disks[i].RemoveAll(f.only(i, fmt.Sprintf("coordinators/%d-*/0", id))); err != nil {
+			if err := f.Disks[i].RemoveAll(f.Only(i, fmt.Sprintf("coordinators/%d-*/0", id))); err != nil {
 				t.Fatal(err)
 			}
-			n.restart(i)
+			n.Restart(i)
 		}
-		if _, err := f.connect(0).RecoverPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id), client.RecoverOptions{}); err != nil {
+		if _, err := f.Connect(0).RecoverPartition(t.Context(), "kafka", "__consumer_offsets", uint32(id), client.RecoverOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		f.await("the replicas", func() bool { return len(f.running[0].Catalog().Coordinators()[id].Members) == 3 })
-		clear(k.conns)
-		p := k.producer("g")
-		p.wantOffset("g", 1)
+		f.Await("the replicas", func() bool { return len(f.Running[0].Catalog().Coordinators()[id].Members) == 3 })
+		clear(k.Conns)
+		p := k.Producer("g")
+		p.WantOffset("g", 1)
 		commit(2)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -15,18 +15,20 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // scrubNow runs a pass on all nodes, and returns the sums of their results.
-func scrubNow(f *fleet, c *client.Client) (repaired, damaged uint64) {
-	f.t.Helper()
-	nodes, err := c.StartScrub(f.t.Context(), client.ScrubOptions{})
-	f.await("the end of the scrub", func() bool {
+func scrubNow(f *fleet.Fleet, c *client.Client) (repaired, damaged uint64) {
+	f.T.Helper()
+	nodes, err := c.StartScrub(f.T.Context(), client.ScrubOptions{})
+	f.Await("the end of the scrub", func() bool {
 		if err != nil {
-			f.t.Fatal(err)
+			f.T.Fatal(err)
 		}
-		nodes, err = c.ScrubStatus(f.t.Context(), "")
+		nodes, err = c.ScrubStatus(f.T.Context(), "")
 		return err == nil && !slices.ContainsFunc(nodes, func(n wire.NodeScrub) bool { return n.Running })
 	})
 	for _, n := range nodes {
@@ -36,16 +38,16 @@ func scrubNow(f *fleet, c *client.Client) (repaired, damaged uint64) {
 }
 
 // remember returns a function that reports whether a file still begins with its present content.
-func remember(f *fleet, i int, name string) (intact func() bool) {
-	before := f.readFile(i, name)
+func remember(f *fleet.Fleet, i int, name string) (intact func() bool) {
+	before := f.ReadFile(i, name)
 	return func() bool {
-		now, _ := vfs.ReadFile(f.disks[i], name, 64<<20)
+		now, _ := vfs.ReadFile(f.Disks[i], name, 64<<20)
 		return bytes.HasPrefix(now, before)
 	}
 }
 
 func (a *archive) segmentFindings() (text string) {
-	info, err := a.c.ClusterInfo(a.t.Context(), wire.GetClusterInfo{Health: true})
+	info, err := a.c.ClusterInfo(a.T.Context(), wire.GetClusterInfo{Health: true})
 	a.must(err)
 	for _, f := range info.Health.Findings {
 		if strings.Contains(f.Problem, "segment") {
@@ -58,21 +60,21 @@ func (a *archive) segmentFindings() (text string) {
 func TestScheduledScrubRepairsFromPeers(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		for i := 1; i <= 3; i++ {
-			a.start(i, founder(i, 3), func(c *Config) { c.Scrub.Interval = 5 * time.Second })
+			a.Start(i, fleet.Founder(i, 3), func(c *server.Config) { c.Scrub.Interval = 5 * time.Second })
 		}
-		a.settle()
+		a.Settle()
 		a.configure("")
 		a.write(3)
-		a.await("the last segment", func() bool { return len(a.glob(2, segmentPattern)) == 4 })
-		logs, meta := a.glob(2, segmentPattern), a.only(2, "metadata/*/*.log")
+		a.Await("the last segment", func() bool { return len(a.Glob(2, fleet.SegmentPattern)) == 4 })
+		logs, meta := a.Glob(2, fleet.SegmentPattern), a.Only(2, "metadata/*/*.log")
 		index := strings.TrimSuffix(logs[2], ".log") + ".index"
-		intact := []func() bool{remember(a.fleet, 2, logs[0]), remember(a.fleet, 2, logs[1]), remember(a.fleet, 2, meta)}
-		a.flipBits(2, logs[0], 500_000, 1)
-		a.must(a.disks[2].Remove(logs[1]))
-		a.flipBits(2, index, 3, 1)
-		a.disks[2].BreakSector(meta, 100)
-		a.await("the repairs", func() bool { return !slices.ContainsFunc(intact, func(is func() bool) bool { return !is() }) })
-		if repaired, damaged := scrubNow(a.fleet, a.c); repaired != 4 || damaged != 0 || a.readFile(2, index)[3] != 0 {
+		intact := []func() bool{remember(a.Fleet, 2, logs[0]), remember(a.Fleet, 2, logs[1]), remember(a.Fleet, 2, meta)}
+		a.FlipBits(2, logs[0], 500_000, 1)
+		a.must(a.Disks[2].Remove(logs[1]))
+		a.FlipBits(2, index, 3, 1)
+		a.Disks[2].BreakSector(meta, 100)
+		a.Await("the repairs", func() bool { return !slices.ContainsFunc(intact, func(is func() bool) bool { return !is() }) })
+		if repaired, damaged := scrubNow(a.Fleet, a.c); repaired != 4 || damaged != 0 || a.ReadFile(2, index)[3] != 0 {
 			t.Errorf("%d repairs and %d damaged segments, want 4 and 0, and an intact index", repaired, damaged)
 		}
 	})
@@ -83,27 +85,27 @@ func TestFencedReplicaNamesItsSuccessor(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		var broken atomic.Bool
 		for i := 1; i <= 3; i++ {
-			a.fault = func(op vfs.Op) error {
+			a.Fault = func(op vfs.Op) error {
 				if i == 2 && broken.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/partitions/") {
 					return syscall.EIO
 				}
 				return nil
 			}
-			a.start(i, founder(i, 3))
+			a.Start(i, fleet.Founder(i, 3))
 		}
-		a.settle()
+		a.Settle()
 		a.configure("")
 		a.write(1)
 		id := a.placed().Group()
-		a.await("the transfer", func() bool {
-			leader, _ := a.running[1].Router.TransferLeadership(t.Context(), id, 2)
+		a.Await("the transfer", func() bool {
+			leader, _ := a.Running[1].Router.TransferLeadership(t.Context(), id, 2)
 			return leader.Leader == 2
 		})
 		broken.Store(true)
 		a.write(1)
-		a.await("the new leader", func() bool {
-			leader := a.running[2].Router.Leader(id)
-			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.running[1].Router.Leader(id)
+		a.Await("the new leader", func() bool {
+			leader := a.Running[2].Router.Leader(id)
+			return a.replica(2).Err() != nil && leader.Leader != 0 && leader == a.Running[1].Router.Leader(id)
 		})
 	})
 }
@@ -112,18 +114,18 @@ func TestSuspendedReplicaUsesTheLeader(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		start := a.foundWithReplicasOn(3, "", 1, 2, 3)
 		a.write(3)
-		a.await("three segments", func() bool { return len(a.replica(2).Log().Segments()) >= 3 })
+		a.Await("three segments", func() bool { return len(a.replica(2).Log().Segments()) >= 3 })
 		bad := a.replica(2).Log().Segments()[1].File
-		a.stop(2)
-		a.fault = func(op vfs.Op) error {
+		a.Stop(2)
+		a.Fault = func(op vfs.Op) error {
 			if op.Name == bad && (op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite) {
 				return syscall.EIO
 			}
 			return nil
 		}
 		start(2)
-		a.await("the leader", func() bool { return a.replica(2) != nil && a.running[2].Router.Leader(a.placed().Group()).Leader != 0 })
-		a.c = a.connect(2, client.WithRouting(false))
+		a.Await("the leader", func() bool { return a.replica(2) != nil && a.Running[2].Router.Leader(a.placed().Group()).Leader != 0 })
+		a.c = a.Connect(2, client.WithRouting(false))
 		a.write(1)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -142,9 +144,9 @@ func TestSuspendedReplicaUsesTheLeader(t *testing.T) {
 func TestDestinationFailsDuringTheVerification(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		for i := 1; i <= 3; i++ {
-			a.start(i, founder(i, 3), func(c *Config) { c.Cluster.MoveRate = 1 << 20 })
+			a.Start(i, fleet.Founder(i, 3), func(c *server.Config) { c.Cluster.MoveRate = 1 << 20 })
 		}
-		a.settle()
+		a.Settle()
 		a.configure("")
 		one := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
 		a.must(a.c.UpdateTopic(t.Context(), metadata.KafkaStream, "archive", "archive", one))
@@ -159,8 +161,8 @@ func TestDestinationFailsDuringTheVerification(t *testing.T) {
 		verifies := func(i int) bool {
 			return a.replica(i) != nil && a.replica(i).Mover().Status().Step.Action == membership.Verify
 		}
-		a.await("the verification", func() bool { return verifies(from) || verifies(to) })
-		a.kill(to)
+		a.Await("the verification", func() bool { return verifies(from) || verifies(to) })
+		a.Kill(to)
 		a.write(1)
 	})
 }
@@ -170,18 +172,18 @@ func TestScrubRetriesWhenAPeerReturns(t *testing.T) {
 		a.startFounders()
 		a.configure("")
 		a.write(1)
-		for i := range a.running {
+		for i := range a.Running {
 			a.expectFrom(i, 0)
 		}
-		a.stop(3)
-		file := a.glob(1, segmentPattern)[0]
-		a.flipBits(1, file, 500_000, 1)
-		a.flipBits(2, file, 500_000, 1)
-		if _, damaged := scrubNow(a.fleet, a.c); damaged != 2 || !strings.Contains(a.segmentFindings(), "being retried") {
+		a.Stop(3)
+		file := a.Glob(1, fleet.SegmentPattern)[0]
+		a.FlipBits(1, file, 500_000, 1)
+		a.FlipBits(2, file, 500_000, 1)
+		if _, damaged := scrubNow(a.Fleet, a.c); damaged != 2 || !strings.Contains(a.segmentFindings(), "being retried") {
 			t.Fatalf("%d damaged segments, findings %q", damaged, a.segmentFindings())
 		}
-		a.start(3, founder(3, 3))
-		a.await("the repairs", func() bool { return len(a.running[1].Host.Damage())+len(a.running[2].Host.Damage()) == 0 })
+		a.Start(3, fleet.Founder(3, 3))
+		a.Await("the repairs", func() bool { return len(a.Running[1].Host.Damage())+len(a.Running[2].Host.Damage()) == 0 })
 	})
 }
 
@@ -192,112 +194,112 @@ func TestReplicaThatCannotOpenItsFilesMayHaveACopy(t *testing.T) {
 		start := a.foundWithReplicasOn(3, "", 2, 3)
 		a.write(1)
 		file, other := a.replica(2).Log().Segments()[0].File, a.replica(3).Log().Segments()[0].File
-		a.stop(3)
-		a.fault = func(op vfs.Op) error {
+		a.Stop(3)
+		a.Fault = func(op vfs.Op) error {
 			if broken.Load() && op.Kind == vfs.OpOpen && op.Name == other {
 				return syscall.EMFILE
 			}
 			return nil
 		}
 		expectRetry := func(peer string) {
-			host := a.running[2].Host
+			host := a.Running[2].Host
 			host.Scrub(t.Context(), a.placed().Group(), file, func(int) error { return nil })
 			if damage := host.Damage(); len(damage) != 1 || damage[0].NoCopy {
 				t.Errorf("the other replica is %s: %+v", peer, damage)
 			}
 		}
 		start(3)
-		a.await("the replica", func() bool { return a.replica(3) != nil && a.replica(3).Status().Leader != 0 })
+		a.Await("the replica", func() bool { return a.replica(3) != nil && a.replica(3).Status().Leader != 0 })
 		broken.Store(true)
-		a.flipBits(2, file, 500_000, 1)
+		a.FlipBits(2, file, 500_000, 1)
 		expectRetry("running")
-		a.stop(3)
+		a.Stop(3)
 		start(3)
-		a.await("the node", func() bool { return a.running[2].Mesh.Node(3).Responds() })
+		a.Await("the node", func() bool { return a.Running[2].Mesh.Node(3).Responds() })
 		expectRetry("not running")
 	})
 }
 
 func TestDamageWithoutACopyIsReportedUntilItIsDeleted(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("")
 		a.write(2)
-		a.flipBits(1, a.glob(1, segmentPattern)[1], 500_000, 1)
-		if _, damaged := scrubNow(a.fleet, a.c); damaged != 1 {
+		a.FlipBits(1, a.Glob(1, fleet.SegmentPattern)[1], 500_000, 1)
+		if _, damaged := scrubNow(a.Fleet, a.c); damaged != 1 {
 			t.Fatalf("%d damaged segments", damaged)
 		}
-		a.stop(1)
-		a.start(1, standalone)
-		a.await("the finding", func() bool { return strings.Contains(a.segmentFindings(), "offsets 1 to 1, and has no intact copy") })
+		a.Stop(1)
+		a.Start(1, fleet.Standalone)
+		a.Await("the finding", func() bool { return strings.Contains(a.segmentFindings(), "offsets 1 to 1, and has no intact copy") })
 		a.must(a.c.PurgeTopic(t.Context(), metadata.KafkaStream, "archive"))
-		a.await("the end of the finding", func() bool { return a.segmentFindings() == "" })
+		a.Await("the end of the finding", func() bool { return a.segmentFindings() == "" })
 	})
 }
 
 // Without the scrub, the node would not start after its next crash.
 func TestOnlyCopyOfTheMetadataIsReplacedByACheckpoint(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("")
 		a.write(1)
-		file := a.only(1, "metadata/*/*.log")
-		a.flipBits(1, file, int64(bytes.Index(a.readFile(1, file), []byte("archive"))), 1)
-		scrubNow(a.fleet, a.c)
-		a.await("the deletion of the segment", func() bool { return !slices.Contains(a.glob(1, "metadata/*/*.log"), file) })
+		file := a.Only(1, "metadata/*/*.log")
+		a.FlipBits(1, file, int64(bytes.Index(a.ReadFile(1, file), []byte("archive"))), 1)
+		scrubNow(a.Fleet, a.c)
+		a.Await("the deletion of the segment", func() bool { return !slices.Contains(a.Glob(1, "metadata/*/*.log"), file) })
 		if found := a.segmentFindings(); found != "" {
 			t.Error(found)
 		}
-		a.kill(1)
-		a.start(1, standalone)
+		a.Kill(1)
+		a.Start(1, fleet.Standalone)
 		a.expectFrom(1, 0)
 	})
 }
 
 func TestOnlyReplicaIsRepairedFromObjects(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, standalone)
+		a.Start(1, fleet.Standalone)
 		a.configure("remote.storage.enable=true")
 		a.write(3)
 		a.awaitTiers(0, 0, 3, "")
-		a.stop(1)
-		logs := a.glob(1, segmentPattern)
-		a.must(vfs.ReplaceFile(a.disks[1], logs[1], a.readFile(1, logs[1])[:500_000]))
-		a.flipBits(1, logs[2], 500_000, 1)
-		a.start(1, standalone)
+		a.Stop(1)
+		logs := a.Glob(1, fleet.SegmentPattern)
+		a.must(vfs.ReplaceFile(a.Disks[1], logs[1], a.ReadFile(1, logs[1])[:500_000]))
+		a.FlipBits(1, logs[2], 500_000, 1)
+		a.Start(1, fleet.Standalone)
 		a.expectFrom(1, 0)
 
-		intact := remember(a.fleet, 1, logs[0])
-		a.flipBits(1, logs[0], 500_000, 1)
-		if _, damaged := scrubNow(a.fleet, a.c); damaged != 0 || !intact() {
+		intact := remember(a.Fleet, 1, logs[0])
+		a.FlipBits(1, logs[0], 500_000, 1)
+		if _, damaged := scrubNow(a.Fleet, a.c); damaged != 0 || !intact() {
 			t.Errorf("the scrub has not repaired the segment, and reports %d damaged ones", damaged)
 		}
 	})
 }
 
 // lowerFactorBesideCorruption corrupts one of two different messages on each of three nodes, in the active segments.
-func lowerFactorBesideCorruption(f *fleet) {
-	f.grow(3)
-	f.send(1, "even")
-	f.send(1, "uneven")
-	for i := range f.running {
-		for _, file := range f.glob(i, segmentPattern) {
-			f.await("the messages", func() bool { return bytes.Contains(f.readFile(i, file), []byte("uneven")) })
-			f.flipBits(i, file, int64(bytes.Index(f.readFile(i, file), []byte([]string{"even", "uneven"}[i%2]))), 1)
+func lowerFactorBesideCorruption(f *fleet.Fleet) {
+	f.Grow(3)
+	f.Send(1, "even")
+	f.Send(1, "uneven")
+	for i := range f.Running {
+		for _, file := range f.Glob(i, fleet.SegmentPattern) {
+			f.Await("the messages", func() bool { return bytes.Contains(f.ReadFile(i, file), []byte("uneven")) })
+			f.FlipBits(i, file, int64(bytes.Index(f.ReadFile(i, file), []byte([]string{"even", "uneven"}[i%2]))), 1)
 		}
 	}
 	options := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
-	if err := f.connect(1).UpdateTopic(f.t.Context(), "s", "t", "t", options); err != nil {
-		f.t.Fatal(err)
+	if err := f.Connect(1).UpdateTopic(f.T.Context(), "s", "t", "t", options); err != nil {
+		f.T.Fatal(err)
 	}
 }
 
 func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		var repairsFail atomic.Bool
 		repairsFail.Store(true)
-		f.fault = func(op vfs.Op) error {
+		f.Fault = func(op vfs.Op) error {
 			if repairsFail.Load() && op.Kind == vfs.OpCreate && strings.Contains(op.Name, "repair") {
 				return syscall.EIO
 			}
@@ -305,13 +307,13 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 		}
 		lowerFactorBesideCorruption(f)
 		copies := func() int {
-			return len(f.glob(1, segmentPattern)) + len(f.glob(2, segmentPattern)) + len(f.glob(3, segmentPattern))
+			return len(f.Glob(1, fleet.SegmentPattern)) + len(f.Glob(2, fleet.SegmentPattern)) + len(f.Glob(3, fleet.SegmentPattern))
 		}
-		f.await("a blocked move", func() bool {
-			if copies() != 3*joinPartitions {
+		f.Await("a blocked move", func() bool {
+			if copies() != 3*fleet.JoinPartitions {
 				t.Fatal("a copy was deleted before the repair")
 			}
-			for _, m := range f.running[1].Admin.CollectMoves(t.Context()) {
+			for _, m := range f.Running[1].Admin.CollectMoves(t.Context()) {
 				if m.Step == "await repair" {
 					return true
 				}
@@ -319,11 +321,11 @@ func TestShrinkKeepsAllCopiesUntilTheSurvivorIsIntact(t *testing.T) {
 			return false
 		})
 		repairsFail.Store(false)
-		f.await("the lower factor", func() bool { return copies() == joinPartitions })
-		if _, damaged := scrubNow(f, f.connect(1)); damaged != 0 {
+		f.Await("the lower factor", func() bool { return copies() == fleet.JoinPartitions })
+		if _, damaged := scrubNow(f, f.Connect(1)); damaged != 0 {
 			t.Errorf("%d of the remaining segments are corrupt", damaged)
 		}
-		f.expect(1, "a", "even", "uneven")
+		f.Expect(1, "a", "even", "uneven")
 	})
 }
 
@@ -332,19 +334,19 @@ func TestOnlyReplicaWithACorruptHeaderSurvivesAMove(t *testing.T) {
 	for name, at := range map[string]int64{"segment header": 20, "record header": 64 + 20} {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
-				a.start(1, first)
+				a.Start(1, fleet.First)
 				a.configure("")
 				a.write(2)
-				free := a.fill(2, "streams") // keeps the move from finishing
-				a.start(2, joining(1))
-				id := slices.Collect(a.running[1].Catalog().Replicated())[0].Group()
-				a.await("the learner", func() bool { return !a.running[1].Host.Group(id).Mover().Members().Sole() })
-				a.stop(1)
-				a.flipBits(1, a.glob(1, segmentPattern)[0], at, 1)
-				a.start(1, first)
+				free := a.Fill(2, "streams") // keeps the move from finishing
+				a.Start(2, fleet.Joining(1))
+				id := slices.Collect(a.Running[1].Catalog().Replicated())[0].Group()
+				a.Await("the learner", func() bool { return !a.Running[1].Host.Group(id).Mover().Members().Sole() })
+				a.Stop(1)
+				a.FlipBits(1, a.Glob(1, fleet.SegmentPattern)[0], at, 1)
+				a.Start(1, fleet.First)
 				a.write(1)
 				if free(); name == "segment header" {
-					a.settle()
+					a.Settle()
 					a.expectFrom(2, 0)
 				}
 			})

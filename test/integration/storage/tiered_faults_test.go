@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"context"
@@ -10,32 +10,33 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func (a *archive) startFounders() {
 	for i := 1; i <= 3; i++ {
-		a.start(i, founder(i, 3))
+		a.Start(i, fleet.Founder(i, 3))
 	}
-	a.settle()
+	a.Settle()
 }
 
 // moveOldestAside restarts a standalone node without its oldest segment. restore restarts it with that segment.
 func (a *archive) moveOldestAside() (restore func()) {
 	move := func(from, to string) {
-		a.stop(1)
-		a.must(a.disks[1].Rename(from, to))
-		a.start(1)
+		a.Stop(1)
+		a.must(a.Disks[1].Rename(from, to))
+		a.Start(1)
 	}
-	oldest := a.glob(1, segmentPattern)[0]
+	oldest := a.Glob(1, fleet.SegmentPattern)[0]
 	move(oldest, "/aside")
 	return func() { move("/aside", oldest) }
 }
 
 func TestOffloadVerifiesTheWholeObject(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
 		a.write(2)
 		a.awaitTiers(0, 0, 2, "")
@@ -51,7 +52,7 @@ func TestOffloadVerifiesTheWholeObject(t *testing.T) {
 
 func TestStoreThatCorruptsEveryUploadIsReported(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.objects.SetFaults(simstore.Faults{Latency: 100 * time.Millisecond, Before: func(_ context.Context, op simstore.Op, name string) error {
 			if op == simstore.Get && strings.Contains(name, "/data/") && a.objects.Content(name)[5000] == 0 {
@@ -70,7 +71,7 @@ func TestStoreThatCorruptsEveryUploadIsReported(t *testing.T) {
 
 func TestUnreadableObjectStopsNoUpload(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
 		a.write(1)
 		a.awaitTiers(0, 0, 1, "")
@@ -91,7 +92,7 @@ func TestUnreadableObjectStopsNoUpload(t *testing.T) {
 
 func TestReadsDoNotSkipFilesMissingBetweenTheTiers(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.write(1)
 		a.awaitFiles(1)
@@ -118,7 +119,7 @@ func TestReadsDoNotSkipFilesMissingBetweenTheTiers(t *testing.T) {
 
 func TestFilesMissingBeforeTheFirstUploadCanBeRestored(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		a.write(2)
@@ -137,15 +138,15 @@ func TestUploaderKeepsWhatOnlyOneReplicaHas(t *testing.T) {
 		a.configure("remote.storage.enable=true")
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		a.write(2)
-		a.await("the segments", func() bool { return len(a.glob(3, segmentPattern)) == 3 })
-		a.stopAll()
+		a.Await("the segments", func() bool { return len(a.Glob(3, fleet.SegmentPattern)) == 3 })
+		a.StopAll()
 		a.objects.SetFaults(simstore.Faults{})
 		for i := 1; i <= 2; i++ {
-			a.must(a.disks[i].Remove(a.glob(i, segmentPattern)[0]))
-			a.start(i, founder(i, 3))
+			a.must(a.Disks[i].Remove(a.Glob(i, fleet.SegmentPattern)[0]))
+			a.Start(i, fleet.Founder(i, 3))
 		}
 		time.Sleep(30 * time.Second)
-		a.start(3, founder(3, 3))
+		a.Start(3, fleet.Founder(3, 3))
 		a.awaitTiers(0, 0, 2, "")
 		a.expectFrom(1, 0)
 	})
@@ -153,21 +154,21 @@ func TestUploaderKeepsWhatOnlyOneReplicaHas(t *testing.T) {
 
 func TestOffloadedMessagesSurviveAdoptionAndANewLocation(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.write(1)
 		a.awaitFiles(1)
-		a.stop(1)
+		a.Stop(1)
 		old := a.objects
 		a.objects = simstore.New()
 		for _, name := range old.Names("") {
 			a.objects.Restore(name, old.Lose(name))
 		}
-		a.start(1, first, shortDeleteDelay)
-		a.start(2, joining(1), shortDeleteDelay)
-		a.settle()
+		a.Start(1, fleet.First, shortDeleteDelay)
+		a.Start(2, fleet.Joining(1), shortDeleteDelay)
+		a.Settle()
 		a.write(1)
-		a.remove(2, 1)
+		a.Remove(2, 1)
 		time.Sleep(3 * testDeleteDelay)
 		a.awaitFiles(2)
 		a.expectFrom(2, 0)
@@ -182,13 +183,13 @@ func (a *archive) fillFollowers() {
 	a.write(2)
 	a.awaitTiers(0, 0, 0, simstore.ErrInjected.Error())
 	for i := 2; i <= 3; i++ {
-		a.await("the segments", func() bool { return len(a.glob(i, segmentPattern)) == 3 })
-		a.disks[i].SetCapacity(a.disks[i].Used())
+		a.Await("the segments", func() bool { return len(a.Glob(i, fleet.SegmentPattern)) == 3 })
+		a.Disks[i].SetCapacity(a.Disks[i].Used())
 	}
-	a.c = a.connect(1, client.WithRequestTimeout(time.Second))
+	a.c = a.Connect(1, client.WithRequestTimeout(time.Second))
 	for a.trySend() == nil {
 		if a.sent > 10 {
-			a.t.Fatal("the disks do not fill")
+			a.T.Fatal("the disks do not fill")
 		}
 	}
 }
@@ -205,14 +206,14 @@ func TestUploadsFreeFullFollowers(t *testing.T) {
 func TestFullFollowersOffloadWithoutTheirPrimary(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		a.fillFollowers()
-		a.stop(1)
+		a.Stop(1)
 		a.objects.SetFaults(simstore.Faults{})
 		for i := 2; i <= 3; i++ {
-			a.stop(i)
-			a.start(i, founder(i, 3))
+			a.Stop(i)
+			a.Start(i, fleet.Founder(i, 3))
 		}
 		a.awaitFiles(a.sent)
-		a.start(1, founder(1, 3))
+		a.Start(1, fleet.Founder(1, 3))
 		a.awaitFiles(a.sent)
 		a.expectFrom(1, 0)
 	})
@@ -220,29 +221,29 @@ func TestFullFollowersOffloadWithoutTheirPrimary(t *testing.T) {
 
 func TestDiagnosisOfFillingDiskWithTiering(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
-		a.disks[1].SetCapacity(1 << 30)
+		a.Disks[1].SetCapacity(1 << 30)
 		for range 7 {
 			a.write(1)
 			time.Sleep(time.Minute)
 		}
-		if got := caseOf(a.expectDiagnosis(0, "disk_filling"), "disk_filling"); !strings.Contains(got.NextStep, "local.retention.bytes") {
+		if got := fleet.CaseOf(a.ExpectDiagnosis(0, "disk_filling"), "disk_filling"); !strings.Contains(got.NextStep, "local.retention.bytes") {
 			t.Errorf("the next step would delete records: %+v", got)
 		}
 		a.configure("local.retention.bytes=50000000")
-		a.expectDiagnosis(0)
+		a.ExpectDiagnosis(0)
 	})
 }
 
 func TestDiagnosisOfStalledUploads(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		a.write(1)
-		a.await("the warning", func() bool { return strings.Contains(fmt.Sprint(a.verdictOn(1).Diagnosis), "Uploads of archive") })
+		a.Await("the warning", func() bool { return strings.Contains(fmt.Sprint(a.VerdictOn(1).Diagnosis), "Uploads of archive") })
 		a.objects.SetFaults(simstore.Faults{})
-		a.await("its end", func() bool { return len(a.verdictOn(1).Diagnosis) == 0 })
+		a.Await("its end", func() bool { return len(a.VerdictOn(1).Diagnosis) == 0 })
 	})
 }

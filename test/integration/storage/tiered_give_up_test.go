@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"context"
@@ -16,13 +16,14 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func (a *archive) giveUp(object string, force bool) error {
-	return a.c.GiveUpObject(a.t.Context(), metadata.KafkaStream, "archive", 0, object, client.GiveUpOptions{Force: force})
+	return a.c.GiveUpObject(a.T.Context(), metadata.KafkaStream, "archive", 0, object, client.GiveUpOptions{Force: force})
 }
 
 func TestOnlyAConfirmedLossIsGivenUp(t *testing.T) {
@@ -31,16 +32,16 @@ func TestOnlyAConfirmedLossIsGivenUp(t *testing.T) {
 		a.configure("remote.storage.enable=true local.retention.bytes=1000000")
 		a.write(3)
 		a.awaitFiles(2)
-		a.stop(3)
-		a.fault = func(op vfs.Op) error { // it deletes no segment without a checkpoint
+		a.Stop(3)
+		a.Fault = func(op vfs.Op) error { // it deletes no segment without a checkpoint
 			if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "partitions") && strings.Contains(op.Name, "state") {
 				return syscall.EIO
 			}
 			return nil
 		}
-		a.start(3, founder(3, 3))
-		a.fault = nil
-		a.settle()
+		a.Start(3, fleet.Founder(3, 3))
+		a.Fault = nil
+		a.Settle()
 		a.write(1)
 		a.awaitTiers(0, 3, 4, "")
 		names := a.objects.Names("/data/")
@@ -77,12 +78,12 @@ func TestOnlyAConfirmedLossIsGivenUp(t *testing.T) {
 		refused(names[2], true, "the object before it")
 		a.must(a.giveUp(names[1], false))
 		refused(names[2], false, `"n3" still has the segment`)
-		a.kill(3)
+		a.Kill(3)
 		refused(names[2], false, `"n3" does not answer`)
 		a.must(a.giveUp(names[2], true))
 		a.awaitLost(0)
-		a.start(3, founder(3, 3))
-		a.settle()
+		a.Start(3, fleet.Founder(3, 3))
+		a.Settle()
 		a.expectOffsets(3, 0, 0, 3)
 	})
 }
@@ -90,27 +91,27 @@ func TestOnlyAConfirmedLossIsGivenUp(t *testing.T) {
 // The lost object has the marker of one aborted transaction, the beginning of another, and a change of the leader epoch.
 func TestConsumersPassAGivenUpObject(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		c, ctx, must := startColdTopic(f, true), t.Context(), (&archive{fleet: f}).must
-		early, late := c.kafka.producer("a"), c.kafka.producer("b")
-		early.topic, late.topic = "cold", "cold"
-		c.move(c.stream, c.topic, 0, (c.entry+1)%len(c.s))
-		c.say(0, "first")
-		c.kafka.want("produce", early.produce(12, 0, 0, "aborted"), nil)
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		c, ctx, must := startColdTopic(f, true), t.Context(), (&archive{Fleet: f}).must
+		early, late := c.kafka.Producer("a"), c.kafka.Producer("b")
+		early.Topic, late.Topic = "cold", "cold"
+		c.Move(c.Stream, c.Topic, 0, (c.Entry+1)%len(c.S))
+		c.Say(0, "first")
+		c.kafka.Want("produce", early.Produce(12, 0, 0, "aborted"), nil)
 		c.seal()
 		c.configure("segment.ms", "86400000")
-		c.kafka.want("abort", early.abort(5), nil)
-		c.say(0, "lost")
+		c.kafka.Want("abort", early.Abort(5), nil)
+		c.Say(0, "lost")
 		epoch := c.listOffset(11, -1).LeaderEpoch
-		c.move(c.stream, c.topic, 0, (c.entry+2)%len(c.s))
-		c.kafka.want("produce", late.produce(12, 0, 0, "aborted"), nil)
-		segments := c.details().Partitions[0].SegmentsCount
+		c.Move(c.Stream, c.Topic, 0, (c.Entry+2)%len(c.S))
+		c.kafka.Want("produce", late.Produce(12, 0, 0, "aborted"), nil)
+		segments := c.Details().Partitions[0].SegmentsCount
 		c.configure("segment.ms", "1000")
-		f.await("a seal", func() bool { return c.details().Partitions[0].SegmentsCount > segments })
-		c.kafka.want("produce", late.produce(12, 0, 1, "aborted"), nil)
-		c.kafka.want("abort", late.abort(5), nil)
-		c.kafka.want("produce", early.produce(12, 0, 0, "last"), nil)
-		c.kafka.want("commit", early.commit(5), nil)
+		f.Await("a seal", func() bool { return c.Details().Partitions[0].SegmentsCount > segments })
+		c.kafka.Want("produce", late.Produce(12, 0, 1, "aborted"), nil)
+		c.kafka.Want("abort", late.Abort(5), nil)
+		c.kafka.Want("produce", early.Produce(12, 0, 0, "last"), nil)
+		c.kafka.Want("commit", early.Commit(5), nil)
 		c.seal()
 		c.offload(9)
 		object := c.objects.Names(fmt.Sprintf("%020d-%020d", 2, 5))[0]
@@ -118,11 +119,11 @@ func TestConsumersPassAGivenUpObject(t *testing.T) {
 
 		stream, topic, want := client.ID(0), client.ID(0), []string{"first", "last"}
 		must(c.admin.CreateQueue(ctx, stream, topic, "ordered", client.QueueConfig{OrderByKey: true}))
-		consumer := c.kafkaClient(0, kgo.ConsumeTopics("cold"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		consumer := c.KafkaClient(0, kgo.ConsumeTopics("cold"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer consumer.Close()
 		got := map[string][]string{}
 		consume := func(count int) {
-			f.await("the consumers", func() bool {
+			f.Await("the consumers", func() bool {
 				soon, cancel := context.WithTimeout(ctx, time.Second)
 				defer cancel()
 				for _, r := range consumer.PollFetches(soon).Records() {
@@ -148,7 +149,7 @@ func TestConsumersPassAGivenUpObject(t *testing.T) {
 			}
 		}
 		for from := uint64(1); from <= 7; from++ {
-			if got, _ := c.poll(pollRequest(c.stream, c.topic, 0, from, 10)); len(got) != 1 || !strings.Contains(got[0], "last") {
+			if got, _ := c.Poll(fleet.PollRequest(c.Stream, c.Topic, 0, from, 10)); len(got) != 1 || !strings.Contains(got[0], "last") {
 				t.Errorf("poll from %d: %q", from, got)
 			}
 		}
@@ -161,10 +162,10 @@ func TestConsumersPassAGivenUpObject(t *testing.T) {
 // Only the middle block of the object is corrupt, so its footer is intact, and an earlier backup has its other messages.
 func TestBackupAndRebuildPassAGivenUpObject(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		ctx, vault := t.Context(), ledgerVault()
-		a.start(1, frequentPoints)
-		a.c = a.connect(1)
-		a.must(errorOf(a.c.EnsureTopic(ctx, metadata.KafkaStream, "archive", client.TopicConfig{
+		ctx, vault := t.Context(), fleet.LedgerVault()
+		a.Start(1, frequentPoints)
+		a.c = a.Connect(1)
+		a.must(fleet.ErrorOf(a.c.EnsureTopic(ctx, metadata.KafkaStream, "archive", client.TopicConfig{
 			Options: wire.Options{{Key: wire.OptSegmentSize, Value: wire.Uint64Value(3 << 20)}},
 		})))
 		a.write(9)
@@ -176,24 +177,24 @@ func TestBackupAndRebuildPassAGivenUpObject(t *testing.T) {
 			t.Fatal(err)
 		}
 		a.must(a.giveUp(object, false))
-		a.stop(1)
-		a.start(1, frequentPoints)
-		a.c = a.connect(1)
+		a.Stop(1)
+		a.Start(1, frequentPoints)
+		a.c = a.Connect(1)
 		a.expectOffsets(1, 0, 0, 1, 2, 6, 7, 8)
 		manifest, err := backup.Create(ctx, a.c, vault, backup.Options{})
 		a.must(err)
-		lost := clusterIn(a.objects, a.running[1])
-		lost.awaitSample(a.fleet)
+		lost := clusterIn(a.objects, a.Running[1])
+		lost.awaitSample(a.Fleet)
 
 		a.loseDisk()
 		a.must(backup.Restore(ctx, a.c, vault, manifest))
 		a.expectOffsets(1, 0, 0, 1, 2, 3, 5, 6, 7, 8)
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
 		a.expectOffsets(1, 0, 0, 1, 2, 6, 7, 8)
 		a.objects.Restore(object, intact)
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
 		a.expectFrom(1, 0)
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -13,16 +14,16 @@ import (
 // One of the two nodes has the replica, and the other asks it.
 func TestPlacementUsesTheLocalSizeOfATieredPartition(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, first, defaultFactor("1"))
-		a.start(2, joining(1), defaultFactor("1"))
-		a.settle()
+		a.Start(1, fleet.First, fleet.DefaultFactor("1"))
+		a.Start(2, fleet.Joining(1), fleet.DefaultFactor("1"))
+		a.Settle()
 		a.configure("remote.storage.enable=true")
 		a.write(2)
-		id := a.running[1].Catalog().KafkaTopic("archive").Partitions[0].Group()
+		id := a.Running[1].Catalog().KafkaTopic("archive").Partitions[0].Group()
 		wantMiB := func(want uint64) {
 			t.Helper()
 			time.Sleep(2 * time.Second) // statistics are cached
-			for i, s := range a.running {
+			for i, s := range a.Running {
 				if size := s.Admin.GroupSizes(t.Context())[id]; size == 0 || size>>20 != want {
 					t.Errorf("n%d plans with %d bytes, want %d MiB", i, size, want)
 				}
@@ -38,23 +39,23 @@ func TestPlacementUsesTheLocalSizeOfATieredPartition(t *testing.T) {
 
 func TestMirrorPausesWhileUploadsAreBehind(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.option = func(int) setupOption {
-			return func(o *setup) {
-				withObjectStore(a.objects)(o)
+		a.Option = func(int) fleet.Option {
+			return func(o *fleet.Setup) {
+				fleet.WithObjectStore(a.objects)(o)
 				o.UploadBacklog = 1
 			}
 		}
 		m := offloadedMirror(a)
 		a.objects.SetFaults(simstore.Faults{Down: true})
-		m.append("c")
-		m.awaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(t.Partitions[0].Problem, "waits for uploads") })
-		m.append("d")
+		m.Append("c")
+		m.AwaitTopic("t", func(t wire.MirrorTopic) bool { return strings.Contains(t.Partitions[0].Problem, "waits for uploads") })
+		m.Append("d")
 		time.Sleep(30 * time.Second) // a paused session ends after 20 s
-		status, err := m.admin.TieredTopic(t.Context(), metadata.KafkaStream, "t")
-		if m.must(err); status.Partitions[0].End != 3 {
+		status, err := m.Admin.TieredTopic(t.Context(), metadata.KafkaStream, "t")
+		if m.Must(err); status.Partitions[0].End != 3 {
 			t.Errorf("during the outage: %+v", status.Partitions[0])
 		}
 		a.objects.SetFaults(simstore.Faults{})
-		m.wantRecords(1, "0:a", "1:b", "2:c", "3:d")
+		m.WantRecords(1, "0:a", "1:b", "2:c", "3:d")
 	})
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -25,7 +25,9 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -33,79 +35,79 @@ const coldLatency = 50 * time.Millisecond
 
 // coldTopic is a topic with two partitions and the Kafka name "cold", whose segments are sealed after a second.
 type coldTopic struct {
-	*farTopic
+	*fleet.FarTopic
 
 	objects *simstore.Store
 	admin   *client.Client
-	kafka   *rawKafka
+	kafka   *fleet.RawKafka
 }
 
 // startColdTopic starts three nodes. With replicated, the client's node follows partition 0; otherwise it has no replica.
-func startColdTopic(machines *fleet, replicated bool, more ...setupOption) *coldTopic {
+func startColdTopic(machines *fleet.Fleet, replicated bool, more ...fleet.Option) *coldTopic {
 	c := &coldTopic{objects: simstore.New()}
-	machines.option = func(int) setupOption {
-		return func(o *setup) {
-			for _, option := range append([]setupOption{withObjectStore(c.objects)}, more...) {
+	machines.Option = func(int) fleet.Option {
+		return func(o *fleet.Setup) {
+			for _, option := range append([]fleet.Option{fleet.WithObjectStore(c.objects)}, more...) {
 				option(o)
 			}
 		}
 	}
-	name, config := wire.Option{Key: "kafka_name", Value: wire.StringValue("cold")}, func(c *Config) {
-		withKafka(c)
-		checkingRetentionOften(c)
+	name, config := wire.Option{Key: "kafka_name", Value: wire.StringValue("cold")}, func(c *server.Config) {
+		fleet.WithKafka(c)
+		fleet.CheckingRetentionOften(c)
 		c.HTTP.Enabled, c.Sharding.Shards = true, 1
 		c.Crypt.Enabled = true
-		c.Crypt.Key, _ = testKey(1)
+		c.Crypt.Key, _ = fleet.TestKey(1)
 	}
 	if replicated {
-		c.farTopic = &farTopic{nodes: startNodes(machines, config), t: machines.t}
-		c.stream, c.topic = c.topicOn(c.nodes.login(0), 2, name)
-		c.entry = (c.settled(c.stream, c.topic)[0] + 1) % len(c.s)
-		c.raw = c.nodes.login(c.entry)
+		c.FarTopic = &fleet.FarTopic{Nodes: fleet.StartNodes(machines, config), T: machines.T}
+		c.Stream, c.Topic = c.TopicOn(c.Nodes.Login(0), 2, name)
+		c.Entry = (c.Settled(c.Stream, c.Topic)[0] + 1) % len(c.S)
+		c.Raw = c.Nodes.Login(c.Entry)
 	} else {
-		c.farTopic = startFarTopic(machines, config, name)
+		c.FarTopic = fleet.StartFarTopic(machines, config, name)
 	}
-	c.admin, c.kafka = c.connect(c.entry), newRawKafka(machines, c.entry)
+	c.admin, c.kafka = c.Connect(c.Entry), fleet.NewRawKafka(machines, c.Entry)
 	c.configure("segment.ms", "1000")
 	return c
 }
 
 func (c *coldTopic) configure(namesAndValues ...string) {
-	c.t.Helper()
+	c.T.Helper()
 	q := wire.ConfigureKafkaTopic{Name: "cold"}
 	for pair := range slices.Chunk(namesAndValues, 2) {
 		q.Configs = append(q.Configs, wire.ConfigChange{Name: pair[0], Value: pair[1]})
 	}
-	if _, err := c.admin.ConfigureKafkaTopic(c.t.Context(), q); err != nil {
-		c.t.Fatal(err)
+	if _, err := c.admin.ConfigureKafkaTopic(c.T.Context(), q); err != nil {
+		c.T.Fatal(err)
 	}
 }
 
 // seal waits until the active segment of partition 0 has been sealed.
 func (c *coldTopic) seal() {
-	before := c.details().Partitions[0].SegmentsCount
-	c.kafka.eventually("a seal", func() bool { return c.details().Partitions[0].SegmentsCount > before })
+	before := c.Details().Partitions[0].SegmentsCount
+	c.kafka.Eventually("a seal", func() bool { return c.Details().Partitions[0].SegmentsCount > before })
 }
 
 // offload enables tiering, and waits until partition 0 is local only from an offset on. No further segment is sealed.
 func (c *coldTopic) offload(localStart int64) {
-	c.t.Helper()
+	c.T.Helper()
 	c.configure("segment.ms", "86400000", "remote.storage.enable", "true", "local.retention.ms", "1")
-	c.kafka.eventually("the offload", func() bool { return c.listOffset(11, -4).Offset == localStart })
+	c.kafka.Eventually("the offload", func() bool { return c.listOffset(11, -4).Offset == localStart })
 	c.objects.SetFaults(simstore.Faults{Latency: coldLatency})
 }
 
 // offloadEach makes an object of each message.
 func (c *coldTopic) offloadEach(payloads ...string) {
 	for _, p := range payloads {
-		c.say(0, p)
+		c.Say(0, p)
 		c.seal()
 	}
 	c.offload(int64(len(payloads)))
 }
 
 func (c *coldTopic) callLeader(req kmsg.Request) kmsg.Response {
-	return c.kafka.at(c.kafka.leader("cold", 0)()).call(req)
+	return c.kafka.At(c.kafka.Leader("cold", 0)()).Call(req)
 }
 
 func (c *coldTopic) listOffset(version int16, timestamp int64) kmsg.ListOffsetsResponseTopicPartition {
@@ -134,25 +136,25 @@ func (c *coldTopic) fetch(sessionEpoch int32, offsets ...int64) []kmsg.FetchResp
 
 // takes checks how long a step lasts.
 func (c *coldTopic) takes(least, most time.Duration, step func()) {
-	c.t.Helper()
+	c.T.Helper()
 	began := time.Now()
 	if step(); time.Since(began) < least || time.Since(began) > most {
-		c.t.Errorf("took %v, want %v to %v", time.Since(began), least, most)
+		c.T.Errorf("took %v, want %v to %v", time.Since(began), least, most)
 	}
 }
 
 // httpReader logs in, and returns a function that gets a path below the topic's.
 func (c *coldTopic) httpReader() func(path string) (*http.Response, string) {
-	dial := func(ctx context.Context, _, to string) (net.Conn, error) { return c.dialer()(ctx, to) }
+	dial := func(ctx context.Context, _, to string) (net.Conn, error) { return c.Dialer()(ctx, to) }
 	var login struct {
 		Access struct{ Token string } `json:"access_token"`
 	}
 	call := func(method, path, body string) (*http.Response, string) {
-		q, _ := http.NewRequestWithContext(c.t.Context(), method, "http://"+hostOf(c.entry)+":3000"+path, strings.NewReader(body))
+		q, _ := http.NewRequestWithContext(c.T.Context(), method, "http://"+fleet.HostOf(c.Entry)+":3000"+path, strings.NewReader(body))
 		q.Header = http.Header{"Authorization": {"Bearer " + login.Access.Token}, "Content-Type": {"application/json"}}
 		r, err := (&http.Transport{DialContext: dial, DisableKeepAlives: true}).RoundTrip(q)
 		if err != nil {
-			c.t.Error(err)
+			c.T.Error(err)
 			return new(http.Response), ""
 		}
 		defer r.Body.Close()
@@ -160,18 +162,18 @@ func (c *coldTopic) httpReader() func(path string) (*http.Response, string) {
 		return r, string(text)
 	}
 	if _, text := call("POST", "/users/login", `{"username":"iggy","password":"iggy"}`); json.Unmarshal([]byte(text), &login) != nil {
-		c.t.Fatal(text)
+		c.T.Fatal(text)
 	}
 	return func(path string) (*http.Response, string) { return call("GET", "/streams/0/topics/0/"+path, "") }
 }
 
 // groupedFetcher logs in with protocol 0.12, and returns a function that fetches and commits the next messages of partitions.
 func (c *coldTopic) groupedFetcher() func(partitions ...uint32) string {
-	link, f := dial(c.t, c.s[c.entry]), newFetcher(c.t, c.s[c.entry])
-	f.session = binary.LittleEndian.Uint64(f.tryLogin(link, rootCredentials).body[8:])
+	link, f := fleet.Dial(c.T, c.S[c.Entry]), fleet.NewFetcher(c.T, c.S[c.Entry])
+	f.Session = binary.LittleEndian.Uint64(f.TryLogin(link, fleet.RootCredentials).Body[8:])
 	return func(partitions ...uint32) string {
-		link.write(f.fetchFrame(1, partitions...))
-		return sectionsOf(link.read())
+		link.Write(f.FetchFrame(1, partitions...))
+		return fleet.SectionsOf(link.Read())
 	}
 }
 
@@ -179,9 +181,9 @@ func (c *coldTopic) groupedFetcher() func(partitions ...uint32) string {
 func (c *coldTopic) transcript(times []time.Time) (lines []string) {
 	note := func(values ...any) { lines = append(lines, fmt.Sprintln(values...)) }
 	poll := func(from wire.PollingStrategy, count uint32) {
-		q := pollRequest(c.stream, c.topic, 0, 0, count)
+		q := fleet.PollRequest(c.Stream, c.Topic, 0, 0, count)
 		q.Strategy = from
-		got, reply := c.poll(q)
+		got, reply := c.Poll(q)
 		note("poll", from, count, fmt.Sprintf("%.10q", got), reply.CurrentOffset)
 	}
 	for epoch := range int32(6) {
@@ -198,7 +200,7 @@ func (c *coldTopic) transcript(times []time.Time) (lines []string) {
 		poll(wire.FromLast(), uint32(offset+1))
 		p := c.fetch(-1, offset)[0]
 		note("fetch", offset, p.ErrorCode, p.LogStartOffset, p.HighWatermark, p.AbortedTransactions, crc32.ChecksumIEEE(p.RecordBatches))
-		exported := c.must(&wire.ExportMessages{Offset: uint64(offset), MaxBytes: 1, Packed: true, Gaps: true}, nil).body[wire.PollReplyPrefix:]
+		exported := c.Must(&wire.ExportMessages{Offset: uint64(offset), MaxBytes: 1, Packed: true, Gaps: true}, nil).Body[wire.PollReplyPrefix:]
 		note("export", offset, start, crc32.ChecksumIEEE(exported[:binary.LittleEndian.Uint64(exported[32:])]))
 	}
 	return lines
@@ -208,9 +210,9 @@ func (c *coldTopic) transcript(times []time.Time) (lines []string) {
 // and starts inside a batch whose deleted record had the highest timestamp.
 func TestOffloadChangesNoRead(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		c := startColdTopic(machines, true)
-		producer := c.kafkaClient(0, kgo.DefaultProduceTopic("cold"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		producer := c.KafkaClient(0, kgo.DefaultProduceTopic("cold"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.ProducerBatchCompression(kgo.NoCompression()))
 		defer producer.Close()
 		var times []time.Time
@@ -226,39 +228,39 @@ func TestOffloadChangesNoRead(t *testing.T) {
 			}
 			time.Sleep(10 * time.Millisecond) // separates the append times
 		}
-		aborting, committing := c.kafka.producer("a"), c.kafka.producer("b")
-		aborting.topic, committing.topic = "cold", "cold"
+		aborting, committing := c.kafka.Producer("a"), c.kafka.Producer("b")
+		aborting.Topic, committing.Topic = "cold", "cold"
 
 		produce(1, 9*time.Hour, -time.Hour)
-		c.say(0, "plain", "batch")
-		c.kafka.want("produce", aborting.produce(12, 0, 0, "aborted"), nil)
+		c.Say(0, "plain", "batch")
+		c.kafka.Want("produce", aborting.Produce(12, 0, 0, "aborted"), nil)
 		c.seal()
-		c.kafka.want("produce", aborting.produce(12, 0, 1, "aborted"), nil)
+		c.kafka.Want("produce", aborting.Produce(12, 0, 1, "aborted"), nil)
 		c.seal()
-		c.move(c.stream, c.topic, 0, (c.entry+1)%len(c.s))
+		c.Move(c.Stream, c.Topic, 0, (c.Entry+1)%len(c.S))
 		c.configure("compression.type", "lz4")
-		c.say(0, strings.Repeat("compressed", 200), "too")
+		c.Say(0, strings.Repeat("compressed", 200), "too")
 		c.configure("compression.type", "producer")
-		c.kafka.want("produce", committing.produce(12, 0, 0, "committed"), nil)
-		c.kafka.want("abort", aborting.abort(5), nil)
+		c.kafka.Want("produce", committing.Produce(12, 0, 0, "committed"), nil)
+		c.kafka.Want("abort", aborting.Abort(5), nil)
 		produce(530<<10, 0)
 		produce(530<<10, -time.Minute)
 		produce(1, time.Hour, time.Hour) // in a second block
-		c.kafka.want("produce", aborting.produce(12, 0, 0, "aborted"), nil)
+		c.kafka.Want("produce", aborting.Produce(12, 0, 0, "aborted"), nil)
 		c.seal()
 		localStart := c.listOffset(11, -1).Offset
 		c.configure("segment.ms", "86400000")
-		c.kafka.want("abort", aborting.abort(5), nil)
-		c.kafka.want("commit", committing.commit(5), nil)
+		c.kafka.Want("abort", aborting.Abort(5), nil)
+		c.kafka.Want("commit", committing.Commit(5), nil)
 		produce(1, time.Minute)
 		if _, err := c.admin.DeleteRecords(t.Context(), "cold", 0, 1); err != nil {
 			t.Fatal(err)
 		}
-		c.kafka.eventually("the markers", func() bool { return c.fetch(-1, 1)[0].LastStableOffset == localStart+3 })
+		c.kafka.Eventually("the markers", func() bool { return c.fetch(-1, 1)[0].LastStableOffset == localStart+3 })
 		positions := func(want ...int64) {
 			t.Helper()
 			for i, since := range []int16{8, 9, 11} {
-				c.kafka.want("an older version", c.listOffset(since-1, int64(-4-i)).ErrorCode, kerr.UnsupportedVersion)
+				c.kafka.Want("an older version", c.listOffset(since-1, int64(-4-i)).ErrorCode, kerr.UnsupportedVersion)
 				if got := c.listOffset(since, int64(-4-i)); got.Offset != want[i] || got.ErrorCode != 0 {
 					t.Errorf("timestamp %d: %+v, want offset %d", -4-i, got, want[i])
 				}
@@ -286,28 +288,28 @@ func TestColdPollsWaitAndNeverReadAsEmpty(t *testing.T) {
 	for name, replicated := range map[string]bool{"on a follower": true, "without a replica": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			inVirtualTime(t, func(t *testing.T, machines *fleet) { checkColdPolls(t, startColdTopic(machines, replicated)) })
+			fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) { checkColdPolls(t, startColdTopic(machines, replicated)) })
 		})
 	}
 }
 
 func checkColdPolls(t *testing.T, c *coldTopic) {
 	c.offloadEach("a", "b", "c")
-	c.say(0, "recent")
+	c.Say(0, "recent")
 	get, grouped := c.httpReader(), c.groupedFetcher()
 	web := func(offset int) (*http.Response, string) {
 		return get(fmt.Sprint("messages?partition_id=0&kind=offset&count=1&value=", offset))
 	}
-	c.must(&wire.CreateConsumerGroup{Stream: c.stream, Topic: c.topic, Name: "g"}, nil)
-	c.must(&wire.JoinConsumerGroup{Stream: c.stream, Topic: c.topic, Group: wire.Name("g")}, nil)
-	oldest, member := pollRequest(c.stream, c.topic, 0, 0, 1), pollRequest(c.stream, c.topic, 0, 0, 1)
+	c.Must(&wire.CreateConsumerGroup{Stream: c.Stream, Topic: c.Topic, Name: "g"}, nil)
+	c.Must(&wire.JoinConsumerGroup{Stream: c.Stream, Topic: c.Topic, Group: wire.Name("g")}, nil)
+	oldest, member := fleet.PollRequest(c.Stream, c.Topic, 0, 0, 1), fleet.PollRequest(c.Stream, c.Topic, 0, 0, 1)
 	member.Consumer = wire.GroupConsumer(wire.Name("g"))
 	fails := func(export wire.ErrorCode, retryable bool) {
 		t.Helper()
-		for _, q := range []wire.Request{oldest, member, c.awaitFrom(0, 0)} {
-			c.want(q, wire.ErrCannotReadMessage)
+		for _, q := range []wire.Request{oldest, member, c.AwaitFrom(0, 0)} {
+			c.Want(q, wire.ErrCannotReadMessage)
 		}
-		c.want(&wire.ExportMessages{MaxBytes: 1, Packed: true}, export)
+		c.Want(&wire.ExportMessages{MaxBytes: 1, Packed: true}, export)
 		if got := grouped(0); got != "0!4011" {
 			t.Errorf("fetched %s", got)
 		}
@@ -344,18 +346,18 @@ func checkColdPolls(t *testing.T, c *coldTopic) {
 	})
 	time.Sleep(time.Second)
 	c.takes(0, coldLatency, func() {
-		eventually(t, func() bool {
-			return !slices.ContainsFunc(c.s, func(s *fleetNode) bool { return s.Memory[memory.Polls].Used() > 0 })
+		fleet.Eventually(t, func() bool {
+			return !slices.ContainsFunc(c.S, func(s *fleet.Node) bool { return s.Memory[memory.Polls].Used() > 0 })
 		})
-		c.say(1, "other")
+		c.Say(1, "other")
 		var lags wire.Lags
-		c.must(&wire.GetLags{Stream: c.stream, Topic: c.topic}, &lags)
+		c.Must(&wire.GetLags{Stream: c.Stream, Topic: c.Topic}, &lags)
 		r, _ := web(3)
 		if l, got, err := lags.Lags[0], grouped(0, 1), poll(3); l.Waiting < 5e6 || got != "1:other→1" || err != nil || r.StatusCode != 200 {
 			t.Errorf("lag %+v, fetched %s, poll %v, HTTP %s", l, got, err, r.Status)
 		}
 	})
-	c.takes(8*time.Second, 10*time.Second, func() { c.want(member, wire.ErrCannotReadMessage) })
+	c.takes(8*time.Second, 10*time.Second, func() { c.Want(member, wire.ErrCannotReadMessage) })
 	waiting.Wait()
 
 	c.objects.SetFaults(simstore.Faults{Latency: coldLatency})
@@ -391,13 +393,13 @@ func checkColdPolls(t *testing.T, c *coldTopic) {
 
 func TestColdKafkaFetch(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		c := startColdTopic(machines, true)
 		c.offloadEach("first", "second", "third")
 		epoch := c.listOffset(11, -1).LeaderEpoch
-		c.move(c.stream, c.topic, 0, c.entry)
-		c.move(c.stream, c.topic, 1, c.entry)
-		c.say(1, "recent")
+		c.Move(c.Stream, c.Topic, 0, c.Entry)
+		c.Move(c.Stream, c.Topic, 1, c.Entry)
+		c.Say(1, "recent")
 
 		c.objects.SetFaults(simstore.Faults{Hang: true})
 		c.takes(0, coldLatency, func() {
@@ -409,20 +411,20 @@ func TestColdKafkaFetch(t *testing.T) {
 		if got := c.endOfEpoch(epoch); got.ErrorCode != 0 || got.EndOffset != 3 {
 			t.Errorf("a consumer at the end cannot validate its position: %+v", got)
 		}
-		c.takes(8*time.Second, 9*time.Second, func() { c.kafka.want("hanging", c.fetch(-1, 0)[0].ErrorCode, kerr.KafkaStorageError) })
+		c.takes(8*time.Second, 9*time.Second, func() { c.kafka.Want("hanging", c.fetch(-1, 0)[0].ErrorCode, kerr.KafkaStorageError) })
 
 		for _, sessionEpoch := range []int32{0, -1} {
 			offset := int64(-2 * sessionEpoch) // not adjacent, so not read ahead
 			c.objects.SetFaults(simstore.Faults{Down: true})
 			time.Sleep(2 * tier.FailureTime)
 			c.takes(tier.FailureTime/2, tier.FailureTime, func() {
-				c.kafka.want("down", c.fetch(sessionEpoch, offset)[0].ErrorCode, kerr.KafkaStorageError)
+				c.kafka.Want("down", c.fetch(sessionEpoch, offset)[0].ErrorCode, kerr.KafkaStorageError)
 			})
-			c.kafka.want("a search", c.listOffset(11, -3).ErrorCode, kerr.KafkaStorageError)
+			c.kafka.Want("a search", c.listOffset(11, -3).ErrorCode, kerr.KafkaStorageError)
 			c.objects.SetFaults(simstore.Faults{Latency: coldLatency})
 			time.Sleep(tier.FailureTime)
 			c.takes(2*coldLatency, 3*coldLatency, func() {
-				if _, next := c.kafka.committedValues(c.fetch(sessionEpoch, offset)[0]); next != offset+1 {
+				if _, next := c.kafka.CommittedValues(c.fetch(sessionEpoch, offset)[0]); next != offset+1 {
 					t.Errorf("fetched from %d up to %d", offset, next)
 				}
 			})
@@ -433,24 +435,24 @@ func TestColdKafkaFetch(t *testing.T) {
 // In a partition with transactions, the search for the last messages examines more of them than the cache of 1 MiB holds.
 func TestLastMessagesAreFoundBeyondTheCache(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
-		c := startColdTopic(machines, true, func(o *setup) { o.Memory = 32 << 20 })
-		p := c.kafka.producer("p")
-		p.topic = "cold"
-		c.kafka.want("produce", p.produce(12, 0, 0, "aborted"), nil)
-		c.kafka.want("abort", p.abort(5), nil)
-		p.awaitState("CompleteAbort")
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		c := startColdTopic(machines, true, func(o *fleet.Setup) { o.Memory = 32 << 20 })
+		p := c.kafka.Producer("p")
+		p.Topic = "cold"
+		c.kafka.Want("produce", p.Produce(12, 0, 0, "aborted"), nil)
+		c.kafka.Want("abort", p.Abort(5), nil)
+		p.AwaitState("CompleteAbort")
 		const messages = 8
 		for i := range messages {
-			c.say(0, fmt.Sprintf("%-*d", 200<<10, i))
+			c.Say(0, fmt.Sprintf("%-*d", 200<<10, i))
 			c.seal()
 		}
 		c.offload(2 + messages)
 		for _, count := range []uint32{1, 5, 2, messages} {
-			q := pollRequest(c.stream, c.topic, 0, 0, count)
+			q := fleet.PollRequest(c.Stream, c.Topic, 0, 0, count)
 			q.Strategy = wire.FromLast()
 			fitting := min(int(count), 2) // a reply omits what exceeds its share of the cache
-			if got, _ := c.poll(q); len(got) != fitting || strings.TrimSpace(got[0]) != fmt.Sprint(messages-fitting) {
+			if got, _ := c.Poll(q); len(got) != fitting || strings.TrimSpace(got[0]) != fmt.Sprint(messages-fitting) {
 				t.Errorf("the last %d messages are %.3q", count, got)
 			}
 		}
@@ -460,16 +462,16 @@ func TestLastMessagesAreFoundBeyondTheCache(t *testing.T) {
 // At the gap that a marker leaves, the browser looks for older messages.
 func TestBrowsingRecentMessagesNeedsNoObjectStore(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		c := startColdTopic(machines, false)
 		c.offloadEach("old")
-		c.say(0, "a", "b", "c")
-		p, get := c.kafka.producer("p"), c.httpReader()
-		p.topic = "cold"
-		c.kafka.want("produce", p.produce(12, 0, 0, "d"), nil)
-		c.kafka.want("commit", p.commit(5), nil)
-		p.awaitState("CompleteCommit")
-		c.say(0, "e")
+		c.Say(0, "a", "b", "c")
+		p, get := c.kafka.Producer("p"), c.httpReader()
+		p.Topic = "cold"
+		c.kafka.Want("produce", p.Produce(12, 0, 0, "d"), nil)
+		c.kafka.Want("commit", p.Commit(5), nil)
+		p.AwaitState("CompleteCommit")
+		c.Say(0, "e")
 		for _, step := range []struct {
 			faults simstore.Faults
 			count  int
@@ -484,7 +486,7 @@ func TestBrowsingRecentMessagesNeedsNoObjectStore(t *testing.T) {
 
 func TestQueueStatusDoesNotReadTheObjectStore(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, machines *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		c := startColdTopic(machines, false)
 		c.offloadEach("old")
 		c.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, _ simstore.Op, name string) error {

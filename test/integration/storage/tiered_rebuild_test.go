@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -16,8 +16,10 @@ import (
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,7 +30,7 @@ type lostCluster struct {
 	key     []byte
 }
 
-func clusterIn(objects *simstore.Store, s *fleetNode) *lostCluster {
+func clusterIn(objects *simstore.Store, s *fleet.Node) *lostCluster {
 	return &lostCluster{objects: objects, id: fmt.Sprintf("%x", s.Catalog().KafkaClusterID())}
 }
 
@@ -45,18 +47,18 @@ func (l *lostCluster) rebuild(ctx context.Context, c *client.Client, onDamage ba
 }
 
 // awaitPoint waits for a recovery point.
-func (l *lostCluster) awaitPoint(f *fleet, wanted func(*tier.Point) bool) (p *tier.Point) {
-	f.t.Helper()
-	f.await("a recovery point", func() bool {
-		p, _, _ = tier.NewestPoint(f.t.Context(), tier.NewArchive(l.objects, l.id), [][]byte{l.key})
+func (l *lostCluster) awaitPoint(f *fleet.Fleet, wanted func(*tier.Point) bool) (p *tier.Point) {
+	f.T.Helper()
+	f.Await("a recovery point", func() bool {
+		p, _, _ = tier.NewestPoint(f.T.Context(), tier.NewArchive(l.objects, l.id), [][]byte{l.key})
 		return p != nil && wanted(p)
 	})
 	return p
 }
 
 // awaitSample waits until a recovery point has positions from after the call.
-func (l *lostCluster) awaitSample(f *fleet) *tier.Point {
-	f.t.Helper()
+func (l *lostCluster) awaitSample(f *fleet.Fleet) *tier.Point {
+	f.T.Helper()
 	now := uint64(time.Now().UnixMicro())
 	return l.awaitPoint(f, func(p *tier.Point) bool {
 		for _, at := range p.Positions {
@@ -79,62 +81,62 @@ func (l *lostCluster) protect(t *testing.T, each func()) {
 	}})
 }
 
-func frequentPoints(c *Config) { c.Tiered.RecoveryInterval = time.Second }
+func frequentPoints(c *server.Config) { c.Tiered.RecoveryInterval = time.Second }
 
 // uploadOn starts node 1 with an uploaded topic and the user bob.
-func (a *archive) uploadOn(segments int, changes ...func(*Config)) *lostCluster {
-	a.start(1, changes...)
+func (a *archive) uploadOn(segments int, changes ...func(*server.Config)) *lostCluster {
+	a.Start(1, changes...)
 	a.configure("remote.storage.enable=true retention.ms=86400000")
 	a.write(segments)
 	a.awaitTiers(0, 0, uint64(segments), "")
-	a.must(errorOf(a.c.CreateUser(a.t.Context(), wire.CreateUser{Username: "bob", Password: "secret", Status: wire.UserActive})))
-	return clusterIn(a.objects, a.running[1])
+	a.must(fleet.ErrorOf(a.c.CreateUser(a.T.Context(), wire.CreateUser{Username: "bob", Password: "secret", Status: wire.UserActive})))
+	return clusterIn(a.objects, a.Running[1])
 }
 
 // loseDisk replaces node 1 by an empty one.
-func (a *archive) loseDisk(changes ...func(*Config)) {
+func (a *archive) loseDisk(changes ...func(*server.Config)) {
 	_ = a.c.Close()
-	a.wipe(1)
-	a.start(1, changes...)
-	a.c = a.connect(1)
+	a.Wipe(1)
+	a.Start(1, changes...)
+	a.c = a.Connect(1)
 }
 
 // expectRefusal also checks that nothing was changed.
 func (a *archive) expectRefusal(l *lostCluster, onDamage backup.OnDamage, text string) *backup.RebuildPlan {
-	a.t.Helper()
-	before, objects := a.running[1].Catalog(), len(a.objects.Names("/data/"))
-	plan, err := l.rebuild(a.t.Context(), a.c, onDamage)
+	a.T.Helper()
+	before, objects := a.Running[1].Catalog(), len(a.objects.Names("/data/"))
+	plan, err := l.rebuild(a.T.Context(), a.c, onDamage)
 	if err == nil || !strings.Contains(err.Error(), text) {
-		a.t.Fatalf("got %v, want %q", err, text)
+		a.T.Fatalf("got %v, want %q", err, text)
 	}
-	if now := a.running[1].Catalog(); now.OutdatesRecoveryPoint(before) || now.StreamCount() != before.StreamCount() ||
+	if now := a.Running[1].Catalog(); now.OutdatesRecoveryPoint(before) || now.StreamCount() != before.StreamCount() ||
 		len(a.objects.Names("/data/")) > objects {
-		a.t.Errorf("the refusal %q has changed the cluster", text)
+		a.T.Errorf("the refusal %q has changed the cluster", text)
 	}
 	return plan
 }
 
 func (a *archive) logsIn(user, password string) bool {
-	c, err := client.Connect(a.t.Context(), "iggy://"+user+":"+password+"@"+hostOf(1)+":8090", client.WithDialer(a.dialer()))
+	c, err := client.Connect(a.T.Context(), "iggy://"+user+":"+password+"@"+fleet.HostOf(1)+":8090", client.WithDialer(a.Dialer()))
 	return err == nil && c.Close() == nil
 }
 
 // The log is encrypted, has two leader epochs, and ends with an aborted transaction that spans objects. An undecided one follows.
 func TestRebuildChangesNoRead(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c, times := startColdTopic(f, true), []time.Time{time.Now()}
-		aborting, committing := c.kafka.producer("a"), c.kafka.producer("b")
-		aborting.topic, committing.topic = "cold", "cold"
-		c.say(0, "deleted", "plain")
-		c.kafka.want("produce", aborting.produce(12, 0, 0, "aborted"), nil)
+		aborting, committing := c.kafka.Producer("a"), c.kafka.Producer("b")
+		aborting.Topic, committing.Topic = "cold", "cold"
+		c.Say(0, "deleted", "plain")
+		c.kafka.Want("produce", aborting.Produce(12, 0, 0, "aborted"), nil)
 		c.seal()
-		c.move(c.stream, c.topic, 0, (c.entry+1)%len(c.s))
+		c.Move(c.Stream, c.Topic, 0, (c.Entry+1)%len(c.S))
 		times = append(times, time.Now())
-		c.kafka.want("produce", committing.produce(12, 0, 0, "committed"), nil)
-		c.kafka.want("commit", committing.commit(5), nil)
-		c.kafka.want("produce", aborting.produce(12, 0, 1, "aborted"), nil)
-		c.kafka.want("abort", aborting.abort(5), nil)
+		c.kafka.Want("produce", committing.Produce(12, 0, 0, "committed"), nil)
+		c.kafka.Want("commit", committing.Commit(5), nil)
+		c.kafka.Want("produce", aborting.Produce(12, 0, 1, "aborted"), nil)
+		c.kafka.Want("abort", aborting.Abort(5), nil)
 		c.seal()
 		if _, err := c.admin.DeleteRecords(t.Context(), "cold", 0, 1); err != nil {
 			t.Fatal(err)
@@ -143,33 +145,33 @@ func TestRebuildChangesNoRead(t *testing.T) {
 		c.objects.SetFaults(simstore.Faults{})
 		const epochLines = 6
 		want, epoch := c.transcript(times)[epochLines:], c.listOffset(11, -1).LeaderEpoch
-		c.kafka.want("produce", committing.produce(12, 0, 0, "undecided"), nil)
+		c.kafka.Want("produce", committing.Produce(12, 0, 0, "undecided"), nil)
 		c.configure("segment.ms", "1000")
 		c.seal()
 		c.configure("segment.ms", "86400000") // which causes a new sample
-		lost := clusterIn(c.objects, c.s[0])
-		lost.key = c.s[0].Secrets[0]
+		lost := clusterIn(c.objects, c.S[0])
+		lost.key = c.S[0].Secrets[0]
 		lost.awaitSample(f)
 
 		_ = c.admin.Close()
-		f.wipe(0, 1, 2)
-		c.nodes = startNodes(f, c.change)
-		plan, err := lost.rebuild(t.Context(), f.connect(0), backup.RefuseDamage)
+		f.Wipe(0, 1, 2)
+		c.Nodes = fleet.StartNodes(f, c.Change)
+		plan, err := lost.rebuild(t.Context(), f.Connect(0), backup.RefuseDamage)
 		if err != nil || plan.Partitions[0].Run.End() != 7 || plan.Partitions[0].Next != 8 || !slices.Equal(plan.Untiered, []string{"t"}) {
 			t.Fatalf("%+v, %v", plan, err)
 		}
 		for _, name := range c.objects.Names(lost.id) {
 			c.objects.Lose(name)
 		}
-		f.wipe(c.entry) // it gets the import from the others
-		c.restart(c.entry)
-		f.awaitReady()
-		c.settled(c.stream, c.topic)
-		c.raw, c.kafka = c.nodes.login(c.entry), c.kafka.another()
+		f.Wipe(c.Entry) // it gets the import from the others
+		c.Restart(c.Entry)
+		f.AwaitReady()
+		c.Settled(c.Stream, c.Topic)
+		c.Raw, c.kafka = c.Nodes.Login(c.Entry), c.kafka.Another()
 		if got := c.transcript(times)[epochLines:]; !slices.Equal(got, want) {
 			t.Errorf("rebuilt:\n%s\noriginal:\n%s", got, want)
 		}
-		c.say(0, "new")
+		c.Say(0, "new")
 		if now, end := c.listOffset(11, -1), c.endOfEpoch(epoch); now.LeaderEpoch <= epoch || now.Offset != 8 || end.EndOffset != 7 {
 			t.Errorf("the end is %+v, and epoch %d ends at %d", now, epoch, end.EndOffset)
 		}
@@ -190,12 +192,12 @@ func (c observedConn) Write(b []byte) (int, error) {
 func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		const stream, topic = metadata.KafkaStream, "archive"
-		ctx, lost := t.Context(), a.uploadOn(2, frequentPoints, withKafka)
-		a.must(errorOf(a.c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("not uploaded")})))
+		ctx, lost := t.Context(), a.uploadOn(2, frequentPoints, fleet.WithKafka)
+		a.must(fleet.ErrorOf(a.c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("not uploaded")})))
 		deny := wire.ACL{
 			ResourceType: "TOPIC", PatternType: "LITERAL", Name: topic, Principal: "User:bob", Host: "*", Operation: "READ", Permission: "DENY",
 		}
-		a.must(errorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{deny}})))
+		a.must(fleet.ErrorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{deny}})))
 		a.must(a.c.SetKafkaOffsets(ctx, stream, topic, "ahead", []wire.KafkaOffset{{Next: 3}}))
 		a.must(a.c.SetKafkaOffsets(ctx, stream, topic, "behind", []wire.KafkaOffset{{Next: 1}}))
 		a.must(a.c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle, ID: wire.Name("single")}, stream, topic, 0, 2))
@@ -205,8 +207,8 @@ func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 				a.must(q.Acknowledge(ctx, got[0].Accept()))
 			}
 		}
-		lost.awaitSample(a.fleet)
-		a.loseDisk(withKafka, shortDeleteDelay)
+		lost.awaitSample(a.Fleet)
+		a.loseDisk(fleet.WithKafka, shortDeleteDelay)
 
 		var left atomic.Int64
 		var interrupt atomic.Value
@@ -216,8 +218,8 @@ func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 			}
 		}
 		lost.protect(t, count)
-		c := a.connect(1, client.WithDialer(simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
-			conn, err := a.dialer()(ctx, to)
+		c := a.Connect(1, client.WithDialer(simnet.Dialer(func(ctx context.Context, to string) (net.Conn, error) {
+			conn, err := a.Dialer()(ctx, to)
 			return observedConn{conn, count}, err
 		})))
 		for requests := int64(1); ; requests++ {
@@ -235,9 +237,9 @@ func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 			time.Sleep(testDeleteDelay) // the collector sees each intermediate state
 		}
 
-		a.stop(1)
-		a.start(1, withKafka)
-		a.c = a.connect(1)
+		a.Stop(1)
+		a.Start(1, fleet.WithKafka)
+		a.c = a.Connect(1)
 		a.write(1)
 		a.awaitTiers(0, 2, 3, "")
 		a.expectFrom(1, 0)
@@ -261,7 +263,7 @@ func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 			t.Errorf("offsets %s, and the queue delivers %v", got, delivered)
 		}
 		acls, err := a.c.ACLs(ctx, wire.ACL{})
-		if expiry := a.running[1].Catalog().KafkaTopic(topic).Config.MessageExpiry; !slices.Equal(acls, []wire.ACL{deny}) || expiry != 86400e6 {
+		if expiry := a.Running[1].Catalog().KafkaTopic(topic).Config.MessageExpiry; !slices.Equal(acls, []wire.ACL{deny}) || expiry != 86400e6 {
 			t.Errorf("ACLs %v, %v; retention %d", acls, err, expiry)
 		}
 		a.expectRefusal(lost, backup.RefuseDamage, "producers have written")
@@ -270,14 +272,14 @@ func TestRebuildIsInterruptedAtEveryRequest(t *testing.T) {
 
 func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		encrypted := func(c *Config) {
+		encrypted := func(c *server.Config) {
 			c.Crypt.Enabled = true
-			c.Crypt.Key, _ = testKey(1)
+			c.Crypt.Key, _ = fleet.TestKey(1)
 		}
 		lost := a.uploadOn(1, frequentPoints, encrypted)
-		key := a.running[1].Secrets[0]
+		key := a.Running[1].Secrets[0]
 		lost.key = key
-		if p := lost.awaitSample(a.fleet); bytes.Contains(a.objects.Content(lost.id+"/"+p.Name()), []byte("Catalog")) {
+		if p := lost.awaitSample(a.Fleet); bytes.Contains(a.objects.Content(lost.id+"/"+p.Name()), []byte("Catalog")) {
 			t.Error("the recovery point is not encrypted")
 		}
 		a.expectRefusal(lost, backup.RefuseDamage, "from this cluster")
@@ -288,10 +290,10 @@ func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
 		lost.key = key
 		a.expectRefusal(lost, backup.RefuseDamage, "lacks the encryption key")
 		a.loseDisk(encrypted)
-		a.must(errorOf(a.c.CreateStream(t.Context(), "other")))
+		a.must(fleet.ErrorOf(a.c.CreateStream(t.Context(), "other")))
 		a.expectRefusal(lost, backup.RefuseDamage, `stream "other" that is not from this recovery point`)
 		a.must(a.c.DeleteStream(t.Context(), "other"))
-		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
 		if a.expectFrom(1, 0); !a.logsIn("bob", "secret") {
 			t.Error("the password was not restored")
 		}
@@ -301,7 +303,7 @@ func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
 func TestRebuildReportsMissingObjects(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		lost := a.uploadOn(3, frequentPoints)
-		lost.awaitSample(a.fleet)
+		lost.awaitSample(a.Fleet)
 		a.loseDisk()
 		names := a.objects.Names("/data/")
 		for i, name := range names {
@@ -312,11 +314,11 @@ func TestRebuildReportsMissingObjects(t *testing.T) {
 			a.objects.Restore(name, content)
 		}
 		a.objects.Lose(names[1])
-		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.BehindDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(t.Context(), a.c, backup.BehindDamage)))
 		a.expectFrom(1, 2)
 		a.expectRefusal(lost, backup.BeforeDamage, "different offsets")
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.BeforeDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(t.Context(), a.c, backup.BeforeDamage)))
 		a.awaitTiers(0, 1, 1, "")
 	})
 }
@@ -327,9 +329,9 @@ func TestRebuildKeepsWhatAConsumerHoldsOfASegmentDeletion(t *testing.T) {
 		a.must(a.c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle}, metadata.KafkaStream, "archive", 0, 0))
 		a.must(a.c.DeleteSegments(ctx, metadata.KafkaStream, "archive", 0, 2))
 		a.awaitTiers(1, 1, 3, "")
-		lost.awaitSample(a.fleet)
+		lost.awaitSample(a.Fleet)
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
 		a.expectFrom(1, 1)
 	})
 }
@@ -339,29 +341,29 @@ func TestRebuildIgnoresUploadsFromBeforeARestoreOfSnapshots(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		ctx, lost := t.Context(), a.uploadOn(1, frequentPoints)
 		restart := func() {
-			a.start(1, frequentPoints)
-			a.c = a.connect(1)
+			a.Start(1, frequentPoints)
+			a.c = a.Connect(1)
 		}
-		a.stop(1)
-		snapshot := a.disks[1].KillClone()
+		a.Stop(1)
+		snapshot := a.Disks[1].KillClone()
 		restart()
-		a.stop(1)
+		a.Stop(1)
 		restart()
-		a.must(errorOf(a.c.Send(ctx, metadata.KafkaStream, "archive", wire.PartitionID(0), client.Message{Payload: archived(9)})))
+		a.must(fleet.ErrorOf(a.c.Send(ctx, metadata.KafkaStream, "archive", wire.PartitionID(0), client.Message{Payload: archived(9)})))
 		a.awaitTiers(0, 0, 2, "")
-		a.stop(1)
-		a.disks[1] = snapshot
+		a.Stop(1)
+		a.Disks[1] = snapshot
 		restart()
-		a.await("the first collection", func() bool {
+		a.Await("the first collection", func() bool {
 			status, err := a.c.ObjectStore(ctx)
 			return err == nil && status.LastCollection != 0
 		})
-		a.must(errorOf(a.c.ClaimObjectStore(ctx, client.ClaimOptions{})))
+		a.must(fleet.ErrorOf(a.c.ClaimObjectStore(ctx, client.ClaimOptions{})))
 		a.write(1)
 		a.awaitTiers(0, 0, 2, "")
-		lost.awaitSample(a.fleet)
+		lost.awaitSample(a.Fleet)
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		a.must(fleet.ErrorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
 		a.expectFrom(1, 0)
 	})
 }
@@ -370,17 +372,17 @@ func TestRecoveryPointHasCredentialsOnlyOnRequest(t *testing.T) {
 	for _, optIn := range []bool{false, true} {
 		t.Run(fmt.Sprint(optIn), func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
-				lost := a.uploadOn(1, frequentPoints, func(c *Config) { c.Tiered.RecoveryCredentials = optIn })
-				a.must(errorOf(a.c.CreateToken(t.Context(), "token", time.Hour)))
-				cat, p := a.running[1].Catalog(), lost.awaitSample(a.fleet)
+				lost := a.uploadOn(1, frequentPoints, func(c *server.Config) { c.Tiered.RecoveryCredentials = optIn })
+				a.must(fleet.ErrorOf(a.c.CreateToken(t.Context(), "token", time.Hour)))
+				cat, p := a.Running[1].Catalog(), lost.awaitSample(a.Fleet)
 				for _, secret := range []string{cat.UserByID(0).PasswordHash, cat.UserByID(1).PasswordHash, cat.UserByID(0).Token("token").Hash} {
 					if bytes.Contains(p.Catalog, []byte(secret[len(secret)-16:])) != optIn || slices.Equal(p.Locked, []string{"bob"}) == optIn {
 						t.Errorf("the secret %s, with the locked users %v", secret, p.Locked)
 					}
 				}
 				a.loseDisk()
-				a.must(errorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
-				if a.logsIn("bob", "secret") != optIn || a.running[1].Catalog().UserByID(1).External() {
+				a.must(fleet.ErrorOf(lost.rebuild(t.Context(), a.c, backup.RefuseDamage)))
+				if a.logsIn("bob", "secret") != optIn || a.Running[1].Catalog().UserByID(1).External() {
 					t.Error("bob has the wrong credentials")
 				}
 				if a.must(a.c.ChangePassword(t.Context(), "bob", "", "another")); !a.logsIn("bob", "another") {
@@ -395,29 +397,29 @@ func TestRecoveryPointHasCredentialsOnlyOnRequest(t *testing.T) {
 func TestRevocationAndPurgeAreInARecoveryPointAtOnce(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		ctx, lost := t.Context(), a.uploadOn(1)
-		abandoned := lost.awaitSample(a.fleet) // as if the metadata had been rolled back since
+		abandoned := lost.awaitSample(a.Fleet) // as if the metadata had been rolled back since
 		a.objects.Restore(lost.id+"/"+tier.PointID{Index: 1 << 40}.Name(), a.objects.Content(lost.id+"/"+abandoned.Name()))
 		everyone := wire.ACL{
 			ResourceType: "TOPIC", PatternType: "LITERAL", Name: "*", Principal: "User:*", Host: "*", Operation: "READ", Permission: "ALLOW",
 		}
 		for i, change := range []func() error{
-			func() error { return errorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{everyone}})) },
-			func() error { return errorOf(a.c.DeleteACLs(ctx, everyone)) },
-			func() error { return errorOf(a.c.CreateToken(ctx, "token", time.Hour)) },
+			func() error { return fleet.ErrorOf(a.c.CreateACLs(ctx, wire.CreateACLs{ACLs: []wire.ACL{everyone}})) },
+			func() error { return fleet.ErrorOf(a.c.DeleteACLs(ctx, everyone)) },
+			func() error { return fleet.ErrorOf(a.c.CreateToken(ctx, "token", time.Hour)) },
 			func() error { return a.c.DeleteToken(ctx, "token") },
 			func() error { return a.c.DeleteUser(ctx, "bob") },
 			func() error { return a.c.PurgeTopic(ctx, metadata.KafkaStream, "archive") },
 		} {
 			a.must(change())
-			began, index := time.Now(), a.running[1].Catalog().Index()
-			if lost.awaitPoint(a.fleet, func(p *tier.Point) bool { return p.Index >= index }); time.Since(began) > 1200*time.Millisecond {
+			began, index := time.Now(), a.Running[1].Catalog().Index()
+			if lost.awaitPoint(a.Fleet, func(p *tier.Point) bool { return p.Index >= index }); time.Since(began) > 1200*time.Millisecond {
 				t.Errorf("change %d took %v", i, time.Since(began))
 			}
 		}
-		a.await("the deletion of old points", func() bool { return len(a.objects.Names("/recovery/")) == 6 })
+		a.Await("the deletion of old points", func() bool { return len(a.objects.Names("/recovery/")) == 6 })
 		a.loseDisk()
-		a.must(errorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
-		if a.awaitTiers(0, 0, 0, ""); a.running[1].Catalog().UserByName("bob") != nil {
+		a.must(fleet.ErrorOf(lost.rebuild(ctx, a.c, backup.RefuseDamage)))
+		if a.awaitTiers(0, 0, 0, ""); a.Running[1].Catalog().UserByName("bob") != nil {
 			t.Error("a deleted user is back")
 		}
 	})
@@ -426,24 +428,24 @@ func TestRevocationAndPurgeAreInARecoveryPointAtOnce(t *testing.T) {
 func TestRecoveryPointKeepsTheOffsetsOfAnUnavailablePartition(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		for i := 1; i <= 3; i++ {
-			a.start(i, founder(i, 3), frequentPoints)
+			a.Start(i, fleet.Founder(i, 3), frequentPoints)
 		}
-		a.settle()
-		ctx, c, lost := t.Context(), a.connect(1), clusterIn(a.objects, a.running[1])
-		a.must(errorOf(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 3, Tiered: true, ReplicationFactor: 1})))
+		a.Settle()
+		ctx, c, lost := t.Context(), a.Connect(1), clusterIn(a.objects, a.Running[1])
+		a.must(fleet.ErrorOf(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 3, Tiered: true, ReplicationFactor: 1})))
 		for id := range uint32(3) {
-			a.must(errorOf(c.Send(ctx, "s", "t", wire.PartitionID(id), client.Message{Payload: []byte("x")})))
+			a.must(fleet.ErrorOf(c.Send(ctx, "s", "t", wire.PartitionID(id), client.Message{Payload: []byte("x")})))
 			a.must(c.StoreConsumerOffset(ctx, wire.Consumer{Kind: wire.ConsumerSingle}, "s", "t", id, 0))
 		}
-		lost.awaitSample(a.fleet)
-		for i, s := range a.running {
+		lost.awaitSample(a.Fleet)
+		for i, s := range a.Running {
 			if s.Store.Metadata().Leadership().Ready {
-				a.kill(i)
+				a.Kill(i)
 				break
 			}
 		}
 		killed := uint64(time.Now().UnixMicro())
-		lost.awaitPoint(a.fleet, func(p *tier.Point) bool {
+		lost.awaitPoint(a.Fleet, func(p *tier.Point) bool {
 			fresh, offsets := 0, 0
 			for _, at := range p.Positions {
 				if offsets += len(at.Offsets); at.Time > killed {
@@ -461,8 +463,8 @@ func TestRecoveryPointKeepsTheOffsetsOfAnUnavailablePartition(t *testing.T) {
 func TestRebuildFromDamagedRecoveryPoints(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		ctx, lost := t.Context(), a.uploadOn(2, frequentPoints)
-		lost.awaitSample(a.fleet)
-		lost.awaitSample(a.fleet)
+		lost.awaitSample(a.Fleet)
+		lost.awaitSample(a.Fleet)
 		a.loseDisk()
 		points := a.objects.Names("/recovery/")
 		a.objects.Corrupt(points[len(points)-1], 40)
@@ -487,7 +489,7 @@ func TestRebuildFromDamagedRecoveryPoints(t *testing.T) {
 			a.must(err)
 			return backup.Rebuild(ctx, a.c, plan, a.objects, nil)
 		}
-		a.must(errorOf(a.c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "taken", Create: true})))
+		a.must(fleet.ErrorOf(a.c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "taken", Create: true})))
 		if err := importAs("taken"); err == nil || !strings.Contains(err.Error(), "choose another name") {
 			t.Errorf("into an existing topic: %v", err)
 		}

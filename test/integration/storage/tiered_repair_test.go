@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -11,36 +11,38 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 func (a *archive) verify(deep bool) []wire.ObjectProblem {
-	a.t.Helper()
-	v, err := a.c.VerifyTier(a.t.Context(), metadata.KafkaStream, "archive", 0, client.VerifyTierOptions{Deep: deep})
+	a.T.Helper()
+	v, err := a.c.VerifyTier(a.T.Context(), metadata.KafkaStream, "archive", 0, client.VerifyTierOptions{Deep: deep})
 	a.must(err)
 	return v.Problems
 }
 
 func (a *archive) awaitLost(count uint64) {
-	a.t.Helper()
-	a.await(fmt.Sprint(count, " lost objects"), func() bool {
-		status, err := a.c.ObjectStore(a.t.Context())
+	a.T.Helper()
+	a.Await(fmt.Sprint(count, " lost objects"), func() bool {
+		status, err := a.c.ObjectStore(a.T.Context())
 		return err == nil && status.MissingObjects == count
 	})
 }
 
 func (a *archive) tryPoll(c *client.Client, offset uint64) error {
-	return errorOf(c.Poll(a.t.Context(), client.PollRequest{
+	return fleet.ErrorOf(c.Poll(a.T.Context(), client.PollRequest{
 		Stream: metadata.KafkaStream, Topic: "archive", Strategy: wire.FromOffset(offset), Count: 1,
 	}))
 }
 
 func (a *archive) expectFinding(text string) {
-	a.t.Helper()
-	a.await("a finding with "+text, func() bool {
-		info, err := a.c.ClusterInfo(a.t.Context(), wire.GetClusterInfo{Health: true})
+	a.T.Helper()
+	a.Await("a finding with "+text, func() bool {
+		info, err := a.c.ClusterInfo(a.T.Context(), wire.GetClusterInfo{Health: true})
 		return err == nil && strings.Contains(fmt.Sprint(info.Health.Findings), text)
 	})
 }
@@ -54,7 +56,7 @@ func TestLostObjectsAreReplacedOrReported(t *testing.T) {
 		a.awaitTiers(0, 1, 2, "")
 		names := a.objects.Names("/data/")
 		offloaded, local := a.objects.Corrupt(names[0], 5000), a.objects.Corrupt(names[1], 5000)
-		if a.tryPoll(a.connect(3, client.WithRouting(false)), 0) == nil {
+		if a.tryPoll(a.Connect(3, client.WithRouting(false)), 0) == nil {
 			t.Fatal("a corrupt object was read")
 		}
 		a.awaitLost(1)
@@ -63,7 +65,7 @@ func TestLostObjectsAreReplacedOrReported(t *testing.T) {
 			t.Errorf("problems: %+v", p)
 		}
 		replaced := func() bool { return bytes.Equal(a.objects.Content(names[1]), local) }
-		a.await("a new upload", replaced)
+		a.Await("a new upload", replaced)
 		a.awaitLost(1)
 		a.objects.Restore(names[0], offloaded)
 		a.verify(true)
@@ -82,15 +84,15 @@ func TestLostObjectsAreReplacedOrReported(t *testing.T) {
 		a.objects.SetFaults(simstore.Faults{})
 
 		a.must(a.objects.Delete(t.Context(), a.objects.Names("")))
-		a.must(errorOf(a.c.ClaimObjectStore(t.Context(), client.ClaimOptions{AllowEmpty: true})))
-		a.await("an upload to the empty store", replaced)
+		a.must(fleet.ErrorOf(a.c.ClaimObjectStore(t.Context(), client.ClaimOptions{AllowEmpty: true})))
+		a.Await("an upload to the empty store", replaced)
 		a.awaitLost(1)
 	})
 }
 
 func TestUnverifiedObjectIsRarelyStoredAgain(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true")
 		var puts atomic.Int32
 		a.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, op simstore.Op, name string) error {
@@ -116,7 +118,7 @@ func (a *archive) linkStores() (links [4]*simstore.Link) {
 	for i := range links {
 		links[i] = simstore.NewLink(a.objects)
 	}
-	a.option = func(i int) setupOption { return withObjectStore(links[i]) }
+	a.Option = func(i int) fleet.Option { return fleet.WithObjectStore(links[i]) }
 	return links
 }
 
@@ -125,11 +127,11 @@ func TestOnlyReplicaUsesTheStoreThroughAPeer(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withArchive(t, func(t *testing.T, a *archive) {
 				links := a.linkStores()
-				single := func(c *Config) { c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = "1", false }
-				a.start(1, first, single)
+				single := func(c *server.Config) { c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = "1", false }
+				a.Start(1, fleet.First, single)
 				a.configure("remote.storage.enable=true local.retention.bytes=0")
-				a.start(2, joining(1), single)
-				a.awaitReady()
+				a.Start(2, fleet.Joining(1), single)
+				a.AwaitReady()
 				a.write(1)
 				a.awaitTiers(0, 1, 1, "")
 				links[1].SetFaults(fault)
@@ -163,24 +165,24 @@ func TestRestartWithoutAccessIsNotReady(t *testing.T) {
 		a.startFounders()
 		a.configure("remote.storage.enable=true")
 		restart := func() {
-			a.stop(3)
-			a.start(3, founder(3, 3))
+			a.Stop(3)
+			a.Start(3, fleet.Founder(3, 3))
 		}
 		links[3].SetFaults(simstore.Faults{Down: true})
 		restart()
-		a.await("the cause", func() bool {
-			err := a.running[3].CheckReady()
+		a.Await("the cause", func() bool {
+			err := a.Running[3].CheckReady()
 			if err == nil {
 				t.Fatal("the node is ready")
 			}
 			return strings.Contains(err.Error(), "object store failed")
 		})
 		links[3].SetFaults(simstore.Faults{})
-		a.awaitReady()
+		a.AwaitReady()
 
 		a.objects.SetFaults(simstore.Faults{Down: true}) // waiting would not help
 		restart()
-		a.awaitReady()
+		a.AwaitReady()
 	})
 }
 
@@ -191,7 +193,7 @@ func TestOnlyALoneOutageMovesLeaders(t *testing.T) {
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.objects.SetFaults(simstore.Faults{Down: true})
 		a.write(1)
-		part := a.running[1].Store.Running()[0]
+		part := a.Running[1].Store.Running()[0]
 		before := part.Leadership()
 		time.Sleep(time.Minute)
 		a.objects.SetFaults(simstore.Faults{})
@@ -200,10 +202,10 @@ func TestOnlyALoneOutageMovesLeaders(t *testing.T) {
 		}
 		links[before.Leader].SetFaults(simstore.Faults{Down: true})
 		a.write(1)
-		a.await("another primary", func() bool { return part.Leadership().Leader != before.Leader })
+		a.Await("another primary", func() bool { return part.Leadership().Leader != before.Leader })
 		a.awaitTiers(0, 2, 2, "")
 		a.expectFrom(int(before.Leader), 0)
-		a.await("the status", func() bool {
+		a.Await("the status", func() bool {
 			status, err := a.c.ObjectStore(t.Context())
 			return err == nil && strings.Contains(status.Error, fmt.Sprintf(`"n%d" cannot use`, before.Leader))
 		})

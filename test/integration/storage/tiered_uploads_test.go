@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"bytes"
@@ -11,13 +11,15 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // archive is a topic with one partition, in which each message fills a segment.
 type archive struct {
-	*fleet
+	*fleet.Fleet
 
 	objects *simstore.Store
 	c       *client.Client
@@ -26,38 +28,38 @@ type archive struct {
 
 func withArchive(t *testing.T, run func(*testing.T, *archive)) {
 	t.Parallel()
-	inVirtualTime(t, func(t *testing.T, f *fleet) {
-		a := &archive{fleet: f, objects: simstore.New()}
-		f.option = func(int) setupOption { return withObjectStore(a.objects) }
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		a := &archive{Fleet: f, objects: simstore.New()}
+		f.Option = func(int) fleet.Option { return fleet.WithObjectStore(a.objects) }
 		run(t, a)
 	})
 }
 
 func (a *archive) must(err error) {
-	a.t.Helper()
+	a.T.Helper()
 	if err != nil {
-		a.t.Fatal(err)
+		a.T.Fatal(err)
 	}
 }
 
 // configure takes "name=value name=value". The first call creates the topic.
 func (a *archive) configure(configs string) {
-	a.t.Helper()
+	a.T.Helper()
 	q := wire.ConfigureKafkaTopic{Name: "archive", Create: a.c == nil}
 	if q.Create {
-		a.c, configs = a.connect(1), configs+" segment.bytes=1048576"
+		a.c, configs = a.Connect(1), configs+" segment.bytes=1048576"
 	}
-	q.Configs = parseChanges(configs)
-	_, err := a.c.ConfigureKafkaTopic(a.t.Context(), q)
+	q.Configs = fleet.ParseChanges(configs)
+	_, err := a.c.ConfigureKafkaTopic(a.T.Context(), q)
 	a.must(err)
 }
 
 func (a *archive) expectPreview(configs string, deleted uint64) {
-	a.t.Helper()
-	q := wire.ConfigureKafkaTopic{Name: "archive", DryRun: true, Preview: &wire.Preview{}, Configs: parseChanges(configs)}
-	reply, err := a.c.ConfigureKafkaTopic(a.t.Context(), q)
+	a.T.Helper()
+	q := wire.ConfigureKafkaTopic{Name: "archive", DryRun: true, Preview: &wire.Preview{}, Configs: fleet.ParseChanges(configs)}
+	reply, err := a.c.ConfigureKafkaTopic(a.T.Context(), q)
 	if a.must(err); reply.Deletion.Records != deleted {
-		a.t.Errorf("the preview of %s is %+v, want %d records", configs, reply.Deletion, deleted)
+		a.T.Errorf("the preview of %s is %+v, want %d records", configs, reply.Deletion, deleted)
 	}
 }
 
@@ -65,7 +67,7 @@ func archived(offset uint64) []byte { return bytes.Repeat([]byte{byte(offset)}, 
 
 func (a *archive) trySend() error {
 	m := client.Message{Payload: archived(a.sent), Headers: wire.KeyHeaders([]byte("k"), false)}
-	_, err := a.c.Send(a.t.Context(), metadata.KafkaStream, "archive", wire.PartitionID(0), m)
+	_, err := a.c.Send(a.T.Context(), metadata.KafkaStream, "archive", wire.PartitionID(0), m)
 	if err == nil {
 		a.sent++
 	}
@@ -73,7 +75,7 @@ func (a *archive) trySend() error {
 }
 
 func (a *archive) write(segments int) {
-	a.t.Helper()
+	a.T.Helper()
 	for range segments {
 		a.must(a.trySend())
 	}
@@ -81,14 +83,14 @@ func (a *archive) write(segments int) {
 
 // awaitTiers waits for the three positions, and for an error that contains a text or, without one, for none.
 func (a *archive) awaitTiers(start, localStart, uploadedEnd uint64, cause string) (p wire.TieredPartition) {
-	a.t.Helper()
+	a.T.Helper()
 	defer func() {
-		if a.t.Failed() {
-			a.t.Logf("the last status: %+v", p)
+		if a.T.Failed() {
+			a.T.Logf("the last status: %+v", p)
 		}
 	}()
-	a.await(fmt.Sprint("the positions ", start, localStart, uploadedEnd, " ", cause), func() bool {
-		if topic, err := a.c.TieredTopic(a.t.Context(), metadata.KafkaStream, "archive"); err == nil {
+	a.Await(fmt.Sprint("the positions ", start, localStart, uploadedEnd, " ", cause), func() bool {
+		if topic, err := a.c.TieredTopic(a.T.Context(), metadata.KafkaStream, "archive"); err == nil {
 			p = topic.Partitions[0]
 		}
 		return p.Known && p.Start == start && p.LocalStart == localStart && p.UploadedEnd == uploadedEnd &&
@@ -99,10 +101,10 @@ func (a *archive) awaitTiers(start, localStart, uploadedEnd uint64, cause string
 
 // awaitFiles waits until the oldest segment of every running node begins at an offset.
 func (a *archive) awaitFiles(first uint64) {
-	a.t.Helper()
-	for i := range a.running {
-		a.await(fmt.Sprintf("the log of n%d to begin at %d", i, first), func() bool {
-			files := a.glob(i, segmentPattern)
+	a.T.Helper()
+	for i := range a.Running {
+		a.Await(fmt.Sprintf("the log of n%d to begin at %d", i, first), func() bool {
+			files := a.Glob(i, fleet.SegmentPattern)
 			return len(files) > 0 && path.Base(files[0]) == fmt.Sprintf("%020d.log", first)
 		})
 	}
@@ -110,10 +112,10 @@ func (a *archive) awaitFiles(first uint64) {
 
 // expectFrom reads the topic from offset 0 through a node.
 func (a *archive) expectFrom(i int, first uint64) {
-	a.t.Helper()
-	c := a.connect(i, client.WithRouting(false))
+	a.T.Helper()
+	c := a.Connect(i, client.WithRouting(false))
 	for from, want := uint64(0), first; want < a.sent; from, want = want+1, want+1 {
-		polled, err := c.Poll(a.t.Context(), client.PollRequest{
+		polled, err := c.Poll(a.T.Context(), client.PollRequest{
 			Stream: metadata.KafkaStream, Topic: "archive", Strategy: wire.FromOffset(from), Count: 1,
 		})
 		a.must(err)
@@ -122,7 +124,7 @@ func (a *archive) expectFrom(i int, first uint64) {
 			found = m.Offset == want && bytes.Equal(m.Payload, archived(want))
 		}
 		if polled.Release(); !found {
-			a.t.Fatalf("n%d does not return offset %d", i, want)
+			a.T.Fatalf("n%d does not return offset %d", i, want)
 		}
 	}
 }
@@ -130,14 +132,14 @@ func (a *archive) expectFrom(i int, first uint64) {
 func TestLifeOfATieredPartition(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		for i := 1; i <= 3; i++ {
-			a.start(i, founder(i, 3))
+			a.Start(i, fleet.Founder(i, 3))
 		}
-		a.settle()
+		a.Settle()
 		a.configure("")
 		a.write(4)
-		for i := range a.running { // whichever leads has to repair a segment
-			a.await("the segments", func() bool { return len(a.glob(i, segmentPattern)) == 5 })
-			a.flipBits(i, a.glob(i, segmentPattern)[i], 5000, 1)
+		for i := range a.Running { // whichever leads has to repair a segment
+			a.Await("the segments", func() bool { return len(a.Glob(i, fleet.SegmentPattern)) == 5 })
+			a.FlipBits(i, a.Glob(i, fleet.SegmentPattern)[i], 5000, 1)
 		}
 		a.configure("remote.storage.enable=true")
 		a.awaitTiers(0, 0, 4, "")
@@ -159,9 +161,9 @@ func TestLifeOfATieredPartition(t *testing.T) {
 		}
 		a.awaitFiles(4)
 
-		a.wipe(3)
-		a.start(3, founder(3, 3))
-		a.settle()
+		a.Wipe(3)
+		a.Start(3, fleet.Founder(3, 3))
+		a.Settle()
 		a.awaitFiles(4)
 		a.expectFrom(3, 0)
 
@@ -183,7 +185,7 @@ func TestLifeOfATieredPartition(t *testing.T) {
 
 func TestUploadsAreLimitedAndTimeOut(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1, func(c *Config) { c.Tiered.UploadRate = 64 << 10 })
+		a.Start(1, func(c *server.Config) { c.Tiered.UploadRate = 64 << 10 })
 		a.configure("remote.storage.enable=true")
 		a.objects.SetFaults(simstore.Faults{Hang: true})
 		a.write(1)
@@ -210,8 +212,8 @@ func TestCorrectedClockDelaysNoOffload(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		var skew atomic.Int64
 		skew.Store(int64(-24 * time.Hour))
-		a.skew = map[int]func() time.Duration{1: func() time.Duration { return time.Duration(skew.Load()) }}
-		a.start(1)
+		a.Skew = map[int]func() time.Duration{1: func() time.Duration { return time.Duration(skew.Load()) }}
+		a.Start(1)
 		skew.Store(0)
 		time.Sleep(time.Minute)
 		a.configure("remote.storage.enable=true local.retention.ms=10000")
@@ -225,27 +227,27 @@ func TestCorrectedClockDelaysNoOffload(t *testing.T) {
 
 func TestUploadsFreeADiskThatAnOutageHasFilled(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.start(1)
+		a.Start(1)
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.objects.SetFaults(simstore.Faults{Down: true})
-		a.disks[1].SetCapacity(a.disks[1].Used() + 8<<20)
-		a.await("a full disk", func() bool { return a.trySend() != nil })
+		a.Disks[1].SetCapacity(a.Disks[1].Used() + 8<<20)
+		a.Await("a full disk", func() bool { return a.trySend() != nil })
 		a.objects.SetFaults(simstore.Faults{})
 		if a.awaitTiers(0, a.sent, a.sent, ""); a.sent == 0 {
 			t.Fatal("no message has fitted")
 		}
-		a.await("free disk space", func() bool { return a.trySend() == nil })
+		a.Await("free disk space", func() bool { return a.trySend() == nil })
 	})
 }
 
 func TestSoleReplicaReadsLostFilesFromTheStore(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		loseOldest := func() {
-			a.stop(1)
-			a.must(a.disks[1].Remove(a.glob(1, segmentPattern)[0]))
-			a.start(1)
+			a.Stop(1)
+			a.must(a.Disks[1].Remove(a.Glob(1, fleet.SegmentPattern)[0]))
+			a.Start(1)
 		}
-		a.start(1)
+		a.Start(1)
 		a.configure("")
 		a.write(2)
 		loseOldest()
@@ -270,44 +272,44 @@ func TestSoleReplicaReadsLostFilesFromTheStore(t *testing.T) {
 
 func TestKeyThatOnlyObjectsNeed(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		older, _ := testKey(1)
-		newer, _ := testKey(2)
-		keys := func(keys ...string) func(*Config) {
-			return func(c *Config) {
+		older, _ := fleet.TestKey(1)
+		newer, _ := fleet.TestKey(2)
+		keys := func(keys ...string) func(*server.Config) {
+			return func(c *server.Config) {
 				c.Crypt.Enabled, c.Crypt.Key, c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = true, strings.Join(keys, ","), "1", false
 			}
 		}
-		a.start(1, first, keys(older, newer))
+		a.Start(1, fleet.First, keys(older, newer))
 		a.configure("remote.storage.enable=true local.retention.bytes=0")
 		a.write(1)
 		a.awaitFiles(1)
-		a.start(2, joining(1), keys(older, newer))
-		a.awaitReady()
-		a.stopAll()
-		a.refused(1, "has messages in the object store", first, keys(newer))
-		a.start(1, first, keys(newer, older))
-		a.start(2, joining(1), keys(newer))
-		a.awaitReady()
+		a.Start(2, fleet.Joining(1), keys(older, newer))
+		a.AwaitReady()
+		a.StopAll()
+		a.Refused(1, "has messages in the object store", fleet.First, keys(newer))
+		a.Start(1, fleet.First, keys(newer, older))
+		a.Start(2, fleet.Joining(1), keys(newer))
+		a.AwaitReady()
 
 		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n1", "n2"))
-		if time.Sleep(20 * time.Second); !a.running[1].Catalog().KafkaTopic("archive").Partitions[0].Moving() {
+		if time.Sleep(20 * time.Second); !a.Running[1].Catalog().KafkaTopic("archive").Partitions[0].Moving() {
 			t.Fatal("the partition has moved to a node that cannot decrypt its objects")
 		}
-		a.stop(2)
-		a.start(2, joining(1), keys(newer, older))
-		a.awaitReady()
+		a.Stop(2)
+		a.Start(2, fleet.Joining(1), keys(newer, older))
+		a.AwaitReady()
 		a.expectFrom(2, 0)
 		_, err := a.c.DeleteRecords(t.Context(), "archive", 0, 1)
 		a.must(err)
-		a.stop(2)
-		a.start(2, joining(1), keys(newer))
+		a.Stop(2)
+		a.Start(2, fleet.Joining(1), keys(newer))
 	})
 }
 
 func TestTierStatusWaitsForAnElection(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startFounders()
-		c := a.connect(1)
+		c := a.Connect(1)
 		for i := range 5 {
 			name := fmt.Sprint("t", i)
 			_, err := c.EnsureTopic(t.Context(), "s", name, client.TopicConfig{Partitions: 6, Tiered: true})

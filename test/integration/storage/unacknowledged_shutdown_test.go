@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -17,8 +19,8 @@ func TestShutdownStoresUnacknowledgedSends(t *testing.T) {
 	t.Parallel()
 	const sends = 20
 	dir, blocked := t.TempDir(), make(chan struct{})
-	s := start(t, func(c *Config) { c.Path, c.HTTP.Enabled, c.HTTP.Address = dir, true, "127.0.0.1:0" },
-		withFS(vfs.NewFaulty(modestDisk{vfs.OS()}, func(op vfs.Op) error {
+	s := fleet.Start(t, func(c *server.Config) { c.Path, c.HTTP.Enabled, c.HTTP.Address = dir, true, "127.0.0.1:0" },
+		fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
 			if op.Kind == vfs.OpList && strings.Contains(op.Name, "partitions") {
 				<-blocked
 			}
@@ -26,10 +28,10 @@ func TestShutdownStoresUnacknowledgedSends(t *testing.T) {
 		})))
 	unblock := sync.OnceFunc(func() { close(blocked) })
 	defer unblock()
-	root := login(t, s)
-	token := root.newToken("t")
-	root.must(&wire.CreateStream{Name: "s"}, nil)
-	root.must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1}, nil)
+	root := fleet.Login(t, s)
+	token := root.NewToken("t")
+	root.Must(&wire.CreateStream{Name: "s"}, nil)
+	root.Must(&wire.CreateTopic{Stream: wire.Name("s"), Name: "t", PartitionsCount: 1}, nil)
 	address := s.Bound().HTTP
 	for range sends {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+address+"/streams/s/topics/t/messages?ack=none",
@@ -52,7 +54,7 @@ func TestShutdownStoresUnacknowledgedSends(t *testing.T) {
 
 	closed := make(chan error, 1)
 	go func() { closed <- s.Close(context.Background()) }()
-	eventually(t, func() bool { // until the shutdown has reached the HTTP gateway
+	fleet.Eventually(t, func() bool { // until the shutdown has reached the HTTP gateway
 		conn, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = conn.Close()
@@ -64,9 +66,9 @@ func TestShutdownStoresUnacknowledgedSends(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	root = login(t, start(t, func(c *Config) { c.Path = dir }))
-	root.send(wire.Name("s"), wire.Name("t"), wire.PartitionID(0), "after the restart")
-	if got, _ := root.poll(pollRequest(wire.Name("s"), wire.Name("t"), 0, 0, 100)); len(got) != sends+1 {
+	root = fleet.Login(t, fleet.Start(t, func(c *server.Config) { c.Path = dir }))
+	root.Send(wire.Name("s"), wire.Name("t"), wire.PartitionID(0), "after the restart")
+	if got, _ := root.Poll(fleet.PollRequest(wire.Name("s"), wire.Name("t"), 0, 0, 100)); len(got) != sends+1 {
 		t.Errorf("%d of %d accepted messages are stored", len(got)-1, sends)
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package storage
 
 import (
 	"context"
@@ -12,24 +12,25 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
 // The read error ends, but the only other disk is lost before the replicas have resynchronized.
 func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 	t.Parallel()
-	inVirtualTime(t, func(_ *testing.T, f *fleet) {
+	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
 		const segmentHeader = 128
-		f.start(1, first)
-		f.start(2, joining(1))
-		f.settle()
-		f.createTopic(1)
-		f.send(1, "a")
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Settle()
+		f.CreateTopic(1)
+		f.Send(1, "a")
 		stopAbruptly(f, 1)
 
 		var givenUp atomic.Int32
-		f.fault = func(op vfs.Op) error {
+		f.Fault = func(op vfs.Op) error {
 			switch {
-			case !strings.HasPrefix(op.Name, filepath.Join(dataDir, store.StreamsDir)):
+			case !strings.HasPrefix(op.Name, filepath.Join(fleet.DataDir, store.StreamsDir)):
 			case op.Kind == vfs.OpRename && filepath.Base(op.Name) == "0":
 				givenUp.Add(1)
 			case filepath.Ext(op.Name) != ".log":
@@ -40,21 +41,21 @@ func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 			}
 			return nil
 		}
-		f.start(1, first)
-		f.fault = nil
-		f.await("n1 to give up its logs", func() bool { return givenUp.Load() >= joinPartitions })
-		f.stop(1)
-		f.wipe(2)
-		f.start(1, first)
-		f.start(2, joining(1))
+		f.Start(1, fleet.First)
+		f.Fault = nil
+		f.Await("n1 to give up its logs", func() bool { return givenUp.Load() >= fleet.JoinPartitions })
+		f.Stop(1)
+		f.Wipe(2)
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
 
-		for p := range uint32(joinPartitions) {
-			f.with(1, func(ctx context.Context, c *client.Client) error {
-				return errorOf(c.RecoverPartition(ctx, "s", "t", p, client.RecoverOptions{Force: true}))
+		for p := range uint32(fleet.JoinPartitions) {
+			f.With(1, func(ctx context.Context, c *client.Client) error {
+				return fleet.ErrorOf(c.RecoverPartition(ctx, "s", "t", p, client.RecoverOptions{Force: true}))
 			})
 		}
-		f.settle()
-		f.expect(2, "a")
+		f.Settle()
+		f.Expect(2, "a")
 	})
 }
 
@@ -62,7 +63,7 @@ func TestUnreadableTailOutlivesItsCopy(t *testing.T) {
 func TestRepairFromAQuarantinedLog(t *testing.T) {
 	withArchive(t, func(_ *testing.T, a *archive) {
 		var unreadable, noDownloads atomic.Bool
-		a.fault = func(op vfs.Op) error {
+		a.Fault = func(op vfs.Op) error {
 			if unreadable.Load() && op.Kind == vfs.OpRead && op.Off > 0 && strings.Contains(op.Name, snapshot.QuarantineName) ||
 				noDownloads.Load() && op.Kind == vfs.OpWrite && strings.Contains(op.Name, "/incoming-") {
 				return syscall.EIO
@@ -71,24 +72,24 @@ func TestRepairFromAQuarantinedLog(t *testing.T) {
 		}
 		start := a.foundWithReplicasOn(3, "", 2, 3)
 		a.write(3)
-		a.stop(2)
-		a.stop(3)
-		a.flipBits(2, a.glob(2, segmentPattern)[1], 5000, 1)
-		a.must(snapshot.Dir{FS: a.disks[3], Path: filepath.Dir(filepath.Dir(a.glob(3, segmentPattern)[0]))}.Quarantine())
+		a.Stop(2)
+		a.Stop(3)
+		a.FlipBits(2, a.Glob(2, fleet.SegmentPattern)[1], 5000, 1)
+		a.must(snapshot.Dir{FS: a.Disks[3], Path: filepath.Dir(filepath.Dir(a.Glob(3, fleet.SegmentPattern)[0]))}.Quarantine())
 		unreadable.Store(true)
 		start(2)
 		start(3)
-		a.await("n2 to find that no copy is readable", func() bool {
-			damage := a.running[2].Host.Damage()
+		a.Await("n2 to find that no copy is readable", func() bool {
+			damage := a.Running[2].Host.Damage()
 			return len(damage) == 1 && damage[0].NoCopy
 		})
 		noDownloads.Store(true) // n3 could otherwise complete its own copy first, and serve that
 		unreadable.Store(false)
-		if repaired, damaged := scrubNow(a.fleet, a.connect(1)); damaged != 0 {
-			a.t.Fatalf("%d ranges were repaired, and %d segments are still corrupt", repaired, damaged)
+		if repaired, damaged := scrubNow(a.Fleet, a.Connect(1)); damaged != 0 {
+			a.T.Fatalf("%d ranges were repaired, and %d segments are still corrupt", repaired, damaged)
 		}
 		noDownloads.Store(false)
-		a.awaitReady()
+		a.AwaitReady()
 		a.write(1)
 		a.expectOffsets(2, 0, 0, 1, 2, 3)
 		a.expectOffsets(3, 0, 0, 1, 2, 3)

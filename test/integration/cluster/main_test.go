@@ -1,0 +1,10 @@
+// Package cluster tests membership, moves of replicas, failover and health on whole nodes.
+package cluster
+
+import (
+	"testing"
+
+	"go.uber.org/goleak"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
