@@ -147,7 +147,7 @@ test-full: ## long versions, fresh seeds and upgrades (an hour)
 	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m ./test/simulation $(filter-out ./test/%,$(ALL_PACKAGES))
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(PROCESSES)
 
-RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/crash)))
+RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/e2e)))
 
 .PHONY: test-random
 test-random: # the packages with property tests and random faults, under fresh seeds (minutes)
@@ -155,22 +155,22 @@ test-random: # the packages with property tests and random faults, under fresh s
 
 .PHONY: test-chart
 test-chart: # the Helm chart's rendered templates (a module of its own; builds for minutes the first time)
-	cd test/chart && $(CHECK) $(GO) vet . && $(CHECK) $(GO) test -count=1 .
+	cd test/deploy/chart && $(CHECK) $(GO) vet . && $(CHECK) $(GO) test -count=1 .
 
 .PHONY: test-kubernetes
 test-kubernetes: # the Helm chart on the cluster of KUBECONFIG that CONTEXT names (half an hour; RUN=Scaling for one, ARGS=-help for more)
 	@test -n '$(CONTEXT)' || { echo 'This creates namespaces in a real cluster. Name its context: make test-kubernetes CONTEXT=NAME'; exit 2; }
 	./test/interop/kafka/install kafka
 	./test/interop/kafka/install python
-	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -parallel 4 -v -run '$(RUN)' ./test/kubernetes -context '$(CONTEXT)' $(ARGS)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -parallel 4 -v -run '$(RUN)' ./test/deploy/kubernetes -context '$(CONTEXT)' $(ARGS)
 
 .PHONY: test-containers
 test-containers: docker-image test-containers-install # the image, compose.yaml and the Testcontainers examples on a Docker engine (minutes; RUN=Cluster for one)
-	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/containers -docker
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/deploy/containers -docker
 
 .PHONY: test-containers-install
 test-containers-install: # download the libraries of test-containers, which then needs no network
-	./test/containers/install
+	./test/deploy/containers/install
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck and go.mod
@@ -182,7 +182,7 @@ lint: ## gofmt, go vet, staticcheck and go.mod
 
 .PHONY: lint-scripts
 lint-scripts: # ruff, mypy and ESLint on Python and JavaScript files added after 109f44d
-	./test/lint
+	./tools/lint/run
 
 # No other target runs this one, because the default database is on the internet.
 .PHONY: vuln
@@ -203,23 +203,23 @@ docs: ## regenerate the reference pages
 
 .PHONY: fuzz
 fuzz: test-random ## property tests and fuzz targets (FUZZ_TIME=10s)
-	./test/fuzz $(or $(FUZZ_TIME),10s)
+	./tools/fuzz $(or $(FUZZ_TIME),10s)
 
 .PHONY: chaos
 chaos: ## real processes under kills and pauses (MINUTES=10)
-	$(CHECK) MBIT=$(MBIT) FROM=$(FROM) ./test/chaos/run $(or $(MINUTES),10) $(SEED)
+	$(CHECK) MBIT=$(MBIT) FROM=$(FROM) ./test/e2e/chaos/run $(or $(MINUTES),10) $(SEED)
 
 .PHONY: sim
 sim: ## simulated clusters under new seeds (SEEDS=500)
-	./test/sim $(or $(SEEDS),500)
+	./tools/sim $(or $(SEEDS),500)
 
 .PHONY: sim-night
 sim-night: # the same for a night
-	./test/sim 50000
+	./tools/sim 50000
 
 .PHONY: sim-mutations
 sim-mutations: # plant bugs, and check that the simulations find each (over an hour; ALL=1 also measures those of replicas again: an hour more)
-	$(CHECK) $(GO) test -count=1 -timeout 12h ./test/mutation -v -plant -out $(CURDIR)/bin/mutations
+	$(CHECK) $(GO) test -count=1 -timeout 12h ./test/simulation/mutation -v -plant -out $(CURDIR)/bin/mutations
 	$(GO) test -count=1 -timeout 12h ./internal/testkit/sim -run TestMutations -v -plant $(if $(ALL),all,new)
 
 ##@ Run other projects' programs
@@ -262,17 +262,17 @@ interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 .PHONY: kafka-diff
 kafka-diff: build ## the same random requests on Whippet and on Kafka
 	./test/interop/kafka/install kafka
-	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 2h -v ./test/kafkadiff -whippet $(CURDIR)/bin/whippet $(ARGS)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 2h -v ./test/interop/kafkadiff -whippet $(CURDIR)/bin/whippet $(ARGS)
 
 .PHONY: kafka-suite
 kafka-suite: ## Kafka's own integration tests
-	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -v ./test/kafkasuite -suite $(ARGS)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 3h -v ./test/interop/kafkasuite -suite $(ARGS)
 
 S3_SERVERS ?= minio weed garage
 
 .PHONY: test-objstore
 test-objstore: # the object store's contract, and the refusal of bad stores, with real S3 servers (needs S3_SERVERS on the path)
-	WHIPPET_SLOW=1 WHIPPET_S3_SERVERS="$(S3_SERVERS)" $(CHECK) $(GO) test $(SYNCTEST) -count=1 ./test/objstore
+	WHIPPET_SLOW=1 WHIPPET_S3_SERVERS="$(S3_SERVERS)" $(CHECK) $(GO) test $(SYNCTEST) -count=1 ./test/interop/objstore
 
 .PHONY: interop-kafka-install
 interop-kafka-install: # download all programs of interop-kafka now, rather than on first use
@@ -290,7 +290,7 @@ conformance-proxy: # the rows that share a node, through a node that holds no re
 
 .PHONY: bench
 bench: build ## the speed targets, and the figures of docs/benchmarks.md
-	./test/bench
+	./tools/bench
 
 .PHONY: cover
 cover: # coverage by function in cover.out

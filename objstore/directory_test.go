@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// The contract of all stores is tested in test/objstore.
+// The contract of all stores is tested in test/interop/objstore.
 
 func must(t *testing.T, err error) {
 	t.Helper()

@@ -23,8 +23,8 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -84,7 +84,7 @@ func TestKubernetesDrain(t *testing.T) {
 		job.expect(drainTo+"3", exitError, "replication factor 4")
 		job.expectNodes("active", "active", "active", "active", "active")
 
-		// As after "kubectl apply", which has stopped the pods already. test/kubernetes drains running nodes.
+		// As after "kubectl apply", which has stopped the pods already. test/deploy/kubernetes drains running nodes.
 		job.expect("topic alter-config wide --replication-factor 3", exitOK, "")
 		for _, last := range []int{4, 3} {
 			cluster.Nodes()[last].Kill()

@@ -12,9 +12,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
-	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/whippettest"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 )
 
 func TestUpHasAConsoleIfItsPortIsTakenDuringTheStart(t *testing.T) {

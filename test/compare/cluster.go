@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/test/apachekafka"
+	"github.com/whippetmq/whippet/test/interop/apachekafka"
 )
 
 // cluster is a set of local brokers that speak Kafka's protocol. A broker's id is its index.

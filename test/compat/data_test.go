@@ -14,11 +14,11 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// TestDataDirectories opens what a release left behind when it was killed. server/olddata_test.go does so for earlier commits.
+// TestDataDirectories opens what a release left behind when it was killed. test/integration/storage/olddata_test.go does so for earlier commits.
 func TestDataDirectories(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, dir string) {

@@ -20,6 +20,6 @@
 //
 // Commit 109f44d predates this package. It was recorded with the same command, after copying this package, internal/cli/syntax.go,
 // internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf, 163dc45e and 7aa29869 were recorded after
-// copying only this package, and 3208f408 after copying it without flags_test.go, and test/cluster/harness. The chart values of the
+// copying only this package, and 3208f408 after copying it without flags_test.go, and the process harness. The chart values of the
 // releases before 7aa29869 were added later, from the charts of their commits.
 package compat

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 const (

@@ -24,7 +24,7 @@ import (
 	"github.com/whippetmq/whippet/internal/cli"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
-	"github.com/whippetmq/whippet/test/aclprobe"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 )
 
 // checkTransactionsRefused checks that a node neither announces transactions nor names a coordinator for one.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 

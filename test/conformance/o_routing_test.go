@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 

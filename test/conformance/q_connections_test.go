@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )

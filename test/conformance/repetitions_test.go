@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"testing"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // repetitions are the expensive rows, by tool, that the gate runs only with other tools. They check behavior of the node that does not

@@ -1,11 +1,11 @@
-package cluster
+package e2e
 
 import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestRestoreIntoOtherSizes backs three nodes up while producers write, restores that into one node, and what this one has into three.

@@ -1,10 +1,10 @@
-package cluster
+package e2e
 
 import (
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestBounds: fewer data links than nodes, fewer routes than partitions. That makes a client slower and is never

@@ -1,11 +1,11 @@
-package cluster
+package e2e
 
 import (
 	"context"
 	"fmt"
 	"strings"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 

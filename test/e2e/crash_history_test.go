@@ -1,4 +1,4 @@
-package crash
+package e2e
 
 import (
 	"encoding/binary"

@@ -1,4 +1,4 @@
-package crash
+package e2e
 
 import (
 	"context"
@@ -12,16 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // roundsVariable overrides the number of kills.
 const roundsVariable = "WHIPPET_CRASH_ROUNDS"
@@ -47,21 +44,21 @@ func number(t *testing.T, variable string, otherwise uint64) uint64 {
 	return v
 }
 
-// topic is one topic under load with its history.
-type topic struct {
+// loadedTopic is one topic under load with its history.
+type loadedTopic struct {
 	name string
 	mu   sync.Mutex
 	h    history // guarded by mu
 	errs []error // guarded by mu: outcomes that should not be
 }
 
-func (o *topic) fail(err error) {
+func (o *loadedTopic) fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.errs = append(o.errs, err)
 }
 
-func (o *topic) confirmed() int {
+func (o *loadedTopic) confirmed() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return len(o.h.confirmed)
@@ -69,10 +66,11 @@ func (o *topic) confirmed() int {
 
 const stream = "crash"
 
-func connect(t *testing.T, n *node) *client.Client {
+func connect(t *testing.T, n *harness.Node) *client.Client {
 	t.Helper()
 	// A kill and a restart take about a second; whatever takes longer than this is a failure.
-	c, err := client.Connect(t.Context(), n.connection(), client.WithRequestTimeout(time.Minute))
+	url := fmt.Sprintf("iggy://%s:%s@%s", harness.Username, harness.Password, n.Addr())
+	c, err := client.Connect(t.Context(), url, client.WithRequestTimeout(time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,6 +82,11 @@ func connect(t *testing.T, n *node) *client.Client {
 	return c
 }
 
+// TestKillLoop kills a node again and again, while clients produce, consume, store offsets and create topics. What was acknowledged must
+// be there once, at its offset and in the order of the calls. What a consumer has seen never changes. A request that a kill interrupts gets
+// its true outcome, because the client repeats it under the same identity.
+//
+// Only the process dies, so written bytes survive. Power failures are tested on a simulated disk.
 func TestKillLoop(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills a real process for about twenty seconds")
@@ -92,15 +95,20 @@ func TestKillLoop(t *testing.T) {
 	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 
-	n := newNode(t)
-	n.start()
+	n := harness.New(t, harness.Options{Set: map[string]string{"logging.level": `"info"`}}).Node(0)
+	start := func() time.Duration {
+		began := time.Now()
+		must(t, n.Start())
+		must(t, n.WaitReady(t.Context(), 30*time.Second))
+		return time.Since(began)
+	}
 	admin := connect(t, n)
 	if _, err := admin.CreateStream(t.Context(), "crash"); err != nil {
 		t.Fatal(err)
 	}
-	var topics []*topic
+	var topics []*loadedTopic
 	for _, durability := range []string{"replicated", "persisted"} {
-		o := &topic{name: durability}
+		o := &loadedTopic{name: durability}
 		for range partitions {
 			o.h.seen = append(o.h.seen, map[uint64]message{})
 		}
@@ -137,14 +145,14 @@ func TestKillLoop(t *testing.T) {
 	var slowest time.Duration
 	for range rounds {
 		clock.Sleep(ctx, time.Duration(150+random.IntN(700))*time.Millisecond)
-		n.kill()
+		must(t, n.Kill())
 		if random.IntN(3) == 0 {
 			// Again while it recovers.
-			n.launch()
+			must(t, n.Start())
 			clock.Sleep(ctx, time.Duration(random.IntN(120))*time.Millisecond)
-			n.kill()
+			must(t, n.Kill())
 		}
-		slowest = max(slowest, n.start())
+		slowest = max(slowest, start())
 	}
 	clock.Sleep(ctx, 300*time.Millisecond)
 	testwait.Slow.For(t, "enough messages, a topic and an offset", func() bool {
@@ -172,8 +180,8 @@ func TestKillLoop(t *testing.T) {
 		}
 	}
 	verify("after the last kill")
-	n.stop()
-	n.start()
+	must(t, n.Stop(t.Context()))
+	start()
 	verify("after an orderly restart")
 
 	for _, o := range topics {
@@ -197,7 +205,7 @@ func TestKillLoop(t *testing.T) {
 }
 
 // produce sends to all partitions in turn, with many messages in flight, until ctx ends; then it waits for the outcomes.
-func (o *topic) produce(ctx context.Context, c *client.Client, id uint32) {
+func (o *loadedTopic) produce(ctx context.Context, c *client.Client, id uint32) {
 	// Partition by message: the load decides, so that the checker knows what should be where.
 	var target atomic.Uint32
 	p := c.Producer(stream, o.name, client.WithPartitioner(byLoad{&target}), client.WithBatchMessages(20),
@@ -232,7 +240,7 @@ type byLoad struct{ target *atomic.Uint32 }
 
 func (b byLoad) Partition(*client.Message, uint32) uint32 { return b.target.Load() }
 
-func (o *topic) outcome(m message, conf client.Confirmation, err error) {
+func (o *loadedTopic) outcome(m message, conf client.Confirmation, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
@@ -246,7 +254,7 @@ func (o *topic) outcome(m message, conf client.Confirmation, err error) {
 }
 
 // consume reads all partitions from offset 0 on and notes what it saw.
-func (o *topic) consume(ctx context.Context, c *client.Client) {
+func (o *loadedTopic) consume(ctx context.Context, c *client.Client) {
 	next := make([]uint64, partitions)
 	for ctx.Err() == nil {
 		read := 0
@@ -282,7 +290,7 @@ func (o *topic) consume(ctx context.Context, c *client.Client) {
 }
 
 // read returns the whole topic.
-func (o *topic) read(t *testing.T, c *client.Client) [][]message {
+func (o *loadedTopic) read(t *testing.T, c *client.Client) [][]message {
 	t.Helper()
 	logs := make([][]message, partitions)
 	for p := range logs {
@@ -324,7 +332,7 @@ type offsetLog struct {
 
 var offsetConsumer = wire.SingleConsumer(wire.ID(7))
 
-func (l *offsetLog) run(ctx context.Context, c *client.Client, o *topic) {
+func (l *offsetLog) run(ctx context.Context, c *client.Client, o *loadedTopic) {
 	for ctx.Err() == nil {
 		clock.Sleep(ctx, 5*time.Millisecond)
 		r, err := c.Poll(ctx, client.PollRequest{Stream: stream, Topic: o.name, Consumer: offsetConsumer, Strategy: wire.FromLast(), Count: 1})
@@ -358,7 +366,7 @@ func (l *offsetLog) verify(t *testing.T, c *client.Client, name string) {
 }
 
 // makeTopics creates topics and returns the acknowledged names.
-func makeTopics(ctx context.Context, c *client.Client, o *topic) []string {
+func makeTopics(ctx context.Context, c *client.Client, o *loadedTopic) []string {
 	var names []string
 	for i := 0; ctx.Err() == nil; i++ {
 		name := fmt.Sprintf("made-%d", i)

@@ -1,11 +1,11 @@
-package cluster
+package e2e
 
 import (
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestDirectoryOfAnotherCluster: a node does not start on the data of another cluster, and says so.

@@ -1,4 +1,4 @@
-package cluster
+package e2e
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestRollingRestart restarts one node after the other as an operator and the chart do: SIGTERM, start, wait for /readyz, the next one.

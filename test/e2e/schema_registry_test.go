@@ -1,4 +1,4 @@
-package cluster
+package e2e
 
 import (
 	"bytes"
@@ -14,10 +14,10 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/ops/bench"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/internal/testkit/testport"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -1,4 +1,4 @@
-package cluster
+package e2e
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestSpreadIsNoSlower has the floor that must always hold: twelve producers, six partitions, batches of a hundred;

@@ -1,11 +1,11 @@
-package cluster
+package e2e
 
 import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestOrderlyStop: a node that is stopped with SIGTERM hands its primaries over first, so that no send waits out an

@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/mutation"
 	"github.com/whippetmq/whippet/test/simulation/model"
+	"github.com/whippetmq/whippet/test/simulation/mutation"
 )
 
 // runLimit ends a run that computes for ever. Without preemption, the run cannot notice that itself.
@@ -137,7 +137,7 @@ var sourceVersion = sync.OnceValue(func() string {
 
 // instructions tells how to repeat the run from its saved plan.
 func (o outcome) instructions(planFile string) string {
-	command := "go run ./test/replay -plan " + planFile
+	command := "go run ./test/simulation/replay -plan " + planFile
 	if bugs := os.Getenv(mutation.PlantedVariable); bugs != "" {
 		command = mutation.PlantedVariable + "=" + bugs + " " + command
 	}

@@ -32,9 +32,9 @@ var (
 	detailFlag   = flag.Bool("detail", false, "add the nodes' informational logs and the clients' errors to the trace")
 	coverageFlag = flag.Bool("coverage", false, "print the coverage conditions; from 500 seeds on, fail if one never occurred")
 
-	scheduleFlag  = flag.Int("schedule", 1, "with test/replay, the first schedule, which selects an interleaving of the goroutines")
+	scheduleFlag  = flag.Int("schedule", 1, "with test/simulation/replay, the first schedule, which selects an interleaving of the goroutines")
 	schedulesFlag = flag.Int("schedules", 0, "how many schedules a plan must pass (default: 1, or 5 with -shrink)")
-	twiceFlag     = flag.Bool("twice", false, "with test/replay, repeat each run, and fail if the traces differ")
+	twiceFlag     = flag.Bool("twice", false, "with test/simulation/replay, repeat each run, and fail if the traces differ")
 )
 
 // With fewer seeds than this, a rare coverage condition may be missing by chance.
@@ -144,7 +144,7 @@ func TestSimulatedPlans(t *testing.T) {
 				t.Fatal(err)
 			}
 			if plan.needsReplay() && !replayable {
-				t.Skip("the plan needs the deterministic runtime: go run ./test/replay")
+				t.Skip("the plan needs the deterministic runtime: go run ./test/simulation/replay")
 			}
 			check(t, name, plan)
 		})
@@ -210,7 +210,7 @@ func requireSuitableBuild(t *testing.T) {
 		t.Fatal("-schedule and -schedules must be positive")
 	}
 	if !replayable && (*scheduleFlag != 1 || *twiceFlag) {
-		t.Fatal("-schedule and -twice need the deterministic runtime: go run ./test/replay")
+		t.Fatal("-schedule and -twice need the deterministic runtime: go run ./test/simulation/replay")
 	}
 	// Without the tag, franz-go stops the virtual time by holding mutexes across requests.
 	if !hasBuildTag("synctests") {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/test/aclprobe"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
 

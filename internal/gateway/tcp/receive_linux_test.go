@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 )
 
 // Released clients write a frame in pieces with Nagle's algorithm on. Without the

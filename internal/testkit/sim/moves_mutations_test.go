@@ -97,7 +97,7 @@ var moveMutations = []struct {
 	{"TestElasticMoveLeavesDiskSpace", mutation{"let a move fill the disk", "replica/snapshot/download.go",
 		"d.source.move && !d.leavesHeadroom(need)", "false && !d.leavesHeadroom(need)"}},
 
-	// The tests below run whole nodes, in package server.
+	// The tests below run whole nodes, in test/integration/cluster.
 	{"TestNodesThatWereAway", mutation{"take a removed node for the new occupant of its ID", "node/cluster/membership.go",
 		"(n == nil || n.Joined != joined)", "(n == nil || false && n.Joined != joined)"}},
 	{"TestStandaloneGrowsAndShrinks", mutation{"start from a directory that is marked as removed", "../server/join.go",

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"testing"
 
-	mutate "github.com/whippetmq/whippet/test/mutation"
+	mutate "github.com/whippetmq/whippet/test/simulation/mutation"
 )
 
 var plant = flag.String("plant", "match",
@@ -41,7 +41,7 @@ func (m *mutation) finder() finder {
 	case "../client":
 		return finder{"../../../client", ClientSeeds}
 	case "node/broker", "node/route", "node/store", "node/upkeep", "node/cluster", "gateway", "../server":
-		return finder{pkg: "../../../server"} // it has no seeds, only the scripted tests of moveMutations
+		return finder{pkg: "../../../test/integration/cluster"} // it has no seeds, only the scripted tests of moveMutations
 	}
 	return finder{".", ClusterSeeds}
 }

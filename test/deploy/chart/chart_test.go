@@ -33,7 +33,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-const dir = "../../deploy/helm/whippet"
+const dir = "../../../deploy/helm/whippet"
 
 // manifests are the objects of a release.
 type manifests struct {

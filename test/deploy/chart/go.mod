@@ -1,4 +1,4 @@
-module github.com/whippetmq/whippet/test/chart
+module github.com/whippetmq/whippet/test/deploy/chart
 
 go 1.26.0
 

@@ -143,13 +143,13 @@ func TestPodSpread(t *testing.T) {
 }
 
 func TestUpgradeFromEachRelease(t *testing.T) {
-	releases, err := os.ReadDir("../compat/testdata")
+	releases, err := os.ReadDir("../../compat/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, release := range releases {
 		old := t.TempDir()
-		extract := `git -C ../.. archive "$0" deploy/helm/whippet | tar -x -C "$1"`
+		extract := `git -C ../../.. archive "$0" deploy/helm/whippet | tar -x -C "$1"`
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", extract, release.Name(), old).CombinedOutput()
 		if err != nil {
 			t.Fatalf("%s: %v\n%s", release.Name(), err, out)

@@ -73,7 +73,7 @@ func TestLooselyTypedValuesAreAccepted(t *testing.T) {
 
 // "helm upgrade --reuse-values" renders the new templates with the defaults of the installed chart.
 func TestValuesOfReleases(t *testing.T) {
-	releases, err := os.ReadDir("../compat/testdata")
+	releases, err := os.ReadDir("../../compat/testdata")
 	if err != nil {
 		t.Fatal(err)
 	}

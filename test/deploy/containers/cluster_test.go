@@ -12,7 +12,7 @@ func TestCluster(t *testing.T) {
 	for _, variable := range []string{"IMAGE", "ROOT_PASSWORD", "CLUSTER_SECRET"} {
 		t.Setenv(variable, "")
 	}
-	p := newProject(t, "../../compose.yaml")
+	p := newProject(t, "../../../compose.yaml")
 	p.up(t, "")
 	p.compose(t, "exec whippet-0 whippet topic create orders -p 3")
 	for i := range 3 {

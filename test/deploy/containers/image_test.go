@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 )
 
 const ports = "-p 127.0.0.1:9092:9092 -p 127.0.0.1:3000:3000"
@@ -123,7 +123,7 @@ func TestConfigurationFile(t *testing.T) {
 }
 
 func TestTestcontainersExamples(t *testing.T) {
-	root, err := filepath.Abs("../..")
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}

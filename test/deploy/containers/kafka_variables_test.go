@@ -33,7 +33,7 @@ func TestComposeFilesForKafkaImages(t *testing.T) {
 // projectOfPage joins the YAML blocks of a page of the manual.
 func projectOfPage(t *testing.T, name string) project {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/" + name)
+	page, err := os.ReadFile("../../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

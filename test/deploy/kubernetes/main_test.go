@@ -24,7 +24,7 @@ var (
 	kubeContext = flag.String("context", "", "run the tests, on this context of KUBECONFIG")
 	helmProgram = flag.String("helm", "helm", "the helm program")
 	repository  = flag.String("image", "whippet", "the repository from which the cluster gets the images")
-	chart       = flag.String("chart", "../../deploy/helm/whippet", "the chart")
+	chart       = flag.String("chart", "../../../deploy/helm/whippet", "the chart")
 	rounds      = flag.Int("rounds", 1, "how often each kind of restart is repeated under load")
 	zones       = flag.Bool("zones", false, "also test zoneFromMachine, for which the chart creates a ClusterRole and its binding")
 

@@ -9,14 +9,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 )
 
 // stallTarget is the longest that a record should wait during a restart.
 const stallTarget = 3 * time.Second
 
 // programs is where test/interop/kafka/install puts the clients.
-const programs = "../../bin/interop-kafka"
+const programs = "../../../bin/interop-kafka"
 
 // load is every client, running against one release.
 type load struct {

@@ -17,7 +17,7 @@ const (
 
 func previousChart(t *testing.T) string {
 	t.Helper()
-	archive, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "archive", previousCommit, "deploy/helm/whippet").Output()
+	archive, err := exec.CommandContext(t.Context(), "git", "-C", "../../..", "archive", previousCommit, "deploy/helm/whippet").Output()
 	dir := t.TempDir()
 	if err == nil {
 		_, err = execute(bytes.NewReader(archive), "tar", "-x", "-C", dir)

@@ -19,7 +19,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -30,7 +30,7 @@ var (
 
 const (
 	// The fixture is the directory of a standalone node of release 0.1.0, which was killed. The load goes to its topic.
-	fixture       = "../compat/testdata/109f44d/one-node.zip"
+	fixture       = "../../compat/testdata/109f44d/one-node.zip"
 	encryptionKey = `"MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIzNDU2Nzg5MDE="`
 	stream, topic = "orders", "events"
 	kafkaTopic    = stream + "." + topic

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/testkit/testca"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 var (

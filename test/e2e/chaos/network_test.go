@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // A link is one direction between two nodes. All their connections share it, whichever node has dialed.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/whippetmq/whippet/internal/ops/bench"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/test/cluster/harness"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(withBrowser{m}) }

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
-	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )

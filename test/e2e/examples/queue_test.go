@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 )
 
 func TestQueueRedeliversTheJobOfAKilledWorker(t *testing.T) {
@@ -34,13 +34,13 @@ func TestQueueRedeliversTheJobOfAKilledWorker(t *testing.T) {
 // TestQueuesPage runs the shell commands of docs/queues.md and expects its output. Its Go code must be part of the example.
 func TestQueuesPage(t *testing.T) {
 	b := example(t, "queue")
-	page, err := os.ReadFile("../../docs/queues.md")
+	page, err := os.ReadFile("../../../docs/queues.md")
 	b.must(err)
 	blocks := map[string]string{}
 	for _, block := range regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$").FindAllStringSubmatch(string(page), -1) {
 		blocks[block[1]] += block[2]
 	}
-	source, err := os.ReadFile("../../examples/queue/main.go")
+	source, err := os.ReadFile("../../../examples/queue/main.go")
 	b.must(err)
 	if blocks["go"] == "" || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), blocks["go"]) {
 		t.Errorf("the example lacks\n%s", blocks["go"])

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 )
 
 // childrenOf returns the processes that a process has started.

@@ -8,8 +8,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/whippetmq/whippet/test/speed"
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 )
 
 // BinaryVariable names a whippet binary to use instead of building one.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/wire"
 )
 

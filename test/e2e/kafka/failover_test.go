@@ -18,8 +18,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
-	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/test/testbin"
 	"github.com/whippetmq/whippet/whippettest"
 )
 

@@ -15,7 +15,7 @@ import (
 // operatePages returns the names of the pages that have commands.
 func operatePages(t *testing.T) (names []string) {
 	t.Helper()
-	paths, err := filepath.Glob("../../docs/operations/*.md")
+	paths, err := filepath.Glob("../../../docs/operations/*.md")
 	for _, path := range paths {
 		if name := filepath.Base(path); len(readPage(t, name).commands("sh")) > 0 {
 			names = append(names, name)
@@ -71,7 +71,7 @@ func TestDocumentation(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			sh := openTerminal(t, connect, "BACKUPS=backups")
 			for _, name := range []string{"acls.txt", "quotas.txt"} { // as Kafka's scripts write them
-				exported, err := os.ReadFile("../../internal/cli/testdata/kafka-" + name)
+				exported, err := os.ReadFile("../../../internal/cli/testdata/kafka-" + name)
 				if err != nil {
 					t.Fatal(err)
 				}

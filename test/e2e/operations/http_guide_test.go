@@ -18,7 +18,7 @@ func TestHTTPGuide(t *testing.T) {
 			t.Skipf("%s is not installed", tool)
 		}
 	}
-	page, err := os.ReadFile("../../docs/http.md")
+	page, err := os.ReadFile("../../../docs/http.md")
 	if err != nil {
 		t.Fatal(err)
 	}

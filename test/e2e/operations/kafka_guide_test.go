@@ -23,8 +23,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/cli"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testport"
-	"github.com/whippetmq/whippet/test/testbin"
 )
 
 // guide is docs/kafka-guide.md as a reader uses it.
@@ -35,7 +35,7 @@ type guide struct {
 
 func readKafkaGuide(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/kafka-guide.md")
+	page, err := os.ReadFile("../../../docs/kafka-guide.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestKafkaGuide(t *testing.T) {
 		`(?m)^read \{"order": [0-5]\}$`: 6,
 	}
 
-	jars, err := filepath.Abs("../../bin/interop-kafka/kafka")
+	jars, err := filepath.Abs("../../../bin/interop-kafka/kafka")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
-	"github.com/whippetmq/whippet/test/testbin"
 )
 
 // operatePage is a page of docs/operations, or a part of one.
@@ -19,7 +19,7 @@ type operatePage string
 
 func readPage(t *testing.T, name string) operatePage {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/operations/" + name)
+	text, err := os.ReadFile("../../../docs/operations/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

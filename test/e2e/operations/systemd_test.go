@@ -11,7 +11,7 @@ import (
 
 // With systemd's default start limit, five failures within ten seconds would leave the node down until an operator resets the unit.
 func TestUnitNeverGivesUp(t *testing.T) {
-	text, err := os.ReadFile("../../deploy/systemd/whippet.service")
+	text, err := os.ReadFile("../../../deploy/systemd/whippet.service")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,7 +25,7 @@ func TestUnit(t *testing.T) {
 	if err != nil {
 		t.Skip("systemd-analyze is not installed")
 	}
-	text, err := os.ReadFile("../../deploy/systemd/whippet.service")
+	text, err := os.ReadFile("../../../deploy/systemd/whippet.service")
 	if err != nil {
 		t.Fatal(err)
 	}

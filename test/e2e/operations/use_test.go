@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -28,7 +28,7 @@ type walkthrough struct {
 func startWalkthrough(t *testing.T, name string, options ...whippettest.Option) *walkthrough {
 	t.Helper()
 	t.Parallel()
-	text, err := os.ReadFile("../../docs/" + name)
+	text, err := os.ReadFile("../../../docs/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}

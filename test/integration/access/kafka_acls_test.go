@@ -9,8 +9,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
-	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
-	"github.com/whippetmq/whippet/test/speed"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/wire"
 )
 

@@ -19,9 +19,9 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/speed"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/test/speed"
 	"github.com/whippetmq/whippet/wire"
 )
 

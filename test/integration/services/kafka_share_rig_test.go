@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
-	"github.com/whippetmq/whippet/test/aclprobe"
 	"github.com/whippetmq/whippet/wire"
 )
 

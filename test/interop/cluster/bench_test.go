@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/ops/bench"
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 // TestLoadOfTheBenchmark runs the Rust client's load as `whippet bench split-primaries --client` does: flags and fields must

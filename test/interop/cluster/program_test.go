@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/cluster/harness"
+	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }

@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 	"github.com/whippetmq/whippet/internal/testkit/testport"
-	"github.com/whippetmq/whippet/test/aclprobe"
 )
 
 var (

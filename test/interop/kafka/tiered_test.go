@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/whippetmq/whippet/test/objstore/s3server"
+	"github.com/whippetmq/whippet/test/interop/objstore/s3server"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 
 var (
 	whippetPath = flag.String("whippet", "", "the absolute path of the binary to compare with Kafka")
-	kafkaJars   = flag.String("jars", "../../bin/interop-kafka/kafka", "the directory of Kafka's jars")
-	outDir      = flag.String("out", "../../bin/kafka-diff", "the directory for transcripts, and Kafka's log and answers")
+	kafkaJars   = flag.String("jars", "../../../bin/interop-kafka/kafka", "the directory of Kafka's jars")
+	outDir      = flag.String("out", "../../../bin/kafka-diff", "the directory for transcripts, and Kafka's log and answers")
 	firstSeed   = flag.Uint64("first", 0, "the first seed; 0 = a random one")
 	seedCount   = flag.Uint64("seeds", 200, "the number of seeds")
 	onlyThemes  = flag.String("themes", "", "skip the seeds whose theme does not match this regular expression")

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/test/aclprobe"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 )
 
 const aclFilter = "resource=topic|group|transactional_id|any pattern=match|literal|prefixed|any operation=any|all|read " +

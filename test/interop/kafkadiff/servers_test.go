@@ -14,7 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/internal/testkit/testport"
-	"github.com/whippetmq/whippet/test/apachekafka"
+	"github.com/whippetmq/whippet/test/interop/apachekafka"
 	"github.com/whippetmq/whippet/wire"
 )
 

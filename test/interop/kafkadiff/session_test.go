@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/whippetmq/whippet/test/aclprobe"
+	"github.com/whippetmq/whippet/internal/testkit/aclprobe"
 )
 
 // session plays one sequence on one server. It holds what the clients of the sequence have learned from that server.

@@ -82,7 +82,7 @@ func (t table) markdown() string {
 }
 
 func TestManualIsCurrent(t *testing.T) {
-	testdoc.Check(t, "internals/kafka.md", "test/kafkadiff/differences.toml", loadTable(t).markdown())
+	testdoc.Check(t, "internals/kafka.md", "test/interop/kafkadiff/differences.toml", loadTable(t).markdown())
 }
 
 func TestDifferencesHaveReasons(t *testing.T) {

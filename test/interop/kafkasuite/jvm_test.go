@@ -52,12 +52,12 @@ func absolute(t *testing.T, parts ...string) string {
 type profile struct{ jars, agent string }
 
 func buildProfile(t *testing.T, name string) *profile {
-	p := &profile{jars: absolute(t, "../../bin/interop-kafka", "suite-"+name, "*"), agent: filepath.Join(t.TempDir(), "agent.jar")}
+	p := &profile{jars: absolute(t, "../../../bin/interop-kafka", "suite-"+name, "*"), agent: filepath.Join(t.TempDir(), "agent.jar")}
 	sources, err := filepath.Glob("agent/*.java")
 	check(t, err)
 	classes := t.TempDir()
 	for _, args := range [][]string{
-		{"../interop/kafka/install", "suite-" + name},
+		{"../kafka/install", "suite-" + name},
 		append([]string{"javac", "-proc:none", "-XDignore.symbol.file", "-cp", p.jars, "-d", classes}, sources...),
 		{"jar", "cfm", p.agent, "agent/MANIFEST.MF", "-C", classes, ".", "-C", "agent/resources", "."},
 	} {

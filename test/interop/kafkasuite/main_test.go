@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
 )
 
 var (
@@ -23,7 +23,7 @@ var (
 	whippetPath = flag.String("whippet", "", "the absolute path of the binary to test; empty = build it")
 	jvms        = flag.Int("jvms", 6, "the number of classes that run at a time")
 	firstPort   = flag.Int("port", 20000, "the first loopback port; each JVM takes 1,500")
-	outDir      = flag.String("out", "../../bin/kafka-suite", "the directory for the log of each class")
+	outDir      = flag.String("out", "../../../bin/kafka-suite", "the directory for the log of each class")
 )
 
 // suite is what the workers share. It does not change while they run.

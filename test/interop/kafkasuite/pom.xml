@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Each profile is one class path, which ../interop/kafka/install downloads. -->
+<!-- Each profile is one class path, which ../kafka/install downloads. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>com.github.whippetmq</groupId>

@@ -22,7 +22,7 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/simstore"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/objstore/s3"
-	"github.com/whippetmq/whippet/test/objstore/s3server"
+	"github.com/whippetmq/whippet/test/interop/objstore/s3server"
 )
 
 func TestDirectory(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/ops/localnode"
-	"github.com/whippetmq/whippet/test/objstore/s3server"
-	"github.com/whippetmq/whippet/test/testbin"
+	"github.com/whippetmq/whippet/internal/testkit/testbin"
+	"github.com/whippetmq/whippet/test/interop/objstore/s3server"
 )
 
 func whippet(t *testing.T) string {

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/objstore"
-	"github.com/whippetmq/whippet/test/objstore/s3server"
+	"github.com/whippetmq/whippet/test/interop/objstore/s3server"
 )
 
 // These are responses of proxies and other services that the real servers do not give.

@@ -71,7 +71,7 @@ func isPlanted(name string) bool {
 func PlantAll(root string, wanted ...string) (Overlay, error) {
 	for _, name := range wanted {
 		if !slices.ContainsFunc(all(), func(b bug) bool { return b.name == name }) {
-			return nil, fmt.Errorf("unknown bug %q: see the tables in test/mutation", name)
+			return nil, fmt.Errorf("unknown bug %q: see the tables in test/simulation/mutation", name)
 		}
 	}
 	overlay := Overlay{}

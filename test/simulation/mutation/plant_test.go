@@ -19,8 +19,8 @@ var (
 )
 
 const (
-	root       = "../.."
-	simulation = "../simulation"
+	root       = "../../.."
+	simulation = ".."
 )
 
 // TestEditsMatchTheSource fails when a change to the product has to be followed in the table of bugs.
@@ -116,4 +116,4 @@ func simulate(t *testing.T, binary string, bugs []string, runName string, flags 
 	return v
 }
 
-var replayLine = regexp.MustCompile(`(?m)^.*go run \./test/replay .*`)
+var replayLine = regexp.MustCompile(`(?m)^.*go run \./test/simulation/replay .*`)

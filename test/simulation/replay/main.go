@@ -1,9 +1,9 @@
 // Replay runs the simulation on a deterministic runtime, where a plan and a schedule always give the same trace
 // (docs/internals/simulation.md). Run it in the module's root, with the flags of the simulation's tests:
 //
-//	go run ./test/replay -seed 4711 -schedule 2 -print
+//	go run ./test/simulation/replay -seed 4711 -schedule 2 -print
 //
-// WHIPPET_PLANTED names bugs of test/mutation to plant, separated by commas.
+// WHIPPET_PLANTED names bugs of test/simulation/mutation to plant, separated by commas.
 package main
 
 import (
@@ -15,7 +15,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/whippetmq/whippet/test/mutation"
+	"github.com/whippetmq/whippet/test/simulation/mutation"
 )
 
 const simulation = "./test/simulation"
