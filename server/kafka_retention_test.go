@@ -48,8 +48,8 @@ func TestRaisedRetentionAppliesBeforeTheOldLimit(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1, short)
 		n := &fleet.Tenants{Fleet: f, Root: f.Connect(1)}
-		n.Check(fleet.ErrorOnly(n.Root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
-		n.Check(fleet.ErrorOnly(n.Root.Send(t.Context(), "kafka", "orders", wire.PartitionID(0), client.Message{Payload: []byte("kept")})))
+		n.Check(fleet.ErrorOf(n.Root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
+		n.Check(fleet.ErrorOf(n.Root.Send(t.Context(), "kafka", "orders", wire.PartitionID(0), client.Message{Payload: []byte("kept")})))
 		f.Stop(1)
 		time.Sleep(time.Minute) // virtual
 		f.Fault = func(op vfs.Op) error {
@@ -72,7 +72,7 @@ func TestTopicsFollowTheVariablesOfUp(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1, limited)
 		n := &fleet.Tenants{Fleet: f, Root: f.Connect(1)}
-		n.Check(fleet.ErrorOnly(n.Root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
+		n.Check(fleet.ErrorOf(n.Root.ConfigureKafkaTopic(t.Context(), wire.ConfigureKafkaTopic{Name: "orders", Create: true})))
 		f.Stop(1)
 		f.Start(1, none)
 		if expiry := f.Running[1].Catalog().KafkaTopic("orders").Config.MessageExpiry; expiry != wire.Never {

@@ -33,7 +33,7 @@ func TestStopInTheMiddleOfABody(t *testing.T) {
 	t.Parallel()
 	s := fleet.StartIn(t, t.TempDir())
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	frame := r.Frame(fleet.SendTo(t, stream, topic, 0, strings.Repeat("x", 10_000)))
 	frames := &s.Gateway.Stats().Frames
 	before := frames.Load()
@@ -48,7 +48,7 @@ func TestRestartKeepsEverything(t *testing.T) {
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(3)
+	stream, topic := r.NewTopic(3)
 	for i := range 30 {
 		r.Send(stream, topic, wire.PartitionID(uint32(i%3)), fmt.Sprint(i))
 	}
@@ -101,7 +101,7 @@ func TestKillUnderLoad(t *testing.T) {
 	machines := fleet.New(t)
 	p := machines.StartStandalone()
 	r := fleet.Login(t, p)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	acked := map[uint32]uint64{}
 	for round := range 3 {
 		if round > 0 {
@@ -203,7 +203,7 @@ func TestCopyOfARunningNodeStarts(t *testing.T) {
 	mem := fleet.SmallDisk(1)
 	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	for i := range 20 {
 		r.Send(stream, topic, wire.PartitionID(uint32(i%2)), fmt.Sprint(i))
 		if i%5 != 4 {
@@ -226,7 +226,7 @@ func TestPowerCut(t *testing.T) {
 	mem := fleet.SmallDisk(7)
 	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
+	stream, topic := r.NewTopic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 	for i := range 15 {
 		r.Send(stream, topic, wire.PartitionID(0), fmt.Sprint(i))
 		if i%5 != 4 {
@@ -245,7 +245,7 @@ func TestDeletedPartitionsLeaveNoFiles(t *testing.T) {
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	r.Send(stream, topic, wire.PartitionID(0), "old")
 	r.Must(&wire.DeleteTopic{Stream: stream, Topic: topic}, nil)
 	// The same numbers again: nothing of the old topic shows.
@@ -304,7 +304,7 @@ func TestFresh(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
-	fleet.Login(t, s).Topic(1)
+	fleet.Login(t, s).NewTopic(1)
 	fleet.Stop(t, s)
 	s = fleet.Start(t, func(c *server.Config) { c.Path = dir; c.Fresh = true })
 	var list wire.Streams
@@ -421,7 +421,7 @@ func TestTLS(t *testing.T) {
 	defer func() { _ = nc.Close() }()
 	r := &fleet.Raw{T: t, Conn: nc, Client: wire.NewID()}
 	r.Login("iggy", "iggy")
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), "a", "b")
 	if got, _ := r.Poll(fleet.PollRequest(stream, topic, 0, 0, 10)); len(got) != 2 {
 		t.Fatal(got)
@@ -443,7 +443,7 @@ func TestCloseUnderLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	setup := fleet.Login(t, s)
-	stream, topic := setup.Topic(1)
+	stream, topic := setup.NewTopic(1)
 	var mu sync.Mutex
 	acked := 0
 	var wg sync.WaitGroup
@@ -492,7 +492,7 @@ func TestFullDisk(t *testing.T) {
 	mem.SetCapacity(24 << 20)
 	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	r.Send(stream, topic, wire.PartitionID(1), "kept")
 	payload := string(make([]byte, 256<<10))
 	full := false
@@ -534,7 +534,7 @@ func TestReplayOnAFullDisk(t *testing.T) {
 	mem.SetCapacity(24 << 20)
 	s := fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(mem))
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	var frames [][]byte
 	var first []fleet.Answer
 	for _, q := range []wire.Request{
@@ -610,7 +610,7 @@ func TestFailedMetadata(t *testing.T) {
 	at := func(c *server.Config) { c.Path = "/node" }
 	s := fleet.Start(t, at, fleet.WithFS(fs))
 	r := fleet.Login(t, s)
-	stream, _ := r.Topic(1)
+	stream, _ := r.NewTopic(1)
 	select {
 	case err := <-s.Failed():
 		t.Fatalf("a node that is well has failed: %v", err)

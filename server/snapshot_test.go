@@ -45,7 +45,7 @@ func TestSnapshot(t *testing.T) {
 		c.Logging.FileEnabled, c.Logging.MaxFileSize = true, 2000 // of several files
 	}, fleet.WithLogger(nil))
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), secret)
 	r.Must(&wire.CreateUser{Username: "bob", Password: secret}, nil)
 	var token wire.RawToken

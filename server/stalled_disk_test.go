@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 // hangingDisk holds every flush up from hang until release.
@@ -27,7 +28,7 @@ type hangingDisk struct {
 func newHangingDisk() *hangingDisk {
 	released := make(chan struct{})
 	d := &hangingDisk{release: sync.OnceFunc(func() { close(released) })}
-	d.FS = vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
+	d.FS = vfs.NewFaulty(fleet.ModestDisk{FS: vfs.OS()}, func(op vfs.Op) error {
 		if d.hung.Load() && (op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncVolume) {
 			d.holding.Store(true)
 			<-released

@@ -17,8 +17,8 @@ import (
 
 // DiskDelay delays some kinds of operations on the logs and the probe. Other files are used under mutexes, which stop the virtual time.
 type DiskDelay struct {
-	by    time.Duration
-	kinds []vfs.OpKind
+	By    time.Duration
+	Kinds []vfs.OpKind
 }
 
 // BadDiskRig is a FailoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
@@ -30,10 +30,10 @@ type BadDiskRig struct {
 
 func (r *BadDiskRig) Delay(node int, op vfs.Op) {
 	d := r.Delays[node].Load()
-	if d == nil || !slices.Contains(d.kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
+	if d == nil || !slices.Contains(d.Kinds, op.Kind) || path.Ext(op.Name) != ".log" && path.Base(op.Name) != nodedir.ProbeName {
 		return
 	}
-	for end := time.Now().Add(d.by); time.Now().Before(end) && r.Delays[node].Load() == d && r.Ctx.Err() == nil; {
+	for end := time.Now().Add(d.By); time.Now().Before(end) && r.Delays[node].Load() == d && r.Ctx.Err() == nil; {
 		time.Sleep(50 * time.Millisecond)
 	}
 }

@@ -191,6 +191,4 @@ func LedgerVault() *backup.Vault {
 	return &backup.Vault{Store: backup.Directory(vfs.NewMem(1), "/backups")}
 }
 
-func ErrorOnly[T any](_ T, err error) error { return err }
-
 func ErrorOf[T any](_ T, err error) error { return err }

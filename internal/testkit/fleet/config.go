@@ -51,8 +51,8 @@ func ClusterOf(c *server.Config, ip string) {
 	c.Cluster.Nodes = []config.Node{{Name: "n0", Host: ip, Ports: config.Ports{TCP: 1, Replica: 2}}}
 }
 
-// TestKey is a key as the configuration takes it, and its id.
-func TestKey(fill byte) (text, id string) {
+// EncryptionKey is a key as the configuration takes it, and its id.
+func EncryptionKey(fill byte) (text, id string) {
 	key := bytes.Repeat([]byte{fill}, 32)
 	return base64.StdEncoding.EncodeToString(key), record.IDOfKey(key).String()
 }

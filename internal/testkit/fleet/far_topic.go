@@ -29,7 +29,7 @@ func StartFarTopic(machines *Fleet, change func(*server.Config), options ...wire
 	Eventually(t, func() bool { return n.S[0].Machine.Catalog().NodeTable().Seeded() })
 	entry := n.Leader()
 	f := &FarTopic{Nodes: n, Raw: n.Login(entry), T: t, Entry: entry, Far: [2]int{(entry + 1) % 3, (entry + 2) % 3}}
-	f.Stream, f.Topic = f.Raw.Topic(2, append(options, wire.Option{Key: "replication_factor", Value: wire.StringValue("1")})...)
+	f.Stream, f.Topic = f.Raw.NewTopic(2, append(options, wire.Option{Key: "replication_factor", Value: wire.StringValue("1")})...)
 	f.Place(0, f.Far[0])
 	f.Place(1, f.Far[1])
 	return f

@@ -139,7 +139,7 @@ func (n *Nodes) Leader() int {
 // knows the primaries of all its partitions.
 func (n *Nodes) TopicOn(r *Raw, partitions uint32, options ...wire.Option) (stream, topic wire.Identifier) {
 	n.T.Helper()
-	stream, topic = r.Topic(partitions, options...)
+	stream, topic = r.NewTopic(partitions, options...)
 	n.Settled(stream, topic)
 	return stream, topic
 }

@@ -9,20 +9,20 @@ import (
 // Member is a client in consumer group "g" of a topic.
 type Member struct {
 	*Raw
-	stream, Topic wire.Identifier
+	Stream, Topic wire.Identifier
 }
 
 var GroupG = wire.Name("g")
 
 func (m *Member) Leave() {
 	m.T.Helper()
-	m.Must(&wire.LeaveConsumerGroup{Stream: m.stream, Topic: m.Topic, Group: GroupG}, nil)
+	m.Must(&wire.LeaveConsumerGroup{Stream: m.Stream, Topic: m.Topic, Group: GroupG}, nil)
 }
 
 // Assigned are the partitions that the member may poll; ok = it is one.
 func (m *Member) Assigned() (partitions []uint32, ok bool) {
 	m.T.Helper()
-	a := m.Must(&wire.SyncConsumerGroup{Stream: m.stream, Topic: m.Topic, Group: GroupG}, nil)
+	a := m.Must(&wire.SyncConsumerGroup{Stream: m.Stream, Topic: m.Topic, Group: GroupG}, nil)
 	if len(a.Body) == 0 {
 		return nil, false
 	}
@@ -44,7 +44,7 @@ func (m *Member) WantAssigned(want ...uint32) {
 func (m *Member) Next(partition, count uint32, commit bool) (got []string, ok bool) {
 	m.T.Helper()
 	got, pm := m.Poll(&wire.PollMessages{
-		Consumer: wire.GroupConsumer(GroupG), Stream: m.stream, Topic: m.Topic, Partition: wire.SomePartition(partition),
+		Consumer: wire.GroupConsumer(GroupG), Stream: m.Stream, Topic: m.Topic, Partition: wire.SomePartition(partition),
 		Strategy: wire.PollingStrategy{Kind: wire.StrategyNext},
 		Count:    count, AutoCommit: commit,
 	})
@@ -53,7 +53,7 @@ func (m *Member) Next(partition, count uint32, commit bool) (got []string, ok bo
 
 func (m *Member) Store(partition uint32, offset uint64) *wire.StoreConsumerOffset {
 	return &wire.StoreConsumerOffset{
-		Consumer: wire.GroupConsumer(GroupG), Stream: m.stream, Topic: m.Topic, Partition: wire.SomePartition(partition), Offset: offset,
+		Consumer: wire.GroupConsumer(GroupG), Stream: m.Stream, Topic: m.Topic, Partition: wire.SomePartition(partition), Offset: offset,
 		Ack: wire.AckQuorum,
 	}
 }

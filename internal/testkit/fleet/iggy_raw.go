@@ -232,8 +232,8 @@ func (r *Raw) Dismissed() {
 	r.Closed()
 }
 
-// Topic makes a stream and a topic and gives their ids.
-func (r *Raw) Topic(partitions uint32, options ...wire.Option) (stream, topic wire.Identifier) {
+// NewTopic creates a stream and a topic, and returns their IDs.
+func (r *Raw) NewTopic(partitions uint32, options ...wire.Option) (stream, topic wire.Identifier) {
 	r.T.Helper()
 	var sd wire.StreamDetails
 	r.Must(&wire.CreateStream{Name: "s" + wire.NewID().Hex()[:8]}, &sd)
@@ -349,7 +349,7 @@ func (r *Raw) Group(stream, topic wire.Identifier) (d wire.GroupDetails) {
 // GroupTopic makes a topic with a group and so many messages in each partition.
 func (r *Raw) GroupTopic(partitions uint32, messages int) (stream, topic wire.Identifier) {
 	r.T.Helper()
-	stream, topic = r.Topic(partitions)
+	stream, topic = r.NewTopic(partitions)
 	r.Must(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"}, nil)
 	for p := range partitions {
 		for i := range messages {

@@ -14,7 +14,7 @@ func TestAuditOfIggyClients(t *testing.T) {
 	file := fleet.NewAuditFile(t)
 	s := fleet.Start(t, file.Configure)
 	root := fleet.Login(t, s)
-	stream, topic := root.Topic(1)
+	stream, topic := root.NewTopic(1)
 	root.Send(stream, topic, wire.Balanced(), "private payload")
 	root.Must(&wire.CreateUser{Username: "ann", Password: "secret of ann", Status: wire.UserActive}, nil)
 	fleet.Dial(t, s).Do(fleet.LoginBody("a\n\"b", "wrong secret"))

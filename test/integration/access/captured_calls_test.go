@@ -95,11 +95,11 @@ func (r *tour) awaitCall(code wire.Code) {
 // visitApplications causes the calls that no operator command makes.
 func (r *tour) visitApplications() {
 	node := r.Running[r.entry]
-	reader := &fleet.Fetcher{fleet.NewLeasedSession(r.T), r.groupOf("t").Created}
+	reader := &fleet.Fetcher{LeasedSession: fleet.NewLeasedSession(r.T), Incarnation: r.groupOf("t").Created}
 	link, fetch := reader.Login(node, fleet.RootCredentials), reader.FetchFrame(2, 0)
 	fetch[wire.HeaderSize+9] = 1 // the stream
 	link.Write(fetch)            // s/t has one message, so both readers watch for more
-	r.Must(fleet.ErrorOnly(r.Admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
+	r.Must(fleet.ErrorOf(r.Admin.Queue("s", "t", "q").Receive(r.ctx, 2, time.Second)))
 	fleet.AwaitParked(r.T, node, 1)
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
@@ -112,14 +112,14 @@ func (r *tour) visitApplications() {
 	}
 	r.Must(transactor.Do(r.ctx, send))
 	link.Read()
-	r.Must(fleet.ErrorOnly(r.Admin.Transactor(r.ctx, "id")))
+	r.Must(fleet.ErrorOf(r.Admin.Transactor(r.ctx, "id")))
 	r.WantError(transactor.Do(r.ctx, send), "fenced")
 
 	pinned, err := r.Admin.Pin(r.ctx, wire.Object{Kind: wire.ObjectTopic, Stream: tourStream, Topic: tourTopic})
 	r.Must(err)
 	r.Must(r.Admin.UpdateTopic(pinned, "s", "t", "t", nil))
-	r.Must(fleet.ErrorOnly(r.Admin.DeleteRecords(pinned, "s.t", 0, 1)))
-	r.Must(fleet.ErrorOnly(r.Admin.ClaimObjectStore(pinned, client.ClaimOptions{})))
+	r.Must(fleet.ErrorOf(r.Admin.DeleteRecords(pinned, "s.t", 0, 1)))
+	r.Must(fleet.ErrorOf(r.Admin.ClaimObjectStore(pinned, client.ClaimOptions{})))
 
 	quorum := kmsg.DescribeQuorumRequestTopic{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}
 	r.kafka().At(fleet.KafkaAddressOf(r.entry)).Call(&kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{quorum}})
@@ -147,7 +147,7 @@ func (r *tour) visitShutdown(i int) {
 // visitStoreFaults loses an object, and then a node's access to the store.
 func (r *tour) visitStoreFaults() {
 	r.objects.Lose(r.objects.Names("/data/")[0])
-	r.Must(fleet.ErrorOnly(r.Admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
+	r.Must(fleet.ErrorOf(r.Admin.VerifyTier(r.ctx, "s", "tiered", 0, client.VerifyTierOptions{})))
 	r.awaitCall(cluster.CodeReplaceObjects)
 
 	r.configure("relayed", 1, "remote.storage.enable=true", "segment.bytes=1048576", "local.retention.bytes=0")
@@ -164,7 +164,7 @@ func (r *tour) visitStoreFaults() {
 // visitSizeLimit lets a partition grow until one on another node has to shrink.
 func (r *tour) visitSizeLimit() {
 	limits := wire.Options{}.Set(wire.OptSegmentSize, wire.Uint64Value(1<<20)).Set(wire.OptMaxTopicSize, wire.Uint64Value(4<<20))
-	r.Must(fleet.ErrorOnly(r.Admin.CreateTopic(r.ctx, "s", "limited", client.TopicConfig{
+	r.Must(fleet.ErrorOf(r.Admin.CreateTopic(r.ctx, "s", "limited", client.TopicConfig{
 		Partitions: 2, ReplicationFactor: 1, Options: limits,
 	})))
 	t := r.Running[1].Catalog().KafkaTopic("s.limited")
@@ -173,15 +173,15 @@ func (r *tour) visitSizeLimit() {
 	}
 	r.arrange()
 	for _, p := range []uint32{0, 0, 0, 1, 1} {
-		r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
+		r.Must(fleet.ErrorOf(r.Admin.Send(r.ctx, "s", "limited", wire.PartitionID(p), client.Message{Payload: make([]byte, 1<<20)})))
 	}
 }
 
 // visitCompaction runs a pass on a replicated partition.
 func (r *tour) visitCompaction() {
 	lag := wire.Options{}.Set("max.compaction.lag.ms", wire.StringValue("1000"))
-	r.Must(fleet.ErrorOnly(r.Admin.CreateTopic(r.ctx, "s", "keyed", client.TopicConfig{Partitions: 1, Compacted: true, Options: lag})))
-	r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", "keyed", wire.PartitionID(0), client.Tombstone([]byte("k")))))
+	r.Must(fleet.ErrorOf(r.Admin.CreateTopic(r.ctx, "s", "keyed", client.TopicConfig{Partitions: 1, Compacted: true, Options: lag})))
+	r.Must(fleet.ErrorOf(r.Admin.Send(r.ctx, "s", "keyed", wire.PartitionID(0), client.Tombstone([]byte("k")))))
 	r.awaitCall(cluster.CodeClaimSpace)
 	r.Must(r.Admin.DeleteTopic(r.ctx, "s", "keyed"))
 }
@@ -331,8 +331,8 @@ func describeBytes(b []byte) string {
 // visitDiagnosis asks for a trend, which only HTTP offers, and for findings in the way of release 0.4.0, which must get no warnings.
 func (r *tour) visitDiagnosis() {
 	node, group := r.Running[r.entry], &wire.GetConsumerGroup{Stream: tourStream, Topic: tourTopic, Group: wire.Name("trend")}
-	r.Must(fleet.ErrorOnly(r.Admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
-	r.Must(fleet.ErrorOnly(node.Admin.IggyGroupTrend(r.ctx, fleet.RootAccess(r.T, node), group)))
+	r.Must(fleet.ErrorOf(r.Admin.CreateConsumerGroup(r.ctx, "s", "t", "trend")))
+	r.Must(fleet.ErrorOf(node.Admin.IggyGroupTrend(r.ctx, fleet.RootAccess(r.T, node), group)))
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	old := r.capture.successes()[cluster.CodeFindings]

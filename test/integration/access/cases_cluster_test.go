@@ -115,7 +115,7 @@ func clusterLosses() []lossCase {
 	transfer := func(to string) lossStep {
 		return func(r *lossRig, c *client.Client) error {
 			q := wire.TransferLeader{Kind: wire.TransferPartition, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: to}
-			return fleet.ErrorOnly(c.TransferLeader(r.ctx, q))
+			return fleet.ErrorOf(c.TransferLeader(r.ctx, q))
 		}
 	}
 	killSecond := func(r *lossRig, _ *client.Client) error {
@@ -131,7 +131,7 @@ func clusterLosses() []lossCase {
 			run: func(r *lossRig, c *client.Client) error { return c.DiscardPartition(r.ctx, "s", "single", 0) }},
 		{code: wire.CodeRecoverPartition, nodes: 3, unobserved: true, prepare: lossSteps(place("n2"), killSecond),
 			run: func(r *lossRig, c *client.Client) error {
-				return fleet.ErrorOnly(c.RecoverPartition(r.ctx, "s", "single", 0, client.RecoverOptions{Force: true}))
+				return fleet.ErrorOf(c.RecoverPartition(r.ctx, "s", "single", 0, client.RecoverOptions{Force: true}))
 			}},
 		{code: wire.CodeRemoveNode, effect: command.Idempotent, nodes: 4, run: func(r *lossRig, c *client.Client) error {
 			err := c.RemoveNode(r.ctx, wire.RemoveNode{Name: "n4"})
@@ -141,7 +141,7 @@ func clusterLosses() []lossCase {
 			return err
 		}},
 		{code: wire.CodeStartScrub, call: cluster.CodeScrub, effect: command.Idempotent, run: func(r *lossRig, c *client.Client) error {
-			return fleet.ErrorOnly(c.StartScrub(r.ctx, client.ScrubOptions{}))
+			return fleet.ErrorOf(c.StartScrub(r.ctx, client.ScrubOptions{}))
 		}},
 	}
 }

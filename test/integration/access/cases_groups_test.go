@@ -104,7 +104,7 @@ var lossConsumer = wire.SingleConsumer(wire.ID(7))
 func groupLosses() []lossCase {
 	createGroup := func(name string) lossStep {
 		return func(r *lossRig, c *client.Client) error {
-			return fleet.ErrorOnly(c.CreateConsumerGroup(r.ctx, "s", "t", name))
+			return fleet.ErrorOf(c.CreateConsumerGroup(r.ctx, "s", "t", name))
 		}
 	}
 	join := func(r *lossRig, c *client.Client) error { return c.JoinConsumerGroup(r.ctx, "s", "t", "joined") }
@@ -115,7 +115,7 @@ func groupLosses() []lossCase {
 		return lossCase{
 			code: wire.CodeSeekKafkaGroup, variant: fmt.Sprint(" ", to), effect: command.Idempotent, call: cluster.CodeKafkaGroup,
 			prepare: commitKafka, run: func(r *lossRig, c *client.Client) error {
-				return fleet.ErrorOnly(c.SeekKafkaGroup(r.ctx, wire.SeekKafkaGroup{Name: "k", To: to, Value: value}))
+				return fleet.ErrorOf(c.SeekKafkaGroup(r.ctx, wire.SeekKafkaGroup{Name: "k", To: to, Value: value}))
 			},
 		}
 	}
@@ -131,7 +131,7 @@ func groupLosses() []lossCase {
 			}),
 		[]lossCase{
 			{code: wire.CodePollMessages, call: wire.CodePollMessages, run: func(r *lossRig, c *client.Client) error {
-				return fleet.ErrorOnly(c.Poll(r.ctx, client.PollRequest{Stream: "s", Topic: "t", Consumer: lossConsumer, AutoCommit: true}))
+				return fleet.ErrorOf(c.Poll(r.ctx, client.PollRequest{Stream: "s", Topic: "t", Consumer: lossConsumer, AutoCommit: true}))
 			}},
 			{code: wire.CodeJoinConsumerGroup, effect: command.Idempotent, prepare: createGroup("joined"), run: join},
 			{code: wire.CodeLeaveConsumerGroup, effect: command.Idempotent, prepare: createGroup("joined"),

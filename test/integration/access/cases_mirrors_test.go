@@ -108,9 +108,9 @@ func mirrorLosses() []lossCase {
 		{code: wire.CodeControlMirror, variant: " promote", effect: command.Idempotent, call: cluster.CodeMirrorPromote, prepare: copying,
 			run: func(r *lossRig, c *client.Client) error {
 				r.AwaitTopic("t", func(t wire.MirrorTopic) bool { return len(t.Blockers) == 0 })
-				return fleet.ErrorOnly(c.PromoteMirror(r.ctx, "m", client.PromoteMirrorOptions{}))
+				return fleet.ErrorOf(c.PromoteMirror(r.ctx, "m", client.PromoteMirrorOptions{}))
 			}},
 		{code: wire.CodeControlMirror, variant: " failover", effect: command.Idempotent, call: cluster.CodeMirrorPromote, prepare: copying,
-			run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.FailOverMirror(r.ctx, "m")) }},
+			run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.FailOverMirror(r.ctx, "m")) }},
 	}
 }

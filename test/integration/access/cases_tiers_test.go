@@ -70,12 +70,12 @@ func (r *tour) visitTiers() {
 
 func tierLosses() []lossCase {
 	createTiered := func(r *lossRig, c *client.Client) error {
-		return fleet.ErrorOnly(c.CreateTopic(r.ctx, "s", "tiered", client.TopicConfig{Tiered: true}))
+		return fleet.ErrorOf(c.CreateTopic(r.ctx, "s", "tiered", client.TopicConfig{Tiered: true}))
 	}
 	return []lossCase{
 		{code: wire.CodeClaimObjectStore, call: cluster.CodeClaimStore, unobserved: true, prepare: createTiered,
 			run: func(r *lossRig, c *client.Client) error {
-				return fleet.ErrorOnly(c.ClaimObjectStore(r.ctx, client.ClaimOptions{}))
+				return fleet.ErrorOf(c.ClaimObjectStore(r.ctx, client.ClaimOptions{}))
 			}},
 		importLoss(),
 		giveUpLoss(),

@@ -102,31 +102,31 @@ func topicLosses() []lossCase {
 	retain := func(millis string) lossStep {
 		return func(r *lossRig, c *client.Client) error {
 			configs := []wire.ConfigChange{{Name: "retention.ms", Value: millis}}
-			return fleet.ErrorOnly(c.ConfigureKafkaTopic(r.ctx, wire.ConfigureKafkaTopic{Name: "s.t", Configs: configs}))
+			return fleet.ErrorOf(c.ConfigureKafkaTopic(r.ctx, wire.ConfigureKafkaTopic{Name: "s.t", Configs: configs}))
 		}
 	}
 	trim := func(before uint64) lossStep {
 		return func(r *lossRig, c *client.Client) error {
-			return fleet.ErrorOnly(c.DeleteRecords(r.ctx, "s.t", 0, before))
+			return fleet.ErrorOf(c.DeleteRecords(r.ctx, "s.t", 0, before))
 		}
 	}
 	send := func(size int) lossStep {
 		return func(r *lossRig, c *client.Client) error {
-			return fleet.ErrorOnly(c.Send(r.ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)}))
+			return fleet.ErrorOf(c.Send(r.ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)}))
 		}
 	}
 	smallSegments := func(r *lossRig, c *client.Client) error {
 		config := client.TopicConfig{Options: wire.Options{}.Set(wire.OptSegmentSize, wire.Uint64Value(1<<20))}
-		return cmp.Or(c.DeleteTopic(r.ctx, "s", "t"), fleet.ErrorOnly(c.CreateTopic(r.ctx, "s", "t", config)))
+		return cmp.Or(c.DeleteTopic(r.ctx, "s", "t"), fleet.ErrorOf(c.CreateTopic(r.ctx, "s", "t", config)))
 	}
 	const effect = command.Deduplicated
 	return slices.Concat(
 		opposites(effect, wire.CodeCreateStream, wire.CodeDeleteStream,
-			func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.CreateStream(r.ctx, "x")) },
+			func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.CreateStream(r.ctx, "x")) },
 			func(r *lossRig, c *client.Client) error { return c.DeleteStream(r.ctx, "x") }),
 		opposites(effect, wire.CodeCreateTopic, wire.CodeDeleteTopic,
 			func(r *lossRig, c *client.Client) error {
-				return fleet.ErrorOnly(c.CreateTopic(r.ctx, "s", "x", client.TopicConfig{}))
+				return fleet.ErrorOf(c.CreateTopic(r.ctx, "s", "x", client.TopicConfig{}))
 			},
 			func(r *lossRig, c *client.Client) error { return c.DeleteTopic(r.ctx, "s", "x") }),
 		opposites(effect, wire.CodeCreatePartitions, wire.CodeDeletePartitions,
@@ -145,7 +145,7 @@ func topicLosses() []lossCase {
 			{code: wire.CodeDeleteRecords, effect: command.Idempotent, call: cluster.CodeDeleteRecords, run: trim(3)},
 			{code: wire.CodeCreateTopic, variant: " by EnsureTopic", effect: effect, survives: true,
 				run: func(r *lossRig, c *client.Client) error {
-					return fleet.ErrorOnly(c.EnsureTopic(r.ctx, "s", "x", client.TopicConfig{}))
+					return fleet.ErrorOf(c.EnsureTopic(r.ctx, "s", "x", client.TopicConfig{}))
 				}},
 		})
 }

@@ -87,7 +87,7 @@ func (r *tour) visitUsers() {
 }
 
 func createLossUser(r *lossRig, c *client.Client) error {
-	return fleet.ErrorOnly(c.CreateUser(r.ctx, wire.CreateUser{Username: "bob", Password: "first", Status: wire.UserActive}))
+	return fleet.ErrorOf(c.CreateUser(r.ctx, wire.CreateUser{Username: "bob", Password: "first", Status: wire.UserActive}))
 }
 
 func userLosses() []lossCase {
@@ -101,7 +101,7 @@ func userLosses() []lossCase {
 		return func(r *lossRig, c *client.Client) error { return c.ChangePassword(r.ctx, "bob", from, to) }
 	}
 	issue := func(name string) lossStep {
-		return func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.CreateToken(r.ctx, name, 0)) }
+		return func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.CreateToken(r.ctx, name, 0)) }
 	}
 	limit := func(rate float64) lossStep {
 		return func(r *lossRig, c *client.Client) error {
@@ -126,8 +126,8 @@ func userLosses() []lossCase {
 			},
 			func(r *lossRig, c *client.Client) error { return c.DeleteToken(r.ctx, "token") }),
 		opposites(command.Once, wire.CodeCreateACLs, wire.CodeDeleteACLs,
-			func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.CreateACLs(r.ctx, grant)) },
-			func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.DeleteACLs(r.ctx, wire.ACL{})) }),
+			func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.CreateACLs(r.ctx, grant)) },
+			func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.DeleteACLs(r.ctx, wire.ACL{})) }),
 		[]lossCase{
 			{code: wire.CodeUpdateUser, effect: effect, prepare: createLossUser, run: status(wire.UserActive), meanwhile: status(wire.UserInactive)},
 			{code: wire.CodeUpdatePermissions, effect: effect, prepare: createLossUser, run: permit(wire.RootPermissions()), meanwhile: permit(nil)},
@@ -135,6 +135,6 @@ func userLosses() []lossCase {
 				run: password("first", "second"), meanwhile: password("second", "first")},
 			{code: wire.CodeAlterQuotas, run: limit(1000), meanwhile: limit(2000)},
 			{code: wire.CodeDeleteUserTokens, prepare: issue("old"), meanwhile: issue("new"),
-				run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOnly(c.DeleteTokens(r.ctx)) }},
+				run: func(r *lossRig, c *client.Client) error { return fleet.ErrorOf(c.DeleteTokens(r.ctx)) }},
 		})
 }

@@ -151,7 +151,7 @@ func TestNodeCommands(t *testing.T) {
 		caps.ClusterID.IsZero() {
 		t.Errorf("capabilities: %+v", caps)
 	}
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), "a")
 	var cs wire.ClusterStatusReply
 	r.Must(&wire.ClusterStatus{Flags: wire.ClusterStatusGroups}, &cs)
@@ -165,7 +165,7 @@ func TestSends(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(3)
+	stream, topic := r.NewTopic(3)
 	empty := wire.Name("empty")
 	r.Must(&wire.CreateTopic{Stream: stream, PartitionsCount: 0, Name: "empty"}, nil)
 
@@ -263,7 +263,7 @@ func TestPipelinedSendsKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	const n = 600
 	var out []byte
 	var numbers []uint64
@@ -318,7 +318,7 @@ func TestSendBarrier(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	r.Poll(fleet.PollRequest(stream, topic, 0, 0, 1)) // waits until the partition has started; a lookup behind a barrier does not
 	r.Must(&wire.Capabilities{Version: 1, Flags: wire.WantFence}, &wire.CapabilitiesReply{})
 	bad := fleet.Batch(t, "bad")
@@ -361,7 +361,7 @@ func TestPolls(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	for i := range 10 {
 		r.Send(stream, topic, wire.PartitionID(0), fmt.Sprintf("%d-a", i), fmt.Sprintf("%d-b", i))
 	}
@@ -435,7 +435,7 @@ func TestOffsets(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(2)
+	stream, topic := r.NewTopic(2)
 	for range 10 {
 		r.Send(stream, topic, wire.PartitionID(0), "x")
 	}
@@ -529,7 +529,7 @@ func TestAttachAndPollOnPrimary(t *testing.T) { fleet.OnEitherClock(t, testAttac
 func testAttachAndPollOnPrimary(t *testing.T, f *fleet.Fleet) {
 	s := f.StartStandalone()
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), "a")
 	link := fleet.Login(t, s)
 	q := &wire.PollMessagesOnPrimary{PollMessages: *fleet.PollRequest(stream, topic, 0, 0, 10)}
@@ -563,7 +563,7 @@ func TestPollIsCutAtTheFrameLimit(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxMessage = 64 << 10 })
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	payload := strings.Repeat("x", 20<<10)
 	for range 8 {
 		r.Send(stream, topic, wire.PartitionID(0), payload)
@@ -583,7 +583,7 @@ func TestSendRightAfterCreation(t *testing.T) {
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
 	began := time.Now()
-	stream, topic := r.Topic(50)
+	stream, topic := r.NewTopic(50)
 	var out []byte
 	for p := range uint32(50) {
 		out = append(out, r.Frame(&wire.SendMessages{

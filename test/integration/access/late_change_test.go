@@ -151,9 +151,9 @@ func TestChangeWithoutLeaderEndsWithItsClient(t *testing.T) {
 				}
 				f.AwaitReady()
 				n := fleet.AddTenants(f)
-				n.Check(fleet.ErrorOnly(n.Root.EnsureTopic(t.Context(), "s", "t", client.TopicConfig{})))
+				n.Check(fleet.ErrorOf(n.Root.EnsureTopic(t.Context(), "s", "t", client.TopicConfig{})))
 				handOver := wire.TransferLeader{Kind: wire.TransferMetadata, Stream: wire.ID(0), Topic: wire.ID(0), Target: "n2"}
-				n.Check(fleet.ErrorOnly(n.Root.TransferLeader(t.Context(), handOver)))
+				n.Check(fleet.ErrorOf(n.Root.TransferLeader(t.Context(), handOver)))
 				attempt := login(n)
 				f.Block(1, 2, true)
 				attempt()

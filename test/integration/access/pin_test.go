@@ -22,10 +22,10 @@ type pinnedChange struct {
 func createPinTargets(t *testing.T, c *client.Client) {
 	ctx := t.Context()
 	if err := errors.Join(
-		fleet.ErrorOnly(c.CreateStream(ctx, "s")), fleet.ErrorOnly(c.CreateTopic(ctx, "s", "t", client.TopicConfig{})),
-		fleet.ErrorOnly(c.CreateConsumerGroup(ctx, "s", "t", "g")), c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{}),
-		fleet.ErrorOnly(c.CreateUser(ctx, wire.CreateUser{Username: "ann", Password: "secret", Status: wire.UserActive})),
-		fleet.ErrorOnly(c.CreateToken(ctx, "token", 0)),
+		fleet.ErrorOf(c.CreateStream(ctx, "s")), fleet.ErrorOf(c.CreateTopic(ctx, "s", "t", client.TopicConfig{})),
+		fleet.ErrorOf(c.CreateConsumerGroup(ctx, "s", "t", "g")), c.CreateQueue(ctx, "s", "t", "q", client.QueueConfig{}),
+		fleet.ErrorOf(c.CreateUser(ctx, wire.CreateUser{Username: "ann", Password: "secret", Status: wire.UserActive})),
+		fleet.ErrorOf(c.CreateToken(ctx, "token", 0)),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -39,8 +39,8 @@ func pinnedChanges(c *client.Client) []pinnedChange {
 	topic, kafka, queue := object(wire.ObjectTopic, ""), object(wire.ObjectKafkaTopic, "s.t"), object(wire.ObjectQueue, "q")
 	configure := wire.ConfigureKafkaTopic{Name: "s.t", Configs: []wire.ConfigChange{{Name: "retention.ms", Value: "60000"}}}
 	return []pinnedChange{
-		{"configure", kafka, func(ctx context.Context) error { return fleet.ErrorOnly(c.ConfigureKafkaTopic(ctx, configure)) }},
-		{"trim", kafka, func(ctx context.Context) error { return fleet.ErrorOnly(c.DeleteRecords(ctx, "s.t", 0, 0)) }},
+		{"configure", kafka, func(ctx context.Context) error { return fleet.ErrorOf(c.ConfigureKafkaTopic(ctx, configure)) }},
+		{"trim", kafka, func(ctx context.Context) error { return fleet.ErrorOf(c.DeleteRecords(ctx, "s.t", 0, 0)) }},
 		{"rewind", topic, func(ctx context.Context) error {
 			return c.RewindConsumerOffset(ctx, wire.SingleConsumer(wire.ID(1)), "s", "t", 0)
 		}},
@@ -99,7 +99,7 @@ func TestPinsReachTheLeaders(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		n, c := startPinNodes(f)
 		pin := n.S[0].Catalog().Pin(0, wire.Object{Kind: wire.ObjectKafkaTopic, Name: wire.Name("s.t")})
-		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), fleet.ErrorOnly(n.S[0].Router.EnsureCoordinators(t.Context()))); err != nil {
+		if err := errors.Join(c.PurgeTopic(t.Context(), "s", "t"), fleet.ErrorOf(n.S[0].Router.EnsureCoordinators(t.Context()))); err != nil {
 			t.Fatal(err)
 		}
 		f.Settle()

@@ -72,11 +72,13 @@ func TestQuotaThrottlesKafkaRequests(t *testing.T) {
 			req.MaxBytes = 1 << 20
 			return req
 		}
-		if resp := s.Advance(call("one batch", c, fetch(fleet.Position{"s.t", 0, 0}), 0, 8*time.Second)); fleet.Summarize(resp) != "0:0-5*" {
+		if resp := s.Advance(call("one batch", c, fetch(fleet.Position{Topic: "s.t", Partition: 0, Offset: 0}), 0,
+			8*time.Second)); fleet.Summarize(resp) != "0:0-5*" {
 			t.Errorf("the first fetch: %s", fleet.Summarize(resp))
 		}
 		id := s.ID
-		if resp := s.Advance(call("in debt", c, fetch(fleet.Position{"s.t", 0, 1}), 2*time.Second, 6*time.Second)); len(resp.Topics) > 0 ||
+		if resp := s.Advance(call("in debt", c, fetch(fleet.Position{Topic: "s.t", Partition: 0, Offset: 1}), 2*time.Second,
+			6*time.Second)); len(resp.Topics) > 0 ||
 			s.ID != id {
 			t.Errorf("in debt: %q in session %d, want nothing in session %d", fleet.Summarize(resp), s.ID, id)
 		}

@@ -118,7 +118,7 @@ func TestTokenCreationNeedsValidCredential(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _ = web.Close() }()
-		err = errors.Join(web.ChangePassword(t.Context(), "admin", "third", "last"), fleet.ErrorOnly(web.CreateToken(t.Context(), "web", 0)))
+		err = errors.Join(web.ChangePassword(t.Context(), "admin", "third", "last"), fleet.ErrorOf(web.CreateToken(t.Context(), "web", 0)))
 		if err != nil {
 			t.Errorf("the Go client over HTTP, after its own change: %v", err)
 		}

@@ -213,7 +213,7 @@ func TestClientIDRegisteredAgain(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	old := fleet.Login(t, s)
-	stream, topic := old.Topic(1)
+	stream, topic := old.NewTopic(1)
 	old.Send(stream, topic, wire.PartitionID(0), "a")
 	again := fleet.Dial(t, s)
 	again.Client = old.Client

@@ -37,7 +37,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 						block(true)
 						return func() { block(false) }
 					}
-					r.Delays[3].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+					r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 					return func() { r.Delays[3].Store(nil) }
 				})
 			})
@@ -47,7 +47,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 
 func testMissedRevocation(t *testing.T, f *fleet.Fleet, breakNode func() (repair func())) {
 	root, node := fleet.Login(t, f.Running[1]), f.Running[3]
-	stream, topic := root.Topic(1)
+	stream, topic := root.NewTopic(1)
 	root.Send(stream, topic, wire.PartitionID(0), "secret")
 	root.Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
 	rootToken := root.NewToken("leaked")

@@ -18,7 +18,7 @@ func TestRevocationThatArrivesWhileACommandCatchesUp(t *testing.T) {
 		n, k := fleet.StartRawKafka(f)
 		f.Settle()
 		root, node := n.Login(n.Leader()), n.Follower()
-		stream, topic := root.Topic(1)
+		stream, topic := root.NewTopic(1)
 		root.Must(&wire.CreateUser{Username: "alice", Password: "password"}, nil)
 		alice := fleet.Dial(t, n.S[node])
 		alice.Login("alice", "password")

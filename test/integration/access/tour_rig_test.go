@@ -267,7 +267,7 @@ var tourStream, tourTopic = wire.Name("s"), wire.Name("t")
 func (r *tour) write(topic string, sizes ...int) {
 	r.T.Helper()
 	for _, size := range sizes {
-		r.Must(fleet.ErrorOnly(r.Admin.Send(r.ctx, "s", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})))
+		r.Must(fleet.ErrorOf(r.Admin.Send(r.ctx, "s", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, size)})))
 	}
 }
 

@@ -24,7 +24,7 @@ func TestTokenCreationInFlightFailsAfterDeletion(t *testing.T) {
 		releaseSoon := f.HoldBackCatalog(lagging, 3)
 		releaseSoon()
 		created := make(chan error, 1)
-		go func() { created <- fleet.ErrorOnly(holder.CreateToken(ctx, "late", 0)) }()
+		go func() { created <- fleet.ErrorOf(holder.CreateToken(ctx, "late", 0)) }()
 		if count, err := root.DeleteUserTokens(ctx, "tenant"); count != 2 || err != nil {
 			t.Errorf("deleted %d tokens: %v", count, err)
 		}

@@ -17,7 +17,7 @@ import (
 // An encrypted partition goes from three replicas to one, moves to another node and returns to three, while a client sends.
 func TestClusterMovesUnderSends(t *testing.T) {
 	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
-		key, _ := fleet.TestKey('a')
+		key, _ := fleet.EncryptionKey('a')
 		n := fleet.StartNodes(f, func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key })
 		catalog := n.S[0].Machine.Catalog
 		fleet.Eventually(t, func() bool { return catalog().NodeTable().Seeded() })

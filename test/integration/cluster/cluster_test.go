@@ -158,7 +158,7 @@ func TestClusterTopicWithoutANode(t *testing.T) {
 			}
 			return true
 		})
-		stream, topic := r.Topic(3)
+		stream, topic := r.NewTopic(3)
 		for p := range uint32(3) {
 			began := time.Now()
 			r.Send(stream, topic, wire.PartitionID(p), "x")

@@ -182,7 +182,7 @@ func keepWriting(r *fleet.FaultRig, size int) {
 }
 
 func delayDisk(r *fleet.FaultRig, by time.Duration, kinds ...vfs.OpKind) {
-	r.Delays[3].Store(&fleet.DiskDelay{by, kinds})
+	r.Delays[3].Store(&fleet.DiskDelay{By: by, Kinds: kinds})
 	keepWriting(r, 1)
 }
 

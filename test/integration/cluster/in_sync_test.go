@@ -237,7 +237,7 @@ func TestNodeWithHungDiskIsAvoided(t *testing.T) {
 	t.Parallel()
 	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
 		t, nodes := r.T, r.Fleet.Running
-		r.Delays[1].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
+		r.Delays[1].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}})
 		r.SendPersisted()
 		time.Sleep(4 * time.Second)
 		m, v := kafkaMetadataOn(r.FailoverRig.Fleet, 2), r.VerdictOn(2)

@@ -17,7 +17,7 @@ func TestSendWhileOthersStart(t *testing.T) {
 	t.Parallel()
 	goOn := make(chan struct{})
 	defer close(goOn)
-	s := fleet.Start(t, nil, fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
+	s := fleet.Start(t, nil, fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{FS: vfs.OS()}, func(op vfs.Op) error {
 		if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/0-") {
 			<-goOn
 		}

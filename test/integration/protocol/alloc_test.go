@@ -74,7 +74,7 @@ func TestAllocationsPerBatch(t *testing.T) {
 	defer func() { runtime.MemProfileRate = rate }()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	payloads := make([]string, 100)
 	for i := range payloads {
 		payloads[i] = string(make([]byte, 100))
@@ -140,7 +140,7 @@ func TestAllocationsPipelined(t *testing.T) {
 	}
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	one := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0),
 		Batch: fleet.Batch(t, string(make([]byte, 10_000)))})
 	const depth = 64

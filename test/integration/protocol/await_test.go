@@ -39,7 +39,7 @@ func TestAwaitOnAConnection(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	awaits(r, fleet.PollRequest(stream, topic, 0, 0, 10), false)
 	r.Write(r.Frame(fleet.SendTo(t, stream, topic, 0, "a")))
 	var got []string
@@ -84,7 +84,7 @@ func TestQuietFrames(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1, fleet.Standalone)
 		r := fleet.Login(t, f.Running[1])
-		stream, topic := r.Topic(1)
+		stream, topic := r.NewTopic(1)
 		first := r.Do(fleet.PollRequest(stream, topic, 0, 0, 10))
 		began, delayed := time.Now(), 0
 		for delayed < 3 {

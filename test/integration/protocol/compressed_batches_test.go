@@ -87,7 +87,7 @@ func TestCompressedBatchesInACluster(t *testing.T) {
 	fleet.OnEitherClock(t, func(t *testing.T, f *fleet.Fleet) {
 		n := fleet.StartNodes(f, func(c *server.Config) {
 			c.Crypt.Enabled = true
-			c.Crypt.Key, _ = fleet.TestKey(1)
+			c.Crypt.Key, _ = fleet.EncryptionKey(1)
 		})
 		stream, topic := n.TopicOn(n.Login(0), 1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 		primary := n.Settled(stream, topic)[0]
@@ -172,7 +172,7 @@ func TestInvalidCompressedSendsAreRefused(t *testing.T) {
 	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxMessage = 64 << 10 })
 	fleet.Eventually(t, func() bool { return s.Machine.Catalog().Version() == metadata.Newest })
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1, wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")})
+	stream, topic := r.NewTopic(1, wire.Option{Key: "cleanup.policy", Value: wire.StringValue("compact")})
 	keyed := func(size int) wire.Batch {
 		plain, err := wire.BuildBatch(nil, []wire.Message{{Payload: make([]byte, size), Headers: wire.KeyHeaders([]byte("k"), false)}})
 		if err != nil {

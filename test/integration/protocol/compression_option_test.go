@@ -81,7 +81,7 @@ func TestServerCompressionWaitsForMemory(t *testing.T) {
 	s := fleet.Start(t, nil)
 	fleet.Eventually(t, func() bool { return s.Machine.Catalog().Supports(metadata.ServerCompression) })
 	w, account := fleet.Login(t, s), &s.Broker.Metrics().Memory[memory.Compression]
-	stream, topic := w.Topic(1, compressionType("lz4"))
+	stream, topic := w.NewTopic(1, compressionType("lz4"))
 	account.Add(account.Size)
 	w.Write(w.Frame(fleet.SendTo(t, stream, topic, 0, strings.Repeat("x", 10_000))))
 	fleet.Eventually(t, func() bool { return account.Waiting() == 1 })

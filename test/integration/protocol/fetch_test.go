@@ -54,7 +54,7 @@ func TestWaitingReadsOverStreamTransports(t *testing.T) {
 			}
 			producer, link := connect(), connect()
 			producer.Login("iggy", "iggy")
-			stream, topic := producer.Topic(2)
+			stream, topic := producer.NewTopic(2)
 			fleet.Eventually(t, func() bool { return node.Broker.Readiness().Ready }) // a fetch does not wait for a partition that is still starting
 			f := fleet.NewFetcher(t, node)
 			f.Session = binary.LittleEndian.Uint64(f.TryLogin(link, fleet.RootCredentials).Body[8:])
@@ -102,7 +102,7 @@ func TestWaitingReadsOverQUIC(t *testing.T) {
 	t.Parallel()
 	node := fleet.Start(t, func(c *server.Config) { fleet.AllTransports(c); c.QUIC.MaxStreams = 4 })
 	producer := fleet.Login(t, node)
-	stream, topic := producer.Topic(1)
+	stream, topic := producer.NewTopic(1)
 	f, c := fleet.NewFetcher(t, node), dialQUIC(t, node)
 	begin := func(frame []byte) *quic.Stream {
 		s, err := c.OpenStreamSync(c.Context())
@@ -201,7 +201,7 @@ func TestDeferredPollLimitsTakeEffect(t *testing.T) {
 		c.Sharding.DeferredReadBytes = 1 << 10
 	})
 	producer := fleet.Login(t, node)
-	stream, topic := producer.Topic(1)
+	stream, topic := producer.NewTopic(1)
 	var links []*fleet.Raw
 	for _, admitted := range []int{3, 1} { // up to the session's limit, then up to the node's
 		f := fleet.NewFetcher(t, node)

@@ -78,7 +78,7 @@ func TestTruncatedAtEveryByte(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	whole := r.Frame(&wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x")})
 	for n := 0; n < len(whole); n += 1 + n/300*7 {
 		c := fleet.Dial(t, s)
@@ -248,7 +248,7 @@ func TestLargestFrame(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, func(c *server.Config) { c.Bus.MaxMessage = 8 << 20 })
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	req := &wire.SendMessages{Stream: stream, Topic: topic, Partitioning: wire.PartitionID(0), Batch: fleet.Batch(t, "x")}
 	overhead := len(r.Frame(req)) - 1
 	payload := string(bytes.Repeat([]byte("payload."), 1<<20))[:8<<20-overhead]
@@ -278,7 +278,7 @@ func TestConnectionLimit(t *testing.T) {
 func TestClientThatDoesNotRead(t *testing.T) {
 	s := fleet.Start(t, func(c *server.Config) { c.Bus.ClientQueue = 16 })
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	big := string(make([]byte, 512<<10))
 	r.Send(stream, topic, wire.PartitionID(0), big)
 	frames := bytes.Repeat(r.Frame(fleet.PollRequest(stream, topic, 0, 0, 1)), 5000)
@@ -315,7 +315,7 @@ func TestHalfClose(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	var out []byte
 	for range 20 {
 		out = append(out, r.Frame(&wire.SendMessages{

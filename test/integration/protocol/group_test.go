@@ -24,7 +24,7 @@ func TestGroupCommands(t *testing.T) {
 func testGroupCommands(t *testing.T, f *fleet.Fleet) {
 	s := f.StartStandalone()
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(3)
+	stream, topic := r.NewTopic(3)
 	list := func(want int) (gs wire.Groups) {
 		t.Helper()
 		if r.Must(&wire.GetConsumerGroups{Stream: stream, Topic: topic}, &gs); len(gs.Groups) != want {
@@ -39,7 +39,7 @@ func testGroupCommands(t *testing.T, f *fleet.Fleet) {
 		t.Errorf("created %+v, listed %+v", d, g)
 	}
 	// also while nobody is a member: it may have been one
-	r.Want((&fleet.Member{r, stream, topic}).Store(0, 0), wire.ErrConsumerGroupPartitionNotOwned)
+	r.Want((&fleet.Member{Raw: r, Stream: stream, Topic: topic}).Store(0, 0), wire.ErrConsumerGroupPartitionNotOwned)
 	r.Want(&wire.GetConsumerGroups{Stream: wire.ID(99), Topic: topic}, wire.ErrStreamIdNotFound)
 	r.Want(&wire.GetConsumerGroup{Stream: stream, Topic: wire.ID(99), Group: fleet.GroupG}, wire.ErrTopicIdNotFound)
 	for _, req := range []wire.Request{

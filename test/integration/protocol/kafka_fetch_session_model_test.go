@@ -29,7 +29,7 @@ func (v fetchView) apply(resp *kmsg.FetchResponse) fetchView {
 			if len(p.RecordBatches) == 0 {
 				p.RecordBatches, p.AbortedTransactions = nil, nil
 			}
-			v[fleet.Position{t.Topic, p.Partition, 0}] = p
+			v[fleet.Position{Topic: t.Topic, Partition: p.Partition, Offset: 0}] = p
 		}
 	}
 	return v
@@ -64,7 +64,7 @@ func TestKafkaFetchSessionEqualsFullFetches(t *testing.T) {
 		var assigned []fleet.Position
 		const steps = 600
 		for step := range steps {
-			at := fleet.Position{topics[rng.IntN(2)], rng.Int32N(3), 0}
+			at := fleet.Position{Topic: topics[rng.IntN(2)], Partition: rng.Int32N(3), Offset: 0}
 			var changed, forgotten []fleet.Position
 			index := slices.IndexFunc(assigned, func(p fleet.Position) bool { return p.Topic == at.Topic && p.Partition == at.Partition })
 			event := rng.IntN(100)
@@ -81,7 +81,7 @@ func TestKafkaFetchSessionEqualsFullFetches(t *testing.T) {
 				k.Want("EndTxn", producer.End(5, rng.IntN(2) == 0), nil)
 				sequences = [3]int32{}
 			case event < 58:
-				deleteRecords(k, fleet.Position{at.Topic, at.Partition, -1})
+				deleteRecords(k, fleet.Position{Topic: at.Topic, Partition: at.Partition, Offset: -1})
 			case event < 64:
 				n.Move(stream, wire.Name(at.Topic), uint32(at.Partition), max(0, rng.IntN(8)-5))
 			case event < 65:
@@ -98,7 +98,7 @@ func TestKafkaFetchSessionEqualsFullFetches(t *testing.T) {
 				assigned, changed = append(assigned, at), []fleet.Position{at}
 			}
 			for i, p := range assigned { // most partitions are consumed to their end, and a few seek
-				known, ok := view[fleet.Position{p.Topic, p.Partition, 0}]
+				known, ok := view[fleet.Position{Topic: p.Topic, Partition: p.Partition, Offset: 0}]
 				if end := []int64{known.HighWatermark, known.LastStableOffset}[level]; ok && rng.IntN(30) == 0 {
 					assigned[i].Offset = rng.Int64N(max(end, 0) + 2)
 				} else if ok && end >= 0 && rng.IntN(4) > 0 {

@@ -29,7 +29,7 @@ func deleteRecords(k *fleet.RawKafka, before fleet.Position) {
 	k.Want("DeleteRecords", code(fleet.Routed(k, k.Leader(before.Topic, before.Partition), req, code)), nil)
 }
 
-func inT(partition int32, offset int64) fleet.Position { return fleet.Position{"t", partition, offset} }
+func inT(partition int32, offset int64) fleet.Position { return fleet.Position{Topic: "t", Partition: partition, Offset: offset} }
 
 func TestKafkaFetchSessionProtocol(t *testing.T) {
 	t.Parallel()
@@ -70,7 +70,7 @@ func checkFetchSessionProtocol(k *fleet.RawKafka) {
 		req.SessionID = id
 		s.Want(fmt.Sprint("id ", id), req, notFound)
 	}
-	sessionless := &fleet.RawSession{s.KafkaConn, 0, -1}
+	sessionless := &fleet.RawSession{KafkaConn: s.KafkaConn, ID: 0, Epoch: -1}
 	if sessionless.Want("without a session", sessionless.Request(inT(0, 0)), "0:0-0"); sessionless.ID != 0 {
 		k.T.Errorf("epoch -1 has opened session %d", sessionless.ID)
 	}
@@ -169,7 +169,7 @@ func TestKafkaFetchSessionsAreBounded(t *testing.T) {
 			return s
 		}
 		s := open()
-		other := fleet.RawSession{k.Connect(k.Seed), s.ID, s.Epoch}
+		other := fleet.RawSession{KafkaConn: k.Connect(k.Seed), ID: s.ID, Epoch: s.Epoch}
 		other.Want("on another connection", other.Request(), notFound)
 		for range 5 {
 			time.Sleep(time.Minute)
@@ -186,7 +186,7 @@ func TestKafkaFetchSessionsAreBounded(t *testing.T) {
 		name := strings.Repeat("x", 30_000)
 		large := func(share float64) (positions []fleet.Position) {
 			for i := range int32(share * float64(account.Size) / float64(len(name))) {
-				positions = append(positions, fleet.Position{name, i, 0})
+				positions = append(positions, fleet.Position{Topic: name, Partition: i, Offset: 0})
 			}
 			return positions
 		}

@@ -20,7 +20,7 @@ import (
 func everywhere(t *testing.T, partitions uint32, test func(t *testing.T, r *fleet.Raw, stream, topic wire.Identifier)) {
 	t.Run("one node", func(t *testing.T) {
 		r := fleet.Login(t, fleet.Start(t, nil))
-		stream, topic := r.Topic(partitions)
+		stream, topic := r.NewTopic(partitions)
 		test(t, r, stream, topic)
 	})
 	t.Run("through a follower", func(t *testing.T) {
@@ -173,7 +173,7 @@ func TestNextNumberAfterUnknown(t *testing.T) {
 		return nil
 	})
 	r := fleet.Login(t, fleet.Start(t, func(c *server.Config) { c.Path = "/node" }, fleet.WithFS(fs)))
-	stream, topic := r.Topic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
+	stream, topic := r.NewTopic(1, wire.Option{Key: wire.OptDurability, Value: wire.StringValue("persisted")})
 	r.All(stream, topic, 0) // waits for the partition, whose start flushes too
 	r.Reuses = true
 	holding.Store(true)

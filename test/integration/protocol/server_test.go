@@ -12,7 +12,7 @@ func TestSendAndPoll(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(3)
+	stream, topic := r.NewTopic(3)
 	c := r.Send(stream, topic, wire.PartitionID(1), "a", "b")
 	if c.PartitionID != 1 || c.BaseOffset != 0 {
 		t.Fatalf("confirmation %+v", c)

@@ -324,7 +324,7 @@ func TestRoutingOverTransports(t *testing.T) {
 		}
 	})
 	r := n.Login(0)
-	stream, topic := r.Topic(count)
+	stream, topic := r.NewTopic(count)
 	for i := range count {
 		n.Move(stream, topic, uint32(i), i)
 	}

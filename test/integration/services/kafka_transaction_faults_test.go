@@ -244,7 +244,7 @@ func TestKafkaTransactionPermissions(t *testing.T) {
 		root.Want("the permitted topic", added.Topics[0].Partitions[0].ErrorCode, kerr.OperationNotAttempted)
 		root.Want("the forbidden topic", added.Topics[1].Partitions[0].ErrorCode, kerr.TopicAuthorizationFailed)
 		root.Want("produce", p.Produce(12, 0, 0, "a"), nil)
-		forbidden := fleet.RawProducer{alice, p.Name, p.ID, p.Epoch, "hidden"}
+		forbidden := fleet.RawProducer{RawKafka: alice, Name: p.Name, ID: p.ID, Epoch: p.Epoch, Topic: "hidden"}
 		root.Want("produce to a forbidden topic", alice.At(root.Leader("hidden", 0)()).Produce(forbidden.ProduceRequest(12, 0, 0, "x")),
 			kerr.TopicAuthorizationFailed)
 		root.Want("offsets of a forbidden topic", forbidden.SendOffset(5, "g", 1), kerr.TopicAuthorizationFailed)
@@ -256,7 +256,7 @@ func TestKafkaTransactionPermissions(t *testing.T) {
 		foreign.WantOffset("private", 1)
 		root.Want("a forbidden group", p.SendOffset(5, "private", 2), kerr.GroupAuthorizationFailed)
 
-		thief := fleet.RawProducer{bob, p.Name, p.ID, p.Epoch, "t"}
+		thief := fleet.RawProducer{RawKafka: bob, Name: p.Name, ID: p.ID, Epoch: p.Epoch, Topic: "t"}
 		foreign.RawKafka, foreign.Topic = alice, "t"
 		for api, code := range map[string]int16{
 			"InitProducerId": thief.With(-1, -1).Init(5, time.Minute), "AddPartitionsToTxn": thief.Add(3, 0), "EndTxn": thief.Abort(5),
@@ -272,7 +272,7 @@ func TestKafkaTransactionPermissions(t *testing.T) {
 			}
 		}
 
-		manager := fleet.RawProducer{root, p.Name, p.ID, p.Epoch, "hidden"}
+		manager := fleet.RawProducer{RawKafka: root, Name: p.Name, ID: p.ID, Epoch: p.Epoch, Topic: "hidden"}
 		root.Want("a manager", manager.Produce(12, 0, 0, "b"), nil)
 		if got := p.Describe().Topics; len(got) != 1 || got[0].Topic != "t" {
 			t.Errorf("alice sees the topics %+v", got)

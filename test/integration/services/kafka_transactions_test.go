@@ -69,7 +69,7 @@ func checkFeatures(k *fleet.RawKafka) {
 }
 
 func checkInitRefusals(k *fleet.RawKafka) {
-	p := fleet.RawProducer{k, "a", -1, -1, "t"}
+	p := fleet.RawProducer{RawKafka: k, Name: "a", ID: -1, Epoch: -1, Topic: "t"}
 	for _, timeout := range []time.Duration{-time.Millisecond, 0, time.Hour + time.Millisecond} {
 		k.Want(fmt.Sprint("timeout ", timeout), p.Init(5, timeout), kerr.InvalidTransactionTimeout)
 	}
@@ -293,7 +293,7 @@ func checkDelayedProduce(k *fleet.RawKafka) {
 }
 
 func checkTransactionTimeout(k *fleet.RawKafka) {
-	p := fleet.RawProducer{k, "a", -1, -1, "t"}
+	p := fleet.RawProducer{RawKafka: k, Name: "a", ID: -1, Epoch: -1, Topic: "t"}
 	k.Want("init", p.Init(5, 3*time.Second), nil)
 	k.Want("produce", p.Produce(12, 0, 0, "aborted"), nil)
 	k.Want("offset", p.SendOffset(5, "g", 1), nil)

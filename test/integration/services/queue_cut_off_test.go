@@ -13,7 +13,7 @@ func TestCutOffNodeReportsNoEmptyQueue(t *testing.T) {
 		n := fleet.StartNodes(f, nil)
 		n.Settle()
 		r := n.Login(0)
-		stream, topic := r.Topic(3, wire.Option{Key: "replication_factor", Value: wire.Uint32Value(1)})
+		stream, topic := r.NewTopic(3, wire.Option{Key: "replication_factor", Value: wire.Uint32Value(1)})
 		queue := wire.QueueRef{Stream: stream, Topic: topic, Name: "q"}
 		r.Must(&wire.PutQueue{QueueRef: queue, Create: true}, nil)
 		receive := &wire.ReceiveMessages{QueueRef: queue, Count: 1, WaitMillis: 1000}

@@ -37,7 +37,7 @@ func startQueueNodes(f *fleet.Fleet, options ...wire.Option) (*fleet.Nodes, rawW
 
 func newRawWorker(r *fleet.Raw, partitions uint32, options ...wire.Option) rawWorker {
 	w := rawWorker{r, wire.QueueRef{Name: "q"}}
-	w.Stream, w.Topic = r.Topic(partitions, options...)
+	w.Stream, w.Topic = r.NewTopic(partitions, options...)
 	w.manage(&wire.PutQueue{QueueRef: w.QueueRef, Create: true}, 0)
 	return w
 }

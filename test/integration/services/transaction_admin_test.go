@@ -243,7 +243,7 @@ func TestOperatorNeedsTheCoordinatorsPermissions(t *testing.T) {
 		foreign, own := k.Producer("root's"), asAlice.Producer("alice's")
 		k.Want("produce", foreign.Produce(12, 0, 0, "a"), nil)
 		k.Want("produce", own.Produce(12, 1, 0, "a"), nil)
-		manager := fleet.RawProducer{k, own.Name, own.ID, own.Epoch, "hidden"}
+		manager := fleet.RawProducer{RawKafka: k, Name: own.Name, ID: own.ID, Epoch: own.Epoch, Topic: "hidden"}
 		k.Want("produce", manager.Produce(12, 0, 0, "a"), nil)
 
 		if got := alice.ids(wire.ListTransactions{All: true}); !slices.Equal(got, []string{"alice's"}) {

@@ -287,7 +287,7 @@ func TestCompactionOfTransactions(t *testing.T) {
 func TestBackupOfTransactions(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		key, _ := fleet.TestKey('k')
+		key, _ := fleet.EncryptionKey('k')
 		encrypted := func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
 		f.Start(1, fleet.WithKafka, encrypted)
 		l, v := openLedger(f, 1).create(), fleet.LedgerVault()
@@ -340,7 +340,7 @@ func TestBackupOfTransactions(t *testing.T) {
 func TestBackupOfCompactedTransactions(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		key, _ := fleet.TestKey('k')
+		key, _ := fleet.EncryptionKey('k')
 		encrypted := func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, key }
 		f.Start(1, fleet.WithKafka, encrypted)
 		l, v := openLedger(f, 1).create(compactedLedger...), fleet.LedgerVault()

@@ -12,7 +12,7 @@ func TestBackupCommandPermissions(t *testing.T) {
 	t.Parallel()
 	s := fleet.Start(t, nil)
 	root := fleet.Login(t, s)
-	root.Topic(1)
+	root.NewTopic(1)
 	as := func(name string, p wire.Permissions) *fleet.Raw {
 		root.Must(&wire.CreateUser{Username: name, Password: "secret", Status: wire.UserActive, Permissions: &p}, nil)
 		r := fleet.Dial(t, s)
@@ -42,7 +42,7 @@ func TestBackupCommandPermissions(t *testing.T) {
 func TestRestoreMessagesComparesSkippedBatches(t *testing.T) {
 	t.Parallel()
 	r := fleet.Login(t, fleet.Start(t, nil))
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	stamped := func(offset uint64) wire.Batch {
 		b := fleet.Batch(t, "restored")
 		b.Stamp(0, offset, 1_000_000+offset)

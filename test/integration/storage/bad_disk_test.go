@@ -41,7 +41,7 @@ func TestFollowerWithAHungDiskReturnsTheLatestOffset(t *testing.T) {
 			if got, err := unrouted.ConsumerOffset(r.Ctx, consumer, "s", "p", 0); err != nil || got.StoredOffset != offset {
 				r.T.Errorf("after the commit of %d: %+v, %v", offset, got, err)
 			}
-			r.Delays[3].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+			r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 		}
 	})
 }
@@ -49,9 +49,9 @@ func TestFollowerWithAHungDiskReturnsTheLatestOffset(t *testing.T) {
 func TestClientsAreServedBesideABadDisk(t *testing.T) {
 	t.Parallel()
 	for name, delay := range map[string]*fleet.DiskDelay{
-		"flushes hang":  {time.Hour, []vfs.OpKind{vfs.OpSync}},
-		"writes hang":   {time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpRead}},
-		"flushes crawl": {700 * time.Millisecond, []vfs.OpKind{vfs.OpSync}},
+		"flushes hang":  {By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}},
+		"writes hang":   {By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpRead}},
+		"flushes crawl": {By: 700 * time.Millisecond, Kinds: []vfs.OpKind{vfs.OpSync}},
 		"full":          nil,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,7 +107,7 @@ func TestLeadersStayWhenAllDisksAreSlow(t *testing.T) {
 		before := terms(r)
 		for _, by := range []time.Duration{400 * time.Millisecond, 1500 * time.Millisecond, time.Hour, 0} {
 			for node := 1; node <= 3; node++ {
-				r.Delays[node].Store(&fleet.DiskDelay{by + by/time.Duration(node), []vfs.OpKind{vfs.OpSync}})
+				r.Delays[node].Store(&fleet.DiskDelay{By: by + by/time.Duration(node), Kinds: []vfs.OpKind{vfs.OpSync}})
 			}
 			if time.Sleep(5 * time.Second); terms(r) != before {
 				r.T.Fatalf("with flushes of %v, the terms went from %s to %s", by, before, terms(r))
@@ -126,7 +126,7 @@ func TestQueueDoesNotKeepAPrimaryOnASlowDisk(t *testing.T) {
 		if locked, err := r.Admin.Queue("s", "p", "q").Receive(r.Ctx, 1, time.Second); len(locked) != 1 {
 			r.T.Fatalf("no delivery: %v", err)
 		}
-		r.Delays[1].Store(&fleet.DiskDelay{850 * time.Millisecond, []vfs.OpKind{vfs.OpSync}})
+		r.Delays[1].Store(&fleet.DiskDelay{By: 850 * time.Millisecond, Kinds: []vfs.OpKind{vfs.OpSync}})
 		slow := r.Fleet.Running[1]
 		r.Await("the detection", func() bool { return slow.Host.Condition(slow.Self).Stalled() })
 		detected := time.Now()
@@ -145,7 +145,7 @@ func TestSuccessorOfAHungLeaderStopsListingIt(t *testing.T) {
 		c := f.LoginFrames011(3)
 		c.Do(c.SendRequest(led[3][0]))
 		time.Sleep(time.Second) // virtual; an idle shard writes on its own goroutine
-		r.Delays[3].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+		r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 		c.Start(c.SendRequest(led[3][0]))
 		time.Sleep(fleet.FaultSettles)
 		if n1, n2 := f.AskForBrokers(1), f.AskForBrokers(2); n1 != 2 || n2 != 2 {
@@ -163,7 +163,7 @@ func TestDiscardedPartitionAvoidsAHungDisk(t *testing.T) {
 		f.Wipe(2)
 		f.Start(2, fleet.Founder(2, 3), r.MountDisk)
 		f.Await("the failure", func() bool { return f.Running[2].Condition() == "8 fenced" })
-		r.Delays[3].Store(&fleet.DiskDelay{time.Hour, []vfs.OpKind{vfs.OpSync}})
+		r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}})
 		c := f.Connect(1)
 		f.Await("the detection", f.Running[1].Mesh.Node(3).Hung)
 		for _, id := range led[2] {

@@ -47,7 +47,7 @@ func TestBurstWaitsForCompaction(t *testing.T) {
 				a.Settle()
 				ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 				defer cancel()
-				a.must(fleet.ErrorOnly(a.Connect(1).EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: uint32(tt.partitions), Compacted: true})))
+				a.must(fleet.ErrorOf(a.Connect(1).EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: uint32(tt.partitions), Compacted: true})))
 				producer := a.KafkaClient(1, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(40<<10),
 					kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(250*time.Millisecond))
 				defer producer.Close()
@@ -106,7 +106,7 @@ func TestGoProducerContinuesAfterAHold(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		defer cancel()
 		c := a.Connect(1)
-		a.must(fleet.ErrorOnly(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
+		a.must(fleet.ErrorOf(c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
 		producer := c.Producer("s", "t", client.WithBatchMessages(4))
 		var sent, stored, refused, storedBeforeHold int
 		// A pass takes no virtual time, and may keep up with a burst. The bursts continue until one has outrun it.

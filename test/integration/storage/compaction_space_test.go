@@ -15,11 +15,11 @@ func TestPassNeedsSpaceOnAQuorum(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		a.startSmall(3)
 		ctx := t.Context()
-		a.must(fleet.ErrorOnly(a.c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
+		a.must(fleet.ErrorOf(a.c.EnsureTopic(ctx, "s", "t", client.TopicConfig{Partitions: 1, Compacted: true})))
 		for i := range 24 {
 			m := client.Message{Payload: make([]byte, 128<<10), Headers: wire.KeyHeaders(fmt.Append(nil, i%12), false)}
 			_, _ = rand.Read(m.Payload)
-			a.must(fleet.ErrorOnly(a.c.Send(ctx, "s", "t", wire.PartitionID(0), m)))
+			a.must(fleet.ErrorOf(a.c.Send(ctx, "s", "t", wire.PartitionID(0), m)))
 		}
 		p := a.Running[1].Catalog().KafkaTopic("s.t").Partitions[0]
 		leader := int(a.Running[1].Primary(p))

@@ -22,7 +22,7 @@ func TestLostMetadata(t *testing.T) {
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), "old")
 	fleet.Stop(t, s)
 	metadata, kept := filepath.Join(dir, fleet.MetadataDir), filepath.Join(dir, "kept")
@@ -59,7 +59,7 @@ func TestDamageIsNeverServed(t *testing.T) {
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	var sent []string
 	for i := range 4 {
 		one, two := strings.Repeat(fmt.Sprint(i), 40), strings.Repeat(fmt.Sprint("x", i), 50)
@@ -179,7 +179,7 @@ func TestDamageBehindTheCheckpoint(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := fleet.New(t)
 			r := fleet.Login(t, f.StartStandalone())
-			stream, topic := r.Topic(1)
+			stream, topic := r.NewTopic(1)
 			for i := range 4 {
 				r.Send(stream, topic, wire.PartitionID(0), fmt.Sprintf("message %d", i))
 			}
@@ -206,7 +206,7 @@ func TestLostFirstSegment(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
 		n := fleet.StartNodes(machines, nil)
 		r := n.Login(0)
-		stream, topic := r.Topic(1, wire.Option{Key: "segment_size", Value: wire.Uint64Value(1 << 20)})
+		stream, topic := r.NewTopic(1, wire.Option{Key: "segment_size", Value: wire.Uint64Value(1 << 20)})
 		n.Settled(stream, topic)
 		n.Move(stream, topic, 0, 0)
 		var sent []string

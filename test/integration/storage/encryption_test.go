@@ -23,8 +23,8 @@ func TestEncryption(t *testing.T) {
 	}
 	t.Parallel()
 	dir := t.TempDir()
-	a, idA := fleet.TestKey('a')
-	b, idB := fleet.TestKey('b')
+	a, idA := fleet.EncryptionKey('a')
+	b, idB := fleet.EncryptionKey('b')
 	file := filepath.Join(t.TempDir(), "keys")
 	if err := os.WriteFile(file, []byte(b+"\n"+a+"\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -64,7 +64,7 @@ func TestEncryption(t *testing.T) {
 		}
 		r := fleet.Login(t, s)
 		if i == 0 {
-			stream, topic = r.Topic(1)
+			stream, topic = r.NewTopic(1)
 		}
 		marker := "marker of " + step.name
 		r.Send(stream, topic, wire.PartitionID(0), marker, "and "+marker)
@@ -93,10 +93,10 @@ func TestEncryption(t *testing.T) {
 func TestKeyThatNothingNeeds(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	a, _ := fleet.TestKey('a')
+	a, _ := fleet.EncryptionKey('a')
 	s := fleet.Start(t, func(c *server.Config) { c.Path, c.Crypt.Enabled, c.Crypt.Key = dir, true, a })
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	r.Send(stream, topic, wire.PartitionID(0), "x")
 	r.Must(&wire.DeleteStream{Stream: stream}, nil)
 	fleet.Eventually(t, func() bool {
@@ -114,7 +114,7 @@ func TestKeyThatNothingNeeds(t *testing.T) {
 func TestEncryptionInACluster(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		a, _ := fleet.TestKey('a')
+		a, _ := fleet.EncryptionKey('a')
 		n := fleet.StartNodes(f, func(c *server.Config) { c.Crypt.Enabled, c.Crypt.Key = true, a })
 		r := n.Login(0)
 		stream, topic := n.TopicOn(r, 1)

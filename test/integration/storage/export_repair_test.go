@@ -19,21 +19,22 @@ func TestExportAfterARepairHasWholeBatches(t *testing.T) {
 	dir := t.TempDir()
 	s := fleet.StartIn(t, dir)
 	r := fleet.Login(t, s)
-	stream, topic := r.Topic(1)
+	stream, topic := r.NewTopic(1)
 	sent := r.Send(stream, topic, wire.PartitionID(0), slices.Repeat([]string{strings.Repeat("x", 10_000)}, 30)...)
 	fleet.Stop(t, s)
 
 	var unreadable atomic.Bool
-	s = fleet.Start(t, func(c *server.Config) { c.Path = dir }, fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
-		switch {
-		case !strings.Contains(op.Name, "partitions") || !strings.HasSuffix(op.Name, ".log"):
-		case op.Kind == vfs.OpOpen: // by the repair
-			unreadable.Store(false)
-		case op.Kind == vfs.OpRead && unreadable.Load():
-			return syscall.EIO
-		}
-		return nil
-	})))
+	s = fleet.Start(t, func(c *server.Config) { c.Path = dir },
+		fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{FS: vfs.OS()}, func(op vfs.Op) error {
+			switch {
+			case !strings.Contains(op.Name, "partitions") || !strings.HasSuffix(op.Name, ".log"):
+			case op.Kind == vfs.OpOpen: // by the repair
+				unreadable.Store(false)
+			case op.Kind == vfs.OpRead && unreadable.Load():
+				return syscall.EIO
+			}
+			return nil
+		})))
 	r = fleet.Login(t, s)
 	fleet.Eventually(t, func() bool {
 		got, _, _ := r.TryPoll(fleet.PollRequest(stream, topic, 0, 0, 30))

@@ -110,7 +110,7 @@ func TestTrimToTheEndFreesTheActiveSegment(t *testing.T) {
 				a.sent++
 				a.fillDisks(nodes...)
 				a.awaitFull(nodes...)
-				a.must(fleet.ErrorOnly(a.c.DeleteRecords(t.Context(), "archive", 0, wire.EndOffset)))
+				a.must(fleet.ErrorOf(a.c.DeleteRecords(t.Context(), "archive", 0, wire.EndOffset)))
 				a.awaitFiles(4)
 				a.awaitSpace()
 				a.expectFrom(len(nodes), 4)

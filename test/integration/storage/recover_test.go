@@ -402,7 +402,7 @@ func TestRecoverWithoutAnAbortMarker(t *testing.T) {
 		}
 		producer.Close()
 		a.corruptRecord(func(r *segment.DumpRecord) bool { return r.Marker == "abort" })
-		a.must(fleet.ErrorOnly(a.tryRecover(client.RecoverOptions{})))
+		a.must(fleet.ErrorOf(a.tryRecover(client.RecoverOptions{})))
 		consumer := a.KafkaClient(1, kgo.ConsumeTopics("archive"), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 		defer consumer.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)

@@ -150,7 +150,7 @@ func TestDeleteSegments(t *testing.T) {
 		return s, fleet.Login(t, s)
 	}
 	s, r := run()
-	stream, topic := r.Topic(1, wire.Option{Key: wire.OptSegmentSize, Value: wire.StringValue("1 MiB")})
+	stream, topic := r.NewTopic(1, wire.Option{Key: wire.OptSegmentSize, Value: wire.StringValue("1 MiB")})
 	text := strings.Repeat("x", 300_000)
 	for range 20 { // four to a segment
 		r.Send(stream, topic, wire.PartitionID(0), text)

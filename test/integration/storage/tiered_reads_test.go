@@ -57,7 +57,7 @@ func startColdTopic(machines *fleet.Fleet, replicated bool, more ...fleet.Option
 		fleet.CheckingRetentionOften(c)
 		c.HTTP.Enabled, c.Sharding.Shards = true, 1
 		c.Crypt.Enabled = true
-		c.Crypt.Key, _ = fleet.TestKey(1)
+		c.Crypt.Key, _ = fleet.EncryptionKey(1)
 	}
 	if replicated {
 		c.FarTopic = &fleet.FarTopic{Nodes: fleet.StartNodes(machines, config), T: machines.T}

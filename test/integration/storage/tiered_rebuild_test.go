@@ -274,7 +274,7 @@ func TestRebuildRefusesWrongKeysAndForeignData(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
 		encrypted := func(c *server.Config) {
 			c.Crypt.Enabled = true
-			c.Crypt.Key, _ = fleet.TestKey(1)
+			c.Crypt.Key, _ = fleet.EncryptionKey(1)
 		}
 		lost := a.uploadOn(1, frequentPoints, encrypted)
 		key := a.Running[1].Secrets[0]

@@ -272,8 +272,8 @@ func TestSoleReplicaReadsLostFilesFromTheStore(t *testing.T) {
 
 func TestKeyThatOnlyObjectsNeed(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		older, _ := fleet.TestKey(1)
-		newer, _ := fleet.TestKey(2)
+		older, _ := fleet.EncryptionKey(1)
+		newer, _ := fleet.EncryptionKey(2)
 		keys := func(keys ...string) func(*server.Config) {
 			return func(c *server.Config) {
 				c.Crypt.Enabled, c.Crypt.Key, c.Cluster.ReplicationFactor, c.Cluster.AutoBalance = true, strings.Join(keys, ","), "1", false

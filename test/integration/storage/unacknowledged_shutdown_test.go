@@ -20,7 +20,7 @@ func TestShutdownStoresUnacknowledgedSends(t *testing.T) {
 	const sends = 20
 	dir, blocked := t.TempDir(), make(chan struct{})
 	s := fleet.Start(t, func(c *server.Config) { c.Path, c.HTTP.Enabled, c.HTTP.Address = dir, true, "127.0.0.1:0" },
-		fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{vfs.OS()}, func(op vfs.Op) error {
+		fleet.WithFS(vfs.NewFaulty(fleet.ModestDisk{FS: vfs.OS()}, func(op vfs.Op) error {
 			if op.Kind == vfs.OpList && strings.Contains(op.Name, "partitions") {
 				<-blocked
 			}
