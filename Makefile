@@ -16,7 +16,7 @@ all: build lint test # build, lint, and the quick tests
 .PHONY: help
 help:
 	@awk -F ':.*## ' '/^##@ /{print substr($$0, 5)} /^[a-z][a-z-]*:.*## /{printf "  %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
-	@echo 'CONTRIBUTING.md has the other targets, and what each needs.'
+	@echo 'docs/internals/testing.md has the other targets, and what each needs.'
 
 ##@ Build
 
@@ -62,30 +62,18 @@ SYNCTEST = -tags synctests
 FIXED = RAPID_SEED=1
 FRESH = RAPID_SEED=0 WHIPPET_SEED=fresh
 
-# A package's file .gate has the marks with which it departs from the defaults (CONTRIBUTING.md).
-marked = $(sort $(patsubst %/.gate,%,$(shell grep -rlw --include=.gate --exclude-dir='.?*' $(1) .)))
-
-LISTED       = $(shell $(GO) list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed 's|^github.com/whippetmq/whippet|.|')
-ALL_PACKAGES = $(call marked,first) $(filter-out $(call marked,first),$(LISTED))
-
-# Each package is in one of the first three lists, which run without the race detector.
-COMPUTE    = $(filter $(call marked,compute),$(ALL_PACKAGES))
-PROCESSES  = $(filter-out $(call marked,compute),$(filter ./test/% $(call marked,processes),$(ALL_PACKAGES)))
-UNITS      = $(filter-out ./test/% $(call marked,compute) $(call marked,processes),$(ALL_PACKAGES))
-CONCURRENT = $(call marked,race) $(filter-out ./test/% $(call marked,norace),$(ALL_PACKAGES))
-SAMPLED    = $(call marked,short)
-SKIPPED    = $(call marked,manual)
+# The packages that have one of these runs in test/gate.txt.
+packages = $(shell GO='$(GO)' ./tools/gate packages $(1))
 
 # stage-NAME makes the target NAME, and prints how long that took.
 stage-%:
 	@start=$$(date +%s); $(MAKE) --no-print-directory $*; status=$$?; echo "$*: $$(($$(date +%s) - start)) s"; exit $$status
 
 GATE = -vet=off -timeout 15m
-# Linking is a seventh of the gate's CPU time, and cheaper with less garbage collection. The tests keep the default.
-GOTEST = GOGC=800 $(GO) test -exec 'env -u GOGC'
+# Linking is a fifth of the gate's CPU time, and cheaper with less garbage collection. The tests get TEST_GOGC.
+gotest = GOGC=800 $(GO) test $(GATE) -exec '"$(CURDIR)/tools/gate" exec $(1)'
 # Freed memory stays mapped, which halves the time that these tests spend in the kernel. Tests of real processes measure resident memory.
 KEEP_PAGES = GODEBUG=madvdontneed=0
-IDLE = $(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 nice -n 5 $(GO) test $(GATE) $(SYNCTEST) -p 1
 
 # The quick set: the formats, the log, Raft and the state machines, and whole clusters through whippettest. Most of a first run is
 # compiling, so it leaves out the AWS SDK and the command line, and links the server only once.
@@ -95,7 +83,7 @@ QUICK = ./whippettest/... $(patsubst %,./internal/%/...,replica storage state co
 
 .PHONY: test
 test: PACKAGES = $(QUICK)
-test: ## the quick tests; need only Go (PACKAGES=./server for others)
+test: ## the quick tests; need only Go (PACKAGES=./client for others)
 	$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -short $(PACKAGES)
 	@echo 'The quick tests passed. "make check" runs all, including those of node, gateway, client, server, ops, cli and test/.'
 
@@ -107,51 +95,56 @@ test-short: test
 quick-dependencies:
 	@$(CHECK) $(GO) list $(SYNCTEST) -deps -test $(QUICK)
 
-# The parts that depend on real time run one after the other, so that they do not starve each other's clusters into elections.
 .PHONY: check
-check: stage-lint stage-test-compile ## the gate: lint, all packages, races, real processes
-	$(MAKE) --no-print-directory -j2 test-timed stage-test-exhaustive
+check: ## the gate: lint, all packages, races, real processes
+	@./tools/gate measure $(MAKE) --no-print-directory -j1 stage-lint stage-test-compile test-lanes
 
-.PHONY: test-timed
-test-timed:
-	$(MAKE) --no-print-directory -j1 stage-test-processes stage-test-virtual stage-test-race
+# One lane has the tests whose nodes run on the real clock. Its two parts take turns, so that they do not starve each other's clusters
+# into elections. The other lane fills the idle cores.
+.PHONY: test-lanes
+test-lanes:
+	@$(MAKE) --no-print-directory -k -j2 test-real-clock stage-test-plain
+
+.PHONY: test-real-clock
+test-real-clock:
+	@$(MAKE) --no-print-directory -j1 stage-test-processes stage-test-race
 
 # With a cold build cache, compiling would otherwise compete with tests that have deadlines. This links nothing.
 .PHONY: test-compile
 test-compile:
-	$(CHECK) $(GO) list $(SYNCTEST) -export -test ./... >/dev/null
-	@$(RACE) $(GO) list -race -export -test $(CONCURRENT) >/dev/null
+	@$(CHECK) $(GO) list $(SYNCTEST) -export -test ./... >/dev/null
+	@$(RACE) $(GO) list -race -export -test $(call packages,race) >/dev/null
 
 # Most tests wait more than they compute, so more of them run at a time than there are cores.
 # These need -count=1, because Go does not see that a program under test has changed.
 .PHONY: test-processes
 test-processes: # part of the gate: real processes, conformance, the command line and compatibility
-	@$(CHECK) $(FIXED) $(GOTEST) $(GATE) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(filter-out $(SKIPPED),$(PROCESSES))
-
-.PHONY: test-virtual
-test-virtual: # part of the gate: unit tests without the race detector, including those in virtual time and allocation counts
-	@$(CHECK) $(FIXED) $(KEEP_PAGES) GOGC=400 $(GO) test $(GATE) $(SYNCTEST) -p 3 -parallel 4 $(UNITS)
+	@$(CHECK) $(FIXED) $(call gotest,processes) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(call packages,processes)
 
 .PHONY: test-race
-test-race: # part of the gate: the short unit tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(KEEP_PAGES) $(GOTEST) $(GATE) -race -p 3 -parallel 2 -short $(CONCURRENT)
+test-race: # part of the gate: the short tests of concurrent packages under the race detector
+	@$(RACE) $(FIXED) $(KEEP_PAGES) $(call gotest,race) -race -p 3 -parallel 2 -short $(call packages,race)
 
-.PHONY: test-exhaustive
-test-exhaustive: # part of the gate: the simulations, the architecture rules and other tests that only compute
-	@$(IDLE) -skip TestPlanOnTheRealClock $(filter-out $(SAMPLED),$(COMPUTE))
-	@$(IDLE) -short $(SAMPLED)
+PLAIN = $(CHECK) $(FIXED) $(KEEP_PAGES) TEST_GOGC=400 nice -n 5 env $(call gotest,plain) $(SYNCTEST) -parallel 4
+
+.PHONY: test-plain
+test-plain: # part of the gate: unit tests, integration tests and simulations without the race detector
+	@$(PLAIN) -skip TestPlanOnTheRealClock $(call packages,plain)
+	@$(PLAIN) -short $(call packages,short)
 
 .PHONY: test-full
 test-full: ## long versions, fresh seeds and upgrades (an hour)
-	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(COMPUTE) $(UNITS)
-	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m ./test/simulation $(filter-out ./test/%,$(ALL_PACKAGES))
-	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(PROCESSES)
+	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(call packages,plain short)
+	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m \
+		$(sort $(call packages,race) $(filter-out ./test/%,$(call packages,plain)))
+	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(call packages,processes manual)
 
-RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire ./test/e2e)))
+RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire)))
 
 .PHONY: test-random
 test-random: # the packages with property tests and random faults, under fresh seeds (minutes)
 	$(CHECK) $(FRESH) $(GO) test $(GATE) $(SYNCTEST) -count=1 $(RANDOMIZED)
+	$(CHECK) $(FRESH) $(GO) test $(GATE) $(SYNCTEST) -count=1 -run '^TestKillLoop$$' ./test/e2e
 
 .PHONY: test-chart
 test-chart: # the Helm chart's rendered templates (a module of its own; builds for minutes the first time)

@@ -98,7 +98,8 @@ func checkReadme(t *testing.T, readme string, files []string) {
 	}
 }
 
-// TestImage reads the layout as a registry would, and checks that the archive for Docker has the same image. test/deploy/containers runs it.
+// TestImage reads the layout as a registry would, and checks that the archive for Docker has the same image. test/deploy/containers runs
+// it.
 func TestImage(t *testing.T) {
 	const target = "linux/arm64"
 	programs := fstest.MapFS{target + "/whippet": {Data: []byte("program"), Mode: 0o755}}

@@ -18,7 +18,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// TestDataDirectories opens what a release left behind when it was killed. test/integration/storage/olddata_test.go does so for earlier commits.
+// TestDataDirectories opens what a release left behind when it was killed. test/integration/storage/olddata_test.go does so for earlier
+// commits.
 func TestDataDirectories(t *testing.T) {
 	t.Parallel()
 	eachRelease(t, func(t *testing.T, dir string) {

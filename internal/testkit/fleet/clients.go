@@ -38,8 +38,10 @@ func (f *Fleet) With(i int, use func(context.Context, *client.Client) error) {
 	}
 }
 
+// JoinPartitions is the number of partitions of the topic that Fleet.CreateTopic creates.
 const JoinPartitions = 4
 
+// CreateTopic creates the topic "t" in the stream "s", through node i. Its Kafka name is "s.t".
 func (f *Fleet) CreateTopic(i int) {
 	f.T.Helper()
 	f.With(i, func(ctx context.Context, c *client.Client) error {
@@ -165,6 +167,7 @@ func (f *Fleet) MessageCounts() map[int]uint64 {
 	return counts
 }
 
+// RootAccess lets a test call the operations of a node as the root user.
 func RootAccess(t *testing.T, s *Node) *broker.Access {
 	t.Helper()
 	conn := s.Broker.ConnectKafka(netip.AddrPort{})
@@ -179,6 +182,7 @@ func RootAccess(t *testing.T, s *Node) *broker.Access {
 	return access
 }
 
+// ParseChanges reads topic configs in the form "name=value name=value".
 func ParseChanges(configs string) (changes []wire.ConfigChange) {
 	for field := range strings.FieldsSeq(configs) {
 		name, value, _ := strings.Cut(field, "=")
@@ -187,8 +191,10 @@ func ParseChanges(configs string) (changes []wire.ConfigChange) {
 	return changes
 }
 
+// LedgerVault returns an empty backup location in memory.
 func LedgerVault() *backup.Vault {
 	return &backup.Vault{Store: backup.Directory(vfs.NewMem(1), "/backups")}
 }
 
+// ErrorOf drops the first of two results.
 func ErrorOf[T any](_ T, err error) error { return err }

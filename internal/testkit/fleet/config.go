@@ -11,8 +11,10 @@ import (
 	"github.com/whippetmq/whippet/server"
 )
 
+// Standalone leaves a node outside any cluster.
 func Standalone(*server.Config) {}
 
+// First makes a node a cluster of one, which others can join.
 func First(c *server.Config) { c.Cluster.Enabled = true }
 
 // Joining names the seeds by the address that their clients use.
@@ -37,7 +39,7 @@ func Founder(i, count int) func(*server.Config) {
 	}
 }
 
-// WithKafka enables the Kafka listener. It must follow founder, whose roster it completes.
+// WithKafka enables the Kafka listener. It must follow Founder, whose roster it completes.
 func WithKafka(c *server.Config) {
 	c.Kafka.Enabled, c.Kafka.AnonymousUser, c.Kafka.DefaultPartitions = true, "iggy", 3
 	for i := range c.Cluster.Nodes {

@@ -23,6 +23,7 @@ type FailoverRig struct {
 	Moves   atomic.Int32   // of sessions
 }
 
+// RunFailoverRig runs a test in virtual time, with the partition led by the given node.
 func RunFailoverRig(t *testing.T, primary int, run func(*FailoverRig)) {
 	InVirtualTime(t, func(t *testing.T, f *Fleet) {
 		for i := 1; i <= 3; i++ {
@@ -98,13 +99,16 @@ func (c *freezingConn) Close() error {
 	return c.Conn.Close()
 }
 
+// Isolate cuts a node off from its peers. Clients still reach it.
 func (r *FailoverRig) Isolate(node int) { r.CutLinks(true, node, node%3+1, (node+1)%3+1) }
 
+// Hang makes a node silent to peers and clients, without closing its connections.
 func (r *FailoverRig) Hang(node int) {
 	r.Isolate(node)
 	r.Frozen[node].Store(true)
 }
 
+// Kill closes a node's connections and isolates it. Unlike with Fleet.Kill, its process keeps running.
 func (r *FailoverRig) Kill(node int) {
 	r.Net.CloseAll(HostOf(node))
 	r.Isolate(node)

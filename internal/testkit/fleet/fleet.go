@@ -133,6 +133,7 @@ func (f *Fleet) Try(i int, changes ...func(*server.Config)) error {
 	return err
 }
 
+// Start is Try for a start that must succeed. It does not wait for the cluster; Settle does.
 func (f *Fleet) Start(i int, changes ...func(*server.Config)) {
 	f.T.Helper()
 	if err := f.Try(i, changes...); err != nil {

@@ -10,9 +10,10 @@ import (
 	"github.com/whippetmq/whippet/internal/testkit/simprocess"
 )
 
+// HostOf returns the IP address of machine i.
 func HostOf(i int) string { return fmt.Sprint("127.0.0.", i) }
 
-// peerDialer returns the dialer of a process, which obeys block.
+// peerDialer returns the dialer of a process, which obeys Block.
 func (f *Fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
 	return func(ctx context.Context, address string) (net.Conn, error) {
 		conn, err := p.Dial(ctx, address)
@@ -60,10 +61,12 @@ type fleetAddr struct {
 
 func (l fleetListener) Addr() net.Addr { return fleetAddr{l.Listener.Addr(), l.dial} }
 
+// Listen opens a port of machine i.
 func (f *Fleet) Listen(i, port int) net.Listener {
 	return fleetListener{f.Net.Listen(fmt.Sprint(HostOf(i), ":", port)), f.Dialer()}
 }
 
+// DialAddr connects to a listener of a simulated or a real node.
 func DialAddr(ctx context.Context, addr net.Addr) (net.Conn, error) {
 	if simulated, ok := addr.(fleetAddr); ok {
 		return simulated.dial(ctx, addr.String())

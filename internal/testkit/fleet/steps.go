@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// Await waits for a condition. If it does not hold in time, the test fails with the state of each node.
 func (f *Fleet) Await(what string, done func() bool) {
 	f.T.Helper()
 	poller := testwait.Poller{MinPause: 100 * time.Millisecond, MaxPause: 100 * time.Millisecond}
@@ -51,6 +52,7 @@ func (f *Fleet) Settle() {
 	})
 }
 
+// Entry returns what one node knows about a member of its cluster, or nil.
 func (f *Fleet) Entry(on int, name string) *metadata.Node {
 	return f.Running[on].Catalog().NodeTable().ByName(name)
 }
@@ -78,6 +80,7 @@ func (f *Fleet) AwaitFailure(i int) (err error) {
 	return err
 }
 
+// AwaitRemoved waits until node i stops itself because it was removed.
 func (f *Fleet) AwaitRemoved(i int) {
 	f.T.Helper()
 	if err := f.AwaitFailure(i); !errors.Is(err, server.ErrRemoved) {
@@ -85,7 +88,7 @@ func (f *Fleet) AwaitRemoved(i int) {
 	}
 }
 
-// AwaitReady is settle for any replication factor.
+// AwaitReady is Settle for any replication factor.
 func (f *Fleet) AwaitReady() {
 	f.T.Helper()
 	f.Await("all nodes to be ready", func() bool {

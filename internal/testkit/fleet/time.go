@@ -21,6 +21,7 @@ func (f *Fleet) SkewClock(i int, initial time.Duration) (set func(time.Duration)
 	}
 }
 
+// WantTook checks the virtual time that has passed, with a tolerance of 200 ms.
 func WantTook(t *testing.T, what string, began time.Time, want time.Duration) {
 	t.Helper()
 	if took := time.Since(began); (took - want).Abs() > 200*time.Millisecond {
@@ -28,8 +29,10 @@ func WantTook(t *testing.T, what string, began time.Time, want time.Duration) {
 	}
 }
 
+// Patience limits a wait for something that should happen at once.
 const Patience = 30 * time.Second
 
+// Eventually waits for a condition, and fails the test if it does not hold in time.
 func Eventually(t testing.TB, ok func() bool) {
 	t.Helper()
 	testwait.For(t, "the condition", ok)

@@ -197,3 +197,16 @@ func TestOnlyLostSoleReplicaIsDiscarded(t *testing.T) {
 		f.AwaitRemoved(4)
 	})
 }
+
+// The documentation of package fleet shows this test.
+func TestNodeCatchesUpAfterAKill(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3) // nodes 1 to 3, and the record "a" in each partition of the topic "s.t"
+		f.Kill(3)
+		f.Send(1, "b")
+		f.Start(3, fleet.Joining(1))
+		f.Settle()
+		f.Expect(3, "a", "b")
+	})
+}

@@ -29,7 +29,9 @@ func deleteRecords(k *fleet.RawKafka, before fleet.Position) {
 	k.Want("DeleteRecords", code(fleet.Routed(k, k.Leader(before.Topic, before.Partition), req, code)), nil)
 }
 
-func inT(partition int32, offset int64) fleet.Position { return fleet.Position{Topic: "t", Partition: partition, Offset: offset} }
+func inT(partition int32, offset int64) fleet.Position {
+	return fleet.Position{Topic: "t", Partition: partition, Offset: offset}
+}
 
 func TestKafkaFetchSessionProtocol(t *testing.T) {
 	t.Parallel()
