@@ -69,7 +69,7 @@ func (s *Server) housekeep() {
 		case <-look.C:
 			s.logFull(&full)
 			s.certificates.check(s.log)
-			if idle.trim(frames(), connections(), resident()) {
+			if !s.sharesProcess && idle.trim(frames(), connections(), resident()) {
 				// The first collection empties the free lists, the second finds what was in them.
 				runtime.GC()
 				debug.FreeOSMemory()
