@@ -178,24 +178,9 @@ func (op fileOp) apply(b []byte) []byte {
 	if end := op.off + int64(len(op.data)); end > int64(len(b)) {
 		b = resize(b, end)
 	}
+	b = writable(b)
 	copy(b[op.off:], op.data)
 	return b
-}
-
-// resize sets a length; new bytes are zero, also where a longer content was
-// before.
-func resize(b []byte, size int64) []byte {
-	if size <= int64(len(b)) {
-		return b[:size]
-	}
-	if size > int64(cap(b)) {
-		// Unlike append, make leaves fresh pages untouched, and a file that is only extended never uses them.
-		grown := make([]byte, size, max(size, 2*int64(cap(b))))
-		copy(grown, b)
-		return grown
-	}
-	clear(b[len(b):size])
-	return b[:size]
 }
 
 // cloner copies a tree in which a node can have several names.
@@ -214,7 +199,7 @@ func (k *cloner) clone(n *node) *node {
 	c := &node{}
 	k.nodes[n] = c
 	if !n.isDir() {
-		c.data, c.flushed = slices.Clone(n.data), slices.Clone(n.flushed)
+		c.data, c.flushed = cloneContent(n.data), cloneContent(n.flushed)
 		c.fileOps, c.bad = slices.Clone(n.fileOps), slices.Clone(n.bad)
 		return c
 	}
@@ -289,7 +274,7 @@ func (c *crash) dir(n *node, seen map[*node]*node) *node {
 }
 
 func (c *crash) file(n *node) *node {
-	b := slices.Clone(n.flushed)
+	b := cloneContent(n.flushed)
 	for _, op := range n.fileOps {
 		if op.data == nil {
 			if c.coin() {
@@ -311,7 +296,7 @@ func (c *crash) file(n *node) *node {
 			at = next
 		}
 	}
-	return &node{data: b, flushed: slices.Clone(b), bad: slices.Clone(n.bad)}
+	return &node{data: b, flushed: cloneContent(b), bad: slices.Clone(n.bad)}
 }
 
 // split returns the elements of a path.

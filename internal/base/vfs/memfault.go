@@ -32,6 +32,7 @@ func (f *memFile) DropCache(off, n int64) error {
 		for _, op := range f.n.fileOps {
 			stored = op.apply(stored)
 		}
+		f.n.data = writable(f.n.data)
 		copy(f.n.data[off:min(off+n, size)], stored[off:])
 	}
 	return nil
@@ -42,7 +43,9 @@ func (f *memFile) DropCache(off, n int64) error {
 // has such a byte.
 func (m *Mem) Corrupt(name string, off int64, mask byte) bool {
 	return m.harm(name, off, func(n *node) {
+		n.data = writable(n.data)
 		n.data[off] ^= mask
+		n.flushed = writable(n.flushed)
 		n.flushed[off] ^= mask
 	})
 }
