@@ -70,10 +70,11 @@ stage-%:
 	@start=$$(date +%s); $(MAKE) --no-print-directory $*; status=$$?; echo "$*: $$(($$(date +%s) - start)) s"; exit $$status
 
 GATE = -vet=off -timeout 15m
-# Linking is a fifth of the gate's CPU time, and cheaper with less garbage collection. The tests get TEST_GOGC.
+# Linking is a fifth of the gate's CPU time, and cheaper with less garbage collection. The tests get TEST_GOGC instead.
 gotest = GOGC=800 $(GO) test $(GATE) -exec '"$(CURDIR)/tools/gate" exec $(1)'
 # Freed memory stays mapped, which halves the time that these tests spend in the kernel. Tests of real processes measure resident memory.
 KEEP_PAGES = GODEBUG=madvdontneed=0
+IN_PROCESS = $(KEEP_PAGES) TEST_GOGC=400
 
 # The quick set: the formats, the log, Raft and the state machines, and whole clusters through whippettest. Most of a first run is
 # compiling, so it leaves out the AWS SDK and the command line, and links the server only once.
@@ -123,9 +124,9 @@ test-processes: # part of the gate: real processes, conformance, the command lin
 
 .PHONY: test-race
 test-race: # part of the gate: the short tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(KEEP_PAGES) $(call gotest,race) -race -p 3 -parallel 2 -short $(call packages,race)
+	@$(RACE) $(FIXED) $(IN_PROCESS) $(call gotest,race) -race -p 3 -parallel 2 -short $(call packages,race)
 
-PLAIN = $(CHECK) $(FIXED) $(KEEP_PAGES) TEST_GOGC=400 nice -n 5 env $(call gotest,plain) $(SYNCTEST) -parallel 4
+PLAIN = $(CHECK) $(FIXED) $(IN_PROCESS) nice -n 5 env $(call gotest,plain) $(SYNCTEST) -parallel 4
 
 .PHONY: test-plain
 test-plain: # part of the gate: unit tests, integration tests and simulations without the race detector

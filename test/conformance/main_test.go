@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"sync"
 	"testing"
 	"time"
@@ -34,10 +33,7 @@ var common struct {
 	}
 }
 
-func TestMain(m *testing.M) {
-	debug.SetGCPercent(400) // the heap is small, and every command makes garbage
-	harness.Main(rows{m})
-}
+func TestMain(m *testing.M) { harness.Main(rows{m}) }
 
 type rows struct{ *testing.M }
 

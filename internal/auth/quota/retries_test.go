@@ -13,7 +13,11 @@ type senders struct {
 }
 
 func TestRetriesShareTheQuota(t *testing.T) {
-	const step, length = 100 * time.Millisecond, 10 * time.Minute
+	const step = 100 * time.Millisecond
+	length := 10 * time.Minute
+	if testing.Short() {
+		length = 2 * time.Minute
+	}
 	kafka := func(count int) senders { return senders{"kafka", count, 10 * time.Minute, 12 * time.Second} }
 	http := func(count int) senders { return senders{"", count, 5 * time.Second, 5 * time.Second} }
 	for name, test := range map[string]struct {

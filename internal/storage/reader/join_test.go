@@ -46,6 +46,10 @@ func smallPacked(rng *rand.Rand, offset uint64, count int) []byte {
 }
 
 func TestJoiningChangesNoResult(t *testing.T) {
+	queries := 300
+	if testing.Short() {
+		queries = 60
+	}
 	for _, cached := range []bool{false, true} {
 		l, rng, keys, end := &sliceLog{segmentBytes: 2 << 20, cached: cached}, rand.New(rand.NewPCG(3, 4)), recordtest.Keys(t, 'a'), uint64(0)
 		for i := range uint64(4000) {
@@ -64,7 +68,7 @@ func TestJoiningChangesNoResult(t *testing.T) {
 			end += uint64(record.MessageCount(data))
 		}
 		var j joinComparison
-		for i, from := 0, uint64(0); i < 300; i++ {
+		for i, from := 0, uint64(0); i < queries; i++ {
 			if from >= end || i%3 == 0 {
 				from = rng.Uint64N(end)
 			}

@@ -3,6 +3,7 @@ package harness
 import (
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
 	"time"
 
@@ -46,7 +47,10 @@ func Binary(b Build) (string, error) {
 }
 
 // Main runs the tests of a package that uses the harness, and fails if they leak goroutines. Call it from TestMain.
-func Main(m goleak.TestingM) { goleak.VerifyTestMain(m) }
+func Main(m goleak.TestingM) {
+	debug.SetGCPercent(400) // a test's heap is small; GOGC would also reach the programs that it starts
+	goleak.VerifyTestMain(m)
+}
 
 // Slow reports whether the long versions of tests were asked for (WHIPPET_SLOW=1).
 func Slow() bool { return os.Getenv("WHIPPET_SLOW") == "1" }
