@@ -179,3 +179,48 @@ func TestGoClientChangesMetadataWithoutForwarding(t *testing.T) {
 		}
 	})
 }
+
+// A surviving node takes over a partition within 3 seconds after its leader is killed, and no record is lost on any node.
+func TestPartitionFailsOverAfterItsLeaderIsKilled(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		// leaderKnownTo returns the machine that leads partition 0 according to machine i, or 0 if it knows no leader.
+		leaderKnownTo := func(i int) int {
+			p, err := f.Running[i].Partition(t.Context(), "s.t", 0)
+			if err != nil {
+				return 0
+			}
+			return p.Leader + 1
+		}
+		f.Grow(3) // writes "a"
+		var killed int
+		f.Await("a leader of partition 0", func() bool {
+			killed = leaderKnownTo(1)
+			return killed != 0 && leaderKnownTo(killed) == killed
+		})
+		survivors := slices.Delete([]int{1, 2, 3}, killed-1, killed)
+
+		start := time.Now()
+		f.Kill(killed)
+		f.Await("a new leader of partition 0", func() bool {
+			leader := leaderKnownTo(survivors[0])
+			return slices.Contains(survivors, leader) && leaderKnownTo(survivors[1]) == leader
+		})
+		elapsed := time.Since(start)
+		if elapsed > 3*time.Second {
+			t.Errorf("failover from node %d took %v, want at most 3s", killed, elapsed)
+		}
+		f.Send(survivors[0], "b")
+		for _, i := range survivors {
+			f.Expect(i, "a", "b")
+		}
+
+		config := fleet.Joining(1)
+		if killed == 1 {
+			config = fleet.First
+		}
+		f.Start(killed, config)
+		f.Settle()
+		f.Expect(killed, "a", "b")
+	})
+}
