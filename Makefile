@@ -100,8 +100,8 @@ quick-dependencies:
 check: ## the gate: lint, all packages, races, real processes
 	@./tools/gate measure $(MAKE) --no-print-directory -j1 stage-lint stage-test-compile test-lanes
 
-# One lane has the tests whose nodes run on the real clock. Its two parts take turns, so that they do not starve each other's clusters
-# into elections. The other lane fills the idle cores.
+# One lane has the tests that suffer most from a lack of CPU time: real processes, and real clocks under the race detector. Its two parts
+# take turns, so that they do not starve each other's clusters into elections. The other lane fills the idle cores.
 .PHONY: test-lanes
 test-lanes:
 	@$(MAKE) --no-print-directory -k -j2 test-real-clock stage-test-plain
@@ -288,7 +288,7 @@ bench: build ## the speed targets, and the figures of docs/benchmarks.md
 
 .PHONY: cover
 cover: # coverage by function in cover.out
-	$(GO) test -short -coverprofile=cover.out $(PACKAGES)
+	$(GO) test $(SYNCTEST) -short -coverpkg=./... -coverprofile=cover.out $(PACKAGES)
 	$(GO) tool cover -func=cover.out | tail -1
 
 .PHONY: clean

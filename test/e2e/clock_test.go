@@ -15,7 +15,7 @@ import (
 // TestClockSteps: the wall clock of nodes steps by a day, forwards and backwards, under load and while old messages are removed.
 // Nothing is reordered, expires or stands still, and timestamps go back only with the clock.
 func TestClockSteps(t *testing.T) {
-	harness.RequireFullLoad(t, "the server's tests and the simulation step clocks in virtual time")
+	harness.RequireFullLoad(t, "the integration tests and the simulation step clocks in virtual time")
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "clock")
 	set := func(d time.Duration) {

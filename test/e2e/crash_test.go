@@ -91,6 +91,7 @@ func TestKillLoop(t *testing.T) {
 	if testing.Short() {
 		t.Skip("kills a real process for about twenty seconds")
 	}
+	t.Parallel()
 	rounds := number(t, roundsVariable, 6)
 	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))

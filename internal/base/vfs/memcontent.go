@@ -2,8 +2,8 @@ package vfs
 
 import "slices"
 
-// zeros is the content of all files in memory that were extended and never written, such as a node's ballast. It is never modified, so
-// its pages cost nothing. Code that changes a file's content must call writable first.
+// zeros is the content of all files of up to 64 MiB that were extended and never written, such as a node's ballast. It is never modified,
+// so its pages cost nothing. Code that changes a file's content must call writable first.
 var zeros [64 << 20]byte
 
 func sharesZeros(content []byte) bool { return cap(content) > 0 && &content[:1][0] == &zeros[0] }

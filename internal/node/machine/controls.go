@@ -22,7 +22,7 @@ type Controls interface {
 	Lead(ctx context.Context, topic string, id int) error
 	// Commit appends an operation of the node itself to the metadata log, and returns its result.
 	Commit(ctx context.Context, op wire.Operation, body []byte) error
-	// Parts returns what the node consists of.
+	// Parts returns the node's components.
 	Parts() Parts
 }
 

@@ -40,7 +40,7 @@ func DialAt(t testing.TB, addr net.Addr) *Raw {
 	return &Raw{T: t, Addr: addr, Conn: nc, Client: wire.NewID()}
 }
 
-// Login signs in as root.
+// Login logs in as root.
 func Login(t testing.TB, s *Node) *Raw {
 	t.Helper()
 	r := Dial(t, s)
@@ -275,7 +275,7 @@ func (r *Raw) SendLarge(stream, topic wire.Identifier, partition uint32, payload
 	}
 }
 
-// Repeat sends a frame as released clients do: as long as the outcome is unknown, the same again.
+// Repeat resends a frame while its outcome is unknown, as Iggy's clients do.
 func (r *Raw) Repeat(frame []byte) Answer {
 	r.T.Helper()
 	for end := time.Now().Add(Patience); ; {

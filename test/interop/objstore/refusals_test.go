@@ -67,7 +67,7 @@ func TestNodeRefusesABadBucket(t *testing.T) {
 
 func TestClusterRefusesSeparateDirectories(t *testing.T) {
 	if os.Getenv("WHIPPET_SLOW") == "" {
-		t.Skip("WHIPPET_SLOW is not set; package server has this case in virtual time")
+		t.Skip("WHIPPET_SLOW is not set; test/integration/storage has this case in virtual time")
 	}
 	dir := t.TempDir()
 	cluster, err := localnode.StartCluster(t.Context(), localnode.ClusterConfig{
