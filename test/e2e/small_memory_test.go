@@ -17,6 +17,7 @@ import (
 )
 
 // startWithin starts a node that is killed when it takes more than so many MiB, or skips the test where that cannot be had.
+// The test must not be parallel: its own process enters the control group for a moment, and so would the nodes of other tests.
 func startWithin(t *testing.T, limit int) *harness.Cluster {
 	t.Helper()
 	if _, err := harness.Binary(""); err != nil { // outside of the group: a compiler takes more

@@ -15,7 +15,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Package server has the tests with transactional producers.
+// The tests with transactional producers are in test/integration/services.
 func TestGapRecords(t *testing.T) {
 	t.Parallel()
 	from, v := connect(t, whippettest.Start(t)), inDirectory(t)
