@@ -100,21 +100,22 @@ quick-dependencies:
 check: ## the gate: lint, all packages, races, real processes
 	@./tools/gate measure $(MAKE) --no-print-directory -j1 stage-lint stage-test-compile test-lanes
 
-# One lane has the tests that suffer most from a lack of CPU time: real processes, and real clocks under the race detector. Its two parts
-# take turns, so that they do not starve each other's clusters into elections. The other lane fills the idle cores.
+# One lane has the packages with tests on the real clock. Its parts take turns, so that they do not starve each other's clusters into
+# elections. The other lane fills the idle cores at a low priority, at which a test with a deadline would fail.
 .PHONY: test-lanes
 test-lanes:
-	@$(MAKE) --no-print-directory -k -j2 test-real-clock stage-test-plain
+	@$(MAKE) --no-print-directory -k -j2 test-real-clock stage-test-exhaustive
 
 .PHONY: test-real-clock
 test-real-clock:
-	@$(MAKE) --no-print-directory -j1 stage-test-processes stage-test-race
+	@$(MAKE) --no-print-directory -j1 stage-test-processes stage-test-virtual stage-test-race
 
 # With a cold build cache, compiling would otherwise compete with tests that have deadlines. This links nothing.
 .PHONY: test-compile
 test-compile:
+	@$(CHECK) $(GO) list -export ./cmd/whippet ./examples/... >/dev/null
 	@$(CHECK) $(GO) list $(SYNCTEST) -export -test ./... >/dev/null
-	@$(RACE) $(GO) list -race -export -test $(call packages,race) >/dev/null
+	@$(RACE) $(GO) list -race -export -test $(call packages,race raceonly) >/dev/null
 
 # Most tests wait more than they compute, so more of them run at a time than there are cores.
 # These need -count=1, because Go does not see that a program under test has changed.
@@ -122,22 +123,26 @@ test-compile:
 test-processes: # part of the gate: real processes, conformance, the command line and compatibility
 	@$(CHECK) $(FIXED) $(call gotest,processes) $(SYNCTEST) -p 3 -parallel 4 -count=1 $(call packages,processes)
 
+.PHONY: test-virtual
+test-virtual: # part of the gate: unit and integration tests without the race detector, including those in virtual time
+	@$(CHECK) $(FIXED) $(IN_PROCESS) $(call gotest,plain) $(SYNCTEST) -p 3 -parallel 4 $(call packages,plain)
+
 .PHONY: test-race
 test-race: # part of the gate: the short tests of concurrent packages under the race detector
-	@$(RACE) $(FIXED) $(IN_PROCESS) $(call gotest,race) -race -p 3 -parallel 2 -short $(call packages,race)
+	@$(RACE) $(FIXED) $(IN_PROCESS) $(call gotest,race) -race -p 3 -parallel 2 -short $(call packages,race raceonly)
 
-PLAIN = $(CHECK) $(FIXED) $(IN_PROCESS) nice -n 5 env $(call gotest,plain) $(SYNCTEST) -parallel 4
+COMPUTE = $(CHECK) $(FIXED) $(IN_PROCESS) nice -n 5 env $(call gotest,compute) $(SYNCTEST) -p 1
 
-.PHONY: test-plain
-test-plain: # part of the gate: unit tests, integration tests and simulations without the race detector
-	@$(PLAIN) -skip TestPlanOnTheRealClock $(call packages,plain)
-	@$(PLAIN) -short $(call packages,short)
+.PHONY: test-exhaustive
+test-exhaustive: # part of the gate: the simulations, the architecture rules and other tests that only compute
+	@$(COMPUTE) -skip TestPlanOnTheRealClock $(call packages,compute)
+	@$(COMPUTE) -short $(call packages,short)
 
 .PHONY: test-full
 test-full: ## long versions, fresh seeds and upgrades (an hour)
-	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(call packages,plain short)
+	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(call packages,plain compute short raceonly)
 	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m \
-		$(sort $(call packages,race) $(filter-out ./test/%,$(call packages,plain)))
+		$(sort $(call packages,race raceonly) $(filter-out ./test/%,$(call packages,plain compute)))
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 90m $(call packages,processes manual)
 
 RANDOMIZED = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'pgregory.net/rapid|/internal/testkit/testseed' ./internal ./wire)))

@@ -4,6 +4,7 @@ import (
 	"os/exec"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,7 +85,7 @@ func TestExampleOfFleetIsARealTest(t *testing.T) {
 
 // A misspelled directory or run would have no effect, and tests could stop running unnoticed.
 func TestGateTableIsValid(t *testing.T) {
-	withoutRace := []string{"plain", "short", "processes", "manual"}
+	mainRuns := []string{"plain", "processes", "compute", "short", "raceonly", "manual"}
 	testFiles := tracked(t, "*_test.go")
 	seen := map[string]bool{}
 	for line := range strings.Lines(string(read(t, gateTable))) {
@@ -99,8 +100,8 @@ func TestGateTableIsValid(t *testing.T) {
 		}
 		seen[dir] = true
 		runs := slices.DeleteFunc(fields[1:], func(run string) bool { return run == "race" || run == "first" })
-		if len(runs) != 1 || !slices.Contains(withoutRace, runs[0]) {
-			t.Errorf("%s has %q, and needs exactly one of %q", dir, runs, withoutRace)
+		if len(runs) != 1 || !slices.Contains(mainRuns, runs[0]) {
+			t.Errorf("%s has %q, and needs exactly one of %q", dir, runs, mainRuns)
 		}
 	}
 }
@@ -115,7 +116,7 @@ func gatePackages(t *testing.T, runs ...string) []string {
 }
 
 func TestGateRunsEveryPackage(t *testing.T) {
-	automatic := gatePackages(t, "plain", "short", "processes")
+	automatic := gatePackages(t, "plain", "processes", "compute", "short", "raceonly")
 	manual := gatePackages(t, "manual")
 	modules := tracked(t, "*/go.mod")
 	for _, file := range tracked(t, "*_test.go", ":!*/testdata/*") {
@@ -132,6 +133,19 @@ func TestGateRunsEveryPackage(t *testing.T) {
 	} {
 		if slices.Contains(race, pkg) != want {
 			t.Errorf("%s under the race detector: want %v", pkg, want)
+		}
+	}
+}
+
+// These words mark a test that skips itself or runs a sample under the race detector, and so needs a run without it.
+var dependsOnRace = regexp.MustCompile(`testing\.Short|virtualtime\.|testalloc\.|testrace\.|raceEnabled|fleet\.|//go:build.*(race|synctests)`)
+
+func TestRaceOnlyPackagesSkipNothing(t *testing.T) {
+	for _, pkg := range gatePackages(t, "raceonly") {
+		for _, file := range tracked(t, ":(glob)"+path.Join(pkg, "*_test.go")) {
+			if word := dependsOnRace.Find(read(t, file)); word != nil {
+				t.Errorf("%s uses %s: remove %s from the packages that are raceonly in %s", file, word, pkg, gateTable)
+			}
 		}
 	}
 }
