@@ -7,8 +7,7 @@
 // # Invariants
 //
 //   - A plain password or token never leaves this package except to the caller that handed it in or asked for it.
-//   - Every password that is wrong costs one Argon2id run with the same parameters, whether the user exists or not, so that the time of
-//     an answer does not tell which names exist. One that was right a moment ago costs none.
-//   - At most Config.Workers runs are active and at most Config.Queue callers wait, each no longer than Config.Wait. One run holds
-//     19 MiB, which it takes from Config.Memory.
+//   - A wrong password costs one Argon2id run with the same parameters, whether the user exists or not, so that the time of an answer
+//     does not tell which names exist. The same name and password cost none for the next minute, whether they were right or wrong.
+//   - Each run needs a worker of Config.Queue, and takes 19 MiB from Config.Memory.
 package credential

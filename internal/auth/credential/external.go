@@ -1,7 +1,6 @@
 package credential
 
 import (
-	"context"
 	"crypto/pbkdf2"
 	"crypto/subtle"
 	"unicode/utf8"
@@ -15,23 +14,16 @@ func ValidExternalName(name string) bool {
 	return name != "" && len(name) <= MaxExternalName && utf8.ValidString(name)
 }
 
-// verifyExternal is [Hasher.Verify] for a user who has at most SCRAM credentials. They may be of different passwords, and either is right.
-// It also does the work of an Argon2id hash, so that neither the time of the answer nor the rate of guesses is that of a cheaper check.
-func (h *Hasher) verifyExternal(ctx context.Context, stored, password string) (right bool, err error) {
-	if h.proven.has(stored, password) {
-		return true, nil
-	}
-	err = h.run(ctx, h.dummy, func() {
-		for _, m := range []ScramMechanism{ScramSHA256, ScramSHA512} {
-			if s, found := FindScram(stored, m); found && s.matches(password) {
-				right = true
-				h.proven.add(stored, password)
-				return
-			}
+// matchesScram checks the password of a user who has at most SCRAM credentials. They may be of different passwords, and either is right.
+// A wrong one also costs an Argon2id hash, so that neither the time of the answer nor the rate of guesses is that of a cheaper check.
+func (h *Hasher) matchesScram(stored, password string) bool {
+	for _, m := range []ScramMechanism{ScramSHA256, ScramSHA512} {
+		if s, found := FindScram(stored, m); found && s.matches(password) {
+			return true
 		}
-		h.dummy.matches(password)
-	})
-	return right, err
+	}
+	h.dummy.matches(password)
+	return false
 }
 
 func (s Scram) matches(password string) bool {

@@ -1,6 +1,7 @@
 package credential
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -8,14 +9,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"runtime"
+	"net/netip"
 	"strconv"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"golang.org/x/crypto/argon2"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/memory"
 )
 
@@ -59,23 +59,15 @@ func ValidPassword(password string) bool {
 	return len(password) >= MinPassword && len(password) <= MaxPassword
 }
 
-var (
-	// ErrBusy means that too many password hashes are running or waiting. Nothing was computed; the caller may try again later.
-	ErrBusy = errors.New("password hashing is overloaded")
-	// ErrMalformedHash means that a stored hash is not an Argon2id hash within this package's bounds.
-	ErrMalformedHash = errors.New("malformed password hash")
-)
+// ErrMalformedHash means that a stored hash is not an Argon2id hash within this package's bounds.
+var ErrMalformedHash = errors.New("malformed password hash")
 
 // Config of a [Hasher]. A zero field takes the default.
 type Config struct {
-	// Workers is the number of Argon2 runs at once; default: GOMAXPROCS, which follows a container's CPU limit.
-	Workers int
+	// Queue runs the hashes; default: a queue of its own.
+	Queue *loginqueue.Queue
 	// Memory is the account that every run is charged to; default: one for a process without a memory limit.
 	Memory *memory.Account
-	// Queue is the number of callers that may wait for a worker; default: 64 per worker. A caller beyond it gets [ErrBusy] at once.
-	Queue int
-	// Wait is how long one caller waits for a worker and for memory before [ErrBusy]; default: 5 s.
-	Wait time.Duration
 	// Rand gives salts; default: [rand.Reader].
 	Rand io.Reader
 	// Cheap makes new hashes that cost next to nothing and protect nothing, for tests that are not about passwords.
@@ -85,26 +77,18 @@ type Config struct {
 // Hasher hashes and verifies passwords with bounded concurrency. All methods may be called from any goroutine. It owns no goroutine
 // and needs no closing.
 type Hasher struct {
-	cfg     Config
-	workers chan struct{} // one slot per active run
-	waiting atomic.Int64
-	dummy   phc // also the cost of new hashes
-	proven  *proven
+	cfg      Config
+	dummy    phc // also the cost of new hashes
+	verdicts *verdicts
 }
 
 // NewHasher makes a [Hasher].
 func NewHasher(cfg Config) *Hasher {
-	if cfg.Workers <= 0 {
-		cfg.Workers = runtime.GOMAXPROCS(0)
+	if cfg.Queue == nil {
+		cfg.Queue = loginqueue.New(0)
 	}
 	if cfg.Memory == nil {
 		cfg.Memory = &memory.New(memory.Unlimited, 1, 0)[memory.Passwords]
-	}
-	if cfg.Queue <= 0 {
-		cfg.Queue = 64 * cfg.Workers
-	}
-	if cfg.Wait <= 0 {
-		cfg.Wait = 5 * time.Second
 	}
 	if cfg.Rand == nil {
 		cfg.Rand = rand.Reader
@@ -115,16 +99,11 @@ func NewHasher(cfg Config) *Hasher {
 	}
 	// The key is never compared with success: verification against the dummy returns false whatever comes out.
 	cost.salt, cost.key = make([]byte, saltLength), make([]byte, keyLength)
-	return &Hasher{
-		cfg:     cfg,
-		workers: make(chan struct{}, cfg.Workers),
-		dummy:   cost,
-		proven:  newProven(),
-	}
+	return &Hasher{cfg: cfg, dummy: cost, verdicts: newVerdicts()}
 }
 
-// Hash returns the PHC string of an Argon2id hash of password under a fresh salt. Errors: [ErrBusy], the context's, or the random
-// source's. The length of the password is the caller's to check.
+// Hash returns the PHC string of an Argon2id hash of password under a fresh salt. Errors: [loginqueue.ErrBusy], the context's, or the
+// random source's. The length of the password is the caller's to check.
 func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	salt := make([]byte, saltLength)
 	if _, err := io.ReadFull(h.cfg.Rand, salt); err != nil {
@@ -132,91 +111,71 @@ func (h *Hasher) Hash(ctx context.Context, password string) (string, error) {
 	}
 	p := h.dummy
 	p.salt = salt
-	if err := h.run(ctx, p, func() { p.key = p.derive(password, keyLength) }); err != nil {
+	if err := h.run(ctx, netip.Addr{}, p, func() { p.key = p.derive(password, keyLength) }); err != nil {
 		return "", err
 	}
 	return p.String(), nil
 }
 
-// Verify reports whether password belongs to the PHC string hash. Errors: [ErrBusy], the context's, [ErrMalformedHash]; with an
-// error the verdict is always false. Without a PHC string, the SCRAM credentials in hash decide.
+// Login is a client's attempt to log in with a password.
+type Login struct {
+	From           netip.Addr
+	Name, Password string
+	// Hash is what is stored for the user, or empty if no user has the name. Without a PHC string in it, its SCRAM credentials decide.
+	Hash string
+}
+
+// Verify is [Hasher.VerifyLogin] for the node itself, or for a client that has logged in.
 func (h *Hasher) Verify(ctx context.Context, hash, password string) (bool, error) {
-	if WithoutScram(hash) == "" {
-		return h.verifyExternal(ctx, hash, password)
-	}
-	hash = WithoutScram(hash)
-	p, err := parsePHC(hash)
-	if err != nil {
-		return false, err
-	}
-	if h.proven.has(hash, password) {
-		return true, nil
-	}
-	var right bool
-	err = h.run(ctx, p, func() {
-		if right = h.proven.has(hash, password); right { // since the caller came
-			return
+	return h.VerifyLogin(ctx, Login{Hash: hash, Password: password})
+}
+
+// VerifyLogin reports whether the password is right. Errors: [loginqueue.ErrBusy], the context's, [ErrMalformedHash]; with an error the
+// verdict is always false.
+func (h *Hasher) VerifyLogin(ctx context.Context, l Login) (bool, error) {
+	cost := h.dummy
+	matches := func(password string) bool { return h.matchesScram(l.Hash, password) }
+	if text := WithoutScram(l.Hash); text != "" {
+		stored, err := parsePHC(text)
+		if err != nil {
+			return false, err
 		}
-		if right = p.matches(password); right {
-			h.proven.add(hash, password)
+		cost = stored
+		matches = stored.matches
+	}
+	mac := h.verdicts.mac(l)
+	right, known := h.verdicts.lookup(mac)
+	if known {
+		return right, nil
+	}
+	err := h.run(ctx, l.From, cost, func() {
+		right, known = h.verdicts.lookup(mac) // the same login may have been ahead in the queue
+		if !known {
+			right = matches(l.Password)
+			h.verdicts.add(mac, right)
 		}
 	})
 	return right, err
 }
 
-// VerifyUnknown does the work of a [Hasher.Verify] that fails, for a user name that does not exist. Errors: [ErrBusy] and the
-// context's, exactly as for a user that exists.
-func (h *Hasher) VerifyUnknown(ctx context.Context, password string) error {
-	return h.run(ctx, h.dummy, func() { h.dummy.matches(password) })
-}
-
-// run calls compute once it has a worker and the memory that a hash with p's parameters takes.
-func (h *Hasher) run(ctx context.Context, p phc, compute func()) error {
-	wait, cancel := context.WithTimeout(ctx, h.cfg.Wait)
+// run calls compute once it has a worker and the memory that a hash with p's parameters takes. Only running hashes hold that memory.
+func (h *Hasher) run(ctx context.Context, from netip.Addr, p phc, compute func()) error {
+	wait, cancel := context.WithTimeout(ctx, loginqueue.MaxWait)
 	defer cancel()
-	if err := h.acquire(ctx); err != nil {
-		return err
-	}
-	defer h.release()
 	size := int64(p.memory) << 10
-	if !h.cfg.Memory.TakeWhenFree(size, wait.Done()) {
-		if err := ctx.Err(); err != nil {
-			return fmt.Errorf("password hash: %w", err)
+	computed := false
+	err := h.cfg.Queue.Run(ctx, from, func() {
+		if h.cfg.Memory.TakeWhenFree(size, wait.Done()) {
+			defer h.cfg.Memory.Give(size)
+			compute()
+			computed = true
 		}
-		return ErrBusy
+	})
+	if !computed {
+		return fmt.Errorf("password hash: %w", cmp.Or(err, ctx.Err(), loginqueue.ErrBusy))
 	}
-	defer h.cfg.Memory.Give(size)
-	compute()
 	return nil
 }
-
-func (h *Hasher) acquire(ctx context.Context) error {
-	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("password hash: %w", err)
-	}
-	select {
-	case h.workers <- struct{}{}:
-		return nil
-	default:
-	}
-	if h.waiting.Add(1) > int64(h.cfg.Queue) {
-		h.waiting.Add(-1)
-		return ErrBusy
-	}
-	defer h.waiting.Add(-1)
-	timer := time.NewTimer(h.cfg.Wait)
-	defer timer.Stop()
-	select {
-	case h.workers <- struct{}{}:
-		return nil
-	case <-timer.C:
-		return ErrBusy
-	case <-ctx.Done():
-		return fmt.Errorf("password hash: %w", ctx.Err())
-	}
-}
-
-func (h *Hasher) release() { <-h.workers }
 
 // phc is a parsed `$argon2id$v=19$m=..,t=..,p=..$salt$key`.
 type phc struct {

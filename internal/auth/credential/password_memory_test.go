@@ -2,10 +2,11 @@ package credential
 
 import (
 	"errors"
-	"runtime"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
@@ -14,10 +15,10 @@ import (
 func TestHashesAreBoundedByMemory(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		account := &memory.New(1<<30, 1, 0)[memory.Passwords]
-		h := NewHasher(Config{Workers: 96, Memory: account})
+		h := NewHasher(Config{Queue: loginqueue.New(96), Memory: account})
 		finish := make(chan struct{})
 		for range 200 {
-			go func() { _ = h.run(t.Context(), h.dummy, func() { <-finish }) }()
+			go func() { _ = h.run(t.Context(), netip.Addr{}, h.dummy, func() { <-finish }) }()
 		}
 		synctest.Wait()
 		if used := account.Used(); used != 2*memoryKiB<<10 {
@@ -32,8 +33,9 @@ func TestHashesAreBoundedByMemory(t *testing.T) {
 		account.Add(account.Size)
 		_, hashErr := h.Hash(t.Context(), "abc")
 		_, verifyErr := h.Verify(t.Context(), referenceHash, "abc")
-		for _, err := range []error{hashErr, verifyErr, h.VerifyUnknown(t.Context(), "abc")} {
-			if !errors.Is(err, ErrBusy) {
+		_, unknownErr := h.VerifyLogin(t.Context(), Login{Name: "unknown", Password: "abc"})
+		for _, err := range []error{hashErr, verifyErr, unknownErr} {
+			if !errors.Is(err, loginqueue.ErrBusy) {
 				t.Errorf("with a full account: %v", err)
 			}
 		}
@@ -43,14 +45,7 @@ func TestHashesAreBoundedByMemory(t *testing.T) {
 func TestHashLargerThanTheAccountRuns(t *testing.T) {
 	h := NewHasher(Config{Memory: &memory.New(64<<20, 1, 0)[memory.Passwords]})
 	ran := false
-	if err := h.run(t.Context(), h.dummy, func() { ran = true }); err != nil || !ran {
+	if err := h.run(t.Context(), netip.Addr{}, h.dummy, func() { ran = true }); err != nil || !ran {
 		t.Error(ran, err)
-	}
-}
-
-func TestWorkersFollowTheCPULimit(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	if got := cap(NewHasher(Config{}).workers); got != 1 {
-		t.Errorf("%d workers", got)
 	}
 }

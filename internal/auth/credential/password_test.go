@@ -4,10 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
@@ -56,8 +59,8 @@ func TestHashRoundTrip(t *testing.T) {
 			t.Errorf("Verify(%q) = %v, %v", password, got, err)
 		}
 	}
-	if err := h.VerifyUnknown(t.Context(), "s3cret"); err != nil {
-		t.Error(err)
+	if right, err := h.VerifyLogin(t.Context(), Login{Name: "unknown", Password: "s3cret"}); right || err != nil {
+		t.Error(right, err)
 	}
 	if _, err := h.Hash(t.Context(), "x"); err != nil {
 		t.Error(err)
@@ -100,26 +103,23 @@ func TestParseRefusesMalformed(t *testing.T) {
 
 func TestOverloadIsBounded(t *testing.T) { virtualtime.Test(t, testOverloadIsBounded) }
 
+// occupy takes the only worker of a queue until the test ends.
+func occupy(t *testing.T, q *loginqueue.Queue) {
+	go func() { _ = q.Run(t.Context(), netip.Addr{}, func() { <-t.Context().Done() }) }()
+	synctest.Wait()
+}
+
 func testOverloadIsBounded(t *testing.T) {
-	h := NewHasher(Config{Workers: 1, Queue: 1, Wait: time.Millisecond})
-	h.workers <- struct{}{} // the only worker is taken
-	if _, err := h.Hash(t.Context(), "abc"); !errors.Is(err, ErrBusy) {
+	h := NewHasher(Config{Queue: loginqueue.New(1)})
+	occupy(t, h.cfg.Queue)
+	if _, err := h.Hash(t.Context(), "abc"); !errors.Is(err, loginqueue.ErrBusy) {
 		t.Fatalf("a caller that waited too long got %v", err)
 	}
-	h.waiting.Add(1) // the only place in the queue is taken
-	if err := h.VerifyUnknown(t.Context(), "abc"); !errors.Is(err, ErrBusy) {
-		t.Fatalf("a caller beyond the queue got %v", err)
-	}
-	h.waiting.Add(-1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := h.Verify(ctx, referenceHash, "abc"); !errors.Is(err, context.Canceled) {
 		t.Fatalf("a cancelled caller got %v", err)
 	}
-	if h.waiting.Load() != 0 {
-		t.Fatal("a caller is still counted as waiting")
-	}
-	h.release()
 }
 
 func TestLengths(t *testing.T) {
@@ -167,10 +167,10 @@ func BenchmarkVerify(b *testing.B) {
 	}
 }
 
-// Who gives a right password again within a minute is not made to wait for another run; a wrong one, or one of another hash, is.
+// A right password that is repeated within a minute needs no run. Another password, or the same one for another hash, needs one.
 func TestProvenPasswords(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		h := NewHasher(Config{Cheap: true, Workers: 1, Queue: 1, Wait: time.Second})
+		h := NewHasher(Config{Cheap: true, Queue: loginqueue.New(1)})
 		var hashes []string
 		for range 2 {
 			hash, err := h.Hash(t.Context(), "right")
@@ -190,18 +190,75 @@ func TestProvenPasswords(t *testing.T) {
 		if err := verify(hashes[0], "right"); err != nil {
 			t.Fatal(err)
 		}
-		h.workers <- struct{}{} // from now on there is nobody to do a run
+		occupy(t, h.cfg.Queue)
 		if err := verify(hashes[0], "right"); err != nil {
 			t.Errorf("a password that was just right: %v", err)
 		}
 		for _, c := range [][2]string{{hashes[0], "wrong"}, {hashes[1], "right"}, {hashes[1], "wrong"}} {
-			if err := verify(c[0], c[1]); !errors.Is(err, ErrBusy) {
+			if err := verify(c[0], c[1]); !errors.Is(err, loginqueue.ErrBusy) {
 				t.Errorf("%q needs no run: %v", c[1], err)
 			}
 		}
-		time.Sleep(provenFor)
-		if err := verify(hashes[0], "right"); !errors.Is(err, ErrBusy) {
+		time.Sleep(verdictLifetime)
+		if err := verify(hashes[0], "right"); !errors.Is(err, loginqueue.ErrBusy) {
 			t.Errorf("a minute later: %v", err)
 		}
 	})
+}
+
+// Whether a refusal needs a run must not depend on whether, or how, the user exists.
+func TestWrongPasswordsAreRememberedAlikeForAllUsers(t *testing.T) {
+	scram, err := AddScram("", "right")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kind, hash := range map[string]string{"ordinary": referenceHash, "external": scram, "unknown": ""} {
+		virtualtime.Test(t, func(t *testing.T) {
+			h := NewHasher(Config{Cheap: true, Queue: loginqueue.New(1)})
+			expect := func(l Login, want error) {
+				t.Helper()
+				if right, err := h.VerifyLogin(t.Context(), l); right || !errors.Is(err, want) {
+					t.Errorf("%s user, %+v: got %v, %v; want %v", kind, l, right, err, want)
+				}
+			}
+			wrong := Login{Name: "app", Password: "wrong", Hash: hash}
+			expect(wrong, nil)
+			occupy(t, h.cfg.Queue)
+			expect(wrong, nil)
+			expect(Login{Name: "other", Password: "wrong", Hash: hash}, loginqueue.ErrBusy)
+			expect(Login{Name: "app", Password: "other", Hash: hash}, loginqueue.ErrBusy)
+			expect(Login{Name: "ap", Password: "pwrong", Hash: hash}, loginqueue.ErrBusy)
+			time.Sleep(verdictLifetime)
+			expect(wrong, loginqueue.ErrBusy)
+		})
+	}
+}
+
+func TestRefusedPasswordWorksOnceItIsSet(t *testing.T) {
+	h := NewHasher(Config{Cheap: true})
+	for _, stored := range []string{"", "old", "new", "old"} {
+		l := Login{Name: "app", Password: "new"}
+		if stored != "" {
+			var err error
+			if l.Hash, err = h.Hash(t.Context(), stored); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if right, err := h.VerifyLogin(t.Context(), l); err != nil || right != (stored == "new") {
+			t.Errorf("with the password %q: %v, %v", stored, right, err)
+		}
+	}
+}
+
+func TestGuessesDisplaceNoRightPassword(t *testing.T) {
+	v := newVerdicts()
+	for i := range maxVerdicts {
+		v.wrong[loginMAC{byte(i), byte(i >> 8)}] = time.Now().Add(time.Hour)
+	}
+	guess, valid := v.mac(Login{Password: "guess"}), v.mac(Login{Password: "valid"})
+	v.add(guess, false)
+	v.add(valid, true)
+	if right, _ := v.lookup(valid); !right || len(v.wrong) != maxVerdicts {
+		t.Errorf("the right password is remembered: %v; %d wrong ones", right, len(v.wrong))
+	}
 }

@@ -88,10 +88,11 @@ func (a *authenticator) verifyPassword(cat *metadata.Catalog, name, password str
 	ctx, cancel := context.WithTimeout(a.ctx, loginWait)
 	defer cancel()
 	user := cat.UserByName(name)
-	if user == nil {
-		return nil, a.cfg.Hasher.VerifyUnknown(ctx, password)
+	login := credential.Login{From: a.address.Addr(), Name: name, Password: password}
+	if user != nil {
+		login.Hash = user.PasswordHash
 	}
-	ok, err := a.cfg.Hasher.Verify(ctx, user.PasswordHash, password)
+	ok, err := a.cfg.Hasher.VerifyLogin(ctx, login)
 	if err != nil || !ok || !user.Active {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -25,6 +26,7 @@ type Parts struct {
 	FS      vfs.FS
 	Clock   *clock.Node
 	Memory  *memory.Accounts
+	Logins  *loginqueue.Queue
 	Secrets [][]byte // of the keys that encrypt messages
 
 	Self       uint64 // the node ID

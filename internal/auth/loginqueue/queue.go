@@ -1,0 +1,161 @@
+// Package loginqueue limits the CPU time that clients can use before they have logged in. Password hashes and the signatures of TLS
+// handshakes run in one queue, which leaves half of the cores to the node's other work.
+//
+// Client addresses take turns, so a flood from one address delays another by one job per worker. The jobs of one address run in order,
+// except under a standing backlog. Then the newest runs first, because the clients of the oldest have probably given up.
+package loginqueue
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// MaxWait is how long a job may wait for a worker.
+	MaxWait = 5 * time.Second
+	// maxWaiting bounds the waiting jobs. Beyond it, the address with the most loses its oldest.
+	maxWaiting = 4096
+	// standingAge is the age of an address's oldest job from which its newest runs first.
+	standingAge = time.Second
+)
+
+// ErrBusy means that a job got no worker, and has not run. The client may try again later.
+var ErrBusy = errors.New("the node is busy with other logins")
+
+// Queue runs jobs on the goroutines of their callers. It is safe for concurrent use, and needs no closing.
+type Queue struct {
+	mu      sync.Mutex
+	idle    int // workers; if there is one, nothing waits
+	waiting int
+	sources map[netip.Addr]*source // those with waiting jobs
+	turns   []*source              // the same; the first is next
+}
+
+// source has the waiting jobs of one address, from the oldest on.
+type source struct {
+	address netip.Addr
+	jobs    []*job
+}
+
+type job struct {
+	since   time.Time
+	verdict chan error // receives one value when another goroutine takes the job out of the queue; nil passes a worker on
+}
+
+// New returns a queue with a number of workers. With 0 it has half of GOMAXPROCS, which follows a container's CPU limit.
+func New(workers int) *Queue {
+	if workers == 0 {
+		workers = max(1, runtime.GOMAXPROCS(0)/2)
+	}
+	return &Queue{idle: workers, sources: map[netip.Addr]*source{}}
+}
+
+// Run calls work when it is the turn of the client's address. The zero address stands for the node itself. Run returns [ErrBusy] or the
+// context's error if it has not called work.
+func (q *Queue) Run(ctx context.Context, from netip.Addr, work func()) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := q.acquire(ctx, networkOf(from)); err != nil {
+		return err
+	}
+	defer q.release()
+	work()
+	return nil
+}
+
+// networkOf identifies a client. One that has an IPv6 address has all others of its /64 network too.
+func networkOf(client netip.Addr) netip.Addr {
+	client = client.Unmap()
+	network, _ := client.Prefix(min(64, client.BitLen())) // the length is valid
+	return network.Addr()
+}
+
+func (q *Queue) acquire(ctx context.Context, from netip.Addr) error {
+	j := q.enqueue(from)
+	if j == nil {
+		return nil
+	}
+	limit := time.NewTimer(MaxWait)
+	defer limit.Stop()
+	select {
+	case err := <-j.verdict:
+		return err
+	case <-limit.C:
+		return q.abandon(from, j, ErrBusy)
+	case <-ctx.Done():
+		return q.abandon(from, j, ctx.Err())
+	}
+}
+
+// enqueue returns nil if it has taken an idle worker.
+func (q *Queue) enqueue(from netip.Addr) *job {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.idle > 0 {
+		q.idle--
+		return nil
+	}
+	if q.waiting == maxWaiting {
+		longest := slices.MaxFunc(q.turns, func(a, b *source) int { return len(a.jobs) - len(b.jobs) })
+		q.take(longest, 0).verdict <- ErrBusy
+	}
+	s := q.sources[from]
+	if s == nil {
+		s = &source{address: from}
+		q.sources[from] = s
+		q.turns = append(q.turns, s)
+	}
+	j := &job{since: time.Now(), verdict: make(chan error, 1)}
+	s.jobs = append(s.jobs, j)
+	q.waiting++
+	return j
+}
+
+// abandon ends a job's wait, and returns why. If the job has just got its verdict, that counts instead.
+func (q *Queue) abandon(from netip.Addr, j *job, why error) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	select {
+	case err := <-j.verdict:
+		return err
+	default:
+	}
+	s := q.sources[from]
+	q.take(s, slices.Index(s.jobs, j))
+	return why
+}
+
+// release passes a worker on to the address whose turn it is.
+func (q *Queue) release() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.waiting == 0 {
+		q.idle++
+		return
+	}
+	s := q.turns[0]
+	q.turns = append(q.turns[1:], s)
+	next := 0
+	if time.Since(s.jobs[0].since) >= standingAge {
+		next = len(s.jobs) - 1
+	}
+	q.take(s, next).verdict <- nil
+}
+
+// take removes a waiting job. It requires q.mu.
+func (q *Queue) take(s *source, i int) *job {
+	j := s.jobs[i]
+	s.jobs = slices.Delete(s.jobs, i, i+1)
+	q.waiting--
+	if len(s.jobs) == 0 {
+		delete(q.sources, s.address)
+		q.turns = slices.DeleteFunc(q.turns, func(other *source) bool { return other == s })
+	}
+	return j
+}
