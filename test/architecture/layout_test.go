@@ -84,7 +84,7 @@ func TestExampleOfFleetIsARealTest(t *testing.T) {
 }
 
 // A misspelled directory or run would have no effect, and tests could stop running unnoticed.
-func TestGateTableIsValid(t *testing.T) {
+func TestGateMarksAreKnown(t *testing.T) {
 	mainRuns := []string{"plain", "processes", "compute", "short", "raceonly", "manual"}
 	testFiles := tracked(t, "*_test.go")
 	seen := map[string]bool{}

@@ -9,5 +9,5 @@
 //   - A plain password or token never leaves this package except to the caller that handed it in or asked for it.
 //   - A wrong password costs one Argon2id run with the same parameters, whether the user exists or not, so that the time of an answer
 //     does not tell which names exist. The same name and password cost none for the next minute, whether they were right or wrong.
-//   - Each run needs a worker of Config.Queue, and takes 19 MiB from Config.Memory.
+//   - Each run needs a worker of Hasher.Queue, and takes 19 MiB from Config.Memory.
 package credential

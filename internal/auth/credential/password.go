@@ -12,6 +12,7 @@ import (
 	"net/netip"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/argon2"
 
@@ -64,8 +65,9 @@ var ErrMalformedHash = errors.New("malformed password hash")
 
 // Config of a [Hasher]. A zero field takes the default.
 type Config struct {
-	// Queue runs the hashes; default: a queue of its own.
-	Queue *loginqueue.Queue
+	// Workers, Queue and Wait are the [loginqueue.Limits] Workers, Waiting and Wait of the hasher's queue.
+	Workers, Queue int
+	Wait           time.Duration
 	// Memory is the account that every run is charged to; default: one for a process without a memory limit.
 	Memory *memory.Account
 	// Rand gives salts; default: [rand.Reader].
@@ -78,15 +80,13 @@ type Config struct {
 // and needs no closing.
 type Hasher struct {
 	cfg      Config
+	queue    *loginqueue.Queue
 	dummy    phc // also the cost of new hashes
 	verdicts *verdicts
 }
 
 // NewHasher makes a [Hasher].
 func NewHasher(cfg Config) *Hasher {
-	if cfg.Queue == nil {
-		cfg.Queue = loginqueue.New(0)
-	}
 	if cfg.Memory == nil {
 		cfg.Memory = &memory.New(memory.Unlimited, 1, 0)[memory.Passwords]
 	}
@@ -99,8 +99,12 @@ func NewHasher(cfg Config) *Hasher {
 	}
 	// The key is never compared with success: verification against the dummy returns false whatever comes out.
 	cost.salt, cost.key = make([]byte, saltLength), make([]byte, keyLength)
-	return &Hasher{cfg: cfg, dummy: cost, verdicts: newVerdicts()}
+	queue := loginqueue.New(loginqueue.Limits{Workers: cfg.Workers, Waiting: cfg.Queue, Wait: cfg.Wait})
+	return &Hasher{cfg: cfg, queue: queue, dummy: cost, verdicts: newVerdicts()}
 }
+
+// Queue returns the queue in which the hashes run, so that other work before a login can share it.
+func (h *Hasher) Queue() *loginqueue.Queue { return h.queue }
 
 // Hash returns the PHC string of an Argon2id hash of password under a fresh salt. Errors: [loginqueue.ErrBusy], the context's, or the
 // random source's. The length of the password is the caller's to check.
@@ -160,11 +164,11 @@ func (h *Hasher) VerifyLogin(ctx context.Context, l Login) (bool, error) {
 
 // run calls compute once it has a worker and the memory that a hash with p's parameters takes. Only running hashes hold that memory.
 func (h *Hasher) run(ctx context.Context, from netip.Addr, p phc, compute func()) error {
-	wait, cancel := context.WithTimeout(ctx, loginqueue.MaxWait)
+	wait, cancel := context.WithTimeout(ctx, h.queue.Limits().Wait)
 	defer cancel()
 	size := int64(p.memory) << 10
 	computed := false
-	err := h.cfg.Queue.Run(ctx, from, func() {
+	err := h.queue.Run(ctx, from, func() {
 		if h.cfg.Memory.TakeWhenFree(size, wait.Done()) {
 			defer h.cfg.Memory.Give(size)
 			compute()

@@ -3,6 +3,7 @@ package credential
 import (
 	"errors"
 	"net/netip"
+	"runtime"
 	"testing"
 	"testing/synctest"
 
@@ -15,7 +16,7 @@ import (
 func TestHashesAreBoundedByMemory(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		account := &memory.New(1<<30, 1, 0)[memory.Passwords]
-		h := NewHasher(Config{Queue: loginqueue.New(96), Memory: account})
+		h := NewHasher(Config{Workers: 96, Memory: account})
 		finish := make(chan struct{})
 		for range 200 {
 			go func() { _ = h.run(t.Context(), netip.Addr{}, h.dummy, func() { <-finish }) }()
@@ -47,5 +48,15 @@ func TestHashLargerThanTheAccountRuns(t *testing.T) {
 	ran := false
 	if err := h.run(t.Context(), netip.Addr{}, h.dummy, func() { ran = true }); err != nil || !ran {
 		t.Error(ran, err)
+	}
+}
+
+func TestWorkersFollowTheCPULimit(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for cores, want := range map[int]int{1: 1, 2: 1, 3: 1, 8: 4} {
+		runtime.GOMAXPROCS(cores)
+		if got := NewHasher(Config{}).Queue().Limits().Workers; got != want {
+			t.Errorf("%d workers on %d cores, want %d", got, cores, want)
+		}
 	}
 }

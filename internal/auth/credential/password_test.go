@@ -110,8 +110,8 @@ func occupy(t *testing.T, q *loginqueue.Queue) {
 }
 
 func testOverloadIsBounded(t *testing.T) {
-	h := NewHasher(Config{Queue: loginqueue.New(1)})
-	occupy(t, h.cfg.Queue)
+	h := NewHasher(Config{Workers: 1})
+	occupy(t, h.queue)
 	if _, err := h.Hash(t.Context(), "abc"); !errors.Is(err, loginqueue.ErrBusy) {
 		t.Fatalf("a caller that waited too long got %v", err)
 	}
@@ -170,7 +170,7 @@ func BenchmarkVerify(b *testing.B) {
 // A right password that is repeated within a minute needs no run. Another password, or the same one for another hash, needs one.
 func TestProvenPasswords(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		h := NewHasher(Config{Cheap: true, Queue: loginqueue.New(1)})
+		h := NewHasher(Config{Cheap: true, Workers: 1})
 		var hashes []string
 		for range 2 {
 			hash, err := h.Hash(t.Context(), "right")
@@ -190,7 +190,7 @@ func TestProvenPasswords(t *testing.T) {
 		if err := verify(hashes[0], "right"); err != nil {
 			t.Fatal(err)
 		}
-		occupy(t, h.cfg.Queue)
+		occupy(t, h.queue)
 		if err := verify(hashes[0], "right"); err != nil {
 			t.Errorf("a password that was just right: %v", err)
 		}
@@ -214,7 +214,7 @@ func TestWrongPasswordsAreRememberedAlikeForAllUsers(t *testing.T) {
 	}
 	for kind, hash := range map[string]string{"ordinary": referenceHash, "external": scram, "unknown": ""} {
 		virtualtime.Test(t, func(t *testing.T) {
-			h := NewHasher(Config{Cheap: true, Queue: loginqueue.New(1)})
+			h := NewHasher(Config{Cheap: true, Workers: 1})
 			expect := func(l Login, want error) {
 				t.Helper()
 				if right, err := h.VerifyLogin(t.Context(), l); right || !errors.Is(err, want) {
@@ -223,7 +223,7 @@ func TestWrongPasswordsAreRememberedAlikeForAllUsers(t *testing.T) {
 			}
 			wrong := Login{Name: "app", Password: "wrong", Hash: hash}
 			expect(wrong, nil)
-			occupy(t, h.cfg.Queue)
+			occupy(t, h.queue)
 			expect(wrong, nil)
 			expect(Login{Name: "other", Password: "wrong", Hash: hash}, loginqueue.ErrBusy)
 			expect(Login{Name: "app", Password: "other", Hash: hash}, loginqueue.ErrBusy)

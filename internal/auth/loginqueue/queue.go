@@ -15,20 +15,26 @@ import (
 	"time"
 )
 
-const (
-	// MaxWait is how long a job may wait for a worker.
-	MaxWait = 5 * time.Second
-	// maxWaiting bounds the waiting jobs. Beyond it, the address with the most loses its oldest.
-	maxWaiting = 4096
-	// standingAge is the age of an address's oldest job from which its newest runs first.
-	standingAge = time.Second
-)
+// standingAge is the age of an address's oldest job from which its newest runs first.
+const standingAge = time.Second
+
+// Limits of a queue. A zero field takes the default.
+type Limits struct {
+	// Workers is the number of jobs that run at a time; default: half of GOMAXPROCS, which follows a container's CPU limit.
+	Workers int
+	// Waiting bounds the waiting jobs; default: 4,096. Beyond it, the address with the most loses its oldest.
+	Waiting int
+	// Wait is how long a job may wait for a worker; default: 5 s.
+	Wait time.Duration
+}
 
 // ErrBusy means that a job got no worker, and has not run. The client may try again later.
 var ErrBusy = errors.New("the node is busy with other logins")
 
 // Queue runs jobs on the goroutines of their callers. It is safe for concurrent use, and needs no closing.
 type Queue struct {
+	limits Limits
+
 	mu      sync.Mutex
 	idle    int // workers; if there is one, nothing waits
 	waiting int
@@ -47,13 +53,22 @@ type job struct {
 	verdict chan error // receives one value when another goroutine takes the job out of the queue; nil passes a worker on
 }
 
-// New returns a queue with a number of workers. With 0 it has half of GOMAXPROCS, which follows a container's CPU limit.
-func New(workers int) *Queue {
-	if workers == 0 {
-		workers = max(1, runtime.GOMAXPROCS(0)/2)
+// New returns an empty queue.
+func New(l Limits) *Queue {
+	if l.Workers <= 0 {
+		l.Workers = max(1, runtime.GOMAXPROCS(0)/2)
 	}
-	return &Queue{idle: workers, sources: map[netip.Addr]*source{}}
+	if l.Waiting <= 0 {
+		l.Waiting = 4096
+	}
+	if l.Wait <= 0 {
+		l.Wait = 5 * time.Second
+	}
+	return &Queue{limits: l, idle: l.Workers, sources: map[netip.Addr]*source{}}
 }
+
+// Limits returns the limits in effect.
+func (q *Queue) Limits() Limits { return q.limits }
 
 // Run calls work when it is the turn of the client's address. The zero address stands for the node itself. Run returns [ErrBusy] or the
 // context's error if it has not called work.
@@ -81,7 +96,7 @@ func (q *Queue) acquire(ctx context.Context, from netip.Addr) error {
 	if j == nil {
 		return nil
 	}
-	limit := time.NewTimer(MaxWait)
+	limit := time.NewTimer(q.limits.Wait)
 	defer limit.Stop()
 	select {
 	case err := <-j.verdict:
@@ -101,7 +116,7 @@ func (q *Queue) enqueue(from netip.Addr) *job {
 		q.idle--
 		return nil
 	}
-	if q.waiting == maxWaiting {
+	if q.waiting == q.limits.Waiting {
 		longest := slices.MaxFunc(q.turns, func(a, b *source) int { return len(a.jobs) - len(b.jobs) })
 		q.take(longest, 0).verdict <- ErrBusy
 	}

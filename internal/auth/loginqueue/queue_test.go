@@ -33,7 +33,7 @@ type rig struct {
 }
 
 func newRig() *rig {
-	r := &rig{Queue: New(1), unblock: make(chan struct{}), failed: map[string]error{}}
+	r := &rig{Queue: New(Limits{Workers: 1, Waiting: 100}), unblock: make(chan struct{}), failed: map[string]error{}}
 	r.jobs.Go(func() { _ = r.Run(context.Background(), netip.Addr{}, func() { <-r.unblock }) })
 	synctest.Wait()
 	return r
@@ -100,7 +100,7 @@ func TestWaitsEnd(t *testing.T) {
 		r.submit(t.Context(), flooder, "late")
 		r.submit(ctx, other, "canceled")
 		cancel()
-		time.Sleep(MaxWait - time.Millisecond)
+		time.Sleep(r.limits.Wait - time.Millisecond)
 		r.submit(t.Context(), flooder, "in time")
 		time.Sleep(time.Second)
 		r.wantOrder(t, "in time")
@@ -115,7 +115,7 @@ func TestFullQueueRefusesOnlyTheAddressThatFillsIt(t *testing.T) {
 		r := newRig()
 		r.submit(t.Context(), other, "before")
 		r.submit(t.Context(), flooder, "oldest")
-		r.submit(t.Context(), flooder, slices.Repeat([]string{"flood"}, maxWaiting-2)...)
+		r.submit(t.Context(), flooder, slices.Repeat([]string{"flood"}, r.limits.Waiting-2)...)
 		r.submit(t.Context(), other, "after")
 		r.finish(t)
 		if len(r.failed) != 1 || !errors.Is(r.failed["oldest"], ErrBusy) || !slices.Equal(r.ran[:3], []string{"before", "flood", "after"}) {
@@ -124,19 +124,9 @@ func TestFullQueueRefusesOnlyTheAddressThatFillsIt(t *testing.T) {
 	})
 }
 
-func TestWorkersFollowTheCPULimit(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
-	for cores, want := range map[int]int{1: 1, 2: 1, 3: 1, 8: 4} {
-		runtime.GOMAXPROCS(cores)
-		if got := New(0).idle; got != want {
-			t.Errorf("%d workers on %d cores, want %d", got, cores, want)
-		}
-	}
-}
-
 func TestCancellationsLoseNoWorker(t *testing.T) {
 	const workers = 2
-	q := New(workers)
+	q := New(Limits{Workers: workers})
 	var running atomic.Int32
 	var clients sync.WaitGroup
 	for i := range 16 {

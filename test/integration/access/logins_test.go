@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"net/netip"
-	"runtime"
 	"sync"
 	"testing"
 
@@ -22,7 +21,7 @@ import (
 func occupyLoginQueue(t *testing.T, node *fleet.Node) (release func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var jobs sync.WaitGroup
-	for range max(1, runtime.GOMAXPROCS(0)/2) {
+	for range node.Logins.Limits().Workers {
 		running := make(chan struct{})
 		jobs.Go(func() {
 			_ = node.Logins.Run(context.Background(), netip.Addr{}, func() {
