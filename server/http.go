@@ -17,7 +17,7 @@ func (s *Server) serveWeb(limits *gateway.Limits, release string) error {
 		return nil
 	}
 	secure, err := s.tlsOf("http.tls", s.cfg.HTTP.TLS)
-	secure = s.logins.LimitHandshakes(secure)
+	secure = s.hasher.Queue().LimitHandshakes(secure)
 	if err == nil && s.ports.http != nil {
 		err = s.serveHTTP(s.ports.http, secure.Clone(), release)
 	}

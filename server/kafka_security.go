@@ -27,7 +27,7 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 		return nil
 	}
 	secure, err := k.serverCertificate(c)
-	secure = k.s.logins.LimitHandshakes(secure)
+	secure = k.s.hasher.Queue().LimitHandshakes(secure)
 	if err == nil && security.ClientAuth != config.ClientAuthNone {
 		secure, err = k.verifyClients(secure, security, l.Name)
 	}

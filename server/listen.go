@@ -198,7 +198,7 @@ func (s *Server) frames() (from []tcp.Listener, err error) {
 			s.log.Warn("quic.max_concurrent_bidi_streams is capped", "configured", q.MaxStreams, "effective", carrier.MaxQUICStreams)
 		}
 		ln, err := carrier.ListenQUIC(p.quic, carrier.QUICConfig{
-			TLS: s.logins.LimitHandshakes(secure), MaxStreams: q.MaxStreams, PacketSize: uint16(q.InitialMTU),
+			TLS: s.hasher.Queue().LimitHandshakes(secure), MaxStreams: q.MaxStreams, PacketSize: uint16(q.InitialMTU),
 			ConnectionWindow: uint64(q.ReceiveWindow), StreamWindow: uint64(q.StreamReceiveWindow), Handshake: c.Bus.HandshakeGrace,
 			Idle: q.MaxIdle, KeepAlive: q.KeepAlive, ResetKey: s.quicResetKey(),
 		})

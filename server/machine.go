@@ -75,7 +75,7 @@ func (c controls) Commit(ctx context.Context, op wire.Operation, body []byte) er
 func (c controls) Parts() machine.Parts {
 	s := c.s
 	return machine.Parts{
-		Config: s.cfg, FS: s.fs, Clock: s.clock, Memory: s.memory, Secrets: s.secrets, Logins: s.logins,
+		Config: s.cfg, FS: s.fs, Clock: s.clock, Memory: s.memory, Secrets: s.secrets, Logins: s.hasher.Queue(),
 		Self: s.self, Mesh: s.mesh, Membership: s.membership, Host: s.host, Machine: s.machine, Metadata: s.metadata,
 		Store: s.store, Router: s.router, Broker: s.broker, Admin: s.admin, Mirrors: s.mirrors, Queues: s.queues,
 		Transactions: s.transactions, Upkeep: s.upkeep, Registry: s.registry, Gateway: s.gateway,

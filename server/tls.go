@@ -74,7 +74,7 @@ func (s *Server) secured(ln net.Listener, key string, c config.TLS) (net.Listene
 	if secure == nil {
 		return ln, err
 	}
-	return tls.NewListener(socket.Gather(ln), s.logins.LimitHandshakes(secure)), nil
+	return tls.NewListener(socket.Gather(ln), s.hasher.Queue().LimitHandshakes(secure)), nil
 }
 
 // loopbackCertificate is valid for a year and for this run only.

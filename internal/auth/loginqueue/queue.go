@@ -76,7 +76,7 @@ func (q *Queue) Run(ctx context.Context, from netip.Addr, work func()) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := q.acquire(ctx, networkOf(from)); err != nil {
+	if err := q.acquire(ctx, NetworkOf(from)); err != nil {
 		return err
 	}
 	defer q.release()
@@ -84,8 +84,8 @@ func (q *Queue) Run(ctx context.Context, from netip.Addr, work func()) error {
 	return nil
 }
 
-// networkOf identifies a client. One that has an IPv6 address has all others of its /64 network too.
-func networkOf(client netip.Addr) netip.Addr {
+// NetworkOf identifies a client. One that has an IPv6 address has all others of its /64 network too.
+func NetworkOf(client netip.Addr) netip.Addr {
 	client = client.Unmap()
 	network, _ := client.Prefix(min(64, client.BitLen())) // the length is valid
 	return network.Addr()

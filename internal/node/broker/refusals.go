@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/loglimit"
 )
 
@@ -45,9 +46,7 @@ func newRefusals() *refusals {
 
 // delay counts a failure and returns the delay for its reply.
 func (r *refusals) delay(from netip.Addr, now time.Duration) time.Duration {
-	from = from.Unmap()
-	network, _ := from.Prefix(min(64, from.BitLen())) // a client with one IPv6 address has 2^64
-	p := &r.places[maphash.Comparable(r.seed, network)%uint64(len(r.places))]
+	p := &r.places[maphash.Comparable(r.seed, loginqueue.NetworkOf(from))%uint64(len(r.places))]
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now-p.last > refusalMemory {
