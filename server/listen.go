@@ -44,12 +44,14 @@ func (s *Server) listen(o options) (p ports, err error) {
 	}()
 	c, usual := s.cfg, defaults()
 	stream := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
-	if p.tcp = o.Clients; p.tcp == nil && c.TCP.Enabled {
+	p.tcp = o.Clients
+	if p.tcp == nil && c.TCP.Enabled {
 		if p.tcp, err = stream(c.TCP.Address); err != nil {
 			return p, fmt.Errorf("%s: %w", s.settingOf("tcp"), err)
 		}
 	}
-	if p.http = o.HTTP; p.http == nil {
+	p.http = o.HTTP
+	if p.http == nil {
 		p.http, err = open(s, &p, stream, door{
 			"HTTP", "http", c.HTTP.Enabled, &c.HTTP.Address, usual.HTTP.Address, func(n config.Ports) uint16 { return n.HTTP },
 		})
@@ -57,7 +59,8 @@ func (s *Server) listen(o options) (p ports, err error) {
 			return p, err
 		}
 	}
-	if p.webSocket = o.WebSocket; p.webSocket == nil {
+	p.webSocket = o.WebSocket
+	if p.webSocket == nil {
 		p.webSocket, err = open(s, &p, stream, door{
 			"WebSocket", "websocket", c.WebSocket.Enabled, &c.WebSocket.Address, usual.WebSocket.Address,
 			func(n config.Ports) uint16 { return n.WebSocket },
@@ -72,7 +75,8 @@ func (s *Server) listen(o options) (p ports, err error) {
 	if p.registry, err = s.listenRegistry(o); err != nil {
 		return p, err
 	}
-	if p.quic = o.QUIC; p.quic == nil {
+	p.quic = o.QUIC
+	if p.quic == nil {
 		packets := func(address string) (net.PacketConn, error) { return net.ListenPacket("udp", address) }
 		p.quic, err = open(s, &p, packets, door{
 			"QUIC", "quic", c.QUIC.Enabled, &c.QUIC.Address, usual.QUIC.Address, func(n config.Ports) uint16 { return n.QUIC },

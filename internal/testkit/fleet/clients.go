@@ -29,7 +29,8 @@ func (f *Fleet) With(i int, use func(context.Context, *client.Client) error) {
 	})
 	if err == nil {
 		defer c.Close()
-		if err = c.Connect(ctx); err == nil {
+		err = c.Connect(ctx)
+		if err == nil {
 			err = use(ctx, c)
 		}
 	}

@@ -70,7 +70,8 @@ func (s *LeasedSession) Read(link *Raw) Answer {
 	a, err := link.TryRead(Patience)
 	if err != nil && a.Head[208] == 150 {
 		a.Head[208] = byte(wire.OpUpdateStream)
-		if err = a.Header.Decode(a.Head); err == nil {
+		err = a.Header.Decode(a.Head)
+		if err == nil {
 			a.Body = make([]byte, a.Header.Size-wire.HeaderSize)
 			_, err = io.ReadFull(link.Conn, a.Body)
 		}

@@ -42,7 +42,9 @@ func (s *RawSession) Request(positions ...Position) *kmsg.FetchRequest {
 func (s *RawSession) Advance(response kmsg.Response) *kmsg.FetchResponse {
 	resp := response.(*kmsg.FetchResponse)
 	if resp.ErrorCode == 0 {
-		if s.ID, s.Epoch = resp.SessionID, s.Epoch+1; s.ID == 0 {
+		s.ID = resp.SessionID
+		s.Epoch++
+		if s.ID == 0 {
 			s.Epoch = 0
 		}
 	}

@@ -96,7 +96,8 @@ func (c *KafkaConn) Receive(req kmsg.Request) (kmsg.Response, error) {
 	if _, err := io.ReadFull(c, frame); err != nil {
 		return nil, err
 	}
-	if frame = frame[4:]; resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
+	frame = frame[4:]
+	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
 		frame = frame[1:]
 	}
 	return resp, resp.ReadFrom(frame)

@@ -23,7 +23,8 @@ func (f *Fleet) peerDialer(i int, p *simprocess.Process) simnet.Dialer {
 		f.Mu.Lock()
 		defer f.Mu.Unlock()
 		var to int
-		if _, _ = fmt.Sscanf(address, "127.0.0.%d", &to); f.blocked[[2]int{i, to}] {
+		_, _ = fmt.Sscanf(address, "127.0.0.%d", &to)
+		if f.blocked[[2]int{i, to}] {
 			return nil, errors.Join(errors.New("blocked"), conn.Close())
 		}
 		return conn, nil

@@ -188,7 +188,7 @@ func TestClusterLinkLost(t *testing.T) {
 		// Under the request.
 		frame := r.Frame(fleet.SendTo(t, stream, topic, 0, "second"))
 		loseLinkUnder(n, r, frame)
-		// The same frame again, as a released client does: it is there once, whatever became of the first.
+		// Iggy's clients resend the same frame. It is stored once, whatever happened to the first attempt.
 		if code := r.Repeat(frame).Code(); code != 0 {
 			t.Fatal(code)
 		}

@@ -100,7 +100,7 @@ func TestClusterMetadataLeaderStops(t *testing.T) {
 	})
 }
 
-// Tickets sign in on every node, and only while they are good.
+// A ticket authenticates on every node, and only while it is valid.
 func TestClusterTicket(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

@@ -78,7 +78,7 @@ func TestAwaitOnAConnection(t *testing.T) {
 	}
 }
 
-// A released client sees the same frame, whether the answer to its poll was delayed or not.
+// An Iggy client gets the same frame, whether the answer to its poll was delayed or not.
 func TestQuietFrames(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

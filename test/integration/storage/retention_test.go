@@ -198,7 +198,7 @@ func TestDeleteSegments(t *testing.T) {
 	fleet.Stop(t, s)
 	s, r = run()
 	defer func() { fleet.Stop(t, s) }()
-	fleet.Eventually(t, func() bool { return left() > 0 }) // clients can sign in before all partitions are open
+	fleet.Eventually(t, func() bool { return left() > 0 }) // clients can log in before all partitions are open
 	if got := left(); got != 12 {
 		t.Fatalf("%d messages left after a restart", got)
 	}
