@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"sync"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -92,8 +93,8 @@ func (b *inbox) put(ctx context.Context, g *Group, r Request, urgent bool) (run 
 			}
 			return false, ErrStopped
 		}
-		if memory.Fits(g.pending, size, b.maxGroup) && memory.Fits(b.bytes, size, b.maxShard) && b.requests < maxShardRequests {
-			g.pending += size
+		if memory.Fits(g.flow.pending, size, b.maxGroup) && memory.Fits(b.bytes, size, b.maxShard) && b.requests < maxShardRequests {
+			g.flow.pending += size
 			b.bytes += size
 			b.requests++
 			b.items = append(b.items, item{g: g, req: r, size: size})
@@ -241,12 +242,12 @@ func (b *inbox) signal() {
 
 // take swaps the inbox's slice with the given one, which the caller has cleared. It also releases the capacity of the requests that have
 // completed since the last call.
-func (b *inbox) take(empty []item, done []outcome) []item {
+func (b *inbox) take(empty []item, done []outcome, _ time.Duration) []item {
 	var wake chan struct{}
 	b.mu.Lock()
 	for i := range done {
 		d := &done[i]
-		d.g.pending -= d.bytes
+		d.g.flow.pending -= d.bytes
 		b.bytes -= d.bytes
 		b.requests -= d.requests
 	}
@@ -286,4 +287,6 @@ type outcome struct {
 	g        *Group
 	bytes    int64
 	requests int
+
+	committed int64 // the part of bytes that was committed
 }

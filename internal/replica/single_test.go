@@ -160,7 +160,7 @@ func testFoldAndAnswers(t *testing.T) {
 		}
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		return b.bytes == 0 && b.requests == 0 && g.pending == 0
+		return b.bytes == 0 && b.requests == 0 && g.flow.pending == 0
 	})
 }
 
