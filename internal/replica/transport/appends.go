@@ -12,6 +12,9 @@ import (
 const (
 	// turnBytes is what one write takes from the shortest queues, and again from the others in turns.
 	turnBytes = 256 << 10
+	// maxTurn is what a group may send in one turn, over several writes. It covers what a log admits at first, which would otherwise wait
+	// for several rounds of all busy groups, and time out.
+	maxTurn = 1 << 20
 	// lightBytes is what a group may queue although others have used up the limit.
 	lightBytes = 32 << 10
 )
@@ -29,6 +32,7 @@ type groupQueue struct {
 	group    replica.GroupID
 	messages []*raftpb.Message
 	bytes    int64
+	sent     int64 // since its last turn ended
 }
 
 func appendSize(m *raftpb.Message) int64 {
@@ -65,6 +69,7 @@ func (a *appendQueue) queueOf(group replica.GroupID) *groupQueue {
 	}
 	if n := len(a.free); n > 0 {
 		g, a.free = a.free[n-1], a.free[:n-1]
+		g.sent = 0
 	} else {
 		g = &groupQueue{}
 	}
@@ -97,6 +102,12 @@ func (a *appendQueue) take(out *queue) {
 		a.scratch = short
 	}
 	served := a.takeFrom(a.turns, out)
+	if served > 0 && a.turns[served-1].continuesTurn() {
+		served--
+	}
+	for _, g := range a.turns[:served] {
+		g.sent = 0
+	}
 	a.turns, a.scratch = append(append(a.scratch[:0], a.turns[served:]...), a.turns[:served]...), a.turns
 	a.turns = slices.DeleteFunc(a.turns, func(g *groupQueue) bool {
 		if len(g.messages) > 0 {
@@ -109,11 +120,14 @@ func (a *appendQueue) take(out *queue) {
 	})
 }
 
+func (g *groupQueue) continuesTurn() bool { return len(g.messages) > 0 && g.sent < maxTurn }
+
 // takeFrom takes turnBytes, rounded up to a whole append, and returns how many of the groups it has reached.
 func (a *appendQueue) takeFrom(groups []*groupQueue, out *queue) (served int) {
 	for end := out.bytes + turnBytes; served < len(groups) && out.bytes < end; served++ {
 		g, n := groups[served], 0
 		for ; n < len(g.messages) && out.bytes < end; n++ {
+			g.sent += appendSize(g.messages[n])
 			_ = out.appendMessage(g.group, g.messages[n]) // only a snapshot can fail
 		}
 		a.remove(g, 0, n)

@@ -45,6 +45,20 @@ func TestShortQueuesGoFirstAndLongOnesInTurns(t *testing.T) {
 	}
 }
 
+func TestTurnCoversWhatALogAdmitsAtFirst(t *testing.T) {
+	var a appendQueue
+	for i := range uint64(12) {
+		a.put(appendOf(replica.GroupID(1+i/6), i, turnBytes), 1<<30)
+	}
+	var got []uint64
+	for range 9 {
+		got = append(got, nextWrite(&a)...)
+	}
+	if want := []uint64{1, 1, 1, 1, 2, 2, 2, 2, 1}; !slices.Equal(got, want) {
+		t.Errorf("the writes have the groups %v, want %v", got, want)
+	}
+}
+
 func TestOverflowConcernsOneGroup(t *testing.T) {
 	const limit = 2 << 20
 	var a appendQueue
