@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"slices"
 	"sync"
 )
@@ -47,8 +46,7 @@ func (b *Burst) tryDefer(g *Group, r Request) (bool, error) {
 	if !slices.Contains(b.shards, g.shard) {
 		b.shards = append(b.shards, g.shard)
 	}
-	var never context.Context // nil = do not wait
-	_, err := g.shard.inbox.put(never, g, r, false)
+	_, err := g.shard.inbox.put(waitLimit{}, g, r, false)
 	return true, err
 }
 

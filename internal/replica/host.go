@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/base/pace"
+	"github.com/whippetmq/whippet/internal/replica/admission"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
@@ -35,6 +36,7 @@ type Host struct {
 	writeback  *segment.Writeback // nil in a manual host
 	journal    hostJournal
 	shards     []*shard // the first is the metadata's
+	gate       *admission.Gate
 	votes      *votesWriter
 	suspicions *backlog[suspicionNote]
 	keeper     *keeper
@@ -108,6 +110,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 		h.handles.UseVolume(v)
 	}
 	h.cfg.Memory[memory.Indexes].Counted(h.handles.IndexBytes)
+	h.gate = newGate(c)
 	h.journal = newHostJournal(h)
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()

@@ -30,9 +30,9 @@ type control interface{ run(s *shard) }
 // nothing urgent, or hands the shard on with a signal. So at most one signal is pending, and every item is seen by the current or the next
 // running goroutine.
 //
-// Limits: requests are counted from submission to outcome, per group and per shard, in bytes and in number; at a limit Submit waits. Peer
-// messages are counted while they are in the inbox, and are dropped above the limit. Storage results and control items are limited at their
-// source, and are always accepted.
+// Limits: requests first pass the windows of package admission. To bound their memory, they are then counted from submission to outcome,
+// per group and per shard, in bytes and in number; at a limit Submit waits. Peer messages are counted while they are in the inbox, and are
+// dropped above the limit. Storage results and control items are limited at their source, and are always accepted.
 type inbox struct {
 	memory *memory.Accounts
 
@@ -73,7 +73,7 @@ func (b *inbox) counted(bytes *int64) func() int64 {
 
 // submit adds a request, and waits for capacity unless ctx is nil. An error means that the request was not accepted.
 func (b *inbox) submit(ctx context.Context, g *Group, r Request) error {
-	run, err := b.put(ctx, g, r, true)
+	run, err := b.put(waitLimit{ctx: ctx}, g, r, true)
 	if run {
 		b.signal()
 	}
@@ -82,8 +82,21 @@ func (b *inbox) submit(ctx context.Context, g *Group, r Request) error {
 
 // put is submit that leaves the shard to the caller when run is true: to be run, or handed on with a signal. A request that is not
 // urgent waits for the shard's next round, which urge brings about.
-func (b *inbox) put(ctx context.Context, g *Group, r Request, urgent bool) (run bool, err error) {
+func (b *inbox) put(p waitLimit, g *Group, r Request, urgent bool) (run bool, err error) {
 	size := int64(r.Size())
+	if err := g.enterWindow(p, r, size); err != nil {
+		return false, err
+	}
+	run, err = b.add(p.ctx, item{g: g, req: r, size: size}, urgent)
+	if err != nil {
+		g.host.gate.Leave(0, &g.flow.window, size, 0)
+	}
+	return run, err
+}
+
+// add is the part of put that applies the limits of memory.
+func (b *inbox) add(ctx context.Context, it item, urgent bool) (run bool, err error) {
+	g, size := it.g, it.size
 	for {
 		b.mu.Lock()
 		if b.stopped || g.closed {
@@ -97,7 +110,7 @@ func (b *inbox) put(ctx context.Context, g *Group, r Request, urgent bool) (run 
 			g.flow.pending += size
 			b.bytes += size
 			b.requests++
-			b.items = append(b.items, item{g: g, req: r, size: size})
+			b.items = append(b.items, it)
 			run = urgent && b.claim()
 			b.mu.Unlock()
 			return run, nil
@@ -242,7 +255,7 @@ func (b *inbox) signal() {
 
 // take swaps the inbox's slice with the given one, which the caller has cleared. It also releases the capacity of the requests that have
 // completed since the last call.
-func (b *inbox) take(empty []item, done []outcome, _ time.Duration) []item {
+func (b *inbox) take(empty []item, done []outcome, now time.Duration) []item {
 	var wake chan struct{}
 	b.mu.Lock()
 	for i := range done {
@@ -261,6 +274,10 @@ func (b *inbox) take(empty []item, done []outcome, _ time.Duration) []item {
 	b.mu.Unlock()
 	if wake != nil {
 		close(wake)
+	}
+	for i := range done {
+		d := &done[i]
+		d.g.host.gate.Leave(now, &d.g.flow.window, d.bytes, d.committed)
 	}
 	return items
 }

@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"context"
-	"runtime"
-)
+import "runtime"
 
 // maxRounds is how many rounds of a shard a submitter runs before it leaves the rest to the loop: its own request is in
 // the first one, and its client waits for the answer.
@@ -16,8 +13,7 @@ func (g *Group) TrySubmitInline(r Request) error {
 	if err := g.admissible(r); err != nil {
 		return err
 	}
-	var never context.Context // nil = do not wait
-	run, err := g.shard.inbox.put(never, g, r, true)
+	run, err := g.shard.inbox.put(waitLimit{}, g, r, true)
 	if run {
 		if !g.members.Load().Sole() {
 			// Other connections that can run put their requests in first: the followers then get them in one message. A sole voter

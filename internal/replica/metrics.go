@@ -10,6 +10,7 @@ import (
 type Metrics struct {
 	Elected uint64            // how often a group began to be led here
 	Offers  int               // groups that are offered for copying now
+	Waiting int               // writes that wait for admission now
 	Flushes metrics.Durations // of what must be durable before it is acknowledged
 	// Reads of messages from memory, and from files.
 	Cached, FromDisk uint64
@@ -22,6 +23,7 @@ type Metrics struct {
 func (h *Host) Metrics() Metrics {
 	f := Metrics{Elected: h.Elected(), Flushes: h.flushes.Read(), Reserve: h.dir.Space.Threshold(), DiskFull: h.dir.Space.Full()}
 	f.Offers = h.snapshots.Offers()
+	f.Waiting = h.gate.Waiting()
 	if h.journal.Journal != nil {
 		f.Journal = h.journal.Stats()
 	}

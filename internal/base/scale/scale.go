@@ -42,6 +42,7 @@ const (
 	IndexBytes         Size = 64
 	TimeSpans          Size = 16
 	TimeSpanBytes      Size = 1 << 10
+	AdmissionWindow    Size = 16 << 10
 	RemoteBytes        Size = 128 << 10
 )
 

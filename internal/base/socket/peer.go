@@ -20,6 +20,8 @@ func PeerClosed(conn net.Conn) bool {
 // bytes. It does not block, and works only on Linux.
 func Unread(conn net.Conn) int {
 	switch c := conn.(type) {
+	case interface{ Unread() int }:
+		return c.Unread()
 	case interface{ NetConn() net.Conn }:
 		return Unread(c.NetConn())
 	case *net.TCPConn:

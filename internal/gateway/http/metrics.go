@@ -177,6 +177,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 	out.count("whippet_elections_total", "Partition and metadata elections won by this node.", f.Elected)
 	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
+	out.gauge("whippet_sends_waiting", "Sends that wait because replication or the disk cannot keep up.", float64(f.Waiting))
 	out.gauge("whippet_copy_offers", "Logs that this node currently offers to replicas that catch up by copying.", float64(f.Offers))
 	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))

@@ -80,16 +80,13 @@ type conn struct {
 	queue    chan exchange
 	queued   atomic.Int32 // exchanges that the writer has not finished with
 	requests requestMemory
-	window   produceWindow
 	progress progress
 
-	stopReading   context.CancelFunc // ends closing
-	dropsRequests atomic.Bool        // see dropSuccessors
-	barrier       atomic.Bool        // a full disk has refused a batch without a producer id for a compacted topic
+	stopReading context.CancelFunc // ends closing
 
 	carriesData  atomic.Bool   // it has sent a Produce or Fetch request
 	workarounds  atomic.Uint32 // see needs
-	unknown      unknownProducers
+	produceOrder sharedOrder
 	grants       grantCache
 	fetchSession sessionSlot
 
@@ -111,7 +108,9 @@ type conn struct {
 	largestBody  int          // of the requests that have arrived whole
 	produced     *produceCall // the request that is being started, if it is one
 	burst        burst
-	spaceWaits   spaceWaits
+	backlog      gateway.Backlog
+	age          time.Duration // of the request that is being started, when its first bytes were read
+	unsequenced  bool          // its latest batch had no producer id
 
 	// Owned by the writer, or by dispatchBurst while queued is 0.
 	out           *socket.Writer
@@ -122,7 +121,6 @@ type conn struct {
 	listingBytes  int64           // charged to the listings account for the current response
 	slowWrite     *time.Timer     // calls awaitClient after writeGrace
 	slowWriteDone chan struct{}   // receives when that call has returned
-	spaceRefusals spaceRefusals
 
 	ownsShareSessions bool // it has opened one. Owned by the writer
 }
@@ -177,7 +175,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 	if c.ownsShareSessions {
 		g.shareSessions.closeOwnedBy(c)
 	}
-	if c.dropsRequests.Load() {
+	if c.produceOrder.state.ended { // no other goroutine is left
 		c.discardRequests()
 	}
 	_ = nc.Close() // with the closing alert of TLS
@@ -271,6 +269,9 @@ func (c *conn) readRequest() error {
 	}
 	c.progress.started.Add(1)
 	size, arrived := int64(be.Uint32(prefix)), time.Now()
+	c.backlog.Deep = c.needs(assumeDeepPipeline)
+	c.age = c.backlog.Begin(arrived)
+	defer func() { c.backlog.End(time.Now(), lengthSize+int(size), c.unread) }()
 	if c.auth == expectBareToken {
 		return c.readBareToken(size)
 	}
@@ -291,7 +292,7 @@ func (c *conn) readRequest() error {
 	if c.throttle, err = c.awaitQuotas(a, size); err != nil {
 		return err
 	}
-	if a.key == kmsg.Produce && !c.window.await(c.closing.Done()) {
+	if a.key == kmsg.Produce && !c.awaitRefusals() {
 		return net.ErrClosed
 	}
 	if !c.requests.awaitTurn(size, c.auth == authenticated, c.closing.Done()) {

@@ -3,15 +3,14 @@ package kafka
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
@@ -38,10 +37,12 @@ type produceCall struct {
 	unpacked int // how many more bytes may be decompressed
 	named    int // how many refused records the response names
 
-	timeout     time.Duration
-	silent      bool      // acks is 0
-	waitsSince  time.Time // when a batch first had to wait for a full queue
-	windowBytes int64     // of its batches without a producer id; see produceWindow
+	timeout    time.Duration
+	silent     bool          // acks is 0
+	started    time.Time     // when its first batch was submitted
+	age        time.Duration // for which it had been delayed by then
+	waitsUntil time.Time     // set when a batch first has to wait for its partition
+	answerAt   time.Time     // the response must not leave earlier
 
 	forwarded   bool           // a batch goes to the source of a mirror
 	transaction *requestGrants // nil unless the request has a transactional id
@@ -49,18 +50,20 @@ type produceCall struct {
 
 // producedBatch is the batch for one partition.
 type producedBatch struct {
-	call          *produceCall
-	out           *kmsg.ProduceResponseTopicPartition
-	partition     broker.KafkaPartition
-	producer      producerKey
-	sequence      int32 // of its first record
-	transactional int32 // the number of its records, if they belong to a transaction
-	cachedGrant   bool  // its grant is from the connection's cache
-	oldest        bool  // its producer has no earlier batch to retry
+	sequenced             // producer.id is negative if it has none
+	plain     unsequenced // used in that case
+
+	call        *produceCall
+	out         *kmsg.ProduceResponseTopicPartition
+	partition   broker.KafkaPartition
+	submitted   bool // it was passed to its local replica
+	cachedGrant bool // its grant is from the connection's cache
 
 	err     error         // ErrTransientNotCommitted while it is in flight
 	outcome store.Outcome // may be read once the batch has come through call.done
 }
+
+func (b *producedBatch) idempotent() bool { return b.producer.id >= 0 }
 
 // Done implements store.Answer. It may run on a shard, so it must not block, even if await has given up: done has capacity for every batch.
 func (b *producedBatch) Done(o store.Outcome) {
@@ -87,7 +90,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	call := &produceCall{
 		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
 		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
-		timeout: requestTimeout(req.TimeoutMillis), silent: req.Acks == 0,
+		timeout: requestTimeout(req.TimeoutMillis), silent: req.Acks == 0, started: time.Now(), age: c.age + c.throttle.waited,
 	}
 	if req.TransactionID != nil {
 		call.transaction = c.obtainGrants(access, req)
@@ -104,8 +107,9 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 		for j, p := range t.Partitions {
 			partitions[j].Default()
 			partitions[j].Partition = p.Partition
-			call.batches = append(call.batches, producedBatch{call: call, out: &partitions[j], producer: producerKey{t.Topic, p.Partition, -1}})
+			call.batches = append(call.batches, producedBatch{call: call, out: &partitions[j]})
 			b := &call.batches[len(call.batches)-1]
+			b.producer = producerKey{t.Topic, p.Partition, -1}
 			if b.err = b.submit(access, req, &t, p.Records); b.err == nil {
 				// This stays the result unless await receives the outcome in time.
 				b.err = wire.ErrTransientNotCommitted
@@ -115,11 +119,12 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 			}
 		}
 	}
-	c.produced, call.windowBytes = call, c.window.enter(call.windowBytes)
+	c.produced = call
 	submitted := time.Now()
 	return func() (kmsg.Response, error) {
-		if call.await(submitted); c.barrier.Load() {
-			c.dropSuccessors()
+		call.await(submitted)
+		if !call.answerAt.IsZero() {
+			clock.Sleep(c.closing, time.Until(call.answerAt))
 		}
 		if err := call.complete(); call.silent {
 			return nil, err // closing the connection is the only way to make such a producer refresh its metadata
@@ -162,7 +167,12 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 		return b.call.transaction.refusal
 	}
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
-	b.oldest = b.producer.id >= 0 && b.call.c.unknown.resumes(b.producer, b.sequence) // also if the batch fails below
+	b.plain = unsequenced{topic: t.Topic, fingerprint: batch.CRC(), silent: b.call.silent}
+	b.call.c.unsequenced = !b.idempotent()
+	if b.idempotent() { // also if the batch fails below
+		b.oldest = b.call.c.produceOrder.lock().resumes(b.producer, b.sequence)
+		b.call.c.produceOrder.unlock()
+	}
 	if b.partition, err = producedPartition(access, req.Version, t, b.producer.partition); err != nil {
 		return err
 	}
@@ -212,32 +222,25 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	if err := b.checkTimestamps(access, batch, summary); err != nil {
 		return err
 	}
-	if b.producer.id < 0 && access.Catalog.Compacts(topic) { // a pass can fill the disk for a moment, without any fault
-		how.Barrier = &b.call.c.barrier
-	}
 	return b.appendLocally(batch, summary, how)
 }
 
 // appendLocally is the part of submit that can wait for memory, disk space or the partition's queue.
 func (b *producedBatch) appendLocally(batch recordbatch.Batch, summary recordbatch.Summary, how store.Submit) error {
-	received, idempotent := len(batch), b.producer.id >= 0
+	c, received := b.call.c, len(batch)
 	batch, code := b.partition.Compress(batch)
 	if code != 0 {
-		if !idempotent {
-			b.call.c.dropSuccessors()
-		}
+		b.GaveUp()
 		return code
 	}
-	record := b.call.c.body.record(batch, cap(b.call.batches) == 1)
-	b.call.c.burst.useful = b.partition.Unreplicated()
-	if !idempotent {
-		how.Waiter = b.call
-		b.call.windowBytes += int64(len(batch))
+	record := c.body.record(batch, cap(b.call.batches) == 1)
+	c.burst.useful = b.partition.Unreplicated()
+	how.Waiter = b
+	if !b.idempotent() && !b.call.silent {
+		how.Barrier = &c.produceOrder.barrier
 	}
 	err := b.partition.Produce(record, summary, received, how, b)
-	if err != nil && b.call.waitExpired() {
-		b.call.c.dropSuccessors()
-	}
+	b.submitted = err == nil
 	return err
 }
 
@@ -276,8 +279,10 @@ func (call *produceCall) check(batch recordbatch.Batch) (recordbatch.Summary, er
 	return summary, err
 }
 
-// finished reports whether all batches have their outcomes. It is false for nil.
-func (call *produceCall) finished() bool { return call != nil && len(call.done) == call.inFlight }
+// finished reports whether it can be answered without waiting. It is false for nil.
+func (call *produceCall) finished() bool {
+	return call != nil && len(call.done) == call.inFlight && call.answerAt.IsZero()
+}
 
 // await collects the outcomes of the batches in flight. Those that miss the deadline keep an unknown outcome.
 //
@@ -301,12 +306,11 @@ func (call *produceCall) await(submitted time.Time) {
 	}
 }
 
-// complete fills in the response, and returns the first error of a batch.
+// complete fills in the response. It returns the first error of a batch, other than a lack of space, which new metadata cannot help.
 func (call *produceCall) complete() (first error) {
 	for i := range call.batches {
 		b := &call.batches[i]
-		b.err = call.c.spaceRefusals.translate(b.producer, b.err)
-		call.c.trackProducer(b)
+		b.noteResult()
 		call.checkGrantRefusal(b)
 		b.out.ErrorCode, b.out.ErrorMessage = describeError(b.err)
 		if b.err == nil {
@@ -319,7 +323,7 @@ func (call *produceCall) complete() (first error) {
 		if invalid, ok := errors.AsType[*recordbatch.RecordError](b.err); ok {
 			b.out.ErrorRecords = []recordError{{RelativeOffset: invalid.Index, ErrorMessage: b.out.ErrorMessage}}
 		}
-		if first == nil {
+		if first == nil && !errors.Is(b.err, wire.ErrCannotAppendMessage) {
 			first = fmt.Errorf("produce to partition %d of %.249s: %w", b.producer.partition, b.producer.topic, b.err)
 		}
 		b.out.BaseOffset, b.out.LogAppendTime = -1, -1
@@ -340,24 +344,5 @@ func (call *produceCall) addHint(b *producedBatch) {
 	if !slices.ContainsFunc(call.resp.Brokers, func(n kmsg.ProduceResponseBroker) bool { return n.NodeID == node.ID }) {
 		call.resp.Brokers = append(call.resp.Brokers,
 			kmsg.ProduceResponseBroker{NodeID: node.ID, Host: node.Host, Port: node.Port, Rack: nullIfEmpty(node.Rack)})
-	}
-}
-
-// Clients give up on UNKNOWN_PRODUCER_ID. They retry this code, with new metadata, which shows whether the topic was recreated.
-var errUnknownProducer = errorf(codeNotLeaderOrFollower, "the partition does not know the producer: retry from the oldest pending batch")
-
-// trackProducer passes the outcome of a batch to [unknownProducers].
-func (c *conn) trackProducer(b *producedBatch) {
-	switch {
-	case b.producer.id < 0:
-	case b.err == nil && b.transactional > 0:
-		c.unknown.expect(b.producer, (b.sequence+b.transactional)&math.MaxInt32)
-	case b.err == nil:
-		c.unknown.accept(b.producer)
-	case b.oldest && b.transactional > 0 && errors.Is(b.err, command.ErrProducerUnknown):
-		b.err = errorf(codeOutOfOrderSequenceNumber, "the partition lacks the transaction's earlier batches: abort it")
-	case errors.Is(b.err, command.ErrProducerUnknown):
-		c.unknown.refuse(b.producer, b.sequence)
-		b.err = errUnknownProducer
 	}
 }

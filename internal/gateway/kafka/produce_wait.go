@@ -5,92 +5,168 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/wire"
 )
 
-// Only the connection orders the batches of a producer without an id: if one is refused, its pipelined successors overtake the retry. So
-// under pressure such a batch waits on the reader. If it has to be refused after all, the connection accepts no further batch for that
-// partition. It serves the others until the partition has space again, and then ends, so that the producer resends from its oldest batch.
+// Under pressure a batch waits on the reader, so that its successors stay in the socket. This file does that waiting, and carries out
+// what [produceOrder] decides after a refusal.
 
 const (
-	// maxSpaceWait is short because the wait stalls the connection's other partitions, and can hide that the producer has given up:
-	// its close is stuck behind the unread requests.
-	maxSpaceWait = time.Second
 	// spaceRetry is how often a waiting batch asks for disk space.
 	spaceRetry = 25 * time.Millisecond
+	// deferralPause delays the response to a deferred batch. Java's producer puts a refused batch in front of those that it has yet to
+	// resend, and its pauses differ by up to 200 ms, so a quick refusal could keep the oldest one from ever being sent.
+	deferralPause = 250 * time.Millisecond
 	// refusalGrace is how long a producer may take to read its last responses.
 	refusalGrace = 5 * time.Second
 )
 
-// spaceWaits is what compaction holds have done to a connection's batches without a producer id.
-type spaceWaits struct {
-	refused map[group.ID]bool // at most the node's compacted partitions
-	delay   time.Duration     // of the reader: the time that it has waited, less the time that it has run in between
-	ended   time.Time         // of the last wait
+// sharedOrder is a connection's produceOrder, which its reader and its writer both use.
+type sharedOrder struct {
+	mu    sync.Mutex
+	state produceOrder
+	// barrier is raised on a shard that refuses a batch without a producer id for lack of space. The shards then refuse all such batches of
+	// the connection, until state has learned of each of those refusals; see awaitRefusals.
+	barrier atomic.Bool
 }
 
-// Deadline implements store.Waiter. The batches of a request share it.
-func (call *produceCall) Deadline() time.Time {
-	if call.waitsSince.IsZero() {
-		call.waitsSince = time.Now()
-	}
-	return call.waitsSince.Add(call.timeout)
+// lock returns the state. unlock must follow.
+func (s *sharedOrder) lock() *produceOrder {
+	s.mu.Lock()
+	return &s.state
 }
 
-// Refuses implements store.Waiter.
-func (call *produceCall) Refuses(partition group.ID, hasSpace bool) bool {
-	refused := call.c.spaceWaits.refused[partition]
-	if refused && hasSpace {
-		call.c.dropSuccessors()
-	}
-	return refused
-}
+func (s *sharedOrder) unlock() { s.mu.Unlock() }
 
-// AwaitSpace implements store.Waiter. Successive waits share maxSpaceWait.
-func (call *produceCall) AwaitSpace(partition group.ID, reserve func() bool) bool {
-	w, began := &call.c.spaceWaits, time.Now()
-	w.delay -= min(w.delay, began.Sub(w.ended))
-	limit := maxSpaceWait - w.delay
+// Patience implements store.Waiter. The batches of a request share it.
+func (b *producedBatch) Patience() time.Duration {
+	call := b.call
 	if call.silent { // its producer neither times out nor retries, so a refusal would lose the records
-		limit = idleTimeout
+		return idleTimeout
 	}
-	reserved := call.pollSpace(limit, reserve)
-	w.delay, w.ended = min(maxSpaceWait, w.delay+time.Since(began)), time.Now()
-	if !reserved {
-		if w.refused == nil {
-			w.refused = map[group.ID]bool{}
+	if call.waitsUntil.IsZero() {
+		own := max(call.timeout, minQueueWait)
+		call.waitsUntil = time.Now().Add(min(own, ageLimit(call.timeout)-call.age))
+	}
+	return time.Until(call.waitsUntil)
+}
+
+// Wanted implements store.Waiter.
+func (b *producedBatch) Wanted() bool {
+	c := b.call.c
+	return c.g.ctx.Err() == nil && (b.call.silent || !c.clientLeft())
+}
+
+// GaveUp implements store.Waiter.
+func (b *producedBatch) GaveUp() {
+	b.gaveUp = true
+	if !b.idempotent() && !b.call.silent {
+		b.call.c.endAfterResponses()
+	}
+}
+
+// ObtainSpace implements store.Waiter.
+func (b *producedBatch) ObtainSpace(partition group.ID, space store.Space) wire.ErrorCode {
+	if b.idempotent() {
+		return 0 // its shard decides
+	}
+	call, shared := b.call, &b.call.c.produceOrder
+	b.plain.partition = partition
+	hasSpace := space.Reserve(false)
+	verdict := shared.lock().judge(call.started, &b.plain, hasSpace)
+	shared.unlock()
+	switch verdict {
+	case acceptBatch:
+		return 0
+	case awaitSpace:
+		if b.awaitSpace(space) {
+			return 0
 		}
-		w.refused[partition] = true
+	case deferBatch:
+		call.answerAt = time.Now().Add(deferralPause)
+	case endConnection:
+		call.c.stopReading()
+	case alreadyEnded:
+		return wire.ErrTransientNotAccepted
+	case refuseBatch:
 	}
-	return reserved
+	return wire.ErrCannotAppendMessage
+}
+
+func (b *producedBatch) awaitSpace(space store.Space) bool {
+	shared, began := &b.call.c.produceOrder, time.Now()
+	limit := shared.lock().spaceWait(began, b.plain)
+	shared.unlock()
+	hasSpace := b.pollSpace(limit, space)
+	shared.lock().spaceAwaited(time.Now(), b.plain, time.Since(began), hasSpace)
+	shared.unlock()
+	return hasSpace
 }
 
 // pollSpace waits only if the request's memory fits into the waitBudget, so that other producers keep theirs.
-func (call *produceCall) pollSpace(limit time.Duration, reserve func() bool) bool {
-	c := call.c
-	if share := (waitShare{c.client.User(), c.retained}); c.g.waits.replace(waitShare{}, share) {
-		defer c.g.waits.replace(share, waitShare{})
-		ctx, cancel := context.WithTimeout(c.closing, limit)
-		defer cancel()
-		for clock.Sleep(ctx, spaceRetry) && (call.silent || !c.clientLeft()) {
-			if reserve() {
-				return true
-			}
+func (b *producedBatch) pollSpace(limit time.Duration, space store.Space) bool {
+	c := b.call.c
+	share := waitShare{c.client.User(), c.retained}
+	if !c.g.waits.replace(waitShare{}, share) {
+		return false
+	}
+	defer c.g.waits.replace(share, waitShare{})
+	ctx, cancel := context.WithTimeout(c.closing, limit)
+	defer cancel()
+	for clock.Sleep(ctx, spaceRetry) && b.Wanted() {
+		if space.Reserve(true) {
+			return true
 		}
 	}
 	return false
 }
 
-func (call *produceCall) waitExpired() bool {
-	return !call.waitsSince.IsZero() && time.Since(call.waitsSince) >= call.timeout
+// noteResult passes the result of a batch to the connection's produceOrder, which may replace it.
+func (b *producedBatch) noteResult() {
+	shared := &b.call.c.produceOrder
+	switch {
+	case b.idempotent():
+		b.err = shared.lock().complete(time.Now(), b.sequenced, b.err)
+		shared.unlock()
+	case b.refusedByShard():
+		shared.lock().hold(time.Now(), b.plain)
+		shared.unlock()
+	}
 }
 
-// dropSuccessors ends the connection once the requests that it has read are answered. Any goroutine may call it.
-func (c *conn) dropSuccessors() {
-	c.dropsRequests.Store(true)
+// refusedByShard reports whether a batch has raised the barrier, or was stopped by it.
+func (b *producedBatch) refusedByShard() bool {
+	refused := errors.Is(b.err, wire.ErrCannotAppendMessage) || errors.Is(b.err, wire.ErrTransientNotAccepted)
+	return refused && b.submitted && b.call.c.produceOrder.barrier.Load()
+}
+
+// awaitRefusals precedes the reading of a Produce request. It lowers a raised barrier once all earlier requests are answered, which their
+// timeouts bound. It returns false if the connection is closing.
+func (c *conn) awaitRefusals() bool {
+	if !c.produceOrder.barrier.Load() {
+		return true
+	}
+	c.endBurst()
+	for c.queued.Load() > 0 {
+		if !clock.Sleep(c.closing, spaceRetry) {
+			return false
+		}
+	}
+	c.produceOrder.barrier.Store(false)
+	return true
+}
+
+// endAfterResponses ends the connection once the requests that it has read are answered.
+func (c *conn) endAfterResponses() {
+	c.produceOrder.lock().ended = true
+	c.produceOrder.unlock()
 	c.stopReading()
 }
 

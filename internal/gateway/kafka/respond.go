@@ -36,9 +36,6 @@ func (c *conn) answer(x exchange, more bool) {
 
 // release returns the memory of a request and its response.
 func (c *conn) release(x exchange) {
-	if x.produce != nil {
-		c.window.leave(x.produce.windowBytes)
-	}
 	c.requests.release(x.cost)
 	c.records.release()
 	c.releaseListing()

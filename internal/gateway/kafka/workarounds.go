@@ -16,6 +16,8 @@ const (
 	disconnectOffsetFetch
 	// delayShutdown keeps a stopping node connected for reconnectGrace after its leaders have moved.
 	delayShutdown
+	// assumeDeepPipeline counts the client's whole send buffer when the age of a request is estimated.
+	assumeDeepPipeline
 )
 
 // workaroundsFor is the table of rules by the software name and version in ApiVersions. Such a rule is a last resort. Each states the
@@ -34,8 +36,10 @@ func workaroundsFor(name, version string) workarounds {
 	//   - A consumer does not repeat an OffsetFetch after NOT_COORDINATOR, and never reads its partitions (5586). TestConsumerGroupChurn.
 	//   - A broker that has closed a connection counts as down until any new connection is ready, so a rolling restart can leave none up.
 	//     The client then cancels its pending OffsetForLeaderEpoch, which can deadlock a consumer (5476). TestConsumerGroupChurn.
+	//   - A producer has up to a million requests in flight, and no id by default. They time out in its own socket, and are stored
+	//     twice. TestProducerOverItsQuotaStoresNothingTwice.
 	case strings.Contains(name, "rdkafka"), strings.Contains(version, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
-		return listFailedNodes | disconnectOffsetFetch | delayShutdown
+		return listFailedNodes | disconnectOffsetFetch | delayShutdown | assumeDeepPipeline
 
 	// With Fetch 12, 1.35.0 sends the topic's id as the name, and reads nothing. 2.12.1 reads, but fails after a purge with names too.
 	// TestPlatformaticConsumes.

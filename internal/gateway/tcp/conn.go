@@ -84,7 +84,9 @@ type conn struct {
 	proven     int // size of the largest body that came whole
 	expect     int // size of the last body, when a buffer for it may be taken before its header is known
 
-	share gateway.BodyShare // of the body being read
+	share   gateway.BodyShare // of the body being read
+	backlog gateway.Backlog
+	age     time.Duration // of the frame being handled
 
 	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
@@ -371,6 +373,7 @@ func (c *conn) next() error {
 		h.Stream = c.streams.Current()
 	}
 	n := int(size) - wire.HeaderSize
+	c.age = c.backlog.Begin(time.Now())
 	c.g.stats.Frames.Add(1)
 	c.g.stats.BytesIn.Add(uint64(size))
 
@@ -416,6 +419,7 @@ func (c *conn) next() error {
 	if r != nil {
 		c.out.direct(r)
 	}
+	c.backlog.End(time.Now(), int(size), func() int { return c.unread() + socket.Unread(c.nc) })
 	return nil
 }
 

@@ -26,6 +26,8 @@ type Peer struct {
 	// buffered, so that the goroutine that called writes them, which saves waking another one. Cork(false) takes it back. It is
 	// called during calls only. Nil = nothing is buffered.
 	Cork func(on bool)
+	// Age returns how long the request of the call under way has spent in socket buffers, while earlier ones had to wait. May be nil.
+	Age func() time.Duration
 	// Evicted says that the session is over without a request having asked for anything. It must not block. May be nil.
 	Evicted func(client wire.U128, reason wire.EvictionReason)
 	// Panicked reports a panic in a detached or parked request, on that request's goroutine. The request will never be answered, so the

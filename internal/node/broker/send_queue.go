@@ -43,6 +43,9 @@ type sendQueue struct {
 	// gate is asked at admission. It is up while barrier is, for who asked for that,
 	// and while sends are coming back.
 	gate atomic.Bool
+	// refusedSince is when the first of an unbroken series of refused sends was submitted; 0 = the last one was taken. It belongs to the
+	// connection's goroutine.
+	refusedSince time.Duration
 
 	mu         sync.Mutex
 	head, tail *sendOp // not yet answered, oldest first
@@ -234,9 +237,22 @@ func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
 	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
 	case wait:
-		return op.local.Send(q.c.b.ctx, &op.Send, q.c.inline)
+		return q.submitWaiting(op)
 	}
 	return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
+}
+
+// submitWaiting lets a send wait for its turn. That can take longer than one attempt may, so a retry resumes the position of the first.
+func (q *sendQueue) submitWaiting(op *sendOp) wire.ErrorCode {
+	how, now := q.c.inline, q.c.b.since()
+	since := cmp.Or(q.refusedSince, now)
+	how.Waited = now - since
+	code := op.local.Send(q.c.b.ctx, &op.Send, how)
+	q.refusedSince = 0
+	if code == wire.ErrTransientNotAccepted {
+		q.refusedSince = since
+	}
+	return code
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine

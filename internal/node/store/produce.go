@@ -54,11 +54,13 @@ func (p *Partition) Produce(
 	op.Barrier, op.MayRestart = how.Barrier, how.MayRestart
 	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))
-	if how.Waiter != nil && !op.obtainSpace(how.Waiter) {
-		op.recycle()
-		return wire.ErrCannotAppendMessage
+	var code wire.ErrorCode
+	if how.Waiter != nil {
+		code = how.Waiter.ObtainSpace(p.Group(), op)
 	}
-	code := p.Send(ctx, &op.Send, how)
+	if code == 0 {
+		code = p.Send(ctx, &op.Send, how)
+	}
 	if code != 0 {
 		op.recycle()
 	}
@@ -98,15 +100,11 @@ func (op *produceOp) complete() {
 	}
 }
 
-func (op *produceOp) obtainSpace(w Waiter) bool {
-	id, reserved := op.part.Group(), op.reserveSpace(false)
-	if w.Refuses(id, reserved) {
+// Reserve implements Space.
+func (op *produceOp) Reserve(retry bool) bool {
+	if op.part.store.cfg.Host.SpaceLow() && op.part.Leadership().Ready { // a follower redirects the producer at once
 		return false
 	}
-	return reserved || w.AwaitSpace(id, func() bool { return op.reserveSpace(true) })
-}
-
-func (op *produceOp) reserveSpace(retry bool) bool {
 	op.release, op.Reserved = op.part.reserveBytes(op.Size(), retry)
 	return op.Reserved
 }

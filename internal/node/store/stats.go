@@ -81,13 +81,17 @@ type Metrics struct {
 	Journal          journal.Stats
 	Leads            int   // partitions led
 	MovedBytes       int64 // downloaded for moves
+	Waiting          int   // sends that wait for their turn
 }
 
 // Metrics returns the current values.
 func (s *Store) Metrics() Metrics {
 	f := s.cfg.Host.Metrics()
 	leads := len(slices.DeleteFunc(s.Running(), func(part *Partition) bool { return !part.Leadership().Elected }))
-	return Metrics{f.Elected, f.Offers, f.Flushes, f.Cached, f.FromDisk, f.Reserve, f.DiskFull, f.Journal, leads, s.cfg.Host.MovedBytes()}
+	return Metrics{
+		Elected: f.Elected, Offers: f.Offers, Flushes: f.Flushes, Cached: f.Cached, FromDisk: f.FromDisk, Reserve: f.Reserve,
+		DiskFull: f.DiskFull, Journal: f.Journal, Leads: leads, MovedBytes: s.cfg.Host.MovedBytes(), Waiting: f.Waiting,
+	}
 }
 
 // Elections is Metrics.Elected alone, which takes no lock.

@@ -46,16 +46,20 @@ type Origin struct {
 // Burst defers the work on requests that have arrived together.
 type Burst = replica.Burst
 
-// Waiter is a producer that waits under pressure, because its later batches could overtake a refused one. Its methods are called on the
-// submitting goroutine.
+// Waiter is a Kafka producer, which decides how its batch waits under pressure. Its methods are called on the submitting goroutine.
 type Waiter interface {
-	// Deadline extends the wait for a full queue.
-	Deadline() time.Time
-	// AwaitSpace calls reserve until that succeeds, and returns false if it gives up.
-	AwaitSpace(partition group.ID, reserve func() bool) bool
-	// Refuses reports whether a batch would overtake one for which AwaitSpace has given up.
-	Refuses(partition group.ID, hasSpace bool) bool
+	// ObtainSpace returns a status to refuse the batch. If it accepts one without reserving space, the shard decides.
+	ObtainSpace(partition group.ID, space Space) wire.ErrorCode
+	// Patience returns how long the batch may wait for its turn.
+	Patience() time.Duration
+	// Wanted is asked during that wait, which ends once it returns false.
+	Wanted() bool
+	// GaveUp says that the wait has ended without a turn.
+	GaveUp()
 }
+
+// Space is the disk space for one batch. Reserve fails on a full disk, and during a compaction hold; see [Observer.ReserveBytes].
+type Space interface{ Reserve(retry bool) bool }
 
 // Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).
 type Submit struct {
@@ -66,6 +70,10 @@ type Submit struct {
 	Burst *Burst
 	// Cork, if set, is told whether an inline call will return without waiting.
 	Cork func(on bool)
+	// Age, if set, returns how long the request has spent behind others of its connection. That shortens its wait.
+	Age func() time.Duration
+	// Waited is [replica.Wait.Waited].
+	Waited time.Duration
 	// Waiter, if set, is the producer of a batch for [Partition.Produce].
 	Waiter Waiter
 	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
@@ -99,13 +107,7 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 	}
 	if err != nil && errors.Is(err, replica.ErrBusy) && !how.NoWait {
 		how.SetCork(false)
-		wait := queueWait
-		if how.Waiter != nil {
-			wait = max(wait, time.Until(how.Waiter.Deadline()))
-		}
-		ctx, cancel := context.WithTimeout(ctx, wait)
-		defer cancel()
-		err = r.raft.Submit(ctx, req)
+		err = r.awaitTurn(ctx, req, how)
 	}
 	switch {
 	case err == nil:
@@ -116,6 +118,30 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 		return wire.ErrTooBigMessagePayload
 	}
 	return wire.ErrTransientNotAccepted
+}
+
+// awaitTurn submits a request that has to wait.
+func (r *Replica) awaitTurn(ctx context.Context, req replica.Request, how Submit) error {
+	ctx, cancel := context.WithTimeout(ctx, how.patience())
+	defer cancel()
+	if how.Waiter == nil {
+		return r.raft.SubmitWaiting(ctx, req, replica.Wait{Waited: how.Waited})
+	}
+	err := r.raft.SubmitWaiting(ctx, req, replica.Wait{Wanted: how.Waiter.Wanted})
+	if err != nil {
+		how.Waiter.GaveUp()
+	}
+	return err
+}
+
+func (how Submit) patience() time.Duration {
+	switch {
+	case how.Waiter != nil:
+		return how.Waiter.Patience()
+	case how.Age != nil:
+		return min(clientQueueWait, 2*clientQueueWait-how.Age())
+	}
+	return queueWait
 }
 
 // NotAdmitted reports whether a request failed before it entered the log, so that it can be retried on any node.

@@ -123,6 +123,9 @@ func (b Batch) SetAppendTime(timestamp int64) {
 	be.PutUint32(b[offCRC:], b.computeCRC())
 }
 
+// CRC returns the checksum that the header states.
+func (b Batch) CRC() uint32 { return be.Uint32(b[offCRC:]) }
+
 func (b Batch) attributes() uint16 { return be.Uint16(b[offAttributes:]) }
 
 func (b Batch) computeCRC() uint32 { return crc32.Checksum(b[PrefixSize:], castagnoli) }

@@ -38,7 +38,7 @@ func Check(b Batch, limit int) (Summary, error) {
 }
 
 func (b Batch) checkCRC() error {
-	if stored, computed := be.Uint32(b[offCRC:]), b.computeCRC(); stored != computed {
+	if stored, computed := b.CRC(), b.computeCRC(); stored != computed {
 		return fmt.Errorf("%w: the CRC is %08x, expected %08x", ErrCorrupt, stored, computed)
 	}
 	return nil

@@ -125,6 +125,9 @@ func (s *Send) Size() int {
 	return len(s.Batch)
 }
 
+// Paced implements replica.Paced.
+func (*Send) Paced() {}
+
 // Give lets the log have the batch (replica.Giver).
 func (s *Send) Give() record.Memory {
 	s.Given = s.Memory != nil

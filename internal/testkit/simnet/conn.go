@@ -260,6 +260,23 @@ func (c *Conn) Close() error {
 // CloseWrite ends the stream to the peer, which can still write.
 func (c *Conn) CloseWrite() { c.peer.deliver(nil) }
 
+// Unread returns how many bytes have arrived that have not been read.
+func (c *Conn) Unread() (bytes int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cut || c.frozen {
+		return 0
+	}
+	now := time.Now()
+	for _, p := range c.packets {
+		if now.Before(p.at) {
+			break
+		}
+		bytes += len(p.bytes)
+	}
+	return bytes
+}
+
 // PeerClosed reports whether the end of the peer's stream has arrived, even if bytes before it are unread, or this end is broken.
 func (c *Conn) PeerClosed() bool {
 	c.mu.Lock()

@@ -155,11 +155,23 @@ func TestHoldRefusesOnePartitionUntilTheConnectionEnds(t *testing.T) {
 
 func TestNothingOvertakesAnUpdateThatAFullDiskRefuses(t *testing.T) {
 	t.Parallel()
-	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
-		k, c := startHeldTable(f)
-		f.Disks[1].SetCapacity(f.Disks[1].Used() + f.Running[1].Host.Metrics().Reserve - 1<<10)
-		f.Await("a full disk", f.Running[1].Host.SpaceLow)
-		k.Want("the refused batch", updateUntilRefused(c), kerr.KafkaStorageError)
-		wantNoFurtherUpdate(c)
-	})
+	for name, update := range map[string]func(n int) *kmsg.ProduceRequest{
+		"compacted": func(n int) *kmsg.ProduceRequest { return tableUpdate(n, time.Minute) },
+		"ordinary":  func(n int) *kmsg.ProduceRequest { return plainProduce(n, time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
+				k, c := startHeldTable(f)
+				f.Disks[1].SetCapacity(f.Disks[1].Used() + f.Running[1].Host.Metrics().Reserve - 1<<10)
+				f.Await("a full disk", f.Running[1].Host.SpaceLow)
+				k.Want("the refused batch", c.Produce(update(1)), kerr.KafkaStorageError)
+				f.Disks[1].SetCapacity(0)
+				f.Await("free space", func() bool { return !f.Running[1].Host.SpaceLow() })
+				k.Want("its successor", c.Produce(update(2)), kerr.KafkaStorageError)
+				time.Sleep(5 * time.Second) // virtual; the refused batch does not return
+				k.Want("a late successor", c.Produce(update(3)), kerr.KafkaStorageError)
+				wantNoFurtherUpdate(c)
+			})
+		})
+	}
 }

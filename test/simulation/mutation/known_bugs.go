@@ -233,9 +233,9 @@ var knownBugs = []bug{
 	}},
 	// An idempotent producer cannot continue its sequence after its topic was recreated.
 	{"producer-after-recreation", []edit{
-		before("internal/gateway/kafka/produce.go", "case errors.Is(b.err, command.ErrProducerUnknown):", `
-			case errors.Is(b.err, command.ErrProducerUnknown) && planted:
-				b.err = errorf(59, "unknown producer")`),
+		before("internal/gateway/kafka/produce_order.go", "case errors.Is(err, command.ErrProducerUnknown):", `
+			case errors.Is(err, command.ErrProducerUnknown) && planted:
+				return errorf(59, "unknown producer")`),
 	}},
 	// After a topic's id has changed, a producer's new first batch is acknowledged as a retry of its former one.
 	{"restart-taken-for-retry", []edit{

@@ -1,0 +1,240 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+const window = 1 << 20
+
+var limits = Limits{Window: window, MaxPending: 32 * window}
+
+func entered(w *Waiter) bool {
+	select {
+	case <-w.admitted:
+		return true
+	default:
+		return false
+	}
+}
+
+// fillNode closes the node's window with two partitions.
+func fillNode(t *testing.T, s *Scheduler) (first, second *Flow) {
+	first, second = new(Flow), new(Flow)
+	if !s.TryEnter(0, first, window) || !s.TryEnter(0, second, window) || s.TryEnter(0, new(Flow), window) {
+		t.Fatal("the node's window is not two windows")
+	}
+	return first, second
+}
+
+func TestWindowDoublesWithEachRoundTripAndThenCloses(t *testing.T) {
+	s, f := NewScheduler(limits), new(Flow)
+	fill := func(now time.Duration) (bytes int64) {
+		for s.TryEnter(now, f, window/4) {
+			bytes += window / 4
+		}
+		s.Leave(now, f, bytes, bytes)
+		return bytes / window
+	}
+	var got []int64
+	for trip := range time.Duration(7) {
+		got = append(got, fill(trip*70*time.Millisecond))
+	}
+	got = append(got, fill(time.Minute))
+	if want := []int64{1, 2, 4, 8, 16, 32, 32, 1}; !slices.Equal(got, want) {
+		t.Errorf("windows %v, want %v", got, want)
+	}
+}
+
+func TestFailedWritesDoNotWidenAWindow(t *testing.T) {
+	s, f := NewScheduler(limits), new(Flow)
+	s.TryEnter(0, f, window)
+	s.Leave(0, f, window, 0)
+	if !s.TryEnter(0, f, window) || s.TryEnter(0, f, window) {
+		t.Error("the window has changed")
+	}
+}
+
+func TestWaitersOfAPartitionEnterInOrder(t *testing.T) {
+	s, f := NewScheduler(limits), new(Flow)
+	s.TryEnter(0, f, window)
+	large, small := s.Enqueue(f, 8*window, 0), s.Enqueue(f, 1, 0)
+	s.Leave(0, f, window, 0)
+	if !entered(large) || entered(small) || s.TryEnter(0, f, 1) {
+		t.Error("a later write has passed an earlier one")
+	}
+}
+
+func TestRetryResumesItsPosition(t *testing.T) {
+	s, f := NewScheduler(limits), new(Flow)
+	s.TryEnter(0, f, window)
+	later, retry := s.Enqueue(f, window, 2*time.Second), s.Enqueue(f, window, time.Second)
+	s.Leave(0, f, window, 0)
+	if !entered(retry) || entered(later) {
+		t.Error("the retry is behind a later write")
+	}
+}
+
+func TestPartitionsTakeTurnsByBytes(t *testing.T) {
+	s := NewScheduler(limits)
+	running, _ := fillNode(t, s)
+	crowded, lone, light := new(Flow), new(Flow), new(Flow)
+	waiters := []*Waiter{s.Enqueue(crowded, window, 0), s.Enqueue(crowded, window, 0), s.Enqueue(lone, window, 0), s.Enqueue(light, window/2, 0)}
+	var order []int
+	s.Leave(0, running, 1, 0)
+	for range waiters {
+		for i, w := range waiters {
+			if entered(w) && !slices.Contains(order, i) {
+				order = append(order, i)
+				s.Leave(0, w.flow, w.size, 0)
+				break
+			}
+		}
+	}
+	if want := []int{3, 0, 2, 1}; !slices.Equal(order, want) {
+		t.Errorf("order %v, want %v", order, want)
+	}
+}
+
+func TestPartitionKeepsItsTurnWhenAWaiterGivesUp(t *testing.T) {
+	s := NewScheduler(limits)
+	running, _ := fillNode(t, s)
+	f := new(Flow)
+	impatient, later, successor := s.Enqueue(f, window, 0), s.Enqueue(new(Flow), window, 0), s.Enqueue(f, window, 0)
+	s.Cancel(impatient)
+	s.Leave(0, running, 1, 0)
+	if !entered(successor) || entered(later) {
+		t.Error("the partition has lost its turn")
+	}
+}
+
+func TestSmallAndFlowingPartitionsDoNotWaitForOthers(t *testing.T) {
+	s, flowing := NewScheduler(limits), new(Flow)
+	s.Force(flowing, 4*window)
+	s.Leave(0, flowing, 4*window, 4*window)
+	fillNode(t, s)
+	s.Enqueue(new(Flow), window, 0)
+	if !s.TryEnter(0, flowing, 4*window) {
+		t.Error("a partition cannot keep its rate")
+	}
+	var admitted int64
+	for s.TryEnter(0, new(Flow), 16<<10) {
+		admitted += 16 << 10
+	}
+	if admitted < window/2 || admitted > 2*window {
+		t.Errorf("small writes to new partitions have added %d bytes", admitted)
+	}
+	if !s.TryEnter(0, new(Flow), 1<<10) {
+		t.Error("they have left nothing for a smaller one")
+	}
+}
+
+func TestSlowPartitionNeedsTheNodesWindowUntilItIsPromptAgain(t *testing.T) {
+	s, f := NewScheduler(limits), new(Flow)
+	s.TryEnter(0, f, window)
+	s.Leave(3*time.Second, f, window, window)
+	hog := new(Flow)
+	s.TryEnter(0, hog, 8*window)
+	if s.TryEnter(0, f, window) {
+		t.Fatal("a slow commit was replaced for free")
+	}
+	if !s.TryEnter(0, f, 100) {
+		t.Fatal("a small write has to wait")
+	}
+	s.Leave(0, f, 100, 100)
+	if !s.TryEnter(0, f, window) {
+		t.Error("the partition still counts as slow")
+	}
+}
+
+func TestStuckPartitionsDoNotKeepTheNodeClosed(t *testing.T) {
+	s := NewScheduler(limits)
+	stuck, _ := fillNode(t, s)
+	healthy := s.Enqueue(new(Flow), window, 0)
+	s.Advance(7 * time.Second)
+	if entered(healthy) {
+		t.Fatal("a slow link counts as stuck")
+	}
+	s.Advance(8 * time.Second)
+	if !entered(healthy) {
+		t.Fatal("a healthy partition still waits")
+	}
+	s.Leave(9*time.Second, stuck, window, window)
+	if s.excess != window {
+		t.Errorf("excess is %d after bytes were released that had been written off", s.excess)
+	}
+}
+
+func TestEveryWaiterEntersAndNothingRemains(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		s, flows := NewScheduler(Limits{Window: window, MaxPending: 3 * window}), make([]Flow, 5)
+		var now time.Duration
+		var writes []*Waiter
+		finish := func(i int, committed bool) {
+			w := writes[i]
+			writes = slices.Delete(writes, i, i+1)
+			switch {
+			case s.Cancel(w):
+			case committed:
+				s.Leave(now, w.flow, w.size, w.size)
+			default:
+				s.Leave(now, w.flow, w.size, 0)
+			}
+		}
+		t.Repeat(map[string]func(*rapid.T){
+			"write": func(t *rapid.T) {
+				f, size := &flows[rapid.IntRange(0, 4).Draw(t, "flow")], int64(1)<<rapid.IntRange(8, 22).Draw(t, "size")
+				w := &Waiter{flow: f, size: size, admitted: make(chan struct{})}
+				if s.TryEnter(now, f, size) {
+					close(w.admitted)
+				} else {
+					w = s.Enqueue(f, size, 0)
+				}
+				writes = append(writes, w)
+			},
+			"finish": func(t *rapid.T) {
+				if len(writes) > 0 {
+					finish(rapid.IntRange(0, len(writes)-1).Draw(t, "write"), rapid.Bool().Draw(t, "committed"))
+				}
+			},
+			"wait": func(t *rapid.T) { now += time.Duration(rapid.IntRange(0, 12_000).Draw(t, "ms")) * time.Millisecond },
+		})
+		for len(writes) > 0 {
+			i := slices.IndexFunc(writes, entered)
+			if i < 0 {
+				t.Fatalf("%d writes wait although nothing is pending", len(writes))
+			}
+			finish(i, true)
+		}
+		if s.excess != 0 || s.reserved != 0 || s.waiting != 0 || len(s.turns) != 0 {
+			t.Fatalf("left over: %+v", s)
+		}
+	})
+}
+
+func TestGateGivesUpWithoutKeepingAnything(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		g, f := NewGate(limits, func() time.Duration { return time.Since(began) }), new(Flow)
+		g.TryEnter(f, window)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		reason := errors.New("no purpose")
+		if err := g.Enter(ctx, f, 1, 0, func() error { return reason }); !errors.Is(err, reason) {
+			t.Errorf("with a failing check: %v", err)
+		}
+		if err := g.Enter(ctx, f, 1, 0, func() error { return nil }); !errors.Is(err, context.DeadlineExceeded) {
+			t.Errorf("at the deadline: %v", err)
+		}
+		time.AfterFunc(time.Second, func() { g.Leave(0, f, window, window) })
+		if err := g.Enter(t.Context(), f, 1, 0, func() error { return nil }); err != nil || g.Waiting() != 0 || f.pending != 1 {
+			t.Errorf("error %v, %d waiters, %d bytes pending", err, g.Waiting(), f.pending)
+		}
+	})
+}
