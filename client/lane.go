@@ -309,9 +309,10 @@ func (k *laneCore) checked(same bool, fx *effects) {
 var errRecreated = errors.New("the topic was deleted or recreated")
 
 // limit is how many writes may be in flight on a link: more than one only where
-// the server keeps order after a refusal.
+// the server keeps order after a refusal. While it keeps refusing, the successors
+// of the oldest write would only be uploaded in vain.
 func (k *laneCore) limit(l *link) int {
-	if !k.sends || !l.caps.barrier {
+	if !k.sends || !l.caps.barrier || k.refusals > 1 {
 		return 1
 	}
 	n := min(k.window, maxInFlight)
@@ -373,6 +374,10 @@ func (k *laneCore) sending(w *write, l *link, now time.Time) {
 	}
 	w.cold, k.cold = w.cold || k.cold, false
 	w.deadline = w.due
+	w.maxMargin = 0
+	if k.sends && !w.ambiguous && !w.isTold {
+		w.maxMargin = w.due.Sub(w.since) / 2
+	}
 	if w.forms != nil {
 		w.bulk, w.forms.result = w.forms.choose(l)
 	}
@@ -432,10 +437,13 @@ func (k *laneCore) answered(w *write, now time.Time, fx *effects) {
 	k.inFlight--
 	w.inFlight = false
 	k.progress = now
-	if w.call.err != nil {
-		k.lost(w)
-	} else {
+	switch {
+	case w.call.err == nil:
 		k.replied(w, now, fx)
+	case errors.Is(w.call.err, errNoTime):
+		k.finish(w, outcome{err: notAdmitted(w.name, joinCause(errNoTime, w.last))}, fx)
+	default:
+		k.lost(w)
 	}
 	if w.forsaken() && (now.After(w.due) || !w.ambiguous) {
 		// No caller is waiting: a rejected write is not retried, and an ambiguous one has passed its deadline.
@@ -639,7 +647,7 @@ func (k *laneCore) expire(now time.Time, withdraw func(*write) bool, fx *effects
 		}
 		switch {
 		case w.inFlight:
-			if w.last == nil {
+			if w.last == nil || !w.ambiguous { // an earlier refusal is not why the outcome is unknown
 				w.last = context.DeadlineExceeded
 			}
 			k.tell(w, outcome{err: k.unknown(w)}, fx) // it stays until it is answered or its link gone

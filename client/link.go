@@ -117,7 +117,9 @@ type call struct {
 	// hard: when no reply came by the deadline, the link is taken for dead.
 	hard     bool
 	deadline time.Time
-	to       completer
+	// maxMargin limits how long before its deadline a send may be dropped as too late; 0 = it is always written. See sendLatency.
+	maxMargin time.Duration
+	to        completer
 	// pool, when set, supplies the memory of the reply's body; buf then owns it.
 	pool *bufferPool
 	// probe: a ping of link.inspect. It does not postpone the timeouts of the link.
@@ -230,6 +232,7 @@ type link struct {
 	over     atomic.Bool   // takes no more calls
 
 	downloading time.Duration // see downloadTime; guarded by mu
+	latency     sendLatency   // guarded by mu
 
 	wake   chan struct{}
 	closed chan struct{}
@@ -502,6 +505,12 @@ func (l *link) withdraw(c *call) bool {
 	if c.state != callQueued {
 		return false
 	}
+	l.unqueue(c)
+	return true
+}
+
+// unqueue removes a call of which nothing has been written. It requires l.mu.
+func (l *link) unqueue(c *call) {
 	for i, q := range l.queue {
 		if q == c {
 			l.queue = append(l.queue[:i:i], l.queue[i+1:]...)
@@ -510,7 +519,6 @@ func (l *link) withdraw(c *call) bool {
 	}
 	l.release(c)
 	c.state = callIdle
-	return true
 }
 
 // release frees the capacity that a call used. It requires l.mu.
@@ -551,6 +559,7 @@ func (l *link) write() {
 		case <-l.wake:
 		}
 		for {
+			l.dropLateSends()
 			batch = l.takeQueued(batch[:0])
 			if len(batch) == 0 {
 				break
@@ -657,8 +666,9 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 	if quiet.replies != l.replies {
 		quiet.replies, quiet.since = l.replies, now
 	}
+	patience := l.attempt + l.latency.slowest(now) // an overloaded node is slow, and closing would make the outcome of its sends unknown
 	for _, c := range l.pending {
-		if l.attempt > 0 && c.state == callWritten && now.Sub(later(c.sent, quiet.since)) > l.attempt+c.upload {
+		if l.attempt > 0 && c.state == callWritten && now.Sub(later(c.sent, quiet.since)) > patience+c.upload {
 			silent = true
 			break
 		}
@@ -795,6 +805,9 @@ func (l *link) readReply(br *bufio.Reader, reply *wire.ReplyHeader, n int, scrat
 	c.reply, c.body, c.buf, c.err = *reply, body, buf, nil
 	if l.heard = time.Now(); !c.probe {
 		l.replies++
+	}
+	if c.op == wire.OpSendMessages {
+		l.latency.observe(l.heard, l.heard.Sub(c.sent))
 	}
 	l.release(c)
 	if c.state == callWriting {

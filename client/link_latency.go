@@ -1,0 +1,74 @@
+package client
+
+import (
+	"fmt"
+	"time"
+)
+
+// A send that is unanswered at its deadline has an unknown outcome. So a link does not write one whose reply would probably come too late:
+// it fails as not written, which its producer can handle.
+
+// latencyPeriod is the length of the two periods whose replies a link remembers.
+const latencyPeriod = 15 * time.Second
+
+var errNoTime = fmt.Errorf("%w: the server has been answering too slowly for the time that was left", errTimeout)
+
+// sendLatency tracks the slowest recent reply to a send. The zero value has seen none.
+type sendLatency struct {
+	began             time.Time // of the current period
+	current, previous time.Duration
+}
+
+func (s *sendLatency) observe(now time.Time, took time.Duration) {
+	s.rotate(now)
+	s.current = max(s.current, took)
+}
+
+// tooLate reports whether a call should not be written any more.
+func (s *sendLatency) tooLate(now time.Time, c *call) bool {
+	if c.maxMargin == 0 {
+		return false
+	}
+	return c.deadline.Sub(now) < min(c.maxMargin, s.slowest(now)*3/2)
+}
+
+func (s *sendLatency) slowest(now time.Time) time.Duration {
+	s.rotate(now)
+	return max(s.current, s.previous)
+}
+
+func (s *sendLatency) rotate(now time.Time) {
+	switch age := now.Sub(s.began); {
+	case age >= 2*latencyPeriod:
+		*s = sendLatency{began: now}
+	case age >= latencyPeriod:
+		*s = sendLatency{began: now, previous: s.current}
+	}
+}
+
+// dropLateSends completes the queued calls that are too late to be written.
+func (l *link) dropLateSends() {
+	for _, c := range l.takeLateSends(time.Now()) {
+		c.to.complete(c)
+	}
+}
+
+func (l *link) takeLateSends(now time.Time) (late []*call) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.err != nil {
+		return nil
+	}
+	for i := 0; i < len(l.queue); { // release can append to the queue
+		c := l.queue[i]
+		if !l.latency.tooLate(now, c) {
+			i++
+			continue
+		}
+		l.unqueue(c)
+		c.err = errNoTime
+		c.wrote = wroteNothing
+		late = append(late, c)
+	}
+	return late
+}

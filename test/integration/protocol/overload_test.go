@@ -1,0 +1,205 @@
+package protocol
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/simnet"
+)
+
+// Together the producers send what the link needs 16 s for. Each request waits for its turn, and then commits well within its 6 s.
+func TestManyProducersDoNotTimeOutOnASlowLink(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		const producers, each, size = 8, 4, 512 << 10
+		k, first := slowLeader(f, 1<<20)
+		conns := []*fleet.KafkaConn{first}
+		for range producers - 1 {
+			conns = append(conns, k.Connect(k.Leader("t", 0)()))
+		}
+		began := time.Now()
+		for _, c := range conns {
+			for range each {
+				c.Send(plainProduce(size, 6*time.Second))
+			}
+		}
+		for _, c := range conns {
+			for range each {
+				wantStored(c)
+			}
+		}
+		if took := time.Since(began); took > 18*time.Second {
+			t.Errorf("the link was not kept busy: %v", took)
+		}
+	})
+}
+
+// acknowledgedUntilClosed reads responses until the node closes the connection, and returns how many were a success.
+func acknowledgedUntilClosed(c *fleet.KafkaConn, sent int) (stored int64) {
+	c.T.Helper()
+	for range sent {
+		resp, err := c.Receive(smallProduce(-1))
+		if errors.Is(err, io.EOF) {
+			return stored
+		}
+		if err != nil {
+			c.T.Fatal(err)
+		}
+		if fleet.ProduceCode(resp.(*kmsg.ProduceResponse)) == 0 {
+			stored++
+		}
+	}
+	c.T.Fatal("the connection stayed open")
+	return stored
+}
+
+// throttledLeader returns a connection to the leader of the first partition of "t", with a quota in bytes per second.
+func throttledLeader(f *fleet.Fleet, rate float64) (*fleet.RawKafka, *fleet.KafkaConn) {
+	_, k := fleet.StartRawKafka(f)
+	fleet.AddTenants(f)
+	k.At(k.Seed).Call(&kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{{
+		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: new("tenant")}},
+		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: rate}},
+	}}})
+	tenant := k.Another()
+	tenant.Login = "\x00tenant\x00tenant"
+	return k, tenant.Connect(k.Leader("t", 0)())
+}
+
+// No request waits long for itself, but the later ones age in the socket. Their producer would have timed out and sent them again.
+func TestRequestThatHasAgedInTheSocketIsNotStored(t *testing.T) {
+	t.Parallel()
+	const requests, size, rate = 20, 512 << 10, 256 << 10
+	for name, slowConn := range map[string]func(*fleet.Fleet) (*fleet.RawKafka, *fleet.KafkaConn){
+		"slow link": func(f *fleet.Fleet) (*fleet.RawKafka, *fleet.KafkaConn) { return slowLeader(f, rate) },
+		"quota":     func(f *fleet.Fleet) (*fleet.RawKafka, *fleet.KafkaConn) { return throttledLeader(f, rate) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				k, c := slowConn(f)
+				began := time.Now()
+				for range requests {
+					c.Send(plainProduce(size, 30*time.Second))
+				}
+				stored := acknowledgedUntilClosed(c, requests)
+				if took := time.Since(began); took > 30*time.Second || stored < requests/2 {
+					t.Errorf("%d requests were acknowledged in %v", stored, took)
+				}
+				if end := k.Fetch("t", 0).HighWatermark; end != stored {
+					t.Errorf("%d requests were stored, and %d acknowledged", end, stored)
+				}
+			})
+		})
+	}
+}
+
+// The producers enqueue more than the link can take within their delivery timeout.
+func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
+	t.Parallel()
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		const producers, each, size, rate = 4, 24, 256 << 10, 512 << 10
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(1), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		var stored, failed atomic.Int64
+		count := func(_ client.Confirmation, err error) {
+			switch {
+			case err == nil:
+				stored.Add(1)
+			case errors.Is(err, client.ErrNotAdmitted):
+				failed.Add(1)
+			default:
+				r.T.Error(err)
+			}
+		}
+		var running sync.WaitGroup
+		for range producers {
+			p := r.Connect(1).Producer("s", "t", client.WithBatchMessages(1))
+			running.Go(func() {
+				for range each {
+					if err := p.Enqueue(r.Ctx, client.Message{Payload: make([]byte, size)}, count); err != nil {
+						r.T.Error(err)
+					}
+				}
+				_ = p.Close(r.Ctx) // the callbacks have the outcomes
+			})
+		}
+		running.Wait()
+		if stored.Load() < 15*rate/size || failed.Load() == 0 {
+			r.T.Errorf("%d sends were stored, and %d failed", stored.Load(), failed.Load())
+		}
+		r.With(1, func(ctx context.Context, c *client.Client) error {
+			last, err := c.Producer("s", "t").Send(ctx, client.Message{Payload: []byte("last")})
+			if err == nil && int64(last.Offset) != stored.Load() {
+				r.T.Errorf("%d sends were stored, and %d acknowledged", last.Offset, stored.Load())
+			}
+			return err
+		})
+	})
+}
+
+// heldUpdates returns the first update that a hold has refused, and two refused successors.
+func heldUpdates(k *fleet.RawKafka, c *fleet.KafkaConn) (updates []*kmsg.ProduceRequest) {
+	for n := 0; len(updates) < 3 && n < 3*fleet.TableKeys; n++ {
+		update := tableUpdate(n, time.Minute)
+		if code := c.Produce(update); code != 0 {
+			k.Want("a held batch", code, kerr.KafkaStorageError)
+			updates = append(updates, update)
+		}
+	}
+	return updates
+}
+
+// Java's producer puts each refused batch in front of the others, and so reverses them with every attempt.
+func TestRetriesAfterAHoldAreStoredInTheirFirstOrder(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		k, c := startHeldTable(f)
+		updates := heldUpdates(k, c)
+		for next, began := 0, time.Now(); next < len(updates); time.Sleep(time.Second) { // virtual: the producer's pause
+			for i := len(updates) - 1; i >= next; i-- {
+				switch code := c.Produce(updates[i]); {
+				case code == 0 && i != next:
+					t.Fatalf("update %d has overtaken update %d", i, next)
+				case code == 0:
+					next++
+				case time.Since(began) > time.Minute:
+					t.Fatalf("update %d is still refused", i)
+				}
+			}
+		}
+		c.Send(tableUpdate(0, time.Minute))
+		wantStored(c)
+	})
+}
+
+func TestHoldDoesNotStallOtherTopicsOfAProducerWithoutAcks(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		k, c := startHeldTable(f)
+		c.Send(plainProduce(1, time.Minute))
+		wantStored(c)
+		heldUpdates(k, k.Connect(k.Seed))
+		began := time.Now()
+		for n := range 10 {
+			update := tableUpdate(n, time.Minute)
+			update.Acks = 0
+			c.Send(update)
+		}
+		c.Send(plainProduce(1, time.Minute))
+		wantStored(c)
+		if took := time.Since(began); took > 2*time.Second {
+			t.Errorf("the other topic waited for %v", took)
+		}
+	})
+}
