@@ -82,6 +82,7 @@ func Generate(seed uint64) Plan {
 	addLateRetry(&p)
 	keepWithinGuarantees(&p) // it edits the parts above
 	addRegistry(&p)
+	addBackfill(&p)
 	return p
 }
 

@@ -78,6 +78,9 @@ func (w *world) run() {
 	if w.bucket != nil && w.bucket.objectLoss.Load() != nil {
 		w.phase("4: lost object", w.bucket.objectLoss.Load().giveUpLostObject)
 	}
+	if w.plan.Backfill != nil {
+		w.phase("4: backfill", w.overloadLinks)
+	}
 	if w.plan.DiskRemedy != "" {
 		w.phase("4: full disks", w.recoverFromFullDisks)
 	}

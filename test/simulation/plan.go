@@ -33,6 +33,8 @@ type Plan struct {
 	DiskRemedy string `json:",omitzero"`
 	// TableBurst, if set, runs after the final reads.
 	TableBurst *TableBurst `json:",omitzero"`
+	// Backfill, if set, runs after the final reads. It needs a Scale.
+	Backfill *Backfill `json:",omitzero"`
 	// Scale reduces the limits of all nodes: 1 = small tables, 2 = also short expiry of producers, transactional ids and offsets.
 	Scale scale.Level `json:",omitzero"`
 }
@@ -92,6 +94,13 @@ type TableBurst struct {
 	Writers    int
 	Rewrites   int
 	Restart    bool `json:",omitzero"` // a node is killed at the first refused update
+}
+
+// Backfill offers the links between the nodes more than they can replicate within the producers' timeouts.
+type Backfill struct {
+	Partitions     int
+	KafkaProducers int // without a producer id
+	GoProducers    int `json:",omitzero"`
 }
 
 // Workload is a client that runs a row of the table workloads.
@@ -168,6 +177,9 @@ func (p Plan) validate() error {
 	}
 	if len(p.Topics) == 0 || slices.ContainsFunc(p.Topics, func(t Topic) bool { return t.Partitions < 1 || t.Factor > p.Cluster.Nodes }) {
 		return errors.New("want at least one topic, each with partitions and with no more replicas than nodes")
+	}
+	if b := p.Backfill; b != nil && (b.Partitions < 1 || p.Scale < scale.SmallTables) {
+		return errors.New("a Backfill needs partitions and a Scale")
 	}
 	if b := p.TableBurst; b != nil && min(b.Partitions, b.Writers, b.Rewrites) < 1 {
 		return errors.New("a TableBurst needs partitions, writers and rewrites")

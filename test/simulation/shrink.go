@@ -20,7 +20,12 @@ func simplifications(p Plan) []func(*Plan) {
 		func(p *Plan) { p.Workloads = nil },
 		func(p *Plan) { p.Steps = nil },
 		func(p *Plan) { p.Outage = nil },
-		func(p *Plan) { p.Scale = 0 },
+		func(p *Plan) { p.Backfill = nil },
+		func(p *Plan) {
+			if p.Backfill == nil {
+				p.Scale = 0
+			}
+		},
 		func(p *Plan) { p.TableBurst = nil },
 		func(p *Plan) { p.Network = Network{} },
 	}

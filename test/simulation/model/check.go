@@ -45,19 +45,20 @@ const (
 
 	OrderedShutdowns Invariant = "S17 ordered shutdowns"
 
-	ActionsEnd      Invariant = "L2 actions end"
-	ClientsRecover  Invariant = "L3 clients recover"
-	TransactionsEnd Invariant = "L4 transactions end"
-	MirrorsProgress Invariant = "L5 mirrors progress"
-	MirrorOffsets   Invariant = "S11 group offsets"
-	Objects         Invariant = "S12 objects"
-	TieringProgress Invariant = "L6 tiering progress"
-	QueuesDrain     Invariant = "L7 queues drain"
-	DisksAreFreed   Invariant = "L8 disks are freed"
-	WritableTables  Invariant = "L9 writable tables"
-	ShutdownsEnd    Invariant = "L10 shutdowns end"
-	ResourcesReturn Invariant = "R1 resources return"
-	NoPanic         Invariant = "R2 no panic or deadlock"
+	ActionsEnd       Invariant = "L2 actions end"
+	ClientsRecover   Invariant = "L3 clients recover"
+	TransactionsEnd  Invariant = "L4 transactions end"
+	MirrorsProgress  Invariant = "L5 mirrors progress"
+	MirrorOffsets    Invariant = "S11 group offsets"
+	Objects          Invariant = "S12 objects"
+	TieringProgress  Invariant = "L6 tiering progress"
+	QueuesDrain      Invariant = "L7 queues drain"
+	DisksAreFreed    Invariant = "L8 disks are freed"
+	WritableTables   Invariant = "L9 writable tables"
+	ShutdownsEnd     Invariant = "L10 shutdowns end"
+	OverloadProgress Invariant = "L11 overload"
+	ResourcesReturn  Invariant = "R1 resources return"
+	NoPanic          Invariant = "R2 no panic or deadlock"
 )
 
 // Violation is a broken invariant.

@@ -60,6 +60,11 @@ var ordinaryTests = map[string]map[string]string{
 		"shutdown-without-claim":      "TestSimultaneousShutdownsTakeTurns",
 		"two-lost-disks":              "TestReplacementTakesNoEntriesFromSecondCluster",
 	},
+	"test/integration/protocol": {
+		"age-ignored":          "TestRequestThatHasAgedInTheSocketIsNotStored",
+		"late-send-written":    "TestOverloadLeavesNoGoSendUnknown",
+		"retries-in-any-order": "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
+	},
 	"test/integration/services": {
 		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
 		"cut-off-node-keeps-workers":  "TestCutOffNodeReportsNoEmptyQueue",

@@ -36,7 +36,9 @@ func before(file, anchor, lines string) edit {
 	return edit{file, "\t" + anchor, lines + "\n\t" + anchor}
 }
 
-func all() []bug { return slices.Concat(knownBugs, bugsOf030, linkBugs, mistakes, deploymentMistakes) }
+func all() []bug {
+	return slices.Concat(knownBugs, bugsOf030, linkBugs, admissionBugs, mistakes, deploymentMistakes)
+}
 
 var condition = regexp.MustCompile(`\bplanted\b`)
 
