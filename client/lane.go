@@ -310,7 +310,7 @@ var errRecreated = errors.New("the topic was deleted or recreated")
 
 // limit is how many writes may be in flight on a link: more than one only where
 // the server keeps order after a refusal. While it keeps refusing, the successors
-// of the oldest write would only be uploaded in vain.
+// of the oldest write would only be uploaded and rejected.
 func (k *laneCore) limit(l *link) int {
 	if !k.sends || !l.caps.barrier || k.refusals > 1 {
 		return 1

@@ -666,7 +666,8 @@ func (l *link) checkSilence(now time.Time, quiet *silence) {
 	if quiet.replies != l.replies {
 		quiet.replies, quiet.since = l.replies, now
 	}
-	patience := l.attempt + l.latency.slowest(now) // an overloaded node is slow, and closing would make the outcome of its sends unknown
+	// An overloaded node is slow, and closing would make the outcome of its sends unknown.
+	patience := l.attempt + min(l.latency.slowest(now), 2*l.attempt)
 	for _, c := range l.pending {
 		if l.attempt > 0 && c.state == callWritten && now.Sub(later(c.sent, quiet.since)) > patience+c.upload {
 			silent = true

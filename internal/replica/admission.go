@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/internal/replica/admission"
@@ -12,11 +11,14 @@ import (
 // admissionWindow is [admission.Limits.Window].
 const admissionWindow = 1 << 20
 
-var errNoLongerWanted = errors.New("replica: the request's client has left")
+var errWaitCanceled = errors.New("replica: wait for admission canceled")
 
 // Paced is a Request that carries a producer's data, and enters a log only if that can commit it soon. Other requests are small or limited
 // at their source, and must not wait behind a backlog of data.
-type Paced interface{ Paced() }
+type Paced interface {
+	// Sender is equal for a request and its retry, which resumes its position among the waiting ones.
+	Sender() uint64
+}
 
 // groupFlow is a group's part of the admission state.
 type groupFlow struct {
@@ -29,20 +31,12 @@ func newGate(cfg *Config) *admission.Gate {
 	return admission.NewGate(limits, cfg.Clock.Mono)
 }
 
-// Wait describes how a request waits for its turn.
-type Wait struct {
-	// Waited is the time since an earlier attempt began to wait, whose position the request resumes.
-	Waited time.Duration
-	// Wanted, if set, is asked during the wait, which ends once it returns false.
-	Wanted func() bool
-}
-
-// SubmitWaiting is Submit with the details of its wait.
-func (g *Group) SubmitWaiting(ctx context.Context, r Request, wait Wait) error {
+// SubmitWhile is Submit that also gives up once keepWaiting returns false, which it calls only while it waits.
+func (g *Group) SubmitWhile(ctx context.Context, r Request, keepWaiting func() bool) error {
 	if err := g.admissible(r); err != nil {
 		return err
 	}
-	run, err := g.shard.inbox.put(waitLimit{ctx, wait}, g, r, true)
+	run, err := g.shard.inbox.put(waitLimit{ctx, keepWaiting}, g, r, true)
 	if run {
 		g.shard.inbox.signal()
 	}
@@ -51,20 +45,20 @@ func (g *Group) SubmitWaiting(ctx context.Context, r Request, wait Wait) error {
 
 // waitLimit says how long a request may wait. With the zero value it does not wait.
 type waitLimit struct {
-	ctx context.Context
-	Wait
+	ctx         context.Context
+	keepWaiting func() bool // may be nil
 }
 
 // enterWindow admits a request to the windows of its partition and its node. It must leave them after a success.
 func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	gate := g.host.gate
-	_, paced := r.(Paced)
+	write, paced := r.(Paced)
 	switch {
 	case !paced || !g.ready.Load(): // a replica that does not lead refuses at once
 		gate.Force(&g.flow.window, size)
 		return nil
 	case p.ctx != nil:
-		return gate.Enter(p.ctx, &g.flow.window, size, p.Waited, func() error { return g.checkWaiter(p.Wanted) })
+		return gate.Enter(p.ctx, &g.flow.window, size, write.Sender(), func() error { return g.checkWaiter(p.keepWaiting) })
 	case gate.TryEnter(&g.flow.window, size):
 		return nil
 	}
@@ -72,12 +66,12 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 }
 
 // checkWaiter returns an error if a request has no reason to wait any longer.
-func (g *Group) checkWaiter(wanted func() bool) error {
+func (g *Group) checkWaiter(keepWaiting func() bool) error {
 	switch {
 	case !g.ready.Load():
 		return ErrNotAdmitted
-	case wanted != nil && !wanted():
-		return errNoLongerWanted
+	case keepWaiting != nil && !keepWaiting():
+		return errWaitCanceled
 	}
 	return nil
 }

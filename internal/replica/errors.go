@@ -26,7 +26,7 @@ var (
 	// ErrTooLarge says that a request is larger than an entry can be.
 	ErrTooLarge = errors.New("replica: request too large")
 
-	// ErrBusy means that the queue is full, and the request was not accepted (Group.TrySubmit).
+	// ErrBusy means that the request would have to wait, and was not accepted (Group.TrySubmit).
 	ErrBusy = errors.New("replica: busy")
 
 	// ErrBehind says that leadership was not handed over because the other node lacks too much of the log.

@@ -53,7 +53,7 @@ var metricSections = []struct{ name, pattern string }{
 	{"Security", "_(certificate|sign_ins|audit|authorization|quota)_"},
 	{"Health", "_(ready|replicas|under_replicated|offline|unreachable|fault|metadata_leader|elections|clock|build)"},
 	{"Placement", "_(move|nodes|primaries|copy)"},
-	{"Traffic", "_(received|delivered|request|compression|polls|sessions|reads)|^[a-z]+$"},
+	{"Traffic", "_(received|delivered|request|compression|polls|sends|sessions|reads)|^[a-z]+$"},
 }
 
 // allMetrics scrapes a node that uses every feature. Some metrics exist only then, so it waits for each name in the package's source.

@@ -110,6 +110,7 @@ type conn struct {
 	burst        burst
 	backlog      gateway.Backlog
 	age          time.Duration // of the request that is being started, when its first bytes were read
+	sent         time.Time     // estimated from that
 	unsequenced  bool          // its latest batch had no producer id
 
 	// Owned by the writer, or by dispatchBurst while queued is 0.
@@ -271,6 +272,7 @@ func (c *conn) readRequest() error {
 	size, arrived := int64(be.Uint32(prefix)), time.Now()
 	c.backlog.Deep = c.needs(assumeDeepPipeline)
 	c.age = c.backlog.Begin(arrived)
+	c.sent = arrived.Add(-c.age)
 	defer func() { c.backlog.End(time.Now(), lengthSize+int(size), c.unread) }()
 	if c.auth == expectBareToken {
 		return c.readBareToken(size)

@@ -81,14 +81,14 @@ func (c *conn) startInTime(a *api, req kmsg.Request, arrived time.Time) finisher
 // the socket.
 func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration, unread int) error {
 	switch {
-	case waited == 0 && (produce == nil || c.age < noticeableAge), produce != nil && produce.Acks == 0:
+	case waited == 0 && (produce == nil || time.Since(c.sent) < noticeableAge), produce != nil && produce.Acks == 0:
 	case c.clientLeft():
 		return errClientLeft
 	case produce != nil && c.tooLate(produce.TimeoutMillis, waited, unread):
 		c.produceOrder.lock().ended = true
 		c.produceOrder.unlock()
 		return refuse("Produce request has waited %v and was not executed; check the client's quotas, and whether the cluster is overloaded",
-			(c.age + waited).Round(time.Second))
+			time.Since(c.sent).Round(time.Second))
 	}
 	return nil
 }
@@ -98,7 +98,7 @@ func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration, 
 func (c *conn) tooLate(timeoutMillis int32, waited time.Duration, unread int) bool {
 	timeout := time.Duration(timeoutMillis) * time.Millisecond
 	switch {
-	case c.unsequenced && c.age > 0 && c.age+waited > ageLimit(requestTimeout(timeoutMillis)):
+	case c.unsequenced && c.age > 0 && time.Since(c.sent) > ageLimit(requestTimeout(timeoutMillis)):
 		return true
 	case waited == 0 || waited <= timeout:
 		return false

@@ -38,11 +38,11 @@ type produceCall struct {
 	named    int // how many refused records the response names
 
 	timeout    time.Duration
-	silent     bool          // acks is 0
-	started    time.Time     // when its first batch was submitted
-	age        time.Duration // for which it had been delayed by then
-	waitsUntil time.Time     // set when a batch first has to wait for its partition
-	answerAt   time.Time     // the response must not leave earlier
+	silent     bool      // acks is 0
+	started    time.Time // when its first batch was submitted
+	sent       time.Time // by its client; an estimate
+	waitsUntil time.Time // set when a batch first has to wait for its partition
+	answerAt   time.Time // the response must not leave earlier
 
 	forwarded   bool           // a batch goes to the source of a mirror
 	transaction *requestGrants // nil unless the request has a transactional id
@@ -90,7 +90,7 @@ func (c *conn) produce(req *kmsg.ProduceRequest) finisher {
 	call := &produceCall{
 		c: c, resp: req.ResponseKind().(*kmsg.ProduceResponse), batches: make([]producedBatch, 0, count),
 		done: make(chan *producedBatch, count), unpacked: unpackedPerRequest * c.g.maxBatch,
-		timeout: requestTimeout(req.TimeoutMillis), silent: req.Acks == 0, started: time.Now(), age: c.age + c.throttle.waited,
+		timeout: requestTimeout(req.TimeoutMillis), silent: req.Acks == 0, started: time.Now(), sent: c.sent,
 	}
 	if req.TransactionID != nil {
 		call.transaction = c.obtainGrants(access, req)
@@ -230,7 +230,7 @@ func (b *producedBatch) appendLocally(batch recordbatch.Batch, summary recordbat
 	c, received := b.call.c, len(batch)
 	batch, code := b.partition.Compress(batch)
 	if code != 0 {
-		b.GaveUp()
+		b.WaitFailed()
 		return code
 	}
 	record := c.body.record(batch, cap(b.call.batches) == 1)

@@ -18,7 +18,7 @@ const (
 	maxTrackedProducers = 4096
 	// maxHeldBatches is more than a client that repeats its batches unchanged has in flight.
 	maxHeldBatches = 16
-	// retryGrace is how long the oldest refused batch may take to return once there is space. Clients pause for up to a second.
+	// retryGrace is how long the oldest refused batch may take to be retried once there is space. Clients pause for up to a second.
 	retryGrace = 3 * time.Second
 	// maxSpaceWait is short because the wait stalls the connection's other partitions.
 	maxSpaceWait = time.Second
@@ -43,8 +43,8 @@ var errTransactionGap = errorf(codeOutOfOrderSequenceNumber, "the partition lack
 // Only the connection orders the batches of other producers:
 //
 //   - After a refusal for lack of space, the partition is held: its batches are refused, and remembered in the order of their first
-//     arrival. Once there is space, only the oldest of them is accepted, since Java's producer retries in any order. If that one does not
-//     return, as when librdkafka has added records to it, the connection ends.
+//     arrival. Once there is space, only the oldest of them is accepted, since Java's producer retries in any order. If that one is not
+//     retried, as when librdkafka has added records to it, the connection ends.
 //   - After a wait that has taken too long, the successors are too old as well, so the connection ends at once.
 //
 // A connection that ends accepts no further batch, and its producer resends from the oldest one.
@@ -81,7 +81,7 @@ type sequenced struct {
 	sequence      int32 // of its first record
 	transactional int32 // the number of its records, if they belong to a transaction
 	oldest        bool  // its producer has no earlier batch to retry
-	gaveUp        bool  // it was refused because it could not wait for its turn any longer
+	waitFailed    bool  // it was refused because it could not wait for its turn any longer
 }
 
 // unsequenced describes a batch without a producer id.
@@ -89,7 +89,7 @@ type unsequenced struct {
 	topic       string
 	partition   group.ID
 	fingerprint uint32 // equal for a retry
-	arrival     uint64 // the number of its first arrival; set by judge
+	arrival     uint64 // the number of its first arrival; set by checkBatch
 	silent      bool   // acks is 0, so it is never retried
 }
 
@@ -100,16 +100,16 @@ type heldPartition struct {
 	progress time.Time     // when it last lacked space, or accepted a retry
 }
 
-// spaceVerdict says what happens to a batch without a producer id.
-type spaceVerdict uint8
+// spaceDecision says what happens to a batch without a producer id.
+type spaceDecision uint8
 
 const (
-	acceptBatch   spaceVerdict = iota
-	awaitSpace                 // and then call spaceAwaited
-	refuseBatch                // for lack of space
-	deferBatch                 // refuse it, because an older one must return first
-	endConnection              // refuse it, and end the connection
-	alreadyEnded               // refuse it, because the connection is ending
+	acceptBatch   spaceDecision = iota
+	awaitSpace                  // and then call spaceAwaited
+	refuseBatch                 // for lack of space
+	deferBatch                  // refuse it, because an older one must be retried first
+	endConnection               // refuse it, and end the connection
+	alreadyEnded                // refuse it, because the connection is ending
 )
 
 // resumes notes a batch that has arrived, and reports whether a refused producer goes back with it.
@@ -141,7 +141,7 @@ func (o *produceOrder) complete(now time.Time, b sequenced, err error) error {
 			state.mayBegin = true
 			state.latest = b.sequence
 		}
-	case errors.Is(err, wire.ErrCannotAppendMessage), b.gaveUp:
+	case errors.Is(err, wire.ErrCannotAppendMessage), b.waitFailed:
 		state.refusal = wire.StatusOf(err)
 		state.refusedAt = now
 	case errors.Is(err, command.ErrProducerSequence) && now.Sub(state.refusedAt) < maxRequestTimeout: // a gap that stays is reported later
@@ -153,8 +153,8 @@ func (o *produceOrder) complete(now time.Time, b sequenced, err error) error {
 	return err
 }
 
-// judge decides on a batch that has arrived.
-func (o *produceOrder) judge(now time.Time, b *unsequenced, hasSpace bool) spaceVerdict {
+// checkBatch decides on a batch that has arrived.
+func (o *produceOrder) checkBatch(now time.Time, b *unsequenced, hasSpace bool) spaceDecision {
 	o.arrivals++
 	b.arrival = o.arrivals
 	if o.topic == "" {
@@ -208,14 +208,22 @@ func (o *produceOrder) hold(now time.Time, b unsequenced) {
 	o.held[b.partition].remember(b)
 }
 
-// spaceWait returns how long a batch may wait for space. Successive waits share maxSpaceWait. A refusal loses the records of a producer
-// that does not retry, so that one keeps waiting unless it delays another topic.
+// spaceWait returns how long a batch may wait for space. Successive waits share maxSpaceWait.
 func (o *produceOrder) spaceWait(now time.Time, b unsequenced) time.Duration {
 	o.delay -= min(o.delay, now.Sub(o.waitEnded))
-	if b.silent && !o.severalTopics {
-		return idleTimeout
+	if b.silent {
+		return o.silentWait(maxSpaceWait - o.delay)
 	}
 	return maxSpaceWait - o.delay
+}
+
+// silentWait returns how long a batch with acks=0 may wait. A refusal loses its records, so the usual limit applies only if the connection
+// is known to serve another topic too.
+func (o *produceOrder) silentWait(usual time.Duration) time.Duration {
+	if o.severalTopics {
+		return usual
+	}
+	return idleTimeout
 }
 
 // spaceAwaited notes the end of that wait.

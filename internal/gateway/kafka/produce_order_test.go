@@ -29,14 +29,14 @@ func TestSuccessorsShareARefusalForSpace(t *testing.T) {
 func TestSuccessorsShareARefusalAfterAWait(t *testing.T) {
 	t.Parallel()
 	refused, gap, now := wire.ErrTransientNotAccepted, command.ErrProducerSequence, time.Now()
-	for gaveUp, want := range map[bool]error{true: refused, false: gap} {
+	for waitFailed, want := range map[bool]error{true: refused, false: gap} {
 		var o produceOrder
-		_ = o.complete(now, sequenced{gaveUp: gaveUp}, refused)
+		_ = o.complete(now, sequenced{waitFailed: waitFailed}, refused)
 		if got := o.complete(now, sequenced{}, gap); !errors.Is(got, want) {
-			t.Errorf("gave up %v: got %v, want %v", gaveUp, got, want)
+			t.Errorf("gave up %v: got %v, want %v", waitFailed, got, want)
 		}
 		if got := o.complete(now.Add(maxRequestTimeout), sequenced{}, gap); !errors.Is(got, gap) {
-			t.Errorf("gave up %v: a gap that stays is reported as %v", gaveUp, got)
+			t.Errorf("gave up %v: a gap that stays is reported as %v", waitFailed, got)
 		}
 	}
 }
@@ -77,7 +77,7 @@ type orderedProducer struct {
 }
 
 // sendRound pipelines batches. The refused ones return to the front of the queue. The state learns of a shard's refusals only after it has
-// judged the whole round.
+// checked the whole round.
 func (p *orderedProducer) sendRound(t *rapid.T, batches int, hasSpace func() bool) {
 	for len(p.unsent) < batches {
 		p.unsent = append(p.unsent, p.created)
@@ -110,9 +110,9 @@ func (p *orderedProducer) sendRound(t *rapid.T, batches int, hasSpace func() boo
 }
 
 func (p *orderedProducer) offer(b *unsequenced, hasSpace func() bool) (accepted bool) {
-	verdict := p.order.judge(p.now, b, hasSpace())
-	if verdict != awaitSpace {
-		return verdict == acceptBatch
+	decision := p.order.checkBatch(p.now, b, hasSpace())
+	if decision != awaitSpace {
+		return decision == acceptBatch
 	}
 	accepted = hasSpace()
 	p.order.spaceAwaited(p.now, *b, p.order.spaceWait(p.now, *b), accepted)

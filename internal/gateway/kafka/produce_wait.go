@@ -45,28 +45,29 @@ func (s *sharedOrder) lock() *produceOrder {
 
 func (s *sharedOrder) unlock() { s.mu.Unlock() }
 
-// Patience implements store.Waiter. The batches of a request share it.
-func (b *producedBatch) Patience() time.Duration {
+// MaxWait implements store.Waiter. The batches of a request share it.
+func (b *producedBatch) MaxWait() time.Duration {
 	call := b.call
-	if call.silent { // its producer neither times out nor retries, so a refusal would lose the records
-		return idleTimeout
+	if call.silent {
+		defer call.c.produceOrder.unlock()
+		return call.c.produceOrder.lock().silentWait(call.timeout)
 	}
 	if call.waitsUntil.IsZero() {
 		own := max(call.timeout, minQueueWait)
-		call.waitsUntil = time.Now().Add(min(own, ageLimit(call.timeout)-call.age))
+		call.waitsUntil = time.Now().Add(min(own, ageLimit(call.timeout)-time.Since(call.sent)))
 	}
 	return time.Until(call.waitsUntil)
 }
 
-// Wanted implements store.Waiter.
-func (b *producedBatch) Wanted() bool {
+// KeepWaiting implements store.Waiter.
+func (b *producedBatch) KeepWaiting() bool {
 	c := b.call.c
 	return c.g.ctx.Err() == nil && (b.call.silent || !c.clientLeft())
 }
 
-// GaveUp implements store.Waiter.
-func (b *producedBatch) GaveUp() {
-	b.gaveUp = true
+// WaitFailed implements store.Waiter.
+func (b *producedBatch) WaitFailed() {
+	b.waitFailed = true
 	if !b.idempotent() && !b.call.silent {
 		b.call.c.endAfterResponses()
 	}
@@ -80,9 +81,9 @@ func (b *producedBatch) ObtainSpace(partition group.ID, space store.Space) wire.
 	call, shared := b.call, &b.call.c.produceOrder
 	b.plain.partition = partition
 	hasSpace := space.Reserve(false)
-	verdict := shared.lock().judge(call.started, &b.plain, hasSpace)
+	decision := shared.lock().checkBatch(call.started, &b.plain, hasSpace)
 	shared.unlock()
-	switch verdict {
+	switch decision {
 	case acceptBatch:
 		return 0
 	case awaitSpace:
@@ -120,7 +121,7 @@ func (b *producedBatch) pollSpace(limit time.Duration, space store.Space) bool {
 	defer c.g.waits.replace(share, waitShare{})
 	ctx, cancel := context.WithTimeout(c.closing, limit)
 	defer cancel()
-	for clock.Sleep(ctx, spaceRetry) && b.Wanted() {
+	for clock.Sleep(ctx, spaceRetry) && b.KeepWaiting() {
 		if space.Reserve(true) {
 			return true
 		}

@@ -58,5 +58,5 @@ func (c *call) Complete(res route.SendResult) {
 		q.settleLocked(op, res.Status)
 	}
 	q.mu.Unlock()
-	q.pump(false)
+	q.pump(byCallback)
 }

@@ -43,9 +43,6 @@ type sendQueue struct {
 	// gate is asked at admission. It is up while barrier is, for who asked for that,
 	// and while sends are coming back.
 	gate atomic.Bool
-	// refusedSince is when the first of an unbroken series of refused sends was submitted; 0 = the last one was taken. It belongs to the
-	// connection's goroutine.
-	refusedSince time.Duration
 
 	mu         sync.Mutex
 	head, tail *sendOp // not yet answered, oldest first
@@ -203,7 +200,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		op.place = onItsWay
 		q.away++
 		q.mu.Unlock()
-		if code := q.submit(op, true); code != 0 {
+		if code := q.submit(op, byConnection); code != 0 {
 			q.settle(op, code)
 		}
 		return
@@ -219,7 +216,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		q.enterThrottled(op)
 	}
 	q.mu.Unlock()
-	q.pump(true)
+	q.pump(byConnection)
 }
 
 // bind chooses the local replica for a send. It returns false if none is running.
@@ -228,66 +225,82 @@ func (q *sendQueue) bind(op *sendOp) bool {
 	return op.local != nil && op.local.Running()
 }
 
+// submitter is the kind of goroutine that submits a send.
+type submitter uint8
+
+const (
+	byConnection submitter = iota // it may wait, and run the shard
+	byCallback                    // of a shard, a peer's reply or the pacer; it must not wait
+	byHelper                      // it was started to wait in place of a callback
+)
+
 // submit hands a send to its replica. A code means that it was not taken.
 // Without one the send may be answered and reused when submit returns.
-func (q *sendQueue) submit(op *sendOp, wait bool) wire.ErrorCode {
+func (q *sendQueue) submit(op *sendOp, by submitter) wire.ErrorCode {
 	switch {
 	case op.code != 0:
 		return op.code
 	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
-	case wait:
-		return q.submitWaiting(op)
+	case by == byConnection:
+		return op.local.Send(q.c.b.ctx, &op.Send, q.c.inline)
 	}
-	return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
-}
-
-// submitWaiting lets a send wait for its turn. That can take longer than one attempt may, so a retry resumes the position of the first.
-func (q *sendQueue) submitWaiting(op *sendOp) wire.ErrorCode {
-	how, now := q.c.inline, q.c.b.since()
-	since := cmp.Or(q.refusedSince, now)
-	how.Waited = now - since
-	code := op.local.Send(q.c.b.ctx, &op.Send, how)
-	q.refusedSince = 0
-	if code == wire.ErrTransientNotAccepted {
-		q.refusedSince = since
-	}
-	return code
+	return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: by == byCallback})
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine
 // does it at a time; others leave it to that one, which looks again under the
 // mutex before it ends.
-func (q *sendQueue) pump(wait bool) {
+func (q *sendQueue) pump(by submitter) {
 	q.mu.Lock()
-	defer q.mu.Unlock()
 	if q.pumping {
+		q.mu.Unlock()
 		return
 	}
 	q.pumping = true
-	defer func() { q.pumping = false }()
+	mustWait := q.pumpLocked(by)
+	q.pumping = mustWait
+	q.mu.Unlock()
+	if mustWait && !q.c.b.spawn(q.pumpAndWait) { // the broker is closing
+		q.mu.Lock()
+		q.pumping = false
+		q.watch()
+		q.mu.Unlock()
+	}
+}
+
+// pumpAndWait takes over from a callback. A send that only kept trying would never pass those that wait for their turn.
+func (q *sendQueue) pumpAndWait() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.pumpLocked(byHelper)
+	q.pumping = false
+}
+
+// pumpLocked returns true if a callback has stopped at a send that has to wait for its partition. It releases q.mu while it submits.
+func (q *sendQueue) pumpLocked(by submitter) (mustWait bool) {
 	for op := q.first; op != nil; op = q.first {
 		if op.code == 0 && op.pipelined && q.barrier.Load() {
 			op.code = wire.ErrTransientNotAccepted
 		}
 		switch {
 		case q.back && q.away > 0:
-			return // until all have come back
+			return false // until all have come back
 		case q.back:
 			q.back = false
 			q.gate.Store(q.barrier.Load() && op.pipelined)
 		case q.call != nil:
-			return // one at a time
+			return false // one at a time
 		}
 		if op.throttle != nil && op.code == 0 && !q.payQuotas(op) {
 			q.watch()
-			return
+			return false
 		}
 		dest := q.resolve(op)
 		switch {
 		case dest.Kind == route.Wait && op.code == 0:
 			q.watch()
-			return
+			return false
 		case dest.Kind == route.Local || op.code != 0:
 			q.take(op)
 			if op.used {
@@ -295,20 +308,23 @@ func (q *sendQueue) pump(wait bool) {
 			}
 			op.used = true
 			q.mu.Unlock()
-			code := q.submit(op, wait)
+			code := q.submit(op, by)
 			q.mu.Lock()
 			switch {
 			case code == 0:
+			case code == wire.ErrTransientNotAccepted && op.code == 0 && by == byCallback && q.c.b.ctx.Err() == nil:
+				q.untake(op)
+				return true
 			case code == wire.ErrTransientNotAccepted && op.forwards && op.code == 0:
-				// The partition's queue is full, or the group is stopping.
+				// Its turn has not come, or the group is stopping.
 				q.untake(op)
 				q.watch()
-				return
+				return false
 			default:
 				q.settleLocked(op, code)
 			}
 		case q.away > 0:
-			return // what is in the partition's queue here has to be decided first
+			return false // what is in the partition's queue here has to be decided first
 		case !q.hold(op):
 			q.take(op)
 			q.settleLocked(op, wire.ErrTransientNotAccepted)
@@ -317,6 +333,7 @@ func (q *sendQueue) pump(wait bool) {
 			q.forward(op, dest.Node)
 		}
 	}
+	return false
 }
 
 // take sends the first of those that wait on its way.
@@ -395,7 +412,7 @@ func (q *sendQueue) comeBack(op *sendOp) {
 	q.mu.Lock()
 	q.comeBackLocked(op, cluster.Hint{}, q.c.b.cfg.Peers.Self())
 	q.mu.Unlock()
-	q.pump(false)
+	q.pump(byCallback)
 }
 
 // comeBackLocked takes a send that was not admitted where it was; by is the node that said so.
@@ -428,7 +445,7 @@ func (q *sendQueue) settle(op *sendOp, code wire.ErrorCode) {
 	more := q.first != nil
 	q.mu.Unlock()
 	if more {
-		q.pump(false)
+		q.pump(byCallback)
 	}
 }
 
@@ -501,7 +518,7 @@ func (q *sendQueue) tick(now time.Duration, stranded bool) bool {
 	q.watched = q.first != nil || q.call != nil
 	watched := q.watched
 	q.mu.Unlock()
-	q.pump(false)
+	q.pump(byCallback)
 	return watched
 }
 

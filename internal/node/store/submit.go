@@ -50,30 +50,28 @@ type Burst = replica.Burst
 type Waiter interface {
 	// ObtainSpace returns a status to refuse the batch. If it accepts one without reserving space, the shard decides.
 	ObtainSpace(partition group.ID, space Space) wire.ErrorCode
-	// Patience returns how long the batch may wait for its turn.
-	Patience() time.Duration
-	// Wanted is asked during that wait, which ends once it returns false.
-	Wanted() bool
-	// GaveUp says that the wait has ended without a turn.
-	GaveUp()
+	// MaxWait returns how long the batch may wait for its turn.
+	MaxWait() time.Duration
+	// KeepWaiting is asked during that wait, which ends once it returns false.
+	KeepWaiting() bool
+	// WaitFailed says that the wait has ended without a turn.
+	WaitFailed()
 }
 
 // Space is the disk space for one batch. Reserve fails on a full disk, and during a compaction hold; see [Observer.ReserveBytes].
 type Space interface{ Reserve(retry bool) bool }
 
-// Submit says how a request enters its group's queue. The zero value enqueues it, and waits while the queue is full (backpressure).
+// Submit says how a request enters its group's queue. The zero value enqueues it, and waits for its turn if it must (backpressure).
 type Submit struct {
-	NoWait bool // fail if the queue is full
+	NoWait bool // fail instead of waiting
 	// Inline lets the calling goroutine, which must hold no lock, run an idle shard. The outcome may arrive before the call returns.
 	Inline bool
 	// Burst, if set and open, defers that run until its end.
 	Burst *Burst
 	// Cork, if set, is told whether an inline call will return without waiting.
 	Cork func(on bool)
-	// Age, if set, returns how long the request has spent behind others of its connection. That shortens its wait.
+	// Age, if set, returns how long the request has waited for earlier ones of its connection. That shortens its wait.
 	Age func() time.Duration
-	// Waited is [replica.Wait.Waited].
-	Waited time.Duration
 	// Waiter, if set, is the producer of a batch for [Partition.Produce].
 	Waiter Waiter
 	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
@@ -122,22 +120,22 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 
 // awaitTurn submits a request that has to wait.
 func (r *Replica) awaitTurn(ctx context.Context, req replica.Request, how Submit) error {
-	ctx, cancel := context.WithTimeout(ctx, how.patience())
+	ctx, cancel := context.WithTimeout(ctx, how.maxWait())
 	defer cancel()
 	if how.Waiter == nil {
-		return r.raft.SubmitWaiting(ctx, req, replica.Wait{Waited: how.Waited})
+		return r.raft.Submit(ctx, req)
 	}
-	err := r.raft.SubmitWaiting(ctx, req, replica.Wait{Wanted: how.Waiter.Wanted})
+	err := r.raft.SubmitWhile(ctx, req, how.Waiter.KeepWaiting)
 	if err != nil {
-		how.Waiter.GaveUp()
+		how.Waiter.WaitFailed()
 	}
 	return err
 }
 
-func (how Submit) patience() time.Duration {
+func (how Submit) maxWait() time.Duration {
 	switch {
 	case how.Waiter != nil:
-		return how.Waiter.Patience()
+		return how.Waiter.MaxWait()
 	case how.Age != nil:
 		return min(clientQueueWait, 2*clientQueueWait-how.Age())
 	}

@@ -13,7 +13,7 @@
 // # Order
 //
 // The writes of one partition enter in the order of their arrival. Partitions take turns by bytes, so a small write passes large ones of
-// other partitions.
+// other partitions. A prompt retry resumes the position of the write that it repeats.
 //
 // [Scheduler] makes these decisions without a clock or a lock. [Gate] adds both, and the waiting.
 package admission

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// recheck is how often a waiter asks whether its wait still has a purpose.
+// recheck is how often a waiter asks whether to cancel its wait.
 const recheck = 100 * time.Millisecond
 
 // Gate is a [Scheduler] that is safe for concurrent use. Its lock also guards the flows, and no other lock is taken under it.
@@ -51,10 +51,9 @@ func (g *Gate) Waiting() int {
 	return g.scheduler.Waiting()
 }
 
-// Enter waits for a write's turn. waited is the time since its first attempt. It gives up once ctx ends or check returns an error, and
-// returns that error.
-func (g *Gate) Enter(ctx context.Context, f *Flow, size int64, waited time.Duration, check func() error) error {
-	w := g.enqueue(f, size, waited)
+// Enter waits for a write's turn. It gives up once ctx ends or check returns an error, and returns that error.
+func (g *Gate) Enter(ctx context.Context, f *Flow, size int64, sender uint64, check func() error) error {
+	w := g.enqueue(f, size, sender)
 	if w == nil {
 		return nil
 	}
@@ -66,14 +65,14 @@ func (g *Gate) Enter(ctx context.Context, f *Flow, size int64, waited time.Durat
 }
 
 // enqueue returns nil if the write has entered at once.
-func (g *Gate) enqueue(f *Flow, size int64, waited time.Duration) *Waiter {
+func (g *Gate) enqueue(f *Flow, size int64, sender uint64) *Waiter {
 	now := g.mono()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.scheduler.TryEnter(now, f, size) {
 		return nil
 	}
-	return g.scheduler.Enqueue(f, size, now-waited)
+	return g.scheduler.Enqueue(f, size, sender)
 }
 
 func (g *Gate) await(ctx context.Context, w *Waiter, check func() error) error {
@@ -102,7 +101,8 @@ func (g *Gate) advance() {
 }
 
 func (g *Gate) cancel(w *Waiter) bool {
+	now := g.mono()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.scheduler.Cancel(w)
+	return g.scheduler.Cancel(now, w)
 }

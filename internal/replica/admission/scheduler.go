@@ -13,6 +13,8 @@ const (
 	reserveShares = 64
 	// slowestDrain is the rate, in windows of a partition per period, below which excess counts as stuck.
 	slowestDrain = 0.25
+	// retryWindow is how long the position of a canceled waiter is kept for its retry.
+	retryWindow = 3 * time.Second
 )
 
 // Limits are the sizes of the windows, in bytes.
@@ -30,9 +32,11 @@ type Flow struct {
 	reserved  int64 // the part of pending in the reserve
 	committed recentBytes
 	latency   latencySample
-	waiters   []*Waiter // oldest first
-	epoch     uint32    // of excess
-	hasTurn   bool      // it is in Scheduler.turns
+	waiters   []*Waiter  // oldest first
+	vacated   []position // of canceled waiters
+	due       int64      // of its turn, or of the one that its last waiter has left; 0 = that was served
+	epoch     uint32     // of excess
+	hasTurn   bool       // it is in Scheduler.turns
 }
 
 func (f *Flow) add(now time.Duration, size int64) {
@@ -42,16 +46,19 @@ func (f *Flow) add(now time.Duration, size int64) {
 
 // Waiter is a write that could not enter at once.
 type Waiter struct {
+	position
+
 	flow     *Flow
 	size     int64
-	since    time.Duration
+	retry    bool          // it has resumed a position
 	admitted chan struct{} // closed once it has entered
 }
 
-// turn is a partition whose oldest waiter needs only the node's window.
-type turn struct {
-	flow *Flow
-	due  int64 // the value of Scheduler.served at which an equal share for each partition would have covered that waiter
+// position orders the waiters of a partition. A queue can be longer than a sender waits at a time, so its next write resumes the position.
+type position struct {
+	sender  uint64
+	since   time.Duration // when it first waited
+	expires time.Duration // once vacated
 }
 
 // Scheduler holds the windows of a node. Times are readings of a monotonic clock; an older one than the latest has no effect.
@@ -63,9 +70,11 @@ type Scheduler struct {
 	reserved  int64
 	committed recentBytes   // of excess
 	drainedAt time.Duration // when excess last fell, or began
-	epoch     uint32        // counts the times that excess was written off
+	epoch     uint32        // increases whenever stuck excess is no longer counted
 
-	turns   []turn // by due, and then in the order of arrival
+	// turns are the partitions whose oldest waiter needs only the node's window, by Flow.due and then by arrival. A turn is due at the value
+	// of served at which an equal share for each partition would have covered that waiter.
+	turns   []*Flow
 	served  int64
 	waiting int
 }
@@ -99,32 +108,42 @@ func (s *Scheduler) TryEnter(now time.Duration, f *Flow, size int64) bool {
 // Force admits a request that must not wait for writes.
 func (s *Scheduler) Force(f *Flow, size int64) { f.pending += size }
 
-// Enqueue adds a waiter after TryEnter has failed. since is when the write first arrived, so that a retry resumes its position.
-func (s *Scheduler) Enqueue(f *Flow, size int64, since time.Duration) *Waiter {
-	w := &Waiter{flow: f, size: size, since: since, admitted: make(chan struct{})}
-	at, _ := slices.BinarySearchFunc(f.waiters, since+1, func(w *Waiter, since time.Duration) int { return cmp.Compare(w.since, since) })
+// Enqueue adds a waiter after TryEnter has failed. sender is equal for a write and its retry.
+func (s *Scheduler) Enqueue(f *Flow, size int64, sender uint64) *Waiter {
+	w := &Waiter{position: position{sender: sender, since: s.now}, flow: f, size: size, admitted: make(chan struct{})}
+	s.expirePositions(f)
+	if i := slices.IndexFunc(f.vacated, func(p position) bool { return p.sender == sender }); i >= 0 {
+		w.position = f.vacated[i]
+		w.retry = true
+		f.vacated = slices.Delete(f.vacated, i, i+1)
+	}
+	at, _ := slices.BinarySearchFunc(f.waiters, w.since+1, func(w *Waiter, since time.Duration) int { return cmp.Compare(w.since, since) })
 	f.waiters = slices.Insert(f.waiters, at, w)
 	s.waiting++
-	s.requestTurn(f)
-	s.dispatch()
+	s.reconsider(f)
 	return w
 }
 
 // Cancel removes a waiter. It returns false if that has been admitted.
-func (s *Scheduler) Cancel(w *Waiter) bool {
+func (s *Scheduler) Cancel(now time.Duration, w *Waiter) bool {
+	s.now = max(s.now, now)
 	f := w.flow
 	at := slices.Index(f.waiters, w)
 	if at < 0 {
 		return false
 	}
+	w.expires = s.now + retryWindow
+	f.vacated = append(f.vacated, w.position)
 	s.remove(f, at)
-	if at == 0 && f.hasTurn && len(f.waiters) == 0 { // a successor inherits the turn, or a partition of impatient clients would get none
-		f.hasTurn = false
-		s.turns = slices.DeleteFunc(s.turns, func(t turn) bool { return t.flow == f })
-	}
-	s.requestTurn(f)
-	s.dispatch()
+	s.reconsider(f)
 	return true
+}
+
+func (s *Scheduler) expirePositions(f *Flow) {
+	f.vacated = slices.DeleteFunc(f.vacated, func(p position) bool { return p.expires < s.now })
+	if len(f.vacated) == 0 {
+		f.vacated = nil // an idle partition keeps no memory
+	}
 }
 
 // Leave releases bytes that have their outcome. committed is the part of them that was committed.
@@ -138,7 +157,7 @@ func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 	f.reserved -= reserved
 	s.reserved -= reserved
 
-	s.renew(f)
+	s.dropStaleExcess(f)
 	excess := min(f.excess, bytes-reserved)
 	if excess > 0 {
 		f.excess -= excess
@@ -146,12 +165,12 @@ func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 		s.committed.add(s.now, min(excess, committed))
 		s.drainedAt = s.now
 	}
-	s.requestTurn(f)
-	s.dispatch()
+	s.expirePositions(f)
+	s.reconsider(f)
 }
 
-// Advance sets the time. It writes off excess that drains more slowly than any usable link would: those partitions are stuck for a reason
-// of their own, and must not keep the node's window closed.
+// Advance sets the time. It stops counting excess that drains more slowly than any usable link would: those partitions are stuck for a
+// reason of their own, and must not keep the node's window closed.
 func (s *Scheduler) Advance(now time.Duration) {
 	s.now = max(s.now, now)
 	if len(s.turns) == 0 {
@@ -173,8 +192,8 @@ func (s *Scheduler) partitionOpen(f *Flow, size int64) bool {
 
 func (s *Scheduler) nodeOpen() bool { return s.excess < s.committed.total(s.now)+2*s.limits.Window }
 
-// excessOf counts all of a slow partition's bytes. Its commits come in lumps, and if each lump could be replaced for free, the partitions
-// together could hold any amount.
+// excessOf counts all of a slow partition's bytes. Its commits come in bursts, and if each could be replaced without the
+// node's window, the partitions together could hold any amount.
 func (s *Scheduler) excessOf(f *Flow, size int64) int64 {
 	if f.latency.slow {
 		return size
@@ -186,55 +205,84 @@ func (s *Scheduler) admit(f *Flow, size int64) {
 	if s.excess == 0 {
 		s.drainedAt = s.now
 	}
-	s.renew(f)
+	s.dropStaleExcess(f)
 	excess := s.excessOf(f, size)
 	f.add(s.now, size)
 	f.excess += excess
 	s.excess += excess
 }
 
-// renew forgets a partition's excess if that has been written off.
-func (s *Scheduler) renew(f *Flow) {
+// dropStaleExcess forgets a partition's excess if the node no longer counts it.
+func (s *Scheduler) dropStaleExcess(f *Flow) {
 	if f.epoch != s.epoch {
 		f.epoch = s.epoch
 		f.excess = 0
 	}
 }
 
-// requestTurn must follow each change that can open a partition's window, or gives it another oldest waiter.
+// reconsider must follow each change that can open a partition's window, or gives it another oldest waiter.
+func (s *Scheduler) reconsider(f *Flow) {
+	for s.oldestFits(f) && s.excessOf(f, f.waiters[0].size) == 0 {
+		s.admitOldest(f)
+	}
+	s.requestTurn(f)
+	s.dispatch()
+}
+
+// oldestFits reports whether a partition has a waiter that its own window would admit.
+func (s *Scheduler) oldestFits(f *Flow) bool {
+	return len(f.waiters) > 0 && s.partitionOpen(f, f.waiters[0].size)
+}
+
 func (s *Scheduler) requestTurn(f *Flow) {
-	if f.hasTurn || len(f.waiters) == 0 || !s.partitionOpen(f, f.waiters[0].size) {
+	if f.hasTurn || !s.oldestFits(f) {
 		return
 	}
 	f.hasTurn = true
-	due := s.served + f.waiters[0].size
-	at, _ := slices.BinarySearchFunc(s.turns, due+1, func(t turn, due int64) int { return cmp.Compare(t.due, due) })
-	s.turns = slices.Insert(s.turns, at, turn{f, due})
+	if w := f.waiters[0]; !w.retry || f.due == 0 {
+		f.due = s.served + w.size
+	}
+	at, _ := slices.BinarySearchFunc(s.turns, f.due+1, func(f *Flow, due int64) int { return cmp.Compare(f.due, due) })
+	s.turns = slices.Insert(s.turns, at, f)
 }
 
-// dispatch admits waiters while the node's window is open.
+// dispatch admits waiters while the node's window is open. A partition whose own window has closed has pending bytes, whose outcome renews
+// its turn.
 func (s *Scheduler) dispatch() {
 	for len(s.turns) > 0 && s.nodeOpen() {
-		next := s.turns[0]
-		s.turns = slices.Delete(s.turns, 0, 1)
-		s.served = next.due
-		f := next.flow
-		f.hasTurn = false
-		w := f.waiters[0]
-		if !s.partitionOpen(f, w.size) {
-			continue // it has pending bytes, whose outcome renews its turn
+		f := s.turns[0]
+		s.endTurn(f)
+		s.served = max(s.served, f.due)
+		f.due = 0
+		if s.oldestFits(f) {
+			s.admitOldest(f)
+			s.requestTurn(f)
 		}
-		s.admit(f, w.size)
-		s.remove(f, 0)
-		close(w.admitted)
-		s.requestTurn(f)
 	}
 }
 
+func (s *Scheduler) admitOldest(f *Flow) {
+	w := f.waiters[0]
+	s.admit(f, w.size)
+	s.remove(f, 0)
+	close(w.admitted)
+}
+
+func (s *Scheduler) endTurn(f *Flow) {
+	f.hasTurn = false
+	at := slices.Index(s.turns, f)
+	s.turns = slices.Delete(s.turns, at, at+1)
+}
+
+// remove leaves the partition's turn to the next waiter, if it has one.
 func (s *Scheduler) remove(f *Flow, at int) {
 	s.waiting--
 	f.waiters = slices.Delete(f.waiters, at, at+1)
-	if len(f.waiters) == 0 {
-		f.waiters = nil // an idle partition keeps no memory
+	if len(f.waiters) > 0 {
+		return
+	}
+	f.waiters = nil
+	if f.hasTurn {
+		s.endTurn(f)
 	}
 }

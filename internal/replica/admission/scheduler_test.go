@@ -71,13 +71,41 @@ func TestWaitersOfAPartitionEnterInOrder(t *testing.T) {
 	}
 }
 
-func TestRetryResumesItsPosition(t *testing.T) {
+func TestPromptRetryResumesItsPosition(t *testing.T) {
+	const sender, other = 1, 2
+	for name, samePartition := range map[string]bool{"in its partition": true, "among partitions": false} {
+		for pause, wantFirst := range map[time.Duration]bool{retryWindow: true, retryWindow + 1: false} {
+			s := NewScheduler(limits)
+			running, _ := fillNode(t, s)
+			f, neighbor := new(Flow), new(Flow)
+			if samePartition {
+				neighbor = f
+			}
+			first := s.Enqueue(f, window-1, sender)
+			s.served = window // as if other partitions had had their turns
+			s.Advance(time.Second)
+			later := s.Enqueue(neighbor, window-1, other)
+			s.Cancel(time.Second, first)
+			s.Advance(time.Second + pause)
+			retry := s.Enqueue(f, window-1, sender)
+			s.Leave(0, running, 1, 0)
+			if entered(retry) != wantFirst || entered(later) == wantFirst {
+				t.Errorf("%s, after %v: the retry has entered: %v, and the later write: %v", name, pause, entered(retry), entered(later))
+			}
+		}
+	}
+}
+
+func TestWaiterWithinItsPartitionsRateNeedsNoTurn(t *testing.T) {
 	s, f := NewScheduler(limits), new(Flow)
+	s.Force(f, window)
+	s.Leave(0, f, window, window)
+	fillNode(t, s)
 	s.TryEnter(0, f, window)
-	later, retry := s.Enqueue(f, window, 2*time.Second), s.Enqueue(f, window, time.Second)
-	s.Leave(0, f, window, 0)
-	if !entered(retry) || entered(later) {
-		t.Error("the retry is behind a later write")
+	w := s.Enqueue(f, window, 0)
+	s.Leave(0, f, window, window)
+	if !entered(w) {
+		t.Error("it waits for other partitions")
 	}
 }
 
@@ -107,7 +135,7 @@ func TestPartitionKeepsItsTurnWhenAWaiterGivesUp(t *testing.T) {
 	running, _ := fillNode(t, s)
 	f := new(Flow)
 	impatient, later, successor := s.Enqueue(f, window, 0), s.Enqueue(new(Flow), window, 0), s.Enqueue(f, window, 0)
-	s.Cancel(impatient)
+	s.Cancel(0, impatient)
 	s.Leave(0, running, 1, 0)
 	if !entered(successor) || entered(later) {
 		t.Error("the partition has lost its turn")
@@ -167,7 +195,7 @@ func TestStuckPartitionsDoNotKeepTheNodeClosed(t *testing.T) {
 	}
 	s.Leave(9*time.Second, stuck, window, window)
 	if s.excess != window {
-		t.Errorf("excess is %d after bytes were released that had been written off", s.excess)
+		t.Errorf("excess is %d after bytes were released that no longer counted", s.excess)
 	}
 }
 
@@ -180,7 +208,7 @@ func TestEveryWaiterEntersAndNothingRemains(t *testing.T) {
 			w := writes[i]
 			writes = slices.Delete(writes, i, i+1)
 			switch {
-			case s.Cancel(w):
+			case s.Cancel(now, w):
 			case committed:
 				s.Leave(now, w.flow, w.size, w.size)
 			default:

@@ -125,8 +125,13 @@ func (s *Send) Size() int {
 	return len(s.Batch)
 }
 
-// Paced implements replica.Paced.
-func (*Send) Paced() {}
+// Sender implements replica.Paced. Sends without a Client share one value if they are Kafka's, and another if they are the node's own.
+func (s *Send) Sender() uint64 {
+	if record.IsPacked(s.Batch) {
+		return 1
+	}
+	return s.Client.Hi ^ s.Client.Lo
+}
 
 // Give lets the log have the batch (replica.Giver).
 func (s *Send) Give() record.Memory {
