@@ -27,7 +27,6 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 		return nil
 	}
 	secure, err := k.serverCertificate(c)
-	secure = k.s.hasher.Queue().LimitHandshakes(secure)
 	if err == nil && security.ClientAuth != config.ClientAuthNone {
 		secure, err = k.verifyClients(secure, security, l.Name)
 	}
@@ -37,7 +36,7 @@ func (k *kafkaSecurer) secure(l *kafka.Listener, c config.KafkaListener) error {
 	if err != nil {
 		return fmt.Errorf("the Kafka listener %q: %w", l.Name, err)
 	}
-	l.Listener = tls.NewListener(socket.Gather(l.Listener), secure)
+	l.Listener = tls.NewListener(socket.Gather(l.Listener), k.s.hasher.Queue().LimitHandshakes(secure))
 	l.RequiresCertificate = security.ClientAuth == config.ClientAuthRequired
 	return nil
 }

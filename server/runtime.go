@@ -7,6 +7,7 @@ import (
 	"runtime/metrics"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/base/cgroup"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
 )
@@ -47,6 +48,9 @@ func processMemory() int64 {
 	}
 	return limit
 }
+
+// processCores returns how much CPU the process may use, which under a quota can be a fraction of a core.
+func processCores() float64 { return min(cgroup.Cores(os.DirFS("/")), float64(runtime.GOMAXPROCS(0))) }
 
 // logMemory logs the process's memory and the size of each account.
 func (s *Server) logMemory(process int64) {

@@ -6,14 +6,38 @@ import (
 	"crypto/tls"
 	"io"
 	"net/netip"
+	"time"
 )
 
-// LimitHandshakes returns a listener's configuration whose signatures run in the queue. A resumed session needs no signature. The
-// configuration has GetCertificate or one certificate, or it is nil, and then stays so.
+// handshakeCost estimates the CPU time of a handshake without its signature: the key exchange, the records and their system calls. It
+// cannot be measured in a job, because crypto/tls interleaves that work with waits for the client, which must not hold a worker.
+const handshakeCost = time.Millisecond
+
+// LimitHandshakes returns a listener's configuration whose handshakes are two jobs. The first waits for the client's turn after the
+// ClientHello, before any cryptography, and is charged handshakeCost. The second is the signature, which a resumed session does not need.
+//
+// The configuration has GetCertificate or one certificate, or GetConfigForClient returns one that does. A nil configuration stays nil.
 func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
 	if base == nil {
 		return nil
 	}
+	limited := q.limitSignatures(base)
+	limited.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		client, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String()) // clients without an IP address share a turn
+		err := q.run(hello.Context(), ticket{from: NetworkOf(client.Addr()), extra: handshakeCost}, func() {})
+		if err != nil || base.GetConfigForClient == nil {
+			return nil, err
+		}
+		own, err := base.GetConfigForClient(hello)
+		if err != nil || own == nil {
+			return nil, err
+		}
+		return q.limitSignatures(own), nil
+	}
+	return limited
+}
+
+func (q *Queue) limitSignatures(base *tls.Config) *tls.Config {
 	current := base.GetCertificate
 	if current == nil {
 		current = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return &base.Certificates[0], nil }
@@ -25,9 +49,8 @@ func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
 		if err != nil {
 			return nil, err
 		}
-		client, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String()) // clients without an IP address share a turn
 		own := *shared
-		own.PrivateKey = queuedSigner{shared.PrivateKey.(crypto.Signer), q, hello.Context(), client.Addr()}
+		own.PrivateKey = queuedSigner{shared.PrivateKey.(crypto.Signer), q, hello.Context()}
 		return &own, nil
 	}
 	return limited
@@ -37,13 +60,12 @@ func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
 type queuedSigner struct {
 	crypto.Signer
 
-	queue  *Queue
-	ctx    context.Context
-	client netip.Addr
+	queue *Queue
+	ctx   context.Context
 }
 
 func (s queuedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) (signature []byte, err error) {
-	refused := s.queue.Run(s.ctx, s.client, func() { signature, err = s.Signer.Sign(random, digest, opts) })
+	refused := s.queue.run(s.ctx, ticket{continues: true}, func() { signature, err = s.Signer.Sign(random, digest, opts) })
 	if refused != nil {
 		return nil, refused
 	}

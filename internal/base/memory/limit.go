@@ -6,6 +6,8 @@ import (
 	"path"
 	"strconv"
 	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/cgroup"
 )
 
 // Unlimited is the limit where there is none.
@@ -25,31 +27,17 @@ func Limit(root fs.FS) int64 {
 			lower(strings.TrimSuffix(strings.TrimSpace(total), "kB"), 1024)
 		}
 	}
-	for _, group := range []struct{ controller, root, file string }{
-		{"", "sys/fs/cgroup", "memory.max"},
-		{"", "sys/fs/cgroup", "memory.high"}, // above it the kernel throttles the process
-		{"memory", "sys/fs/cgroup/memory", "memory.limit_in_bytes"},
+	for _, setting := range []struct{ controller, file string }{
+		{cgroup.Unified, "memory.max"},
+		{cgroup.Unified, "memory.high"}, // above it the kernel throttles the process
+		{"memory", "memory.limit_in_bytes"},
 	} {
-		// In a container the root is the container's own group, whatever path the process is told.
-		for at := groupOf(root, group.controller); ; at = path.Dir(at) {
-			text, _ := fs.ReadFile(root, path.Join(group.root, at, group.file)) // there is none without such a limit
+		for dir := range cgroup.Dirs(root, setting.controller) {
+			text, _ := fs.ReadFile(root, path.Join(dir, setting.file)) // there is none without such a limit
 			lower(string(text), 1)
-			if at == "/" {
-				break
-			}
 		}
 	}
 	return limit
-}
-
-// groupOf is the path of the process's control group.
-func groupOf(root fs.FS, controller string) string {
-	for line := range lines(root, "proc/self/cgroup") {
-		if part := strings.SplitN(strings.TrimSpace(line), ":", 3); len(part) == 3 && part[1] == controller {
-			return path.Join("/", part[2])
-		}
-	}
-	return "/"
 }
 
 func lines(root fs.FS, name string) func(func(string) bool) {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509/pkix"
+	"net"
 	"net/netip"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/quic-go/quic-go"
 
@@ -61,7 +63,7 @@ func TestRepeatedWrongPasswordNeedsNoHash(t *testing.T) {
 	})
 }
 
-func TestEveryListenerSignsInTheLoginQueue(t *testing.T) {
+func TestEveryListenersHandshakesWaitInTheLoginQueue(t *testing.T) {
 	t.Parallel()
 	ca := testca.New(t, "ca")
 	own := ca.Issue(pkix.Name{CommonName: "node"})
@@ -90,12 +92,17 @@ func TestEveryListenerSignsInTheLoginQueue(t *testing.T) {
 	for name, address := range map[string]string{
 		"TCP": at.TCP, "WebSocket": at.WebSocket, "HTTP": at.HTTP, "Kafka": at.Kafka, "the schema registry": at.SchemaRegistry,
 	} {
-		handshakes[name] = func() error {
-			conn, err := (&tls.Dialer{Config: ca.Client(nil)}).DialContext(t.Context(), "tcp", address)
-			if err == nil {
-				_ = conn.Close()
+		resuming := ca.Client(nil) // it needs no signature; with TLS 1.2 the ticket is part of the handshake
+		resuming.MaxVersion = tls.VersionTLS12
+		resuming.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+		for kind, secure := range map[string]*tls.Config{"": ca.Client(nil), ", resumed": resuming} {
+			handshakes[name+kind] = func() error {
+				conn, err := (&tls.Dialer{Config: secure}).DialContext(t.Context(), "tcp", address)
+				if err == nil {
+					_ = conn.Close()
+				}
+				return err
 			}
-			return err
 		}
 	}
 	expect := func(succeeds bool) {
@@ -109,8 +116,60 @@ func TestEveryListenerSignsInTheLoginQueue(t *testing.T) {
 		}
 		clients.Wait()
 	}
+	expect(true)
 	release := occupyLoginQueue(t, node)
 	expect(false)
 	release()
 	expect(true)
+}
+
+// deafConn is a client that sends its ClientHello, and then does not continue.
+type deafConn struct{ net.Conn }
+
+func (deafConn) Read([]byte) (int, error) { return 0, net.ErrClosed }
+
+func TestHandshakesGetHalfOfACPUQuota(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		ca := testca.New(t, "ca")
+		own := ca.Issue(pkix.Name{CommonName: "node"})
+		app := ca.Issue(pkix.Name{CommonName: "app"})
+		f.Option = func(int) fleet.Option { return func(o *fleet.Setup) { o.Cores = 0.02 } } // ten handshakes a second
+		f.StartStandalone(fleet.WithKafka, func(c *server.Config) {
+			c.Kafka.TLS = config.TLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile}
+			c.Kafka.ClientAuth = "required"
+			c.Kafka.ClientCAFile = ca.CertFile
+		})
+		dial := func() net.Conn {
+			conn, err := f.Dialer()(t.Context(), fleet.HostOf(1)+":9092")
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = conn.Close() })
+			return conn
+		}
+		connectAtOnce := func(count int) time.Duration {
+			began := time.Now()
+			var clients sync.WaitGroup
+			for range count {
+				conn := tls.Client(dial(), ca.Client(app))
+				clients.Go(func() {
+					if err := conn.Handshake(); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			clients.Wait()
+			return time.Since(began)
+		}
+		for range 4 {
+			_ = tls.Client(deafConn{dial()}, ca.Client(app)).Handshake() // it fails, and leaves the connection open
+		}
+		if took := connectAtOnce(4); took > 100*time.Millisecond {
+			t.Errorf("a few handshakes beside stalled ones took %v", took)
+		}
+		if took := connectAtOnce(40); took < 3*time.Second || took > 4500*time.Millisecond {
+			t.Errorf("40 handshakes took %v, want about 4 s", took)
+		}
+	})
 }
