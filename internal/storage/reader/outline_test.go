@@ -112,7 +112,7 @@ func TestOutlinesAreBounded(t *testing.T) {
 	for chain := range uint64(1000) {
 		c.putOutline(cacheKey{id: chain}, o)
 	}
-	if held := int64(len(c.outlines.values)) * o.size(); held > outlinesLimit || c.getOutline(cacheKey{id: 999}) == nil {
+	if held := int64(len(c.outlines.older)+len(c.outlines.newer)) * o.size(); held > outlinesLimit || c.getOutline(cacheKey{id: 999}) == nil {
 		t.Errorf("%d bytes are held, the newest outline among them: %t", held, c.getOutline(cacheKey{id: 999}) != nil)
 	}
 }
