@@ -39,6 +39,7 @@ func (s *Server) metadataConfig() metadata.Config {
 			return store.SealedEnd(s.host, t, p, n)
 		},
 		DefaultFactor: s.cfg.Cluster.DefaultFactor(),
+		ReplicaLimit:  s.replicaLimit,
 		NodeStatus: func(id uint8) (bool, uint64) {
 			return s.mesh.Node(cluster.NodeID(id)).TakesReplicas(), s.placer.FreeBytes(id)
 		},

@@ -19,7 +19,7 @@ func (s *Server) newController() *controller.Loop {
 		Policy:    controller.Policy{Balance: c.AutoBalance, KeepPrimaries: c.Placement == "leader" || !c.Rebalance, MetadataVoters: voters},
 		Catalog:   func() *metadata.Catalog { return s.machine.Catalog() },
 		Leads:     func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
-		Status:    func(id uint8) controller.NodeStatus { return controller.StatusOf(s.mesh.Node(cluster.NodeID(id))) },
+		Status:    s.nodeStatus,
 		FreeBytes: func(ctx context.Context) map[uint8]uint64 { return s.admin.FreeBytes(ctx) },
 		Sizes:     func(ctx context.Context) map[replica.GroupID]uint64 { return s.admin.GroupSizes(ctx) },
 		Propose:   func(ctx context.Context, c controller.Command) error { return s.command(ctx, c.Operation, c.Body) },
@@ -28,4 +28,18 @@ func (s *Server) newController() *controller.Loop {
 		Moves:          func(ctx context.Context) map[replica.GroupID]controller.Progress { return s.admin.MoveProgress(ctx) },
 		PrepareRemoval: func(ctx context.Context, id uint8) { s.router.PrepareRemoval(ctx, cluster.NodeID(id)) },
 	})
+}
+
+func (s *Server) nodeStatus(id uint8) controller.NodeStatus {
+	status := controller.StatusOf(s.mesh.Node(cluster.NodeID(id)))
+	status.MaxReplicas = s.replicaLimit(id)
+	return status
+}
+
+// replicaLimit returns how many replicas of partitions a node has memory for; 0 = unknown.
+func (s *Server) replicaLimit(id uint8) int {
+	if s.membership == nil {
+		return s.maxReplicas
+	}
+	return s.membership.ReplicaLimit(id)
 }

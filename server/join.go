@@ -67,6 +67,7 @@ func (s *Server) hasReplicaDirs() bool {
 func (s *Server) describeLocal() (cluster.Local, error) {
 	c := s.cfg
 	local := cluster.Local{Seeds: c.Cluster.Join, Settings: clientSettings(c, &s.ports), FS: s.fs, Dir: c.Path, Logger: s.log}
+	local.ReplicaLimit = s.maxReplicas
 	local.Encryption.Enabled = c.Crypt.Enabled
 	for _, id := range s.keys.IDs() {
 		local.Encryption.Keys = append(local.Encryption.Keys, id.String())

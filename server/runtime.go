@@ -52,9 +52,9 @@ func processMemory() int64 {
 // processCores returns how much CPU the process may use, which under a quota can be a fraction of a core.
 func processCores() float64 { return min(cgroup.Cores(os.DirFS("/")), float64(runtime.GOMAXPROCS(0))) }
 
-// logMemory logs the process's memory and the size of each account.
+// logMemory logs the process's memory, the replicas that it allows, and the size of each account.
 func (s *Server) logMemory(process int64) {
-	line := []any{"process", config.ByteSize(process >> 20 << 20)}
+	line := []any{"process", config.ByteSize(process >> 20 << 20), "max_replicas", s.maxReplicas}
 	for i := range s.memory {
 		line = append(line, s.memory[i].Name(), config.ByteSize(s.memory[i].Size))
 	}

@@ -61,7 +61,8 @@ func advice(node *kong.Node, err error) string {
 	case errors.Is(err, wire.ErrInvalidOptionValue), errors.Is(err, wire.ErrUnsupportedOptionKey):
 		return "Run \"whippet options topic\" to see the topic options and their values."
 	case errors.Is(err, wire.ErrTooManyPartitions): // the protocol has one code for both limits
-		return "If the count is within that range, the cluster has reached metadata.partitions_max."
+		return "If the count is within that range, the cluster has reached metadata.partitions_max, or a node needs more memory.\n" +
+			"The node's log has the limit, under \"partitions refused\"."
 	case errors.Is(err, wire.ErrInvalidTopicSize):
 		return "Set --max-topic-size to at least 1MiB, or to at least the segment size if the topic was created with --set segment_size=SIZE."
 	case errors.Is(err, wire.ErrFeatureUnavailable) && resizesTopic(node): // protocol 0.11 has no code for this

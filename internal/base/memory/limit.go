@@ -13,6 +13,13 @@ import (
 // Unlimited is the limit where there is none.
 const Unlimited = math.MaxInt64
 
+// ReplicaBytes is the memory that a node needs for each replica of a partition. An idle replica keeps about 11 KiB on the heap and 4 KiB in
+// the kernel, so a full node has half of its memory left for the accounts and for garbage.
+const ReplicaBytes = 32 << 10
+
+// MaxReplicas returns how many replicas of partitions a process with so many bytes may hold.
+func MaxReplicas(process int64) int { return int(max(1, min(process/ReplicaBytes, 1<<30))) }
+
 // Limit is how many bytes this process may take: what the machine has, or less when a control group that it is in, or one
 // above that, has a limit. Unlimited = it is not known.
 func Limit(root fs.FS) int64 {

@@ -17,7 +17,7 @@ var errorTexts = map[wire.ErrorCode]string{
 	command.ErrStaleGrant:          "the transaction must be verified again",
 	command.ErrTooManyTransactions: "the limit of open transactions has been reached",
 
-	command.ErrPartitionsLimitReached:  "the cluster has reached its limit of partitions",
+	command.ErrPartitionsLimitReached:  "the cluster has reached its limit of partitions: see metadata.partitions_max and the nodes' memory",
 	command.ErrPartitionResizeDisabled: "the topic's partition count is fixed",
 	command.ErrMirrorTopic:             "the topic is a mirror",
 }

@@ -242,8 +242,11 @@ func (c *conn) createPartitions(access *broker.Access, req *kmsg.CreatePartition
 				len(t.Partitions), wire.MaxPartitionsPerRequest)
 		}
 		replicas, err := c.g.assignmentOfGrowth(asked, added, c.g.cfg.Admin.ReplicationFactor(t))
-		if err != nil || req.ValidateOnly {
+		if err != nil {
 			return err
+		}
+		if req.ValidateOnly {
+			return c.g.cfg.Admin.CheckGrowth(t, added, replicas)
 		}
 		if err := admitMutation(access, req); err != nil {
 			return err

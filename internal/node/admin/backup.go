@@ -76,6 +76,7 @@ func (s *Service) restoreEntry(ctx context.Context, a *broker.Access, op wire.Op
 	committing, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
 	res := s.cfg.Router.Commit(committing, &metadata.Command{Operation: op, Body: entry})
+	s.cfg.Broker.LogLimitRefusal(&res)
 	err := broker.CommitError(&res)
 	if a.Audit(err, res.Index, "Restore", metadata.ClusterResource(), "restored", metadata.RestoredName(op, entry)); err != nil {
 		return err

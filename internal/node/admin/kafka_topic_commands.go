@@ -29,11 +29,19 @@ func (s *Service) registerKafkaTopics() {
 		Run: broker.Handle(s.getKafkaTopics), Authorize: broker.ByHandler,
 	}, broker.Command{
 		Run: broker.Handle(s.configureKafkaTopic), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
-		Refusal: broker.RefuseWith(func(r *wire.KafkaTopicChange, why wire.Refusal) { r.Refusal = why }),
+		Explain: coarseLimit, Refusal: broker.RefuseWith(func(r *wire.KafkaTopicChange, why wire.Refusal) { r.Refusal = why }),
 	}, broker.Command{
 		Run: broker.Handle(s.deleteRecords), ActiveLogin: true, Feature: metadata.KafkaAdmin, Authorize: broker.ByHandler,
 		Refusal: broker.RefuseWith(func(r *wire.DeletedRecords, why wire.Refusal) { r.Refusal = why }),
 	})
+}
+
+// coarseLimit gives a refusal for too many partitions the code that the Go client's callers can match.
+func coarseLimit(err error) error {
+	if errors.Is(err, command.ErrPartitionsLimitReached) {
+		return coarse(err)
+	}
+	return err
 }
 
 // getKafkaTopics answers 9033.

@@ -159,6 +159,9 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 		if err := a.AuthorizeCreate(t.Name); err != nil {
 			return nil, err
 		}
+		if err := s.cfg.Metadata.CheckPartitions(nil, plan.Body.Partitions, plan.Factor, t.Replicas); err != nil {
+			return nil, err
+		}
 	}
 	if metadata.EnablesTiering(settings) {
 		a.SyncCatalog()
@@ -170,6 +173,11 @@ func (s *Service) PlanTopic(ctx context.Context, a *broker.Access, t NewKafkaTop
 		}
 	}
 	return plan, nil
+}
+
+// CheckGrowth returns the refusal that the limits on partitions would give n more for a topic.
+func (s *Service) CheckGrowth(t *metadata.Topic, n int, replicas metadata.ReplicaLists) error {
+	return s.cfg.Metadata.CheckPartitions(t, uint32(n), s.ReplicationFactor(t), replicas)
 }
 
 // PlannedConfigs returns the configs that a planned topic would have.

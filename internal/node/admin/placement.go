@@ -45,6 +45,7 @@ func (s *Service) getPlacement(ctx context.Context, a *broker.Access, _ *wire.Ge
 	}
 	if v.draining() {
 		view := v.liveness()
+		s.addReplicaLimits(&view)
 		if len(moving) == 0 { // only then can a lack of disk space be what holds up the drain
 			s.addDiskUsage(ctx, &view)
 		}
@@ -60,6 +61,13 @@ func (s *Service) getPlacement(ctx context.Context, a *broker.Access, _ *wire.Ge
 		out.Moves = append(out.Moves, m)
 	}
 	return out, nil
+}
+
+func (s *Service) addReplicaLimits(view *controller.View) {
+	for id, status := range view.Nodes {
+		status.MaxReplicas = s.cfg.Metadata.ReplicaLimit(id)
+		view.Nodes[id] = status
+	}
 }
 
 // MoveProgress asks the leaders of the moving groups for their progress.
@@ -98,6 +106,7 @@ func placementCommand[T any, Q interface {
 		defer cancel()
 		v := placementView{a.Catalog, s.cfg.Peers}
 		view := v.liveness()
+		s.addReplicaLimits(&view)
 		if s.addDiskUsage(ctx, &view); len(v.moving()) > 0 {
 			view.Moves = s.MoveProgress(ctx)
 		}
@@ -116,8 +125,8 @@ func (s *Service) commitPlacement(ctx context.Context, a *broker.Access, q wire.
 	router := s.cfg.Router
 	res := router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body})
 	a.LogRequest(q, &res)
-	if code := res.Code(); code != 0 {
-		return code
+	if res.Code() != 0 {
+		return res.Failure()
 	}
 	router.AwaitAppliedEverywhere(ctx, res.Index)
 	return nil
@@ -290,7 +299,7 @@ func (s *Service) Reassign(ctx context.Context, a *broker.Access, r controller.R
 	defer a.Refresh()
 	cmd := plan.Command()
 	res := s.cfg.Router.Commit(ctx, &metadata.Command{Operation: cmd.Operation, Body: cmd.Body, Node: s.replica()})
-	err = broker.CommitError(&res)
+	err = metadata.RefusalOf(broker.CommitError(&res))
 	for _, target := range plan.Targets {
 		id := target.Group.Partition
 		replicas := fmt.Sprint(r.Replicas[id])

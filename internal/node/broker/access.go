@@ -146,7 +146,7 @@ func (a *Access) Commit(ctx context.Context, op wire.Operation, body []byte) (me
 	defer cancel()
 	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica, Address: a.c.peer.Address.Addr()})
 	if a.c.observeResult(a.user, &res); res.Err != nil {
-		return res, res.Code()
+		return res, res.Failure()
 	}
 	b.cfg.Router.AwaitAppliedEverywhere(a.c.ctx, res.Index)
 	return res, nil

@@ -30,6 +30,7 @@ func (c *Conn) observeResult(user uint32, res *metadata.Result) {
 	} else if errors.Is(res.Err, wire.ErrUnauthorized) {
 		c.observeDecision(user, metadata.Check{Resource: metadata.ClusterResource()})
 	}
+	c.b.LogLimitRefusal(res)
 }
 
 // caller is a user of a connection, with the catalog that decides its request. It is the part of an [Access] that sends, polls and

@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/audit"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -150,6 +151,8 @@ type Broker struct {
 	kafkaOrder  coordinator.Connections
 	selfRevoked selfRevocations
 
+	limitWarnings *loglimit.Limit
+
 	userCreation userCreation
 	// archiving is held while a diagnostic archive is made.
 	archiving sync.Mutex
@@ -186,6 +189,7 @@ func New(cfg Config) *Broker {
 	b.commands = map[wire.Code]*Command{}
 	b.registerCommands()
 	b.pacer = pacer{queues: map[*sendQueue]struct{}{}, wake: make(chan struct{}, 1)}
+	b.limitWarnings = loglimit.New(10, time.Minute)
 	b.logouts = semaphore.NewWeighted(maxLogouts)
 	b.parking, b.fetches = newParking(b), newFetches(cfg.Fetches)
 	cfg.Router.HandleWatches(b.parking.parkWatch)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/whippetmq/whippet/internal/auth/audit"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -30,6 +32,13 @@ func (a caller) logCommand(op wire.Operation, body []byte, res *metadata.Result)
 		write()
 	}) { // a group's goroutine must not wait for the log, but at the end it may
 		write()
+	}
+}
+
+// LogLimitRefusal logs why partitions were refused, if they were. Iggy's replies and Kafka's Metadata have no field for the reason.
+func (b *Broker) LogLimitRefusal(res *metadata.Result) {
+	if errors.Is(res.Err, command.ErrPartitionsLimitReached) {
+		b.limitWarnings.Log(b.cfg.Logger.Warn, "partitions refused", "reason", res.Failure().Error())
 	}
 }
 

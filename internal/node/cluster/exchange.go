@@ -28,6 +28,8 @@ type announcement struct {
 	Sender location `json:"sender"`
 	// Settings are missing before metadata.AnnouncedSettings.
 	Settings []Setting `json:"settings,omitempty"`
+	// ReplicaLimits are keyed by node ID. Releases before 0.6.0 send none.
+	ReplicaLimits map[uint64]replicaLimit `json:"replica_limits,omitempty"`
 	// Store is sent to a node without a cluster if a topic is tiered.
 	Store *tier.Identity `json:"store,omitempty"`
 

@@ -50,7 +50,7 @@ func (m *Membership) gossip(ctx context.Context) {
 			run, _ := compared.Load(p.NodeID)
 			if run != hello.Run && metadata.AnnouncedSettings.SupportedBy(hello.Newest) && m.mesh.Node(p.NodeID).Responds() {
 				once(p.Address, func() {
-					if m.warnOfDifferences(ctx, p.Name, p.Address) {
+					if m.readSettings(ctx, p.Name, p.Address) {
 						compared.Store(p.NodeID, hello.Run)
 					}
 				})
@@ -74,8 +74,8 @@ func (m *Membership) announcement() *announcement {
 	e := &m.local.Self.Endpoints
 	return &announcement{
 		Cluster: m.record.Cluster, ClusterName: m.record.ClusterName, Table: m.record.Table, Settings: m.local.Settings,
-		Founding: m.founding.marked.Load(),
-		Sender:   location{Node: m.record.Node, Joined: m.record.Joined, Host: e.Host, Port: e.Ports.Replica, Configured: e.Configured},
+		Founding: m.founding.marked.Load(), ReplicaLimits: m.limits.all(),
+		Sender: location{Node: m.record.Node, Joined: m.record.Joined, Host: e.Host, Port: e.Ports.Replica, Configured: e.Configured},
 	}
 }
 

@@ -34,6 +34,8 @@ type Local struct {
 	FS         vfs.FS
 	Dir        string
 	Logger     *slog.Logger
+	// ReplicaLimit is how many replicas of partitions the node has memory for.
+	ReplicaLimit int
 }
 
 // Metadata is this node's replica of the metadata.
@@ -60,6 +62,7 @@ type Membership struct {
 	table   atomic.Pointer[metadata.NodeTable] // written under mu
 
 	founding founding
+	limits   replicaLimits
 
 	saving chan struct{} // capacity 1: held while the record is written
 
@@ -75,6 +78,7 @@ func NewMembership(local Local, record nodedir.Membership, mesh *Mesh) (*Members
 	m := &Membership{local: local, mesh: mesh, record: record, moved: map[uint64]location{}}
 	m.removed, m.saving = make(chan struct{}), make(chan struct{}, 1)
 	m.failed, m.founding.turn = make(chan error, 1), make(chan struct{}, 1)
+	m.limits.byNode = map[uint64]replicaLimit{record.Node: {Joined: record.Joined, Replicas: local.ReplicaLimit}}
 	t := &metadata.NodeTable{}
 	if len(record.Table) > 0 {
 		var err error

@@ -31,12 +31,15 @@ func compareSettings(ours, theirs []Setting) (differences []difference) {
 	return differences
 }
 
-// warnOfDifferences logs the settings in which a peer differs, and reports whether the peer answered. A member that restarts is never
-// refused for its settings, since a rolling restart is how they are changed.
-func (m *Membership) warnOfDifferences(ctx context.Context, name, address string) bool {
+// readSettings records a peer's replica limit, logs the settings in which it differs, and reports whether it answered. A member that
+// restarts is never refused for its settings, since a rolling restart is how they are changed.
+func (m *Membership) readSettings(ctx context.Context, name, address string) bool {
 	reply, err := announce(ctx, m.mesh.t.Load(), address, &announcement{})
 	if err != nil {
 		return false
+	}
+	if reply.Cluster == m.record.Cluster {
+		m.limits.learn(reply.Sender, reply.ReplicaLimits)
 	}
 	for _, d := range compareSettings(m.local.Settings, reply.Settings) {
 		m.local.Logger.Warn("a setting differs between nodes, and clients may fail on one of them: set the same value on all nodes",

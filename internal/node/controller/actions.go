@@ -114,6 +114,9 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 			"topic %s has replication factor %d, but only %d nodes would remain: add a node or "+
 				"lower the factor first", topicName(cat, t), factor, len(others))
 	}
+	if shortage := drainShortage(cat, view, n.ID, others); shortage != "" {
+		return command.Refusef(wire.ErrInvalidCommand, "the replicas of node %s do not fit on the other nodes: %s", n.Name, shortage)
+	}
 	var needed, free uint64
 	for _, id := range others {
 		if view.Nodes[id].FreeBytes == 0 {
@@ -131,6 +134,22 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 			n.Name, needed>>20, free>>20)
 	}
 	return nil
+}
+
+// drainShortage explains why the other active nodes lack the memory for the partitions of a node and of those that are draining already,
+// or returns "".
+func drainShortage(cat *metadata.Catalog, view *View, node uint8, others []uint8) string {
+	capacity := cat.Capacity(view.replicaLimit)
+	leaving := func(id uint8) bool { return id == node || !slices.Contains(others, id) }
+	var added placement.Load
+	for g := range groups(cat) {
+		voters := g.Target()
+		lost := countNodes(voters, leaving)
+		if lost > 0 && g.ref.IsPartition() {
+			capacity.Spread(&added, g.factor-(len(voters)-lost), others, voters)
+		}
+	}
+	return cat.ExplainShortage(capacity, &added)
 }
 
 // checkSurvivors refuses to declare a node dead if a group could not be rebuilt from its other replicas.

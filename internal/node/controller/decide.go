@@ -32,11 +32,13 @@ type NodeStatus struct {
 	Alive bool
 	// FreeBytes is the free disk space; 0 = unknown.
 	FreeBytes uint64
+	// MaxReplicas is how many replicas of partitions the node has memory for; 0 = unknown.
+	MaxReplicas int
 	// Unfit is [placement.Node.Unfit].
 	Unfit bool
 }
 
-// StatusOf describes a node, except for its disk space. One that is shutting down is alive: it must not be declared dead.
+// StatusOf describes a node, except for its disk space and memory. One that is shutting down is alive: it must not be declared dead.
 func StatusOf(n health.Node) NodeStatus { return NodeStatus{Alive: n.Responds(), Unfit: n.Unfit()} }
 
 // NewView returns a view with the status of each node.
@@ -110,7 +112,7 @@ func placementNodes(table *metadata.NodeTable, view *View) []placement.Node {
 		if status := view.Nodes[n.ID]; n.State != metadata.NodeJoining {
 			nodes = append(nodes, placement.Node{
 				ID: n.ID, Zone: n.Zone, Alive: status.Alive, Leaving: n.State == metadata.NodeDraining, FreeBytes: status.FreeBytes,
-				Unfit: status.Unfit,
+				Unfit: status.Unfit, MaxReplicas: status.MaxReplicas,
 			})
 		}
 	}
@@ -289,6 +291,8 @@ func holdsAny(cat *metadata.Catalog, node uint8) bool {
 	}
 	return false
 }
+
+func (v *View) replicaLimit(id uint8) int { return v.Nodes[id].MaxReplicas }
 
 func (v *View) alive(id uint8) bool { return v.Nodes[id].Alive }
 

@@ -56,6 +56,7 @@ type Loop struct {
 	leadsSince      time.Time
 	alive           map[uint8]bool // by node, of those that have started
 	unfit           [256]bool
+	maxReplicas     [256]int
 	failedAt        time.Time
 	sizes           map[replica.GroupID]uint64
 	freeAt, sizesAt time.Time
@@ -195,6 +196,10 @@ func (l *Loop) observeNodes(table *metadata.NodeTable, now time.Time) {
 	for _, n := range table.Nodes {
 		if unfit := l.cfg.Status(n.ID).Unfit; unfit != l.unfit[n.ID] {
 			l.unfit[n.ID], l.stale = unfit, true
+		}
+		if limit := l.cfg.Status(n.ID).MaxReplicas; limit != l.maxReplicas[n.ID] {
+			l.maxReplicas[n.ID] = limit
+			l.stale = true
 		}
 		alive := l.cfg.Status(n.ID).Alive
 		was, known := l.alive[n.ID]

@@ -22,7 +22,7 @@ func DrainObstacle(cat *metadata.Catalog, view View, node uint8) string {
 	if slices.Contains(g.Members, node) {
 		g.factor = min(len(g.Members), metadataVoters(table, Policy{}))
 	}
-	if obstacle := groupObstacle(cat, &view, nodes, g, node); obstacle != "" || !slices.Contains(g.Members, node) {
+	if obstacle := groupObstacle(cat, &view, nodes, g, node, nil); obstacle != "" || !slices.Contains(g.Members, node) {
 		return obstacle
 	}
 	for _, other := range awaitedVoters(cat, &view) {
@@ -36,19 +36,20 @@ func DrainObstacle(cat *metadata.Catalog, view View, node uint8) string {
 // replicaObstacle explains why a partition or a coordinator cannot leave a node, or returns "".
 func replicaObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, node uint8) string {
 	discarded := func(id uint8) bool { return cat.NodeTable().Node(id).Discard && !view.alive(id) }
+	capacity := cat.Capacity(view.replicaLimit)
 	for g := range groups(cat) {
 		if !g.Holds(node) || countNodes(g.Holders(), discarded) == len(g.Holders()) {
 			continue
 		}
-		if obstacle := groupObstacle(cat, view, nodes, g, node); obstacle != "" {
+		if obstacle := groupObstacle(cat, view, nodes, g, node, capacity); obstacle != "" {
 			return obstacle
 		}
 	}
 	return ""
 }
 
-// groupObstacle explains why a group cannot leave a node, or returns "".
-func groupObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, g *group, node uint8) string {
+// groupObstacle explains why a group cannot leave a node, or returns "". Only a partition needs capacity.
+func groupObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, g *group, node uint8, capacity *placement.Capacity) string {
 	table, progress := cat.NodeTable(), view.Moves[g.Group()]
 	explain := func(format string, args ...any) string {
 		return fmt.Sprintf(format, append([]any{groupName(cat, g.ref)}, args...)...)
@@ -67,9 +68,12 @@ func groupObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, g 
 		return ""
 	}
 	possible, down := 0, []uint8(nil)
+	var full placement.Load // one replica for each node that has no memory for it
 	for _, n := range nodes {
 		switch {
 		case n.Leaving || n.ID == node:
+		case g.ref.IsPartition() && !slices.Contains(g.Members, n.ID) && capacity.Full(n.ID):
+			full[n.ID] = 1
 		case slices.Contains(g.Members, n.ID), n.Alive && (g.ref == metadata.MetadataRef || n.CanReceive(view.size(g.Group()))):
 			possible++
 		case !n.Alive:
@@ -81,6 +85,8 @@ func groupObstacle(cat *metadata.Catalog, view *View, nodes []placement.Node, g 
 		return ""
 	case len(down) > 0:
 		return explain("no reachable node can take %s: start %s, or add a node", view.downNodes(table, down))
+	case full != placement.Load{}:
+		return explain("no node can take %s: %s", cat.ExplainShortage(capacity, &full))
 	}
 	return explain("no reachable node has enough free disk space for %s: free disk space, or add a node")
 }

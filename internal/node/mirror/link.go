@@ -49,7 +49,7 @@ func (c *Config) commitIndexed(ctx context.Context, op wire.Operation, body []by
 	defer cancel()
 	res := c.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body})
 	if res.Err != nil {
-		return 0, res.Code()
+		return 0, res.Failure()
 	}
 	c.Store.AwaitMetadata(ctx, res.Index) // the operation has succeeded, even if this node lags
 	return res.Index, nil

@@ -84,6 +84,9 @@ func (r *Router) serveCommand(ctx context.Context, req *cluster.Request, answer 
 		if res.Denial != nil && req.Address.IsValid() { // an older node would take it for the reply
 			res.Payload = res.Denial.Append(nil)
 		}
+		if refusal, ok := errors.AsType[*wire.Refusal](res.Err); ok { // an older node ignores the payload of a status
+			res.Payload = []byte(refusal.Reason)
+		}
 		answer(encodeResult(&res, meta.Leadership().Term))
 	}
 	if err := r.Propose(ctx, cmd); err != nil {
@@ -129,7 +132,7 @@ func decodeCommand(req *cluster.Request) (*metadata.Command, bool) {
 const (
 	resultOK       = 0
 	resultRejected = 1 // a code of the result section
-	resultStatus   = 2 // a code of the status field
+	resultStatus   = 2 // a code of the status field; the payload is the reason, if any
 	resultEvicted  = 3 // an eviction reason
 )
 
@@ -168,7 +171,12 @@ func decodeResult(reply *cluster.Reply) (metadata.Result, wire.ErrorCode) {
 			res.Denial, res.Payload = metadata.DecodeCheck(res.Payload), nil
 		}
 	case resultStatus:
-		res.Err = &metadata.StatusError{Code: wire.ErrorCode(code)}
+		status := &metadata.StatusError{Code: wire.ErrorCode(code)}
+		if len(res.Payload) > 0 {
+			status.Cause = &wire.Refusal{Code: status.Code, Reason: string(res.Payload)}
+			res.Payload = nil
+		}
+		res.Err = status
 	case resultEvicted:
 		res.Err = &metadata.EvictionError{Reason: wire.EvictionReason(code)}
 	}

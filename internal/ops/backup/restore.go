@@ -201,7 +201,8 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 				err = r.explainStoreRefusal(ctx, err)
 			}
 			if errors.Is(err, wire.ErrTooManyPartitions) {
-				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max and repeat the restore: %w", cat.PartitionCount(), err)
+				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max or the nodes' memory, and repeat the restore: %w",
+					cat.PartitionCount(), err)
 			}
 			if err != nil {
 				return fmt.Errorf("topic %s of stream %s: %w", t.Name, s.Name, err)

@@ -224,7 +224,7 @@ func (r *run) restoreTopic(ctx context.Context, entry metadata.RestoreTopic) err
 	body := entry.Append(nil)
 	err := r.target.RestoreTopic(ctx, body)
 	if errors.Is(err, wire.ErrTooManyPartitions) {
-		err = fmt.Errorf("the source has %d partitions; raise metadata.partitions_max: %w", len(r.inventory.partitions), err)
+		err = fmt.Errorf("the source has %d partitions; raise metadata.partitions_max or the nodes' memory: %w", len(r.inventory.partitions), err)
 	}
 	if err != nil {
 		return fmt.Errorf("target: %s: %w", metadata.RestoredName(metadata.OpRestoreTopic, body), err)

@@ -20,7 +20,7 @@ const (
 	ErrProducerUnknown wire.ErrorCode = 94
 	// ErrProducerPartitionRequired means that an idempotent producer did not name a partition.
 	ErrProducerPartitionRequired wire.ErrorCode = 95
-	// ErrPartitionsLimitReached means that the cluster would have more partitions than its configuration allows.
+	// ErrPartitionsLimitReached means that the cluster would have more partitions than its configuration or a node's memory allows.
 	ErrPartitionsLimitReached wire.ErrorCode = 2022
 	// ErrPartitionResizeDisabled means that the topic's partition count is fixed.
 	ErrPartitionResizeDisabled wire.ErrorCode = 2023

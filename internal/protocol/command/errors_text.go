@@ -15,7 +15,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	ErrProducerFenced:              {"producer_epoch_fenced", "the producer has a newer epoch"},
 	ErrProducerUnknown:             {"producer_unknown", "the partition has no state for the producer"},
 	ErrProducerPartitionRequired:   {"producer_partition_required", "an idempotent producer must name a partition"},
-	ErrPartitionsLimitReached:      {"partitions_limit_reached", "the cluster has reached metadata.partitions_max"},
+	ErrPartitionsLimitReached:      {"partitions_limit_reached", "the cluster has reached metadata.partitions_max, or a node's memory limit"},
 	ErrPartitionResizeDisabled:     {"partition_resize_disabled", "the topic's partition_resize_policy is fixed"},
 	ErrOptionNotUpdatable:          {"option_not_updatable", "the option can only be set at creation"},
 	ErrOptionNotResettable:         {"option_not_resettable", "the option has no default"},

@@ -81,7 +81,7 @@ func (o *CreateKafkaTopic) precheck(m *Machine, cmd *Command) error {
 	if m.current.KafkaTopic(o.Topic.Name) != nil { // clients that create a topic on first use race each other
 		return wire.ErrTopicNameAlreadyExists
 	}
-	o.create = new(createTopic)
+	o.create = &createTopic{byKafkaName: true, replicas: o.Replicas}
 	q := &wire.CreateTopic{Stream: wire.Name(KafkaStream), Name: o.Topic.Name, PartitionsCount: o.Partitions, Options: o.Options}
 	if err := o.create.from(q, m.proposer); err != nil {
 		return err
@@ -197,7 +197,7 @@ func (o *GrowKafkaTopic) precheck(m *Machine, cmd *Command) error {
 	case uint64(o.Partitions) <= uint64(len(t.Partitions)):
 		return wire.ErrInvalidPartitionsCount
 	}
-	o.create = new(createPartitions)
+	o.create = &createPartitions{replicas: o.Replicas}
 	q := &wire.CreatePartitions{Stream: wire.ID(t.Stream), Topic: wire.ID(t.ID), PartitionsCount: o.Partitions - uint32(len(t.Partitions))}
 	if err := o.create.from(q, m.proposer); err != nil {
 		return err

@@ -200,7 +200,7 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 	if _, t := m.current.Topic(wire.ID(o.Stream.ID), wire.ID(o.Topic.ID)); t != nil {
 		return nil // it gets no new partitions
 	}
-	return m.reservePartitions(cmd, uint32(len(o.Topic.Partitions)))
+	return m.reserve(cmd, demandOf(uint32(len(o.Topic.Partitions)), &o.layout, nil))
 }
 
 func (o *RestoreTopic) apply(c *change) wire.ErrorCode {

@@ -1,8 +1,10 @@
 package metadata
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -140,7 +142,10 @@ func TestLimitOfPartitionsCountsProposedCommands(t *testing.T) {
 	first, second := create(root, "a", 3), create(other, "b", 3)
 	r.settle()
 	check(t, *first, "")
-	check(t, *second, "status 2015")
+	if !errors.Is(second.Err, replica.ErrNotAdmitted) { // the first might have failed
+		t.Errorf("the second command: got %v, want a retry", second.Err)
+	}
+	check(t, *create(other, "b", 3), "status 2015")
 
 	create(root, "a", 2) // fails when it is applied, and releases its partitions
 	r.settle()

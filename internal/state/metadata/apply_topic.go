@@ -97,26 +97,20 @@ func (o *createTopic) precheck(m *Machine, cmd *Command) error {
 		return err
 	}
 	o.layout = m.planTopic(o.name, o.options.explicit, o.partitions)
-	return m.reservePartitions(cmd, o.partitions)
+	err := m.reserve(cmd, demandOf(o.partitions, &o.layout, o.replicas))
+	s, existing := m.current.Topic(o.stream, wire.Name(o.name))
+	switch {
+	case err == nil || existing == nil || o.byKafkaName:
+		return err
+	case !m.preview(cmd).mayCreateTopic(s, o.name, o.kafkaName(s)):
+		return &StatusError{Code: wire.ErrUnauthorized}
+	}
+	// Programs create their topics at each start, and continue only if they are told that the name exists.
+	return &StatusError{Code: wire.ErrTopicNameAlreadyExists}
 }
 
-// reservePartitions refuses partitions beyond the bound of the configuration. Those of commands that are not applied yet count too.
-func (m *Machine) reservePartitions(cmd *Command, partitions uint32) error {
-	if m.cfg.PartitionsMax <= 0 {
-		return nil
-	}
-	total := m.current.PartitionCount() + int(partitions)
-	for _, n := range m.reserved {
-		total += int(n)
-	}
-	switch {
-	case total <= m.cfg.PartitionsMax:
-		m.reserved[cmd] = partitions
-		return nil
-	case !m.current.Supports(ResourceOptions): // an older node would pass the newer code on to its client
-		return &StatusError{Code: wire.ErrTooManyPartitions}
-	}
-	return &StatusError{Code: command.ErrPartitionsLimitReached}
+func (o *createTopic) kafkaName(s *Stream) string {
+	return cmp.Or(pinnedKafkaName(o.options.explicit), NaturalKafkaName(s.Name, o.name))
 }
 
 func (o *createTopic) apply(c *change) wire.ErrorCode {
@@ -124,7 +118,7 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	if s == nil {
 		return wire.ErrStreamIdNotFound
 	}
-	kafkaName := cmp.Or(pinnedKafkaName(o.options.explicit), NaturalKafkaName(s.Name, o.name))
+	kafkaName := o.kafkaName(s)
 	switch {
 	case !c.mayCreateTopic(s, o.name, kafkaName):
 		return wire.ErrUnauthorized
@@ -186,7 +180,7 @@ func (o *updateTopic) from(req wire.Request, p proposer) error {
 	return err
 }
 
-func (o *updateTopic) precheck(m *Machine, _ *Command) error {
+func (o *updateTopic) precheck(m *Machine, cmd *Command) error {
 	_, before := m.current.Topic(o.stream, o.topic)
 	if err := m.checkSettings(before, o.patch.topicOptions); err != nil {
 		return err
@@ -194,7 +188,7 @@ func (o *updateTopic) precheck(m *Machine, _ *Command) error {
 	if _, t := m.current.Topic(o.stream, o.topic); t != nil && !o.patch.fits(t, m.current.version) {
 		return &StatusError{Code: wire.ErrInvalidTopicSize}
 	}
-	return cmp.Or(m.checkKafkaPin(o.patch.explicit), m.checkFactorChange(&o.patch))
+	return cmp.Or(m.checkKafkaPin(o.patch.explicit), m.checkFactorChange(cmd, before, &o.patch))
 }
 
 func (o *updateTopic) apply(c *change) wire.ErrorCode {
@@ -336,7 +330,7 @@ func (o *createPartitions) from(req wire.Request, p proposer) error {
 func (o *createPartitions) precheck(m *Machine, cmd *Command) error {
 	_, t := m.current.Topic(o.stream, o.topic)
 	o.layout = m.planGrowth(t, o.count)
-	return m.reservePartitions(cmd, o.count)
+	return m.reserve(cmd, demandOf(o.count, &o.layout, o.replicas))
 }
 
 func (o *createPartitions) apply(c *change) wire.ErrorCode {

@@ -110,13 +110,13 @@ func (u *Update) from(req wire.Request, _ proposer) error {
 	return nil
 }
 
-func (u *Update) precheck(m *Machine, _ *Command) error {
+func (u *Update) precheck(m *Machine, cmd *Command) error {
 	patch := u.patch()
 	var t *Topic
 	if u.Scope == wire.ScopeTopic {
 		_, t = m.current.Topic(u.Target, u.Topic)
 	}
-	return cmp.Or(m.checkSettings(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(&patch))
+	return cmp.Or(m.checkSettings(t, patch.topicOptions), m.checkKafkaPin(u.Set), m.checkFactorChange(cmd, t, &patch))
 }
 
 func (u *Update) apply(c *change) wire.ErrorCode {

@@ -15,7 +15,7 @@ const LogoutAtDisconnect = ^uint64(0)
 // StatusError is a refusal that travels in the status field of the reply header, with an empty body.
 type StatusError struct {
 	Code wire.ErrorCode
-	// Cause says more, for logs; may be nil.
+	// Cause says more; may be nil. A *wire.Refusal is for the user, anything else for logs.
 	Cause error
 }
 
@@ -33,6 +33,14 @@ func (e *StatusError) Unwrap() []error {
 		return []error{e.Code}
 	}
 	return []error{e.Code, e.Cause}
+}
+
+// RefusalOf returns the *wire.Refusal in an error, or else the error itself.
+func RefusalOf(err error) error {
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
+		return refusal
+	}
+	return err
 }
 
 // EvictionError is a refusal that travels as an eviction frame: the session is over, or the login failed for good.
@@ -87,6 +95,14 @@ func (r *Result) Code() wire.ErrorCode {
 		return 0
 	}
 	return wire.ErrTransientNotCommitted
+}
+
+// Failure is [Result.Code] as an error, with the leader's reason if it has given one. It requires that Err is not nil.
+func (r *Result) Failure() error {
+	if refusal, ok := errors.AsType[*wire.Refusal](r.Err); ok {
+		return refusal
+	}
+	return r.Code()
 }
 
 // Secret is what an operation on credentials carries beside its body. A server computes it before it proposes, because hashing is

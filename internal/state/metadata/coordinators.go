@@ -49,7 +49,7 @@ func (o *createCoordinators) decode(r *reader) {
 func (o *createCoordinators) precheck(m *Machine, _ *Command) error {
 	o.layout = m.proposer.onAllNodes()
 	if m.current.table.Seeded() {
-		o.layout = m.planGroups("", nil, CoordinatorCount, m.current.ReplicationFactor(nil))
+		o.layout = m.planGroups(m.outlook(), "", nil, CoordinatorCount, m.current.ReplicationFactor(nil))
 	}
 	return nil
 }

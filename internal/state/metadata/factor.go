@@ -78,7 +78,7 @@ func (c *change) exceedsNodes(options wire.Options) bool {
 }
 
 // checkFactorChange refuses a change of the replication factor that the cluster cannot carry out.
-func (m *Machine) checkFactorChange(p *optionPatch) error {
+func (m *Machine) checkFactorChange(cmd *Command, t *Topic, p *optionPatch) error {
 	_, reset := p.derived.Get(OptReplicationFactor)
 	if factorOf(p.explicit) == 0 && !reset {
 		return nil
@@ -86,7 +86,10 @@ func (m *Machine) checkFactorChange(p *optionPatch) error {
 	if c := m.current; !c.Supports(Elastic) || !c.table.Seeded() && len(m.proposer.members) > 1 {
 		return refuseOption(wire.ErrFeatureUnavailable, OptReplicationFactor)
 	}
-	return m.checkLayout(p.explicit)
+	if err := m.checkLayout(p.explicit); err != nil {
+		return err
+	}
+	return m.reserveFactor(cmd, t, p)
 }
 
 // TopicNeedingMoreThan returns a topic whose explicit replication factor exceeds a number of nodes; nil when there is none.

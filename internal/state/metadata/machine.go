@@ -37,6 +37,8 @@ type Config struct {
 	DefaultFactor uint8
 	// NodeStatus tells whether a node is up, and its free disk space (0 = unknown). It must not block. Nil = all are up.
 	NodeStatus func(replica uint8) (alive bool, freeBytes uint64)
+	// ReplicaLimit tells how many replicas of partitions a node has memory for (0 = unknown). It must not block. Checked before the log.
+	ReplicaLimit func(replica uint8) int
 	// Placement of the primaries of new partitions.
 	Placement Placement
 	// ClientsMax limits the client table; 0 = [DefaultClientsMax], at most [MaxClientsMax]. The leader's setting takes effect, because each
@@ -75,7 +77,7 @@ type Machine struct {
 	leading  bool
 	term     uint64
 	inFlight map[wire.U128]struct{}
-	reserved map[*Command]uint32 // partitions that proposed commands will create, if PartitionsMax is set
+	reserved map[*Command]*demand // what proposed commands will add
 	load     replicaLoad
 
 	// Published state, for other goroutines.
@@ -114,7 +116,7 @@ func New(cfg Config) *Machine {
 		proposer: proposer{defaults: wire.DefaultTopicOptions(), candidates: candidates, members: members},
 		sessions: newSessions(),
 		inFlight: make(map[wire.U128]struct{}),
-		reserved: make(map[*Command]uint32),
+		reserved: make(map[*Command]*demand),
 	}
 	if cfg.Defaults != nil {
 		m.proposer.defaults = *cfg.Defaults

@@ -122,7 +122,7 @@ func (m *Machine) Replicas() int {
 
 // planTopic chooses the nodes for the partitions of a new topic.
 func (m *Machine) planTopic(name string, explicit wire.Options, n uint32) layout {
-	return m.planGroups(name, nil, n, cmp.Or(factorOf(explicit), m.Replicas()))
+	return m.planGroups(m.outlook(), name, nil, n, cmp.Or(factorOf(explicit), m.Replicas()))
 }
 
 // planGrowth chooses the nodes for n more partitions of a topic. It is nil if its creation is not applied yet.
@@ -133,13 +133,14 @@ func (m *Machine) planGrowth(t *Topic, n uint32) layout {
 	case !m.current.table.Seeded():
 		return m.planTopic(t.Name, t.Explicit, n)
 	}
-	return m.planGroups(t.Name, t.Partitions, n, m.current.ReplicationFactor(t))
+	return m.planGroups(m.outlook(), t.Name, t.Partitions, n, m.current.ReplicationFactor(t))
 }
 
 // planGroups chooses the nodes for n groups beside the existing ones of the same topic.
-func (m *Machine) planGroups(name string, existing []Partition, n uint32, factor int) layout {
-	table, active := m.current.table, m.activeNodes(m.current)
-	if !table.Seeded() && (factor >= len(active) || !m.current.Supports(Elastic)) {
+func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uint32, factor int) layout {
+	table := o.table
+	active := m.activeNodes(o.Catalog)
+	if !table.Seeded() && (factor >= len(active) || !o.Supports(Elastic)) {
 		return m.proposer.onAllNodes()
 	}
 	l := layout{candidates: active, members: [][]uint8{active}, defaultFactor: m.cfg.DefaultFactor}
@@ -149,6 +150,8 @@ func (m *Machine) planGroups(name string, existing []Partition, n uint32, factor
 	if factor >= len(active) || n == 0 {
 		return l
 	}
+	var coordinators placement.Load
+	countReplicas(&coordinators, o.coordinators, 1)
 	nodes := make([]placement.Node, len(active))
 	for i, id := range active {
 		nodes[i] = placement.Node{ID: id, Alive: true}
@@ -158,10 +161,14 @@ func (m *Machine) planGroups(name string, existing []Partition, n uint32, factor
 		if m.cfg.NodeStatus != nil {
 			nodes[i].Alive, nodes[i].FreeBytes = m.cfg.NodeStatus(id)
 		}
+		if limit := m.ReplicaLimit(id); limit != 0 {
+			nodes[i].MaxReplicas = limit + coordinators[id] // they are in the total, but do not count against the limit
+		}
 	}
 	salt := fnv.New64a()
 	_, _ = salt.Write([]byte(name)) // it never fails
-	request := placement.Request{Groups: int(n), Factor: factor, Total: m.load.update(m.current), Salt: salt.Sum64() + m.current.index}
+	request := placement.Request{Groups: int(n), Factor: factor, Total: o.load.update(o.Catalog), Salt: salt.Sum64() + o.index}
+	countReplicas(&request.Total, o.coordinators, 1)
 	countReplicas(&request.Topic, existing, 1)
 	l.members = placement.Place(nodes, &request)
 	return l
@@ -186,9 +193,7 @@ func (l *replicaLoad) update(c *Catalog) placement.Load {
 		}
 	}
 	l.catalog = c
-	total := l.replicas
-	countReplicas(&total, c.coordinators, 1)
-	return total
+	return l.replicas
 }
 
 func countReplicas(load *placement.Load, groups []Partition, sign int) {

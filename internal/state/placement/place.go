@@ -22,6 +22,8 @@ type Node struct {
 	Leaving bool
 	// FreeBytes is the free disk space; 0 = unknown.
 	FreeBytes uint64
+	// MaxReplicas is how many replicas the node has memory for; 0 = unknown.
+	MaxReplicas int
 	// Unfit means that the node could not serve a group well. It is avoided, and pauses balancing.
 	Unfit bool
 }
@@ -51,7 +53,7 @@ type Request struct {
 }
 
 // Place returns the nodes of each new group, in ascending order. A group gets fewer than Factor only if fewer nodes are staying. Nodes
-// that are down or out of disk space are used last.
+// that are down or out of disk space are used last, and those at their MaxReplicas only if there is no other.
 func Place(nodes []Node, r *Request) [][]uint8 {
 	c := newCluster(nodes)
 	c.total, c.topic = r.Total, r.Topic
@@ -113,9 +115,14 @@ func (c *cluster) inZoneOf(id uint8, voters []uint8) int {
 	return n
 }
 
-// canReceive is [Node.CanReceive] that allows for the replicas on their way.
+// canReceive is [Node.CanReceive] that allows for the replicas on their way, and for the node's memory.
 func (c *cluster) canReceive(id uint8, size uint64) bool {
-	return c.node[id].CanReceive(c.inbound[id] + size)
+	return c.node[id].CanReceive(c.inbound[id]+size) && !c.atLimit(id)
+}
+
+func (c *cluster) atLimit(id uint8) bool {
+	limit := c.node[id].MaxReplicas
+	return limit != 0 && c.total[id] >= limit
 }
 
 // fitness orders the nodes for a replica of one group; lower is better.
@@ -124,9 +131,11 @@ type fitness struct{ unusable, inZone, topic, total int }
 func (c *cluster) fitness(id uint8, voters []uint8, size uint64) fitness {
 	f := fitness{inZone: c.inZoneOf(id, voters), topic: c.topic[id], total: c.total[id]}
 	switch {
+	case c.atLimit(id) && !slices.Contains(voters, id):
+		f.unusable = 4
 	case !c.node[id].Alive:
 		f.unusable = 3
-	case !c.canReceive(id, size):
+	case !c.node[id].CanReceive(c.inbound[id] + size):
 		f.unusable = 2
 	case c.node[id].Unfit:
 		f.unusable = 1

@@ -181,6 +181,23 @@ func TestMirrorTopicThatLacksPartitionsIsNotPromoted(t *testing.T) {
 	})
 }
 
+func TestMirrorNamesTheMemoryLimitOfANode(t *testing.T) {
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		m := fleet.StartMirrorTarget(f, 1)
+		f.Stop(1)
+		others := f.Option
+		f.Option = func(int) fleet.Option { return func(o *fleet.Setup) { o.Memory = 3 * 32 << 10 } }
+		f.Start(1, fleet.WithKafka, func(c *server.Config) { c.Mirror.ProfilesDir = fleet.ProfilesDir })
+		f.Option = others
+		m.StartWhippetSource()
+		m.Create()
+		m.AwaitSynced("t")
+		m.Must(f.Connect(fleet.SourceMachine).CreatePartitions(t.Context(), metadata.KafkaStream, "t", 1))
+		_, err := m.Admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})
+		m.WantError(err, "has memory for 3 partition replicas")
+	})
+}
+
 func TestTopicAtTheSourceDoesNotReopenACompletedMirror(t *testing.T) {
 	for name, topics := range map[string][]string{"whole": nil, "by name": {"t"}} {
 		fleet.WithScriptedSource(t, name, func(t *testing.T, s fleet.ScriptedMirror) {
