@@ -64,7 +64,7 @@ var loggedConditions = map[string]string{
 func conditions() []string {
 	all := slices.AppendSeq([]string{
 		stallsMeasured, besideDeadPartition, partitionLost, nodeReplaced, nodeLeft, triggerFired, readsCompacted, readsTrimmed,
-		deliveryLimitReached, checkpointsCompared, disksFreed, burstHeld, linksOverloaded, nodeRejoined,
+		deliveryLimitReached, checkpointsCompared, disksFreed, burstHeld, linksOverloaded, creationRefused, nodeRejoined,
 		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked,

@@ -78,6 +78,7 @@ func Generate(seed uint64) Plan {
 	addThrottled(&p)
 	addFullDisks(&p)
 	addTableBurst(&p)
+	addCreationBurst(&p)
 	addProportions(&p)
 	addLateRetry(&p)
 	keepWithinGuarantees(&p) // it edits the parts above

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,7 @@ type node struct {
 	impaired atomic.Int32 // faults that cut some of its links
 	hangs    atomic.Int32
 	skew     atomic.Int64 // of its wall clock
+	memory   atomic.Int64 // of its next process; 0 = that of the plan
 
 	instance  atomic.Int32 // counts its redeployments
 	evicted   atomic.Bool  // it is known to have been removed, so it is in no quorum
@@ -133,7 +135,7 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 	network := n.w.net
 	m := machine.Machine{
 		FS: p.Mount(n.disk, p.interceptDisk), Dial: n.w.watchPeerConns(p.Dial), BootID: fmt.Sprint(n.boots),
-		Workers: 1 + n.rng.IntN(8), Memory: n.w.memory(),
+		Workers: 1 + n.rng.IntN(8), Memory: cmp.Or(n.memory.Load(), n.w.memory()),
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
 		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
 	}

@@ -87,6 +87,9 @@ func (w *world) run() {
 	if w.plan.TableBurst != nil {
 		w.phase("4: table burst", w.rewriteTable)
 	}
+	if w.plan.CreationBurst {
+		w.phase("4: creation burst", w.overfillSmallNode)
+	}
 	w.phase("4: deletion", w.deleteEverything)
 	if w.bucket != nil {
 		w.phase("4: garbage collection", w.awaitEmptyBucket)

@@ -35,6 +35,8 @@ type Plan struct {
 	TableBurst *TableBurst `json:",omitzero"`
 	// Backfill, if set, runs after the final reads. It needs a Scale.
 	Backfill *Backfill `json:",omitzero"`
+	// CreationBurst creates more partitions than a node has memory for, after the final reads.
+	CreationBurst bool `json:",omitzero"`
 	// Scale reduces the limits of all nodes: 1 = small tables, 2 = also short expiry of producers, transactional ids and offsets.
 	Scale scale.Level `json:",omitzero"`
 }

@@ -59,6 +59,7 @@ const (
 	OverloadProgress Invariant = "L11 overload"
 	ResourcesReturn  Invariant = "R1 resources return"
 	NoPanic          Invariant = "R2 no panic or deadlock"
+	ReplicasFit      Invariant = "R3 replicas fit"
 )
 
 // Violation is a broken invariant.

@@ -145,6 +145,10 @@ var knownBugs = []bug{
 	{"burst-outruns-compaction", []edit{
 		before("internal/node/upkeep/compaction_hold.go", "if !reserved && !c.admits(", "if planted { reserved = true }"),
 	}},
+	// A node gets more replicas than it has memory for.
+	{"replicas-exceed-memory", []edit{
+		before("internal/state/metadata/capacity.go", "if m.cfg.ReplicaLimit == nil {", "if planted { return 0 }"),
+	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
 		{"internal/node/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},
