@@ -90,7 +90,7 @@ func RemoveNode(cat *metadata.Catalog, view View, name string, o RemoveOptions) 
 		err = command.Refusef(wire.ErrInvalidCommand,
 			"node %s is unreachable: start it, or use --dead to rebuild its replicas from the others", name)
 	case n.State == metadata.NodeActive:
-		err = checkCapacity(cat, &view, n)
+		err = checkCapacity(cat, &view, n, o.Dead)
 	}
 	if err == nil && o.Dead {
 		err = checkSurvivors(cat, &view, n, o.Discard)
@@ -102,8 +102,9 @@ func RemoveNode(cat *metadata.Catalog, view View, name string, o RemoveOptions) 
 	return Command{metadata.OpDrainNode, drain.Append(nil)}, nil
 }
 
-// checkCapacity refuses a drain that the other active nodes cannot absorb.
-func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
+// checkCapacity refuses a drain that the other active nodes cannot absorb. Their memory is no reason for a dead node: the replicas that
+// fit must be rebuilt, and the drain names the obstacle for the rest.
+func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node, dead bool) error {
 	others := slices.DeleteFunc(cat.NodeTable().Active(), func(id uint8) bool { return id == n.ID })
 	if len(others) == 0 {
 		return command.Refusef(wire.ErrInvalidReplicationFactor, "node %s is the last active node", n.Name)
@@ -114,7 +115,7 @@ func checkCapacity(cat *metadata.Catalog, view *View, n *metadata.Node) error {
 			"topic %s has replication factor %d, but only %d nodes would remain: add a node or "+
 				"lower the factor first", topicName(cat, t), factor, len(others))
 	}
-	if shortage := drainShortage(cat, view, n.ID, others); shortage != "" {
+	if shortage := drainShortage(cat, view, n.ID, others); shortage != "" && !dead {
 		return command.Refusef(wire.ErrInvalidCommand, "the replicas of node %s do not fit on the other nodes: %s", n.Name, shortage)
 	}
 	var needed, free uint64

@@ -21,7 +21,7 @@ func ProducerIDLimit(next, now uint64) uint64 { return partition.ProducerIDLimit
 // MirrorPosition returns what this replica, which must be running, has applied. It does no I/O.
 func (p *Partition) MirrorPosition() MirrorPosition { return p.machine.MirrorPosition() }
 
-// AppendMirrored submits consecutive records on the primary, and takes ownership of them. It blocks only while the group's queue is full.
+// AppendMirrored submits consecutive records on the primary, and takes ownership of them. It blocks only while they wait for admission.
 //
 // wait returns nil once all are applied, and otherwise the status of the first failure; a prefix may have been appended then. The status
 // is wire.ErrInvalidOffset if the records do not continue those that were admitted, and command.ErrMirrorConflict if the mirror has ended.

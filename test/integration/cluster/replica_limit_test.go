@@ -305,3 +305,22 @@ func TestRestartedNodeLearnsTheLimitOfANodeThatIsDown(t *testing.T) {
 		wantErrorIs(t, "the creation", createWithFactor(f, f.Connect(1), "u", 7, 0), wire.ErrTooManyPartitions)
 	})
 }
+
+func TestDeadNodeIsDrainedAsFarAsTheMemoryOfTheOthersAllows(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		limitReplicas(f, map[int]int64{1: 14, 2: 14, 3: 14, 4: 14})
+		for i := 1; i <= 4; i++ {
+			f.Start(i, fleet.Founder(i, 4), fleet.WithKafka)
+		}
+		f.Settle()
+		for i := 1; i <= 4; i++ {
+			awaitLimit(f, i, 14)
+		}
+		c := f.Connect(1)
+		wantErrorIs(t, "the creation", createWithFactor(f, c, "u", 16, 3), nil)
+		f.Kill(4)
+		f.Await("the removal", func() bool { return c.RemoveNode(t.Context(), wire.RemoveNode{Name: "n4", Dead: true}) == nil })
+		f.Await("the rebuilt replicas", func() bool { return replicasOn(f, 1)+replicasOn(f, 2)+replicasOn(f, 3) == 3*14 })
+	})
+}
