@@ -52,7 +52,8 @@ func (h *Host) SetCondition(peer uint64, c health.Condition) {
 	}
 }
 
-// ReviewLeaderships wakes the sleeping leaders that a changed condition has made unfit. It is called at every tick, and never blocks.
+// ReviewLeaderships wakes the sleeping leaders that a changed condition has made unfit, each in its turn. It is called at every tick, and
+// never blocks.
 func (h *Host) ReviewLeaderships() {
 	c := &h.conditions
 	if until := c.fullUntil.Load(); until != 0 && h.cfg.Clock.Mono() >= time.Duration(until) {
@@ -69,7 +70,7 @@ func (h *Host) ReviewLeaderships() {
 	h.doOnShards(func(s *shard) {
 		for _, g := range s.groups {
 			if g.leadTerm != 0 && g.unfit() {
-				g.presence.Wake()
+				g.presence.Review(s.lastTick)
 			}
 		}
 	})

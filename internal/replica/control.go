@@ -71,16 +71,20 @@ func (g *Group) join(damage foundDamage) {
 	if g.handleDamage(damage) {
 		return
 	}
+	fresh := g.log.LastIndex() == 0 && g.vote.Term == g.cfg.FirstTerm
 	switch {
 	case g.members.Load().Sole():
 		g.campaign()
-	case g.log.LastIndex() > 0 && g.cfg.ID != MetadataGroup && !g.cfg.StateOnly: // coordinators are few, and urgent
-		g.presence.Reopened(g.host.cfg.Clock.Mono(), g.cfg.Preferred)
+	case g.isPartition():
+		g.presence.Opened(g.host.cfg.Clock.Mono(), g.cfg.Preferred, fresh)
 	case g.cfg.Preferred:
-		g.presence.Prefer(g.host.cfg.Clock.Mono(), g.log.LastIndex() == 0 && g.vote.Term == g.cfg.FirstTerm)
+		g.presence.Prefer(g.host.cfg.Clock.Mono(), fresh)
 	}
 	g.checkRole()
 }
+
+// isPartition is false for the metadata and the coordinators, which are few and urgent.
+func (g *Group) isPartition() bool { return g.cfg.ID != MetadataGroup && !g.cfg.StateOnly }
 
 // closing reports whether the group or its shard was told to stop.
 func (g *Group) closing() bool { return g.stopping != nil || g.shard.closing != nil }

@@ -82,7 +82,7 @@ func (g *Group) holds() bool {
 	case g.state == raft.StateLeader:
 		return true // until its first entry is applied, or it steps down
 	}
-	return g.transfer.holdUntil != 0 && g.leader.Load() == 0
+	return g.transfer.holdUntil != 0 && g.leader.Load() == 0 && !g.presence.Dormant() // only a tick ends the hold
 }
 
 // HandOver calls TransferLeaderships, and then announces that this node is leaving, so that the others need not wait for a timeout.

@@ -381,6 +381,8 @@ func (h *Host) Step(from uint64, messages []Message) {
 type Worker struct {
 	Name string
 	Run  func() bool
+	// Steps is nil unless the worker is a shard. It counts how often that has advanced a group, which a simulation charges as CPU time.
+	Steps func() uint64
 }
 
 // Workers returns the workers of a manual host, the shards first. A simulation that runs each at its own pace covers the effects of a slow
@@ -390,24 +392,25 @@ func (h *Host) Workers() []Worker { return h.hands }
 func (h *Host) manualWorkers() []Worker {
 	var ws, writers []Worker
 	for i, s := range h.shards {
-		ws = append(ws, Worker{fmt.Sprintf("shard %d", i), s.turn})
-		writers = append(writers, Worker{fmt.Sprintf("log writer %d", i), func() bool { return drain(s.writer.jobs, s.writer.run) }})
+		ws = append(ws, Worker{Name: fmt.Sprintf("shard %d", i), Run: s.turn, Steps: func() uint64 { return s.advanced }})
+		write := func() bool { return drain(s.writer.jobs, s.writer.run) }
+		writers = append(writers, Worker{Name: fmt.Sprintf("log writer %d", i), Run: write})
 	}
 	if j := h.journal; j.Journal != nil {
-		writers = append(writers, Worker{"journal", func() bool { return drain(j.due, j.maintain) }})
+		writers = append(writers, Worker{Name: "journal", Run: func() bool { return drain(j.due, j.maintain) }})
 	}
 	return append(append(ws, writers...),
-		Worker{"votes writer", func() bool { return drain(h.votes.turns, h.votes.run) }},
-		Worker{"suspicion writer", func() bool { return drain(h.suspicions, h.storeSuspicions) }},
-		Worker{"copier", func() bool {
+		Worker{Name: "votes writer", Run: func() bool { return drain(h.votes.turns, h.votes.run) }},
+		Worker{Name: "suspicion writer", Run: func() bool { return drain(h.suspicions, h.storeSuspicions) }},
+		Worker{Name: "copier", Run: func() bool {
 			return drain(h.manual, func(fs []func()) {
 				for _, f := range fs {
 					f()
 				}
 			})
 		}},
-		Worker{"keeper", func() bool { return drain(h.keeper.tasks, h.keeper.run) }},
-		Worker{"reaper", func() bool { return drain(h.reaper.tasks, h.reaper.run) }},
+		Worker{Name: "keeper", Run: func() bool { return drain(h.keeper.tasks, h.keeper.run) }},
+		Worker{Name: "reaper", Run: func() bool { return drain(h.reaper.tasks, h.reaper.run) }},
 	)
 }
 

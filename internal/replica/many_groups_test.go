@@ -10,14 +10,18 @@ import (
 	"github.com/whippetmq/whippet/internal/replica/presence"
 )
 
-// newCrowdedStage returns three nodes with n sleeping groups on one shard, all led by the first node.
-func newCrowdedStage(t *testing.T, n int) *stage {
-	var ids []GroupID
+func idsOnOneShard(n int) (ids []GroupID) {
 	for id, shards := GroupID(1), testConfig(nil).Shards; len(ids) < n; id++ {
 		if id.Shard(shards) == 1 {
 			ids = append(ids, id)
 		}
 	}
+	return ids
+}
+
+// newCrowdedStage returns three nodes with n sleeping groups on one shard, all led by the first node.
+func newCrowdedStage(t *testing.T, n int) *stage {
+	ids := idsOnOneShard(n)
 	s := newStage(t, 3, ids...)
 	for _, id := range ids {
 		g := s.nodes[0].groups[id]
@@ -41,11 +45,11 @@ func (n *actor) count(holds func(*Group) bool) (count int) {
 }
 
 func TestLossAndReturnOfANodeWakeFewGroupsAtATime(t *testing.T) {
-	s := newCrowdedStage(t, 3*presence.MaxWaking)
+	s := newCrowdedStage(t, 3*presence.MaxSlots)
 	gone, survivor := s.nodes[0], s.nodes[1]
 	awaitSleep := func(what string, inProgress, pending func(*Group) bool) {
 		s.until(what, 20*time.Second, func() bool {
-			if n := survivor.count(inProgress); n > presence.MaxWaking {
+			if n := survivor.count(inProgress); n > presence.MaxSlots {
 				t.Fatalf("%s: %d groups at once", what, n)
 			}
 			return s.allAsleep() && survivor.count(pending) == 0
@@ -79,11 +83,11 @@ func TestGroupSleepsWithoutAFollower(t *testing.T) {
 	g := leader.groups[id]
 	outOfSync := func() bool { return leader.h.OutOfSync().Has(Location{id, gone.id}) }
 	gone.kill()
-	s.until("follower out of sync", 2*time.Second, func() bool {
+	s.until("follower down", 2*time.Second, func() bool {
 		if !s.asleep(id) || !g.Leased() {
 			t.Fatal("the group has woken, or lost its lease")
 		}
-		return outOfSync()
+		return g.down(gone.id)
 	})
 	if g.progress()[gone.id-1].Active {
 		t.Error("the dead follower counts as active")
@@ -104,7 +108,7 @@ func TestGroupSleepsWithoutAFollower(t *testing.T) {
 
 // The returning node takes longer than an election timeout to write what it has missed.
 func TestSlowlyReturningNodeWakesFewGroups(t *testing.T) {
-	s := newCrowdedStage(t, 3*presence.MaxWaking)
+	s := newCrowdedStage(t, 3*presence.MaxSlots)
 	leader, back := s.nodes[0], s.nodes[2]
 	back.kill()
 	for _, id := range s.ids {
@@ -115,7 +119,7 @@ func TestSlowlyReturningNodeWakesFewGroups(t *testing.T) {
 	back.start()
 	s.pass(2500 * time.Millisecond)
 	for _, n := range s.nodes {
-		if awake := n.count(func(g *Group) bool { return g.ticks }); awake != presence.MaxWaking {
+		if awake := n.count(func(g *Group) bool { return g.ticks }); awake != presence.MaxSlots {
 			t.Errorf("%d groups are awake on node %d", awake, n.id)
 		}
 	}
@@ -126,7 +130,7 @@ func TestSlowlyReturningNodeWakesFewGroups(t *testing.T) {
 }
 
 func TestReopenedReplicasElectLeadersInTurnOrOnRequest(t *testing.T) {
-	s := newCrowdedStage(t, 3*presence.MaxWaking)
+	s := newCrowdedStage(t, 3*presence.MaxSlots)
 	for _, n := range s.nodes {
 		n.kill()
 	}

@@ -153,6 +153,7 @@ func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) 
 			t, err = access.FindTopic(name, metadata.ActionRoute)
 		}
 		if err == nil {
+			c.g.cfg.Broker.PrioritizeElections(t) // a client sends no other request to a partition without a leader
 			awaitLeaderChanges(access, t)
 			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
 			continue

@@ -36,6 +36,13 @@ func kafkaLeader(part *route.Partition) KafkaLeader {
 	return KafkaLeader{int32(hint.Leader) - 1, record.LeaderEpoch(hint.Term)}
 }
 
+// PrioritizeElections says that a client uses a topic, so that its elections precede those of idle topics.
+func (b *Broker) PrioritizeElections(t *metadata.Topic) {
+	for _, mp := range t.Partitions {
+		b.partition(t, mp).PrioritizeElection()
+	}
+}
+
 // AwaitLeaders waits until all partitions of a topic have a leader, or ctx ends.
 func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 	for _, mp := range t.Partitions {
@@ -49,6 +56,7 @@ func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 
 // AwaitFailover waits, for each partition whose leader has no connection to this node, until it has a connected leader or ctx ends.
 func (b *Broker) AwaitFailover(ctx context.Context, t *metadata.Topic) {
+	b.PrioritizeElections(t)
 	connected := func(node uint64) bool { return b.cfg.Peers.Node(node).Connected() }
 	for _, mp := range t.Partitions {
 		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, connected) {

@@ -121,6 +121,13 @@ func (p *Partition) PrioritizeStart() {
 	}
 }
 
+// PrioritizeElection is [store.Replica.PrioritizeElection] if there is a running local replica.
+func (p *Partition) PrioritizeElection() {
+	if local := p.Local(); local != nil && local.Running() {
+		local.PrioritizeElection()
+	}
+}
+
 // Consumer resolves a consumer as [store.Partition.Consumer] does.
 func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) store.Consumer {
 	return store.NewConsumer(p.Key, p.Local(), t, who, client)
@@ -132,6 +139,7 @@ func (p *Partition) Leader() cluster.Hint { return p.r.leaderOf(p) }
 // AwaitLeader is Leader, but without a local replica it waits for the directory to name one: for at most limit and store.SyncWait, and
 // not at all if the quorum is lost.
 func (p *Partition) AwaitLeader(ctx context.Context, limit time.Duration) cluster.Hint {
+	p.PrioritizeElection()
 	for deadline := time.Now().Add(min(limit, store.SyncWait)); ; {
 		l := p.Leader()
 		if l.Leader != 0 || p.Local() != nil || p.QuorumLost() || !time.Now().Before(deadline) || !p.r.directory.await(ctx) {

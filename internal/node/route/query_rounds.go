@@ -118,6 +118,7 @@ func (q *queryRow) runRound(ctx context.Context, items []*queryItem) []*queryIte
 		if own := p.Local(); own != nil && q.avoids(own) {
 			dest = r.resolveRemote(p, &it.cursor)
 		} else if q.primary {
+			it.cursor.bulk = true
 			dest = r.Resolve(p, Leader, &it.cursor)
 		} else if own == nil {
 			dest = r.resolveRemote(p, &it.cursor)

@@ -56,9 +56,11 @@ type Cursor struct {
 	Hint     cluster.Hint
 	term     uint64 // the highest term known at the last Resolve
 	refusals int
+	bulk     bool // the request may cover all partitions, so it does not show that this one is in use
 }
 
-// Resolve returns the destination of a request. It prefers the cursor's hint if that is newer than this node's own knowledge.
+// Resolve returns the destination of a request. It prefers the cursor's hint if that is newer than this node's own knowledge. If the local
+// replica has no leader, its election gets priority.
 func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 	self := r.cfg.Peers.Self()
 	if p, ok := g.(placed); ok {
@@ -71,6 +73,8 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 		}
 		if local.Leadership().Leader != 0 {
 			g = local
+		} else if need != AnyVoter && !c.bulk {
+			local.PrioritizeElection()
 		}
 	}
 	if need == AnyVoter || g.Sole() {

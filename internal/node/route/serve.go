@@ -138,7 +138,11 @@ func (r *Router) ledPartition(ctx context.Context, req *cluster.Request) (*store
 	if rejected != nil {
 		return nil, rejected
 	}
-	return part, rejectUnlessLeader(ctx, &part.Replica)
+	rejected = rejectUnlessLeader(ctx, &part.Replica)
+	if rejected != nil {
+		part.PrioritizeElection() // the client's node may have no replica
+	}
+	return part, rejected
 }
 
 // ledConsumer is ledPartition followed by findConsumer, for a read.

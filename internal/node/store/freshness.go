@@ -37,6 +37,7 @@ func (p *Partition) catchUp(ctx context.Context) bool {
 	if p.Sole() {
 		return true
 	}
+	p.PrioritizeElection()
 	f, st := &p.fresh, p.raft.Status()
 	if f.failedIn.Load() == st.Term+1 && (st.Leader == 0 || st.Applied < p.readIndex.latest.Load()) {
 		return false

@@ -111,6 +111,9 @@ func (r *Replica) Leadership() Leadership {
 	return Leadership{cluster.Hint{Leader: st.Leader, Term: st.Term}, st.Role == replica.Leader, st.Ready}
 }
 
+// PrioritizeElection is [replica.Group.PrioritizeElection].
+func (r *Replica) PrioritizeElection() { r.raft.PrioritizeElection() }
+
 // AwaitLeadership is Leadership, but first waits for this node to become ready if it has just been elected.
 func (r *Replica) AwaitLeadership(ctx context.Context) Leadership {
 	l, self := r.Leadership(), r.store.cfg.Peers.Self()

@@ -5,81 +5,238 @@ import (
 	"time"
 )
 
-// The loss or return of a node concerns all sleeping groups at once. If all woke together, their ticks would use up the CPU, they would
-// finish more slowly, and a turn could outlast the election timeout. They wait in a backlog instead, without raft's clock, and are woken as
-// the earlier ones finish. A request or a message wakes a group ahead of its turn.
+// An awake group costs CPU time on every tick. If thousands woke together, a round could outlast the election timeout, the node would seem
+// silent, and that would wake more groups. So elections and catch-ups wait in a backlog, without raft's clock, until they get a slot:
+//
+//   - Silence changes nothing in a sleeping group until its turn. If the node has returned by then, the group sleeps on.
+//   - A group without a leader has a clock only while it has a slot, whether it is new, was reopened or has lost its leader. If its time is
+//     over and others wait, it goes to the end of a backlog.
+//   - The number of slots follows the load of the shard and its peers (pace.go). Their time is counted in ticks, so a long round does not
+//     end them.
+//
+// A message wakes a group without a slot. It can therefore vote at any time, and such wake-ups are limited by the sender's slots.
 //
 // A returning node sets the pace of its catch-up. It opens its replicas in the order in which their leaders wake, and at both ends a group
 // keeps its slot until it sleeps again, which requires that replica to be open and up to date.
 
 const (
-	// MaxWaking is how many groups of a backlog are in progress at a time.
-	MaxWaking = 256
+	// inUseFor is how long a request or an entry gives a group priority.
+	inUseFor = 30 * time.Second
 	// catchUpTimeouts is for how many election timeouts a group that does not fall asleep delays the catch-up of others.
 	catchUpTimeouts = 3
+	// strainedSlowdown is the factor by which that time grows while a shard is late, since the catch-up is then slow rather than stuck.
+	strainedSlowdown = 8
 )
 
-// The backlogs of a shard. No election waits for a catch-up.
+// backlogKind selects one of a shard's backlogs. Each has its own slots, so no group waits for one of another kind.
+type backlogKind int
+
 const (
-	failovers = iota
-	catchUps
-	backlogs
+	requested backlogKind = iota // elections of groups that a client has asked for lately
+	written                      // elections of groups with recent entries
+	idle                         // all other elections
+	catchUps                     // replicas that were just opened, and leaders whose follower has returned
+	backlogKinds
 )
 
-// backlog holds each group at most once in waiting.
+// backlog holds each group at most once in waiting. A group stays there if it is woken before its turn.
 type backlog struct {
 	waiting []*Group
-	waking  []waking
+	holders []*Group // of its slots
 }
 
-// waking is a group that was woken for an election, or to bring a follower up to date.
-type waking struct {
-	group    *Group
-	election bool
-	until    time.Duration // after which it delays no other group
+// slot is a group's permission to run an election or a catch-up.
+type slot struct {
+	held    bool
+	elected bool // the group has found a leader since it got the slot
+	left    int  // ticks, times strainedSlowdown; at 0 the group yields to a waiting one
 }
 
 // Dormant reports whether the group does without raft's clock: it sleeps, or its election or its start waits in a backlog.
-func (g *Group) Dormant() bool { return g.asleep || g.lostLeader != 0 || g.reopened }
+func (g *Group) Dormant() bool { return g.asleep || g.deferred || g.opened }
 
-// Reopened is called instead of Prefer for a replica that has run before. Until its turn it waits for its leader, and asks for no votes,
-// which would wake the group on all other nodes.
-func (g *Group) Reopened(now time.Duration, preferred bool) {
-	g.reopened, g.preferred = true, preferred
+// Opened is called instead of Prefer for the replica of a partition. Until its turn it waits for a leader, and asks for no votes, which
+// would wake the group on all other nodes. fresh means that the group is new.
+func (g *Group) Opened(now time.Duration, preferred, fresh bool) {
+	g.opened = true
+	g.preferred = preferred
+	g.fresh = fresh
 	g.wakeInTurn(now, catchUps)
 }
 
-// wakeInTurn wakes a dormant group at once, unless too many are in progress.
-func (g *Group) wakeInTurn(now time.Duration, kind int) {
+// NoteEntry gives the group's next election priority over those of idle groups.
+func (g *Group) NoteEntry(now time.Duration) { g.writtenUntil = now + inUseFor }
+
+// NoteRequest gives the group's next election the highest priority. Any goroutine.
+func (g *Group) NoteRequest(now time.Duration) { g.requestedUntil.Store(int64(now + inUseFor)) }
+
+// Prioritize is NoteRequest, and also applies to an election that is already waiting.
+func (g *Group) Prioritize(now time.Duration) {
+	g.NoteRequest(now)
+	if g.deferred || g.opened || g.lacksLeader() {
+		g.wakeInTurn(now, requested)
+	}
+}
+
+// Review wakes a sleeping leader in its turn, unless its replica is idle by then.
+func (g *Group) Review(now time.Duration) {
+	if g.asleep {
+		g.inReview = true
+		g.wakeInTurn(now, g.electionBacklog(now))
+	}
+}
+
+// AwaitSlot must precede each tick and each campaign of a group without a leader. If it returns true, the group has become dormant instead.
+func (g *Group) AwaitSlot(now time.Duration) bool {
+	if g.slot.held || !g.replica.State().MayWait {
+		return false
+	}
+	t := g.table
+	kind := g.electionBacklog(now)
+	if b := &t.backlogs[kind]; len(b.waiting) == 0 && len(b.holders) < t.pace.slots {
+		t.grantSlot(g, kind)
+		return false
+	}
+	g.deferElection(kind)
+	return true
+}
+
+// Backlogged reports whether any group waits for a slot.
+func (t *Table) Backlogged() bool {
+	return slices.ContainsFunc(t.backlogs[:], func(b backlog) bool { return len(b.waiting) > 0 })
+}
+
+// Refill passes on the slots of finished elections between two ticks. The backlogs of idle groups otherwise advance only with a tick, which
+// leaves CPU time for requests.
+func (t *Table) Refill(now time.Duration) {
+	if !t.refillDue {
+		return
+	}
+	t.refillDue = false
+	for kind := range backlogKinds {
+		if kind == requested || kind == written || t.pace.slowStart {
+			t.releaseFinished(kind)
+			t.wakeNext(now, kind)
+		}
+	}
+	t.pace.endSlowStartAtMax()
+}
+
+func (g *Group) electionBacklog(now time.Duration) backlogKind {
+	switch {
+	case now < time.Duration(g.requestedUntil.Load()):
+		return requested
+	case now < g.writtenUntil:
+		return written
+	}
+	return idle
+}
+
+// deferElection stops the clock of a group without a leader until its turn.
+func (g *Group) deferElection(kind backlogKind) {
+	g.deferred = true
+	g.tries = 0
+	g.enqueue(kind)
+}
+
+// wakeInTurn wakes a dormant group at once if a slot is free.
+func (g *Group) wakeInTurn(now time.Duration, kind backlogKind) {
+	g.enqueue(kind)
+	g.table.wakeNext(now, kind)
+}
+
+func (g *Group) enqueue(kind backlogKind) {
 	if b := &g.table.backlogs[kind]; !g.backlogged[kind] {
 		g.backlogged[kind] = true
 		b.waiting = append(b.waiting, g)
 	}
-	g.table.wakeNext(now, kind)
 }
 
-// advanceBacklogs replaces the groups that have finished.
+// advanceBacklogs is called on each tick. It replaces the groups that have finished, or have used up their time.
 func (t *Table) advanceBacklogs(now time.Duration) {
-	for kind := range t.backlogs {
-		t.backlogs[kind].waking = slices.DeleteFunc(t.backlogs[kind].waking, func(w waking) bool {
-			return now >= w.until || w.group.Dormant() || w.election && w.group.replica.State().Leader != 0
-		})
+	for kind := range backlogKinds {
+		t.releaseFinished(kind)
+		t.ageSlots(now, kind)
 		t.wakeNext(now, kind)
 	}
 }
 
-func (t *Table) wakeNext(now time.Duration, kind int) {
-	b, limit := &t.backlogs[kind], t.cfg.promiseTime()
+func (t *Table) grantSlot(g *Group, kind backlogKind) {
+	ticks := t.cfg.ElectionTicks - 1
 	if kind == catchUps {
-		limit *= catchUpTimeouts
+		ticks *= catchUpTimeouts
 	}
-	for t.now = now; len(b.waiting) > 0 && len(b.waking) < MaxWaking; {
-		g := b.waiting[0]
-		b.waiting[0], b.waiting = nil, b.waiting[1:]
-		// A group that was woken ahead of its turn may have nothing left to do.
-		if g.backlogged[kind] = false; t.groups[g.id] == g && (g.lostLeader != 0 || len(g.absent) > 0 || g.reopened) {
-			b.waking = append(b.waking, waking{g, g.lostLeader != 0, now + limit})
-			g.Wake()
+	g.slot = slot{held: true, left: ticks * strainedSlowdown}
+	t.backlogs[kind].holders = append(t.backlogs[kind].holders, g)
+}
+
+func (t *Table) releaseFinished(kind backlogKind) {
+	b := &t.backlogs[kind]
+	b.holders = slices.DeleteFunc(b.holders, func(g *Group) bool {
+		finished := g.removed || g.Dormant() || kind != catchUps && g.slot.elected
+		if finished {
+			g.slot = slot{}
 		}
+		return finished
+	})
+}
+
+// ageSlots counts a tick, and takes the slots whose time is over if other groups wait. A group that has a leader then stays awake.
+func (t *Table) ageSlots(now time.Duration, kind backlogKind) {
+	b := &t.backlogs[kind]
+	age := strainedSlowdown
+	if kind == catchUps && t.pace.strained {
+		age = 1
+	}
+	contended := len(b.waiting) > 0
+	b.holders = slices.DeleteFunc(b.holders, func(g *Group) bool {
+		g.slot.left = max(0, g.slot.left-age)
+		if g.slot.left > 0 || !contended {
+			return false
+		}
+		g.slot = slot{}
+		if g.replica.State().MayWait {
+			g.lostLeader = 0 // it may be the only replica that can win
+			g.deferElection(g.electionBacklog(now))
+		}
+		return true
+	})
+}
+
+func (t *Table) wakeNext(now time.Duration, kind backlogKind) {
+	t.now = now
+	b := &t.backlogs[kind]
+	for len(b.waiting) > 0 && len(b.holders) < t.pace.slots {
+		g := b.waiting[0]
+		b.waiting[0] = nil
+		b.waiting = b.waiting[1:]
+		g.backlogged[kind] = false
+		if g.removed || !g.needsTurn(kind) {
+			continue
+		}
+		if !g.slot.held {
+			t.grantSlot(g, kind)
+		}
+		g.Wake()
 	}
 }
+
+// needsTurn is false for a group that was woken before its turn, or whose reason to wake has gone.
+func (g *Group) needsTurn(kind backlogKind) bool {
+	if kind == catchUps {
+		return g.opened || len(g.absent) > 0
+	}
+	return g.deferred || g.opened || g.lacksLeader() || g.lacksQuorum() || g.inReview && !g.replica.Idle()
+}
+
+// lacksLeader reports whether the group sleeps although its leader has been silent for an election timeout.
+func (g *Group) lacksLeader() bool {
+	if !g.asleep {
+		return false
+	}
+	in := g.fromLeader()
+	return in != nil && in.down
+}
+
+// lacksQuorum reports whether this replica is a sleeping leader that cannot renew its lease.
+func (g *Group) lacksQuorum() bool { return g.asleep && g.replica.State().Leads && !g.quorumPresent() }

@@ -51,7 +51,20 @@ func (g *Group) campaignSoon(at time.Duration, tries int, every time.Duration) {
 }
 
 // Elected says that the group has a leader: this replica need not ask for votes.
-func (g *Group) Elected() { g.tries = 0 }
+func (g *Group) Elected() {
+	g.tries = 0
+	g.lostLeader = 0
+	g.opened = false
+	g.deferred = false
+	if !g.slot.held || g.slot.elected {
+		return
+	}
+	g.slot.elected = true
+	if t := g.table; t.Backlogged() {
+		t.refillDue = true
+		t.pace.elected()
+	}
+}
 
 // CampaignEvery is how often Campaign is to be called, 0 = not at all.
 func (t *Table) CampaignEvery() time.Duration {
@@ -74,6 +87,9 @@ func (t *Table) Campaign(now time.Duration) bool {
 			return true
 		case now < g.tryAt || !st.Eligible || g.Bound(now):
 			return false
+		case g.AwaitSlot(now):
+			g.queued = false
+			return true
 		}
 		g.tryAt = now + g.tryEvery
 		g.tries--
@@ -88,19 +104,20 @@ func (g *Group) leaderLost(now time.Duration, leader *node) {
 	if !g.replica.State().Active {
 		return
 	}
+	g.lostLeader = leader.id
 	if g.asleep {
 		g.endSleep()
-		g.lostLeader = leader.id
-		g.wakeInTurn(now, failovers)
-	} else if g.lostLeader == 0 {
-		g.campaignInOrder(now, leader.id)
+		g.deferred = true
+		g.wakeInTurn(now, g.electionBacklog(now))
+	} else if !g.deferred {
+		g.campaignInOrder(now)
 	}
 	g.replica.Unfollow()
 }
 
 // campaignInOrder lets this replica ask for votes after the survivors of higher rank.
-func (g *Group) campaignInOrder(now time.Duration, gone uint64) {
-	if turn := g.turn(gone); turn >= 0 {
+func (g *Group) campaignInOrder(now time.Duration) {
+	if turn := g.turn(g.lostLeader); turn >= 0 {
 		g.campaignSoon(now+time.Duration(turn)*campaignStep, survivorTries, survivorEvery)
 	}
 }
@@ -162,6 +179,9 @@ func (g *Group) Candidate(now time.Duration, pre, canWin bool) {
 			return
 		}
 		g.replica.Unfollow()
+	}
+	if pre && !canWin {
+		g.NoteRequest(now) // the candidate's slot, whatever its priority, waits for this replica
 	}
 	switch {
 	case canWin:

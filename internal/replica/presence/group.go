@@ -15,6 +15,7 @@ type State struct {
 	Serves   bool   // leads, admits requests, and is not about to hand the leadership over
 	Eligible bool   // it is willing to lead: its node does not leave, lack a newer release, or have a fault that others lack
 	Pending  bool   // a message has arrived for it that it has not processed
+	MayWait  bool   // it has no leader, and can do without a clock until it gets a slot
 	Mute     bool   // it must not even answer a leader: it may have voted that one out
 	Leader   uint64 // node, 0 = not known
 	Epoch    uint64 // of its own raft ID
@@ -44,17 +45,21 @@ type Replica interface {
 	// Acknowledged says that a replica has taken a heartbeat that this one sent as the leader. False: this one has met an error on the
 	// way, and takes no part any more.
 	Acknowledged(by uint64) bool
+	// LeaderDown says that the leader of a sleeping follower has been silent for an election timeout, or has returned. The replica keeps
+	// following it, but must not name it to clients meanwhile. The end of the sleep ends this too.
+	LeaderDown(down bool)
 	// Unfollow says that the leader is gone: the replica may follow another one.
 	Unfollow()
 	// Campaign requests votes unless an election without a split vote is in progress, and reports whether it does.
 	Campaign() bool
 }
 
-// Group is one group's state in a Table. All methods except Leased must be called by the goroutine that runs the shard.
+// Group is one group's state in a Table. All methods except Leased and NoteRequest must be called by the goroutine that runs the shard.
 type Group struct {
 	table   *Table
 	id      group.ID
 	replica Replica
+	removed bool // from the table
 
 	voters, outgoing []uint64 // outgoing: of the configuration that a change leaves behind
 	others           []uint64 // other nodes with a replica, ascending
@@ -80,16 +85,22 @@ type Group struct {
 	absent     []uint64      // nodes that have been down since the leader fell asleep; their answers are no promises
 
 	// See backlog.go.
-	backlogged [backlogs]bool // in backlog.waiting
-	reopened   bool           // it has not been awake since its replica was opened
-	preferred  bool           // and then campaigns
-	lostLeader uint64         // the node whose loss calls for an election that has not begun; 0 = none
+	backlogged     [backlogKinds]bool // in backlog.waiting
+	opened         bool               // it has not been awake since its replica was opened
+	preferred      bool               // and then campaigns
+	fresh          bool               // as the preferred leader of a new group
+	deferred       bool               // it has no leader, and waits for a slot
+	inReview       bool               // see Review
+	slot           slot
+	writtenUntil   time.Duration
+	requestedUntil atomic.Int64
 
 	// See campaign.go.
-	queued   bool // in Table.candidates
-	tries    int  // requests for votes left
-	tryAt    time.Duration
-	tryEvery time.Duration
+	queued     bool   // in Table.candidates
+	tries      int    // requests for votes left
+	lostLeader uint64 // the node whose loss has caused the election; 0 = none
+	tryAt      time.Duration
+	tryEvery   time.Duration
 }
 
 // Add puts a group into the table, still without other replicas.
@@ -103,6 +114,7 @@ func (t *Table) Remove(g *Group) {
 	if t.groups[g.id] == g {
 		delete(t.groups, g.id)
 	}
+	g.removed = true
 	drop := func(gs []*Group) []*Group {
 		return slices.DeleteFunc(gs, func(o *Group) bool { return o == g })
 	}

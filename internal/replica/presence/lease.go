@@ -57,6 +57,7 @@ func (g *Group) EndLease() { g.dropLease() }
 func (g *Group) Deposed() {
 	g.dropLease()
 	g.released = 0
+	g.inReview = false
 	g.asleep, g.sleepy, g.absent = false, false, nil
 }
 

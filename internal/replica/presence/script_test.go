@@ -27,6 +27,7 @@ var rewrite = flag.Bool("rewrite", false, "write into testdata what the scripts 
 //	kill N, start N
 //	goodbye N      node N leaves in order
 //	transfer N M   node N tells M to take over, which does not happen
+//	slots N M      each backlog of node N has M slots
 //	show           what each node is
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
@@ -94,6 +95,7 @@ type actor struct {
 	told   bool     // what it is was said
 
 	fenced, leads      bool
+	leaderDown         bool
 	leader, term, last uint64
 }
 
@@ -149,6 +151,8 @@ func (s *scene) do(command []string) string {
 		n.group.Wake()
 		n.group.TransferBegun()
 		n.group.TransferFailed(s.now, numbers[1])
+	case "slots":
+		n.table.pace.slots = int(numbers[1])
 	case "show":
 		for _, n := range s.nodes {
 			s.say("node %d %s", n.id, n.show())
@@ -174,6 +178,9 @@ func (n *actor) show() string {
 	}
 	if n.group.Asleep() {
 		words = append(words, "asleep")
+	}
+	if n.leaderDown {
+		words = append(words, "knows that it is down")
 	}
 	if n.group.Leased(n.s.now) {
 		words = append(words, "with a lease")
@@ -314,9 +321,13 @@ func (n *actor) Idle() bool {
 // SleepsWithout implements Replica.
 func (n *actor) SleepsWithout([]uint64) {}
 
+// LeaderDown implements Replica.
+func (n *actor) LeaderDown(down bool) { n.leaderDown = down }
+
 // Woken implements Replica.
 func (n *actor) Woken() {
 	n.told = false
+	n.leaderDown = false
 	n.s.say("node %d wakes", n.id)
 }
 

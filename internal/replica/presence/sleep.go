@@ -10,8 +10,8 @@ import (
 // leader has and says otherwise in its answer, and when all have answered the leader sleeps too. Anything that arrives for
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
 // group says so in every answer. A node that goes on and cannot lead a group any more (its disk failed, or it has stepped down) says so
-// in its pings, until they are answered. While a quorum is up, a group sleeps without the followers that are down, and wakes when one
-// returns. Why all this is safe: doc.go.
+// in its pings, until they are answered. While a quorum is up, a group falls asleep without the followers that are down, and wakes when one
+// returns. A follower that is only silent during the sleep has missed nothing, and wakes nobody. Why all this is safe: doc.go.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
@@ -42,7 +42,7 @@ func (g *Group) followerLost(now time.Duration, n *node) {
 		g.replica.SleepsWithout(g.absent)
 	}
 	if !g.quorumPresent() {
-		g.wakeInTurn(now, failovers)
+		g.wakeInTurn(now, g.electionBacklog(now))
 	}
 }
 
@@ -79,17 +79,24 @@ func (g *Group) maybeSleep() {
 	g.replica.SleepsWithout(absent)
 }
 
-// Wake ends the group's sleep, or its wait in a backlog.
+// Wake ends the group's sleep, or its wait in a backlog. A follower whose leader is down only now stops following it.
 func (g *Group) Wake() {
-	if g.reopened {
-		if g.reopened = false; g.preferred {
-			g.Prefer(g.table.now, false)
+	if g.lacksLeader() && g.replica.State().Active {
+		g.lostLeader = g.replica.State().Leader
+		g.endSleep()
+		g.deferred = true
+		defer g.replica.Unfollow()
+	}
+	if g.opened {
+		g.opened = false
+		if g.preferred {
+			g.Prefer(g.table.now, g.fresh)
 		}
 		g.replica.Woken()
 	}
-	if gone := g.lostLeader; gone != 0 {
-		g.lostLeader = 0
-		g.campaignInOrder(g.table.now, gone)
+	if g.deferred {
+		g.deferred = false
+		g.campaignInOrder(g.table.now)
 		g.replica.Woken()
 	}
 	if !g.asleep {
@@ -102,6 +109,7 @@ func (g *Group) Wake() {
 
 func (g *Group) endSleep() {
 	g.asleep = false
+	g.inReview = false
 	switch st := g.replica.State(); {
 	case st.Leads:
 		// What was promised while it slept is not lost.
