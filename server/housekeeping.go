@@ -69,7 +69,8 @@ func (s *Server) housekeep() {
 		case <-look.C:
 			s.logFull(&full)
 			s.certificates.check(s.log)
-			if !s.sharesProcess && idle.trim(frames(), connections(), resident()) {
+			// A recovering node is busy even without clients, and forced collections would take most of its CPU time.
+			if !s.sharesProcess && idle.trim(frames(), connections(), resident()) && !s.host.BackloggedWithin(lookEvery) {
 				// The first collection empties the free lists, the second finds what was in them.
 				runtime.GC()
 				debug.FreeOSMemory()

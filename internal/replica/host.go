@@ -65,9 +65,10 @@ type Host struct {
 
 	others
 
-	elected    atomic.Uint64 // leaderships that began here
-	leadership chan struct{} // capacity 1; see LeadershipChanged
-	signaled   struct {
+	elected      atomic.Uint64 // leaderships that began here
+	backloggedAt atomic.Int64  // Clock.Mono; see BackloggedWithin
+	leadership   chan struct{} // capacity 1; see LeadershipChanged
+	signaled     struct {
 		sync.Mutex
 		groups map[GroupID]struct{} // see TakeSignaled
 	}

@@ -127,17 +127,7 @@ func (n *actor) start() {
 	n.h = openHost(s.t, cfg)
 	n.groups, n.ms = map[GroupID]*Group{}, map[GroupID]*listMachine{}
 	for _, id := range s.ids {
-		n.ms[id] = &listMachine{t: s.t}
-		gc := groupConfig(id, n.ms[id])
-		gc.Voters = nil
-		for _, o := range s.nodes {
-			gc.Voters = append(gc.Voters, o.id)
-		}
-		g, err := n.h.StartGroup(s.t.Context(), gc)
-		if err != nil {
-			s.t.Fatal(err)
-		}
-		n.groups[id] = g
+		n.open(id)
 	}
 	for _, o := range s.nodes {
 		if o == n || o.h == nil {
@@ -145,6 +135,22 @@ func (n *actor) start() {
 		}
 		s.meet(n, o)
 	}
+}
+
+// open starts the node's replica of a group.
+func (n *actor) open(id GroupID) {
+	s := n.stage
+	n.ms[id] = &listMachine{t: s.t}
+	gc := groupConfig(id, n.ms[id])
+	gc.Voters = nil
+	for _, o := range s.nodes {
+		gc.Voters = append(gc.Voters, o.id)
+	}
+	g, err := n.h.StartGroup(s.t.Context(), gc)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	n.groups[id] = g
 }
 
 // meet tells two nodes of each other, as new links do.

@@ -83,6 +83,38 @@ func TestLostQuorumKeepsFewGroupsAwake(t *testing.T) {
 	s.until("sleep", 20*time.Second, s.allAsleep)
 }
 
+// A restarted node answers pings long before it has opened all its replicas.
+func TestLeadersSleepUntilAReplicaIsOpened(t *testing.T) {
+	s := newCrowdedStage(t, 2*presence.MaxSlots)
+	leader, back := s.nodes[0], s.nodes[2]
+	all := s.ids
+	back.kill()
+	s.ids = all[:1]
+	back.start()
+	s.ids = all
+	for _, id := range all {
+		s.write(leader, id, 1)
+	}
+	for range 8 {
+		s.pass(time.Second)
+		// Those whose slots have just expired need a few ticks to fall asleep.
+		s.until("sleep", 5*stageTick, func() bool { return leader.count(hasClock) <= presence.MaxSlots })
+		if leased := leader.count((*Group).Leased); leased != len(all) {
+			t.Fatalf("%d groups have a lease", leased)
+		}
+	}
+	if !leader.h.BackloggedWithin(time.Second) {
+		t.Error("the host reports no backlog")
+	}
+	for _, id := range all[1:] {
+		back.open(id)
+	}
+	s.until("catch-up", 5*time.Second, func() bool {
+		return s.allAsleep() && back.count(func(g *Group) bool { return len(back.ms[g.cfg.ID].list()) == 0 }) == 0
+	})
+	s.until("an empty backlog", 2*time.Second, func() bool { return !leader.h.BackloggedWithin(time.Second) })
+}
+
 func TestLateShardWakesFewerGroups(t *testing.T) {
 	s := newCrowdedStage(t, 4*presence.InitialSlots)
 	s.dropMessages(true)

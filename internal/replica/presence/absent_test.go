@@ -24,3 +24,25 @@ func TestAnswersOfAnAbsentNodeMakeNoLease(t *testing.T) {
 		t.Error("a lease after it has woken")
 	}
 }
+
+// A replica whose catch-up is postponed is absent too, although its node is up.
+func TestAnswersForAPostponedReplicaMakeNoLease(t *testing.T) {
+	s := newScene(t)
+	for _, command := range []string{"nodes 3", "slots 1 0", "fence 2", "tick 8"} {
+		s.do(strings.Fields(command))
+	}
+	leader := s.nodes[0]
+	if !leader.group.Asleep() || !leader.group.Leased(s.now) {
+		t.Fatalf("node 1 %s", leader.show())
+	}
+	s.do([]string{"cut", "3"})
+	s.do([]string{"tick", "10"})
+	if leader.group.Leased(s.now) {
+		t.Error("a lease while it sleeps")
+	}
+	leader.group.Wake()
+	s.do([]string{"tick", "3"})
+	if leader.group.Leased(s.now) {
+		t.Error("a lease after it has woken")
+	}
+}

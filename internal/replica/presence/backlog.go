@@ -11,6 +11,7 @@ import (
 //   - Silence changes nothing in a sleeping group until its turn. If the node has returned by then, the group sleeps on.
 //   - A group without a leader has a clock only while it has a slot, whether it is new, was reopened or has lost its leader. If its time is
 //     over and others wait, it goes to the end of a backlog.
+//   - A leader stays awake for a replica that does not follow it yet only while it has a slot. Otherwise it sleeps without that replica.
 //   - The number of slots follows the load of the shard and its peers (pace.go). Their time is counted in ticks, so a long round does not
 //     end them.
 //
@@ -91,14 +92,26 @@ func (g *Group) AwaitSlot(now time.Duration) bool {
 	if g.slot.held || !g.replica.State().MayWait {
 		return false
 	}
-	t := g.table
 	kind := g.electionBacklog(now)
-	if b := &t.backlogs[kind]; len(b.waiting) == 0 && len(b.holders) < t.pace.slots {
-		t.grantSlot(g, kind)
+	if g.table.tryGrantSlot(g, kind) {
 		return false
 	}
 	g.deferElection(kind)
 	return true
+}
+
+// Postpones reports whether a leader may fall asleep without a node that is up, and leave its catch-up to a later turn.
+func (g *Group) Postpones(node uint64) bool { return g.postponing && g.Refuses(node) }
+
+// needsCatchUpSlot reports whether a replica has refused this leader's heartbeats, most often because its node has yet to open it. That
+// would keep the group awake.
+func (g *Group) needsCatchUpSlot() bool {
+	return !g.slot.held && slices.ContainsFunc(g.acks, func(a ack) bool { return a.since != 0 && a.excepted != 0 && g.Up(a.node.id) })
+}
+
+// awaitsCatchUp reports whether a sleeping leader, which counts no promise of a node, will wake for it in its turn.
+func (g *Group) awaitsCatchUp(node uint64) bool {
+	return g.asleep && g.backlogged[catchUps] && slices.Contains(g.absent, node) && g.Up(node)
 }
 
 // Backlogged reports whether any group waits for a slot.
@@ -161,6 +174,15 @@ func (t *Table) advanceBacklogs(now time.Duration) {
 	}
 }
 
+// tryGrantSlot gives an awake group a free slot, unless others wait for one.
+func (t *Table) tryGrantSlot(g *Group, kind backlogKind) bool {
+	if b := &t.backlogs[kind]; len(b.waiting) > 0 || len(b.holders) >= t.pace.slots {
+		return false
+	}
+	t.grantSlot(g, kind)
+	return true
+}
+
 func (t *Table) grantSlot(g *Group, kind backlogKind) {
 	ticks := t.cfg.ElectionTicks - 1
 	if kind == catchUps {
@@ -181,7 +203,7 @@ func (t *Table) releaseFinished(kind backlogKind) {
 	})
 }
 
-// ageSlots counts a tick, and takes the slots whose time is over if other groups wait. A group that has a leader then stays awake.
+// ageSlots counts a tick, and takes the slots whose time is over if other groups wait.
 func (t *Table) ageSlots(now time.Duration, kind backlogKind) {
 	b := &t.backlogs[kind]
 	age := strainedSlowdown

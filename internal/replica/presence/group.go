@@ -90,6 +90,7 @@ type Group struct {
 	preferred      bool               // and then campaigns
 	fresh          bool               // as the preferred leader of a new group
 	deferred       bool               // it has no leader, and waits for a slot
+	postponing     bool               // it leads, and has no slot for a catch-up; see Postpones
 	inReview       bool               // see Review
 	slot           slot
 	writtenUntil   time.Duration

@@ -28,7 +28,7 @@ func (g *Group) wantsSleep() bool {
 func (g *Group) quorumPresent() bool {
 	present := 0
 	for _, v := range g.voters {
-		if v == g.table.cfg.Node || g.Up(v) && !slices.Contains(g.absent, v) {
+		if v == g.table.cfg.Node || g.Up(v) && !slices.Contains(g.absent, v) && !g.Postpones(v) {
 			present++
 		}
 	}
@@ -48,6 +48,7 @@ func (g *Group) followerLost(now time.Duration, n *node) {
 
 // TrySleep is called on every tick while the replica leads and the group is awake, before its heartbeats are made.
 func (g *Group) TrySleep(now time.Duration) {
+	g.postponing = g.needsCatchUpSlot() && !g.table.tryGrantSlot(g, catchUps)
 	wants := g.wantsSleep()
 	if wants && !g.sleepy {
 		g.sleepSince, g.sleepTerm = now, g.replica.State().Term
@@ -63,7 +64,7 @@ func (g *Group) maybeSleep() {
 	}
 	var absent []uint64
 	for _, id := range g.others {
-		if !g.Up(id) {
+		if !g.Up(id) || g.Postpones(id) {
 			absent = append(absent, id)
 			continue
 		}
@@ -76,6 +77,9 @@ func (g *Group) maybeSleep() {
 	g.asleep, g.absent = true, absent
 	g.quorum.Store(g.table.quorumOf(g))
 	g.acks = nil
+	if slices.ContainsFunc(absent, g.Up) {
+		g.enqueue(catchUps)
+	}
 	g.replica.SleepsWithout(absent)
 }
 
@@ -84,8 +88,10 @@ func (g *Group) Wake() {
 	if g.lacksLeader() && g.replica.State().Active {
 		g.lostLeader = g.replica.State().Leader
 		g.endSleep()
-		g.deferred = true
-		defer g.replica.Unfollow()
+		g.campaignInOrder(g.table.now)
+		g.replica.Woken()
+		g.replica.Unfollow()
+		return
 	}
 	if g.opened {
 		g.opened = false
