@@ -21,8 +21,10 @@ import (
 // keeps its slot until it sleeps again, which requires that replica to be open and up to date.
 
 const (
-	// inUseFor is how long a request or an entry gives a group priority.
-	inUseFor = 30 * time.Second
+	// requestedFor is how long a request gives a group priority. Clients repeat theirs well within that time.
+	requestedFor = 30 * time.Second
+	// writtenFor is how long an entry does. It is short, so that a partition with steady writes does not wait behind an earlier bulk load.
+	writtenFor = 5 * time.Second
 	// catchUpTimeouts is for how many election timeouts a group that does not fall asleep delays the catch-up of others.
 	catchUpTimeouts = 3
 	// strainedSlowdown is the factor by which that time grows while a shard is late, since the catch-up is then slow rather than stuck.
@@ -66,10 +68,10 @@ func (g *Group) Opened(now time.Duration, preferred, fresh bool) {
 }
 
 // NoteEntry gives the group's next election priority over those of idle groups.
-func (g *Group) NoteEntry(now time.Duration) { g.writtenUntil = now + inUseFor }
+func (g *Group) NoteEntry(now time.Duration) { g.writtenUntil = now + writtenFor }
 
 // NoteRequest gives the group's next election the highest priority. Any goroutine.
-func (g *Group) NoteRequest(now time.Duration) { g.requestedUntil.Store(int64(now + inUseFor)) }
+func (g *Group) NoteRequest(now time.Duration) { g.requestedUntil.Store(int64(now + requestedFor)) }
 
 // Prioritize is NoteRequest, and also applies to an election that is already waiting.
 func (g *Group) Prioritize(now time.Duration) {
@@ -218,6 +220,9 @@ func (t *Table) ageSlots(now time.Duration, kind backlogKind) {
 		}
 		g.slot = slot{}
 		if g.replica.State().MayWait {
+			if kind == written {
+				g.NoteEntry(now) // it can get no entry without a leader
+			}
 			g.lostLeader = 0 // it may be the only replica that can win
 			g.deferElection(g.electionBacklog(now))
 		}

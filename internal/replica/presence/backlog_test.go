@@ -133,8 +133,9 @@ func TestGroupInUseKeepsItsPriority(t *testing.T) {
 			}
 			last := inUse[len(inUse)-1]
 			ticks := 0
+			c.tick(testTick)
 			for range 6 * 9 {
-				c.tick(testTick)
+				c.tick(writtenFor / 10)
 				if !last.g.Dormant() {
 					ticks++
 				}
@@ -142,7 +143,7 @@ func TestGroupInUseKeepsItsPriority(t *testing.T) {
 			if ticks < 3*9 {
 				t.Errorf("it had a clock for %d ticks of %d", ticks, 6*9)
 			}
-			if kind := last.g.electionBacklog(c.now + inUseFor); kind != idle {
+			if kind := last.g.electionBacklog(c.now + requestedFor); kind != idle {
 				t.Errorf("it stays in backlog %d", kind)
 			}
 		})

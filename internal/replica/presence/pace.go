@@ -1,6 +1,9 @@
 package presence
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // The slots of the backlogs are a congestion window. The signal of congestion is a late tick, of this shard or of a peer's.
 
@@ -23,7 +26,7 @@ const (
 // pace decides how many slots each backlog of a shard has.
 type pace struct {
 	slots int
-	// slowStart lasts until the first late tick, or until MaxSlots. Meanwhile each election adds a slot, and each tick doubles them.
+	// slowStart lasts until a tick is delayed, or until MaxSlots. Meanwhile each election adds a slot, and each tick doubles them.
 	slowStart bool
 	strained  bool // a shard was late in the last tick, or a ping is overdue
 	peerLate  bool // an overdue ping has arrived since the last tick
@@ -32,6 +35,7 @@ type pace struct {
 // load is what a shard has observed in one tick.
 type load struct {
 	late       bool // it has missed a tick
+	delayed    bool // the tick has had to wait for half of its period
 	overdue    bool // it is waiting for a ping of a peer that is not down yet
 	backlogged bool
 	held       int // slots, in the backlog that has the most
@@ -48,6 +52,8 @@ func (p *pace) tick(l load) {
 	switch {
 	case late:
 		p.slots /= 2
+		p.slowStart = false
+	case l.delayed:
 		p.slowStart = false
 	case l.overdue:
 	case !l.backlogged: // unused slots say nothing about the shard's capacity
@@ -71,9 +77,9 @@ func (p *pace) elected() {
 	}
 }
 
-// Pace must precede Tick. late says that the shard has missed a tick, and awake is the number of its groups that have raft's clock.
-func (t *Table) Pace(late bool, awake int) {
-	l := load{late: late, awake: awake, backlogged: t.Backlogged()}
+// Pace must precede Tick. delay is how long the tick was due, and awake the number of groups that have raft's clock.
+func (t *Table) Pace(delay time.Duration, awake int) {
+	l := load{late: delay >= t.cfg.Tick, delayed: delay >= t.cfg.Tick/2, awake: awake, backlogged: t.Backlogged()}
 	for _, n := range t.nodes {
 		l.overdue = l.overdue || slices.ContainsFunc(n.from, incoming.overdue)
 	}

@@ -18,6 +18,7 @@ func TestPace(t *testing.T) {
 		{"slow start", []load{busy, busy, busy, busy}, []int{64, 128, 256, 256}},
 		{"a late tick halves, and ends the slow start", []load{busy, busy, late, busy, late, late, late, busy},
 			[]int{64, 128, 64, 72, 36, 18, 9, 13}},
+		{"a delayed tick only ends the slow start", []load{busy, {backlogged: true, delayed: true}, busy}, []int{64, 64, 72}},
 		{"minimum", []load{late, late, late}, []int{16, 8, 8}},
 		{"minimum of a saturated shard", []load{saturated, saturated}, []int{100, 100}},
 		{"a dying node does not slow down its failover", []load{overdue, overdue, busy}, []int{32, 32, 64}},
@@ -45,13 +46,13 @@ func TestPingIsLateOnlyWhenItArrives(t *testing.T) {
 	table := s.nodes[0].table
 	s.do([]string{"pause", "2"})
 	s.do([]string{"tick", "5"})
-	table.Pace(false, 0)
+	table.Pace(0, 0)
 	if table.pace.slots != InitialSlots {
 		t.Errorf("%d slots while a ping is missing", table.pace.slots)
 	}
 	s.do([]string{"go", "2"})
 	s.do([]string{"tick", "1"})
-	table.Pace(false, 0)
+	table.Pace(0, 0)
 	if table.pace.slots != InitialSlots/2 {
 		t.Errorf("%d slots after a late ping", table.pace.slots)
 	}
