@@ -8,6 +8,7 @@
 //   - conn.go, session.go, sender.go: how clients reach the nodes
 //   - producer.go, consumer.go, member.go, admin.go, clerk.go: clients and what they do
 //   - leases.go: leased sessions, with their checker
+//   - overload.go: CPU time, and more groups than the nodes can keep awake
 //   - retention.go: what the nodes trim
 //   - faults.go, corruption.go: what goes wrong
 //   - ledger.go, check.go: what must hold

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -26,11 +27,12 @@ type moves struct {
 	index  uint64 // of the catalog's newest change
 	views  map[*node]*view
 
-	persisted bool  // the groups flush before they acknowledge
-	lossy     bool  // they do not, and any number of nodes may lose power, so acknowledged entries may be lost
-	keepOld   bool  // the controller finishes no move
-	preferred *node // the preferred leader of all groups, or nil
-	refuse    func(n *node, op vfs.Op) error
+	persisted  bool  // the groups flush before they acknowledge
+	lossy      bool  // they do not, and any number of nodes may lose power, so acknowledged entries may be lost
+	keepOld    bool  // the controller finishes no move
+	preferred  *node // the preferred leader of all groups, or nil
+	refuse     func(n *node, op vfs.Op) error
+	reconciles func(n *node, g *movedGroup) bool // whether a node looks at a group now; nil = always
 }
 
 // view is what a node knows of the catalog.
@@ -45,12 +47,13 @@ type view struct {
 
 // movedGroup is one group's part of the catalog, and what was observed of its log.
 type movedGroup struct {
-	id       replica.GroupID
-	founders []uint64
-	history  []assigned
-	chains   []uint64          // the state after each write
-	acked    int               // number of writes up to the newest acknowledged one
-	leaders  map[uint64]uint64 // raft ID by term
+	id        replica.GroupID
+	founders  []uint64
+	preferred *node // nil = moves.preferred
+	history   []assigned
+	chains    []uint64          // the state after each write
+	acked     int               // number of writes up to the newest acknowledged one
+	leaders   map[uint64]uint64 // raft ID by term
 }
 
 type assigned struct {
@@ -80,7 +83,7 @@ func (m *moves) start() {
 		n.start()
 	}
 	m.c.w.every(200*time.Millisecond, m.finishMoves)
-	m.c.w.every(50*time.Millisecond, m.checkReads)
+	m.c.w.every(50*time.Millisecond, func() { m.checkReads(m.groups) })
 }
 
 // at returns the assignment as of an index of the catalog.
@@ -202,7 +205,7 @@ func (m *moves) follow(n *node) {
 			v.index, v.current, v.wiped = m.index, true, false
 		}
 		for _, g := range m.groups {
-			if n.up() && !v.wiped {
+			if n.up() && !v.wiped && (m.reconciles == nil || m.reconciles(n, g)) {
 				m.reconcile(n, v, g)
 			}
 		}
@@ -254,7 +257,7 @@ func (m *moves) startReplica(n *node, g *movedGroup, id uint64, a membership.Ass
 		r.group, err = n.host.StartGroup(context.Background(), replica.GroupConfig{
 			ID: g.id, Dir: dir, Voters: g.founders, Epoch: membership.Epoch(id), Assignment: a, RefuseLost: true, Machine: r,
 			SegmentBytes: m.c.segment, ControlBytes: m.c.segment, Persisted: m.persisted || g.id == replica.MetadataGroup,
-			Preferred: n == m.preferred,
+			Preferred: n == cmp.Or(g.preferred, m.preferred),
 		})
 	}
 	switch {

@@ -111,8 +111,8 @@ func (m *moves) write(g *movedGroup) {
 }
 
 // checkReads fails if a replica would serve a read under its lease although it lacks an acknowledged write.
-func (m *moves) checkReads() {
-	for _, g := range m.groups {
+func (m *moves) checkReads(groups []*movedGroup) {
+	for _, g := range groups {
 		for _, n := range m.c.nodes {
 			if r := m.replica(g, n); r != nil && r.count < g.acked && r.group.VerifyLeader(doNotWait) == nil {
 				n.w.fail("group %s: %v would serve a read with %d of %d acknowledged writes", g.id, n, r.count, g.acked)

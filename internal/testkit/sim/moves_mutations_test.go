@@ -131,17 +131,20 @@ var moveMutations = []struct {
 // TestMutationsOfMoves plants each mutation and expects its test to fail. Without -plant all it only checks that they fit the source.
 func TestMutationsOfMoves(t *testing.T) {
 	for _, m := range moveMutations {
-		t.Run(m.name, func(t *testing.T) {
-			overlay := m.apply(t)
-			if *plant != "all" {
-				return
-			}
-			out, _ := exec.CommandContext(t.Context(), m.build(t, overlay), "-test.run", "^"+m.test+"$").CombinedOutput()
-			_, cause, failed := strings.Cut(string(out), "--- FAIL: "+m.test)
-			if !failed {
-				t.Fatalf("%s does not notice it:\n%s", m.test, out)
-			}
-			t.Log(strings.SplitN(cause, "\n", 3)[1])
-		})
+		t.Run(m.name, func(t *testing.T) { m.expectFailure(t, m.test) })
 	}
+}
+
+// expectFailure checks that the mutation fits the source and, with -plant all, that a test fails with it.
+func (m *mutation) expectFailure(t *testing.T, test string) {
+	overlay := m.apply(t)
+	if *plant != "all" {
+		return
+	}
+	out, _ := exec.CommandContext(t.Context(), m.build(t, overlay), "-test.run", "^"+test+"$").CombinedOutput()
+	_, cause, failed := strings.Cut(string(out), "--- FAIL: "+test)
+	if !failed {
+		t.Fatalf("%s does not notice it:\n%s", test, out)
+	}
+	t.Log(strings.SplitN(cause, "\n", 3)[1])
 }

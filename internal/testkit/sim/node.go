@@ -49,6 +49,8 @@ type node struct {
 	since  time.Duration // when it was last disturbed
 	lost   bool          // it lost something of its disk, and may not have it back yet
 
+	cpu processor
+
 	tenancy
 
 	settings   settings
@@ -244,9 +246,12 @@ func (n *node) turn(i int) {
 	case n.w.chance(50):
 		pace = n.w.between(pace, 5*time.Millisecond) // other processes have the processor
 	}
+	if i < shards {
+		pace = max(pace, n.cpu.busyUntil-n.w.now)
+	}
 	n.later(pace, func() {
 		n.due[i] = false
-		if !n.paused && n.host.Workers()[i].Run() && n.up() {
+		if !n.paused && n.cpu.run(n.host.Workers()[i], n.w.now) && n.up() {
 			n.turnAll()
 		}
 	})
