@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+)
+
+// Slow links stretch the elections of a large topic over seconds. A topic that is created after it does not wait, if a client asks for it.
+func TestMetadataRequestPrioritizesElections(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		n, k := fleet.StartRawKafka(f)
+		for from := range n.S {
+			for to := range n.S {
+				f.Net.SlowDown(fleet.HostOf(from), fleet.HostOf(to), 100*time.Millisecond)
+			}
+		}
+		var creating sync.WaitGroup
+		defer creating.Wait()
+		create := func(name string, partitions int32) {
+			c := k.Connect(k.Seed)
+			creating.Go(func() { c.Call(fleet.TopicCreation(7, partitions, name)) })
+			f.Await("the topic "+name, func() bool { return n.S[0].Catalog().KafkaTopic(name) != nil })
+		}
+		leaderless := func(name string) bool {
+			return slices.ContainsFunc(n.S[0].Catalog().KafkaTopic(name).Partitions, func(p metadata.Partition) bool {
+				return n.S[0].Primary(p) == 0
+			})
+		}
+		create("idle", 800)
+		create("used", 1)
+		k.Eventually("a leader", func() bool {
+			for node := range n.S {
+				k.Seed = fleet.KafkaAddressOf(node)
+				k.Metadata("used")
+			}
+			return !leaderless("used")
+		})
+		if !leaderless("idle") {
+			t.Error("the requested topic has waited for all partitions of the idle one")
+		}
+	})
+}
