@@ -18,7 +18,7 @@ var overloadMutations = []mutation{
 		"g.presence.Review(s.lastTick)\n				if true {\n					g.presence.Wake()\n				}\n"},
 }
 
-// TestMutationsOfOverload plants each mutation and expects TestOverload to fail. Without -plant all it only checks that they fit the source.
+// TestMutationsOfOverload plants each mutation and expects TestOverload to fail. Without -plant all it only checks that they apply.
 func TestMutationsOfOverload(t *testing.T) {
 	for _, m := range overloadMutations {
 		t.Run(m.name, func(t *testing.T) { m.expectFailure(t, "TestOverload") })
