@@ -197,7 +197,7 @@ func (g *Group) progress() []Progress {
 	g.rn.WithProgress(func(id uint64, typ raft.ProgressType, pr tracker.Progress) {
 		active := pr.RecentActive
 		if g.presence.Asleep() { // raft's view is as old as the sleep
-			active = !g.down(membership.Node(id))
+			active = !g.down(membership.Node(id)) && !g.presence.Absent(membership.Node(id))
 		}
 		ps = append(ps, Progress{
 			Node: membership.Node(id), ID: id, Match: pr.Match, Active: active, Replicating: pr.State == tracker.StateReplicate,

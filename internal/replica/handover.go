@@ -208,7 +208,7 @@ func (g *Group) bestTransferee() uint64 {
 // responsive reports whether the group's replica on another node runs and follows. Until the first heartbeat of its shard arrives, the
 // node's liveness stands in for it.
 func (g *Group) responsive(node uint64) bool {
-	if g.presence.Refuses(node) {
+	if g.presence.Refuses(node) || g.presence.Absent(node) {
 		return false
 	}
 	return g.host.controls == nil || g.presence.Up(node) || g.presence.Unheard(node) && g.host.Alive(node)

@@ -69,6 +69,26 @@ func TestSilentFollowerWakesNoLeader(t *testing.T) {
 	}
 }
 
+// The followers may have elected another leader meanwhile, and may no longer have a replica that could say so.
+func TestLeaderThatHasLostItsQuorumGetsNoLeaseInItsSleep(t *testing.T) {
+	s := newCrowdedStage(t, 4*presence.MaxSlots)
+	leader := s.nodes[0]
+	last := leader.groups[s.ids[len(s.ids)-1]]
+	s.pass(time.Second)
+	s.nodes[1].paused = true
+	s.nodes[2].paused = true
+	s.until("silence", 2*time.Second, func() bool { return leader.count(hasClock) > 0 })
+	s.nodes[1].paused = false
+	s.nodes[2].paused = false
+	s.until("its turn", 10*time.Second, func() bool {
+		if last.presence.Asleep() && last.Leased() {
+			t.Fatal("pings alone have renewed the lease")
+		}
+		return !last.presence.Asleep()
+	})
+	s.until("a lease", time.Second, last.Leased)
+}
+
 func TestLostQuorumKeepsFewGroupsAwake(t *testing.T) {
 	s := newCrowdedStage(t, 2*presence.MaxSlots)
 	survivor := s.nodes[0]
@@ -105,6 +125,11 @@ func TestLeadersSleepUntilAReplicaIsOpened(t *testing.T) {
 	}
 	if !leader.h.BackloggedWithin(time.Second) {
 		t.Error("the host reports no backlog")
+	}
+	for _, id := range all[1:] {
+		if g := leader.groups[id]; g.presence.Asleep() && (g.responsive(back.id) || g.progress()[back.id-1].Active) {
+			t.Fatalf("a transfer of group %v could choose a replica that is not open", id)
+		}
 	}
 	for _, id := range all[1:] {
 		back.open(id)

@@ -87,8 +87,8 @@ type Group struct {
 	// See backlog.go.
 	backlogged     [backlogKinds]bool // in backlog.waiting
 	opened         bool               // it has not been awake since its replica was opened
-	preferred      bool               // and then campaigns
-	fresh          bool               // as the preferred leader of a new group
+	preferred      bool               // it campaigns when its turn comes
+	fresh          bool               // the group is new
 	deferred       bool               // it has no leader, and waits for a slot
 	postponing     bool               // it leads, and has no slot for a catch-up; see Postpones
 	inReview       bool               // see Review

@@ -11,7 +11,8 @@ import (
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
 // group says so in every answer. A node that goes on and cannot lead a group any more (its disk failed, or it has stepped down) says so
 // in its pings, until they are answered. While a quorum is up, a group falls asleep without the followers that are down, and wakes when one
-// returns. A follower that is only silent during the sleep has missed nothing, and wakes nobody. Why all this is safe: doc.go.
+// returns. A follower that is only silent during the sleep has missed nothing, and wakes nobody unless the quorum needs it. Why all this
+// is safe: doc.go.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
@@ -45,6 +46,22 @@ func (g *Group) followerLost(now time.Duration, n *node) {
 		g.wakeInTurn(now, g.electionBacklog(now))
 	}
 }
+
+// quorumLost makes a sleeping leader count no further answer of the followers that are down. They may elect another leader before the
+// group's turn, and one that is then removed would answer pings without naming the group as an exception.
+func (g *Group) quorumLost(now time.Duration) {
+	for _, id := range g.others {
+		if !g.Up(id) && !slices.Contains(g.absent, id) {
+			g.absent = append(g.absent, id)
+		}
+	}
+	g.quorum.Store(g.table.quorumOf(g))
+	g.replica.SleepsWithout(g.absent)
+	g.wakeInTurn(now, g.electionBacklog(now))
+}
+
+// Absent reports whether a sleeping leader does not count on a node. That node may be up, while its replica waits for a catch-up.
+func (g *Group) Absent(node uint64) bool { return g.asleep && slices.Contains(g.absent, node) }
 
 // TrySleep is called on every tick while the replica leads and the group is awake, before its heartbeats are made.
 func (g *Group) TrySleep(now time.Duration) {
