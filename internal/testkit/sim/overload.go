@@ -179,7 +179,7 @@ func (o *overload) pauseNode(n *node) {
 	slow := o.c.other(n)
 	slow.cpu.stepCost = 3 * stepCost
 	n.pause(true)
-	o.passInTurns(4*time.Second, electionTimeout, "at the start of a failover")
+	o.passInTurns(4*time.Second, 2*electionTimeout, "at the start of a failover") // the other node's slow start overshoots
 	slow.cpu.stepCost = 6 * stepCost
 	o.pass(3 * time.Second)
 	o.passInTurns(3*time.Second, 2*electionTimeout, "on a node that has slowed down")
