@@ -1,12 +1,10 @@
 package cluster
 
 import (
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 )
 
@@ -27,10 +25,13 @@ func TestMetadataRequestPrioritizesElections(t *testing.T) {
 			creating.Go(func() { c.Call(fleet.TopicCreation(7, partitions, name)) })
 			f.Await("the topic "+name, func() bool { return n.S[0].Catalog().KafkaTopic(name) != nil })
 		}
-		leaderless := func(name string) bool {
-			return slices.ContainsFunc(n.S[0].Catalog().KafkaTopic(name).Partitions, func(p metadata.Partition) bool {
-				return n.S[0].Primary(p) == 0
-			})
+		leaderless := func(name string) (count int) {
+			for _, p := range n.S[0].Catalog().KafkaTopic(name).Partitions {
+				if n.S[0].Primary(p) == 0 {
+					count++
+				}
+			}
+			return count
 		}
 		create("idle", 800)
 		create("used", 1)
@@ -39,10 +40,12 @@ func TestMetadataRequestPrioritizesElections(t *testing.T) {
 				k.Seed = fleet.KafkaAddressOf(node)
 				k.Metadata("used")
 			}
-			return !leaderless("used")
+			return leaderless("used") == 0
 		})
-		if !leaderless("idle") {
-			t.Error("the requested topic has waited for all partitions of the idle one")
+		waiting := leaderless("idle")
+		t.Logf("%d idle partitions have no leader yet", waiting)
+		if waiting < 40 { // without priority, only a few stragglers remain
+			t.Error("the requested topic has waited for most partitions of the idle one")
 		}
 	})
 }
