@@ -8,7 +8,7 @@ import (
 // An awake group costs CPU time on every tick. If thousands woke together, a round could outlast the election timeout, the node would seem
 // silent, and that would wake more groups. So elections and catch-ups wait in a backlog, without raft's clock, until they get a slot:
 //
-//   - Silence wakes no group before its turn. If the node has returned by then, a follower sleeps on.
+//   - Silence wakes no group before its turn. If the node has returned by then, the group sleeps on.
 //   - A group without a leader has a clock only while it has a slot, whether it is new, was reopened or has lost its leader. If its time is
 //     over and others wait, it goes to the end of a backlog.
 //   - A leader stays awake for a replica that does not follow it yet only while it has a slot. Otherwise it sleeps without that replica.
@@ -200,6 +200,7 @@ func (t *Table) releaseFinished(kind backlogKind) {
 		finished := g.removed || g.Dormant() || kind != catchUps && g.slot.elected
 		if finished {
 			g.slot = slot{}
+			t.pace.stalled = 0
 		}
 		return finished
 	})

@@ -207,3 +207,23 @@ func TestRestartedNodeIsNotToldOfItsFormerFollowers(t *testing.T) {
 		t.Errorf("each answer names %d groups, which that node will never acknowledge", len(awake))
 	}
 }
+
+func TestSlotsGrowOnlyWhileWorkFinishes(t *testing.T) {
+	c := newCrowd(4 * MaxSlots)
+	c.table.pace.slowStart = false
+	slotsAfter := func(ticks int) int {
+		for range ticks {
+			c.tick(testTick)
+			c.table.Pace(0, 0)
+		}
+		return c.table.pace.slots
+	}
+	stalled := slotsAfter(stalledTicks)
+	if slots := slotsAfter(30); slots != stalled {
+		t.Fatalf("the slots have grown from %d to %d without an election", stalled, slots)
+	}
+	c.members[c.campaigning()[0]].elect()
+	if slots := slotsAfter(1); slots <= stalled {
+		t.Errorf("%d slots after an election", slots)
+	}
+}

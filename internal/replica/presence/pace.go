@@ -21,6 +21,8 @@ const (
 	minStep      = 4
 	// overdueTicks is the gap between two pings from which their sender counts as late.
 	overdueTicks = 3
+	// stalledTicks is for how long the slots may grow although none has finished its work.
+	stalledTicks = 3
 )
 
 // pace decides how many slots each backlog of a shard has.
@@ -30,6 +32,7 @@ type pace struct {
 	slowStart bool
 	strained  bool // a shard was late in the last tick, or a ping is overdue
 	peerLate  bool // an overdue ping has arrived since the last tick
+	stalled   int  // ticks with a backlog since a group has last finished in its slot
 }
 
 // load is what a shard has observed in one tick.
@@ -37,6 +40,7 @@ type load struct {
 	late       bool // it has missed a tick
 	delayed    bool // the tick has had to wait for half of its period
 	overdue    bool // it is waiting for a ping of a peer that is not down yet
+	stalled    bool // groups have waited for stalledTicks, and none has finished
 	backlogged bool
 	held       int // slots, in the backlog that has the most
 	awake      int // groups
@@ -45,6 +49,7 @@ type load struct {
 func newPace() pace { return pace{slots: InitialSlots, slowStart: true} }
 
 // tick adapts the slots. A missing ping only stops their growth: the death of a node must not slow down its own failover.
+// They also stop growing while no work finishes, since a peer that seems to be down may only be too slow for them.
 func (p *pace) tick(l load) {
 	late := l.late || p.peerLate
 	p.peerLate = false
@@ -55,7 +60,7 @@ func (p *pace) tick(l load) {
 		p.slowStart = false
 	case l.delayed:
 		p.slowStart = false
-	case l.overdue:
+	case l.overdue, l.stalled:
 	case !l.backlogged: // unused slots say nothing about the shard's capacity
 		p.slots = max(InitialSlots, l.held)
 		p.slowStart = true
@@ -77,7 +82,7 @@ func (p *pace) elected() {
 	}
 }
 
-// Pace must precede Tick. delay is how long the tick was due, and awake the number of groups that have raft's clock.
+// Pace must precede Tick. delay is how late the tick runs, and awake the number of groups that have raft's clock.
 func (t *Table) Pace(delay time.Duration, awake int) {
 	l := load{late: delay >= t.cfg.Tick, delayed: delay >= t.cfg.Tick/2, awake: awake, backlogged: t.Backlogged()}
 	for _, n := range t.nodes {
@@ -86,6 +91,11 @@ func (t *Table) Pace(delay time.Duration, awake int) {
 	for i := range t.backlogs {
 		l.held = max(l.held, len(t.backlogs[i].holders))
 	}
+	t.pace.stalled++
+	if !l.backlogged {
+		t.pace.stalled = 0
+	}
+	l.stalled = t.pace.stalled > stalledTicks
 	t.pace.tick(l)
 }
 
