@@ -80,12 +80,14 @@ func TestLeaderThatHasLostItsQuorumGetsNoLeaseInItsSleep(t *testing.T) {
 	s.until("silence", 2*time.Second, func() bool { return leader.count(hasClock) > 0 })
 	s.nodes[1].paused = false
 	s.nodes[2].paused = false
-	s.until("its turn", 10*time.Second, func() bool {
-		if last.presence.Asleep() && last.Leased() {
-			t.Fatal("pings alone have renewed the lease")
-		}
-		return !last.presence.Asleep()
-	})
+	s.pass(3 * time.Second)
+	if !last.presence.Asleep() || last.Leased() {
+		t.Fatalf("asleep=%v, leased=%v", last.presence.Asleep(), last.Leased())
+	}
+	last.presence.Wake()
+	if last.Leased() {
+		t.Fatal("pings alone have renewed the lease")
+	}
 	s.until("a lease", time.Second, last.Leased)
 }
 

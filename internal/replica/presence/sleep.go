@@ -11,8 +11,7 @@ import (
 // the group wakes it: a request, a message, a change. A replica that is awake while its leader's frames do not name the
 // group says so in every answer. A node that goes on and cannot lead a group any more (its disk failed, or it has stepped down) says so
 // in its pings, until they are answered. While a quorum is up, a group falls asleep without the followers that are down, and wakes when one
-// returns. A follower that is only silent during the sleep has missed nothing, and wakes nobody unless the quorum needs it. Why all this
-// is safe: doc.go.
+// returns. A follower that is only silent during the sleep has missed nothing, and wakes nobody. Why all this is safe: doc.go.
 
 // Asleep reports whether the group needs neither heartbeats nor raft's clock.
 func (g *Group) Asleep() bool { return g.asleep }
@@ -47,16 +46,11 @@ func (g *Group) followerLost(now time.Duration, n *node) {
 	}
 }
 
-// quorumLost makes a sleeping leader count no further answer of the followers that are down. They may elect another leader before the
-// group's turn, and one that is then removed would answer pings without naming the group as an exception.
+// quorumLost ends a sleeping leader's lease until it has been awake. The followers may elect another leader before the group's turn, and
+// one that is then removed would answer pings without naming the group as an exception. If they return, the group sleeps on, and the next
+// read asks the quorum.
 func (g *Group) quorumLost(now time.Duration) {
-	for _, id := range g.others {
-		if !g.Up(id) && !slices.Contains(g.absent, id) {
-			g.absent = append(g.absent, id)
-		}
-	}
-	g.quorum.Store(g.table.quorumOf(g))
-	g.replica.SleepsWithout(g.absent)
+	g.quorum.Store(nil)
 	g.wakeInTurn(now, g.electionBacklog(now))
 }
 
@@ -136,10 +130,10 @@ func (g *Group) endSleep() {
 	switch st := g.replica.State(); {
 	case st.Leads:
 		// What was promised while it slept is not lost.
-		g.quorum.Store(nil)
+		promised := g.quorum.Swap(nil) != nil
 		for _, id := range g.others {
 			n := g.table.node(id)
-			if n.shards == 0 || slices.Contains(g.absent, id) {
+			if !promised || n.shards == 0 || slices.Contains(g.absent, id) {
 				continue
 			}
 			a := g.ackOf(n)
