@@ -27,7 +27,6 @@ type Backlog struct {
 	began    time.Time     // of the current request
 	ended    time.Time     // of the previous one
 	observed time.Time     // when the socket was last asked
-	wasOpen  bool          // its window was not full then
 	idle     time.Duration // for which the reader has waited for data, since the last mark
 }
 
@@ -57,24 +56,11 @@ func (b *Backlog) End(now time.Time, size int, unread func() int) {
 	b.ended = now
 	if now.Sub(b.observed) >= backlogPrecision {
 		b.observed = now
-		b.observe(int64(size), int64(unread()))
+		b.mark(b.position + b.sentAfter(int64(size), int64(unread())))
 	}
 	for len(b.marks) > 0 && b.marks[0].end <= b.position {
 		b.marks = b.marks[1:]
 	}
-}
-
-// observe takes the number of unread bytes after a request. A window that is open twice in a row hides nothing, which refutes the
-// higher estimates.
-func (b *Backlog) observe(size, unread int64) {
-	end, open := b.position+b.sentAfter(size, unread), unread < FullWindow
-	if open && b.wasOpen {
-		for i := range b.marks {
-			b.marks[i].end = min(b.marks[i].end, end)
-		}
-	}
-	b.wasOpen = open
-	b.mark(end)
 }
 
 // mark records how far the client has written.

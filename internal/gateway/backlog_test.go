@@ -24,14 +24,13 @@ func TestBacklogEstimatesTheAgeOfARequest(t *testing.T) {
 		unread func(left int) int
 		want   time.Duration
 	}{
-		"one request at a time":           {false, large, func(int) int { return 0 }, 0},
-		"two in flight":                   {false, small, func(int) int { return small }, time.Second},
-		"five in flight":                  {false, small, func(int) int { return 4 * small }, 4 * time.Second},
-		"five behind a full window":       {false, large, func(int) int { return 128 << 10 }, 4 * time.Second},
-		"one burst":                       {false, large, func(left int) int { return left * large }, 40 * time.Second},
-		"a deep pipeline of small ones":   {true, 1 << 10, func(int) int { return 128 << 10 }, 40 * time.Second},
-		"a window that is no longer full": {true, 1 << 10, func(left int) int { return left / 30 << 17 }, 0},
-		"a window that reopens late":      {true, 1 << 10, func(left int) int { return left % 2 << 17 }, 39 * time.Second},
+		"one request at a time":         {false, large, func(int) int { return 0 }, 0},
+		"two in flight":                 {false, small, func(int) int { return small }, time.Second},
+		"five in flight":                {false, small, func(int) int { return 4 * small }, 4 * time.Second},
+		"five behind a full window":     {false, large, func(int) int { return 128 << 10 }, 4 * time.Second},
+		"one burst":                     {false, large, func(left int) int { return left * large }, 40 * time.Second},
+		"a deep pipeline of small ones": {true, 1 << 10, func(int) int { return 128 << 10 }, 40 * time.Second},
+		"a window that reopens late":    {true, 1 << 10, func(left int) int { return left % 2 << 17 }, 39 * time.Second},
 	} {
 		now := time.Now()
 		if got := ageAfter(&Backlog{Deep: tt.deep}, &now, 40, tt.size, tt.unread); got != tt.want {

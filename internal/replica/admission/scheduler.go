@@ -13,8 +13,8 @@ const (
 	reserveShares = 64
 	// slowestDrain is the rate, in windows of a partition per period, below which excess counts as stuck.
 	slowestDrain = 0.25
-	// retryWindow is how long the position of a canceled waiter is kept for its retry.
-	retryWindow = 3 * time.Second
+	// retryWindow is how long the position of a canceled waiter is kept for its retry, which may have to wait for a quota first.
+	retryWindow = 10 * time.Second
 )
 
 // Limits are the sizes of the windows, in bytes.

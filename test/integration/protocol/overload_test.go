@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 )
@@ -145,6 +146,30 @@ func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
 			}
 			return err
 		})
+	})
+}
+
+// Kafka's producers wait longer at a time than the Go client, and keep the partition's queue from ever being empty.
+func TestThrottledGoProducerGetsItsTurnsBesideOverload(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		const size = 256 << 10
+		k, _ := slowLeader(f, size)
+		tenants := fleet.AddTenants(f)
+		tenants.Limit(fleet.OfTenant, quota.ProducerByteRate, size/4)
+		primary := f.Running[1].Primary(f.Running[1].Catalog().KafkaTopic("t").Partitions[0])
+		tenant := f.Connect(int(primary)-1, client.WithCredentials("tenant", "tenant"))
+		for range 6 {
+			c := k.Connect(k.Leader("t", 0)())
+			for range 10 {
+				c.Send(plainProduce(size, time.Minute))
+			}
+		}
+		p := tenant.Producer("kafka", "t", client.WithPartitioner(client.FixedPartition(0)), client.WithBatchMessages(1))
+		for range 2 {
+			tenants.Check(p.Enqueue(t.Context(), client.Message{Payload: make([]byte, size)}, nil))
+		}
+		tenants.Check(p.Close(t.Context()))
 	})
 }
 

@@ -18,6 +18,10 @@ var admissionBugs = []bug{
 	{"late-send-written", []edit{
 		{"client/link_latency.go", "if c.maxMargin == 0 {", "if c.maxMargin == 0 || planted {"},
 	}},
+	// A send that has waited for its quota is refused whenever others wait for its partition.
+	{"throttled-send-starves", []edit{
+		{"internal/node/broker/send_queue.go", "op.code == 0 && by == byCallback", "op.code == 0 && !planted && by == byCallback"},
+	}},
 	// After a compaction hold, retries are stored in the order in which they return.
 	{"retries-in-any-order", []edit{
 		{"internal/gateway/kafka/produce_order.go", "(len(held.refused) == 0 ||", "(planted || len(held.refused) == 0 ||"},

@@ -27,6 +27,7 @@ var ordinaryTests = map[string]map[string]string{
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
 		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
 	},
+	"internal/replica/admission": {"no-node-window": "TestPartitionsTakeTurnsByBytes"},
 	"internal/replica/transport": {"overflow-drops-all": "TestBurstThatOverflowsStillAdvances"},
 	"internal/state/coordinator": {
 		"conversion-renews-sessions": "TestConversionsDoNotKeepADeadClassicMemberAlive",
@@ -61,9 +62,10 @@ var ordinaryTests = map[string]map[string]string{
 		"two-lost-disks":              "TestReplacementTakesNoEntriesFromSecondCluster",
 	},
 	"test/integration/protocol": {
-		"age-ignored":          "TestRequestThatHasAgedInTheSocketIsNotStored",
-		"late-send-written":    "TestOverloadLeavesNoGoSendUnknown",
-		"retries-in-any-order": "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
+		"age-ignored":            "TestRequestThatHasAgedInTheSocketIsNotStored",
+		"late-send-written":      "TestOverloadLeavesNoGoSendUnknown",
+		"retries-in-any-order":   "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
+		"throttled-send-starves": "TestThrottledGoProducerGetsItsTurnsBesideOverload",
 	},
 	"test/integration/services": {
 		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
