@@ -115,7 +115,9 @@ func TestPartitionsTakeTurnsByBytes(t *testing.T) {
 	s := NewScheduler(limits)
 	running, _ := fillNode(t, s)
 	crowded, lone, light := new(Flow), new(Flow), new(Flow)
-	waiters := []*Waiter{s.Enqueue(crowded, window, 0), s.Enqueue(crowded, window, 0), s.Enqueue(lone, window, 0), s.Enqueue(light, window/2, 0)}
+	waiters := []*Waiter{
+		s.Enqueue(crowded, window, 0), s.Enqueue(crowded, window, 0), s.Enqueue(lone, window, 0), s.Enqueue(light, window/2, 0),
+	}
 	var order []int
 	s.Leave(0, running, 1, 0)
 	for range waiters {
