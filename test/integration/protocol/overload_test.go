@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // Together the producers send what the link needs 16 s for. Each request waits for its turn, and then commits well within its 6 s.
@@ -156,20 +157,32 @@ func TestThrottledGoProducerGetsItsTurnsBesideOverload(t *testing.T) {
 		const size = 256 << 10
 		k, _ := slowLeader(f, size)
 		tenants := fleet.AddTenants(f)
-		tenants.Limit(fleet.OfTenant, quota.ProducerByteRate, size/4)
-		primary := f.Running[1].Primary(f.Running[1].Catalog().KafkaTopic("t").Partitions[0])
-		tenant := f.Connect(int(primary)-1, client.WithCredentials("tenant", "tenant"))
+		tenants.Limit(fleet.OfTenant, quota.ProducerByteRate, size/2)
+		primary := f.Running[1].Primary(f.Running[1].Catalog().KafkaTopic("t").Partitions[1])
+		tenant := f.Connect(int(primary)%3, client.WithCredentials("tenant", "tenant"))
+		other := f.Connect(int(primary)%3, client.WithCredentials("tenant", "tenant"))
 		for range 6 {
-			c := k.Connect(k.Leader("t", 0)())
+			c := k.Connect(k.Leader("t", 1)())
 			for range 10 {
-				c.Send(plainProduce(size, time.Minute))
+				req := plainProduce(size, time.Minute)
+				req.Topics[0].Partitions[0].Partition = 1
+				c.Send(req)
 			}
 		}
-		p := tenant.Producer("kafka", "t", client.WithPartitioner(client.FixedPartition(0)), client.WithBatchMessages(1))
-		for range 2 {
-			tenants.Check(p.Enqueue(t.Context(), client.Message{Payload: make([]byte, size)}, nil))
+		awaitWaiting := func(sends int) {
+			f.Await("waiting sends", func() bool { return f.Running[int(primary)-1].Host.Metrics().Waiting >= sends })
 		}
-		tenants.Check(p.Close(t.Context()))
+		send := func(ctx context.Context, c *client.Client, bytes int) error {
+			return fleet.ErrorOf(c.Send(ctx, "kafka", "t", wire.PartitionID(1), client.Message{Payload: make([]byte, bytes)}))
+		}
+		awaitWaiting(6)
+		ctx, cancel := context.WithCancel(t.Context())
+		var debtor sync.WaitGroup
+		debtor.Go(func() { _ = send(ctx, other, 2*size) }) // it only puts the quota into debt
+		awaitWaiting(7)
+		cancel()
+		debtor.Wait()
+		tenants.Check(send(t.Context(), tenant, size))
 	})
 }
 
