@@ -182,7 +182,7 @@ func (o *overload) pauseNode(n *node) {
 	o.passInTurns(4*time.Second, 2*electionTimeout, "at the start of a failover") // the other node's slow start overshoots
 	slow.cpu.stepCost = 6 * stepCost
 	o.pass(3 * time.Second)
-	o.passInTurns(3*time.Second, 2*electionTimeout, "on a node that has slowed down")
+	o.passInTurns(3*time.Second, electionTimeout, "on a node that has slowed down")
 	slow.cpu.stepCost = stepCost
 	n.pause(false)
 }
@@ -225,7 +225,7 @@ func (o *overload) wakeAll(*node) {
 // reportSlowDisk makes all of a node's leaders unfit, as its monitor would.
 func (o *overload) reportSlowDisk(slow *node) {
 	o.setCondition(slow, health.DiskSlow)
-	o.passInTurns(5*time.Second, electionTimeout, "while a node hands over its leaderships")
+	o.passInTurns(5*time.Second, 7*tick, "while a node hands over its leaderships")
 	o.setCondition(slow, 0)
 }
 
