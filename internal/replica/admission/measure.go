@@ -35,8 +35,19 @@ func (r *recentBytes) rotate(now time.Duration) {
 // latencySample follows one write of a partition at a time to its outcome.
 type latencySample struct {
 	began time.Duration
-	left  int64 // the bytes up to and including that write; 0 = none is followed
-	slow  bool  // it has taken longer than both periods, or else the last one has
+	left  int64         // the bytes up to and including that write; 0 = none is followed
+	took  time.Duration // by the last such write, or by this one so far if that is longer
+}
+
+func (l *latencySample) slow() bool { return l.took > 2*period }
+
+// recentPart returns how much of a commit counts for the current period. Writes that enter together commit together, however long their
+// replication takes. If such a burst counted in full, each one would be larger than the last, without a limit.
+func (l *latencySample) recentPart(committed int64) int64 {
+	if l.took <= period {
+		return committed
+	}
+	return int64(float64(committed) * float64(period) / float64(l.took))
 }
 
 func (l *latencySample) enter(now time.Duration, pending int64) {
@@ -51,8 +62,8 @@ func (l *latencySample) leave(now time.Duration, bytes int64) {
 		return
 	}
 	l.left -= min(l.left, bytes)
-	late := now-l.began > 2*period
-	if late || l.left == 0 {
-		l.slow = late
+	took := now - l.began
+	if took > l.took || l.left == 0 {
+		l.took = took
 	}
 }

@@ -150,8 +150,8 @@ func (s *Scheduler) expirePositions(f *Flow) {
 func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 	s.now = max(s.now, now)
 	f.pending -= bytes
-	f.committed.add(s.now, committed)
 	f.latency.leave(s.now, bytes)
+	f.committed.add(s.now, f.latency.recentPart(committed))
 
 	reserved := min(f.reserved, bytes)
 	f.reserved -= reserved
@@ -162,7 +162,7 @@ func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 	if excess > 0 {
 		f.excess -= excess
 		s.excess -= excess
-		s.committed.add(s.now, min(excess, committed))
+		s.committed.add(s.now, f.latency.recentPart(min(excess, committed)))
 		s.drainedAt = s.now
 	}
 	s.expirePositions(f)
@@ -195,7 +195,7 @@ func (s *Scheduler) nodeOpen() bool { return s.excess < s.committed.total(s.now)
 // excessOf counts all of a slow partition's bytes. Its commits come in bursts, and if each could be replaced without the
 // node's window, the partitions together could hold any amount.
 func (s *Scheduler) excessOf(f *Flow, size int64) int64 {
-	if f.latency.slow {
+	if f.latency.slow() {
 		return size
 	}
 	return min(size, max(0, f.pending+size-f.committed.total(s.now)))

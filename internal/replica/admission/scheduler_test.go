@@ -53,6 +53,33 @@ func TestWindowDoublesWithEachRoundTripAndThenCloses(t *testing.T) {
 	}
 }
 
+// A follower acknowledges a message as a whole, so on a slow link all pending writes commit at once.
+func TestBurstsOnASlowLinkDoNotGrow(t *testing.T) {
+	const transferTime = 500 * time.Millisecond // of one write
+	for _, partitions := range []int{1, 3} {
+		s, flows := NewScheduler(limits), make([]Flow, partitions)
+		var now, longest time.Duration
+		for range 100 {
+			writes := make([]int64, partitions)
+			var burst time.Duration
+			for i := range flows {
+				for s.TryEnter(now, &flows[i], window) {
+					writes[i]++
+					burst += transferTime
+				}
+			}
+			now += burst
+			longest = max(longest, burst)
+			for i, n := range writes {
+				s.Leave(now, &flows[i], n*window, n*window)
+			}
+		}
+		if longest < time.Second || longest > 3500*time.Millisecond {
+			t.Errorf("with %d partitions, the slowest commit took %v", partitions, longest)
+		}
+	}
+}
+
 func TestFailedWritesDoNotWidenAWindow(t *testing.T) {
 	s, f := NewScheduler(limits), new(Flow)
 	s.TryEnter(0, f, window)
@@ -173,14 +200,14 @@ func TestSlowPartitionNeedsTheNodesWindowUntilItIsPromptAgain(t *testing.T) {
 	s.Leave(3*time.Second, f, window, window)
 	hog := new(Flow)
 	s.TryEnter(0, hog, 8*window)
-	if s.TryEnter(0, f, window) {
+	if s.TryEnter(0, f, window/4) {
 		t.Fatal("a slow commit was replaced for free")
 	}
 	if !s.TryEnter(0, f, 100) {
 		t.Fatal("a small write has to wait")
 	}
 	s.Leave(0, f, 100, 100)
-	if !s.TryEnter(0, f, window) {
+	if !s.TryEnter(0, f, window/4) {
 		t.Error("the partition still counts as slow")
 	}
 }
