@@ -559,8 +559,11 @@ func (l *link) write() {
 		case <-l.wake:
 		}
 		for {
-			l.dropLateSends()
-			batch = l.takeQueued(batch[:0])
+			var late []*call
+			batch, late = l.takeQueued(batch[:0])
+			for _, c := range late {
+				c.to.complete(c)
+			}
 			if len(batch) == 0 {
 				break
 			}
@@ -599,12 +602,14 @@ func (l *link) writeTimeout(batch []*call) time.Duration {
 	return min(l.attempt+batch[len(batch)-1].upload, max(l.attempt, l.o.RequestTimeout))
 }
 
-func (l *link) takeQueued(batch []*call) []*call {
+// takeQueued appends the next calls to write to batch. It removes the late ones under the same lock, so that none is written unchecked.
+func (l *link) takeQueued(batch []*call) (toWrite, late []*call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.err != nil {
-		return batch
+		return batch, nil
 	}
+	late = l.removeLateSends(time.Now())
 	bytes, n := 0, 0
 	for _, c := range l.queue {
 		if n == gatherCalls || n > 0 && bytes+c.size() > gatherBytes {
@@ -616,7 +621,7 @@ func (l *link) takeQueued(batch []*call) []*call {
 		n++
 	}
 	l.queue = l.queue[:copy(l.queue, l.queue[n:])]
-	return batch
+	return batch, late
 }
 
 // written records how far the calls of one gather got and completes those that

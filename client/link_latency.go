@@ -24,12 +24,13 @@ func (s *sendLatency) observe(now time.Time, took time.Duration) {
 	s.current = max(s.current, took)
 }
 
-// tooLate reports whether a call should not be written any more.
+// tooLate reports whether a call should not be written any more. It waits for its turn and then for its commit, and the slowest reply may
+// have included only one of the two.
 func (s *sendLatency) tooLate(now time.Time, c *call) bool {
 	if c.maxMargin == 0 {
 		return false
 	}
-	return c.deadline.Sub(now) < min(c.maxMargin, s.slowest(now)*3/2)
+	return c.deadline.Sub(now) < min(c.maxMargin, 2*s.slowest(now))
 }
 
 func (s *sendLatency) slowest(now time.Time) time.Duration {
@@ -46,19 +47,8 @@ func (s *sendLatency) rotate(now time.Time) {
 	}
 }
 
-// dropLateSends completes the queued calls that are too late to be written.
-func (l *link) dropLateSends() {
-	for _, c := range l.takeLateSends(time.Now()) {
-		c.to.complete(c)
-	}
-}
-
-func (l *link) takeLateSends(now time.Time) (late []*call) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.err != nil {
-		return nil
-	}
+// removeLateSends returns the queued calls that are too late to be written. It requires l.mu, and the caller must complete them.
+func (l *link) removeLateSends(now time.Time) (late []*call) {
 	for i := 0; i < len(l.queue); { // release can append to the queue
 		c := l.queue[i]
 		if !l.latency.tooLate(now, c) {
