@@ -31,7 +31,7 @@ func newGate(cfg *Config) *admission.Gate {
 	return admission.NewGate(limits, cfg.Clock.Mono)
 }
 
-// SubmitWhile is Submit that also gives up once keepWaiting returns false, which it calls only while it waits.
+// SubmitWhile is Submit that also gives up once keepWaiting returns false. That is called only during a wait, and may be nil.
 func (g *Group) SubmitWhile(ctx context.Context, r Request, keepWaiting func() bool) error {
 	if err := g.admissible(r); err != nil {
 		return err

@@ -71,17 +71,8 @@ func (b *inbox) counted(bytes *int64) func() int64 {
 	}
 }
 
-// submit adds a request, and waits for capacity unless ctx is nil. An error means that the request was not accepted.
-func (b *inbox) submit(ctx context.Context, g *Group, r Request) error {
-	run, err := b.put(waitLimit{ctx: ctx}, g, r, true)
-	if run {
-		b.signal()
-	}
-	return err
-}
-
-// put is submit that leaves the shard to the caller when run is true: to be run, or handed on with a signal. A request that is not
-// urgent waits for the shard's next round, which urge brings about.
+// put adds a request, and waits for capacity as long as p allows. An error means that the request was not accepted. If run is true, the
+// caller must run the shard or signal it. A request that is not urgent waits for the shard's next round, which urge brings about.
 func (b *inbox) put(p waitLimit, g *Group, r Request, urgent bool) (run bool, err error) {
 	size := int64(r.Size())
 	if err := g.enterWindow(p, r, size); err != nil {
