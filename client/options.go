@@ -98,8 +98,9 @@ type Options struct {
 	MaxLinks  int
 	MaxRoutes int
 	// AttemptTimeout is how long a data link with pending requests may stay silent before it is closed. Large requests get
-	// additional time to reach the server, and a server that has been slow gets up to twice as much again. IdleTimeout is the time
-	// after which an unused data link is closed.
+	// additional time to reach the server, and a server that has been slow gets up to twice as much again. An overloaded node holds a send
+	// for up to 3 s before its commit begins, so raise the default if commits can take more than 2 s. IdleTimeout is the time after which
+	// an unused data link is closed.
 	AttemptTimeout time.Duration
 	IdleTimeout    time.Duration
 
