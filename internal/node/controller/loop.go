@@ -194,14 +194,13 @@ func (l *Loop) observeNodes(table *metadata.NodeTable, now time.Time) {
 	}
 	maps.DeleteFunc(l.alive, func(id uint8, _ bool) bool { return table.Node(id) == nil })
 	for _, n := range table.Nodes {
-		if unfit := l.cfg.Status(n.ID).Unfit; unfit != l.unfit[n.ID] {
-			l.unfit[n.ID], l.stale = unfit, true
-		}
-		if limit := l.cfg.Status(n.ID).MaxReplicas; limit != l.maxReplicas[n.ID] {
-			l.maxReplicas[n.ID] = limit
+		status := l.cfg.Status(n.ID)
+		if status.Unfit != l.unfit[n.ID] || status.MaxReplicas != l.maxReplicas[n.ID] {
+			l.unfit[n.ID] = status.Unfit
+			l.maxReplicas[n.ID] = status.MaxReplicas
 			l.stale = true
 		}
-		alive := l.cfg.Status(n.ID).Alive
+		alive := status.Alive
 		was, known := l.alive[n.ID]
 		if n.State == metadata.NodeJoining || known && was == alive {
 			continue
