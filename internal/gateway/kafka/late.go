@@ -85,8 +85,7 @@ func (c *conn) checkAwaited(produce *kmsg.ProduceRequest, waited time.Duration, 
 	case c.clientLeft():
 		return errClientLeft
 	case produce != nil && c.tooLate(produce.TimeoutMillis, waited, unread):
-		c.produceOrder.lock().ended = true
-		c.produceOrder.unlock()
+		c.produceOrder.end()
 		return refuse("Produce request has waited %v and was not executed; check the client's quotas, and whether the cluster is overloaded",
 			time.Since(c.sent).Round(time.Second))
 	}

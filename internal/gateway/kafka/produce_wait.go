@@ -45,6 +45,12 @@ func (s *sharedOrder) lock() *produceOrder {
 
 func (s *sharedOrder) unlock() { s.mu.Unlock() }
 
+// end makes the connection refuse all further batches without a producer id.
+func (s *sharedOrder) end() {
+	defer s.unlock()
+	s.lock().ended = true
+}
+
 // MaxWait implements store.Waiter. The batches of a request share it.
 func (b *producedBatch) MaxWait() time.Duration {
 	call := b.call
@@ -166,8 +172,7 @@ func (c *conn) awaitRefusals() bool {
 
 // endAfterResponses ends the connection once the requests that it has read are answered.
 func (c *conn) endAfterResponses() {
-	c.produceOrder.lock().ended = true
-	c.produceOrder.unlock()
+	c.produceOrder.end()
 	c.stopReading()
 }
 
