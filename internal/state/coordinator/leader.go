@@ -37,9 +37,6 @@ type Leader struct {
 	state   *state
 	now     time.Duration
 
-	lastStamp   time.Duration // the last result of timestamp
-	steadySince time.Duration // now, when the term began or the wall clock last stepped back; any timestamp in the future is older
-
 	catalog    Catalog // at the last check for renames
 	lastRename uint64  // the highest index that those checks have found
 
@@ -73,7 +70,7 @@ type transactionTerm struct {
 
 // newLeader continues the logged generations. Each member gets a full session timeout to find the new coordinator.
 func newLeader(m *Machine, now time.Duration) *Leader {
-	l := &Leader{machine: m, state: m.state, now: now, steadySince: now, active: map[string]*activeGroup{}, widening: map[string]int{}}
+	l := &Leader{machine: m, state: m.state, now: now, active: map[string]*activeGroup{}, widening: map[string]int{}}
 	l.assignments.byOwner = map[User]*ownerQueue{}
 	l.activeSize.chargeTo(m.budget.forMembers())
 	for id, stored := range l.state.groups {

@@ -54,6 +54,10 @@ func (l *Leader) queueMarkers(t *storedTransaction) {
 // unknown outcome.
 func (l *Leader) observe(r *logRecord) {
 	t := l.state.transactions.byID[r.group]
+	if t == nil { // the record has deleted it
+		return
+	}
+	t.term.used = l.now
 	if (r.kind == recordInit || r.kind == recordDecide) && r.next != r.producer {
 		t.term.connection = 0 // the epoch fences the earlier requests
 		t.term.issued = t.term.issued || r.next.ID != r.producer.ID

@@ -7,12 +7,7 @@ func (l *Leader) timestamp() time.Duration {
 	if l.machine.cfg.Clock == nil {
 		return l.now
 	}
-	stamp := time.Duration(l.machine.cfg.Clock.Now()) * time.Microsecond
-	if stamp < l.lastStamp {
-		l.steadySince = l.now
-	}
-	l.lastStamp = stamp
-	return stamp
+	return time.Duration(l.machine.cfg.Clock.Now()) * time.Microsecond
 }
 
 // cutoff returns the timestamp before which records have exceeded an age.

@@ -51,14 +51,19 @@ func (l *Leader) reserve(owner User, growth int, share share, inUse string) erro
 }
 
 // idleIDs yields the ids that have been idle for longer than age: class by class, and the longest idle first.
+//
+// Timestamps tell the age of the ids of earlier terms. The monotonic clock counts too, because a wrong wall clock can stamp an id in the
+// future or hold back the cutoff indefinitely, and an owner at its limit would get no new id for that long.
 func (l *Leader) idleIDs(ids ownerIDs, age time.Duration) iter.Seq[*storedTransaction] {
 	return func(yield func(*storedTransaction) bool) {
 		now, cutoff := l.timestamp(), l.cutoff(age)
-		// A time after now is from a wrong clock. Such an id ages from the clock's correction, and must not shield the ids that follow.
-		futureIsIdle := l.now-l.steadySince > age
 		for _, list := range ids {
-			for t := list.oldest; t != nil && (t.used < cutoff || t.used > now); t = t.newer {
-				if (t.used <= now || futureIsIdle) && !t.phase.Open() && !l.isChanging(t.id) && !yield(t) {
+			for t := list.oldest; t != nil; t = t.newer {
+				idle := t.used < cutoff || l.now-max(t.term.used, l.began) > age
+				if !idle && t.used <= now { // an id that is stamped in the future must not shield those that follow
+					break
+				}
+				if idle && !t.phase.Open() && !l.isChanging(t.id) && !yield(t) {
 					return
 				}
 			}

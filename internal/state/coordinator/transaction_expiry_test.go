@@ -112,7 +112,7 @@ func TestIDFromTheFutureDoesNotShieldOthers(t *testing.T) {
 	wantEqual(r, r.has("idle"), false)
 }
 
-func TestIDsFromTheFutureAgeFromTheClocksCorrection(t *testing.T) {
+func TestIDsFromTheFutureAgeByTheMonotonicClock(t *testing.T) {
 	for _, failover := range []bool{false, true} {
 		r, wall := newBudgetedRig(t, NewBudget(groupsAccount(1<<20))), clock.NewManual(2e15)
 		r.leader.cfg.Clock = wall
@@ -130,6 +130,25 @@ func TestIDsFromTheFutureAgeFromTheClocksCorrection(t *testing.T) {
 		r.want(r.initAlone(alice, "b000000"), nil)
 		wantEqual(r, [...]bool{r.has("a000000"), r.has("a000001")}, [...]bool{false, true})
 	}
+}
+
+// heldClock is a clock whose cutoff does not advance, as after a large step forward or while the peers disagree with it.
+type heldClock struct{ clock.Clock }
+
+func (heldClock) Cutoff(uint64) uint64 { return 0 }
+
+func TestIdleIDsAreEvictedWhileTheClockDelaysExpiry(t *testing.T) {
+	r := newBudgetedRig(t, NewBudget(groupsAccount(1<<20)))
+	r.leader.cfg.Clock = heldClock{clock.NewManual(2e15)}
+	r.fillIDs(alice, "a")
+	r.now += time.Minute
+	r.want(r.initAlone(alice, "a000000"), nil)
+
+	r.now += evictionAge - time.Minute
+	r.want(r.initAlone(alice, "b000000"), command.ErrTooManyTransactions)
+	r.now += time.Second
+	r.fillIDs(alice, "b")
+	wantEqual(r, [...]bool{r.has("a000000"), r.has("a000001"), r.has("b000000")}, [...]bool{true, false, true})
 }
 
 func TestFullCoordinatorEvictsTheOwnersIdleIDs(t *testing.T) {

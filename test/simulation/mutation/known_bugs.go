@@ -247,7 +247,11 @@ var knownBugs = []bug{
 	}},
 	// Transactional ids that were used with a clock ahead keep their owner from getting new ones.
 	{"future-ids-stay", []edit{
-		{"internal/state/coordinator/transaction_expiry.go", "l.steadySince > age", "l.steadySince > age && !(planted)"},
+		{"internal/state/coordinator/transaction_expiry.go", "l.began) > age", "l.began) > age && (!(planted) || t.used <= now)"},
+	}},
+	// After a step of the clock forward, no transactional id is evicted, and an owner at its limit gets no new one.
+	{"delayed-expiry-keeps-ids", []edit{
+		{"internal/state/coordinator/transaction_expiry.go", "l.began) > age", "l.began) > age && (!(planted) || t.used > now)"},
 	}},
 	// An interrupted send blocks a Go producer if its standalone node returns as a cluster.
 	{"clustering-blocks-producer", []edit{{"client/lane.go", "|| k.verify && w.cluster", "|| k.verify && !(planted) && w.cluster"}}},

@@ -32,8 +32,9 @@ var ordinaryTests = map[string]map[string]string{
 	"internal/state/coordinator": {
 		"conversion-renews-sessions": "TestConversionsDoNotKeepADeadClassicMemberAlive",
 		"corrupt-coordinator-record": "TestLostRecordStopsTheMachine",
+		"delayed-expiry-keeps-ids":   "TestIdleIDsAreEvictedWhileTheClockDelaysExpiry",
 		"former-topic-id-assigned":   "TestPartitionOfAFormerTopicIDGetsNoNewOwner",
-		"future-ids-stay":            "TestIDsFromTheFutureAgeFromTheClocksCorrection",
+		"future-ids-stay":            "TestIDsFromTheFutureAgeByTheMonotonicClock",
 		"revocation-never-confirmed": "TestPartitionsThatWereNeverTakenNeedNoRelease",
 		"transaction-number-reused":  "TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead",
 	},
