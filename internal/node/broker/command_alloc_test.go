@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/whippetmq/whippet/internal/testkit/testalloc"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -24,8 +25,13 @@ func countCommandAllocations(t *testing.T) {
 		return reply
 	}
 	check := func(name string, limit float64, f func()) {
-		got := testalloc.PerRun(t, runs, f)
-		if t.Log(name, got); got > limit {
+		got := testalloc.PerRun(t, runs, func() {
+			f()
+			// A command may reply before its last log write. Without this wait, the scheduler decides how many commands share that write.
+			synctest.Wait()
+		})
+		t.Log(name, got)
+		if got > limit {
 			t.Errorf("%s: %v allocations, want at most %v", name, got, limit)
 		}
 	}
@@ -41,7 +47,7 @@ func countCommandAllocations(t *testing.T) {
 	})
 
 	acks := make([]wire.Acknowledgement, 0, runs+1)
-	check("receive", 39, func() {
+	check("receive", 54, func() {
 		got := get(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}).(*Receive)
 		if len(got.Partitions) != 1 {
 			t.Fatalf("%+v", got.Deliveries)
