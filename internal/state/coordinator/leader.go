@@ -36,6 +36,7 @@ type Leader struct {
 	machine *Machine
 	state   *state
 	now     time.Duration
+	samples clockSamples
 
 	catalog    Catalog // at the last check for renames
 	lastRename uint64  // the highest index that those checks have found

@@ -136,7 +136,8 @@ func (l *Leader) DeleteOffsets(who Caller, group string, keys []Key, reply func(
 func (l *Leader) Expire(void func(Key) bool) {
 	l.expireTransactionalIDs()
 	ignore := func(error) {}
-	offsetCutoff, groupCutoff := l.cutoff(scale.IdleOffset.Or(OffsetRetention)), l.cutoff(scale.EmptyGroup.Or(groupRetention))
+	offsetCutoff := l.cutoff(scale.IdleOffset.Or(OffsetRetention))
+	groupCutoff := l.emptyGroupCutoff()
 	for id, g := range l.state.groups {
 		if l.unfinished > maxExpiryBytes {
 			return

@@ -1,6 +1,10 @@
 package coordinator
 
-import "time"
+import (
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/scale"
+)
 
 // timestamp returns the time for a record. Unlike l.now, which drives the timers, it follows the wall clock.
 func (l *Leader) timestamp() time.Duration {
@@ -16,4 +20,22 @@ func (l *Leader) cutoff(age time.Duration) time.Duration {
 		return l.now - age
 	}
 	return time.Duration(l.machine.cfg.Clock.Cutoff(uint64(age.Microseconds()))) * time.Microsecond
+}
+
+// clockSamples are two readings of the wall clock, which lie at least groupRetention apart in the leader's time.
+type clockSamples struct {
+	older, newer time.Duration // timestamps
+	newerAt      time.Duration // in the leader's time
+}
+
+// emptyGroupCutoff is the cutoff for groups without members and offsets. They hold no data but count against their owner's limit, so
+// they also expire while a wrong wall clock holds back the other cutoffs: a timestamp is old enough once the leader's time says so.
+func (l *Leader) emptyGroupCutoff() time.Duration {
+	age := scale.EmptyGroup.Or(groupRetention)
+	now := l.timestamp()
+	if l.now-l.samples.newerAt >= age {
+		l.samples = clockSamples{older: l.samples.newer, newer: now, newerAt: l.now}
+	}
+	watched := min(l.samples.older, now-age) // the wall clock may have stepped back since
+	return max(l.cutoff(age), watched)
 }

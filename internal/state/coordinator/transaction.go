@@ -15,7 +15,7 @@ import (
 type termState struct {
 	connection Connection    // the newest that has sent a fenced request; 0 = none
 	deadline   time.Duration // of the ongoing transaction, in the leader's time
-	used       time.Duration // when its last record was applied, in the leader's time; 0 = before this term
+	used       time.Duration // the leader's time at its last record; 0 = that was before this term
 	issued     bool          // the producer id has been issued in this term, so no participant knows a later epoch
 	marked     bool          // the markers of the prepared transaction have been applied
 }

@@ -52,8 +52,8 @@ func (l *Leader) reserve(owner User, growth int, share share, inUse string) erro
 
 // idleIDs yields the ids that have been idle for longer than age: class by class, and the longest idle first.
 //
-// Timestamps tell the age of the ids of earlier terms. The monotonic clock counts too, because a wrong wall clock can stamp an id in the
-// future or hold back the cutoff indefinitely, and an owner at its limit would get no new id for that long.
+// An id is idle if its timestamp or the leader's time says so. A wrong wall clock can stamp an id in the future or hold back the cutoff
+// indefinitely, and an owner at its limit would get no new id for that long.
 func (l *Leader) idleIDs(ids ownerIDs, age time.Duration) iter.Seq[*storedTransaction] {
 	return func(yield func(*storedTransaction) bool) {
 		now, cutoff := l.timestamp(), l.cutoff(age)

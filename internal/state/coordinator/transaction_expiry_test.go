@@ -132,11 +132,6 @@ func TestIDsFromTheFutureAgeByTheMonotonicClock(t *testing.T) {
 	}
 }
 
-// heldClock is a clock whose cutoff does not advance, as after a large step forward or while the peers disagree with it.
-type heldClock struct{ clock.Clock }
-
-func (heldClock) Cutoff(uint64) uint64 { return 0 }
-
 func TestIdleIDsAreEvictedWhileTheClockDelaysExpiry(t *testing.T) {
 	r := newBudgetedRig(t, NewBudget(groupsAccount(1<<20)))
 	r.leader.cfg.Clock = heldClock{clock.NewManual(2e15)}

@@ -249,7 +249,11 @@ var knownBugs = []bug{
 	{"future-ids-stay", []edit{
 		{"internal/state/coordinator/transaction_expiry.go", "l.began) > age", "l.began) > age && (!(planted) || t.used <= now)"},
 	}},
-	// After a step of the clock forward, no transactional id is evicted, and an owner at its limit gets no new one.
+	// After a step of the clock forward, empty groups stay, and an owner at its limit gets no new one.
+	{"delayed-expiry-keeps-groups", []edit{
+		{"internal/state/coordinator/time.go", "l.samples.newerAt >= age", "l.samples.newerAt >= age && !(planted)"},
+	}},
+	// The same for idle transactional ids.
 	{"delayed-expiry-keeps-ids", []edit{
 		{"internal/state/coordinator/transaction_expiry.go", "l.began) > age", "l.began) > age && (!(planted) || t.used > now)"},
 	}},
