@@ -47,7 +47,7 @@ func countCommandAllocations(t *testing.T) {
 	})
 
 	acks := make([]wire.Acknowledgement, 0, runs+1)
-	check("receive", 54, func() { // 39 for the request, and 15 for the log write that records the delivery
+	check("receive", 54, func() { // 39 for the request, and 15 for the log write that skips a transaction's marker
 		got := get(&wire.ReceiveMessages{QueueRef: ref, Count: 1, WaitMillis: 10_000}).(*Receive)
 		if len(got.Partitions) != 1 {
 			t.Fatalf("%+v", got.Deliveries)

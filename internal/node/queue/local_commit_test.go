@@ -25,6 +25,14 @@ func (k *queueRig) submitAck(from Acquired, offset uint64, kind wire.AckKind) Co
 	return commit
 }
 
+// beginWrite makes the queue wait for a log write that nothing completes.
+func (k *queueRig) beginWrite() {
+	q := k.queue()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.writing = &queueWrite{since: microseconds(k.Clock.Mono()), done: make(chan struct{})}
+}
+
 func (k *queueRig) expectPaused() {
 	k.T.Helper()
 	if k.expect(9, ""); !strings.Contains(k.status().Problem, "cannot commit") {
@@ -96,15 +104,30 @@ func TestHungWriteFailsNoDelivery(t *testing.T) {
 	queueTest(t, func(k *queueRig) {
 		k.configure(wire.QueueMaxDeliveries, "1", wire.QueueLockDuration, "3000")
 		k.sendKeys("a")
-		q := k.queue()
-		q.mu.Lock()
-		q.writing = &queueWrite{since: microseconds(k.Clock.Mono()), done: make(chan struct{})}
-		q.mu.Unlock()
+		k.beginWrite()
 		k.pass(time.Second)
 		k.expect(1, "0")
 		k.pass(store.CommitWait)
 		if k.expectPaused(); k.status().Backlog != 1 {
 			k.T.Fatalf("%+v", k.status())
+		}
+	})
+}
+
+func TestChangesDuringAWriteShareTheNextOne(t *testing.T) {
+	const jobs = 50
+	queueTest(t, func(k *queueRig) {
+		k.sendKeys(strings.Repeat("-", jobs))
+		got := k.acquire(Acquire{Count: jobs})
+		before := k.part.CommitIndex()
+		k.beginWrite()
+		for offset := range uint64(jobs) {
+			k.submitAck(got, offset, wire.AckAccept)
+		}
+		k.queue().writeOutcomes()
+		writes := k.part.CommitIndex() - before
+		if writes != 1 {
+			k.T.Errorf("%d writes for %d accepts", writes, jobs)
 		}
 	})
 }
