@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
@@ -36,7 +37,8 @@ type Leader struct {
 	machine *Machine
 	state   *state
 	now     time.Duration
-	samples clockSamples
+
+	emptyGroups clock.AgeWatch // see emptyGroupCutoff
 
 	catalog    Catalog // at the last check for renames
 	lastRename uint64  // the highest index that those checks have found

@@ -22,20 +22,13 @@ func (l *Leader) cutoff(age time.Duration) time.Duration {
 	return time.Duration(l.machine.cfg.Clock.Cutoff(uint64(age.Microseconds()))) * time.Microsecond
 }
 
-// clockSamples are two readings of the wall clock, which lie at least groupRetention apart in the leader's time.
-type clockSamples struct {
-	older, newer time.Duration // timestamps
-	newerAt      time.Duration // in the leader's time
-}
-
 // emptyGroupCutoff is the cutoff for groups without members and offsets. They hold no data but count against their owner's limit, so
 // they also expire while a wrong wall clock holds back the other cutoffs: a timestamp is old enough once the leader's time says so.
 func (l *Leader) emptyGroupCutoff() time.Duration {
 	age := scale.EmptyGroup.Or(groupRetention)
 	now := l.timestamp()
-	if l.now-l.samples.newerAt >= age {
-		l.samples = clockSamples{older: l.samples.newer, newer: now, newerAt: l.now}
-	}
-	watched := min(l.samples.older, now-age) // the wall clock may have stepped back since
+	l.emptyGroups.Sample(l.now, age, uint64(now.Microseconds()))
+	aged := time.Duration(l.emptyGroups.Aged()) * time.Microsecond
+	watched := min(aged, now-age) // the wall clock may have stepped back since
 	return max(l.cutoff(age), watched)
 }

@@ -314,7 +314,7 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 	if p.mirror != nil {
 		p.mirror.admitTime, p.mirror.ending = p.state.mirror.time, false
 	}
-	p.idle = idleWatch{sampled: p.leadsSince, stamp: p.state.stamp}
+	p.idle = clock.NewAgeWatch(p.leadsSince, p.state.stamp)
 	return nil
 }
 

@@ -24,7 +24,7 @@ func (p *Replica) Tick(uint64) [][]byte {
 		return nil
 	}
 	p.tellRetain()
-	p.idle.sample(p.cfg.Clock.Mono(), p.cfg.ForgetAfter, p.state.stamp)
+	p.idle.Sample(p.cfg.Clock.Mono(), p.cfg.ForgetAfter, p.state.stamp)
 	var out [][]byte
 	now := p.entryTime()
 	if p.offsets.undated && !p.dating {

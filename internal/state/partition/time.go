@@ -30,9 +30,9 @@ func (p *Replica) idleCutoff(age uint64) uint64 {
 
 // primaryTimes is what a primary remembers to cope with steps of the wall clock or of its offsets. It belongs to the shard's goroutine.
 type primaryTimes struct {
-	leadsSince  time.Duration // monotonic
-	steppedFrom uint64        // admitTime before the step back that is in flight; 0 = there is none
-	idle        idleWatch
+	leadsSince  time.Duration  // monotonic
+	steppedFrom uint64         // admitTime before the step back that is in flight; 0 = there is none
+	idle        clock.AgeWatch // samples the applied entry time, to find the rows that have been unused for Config.ForgetAfter
 
 	restored atomic.Pointer[restoredBatch] // nil = none. Any goroutine may read it.
 	gap      atomic.Pointer[dueGap]        // likewise
@@ -46,23 +46,9 @@ type restoredBatch struct {
 	admitted  time.Duration // monotonic
 }
 
-// idleWatch finds idle clients by the monotonic clock. The clock's cutoff can be held back indefinitely, and a full dedup table would
-// refuse new clients for that long.
-type idleWatch struct {
-	sampled time.Duration // monotonic
-	stamp   uint64        // the applied entry time at that moment
-	before  uint64        // an earlier stamp: a row with a lower time has been unused for Config.ForgetAfter
-}
-
-func (w *idleWatch) sample(now, age time.Duration, stamp uint64) {
-	if now-w.sampled >= age {
-		*w = idleWatch{sampled: now, stamp: stamp, before: w.stamp}
-	}
-}
-
 // idleTime is the time against which the rows of the dedup table are measured.
 func (p *Replica) idleTime() uint64 {
-	watched := min(ago(p.idle.before, 1), ago(p.cfg.Clock.Now(), p.forgetAfter())) // the limit covers a step back that is in flight
+	watched := min(ago(p.idle.Aged(), 1), ago(p.cfg.Clock.Now(), p.forgetAfter())) // the limit covers a step back that is in flight
 	if cutoff := max(p.cfg.Clock.Cutoff(p.forgetAfter()), watched); cutoff > 0 {
 		return cutoff + p.forgetAfter()
 	}
@@ -147,7 +133,7 @@ func (p *Replica) applySeal(e record.Entry, body []byte, rs []replica.Request) e
 	}
 	at := le.Uint64(body)
 	p.state.stamp, p.steppedFrom = min(p.state.stamp, at), 0
-	p.idle.stamp, p.idle.before = min(p.idle.stamp, at), min(p.idle.before, at)
+	p.idle.StepBack(at)
 	for r := p.dedup.newest; r != nil && r.used > at; r = r.prev {
 		r.used = at
 	}

@@ -251,7 +251,7 @@ var knownBugs = []bug{
 	}},
 	// After a step of the clock forward, empty groups stay, and an owner at its limit gets no new one.
 	{"delayed-expiry-keeps-groups", []edit{
-		{"internal/state/coordinator/time.go", "l.samples.newerAt >= age", "l.samples.newerAt >= age && !(planted)"},
+		after("internal/state/coordinator/time.go", "l.emptyGroups.Aged()) * time.Microsecond", "if planted { aged = 0 }"),
 	}},
 	// The same for idle transactional ids.
 	{"delayed-expiry-keeps-ids", []edit{
