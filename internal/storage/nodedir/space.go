@@ -52,6 +52,7 @@ type Space struct {
 
 	mu        sync.Mutex
 	have      int64 // bytes of the ballast that are there
+	inherited bool  // an earlier run created the ballast; a copy of the directory may have made it sparse, compressed or shared
 	refused   int64 // see NoteRefused
 	refusedAt time.Duration
 }
@@ -68,6 +69,7 @@ func openSpace(cfg *Config) *Space {
 	s.reserve = sizeOr(cfg.ReserveBytes, min(16<<20, int64(total)/32))
 	s.ballast = sizeOr(cfg.BallastBytes, min(64<<20, int64(total)/8))
 	s.measureBallast()
+	s.inherited = s.have > 0 && s.ballast > 0
 	s.checkFreeSpace()
 	return s
 }
@@ -195,15 +197,17 @@ func (s *Space) checkFreeSpace() int64 {
 		s.budget.Store(spaceStep) // unknown; a write will report a full disk
 		return spaceStep
 	}
-	left := free - s.reserve
-	if lacks := s.ballast - s.have; lacks > 0 && left >= lacks+s.ballast {
+	if s.needsBallast(free - s.reserve) {
 		if err := s.createBallast(); err != nil {
 			s.log.Warn("failed to create the ballast file", "error", err)
-		} else {
-			left -= lacks
 		}
+		s.inherited = false
 		s.measureBallast()
+		if remaining, err := s.free(); err == nil {
+			free = remaining
+		}
 	}
+	left := free - s.reserve
 	s.updateLevel(left + s.reserve)
 	full := left <= s.refused || s.have < s.ballast/2
 	if full != s.full.Swap(full) {
@@ -218,8 +222,22 @@ func (s *Space) checkFreeSpace() int64 {
 	return left
 }
 
+// needsBallast reports whether to create the ballast now, given the space above the reserve. Deleting an inherited one may free nothing.
+func (s *Space) needsBallast(left int64) bool {
+	if lacks := s.ballast - s.have; lacks > 0 {
+		return left >= lacks+s.ballast
+	}
+	return s.inherited && left+s.hole.Load() >= s.ballast
+}
+
+// createBallast replaces the file, so that its blocks are allocated and belong to no other.
 func (s *Space) createBallast() error {
 	path := filepath.Join(s.dir, ballastName)
+	if s.have > 0 {
+		if err := s.fs.Remove(path); err != nil {
+			return err
+		}
+	}
 	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return err
