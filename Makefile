@@ -47,8 +47,15 @@ docker-image: dist/programs/$(HOST_IMAGE) ## load the container image into Docke
 	docker load --input dist/docker-image.tar
 
 .PHONY: $(PLATFORMS:%=dist/programs/%)
-$(PLATFORMS:%=dist/programs/%): dist/programs/%:
+$(PLATFORMS:%=dist/programs/%): dist/programs/%: dist/go-licenses
 	CGO_ENABLED=0 GOOS=$(*D) GOARCH=$(*F) $(GO) build $(BUILD_FLAGS) -o $@/ ./cmd/whippet
+	CGO_ENABLED=0 GOOS=$(*D) GOARCH=$(*F) GOROOT="$$($(GO) env GOROOT)" dist/go-licenses save ./cmd/whippet \
+		--ignore "$$($(GO) list -m)" --save_path $@/licenses --force --stderrthreshold ERROR --logtostderr=false --log_file /dev/null
+
+# It collects the license notices of the libraries in a program, and fails if it does not recognize a license.
+.PHONY: dist/go-licenses
+dist/go-licenses:
+	CGO_ENABLED=0 $(GO) build $(COMPILE) -modfile=tools/go.mod -o $@ github.com/google/go-licenses/v2
 
 # The race detector needs cgo.
 CHECK = CGO_ENABLED=0 GOFLAGS="$(shell $(GO) env GOFLAGS) $(COMPILE)"

@@ -21,6 +21,7 @@ type build struct {
 	version  string
 	time     time.Time
 	programs fs.FS
+	modules  func(program []byte) ([]string, error) // lists the libraries in a program
 	out      string
 }
 
@@ -49,8 +50,16 @@ func (b *build) archives(platforms []string) error {
 		if err != nil {
 			return err
 		}
+		notices, err := b.notices(p, data)
+		if err != nil {
+			return err
+		}
 		name := "whippet-" + b.version + "-" + strings.ReplaceAll(p, "/", "-")
-		files := []file{{name: name + "/", mode: 0o755}, {name: name + "/" + program, mode: 0o755, data: data}}
+		files := []file{
+			{name: name + "/", mode: 0o755},
+			{name: name + "/" + program, mode: 0o755, data: data},
+			{name: name + "/" + noticesName, mode: 0o644, data: notices},
+		}
 		for _, f := range extras {
 			f.name = name + "/" + f.name
 			files = append(files, f)

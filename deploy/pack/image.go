@@ -119,6 +119,14 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 	if err != nil {
 		return descriptor{}, err
 	}
+	license, err := os.ReadFile("LICENSE")
+	if err != nil {
+		return descriptor{}, err
+	}
+	notices, err := b.notices(target, program)
+	if err != nil {
+		return descriptor{}, err
+	}
 	plain, err := tarred([]file{
 		{name: "data/", mode: 0o770, owner: user}, // OpenShift runs a container as any user in group 0
 		{name: "etc/", mode: 0o755},
@@ -127,6 +135,9 @@ func (b *build) manifest(dir, target string, authorities []byte) (descriptor, er
 		{name: "etc/ssl/certs/", mode: 0o755},
 		{name: "etc/ssl/certs/ca-certificates.crt", mode: 0o644, data: authorities},
 		{name: defaultsFile, mode: 0o644, data: []byte(defaults)},
+		{name: "licenses/", mode: 0o755},
+		{name: "licenses/LICENSE", mode: 0o644, data: license},
+		{name: "licenses/" + noticesName, mode: 0o644, data: notices},
 		{name: "tmp/", mode: 0o1777},
 		{name: "usr/", mode: 0o755},
 		{name: "usr/bin/", mode: 0o755},

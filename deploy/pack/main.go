@@ -20,11 +20,11 @@ func main() {
 func run() error {
 	version := flag.String("version", "dev", "version of the programs")
 	seconds := flag.Int64("time", 0, "time of all files, in seconds since 1970")
-	programs := flag.String("programs", "dist/programs", "where they are, as OS/ARCHITECTURE/whippet")
+	programs := flag.String("programs", "dist/programs", "where they are, as OS/ARCHITECTURE/whippet, with the output of go-licenses in licenses")
 	out := flag.String("out", "dist", "where the result goes")
 	certificates := flag.String("certificates", "/etc/ssl/certs/ca-certificates.crt", "authorities that the image trusts, PEM")
 	flag.Parse()
-	b := build{version: *version, time: time.Unix(*seconds, 0).UTC(), programs: os.DirFS(*programs), out: *out}
+	b := build{version: *version, time: time.Unix(*seconds, 0).UTC(), programs: os.DirFS(*programs), modules: modulesOf, out: *out}
 	platforms := flag.Args()[min(1, flag.NArg()):]
 	for _, p := range platforms {
 		if strings.Count(p, "/") != 1 {

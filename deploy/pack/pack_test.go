@@ -22,14 +22,38 @@ import (
 	"github.com/whippetmq/whippet/internal/cli"
 )
 
+// testBuild has programs for two platforms. Each contains one library.
+func testBuild(t *testing.T) build {
+	return build{
+		version: "1.2.3", time: time.Unix(1_700_000_000, 0), out: t.TempDir(),
+		modules: func([]byte) ([]string, error) { return []string{"example.com/lib"}, nil },
+		programs: fstest.MapFS{
+			"linux/arm64/whippet":                             {Data: []byte("program")},
+			"linux/arm64/licenses/example.com/lib/LICENSE":    {Data: []byte("terms for Linux")},
+			"windows/amd64/whippet.exe":                       {Data: []byte("two")},
+			"windows/amd64/licenses/example.com/lib/a/NOTICE": {Data: []byte("terms for Windows")},
+		},
+	}
+}
+
+func TestLibraryWithoutNoticeFailsTheBuild(t *testing.T) {
+	t.Chdir("../..")
+	b := testBuild(t)
+	b.modules = func([]byte) ([]string, error) { return []string{"example.com/lib", "example.com/li"}, nil }
+	platforms := []string{"linux/arm64"}
+	for _, err := range []error{b.archives(platforms), b.image(platforms, nil)} {
+		if err == nil || !strings.Contains(err.Error(), "no license for example.com/li") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // TestArchives: the same programs give the same archives, and the list of checksums is true.
 func TestArchives(t *testing.T) {
 	t.Chdir("../..")
 	var sums [2]string
 	for i := range sums {
-		b := build{version: "1.2.3", time: time.Unix(1_700_000_000, 0), out: t.TempDir(), programs: fstest.MapFS{
-			"linux/arm64/whippet": {Data: []byte("one")}, "windows/amd64/whippet.exe": {Data: []byte("two")},
-		}}
+		b := testBuild(t)
 		if err := b.archives([]string{"linux/arm64", "windows/amd64"}); err != nil {
 			t.Fatal(err)
 		}
@@ -67,8 +91,8 @@ func listed(t *testing.T, archive []byte) {
 	}
 	slices.Sort(got)
 	want := []string{
-		"LICENSE", "README.md", "alerts.yaml", "completion.bash", "completion.elvish", "completion.fish", "completion.powershell",
-		"completion.zsh", "dashboard.json", "whippet.1", "whippet.exe", "whippet.service",
+		"LICENSE", "README.md", "THIRD_PARTY_NOTICES", "alerts.yaml", "completion.bash", "completion.elvish", "completion.fish",
+		"completion.powershell", "completion.zsh", "dashboard.json", "whippet.1", "whippet.exe", "whippet.service",
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("the archive has %v, not %v", got, want)
@@ -78,6 +102,10 @@ func listed(t *testing.T, archive []byte) {
 		t.Fatal(err)
 	}
 	checkReadme(t, string(readme), got)
+	notices, err := fs.ReadFile(r, r.File[0].Name+noticesName)
+	if err != nil || !bytes.Contains(notices, []byte("example.com/lib/a/NOTICE")) || !bytes.Contains(notices, []byte("terms for Windows")) {
+		t.Errorf("the notices are %q (%v)", notices, err)
+	}
 }
 
 // checkReadme checks that the README describes the files of the archive, and needs nothing else.
@@ -102,8 +130,8 @@ func checkReadme(t *testing.T, readme string, files []string) {
 // it.
 func TestImage(t *testing.T) {
 	const target = "linux/arm64"
-	programs := fstest.MapFS{target + "/whippet": {Data: []byte("program"), Mode: 0o755}}
-	b := build{version: "1.2.3", time: time.Unix(1_700_000_000, 0), programs: programs, out: t.TempDir()}
+	t.Chdir("../..")
+	b := testBuild(t)
 	if err := b.image([]string{target}, []byte("authorities")); err != nil {
 		t.Fatal(err)
 	}
@@ -144,6 +172,11 @@ func TestImage(t *testing.T) {
 	}
 	if got := untar(t, layer)[strings.TrimPrefix(c.Config.Entrypoint[0], "/")]; string(got) != "program" {
 		t.Errorf("the entrypoint contains %q", got)
+	}
+	for name, want := range map[string]string{"LICENSE": "License", noticesName: "terms for Linux"} {
+		if got := untar(t, layer)["licenses/"+name]; !bytes.Contains(got, []byte(want)) {
+			t.Errorf("%s contains %.100q", name, got)
+		}
 	}
 
 	if err := b.dockerArchive(target, []byte("authorities")); err != nil {
