@@ -249,13 +249,13 @@ func (inv *invocation) showWholeGroup(g *wire.KafkaGroupDetails) {
 		{"Coordinator", g.Coordinator},
 		{"Members", fmt.Sprint(g.MembersCount)},
 		{"Total lag", offsetText(g.Lag, "unknown")},
-	}, schema.KafkaGroupDetailsOf(g))
+	}, inv.saveGroup(g))
 	var members, offsets [][]string
 	clients := map[string]string{}
 	for _, m := range g.Members {
 		var assigned []string
 		for _, a := range m.Assignment {
-			assigned = append(assigned, a.Topic+":"+strings.ReplaceAll(strings.Trim(fmt.Sprint(a.Partitions), "[]"), " ", ","))
+			assigned = append(assigned, partitionsText(a))
 		}
 		clients[m.ID] = m.ClientID + " at " + m.Host
 		members = append(members, []string{m.ID, m.Type, cmp.Or(m.InstanceID, "-"), m.ClientID, m.Host, strings.Join(assigned, "\n")})

@@ -59,11 +59,21 @@ type kafkaGroupSeekCmd struct {
 
 // Run moves the group, and prints the old and new offsets.
 func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
-	seek, err := c.request(inv)
+	seek, err := c.request()
 	if err != nil {
 		return err
 	}
+	var file offsetsFile
+	if c.File != nil {
+		if file, err = readOffsetsFile(inv, *c.File); err != nil {
+			return failed(err, "read the offsets in %s", *c.File)
+		}
+		seek.Offsets = file.positions
+	}
 	change, err := c.apply(inv, seek)
+	if err == nil && (file.wholeGroup || seek.To == wire.SeekGroup) {
+		err = inv.finishRestore(&seek, file.uncommitted, change)
+	}
 	if err != nil {
 		return err
 	}
@@ -73,7 +83,7 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 		if o.Clamped {
 			clamped++
 		}
-		rows = append(rows, []string{o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Previous, "-"), fmt.Sprint(o.Offset)})
+		rows = append(rows, []string{o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Previous, "-"), offsetText(o.Offset, "-")})
 	}
 	inv.out.Sheet(output.Sheet{
 		Header: []string{"Topic", "Partition", "Previous Offset", "New Offset"}, Rows: rows, Doc: schema.KafkaGroupChangeOf(change, c.DryRun),
@@ -110,7 +120,7 @@ func (c *kafkaGroupSeekCmd) apply(inv *invocation, seek wire.SeekKafkaGroup) (*w
 	return change, nil
 }
 
-func (c *kafkaGroupSeekCmd) request(inv *invocation) (q wire.SeekKafkaGroup, err error) {
+func (c *kafkaGroupSeekCmd) request() (q wire.SeekKafkaGroup, err error) {
 	q.Name, q.DryRun = c.Name, c.DryRun
 	if q.Topics, err = parseTopicPartitions(c.Topics); err != nil {
 		return q, err
@@ -136,9 +146,6 @@ func (c *kafkaGroupSeekCmd) request(inv *invocation) (q wire.SeekKafkaGroup, err
 		q.To, q.Source = wire.SeekGroup, *c.Group
 	case c.File != nil:
 		q.To = wire.SeekOffsets
-		if q.Offsets, err = readOffsetsFile(inv, *c.File); err != nil {
-			err = failed(err, "read the offsets in %s", *c.File)
-		}
 	default:
 		err = badUsage("choose a target with --to, --to-offset, --shift-by, --to-group or --to-file")
 	}
@@ -194,12 +201,12 @@ func parseTopicPartitions(lists []string) (topics []wire.KafkaPartitions, _ erro
 	return topics, nil
 }
 
-func readOffsetsFile(inv *invocation, name string) ([]wire.KafkaPosition, error) {
+func readOffsetsFile(inv *invocation, name string) (offsetsFile, error) {
 	var in io.Reader = inv.stdin
 	if name != "-" {
 		f, err := os.Open(name)
 		if err != nil {
-			return nil, err
+			return offsetsFile{}, err
 		}
 		defer f.Close()
 		in = f
@@ -212,13 +219,13 @@ func readOffsetsFile(inv *invocation, name string) ([]wire.KafkaPosition, error)
 		text, err = textfile.Decode(text)
 	}
 	if err != nil {
-		return nil, err
+		return offsetsFile{}, err
 	}
 	return parseOffsets(text)
 }
 
 // parseOffsets reads rpk's lines, the CSV of kafka-consumer-groups.sh --export, or this tool's JSON. Lines may have a header and comments.
-func parseOffsets(text []byte) (positions []wire.KafkaPosition, _ error) {
+func parseOffsets(text []byte) (file offsetsFile, _ error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		return parseOffsetsJSON(text)
 	}
@@ -226,25 +233,27 @@ func parseOffsets(text []byte) (positions []wire.KafkaPosition, _ error) {
 	for i, line := range strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)), "\n") {
 		line, _, _ = strings.Cut(line, "#")
 		fields := strings.FieldsFunc(line, separator)
-		if len(fields) == 0 || len(positions) == 0 && strings.EqualFold(strings.Join(fields, " "), "topic partition offset") {
+		if len(fields) == 0 || len(file.positions) == 0 && strings.EqualFold(strings.Join(fields, " "), "topic partition offset") {
 			continue
 		}
 		if len(fields) == 3 {
 			partition, partitionErr := strconv.ParseUint(fields[1], 10, 32)
 			offset, offsetErr := strconv.ParseUint(fields[2], 10, 63)
 			if partitionErr == nil && offsetErr == nil {
-				positions = append(positions, wire.KafkaPosition{Topic: fields[0], PartitionID: uint32(partition), Offset: int64(offset)})
+				file.positions = append(file.positions, wire.KafkaPosition{Topic: fields[0], PartitionID: uint32(partition), Offset: int64(offset)})
 				continue
 			}
 		}
-		return nil, fmt.Errorf("line %d must be TOPIC PARTITION OFFSET, got %.80q", i+1, line)
+		return offsetsFile{}, fmt.Errorf("line %d must be TOPIC PARTITION OFFSET, got %.80q", i+1, line)
 	}
-	return positions, nil
+	return file, nil
 }
 
-func parseOffsetsJSON(text []byte) (positions []wire.KafkaPosition, _ error) {
+func parseOffsetsJSON(text []byte) (file offsetsFile, _ error) {
 	var doc struct {
-		Offsets []struct {
+		Name        *string
+		Uncommitted []schema.KafkaPartitions
+		Offsets     []struct {
 			Topic     string
 			Partition *uint32 `json:"partition_id"`
 			Offset    *int64
@@ -252,15 +261,21 @@ func parseOffsetsJSON(text []byte) (positions []wire.KafkaPosition, _ error) {
 		}
 	}
 	if err := json.Unmarshal(text, &doc); err != nil {
-		return nil, fmt.Errorf("not the --json output of \"group describe\" or \"group seek\": %w", err)
+		return offsetsFile{}, fmt.Errorf("not the --json output of \"group describe\" or \"group seek\": %w", err)
+	}
+	file = offsetsFile{wholeGroup: doc.Name != nil, uncommitted: map[topicPartition]bool{}}
+	for _, t := range doc.Uncommitted {
+		for _, id := range t.Partitions {
+			file.uncommitted[topicPartition{t.Topic, id}] = true
+		}
 	}
 	for i, o := range doc.Offsets {
 		if o.Partition == nil {
-			return nil, fmt.Errorf("offsets[%d] has no partition_id", i)
+			return offsetsFile{}, fmt.Errorf("offsets[%d] has no partition_id", i)
 		}
 		if offset := cmp.Or(o.Offset, o.Committed); offset != nil { // a partition may be assigned without a commit
-			positions = append(positions, wire.KafkaPosition{Topic: o.Topic, PartitionID: *o.Partition, Offset: *offset})
+			file.positions = append(file.positions, wire.KafkaPosition{Topic: o.Topic, PartitionID: *o.Partition, Offset: *offset})
 		}
 	}
-	return positions, nil
+	return file, nil
 }

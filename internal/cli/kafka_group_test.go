@@ -115,7 +115,7 @@ func TestParseOffsets(t *testing.T) {
 		"a 0 -1":                                 "line 1",
 		`{"offsets":[{"topic":"a","offset":1}]}`: "no partition_id",
 	} {
-		if got, err := parseOffsets([]byte(text)); !strings.Contains(fmt.Sprint(got, err), want) {
+		if got, err := parseOffsets([]byte(text)); !strings.Contains(fmt.Sprint(got.positions, err), want) {
 			t.Errorf("%q: %v, %v", text, got, err)
 		}
 	}

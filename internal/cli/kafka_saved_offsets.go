@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/ops/localnode"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// savedGroup is the JSON of "group describe", which "group seek --to-file" restores.
+type savedGroup struct {
+	schema.KafkaGroupDetails
+
+	// Uncommitted are the partitions of the group's topics in which it has no offset. A missing row of Offsets does not prove that, since
+	// users filter the rows.
+	Uncommitted []schema.KafkaPartitions `json:"uncommitted,omitempty"`
+}
+
+// topicPartition names a partition as Kafka's clients do.
+type topicPartition struct {
+	topic string
+	id    uint32
+}
+
+func (inv *invocation) saveGroup(g *wire.KafkaGroupDetails) savedGroup {
+	saved := savedGroup{KafkaGroupDetails: schema.KafkaGroupDetailsOf(g)}
+	if !inv.out.JSON {
+		return saved
+	}
+	committed := map[topicPartition]bool{}
+	for _, o := range g.Offsets {
+		committed[topicPartition{o.Topic, o.PartitionID}] = o.Committed != wire.UnknownOffset
+	}
+	for _, name := range g.Topics {
+		t, err := inv.conn.KafkaTopic(inv.ctx, name)
+		if err != nil {
+			inv.warn("%v", failed(err, "count the partitions of topic %s", name))
+			continue
+		}
+		var ids []uint32
+		for id := range t.PartitionsCount {
+			if !committed[topicPartition{name, id}] {
+				ids = append(ids, id)
+			}
+		}
+		if len(ids) > 0 {
+			saved.Uncommitted = append(saved.Uncommitted, schema.KafkaPartitions{Topic: name, Partitions: ids})
+		}
+	}
+	return saved
+}
+
+// offsetsFile is the content of a file for "group seek --to-file".
+type offsetsFile struct {
+	positions []wire.KafkaPosition
+	// wholeGroup is set if the file describes a group, and is not just a list of offsets.
+	wholeGroup  bool
+	uncommitted map[topicPartition]bool
+}
+
+// finishRestore follows a seek to the state of a whole group. It deletes the offsets in partitions that are known to have had none, and
+// adds them to change. It warns of the other offsets that the seek has left as they were.
+func (inv *invocation) finishRestore(seek *wire.SeekKafkaGroup, uncommitted map[topicPartition]bool, change *wire.KafkaGroupChange) error {
+	g, err := inv.conn.DescribeKafkaGroup(inv.ctx, seek.Name)
+	if err != nil && seek.DryRun { // the seek would create the group
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("the offsets are committed, but the group may have others; repeat the command: %w", err)
+	}
+	stale, kept := leftoverOffsets(g, seek.Topics, uncommitted, change.Offsets)
+	if len(stale) > 0 && !seek.DryRun {
+		if _, err := inv.conn.RemoveKafkaOffsets(inv.ctx, seek.Name, partitionsByTopic(stale)...); err != nil {
+			return fmt.Errorf("the saved offsets are committed, but those in %s are not deleted; repeat the command: %w", topicList(stale), err)
+		}
+	}
+	change.Offsets = append(change.Offsets, stale...)
+	if len(kept) > 0 {
+		inv.warn(`the group keeps offsets that its source does not have. To delete them, run "whippet group offset-delete %s --topic %s"`,
+			localnode.Quote(seek.Name), topicList(kept))
+	}
+	return nil
+}
+
+// leftoverOffsets returns a group's offsets in the selected partitions that a seek has not moved, as deletions. No selection means all.
+func leftoverOffsets(
+	g *wire.KafkaGroupDetails, selection []wire.KafkaPartitions, uncommitted map[topicPartition]bool, moves []wire.KafkaOffsetChange,
+) (stale, kept []wire.KafkaOffsetChange) {
+	moved, movedTopics := map[topicPartition]bool{}, map[string]bool{}
+	for _, o := range moves {
+		moved[topicPartition{o.Topic, o.PartitionID}] = true
+		movedTopics[o.Topic] = true
+	}
+	for _, o := range g.Offsets {
+		p := topicPartition{o.Topic, o.PartitionID}
+		if o.Committed == wire.UnknownOffset || moved[p] || len(selection) > 0 && !slices.ContainsFunc(selection, p.in) {
+			continue
+		}
+		deletion := wire.KafkaOffsetChange{Previous: o.Committed}
+		deletion.KafkaPosition = wire.KafkaPosition{Topic: o.Topic, PartitionID: o.PartitionID, Offset: wire.UnknownOffset}
+		if uncommitted[p] && movedTopics[p.topic] { // the user may have removed a topic's rows to leave it alone
+			stale = append(stale, deletion)
+		} else {
+			kept = append(kept, deletion)
+		}
+	}
+	return stale, kept
+}
+
+func (p topicPartition) in(t wire.KafkaPartitions) bool {
+	return t.Topic == p.topic && (len(t.Partitions) == 0 || slices.Contains(t.Partitions, p.id))
+}
+
+// partitionsByTopic requires offsets that are sorted by topic.
+func partitionsByTopic(offsets []wire.KafkaOffsetChange) (topics []wire.KafkaPartitions) {
+	for _, o := range offsets {
+		if len(topics) == 0 || topics[len(topics)-1].Topic != o.Topic {
+			topics = append(topics, wire.KafkaPartitions{Topic: o.Topic})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, o.PartitionID)
+	}
+	return topics
+}
+
+// topicList writes partitions in the form of the flag --topic.
+func topicList(offsets []wire.KafkaOffsetChange) string {
+	var topics []string
+	for _, t := range partitionsByTopic(offsets) {
+		topics = append(topics, partitionsText(t))
+	}
+	return strings.Join(topics, ",")
+}
+
+// partitionsText writes TOPIC:0,1.
+func partitionsText(t wire.KafkaPartitions) string {
+	return t.Topic + ":" + strings.ReplaceAll(strings.Trim(fmt.Sprint(t.Partitions), "[]"), " ", ",")
+}
