@@ -127,15 +127,14 @@ func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) 
 	if c.g.cfg.AutoCreate && (req.AllowAutoTopicCreation || req.Version < 4) {
 		failures = c.autoCreate(access, req.Topics)
 	}
-	c.awaitFailover(access, req.Topics)
+	c.awaitElections(access, req)
 	// One list serves the whole response, so that every leader that it names is also among its brokers.
 	nodes := c.liveNodes()
 	resp.ControllerID = c.controllerID(nodes)
 	for _, n := range c.metadataBrokers(nodes) {
 		resp.Brokers = append(resp.Brokers, kmsg.MetadataResponseBroker{NodeID: n.ID, Host: n.Host, Port: n.Port, Rack: nullIfEmpty(n.Rack)})
 	}
-	// A null list requests all topics. Version 0 has no null, and uses the empty list instead.
-	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+	if asksForAllTopics(req) {
 		for t := range access.Topics(metadata.ActionRoute) {
 			resp.Topics = append(resp.Topics, c.describeTopic(access.Catalog, t, nodes))
 		}
@@ -172,6 +171,11 @@ func (c *conn) describeTopics(access *broker.Access, req *kmsg.MetadataRequest) 
 		resp.Topics = append(resp.Topics, missing)
 	}
 	return resp
+}
+
+// asksForAllTopics reports whether the list of topics is null. Version 0 has no null, and uses the empty list instead.
+func asksForAllTopics(req *kmsg.MetadataRequest) bool {
+	return req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 }
 
 // topicName resolves a topic given by name or by id, and prefers the name. It resolves only the ids of topics that the user may see.
@@ -268,25 +272,40 @@ func (c *conn) awaitLeaders(access *broker.Access, topics []string) {
 	}
 }
 
-// awaitFailover delays a Metadata response, by up to electionWait, that would name a leader whose connection has just been lost. A client
-// asks as soon as its own connection breaks, and after a useless answer franz-go does not ask again for 5 s. A connection that carries
-// records is never delayed, since that would stall the partitions that are healthy.
-func (c *conn) awaitFailover(access *broker.Access, topics []kmsg.MetadataRequestTopic) {
+// namedTopics returns each topic of a request once, if it exists and the user may see it.
+func namedTopics(access *broker.Access, asked []kmsg.MetadataRequestTopic) (topics []*metadata.Topic) {
+	found := map[string]bool{}
+	for _, a := range asked {
+		name, err := topicName(access, a.Topic, a.TopicID)
+		if err != nil || found[name] {
+			continue
+		}
+		if t, err := access.FindTopic(name, metadata.ActionRoute); err == nil {
+			found[name] = true
+			topics = append(topics, t)
+		}
+	}
+	return topics
+}
+
+// awaitElections delays a Metadata response, by up to electionWait, while an election is about to make it useless. After such an answer,
+// franz-go does not ask again for 5 s, and librdkafka's admin client for minutes. A connection that carries records is never delayed,
+// since that would stall the partitions that are healthy.
+func (c *conn) awaitElections(access *broker.Access, req *kmsg.MetadataRequest) {
 	if c.carriesData.Load() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(c.closing, electionWait)
 	defer cancel()
-	awaited := map[string]bool{}
-	for _, asked := range topics {
-		name, err := topicName(access, asked.Topic, asked.TopicID)
-		if err != nil || awaited[name] {
-			continue
+	topics := access.Topics(metadata.ActionRoute)
+	if !asksForAllTopics(req) {
+		topics = slices.Values(namedTopics(access, req.Topics))
+		for t := range topics {
+			c.g.cfg.Broker.PrioritizeElections(t)
 		}
-		if t, err := access.FindTopic(name, metadata.ActionRoute); err == nil {
-			awaited[name] = true
-			c.g.cfg.Broker.AwaitFailover(ctx, t)
-		}
+	}
+	for t := range topics {
+		c.g.cfg.Broker.AwaitElections(ctx, t)
 	}
 	access.Refresh()
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -90,7 +89,7 @@ func (a *Access) Groups(ctx context.Context) (groups []coordinator.Description, 
 func (a *Access) forLedCoordinators(ctx context.Context, visit func(*store.Coordinator) error) error {
 	for _, mp := range a.Catalog.Coordinators() {
 		c := a.c.b.cfg.Router.Coordinator(mp)
-		leader := awaitLeader(ctx, c)
+		leader := a.c.b.awaitLeader(ctx, c)
 		if leader != 0 && leader != a.c.b.cfg.Peers.Self() {
 			continue
 		}
@@ -101,11 +100,17 @@ func (a *Access) forLedCoordinators(ctx context.Context, visit func(*store.Coord
 	return nil
 }
 
-// awaitLeader waits briefly until a coordinator's leader is known, and returns it; 0 = none.
-func awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
-	for deadline := time.Now().Add(store.SyncWait); ; {
-		if leader := c.Leader().Leader; leader != 0 || time.Now().After(deadline) || !clock.Sleep(ctx, store.RetryInterval) {
+// awaitLeader waits briefly until a coordinator has a leader, and returns it; 0 = none. A leader whose connection is lost does not count:
+// its successor would have answered the client already, so no node would list its groups.
+func (b *Broker) awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	defer cancel()
+	for {
+		if leader := c.Leader().Leader; leader != 0 && b.cfg.Peers.Node(leader).Connected() {
 			return leader
+		}
+		if !clock.Sleep(ctx, store.RetryInterval) {
+			return 0
 		}
 	}
 }

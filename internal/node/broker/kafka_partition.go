@@ -54,29 +54,28 @@ func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 	}
 }
 
-// AwaitFailover waits, for each partition whose leader has no connection to this node, until it has a connected leader or ctx ends.
-func (b *Broker) AwaitFailover(ctx context.Context, t *metadata.Topic) {
-	b.PrioritizeElections(t)
+// AwaitElections waits until each partition of a topic has a leader with a connection to this node, or cannot elect one, or ctx ends.
+func (b *Broker) AwaitElections(ctx context.Context, t *metadata.Topic) {
 	connected := func(node uint64) bool { return b.cfg.Peers.Node(node).Connected() }
 	for _, mp := range t.Partitions {
-		if !awaitFailover(ctx, func() uint64 { return b.partition(t, mp).Leader().Leader }, connected) {
+		part := b.partition(t, mp)
+		part.PrioritizeStart()
+		if !awaitElection(ctx, func() uint64 { return part.Leader().Leader }, connected, part.QuorumLost) {
 			return
 		}
 	}
 }
 
-// awaitFailover does not wait for a partition that has no leader to begin with: it may have lost its quorum.
-func awaitFailover(ctx context.Context, leader func() uint64, connected func(node uint64) bool) bool {
-	node := leader()
-	if node == 0 {
-		return true
-	}
-	for ; node == 0 || !connected(node); node = leader() {
+// awaitElection returns false if ctx ends first.
+func awaitElection(ctx context.Context, leader func() uint64, connected func(node uint64) bool, quorumLost func() bool) bool {
+	for {
+		if node := leader(); node == 0 && quorumLost() || node != 0 && connected(node) {
+			return true
+		}
 		if !clock.Sleep(ctx, store.RetryInterval) {
 			return false
 		}
 	}
-	return true
 }
 
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
