@@ -144,7 +144,7 @@ func printImport(inv *invocation, r *iggyimport.Report) {
 	}
 }
 
-// explainPendingImport explains an unavailable feature if the command's topic refuses sends because of an import.
+// explainPendingImport explains an unavailable feature if the command's topic is read-only because of an import.
 func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.KafkaTopic, refusal error) error {
 	at := slices.IndexFunc(topics, func(t wire.KafkaTopic) bool { return actsOnTopic(node, t) })
 	if at < 0 {

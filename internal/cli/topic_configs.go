@@ -62,9 +62,6 @@ func (c *topicAlterConfigCmd) Run(inv *invocation) error {
 		return nil
 	}
 	inv.warnOfIdleConfigs(v.Configs)
-	if c.Name == metadata.SchemasTopic && slices.ContainsFunc(changes, setsRetentionLimit) {
-		inv.warn("topic %s ignores retention limits on Whippet 0.5.0 and later, because records need their schemas", c.Name)
-	}
 	inv.out.Done(v, "Updated topic %s: %s", c.Name, configChangeText(v.Configs))
 	return nil
 }
@@ -91,10 +88,6 @@ func (c *topicAlterConfigCmd) changes() (changes []wire.ConfigChange, _ error) {
 		return nil, badUsage("nothing to change: specify --set, --delete, --append or --subtract")
 	}
 	return changes, nil
-}
-
-func setsRetentionLimit(c wire.ConfigChange) bool {
-	return c.Op == wire.ConfigSet && strings.HasPrefix(c.Name, "retention.") && c.Value != "-1"
 }
 
 // changedConfigs returns the configs of t that changes name.

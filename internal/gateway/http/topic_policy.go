@@ -6,7 +6,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// topicPolicy is what a list shows of a topic's settings. A limit is absent if it is unlimited, or if the cleanup policy ignores it.
+// topicPolicy is what a list shows of a topic's settings. A limit is absent if it is unlimited, or if the topic ignores it.
 type topicPolicy struct {
 	ReplicationFactor int     `json:"replication_factor"`
 	Cleanup           string  `json:"cleanup"`
@@ -21,14 +21,11 @@ func policyOf(who *broker.Access, stream, topic uint32) *topicPolicy {
 	if t == nil || !who.MayTopic(metadata.ActionDescribeConfigs, t) {
 		return nil
 	}
-	p := &topicPolicy{ReplicationFactor: who.Catalog.ReplicationFactor(t), Cleanup: "delete"}
-	if cleanup, set := t.Kafka.Setting(metadata.KafkaCleanupPolicy); set {
-		p.Cleanup = cleanup
+	limits := t.Retention()
+	return &topicPolicy{
+		ReplicationFactor: who.Catalog.ReplicationFactor(t), Cleanup: t.Kafka.CleanupPolicy(),
+		Age: finite(limits.Expiry), PartitionSize: finite(limits.PartitionSize), TopicSize: finite(limits.TopicSize),
 	}
-	if t.Kafka.Deletes() {
-		p.Age, p.PartitionSize, p.TopicSize = finite(t.Config.MessageExpiry), finite(t.Kafka.PartitionSizeLimit()), finite(t.Config.MaxTopicSize)
-	}
-	return p
 }
 
 func finite(limit uint64) *uint64 {

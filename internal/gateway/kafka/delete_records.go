@@ -30,8 +30,8 @@ func (c *conn) deleteRecords(access *broker.Access, req *kmsg.DeleteRecordsReque
 			if err == nil {
 				err = named.add(t.Topic, asked.Partition)
 			}
-			if err == nil && !p.Topic.Kafka.Deletes() {
-				err = errorf(codePolicyViolation, "the cleanup.policy of the topic does not include delete")
+			if err == nil {
+				err = asPolicyViolation(p.Topic.Check(metadata.DeleteRecords))
 			}
 			out := &results[i]
 			if out.Partition, out.LowWatermark, out.ErrorCode = asked.Partition, -1, codeOf(err); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -213,9 +214,9 @@ func codeOf(err error) int16 {
 	return codeUnknownServerError
 }
 
-// asPolicyViolation makes the refusal to change a mirror topic final. Only producers should retry until the promotion.
+// asPolicyViolation makes a refusal of [metadata.Topic.Check] final. Only a mirror topic's producers should retry, until its promotion.
 func asPolicyViolation(err error) error {
-	if errors.Is(err, command.ErrMirrorTopic) {
+	if errors.Is(err, command.ErrMirrorTopic) || errors.Is(err, command.ErrImportPending) || errors.Is(err, metadata.ErrNoDeletePolicy) {
 		return errorf(codePolicyViolation, "%v", err)
 	}
 	return err

@@ -191,8 +191,8 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 		}
 	}
 	topic := b.partition.Topic
-	if topic.ImportPending() {
-		return errorf(codePolicyViolation, "the topic is read-only until `whippet import iggy --final` has succeeded")
+	if err := topic.Check(metadata.AppendRecords); err != nil && !topic.ReadOnly() { // a mirror may forward the batch to its source
+		return asPolicyViolation(err)
 	}
 	if limit := topicconfig.BatchLimit(topic, b.call.c.g.maxBatch); len(batch) > limit {
 		return errorf(codeMessageTooLarge, "the batch has %d bytes, and max.message.bytes or the node's limit is %d", len(batch), limit)

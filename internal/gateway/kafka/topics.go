@@ -231,7 +231,7 @@ func (c *conn) createPartitions(access *broker.Access, req *kmsg.CreatePartition
 		}
 		t, err := access.CurrentTopic(asked.Topic, metadata.ActionGrowTopic)
 		if err == nil {
-			err = asPolicyViolation(access.CheckChangeable(t))
+			err = asPolicyViolation(access.CheckTopic(t, metadata.ResizeTopic))
 		}
 		if err != nil {
 			return err

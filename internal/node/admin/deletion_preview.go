@@ -103,7 +103,7 @@ func (p *proposal) limits() upkeep.Limits {
 }
 
 func (s *Service) applyToTopic(a *broker.Access, q *wire.ConfigureKafkaTopic, p *proposal) (err error) {
-	if err := a.CheckChangeable(p.topic); err != nil {
+	if err := a.CheckTopic(p.topic, metadata.ConfigureTopic); err != nil {
 		return err
 	}
 	if p.topic, err = a.Catalog.WithOptions(p.topic, q.Options); errors.Is(err, wire.ErrInvalidTopicSize) {

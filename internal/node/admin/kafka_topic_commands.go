@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -67,7 +66,7 @@ func (s *Service) getKafkaTopics(ctx context.Context, a *broker.Access, q *wire.
 		for t := range a.Topics(metadata.ActionRoute) {
 			summary := summarizeTopic(a, t)
 			if q.Configs && a.MayTopic(metadata.ActionDescribeConfigs, t) {
-				summary.Configs = s.retentionConfigs(t)
+				summary.Configs = retentionConfigs(t)
 			}
 			all.Topics = append(all.Topics, summary)
 		}
@@ -198,11 +197,11 @@ func (s *Service) deleteRecords(ctx context.Context, a *broker.Access, q *wire.D
 		return nil, err
 	}
 	mp, exists := t.Partition(q.Partition)
-	switch {
-	case !exists:
+	if !exists {
 		return nil, wire.ErrPartitionNotFound
-	case !t.Kafka.Deletes():
-		return nil, command.Refusef(wire.ErrInvalidOptionValue, "the cleanup.policy of the topic does not include delete")
+	}
+	if err := t.Check(metadata.DeleteRecords); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, store.CommitWait)
 	defer cancel()
@@ -264,12 +263,13 @@ func (s *Service) serveDeleteRecords(ctx context.Context, part *store.Partition,
 	return start, route.ErrorOf(wire.StatusOf(err))
 }
 
-// retentionConfigs returns the names and values of the settings that decide what a topic keeps.
-func (s *Service) retentionConfigs(t *metadata.Topic) (configs []wire.KafkaConfig) {
-	for _, e := range s.TopicConfigs(t) {
-		if e.Name == metadata.KafkaCleanupPolicy || strings.HasPrefix(e.Name, "retention.") {
-			configs = append(configs, wire.KafkaConfig{Name: e.Name, Value: e.Value})
-		}
+// retentionConfigs returns the cleanup policy and the limits that are in effect, as configs. Unlimited is -1.
+func retentionConfigs(t *metadata.Topic) []wire.KafkaConfig {
+	limits := t.Retention()
+	return []wire.KafkaConfig{
+		{Name: metadata.KafkaCleanupPolicy, Value: t.Kafka.CleanupPolicy()},
+		{Name: metadata.KafkaRetentionBytes, Value: fmt.Sprint(int64(limits.PartitionSize))},
+		{Name: "retention.ms", Value: topicconfig.Millis(limits.Expiry)},
+		{Name: wire.OptMaxTopicSize, Value: fmt.Sprint(int64(limits.TopicSize))},
 	}
-	return append(configs, wire.KafkaConfig{Name: wire.OptMaxTopicSize, Value: fmt.Sprint(int64(t.Config.MaxTopicSize))}) // unlimited is -1
 }

@@ -63,7 +63,7 @@ func (s *Service) AlterTopicConfigs(ctx context.Context, a *broker.Access, name 
 		a.SyncCatalog()
 		t, err := a.FindTopic(name, metadata.ActionConfigureTopic)
 		if err == nil {
-			err = a.CheckChangeable(t)
+			err = a.CheckTopic(t, metadata.ConfigureTopic)
 		}
 		if err != nil {
 			return err

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -11,10 +12,10 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// CheckChangeable refuses, with the reason, a change to a read-only topic of a.Catalog. The metadata checks again when it applies one.
-func (a *Access) CheckChangeable(t *metadata.Topic) error {
-	if !t.ReadOnly() {
-		return nil
+// CheckTopic is [metadata.Topic.Check] for a topic of a.Catalog, and names its mirror. The metadata checks again when it applies a change.
+func (a *Access) CheckTopic(t *metadata.Topic, op metadata.TopicOperation) error {
+	if err := t.Check(op); !errors.Is(err, command.ErrMirrorTopic) {
+		return err
 	}
 	return command.Refusef(command.ErrMirrorTopic, "topic %s is read-only until mirror %s promotes it: change it at the source",
 		t.Kafka.Name, a.Catalog.MirrorByID(t.Mirror.Mirror).Name)

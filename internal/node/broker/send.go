@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/whippetmq/whippet/internal/node/route"
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -113,8 +112,8 @@ func (c *Conn) sendTarget(
 	if !allowed {
 		return part, wire.ErrUnauthorized
 	}
-	if t.ImportPending() {
-		return part, command.ErrImportPending
+	if err := t.Check(metadata.AppendRecords); err != nil {
+		return part, wire.StatusOf(err)
 	}
 	if _, err := c.admit(bound); err != nil { // only now, because a client would keep retrying a send that can never succeed
 		return part, wire.StatusOf(err)

@@ -168,7 +168,7 @@ func (c *Conn) changeAnonymously(bound admitted, q wire.Request, to Answer) erro
 			return wire.ErrTooManyPartitions
 		}
 		if t, err = a.RequireTopic(metadata.ActionGrowTopic, q.Stream, q.Topic); err == nil {
-			err = a.CheckChangeable(t)
+			err = a.CheckTopic(t, metadata.ResizeTopic)
 		}
 		if err == nil {
 			err = a.GrowTopic(ctx, t, uint32(len(t.Partitions))+q.PartitionsCount)

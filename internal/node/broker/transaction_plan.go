@@ -65,8 +65,8 @@ func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wir
 	if err != nil {
 		return err
 	}
-	if topic.ImportPending() {
-		return command.ErrImportPending
+	if err := topic.Check(metadata.AppendRecords); err != nil {
+		return err
 	}
 	// A transaction's balanced sends to a topic share a partition, so they keep their order.
 	id, ok := s.Partitioning.Resolve(uint32(len(topic.Partitions)), func() uint32 { return uint32(t.Producer.ID) + uint32(t.Producer.Epoch) })

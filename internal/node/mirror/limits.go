@@ -20,7 +20,7 @@ type exceededLimit struct {
 }
 
 func exceededLimits(m *metadata.Mirror, t *metadata.Topic, reports map[source.Partition]progress) (exceeded []exceededLimit) {
-	if !t.Kafka.EnforcesRetention() || m.LimitsSize(t) {
+	if m.LimitsSize(t) {
 		return nil
 	}
 	var largest, total uint64
@@ -32,8 +32,9 @@ func exceededLimits(m *metadata.Mirror, t *metadata.Topic, reports map[source.Pa
 		}
 		largest, total = max(largest, spared.Bytes), total+spared.Bytes
 	}
+	limits := t.Retention()
 	for _, l := range []exceededLimit{
-		{metadata.KafkaRetentionBytes, t.Kafka.PartitionSizeLimit(), largest}, {wire.OptMaxTopicSize, t.Config.MaxTopicSize, total},
+		{metadata.KafkaRetentionBytes, limits.PartitionSize, largest}, {wire.OptMaxTopicSize, limits.TopicSize, total},
 	} {
 		if l.size > l.limit {
 			exceeded = append(exceeded, l)

@@ -37,11 +37,11 @@ type SparedRecords struct {
 // SparedRecords measures a running partition of t without I/O. The result is zero if no limit applies.
 func (p Partition) SparedRecords(t *metadata.Topic) (spared SparedRecords) {
 	c := p.s.cfg.Retention
-	if c.Off || !t.Kafka.EnforcesRetention() {
+	if c.Off || t.IgnoresLimits() != "" {
 		return spared
 	}
 	all := partition.Retention{Generation: p.Machine().Generation(), Expiry: math.MaxUint64}
-	start, expired := max(p.SourceStart(), p.MirrorPosition().Start), p.s.cfg.Clock.Cutoff(t.Config.MessageExpiry)
+	start, expired := max(p.SourceStart(), p.MirrorPosition().Start), p.s.cfg.Clock.Cutoff(t.Retention().Expiry)
 	for _, s := range p.Machine().Sizes(all) {
 		switch {
 		case s.BaseOffset >= start, s.BaseOffset == s.NextOffset: // the latter stands for merged objects

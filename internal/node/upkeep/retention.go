@@ -34,18 +34,19 @@ func (c RetentionConfig) requested(t *metadata.Topic, mp metadata.Partition) par
 func (c RetentionConfig) Policy(t *metadata.Topic, mp metadata.Partition) partition.Retention {
 	r := c.requested(t, mp)
 	r.SealAt, r.SealAge = cmp.Or(t.ReducedSegmentSize(), t.TieredSealSize()), t.Kafka.SealAge()
-	if !c.Off && t.Kafka.EnforcesRetention() {
-		r.Expiry, r.SealAt = t.Config.MessageExpiry, t.SealSize()
+	if !c.Off && t.IgnoresLimits() == "" {
+		r.Expiry, r.SealAt = t.Retention().Expiry, t.SealSize()
 	}
 	return r
 }
 
 // sizeLimits returns the limits of a topic and of each of its partitions.
 func (c RetentionConfig) sizeLimits(t *metadata.Topic) (topic, each uint64) {
-	if c.Off || !t.Kafka.EnforcesRetention() {
+	if c.Off {
 		return wire.Unlimited, wire.Unlimited
 	}
-	return t.Config.MaxTopicSize, t.Kafka.PartitionSizeLimit()
+	limits := t.Retention()
+	return limits.TopicSize, limits.PartitionSize
 }
 
 // Limits returns the limits that retention enforces in a topic.

@@ -51,7 +51,7 @@ func (o *ConfigureKafkaTopic) apply(c *change) wire.ErrorCode {
 	case t.ConfigDigest() != o.Before:
 		return wire.ErrTransientNotAccepted
 	}
-	if code := c.checkMirrorLock(t); code != 0 {
+	if code := c.checkTopic(t, ConfigureTopic); code != 0 {
 		return code
 	}
 	next := o.Result(t)

@@ -11,30 +11,6 @@ import (
 
 // A mirror changes its topics with the bodies of Kafka's operations, under operation codes of its own. Those act as the root user.
 
-// checkMirrorLock refuses a user's change of a read-only topic, and a mirror's change of any other.
-func (c *change) checkMirrorLock(t *Topic) wire.ErrorCode {
-	switch byMirror := operations[c.op].mirror; {
-	case t.ReadOnly() && !byMirror:
-		return command.ErrMirrorTopic
-	case !t.ReadOnly() && byMirror:
-		return command.ErrMirrorConflict
-	}
-	return 0
-}
-
-// changeableTopic is [change.topic] for an operation that would make a mirror topic differ from its source.
-func (c *change) changeableTopic(target *topicTarget) (*Stream, *Topic, wire.ErrorCode) {
-	s, t, code := c.topic(target)
-	if code == 0 {
-		code = c.checkMirrorLock(t)
-	}
-	return s, t, code
-}
-
-func (s *Stream) hasReadOnlyTopic() bool {
-	return slices.ContainsFunc(slices.Collect(s.Topics()), (*Topic).ReadOnly)
-}
-
 // differsOnlyInFactor reports whether an update leaves everything that a mirror copies as it is. Replication is a local choice.
 func differsOnlyInFactor(before, after Topic) bool {
 	before.Explicit, after.Explicit = before.Explicit.Clone().Delete(OptReplicationFactor), after.Explicit.Clone().Delete(OptReplicationFactor)

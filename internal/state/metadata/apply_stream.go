@@ -3,7 +3,6 @@ package metadata
 import (
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -88,8 +87,8 @@ func (o *updateStream) apply(c *change) wire.ErrorCode {
 	if other := c.catalog.streamNames.get(o.name); other != nil && other.ID != s.ID {
 		return wire.ErrStreamNameAlreadyExists
 	}
-	if o.name != s.Name && s.hasReadOnlyTopic() {
-		return command.ErrMirrorTopic
+	if code := c.checkStream(s, ConfigureTopic); code != 0 && o.name != s.Name {
+		return code
 	}
 	next := *s
 	next.Name = o.name
@@ -149,8 +148,8 @@ func (o *purgeStream) apply(c *change) wire.ErrorCode {
 	if !c.mayEmptyStream(s) {
 		return wire.ErrUnauthorized
 	}
-	if s.hasReadOnlyTopic() {
-		return command.ErrMirrorTopic
+	if code := c.checkStream(s, PurgeRecords); code != 0 {
+		return code
 	}
 	for t := range s.topics.all() {
 		s = s.with(t.purged(c.index))

@@ -208,8 +208,8 @@ func (o *updateTopic) apply(c *change) wire.ErrorCode {
 	next := *t
 	next.Name = o.name
 	o.patch.apply(&next)
-	if t.ReadOnly() && !differsOnlyInFactor(*t, next) {
-		return command.ErrMirrorTopic
+	if code := c.checkTopic(t, ConfigureTopic); code != 0 && !differsOnlyInFactor(*t, next) {
+		return code
 	}
 	if err := c.catalog.checkTiering(t, &next); err != nil {
 		return wire.StatusOf(err)
@@ -274,7 +274,7 @@ func (o *purgeTopic) from(req wire.Request, _ proposer) error {
 }
 
 func (o *purgeTopic) apply(c *change) wire.ErrorCode {
-	s, t, code := c.changeableTopic(&o.topicTarget)
+	s, t, code := c.topicFor(PurgeRecords, &o.topicTarget)
 	if code != 0 {
 		return code
 	}
@@ -334,7 +334,7 @@ func (o *createPartitions) precheck(m *Machine, cmd *Command) error {
 }
 
 func (o *createPartitions) apply(c *change) wire.ErrorCode {
-	s, t, code := c.changeableTopic(&o.topicTarget)
+	s, t, code := c.topicFor(ResizeTopic, &o.topicTarget)
 	if code != 0 {
 		return code
 	}
@@ -381,7 +381,7 @@ func (o *deletePartitions) from(req wire.Request, _ proposer) error {
 }
 
 func (o *deletePartitions) apply(c *change) wire.ErrorCode {
-	s, t, code := c.changeableTopic(&o.topicTarget)
+	s, t, code := c.topicFor(ResizeTopic, &o.topicTarget)
 	if code != 0 {
 		return code
 	}
@@ -465,7 +465,7 @@ func (o *truncatePartition) precheck(m *Machine, cmd *Command) error {
 }
 
 func (o *truncatePartition) apply(c *change) wire.ErrorCode {
-	s, t, code := c.changeableTopic(&o.topicTarget)
+	s, t, code := c.topicFor(DeleteSegments, &o.topicTarget)
 	if code != 0 {
 		return code
 	}

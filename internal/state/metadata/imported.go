@@ -46,7 +46,7 @@ func ParseIggyOption(o wire.Option) (v wire.Value, supported bool) {
 // OptImportPending is the derived option of a topic whose import is not finished.
 const OptImportPending = "import_pending"
 
-// ImportPending reports whether the topic refuses producers, whose messages would take the offsets that its import needs.
+// ImportPending reports whether the topic's import is not finished. [Topic.Check] has the consequences.
 func (t *Topic) ImportPending() bool {
 	_, marked := t.Derived.Get(OptImportPending)
 	return marked

@@ -45,18 +45,16 @@ func (k *KafkaTopic) Setting(key string) (string, bool) {
 	return string(v.Data), ok
 }
 
-// SchemasTopic is the Kafka name of the topic in which a schema registry keeps its state.
-const SchemasTopic = "_schemas"
-
-// EnforcesRetention reports whether the limits on age and size delete records. [SchemasTopic] is exempt, also on nodes without a registry:
-// schemas are older than the records that need them, so any limit would delete them first. Applying an entry must not depend on it.
-func (k *KafkaTopic) EnforcesRetention() bool { return k.Deletes() && k.Name != SchemasTopic }
+// CleanupPolicy returns the value of [KafkaCleanupPolicy].
+func (k *KafkaTopic) CleanupPolicy() string {
+	if policy, set := k.Setting(KafkaCleanupPolicy); set {
+		return strings.TrimSpace(policy)
+	}
+	return "delete"
+}
 
 // Deletes reports whether the cleanup policy includes deletion.
-func (k *KafkaTopic) Deletes() bool {
-	policy, set := k.Setting(KafkaCleanupPolicy)
-	return !set || strings.Contains(policy, "delete")
-}
+func (k *KafkaTopic) Deletes() bool { return strings.Contains(k.CleanupPolicy(), "delete") }
 
 // PartitionSizeLimit returns the number of bytes that each partition retains, or [wire.Unlimited].
 func (k *KafkaTopic) PartitionSizeLimit() uint64 {

@@ -31,7 +31,14 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 	if err := c.checkDeadLetterReaders(q, source); err != nil {
 		return nil, err
 	}
-	return c.usableDeadLetterTopic(q)
+	target, err := c.usableDeadLetterTopic(q)
+	if err != nil {
+		return nil, err
+	}
+	if err := target.Check(AppendRecords); err != nil {
+		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q takes no records: %v", name, err)
+	}
+	return target, nil
 }
 
 func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {

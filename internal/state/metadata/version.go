@@ -288,6 +288,9 @@ const (
 
 	// A node asks the others whether they can spare it before it shuts down. An older node does not know the call.
 	OrderedShutdowns Feature = 14
+
+	// A topic with a pending import can be neither resized nor purged. An older node would apply the change.
+	ProtectedImports Feature = 14
 )
 
 // Version returns the cluster version that introduces f.

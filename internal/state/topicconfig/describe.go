@@ -54,6 +54,9 @@ func (c Cluster) Describe(t *metadata.Topic) []Entry {
 		if row.name == segmentBytes && metadata.SegmentSizeOf(uint64(number(e.Value))) > t.Config.SegmentSize {
 			e.Effective, e.Doc = false, fmt.Sprintf("No effect above %d, the size that the topic was created with.", t.Config.SegmentSize)
 		}
+		if isLimit(row.name) && number(e.Value) >= 0 && t.IgnoresLimits() != "" {
+			e.Effective, e.Doc = false, "No effect: "+t.IgnoresLimits()+"."
+		}
 		if metadata.IsTieringSetting(row.name) && row.name != metadata.KafkaRemoteStorage && !t.Tiered() {
 			e.Effective, e.Doc = false, "No effect without "+metadata.KafkaRemoteStorage+". "+e.Doc
 		}
@@ -61,6 +64,8 @@ func (c Cluster) Describe(t *metadata.Topic) []Entry {
 	}
 	return entries
 }
+
+func isLimit(name string) bool { return name == retentionMs || name == metadata.KafkaRetentionBytes }
 
 // Defaults returns the configs of a new topic that sets none.
 func (c Cluster) Defaults() []Entry {
@@ -93,11 +98,11 @@ func (c Cluster) defaultOf(t *metadata.Topic, row *config) string {
 		return strconv.FormatUint(cmp.Or(t.TieredSealSize(), t.Config.SegmentSize), 10)
 	case metadata.KafkaSegmentAge:
 		if t.Tiered() {
-			return millisOf(metadata.TieredSegmentAge)
+			return Millis(metadata.TieredSegmentAge)
 		}
 	case retentionMs:
 		if _, set := t.Explicit.Get(wire.OptMessageExpiry); !set {
-			return millisOf(t.Config.MessageExpiry)
+			return Millis(t.Config.MessageExpiry)
 		}
 	}
 	return row.fallback
@@ -122,7 +127,7 @@ func (c Cluster) explicitValue(t *metadata.Topic, name string) (value string, se
 		}
 	case retentionMs:
 		if !set || expiryOf(number(value)) != t.Config.MessageExpiry {
-			value = millisOf(t.Config.MessageExpiry)
+			value = Millis(t.Config.MessageExpiry)
 		}
 		_, set = t.Explicit.Get(wire.OptMessageExpiry)
 	}

@@ -78,7 +78,7 @@ func (p *plan) set(name, value string) error {
 	case retentionMs:
 		// The limit is stored whatever the cleanup policy, which a client of any protocol may change. Retention ignores it without "delete".
 		p.setOption(wire.OptMessageExpiry, wire.Uint64Value(expiryOf(n)))
-		implied = millisOf(expiryOf(n)) == value
+		implied = Millis(expiryOf(n)) == value
 	case segmentBytes:
 		// Every replica ends a segment at the size that the topic was created with. For a smaller one, primaries seal segments early.
 		if size := metadata.SegmentSizeOf(uint64(n)); p.topic == nil {
@@ -115,8 +115,8 @@ func expiryOf(millis int64) uint64 {
 	return max(uint64(millis)*1000, 1) // 0 would mean the default
 }
 
-// millisOf converts the option message_expiry to retention.ms.
-func millisOf(expiry uint64) string {
+// Millis converts the option message_expiry to retention.ms.
+func Millis(expiry uint64) string {
 	if expiry == wire.Never {
 		return "-1"
 	}
