@@ -12,7 +12,7 @@
 //   - A partition continues after its last message. Every poll reads that message again, to notice a source that has replaced it.
 //   - A topic has the derived option import_pending until the last step of a final run. Once any topic lacks it, the import is finished,
 //     and creates no further stream, topic or user: a missing one may have been deleted on purpose.
-//     While a topic has the option, the target refuses sends to it.
+//     While a topic has the option, the target refuses to append to it, resize it or purge it.
 //   - Users are created in the order of their ids, and never changed. The option's value records each attempt beforehand.
 //   - Committed offsets follow the source while their topic has the option. Afterwards they only advance.
 package iggyimport

@@ -251,7 +251,8 @@ func (c *sourceConn) Write(frame []byte) (int, error) {
 		}
 	case wire.CodeLogoutUser, wire.CodeGetClusterMetadata, wire.CodeGetStreams, wire.CodeGetTopics, wire.CodeGetTopic, wire.CodeGetUsers,
 		wire.CodeGetUser, wire.CodeGetConsumerGroups, wire.CodeGetConsumerOffset, wire.CodeGetConsumerOffsetRouting, wire.CodeGetSnapshot,
-		wire.CodeGetPersonalAccessTokens, wire.CodeGetMe, wire.CodeGetClients, v012.CodeGetPartitionRoute:
+		wire.CodeGetPersonalAccessTokens, wire.CodeGetMe, wire.CodeGetClients, v012.CodeGetPartitionRoute, wire.CodeExportCatalog,
+		wire.CodeDescribeKafkaGroups:
 	default:
 		c.t.Errorf("%v was sent to the source", code)
 	}

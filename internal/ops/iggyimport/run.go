@@ -115,6 +115,9 @@ func (r *run) prepare(ctx context.Context) error {
 	if r.plan, err = newPlan(r.inventory, catalog, logins, r.Supplement.Consumers); err != nil {
 		return err
 	}
+	if err := r.checkExtensions(ctx, catalog); err != nil {
+		return err
+	}
 	if err := r.checkSecrets(ctx, logins); err != nil {
 		return err
 	}
