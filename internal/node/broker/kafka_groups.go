@@ -103,7 +103,7 @@ func (a *Access) forLedCoordinators(ctx context.Context, visit func(*store.Coord
 // awaitLeader waits briefly until a coordinator has a leader, and returns it; 0 = none. A leader whose connection is lost does not count:
 // its successor would have answered the client already, so no node would list its groups.
 func (b *Broker) awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
-	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	ctx, cancel := context.WithTimeout(ctx, store.ReadWait)
 	defer cancel()
 	for {
 		if leader := c.Leader().Leader; leader != 0 && b.cfg.Peers.Node(leader).Connected() {

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -28,13 +29,17 @@ func TestFirstMetadataAfterAStartHasLeaders(t *testing.T) {
 				}
 				req := &kmsg.MetadataRequest{Version: 12, Topics: topics}
 				var resp kmsg.Response
-				f.Await("the first response", func() bool { // without a quorum, the node closes the connection
+				often := testwait.Poller{MinPause: 5 * time.Millisecond, MaxPause: 5 * time.Millisecond}
+				answered := often.Holds(time.Minute, func() bool { // without a quorum, the node closes the connection
 					early := k.Connect(fleet.KafkaAddressOf(0))
 					early.Send(req)
 					var err error
 					resp, err = early.Receive(req)
 					return err == nil
 				})
+				if !answered {
+					t.Fatal("no response")
+				}
 				partitions := resp.(*kmsg.MetadataResponse).Topics[0].Partitions
 				if len(partitions) == 0 || slices.ContainsFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 }) {
 					t.Errorf("partitions: %+v", partitions)
@@ -67,7 +72,7 @@ func TestListGroupsOmitsNoGroupOfAKilledCoordinator(t *testing.T) {
 		for _, i := range survivors {
 			k.At(fleet.KafkaAddressOf(i)).Send(req)
 		}
-		listed, incomplete := 0, false
+		listed := 0
 		for _, i := range survivors {
 			resp, err := k.At(fleet.KafkaAddressOf(i)).Receive(req)
 			if err != nil {
@@ -75,10 +80,10 @@ func TestListGroupsOmitsNoGroupOfAKilledCoordinator(t *testing.T) {
 			}
 			list := resp.(*kmsg.ListGroupsResponse)
 			listed += len(list.Groups)
-			incomplete = incomplete || list.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+			k.Want("ListGroups", list.ErrorCode, nil)
 		}
-		if listed != groups && !incomplete {
-			t.Errorf("%d of %d groups are listed, without an error", listed, groups)
+		if listed != groups {
+			t.Errorf("%d of %d groups are listed", listed, groups)
 		}
 	})
 }
