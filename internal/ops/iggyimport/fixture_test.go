@@ -18,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/gateway/v012"
 	"github.com/whippetmq/whippet/internal/ops/iggyimport/source"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
@@ -91,6 +92,17 @@ func (s side) plant(partition uint32) {
 	b := wire.Batch(must(wire.BuildBatch(nil, []wire.Message{{Payload: []byte("foreign")}})))
 	b.Stamp(partition, s.restore(partition, nil), uint64(time.Now().UnixMicro()))
 	s.restore(partition, b)
+}
+
+// purgePending purges shop/orders although its import is pending, as an older release would.
+func (s side) purgePending() {
+	ctx := s.t.Context()
+	stream, pending := must(metadata.ReadBackup(must(s.ExportCatalog(ctx)))).Topic(wire.ID(shopID), wire.ID(ordersID))
+	unmarked := *pending
+	unmarked.Derived = pending.Derived.Clone().Delete(metadata.OptImportPending)
+	check(s.RestoreTopic(ctx, (&metadata.RestoreTopic{Stream: *stream, Topic: &unmarked}).Append(nil)))
+	check(s.PurgeTopic(ctx, "shop", "orders"))
+	check(s.RestoreTopic(ctx, (&metadata.RestoreTopic{Stream: *stream, Topic: pending}).Append(nil)))
 }
 
 // leaveGap skips offsets of partition 0, as Iggy does after a crash.

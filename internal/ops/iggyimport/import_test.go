@@ -254,7 +254,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 		}},
 		{"foreign message", "differ at offset 0", func(m *move) { m.to.plant(2) }},
 		{"foreign message beyond the end", "differ at offset 1", func(m *move) { m.to.plant(1) }},
-		{"target purged", "was purged on the target", func(m *move) { check(m.to.PurgeTopic(ctx, "shop", "orders")) }},
+		{"target purged", "was purged on the target", func(m *move) { m.to.purgePending() }},
 	} {
 		virtualtime.Run(t, c.name, func(t *testing.T) {
 			m := newMove(t)
