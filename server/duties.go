@@ -39,6 +39,7 @@ func (s *Server) startDuties() {
 			}
 		}
 		s.duties.Run(s.followPasswordFile)
+		s.duties.Run(s.addRootScram)
 		s.watchRoot(ctx)
 	})
 	s.duties.Run(s.watchVersion)

@@ -22,6 +22,21 @@ func (commit committer) setRootHash(ctx context.Context, hash string) error {
 	return commit(ctx, metadata.OpResetRoot, (&metadata.ResetRoot{PasswordHash: hash}).Append(nil))
 }
 
+// hashRootPassword returns what the catalog stores for a new root password. It omits the SCRAM credentials while a node of an older
+// release may have to read it, and addRootScram adds them later.
+func (s *Server) hashRootPassword(ctx context.Context, password string) (string, error) {
+	hash, err := s.hasher.Hash(ctx, password)
+	if err != nil {
+		return "", err
+	}
+	cat := s.machine.Catalog()
+	newStandalone := !s.cfg.Cluster.Enabled && !cat.Bootstrapped() // it records its version after the root user
+	if s.usesScram() && (newStandalone || cat.Supports(metadata.KafkaAdmin)) {
+		return credential.AddScram(hash, password)
+	}
+	return hash, nil
+}
+
 // passwordFile holds the random password of the root user until that is changed.
 func (s *Server) passwordFile() string { return filepath.Join(s.cfg.Path, "root.password") }
 
@@ -73,7 +88,7 @@ func (s *Server) replaceDefaultPassword(ctx context.Context, commit committer) e
 	} else if !public {
 		return nil
 	}
-	hash, err := s.hasher.Hash(ctx, password)
+	hash, err := s.hashRootPassword(ctx, password)
 	if err == nil {
 		err = commit.setRootHash(ctx, hash)
 	}
@@ -101,7 +116,7 @@ func (s *Server) rootCredentials(ctx context.Context, cluster bool) (user, hash 
 			return "", "", fmt.Errorf("save the root password: %w", err)
 		}
 	}
-	if hash, err = s.hasher.Hash(ctx, password); err != nil {
+	if hash, err = s.hashRootPassword(ctx, password); err != nil {
 		return "", "", fmt.Errorf("hash the root password: %w", err)
 	}
 	s.hasher.releaseMemory()
@@ -150,12 +165,15 @@ func (s *Server) watchRoot(ctx context.Context) {
 	}
 	if !s.differs(ctx, root, filed) {
 		s.log.Warn("generated a random root password", "username", root.Name, "file", s.passwordFile())
-		for s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash == root.PasswordHash {
+		for outdated := false; !outdated; {
 			select {
 			case <-changed:
 			case <-ctx.Done():
 				return
 			}
+			current := s.machine.Catalog().UserByID(metadata.RootUser)
+			outdated = current.PasswordHash != root.PasswordHash && s.differs(ctx, current, filed) // the hash also changes with SCRAM
+			root = current
 		}
 	}
 	if err := s.fs.Remove(s.passwordFile()); err != nil {

@@ -76,7 +76,7 @@ func (s *Server) rotateRoot(ctx context.Context, password string) error {
 	}
 	hash, err := s.hasher.Hash(ctx, password)
 	if err == nil && rotated {
-		err = s.setRootPassword(ctx, password, hash)
+		err = s.setRootPassword(ctx, password)
 	}
 	if err != nil {
 		return err
@@ -85,14 +85,20 @@ func (s *Server) rotateRoot(ctx context.Context, password string) error {
 }
 
 // setRootPassword does nothing if another node was faster, since a reset also ends the credentials that were derived from the password.
-func (s *Server) setRootPassword(ctx context.Context, password, hash string) error {
+func (s *Server) setRootPassword(ctx context.Context, password string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	if !s.store.SyncMetadata(ctx) {
 		return errors.New("the metadata has no leader")
 	}
-	same, err := s.hasher.Verify(ctx, s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash, password)
+	// A match with one SCRAM credential would not do: the other mechanism may have another password.
+	current := credential.WithoutScram(s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash)
+	same, err := s.hasher.Verify(ctx, current, password)
 	if err != nil || same {
+		return err
+	}
+	hash, err := s.hashRootPassword(ctx, password)
+	if err != nil {
 		return err
 	}
 	err = committer(s.commitAsNode).setRootHash(ctx, hash)

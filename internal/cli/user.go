@@ -46,6 +46,14 @@ func viewUser(u wire.User) userView {
 	return userView{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status.String(), Username: u.Username, External: u.External()}
 }
 
+// userCreated formats a user's creation time. That of root is not recorded, and the server reports 1 µs in its place.
+func (inv *invocation) userCreated(us uint64) string {
+	if us <= 1 {
+		return "-"
+	}
+	return inv.times.local(us)
+}
+
 type userDetailsView struct {
 	userView
 	Permissions any `json:"permissions"`
@@ -161,7 +169,7 @@ func (c *userGetCmd) Run(inv *invocation) error {
 	}
 	rows := [][]string{
 		{"User ID", strconv.FormatUint(uint64(u.ID), 10)},
-		{"Created", inv.times.local(u.CreatedAt)},
+		{"Created", inv.userCreated(u.CreatedAt)},
 		{"Status", u.Status.String()},
 		{"Username", u.Username},
 	}
@@ -196,7 +204,7 @@ func (c *userListCmd) Run(inv *invocation) error {
 	var rows [][]string
 	for _, u := range users {
 		views = append(views, viewUser(u))
-		rows = append(rows, []string{strconv.FormatUint(uint64(u.ID), 10), inv.times.local(u.CreatedAt), u.Status.String(), u.Username})
+		rows = append(rows, []string{strconv.FormatUint(uint64(u.ID), 10), inv.userCreated(u.CreatedAt), u.Status.String(), u.Username})
 	}
 	header := []string{"ID", "Created", "Status", "Username"}
 	if inv.out.Terse && slices.ContainsFunc(views, func(u userView) bool { return u.External }) { // scripts get the same columns as ever

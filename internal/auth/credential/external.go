@@ -17,7 +17,7 @@ func ValidExternalName(name string) bool {
 // matchesScram checks the password of a user who has at most SCRAM credentials. They may be of different passwords, and either is right.
 // A wrong one also costs an Argon2id hash, so that neither the time of the answer nor the rate of guesses is that of a cheaper check.
 func (h *Hasher) matchesScram(stored, password string) bool {
-	for _, m := range []ScramMechanism{ScramSHA256, ScramSHA512} {
+	for _, m := range scramMechanisms {
 		if s, found := FindScram(stored, m); found && s.matches(password) {
 			return true
 		}

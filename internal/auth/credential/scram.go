@@ -16,6 +16,10 @@ import (
 
 // A user's SCRAM credentials are stored after the Argon2id hash of the password, each after a space and in the format of RFC 5803.
 // Whatever replaces the password hash therefore ends them.
+//
+// A credential is either derived, by [AddScram] from the user's password, or explicit: a Kafka client has set it for one mechanism. An
+// explicit one is followed by its mechanism and explicitMark. Older releases ignore that field, and delete it with the credential.
+const explicitMark = "$explicit"
 
 // ScramMechanism is the SASL name of a SCRAM variant.
 type ScramMechanism string
@@ -25,6 +29,8 @@ const (
 	ScramSHA256 ScramMechanism = "SCRAM-SHA-256"
 	ScramSHA512 ScramMechanism = "SCRAM-SHA-512"
 )
+
+var scramMechanisms = []ScramMechanism{ScramSHA256, ScramSHA512}
 
 // Limits of a SCRAM credential. Those of the iterations are Kafka's; its clients refuse fewer.
 const (
@@ -67,7 +73,7 @@ func UnknownScram(m ScramMechanism, seed []byte) Scram {
 
 // AddScram adds the credentials of both mechanisms to the hash of a password. Like Kafka, it does not normalize the password.
 func AddScram(passwordHash, password string) (string, error) {
-	for _, m := range []ScramMechanism{ScramSHA256, ScramSHA512} {
+	for _, m := range scramMechanisms {
 		salt := make([]byte, saltLength)
 		_, _ = rand.Read(salt) // never fails
 		salted, err := pbkdf2.Key(m.Hash, password, salt, MinScramIterations, m.Hash().Size())
@@ -112,4 +118,37 @@ func ReplaceScram(passwordHash string, m ScramMechanism, stored string) string {
 func WithoutScram(passwordHash string) string {
 	passwordHash, _, _ = strings.Cut(passwordHash, " SCRAM-")
 	return passwordHash
+}
+
+// SetExplicitScram is [ReplaceScram] for an explicit credential.
+func SetExplicitScram(passwordHash string, m ScramMechanism, stored string) string {
+	if stored != "" {
+		stored += " " + string(m) + explicitMark
+	}
+	return ReplaceScram(passwordHash, m, stored)
+}
+
+// OnlyExplicitScram returns a password hash without the Argon2id hash and the derived credentials.
+//
+// Older releases did not mark explicit credentials. Those are recognized by a salt length or an iteration count that [AddScram] does not
+// use. Any other counts as derived, since keeping it could keep an old password valid.
+func OnlyExplicitScram(passwordHash string) (explicit string) {
+	for _, m := range scramMechanisms {
+		s, found := FindScram(passwordHash, m)
+		marked := slices.Contains(strings.Fields(passwordHash), string(m)+explicitMark)
+		if found && (marked || len(s.Salt) != saltLength || s.Iterations != MinScramIterations) {
+			explicit = SetExplicitScram(explicit, m, s.String())
+		}
+	}
+	return explicit
+}
+
+// HasDerived reports whether a password hash has an Argon2id hash or a derived SCRAM credential.
+func HasDerived(passwordHash string) bool {
+	explicit := OnlyExplicitScram(passwordHash)
+	return WithoutScram(passwordHash) != "" || slices.ContainsFunc(scramMechanisms, func(m ScramMechanism) bool {
+		_, stored := FindScram(passwordHash, m)
+		_, kept := FindScram(explicit, m)
+		return stored && !kept
+	})
 }

@@ -34,3 +34,36 @@ func TestScramKeys(t *testing.T) {
 		t.Errorf("after the deletion: %s", got)
 	}
 }
+
+// Older releases stored explicit credentials without a mark.
+func TestExplicitScramIsToldFromDerived(t *testing.T) {
+	const password = "$argon2id$v=19$m=8,t=1,p=1$c2FsdHNhbHQ$a2V5a2V5"
+	derived, err := AddScram(password, "pencil")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		name             string
+		set              func(string, ScramMechanism, string) string
+		salt, iterations int
+		kept             bool
+	}{
+		{"marked", SetExplicitScram, 16, 4096, true},
+		{"unmarked, with the salt of Kafka's tools", ReplaceScram, 26, 4096, true},
+		{"unmarked, with more iterations", ReplaceScram, 16, 8192, true},
+		{"unmarked and ambiguous", ReplaceScram, 16, 4096, false},
+	} {
+		s := NewScram(ScramSHA512, tt.iterations, make([]byte, tt.salt), []byte("salted"))
+		stored := tt.set(derived, ScramSHA512, s.String())
+		explicit := OnlyExplicitScram(stored)
+		if got, found := FindScram(explicit, ScramSHA512); found != tt.kept || found && got.String() != s.String() {
+			t.Errorf("%s: kept %q", tt.name, explicit)
+		}
+		if !HasDerived(stored) || HasDerived(explicit) {
+			t.Errorf("%s: HasDerived is %t before and %t after", tt.name, HasDerived(stored), HasDerived(explicit))
+		}
+		if rest := ReplaceScram(explicit, ScramSHA512, ""); rest != "" {
+			t.Errorf("%s: also kept %q", tt.name, rest)
+		}
+	}
+}

@@ -45,13 +45,12 @@ func TestScramUserOfKafkasTools(t *testing.T) {
 	// After a change through Iggy's protocol, Kafka's API must still replace the only password.
 	must(0, iggy.ChangePassword(n.ctx, name, "first", "second"))
 	wantCode(t, "the changed password", n.dial().login(name, "second"), nil)
-	all := []kadm.DeleteSCRAM{{User: name, Mechanism: kadm.ScramSha512}, {User: name, Mechanism: kadm.ScramSha256}}
-	wantError(t, "delete one", must(admin.AlterUserSCRAMs(n.ctx, all[:1], nil))[name].Err, nil)
 	wantError(t, "replace", set(name, "third"), nil)
 	wantCode(t, "the replaced password", n.dial().login(name, "second"), kerr.SaslAuthenticationFailed)
 	wantCode(t, "the token", n.dial().login(name, token), nil)
 
-	wantError(t, "delete the last", must(admin.AlterUserSCRAMs(n.ctx, all[1:], nil))[name].Err, nil)
+	last := []kadm.DeleteSCRAM{{User: name, Mechanism: kadm.ScramSha256}}
+	wantError(t, "delete the last", must(admin.AlterUserSCRAMs(n.ctx, last, nil))[name].Err, nil)
 	for _, secret := range []string{"third", token} {
 		wantCode(t, "without a credential", n.dial().login(name, secret), kerr.SaslAuthenticationFailed)
 	}

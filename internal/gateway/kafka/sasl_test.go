@@ -68,17 +68,17 @@ func TestScram(t *testing.T) {
 	user := n.admin(kgo.SASL(with("for Kafka").AsSha256Mechanism()))
 	wantError(t, "root, by another user", alter(user, "iggy", 4096), kerr.ClusterAuthorizationFailed)
 	all := must(admin.DescribeUserSCRAMs(n.ctx))
-	if infos := all["a,b=c"].CredInfos; len(all) != 1 || len(infos) != 1 || infos[0].Iterations != 4097 {
+	if infos := all["a,b=c"].CredInfos; len(all) != 2 || len(infos) != 1 || infos[0].Iterations != 4097 {
 		t.Errorf("got %+v", all)
 	}
-	wantError(t, "the password is unchanged", n.ping(plain.Auth{User: "a,b=c", Pass: "pässword"}.AsMechanism()), nil)
+	wantError(t, "the old password", n.ping(plain.Auth{User: "a,b=c", Pass: "pässword"}.AsMechanism()), kerr.SaslAuthenticationFailed)
 
 	must(0, iggy.UpdatePermissions(n.ctx, "a,b=c", nil))
 	wantError(t, "alter without permission", alter(user, "a,b=c", 4096), kerr.ClusterAuthorizationFailed)
 	_, err := user.DescribeUserSCRAMs(n.ctx)
 	wantError(t, "describe without permission", err, kerr.ClusterAuthorizationFailed)
 
-	must(0, iggy.ChangePassword(n.ctx, "a,b=c", "pässword", "changed"))
+	must(0, iggy.ChangePassword(n.ctx, "a,b=c", "for Kafka", "changed"))
 	wantError(t, "after a password change", n.ping(with("for Kafka").AsSha256Mechanism()), kerr.SaslAuthenticationFailed)
 	wantError(t, "new password", n.ping(with("changed").AsSha256Mechanism()), nil)
 	must(0, iggy.DeleteUser(n.ctx, "a,b=c"))

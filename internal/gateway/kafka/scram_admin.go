@@ -145,6 +145,10 @@ func (a *scramAlteration) commit(ctx context.Context, access *broker.Access) err
 	switch err := access.AlterScram(ctx, a.user, a.changes); {
 	case errors.Is(err, wire.ErrResourceNotFound):
 		return errNoScramCredential
+	case errors.Is(err, broker.ErrPasswordKept):
+		return errorf(codeUnsupportedVersion, "%v", err)
+	case errors.Is(err, wire.ErrCannotDeleteUser):
+		return errorf(codePolicyViolation, "the root user would be left without a password: set a new one instead")
 	case errors.Is(err, wire.ErrUsersLimitReached):
 		return errorf(codePolicyViolation, "the cluster has reached its limit of users")
 	case errors.Is(err, wire.ErrUnauthorized):

@@ -173,7 +173,7 @@ func (a *authenticator) changePassword(caller uint32, q *wire.ChangePassword) (s
 	}
 	if !secret.Verified {
 		a.penalize(mechanismPassword, user.Name, "wrong current password")
-	} else if user.External() { // it stays so, or Kafka's tools could no longer change its password
+	} else if user.External() && !cat.Supports(metadata.SinglePassword) { // Kafka's tools could not replace a password hash
 		secret.Hash, err = credential.AddScram("", q.NewPassword)
 	}
 	return secret, err

@@ -181,8 +181,14 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 	return k.completeLogin(mechanismOAuthBearer, bound.login)
 }
 
-// AlterScram changes the SCRAM credentials of a user, all or none.
+// ErrPasswordKept refuses a change of SCRAM credentials after which the user's old password would still work.
+var ErrPasswordKept = errors.New(`the old password would stay valid until all nodes are upgraded: use "whippet user password"`)
+
+// AlterScram changes the SCRAM credentials of a user, all or none. The caller has checked the permission.
 func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
 	body := &metadata.AlterScram{Actor: a.Actor(), User: user, Changes: changes}
+	if body.KeepsOldPassword(a.Catalog) {
+		return ErrPasswordKept
+	}
 	return a.commitAs(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
 }

@@ -7,7 +7,10 @@ import (
 
 // External reports whether the user has no password hash. Such a user is created by the first login with a client certificate or a token of
 // a trusted issuer, with its first SCRAM credential, or as an inactive user without a password. Its name may have 1 to 255 bytes.
-func (u *User) External() bool { return credential.WithoutScram(u.PasswordHash) == "" }
+// [AlterScram] makes any user external except root, for whom no certificate or token can log in.
+func (u *User) External() bool {
+	return u.ID != RootUser && credential.WithoutScram(u.PasswordHash) == ""
+}
 
 // EnsureUser is the body of [OpEnsureUser]. The reply is empty if a user of that name existed already.
 type EnsureUser struct{ Name string }
@@ -44,9 +47,9 @@ func (c *change) newExternalUser(name string) (*User, wire.ErrorCode) {
 	return c.newUser(name), 0
 }
 
-// putExternalUser stores an external user whose SCRAM credentials have changed. They stand in for a password, so the revision changes.
+// putScramUser stores a user whose SCRAM credentials have changed. They stand in for a password hash, so the revision changes.
 // Kafka's tools remove a user by deleting its credentials, so the access tokens end with the last one.
-func (c *change) putExternalUser(u *User) {
+func (c *change) putScramUser(u *User) {
 	u.Revision = c.index
 	if u.PasswordHash == "" {
 		for _, t := range u.tokens {

@@ -72,6 +72,9 @@ func (o *ConfigureKafkaTopic) Result(t *Topic) *Topic {
 
 // AlterScram is the body of [OpAlterScram]. Only the root user may change the credentials of the root user. An unknown user is
 // created as an external one.
+//
+// From version [SinglePassword] on, it also removes the password hash and the credentials that were derived from that password. The
+// explicit credential of another mechanism stays, as in Kafka. If root would be left without any, the result is [wire.ErrCannotDeleteUser].
 type AlterScram struct {
 	Actor   Actor
 	User    string
@@ -120,19 +123,48 @@ func (o *AlterScram) apply(c *change) wire.ErrorCode {
 	if u.ID == RootUser && c.user != RootUser {
 		return wire.ErrUnauthorized
 	}
-	next := *u
 	for _, change := range o.Changes {
-		if _, found := credential.FindScram(next.PasswordHash, change.Mechanism); !found && change.Stored == "" {
+		if _, found := credential.FindScram(u.PasswordHash, change.Mechanism); !found && change.Stored == "" {
 			return wire.ErrResourceNotFound
 		}
-		next.PasswordHash = credential.ReplaceScram(next.PasswordHash, change.Mechanism, change.Stored)
 	}
-	if next.External() {
-		c.putExternalUser(&next)
-	} else {
+	next := *u
+	next.PasswordHash = o.result(&c.catalog, u.PasswordHash)
+	switch {
+	case u.ID == RootUser && next.PasswordHash == "":
+		return wire.ErrCannotDeleteUser
+	case credential.WithoutScram(next.PasswordHash) == "":
+		c.putScramUser(&next)
+	default:
 		c.putUser(&next)
 	}
 	return 0
+}
+
+// result returns a [User.PasswordHash] with the changes applied.
+func (o *AlterScram) result(c *Catalog, hash string) string {
+	replace := credential.ReplaceScram
+	if c.Supports(SinglePassword) {
+		hash = credential.OnlyExplicitScram(hash)
+		replace = credential.SetExplicitScram
+	}
+	for _, change := range o.Changes {
+		hash = replace(hash, change.Mechanism, change.Stored)
+	}
+	return hash
+}
+
+// KeepsOldPassword reports whether the user's password would outlive the changes, because the cluster version is too low.
+func (o *AlterScram) KeepsOldPassword(c *Catalog) bool {
+	u := c.UserByName(o.User)
+	if u == nil || c.Supports(SinglePassword) {
+		return false
+	}
+	untouched := u.PasswordHash
+	for _, change := range o.Changes {
+		untouched = credential.ReplaceScram(untouched, change.Mechanism, "")
+	}
+	return credential.HasDerived(untouched)
 }
 
 // precheck refuses a user that some nodes could not decode, or whose password they could not verify.

@@ -53,3 +53,40 @@ func TestScramCredentialsAreBackedUp(t *testing.T) {
 		t.Errorf("restored %s", hash)
 	}
 }
+
+// Nodes of older releases apply the same entries, and old logs are replayed.
+func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
+	r, root := newRig(t, Config{})
+	r.raise(SinglePassword.Version() - 1)
+	root.must(&wire.CreateUser{Username: "alice", Password: "password", Status: wire.UserActive})
+	before := r.m.Catalog().UserByName("alice")
+	stored := credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()
+	o := &AlterScram{Actor: r.actor(RootUser), User: "alice", Changes: []ScramChange{{credential.ScramSHA256, stored}}}
+	checkCode(t, r.server(OpAlterScram, o), 0)
+	if u := r.m.Catalog().UserByName("alice"); u.PasswordHash != before.PasswordHash+" "+stored || u.Revision != before.Revision {
+		t.Errorf("before the version: %+v", u)
+	}
+	r.raise(SinglePassword.Version())
+	checkCode(t, r.server(OpAlterScram, o), 0)
+	if u := r.checkRestorable().Catalog().UserByName("alice"); u.PasswordHash != " "+stored+" SCRAM-SHA-256$explicit" || u.Revision != r.index {
+		t.Errorf("with the version: %+v", u)
+	}
+}
+
+func TestAddRootScramCannotUndoAPasswordChange(t *testing.T) {
+	r, _ := newRig(t, Config{})
+	o := &AddRootScram{Before: rootHash, After: rootHash + " " + credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()}
+	r.raise(SinglePassword.Version() - 1)
+	checkCode(t, r.server(OpAddRootScram, o), wire.ErrFeatureUnavailable)
+	r.raise(SinglePassword.Version())
+	revision := r.m.Catalog().UserByID(RootUser).Revision
+	checkCode(t, r.server(OpAddRootScram, o), 0)
+	if u := r.checkRestorable().Catalog().UserByID(RootUser); u.PasswordHash != o.After || u.Revision != revision {
+		t.Errorf("got %+v", u)
+	}
+	checkCode(t, r.server(OpResetRoot, &ResetRoot{PasswordHash: "new"}), 0)
+	checkCode(t, r.server(OpAddRootScram, o), 0)
+	if hash := r.m.Catalog().UserByID(RootUser).PasswordHash; hash != "new" {
+		t.Errorf("the old password is back: %s", hash)
+	}
+}

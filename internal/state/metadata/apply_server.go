@@ -69,6 +69,35 @@ func (o *ResetRoot) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
+// AddRootScram is the body of [OpAddRootScram]. The password stays the same, and so does the user's revision.
+type AddRootScram struct {
+	// Before is the [User.PasswordHash] that the password was verified against. If it has changed since, the command has no effect.
+	Before string
+	// After is Before with the credentials.
+	After string
+}
+
+// Append encodes the body of the command.
+func (o *AddRootScram) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *AddRootScram) append(dst []byte) []byte {
+	return appendText(appendText(dst, o.Before), o.After)
+}
+
+func (o *AddRootScram) decode(r *reader) {
+	o.Before = r.text()
+	o.After = r.text()
+}
+
+func (o *AddRootScram) apply(c *change) wire.ErrorCode {
+	if root := c.catalog.users.get(RootUser); root != nil && root.PasswordHash == o.Before {
+		next := *root
+		next.PasswordHash = o.After
+		c.putUser(&next)
+	}
+	return 0
+}
+
 // NodeStart is the body of [OpNodeStarted]: a node has started, under the directory and with the start counter of its node.meta.
 // It is only recorded: sessions outlive a node, so that a request repeated after a restart is still recognised.
 type NodeStart struct {

@@ -379,9 +379,9 @@ const RootUser uint32 = 0
 type User struct {
 	ID        uint32
 	Name      string
-	CreatedAt uint64 // µs since 1970; 1 for the root user
+	CreatedAt uint64 // µs since 1970; 1 for the root user, whose creation time is not recorded
 	// PasswordHash is the Argon2id PHC string. From version [KafkaAdmin] on, SCRAM credentials may follow it. An
-	// external user has only those, if any.
+	// external user has only those, if any, and so has root after [AlterScram].
 	PasswordHash string
 	// Active users may log in.
 	Active bool

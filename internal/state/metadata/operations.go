@@ -99,6 +99,8 @@ const (
 	OpAutoCreateKafkaTopic wire.Operation = 236
 	// OpDeleteTokens deletes all access tokens of a user; body: [DeleteTokens.Append].
 	OpDeleteTokens wire.Operation = 237
+	// OpAddRootScram gives the root user the SCRAM credentials of its password; body: [AddRootScram.Append].
+	OpAddRootScram wire.Operation = 238
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -109,6 +111,7 @@ var operations = [256]row{
 	OpSetPreferred: {new: func() operation { return new(SetPreferred) }, server: true},
 	OpResetRoot:    {new: func() operation { return new(ResetRoot) }, server: true, class: startup},
 	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true, class: startup},
+	OpAddRootScram: {new: func() operation { return new(AddRootScram) }, server: true, class: startup, since: SinglePassword},
 	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true, since: Restorable},
 	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
 

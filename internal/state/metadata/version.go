@@ -291,6 +291,9 @@ const (
 
 	// A topic with a pending import can be neither resized nor purged. An older node would apply the change.
 	ProtectedImports Feature = 14
+
+	// [OpAlterScram] ends the user's password, and [OpAddRootScram] exists. An older node would keep the password.
+	SinglePassword Feature = 14
 )
 
 // Version returns the cluster version that introduces f.

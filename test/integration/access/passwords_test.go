@@ -1,0 +1,310 @@
+package access
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// passwordStep is one way to set a password. The function must leave the user with exactly the logins of want.
+type passwordStep struct {
+	name string
+	run  func(r *passwordRig, old, password string) (want logins)
+}
+
+// passwordOrigins create the user "app", with the password "first".
+var passwordOrigins = []passwordStep{
+	{"created over TCP", func(r *passwordRig, _, password string) logins {
+		r.createUser(password)
+		return derived(password)
+	}},
+	{"created over HTTP", func(r *passwordRig, _, password string) logins {
+		r.callAs("iggy", "iggy", "POST", "/users", fmt.Sprintf(`{"username":"app","password":%q,"status":"active"}`, password))
+		return derived(password)
+	}},
+	{"created by Kafka", func(r *passwordRig, _, password string) logins {
+		r.alterScram(nil, upsert(sha256Login, password))
+		return logins{sha256Login: password}
+	}},
+	{"created by Kafka and changed over TCP", func(r *passwordRig, _, password string) logins {
+		r.alterScram(nil, upsert(sha256Login, "zeroth"))
+		r.check(r.Connect(r.node).ChangePassword(r.T.Context(), "app", "zeroth", password))
+		return derived(password)
+	}},
+	{"created before SCRAM was enabled", func(r *passwordRig, _, password string) logins {
+		r.restart(withoutScram)
+		r.createUser(password)
+		r.restart()
+		return logins{hashedPassword: password}
+	}},
+	{"restored from a backup", func(r *passwordRig, _, password string) logins {
+		r.createUser(password)
+		vault := fleet.LedgerVault()
+		manifest, err := backup.Create(r.T.Context(), r.Connect(r.node), vault, backup.Options{})
+		r.check(err)
+		r.node++
+		r.start()
+		r.check(backup.Restore(r.T.Context(), r.Connect(r.node), vault, manifest))
+		return derived(password)
+	}},
+}
+
+// rootOrigins start a node whose root user has the password "first".
+var rootOrigins = []passwordStep{
+	{"first start", func(r *passwordRig, _, password string) logins {
+		r.start(rootPassword(password))
+		return derived(password)
+	}},
+	{"first start of a cluster", func(r *passwordRig, _, password string) logins {
+		r.always = fleet.First
+		r.start(rootPassword(password))
+		return derived(password)
+	}},
+	{"SCRAM named only in mechanisms", func(r *passwordRig, _, password string) logins {
+		r.always = func(c *server.Config) {
+			c.Kafka.Scram = false
+			c.Kafka.Mechanisms = []string{"PLAIN", sha256Login, sha512Login}
+		}
+		r.start(rootPassword(password))
+		return derived(password)
+	}},
+	{"default password replaced", func(r *passwordRig, _, password string) logins {
+		r.start()
+		r.restart(rootPassword(password))
+		return derived(password)
+	}},
+	{"SCRAM enabled later", func(r *passwordRig, _, password string) logins {
+		r.start(rootPassword(password), withoutScram)
+		r.restart(rootPassword(password))
+		r.awaitRootScram()
+		return derived(password)
+	}},
+}
+
+// passwordChanges apply to any user.
+var passwordChanges = []passwordStep{
+	{"changed over TCP", func(r *passwordRig, old, password string) logins {
+		r.check(r.Connect(r.node, client.WithCredentials(r.user, old)).ChangePassword(r.T.Context(), r.user, old, password))
+		return derived(password)
+	}},
+	{"changed over HTTP", func(r *passwordRig, old, password string) logins {
+		r.callAs(r.user, old, "PUT", "/users/"+r.user+"/password", fmt.Sprintf(`{"current_password":%q,"new_password":%q}`, old, password))
+		return derived(password)
+	}},
+	{"Kafka sets SHA-256", func(r *passwordRig, _, password string) logins {
+		r.alterScram(nil, upsert(sha256Login, password))
+		return logins{sha256Login: password}
+	}},
+	{"Kafka sets SHA-512", func(r *passwordRig, old, password string) logins {
+		r.alterScram(nil, upsert(sha512Login, password))
+		if r.current[hashedPassword] == "" { // Kafka's API has set SHA-256 too
+			return logins{sha256Login: old, sha512Login: password}
+		}
+		return logins{sha512Login: password}
+	}},
+	{"Kafka sets both in turn", func(r *passwordRig, _, password string) logins {
+		r.alterScram(nil, upsert(sha256Login, password))
+		r.current = logins{sha256Login: password}
+		r.alterScram(nil, upsert(sha512Login, password))
+		return logins{sha256Login: password, sha512Login: password}
+	}},
+}
+
+var userChanges = []passwordStep{
+	{"reset by root", func(r *passwordRig, _, password string) logins {
+		r.check(r.Connect(r.node).ChangePassword(r.T.Context(), r.user, "", password))
+		return derived(password)
+	}},
+	{"Kafka deletes SHA-256", func(r *passwordRig, _, _ string) logins {
+		if r.current[sha256Login] == "" {
+			r.alterScram(kerr.ResourceNotFound, deletion(sha256Login))
+			return r.current
+		}
+		r.alterScram(nil, deletion(sha256Login))
+		return logins{}
+	}},
+	{"user deleted", func(r *passwordRig, _, _ string) logins {
+		r.check(r.Connect(r.node).DeleteUser(r.T.Context(), r.user))
+		return logins{}
+	}},
+}
+
+var rootChanges = []passwordStep{
+	{"reset at startup", func(r *passwordRig, _, password string) logins {
+		r.restart(rootPassword(password), func(c *server.Config) { c.Root.Reset = true })
+		r.Await("the reset", func() bool { return r.loginOverTCP(password) })
+		return derived(password)
+	}},
+	{"rotation file", func(r *passwordRig, old, password string) logins {
+		const file = "/password"
+		r.check(vfs.ReplaceFile(r.Disks[r.node], file, []byte(old)))
+		r.restart(func(c *server.Config) { c.PasswordRotationFile = file })
+		r.Await("the first read of the file", func() bool { return len(r.Glob(r.node, "root.rotation")) > 0 })
+		r.check(vfs.ReplaceFile(r.Disks[r.node], file, []byte(password)))
+		r.Await("the rotation", func() bool { return r.loginOverTCP(password) })
+		return derived(password)
+	}},
+	{"Kafka cannot delete the password", func(r *passwordRig, _, _ string) logins {
+		r.alterScram(kerr.PolicyViolation, deletion(sha256Login))
+		r.alterScram(kerr.PolicyViolation, deletion(sha256Login), deletion(sha512Login))
+		return r.current
+	}},
+}
+
+// TestEveryLoginFollowsThePassword crosses the ways to create a password with the ways to change it, and tries every way to log in.
+func TestEveryLoginFollowsThePassword(t *testing.T) {
+	t.Parallel()
+	cross := func(user string, origins, changes []passwordStep) {
+		for _, origin := range origins {
+			for _, change := range slices.Concat(passwordChanges, changes) {
+				t.Run(user+"/"+origin.name+"/"+change.name, func(t *testing.T) {
+					t.Parallel()
+					fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
+						checkPasswordChange(&passwordRig{Fleet: f, node: 1, user: user}, origin, change)
+					})
+				})
+			}
+		}
+	}
+	cross("app", passwordOrigins, userChanges)
+	cross("iggy", rootOrigins, rootChanges)
+}
+
+func checkPasswordChange(r *passwordRig, origin, change passwordStep) {
+	if r.user != "iggy" {
+		r.start()
+	}
+	before := origin.run(r, "", "first")
+	r.expect(before, "zeroth", "iggy", "first", "second") // also fills the caches of logins
+	session, _ := fleet.SignIn(r.T, r.Running[r.node], fleet.LoginBody(r.user, "first"))
+	ticket := newTicket(session)
+	_, token := r.loginOverHTTP(r.user, "first")
+
+	after := change.run(r, "first", "second")
+	r.expect(after, "first", "second")
+
+	// What a login has issued cannot be used to log in again after any change.
+	unchanged := fmt.Sprint(before) == fmt.Sprint(after)
+	if _, code := fleet.SignIn(r.T, r.Running[r.node], tokenBody(ticket)); (code == 0) != unchanged {
+		r.T.Errorf("login with an earlier ticket: %v", code)
+	}
+	status, _ := r.CallHTTP(r.node, "POST", "/users/refresh-token", "", fmt.Sprintf(`{"token":%q}`, token))
+	if (status == http.StatusOK) != unchanged {
+		r.T.Errorf("refresh of an earlier HTTP token: %d", status)
+	}
+}
+
+// The file of a generated root password must outlive the addition of SCRAM credentials, but not the password.
+func TestGeneratedRootPasswordWorksWithScram(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		r := &passwordRig{Fleet: f, node: 1, user: "iggy", always: func(c *server.Config) { c.Root.Default = false }}
+		r.start(withoutScram)
+		r.restart()
+		r.awaitRootScram()
+		time.Sleep(time.Minute) // for a wrong deletion to happen
+		text, err := vfs.ReadFile(f.Disks[1], filepath.Join(fleet.DataDir, "root.password"), 100)
+		r.check(err)
+		generated := strings.TrimSpace(string(text))
+		r.expect(derived(generated), generated)
+
+		r.alterScram(nil, upsert(sha512Login, "chosen"))
+		f.Await("the deletion of the file", func() bool { return len(f.Glob(1, "root.password")) == 0 })
+		r.expect(logins{sha512Login: "chosen"}, generated, "chosen")
+	})
+}
+
+// A configured password that is no longer root's must not come back through SCRAM.
+func TestOutdatedRootPasswordGetsNoScram(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		r := &passwordRig{Fleet: f, node: 1, user: "iggy"}
+		r.start(withoutScram)
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			return c.ChangePassword(ctx, "iggy", "iggy", "chosen")
+		})
+		log := new(fleet.LogText)
+		f.Log = slog.NewTextHandler(log, nil)
+		r.restart()
+		f.Await("a warning", func() bool { return strings.Contains(log.String(), "cannot log in with SCRAM") })
+		r.expect(logins{hashedPassword: "chosen"}, "iggy", "chosen")
+	})
+}
+
+// While a node of the previous release would keep the old password, Kafka's API may change only what it has set itself.
+func TestPasswordsDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		older := 3
+		f.Option = func(i int) fleet.Option {
+			return func(s *fleet.Setup) {
+				if i == older {
+					s.Version = metadata.SinglePassword.Version() - 1
+				}
+			}
+		}
+		for i := 1; i <= 3; i++ {
+			f.Start(i, fleet.Founder(i, 3), withEveryLogin)
+		}
+		f.Settle()
+		root := &passwordRig{Fleet: f, node: 1, user: "iggy"}
+		root.expect(derived("iggy"), "iggy")
+
+		app := &passwordRig{Fleet: f, node: 1, user: "app"}
+		app.createUser("first")
+		app.alterScram(kerr.UnsupportedVersion, upsert(sha512Login, "second"))
+		app.alterScram(kerr.UnsupportedVersion, deletion(sha512Login))
+		app.expect(derived("first"), "first", "second")
+
+		external := &passwordRig{Fleet: f, node: 1, user: "external"}
+		external.alterScram(nil, upsert(sha512Login, "zeroth"))
+		external.alterScram(nil, upsert(sha512Login, "first"))
+		external.expect(logins{sha512Login: "first"}, "zeroth", "first")
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			return c.ChangePassword(ctx, "external", "first", "reset")
+		})
+		external.alterScram(kerr.UnsupportedVersion, upsert(sha512Login, "second"))
+
+		older = 0
+		f.Stop(3)
+		f.Start(3, fleet.Founder(3, 3), withEveryLogin)
+		f.Settle()
+		f.Await("the version", func() bool { return f.Running[1].Catalog().Supports(metadata.SinglePassword) })
+		for _, r := range []*passwordRig{app, external} {
+			r.alterScram(nil, upsert(sha512Login, "second"))
+			for r.node = 1; r.node <= 3; r.node++ {
+				r.expect(logins{sha512Login: "second"}, "first", "reset", "second")
+			}
+		}
+	})
+}
+
+func rootPassword(password string) func(*server.Config) {
+	return func(c *server.Config) {
+		c.Root.Default = false
+		c.Root.Username, c.Root.Password = "iggy", password
+	}
+}
+
+func (r *passwordRig) createUser(password string) {
+	r.T.Helper()
+	r.check(fleet.ErrorOf(r.Connect(r.node).CreateUser(r.T.Context(), wire.CreateUser{
+		Username: r.user, Password: password, Status: wire.UserActive,
+	})))
+}
