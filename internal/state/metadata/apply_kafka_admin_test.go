@@ -68,7 +68,8 @@ func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
 	}
 	r.raise(SinglePassword.Version())
 	checkCode(t, r.server(OpAlterScram, o), 0)
-	if u := r.checkRestorable().Catalog().UserByName("alice"); u.PasswordHash != " "+stored+" SCRAM-SHA-256$explicit" || u.Revision != r.index {
+	u := r.checkRestorable().Catalog().UserByName("alice")
+	if u.PasswordHash != " "+stored+" SCRAM-SHA-256$explicit" || u.Revision != r.index {
 		t.Errorf("with the version: %+v", u)
 	}
 }
