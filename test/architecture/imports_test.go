@@ -75,7 +75,8 @@ var rules = []rule{
 	{from: []string{"storage/record"}, only: []string{"wire", "protocol/compressed", "protocol/txn"}, reason: "a format needs no file system"},
 	{from: []string{"client"}, only: []string{"wire", "base/dial", "base/textfile", "base/units", "protocol/carrier", "protocol/command",
 		"protocol/compressed", "protocol/deadletter", "protocol/kafkarecord", "protocol/keyhash"}, reason: smallClient},
-	{from: []string{"protocol/carrier"}, only: []string{"wire", "base/dial", "protocol/schema", "protocol/command"}, reason: smallClient},
+	{from: []string{"protocol/carrier"}, only: []string{"wire", "base/dial", "base/httpclient", "protocol/schema", "protocol/command"},
+		reason: smallClient},
 	{from: []string{"protocol/compressed"}, only: []string{"wire", "base/bubble"}, reason: smallClient},
 	{from: []string{"protocol/schema"}, only: []string{"wire", "protocol/kafkarecord"}, reason: smallClient},
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/dial"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
 const (
@@ -27,30 +28,22 @@ const (
 	maxRetryTime = 5 * time.Minute
 	// maxResponse bounds what is read of a response, and maxReason what is logged of it.
 	maxResponse, maxReason = 64 << 10, 500
-	maxRedirects           = 10
 )
 
 // client is the OTLP/HTTP transport. Its errors never contain the URL, which may hold credentials.
 type client struct {
-	http http.Client
+	http *http.Client
 	gzip bool
 }
 
 func newClient(cfg Config) *client {
-	return &client{gzip: cfg.Gzip, http: http.Client{
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, TLSClientConfig: cfg.TLS, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second,
-			DialContext: dial.Context,
-		},
-		Timeout: cmp.Or(cfg.Timeout, defaultTimeout),
-		CheckRedirect: func(next *http.Request, via []*http.Request) error {
-			// After 301, 302 and 303 the request is a GET without the data, and its 200 would count as delivered.
-			if next.Method != http.MethodPost || len(via) >= maxRedirects {
-				return http.ErrUseLastResponse
-			}
-			return nil
-		},
-	}}
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: cfg.TLS, ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second,
+		DialContext: dial.Context,
+	}
+	c := &client{gzip: cfg.Gzip, http: httpclient.New(transport, httpclient.AnyURL)}
+	c.http.Timeout = cmp.Or(cfg.Timeout, defaultTimeout)
+	return c
 }
 
 // transientError is a failure after which OTLP allows the request to be repeated.

@@ -5,17 +5,16 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"regexp"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
+	"github.com/whippetmq/whippet/internal/auth/oauthtoken"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 )
 
@@ -85,39 +84,10 @@ func (i tokenIssuer) fetchToken(ctx context.Context) (oauth.Auth, error) {
 		token, err := textfile.Read(cmp.Or(u.Path, u.Opaque))
 		return oauth.Auth{Token: textfile.Trim(string(token))}, err
 	}
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if i.scope != "" {
-		form.Set("scope", i.scope)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, i.url, strings.NewReader(form.Encode()))
+	request := oauthtoken.Request{URL: i.url, ClientID: i.clientID, Secret: i.secret, Scope: i.scope}
+	token, _, err := oauthtoken.Fetch(ctx, httpclient.New(nil, httpclient.SameOrigin), request)
 	if err != nil {
-		return oauth.Auth{}, err
+		return oauth.Auth{}, fmt.Errorf("get a token from sasl.oauthbearer.token.endpoint.url: %w", err)
 	}
-	req.Close = true
-	req.SetBasicAuth(i.clientID, i.secret)
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	resp, err := (&http.Client{CheckRedirect: stayAtOrigin}).Do(req)
-	if err != nil {
-		return oauth.Auth{}, err
-	}
-	defer func() { _ = resp.Body.Close() }() // read only
-	if resp.StatusCode/100 == 3 {
-		return oauth.Auth{}, fmt.Errorf("sasl.oauthbearer.token.endpoint.url answered %s, which is not followed: set the final URL", resp.Status)
-	}
-	var grant struct {
-		Token string `json:"access_token"`
-	}
-	if json.NewDecoder(io.LimitReader(resp.Body, maxLoginResponse)).Decode(&grant) != nil || grant.Token == "" {
-		return oauth.Auth{}, fmt.Errorf("sasl.oauthbearer.token.endpoint.url answered %s without an access token", resp.Status)
-	}
-	return oauth.Auth{Token: grant.Token}, nil
-}
-
-// stayAtOrigin follows a redirect only within one server. By default the secret would also go to another port or a subdomain, or leave TLS.
-func stayAtOrigin(next *http.Request, via []*http.Request) error {
-	const maxRedirects = 10
-	if first := via[0].URL; next.URL.Scheme != first.Scheme || next.URL.Host != first.Host || len(via) >= maxRedirects {
-		return http.ErrUseLastResponse
-	}
-	return nil
+	return oauth.Auth{Token: token}, nil
 }

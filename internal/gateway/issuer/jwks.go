@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/whippetmq/whippet/internal/base/dial"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 type keySet struct {
 	url    string
 	log    *slog.Logger
-	client http.Client
+	client *http.Client
 	keys   keyfunc.Keyfunc // never waits for a fetch
 
 	flight  singleflight.Group
@@ -45,13 +46,10 @@ type keySet struct {
 
 func newKeySet(url string, log *slog.Logger) (*keySet, error) {
 	keys, err := keyfunc.New(keyfunc.Options{Storage: jwkset.NewMemoryStorage()})
-	return &keySet{url: url, log: log, keys: keys, client: http.Client{
-		Timeout: keysTimeout,
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true,
-		},
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // only the configured URL is trusted
-	}}, err
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true}
+	client := httpclient.New(transport, httpclient.NoRedirects)
+	client.Timeout = keysTimeout
+	return &keySet{url: url, log: log, keys: keys, client: client}, err
 }
 
 // refreshPeriodically runs until ctx ends.

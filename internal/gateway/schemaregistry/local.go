@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 	"github.com/whippetmq/whippet/internal/config"
 )
 
@@ -14,7 +15,7 @@ import (
 func NewLocal(handler http.Handler, timeout time.Duration) *Registry {
 	return &Registry{
 		cfg: config.SchemaRegistry{Timeout: timeout}, urls: []*url.URL{{Scheme: "http", Host: "local.invalid"}},
-		http: http.Client{Transport: localTransport{handler}},
+		http: httpclient.New(localTransport{handler}, httpclient.SameOrigin),
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/dial"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 	"github.com/whippetmq/whippet/internal/config"
 )
 
@@ -36,7 +37,7 @@ const MaxRequests = 8
 type Registry struct {
 	cfg     config.SchemaRegistry
 	urls    []*url.URL // alternatives
-	http    http.Client
+	http    *http.Client
 	current atomic.Uint32 // counts the failovers between the URLs
 	cache   cache
 	// decodingLarge is held while large data is decoded, which can take a hundred times its size in memory.
@@ -53,18 +54,7 @@ func New(cfg config.SchemaRegistry) (*Registry, error) {
 		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, IdleConnTimeout: time.Minute,
 		MaxConnsPerHost: MaxRequests, MaxIdleConnsPerHost: MaxRequests,
 	}
-	return &Registry{cfg: cfg, urls: urls, http: http.Client{Transport: transport, CheckRedirect: checkRedirect}}, nil
-}
-
-// checkRedirect refuses to take credentials out of TLS, and to turn a change into a GET, which would be reported as done. The standard
-// library already withholds them from another domain.
-func checkRedirect(next *http.Request, via []*http.Request) error {
-	const maxRedirects = 10
-	exposed := via[0].URL.Scheme == "https" && next.URL.Scheme != "https" && next.Header.Get("Authorization") != ""
-	if exposed || next.Method != via[0].Method || len(via) >= maxRedirects {
-		return http.ErrUseLastResponse
-	}
-	return nil
+	return &Registry{cfg: cfg, urls: urls, http: httpclient.New(transport, httpclient.AnyURL)}, nil
 }
 
 // NewWithDialer is [New] for a caller that opens the connections itself, including their TLS.

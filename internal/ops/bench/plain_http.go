@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
 // plainHTTP sends as programs do that have no client for this protocol: JSON over a connection that is kept.
@@ -54,6 +55,8 @@ func (h *plainHTTP) post(ctx context.Context, path string, body any) ([]byte, er
 	return h.do(ctx, http.MethodPost, path, text)
 }
 
+var plainClient = httpclient.New(nil, httpclient.SamePath)
+
 func (h *plainHTTP) do(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	q, err := http.NewRequestWithContext(ctx, method, h.base+path, bytes.NewReader(body))
 	if err != nil {
@@ -61,7 +64,7 @@ func (h *plainHTTP) do(ctx context.Context, method, path string, body []byte) ([
 	}
 	q.Header.Set("Content-Type", "application/json")
 	q.Header.Set("Authorization", "Bearer "+h.token)
-	r, err := http.DefaultClient.Do(q)
+	r, err := plainClient.Do(q)
 	if err != nil {
 		return nil, err
 	}

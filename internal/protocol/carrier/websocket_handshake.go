@@ -13,6 +13,8 @@ import (
 	"strings"
 
 	"github.com/coder/websocket"
+
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
 const (
@@ -108,7 +110,7 @@ func DialWebSocket(ctx context.Context, nc net.Conn, address string) (net.Conn, 
 	link := newWebSocketLink(nc)
 	c := &webSocketDialled{webSocket: webSocket{Conn: nc}}
 	ws, _, err := websocket.Dial(ctx, "ws://"+address+"/", &websocket.DialOptions{
-		HTTPClient:     &http.Client{Transport: upgradeTransport{link}},
+		HTTPClient:     httpclient.New(upgradeTransport{link}, httpclient.NoRedirects),
 		OnPingReceived: link.allowPong,
 	})
 	if err == nil {

@@ -4,40 +4,27 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
+
+	"github.com/whippetmq/whippet/internal/auth/oauthtoken"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
-const (
-	// maxTokenResponse limits the body of a token endpoint's response.
-	maxTokenResponse = 1 << 20
-	// assumedLifetime is that of a token whose response states none, and maxLifetime the longest that is believed.
-	assumedLifetime, maxLifetime = 10 * time.Second, 24 * time.Hour
-)
-
-// The syntax of RFC 6750, section 2.1, and RFC 7628, section 3.1.
+// The syntax of RFC 7628, section 3.1.
 var (
-	bearerToken    = regexp.MustCompile(`^[\w.~+/-]+=*$`)
 	extensionKey   = regexp.MustCompile(`^[A-Za-z]+$`)
 	extensionValue = regexp.MustCompile(`^[ -~]+$`)
 )
-
-// tokenErrors are the codes of RFC 6749, section 5.2. Nothing else of a response is quoted, since it may repeat the secret.
-var tokenErrors = []string{
-	"invalid_request", "invalid_client", "invalid_grant", "unauthorized_client", "unsupported_grant_type", "invalid_scope",
-}
 
 type oauthSettings struct {
 	TokenFile  string            `toml:"token_file"`
@@ -76,7 +63,7 @@ func (s *oauthSettings) load(d Profiles) (err error) {
 
 func (s oauthSettings) readToken(d Profiles) (string, error) {
 	token, err := d.readSecret("sasl.token_file", s.TokenFile)
-	if token = strings.TrimSpace(token); err == nil && !bearerToken.MatchString(token) {
+	if token = strings.TrimSpace(token); err == nil && !oauthtoken.Valid(token) {
 		return "", errors.New(`sasl.token_file must contain only the token, without JSON, quotes or "Bearer"`)
 	}
 	return token, err
@@ -106,49 +93,18 @@ func (e tokenEndpoint) requestToken(ctx context.Context, d Profiles, dial Dialer
 	if err != nil {
 		return "", 0, err
 	}
-	form := url.Values{"grant_type": {"client_credentials"}}
-	if e.Scope != "" {
-		form.Set("scope", e.Scope)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.TokenURL, strings.NewReader(form.Encode()))
-	if err != nil {
-		return "", 0, errors.New("the URL is invalid")
-	}
-	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	req.Header.Set("Accept", "application/json")
-	req.SetBasicAuth(url.QueryEscape(e.ClientID), url.QueryEscape(e.ClientSecret))
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true, TLSHandshakeTimeout: issueTimeout,
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 		DialContext:     func(_ context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) },
 	}
 	defer transport.CloseIdleConnections()
-	resp, err := transport.RoundTrip(req)
+	request := oauthtoken.Request{
+		URL: e.TokenURL, ClientID: url.QueryEscape(e.ClientID), Secret: url.QueryEscape(e.ClientSecret), Scope: e.Scope,
+	}
+	token, lifetime, err = oauthtoken.Fetch(ctx, httpclient.New(transport, httpclient.NoRedirects), request)
 	if _, unknownCA := errors.AsType[x509.UnknownAuthorityError](err); unknownCA {
-		return "", 0, fmt.Errorf("%w (set sasl.token_ca_file to the endpoint's CA certificate)", err)
-	} else if err != nil {
-		return "", 0, err
+		err = fmt.Errorf("%w (set sasl.token_ca_file to the endpoint's CA certificate)", err)
 	}
-	defer func() { _ = resp.Body.Close() }()
-	return parseToken(resp.StatusCode, io.LimitReader(resp.Body, maxTokenResponse))
-}
-
-func parseToken(status int, body io.Reader) (token string, lifetime time.Duration, _ error) {
-	var reply struct {
-		AccessToken string      `json:"access_token"`
-		ExpiresIn   json.Number `json:"expires_in"` // some issuers quote it
-		Error       string      `json:"error"`
-	}
-	switch err := json.NewDecoder(body).Decode(&reply); {
-	case slices.Contains(tokenErrors, reply.Error):
-		return "", 0, fmt.Errorf("HTTP status %d, %s: check sasl.client_id, the secret and sasl.scope", status, reply.Error)
-	case status != http.StatusOK:
-		return "", 0, fmt.Errorf("HTTP status %d %s", status, http.StatusText(status))
-	case err != nil || !bearerToken.MatchString(reply.AccessToken):
-		return "", 0, errors.New("the response is not JSON with a valid access_token")
-	}
-	if seconds, err := reply.ExpiresIn.Float64(); err == nil && seconds > 0 {
-		return reply.AccessToken, time.Duration(min(seconds, maxLifetime.Seconds()) * float64(time.Second)), nil
-	}
-	return reply.AccessToken, assumedLifetime, nil
+	return token, lifetime, err
 }

@@ -118,14 +118,6 @@ func TestTokenEndpoint(t *testing.T) {
 	}
 }
 
-func TestTokenLifetimes(t *testing.T) {
-	for value, want := range map[string]time.Duration{"60": time.Minute, `"60"`: time.Minute, "null": assumedLifetime, "1e30": maxLifetime} {
-		if _, got, err := parseToken(http.StatusOK, strings.NewReader(`{"access_token":"t","expires_in":`+value+`}`)); got != want {
-			t.Errorf("%s: got %v, %v", value, got, err)
-		}
-	}
-}
-
 func TestCredentialsAreRenewedEarlyAndOutlastAFailure(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var requests int

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net/http"
 	"net/url"
 	"slices"
 	"strconv"
@@ -100,16 +99,4 @@ func (s *speaker) lookup(ctx context.Context, collection, name string) (uint32, 
 		}
 	}
 	return 0, errAbsent
-}
-
-// maxRedirects is the number of redirects that one request follows.
-const maxRedirects = 10
-
-// checkRedirect follows a redirect only if it repeats the request at another node. Another path may be another object, and a change that
-// has become a GET would be reported as done.
-func checkRedirect(next *http.Request, via []*http.Request) error {
-	if next.Method != via[0].Method || next.URL.EscapedPath() != via[0].URL.EscapedPath() || len(via) > maxRedirects {
-		return http.ErrUseLastResponse
-	}
-	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/base/dial"
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -70,12 +71,12 @@ func (c *conn) Close() error {
 // speaker asks over HTTP what frames ask.
 type speaker struct {
 	base  url.URL
-	http  http.Client
+	http  *http.Client
 	token string // of the logged-in user
 }
 
 func newSpeaker(base url.URL, transport http.RoundTripper) *speaker {
-	return &speaker{base: base, http: http.Client{Transport: onceTransport{transport}, CheckRedirect: checkRedirect}}
+	return &speaker{base: base, http: httpclient.New(onceTransport{transport}, httpclient.SamePath)}
 }
 
 // serve answers frames in order. If the outcome of a change is unknown, it closes the connection, which signals that to the client.
