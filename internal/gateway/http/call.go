@@ -76,53 +76,17 @@ func (g *Gateway) serve(r route, w http.ResponseWriter, q *http.Request) {
 
 // admit decides whether a request for a route may be served. Scrapes of the metrics have no pattern. They are exempt from quotas, and
 // are served by a node that cannot catch up, whose metrics are needed most.
-func (c *call) admit(pattern string) error {
+func (c *call) admit(pattern string) (err error) {
 	if pattern == "" {
-		return c.authenticate()
-	}
-	if _, err := c.client.broker.Admit(func() (broker.Identity, error) {
-		err := c.authenticate()
-		return c.who, err
-	}); err != nil {
+		c.who, err = c.client.auth.Authenticate(c.r)
 		return err
 	}
-	return c.awaitQuotas(pattern)
-}
-
-// authenticate finds out who calls, and refuses a login whose access token has been deleted.
-func (c *call) authenticate() error {
-	if err := c.identify(); err != nil {
+	var buckets *quota.Client
+	c.who, buckets, err = c.client.auth.Admit(c.r)
+	if err != nil || buckets == nil {
 		return err
 	}
-	return c.client.broker.CheckRevoked(c.who)
-}
-
-// identify verifies the bearer token.
-func (c *call) identify() (err error) {
-	token, ok := strings.CutPrefix(c.r.Header.Get("Authorization"), "Bearer ")
-	if !ok {
-		return wire.ErrAccessTokenMissing
-	}
-	if strings.Count(token, ".") == 2 { // a personal access token has no dot
-		last := c.client.last.Load()
-		if last == nil || !last.is(token) {
-			if last, err = c.g.tokens.verify(c.g.ctx, token); errors.Is(err, errNoKey) || errors.Is(err, wire.ErrTransientNotAccepted) {
-				return wire.ErrTransientNotAccepted
-			} else if err != nil {
-				c.client.broker.RecordBearerLogin(broker.Identity{}, err)
-				return wire.ErrUnauthenticated
-			}
-			c.client.broker.RecordBearerLogin(last.who, nil)
-			c.client.last.Store(last)
-		}
-		c.who = last.who
-		return nil
-	}
-	c.who, err = c.client.broker.Authenticate(nil, &wire.LoginRegisterWithPat{Token: token})
-	if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) {
-		return wire.ErrUnauthenticated
-	}
-	return err
+	return c.awaitByteQuota(pattern, buckets)
 }
 
 // access authorizes what is not a command of the broker's table.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/node/admin"
@@ -63,6 +64,7 @@ type Config struct {
 type Gateway struct {
 	cfg      Config
 	tokens   tokens
+	auth     httpauth.Config
 	routes   *http.ServeMux
 	registry *prometheus.Registry
 	server   http.Server
@@ -93,6 +95,10 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	}
 	g.unacknowledged = newUnacknowledged()
 	g.ctx, g.cancel = context.WithCancel(context.Background())
+	g.auth = httpauth.Config{
+		Broker:      cfg.Broker,
+		VerifyToken: func(token string) (broker.Identity, time.Time, error) { return g.VerifyToken(g.ctx, token) },
+	}
 	g.registry = newRegistry(g)
 	for _, r := range routes {
 		g.routes.HandleFunc(r.pattern, func(w http.ResponseWriter, q *http.Request) { g.serve(r, w, q) })
@@ -122,7 +128,7 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	g.server.Protocols.SetUnencryptedHTTP2(true)
 	g.served.Go(func() {
 		var err error
-		if l := (&listener{Listener: ln, cfg: &g.cfg}); cfg.TLS != nil {
+		if l := (&listener{Listener: ln, cfg: &g.cfg, auth: &g.auth}); cfg.TLS != nil {
 			err = g.server.ServeTLS(l, "", "")
 		} else {
 			err = g.server.Serve(l)
@@ -168,16 +174,13 @@ type client struct {
 	net.Conn
 	broker   *broker.Conn
 	closed   atomic.Bool
-	retained atomic.Int32             // see retain
-	last     atomic.Pointer[verified] // most connections bring one token only, whose check would take a fifth of a small send
+	retained atomic.Int32 // see retain
+	auth     *httpauth.Conn
 
 	firstRequest *time.Timer // closes the connection unless a request stops it
 	probesOnly   bool        // it was accepted beyond the connection limit
 
 	abandoned atomic.Int32 // running changes whose request has been canceled
-
-	admission sync.Once // see admitAddress
-	refused   error
 
 	mu       sync.Mutex
 	idle     sync.Cond // a change has ended

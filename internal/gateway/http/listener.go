@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -22,7 +23,8 @@ var errTooManyConnections = &problem{http.StatusServiceUnavailable, "too_many_co
 // listener applies the connection limit, and closes connections that never send a request.
 type listener struct {
 	net.Listener
-	cfg *Config
+	cfg  *Config
+	auth *httpauth.Config
 
 	mu       sync.Mutex
 	overflow []*client // beyond the limit, oldest first; at most probeSlots
@@ -36,6 +38,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	address, _ := netip.ParseAddrPort(nc.RemoteAddr().String())
 	c := &client{Conn: nc}
 	c.broker = l.cfg.Broker.Connect(broker.Peer{Transport: wire.TransportHTTP, Address: address, Left: c.left})
+	c.auth = httpauth.NewConn(l.auth, c.broker)
 	c.idle.L = &c.mu
 	// The server's own header timeout does not cover an HTTP/2 connection that opens no stream. Its goroutine notices the close.
 	c.firstRequest = time.AfterFunc(cmp.Or(l.cfg.FirstRequestTimeout, headerTimeout), func() { _ = nc.Close() })
@@ -68,9 +71,11 @@ func (l *listener) applyLimit(c *client) (evicted *client) {
 func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) bool {
 	c := r.Context().Value(clientKey{}).(*client)
 	c.firstRequest.Stop()
-	if !c.probesOnly && !isProbe(r.URL.Path) && r.URL.Path != "/ping" && c.admitAddress() != nil {
-		(&call{g: g, w: w, r: r, client: c}).fail(c.refused)
-		return false
+	if !c.probesOnly && !isProbe(r.URL.Path) && r.URL.Path != "/ping" { // probes are never refused, so Accept cannot apply the quotas
+		if err := c.auth.AdmitAddress(); err != nil {
+			(&call{g: g, w: w, r: r, client: c}).fail(err)
+			return false
+		}
 	}
 	if !c.probesOnly {
 		return true

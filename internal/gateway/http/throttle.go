@@ -3,13 +3,12 @@ package http
 import (
 	"errors"
 	"io"
-	"math"
 	"net/http"
-	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/node/broker"
 )
 
@@ -25,26 +24,8 @@ var byteQuotas = map[string]quota.Key{
 	"POST " + ofQueue + "/receive":           quota.ConsumerByteRate,
 }
 
-// admitAddress applies the quotas of the address at a connection's first request that is not a probe. Probes are never refused, so this
-// cannot happen at accept.
-func (c *client) admitAddress() error {
-	c.admission.Do(func() { c.refused = c.broker.AdmitAddress() })
-	return c.refused
-}
-
-// awaitQuotas waits until an authenticated request may pass. Its body is not read until then, so it takes no memory.
-func (c *call) awaitQuotas(pattern string) error {
-	conn, ctx := c.client.broker, c.r.Context()
-	if err := conn.AdmitUser(c.who); err != nil {
-		return err
-	}
-	buckets := conn.Quotas(c.who.User)
-	if buckets == nil {
-		return nil
-	}
-	if err := conn.AwaitQuota(ctx, buckets, quota.RequestPercentage, 1); err != nil {
-		return err
-	}
+// awaitByteQuota waits until an admitted request may pass. Its body is not read until then, so it takes no memory.
+func (c *call) awaitByteQuota(pattern string, buckets *quota.Client) error {
 	key, carriesMessages := byteQuotas[pattern]
 	size := 0
 	switch {
@@ -59,7 +40,7 @@ func (c *call) awaitQuotas(pattern string) error {
 	default:
 		size = int(c.r.ContentLength)
 	}
-	return conn.AwaitQuota(ctx, buckets, key, size)
+	return c.client.broker.AwaitQuota(c.r.Context(), buckets, key, size)
 }
 
 // quotaProblem returns the answer to a [*broker.QuotaError], and sets its headers. Any other error is returned as it is.
@@ -73,7 +54,7 @@ func (c *call) quotaProblem(err error) error {
 	if exceeded.OfConnection() {
 		c.w.Header().Set("Connection", "close")
 	}
-	c.w.Header().Set("Retry-After", strconv.Itoa(max(1, int(math.Ceil(exceeded.RetryAfter.Seconds())))))
+	httpauth.SetRetryAfter(c.w.Header(), exceeded)
 	return &problem{http.StatusTooManyRequests, "quota_exceeded", exceeded.Error()}
 }
 

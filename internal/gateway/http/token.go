@@ -3,7 +3,6 @@ package http
 import (
 	"context"
 	"crypto/rand"
-	"crypto/subtle"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -86,14 +85,8 @@ func (t *tokens) issue(who broker.Identity) (token string, expiry uint64, err er
 
 // verified is a token that was found good.
 type verified struct {
-	token string
 	until time.Time
 	who   broker.Identity
-}
-
-// is reports whether a token is this one, and still good.
-func (v *verified) is(token string) bool {
-	return subtle.ConstantTimeCompare([]byte(v.token), []byte(token)) == 1 && time.Now().Before(v.until)
 }
 
 // verify checks a token, which this cluster or a trusted issuer has made.
@@ -104,11 +97,11 @@ func (t *tokens) verify(ctx context.Context, token string) (*verified, error) {
 	case err != nil:
 		return nil, err
 	default:
-		return &verified{token, grant.Recheck, grant.Identity}, nil
+		return &verified{grant.Recheck, grant.Identity}, nil
 	}
 }
 
-// VerifyToken checks a JSON Web Token for another listener, and returns until when the result holds.
+// VerifyToken checks a JSON Web Token, and returns until when the result holds.
 func (g *Gateway) VerifyToken(ctx context.Context, token string) (broker.Identity, time.Time, error) {
 	v, err := g.tokens.verify(ctx, token)
 	if errors.Is(err, errNoKey) {
@@ -151,7 +144,7 @@ func (t *tokens) own(token string) (*verified, error) {
 			left = 0 // the user may be about to be created
 		}
 	}
-	return &verified{token, time.Now().Add(min(left, ownRecheck)), who}, nil
+	return &verified{time.Now().Add(min(left, ownRecheck)), who}, nil
 }
 
 // tokenID is a UUID of version 7: its order is that of time.

@@ -91,10 +91,11 @@ func refresh(c *call) error {
 // logout ends what the server keeps for the client; its token stays good until it expires. It also succeeds for a client that
 // has deleted the access token of its own login.
 func logout(c *call) error {
-	if err := c.identify(); err != nil {
+	who, err := c.client.auth.Identify(c.r)
+	if err != nil {
 		return err
 	}
-	_ = c.client.as(c.who, func(b *broker.Conn) error { b.ClearIdentity(); return nil })
+	_ = c.client.as(who, func(b *broker.Conn) error { b.ClearIdentity(); return nil })
 	return c.empty(http.StatusNoContent)
 }
 

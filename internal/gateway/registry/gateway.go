@@ -5,7 +5,6 @@ package registry
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"encoding/base64"
 	"errors"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/gateway"
+	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/registry"
@@ -53,12 +53,17 @@ type Gateway struct {
 	cfg    Config
 	server http.Server
 	served sync.WaitGroup
-	logins loginCache
+	auth   httpauth.Config
+	cancel context.CancelFunc // ends the fetches of an issuer's keys
 }
 
 // Serve accepts connections on a listener, which it takes over, until Close.
 func Serve(ln net.Listener, cfg Config) *Gateway {
-	g := &Gateway{cfg: cfg, logins: loginCache{salt: rand.Text(), entries: map[loginKey]login{}}}
+	ctx, cancel := context.WithCancel(context.Background())
+	g := &Gateway{cfg: cfg, cancel: cancel, auth: httpauth.Config{
+		Broker: cfg.Broker, Basic: true, AnonymousUser: cfg.AnonymousUser,
+		VerifyToken: func(token string) (broker.Identity, time.Time, error) { return cfg.VerifyToken(ctx, token) },
+	}}
 	g.server = http.Server{
 		Handler: http.HandlerFunc(g.serve), ErrorLog: slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug), MaxHeaderBytes: maxHeader,
 		ReadHeaderTimeout: cfg.HeaderTimeout, ReadTimeout: requestTimeout, WriteTimeout: responseTimeout, IdleTimeout: idleTimeout,
@@ -70,7 +75,7 @@ func Serve(ln net.Listener, cfg Config) *Gateway {
 			return context.WithValue(ctx, clientKey{}, nc)
 		},
 	}
-	if ln = (listener{ln, &g.cfg}); cfg.TLS != nil {
+	if ln = (listener{ln, &g.cfg, &g.auth}); cfg.TLS != nil {
 		secure := cfg.TLS.Clone()
 		secure.NextProtos = []string{"http/1.1"} // one request per connection, so the limit on connections bounds both
 		ln = tls.NewListener(ln, secure)
@@ -86,6 +91,7 @@ func Serve(ln net.Listener, cfg Config) *Gateway {
 // Close stops accepting connections, lets requests in progress finish until ctx is done, and cuts off the rest.
 func (g *Gateway) Close(ctx context.Context) error {
 	defer g.served.Wait()
+	defer g.cancel()
 	if err := g.server.Shutdown(ctx); err != nil {
 		return fmt.Errorf("schema registry requests aborted: %w", errors.Join(err, g.server.Close()))
 	}
@@ -95,7 +101,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {
 	cluster := g.cfg.Broker.KafkaCatalog().KafkaClusterID()
 	w.Header().Set(schemaregistry.ClusterHeader, base64.RawURLEncoding.EncodeToString(cluster[:]))
-	access, err := g.admit(r)
+	access, err := admit(w, r)
 	c := &call{registry: g.cfg.Registry, bodies: g.cfg.Bodies, access: access, w: w, r: r}
 	if err != nil {
 		w.Header().Set("Connection", "close")
@@ -121,7 +127,8 @@ func Reader(service *registry.Service) http.Handler {
 type listener struct {
 	net.Listener
 
-	cfg *Config
+	cfg  *Config
+	auth *httpauth.Config
 }
 
 func (l listener) Accept() (net.Conn, error) {
@@ -141,7 +148,7 @@ func (l listener) Accept() (net.Conn, error) {
 			conn.Close()
 			l.cfg.Limits.RemoveConnection()
 		})
-		return &client{Conn: nc, broker: conn, host: address.Addr(), admitAddress: sync.OnceValue(conn.AdmitAddress), release: release}, nil
+		return &client{Conn: nc, broker: conn, auth: httpauth.NewConn(l.auth, conn), release: release}, nil
 	}
 }
 
@@ -149,10 +156,9 @@ func (l listener) Accept() (net.Conn, error) {
 type client struct {
 	net.Conn
 
-	broker       *broker.Conn
-	host         netip.Addr
-	admitAddress func() error
-	release      func()
+	broker  *broker.Conn
+	auth    *httpauth.Conn
+	release func()
 }
 
 type clientKey struct{}

@@ -48,6 +48,29 @@ func (a *authenticator) authenticate(cat *metadata.Catalog, pw *wire.LoginRegist
 	return Identity{}, err
 }
 
+// authenticateAs checks a secret that is either the password or an access token of the named user, and records a failure. The error is
+// [wire.ErrUnauthenticated] or transient.
+func (a *authenticator) authenticateAs(name, secret string) (who Identity, mechanism string, err error) {
+	pw := &wire.LoginRegister{Username: name, Password: secret}
+	var token *wire.LoginRegisterWithPat
+	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
+		token = &wire.LoginRegisterWithPat{Token: secret}
+	}
+	who, err = a.authenticate(a.cfg.Metadata.Catalog(), pw, token)
+	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
+		a.recordFailedLogin(pw, token, err)
+		return Identity{}, "", wire.ErrUnauthenticated
+	} else if err != nil {
+		return Identity{}, "", err
+	}
+	mechanism = a.mechanismOf(pw, token, who)
+	if user := who.user(a.cfg.Metadata.Catalog()); user == nil || user.Name != name {
+		a.penalize(mechanism, name, "access token of another user")
+		return Identity{}, "", wire.ErrUnauthenticated
+	}
+	return who, mechanism, nil
+}
+
 // checkCredentials checks a login against one catalog. Clients can observe the order of the checks.
 func (a *authenticator) checkCredentials(cat *metadata.Catalog, pw *wire.LoginRegister, pat *wire.LoginRegisterWithPat) (Identity, error) {
 	if pw != nil {

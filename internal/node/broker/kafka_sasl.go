@@ -16,21 +16,9 @@ func (k *KafkaConn) Login(name, secret string) error {
 	if err := k.beginLogin(); err != nil {
 		return err
 	}
-	pw := &wire.LoginRegister{Username: name, Password: secret}
-	var token *wire.LoginRegisterWithPat
-	if !credential.IsTicket(secret) { // failed tickets are not rate limited, and a password may look like one
-		token = &wire.LoginRegisterWithPat{Token: secret}
-	}
-	who, err := k.c.auth.authenticate(k.c.b.cfg.Metadata.Catalog(), pw, token)
-	if _, rejected := errors.AsType[*metadata.EvictionError](err); rejected {
-		k.c.auth.recordFailedLogin(pw, token, err)
-		return wire.ErrUnauthenticated
-	} else if err != nil {
+	who, _, err := k.c.auth.authenticateAs(name, secret)
+	if err != nil {
 		return err
-	}
-	if user := k.c.b.user(who); user == nil || user.Name != name {
-		k.c.auth.penalize(mechanismPlain, name, "access token of another user")
-		return wire.ErrUnauthenticated
 	}
 	return k.completeLogin(mechanismPlain, who)
 }

@@ -28,6 +28,18 @@ func (c *Conn) Authenticate(pw *wire.LoginRegister, token *wire.LoginRegisterWit
 	return who, err
 }
 
+// AuthenticateAs is Authenticate for a secret that is the password or an access token of the named user, as in SASL PLAIN.
+func (c *Conn) AuthenticateAs(name, secret string) (Identity, error) {
+	if !c.b.cfg.Metadata.Catalog().Bootstrapped() {
+		return Identity{}, wire.ErrTransientNotAccepted
+	}
+	who, mechanism, err := c.auth.authenticateAs(name, secret)
+	if err == nil {
+		c.auth.recordSuccess(mechanism, who)
+	}
+	return who, err
+}
+
 // Admit is afterFirstSync for a node that is still current: it fails with [wire.ErrTransientNotAccepted] if this one may have missed a
 // revocation since.
 func (c *Conn) Admit(identify func() (Identity, error)) (Identity, error) {
