@@ -28,6 +28,8 @@ type topic struct {
 	stream     source.Stream
 	groups     []wire.Group
 	partitions []*partition
+	// ignoresLimits is set if a Whippet source does not enforce the topic's limits, for a reason that the import does not copy.
+	ignoresLimits bool
 }
 
 type partition struct {

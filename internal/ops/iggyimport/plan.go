@@ -165,7 +165,7 @@ func (p *plan) planTopics() error {
 		p.create = append(p.create, restoreEntry(s, nil))
 	}
 	for _, t := range p.inventory.topics {
-		options := optionsOf(&t.Topic)
+		options := t.options()
 		p.noteOptions(t.String(), options.unsupported)
 		switch there := t.in(p.target); {
 		case there == nil && p.nextUser == finished:

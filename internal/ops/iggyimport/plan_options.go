@@ -39,19 +39,29 @@ func optionsOf(t *wire.Topic) (o topicOptions) {
 	return o
 }
 
+// options returns the options of the topic's copy.
+func (t *topic) options() topicOptions {
+	o := optionsOf(&t.Topic)
+	if t.ignoresLimits {
+		o.explicit = o.explicit.Set(wire.OptMessageExpiry, wire.Uint64Value(wire.Never))
+		o.explicit = o.explicit.Set(wire.OptMaxTopicSize, wire.Uint64Value(wire.Unlimited))
+	}
+	return o
+}
+
 // pendingCopy has no retention, because the offsets that protect unread messages arrive last.
 func (t *topic) pendingCopy() *metadata.Topic {
 	created := &metadata.Topic{ID: t.ID, Name: t.Name, CreatedAt: t.CreatedAt}
 	for _, p := range t.partitions { // the target replaces the members
 		created.Partitions = append(created.Partitions, metadata.Partition{CreatedAt: p.listed.CreatedAt, First: p.first, Members: []uint8{0}})
 	}
-	o := optionsOf(&t.Topic)
+	o := t.options()
 	return markPending(created.WithGroups(t.groups).WithOptions(o.explicit, o.derived).WithSuspendedLimits(), 0)
 }
 
 // finishedCopy has the source's current options. It keeps the replication factor, and the settings that only Whippet has.
 func (t *topic) finishedCopy(there *metadata.Topic) *metadata.Topic {
-	o := optionsOf(&t.Topic)
+	o := t.options()
 	done := there.WithOptions(o.explicit.Delete(metadata.OptReplicationFactor), o.derived)
 	done.Derived = done.Derived.Clone().Delete(metadata.OptImportPending).Delete(metadata.OptSealSize)
 	return done

@@ -112,11 +112,17 @@ func (r *run) prepare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	extensions, err := r.readExtensions(ctx)
+	if err != nil {
+		return err
+	}
 	if r.plan, err = newPlan(r.inventory, catalog, logins, r.Supplement.Consumers); err != nil {
 		return err
 	}
-	if err := r.checkExtensions(ctx, catalog); err != nil {
-		return err
+	if extensions != nil {
+		if err := r.checkExtensions(extensions, catalog); err != nil {
+			return err
+		}
 	}
 	if err := r.checkSecrets(ctx, logins); err != nil {
 		return err

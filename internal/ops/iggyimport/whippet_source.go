@@ -20,31 +20,28 @@ type extensions struct {
 	groups  wire.KafkaGroups
 }
 
-// checkExtensions notes what the import leaves out of a Whippet source. A final pass fails unless it is known to lift no deny ACL.
-func (r *run) checkExtensions(ctx context.Context, target *metadata.Catalog) error {
-	e, err := readExtensions(ctx, r.readers[0])
+// readExtensions returns nil if the source is Iggy, or may not be asked before the final pass. It completes the inventory.
+func (r *run) readExtensions(ctx context.Context) (*extensions, error) {
+	e, err := fetchExtensions(ctx, r.readers[0])
 	switch {
 	case errors.Is(err, wire.ErrUnauthorized) && !r.Final:
-		r.plan.notes.add(Warning, "the source's ACLs, quotas, queues and Kafka groups", "they are not copied, and only its root user can list them")
-		return nil
+		r.inventory.notes.add(Warning, "the source's ACLs, quotas, queues and Kafka groups", "only its root user can list them")
+		return nil, nil
 	case errors.Is(err, wire.ErrUnauthorized):
-		return fmt.Errorf("the source is a Whippet, and may have deny ACLs: log in as its root user: %w", err)
+		return nil, fmt.Errorf("the source is a Whippet, and may have deny ACLs: log in as its root user: %w", err)
 	case err != nil:
-		return fmt.Errorf("source: %w", err)
+		return nil, fmt.Errorf("source: %w", err)
 	case e == nil:
-		return nil
+		return nil, nil
 	}
-	r.plan.notes = append(r.plan.notes, e.omissions(target)...)
-	for _, b := range e.missingACLs(target) {
-		if b.Permission == acl.Deny && r.Final {
-			return fmt.Errorf("the target lacks the source's ACL %v, so its users would gain access: add the deny ACLs with `whippet acl add`", b)
-		}
+	for _, t := range r.inventory.topics {
+		original := t.in(e.catalog)
+		t.ignoresLimits = original != nil && original.IgnoresLimits() != ""
 	}
-	return nil
+	return e, nil
 }
 
-// readExtensions returns nil if the source is Iggy.
-func readExtensions(ctx context.Context, from *source.Reader) (*extensions, error) {
+func fetchExtensions(ctx context.Context, from *source.Reader) (*extensions, error) {
 	exported, err := from.WhippetCatalog(ctx)
 	if err != nil || exported == nil {
 		return nil, err
@@ -57,6 +54,30 @@ func readExtensions(ctx context.Context, from *source.Reader) (*extensions, erro
 		e.groups, err = from.KafkaGroups(ctx)
 	}
 	return e, err
+}
+
+// checkExtensions notes what the import leaves out. The pass that creates the users fails if they would escape a deny ACL.
+func (r *run) checkExtensions(e *extensions, target *metadata.Catalog) error {
+	r.plan.notes = append(r.plan.notes, e.omissions(target)...)
+	if !r.Final || r.plan.nextUser == finished {
+		return nil
+	}
+	const remedy = "so its users would gain access: add the deny ACLs with `whippet acl add`"
+	for _, b := range e.missingACLs(target) {
+		if b.Permission == acl.Deny {
+			return fmt.Errorf("the target lacks the source's ACL %v, %s", b, remedy)
+		}
+	}
+	for _, t := range r.inventory.topics {
+		name := metadata.NaturalKafkaName(t.stream.Name, t.Name)
+		if there := t.in(target); there != nil {
+			name = there.Kafka.Name
+		}
+		if original := t.in(e.catalog); original != nil && !target.ACLs().KeepsDenies(acl.Topic, original.Kafka.Name, name) {
+			return fmt.Errorf("%v has the Kafka name %s on the target, not %s, %s", t, name, original.Kafka.Name, remedy)
+		}
+	}
+	return nil
 }
 
 func (e *extensions) missingACLs(target *metadata.Catalog) (missing []acl.Binding) {

@@ -10,14 +10,17 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+func denyAlice(topic string) wire.CreateACLs {
+	return wire.CreateACLs{ACLs: []wire.ACL{{
+		ResourceType: "TOPIC", PatternType: "LITERAL", Name: topic, Principal: "User:alice", Host: "*", Operation: "READ", Permission: "DENY",
+	}}}
+}
+
 func TestWhippetSourceLosesNothingSilently(t *testing.T) {
 	t.Parallel()
 	virtualtime.Test(t, func(t *testing.T) {
 		m, ctx := newMove(t), t.Context()
-		deny := wire.CreateACLs{ACLs: []wire.ACL{{
-			ResourceType: "TOPIC", PatternType: "LITERAL", Name: "shop.orders", Principal: "User:alice", Host: "*",
-			Operation: "READ", Permission: "DENY",
-		}}}
+		deny := denyAlice("shop.orders")
 		must(m.from.CreateACLs(ctx, deny))
 		limit := wire.QuotaChange{Entity: wire.QuotaEntity{{Type: "user", Name: "bob"}}}
 		limit.Key, limit.Value = "producer_byte_rate", 1e6
@@ -34,6 +37,24 @@ func TestWhippetSourceLosesNothingSilently(t *testing.T) {
 		must(m.to.CreateACLs(ctx, deny))
 		if notes := fmt.Sprint(m.final(omitted...).Notes); strings.Contains(notes, "User:alice") {
 			t.Errorf("the target has the ACL, but the notes are %s", notes)
+		}
+	})
+}
+
+func TestImportKeepsTheEffectOfSettingsThatItDoesNotCopy(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		m, ctx := newMove(t), t.Context()
+		compacted := []wire.ConfigChange{{Name: "cleanup.policy", Value: "compact"}, {Name: "retention.ms", Value: "3600000"}}
+		must(m.from.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: "shop.idle", Configs: compacted}))
+		check(m.from.UpdateTopic(ctx, "shop", "idle", "idle", wire.Options{{Key: "kafka_name", Value: wire.StringValue("parcels")}}))
+		must(m.from.CreateACLs(ctx, denyAlice("parcels")))
+		must(m.to.CreateACLs(ctx, denyAlice("parcels")))
+		m.refused("has the Kafka name shop.idle on the target")
+		must(m.to.CreateACLs(ctx, denyAlice("shop.idle")))
+		m.final()
+		if expiry := must(m.to.Topic(ctx, "shop", "idle")).MessageExpiry; expiry != wire.Never {
+			t.Errorf("the copy of a compacted topic expires after %d µs", expiry)
 		}
 	})
 }

@@ -10,6 +10,9 @@ import (
 
 // WhippetCatalog returns the catalog of a source that is a Whippet, in the format of a backup. It returns nil for Iggy.
 func (r *Reader) WhippetCatalog(ctx context.Context) ([]byte, error) {
+	if r.Protocol012() { // a Whippet would have accepted the older protocol
+		return nil, nil
+	}
 	reply, err := r.read(ctx, nil, requestOf(&wire.ExportCatalog{}))
 	if lacksCommand(err) || err == nil && len(reply) == 0 {
 		return nil, nil
