@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -55,13 +56,18 @@ func (b *Broker) AwaitLeaders(ctx context.Context, t *metadata.Topic) {
 }
 
 // AwaitElections waits until each partition of a topic has a leader with a connection to this node, or cannot elect one, or ctx ends.
+// A partition that is stuck, such as one whose only replica has failed, delays only the first request.
 func (b *Broker) AwaitElections(ctx context.Context, t *metadata.Topic) {
 	connected := func(node uint64) bool { return b.cfg.Peers.Node(node).Connected() }
 	for _, mp := range t.Partitions {
 		part := b.partition(t, mp)
 		part.PrioritizeStart()
-		if !awaitElection(ctx, func() uint64 { return part.Leader().Leader }, connected, part.QuorumLost) {
-			return
+		leader := func() uint64 { return part.Leader().Leader }
+		if part.ElectionOverdue.Load() {
+			node := leader()
+			part.ElectionOverdue.Store(node == 0 || !connected(node))
+		} else if !awaitElection(ctx, leader, connected, part.QuorumLost) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			part.ElectionOverdue.Store(true)
 		}
 	}
 }

@@ -21,6 +21,8 @@ type Partition struct {
 
 	// RoundRobin, in a topic's first partition, counts the topic's balanced sends that have no request number.
 	RoundRobin atomic.Uint32
+	// ElectionOverdue is set if a request has waited for a leader in vain, and none has seen one since.
+	ElectionOverdue atomic.Bool
 
 	r       *Router
 	running atomic.Pointer[store.Partition] // the last result of Local that was running

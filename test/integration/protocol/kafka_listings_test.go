@@ -49,6 +49,28 @@ func TestFirstMetadataAfterAStartHasLeaders(t *testing.T) {
 	}
 }
 
+// The nodes respond, so the partition has its quorum, but it elects nobody.
+func TestStuckPartitionDelaysOnlyOneMetadataRequest(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartStandalone(fleet.WithKafka)
+		k := fleet.NewRawKafka(f, 1)
+		k.Want("Produce", k.Append("t", 0), nil)
+		f.Stop(1)
+		for _, dir := range f.Glob(1, "streams/*/topics/*/partitions") {
+			f.ReplaceWithFile(1, dir)
+		}
+		f.Start(1, fleet.WithKafka)
+		k = k.Another()
+		for _, limit := range []time.Duration{3 * time.Second, 100 * time.Millisecond} {
+			began := time.Now()
+			if p := k.Metadata("t").Topics[0].Partitions[0]; p.Leader != -1 || time.Since(began) > limit {
+				t.Errorf("leader %d after %v, want none within %v", p.Leader, time.Since(began), limit)
+			}
+		}
+	})
+}
+
 // A client joins the lists of all nodes. One that was killed returns later, and then coordinates nothing.
 func TestListGroupsOmitsNoGroupOfAKilledCoordinator(t *testing.T) {
 	t.Parallel()
