@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -65,19 +66,27 @@ type offsetsFile struct {
 // adds them to change. It warns of the other offsets that the seek has left as they were.
 func (inv *invocation) finishRestore(seek *wire.SeekKafkaGroup, uncommitted map[topicPartition]bool, change *wire.KafkaGroupChange) error {
 	g, err := inv.conn.DescribeKafkaGroup(inv.ctx, seek.Name)
-	if err != nil && seek.DryRun { // the seek would create the group
+	switch {
+	case seek.DryRun && errors.Is(err, wire.ErrConsumerGroupNameNotFound): // the seek would create it
 		return nil
-	}
-	if err != nil {
+	case seek.DryRun && err != nil:
+		return inv.groupFailed(err, "describe", seek.Name)
+	case err != nil:
 		return fmt.Errorf("the offsets are committed, but the group may have others; repeat the command: %w", err)
 	}
 	stale, kept := leftoverOffsets(g, seek.Topics, uncommitted, change.Offsets)
 	if len(stale) > 0 && !seek.DryRun {
-		if _, err := inv.conn.RemoveKafkaOffsets(inv.ctx, seek.Name, partitionsByTopic(stale)...); err != nil {
-			return fmt.Errorf("the saved offsets are committed, but those in %s are not deleted; repeat the command: %w", topicList(stale), err)
-		}
+		_, err = inv.conn.RemoveKafkaOffsets(inv.ctx, seek.Name, partitionsByTopic(stale)...)
 	}
-	change.Offsets = append(change.Offsets, stale...)
+	switch {
+	case errors.Is(err, wire.ErrUnauthorized): // a seek needs fewer permissions than a deletion
+		_, kept = leftoverOffsets(g, seek.Topics, nil, change.Offsets)
+	case err != nil:
+		return fmt.Errorf("the saved offsets are committed, but those in %s are not deleted; repeat the command: %w", topicList(stale), err)
+	case len(stale) > 0:
+		change.Offsets = append(change.Offsets, stale...)
+		inv.warn("the saved group had no offsets in %s, so its consumers start there as their auto.offset.reset says", topicList(stale))
+	}
 	if len(kept) > 0 {
 		inv.warn(`the group keeps offsets that its source does not have. To delete them, run "whippet group offset-delete %s --topic %s"`,
 			localnode.Quote(seek.Name), topicList(kept))
@@ -89,22 +98,27 @@ func (inv *invocation) finishRestore(seek *wire.SeekKafkaGroup, uncommitted map[
 func leftoverOffsets(
 	g *wire.KafkaGroupDetails, selection []wire.KafkaPartitions, uncommitted map[topicPartition]bool, moves []wire.KafkaOffsetChange,
 ) (stale, kept []wire.KafkaOffsetChange) {
-	moved, movedTopics := map[topicPartition]bool{}, map[string]bool{}
+	// A topic is restored exactly only if the file covers all of its offsets. Otherwise the user may have removed rows to leave them alone.
+	moved, exact := map[topicPartition]bool{}, map[string]bool{}
 	for _, o := range moves {
 		moved[topicPartition{o.Topic, o.PartitionID}] = true
-		movedTopics[o.Topic] = true
+		exact[o.Topic] = true
 	}
+	var leftovers []wire.KafkaOffsetChange
 	for _, o := range g.Offsets {
 		p := topicPartition{o.Topic, o.PartitionID}
 		if o.Committed == wire.UnknownOffset || moved[p] || len(selection) > 0 && !slices.ContainsFunc(selection, p.in) {
 			continue
 		}
-		deletion := wire.KafkaOffsetChange{Previous: o.Committed}
-		deletion.KafkaPosition = wire.KafkaPosition{Topic: o.Topic, PartitionID: o.PartitionID, Offset: wire.UnknownOffset}
-		if uncommitted[p] && movedTopics[p.topic] { // the user may have removed a topic's rows to leave it alone
-			stale = append(stale, deletion)
+		position := wire.KafkaPosition{Topic: o.Topic, PartitionID: o.PartitionID, Offset: wire.UnknownOffset}
+		leftovers = append(leftovers, wire.KafkaOffsetChange{KafkaPosition: position, Previous: o.Committed})
+		exact[o.Topic] = exact[o.Topic] && uncommitted[p]
+	}
+	for _, o := range leftovers {
+		if exact[o.Topic] {
+			stale = append(stale, o)
 		} else {
-			kept = append(kept, deletion)
+			kept = append(kept, o)
 		}
 	}
 	return stale, kept

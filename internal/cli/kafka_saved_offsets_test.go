@@ -48,7 +48,7 @@ func TestSeekRestoresAllOfASavedGroup(t *testing.T) {
 		{"--to-file " + save(whole) + " --dry-run", "a.t:0=2 a.t:1=0 a.t:2=0 a.u:0=0", "a.u:0"},
 		{"--to-file " + save(whole) + " --topic a.t", "a.t:0=1 a.u:0=0", ""},
 		{"--to-file " + save(whole) + " --topic a.t:0", "a.t:0=1 a.t:1=0 a.t:2=0 a.u:0=0", ""},
-		{"--to-file " + save(filtered), "a.t:0=1 a.t:1=0 a.u:0=0", "a.t:1,a.u:0"},
+		{"--to-file " + save(filtered), "a.t:0=1 a.t:1=0 a.t:2=0 a.u:0=0", "a.t:1,2,a.u:0"},
 		{"--to-file " + save(older), "a.t:0=1 a.t:1=0 a.t:2=0 a.u:0=0", "a.t:1,2,a.u:0"},
 		{"--to-group other", "a.t:0=1 a.t:1=0 a.t:2=0 a.u:0=0", "a.t:1,2,a.u:0"},
 	} {
