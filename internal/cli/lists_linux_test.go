@@ -45,3 +45,16 @@ func TestListsHaveExtraColumnsOnlyOnATerminal(t *testing.T) {
 	}
 	expectOutput(t, "--connect "+n.connect+" cluster connections", exitOK, `^\W+Node .*iggy-node`)
 }
+
+func TestTerminalShowsNoCreationDateForRoot(t *testing.T) {
+	t.Parallel()
+	n := startRecordsNode(t)
+	for _, line := range []string{"user list", "user get iggy"} {
+		user, program := openTerminal(t)
+		n.run(program, "", line)
+		_ = program.Close()
+		if got := readTerminal(user); !strings.Contains(got, "iggy") || strings.Contains(got, "1970") || strings.Contains(got, "1969") {
+			t.Errorf("%s: %s", line, got)
+		}
+	}
+}
