@@ -50,6 +50,7 @@ func login(c *call) error {
 // logIn answers with a token for the user whom a password or an access token proves.
 func (c *call) logIn(pw *wire.LoginRegister, token *wire.LoginRegisterWithPat) error {
 	conn := c.client.broker
+	defer c.client.auth.Forget()
 	who, err := conn.Admit(func() (broker.Identity, error) { return conn.Authenticate(pw, token) })
 	if err != nil {
 		return signIn(err)

@@ -112,6 +112,9 @@ func (c *Conn) Identify(r *http.Request) (broker.Identity, error) {
 	}
 }
 
+// Forget makes the next request log in again. It follows a login that was not in a header, whose mechanism the audit log would keep.
+func (c *Conn) Forget() { c.last.Store(nil) }
+
 func (c *Conn) identifyAnonymous() (broker.Identity, error) {
 	switch who, exists := c.cfg.Broker.IdentityByName(c.cfg.AnonymousUser); {
 	case exists:
@@ -129,7 +132,7 @@ func (c *Conn) stillProves(l *login, header string) bool {
 		return false
 	}
 	if l.signed {
-		return c.cfg.Broker.Active(l.who) // a new login recreates a deleted user that an issuer's token names
+		return !l.who.Delegated || c.cfg.Broker.Exists(l.who) // a new login recreates a deleted user that an issuer's token names
 	}
 	return c.broker.CheckRenewable(l.who) == nil
 }

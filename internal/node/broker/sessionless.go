@@ -132,6 +132,9 @@ func (b *Broker) IdentityByID(id uint32) (who Identity, reused bool) {
 	return Identity{User: id, Created: user.CreatedAt}, user.ReusedID
 }
 
+// Exists reports whether a user has not been deleted.
+func (b *Broker) Exists(who Identity) bool { return b.user(who) != nil }
+
 // Active reports whether a user still exists and is active.
 func (b *Broker) Active(who Identity) bool {
 	user := b.user(who)
