@@ -70,9 +70,15 @@ func (a *Access) target(t *metadata.Topic) metadata.KafkaTarget {
 
 // commitAs makes a change, logs it as the equivalent request of an Iggy client, and returns when all live nodes have applied it.
 func (a *Access) commitAs(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) error {
+	_, err := a.commitAt(ctx, op, body, equivalent)
+	return err
+}
+
+// commitAt is commitAs, and also returns the log index of the change.
+func (a *Access) commitAt(ctx context.Context, op wire.Operation, body []byte, equivalent wire.Request) (uint64, error) {
 	m := a.c.mutationOf(a.user, equivalent)
 	if err := m.await(ctx, a.c); err != nil {
-		return err
+		return 0, err
 	}
 	by := a.caller()
 	res, err := a.Commit(ctx, op, body)
@@ -80,5 +86,5 @@ func (a *Access) commitAs(ctx context.Context, op wire.Operation, body []byte, e
 	if err == nil {
 		m.charge()
 	}
-	return err
+	return res.Index, err
 }

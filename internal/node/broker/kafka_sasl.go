@@ -178,5 +178,32 @@ func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata
 	if body.KeepsOldPassword(a.Catalog) {
 		return ErrPasswordKept
 	}
-	return a.commitAs(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
+	changesRoot := a.user == metadata.RootUser && user == a.UserName()
+	if changesRoot {
+		if err := a.checkKnowsPassword(); err != nil {
+			return err
+		}
+	}
+	index, err := a.commitAt(ctx, metadata.OpAlterScram, body.Append(nil), &wire.ChangePassword{User: wire.Name(user)})
+	if err == nil && changesRoot {
+		a.c.provenRevision.Store(index)
+	}
+	return err
+}
+
+// ErrPasswordUnproven refuses a change of root's password to a client that may not know the current one.
+var ErrPasswordUnproven = errors.New("changing root's credentials needs a login with its current password")
+
+// checkKnowsPassword stands in for the current password, which Kafka's request lacks. Connections outlive a change of the password, so
+// whoever had the old one could otherwise lock the owner out.
+func (a *Access) checkKnowsPassword() error {
+	who := a.bound.login
+	if who.Token != "" || who.Revision == 0 {
+		return ErrPasswordUnproven
+	}
+	err := a.c.checkTokenCreation(who)
+	if errors.Is(err, wire.ErrUnauthorized) {
+		return ErrPasswordUnproven
+	}
+	return err
 }

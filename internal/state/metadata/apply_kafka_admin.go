@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"crypto/sha256"
+	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
@@ -123,10 +124,8 @@ func (o *AlterScram) apply(c *change) wire.ErrorCode {
 	if u.ID == RootUser && c.user != RootUser {
 		return wire.ErrUnauthorized
 	}
-	for _, change := range o.Changes {
-		if _, found := credential.FindScram(u.PasswordHash, change.Mechanism); !found && change.Stored == "" {
-			return wire.ErrResourceNotFound
-		}
+	if o.deletesMissing(u) {
+		return wire.ErrResourceNotFound
 	}
 	next := *u
 	next.PasswordHash = o.result(&c.catalog, u.PasswordHash)
@@ -139,6 +138,13 @@ func (o *AlterScram) apply(c *change) wire.ErrorCode {
 		c.putUser(&next)
 	}
 	return 0
+}
+
+func (o *AlterScram) deletesMissing(u *User) bool {
+	return slices.ContainsFunc(o.Changes, func(change ScramChange) bool {
+		_, found := credential.FindScram(u.PasswordHash, change.Mechanism)
+		return !found && change.Stored == ""
+	})
 }
 
 // result returns a [User.PasswordHash] with the changes applied.
@@ -157,7 +163,7 @@ func (o *AlterScram) result(c *Catalog, hash string) string {
 // KeepsOldPassword reports whether the user's password would outlive the changes, because the cluster version is too low.
 func (o *AlterScram) KeepsOldPassword(c *Catalog) bool {
 	u := c.UserByName(o.User)
-	if u == nil || c.Supports(SinglePassword) {
+	if u == nil || c.Supports(SinglePassword) || o.deletesMissing(u) {
 		return false
 	}
 	untouched := u.PasswordHash

@@ -178,8 +178,24 @@ type scramChange struct{ mechanism, password string }
 func upsert(mechanism, password string) scramChange { return scramChange{mechanism, password} }
 func deletion(mechanism string) scramChange         { return scramChange{mechanism: mechanism} }
 
-// alterScram sends AlterUserScramCredentials as root. Its salt and iterations look like those of a derived credential.
+// connectAsRoot logs in with PLAIN. The secret may be an access token.
+func (r *passwordRig) connectAsRoot(secret string) *fleet.KafkaConn {
+	r.T.Helper()
+	return (&fleet.RawKafka{T: r.T, Dial: r.Dialer(), Login: "\x00iggy\x00" + secret}).Connect(fleet.KafkaAddressOf(r.node))
+}
+
+// alterScram is alterScramOn a new connection of root.
 func (r *passwordRig) alterScram(want *kerr.Error, changes ...scramChange) {
+	r.T.Helper()
+	password := "iggy"
+	if r.user == "iggy" {
+		password = r.current[sha256Login]
+	}
+	r.alterScramOn(r.connectAsRoot(password), want, changes...)
+}
+
+// alterScramOn sends AlterUserScramCredentials. Its salt and iterations look like those of a derived credential.
+func (r *passwordRig) alterScramOn(conn *fleet.KafkaConn, want *kerr.Error, changes ...scramChange) {
 	r.T.Helper()
 	req := new(kmsg.AlterUserSCRAMCredentialsRequest)
 	for _, change := range changes {
@@ -196,10 +212,6 @@ func (r *passwordRig) alterScram(want *kerr.Error, changes ...scramChange) {
 			Name: r.user, Mechanism: number, Iterations: 4096, Salt: salt, SaltedPassword: salted,
 		})
 	}
-	k := &fleet.RawKafka{T: r.T, Dial: r.Dialer(), Login: "\x00iggy\x00iggy"}
-	if r.user == "iggy" {
-		k.Login = "\x00iggy\x00" + r.current[sha256Login]
-	}
-	resp := k.Connect(fleet.KafkaAddressOf(r.node)).Call(req).(*kmsg.AlterUserSCRAMCredentialsResponse)
-	k.Want("AlterUserScramCredentials", resp.Results[0].ErrorCode, want)
+	resp := conn.Call(req).(*kmsg.AlterUserSCRAMCredentialsResponse)
+	(&fleet.RawKafka{T: r.T}).Want("AlterUserScramCredentials", resp.Results[0].ErrorCode, want)
 }

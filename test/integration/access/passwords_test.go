@@ -230,6 +230,28 @@ func TestGeneratedRootPasswordWorksWithScram(t *testing.T) {
 	})
 }
 
+func TestOnlyTheCurrentPasswordChangesRootsThroughKafka(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		r := &passwordRig{Fleet: f, node: 1, user: "iggy"}
+		r.start()
+		root := f.Connect(1)
+		token, err := root.CreateToken(t.Context(), "tool", time.Hour)
+		r.check(err)
+		withOldPassword, withToken := r.connectAsRoot("iggy"), r.connectAsRoot(token)
+		r.check(root.ChangePassword(t.Context(), "iggy", "iggy", "first"))
+		for _, conn := range []*fleet.KafkaConn{withOldPassword, withToken} {
+			r.alterScramOn(conn, kerr.ClusterAuthorizationFailed, upsert(sha256Login, "stolen"))
+		}
+		r.expect(derived("first"), "first", "stolen")
+
+		owner := r.connectAsRoot("first")
+		r.alterScramOn(owner, nil, upsert(sha256Login, "second"))
+		r.alterScramOn(owner, nil, upsert(sha512Login, "second"))
+		r.expect(logins{sha256Login: "second", sha512Login: "second"}, "first", "second")
+	})
+}
+
 // A configured password that is no longer root's must not come back through SCRAM.
 func TestOutdatedRootPasswordGetsNoScram(t *testing.T) {
 	t.Parallel()
@@ -275,6 +297,7 @@ func TestPasswordsDuringAnUpgrade(t *testing.T) {
 		external := &passwordRig{Fleet: f, node: 1, user: "external"}
 		external.alterScram(nil, upsert(sha512Login, "zeroth"))
 		external.alterScram(nil, upsert(sha512Login, "first"))
+		external.alterScram(kerr.ResourceNotFound, deletion(sha256Login))
 		external.expect(logins{sha512Login: "first"}, "zeroth", "first")
 		f.With(1, func(ctx context.Context, c *client.Client) error {
 			return c.ChangePassword(ctx, "external", "first", "reset")
