@@ -145,7 +145,7 @@ func (c *Client) ExternalGroupLags(ctx context.Context, stream, topic string) ([
 }
 
 // KafkaGroupLags is Lags for the consumer groups of Kafka clients (wire.ConsumerKafkaGroup), in the partitions in which they have a
-// committed offset or an assignment.
+// committed offset or an assignment. Without an offset, the lag is unknown: see [wire.Lag.Known].
 func (c *Client) KafkaGroupLags(ctx context.Context, stream, topic string) ([]wire.Lag, error) {
 	all, err := c.lags(ctx, &wire.GetLags{Stream: ident(stream), Topic: ident(topic), Kafka: true})
 	// An older server ignores the flag and lists the other consumers.

@@ -2210,7 +2210,7 @@ components:
         name: {type: string}
         members_count: {type: integer, minimum: 0}
         partitions_count: {type: integer, minimum: 0}
-        lag: {type: integer, nullable: true, minimum: 0, description: Lag in messages; null while a partition of the topic has no primary}
+        lag: {type: integer, nullable: true, minimum: 0, description: "Lag in messages; null while a partition of the topic has no primary, or if a Kafka group has no committed offset"}
     ScrubStatus:
       type: object
       additionalProperties: false
@@ -2939,6 +2939,7 @@ components:
         members_count: {type: integer, minimum: 0}
         behind: {type: integer, minimum: 0, description: Lag in messages}
         waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
+        lag_unknown: {type: boolean, description: "Present if a Kafka group has no committed offset. behind and waiting are then 0"}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
     TransactionList:
       type: object
@@ -3043,7 +3044,7 @@ components:
         coordinator: {type: string, description: The name of the node}
         members_count: {type: integer, minimum: 0}
         topics: {type: array, items: {type: string}, description: Kafka names}
-        lag: {type: integer, minimum: 0, nullable: true, description: In messages; null while a partition is unavailable}
+        lag: {type: integer, minimum: 0, nullable: true, description: "In messages, of the partitions with a committed offset; null while one is unavailable, or if none has one"}
     KafkaGroupDetails:
       type: object
       additionalProperties: false
@@ -3057,7 +3058,7 @@ components:
         coordinator: {type: string, description: The name of the node}
         members_count: {type: integer, minimum: 0}
         topics: {type: array, items: {type: string}, description: Kafka names}
-        lag: {type: integer, minimum: 0, nullable: true, description: In messages; null while a partition is unavailable}
+        lag: {type: integer, minimum: 0, nullable: true, description: "In messages, of the partitions with a committed offset; null while one is unavailable, or if none has one"}
         members:
           type: array
           items:
@@ -3086,7 +3087,8 @@ components:
               committed_offset: {type: integer, minimum: 0, nullable: true, description: The next offset to read; below start_offset if unread records were deleted}
               start_offset: {type: integer, minimum: 0, nullable: true, description: Null while the partition is unavailable}
               end_offset: {type: integer, minimum: 0, nullable: true}
-              lag: {type: integer, minimum: 0, nullable: true, description: Counted from the log start if there is no committed offset}
+              lag: {type: integer, minimum: 0, nullable: true, description: "Null without a committed offset, and while the partition is unavailable"}
+              blocked: {type: integer, minimum: 1, description: The part of the lag that waits for an open transaction; absent if there is none}
               waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
               member_id: {type: string, nullable: true}
     KafkaPartitions:
@@ -3165,6 +3167,7 @@ components:
         members_count: {type: integer, minimum: 0}
         behind: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
+        lag_unknown: {type: boolean, description: "Present if a Kafka group has no committed offset. behind and waiting are then 0"}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
         state: {type: string, nullable: true, description: "Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Stable; null, with no members, if the caller may not use the group"}
         members:
@@ -3188,6 +3191,7 @@ components:
         next_offset: {type: integer, minimum: 0}
         end_offset: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
+        lag_unknown: {type: boolean, description: "Present if a Kafka group has no committed offset. next_offset is then end_offset"}
     ACL:
       type: object
       additionalProperties: false

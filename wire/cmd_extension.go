@@ -480,8 +480,17 @@ type Lag struct {
 	Metadata string
 }
 
-// Messages returns the number of messages that the consumer has yet to read.
-func (l *Lag) Messages() uint64 { return l.End - min(l.Next, l.End) }
+// Known is false for a Kafka group without a committed offset, whose consumers may have started anywhere.
+func (l *Lag) Known() bool { return l.Stored || l.Kind != ConsumerKafkaGroup }
+
+// Messages returns the number of messages that the consumer has yet to read, including those that an open transaction blocks. It is 0 if
+// that is not known.
+func (l *Lag) Messages() uint64 {
+	if !l.Known() {
+		return 0
+	}
+	return l.End - min(l.Next, l.End)
+}
 
 // Lags is the reply to GetLags. It starts with the partition u32 at which to continue (0 = complete), count u32 and the lags, ordered by
 // partition: those of every group, and of each standalone consumer with a committed offset in the partition. The known names of standalone

@@ -1,5 +1,7 @@
 package wire
 
+import "slices"
+
 // The commands in this file address a consumer group of Kafka clients as a whole. They name topics as Kafka clients do.
 
 // UnknownOffset stands for an offset or a lag that does not exist or could not be determined.
@@ -26,7 +28,7 @@ func (d *DescribeKafkaGroups) Decode(src []byte) error {
 
 // KafkaGroups is the reply to DescribeKafkaGroups.
 //
-//	incomplete u8, count u32 and the groups, sorted by name
+//	incomplete u8, count u32 and the groups, sorted by name; if any offset is blocked, blocked u64 for each offset
 type KafkaGroups struct {
 	// Incomplete means that a coordinator could not be reached, and its groups are missing.
 	Incomplete bool
@@ -45,7 +47,7 @@ type KafkaGroupDetails struct {
 	Assignor     string // empty without members, and while a classic group rebalances
 	Coordinator  string // the name of the node
 	MembersCount uint32
-	Lag          int64 // in messages, or UnknownOffset
+	Lag          int64 // in messages, of the committed offsets; UnknownOffset if one's partition is unavailable, or no partition has one
 	Topics       []string
 	Members      []KafkaGroupMember
 	// Offsets has the partitions that have a committed offset or are assigned to a member, sorted by topic and partition.
@@ -83,11 +85,15 @@ type KafkaGroupOffset struct {
 	Start, End int64
 	Waiting    uint64 // microseconds since the next message was appended; 0 = there is none
 	MemberID   string // empty if the partition is not assigned
+	// Blocked is the part of the lag that a read_committed consumer cannot read until an open transaction ends. Servers before 0.6.0
+	// report none, and leave it out of End.
+	Blocked uint64
 }
 
-// Lag returns the number of retained messages that the group has not committed, or UnknownOffset.
+// Lag returns the number of retained messages that the group has not committed. It is UnknownOffset if the partition is unavailable, or
+// has no committed offset.
 func (o *KafkaGroupOffset) Lag() int64 {
-	if o.End == UnknownOffset {
+	if o.End == UnknownOffset || o.Committed == UnknownOffset {
 		return UnknownOffset
 	}
 	return max(0, o.End-max(o.Start, o.Committed))
@@ -95,7 +101,7 @@ func (o *KafkaGroupOffset) Lag() int64 {
 
 // Append encodes the payload.
 func (g *KafkaGroups) Append(dst []byte) []byte {
-	return appendEach(appendBool(dst, g.Incomplete), g.Groups, func(dst []byte, g KafkaGroupDetails) []byte {
+	dst = appendEach(appendBool(dst, g.Incomplete), g.Groups, func(dst []byte, g KafkaGroupDetails) []byte {
 		dst = le.AppendUint32(appendTexts(dst, g.Name, g.Type, g.State, g.ProtocolType, g.Assignor, g.Coordinator), g.MembersCount)
 		dst = appendEach(appendI64(dst, g.Lag), g.Topics, appendStr32)
 		dst = appendEach(dst, g.Members, func(dst []byte, m KafkaGroupMember) []byte {
@@ -106,6 +112,19 @@ func (g *KafkaGroups) Append(dst []byte) []byte {
 			return appendStr32(le.AppendUint64(appendI64(appendI64(appendI64(dst, o.Committed), o.Start), o.End), o.Waiting), o.MemberID)
 		})
 	})
+	if !slices.ContainsFunc(g.Groups, hasBlockedOffset) {
+		return dst
+	}
+	for _, group := range g.Groups {
+		for _, o := range group.Offsets {
+			dst = le.AppendUint64(dst, o.Blocked)
+		}
+	}
+	return dst
+}
+
+func hasBlockedOffset(g KafkaGroupDetails) bool {
+	return slices.ContainsFunc(g.Offsets, func(o KafkaGroupOffset) bool { return o.Blocked > 0 })
 }
 
 // Decode reads the payload.
@@ -118,7 +137,7 @@ func (g *KafkaGroups) Decode(src []byte) error {
 	}
 	offset := func() KafkaGroupOffset {
 		return KafkaGroupOffset{
-			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"),
+			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"), 0,
 		}
 	}
 	*g = KafkaGroups{r.bool(), readEach(&r, "groups", 48, func() KafkaGroupDetails {
@@ -128,6 +147,14 @@ func (g *KafkaGroups) Decode(src []byte) error {
 			int64(r.u64()), r.texts("topic names"), readEach(&r, "members", 24, member), readEach(&r, "offsets", 52, offset),
 		}
 	})}
+	if r.left() < 8 {
+		return r.err()
+	}
+	for _, group := range g.Groups {
+		for i := range group.Offsets {
+			group.Offsets[i].Blocked = r.u64()
+		}
+	}
 	return r.err()
 }
 

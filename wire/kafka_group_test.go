@@ -36,8 +36,11 @@ func TestKafkaGroupLayouts(t *testing.T) {
 			"01000000 6d": &KafkaGroups{true, []KafkaGroupDetails{{
 			"g", "T", "S", "p", "a", "n", 1, UnknownOffset, []string{"t"},
 			[]KafkaGroupMember{{"m", "M", "", "c", "h", []KafkaPartitions{{"t", []uint32{7}}}}},
-			[]KafkaGroupOffset{{"t", 1, 2, 7, UnknownOffset, 3, 4, 5, "m"}},
+			[]KafkaGroupOffset{{"t", 1, 2, 7, UnknownOffset, 3, 4, 5, "m", 0}},
 		}}},
+		"00 01000000" + strings.Repeat("00", 44) + "01000000" + strings.Repeat("00", 52) + "0600000000000000": &KafkaGroups{
+			Groups: []KafkaGroupDetails{{Offsets: []KafkaGroupOffset{{Blocked: 6}}}},
+		},
 		"01000000 67 01 05 feffffffffffffff 01000000 73 01000000 01000000 74 00000000" +
 			"01000000 01000000 74 02000000 0300000000000000": &SeekKafkaGroup{
 			"g", true, SeekShift, -2, "s", []KafkaPartitions{{Topic: "t"}}, []KafkaPosition{{"t", 2, 3}},

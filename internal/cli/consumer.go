@@ -140,9 +140,9 @@ func (c *consumerListCmd) Run(inv *invocation) error {
 	for i := range all {
 		v := viewReader(&all[i])
 		views = append(views, v)
+		lag, lagTime := v.lagCells()
 		rows = append(rows, []string{
-			v.Kind, strconv.FormatUint(uint64(v.ID), 10), v.Name, strconv.FormatUint(uint64(v.Members), 10),
-			strconv.FormatUint(v.Messages, 10), waited(v.waiting),
+			v.Kind, strconv.FormatUint(uint64(v.ID), 10), v.Name, strconv.FormatUint(uint64(v.Members), 10), lag, lagTime,
 		})
 	}
 	header := []string{"Kind", "ID", "Name", "Members Count", "Lag", "Lag Time"}
@@ -269,6 +269,9 @@ func lagHeader() []string {
 }
 
 func lagRow(l wire.Lag, member string) []string {
+	if !l.Known() {
+		return []string{strconv.FormatUint(uint64(l.PartitionID), 10), member, "-", strconv.FormatUint(l.End, 10), "-", "-"}
+	}
 	return []string{
 		strconv.FormatUint(uint64(l.PartitionID), 10), member, strconv.FormatUint(l.Next, 10), strconv.FormatUint(l.End, 10),
 		strconv.FormatUint(l.Messages(), 10), waited(l.Waiting),

@@ -73,13 +73,17 @@ func showKafkaGroup(inv *invocation, conn *client.Client, t topicArgs, r *reader
 	if inv.out.Terse {
 		header = slices.Insert(header, 2, "Committed offset")
 	}
+	total, lagTime := v.lagCells()
+	if !v.LagUnknown {
+		total = plural(v.Messages, "message")
+	}
 	inv.out.Details("Property", "Value", [][]string{
 		{"Kind", v.Kind},
 		{"Name", v.Name},
 		{"State", v.State},
 		{"Members count", strconv.FormatUint(uint64(v.Members), 10)},
-		{"Lag", plural(v.Messages, "message")},
-		{"Lag time", waited(v.waiting)},
+		{"Lag", total},
+		{"Lag time", lagTime},
 		{"Members", output.Nested([]string{"Member id", "Client id", "Host", "Partitions"}, members)},
 		{"Partitions", output.Nested(header, partitions)},
 	}, v)

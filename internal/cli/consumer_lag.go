@@ -75,9 +75,8 @@ func (c *consumerLagCmd) sheet(views []topicLagView, queueColumns bool) output.S
 		if q := v.Queue; q != nil {
 			members, locked, delayed, dead = "-", fmt.Sprint(q.Locked), fmt.Sprint(q.Delayed), fmt.Sprint(q.Dead)
 		}
-		row := []string{
-			v.Stream, v.Topic, v.Kind, cmp.Or(v.Name, fmt.Sprint(v.ID)), members, fmt.Sprint(v.Messages), waited(v.waiting), locked, delayed, dead,
-		}
+		lag, lagTime := v.lagCells()
+		row := []string{v.Stream, v.Topic, v.Kind, cmp.Or(v.Name, fmt.Sprint(v.ID)), members, lag, lagTime, locked, delayed, dead}
 		s.Rows = append(s.Rows, row[:len(s.Header)])
 	}
 	return s

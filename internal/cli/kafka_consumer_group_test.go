@@ -49,13 +49,13 @@ func TestGroupWithTheConsumerProtocol(t *testing.T) {
 	heartbeat("second", 0)
 	testwait.For(t, "the rebalance", func() bool { return strings.Contains(mustRun(t, connect, "group list"), "Reconciling") })
 
-	prints(exitOK, "group list --states reconciling --list-mode list", "g|consumer|Reconciling|consumer|2|3|a.t")
+	prints(exitOK, "group list --states reconciling --list-mode list", "g|consumer|Reconciling|consumer|2|2|a.t")
 	if out := mustRun(t, connect, "--json group list --type classic"); strings.Count(out, `"name"`) != 1 || !strings.Contains(out, `"old"`) {
 		t.Errorf("the classic groups are %s", out)
 	}
-	prints(exitOK, "group describe g", "uniform", "a.t:0,1", "worker at 127.0.0.1")
-	prints(exitOK, "--json group describe g", `"id":"first","type":"consumer"`, `"end_offset":1,"lag":1`, `"member_id":"first"`)
-	prints(exitOK, "--json consumer get a t g --kind kafka-group", `"member_id":"first"`)
+	prints(exitOK, "group describe g", "uniform", "a.t:0,1", "worker at 127.0.0.1", "| 1       | -   | -   ")
+	prints(exitOK, "--json group describe g", `"id":"first","type":"consumer"`, `"end_offset":1,"lag":null`, `"member_id":"first"`)
+	prints(exitOK, "--json consumer get a t g --kind kafka-group", `"member_id":"first"`, `"lag_messages":2,`, `"lag_unknown":true`)
 	prints(exitOK, "--json consumer-group list a t", `"name":"g","partitions_count":2,"members_count":2,"kind":"kafka-group"`)
 	prints(exitOK, "--json client list", `"group_names":["g"]`)
 	prints(exitError, "group seek g --to start", "has active members")

@@ -265,9 +265,10 @@ func (inv *invocation) showWholeGroup(g *wire.KafkaGroupDetails) {
 		if o.Committed != wire.UnknownOffset {
 			skipped += max(0, o.Start-o.Committed)
 		}
+		lag, lagTime := inv.lagCells(&o)
 		offsets = append(offsets, []string{
 			o.Topic, fmt.Sprint(o.PartitionID), offsetText(o.Committed, "-"), offsetText(o.Start, "unknown"), offsetText(o.End, "unknown"),
-			offsetText(o.Lag(), "unknown"), waited(o.Waiting), cmp.Or(clients[o.MemberID], "-"),
+			lag, lagTime, cmp.Or(clients[o.MemberID], "-"),
 		})
 	}
 	for _, s := range []output.Sheet{
@@ -282,4 +283,15 @@ func (inv *invocation) showWholeGroup(g *wire.KafkaGroupDetails) {
 	if skipped > 0 {
 		inv.warn("%s after the committed offsets have been deleted from the log", plural(uint64(skipped), "record"))
 	}
+}
+
+// lagCells writes the lag and its time. Like Kafka's tools, it writes "-" without a committed offset.
+func (inv *invocation) lagCells(o *wire.KafkaGroupOffset) (lag, lagTime string) {
+	switch {
+	case o.Committed == wire.UnknownOffset:
+		return "-", "-"
+	case o.Blocked > 0 && inv.showsExtraColumns():
+		return fmt.Sprintf("%d (%d blocked)", o.Lag(), o.Blocked), waited(o.Waiting)
+	}
+	return offsetText(o.Lag(), "unknown"), waited(o.Waiting)
 }

@@ -82,7 +82,7 @@ const (
 	blockedCheckTimeout = 5 * time.Second
 )
 
-// warnOfBlocked explains a lag that looks too low: it excludes the messages after an open transaction's first. The check is advisory, so it
+// warnOfBlocked explains why consumers do not read the messages after an open transaction's first. The check is advisory, so it
 // ignores failures, such as that of a server without transactions. A nil filter selects all partitions.
 func (inv *invocation) warnOfBlocked(stream, topic ident, filter func(*wire.TransactionPartition) bool) {
 	if inv.out.JSON || inv.out.Quiet {
@@ -106,6 +106,6 @@ func (inv *invocation) warnOfBlocked(stream, topic ident, filter func(*wire.Tran
 			p.Stream, p.Topic, p.PartitionID)
 	}
 	if len(notable) > 0 {
-		inv.warn(`the lag excludes blocked offsets; run "whippet transaction blocked" to list all blocked partitions`)
+		inv.warn(`run "whippet transaction blocked" to list all blocked partitions`)
 	}
 }

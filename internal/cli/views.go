@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -147,6 +148,8 @@ type readerView struct {
 	Members  uint32  `json:"members_count"`
 	Messages uint64  `json:"lag_messages"`
 	Seconds  float64 `json:"lag_seconds"`
+	// LagUnknown means that a Kafka group has no committed offset. Messages and Seconds are then 0.
+	LagUnknown bool `json:"lag_unknown,omitempty"`
 
 	waiting uint64 // the same in microseconds
 }
@@ -155,7 +158,16 @@ func viewReader(r *reader) readerView {
 	v := readerView{Kind: kindText(r.Kind), ID: r.id, Name: r.name, Members: r.members}
 	v.Messages, v.waiting = r.behind()
 	v.Seconds = float64(v.waiting) / 1e6
+	v.LagUnknown = len(r.lags) > 0 && !slices.ContainsFunc(r.lags, func(l wire.Lag) bool { return l.Known() })
 	return v
+}
+
+// lagCells writes the lag and its time.
+func (v *readerView) lagCells() (lag, lagTime string) {
+	if v.LagUnknown {
+		return "unknown", "unknown"
+	}
+	return strconv.FormatUint(v.Messages, 10), waited(v.waiting)
 }
 
 type lagView struct {
@@ -165,10 +177,14 @@ type lagView struct {
 	End       uint64  `json:"end_offset"`
 	Messages  uint64  `json:"lag_messages"`
 	Seconds   float64 `json:"lag_seconds"`
+	// LagUnknown is that of readerView. Next is then End.
+	LagUnknown bool `json:"lag_unknown,omitempty"`
 }
 
 func viewLag(l wire.Lag) lagView {
-	return lagView{Partition: l.PartitionID, Next: l.Next, End: l.End, Messages: l.Messages(), Seconds: float64(l.Waiting) / 1e6}
+	return lagView{
+		Partition: l.PartitionID, Next: l.Next, End: l.End, Messages: l.Messages(), Seconds: float64(l.Waiting) / 1e6, LagUnknown: !l.Known(),
+	}
 }
 
 type readerDetailsView struct {

@@ -210,6 +210,7 @@ groups:
             the member of each partition. `whippet cluster connections` shows the address, user, `client.id` and groups of each client.
 
             * If the group has no members, start its consumers.
+            * If part of the lag is blocked, see `WhippetTransactionBlocksConsumers`.
             * If one partition lags, a record may be blocking its consumer. Consider a dead-letter topic.
             * If all partitions lag, add consumers, up to one per partition.
       - alert: WhippetQueueBehind
@@ -255,9 +256,8 @@ groups:
         annotations:
           summary: "A transaction that has been open for {{ $value | humanizeDuration }} holds back the consumers of {{ $labels.stream }}/{{ $labels.topic }}."
           description: |
-            A transaction has been open for five minutes, and consumers of the topic cannot read past its first record. `WhippetGroupBehind` does not
-            fire for this, because lag excludes blocked offsets. `whippet transaction blocked TOPIC` names the transaction, and `whippet transaction
-            get ID` shows its state, owner and timeout.
+            A transaction has been open for five minutes, and consumers of the topic cannot read past its first record. Their lag grows meanwhile.
+            `whippet transaction blocked TOPIC` names the transaction, and `whippet transaction get ID` shows its state, owner and timeout.
 
             * `Ongoing`: the producer is slow or dead. Restart it, which ends the transaction, or wait for the timeout. `whippet transaction abort ID`
               ends it now, but can lose a Flink job's output.

@@ -19,6 +19,8 @@ type reader struct {
 	Behind     uint64 `json:"behind"`  // messages
 	Waiting    uint64 `json:"waiting"` // microseconds since the oldest of them came
 	Partitions []lag  `json:"partitions"`
+	// LagUnknown means that a Kafka group has no committed offset. Behind and Waiting are then 0.
+	LagUnknown bool `json:"lag_unknown,omitempty"`
 }
 
 type lag struct {
@@ -27,6 +29,8 @@ type lag struct {
 	End       uint64 `json:"end_offset"`
 	Waiting   uint64 `json:"waiting"`
 	Stored    *int64 `json:"stored_offset"` // nil = none; wire.OffsetBeforeFirst becomes -1
+	// LagUnknown is that of reader. Next is then End.
+	LagUnknown bool `json:"lag_unknown,omitempty"`
 }
 
 // Kinds of readers in requests and answers.
@@ -77,7 +81,7 @@ func listKafkaGroups(lags []wire.Lag) (all []reader) {
 	slices.SortStableFunc(lags, func(a, b wire.Lag) int { return cmp.Compare(a.Name, b.Name) })
 	for i, l := range lags {
 		if i == 0 || l.Name != lags[i-1].Name {
-			all = append(all, reader{Kind: kindKafkaGroup, Members: l.Members})
+			all = append(all, reader{Kind: kindKafkaGroup, Members: l.Members, LagUnknown: true})
 		}
 		all[len(all)-1].add(l)
 	}
@@ -89,7 +93,8 @@ func (r *reader) add(l wire.Lag) {
 	r.Name = cmp.Or(r.Name, l.Name)
 	r.Behind += l.Messages()
 	r.Waiting = max(r.Waiting, l.Waiting)
-	p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting}
+	r.LagUnknown = r.LagUnknown && !l.Known()
+	p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting, LagUnknown: !l.Known()}
 	if l.Stored {
 		p.Stored = new(int64(l.Offset))
 	}

@@ -111,7 +111,11 @@ func kafkaGroupSummaries(c *call, streams []wire.StreamActivity) (all []groupSum
 				return nil, err
 			}
 			for _, g := range listKafkaGroups(lags) {
-				all = append(all, groupSummary{s.ID, s.Name, t.ID, t.Name, 0, g.Name, g.Members, uint32(len(g.Partitions)), &g.Behind, g.Kind})
+				summary := groupSummary{s.ID, s.Name, t.ID, t.Name, 0, g.Name, g.Members, uint32(len(g.Partitions)), nil, g.Kind}
+				if !g.LagUnknown {
+					summary.Lag = &g.Behind
+				}
+				all = append(all, summary)
 			}
 		}
 	}

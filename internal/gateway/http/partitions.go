@@ -45,7 +45,7 @@ func listPartitions(c *call) error {
 		p := &all[i]
 		p.ID = uint32(i)
 		if st != nil {
-			p.Messages, p.Bytes, p.Segments = &st.Messages, &st.Bytes, &st.Segments
+			p.Messages, p.Bytes, p.Segments = new(st.Stored()), &st.Bytes, &st.Segments
 			p.Start, p.End = &st.FirstOffset, &st.NextOffset
 			if st.Messages > 0 {
 				p.First, p.Last = &st.FirstOffset, &st.CurrentOffset

@@ -99,23 +99,53 @@ func testHiddenAssignments(t *testing.T, groupType string, options ...kgo.Opt) {
 	}
 }
 
-// The group has committed nothing, so only its assignment makes it lag.
-func TestLagWithTheConsumerProtocol(t *testing.T) {
+func TestLagWithoutACommitIsUnknown(t *testing.T) {
+	t.Parallel()
+	t.Run("classic", func(t *testing.T) { testUnknownLag(t, `"classic","state":"Stable"`) })
+	t.Run("consumer", func(t *testing.T) {
+		testUnknownLag(t, `"consumer","state":"Stable","protocol_type":"consumer","assignor":"uniform"`, kgo.ServerSideBalancer())
+	})
+}
+
+func testUnknownLag(t *testing.T, summary string, options ...kgo.Opt) {
 	n := start(t)
 	c := n.coordinator(n.dial(), "g")
 	c.mustCreate("t", 1)
 	wantCode(t, "produce", c.produce("t", batch(nil, "0", "1", "2")).ErrorCode, nil)
-	member := n.franz(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.ServerSideBalancer(), kgo.DisableAutoCommit(),
-		kgo.FetchMaxWait(100*time.Millisecond))
-	must(0, member.PollRecords(n.ctx, 1).Err())
-	for path, want := range map[string]string{
-		"/metrics":            `whippet_group_lag_messages{group="g",protocol="kafka",stream="kafka",topic="t"} 3`,
-		"/kafka/groups":       `"name":"g","type":"consumer","state":"Stable","protocol_type":"consumer","assignor":"uniform"`,
-		"/kafka/group?name=g": `"assignment":[{"topic":"t","partitions":[0]}]`,
-		"/streams/kafka/topics/t/consumers?include=kafka_group": `"name":"g","members_count":1,"behind":3,`,
-	} {
-		if got := n.get(path); !strings.Contains(got, want) {
-			t.Errorf("%s lacks %s:\n%s", path, want, got)
+	c.mustCreate("u", 1)
+	wantCode(t, "produce", c.produce("u", batch(nil, "0", "1", "2")).ErrorCode, nil)
+	member := n.franz(append(options, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t", "u"), kgo.DisableAutoCommit(),
+		kgo.FetchMaxWait(100*time.Millisecond))...)
+	var first *kgo.Record
+	for seen := 0; seen < 6; seen++ {
+		fetched := member.PollRecords(n.ctx, 1)
+		must(0, fetched.Err())
+		if r := fetched.Records()[0]; r.Topic == "u" && r.Offset == 0 {
+			first = r
 		}
+	}
+	expect := func(path string, texts ...string) {
+		t.Helper()
+		got := n.get(path)
+		for _, want := range texts {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s lacks %s:\n%s", path, want, got)
+			}
+		}
+	}
+	const uncommitted = `"committed_offset":null,"start_offset":0,"end_offset":3,"lag":null,"waiting":0,`
+	expect("/kafka/groups", `"name":"g","type":`+summary, `"lag":null`)
+	expect("/kafka/group?name=g", `{"topic":"t","partitions":[0]}`, `"lag":null,"members"`, uncommitted)
+	expect("/consumer-groups?include=kafka_group", `"lag":null`)
+
+	must(0, member.CommitRecords(n.ctx, first))
+	expect("/kafka/groups", `"lag":2`)
+	expect("/kafka/group?name=g", `"lag":2,"members"`, uncommitted)
+	expect("/streams/kafka/topics/t/consumers?include=kafka_group", `"name":"g","members_count":1,"behind":0,"waiting":0,`,
+		`"next_offset":3,"end_offset":3,"waiting":0,"stored_offset":null,"lag_unknown":true}],"lag_unknown":true}`)
+	expect("/streams/kafka/topics/u/consumers?include=kafka_group", `"behind":2,`, `"stored_offset":1}]}`)
+	expect("/metrics", `whippet_group_lag_messages{group="g",protocol="kafka",stream="kafka",topic="u"} 2`)
+	if got := n.get("/metrics"); strings.Contains(got, `protocol="kafka",stream="kafka",topic="t"`) {
+		t.Errorf("an unknown lag has a series:\n%s", got)
 	}
 }

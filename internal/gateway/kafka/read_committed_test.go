@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 // beginWith begins a transaction and produces one record.
@@ -45,7 +47,7 @@ func TestReadCommittedWaitsForTheMarker(t *testing.T) {
 	}
 }
 
-func TestHTTPAndLagsHideTransactions(t *testing.T) {
+func TestHTTPAndLagsWithTransactions(t *testing.T) {
 	n := start(t)
 	c := n.coordinator(n.dial(), "g")
 	c.mustCreate("t", 1)
@@ -62,12 +64,22 @@ func TestHTTPAndLagsHideTransactions(t *testing.T) {
 			t.Errorf("%s: %s", path, got)
 		}
 	}
-	for committed, want := range map[int64]int64{2: 1, 3: 0, 4: 0, 6: 0, 7: 0} {
-		wantCode(t, "commit", c.commit("g", "t", 0, committed, ""), nil)
-		iggy := n.iggy()
-		group, listed := must(iggy.DescribeKafkaGroup(n.ctx, "g")), must(iggy.KafkaGroups(n.ctx))[0]
-		if o := group.Offsets[0]; o.Lag() != want || o.End < committed || listed.Lag != want {
-			t.Errorf("at offset %d: %+v, lag %d in the list, want %d", committed, o, listed.Lag, want)
+	iggy := n.iggy()
+	expectLags := func(byCommitted map[int64]int64) {
+		t.Helper()
+		for committed, want := range byCommitted {
+			wantCode(t, "commit", c.commit("g", "t", 0, committed, ""), nil)
+			group, listed := must(iggy.DescribeKafkaGroup(n.ctx, "g")), must(iggy.KafkaGroups(n.ctx))[0]
+			if o := group.Offsets[0]; o.Lag() != want || o.End < committed || listed.Lag != want {
+				t.Errorf("at offset %d: %+v, lag %d in the list, want %d", committed, o, listed.Lag, want)
+			}
 		}
 	}
+	expectLags(map[int64]int64{2: 5, 3: 4, 4: 3, 6: 1, 7: 0})
+	if got := n.get("/streams/kafka/topics/t/partitions"); !strings.Contains(got, `"end_offset":7,"messages":4,`) {
+		t.Errorf("the count lacks the blocked record: %s", got)
+	}
+	must(0, producer.EndTransaction(n.ctx, kgo.TryAbort))
+	testwait.For(t, "the marker", func() bool { return must(iggy.BlockedPartitions(n.ctx, "", "")).Total == 0 })
+	expectLags(map[int64]int64{2: 1, 3: 0, 4: 0, 6: 0, 7: 0, 8: 0})
 }

@@ -114,7 +114,7 @@ func (s *Service) activity(t *metadata.Topic, readable bool, order cluster.Order
 			a = wire.TopicActivity{ID: a.ID, Name: a.Name, Primaries: a.Primaries}
 			continue
 		}
-		a.Messages += st.Messages
+		a.Messages += st.Stored()
 		a.Bytes += st.Bytes
 		a.Appended += st.NextOffset
 		for k := range a.Groups {

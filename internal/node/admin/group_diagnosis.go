@@ -85,9 +85,14 @@ func (s *Service) probeReaders(ctx context.Context, readers []*diagnosis.Reader)
 	defer cancel()
 	s.measureKafkaOffsets(ctx, offsets)
 	for i, o := range offsets {
-		if o.End != wire.UnknownOffset {
-			probed[i].Next = &diagnosis.NextRecord{Age: time.Duration(o.Waiting) * time.Microsecond, Skipped: o.Committed < o.Start}
+		if o.End == wire.UnknownOffset {
+			continue
 		}
+		next := &diagnosis.NextRecord{Skipped: o.Committed < o.Start}
+		if o.Lag() > int64(o.Blocked) {
+			next.Age = time.Duration(o.Waiting) * time.Microsecond
+		}
+		probed[i].Next = next
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/wire"
+	"github.com/whippetmq/whippet/internal/state/partition"
 )
 
 // groupWatch has the histories of the groups that this node judges.
@@ -161,11 +161,17 @@ func (s *Service) kafkaPositions(t *metadata.Topic, offsets []coordinator.Active
 		if !ok {
 			return nil
 		}
-		lag := store.KafkaGroupLag(wire.Lag{Kind: wire.ConsumerKafkaGroup, Offset: uint64(o.Offset)}, st.Stats)
-		unread := float64(st.Bytes) * float64(lag) / float64(max(1, st.NextOffset-st.FirstOffset))
-		positions[i] = diagnosis.Position{Partition: o.ID, Offset: uint64(o.Offset), End: st.Readable(), Lag: lag, UnreadBytes: uint64(unread)}
+		at := positionAt(o.ID, uint64(o.Offset), store.KafkaGroupLag(store.KafkaLagAt(o.Offset), st.Stats), st.Stats)
+		at.UnreadBytes = uint64(float64(st.Bytes) * float64(at.Lag) / float64(max(1, st.NextOffset-st.FirstOffset)))
+		positions[i] = at
 	}
 	return positions
+}
+
+// positionAt splits a lag at the readable end, since a group is not to blame for what it cannot read.
+func positionAt(id uint32, offset, lag uint64, st partition.Stats) diagnosis.Position {
+	blocked := min(lag, store.LagEnd(st, 0)-st.Readable())
+	return diagnosis.Position{Partition: id, Offset: offset, End: st.Readable(), Lag: lag - blocked, Blocked: blocked}
 }
 
 func (s *Service) availableStats(t *metadata.Topic, mp metadata.Partition) (_ route.Stats, ok bool) {
@@ -211,8 +217,8 @@ func (s *Service) iggyPositions(t *metadata.Topic, g *metadata.Group) (positions
 		if !ok {
 			return nil
 		}
-		end, lag := st.Readable(), st.GroupLag(g.ID)
-		positions = append(positions, diagnosis.Position{Partition: mp.ID, Offset: end - min(end, lag), End: end, Lag: lag})
+		end, lag := store.LagEnd(st.Stats, 0), st.GroupLag(g.ID)
+		positions = append(positions, positionAt(mp.ID, end-min(end, lag), lag, st.Stats))
 	}
 	return positions
 }

@@ -114,13 +114,22 @@ func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *
 	return &wire.KafkaGroups{Groups: []wire.KafkaGroupDetails{g}}, nil
 }
 
+// totalLag adds up the partitions with a committed offset. It is unknown if one of them is unavailable, or if there are only others.
 func totalLag(offsets []wire.KafkaGroupOffset) (total int64) {
+	committed := 0
 	for i := range offsets {
+		if offsets[i].Committed == wire.UnknownOffset {
+			continue
+		}
 		lag := offsets[i].Lag()
 		if lag == wire.UnknownOffset {
 			return lag
 		}
 		total += lag
+		committed++
+	}
+	if committed == 0 && len(offsets) > 0 {
+		return wire.UnknownOffset
 	}
 	return total
 }

@@ -113,14 +113,14 @@ func (s *Service) groupLags() (partitions, groups []Lag) {
 	return partitions, largest(append(groups, kafkaGroups...), lagGroups)
 }
 
-// kafkaLags is groupLags for Kafka groups. The groups of a coordinator that cannot be reached are absent.
+// kafkaLags is groupLags for Kafka groups. Unknown lags are absent, like the groups of a coordinator that cannot be reached.
 func (s *Service) kafkaLags(cat *metadata.Catalog) (partitions, groups []Lag) {
 	sums := map[[3]string]int{} // indexes of groups
 	offsets, _ := s.cfg.Router.KafkaOffsets(context.Background(), store.OffsetQuery{})
 	for _, o := range offsets {
 		t, _, exists := o.Partition.Find(cat)
 		part := s.cfg.Store.Local(o.Partition)
-		if !exists || part == nil || !part.Running() || !part.Leadership().Elected {
+		if !exists || !o.Lag.Known() || part == nil || !part.Running() || !part.Leadership().Elected {
 			continue
 		}
 		l := Lag{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Group: o.Lag.Name, Kafka: true, group: o.Lag}
@@ -268,10 +268,16 @@ func runLags(ctx context.Context, j *route.Job, q lagsRequest) (wire.Lags, error
 	return wire.Lags{Lags: lags}, err
 }
 
-type kafkaLag struct{ Start, End, Waiting uint64 }
+type kafkaLag struct{ Start, End, Waiting, Blocked uint64 }
 
 var kafkaLagQuery = route.Query[int64, kafkaLag]{
-	Kind: route.QueryKafkaLag, Effect: command.Read, Request: route.Fixed[int64], Reply: route.Fixed[kafkaLag],
+	Kind: route.QueryKafkaLag, Effect: command.Read, Request: route.Fixed[int64],
+	Reply: func(c *route.Coder, l *kafkaLag) {
+		c.Fixed(&l.Start, &l.End, &l.Waiting)
+		if c.Optional(l.Blocked > 0) {
+			c.Fixed(&l.Blocked)
+		}
+	},
 }
 
 // measureKafkaOffsets fills in the log start, the end and the lag time of offsets. They stay unknown for a partition that does not answer
@@ -292,6 +298,7 @@ func (s *Service) measureKafkaOffsets(ctx context.Context, offsets []wire.KafkaG
 	for i, it := range items {
 		if l := it.Out; it.Status == 0 {
 			measured[i].Start, measured[i].End, measured[i].Waiting = int64(l.Start), int64(l.End), l.Waiting
+			measured[i].Blocked = l.Blocked
 		}
 	}
 }
@@ -300,13 +307,14 @@ func runKafkaLag(ctx context.Context, j *route.Job, committed int64) (kafkaLag, 
 	if j.Part.Follows() && !j.Part.Sync(j.Syncing) {
 		return kafkaLag{}, wire.ErrTransientNotAccepted // the end may be anywhere
 	}
-	start := j.Part.Stats().FirstOffset
-	group := wire.Lag{Kind: wire.ConsumerKafkaGroup, Offset: uint64(max(committed, 0))}
-	lags, err := j.Part.Lags(ctx, []wire.Lag{group}, 0, j.Store.NewBudget(nil))
-	if err != nil {
+	o := wire.KafkaGroupOffset{Committed: committed}
+	if err := j.Part.MeasureKafkaOffset(ctx, &o, j.Store.NewBudget(nil)); err != nil {
 		return kafkaLag{}, err
 	}
-	return kafkaLag{start, lags[0].End, lags[0].Waiting}, nil
+	if !j.Store.Catalog().Supports(metadata.BlockedLag) {
+		o.Blocked = 0
+	}
+	return kafkaLag{uint64(o.Start), uint64(o.End), o.Waiting, o.Blocked}, nil
 }
 
 var holdersQuery = route.Query[uint64, *wire.Holders]{

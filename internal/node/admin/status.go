@@ -58,7 +58,7 @@ func (s *Service) clusterStatus(ctx context.Context, _ *broker.Access, m *wire.C
 		for t, mp := range cat.Partitions() {
 			out.Groups = append(out.Groups, s.groupState(t, mp, reports, order))
 			if st, err := s.partition(t, mp).Stats(); err == nil {
-				out.Messages = append(out.Messages, st.Messages)
+				out.Messages = append(out.Messages, st.Stored())
 			}
 		}
 		if len(out.Messages) < len(out.Groups) {

@@ -30,7 +30,7 @@ func (s *Stats) GroupLag(id uint32) uint64 {
 	if lag, ok := s.lags[id]; ok {
 		return lag
 	}
-	return s.Messages // the group is newer than the statistics
+	return s.Stored() // the group is newer than the statistics
 }
 
 // LocalBytes returns the size of each replica, which excludes the offloaded segments.
@@ -131,6 +131,8 @@ func (p *Partition) keepStats(reply statsReply, asked time.Time) {
 		}
 		s.lags[g.Group] = g.Lag
 	}
+	s.Blocked = s.lags[blockedRow]
+	s.HiddenBeforeStart = s.lags[hiddenRow]
 	for {
 		if last := p.stats.Load(); last != nil && last.asked.After(asked) || p.stats.CompareAndSwap(last, s) {
 			return
@@ -138,8 +140,12 @@ func (p *Partition) keepStats(reply statsReply, asked time.Time) {
 	}
 }
 
-// offloadedRow is the id of no consumer group. Its groupLag has the offloaded bytes, which keeps the layout that older nodes read.
-const offloadedRow = math.MaxUint32
+// These are the ids of no consumer group. Their groupLag has another statistic, which keeps the layout that older nodes read.
+const (
+	offloadedRow = math.MaxUint32 - iota // the offloaded bytes
+	blockedRow                           // partition.Stats.Blocked
+	hiddenRow                            // partition.Stats.HiddenBeforeStart
+)
 
 type groupLag struct {
 	Group uint32
@@ -154,7 +160,8 @@ type statsReply struct {
 var statsQuery = Query[None, statsReply]{
 	Kind: QueryStats, Effect: command.Read, Request: Empty, Replica: mayBeStarting,
 	Reply: func(c *Coder, s *statsReply) {
-		c.Fixed(&s.stats)
+		st := &s.stats
+		c.Fixed(&st.Messages, &st.Bytes, &st.Segments, &st.FirstOffset, &st.NextOffset, &st.CurrentOffset, &st.Generation)
 		FixedList(c, &s.lags)
 	},
 }
@@ -167,8 +174,12 @@ func runStats(ctx context.Context, j *Job, _ None) (s statsReply, _ error) {
 	for _, g := range j.Topic.Groups() {
 		s.lags = append(s.lags, groupLag{g.ID, j.Part.GroupLag(s.stats, g.ID)})
 	}
-	if offloaded := j.Part.OffloadedBytes(); offloaded > 0 {
-		s.lags = append(s.lags, groupLag{offloadedRow, offloaded})
+	for _, row := range []groupLag{
+		{offloadedRow, j.Part.OffloadedBytes()}, {blockedRow, s.stats.Blocked}, {hiddenRow, s.stats.HiddenBeforeStart},
+	} {
+		if row.Lag > 0 {
+			s.lags = append(s.lags, row)
+		}
 	}
 	return s, nil
 }

@@ -216,7 +216,7 @@ func (k *readersRig) lagAt(kind wire.ConsumerKind, position uint64) wire.Lag {
 			k.t.Fatal(err)
 		}
 	}
-	lags, err := k.part.Lags(k.t.Context(), []wire.Lag{{Kind: kind, ID: 1, Offset: position}}, 0, k.budget)
+	lags, err := k.part.Lags(k.t.Context(), []wire.Lag{{Kind: kind, ID: 1, Stored: true, Offset: position}}, 0, k.budget)
 	if err != nil {
 		k.t.Fatal(err)
 	}
@@ -259,7 +259,9 @@ func TestKafkaAndIggyConsumersGetTheSameMessages(t *testing.T) {
 			k.lagAt(wire.ConsumerSingle, want[len(want)-1].offset+1),
 			k.lagAt(wire.ConsumerKafkaGroup, want[len(want)-1].offset+1), k.lagAt(wire.ConsumerKafkaGroup, position),
 		} {
-			if l.Messages() != 0 || l.Waiting != 0 {
+			if open := stable < k.part.Stats().NextOffset; open && (l.End != k.part.Stats().NextOffset || l.Messages() == 0 || l.Waiting == 0) {
+				t.Fatalf("step %d: a consumer that waits for a transaction has %+v", step, l)
+			} else if !open && (l.Messages() != 0 || l.Waiting != 0) {
 				t.Fatalf("step %d: a consumer that has read everything has %+v", step, l)
 			}
 		}

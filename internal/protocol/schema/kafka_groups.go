@@ -58,6 +58,7 @@ type KafkaOffset struct {
 	Lag         *int64  `json:"lag"`
 	Waiting     uint64  `json:"waiting"` // microseconds
 	MemberID    *string `json:"member_id"`
+	Blocked     uint64  `json:"blocked,omitempty"` // the part of the lag that waits for an open transaction
 }
 
 // KafkaGroupDetailsOf returns the JSON form of a group.
@@ -68,7 +69,7 @@ func KafkaGroupDetailsOf(g *wire.KafkaGroupDetails) KafkaGroupDetails {
 	}), each(g.Offsets, func(o *wire.KafkaGroupOffset) KafkaOffset {
 		return KafkaOffset{
 			o.Topic, o.StreamID, o.TopicID, o.PartitionID, known(o.Committed), known(o.Start), known(o.End), known(o.Lag()), o.Waiting,
-			NullIfEmpty(o.MemberID),
+			NullIfEmpty(o.MemberID), o.Blocked,
 		}
 	})}
 }

@@ -21,7 +21,7 @@ func replay(lag func(second int) int, keep Retention) (kinds []Kind, trend Trend
 	var gs Groups
 	for s := 0; s <= 1800; s += 15 {
 		end, unread := uint64(1e6+100*s), uint64(lag(s))
-		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{7: {{0, end - unread, end, unread, unread}}}, false}})
+		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{7: {{0, end - unread, end, unread, 0, unread}}}, false}})
 		for _, g := range gs.Candidates(second(s)) {
 			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}}
 			for _, f := range r.Findings() {

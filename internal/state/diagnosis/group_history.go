@@ -57,7 +57,8 @@ func (s GroupSample) Busy() bool {
 // Position is the committed offset of a group in a partition.
 type Position struct {
 	Partition        uint32
-	Offset, End, Lag uint64
+	Offset, End, Lag uint64 // End and Lag cover the readable records
+	Blocked          uint64 // the rest of the lag, which waits for an open transaction
 	UnreadBytes      uint64 // an estimate
 }
 
@@ -89,7 +90,10 @@ type Progress struct {
 type point struct {
 	at               time.Time
 	offset, end, lag uint64
+	blocked          uint64
 }
+
+func (p point) totalLag() uint64 { return p.lag + p.blocked }
 
 // stall is a position with unread records.
 type stall struct {
@@ -178,11 +182,12 @@ func (p *Progress) observe(now time.Time, positions []Position) {
 	sum := point{at: now}
 	for _, at := range positions {
 		sum.offset, sum.end, sum.lag = sum.offset+at.Offset, sum.end+at.End, sum.lag+at.Lag
+		sum.blocked += at.Blocked
 	}
 	switch last := p.at(now); {
 	case len(p.points) == 0 || len(positions) != p.partitions || sum.offset < last.offset: // earlier sums are not comparable
 		p.points = []point{sum}
-	case sum != point{now, last.offset, last.end, last.lag}:
+	case sum != point{now, last.offset, last.end, last.lag, last.blocked}:
 		p.points = append(p.points, sum)
 	}
 	p.points = p.points[p.indexAt(now.Add(-groupSpan)):]

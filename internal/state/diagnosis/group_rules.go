@@ -145,7 +145,7 @@ func (r *Reader) Findings() (found []Finding) {
 		consumed, produced := r.rates(behindWindow)
 		found = append(found, r.finding(GroupFallingBehind, r.Topic, r.behindSince,
 			fmt.Sprintf("is falling behind in %s: it reads %.1f of %.1f records per second, and its lag is %d.",
-				r.Topic.Name, consumed, produced, r.at(r.seen).lag),
+				r.Topic.Name, consumed, produced, r.at(r.seen).totalLag()),
 			"Speed up its consumers, or add more, up to one for each partition."))
 	}
 	return found
@@ -154,7 +154,7 @@ func (r *Reader) Findings() (found []Finding) {
 func (r *Reader) stuckFinding(s stall) Finding {
 	if r.stopped {
 		return r.finding(GroupStuck, r.Topic, s.since,
-			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).lag),
+			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).totalLag()),
 			"Check whether its consumers have crashed or hang. If it is no longer needed, delete the group.")
 	}
 	partitions := 0
@@ -168,7 +168,8 @@ func (r *Reader) stuckFinding(s stall) Finding {
 		seek += " --kind iggy"
 	}
 	f := r.finding(GroupStuck, r.Topic, s.since,
-		fmt.Sprintf("is stuck at offset %d of %s/%d, with a lag of %d.%s", s.Offset, r.Topic.Name, s.Partition, s.Lag, alsoIn(partitions)),
+		fmt.Sprintf("is stuck at offset %d of %s/%d, with a lag of %d.%s", s.Offset, r.Topic.Name, s.Partition, s.Lag+s.Blocked,
+			alsoIn(partitions)),
 		"Check that record and the consumer's log. To skip the record, stop the consumers and run "+command(seek, r.Name, r.Topic.Name)+".")
 	f.Partition, f.Offset = &s.Partition, &s.Offset
 	return f

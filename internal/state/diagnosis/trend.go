@@ -51,13 +51,16 @@ func (g Group) Trend(now time.Time) Trend {
 	if len(topics) == 0 || length < 2*GroupInterval {
 		return t
 	}
-	var lag uint64
 	for back := length; back >= 0; back -= GroupInterval {
-		lag = 0
+		sum := LagPoint{Age: (age + back).Microseconds()}
 		for _, p := range topics {
-			lag += p.before(back).lag
+			sum.Messages += p.before(back).totalLag()
 		}
-		t.Lag = append(t.Lag, LagPoint{(age + back).Microseconds(), lag})
+		t.Lag = append(t.Lag, sum)
+	}
+	var lag uint64 // readable
+	for _, p := range topics {
+		lag += p.before(0).lag
 	}
 	t.State, t.ConsumeRate, t.ProduceRate = "keeping_up", &consumed, &produced
 	switch {

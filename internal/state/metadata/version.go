@@ -294,6 +294,9 @@ const (
 
 	// [OpAlterScram] ends the user's password, and [OpAddRootScram] exists. An older node would keep the password.
 	SinglePassword Feature = 14
+
+	// The lag that a node measures for another ends with its blocked part.
+	BlockedLag Feature = 14
 )
 
 // Version returns the cluster version that introduces f.

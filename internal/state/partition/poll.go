@@ -286,7 +286,7 @@ func (p *Replica) Generation() uint64 { return p.generation.Load() }
 // NextOffset is the offset of the next message to be committed, from any goroutine.
 func (p *Replica) NextOffset() uint64 { return p.next.Load() }
 
-// Stats are figures of a partition for the statistics of its topic. Nodes exchange them in this layout.
+// Stats are figures of a partition for the statistics of its topic.
 type Stats struct {
 	Messages      uint64 // readable and retained; an upper bound if some offsets are hidden
 	Bytes         uint64 // of the batches in both tiers
@@ -295,7 +295,14 @@ type Stats struct {
 	NextOffset    uint64 // of the next message to be committed
 	CurrentOffset uint64 // the last readable offset, 0 in an empty partition
 	Generation    uint64 // of the newest purge
+	Blocked       uint64 // offsets from the first one of the oldest open transaction on
+	// HiddenBeforeStart counts the offsets between the last message and the log start, if all messages have been deleted. They held only
+	// markers and aborted batches.
+	HiddenBeforeStart uint64
 }
+
+// Stored is Messages with the blocked ones.
+func (s Stats) Stored() uint64 { return s.Messages + s.Blocked }
 
 // Readable is Ends.Readable.
 func (s Stats) Readable() uint64 {
@@ -327,6 +334,8 @@ func (p *Replica) Stats() Stats {
 	}
 	ends := p.Ends()
 	s.NextOffset, s.FirstOffset = ends.Next, min(s.FirstOffset, ends.Next)
+	s.Blocked = ends.Next - max(ends.Stable, s.FirstOffset)
+	s.HiddenBeforeStart = p.transactions.Load().hiddenBefore(s.FirstOffset)
 	readable := max(ends.Readable, s.FirstOffset)
 	s.CurrentOffset, s.Messages = offsetBefore(readable), min(s.Messages+readable-min(first, readable), readable-s.FirstOffset)
 	s.Messages -= min(s.Messages, p.cfg.Unused.between(s.Generation, first, readable))

@@ -94,7 +94,8 @@ type transactionTable struct {
 	visibleEnd uint64 // the offset after the last plain or committed message
 	aborts     abortTable
 
-	ends Ends // as published
+	ends                Ends // as published
+	publishedVisibleEnd uint64
 }
 
 func newTransactionTable(visibleEnd uint64) *transactionTable {
@@ -248,6 +249,17 @@ func (t *transactionTable) publish(keep, next uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.ends = Ends{Next: next, Stable: stable, Readable: max(keep, min(stable, t.visibleEnd))}
+	t.publishedVisibleEnd = t.visibleEnd
+}
+
+// hiddenBefore counts the offsets between the last message and start. t may be nil. It may be called from any goroutine.
+func (t *transactionTable) hiddenBefore(start uint64) uint64 {
+	if t == nil {
+		return 0
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return start - min(start, t.publishedVisibleEnd)
 }
 
 // transactionTable returns the table, which it creates on first use. That must precede the change of state.next.

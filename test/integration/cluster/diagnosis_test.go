@@ -273,6 +273,31 @@ func TestDiagnosisOfOpenTransaction(t *testing.T) {
 	})
 }
 
+func TestDiagnosisBlamesNoGroupForAnOpenTransaction(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		p := in.Producer(1, kgo.TransactionalID("x"), kgo.TransactionTimeout(15*time.Minute))
+		in.consumeAs("g", 100, time.Second)
+		for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
+			in.Must(p.BeginTransaction())
+			in.Must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
+			in.Must(p.EndTransaction(in.ctx, end))
+		}
+		in.Must(p.BeginTransaction())
+		in.Must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
+		stop := in.load(in.Admin, 1)
+		in.ExpectDiagnosis(7*time.Minute, "transaction_blocking")
+		stop()
+		in.ExpectDiagnosis(time.Minute, "transaction_blocking")
+		g, err := in.Admin.DescribeKafkaGroup(in.ctx, "g")
+		in.Must(err)
+		trend, err := in.Running[1].Admin.KafkaGroupTrend(in.ctx, fleet.RootAccess(t, in.Running[1]), "g")
+		in.Must(err)
+		if last := trend.Lag[len(trend.Lag)-1]; g.Lag < 800 || last.Messages != uint64(g.Lag) {
+			t.Errorf("the lag is %d, and %d in the trend", g.Lag, last.Messages)
+		}
+	})
+}
+
 func TestDiagnosisOfQueue(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		in.Must(in.Admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{LockDuration: 5 * time.Minute}))

@@ -37,28 +37,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 		if err := member.PollRecords(ctx, 1).Err(); err != nil {
 			t.Fatal(err)
 		}
-		awaitLag := func(want uint64) {
-			t.Helper()
-			f.Await("the same lag in the list, the details, the activity, the history and the metrics", func() bool {
-				var list, one wire.KafkaGroups
-				var activity wire.TopicActivities
-				f.Must(&wire.DescribeKafkaGroups{}, &list)
-				f.Must(&wire.DescribeKafkaGroups{Name: group}, &one)
-				f.Must(&wire.GetTopicActivity{}, &activity)
-				sampled, _ := entry.Admin.SampleLag()
-				var scraped uint64
-				for _, s := range f.S {
-					_, sums := s.Admin.GroupLags()
-					for _, l := range sums {
-						scraped += l.Messages
-					}
-				}
-				return !list.Incomplete && len(list.Groups) == 1 && list.Groups[0].Lag == int64(want) && one.Groups[0].Lag == int64(want) &&
-					slices.Equal(activity.Streams[0].Topics[0].Groups, []wire.GroupActivity{{Name: group, Behind: want}}) &&
-					len(sampled) == 1 && !sampled[0].Unknown && sampled[0].Messages == want && scraped == want
-			})
-		}
-		awaitLag(5) // without a commit
+		awaitLag(f, group, wire.UnknownOffset) // without a commit
 		var connections wire.Connections
 		if f.Must(&wire.GetConnections{}, &connections); !slices.ContainsFunc(connections.Connections, func(c wire.Connection) bool {
 			return c.KafkaClientID == "worker" && c.User == "iggy" && c.ConsumerGroupsCount == 1 && slices.Equal(c.Groups, []string{group})
@@ -87,7 +66,7 @@ func TestWholeKafkaGroupThroughNodeWithoutReplica(t *testing.T) {
 		if f.Must(&wire.GetStats{}, &stats); stats.ConsumerGroupsCount != 1 {
 			t.Errorf("%d groups", stats.ConsumerGroupsCount)
 		}
-		awaitLag(3)
+		awaitLag(f, group, 3)
 
 		// What cannot be reached is unknown, not zero.
 		f.Crash(f.Far[0])
@@ -133,6 +112,91 @@ func TestSeekRacesWithJoin(t *testing.T) {
 			if len(records) != 1 || records[0].Offset != want {
 				t.Fatalf("after %v and %+v the member read %+v, want offset %d", delay, change, records, want)
 			}
+		}
+	})
+}
+
+// awaitLag waits for the lag of the only group. An unknown one must count in no sum.
+func awaitLag(f *fleet.FarTopic, group string, want int64) {
+	f.T.Helper()
+	sum := uint64(max(want, 0))
+	f.Await("the same lag in the list, the details, the activity, the history and the metrics", func() bool {
+		var list, one wire.KafkaGroups
+		var activity wire.TopicActivities
+		f.Must(&wire.DescribeKafkaGroups{}, &list)
+		f.Must(&wire.DescribeKafkaGroups{Name: group}, &one)
+		f.Must(&wire.GetTopicActivity{}, &activity)
+		var sampled, scraped uint64
+		samples, _ := f.S[f.Entry].Admin.SampleLag()
+		for _, l := range samples {
+			if l.Unknown {
+				return false
+			}
+			sampled += l.Messages
+		}
+		for _, s := range f.S {
+			_, sums := s.Admin.GroupLags()
+			for _, l := range sums {
+				scraped += l.Messages
+			}
+		}
+		return !list.Incomplete && len(list.Groups) == 1 && list.Groups[0].Lag == want && one.Groups[0].Lag == want &&
+			slices.Equal(activity.Streams[0].Topics[0].Groups, []wire.GroupActivity{{Name: group, Behind: sum}}) &&
+			sampled == sum && scraped == sum
+	})
+}
+
+// The node that is asked holds none of the group's partitions.
+func TestLagBehindAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		f := fleet.StartFarTopic(machines, fleet.WithKafka)
+		_, topic := f.S[f.Entry].Machine.Catalog().Topic(f.Stream, f.Topic)
+		name := topic.Kafka.Name
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		producer := f.KafkaClient(f.Entry, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.TransactionalID("x"),
+			kgo.TransactionTimeout(15*time.Minute))
+		defer producer.Close()
+		begin := func() {
+			must(producer.BeginTransaction())
+			must(producer.ProduceSync(t.Context(), &kgo.Record{Topic: name}).FirstErr())
+		}
+		f.Say(0, "read") // offset 0
+		begin()
+		must(producer.EndTransaction(t.Context(), kgo.TryAbort)) // offsets 1 and 2
+		time.Sleep(time.Minute)
+		begin() // offset 3
+		time.Sleep(time.Minute)
+		f.Say(0, "waits")
+		f.Say(0, "waits too")
+		expectAt := func(offset, lag int64, blocked uint64, age time.Duration) {
+			t.Helper()
+			var change wire.KafkaGroupChange
+			f.Must(&wire.SeekKafkaGroup{Name: "g", To: wire.SeekOffsets, Offsets: []wire.KafkaPosition{{Topic: name, Offset: offset}}}, &change)
+			must(change.Err())
+			var groups wire.KafkaGroups
+			f.Must(&wire.DescribeKafkaGroups{Name: "g"}, &groups)
+			o := groups.Groups[0].Offsets[0]
+			waiting := time.Duration(o.Waiting) * time.Microsecond
+			if o.End != 6 || o.Lag() != lag || o.Blocked != blocked || waiting == time.Microsecond || waiting.Truncate(time.Minute) != age {
+				t.Fatalf("at offset %d: %+v", offset, o)
+			}
+			awaitLag(f, "g", lag)
+		}
+		time.Sleep(time.Second)
+		expectAt(0, 6, 3, 2*time.Minute)
+		expectAt(4, 2, 0, 0) // a read_uncommitted consumer
+		expectAt(3, 3, 3, time.Minute)
+		expectAt(1, 5, 5, time.Minute)
+		var activity wire.TopicActivities
+		f.Must(&wire.GetTopicActivity{}, &activity)
+		if got := activity.Streams[0].Topics[0].Messages; got != 6 {
+			t.Errorf("the topic has %d records", got)
 		}
 	})
 }

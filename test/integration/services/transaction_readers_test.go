@@ -106,12 +106,12 @@ func checkIggyReaders(t *testing.T, f *fleet.FarTopic) {
 	var activity wire.TopicActivities
 	f.Must(&wire.GetLags{Stream: f.Stream, Topic: f.Topic}, &lags)
 	f.Must(&wire.GetTopicActivity{}, &activity)
-	if behind := activity.Streams[0].Topics[0].Groups[0].Behind; behind != 0 || len(lags.Lags) < 2 {
+	if behind := activity.Streams[0].Topics[0].Groups[0].Behind; behind != 4 || len(lags.Lags) < 2 {
 		t.Errorf("the group is behind by %d; lags %+v", behind, lags)
 	}
 	for _, l := range lags.Lags {
-		if l.Messages() != 0 || l.Waiting != 0 {
-			t.Errorf("a consumer that has read everything has %+v", l)
+		if blocked := l.PartitionID == 0; blocked && (l.Next != 4 || l.End != 8 || l.Waiting == 0) || !blocked && l.Messages()+l.Waiting != 0 {
+			t.Errorf("a consumer that has read everything before the open transaction has %+v", l)
 		}
 	}
 

@@ -32,8 +32,11 @@ export const resetButton = (topic, consumer, ...control) => ifAllowed(resetActio
 export const lagAge = (us) => (us === 0 ? '–' : us === 1 ? null : duration(us));
 export const lagAgeColumn = {
   title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',
-  by: (item) => item.waiting, text: (item) => lagAge(item.waiting),
+  by: (item) => item.waiting, text: (item) => (item.lag_unknown ? null : lagAge(item.waiting)),
 };
+
+// totalLag formats the lag of one of a topic's consumers.
+export const totalLag = (consumer) => (consumer.lag_unknown ? null : number(consumer.behind));
 
 // consumers is the tab with a topic's consumer groups, standalone consumers and Kafka groups.
 export function consumers(path, find) {
@@ -47,7 +50,7 @@ export function consumers(path, find) {
       },
       { title: 'Type', minor: true, text: (consumer) => types[consumer.kind] },
       { title: 'Members', number: true, text: (consumer) => (isGroup(consumer) || isKafka(consumer) ? number(consumer.members_count) : '–') },
-      { title: 'Lag', number: true, by: (consumer) => consumer.behind, text: (consumer) => number(consumer.behind) },
+      { title: 'Lag', number: true, by: (consumer) => consumer.behind, text: totalLag },
       lagAgeColumn,
       {
         title: unseen('Actions'), class: 'does', signature: (consumer) => [consumer.id, consumer.name],

@@ -13,16 +13,15 @@ const topicsOf = (target) => target.topics ?? [target];
 const pathOf = (topic) => `streams/${topic.stream.id}/topics/${topic.id}`;
 const belongsToKafka = (target) => (target.stream ?? target).name === kafkaStream;
 
-// describeContents counts the messages. The live count ends at the first open transaction. It is read last, so that it covers a transaction
-// that ends in between.
+// describeContents counts the records.
 async function describeContents(path, find) {
   const { id, topics } = find();
   const blocked = await api.get(topics ? 'blocked-partitions' : `${path}/blocked-partitions`).catch(() => null);
   await poll();
-  const readable = sum(topicsOf(find()).map((topic) => topic.stats?.messages ?? null));
-  if (readable === null || !blocked || blocked.unavailable_partitions > 0 || blocked.total > blocked.partitions.length) return 'all records';
-  const hidden = sum(blocked.partitions.filter((row) => !topics || row.stream_id === id).map((row) => row.blocked_offsets));
-  return `${hidden > 0 ? 'up to ' : ''}${plural(readable + hidden, 'record')}`; // some hidden offsets may be markers
+  const stored = sum(topicsOf(find()).map((topic) => topic.stats?.messages ?? null));
+  if (stored === null || !blocked || blocked.unavailable_partitions > 0 || blocked.total > blocked.partitions.length) return 'all records';
+  const open = blocked.partitions.some((row) => !topics || row.stream_id === id);
+  return `${open ? 'up to ' : ''}${plural(stored, 'record')}`; // some blocked offsets may be markers
 }
 
 // ask opens the dialog that prepare describes, unless the user has left or opened another meanwhile.

@@ -1,6 +1,6 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
-import { consumerName, groupState, isGroup, lagAge, lagAgeColumn, resetButton, resetOffsets } from './consumers.js';
+import { consumerName, groupState, isGroup, lagAgeColumn, resetButton, resetOffsets, totalLag } from './consumers.js';
 import { findingCards } from './diagnosis.js';
 import { h, muted, name, redraw } from './dom.js';
 import { dialog } from './form.js';
@@ -79,7 +79,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     const highest = consumer.partitions.reduce((most, partition) => Math.max(most, lagOf(partition)), 100); // a small lag gets a small bar
     totals.update([
       ...(group ? [['Members', number(memberCount())]] : []),
-      ['Partitions', number(consumer.partitions.length)], ['Total lag', number(consumer.behind)], ['Time lag', lagAge(consumer.waiting)],
+      ['Partitions', number(consumer.partitions.length)], ['Total lag', totalLag(consumer)], ['Time lag', lagAgeColumn.text(consumer)],
     ]);
     members.update(consumer.members.map((member) => ({ ...member, lag: sum(member.partitions.map((partition) => lags.get(partition) ?? null)) })));
     rows = consumer.partitions.map((partition) => ({ ...partition, owner: owners.get(partition.partition_id) ?? null, highest }));
@@ -94,7 +94,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     const byPartition = new Map(blocked.partitions().map((row) => [row.partition_id, row]));
     trend.explain(found, byPartition.size > 0);
     redraw(state, [memberCount() > 0, found.length], () => group && groupState(memberCount(), found));
-    offsets.update(rows.map((row) => ({ ...row, blocked: byPartition.get(row.partition_id) })));
+    offsets.update(rows.map((row) => ({ ...row, blocked: Math.min(lagOf(row), byPartition.get(row.partition_id)?.blocked_offsets ?? 0) })));
   }
 
   function remove() {
@@ -159,12 +159,13 @@ function offsetTable(group, kafka, find) {
       },
       {
         title: 'Last offset', number: true, help: 'Offset of the newest record',
-        text: (partition) => lastOffset(partition.blocked ?? partition),
+        text: (partition) => lastOffset(partition),
       },
       {
-        title: 'Lag', number: true, by: lagOf, signature: (partition) => [lagOf(partition), partition.highest, partition.blocked?.blocked_offsets],
-        render: (partition) => [number(lagOf(partition)), h('meter', { value: lagOf(partition), max: partition.highest, 'aria-hidden': 'true' }),
-          blockedMark(partition.blocked)],
+        title: 'Lag', number: true, by: lagOf, signature: (partition) => [lagOf(partition), partition.highest, partition.blocked, partition.lag_unknown],
+        render: (partition) => (partition.lag_unknown ? muted('unknown') : [
+          number(lagOf(partition)), h('meter', { value: lagOf(partition), max: partition.highest, 'aria-hidden': 'true' }), blockedMark(partition.blocked),
+        ]),
       },
       lagAgeColumn,
     ].filter(Boolean),

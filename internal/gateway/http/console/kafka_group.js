@@ -36,8 +36,14 @@ const memberTitle = (member) => member.client_id || member.id;
 // timeLag is the age of the oldest unconsumed record in microseconds, in the form that lagAge takes: 1 means unknown.
 const timeLag = (offset) => (offset.lag === null ? 1 : offset.waiting);
 
+// Without a committed offset, the lag is unknown and counts in no total. A total of only such partitions is unknown too.
+function counted(offsets) {
+  const withCommit = offsets.filter((offset) => offset.committed_offset !== null);
+  return withCommit.length > 0 ? withCommit : offsets;
+}
+
 export function totalTimeLag(group) {
-  const ages = group.offsets.map(timeLag);
+  const ages = counted(group.offsets).map(timeLag);
   return ages.includes(1) ? 1 : ages.reduce((a, b) => Math.max(a, b), 0);
 }
 
@@ -84,7 +90,7 @@ export function kafkaGroupPage({ query }) {
       ['Group type', group.type], consumes ? ['Assignor', group.assignor || '–'] : ['Protocol type', group.protocol_type], ['Coordinator', group.coordinator || null],
     ]);
     members.update(group.members.map((member) => ({
-      ...member, classic: member.type !== group.type, lag: sum((assigned.get(member.id) ?? []).map((offset) => offset.lag)),
+      ...member, classic: member.type !== group.type, lag: sum(counted(assigned.get(member.id) ?? []).map((offset) => offset.lag)),
     })));
     rows = group.offsets.map((offset) => ({ ...offset, member: byID.get(offset.member_id), highest }));
     showCauses();
@@ -92,13 +98,13 @@ export function kafkaGroupPage({ query }) {
 
   function showCauses() {
     const found = aboutKafkaGroup(group);
-    const byPartition = new Map(blocked.partitions().map((row) => [`${row.kafka_name}/${row.partition_id}`, row]));
+    const notable = new Set(blocked.partitions().map((row) => `${row.kafka_name}/${row.partition_id}`));
     for (const row of rows) {
-      const open = byPartition.get(`${row.topic}/${row.partition_id}`);
-      row.blocked = row.committed_offset <= open?.first_offset ? open : undefined; // a read_uncommitted consumer passes it
+      // Only a transaction that has been open for a while is worth a mark.
+      row.blockedLag = notable.has(`${row.topic}/${row.partition_id}`) ? row.blocked : 0;
     }
     cards.update(found);
-    trend.explain(found, rows.some((row) => row.blocked));
+    trend.explain(found, rows.some((row) => row.blockedLag > 0));
     redraw(state, [group.state, found.length], () => kafkaGroupState(group.state, found));
     showOffsets();
   }
@@ -204,11 +210,11 @@ function offsetTable() {
         title: 'Committed offset', number: true, help: 'Offset of the next record to process',
         signature: (row) => [row.committed_offset, row.start_offset, row.lag === 0], render: committed,
       },
-      { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known((row.blocked ?? row).end_offset) },
+      { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known(row.end_offset) },
       {
-        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest, row.blocked?.blocked_offsets],
+        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest, row.blockedLag],
         render: (row) => (row.lag === null ? muted('unknown')
-          : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' }), blockedMark(row.blocked)]),
+          : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' }), blockedMark(row.blockedLag)]),
       },
       {
         title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',

@@ -161,7 +161,7 @@ export function messages(path, find) {
       list.count() > 0 && (pages ? plural(list.count(), 'record') : `Newest ${number(list.count())}`),
       pages && scanning.hidden && query.filters.length > 0 && `${number(pages.totals.scanned)} searched${pages.more() ? ' so far' : ', to the end'}`,
       pages && !pages.more() && query.filters.length === 0 && list.count() < query.counted
-        && 'the topic’s total also counts transaction markers and aborted records',
+        && 'the topic’s total also counts transaction markers, and aborted or blocked records',
       undecoded && `${plural(undecoded, 'other record')} could not be decoded for the filter`,
     ].filter(Boolean).join(' · '));
     if (list.count() > 0 && !unfinished && state.element.dataset.kind === 'empty') state.hide();

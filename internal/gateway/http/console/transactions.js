@@ -54,15 +54,15 @@ export function blockedNotice(path, selects = () => true) {
     const id = row?.transactional_id;
     redraw(element, row ? [id, row.producer_id, rows.length] : [], () => (row ? [
       'Consumers are waiting for a transaction of ', id === null ? withoutID(row) : h('a', { href: transactionLink(id) }, name(id)),
-      '. Their lag excludes the later records of ', h('a', { href: '#/transactions' }, plural(rows.length, 'blocked partition')), '.',
+      '. They cannot read the later records of ', h('a', { href: '#/transactions' }, plural(rows.length, 'blocked partition')), '.',
     ] : []));
   }
 
   return { element, update, partitions: () => rows };
 }
 
-// blockedMark follows the lag in a partition. It takes one of a blockedNotice's partitions, or undefined.
-export const blockedMark = (row) => row && h('div', null, badge('warn', `+${number(row.blocked_offsets)} blocked`, 'Offsets from the open transaction on'));
+// blockedMark follows the lag in a partition. It takes the number of blocked offsets, or undefined.
+export const blockedMark = (count) => count > 0 && h('div', null, badge('warn', `${number(count)} blocked`, 'Offsets that wait for the open transaction'));
 
 // transactionsPage lists the blocked partitions, and the open transactions or all transactional ids.
 export function transactionsPage() {
