@@ -2614,9 +2614,9 @@ components:
         controller: {type: string, nullable: true}
         nodes_down: {type: array, items: {type: string}}
         nodes_not_ready: {type: array, items: {$ref: "#/components/schemas/NodeProblem"}}
-        partitions_count: {type: integer, minimum: 0, description: "Includes the coordinators of Kafka's groups, which are listed as the topic __consumer_offsets"}
-        offline_count: {type: integer, minimum: 0}
-        under_replicated_count: {type: integer, minimum: 0}
+        partitions_count: {type: integer, minimum: 0, description: The partitions of all topics}
+        offline_count: {type: integer, minimum: 0, description: "Includes the coordinators of Kafka's groups, which are listed as the topic __consumer_offsets"}
+        under_replicated_count: {type: integer, minimum: 0, description: Includes the coordinators too}
         offline: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         under_replicated: {type: array, items: {$ref: "#/components/schemas/NamedPartition"}, description: "At most 1,000"}
         findings: {type: array, items: {$ref: "#/components/schemas/HealthFinding"}, description: "Other problems that need an operator; at most 1,000"}

@@ -71,7 +71,8 @@ const MaxListedPartitions = 1000
 // CoordinatorTopic is the topic name under which a ClusterHealth lists the coordinators of Kafka's groups.
 const CoordinatorTopic = "__consumer_offsets"
 
-// ClusterHealth counts the partitions that are not fully available. The coordinators of Kafka's groups count as partitions.
+// ClusterHealth counts the partitions that are not fully available. The coordinators of Kafka's groups count as offline or
+// under-replicated partitions of CoordinatorTopic. From release 0.6.0 on, PartitionsCount excludes them.
 //
 //	partitions u32, offline u32, under-replicated u32, two lists of records (topic str32, partition u32),
 //	records of (node str32, reason str32), records of findings, and records of diagnoses; of the last two lists,

@@ -11,6 +11,15 @@ groups:
           description: |
             The node does not respond, or rejects the metrics token (Prometheus then shows 401). The cluster stays available while a majority of each
             partition's replicas, and of the metadata's voters, is up. Check the end of the node's log, and restart it.
+      - alert: WhippetCrashLoop
+        expr: max_over_time(whippet_recent_crashes[6m]) >= 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has crashed or been killed {{ $value }} times in 30 minutes."
+          description: |
+            The node keeps starting after runs that did not shut down gracefully. Look for a panic in its output (`journalctl -u whippet`, or
+            `kubectl logs --previous`). Without one, it was killed: check its memory limit, its liveness probe, and the time that its supervisor
+            gives it to shut down.
       - alert: WhippetNoMetadataLeader
         expr: sum by (job) (whippet_metadata_leader) == 0
         for: 1m

@@ -153,7 +153,7 @@ func healthRows(v schema.ClusterHealth) [][]string {
 	}
 }
 
-// diagnosisLines describes the first cases of each kind. It omits a next step that repeats the previous one.
+// diagnosisLines describes the first cases of each kind. A next step that several share follows the last of them.
 func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 	for _, d := range all {
 		severity := "Warning"
@@ -166,7 +166,8 @@ func diagnosisLines(all []wire.Diagnosis) (lines []string) {
 			if a.Since != 0 {
 				a.Text += " (since " + units.TimeZoned(a.Since) + ")"
 			}
-			if lines = append(lines, "  "+a.Text); a.NextStep != "" && (i == 0 || a.NextStep != shown[i-1].NextStep) {
+			lines = append(lines, "  "+a.Text)
+			if a.NextStep != "" && (i == len(shown)-1 || a.NextStep != shown[i+1].NextStep) {
 				lines = append(lines, "    Next step: "+a.NextStep)
 			}
 		}
@@ -199,9 +200,18 @@ func healthPartitionName(p schema.NamedPartition) string {
 // mostPartitionsShown keeps the verdict on the screen; --json has more.
 const mostPartitionsShown = 10
 
-// partitionList is the count of some partitions, followed by the first of them.
+// partitionList is the count of some partitions, followed by the first of them. It counts the coordinators among them separately.
 func partitionList(count uint32, list []schema.NamedPartition) string {
-	lines := []string{fmt.Sprint(count)}
+	var coordinators uint32
+	for _, p := range list {
+		if p.Topic == wire.CoordinatorTopic {
+			coordinators++
+		}
+	}
+	lines := []string{fmt.Sprint(count - coordinators)}
+	if coordinators > 0 {
+		lines[0] += ", and " + plural(coordinators, "coordinator")
+	}
 	list = list[:min(len(list), mostPartitionsShown)]
 	for _, p := range list {
 		lines = append(lines, healthPartitionName(p))

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -11,6 +12,21 @@ func TestDiagnosisShowsEachNextStepOnce(t *testing.T) {
 	cases := []wire.Affected{{NextStep: "seek a"}, {NextStep: "restart"}, {NextStep: "restart"}}
 	got := strings.Join(diagnosisLines([]wire.Diagnosis{{Count: 3, Affected: cases}}), "\n")
 	if strings.Count(got, "seek a") != 1 || strings.Count(got, "restart") != 1 {
+		t.Error(got)
+	}
+}
+
+func TestSharedNextStepFollowsItsLastCase(t *testing.T) {
+	cases := []wire.Affected{{Text: "a", NextStep: "restart"}, {Text: "b", NextStep: "restart"}, {Text: "c"}}
+	got := strings.Join(diagnosisLines([]wire.Diagnosis{{Count: 3, Affected: cases}}), "\n")
+	if !strings.HasSuffix(got, "  a\n  b\n    Next step: restart\n  c") {
+		t.Error(got)
+	}
+}
+
+func TestHealthCountsCoordinatorsSeparately(t *testing.T) {
+	got := partitionList(2, []schema.NamedPartition{{Topic: "t"}, {Topic: wire.CoordinatorTopic}})
+	if got != "1, and 1 coordinator\nt/0\n__consumer_offsets/0" {
 		t.Error(got)
 	}
 }

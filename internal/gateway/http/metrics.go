@@ -175,6 +175,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		out.gauge("whippet_replicas", "Partition replicas on this node, by condition.",
 			float64(r.Conditions[x]), "condition", string(x))
 	}
+	out.gauge("whippet_recent_crashes", "Starts in the last 30 minutes that followed a run without a graceful shutdown.",
+		float64(c.g.cfg.Admin.RecentCrashes()))
 	out.count("whippet_elections_total", "Partition and metadata elections won by this node.", f.Elected)
 	out.gauge("whippet_primaries", "Partitions that this node leads.", float64(f.Leads))
 	out.gauge("whippet_sends_waiting", "Sends that wait because replication or the disk cannot keep up.", float64(f.Waiting))

@@ -89,7 +89,9 @@ func countHealth(h *wire.ClusterHealth, topic string, p wire.KafkaPartition, fac
 			*list = append(*list, wire.NamedPartition{Topic: topic, Partition: p.ID})
 		}
 	}
-	h.PartitionsCount++
+	if topic != wire.CoordinatorTopic {
+		h.PartitionsCount++
+	}
 	if p.Leader == wire.NoNode {
 		add(&h.OfflineCount, &h.Offline)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -19,6 +20,38 @@ import (
 type groupWatch struct {
 	mu      sync.Mutex
 	history diagnosis.Groups
+
+	iggy iggyGenerations // used only by WatchGroups
+}
+
+// iggyGenerations says when the members of each Iggy group last changed, which the metadata does not store.
+type iggyGenerations struct {
+	index  uint64 // of the catalog
+	groups map[diagnosis.GroupID]datedGeneration
+}
+
+type datedGeneration struct {
+	number  uint64
+	changed time.Time // zero if it has not changed since it was first seen
+}
+
+func (w *iggyGenerations) update(now time.Time, cat *metadata.Catalog) {
+	if cat.Index() == w.index {
+		return
+	}
+	groups := map[diagnosis.GroupID]datedGeneration{}
+	for t := range cat.Topics() {
+		for _, g := range t.Groups() {
+			id := diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}
+			dated, known := w.groups[id]
+			if known && dated.number != g.Generation {
+				dated.changed = now
+			}
+			dated.number = g.Generation
+			groups[id] = dated
+		}
+	}
+	*w = iggyGenerations{cat.Index(), groups}
 }
 
 // WatchGroups samples the groups that this node judges, until ctx ends. It reads no log and wakes no replica.
@@ -38,7 +71,7 @@ func (s *Service) WatchGroups(ctx context.Context) {
 
 type topicSet map[*metadata.Topic]bool
 
-// restingGroups describes a sample in which all groups had members and no lag. It stays valid until something is written.
+// restingGroups describes a sample in which no group was busy. It stays valid until something is written.
 type restingGroups struct {
 	topics topicSet
 	writes uint64 // from before the sample; 0 = not counted yet
@@ -101,10 +134,11 @@ func (s *Service) countWrites(ctx context.Context, topics topicSet) uint64 {
 func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Established, topics topicSet) (samples []diagnosis.GroupSample) {
 	cat := s.cfg.Metadata.Catalog()
 	lastRead := func(group string) []uint64 { return known[diagnosis.GroupID{Name: group}] }
+	established := func(group string) bool { return lastRead(group) != nil }
 	var groups []coordinator.Activity
 	for _, mp := range cat.Coordinators() {
 		if c := s.cfg.Store.LocalCoordinator(mp); c != nil {
-			groups = append(groups, c.Activity(diagnosis.ActiveFor, func(id string) bool { return lastRead(id) != nil })...)
+			groups = append(groups, c.Activity(diagnosis.ActiveFor, diagnosis.EstablishedAfter, established)...)
 		}
 	}
 	read := make([]map[*metadata.Topic][]coordinator.ActiveOffset, len(groups))
@@ -116,7 +150,7 @@ func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Establi
 	}
 	s.refreshStats(ctx, maps.Keys(topics))
 	for i, g := range groups {
-		sample := newSample(diagnosis.GroupID{Name: g.ID}, g.Members, uint64(g.Generation))
+		sample := newSample(diagnosis.GroupID{Name: g.ID}, g.Members, generationOf(g))
 		sample.Stopped = g.Stopped
 		for t, offsets := range read[i] {
 			if positions := s.kafkaPositions(t, offsets); positions != nil {
@@ -128,7 +162,18 @@ func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Establi
 	return samples
 }
 
-func newSample(id diagnosis.GroupID, members int, generation uint64) diagnosis.GroupSample {
+// generationOf counts like the generation of a classic group, which also rises when the last member leaves. An epoch does not.
+func generationOf(g coordinator.Activity) uint64 {
+	switch {
+	case !g.HasEpoch:
+		return uint64(g.Generation)
+	case len(g.Members) == 0:
+		return 2*uint64(g.Generation) + 1
+	}
+	return 2 * uint64(g.Generation)
+}
+
+func newSample(id diagnosis.GroupID, members []string, generation uint64) diagnosis.GroupSample {
 	return diagnosis.GroupSample{GroupID: id, Members: members, Generation: generation, Topics: map[uint64][]diagnosis.Position{}}
 }
 
@@ -146,7 +191,11 @@ func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity, lastRead []uint
 		if t == nil || o.Offset < 0 {
 			continue
 		}
-		if assigned[t.Kafka.Name] || !t.ReadOnly() && (o.Recent || g.Stopped && slices.Contains(lastRead, t.Created)) {
+		read := o.Recent
+		if g.Stopped && len(lastRead) > 0 {
+			read = slices.Contains(lastRead, t.Created)
+		}
+		if assigned[t.Kafka.Name] || !t.ReadOnly() && read {
 			byTopic[t] = append(byTopic[t], o)
 		}
 	}
@@ -163,6 +212,8 @@ func (s *Service) kafkaPositions(t *metadata.Topic, offsets []coordinator.Active
 		}
 		at := positionAt(o.ID, uint64(o.Offset), store.KafkaGroupLag(store.KafkaLagAt(o.Offset), st.Stats), st.Stats)
 		at.UnreadBytes = uint64(float64(st.Bytes) * float64(at.Lag) / float64(max(1, st.NextOffset-st.FirstOffset)))
+		deletedEnd := st.FirstOffset - st.HiddenBeforeStart
+		at.Lost = deletedEnd - min(deletedEnd, at.Offset)
 		positions[i] = at
 	}
 	return positions
@@ -189,9 +240,12 @@ func (s *Service) sampleIggyGroups(ctx context.Context, known diagnosis.Establis
 		return nil
 	}
 	active := map[*metadata.Topic][]*metadata.Group{}
-	for t := range s.cfg.Metadata.Catalog().Topics() {
+	cat := s.cfg.Metadata.Catalog()
+	s.groups.iggy.update(time.Now(), cat)
+	for t := range cat.Topics() {
 		for _, g := range t.Groups() {
-			if g.MemberCount() > 0 || known[diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}] != nil {
+			id := diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}
+			if g.MemberCount() > 0 || known[id] != nil || time.Since(s.groups.iggy.groups[id].changed) <= diagnosis.RestartGap {
 				active[t], topics[t] = append(active[t], g), true
 			}
 		}
@@ -199,8 +253,8 @@ func (s *Service) sampleIggyGroups(ctx context.Context, known diagnosis.Establis
 	s.refreshStats(ctx, maps.Keys(active))
 	for t, groups := range active {
 		for _, g := range groups {
-			sample := newSample(diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}, g.MemberCount(), g.Generation)
-			sample.Stopped = sample.Members == 0
+			sample := newSample(diagnosis.GroupID{Name: g.Name, IggyTopic: t.Created}, iggyMembers(g), g.Generation)
+			sample.Stopped = len(sample.Members) == 0
 			if positions := s.iggyPositions(t, g); positions != nil {
 				sample.Topics[t.Created] = positions
 			}
@@ -208,6 +262,16 @@ func (s *Service) sampleIggyGroups(ctx context.Context, known diagnosis.Establis
 		}
 	}
 	return samples
+}
+
+// iggyMembers names each member by its join, because member ids are reused.
+func iggyMembers(g *metadata.Group) (ids []string) {
+	for _, m := range g.Members {
+		if m != nil {
+			ids = append(ids, strconv.FormatUint(m.Joined, 10))
+		}
+	}
+	return ids
 }
 
 // iggyPositions returns nil if a partition is unavailable.

@@ -48,6 +48,8 @@ type Config struct {
 	KafkaTopicConfigs map[string]string
 	// Machine names the machine of this node, or is "".
 	Machine string
+	// Crashes are those of this node before its start, by Clock.
+	Crashes diagnosis.Crashes
 	// SchemaRegistry is the URL of this node's registry listener, or "".
 	SchemaRegistry string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.

@@ -55,7 +55,7 @@ func (w *nodeWarnings) add(other *nodeWarnings) {
 func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	now, node := time.Now(), s.cfg.Peers.Name(s.cfg.Peers.Self())
 	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v),
-		s.registryWarnings(v))
+		s.registryWarnings(v), s.cfg.Crashes.Findings(s.nodeTime(), node))
 	for _, c := range s.Certificates() {
 		if c.Warning != "" {
 			found = append(found, diagnosis.OfCertificate(node, c.Warning))
@@ -77,6 +77,11 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	}
 	return warnings
 }
+
+func (s *Service) nodeTime() time.Time { return time.UnixMicro(int64(s.cfg.Clock.Now())) }
+
+// RecentCrashes counts the crashes of this node that the health check considers.
+func (s *Service) RecentCrashes() int { return len(s.cfg.Crashes.Recent(s.nodeTime())) }
 
 func (s *Service) transactionWarnings(v viewer) (found []diagnosis.Finding) {
 	for part, b := range s.cfg.Store.Blockages() {

@@ -8,8 +8,8 @@ import (
 )
 
 // Activity is [coordinator.Leader.Activity], or nothing on a follower. It does not confirm the leadership, and so wakes no replica.
-func (c *Coordinator) Activity(within time.Duration, wanted func(id string) bool) (groups []coordinator.Activity) {
-	c.do(func(l *coordinator.Leader) { groups = l.Activity(within, wanted) })
+func (c *Coordinator) Activity(within, lasting time.Duration, wanted func(id string) bool) (groups []coordinator.Activity) {
+	c.do(func(l *coordinator.Leader) { groups = l.Activity(within, lasting, wanted) })
 	return groups
 }
 

@@ -165,6 +165,9 @@ func (s *state) appendCheckpoint(dst []byte) []byte {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
+		if g.created != g.changed { // this record leaves no trace in a release that does not keep the time
+			dst = (&logRecord{kind: recordCommit, group: id, user: g.owner, time: g.created}).append(dst)
+		}
 		r := logRecord{kind: recordGeneration, group: id, user: g.owner, time: g.changed, generation: g.generation, lastRename: g.lastRename}
 		if g.consumers != nil {
 			r.kind, r.epoch, r.consumers, r.share = recordConsumerGroup, g.generation.Number, g.consumers.sorted(), g.isShare()

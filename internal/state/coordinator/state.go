@@ -101,6 +101,7 @@ func (m *Member) size() int {
 // storedGroup is the replicated state of a group.
 type storedGroup struct {
 	owner      User          // its first user
+	created    time.Duration // only for Activity; a checkpoint of a release before 0.6.0 gives it the value of changed
 	changed    time.Duration // when the generation was logged, or the group created
 	generation Generation
 	lastRename uint64         // see logRecord
@@ -188,7 +189,7 @@ func (s *state) applyToGroup(r *logRecord) {
 		if !creates {
 			return
 		}
-		g = &storedGroup{changed: r.time, offsets: map[Partition]Offset{}, topics: map[topicID]groupTopic{}}
+		g = &storedGroup{created: r.time, changed: r.time, offsets: map[Partition]Offset{}, topics: map[topicID]groupTopic{}}
 		s.groups[r.group] = g
 		s.grow(g, groupOverhead+len(r.group))
 	}

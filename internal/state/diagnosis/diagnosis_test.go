@@ -15,13 +15,17 @@ var (
 
 func second(s int) time.Time { return epoch.Add(time.Duration(s) * time.Second) }
 
+func sampleAt(p Position) GroupSample {
+	return GroupSample{GroupID: billing, Members: []string{"m"}, Generation: 1, Topics: map[uint64][]Position{7: {p}}}
+}
+
 // replay samples a group for half an hour, in which its topic grows from offset 1,000,000 by 100 records of one byte per second. It
 // returns the kinds of all findings in that time, and the last trend.
 func replay(lag func(second int) int, keep Retention) (kinds []Kind, trend Trend) {
 	var gs Groups
 	for s := 0; s <= 1800; s += 15 {
 		end, unread := uint64(1e6+100*s), uint64(lag(s))
-		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{7: {{0, end - unread, end, unread, 0, unread}}}, false}})
+		gs.Observe(second(s), []GroupSample{sampleAt(Position{Offset: end - unread, End: end, Lag: unread, UnreadBytes: unread})})
 		for _, g := range gs.Candidates(second(s)) {
 			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}}
 			for _, f := range r.Findings() {
@@ -73,7 +77,7 @@ func TestCommitIntervalIsNoFinding(t *testing.T) {
 func TestHistoriesAreBounded(t *testing.T) {
 	var gs Groups
 	for s := 0; s < 3600; s += 15 {
-		gs.Observe(second(s), []GroupSample{{billing, 1, 1, map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}, false}})
+		gs.Observe(second(s), []GroupSample{{billing, []string{"m"}, 1, map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}, false}})
 	}
 	if topics := gs.byID[billing].topics; len(topics[1].points) != 41 || len(topics[2].points) != 1 {
 		t.Errorf("%d points of a busy topic, and %d of an idle one", len(topics[1].points), len(topics[2].points))
@@ -99,6 +103,54 @@ func TestStoppedGroupIsSampledForADay(t *testing.T) {
 		}
 		if s != want {
 			t.Errorf("active for %d s: sampled for %d s, want %d", active, s, want)
+		}
+	}
+}
+
+func TestStoppedGroupIsWarnedOfRetentionAfterDays(t *testing.T) {
+	const day = 24 * 3600
+	want := map[int]string{day / 2: "[group_stuck]", 2 * day: "[]", 6 * day: "[group_losing_records]"}
+	var gs Groups
+	for s := 0; s <= 6*day; s += 15 {
+		sample := sampleAt(Position{End: uint64(s), Lag: uint64(s)})
+		sample.Stopped = s > 300
+		gs.Observe(second(s), []GroupSample{sample})
+		if want[s] == "" {
+			continue
+		}
+		next := &NextRecord{Age: time.Duration(s) * time.Second}
+		r := Reader{billing, gs.Group(second(s), billing).Topics[7], Topic{Name: "t"}, Retention{Age: 7 * day * time.Second}, next}
+		var kinds []Kind
+		for _, f := range r.Findings() {
+			kinds = append(kinds, f.Kind)
+		}
+		if fmt.Sprint(kinds) != want[s] {
+			t.Errorf("after %d s: %v, want %s", s, kinds, want[s])
+		}
+	}
+}
+
+func TestRebalancesThatCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		members func(sample int) string
+		steps   int // of the generation, per sample
+		want    bool
+	}{
+		"one keeps leaving":      {func(i int) string { return fmt.Sprint("steady ", i) }, 2, true},
+		"between the samples":    {func(int) string { return "steady" }, 2, true},
+		"the only one is killed": {func(i int) string { return fmt.Sprint(i) }, 1, true},
+		"scheduled job":          {func(i int) string { return fmt.Sprint(i) }, 2, false},
+		"scale-out":              {func(i int) string { return strings.Join(strings.Split("abcdefghijklmnopqrstu"[:i+1], ""), " ") }, 2, false},
+	} {
+		var gs Groups
+		for i := range 20 {
+			s := sampleAt(Position{})
+			s.Members = strings.Fields(c.members(i))
+			s.Generation = uint64(i * c.steps)
+			gs.Observe(second(15*i), []GroupSample{s})
+		}
+		if found := gs.Group(second(300), billing).Rebalancing(second(300), Topic{}); (found != nil) != c.want {
+			t.Errorf("%s: %v", name, found)
 		}
 	}
 }

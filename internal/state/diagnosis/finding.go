@@ -19,6 +19,7 @@ const (
 	PartitionOffline    Kind = "partition_offline"
 	NodeNotReady        Kind = "node_not_ready"
 	UnderReplicated     Kind = "under_replicated"
+	NodeCrashing        Kind = "node_crashing"
 	DiskFilling         Kind = "disk_filling"
 	GroupLosingRecords  Kind = "group_losing_records"
 	QueueDropping       Kind = "queue_dropping"
@@ -50,8 +51,9 @@ var kinds = []struct {
 	{PartitionOffline, true, "Offline partitions"},
 	{NodeNotReady, true, "Nodes not ready"},
 	{UnderReplicated, true, "Under-replicated partitions"},
+	{NodeCrashing, false, "Nodes that keep crashing"},
 	{DiskFilling, false, "Disks that will be full within a day"},
-	{GroupLosingRecords, false, "Groups about to lose unread records"},
+	{GroupLosingRecords, false, "Groups losing unread records"},
 	{QueueDropping, false, "Queues that drop jobs"},
 	{TransactionBlocking, false, "Topics blocked by an open transaction"},
 	{GroupRebalancing, false, "Groups that keep rebalancing"},

@@ -13,16 +13,18 @@ const (
 	GroupInterval = 15 * time.Second
 	// ActiveFor is how long a group without members is active after a commit.
 	ActiveFor = time.Minute
-	// A group that has been active for establishedAfter is sampled for stoppedFor more; others may be ad hoc readers or short jobs. It is
-	// less than the time after which a hung consumer leaves its group.
-	establishedAfter = stuckAfter - time.Minute
+	// A group that has been active for EstablishedAfter without a pause is expected back for stoppedFor; others may be ad hoc readers or
+	// scheduled jobs. It is less than the time after which a hung consumer leaves its group.
+	EstablishedAfter = stuckAfter - time.Minute
 	stoppedFor       = 24 * time.Hour
 	groupSpan        = 10 * time.Minute
 	// A history that gets no samples is judged until staleAfter, and kept until forgetAfter, which bridges the restarts of a consumer.
 	staleAfter  = 3 * GroupInterval
 	forgetAfter = 5 * time.Minute
-	// maxHistories bounds the groups, and their topics in total. Further ones are not judged.
+	// maxHistories bounds the groups, and their topics in total. Further ones are not judged. Stopped groups get only half.
 	maxHistories = 20_000
+	// commitSlack is no lag or loss, because many applications commit the offset of their last record instead of the next one.
+	commitSlack = 1
 )
 
 // GroupID identifies a consumer group.
@@ -32,26 +34,26 @@ type GroupID struct {
 	IggyTopic uint64
 }
 
-// GroupSample is the state of an active or established group.
+// GroupSample is the state of a group.
 type GroupSample struct {
 	GroupID
 
-	Members    int
-	Generation uint64
+	Members    []string // their ids
+	Generation uint64   // rises with each rebalance, and when the last member leaves
 	// Topics are those that it reads, by metadata.Topic.Created. One with an unavailable partition is left out.
 	Topics map[uint64][]Position
 	// Stopped means that it has neither members nor a recent commit.
 	Stopped bool
 }
 
-// Busy reports whether time alone can change the verdict on the group, because it lags or has no members.
+// Busy reports whether time alone can change the verdict on the group, because it is behind or about to stop.
 func (s GroupSample) Busy() bool {
 	for _, positions := range s.Topics {
-		if slices.ContainsFunc(positions, func(p Position) bool { return p.Lag > 0 }) {
+		if slices.ContainsFunc(positions, func(p Position) bool { return p.Lag > 0 || p.Lost > 0 }) {
 			return true
 		}
 	}
-	return s.Members == 0
+	return len(s.Members) == 0 && !s.Stopped
 }
 
 // Position is the committed offset of a group in a partition.
@@ -60,6 +62,7 @@ type Position struct {
 	Offset, End, Lag uint64 // End and Lag cover the readable records
 	Blocked          uint64 // the rest of the lag, which waits for an open transaction
 	UnreadBytes      uint64 // an estimate
+	Lost             uint64 // deleted records from Offset on
 }
 
 // Groups has the histories of the sampled groups. The zero value is empty.
@@ -70,20 +73,65 @@ type Groups struct {
 
 type groupHistory struct {
 	seen          time.Time
-	first, active time.Time // of its first sample, and of the last one before it stopped
-	generation    uint64
-	rebalances    rebalances
+	first, active time.Time // the first and the last sample of its latest activity
+	membership    membership
 	topics        map[uint64]*Progress
+}
+
+func (g *groupHistory) isEstablished(now time.Time) bool {
+	return g.active.Sub(g.first) >= EstablishedAfter && now.Sub(g.active) < stoppedFor
+}
+
+func (g *groupHistory) hasJustRestarted(now time.Time) bool {
+	for _, p := range g.topics {
+		if now.Sub(p.restarts.last) <= RestartGap {
+			return true
+		}
+	}
+	return false
+}
+
+// phase says what is expected of a group.
+type phase uint8
+
+const (
+	running phase = iota
+	stopped       // it is established, and expected back
+	dormant       // it has stopped, and may wait for its next run; only restarts and retention are judged
+)
+
+func (g *groupHistory) observePhase(now time.Time, s GroupSample) phase {
+	established := g.isEstablished(now)
+	switch {
+	case s.Stopped && established:
+		return stopped
+	case s.Stopped:
+		return dormant
+	case !established && now.Sub(g.active) > staleAfter:
+		g.first = now
+	}
+	g.active = now
+	return running
 }
 
 // Progress is the history of a group in a topic. Its slices and maps are replaced or appended to, so a copy is a snapshot.
 type Progress struct {
 	seen        time.Time
-	stopped     bool
+	phase       phase
+	awake       time.Time // of the last sample in which the group was not dormant
 	partitions  int
 	points      []point          // only changes, oldest first; each holds until the next
 	lagging     map[uint32]stall // by partition
 	behindSince time.Time        // zero unless it is falling behind
+	restarts    series           // while it lags, and commits nothing new
+	losses      map[uint32]loss  // by partition
+}
+
+// loss is a position before the log start.
+type loss struct {
+	Position
+
+	confirmed bool // it was there in the previous sample too, so this is no consumer about to commit
 }
 
 // point has the sums over the partitions.
@@ -104,46 +152,46 @@ type stall struct {
 	overdue bool // records of the previous sample are still unread
 }
 
-// Observe adds one sample of each active or established group.
+// Observe adds one sample of each group.
 func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 	topics := gs.expire(now)
 	gs.sampled = now
 	for _, s := range samples {
+		limit := maxHistories
+		if s.Stopped {
+			limit /= 2
+		}
 		g := gs.byID[s.GroupID]
 		if g == nil {
-			if len(gs.byID) >= maxHistories {
+			if len(gs.byID) >= limit {
 				continue
 			}
-			g = &groupHistory{first: now, generation: s.Generation, topics: map[uint64]*Progress{}}
+			g = &groupHistory{membership: newMembership(s), topics: map[uint64]*Progress{}}
 			gs.byID[s.GroupID] = g
 		}
-		if !s.Stopped {
-			g.active = now
-		}
-		if g.seen = now; s.Generation != g.generation && s.Members > 0 {
-			g.generation = s.Generation
-			g.rebalances.add(now)
-		}
+		g.seen = now
+		phase := g.observePhase(now, s)
+		restarted := g.membership.observe(now, s, len(g.topics) > 0)
 		for id, positions := range s.Topics {
-			if g.topics[id] == nil && topics < maxHistories {
+			if g.topics[id] == nil && topics < limit {
 				g.topics[id], topics = new(Progress), topics+1
 			}
 			if p := g.topics[id]; p != nil {
-				p.stopped = s.Stopped
-				p.observe(now, positions)
+				p.phase = phase
+				p.observe(now, positions, restarted)
 			}
 		}
 	}
 }
 
-// Established has the groups that are sampled even without members, with the topics that they last read.
+// Established has the groups that are expected back if they stop, with the topics that they last read.
 type Established map[GroupID][]uint64
 
 // Established returns a snapshot for the next sample.
 func (gs *Groups) Established(now time.Time) Established {
 	all := Established{}
 	for id, g := range gs.byID {
-		if g.active.Sub(g.first) >= establishedAfter && now.Sub(g.active) < stoppedFor {
+		if g.isEstablished(now) || g.hasJustRestarted(now) {
 			all[id] = slices.Collect(maps.Keys(g.topics))
 		}
 	}
@@ -154,11 +202,17 @@ func (gs *Groups) Established(now time.Time) Established {
 func (gs *Groups) Repeat(now time.Time) {
 	for _, g := range gs.byID {
 		if g.seen.Equal(gs.sampled) {
-			g.seen, g.active = now, now
+			g.seen = now
+		}
+		if g.active.Equal(gs.sampled) {
+			g.active = now
 		}
 		for _, p := range g.topics {
 			if p.seen.Equal(gs.sampled) {
 				p.seen = now
+			}
+			if p.awake.Equal(gs.sampled) {
+				p.awake = now
 			}
 		}
 	}
@@ -178,13 +232,14 @@ func (gs *Groups) expire(now time.Time) (topics int) {
 	return topics
 }
 
-func (p *Progress) observe(now time.Time, positions []Position) {
+func (p *Progress) observe(now time.Time, positions []Position, restarted bool) {
 	sum := point{at: now}
 	for _, at := range positions {
 		sum.offset, sum.end, sum.lag = sum.offset+at.Offset, sum.end+at.End, sum.lag+at.Lag
 		sum.blocked += at.Blocked
 	}
-	switch last := p.at(now); {
+	last := p.at(now)
+	switch {
 	case len(p.points) == 0 || len(positions) != p.partitions || sum.offset < last.offset: // earlier sums are not comparable
 		p.points = []point{sum}
 	case sum != point{now, last.offset, last.end, last.lag, last.blocked}:
@@ -192,6 +247,16 @@ func (p *Progress) observe(now time.Time, positions []Position) {
 	}
 	p.points = p.points[p.indexAt(now.Add(-groupSpan)):]
 	p.seen, p.partitions, p.lagging = now, len(positions), p.nextStalls(now, positions)
+	p.losses = p.nextLosses(positions)
+	if p.phase != dormant {
+		p.awake = now
+	}
+	if len(p.lagging) == 0 || sum.offset != last.offset {
+		p.restarts = series{}
+	} else if restarted {
+		p.restarts.extend(now, RestartGap)
+		p.restarts.count++
+	}
 	if p.fallsBehind() {
 		p.behindSince = cmp.Or(p.behindSince, now.Add(-behindWindow))
 	} else {
@@ -201,13 +266,16 @@ func (p *Progress) observe(now time.Time, positions []Position) {
 
 func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[uint32]stall) {
 	for _, at := range positions {
-		if at.Lag <= 1 { // many applications commit the offset of their last record instead of the next one
+		if at.Lag <= commitSlack {
 			continue
 		}
 		old, lagged := p.lagging[at.Partition]
 		s := stall{at, now, 1, lagged && at.Offset < old.End}
-		if lagged && at.Offset == old.Offset {
-			s.since, s.samples = old.since, old.samples+1
+		if lagged && at.Offset == old.Offset && now.Sub(p.awake) <= forgetAfter {
+			s.since, s.samples = old.since, old.samples
+			if p.phase != dormant {
+				s.samples++
+			}
 		}
 		if stalls == nil {
 			stalls = map[uint32]stall{}
@@ -215,6 +283,20 @@ func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[u
 		stalls[at.Partition] = s
 	}
 	return stalls
+}
+
+func (p *Progress) nextLosses(positions []Position) (losses map[uint32]loss) {
+	for _, at := range positions {
+		if at.Lost <= commitSlack {
+			continue
+		}
+		if losses == nil {
+			losses = map[uint32]loss{}
+		}
+		old, lost := p.losses[at.Partition]
+		losses[at.Partition] = loss{at, lost && at.Offset == old.Offset}
+	}
+	return losses
 }
 
 // indexAt finds the point that holds at a time, or the first one.
@@ -237,14 +319,14 @@ type Group struct {
 	GroupID
 
 	Topics     map[uint64]Progress // those with a recent sample
-	rebalances rebalances
+	rebalances series
 }
 
 // Group returns the history of a group, which is empty if it is not sampled.
 func (gs *Groups) Group(now time.Time, id GroupID) Group {
 	out := Group{GroupID: id, Topics: map[uint64]Progress{}}
 	if g := gs.byID[id]; g != nil {
-		out.rebalances = g.rebalances
+		out.rebalances = g.membership.rebalances
 		for topic, p := range g.topics {
 			if now.Sub(p.seen) <= staleAfter {
 				out.Topics[topic] = *p
@@ -254,11 +336,11 @@ func (gs *Groups) Group(now time.Time, id GroupID) Group {
 	return out
 }
 
-// Candidates returns the groups that lag or rebalance. No other has a finding.
+// Candidates returns the groups that lag, have lost records or rebalance. No other has a finding.
 func (gs *Groups) Candidates(now time.Time) (groups []Group) {
-	lags := func(p *Progress) bool { return len(p.lagging) > 0 }
+	lags := func(p *Progress) bool { return len(p.lagging)+len(p.losses) > 0 }
 	for id, g := range gs.byID {
-		if g.rebalances.persist(now) || slices.ContainsFunc(slices.Collect(maps.Values(g.topics)), lags) {
+		if keepsRebalancing(now, g.membership.rebalances) || slices.ContainsFunc(slices.Collect(maps.Values(g.topics)), lags) {
 			groups = append(groups, gs.Group(now, id))
 		}
 	}

@@ -11,30 +11,9 @@ const (
 	stuckAfter   = 5 * time.Minute
 	stuckSamples = 10
 	behindWindow = 5 * time.Minute
-	// A group keeps rebalancing after minRebalances that span rebalancingAfter, with no pause longer than rebalanceGap.
-	minRebalances    = 5
-	rebalancingAfter = 3 * time.Minute
-	rebalanceGap     = 90 * time.Second
 	// retentionShare is the part of a retention limit that unread records may use.
 	retentionShare = 0.8
 )
-
-// rebalances is the latest series of samples with a new generation.
-type rebalances struct {
-	first, last time.Time
-	count       int
-}
-
-func (r *rebalances) add(now time.Time) {
-	if now.Sub(r.last) > rebalanceGap {
-		*r = rebalances{first: now}
-	}
-	r.last, r.count = now, r.count+1
-}
-
-func (r *rebalances) persist(now time.Time) bool {
-	return r.count >= minRebalances && r.last.Sub(r.first) >= rebalancingAfter && now.Sub(r.last) <= rebalanceGap
-}
 
 // fallsBehind reports whether the lag has grown in three consecutive periods, each time by 5 % of the records produced, and amounts to
 // half a minute of them. Lag also grows between the commits of a group that keeps up, so only its lowest value after a commit counts. A
@@ -77,7 +56,7 @@ func (g GroupID) finding(kind Kind, t Topic, since time.Time, text, nextStep str
 
 // Rebalancing warns of a group whose members keep changing. t is the topic of an Iggy group, and otherwise zero.
 func (g Group) Rebalancing(now time.Time, t Topic) []Finding {
-	if !g.rebalances.persist(now) {
+	if !keepsRebalancing(now, g.rebalances) {
 		return nil
 	}
 	return []Finding{g.finding(GroupRebalancing, t, g.rebalances.first, fmt.Sprintf("has rebalanced at least %d times.", g.rebalances.count),
@@ -97,6 +76,10 @@ func (p *Progress) slowest() (worst stall) {
 
 func (p *Progress) isStuck(s stall) bool {
 	return s.samples >= stuckSamples && p.seen.Sub(s.since) >= stuckAfter
+}
+
+func (p *Progress) keepsRestarting() bool {
+	return p.restarts.persists(p.seen, minRestarts, restartingAfter, RestartGap)
 }
 
 // Retention has the limits at which a topic deletes unread records; 0 = none.
@@ -125,20 +108,28 @@ type NextRecord struct {
 // Probe returns a position whose record the rules need, if any.
 func (r *Reader) Probe() (_ Position, ok bool) {
 	s := r.slowest()
-	return s.Position, s.overdue && (r.isStuck(s) || r.Retention != Retention{})
+	return s.Position, s.overdue && (r.isStuck(s) || r.keepsRestarting() || r.Retention != Retention{})
 }
 
 // Findings judges the group's progress in the topic.
 func (r *Reader) Findings() (found []Finding) {
+	found = r.lossFindings()
 	s := r.slowest()
 	if !s.overdue || r.Next != nil && r.Next.Age == 0 {
-		return nil
+		return found
 	}
-	if risk, raise := r.retentionRisk(); risk != "" {
+	risk, raise := r.retentionRisk()
+	if risk != "" && found == nil {
 		found = append(found, r.finding(GroupLosingRecords, r.Topic, time.Time{}, risk,
-			"Raise the limit with "+command(raise, r.Topic.Name)+", and let the group catch up."))
+			"Raise the limit with "+command(raise, r.Topic.Name)+", and let the group catch up."+r.deletionAdvice()))
 	}
-	if r.isStuck(s) {
+	switch {
+	case r.keepsRestarting():
+		return append(found, r.recordFinding(s, r.restarts.first,
+			fmt.Sprintf("has restarted at least %d times", r.restarts.count), len(r.lagging)))
+	case r.phase == dormant:
+		return found
+	case r.isStuck(s):
 		return append(found, r.stuckFinding(s))
 	}
 	if !r.behindSince.IsZero() {
@@ -152,7 +143,7 @@ func (r *Reader) Findings() (found []Finding) {
 }
 
 func (r *Reader) stuckFinding(s stall) Finding {
-	if r.stopped {
+	if r.phase == stopped {
 		return r.finding(GroupStuck, r.Topic, s.since,
 			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).totalLag()),
 			"Check whether its consumers have crashed or hang. If it is no longer needed, delete the group.")
@@ -163,16 +154,54 @@ func (r *Reader) stuckFinding(s stall) Finding {
 			partitions++
 		}
 	}
+	return r.recordFinding(s, s.since, "is stuck", partitions)
+}
+
+// recordFinding names the record that the group does not get past, in one of some partitions.
+func (r *Reader) recordFinding(s stall, since time.Time, what string, partitions int) Finding {
 	seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to-offset %d", s.Partition, s.Offset+1)
 	if r.IggyTopic != 0 {
 		seek += " --kind iggy"
 	}
-	f := r.finding(GroupStuck, r.Topic, s.since,
-		fmt.Sprintf("is stuck at offset %d of %s/%d, with a lag of %d.%s", s.Offset, r.Topic.Name, s.Partition, s.Lag+s.Blocked,
+	f := r.finding(GroupStuck, r.Topic, since,
+		fmt.Sprintf("%s at offset %d of %s/%d, with a lag of %d.%s", what, s.Offset, r.Topic.Name, s.Partition, s.Lag+s.Blocked,
 			alsoIn(partitions)),
 		"Check that record and the consumer's log. To skip the record, stop the consumers and run "+command(seek, r.Name, r.Topic.Name)+".")
 	f.Partition, f.Offset = &s.Partition, &s.Offset
 	return f
+}
+
+// lossFindings reports the committed offsets that are before the log start. It names the partition with the largest loss.
+func (r *Reader) lossFindings() []Finding {
+	var worst loss
+	partitions := 0
+	for _, l := range r.losses {
+		if !l.confirmed {
+			continue
+		}
+		partitions++
+		if cmp.Or(cmp.Compare(l.Lost, worst.Lost), cmp.Compare(worst.Partition, l.Partition)) > 0 {
+			worst = l
+		}
+	}
+	if partitions == 0 {
+		return nil
+	}
+	seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to start", worst.Partition)
+	f := r.finding(GroupLosingRecords, r.Topic, time.Time{},
+		fmt.Sprintf("has lost unread records of %s/%d: %d from its committed offset %d on have been deleted.%s",
+			r.Topic.Name, worst.Partition, worst.Lost, worst.Offset, alsoIn(partitions)),
+		"Check the topic's retention. To continue at the oldest record, stop the consumers and run "+
+			command(seek, r.Name, r.Topic.Name)+"."+r.deletionAdvice())
+	f.Partition = &worst.Partition
+	return []Finding{f}
+}
+
+func (r *Reader) deletionAdvice() string {
+	if r.phase == running {
+		return ""
+	}
+	return " The group has no members; if it is no longer needed, delete it."
 }
 
 // retentionRisk returns the text of a warning and the command that raises its limit, or nothing. A group that replays a topic starts

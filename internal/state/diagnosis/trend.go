@@ -41,7 +41,7 @@ func (p *Progress) rates(window time.Duration) (consumed, produced float64) {
 // Trend sums up the group's topics.
 func (g Group) Trend(now time.Time) Trend {
 	t, length, age, overdue := UnknownTrend(), groupSpan, staleAfter, false
-	topics := slices.Collect(maps.Values(g.Topics))
+	topics := slices.DeleteFunc(slices.Collect(maps.Values(g.Topics)), func(p Progress) bool { return p.phase == dormant })
 	var consumed, produced float64
 	for _, p := range topics {
 		c, w := p.rates(rateWindow)

@@ -276,7 +276,8 @@ func TestDiagnosisOfOpenTransaction(t *testing.T) {
 func TestDiagnosisBlamesNoGroupForAnOpenTransaction(t *testing.T) {
 	stageIncident(t, 1, func(in incident) {
 		p := in.Producer(1, kgo.TransactionalID("x"), kgo.TransactionTimeout(15*time.Minute))
-		in.consumeAs("g", 100, time.Second)
+		committed := kgo.FetchIsolationLevel(kgo.ReadCommitted())
+		in.repeat(time.Second, func(ctx context.Context) { in.runOnce(ctx, "g", noLimit, time.Hour, committed) })
 		for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {
 			in.Must(p.BeginTransaction())
 			in.Must(p.ProduceSync(in.ctx, &kgo.Record{Topic: "s.t", Partition: 1}).FirstErr())
