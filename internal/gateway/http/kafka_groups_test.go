@@ -89,11 +89,11 @@ func TestWholeKafkaGroups(t *testing.T) {
 	if err := member.PollRecords(t.Context(), 1).Err(); err != nil {
 		t.Fatal(err)
 	}
-	shows(200, "GET /kafka/groups", "", `"name":"..","type":"classic","state":"Stable"`, `"members_count":1,"topics":["s.t"],"lag":3`)
+	shows(200, "GET /kafka/groups", "", `"name":"..","type":"classic","state":"Stable"`, `"members_count":1,"topics":["s.t"],"lag":null`)
 	shows(200, "GET "+group, "", `"client_id":"worker","host":"127.0.0.1","assignment":[{"topic":"s.t","partitions":[0]}]`,
-		`"committed_offset":null,"start_offset":0,"end_offset":3,"lag":3`)
+		`"committed_offset":null,"start_offset":0,"end_offset":3,"lag":null`)
 	shows(200, "GET /connections", "", `"client_id":"worker","software_name":"library","software_version":"1.2","groups":[".."]`)
-	shows(200, "GET /activity/streams", "", `"groups":[{"name":"..","behind":3}]`)
+	shows(200, "GET /activity/streams", "", `"groups":[{"name":"..","behind":0}]`)
 	shows(200, "GET /stats", "", `"consumer_groups_count":1`)
 	shows(200, seek, `{"to":"end","dry_run":true}`, `"members_count":1`, `"previous_offset":null,"offset":3`)
 	shows(409, seek, `{"to":"end"}`, "consumer_group_in_use")

@@ -193,13 +193,13 @@ func (u *kafkaUser) joinGroup() *kgo.Client {
 	id, _ := member.GroupMetadata()
 
 	u.click("Consumer groups")
-	u.cells(oddGroup, "007, orders", "Stable", "1", "16", "*", "Kafka")
+	u.cells(oddGroup, "007, orders", "Stable", "1", "6", "*", "Kafka")
 	u.wait(`document.querySelectorAll('tbody tr').length === 1`)
 	u.click(oddGroup)
 	u.heading(oddGroup)
-	u.cells("<b>billing</b>", id, "127.0.0.1", "*", "16")
+	u.cells("<b>billing</b>", id, "127.0.0.1", "*", "6")
 	u.cells("orders", "0", "<b>billing</b>", "0", "4", "10", "6")
-	u.cells("007", "0", "<b>billing</b>", "0", "none", "10", "10")
+	u.cells("007", "0", "<b>billing</b>", "0", "none", "10", "unknown")
 	u.shots("kafka group")
 
 	u.visit("#/streams/0/topics/0/kafka-group?name=" + url.QueryEscape(oddGroup)) // the group's address on one topic
