@@ -113,7 +113,9 @@ func TestDiagnosisIsQuietAboutScheduledJobs(t *testing.T) {
 			{5 * time.Second, 320 * time.Second},
 			{5 * time.Second, 7 * time.Minute},
 		} {
-			in.repeat(job.pause, func(ctx context.Context) { in.runOnce(ctx, fmt.Sprint("job", job.pause), noLimit, job.length, options...) })
+			in.repeat(job.pause, func(ctx context.Context) {
+				in.runOnce(ctx, fmt.Sprint("job", job.pause), noLimit, job.length, options...)
+			})
 		}
 		in.expectThroughout(16 * time.Minute)
 	})
