@@ -21,7 +21,8 @@ type AvroType struct {
 	Element  *AvroType      // of an array or map
 	Branches []*AvroType    // of a union
 
-	Precision, Scale int // the precision is positive for a decimal
+	Logical          string // the logicalType, which may be unknown or unfit for Kind
+	Precision, Scale int    // the precision is positive for a valid decimal
 
 	shortName     string
 	aliases       []string // full names, sorted
@@ -67,9 +68,11 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 	var root *AvroType
 	var normal any
 	var imported []*AvroType
+	var text string
 	for _, s := range sources {
 		imported, r.defined = append(imported, r.defined...), nil
-		node, err := DecodeJSON(s.Text)
+		text = withoutComments(s.Text)
+		node, err := DecodeJSON(text)
 		if err == nil {
 			root, normal = r.resolve(node, "", 0)
 		}
@@ -80,12 +83,12 @@ func parseAvro(sources []Source, strict bool) (*Schema, error) {
 		}
 	}
 	if strict {
-		if err := validateAvro(rootText(sources), r.defined, imported, nil); err != nil {
+		if err := validateAvro(text, r.defined, imported, nil); err != nil {
 			return nil, err
 		}
 	}
 	var compact bytes.Buffer
-	if err := json.Compact(&compact, []byte(rootText(sources))); err != nil {
+	if err := json.Compact(&compact, []byte(text)); err != nil {
 		return nil, err
 	}
 	s := &Schema{Avro: root, text: compact.String(), identity: string(appendAvroJSON(nil, normal))}

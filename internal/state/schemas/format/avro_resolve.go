@@ -75,9 +75,8 @@ func (r *avroResolver) resolveObject(node map[string]any, namespace string, dept
 			return r.lookUp(t.Kind, namespace)
 		}
 	}
-	if node["logicalType"] == "decimal" {
-		t.Precision, t.Scale = intOrZero(node["precision"]), intOrZero(node["scale"])
-	}
+	t.Logical, _ = node["logicalType"].(string)
+	t.Precision, t.Scale = decimalOf(node)
 	if t.Name == "" { // other registries drop these, since they mean nothing here
 		for _, key := range []string{"name", "namespace", "aliases", "doc"} {
 			delete(node, key)

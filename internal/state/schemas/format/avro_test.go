@@ -231,3 +231,15 @@ func hasRivalBranches(t *format.AvroType, seen map[*format.AvroType]bool) (found
 	}
 	return found || hasRivalBranches(t.Element, seen)
 }
+
+func TestAvroWithCommentsOrAnInvalidDecimal(t *testing.T) {
+	const plain = `{"type":"record","name":"R","doc":"a \" // b /* c","fields":[{"name":"a","type":` +
+		`{"type":"bytes","logicalType":"decimal","precision":10,"scale":-2}}]}`
+	commented := "/* A \"header. **/\n" + strings.Replace(plain, `[`, "[ // {\"name\":\"old\"},\n", 1) + " // the end"
+	for _, text := range []string{plain, commented} {
+		if s, err := format.Parse(format.Avro, sources(text)); err != nil || s.Text() != plain {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	wantError(t, format.Avro, sources(plain+"/*/"), "invalid JSON")
+}

@@ -128,7 +128,7 @@ func (c *protobufChecker) checkField(reader, writer protoreflect.FieldDescriptor
 		c.enqueue(reader.Message(), writer.Message())
 	case group != scalarGroups[writer.Kind()]:
 		changed("FIELD_SCALAR_KIND_CHANGED", reader.Kind(), writer.Kind())
-	case group != "bytes" && reader.IsList() != writer.IsList(): // repeated numbers can be packed
+	case group != "bytes" && writer.IsList() && !reader.IsList(): // only a repeated field reads packed numbers
 		changed("FIELD_NUMERIC_LABEL_CHANGED", reader.Cardinality(), writer.Cardinality())
 	}
 }

@@ -56,7 +56,7 @@ const maxTypeName = 512
 // The library refuses some that registries accept, and takes exponential time to check the defaults of nested records.
 func writerSchema(text string, types *int) (string, error) {
 	var schema any
-	d := json.NewDecoder(strings.NewReader(text))
+	d := json.NewDecoder(strings.NewReader(withoutComments(text)))
 	d.UseNumber()
 	if err := d.Decode(&schema); err != nil {
 		return "", err
@@ -70,6 +70,7 @@ func writerSchema(text string, types *int) (string, error) {
 			}
 		case map[string]any:
 			maps.DeleteFunc(node, func(key string, _ any) bool { return strings.EqualFold(key, "default") || key == "aliases" })
+			removeInvalidDecimal(node)
 			for key, value := range node {
 				if strings.EqualFold(key, "type") && (value == "record" || value == "error" || value == "enum" || value == "fixed") {
 					*types++

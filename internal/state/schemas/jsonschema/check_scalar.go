@@ -45,22 +45,16 @@ func (c *checker) compareMultiple(r *node, w shape) []Violation {
 	return c.violation(r.path, "MULTIPLE_OF_CHANGED", "the writer allows numbers that are not multiples of %v", bound{value: r.multipleOf})
 }
 
-func (c *checker) compareString(r *node, w shape) (found []Violation) {
-	if w.types == 0 {
+func (c *checker) compareString(r *node, w shape) []Violation {
+	if w.types == 0 || r.pattern == nil || c.anyPart(w, func(p *node) bool { return c.samePattern(p.pattern, r.pattern) }) {
 		return nil
-	}
-	if r.format != "" && !c.anyPart(w, func(p *node) bool { return p.format == r.format }) {
-		found = c.violation(r.path, "FORMAT_CHANGED", "the reader requires the format %q, but the writer does not", r.format)
-	}
-	if r.pattern == nil || c.anyPart(w, func(p *node) bool { return c.samePattern(p.pattern, r.pattern) }) {
-		return found
 	}
 	if values := c.valuesOf(w); values != nil {
 		if !slices.ContainsFunc(values.keys, func(key string) bool { return !c.mustMatch(r.pattern, values.byKey[key].(string)) }) {
-			return found
+			return nil
 		}
 	}
-	return merge(found, c.violation(r.path, "PATTERN_CHANGED", "the reader requires the pattern %q, but the writer does not", r.pattern.text))
+	return c.violation(r.path, "PATTERN_CHANGED", "the reader requires the pattern %q, but the writer does not", r.pattern.text)
 }
 
 func (c *checker) samePattern(a, b *pattern) bool {

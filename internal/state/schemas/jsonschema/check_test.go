@@ -67,7 +67,7 @@ var evolutions = []struct{ name, schema, backward, forward string }{
 	{"constraints without effect", `{type:"string"<<|,minLength:0,maximum:1,required:["a"]>>}`, "", ""},
 	{"pattern removed", `{<<pattern:"^a"|>>}`, "", "PATTERN_CHANGED"},
 	{"pattern changed", `{pattern:"^(?!<<a|b>>)"}`, "PATTERN_CHANGED", "PATTERN_CHANGED"},
-	{"format", `{` + draft2020 + `type:"string"<<,format:"date"|>>}`, "", "FORMAT_CHANGED"},
+	{"format", `{` + draft2020 + `type:"string"<<,format:"date"|>>}`, "", ""},
 	{"enum", `{enum:["a",<<1|1.0,"b">>]}`, "", "ENUM_NARROWED"},
 	{"const", `{<<const:"a"|enum:["b","a"]>>}`, "", "ENUM_NARROWED"},
 	{"enum to constraints", `{<<enum:["a","ab"]|type:"string",maxLength:2,pattern:"^a">>}`, "", "ENUM_ADDED"},

@@ -128,9 +128,6 @@ func convertScalars(n *node, s *library.Schema) {
 	}
 	n.multipleOf = s.MultipleOf
 	n.pattern, _ = s.Pattern.(*pattern)
-	if s.Format != nil {
-		n.format = s.Format.Name
-	}
 }
 
 func (c *converter) convertCombinators(n *node, s *library.Schema) {

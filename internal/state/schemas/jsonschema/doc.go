@@ -6,5 +6,5 @@
 //   - The reader may require a property for which it has a default.
 //   - A oneOf is a union of object types, so its alternatives may have some objects in common.
 //
-// Annotations, unknown keywords and unknown formats have no effect. The package does no I/O, and bounds its work by counting steps.
+// Annotations, unknown keywords and formats do not affect a verdict. The package does no I/O, and bounds its work by counting steps.
 package jsonschema

@@ -84,16 +84,17 @@ func (s *size) add(key string, value any, pathBytes int) error {
 		if uri, _ = value.(string); uri != "" && !strings.HasPrefix(uri, "#/") { // some generators label every subschema with its path
 			s.ids++
 		}
-	case "allOf", "anyOf", "oneOf", "not", "if", "then", "else", "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains",
-		"additionalProperties", "unevaluatedProperties", "propertyNames", "contentSchema":
+	case "enum", "required", "type":
+		s.addSet(value)
+	}
+	if slices.Contains(subschemaKeywords, key) {
 		s.addSubschema(value)
-	case "properties", "patternProperties", "definitions", "$defs", "dependencies", "dependentSchemas", "dependentRequired":
+	}
+	if key == "dependentRequired" || slices.Contains(namedSubschemaKeywords, key) {
 		for _, entry := range object {
 			s.addSubschema(entry)
 			s.addSet(entry)
 		}
-	case "enum", "required", "type":
-		s.addSet(value)
 	}
 	switch {
 	case len(uri) > maxURIBytes:

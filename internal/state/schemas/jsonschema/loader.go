@@ -57,7 +57,6 @@ func (l *loader) compile(text string, draft *library.Draft) (*library.Schema, er
 	c.UseLoader(l)
 	patterns := &patternCompiler{compiled: map[string]*pattern{}}
 	c.UseRegexpEngine(patterns.compile)
-	c.AssertFormat() // otherwise the formats of later drafts are dropped
 	root := l.base + rootName
 	if err := c.AddResource(root, document); err != nil {
 		return nil, err
@@ -125,14 +124,8 @@ func (l *loader) prepare(text string) (any, error) {
 		return nil, err
 	}
 	root, _ := document.(map[string]any)
-	draft, declared := root["$schema"].(string)
-	if declared && !knownDraft.MatchString(draft) {
-		if l.base == strictBase {
-			return nil, fmt.Errorf("unsupported $schema %q: use draft 4, 6, 7, 2019-09 or 2020-12", abbreviate(draft))
-		}
-		delete(root, "$schema")
-	}
-	return document, walk(document, func(key string, value any, pathBytes int) error {
+	_, declared := root["$schema"].(string)
+	err = walk(document, func(key string, value any, pathBytes int) error {
 		switch key {
 		case "prefixItems", "unevaluatedItems", "unevaluatedProperties", "dependentRequired", "dependentSchemas", "minContains", "maxContains":
 			l.hasLaterKeywords = l.hasLaterKeywords || !declared
@@ -145,6 +138,11 @@ func (l *loader) prepare(text string) (any, error) {
 		}
 		return l.size.add(key, value, pathBytes)
 	})
+	if err != nil {
+		return nil, err
+	}
+	(&relaxer{uses: map[string]int{}}).relax(document, l.base)
+	return document, nil
 }
 
 // bindReference makes a $ref absolute if it is the name of a reference. A name need not be a URL, and no $id changes its meaning.

@@ -50,7 +50,6 @@ type node struct {
 	bounds     [len(boundKinds)]bound
 	multipleOf *big.Rat
 	pattern    *pattern
-	format     string
 
 	// all has the targets of $ref and allOf, and a separate node for each enum, const, anyOf and oneOf.
 	all          []*node
@@ -109,7 +108,7 @@ func (n *node) sign() {
 	names := sortedKeys(n.properties)
 	text := fmt.Appendln(nil, uint8(n.types), n.bounds, n.exclusive, n.minContains, n.maxContains, n.unique)
 	text = fmt.Appendln(text, len(n.all), len(n.alternatives), len(n.prefix), bound{value: n.multipleOf})
-	text = fmt.Appendf(text, "%q %q %q %q", n.format, names, sortedKeys(n.dependencies), n.required)
+	text = fmt.Appendf(text, "%q %q %q", names, sortedKeys(n.dependencies), n.required)
 	if n.pattern != nil {
 		text = fmt.Appendf(text, "pattern %q", n.pattern.text)
 	}

@@ -22,7 +22,7 @@ type Schema struct {
 }
 
 // Parse parses a new schema. references has the texts of its transitive references by name, and a $ref can reach nothing else.
-// Without $schema the draft is 7, unless the schema has constraints that only later drafts define.
+// The draft is 7 for an unknown $schema, and also without one, unless the schema has constraints that only later drafts define.
 func Parse(text string, references map[string]string) (*Schema, error) {
 	s, err := parse(text, references, false)
 	if err == nil && s.unusable != nil && !errors.Is(s.unusable, errDynamicScope) {

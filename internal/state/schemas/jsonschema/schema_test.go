@@ -31,35 +31,64 @@ func TestRefusedSchemas(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ schema, want string }{
-		"empty":           {``, "invalid JSON"},
-		"two documents":   {`{} {}`, "invalid JSON"},
-		"string":          {`"string"`, "want boolean or object"},
-		"unknown type":    {`{properties:{a:{type:"int"}}}`, "/properties/a/type"},
-		"pattern":         {`{pattern:"(a"}`, "missing closing )"},
-		"missing target":  {`{$ref:"#/definitions/a"}`, `"#/definitions/a" not found`},
-		"missing name":    {`{$ref:"a.json"}`, `cannot resolve "a.json"`},
-		"file":            {`{$ref:"file://` + file + `"}`, "no reference of that name"},
-		"file by $id":     {`{$id:"file://` + file + `x",items:{$ref:"valid.json"}}`, "no reference of that name"},
-		"file as $schema": {`{$schema:"file://` + file + `"}`, "unsupported $schema"},
-		"nested $schema":  {`{items:{$schema:"file://` + file + `"}}`, "no reference of that name"},
-		"cycle":           {`{anyOf:[{$ref:"#"}]}`, "refers to itself"},
-		"depth":           {strings.Repeat(`{items:`, 101) + `{}` + strings.Repeat(`}`, 101), "100 levels"},
-		"exponent":        {`{minimum:1e99999999999999999999}`, "400 digits"},
-		"subschemas":      {`{allOf:[` + repeat(10_000, `{}`) + `]}`, "10000 objects"},
-		"ids":             {`{allOf:[` + repeat(1001, `{$id:"THIS"}`) + `]}`, "1000 ids"},
-		"scalars":         {`{allOf:[` + repeat(10_000, `1`) + `]}`, "10000 objects"},
-		"properties":      {`{properties:{` + repeat(10_000, `THIS:1`) + `}}`, "10000 objects"},
-		"values":          {`{enum:[1` + strings.Repeat(",1", 100_000) + `]}`, "100000 JSON values"},
-		"enum of arrays":  {`{enum:[` + repeat(1000, `[THIS]`) + `]}`, "too many arrays"},
-		"long id":         {`{$id:"` + strings.Repeat("a", 2001) + `"}`, "2000 bytes"},
-		"long paths":      {`{properties:{` + strings.Repeat("a", 10_000) + `:{allOf:[` + repeat(1000, `{}`) + `]}}}`, "paths"},
-		"large pattern":   {`{pattern:"` + strings.Repeat("a{1000}", 200) + `"}`, "instructions"},
+		"empty":          {``, "invalid JSON"},
+		"two documents":  {`{} {}`, "invalid JSON"},
+		"string":         {`"string"`, "want boolean or object"},
+		"unknown type":   {`{properties:{a:{type:"int"}}}`, "/properties/a/type"},
+		"pattern":        {`{pattern:"(a"}`, "missing closing )"},
+		"missing target": {`{$ref:"#/definitions/a"}`, `"#/definitions/a" not found`},
+		"missing name":   {`{$ref:"a.json"}`, `cannot resolve "a.json"`},
+		"file":           {`{$ref:"file://` + file + `"}`, "no reference of that name"},
+		"file by $id":    {`{$id:"file://` + file + `x",items:{$ref:"valid.json"}}`, "no reference of that name"},
+		"cycle":          {`{anyOf:[{$ref:"#"}]}`, "refers to itself"},
+		"depth":          {strings.Repeat(`{items:`, 101) + `{}` + strings.Repeat(`}`, 101), "100 levels"},
+		"exponent":       {`{minimum:1e99999999999999999999}`, "400 digits"},
+		"subschemas":     {`{allOf:[` + repeat(10_000, `{}`) + `]}`, "10000 objects"},
+		"ids":            {`{allOf:[` + repeat(1001, `{$id:"THIS"}`) + `]}`, "1000 ids"},
+		"scalars":        {`{allOf:[` + repeat(10_000, `1`) + `]}`, "10000 objects"},
+		"properties":     {`{properties:{` + repeat(10_000, `THIS:1`) + `}}`, "10000 objects"},
+		"values":         {`{enum:[1` + strings.Repeat(",1", 100_000) + `]}`, "100000 JSON values"},
+		"enum of arrays": {`{enum:[` + repeat(1000, `[THIS]`) + `]}`, "too many arrays"},
+		"long id":        {`{$id:"` + strings.Repeat("a", 2001) + `"}`, "2000 bytes"},
+		"long paths":     {`{properties:{` + strings.Repeat("a", 10_000) + `:{allOf:[` + repeat(1000, `{}`) + `]}}}`, "paths"},
+		"large pattern":  {`{pattern:"` + strings.Repeat("a{1000}", 200) + `"}`, "instructions"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Parse(expand(c.schema), nil)
 			wantError(t, err, c.want)
 		})
 	}
+}
+
+func TestUnknownMetaschemaIsNotRead(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "metaschema.json")
+	if err := os.WriteFile(file, []byte(`not JSON`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	own := `$schema:"file://` + file + `",`
+	for _, text := range []string{`{` + own + `items:{type:"string"}}`, `{items:{$id:"a",` + own + `type:"string"}}`} {
+		if s := mustParse(t, text); s.Validate([]byte(`["a"]`)) != nil || s.Validate([]byte(`[1]`)) == nil {
+			t.Errorf("%s does not validate as draft 7", text)
+		}
+	}
+}
+
+func TestFragmentThatIsInlinedTwice(t *testing.T) {
+	for _, id := range []string{`$id:"/fragment/user/1.0.0"`, `$id:"urn:test:user"`, `$id:"user.json#"`} {
+		user := func(kind string) string {
+			return `{` + id + `,definitions:{n:{$id:"#n",type:"` + kind + `"}},properties:{name:{$ref:"#/definitions/n"}}}`
+		}
+		page := func(kind string) *Schema {
+			return mustParse(t, `{$id:"/page/1.0.0",properties:{editor:`+user("string")+`,reviewer:`+user(kind)+`}}`)
+		}
+		if err := page("number").Validate([]byte(`{"editor":{"name":"a"},"reviewer":{"name":1}}`)); err != nil {
+			t.Errorf("%s: %v", id, err)
+		}
+		if same, changed := Check(page("string"), page("string")), Check(page("number"), page("string")); len(same) > 0 || len(changed) != 1 {
+			t.Errorf("%s: violations without a change: %v; with one: %v", id, same, changed)
+		}
+	}
+	mustParse(t, `{properties:{a:{$id:"#label"},b:{$id:"#label"}}}`)
 }
 
 func TestReferences(t *testing.T) {
