@@ -27,5 +27,5 @@ func TestBuiltInRegistryDecodesOnlyOnATerminal(t *testing.T) {
 		}
 	}
 	n.expect("", "topic consume t -n 1", 0,
-		`"value":"AAAAAAEG","value_encoding":"base64","value_schema_id":1,"value_error":"no schema registry is configured"`)
+		`"value":"AAAAAAEG","value_encoding":"base64","value_schema_id":1,"value_error":"piped output is decoded only with --schema-registry-url"`)
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
@@ -60,6 +61,16 @@ func (a *schemaFileArgs) fileName() string {
 	return a.File
 }
 
+var namedAvroType = regexp.MustCompile(`"type"\s*:\s*"(record|enum|fixed)"`)
+
+// typeHint explains the likely failure of an Avro schema whose file has the extension .json.
+func (a *schemaFileArgs) typeHint(v *schemaregistry.Version) string {
+	if a.Type != "" || v.Type != schemaTypes["json"] || !namedAvroType.MatchString(v.Schema) {
+		return ""
+	}
+	return " by its extension; for Avro, pass --type avro"
+}
+
 func (a *schemaFileArgs) read(inv *invocation) (string, error) {
 	in := io.Reader(inv.stdin)
 	if a.File != "-" {
@@ -104,7 +115,7 @@ func (c *schemaRegisterCmd) Run(inv *invocation) error {
 	}
 	defer registry.Close()
 	if err := registry.Register(inv.ctx, schema); err != nil {
-		return schemaFailed(err, "register %s (%s)", c.fileName(), schema.Type)
+		return schemaFailed(err, "register %s (%s%s)", c.fileName(), schema.Type, c.typeHint(schema))
 	}
 	v, err := registry.Find(inv.ctx, c.Subject, schema, false)
 	if err != nil {
@@ -152,7 +163,8 @@ func (c *schemaCheckCmd) Run(inv *invocation) error {
 	}{c.Subject, versions, len(reasons) == 0, append([]string{}, reasons...)}
 	switch {
 	case !doc.Compatible:
-		inv.out.Done(doc, "%s (%s) is not compatible with %s:\n  %s", c.fileName(), schema.Type, c.Subject, strings.Join(reasons, "\n  "))
+		inv.out.Done(doc, "%s (%s%s) is not compatible with %s:\n  %s",
+			c.fileName(), schema.Type, c.typeHint(schema), c.Subject, strings.Join(reasons, "\n  "))
 		return errNegative
 	case len(versions) == 0: // perhaps a misspelled subject
 		inv.out.Done(doc, "%s is valid; %s has no versions to compare it with", c.fileName(), c.Subject)

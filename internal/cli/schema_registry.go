@@ -148,18 +148,21 @@ type recordDecoder struct {
 
 func (inv *invocation) newRecordDecoder() (d *recordDecoder, err error) {
 	d = &recordDecoder{inv: inv}
-	switch {
-	case inv.registryConfig().URL != "":
+	d.Schemas = d
+	if inv.registryConfig().URL != "" {
 		d.registry, err = inv.configuredRegistry(registryTimeout)
 		d.Schemas = d.registry
-	case inv.out.Terse: // what a script reads must not change when an operator enables the registry
-		d.Schemas = d
 	}
 	return d, err
 }
 
+var errPipeNeedsRegistry = errors.New("piped output is decoded only with --schema-registry-url")
+
 // Schema implements [recordview.Schemas] with the built-in registry, which it looks for when a record first needs it.
 func (d *recordDecoder) Schema(ctx context.Context, id kafkarecord.SchemaID) (recordview.Schema, error) {
+	if !d.inv.out.Terse { // what a script reads must not change when an operator enables the registry
+		return nil, errPipeNeedsRegistry
+	}
 	if d.registry == nil && time.Now().After(d.nextSearch) {
 		d.registry, d.searchErr = d.inv.builtInRegistry(registryTimeout)
 		d.nextSearch = time.Now().Add(registrySearchPause)

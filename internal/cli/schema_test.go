@@ -138,3 +138,21 @@ func TestProduceWithASchema(t *testing.T) {
 		n.expect("", consume+" -f %k{hex}=%v{hex};", 0, fmt.Sprintf("^=%s;=%[1]s;%[1]s=;$", c.hex))
 	}
 }
+
+func TestSchemaCommandsNameTheMissingFlag(t *testing.T) {
+	t.Parallel()
+	n, _ := startRegistryNode(t)
+	file := filepath.Join(t.TempDir(), "order.json")
+	if err := os.WriteFile(file, []byte(orderSchema), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	n.expect("", "schema register o "+file, 1, "pass --type avro")
+	n.expect("", "schema check o "+file, 1, "pass --type avro")
+
+	n.must(`syntax = "proto3"; message Item { string id = 1; } message Order { int64 id = 1; }`, "schema register p - --type protobuf")
+	n.must("", "topic create t --partitions 1")
+	n.expect(`{"id":"a"}`, "topic produce t --value-schema p", 0, "encoded as Item, the first of 2 message types; --value-message")
+	n.expect(`{"id":7}`, "topic produce t --value-schema p --value-message Order", 0, `^[^W]*$`)
+	n.expect(`{}`, "topic produce t --value-schema p --value-message Cart", 1, "only Item, Order")
+	n.expect(`{}`, "topic produce t --value-message Order", 2, "needs --value-schema")
+}

@@ -11,8 +11,10 @@ import (
 
 // encodingFlags select the schemas of produced records.
 type encodingFlags struct {
-	ValueSchema *string `name:"value-schema" placeholder:"SUBJECT[:VERSION]" help:"Read each value as JSON, and encode it with this schema of the registry, by default the latest version."`
-	KeySchema   *string `name:"key-schema" placeholder:"SUBJECT[:VERSION]" help:"Like --value-schema, for keys."`
+	ValueSchema  *string `name:"value-schema" placeholder:"SUBJECT[:VERSION]" help:"Read each value as JSON, and encode it with this schema of the registry, by default the latest version."`
+	KeySchema    *string `name:"key-schema" placeholder:"SUBJECT[:VERSION]" help:"Like --value-schema, for keys."`
+	ValueMessage string  `name:"value-message" placeholder:"NAME" help:"The message type in a Protobuf --value-schema. Default: the first."`
+	KeyMessage   string  `name:"key-message" placeholder:"NAME" help:"Like --value-message, for keys."`
 }
 
 // fieldEncoder turns JSON into a schema's format. It is nil for a field without a schema.
@@ -21,7 +23,12 @@ type fieldEncoder func(json []byte) ([]byte, error)
 type recordEncoder struct{ key, value fieldEncoder }
 
 func (f encodingFlags) newEncoder(inv *invocation) (e recordEncoder, err error) {
-	if f.KeySchema == nil && f.ValueSchema == nil {
+	switch {
+	case f.KeySchema == nil && f.KeyMessage != "":
+		return e, badUsage("--key-message needs --key-schema")
+	case f.ValueSchema == nil && f.ValueMessage != "":
+		return e, badUsage("--value-message needs --value-schema")
+	case f.KeySchema == nil && f.ValueSchema == nil:
 		return e, nil
 	}
 	registry, err := inv.openRegistry()
@@ -29,13 +36,13 @@ func (f encodingFlags) newEncoder(inv *invocation) (e recordEncoder, err error) 
 		return e, err
 	}
 	defer registry.Close()
-	if e.key, err = newFieldEncoder(inv, registry, f.KeySchema); err == nil {
-		e.value, err = newFieldEncoder(inv, registry, f.ValueSchema)
+	if e.key, err = newFieldEncoder(inv, registry, "key", f.KeySchema, f.KeyMessage); err == nil {
+		e.value, err = newFieldEncoder(inv, registry, "value", f.ValueSchema, f.ValueMessage)
 	}
 	return e, err
 }
 
-func newFieldEncoder(inv *invocation, registry *schemaregistry.Registry, flag *string) (fieldEncoder, error) {
+func newFieldEncoder(inv *invocation, registry *schemaregistry.Registry, field string, flag *string, message string) (fieldEncoder, error) {
 	if flag == nil {
 		return nil, nil
 	}
@@ -43,11 +50,15 @@ func newFieldEncoder(inv *invocation, registry *schemaregistry.Registry, flag *s
 	if subject == "" {
 		return nil, errEmptySubject
 	}
-	encode, err := registry.Encoder(inv.ctx, subject, version)
+	encoder, err := registry.Encoder(inv.ctx, subject, version, message)
 	if err != nil {
 		return nil, schemaFailed(err, "encode with %s", versionTitle(subject, version))
 	}
-	return encode, nil
+	if message == "" && len(encoder.Messages) > 1 {
+		inv.warn("each %s is encoded as %s, the first of %d message types; --%[1]s-message chooses one",
+			field, encoder.Messages[0], len(encoder.Messages))
+	}
+	return encoder.Encode, nil
 }
 
 // encode leaves a null key or value as it is, like Kafka's serializers.

@@ -79,7 +79,7 @@ func TestConsumeShowsRecordsAsSent(t *testing.T) {
 {"topic":"t","key":"","value":"","headers":[],"timestamp":1700003600000,"partition":0,"offset":1}
 {"topic":"t","key":"/w==","key_encoding":"base64","value":null,"headers":[],"timestamp":1700007200000,"partition":0,"offset":2}
 {"topic":"t","key":null,"value":"AAAAAAdU","value_encoding":"base64","value_schema_id":7,` +
-		`"value_error":"no schema registry is configured","headers":[],"timestamp":1700010800000,"partition":0,"offset":3}
+		`"value_error":"piped output is decoded only with --schema-registry-url","headers":[],"timestamp":1700010800000,"partition":0,"offset":3}
 `
 	if got := n.must("", "topic consume t -o :end"); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

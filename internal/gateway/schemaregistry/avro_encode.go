@@ -9,8 +9,10 @@ import (
 	"maps"
 	"math"
 	"math/big"
+	"regexp"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
@@ -77,6 +79,26 @@ func (e *avroEncoder) encode(t *format.AvroType, value any, scope avroScope) err
 		return e.encodeBytes(t, value, scope)
 	case !e.encodeScalar(t, value, scope):
 		return mismatch(t, value)
+	case !scope.inDefault: // the schema's author has chosen a default
+		return checkLogicalType(t, value)
+	}
+	return nil
+}
+
+var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+
+// checkLogicalType refuses a value of the underlying type on which deserializers would fail.
+func checkLogicalType(t *format.AvroType, value any) error {
+	text, _ := value.(string)
+	n, _ := strconv.ParseInt(integerText(value), 10, 64)
+	const day = 24 * time.Hour
+	switch {
+	case t.Kind == "string" && t.Logical == "uuid" && !uuidText.MatchString(text):
+		return mismatch("a UUID", value)
+	case t.Kind == "int" && t.Logical == "time-millis" && (n < 0 || n >= day.Milliseconds()):
+		return mismatch("milliseconds after midnight", value)
+	case t.Kind == "long" && t.Logical == "time-micros" && (n < 0 || n >= day.Microseconds()):
+		return mismatch("microseconds after midnight", value)
 	}
 	return nil
 }
@@ -92,6 +114,9 @@ func (e *avroEncoder) encodeScalar(t *format.AvroType, value any, scope avroScop
 		_, ok = value.(bool)
 		return ok
 	case "int", "long":
+		if number != "" && !scope.exact { // in a union with a float, 12.0 is the float
+			number = json.Number(integerText(number))
+		}
 		n, err := number.Int64()
 		e.out = binary.AppendVarint(e.out, n)
 		return err == nil && (t.Kind == "long" || n == int64(int32(n)))
@@ -121,7 +146,7 @@ func printsAs(f float64, bits int, number json.Number) bool {
 	return !isFinite || ok && printed.Cmp(given) == 0
 }
 
-// encodeUnion takes the first branch that represents the value exactly, or else the first that accepts it.
+// encodeUnion takes the first branch that represents the value exactly, or else the first that accepts it, or else the one that it names.
 func (e *avroEncoder) encodeUnion(t *format.AvroType, value any, scope avroScope) error {
 	start, passes := len(e.out), []bool{true, false}
 	isOptional := len(t.Branches) == 2 && (t.Branches[0].Kind == "null" || t.Branches[1].Kind == "null")
@@ -145,7 +170,25 @@ func (e *avroEncoder) encodeUnion(t *format.AvroType, value any, scope avroScope
 			e.out = e.out[:start]
 		}
 	}
+	if i, inner := namedBranch(t, value); i >= 0 && !scope.inDefault && !scope.exact {
+		e.long(i)
+		return e.encode(t.Branches[i], inner, scope)
+	}
 	return cmp.Or(cause, mismatch(fmt.Sprintf("one of %v", t.Branches[:min(len(t.Branches), 20)]), value))
+}
+
+// namedBranch reads a union in Avro's JSON encoding, as in {"string": "a"}. It returns -1 for any other value, and for bytes: that encoding
+// spells them as code points, which cannot be told from base64.
+func namedBranch(union *format.AvroType, value any) (index int, inner any) {
+	members, _ := value.(map[string]any)
+	for i, branch := range union.Branches {
+		inner, named := members[cmp.Or(branch.Name, branch.Kind)]
+		_, isString := inner.(string)
+		if named && len(members) == 1 && !(isString && (branch.Kind == "bytes" || branch.Kind == "fixed")) {
+			return i, inner
+		}
+	}
+	return -1, nil
 }
 
 func (e *avroEncoder) encodeRecord(t *format.AvroType, members map[string]any, scope avroScope) error {

@@ -7,16 +7,29 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
+	"math/big"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
-// Encoder returns a function that encodes JSON with a version of a subject, or the [Latest], and prefixes the schema's id. The JSON has the
-// form that decoding produces. Protobuf data has the schema's first message type. The function is safe for concurrent use.
-func (r *Registry) Encoder(ctx context.Context, subject string, version int) (func(json []byte) ([]byte, error), error) {
+// Encoder encodes JSON with one schema. It is safe for concurrent use.
+type Encoder struct {
+	// Messages are the names of the top-level message types of a Protobuf schema.
+	Messages []string
+
+	id      int32
+	schema  *format.Schema
+	message protoreflect.MessageDescriptor // nil unless the schema is Protobuf
+}
+
+// Encoder returns the encoder for a version of a subject, or the [Latest]. message names a Protobuf message type; "" is the first.
+func (r *Registry) Encoder(ctx context.Context, subject string, version int, message string) (*Encoder, error) {
 	ctx, cancel := r.withTimeout(ctx)
 	defer cancel()
 	root, err := r.Version(ctx, subject, version)
@@ -27,23 +40,31 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int) (fu
 	if err := f.add(ctx, "", root); err != nil {
 		return nil, err
 	}
-	schema, err := format.ParseStored(format.Type(root.Type), f.sources)
-	if err == nil && schema.Protobuf != nil && schema.Protobuf.Messages().Len() == 0 {
-		err = errors.New("it has no message type")
+	e := &Encoder{id: root.ID}
+	e.schema, err = format.ParseStored(format.Type(root.Type), f.sources)
+	switch {
+	case err != nil:
+	case e.schema.Protobuf != nil:
+		e.message, e.Messages, err = findMessage(e.schema.Protobuf, message)
+	case message != "":
+		err = errors.New("only Protobuf has message types")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("schema %d is unusable: %.300s", root.ID, err.Error())
 	}
-	return func(text []byte) ([]byte, error) {
-		out, err := appendData(binary.BigEndian.AppendUint32([]byte{0}, uint32(root.ID)), schema, text)
-		if err != nil {
-			return nil, fmt.Errorf("cannot encode the data with schema %d: %w", root.ID, err)
-		}
-		return out, nil
-	}, nil
+	return e, nil
 }
 
-func appendData(out []byte, schema *format.Schema, text []byte) ([]byte, error) {
+// Encode takes JSON in the form that decoding produces, and returns the data after the schema's id.
+func (e *Encoder) Encode(text []byte) ([]byte, error) {
+	out, err := e.appendData(binary.BigEndian.AppendUint32([]byte{0}, uint32(e.id)), text)
+	if err != nil {
+		return nil, fmt.Errorf("cannot encode the data with schema %d: %w", e.id, err)
+	}
+	return out, nil
+}
+
+func (e *Encoder) appendData(out, text []byte) ([]byte, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("it is not UTF-8 text")
 	}
@@ -51,12 +72,12 @@ func appendData(out []byte, schema *format.Schema, text []byte) ([]byte, error) 
 	switch {
 	case err != nil:
 		return nil, err
-	case schema.Avro != nil:
-		return appendAvro(out, schema.Avro, value)
-	case schema.Protobuf != nil:
-		return appendProtobuf(out, schema.Protobuf, value)
+	case e.schema.Avro != nil:
+		return appendAvro(out, e.schema.Avro, value)
+	case e.message != nil:
+		return appendProtobuf(out, e.message, value)
 	}
-	return append(out, text...), schema.JSON.Validate(text)
+	return append(out, text...), e.schema.JSON.Validate(text)
 }
 
 var errUnknownField = errors.New("the schema has no such field")
@@ -90,6 +111,21 @@ func mismatch(want, value any) error {
 		value = "an object"
 	}
 	return fmt.Errorf("expected %v, got %.50v", want, value)
+}
+
+// integerText returns the digits of a whole number such as 12.0 or 1e3, and the text of any other value.
+func integerText(value any) string {
+	text := fmt.Sprint(value)
+	if _, isNumber := value.(json.Number); !isNumber || !strings.ContainsAny(text, ".eE") {
+		return text
+	}
+	if f, err := strconv.ParseFloat(text, 64); err != nil || math.Abs(f) > 1<<64 || f != math.Trunc(f) { // it spares expanding an exponent
+		return text
+	}
+	if r, ok := new(big.Rat).SetString(text); ok && r.IsInt() {
+		return r.Num().String()
+	}
+	return text
 }
 
 // parseFloat is the inverse of [jsonWriter.float].

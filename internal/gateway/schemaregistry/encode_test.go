@@ -18,11 +18,11 @@ import (
 )
 
 func encode(t *testing.T, r *Registry, text string) ([]byte, error) {
-	encoder, err := r.Encoder(t.Context(), "s", Latest)
+	encoder, err := r.Encoder(t.Context(), "s", Latest, "")
 	if err != nil {
 		return nil, err
 	}
-	return encoder([]byte(text))
+	return encoder.Encode([]byte(text))
 }
 
 func TestEncodingOfVectors(t *testing.T) {
@@ -89,6 +89,28 @@ func TestEncoding(t *testing.T) {
 		{schema: field(`"bytes","default":"\u00ff"`), in: `{}`, decoded: `{"a":"/w=="}`},
 		{schema: field(`["null","int"],"default":null`), in: `{}`, decoded: `{"a":null}`},
 		{schema: field(`{"type":"string","logicalType":"uuid"}`), in: `{"a":"01010101-0101-0101-0101-010101010101"}`},
+		{schema: field(`{"type":"string","logicalType":"uuid"}`), in: `{"a":"order-1"}`, err: `a: expected a UUID, got "order-1"`},
+		{schema: field(`{"type":"int","logicalType":"time-millis"}`), in: `{"a":86400000}`, err: "milliseconds after midnight"},
+		{schema: field(`{"type":"long","logicalType":"time-micros"}`), in: `{"a":-1}`, err: "microseconds after midnight"},
+		{schema: field(`"long"`), in: `{"a":9007199254740993.0}`, decoded: `{"a":9007199254740993}`},
+		{schema: field(`["null","int"]`), in: `{"a":1e3}`, decoded: `{"a":1000}`},
+		{schema: field(`"long"`), in: `{"a":12.5}`, err: "expected long"},
+		{schema: field(`"long"`), in: `{"a":9007199254740993.5}`, err: "expected long"},
+		{schema: field(`"long"`), in: `{"a":1e999999}`, err: "expected long"},
+		{schema: field(`["null","string"]`), in: `{"a":{"string":"x"}}`, decoded: `{"a":"x"}`},
+		{schema: field(`["null","R"]`), in: `{"a":{"R":{"a":null}}}`, decoded: `{"a":{"a":null}}`},
+		{schema: field(`["string",{"type":"map","values":"string"}]`), in: `{"a":{"string":"x"}}`},
+		{schema: field(`["null","int"]`), in: `{"a":{"int":"x"}}`, err: `expected int, got "x"`},
+		{schema: field(`["null","bytes"]`), in: `{"a":{"bytes":"abcd"}}`, err: "expected bytes in base64"},
+		{schema: field(`{"type":"bytes","logicalType":"decimal","precision":10,"scale":-2}`), in: `{"a":"Dw=="}`},
+		{schema: field(`{"type":"bytes","logicalType":"decimal","precision":5,"scale":8}`), in: `{"a":"Dw=="}`},
+		{schema: field(`{"type":"bytes","logicalType":"decimal","precision":"5"}`), in: `{"a":"Dw=="}`},
+		{schema: field(`{"type":"fixed","name":"F","size":1,"logicalType":"decimal","precision":3}`), in: `{"a":"Dw=="}`},
+		{schema: field(`{"type":"fixed","name":"F","size":1,"logicalType":"decimal","precision":2}`), in: `{"a":15}`},
+		{schema: avro("/* a */ [\"int\", // \"long\",\n \"string\"]"), in: `"//"`},
+		{schema: field(`{"type":"bytes","logicalType":"decimal","precision":5,"scale":"2"}`), in: `{"a":"Dw=="}`},
+		{schema: field(`{"type":"string","logicalType":"uuid"},"default":""`), in: `{}`, decoded: `{"a":""}`},
+		{schema: avro(`[{"type":"array","items":["null","string"]},{"type":"map","values":"int"}]`), in: `[{"string":"x"}]`, decoded: `["x"]`},
 		{schema: avro(`["float","double"]`), in: `0.1234567890123`},
 		{schema: avro(`["double","long"]`), in: `9007199254740993`},
 		{schema: avro(`["int","float"]`), in: `0.1234567890123`, decoded: "0.12345679"},
@@ -108,6 +130,8 @@ func TestEncoding(t *testing.T) {
 		{schema: twoWays, in: strings.Repeat(`{"a":`, 40) + "1" + strings.Repeat("}", 40), err: "more than 524288 values"},
 
 		{schema: message("uint64 a = 1; float b = 2; E e = 3;"), in: `{"a":18446744073709551615,"b":"NaN","e":7,"@unknown":"IAE="}`},
+		{schema: message("int32 a = 1; uint64 b = 2;"), in: `{"a":-12.0,"b":1e19}`, decoded: `{"a":-12,"b":10000000000000000000}`},
+		{schema: message("int32 a = 1;"), in: `{"a":12.5}`, err: "a: expected int32"},
 		{schema: message("map<bool, M> a = 1;"), in: `{"a":{"true":{"a":{}}}}`},
 		{schema: message("google.protobuf.Any a = 1;"), in: `{"a":{"type_url":"t","value":"/w=="}}`},
 		{schema: message("google.protobuf.Value a = 1; google.protobuf.Struct b = 2;"), in: `{"a":null,"b":{"x":[1]}}`},
@@ -133,5 +157,31 @@ func TestEncoding(t *testing.T) {
 		} else if f := decode(t.Context(), r, data); err != nil || string(f.Text) != cmp.Or(c.decoded, c.in) {
 			t.Errorf("%s became %s: %v", c.in, f.Text, errors.Join(err, f.Err))
 		}
+	}
+}
+
+func TestEncodingOfAChosenMessage(t *testing.T) {
+	r := withSchema(t, Version{ID: 1, Type: "PROTOBUF", Schema: `syntax = "proto3"; package shop;
+		message Item { string id = 1; } message Order { int64 total = 1; string id = 2; }`})
+	for name, want := range map[string]string{
+		"": "\x00\x0a\x01a", "Item": "\x00\x0a\x01a", "Order": "\x02\x02\x12\x01a", "shop.Order": "\x02\x02\x12\x01a",
+	} {
+		encoder, err := r.Encoder(t.Context(), "s", Latest, name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := encoder.Encode([]byte(`{"id":"a"}`)); err != nil || string(got) != string(framed(1, want)) {
+			t.Errorf("%q: got %q, error %v", name, got, err)
+		}
+	}
+	if _, err := r.Encoder(t.Context(), "s", Latest, "Cart"); err == nil || !strings.Contains(err.Error(), "only Item, Order") {
+		t.Errorf("an unknown message: %v", err)
+	}
+}
+
+func TestWholeNumberWithAFractionPrefersAFloat(t *testing.T) {
+	r := withSchema(t, Version{ID: 1, Schema: `["int","float"]`})
+	if got, err := encode(t, r, "2.0"); err != nil || string(got) != string(framed(1, "\x02\x00\x00\x00\x40")) {
+		t.Errorf("got %q, error %v", got, err)
 	}
 }

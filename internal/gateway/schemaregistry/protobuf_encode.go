@@ -1,11 +1,14 @@
 package schemaregistry
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -13,13 +16,36 @@ import (
 	"google.golang.org/protobuf/types/dynamicpb"
 )
 
-// appendProtobuf encodes the first message type of a file, which an empty list of indexes selects.
-func appendProtobuf(out []byte, file protoreflect.FileDescriptor, value any) ([]byte, error) {
-	message := dynamicpb.NewMessage(file.Messages().Get(0))
+// findMessage returns a top-level message type by its short or full name, or the first one for "". It also returns the names of all.
+func findMessage(file protoreflect.FileDescriptor, name string) (found protoreflect.MessageDescriptor, names []string, _ error) {
+	for i := range file.Messages().Len() {
+		m := file.Messages().Get(i)
+		names = append(names, string(m.Name()))
+		if name == "" && i == 0 || name == string(m.Name()) || name == string(m.FullName()) {
+			found = m
+		}
+	}
+	switch {
+	case len(names) == 0:
+		return nil, nil, errors.New("it has no message type")
+	case found == nil:
+		return nil, nil, fmt.Errorf("it has no top-level message type %q, only %s", name, strings.Join(names, ", "))
+	}
+	return found, names, nil
+}
+
+// appendProtobuf encodes a top-level message type after its list of indexes, which is empty for the first type.
+func appendProtobuf(out []byte, descriptor protoreflect.MessageDescriptor, value any) ([]byte, error) {
+	message := dynamicpb.NewMessage(descriptor)
 	if err := fillMessage(message, value, 1); err != nil {
 		return nil, err
 	}
-	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(append(out, 0), message)
+	if index := int64(descriptor.Index()); index > 0 {
+		out = binary.AppendVarint(binary.AppendVarint(out, 1), index)
+	} else {
+		out = append(out, 0)
+	}
+	return proto.MarshalOptions{Deterministic: true}.MarshalAppend(out, message)
 }
 
 // fillMessage is the inverse of [writeMessage]. Like protojson, it also accepts JSON names, quoted integers, and null for an absent field.
@@ -115,7 +141,7 @@ func parseSingular(f protoreflect.FieldDescriptor, empty protoreflect.Value, val
 	if f.Message() != nil {
 		return empty, fillMessage(empty.Message(), value, depth)
 	}
-	text := fmt.Sprint(value)
+	text := integerText(value)
 	signed, signedErr := strconv.ParseInt(text, 10, 64)
 	unsigned, unsignedErr := strconv.ParseUint(text, 10, 64)
 	var parsed any
