@@ -1,6 +1,7 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"path/filepath"
 	"strconv"
@@ -14,6 +15,8 @@ import (
 const (
 	// crashesFile holds the times of the latest starts that followed a crash, in microseconds since 1970, one per line.
 	crashesFile = "crashes"
+	// stoppedLine ends the file after a graceful stop that has left a log unflushed, which would otherwise look like a crash.
+	stoppedLine = "stopped\n"
 	// maxCrashes keeps the file within maxCrashesFile bytes, and so within one block.
 	maxCrashes     = 200
 	maxCrashesFile = 4 << 10
@@ -29,12 +32,28 @@ func (s *Server) recordCrash() {
 		s.log.Warn("cannot read the times of earlier crashes", "file", path, "error", err)
 	}
 	s.crashes = decodeCrashes(content).Recent(now)
-	if !s.host.Identity().Unflushed {
-		return
+	switch {
+	case strings.HasSuffix(string(content), stoppedLine):
+		s.saveCrashes("")
+	case s.host.Identity().Unflushed:
+		s.crashes = append(s.crashes[max(0, len(s.crashes)+1-maxCrashes):], now)
+		s.saveCrashes("")
 	}
-	s.crashes = append(s.crashes[max(0, len(s.crashes)+1-maxCrashes):], now)
-	if err := vfs.ReplaceFile(s.fs, path, encodeCrashes(s.crashes)); err != nil {
-		s.log.Warn("cannot record the crash of the previous run", "file", path, "error", err)
+}
+
+// closeHost closes the logs, and notes a graceful stop that the data directory cannot tell from a crash.
+func (s *Server) closeHost(ctx context.Context) error {
+	err := s.host.Close(ctx)
+	if err == nil && s.host.Unflushed() { // after an error, the disk may hang
+		s.saveCrashes(stoppedLine)
+	}
+	return err
+}
+
+func (s *Server) saveCrashes(lastLine string) {
+	path := filepath.Join(s.cfg.Path, crashesFile)
+	if err := vfs.ReplaceFile(s.fs, path, append(encodeCrashes(s.crashes), lastLine...)); err != nil {
+		s.log.Warn("cannot record how the node has stopped", "file", path, "error", err)
 	}
 }
 

@@ -504,15 +504,15 @@ func (h *Host) Close(ctx context.Context) error {
 	if err := h.handles.Close(); err != nil {
 		errs = append(errs, err)
 	}
-	if err := h.dir.Close(len(errs) == 0 && !h.unflushed()); err != nil {
+	if err := h.dir.Close(len(errs) == 0 && !h.Unflushed()); err != nil {
 		errs = append(errs, err)
 	}
 	return errors.Join(errs...)
 }
 
-// unflushed reports whether there is a log whose state on the disk is unknown: that of a fenced group, or one that a killed process wrote
+// Unflushed reports whether there is a log whose state on the disk is unknown: that of a fenced group, or one that a killed process wrote
 // and this one never opened. A node that does not reach the others does not hear of its newest partitions.
-func (h *Host) unflushed() bool {
+func (h *Host) Unflushed() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, g := range h.groups {

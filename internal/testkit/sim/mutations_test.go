@@ -66,7 +66,7 @@ var mutations = []mutation{
 		"	case w.ambiguous && (w.reply.Status != 0 || !w.reply.Operation.Metadata()):\n",
 		"	case w.ambiguous && !w.reply.Operation.Partition():\n"},
 	{"call a stop clean although a flush failed", "replica/host.go",
-		"h.dir.Close(len(errs) == 0 && !h.unflushed())", "h.dir.Close(len(errs) == 0)"},
+		"h.dir.Close(len(errs) == 0 && !h.Unflushed())", "h.dir.Close(len(errs) == 0)"},
 	{"keep the lease during a transfer", "replica/transfer.go", "		t.presence.TransferBegun()", ""},
 	{"count a flush of the volume for what came after it", "storage/segment/write.go",
 		"	l.inRound = l.o.Handles.volume.next()\n	s.changes++\n", "	s.changes++\n"},

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -248,6 +249,22 @@ func TestDiagnosisOfCrashingNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A node that fails to start opens no log, so its directory stays marked as unflushed.
+func TestFailedStartsAfterOneCrashAreNoCrashLoop(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.sendRecords(1)
+		in.Kill(1)
+		keys := fleet.DataDir + "/keys"
+		in.Must(vfs.ReplaceFile(in.Disks[1], keys, make([]byte, 2<<20))) // too large
+		for range 3 {
+			in.Refused(1, "keys")
+		}
+		in.Must(in.Disks[1].Remove(keys))
+		in.restart(1)
+		in.ExpectDiagnosis(10 * time.Second)
+	})
 }
 
 func TestHealthCountsNoCoordinatorAsAPartition(t *testing.T) {
