@@ -152,6 +152,7 @@ func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Establi
 	for i, g := range groups {
 		sample := newSample(diagnosis.GroupID{Name: g.ID}, g.Members, generationOf(g))
 		sample.Stopped = g.Stopped
+		sample.Dormant = g.Dormant
 		for t, offsets := range read[i] {
 			if positions := s.kafkaPositions(t, offsets); positions != nil {
 				sample.Topics[t.Created] = positions

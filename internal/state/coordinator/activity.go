@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +14,7 @@ type Activity struct {
 	ID         string
 	Members    []string // their ids
 	Stopped    bool     // it has neither members nor a recent commit
+	Dormant    bool     // it stopped long ago, after a lasting use, and is returned only for that reason
 	Generation int32
 	HasEpoch   bool     // Generation is the epoch of a consumer group
 	Assigned   []Member // empty during a rebalance
@@ -26,30 +28,58 @@ type ActiveOffset struct {
 	Recent bool
 }
 
+// maxDormantOffsets bounds the offsets of the dormant groups that Activity returns.
+const maxDormantOffsets = 4096
+
 // Activity returns the classic and consumer groups that have members or have committed within a time. Of the stopped ones, it returns those
-// that are wanted, and those with offsets that have just lost a member or were in use for at least lasting. It does not visit the offsets
-// of other groups.
+// that are wanted, those with offsets that have just lost a member, and the dormant ones that have committed last. It does not visit the
+// offsets of other groups.
 func (l *Leader) Activity(within, lasting time.Duration, wanted func(id string) bool) (groups []Activity) {
+	type candidate struct {
+		id        string
+		committed time.Duration
+	}
+	var dormant []candidate
 	cutoff := l.timestamp() - within
 	for id, g := range l.state.groups {
-		committed := g.lastCommit()
-		stopped := g.memberCount() == 0 && committed <= cutoff
-		notable := len(g.offsets) > 0 && (g.changed > cutoff || max(g.changed, committed)-g.created >= lasting)
-		if g.isShare() || stopped && !notable && !wanted(id) {
-			continue
+		switch committed := g.lastCommit(); {
+		case g.isShare():
+		case g.memberCount() > 0 || committed > cutoff:
+			groups = append(groups, g.activity(id, cutoff))
+		case wanted(id) || len(g.offsets) > 0 && g.changed > cutoff:
+			a := g.activity(id, committed-within)
+			a.Stopped = true
+			groups = append(groups, a)
+		case len(g.offsets) > 0 && max(g.changed, committed)-g.created >= lasting:
+			dormant = append(dormant, candidate{id, committed})
 		}
-		recent := cutoff
-		if stopped {
-			recent = committed - within
+	}
+	slices.SortFunc(dormant, func(a, b candidate) int {
+		return cmp.Or(cmp.Compare(b.committed, a.committed), cmp.Compare(a.id, b.id))
+	})
+	budget := maxDormantOffsets
+	for _, c := range dormant {
+		if g := l.state.groups[c.id]; len(g.offsets) <= budget {
+			budget -= len(g.offsets)
+			a := g.activity(c.id, c.committed-within)
+			a.Stopped = true
+			a.Dormant = true
+			groups = append(groups, a)
 		}
-		a := Activity{id, g.memberIDs(), stopped, g.generation.Number, g.consumers != nil, slices.Clone(g.assignedMembers()), nil}
-		a.Offsets = make([]ActiveOffset, 0, len(g.offsets))
-		for _, o := range g.offsets {
-			a.Offsets = append(a.Offsets, ActiveOffset{o.Key, o.Offset, g.topics[o.topic()].committed > recent})
-		}
-		groups = append(groups, a)
 	}
 	return groups
+}
+
+// activity marks the offsets of the topics in which the group has committed after a time.
+func (g *storedGroup) activity(id string, recent time.Duration) Activity {
+	a := Activity{
+		ID: id, Members: g.memberIDs(), Generation: g.generation.Number, HasEpoch: g.consumers != nil,
+		Assigned: slices.Clone(g.assignedMembers()), Offsets: make([]ActiveOffset, 0, len(g.offsets)),
+	}
+	for _, o := range g.offsets {
+		a.Offsets = append(a.Offsets, ActiveOffset{o.Key, o.Offset, g.topics[o.topic()].committed > recent})
+	}
+	return a
 }
 
 func (g *storedGroup) lastCommit() (at time.Duration) {

@@ -44,10 +44,15 @@ type GroupSample struct {
 	Topics map[uint64][]Position
 	// Stopped means that it has neither members nor a recent commit.
 	Stopped bool
+	// Dormant means that it stopped long ago. Only retention is judged, which needs no further sample until something is written.
+	Dormant bool
 }
 
 // Busy reports whether time alone can change the verdict on the group, because it is behind or about to stop.
 func (s GroupSample) Busy() bool {
+	if s.Dormant {
+		return false
+	}
 	for _, positions := range s.Topics {
 		if slices.ContainsFunc(positions, func(p Position) bool { return p.Lag > 0 || p.Lost > 0 }) {
 			return true
