@@ -117,7 +117,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 		return err
 	}
 	v := schema.ClusterHealthOf(info)
-	inv.out.Details("Property", "Value", healthRows(v), v)
+	inv.out.Details("Property", "Value", healthRows(v, inv.out.Terse), v)
 	lines := diagnosisLines(info.Health.Diagnosis)
 	if len(lines) == 0 {
 		lines = findingLines(v.Findings) // of a server before 0.5.0
@@ -136,7 +136,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func healthRows(v schema.ClusterHealth) [][]string {
+func healthRows(v schema.ClusterHealth, terminal bool) [][]string {
 	controller := "none"
 	if v.Controller != nil {
 		controller = *v.Controller
@@ -148,8 +148,8 @@ func healthRows(v schema.ClusterHealth) [][]string {
 	return [][]string{
 		{"Healthy", yesNo(v.Healthy)}, {"Controller", controller}, {"Nodes down", nodeList(v.NodesDown)}, {"Nodes not ready", nodeList(notReady)},
 		{"Partitions", fmt.Sprint(v.PartitionsCount)},
-		{"Offline partitions", partitionList(v.OfflineCount, v.Offline)},
-		{"Under-replicated partitions", partitionList(v.UnderReplicatedCount, v.UnderReplicated)},
+		{"Offline partitions", partitionList(v.OfflineCount, v.Offline, terminal)},
+		{"Under-replicated partitions", partitionList(v.UnderReplicatedCount, v.UnderReplicated, terminal)},
 	}
 }
 
@@ -200,11 +200,11 @@ func healthPartitionName(p schema.NamedPartition) string {
 // mostPartitionsShown keeps the verdict on the screen; --json has more.
 const mostPartitionsShown = 10
 
-// partitionList is the count of some partitions, followed by the first of them. It counts the coordinators among them separately.
-func partitionList(count uint32, list []schema.NamedPartition) string {
+// partitionList is the count of some partitions, followed by the first of them. A terminal counts the coordinators separately.
+func partitionList(count uint32, list []schema.NamedPartition, terminal bool) string {
 	var coordinators uint32
 	for _, p := range list {
-		if p.Topic == wire.CoordinatorTopic {
+		if terminal && p.Topic == wire.CoordinatorTopic {
 			coordinators++
 		}
 	}

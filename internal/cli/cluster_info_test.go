@@ -25,7 +25,7 @@ func TestSharedNextStepFollowsItsLastCase(t *testing.T) {
 }
 
 func TestHealthCountsCoordinatorsSeparately(t *testing.T) {
-	got := partitionList(2, []schema.NamedPartition{{Topic: "t"}, {Topic: wire.CoordinatorTopic}})
+	got := partitionList(2, []schema.NamedPartition{{Topic: "t"}, {Topic: wire.CoordinatorTopic}}, true)
 	if got != "1, and 1 coordinator\nt/0\n__consumer_offsets/0" {
 		t.Error(got)
 	}

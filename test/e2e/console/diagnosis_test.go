@@ -88,7 +88,8 @@ func (u *kafkaUser) viewBlockedGroup() {
 	send()
 	u.respond("/kafka/group/trend", `{state: 'caught_up', consume_rate: 0, produce_rate: 0, lag: [{age: 0, messages: 0}]}`)
 	u.visit("#/kafka-group?name=a/b")
-	u.wait(`says('before the open transaction') && says('1 blocked') && !says('Caught up') && !says('Produced/s')`)
+	u.wait(`says('before the open transaction') && !says('Caught up') && !says('Produced/s')`)
+	u.wait(`[...document.querySelectorAll('td')].some((cell) => cell.textContent.includes('1 blocked'))`)
 	u.cells(parcels, "0", "*", "0", "1", "7")
 
 	u.diagnose(`{kind: 'transaction_blocking', count: 21, topic: '`+parcels+`'}`,
