@@ -20,7 +20,7 @@ func main() {
 func run() error {
 	version := flag.String("version", "dev", "version of the programs")
 	seconds := flag.Int64("time", 0, "time of all files, in seconds since 1970")
-	programs := flag.String("programs", "dist/programs", "where they are, as OS/ARCHITECTURE/whippet, with the output of go-licenses in licenses")
+	programs := flag.String("programs", "dist/programs", "where they are, as OS/ARCHITECTURE/whippet, beside the directory licenses")
 	out := flag.String("out", "dist", "where the result goes")
 	certificates := flag.String("certificates", "/etc/ssl/certs/ca-certificates.crt", "authorities that the image trusts, PEM")
 	flag.Parse()

@@ -194,7 +194,8 @@ var topicRoles = []struct {
 	{name: "ordinary", topic: "t", limited: true},
 	{name: "schemas", topic: metadata.SchemasTopic},
 	{name: "compacted", topic: "t", refuses: "trim", prepare: func(r *roleRig) {
-		r.MustReply(r.Admin.ConfigureKafkaTopic(r.ctx, wire.ConfigureKafkaTopic{Name: "t", Configs: fleet.ParseChanges("cleanup.policy=compact")}))
+		compact := fleet.ParseChanges("cleanup.policy=compact")
+		r.MustReply(r.Admin.ConfigureKafkaTopic(r.ctx, wire.ConfigureKafkaTopic{Name: "t", Configs: compact}))
 	}},
 	{name: "half restored", topic: "t", prepare: func(r *roleRig) { r.restoreAs((*metadata.Topic).WithSuspendedLimits) }},
 	{name: "pending import", topic: "t", refuses: "append resize purge", prepare: func(r *roleRig) {
