@@ -77,7 +77,8 @@ func TestCommitIntervalIsNoFinding(t *testing.T) {
 func TestHistoriesAreBounded(t *testing.T) {
 	var gs Groups
 	for s := 0; s < 3600; s += 15 {
-		gs.Observe(second(s), []GroupSample{{billing, []string{"m"}, 1, map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}, false}})
+		topics := map[uint64][]Position{1: {{End: uint64(s)}}, 2: {{End: 5}}}
+		gs.Observe(second(s), []GroupSample{{GroupID: billing, Members: []string{"m"}, Generation: 1, Topics: topics}})
 	}
 	if topics := gs.byID[billing].topics; len(topics[1].points) != 41 || len(topics[2].points) != 1 {
 		t.Errorf("%d points of a busy topic, and %d of an idle one", len(topics[1].points), len(topics[2].points))
