@@ -34,7 +34,27 @@ func (w *world) checkVerdict(info *wire.ClusterInfo) (healthy bool) {
 	if healthy == slices.ContainsFunc(info.Health.Diagnosis, func(d wire.Diagnosis) bool { return d.Failure }) {
 		w.fail(model.Diagnosis, "healthy is %v, but the diagnosis is %+v", healthy, info.Health.Diagnosis)
 	}
+	for _, d := range info.Health.Diagnosis {
+		if d.Kind == string(diagnosis.NodeCrashing) {
+			w.checkCrashLoops(d.Affected)
+		}
+	}
 	return healthy
+}
+
+// checkCrashLoops requires that the nodes which are reported as crashing have crashed three times.
+func (w *world) checkCrashLoops(reported []wire.Affected) {
+	crashes := map[string]int32{}
+	w.mu.Lock()
+	for _, n := range w.nodes { // a replacement may have the name of its predecessor
+		crashes[n.name] += n.crashes.Load()
+	}
+	w.mu.Unlock()
+	for _, a := range reported {
+		if count, known := crashes[a.Node]; known && count < 3 {
+			w.fail(model.Diagnosis, "%s has crashed %d times, but the diagnosis says: %s", a.Node, count, a.Text)
+		}
+	}
 }
 
 // reportsDrop is false if the request fails.

@@ -99,6 +99,7 @@ func (n *node) reboot(replace func(*vfs.Mem) *vfs.Mem) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.disk = replace(n.disk)
+	n.crashes.Add(1) // the disk may be the copy of a running node
 	n.boots++
 }
 

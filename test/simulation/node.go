@@ -41,6 +41,7 @@ type node struct {
 	skew     atomic.Int64 // of its wall clock
 	memory   atomic.Int64 // of its next process; 0 = that of the plan
 
+	crashes   atomic.Int32 // its processes that have ended without a graceful shutdown, and its reboots
 	instance  atomic.Int32 // counts its redeployments
 	evicted   atomic.Bool  // it is known to have been removed, so it is in no quorum
 	rejoining atomic.Bool  // it was started again after its removal, and the cluster has not recovered since
@@ -71,6 +72,7 @@ type process struct {
 	began     model.Time
 	terminate context.CancelFunc
 	started   atomic.Bool
+	closed    atomic.Bool   // it has shut down without an error
 	stopping  chan struct{} // closed when it begins its shutdown, which may be long after the signal
 	exited    chan struct{}
 	audit     *auditFile
@@ -199,7 +201,7 @@ func (p *process) serve(ctx context.Context, cfg *server.Config, m machine.Machi
 	if errors.Is(err, server.ErrRemoved) {
 		n.evicted.Store(true)
 	}
-	_ = s.Close(context.Background()) // it fails on a faulty disk
+	p.closed.Store(s.Close(context.Background()) == nil) // it fails on a faulty disk
 	return err
 }
 
@@ -209,6 +211,9 @@ func (n *node) bury(p *process) {
 	defer n.mu.Unlock()
 	if p.Dead() {
 		return
+	}
+	if !p.closed.Load() {
+		n.crashes.Add(1)
 	}
 	n.process, n.disk = nil, p.Kill(n.disk)
 	p.terminate()
