@@ -116,7 +116,8 @@ func (s *Server) rootCredentials(ctx context.Context, cluster bool) (user, hash 
 			return "", "", fmt.Errorf("save the root password: %w", err)
 		}
 	}
-	if hash, err = s.hashRootPassword(ctx, password); err != nil {
+	hash, err = s.hashRootPassword(ctx, password)
+	if err != nil {
 		return "", "", fmt.Errorf("hash the root password: %w", err)
 	}
 	s.hasher.releaseMemory()

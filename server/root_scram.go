@@ -49,7 +49,8 @@ func (s *Server) tryAddRootScram(ctx context.Context) error {
 			continue
 		}
 		body := metadata.AddRootScram{Before: hash}
-		if body.After, err = credential.AddScram(hash, password); err != nil {
+		body.After, err = credential.AddScram(hash, password)
+		if err != nil {
 			return err
 		}
 		return s.commitAsNode(ctx, metadata.OpAddRootScram, body.Append(nil))

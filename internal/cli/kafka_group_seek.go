@@ -65,7 +65,8 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 	}
 	var file offsetsFile
 	if c.File != nil {
-		if file, err = readOffsetsFile(inv, *c.File); err != nil {
+		file, err = readOffsetsFile(inv, *c.File)
+		if err != nil {
 			return failed(err, "read the offsets in %s", *c.File)
 		}
 		seek.Offsets = file.positions

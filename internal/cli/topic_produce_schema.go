@@ -36,7 +36,8 @@ func (f encodingFlags) newEncoder(inv *invocation) (e recordEncoder, err error) 
 		return e, err
 	}
 	defer registry.Close()
-	if e.key, err = newFieldEncoder(inv, registry, "key", f.KeySchema, f.KeyMessage); err == nil {
+	e.key, err = newFieldEncoder(inv, registry, "key", f.KeySchema, f.KeyMessage)
+	if err == nil {
 		e.value, err = newFieldEncoder(inv, registry, "value", f.ValueSchema, f.ValueMessage)
 	}
 	return e, err

@@ -75,7 +75,8 @@ func Serve(ln net.Listener, cfg Config) *Gateway {
 			return context.WithValue(ctx, clientKey{}, nc)
 		},
 	}
-	if ln = (listener{ln, &g.cfg, &g.auth}); cfg.TLS != nil {
+	ln = listener{ln, &g.cfg, &g.auth}
+	if cfg.TLS != nil {
 		secure := cfg.TLS.Clone()
 		secure.NextProtos = []string{"http/1.1"} // one request per connection, so the limit on connections bounds both
 		ln = tls.NewListener(ln, secure)

@@ -47,7 +47,8 @@ func fetchExtensions(ctx context.Context, from *source.Reader) (*extensions, err
 		return nil, err
 	}
 	e := new(extensions)
-	if e.catalog, err = metadata.ReadBackup(exported); err != nil {
+	e.catalog, err = metadata.ReadBackup(exported)
+	if err != nil {
 		return nil, err
 	}
 	if e.catalog.Coordinators() != nil {

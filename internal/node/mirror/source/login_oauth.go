@@ -63,7 +63,8 @@ func (s *oauthSettings) load(d Profiles) (err error) {
 
 func (s oauthSettings) readToken(d Profiles) (string, error) {
 	token, err := d.readSecret("sasl.token_file", s.TokenFile)
-	if token = strings.TrimSpace(token); err == nil && !oauthtoken.Valid(token) {
+	token = strings.TrimSpace(token)
+	if err == nil && !oauthtoken.Valid(token) {
 		return "", errors.New(`sasl.token_file must contain only the token, without JSON, quotes or "Bearer"`)
 	}
 	return token, err
