@@ -48,7 +48,8 @@ func (f *Fleet) AskForBrokers(i int) int {
 		f.T.Fatal(err)
 	}
 	defer func() { _ = nc.Close() }()
-	req, resp := kmsg.NewPtrMetadataRequest(), kmsg.NewPtrMetadataResponse()
+	req := &kmsg.MetadataRequest{Version: 1, Topics: []kmsg.MetadataRequestTopic{}} // a request for topics would wait for their elections
+	resp := &kmsg.MetadataResponse{Version: req.Version}
 	_, _ = nc.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1))
 	frame := make([]byte, 64<<10)
 	n, err := nc.Read(frame) // the simulated network delivers a write whole
