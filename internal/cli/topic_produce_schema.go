@@ -13,7 +13,7 @@ import (
 type encodingFlags struct {
 	ValueSchema  *string `name:"value-schema" placeholder:"SUBJECT[:VERSION]" help:"Read each value as JSON, and encode it with this schema of the registry, by default the latest version."`
 	KeySchema    *string `name:"key-schema" placeholder:"SUBJECT[:VERSION]" help:"Like --value-schema, for keys."`
-	ValueMessage string  `name:"value-message" placeholder:"NAME" help:"The message type in a Protobuf --value-schema. Default: the first."`
+	ValueMessage string  `name:"value-message" placeholder:"NAME" help:"The type to encode, if a Protobuf --value-schema has several. Default: the first."`
 	KeyMessage   string  `name:"key-message" placeholder:"NAME" help:"Like --value-message, for keys."`
 }
 
