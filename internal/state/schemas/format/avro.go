@@ -63,7 +63,27 @@ func CompileAvro(sources []Source, options ...avro.SchemaOpt) (schema *avro.Sche
 	return schema, nil
 }
 
-func parseAvro(sources []Source, strict bool) (*Schema, error) {
+// avroDetails is the part of a [Schema] that only Avro has.
+type avroDetails struct {
+	avroDefined, avroImported []*AvroType // the named types
+}
+
+// avroVerbatimParts implements [Schema.verbatimParts].
+func (s *Schema) avroVerbatimParts() (parts []string) {
+	if !strings.HasPrefix(s.identity, "{") {
+		return nil
+	}
+	parts = append(parts, s.Avro.Name)
+	for _, field := range s.Avro.Fields {
+		parts = append(parts, field.Name)
+	}
+	return parts
+}
+
+// avroParser parses Avro.
+type avroParser struct{}
+
+func (*avroParser) parse(sources []Source, strict bool) (*Schema, error) {
 	r := avroResolver{named: map[string]*AvroType{}}
 	var root *AvroType
 	var normal any

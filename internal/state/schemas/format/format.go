@@ -34,14 +34,21 @@ type Schema struct {
 
 	text, identity string
 	normalize      func() string
-	fromDescriptor bool
 
-	avroDefined, avroImported []*AvroType // the named types
+	avroDetails
+	protobufDetails
+}
+
+// Parser parses schemas, and compiles the references that they share only once. It is for one goroutine. The zero value is ready for use.
+type Parser struct {
+	avro     avroParser
+	protobuf protobufParser
+	json     jsonParser
 }
 
 // Parse parses a new schema. It takes the transitive references, each after those that it imports, and the schema itself last.
-func Parse(t Type, sources []Source) (*Schema, error) {
-	s, err := parse(t, sources, true)
+func (p *Parser) Parse(t Type, sources []Source) (*Schema, error) {
+	s, err := p.parse(t, sources, true)
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +58,20 @@ func Parse(t Type, sources []Source) (*Schema, error) {
 	return s, nil
 }
 
-// ParseStored is like [Parse], but tolerates what other registries accept, such as invalid names and defaults in Avro.
-func ParseStored(t Type, sources []Source) (*Schema, error) { return parse(t, sources, false) }
+// ParseStored is like [Parser.Parse], but tolerates what other registries accept, such as invalid names and defaults in Avro.
+func (p *Parser) ParseStored(t Type, sources []Source) (*Schema, error) {
+	return p.parse(t, sources, false)
+}
 
-func parse(t Type, sources []Source, strict bool) (*Schema, error) {
+// Parse calls [Parser.Parse] on a new parser.
+func Parse(t Type, sources []Source) (*Schema, error) { return new(Parser).Parse(t, sources) }
+
+// ParseStored calls [Parser.ParseStored] on a new parser.
+func ParseStored(t Type, sources []Source) (*Schema, error) {
+	return new(Parser).ParseStored(t, sources)
+}
+
+func (p *Parser) parse(t Type, sources []Source, strict bool) (*Schema, error) {
 	if err := checkSize(sources); err != nil {
 		return nil, err
 	}
@@ -70,29 +87,13 @@ func parse(t Type, sources []Source, strict bool) (*Schema, error) {
 	}
 	switch t {
 	case Avro:
-		return parseAvro(sources, strict)
+		return p.avro.parse(sources, strict)
 	case Protobuf:
-		stored := len(sources)
-		if strict {
-			stored-- // only its references
-		}
-		return withRepairs(sources, stored, parseProtobuf)
+		return p.protobuf.parse(sources, strict)
 	case JSON:
-		return parseJSON(sources, strict)
+		return p.json.parse(sources, strict)
 	}
 	return nil, fmt.Errorf("unsupported type %.50q: use AVRO, PROTOBUF or JSON", t)
-}
-
-func parseJSON(sources []Source, strict bool) (*Schema, error) {
-	parse := jsonschema.ParseStored
-	if strict {
-		parse = jsonschema.Parse
-	}
-	s, err := parse(rootText(sources), referencesByName(sources))
-	if err != nil {
-		return nil, err
-	}
-	return &Schema{JSON: s, text: s.Text(), identity: s.Normalized(), normalize: s.Normalized}, nil
 }
 
 func rootText(sources []Source) string { return sources[len(sources)-1].Text }

@@ -134,7 +134,7 @@ func TestLimitsOfAllTypes(t *testing.T) {
 		wantError(t, kind, sources("\ufeff \n"), "empty")
 		wantError(t, kind, sources("\xff\xfe{\x00"), "not UTF-8")
 		wantError(t, kind, sources(text, format.Source{Text: strings.Repeat(" ", format.MaxBytes)}), "exceed 1 MiB")
-		wantError(t, kind, sources(text, make([]format.Source, 101)...), "more than 100 references")
+		wantError(t, kind, sources(text, make([]format.Source, 1001)...), "more than 1000 references")
 	}
 	wantError(t, "XML", sources("<a/>"), "unsupported type")
 }

@@ -124,6 +124,35 @@ func markMapEntries(messages []*descriptorpb.DescriptorProto) (found bool) {
 	return found
 }
 
+// protobufDetails is the part of a [Schema] that only Protobuf has.
+type protobufDetails struct {
+	fromDescriptor bool
+}
+
+// protobufParser parses Protobuf.
+type protobufParser struct{}
+
+func (*protobufParser) parse(sources []Source, strict bool) (*Schema, error) {
+	stored := len(sources)
+	if strict {
+		stored-- // only its references
+	}
+	return withRepairs(sources, stored, parseProtobuf)
+}
+
+// protobufVerbatimParts implements [Schema.verbatimParts].
+func (s *Schema) protobufVerbatimParts() (parts []string) {
+	for message := range all(s.Protobuf.Messages()) {
+		parts = append(parts, string(message.FullName()))
+		for field := range all(message.Fields()) {
+			if field.Kind() != protoreflect.GroupKind {
+				parts = append(parts, string(field.Name()))
+			}
+		}
+	}
+	return parts
+}
+
 func parseProtobuf(sources []Source) (*Schema, error) {
 	s, err := identifyProtobuf(sources)
 	if err != nil {

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 const maxSieveWords = 256
@@ -26,27 +24,14 @@ func (s *Schema) Sieve() (words Sieve) {
 }
 
 // verbatimParts returns parts of the identity that are neither implied nor taken from a reference.
-func (s *Schema) verbatimParts() (parts []string) {
+func (s *Schema) verbatimParts() []string {
 	switch {
 	case s.Protobuf != nil:
-		for i := range s.Protobuf.Messages().Len() {
-			message := s.Protobuf.Messages().Get(i)
-			parts = append(parts, string(message.FullName()))
-			for k := range message.Fields().Len() {
-				if field := message.Fields().Get(k); field.Kind() != protoreflect.GroupKind {
-					parts = append(parts, string(field.Name()))
-				}
-			}
-		}
-	case s.Avro != nil && strings.HasPrefix(s.identity, "{"):
-		parts = append(parts, s.Avro.Name)
-		for _, field := range s.Avro.Fields {
-			parts = append(parts, field.Name)
-		}
-	case s.JSON != nil && !strings.Contains(s.identity, `\u`):
-		parts = append(parts, s.identity)
+		return s.protobufVerbatimParts()
+	case s.Avro != nil:
+		return s.avroVerbatimParts()
 	}
-	return parts
+	return s.jsonVerbatimParts()
 }
 
 // Excludes reports whether a text certainly has another identity. The text must not be a descriptor.

@@ -1,23 +1,11 @@
 package format
 
-import (
-	"encoding/json"
-	"errors"
-	"fmt"
-	"maps"
-	"regexp"
-	"strings"
-
-	"github.com/bufbuild/protocompile/walk"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
-)
+import "fmt"
 
 // Limits of a schema together with its references.
 const (
 	MaxBytes      = 1 << 20
-	MaxReferences = 100
+	MaxReferences = 1000
 	MaxDepth      = 100
 )
 
@@ -26,9 +14,8 @@ var (
 	ErrTooLarge          = fmt.Errorf("the schema and its references exceed %d MiB", MaxBytes>>20)
 	ErrTooManyReferences = fmt.Errorf("the schema has more than %d references", MaxReferences)
 
-	errTooDeep      = fmt.Errorf("it is nested more than %d levels deep", MaxDepth)
-	errTooManyTypes = fmt.Errorf("it has more than %d named types", maxAvroTypes)
-	errLongName     = fmt.Errorf("the full name of a type exceeds %d bytes", maxTypeName)
+	errTooDeep  = fmt.Errorf("it is nested more than %d levels deep", MaxDepth)
+	errLongName = fmt.Errorf("the full name of a type exceeds %d bytes", maxTypeName)
 )
 
 func checkSize(sources []Source) error {
@@ -46,144 +33,5 @@ func checkSize(sources []Source) error {
 
 // The libraries cannot be interrupted while they compile a schema, so they get none that would take them more than seconds.
 
-// maxAvroTypes limits the named types of a schema and its references. The time to compile them is quadratic.
-const maxAvroTypes = 2000
-
 // maxTypeName limits the full name of a type, which is copied into the full name of each member.
 const maxTypeName = 512
-
-// writerSchema removes the defaults and aliases of an Avro schema, which only a reader's schema needs, and adds its named types to *types.
-// The library refuses some that registries accept, and takes exponential time to check the defaults of nested records.
-func writerSchema(text string, types *int) (string, error) {
-	var schema any
-	d := json.NewDecoder(strings.NewReader(withoutComments(text)))
-	d.UseNumber()
-	if err := d.Decode(&schema); err != nil {
-		return "", err
-	}
-	var visit func(node any)
-	visit = func(node any) {
-		switch node := node.(type) {
-		case []any:
-			for _, item := range node {
-				visit(item)
-			}
-		case map[string]any:
-			maps.DeleteFunc(node, func(key string, _ any) bool { return strings.EqualFold(key, "default") || key == "aliases" })
-			removeInvalidDecimal(node)
-			for key, value := range node {
-				if strings.EqualFold(key, "type") && (value == "record" || value == "error" || value == "enum" || value == "fixed") {
-					*types++
-				}
-				visit(value)
-			}
-		}
-	}
-	if visit(schema); *types > maxAvroTypes {
-		return "", errTooManyTypes
-	}
-	b, err := json.Marshal(schema)
-	return string(b), err
-}
-
-// protobufToken matches a comment, a string, or punctuation that changes the nesting.
-var protobufToken = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[{}<>.;=,:]`)
-
-// checkProtobufNesting limits the depth of options, as in {a: {a: 1}} or (a).a.a, for which the time to compile is quadratic.
-func checkProtobufNesting(text string) error {
-	depth, dots := 0, 0
-	for {
-		at := protobufToken.FindStringIndex(text)
-		if at == nil {
-			return nil
-		}
-		switch text[at[0]] {
-		case '{', '<':
-			depth, dots = depth+1, 0
-		case '}', '>':
-			depth = max(depth-1, 0)
-		case '.':
-			dots++
-		case ';', '=', ',', ':':
-			dots = 0
-		}
-		if depth > MaxDepth || dots > MaxDepth {
-			return errTooDeep
-		}
-		text = text[at[1]:]
-	}
-}
-
-// hasLongLine reports whether positions are expensive: the compiler scans a line once for each warning in it.
-func hasLongLine(text string) bool {
-	for line := range strings.Lines(text) {
-		if len(line) > 4<<10 {
-			return true
-		}
-	}
-	return false
-}
-
-var errOptionSource = errors.New("its descriptor has options that are not compiled")
-
-// checkDescriptor refuses options that are still source text, which bypass [checkProtobufNesting]. Generated descriptors have none.
-func checkDescriptor(m protoreflect.Message) error {
-	for field, value := range m.Range {
-		var err error
-		switch {
-		case field.Name() == "uninterpreted_option":
-			err = errOptionSource
-		case field.Message() == nil || field.IsMap():
-		case field.IsList():
-			for i := 0; i < value.List().Len() && err == nil; i++ {
-				err = checkDescriptor(value.List().Get(i).Message())
-			}
-		default:
-			err = checkDescriptor(value.Message())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Limits of the lists in Protobuf for which the time to compile is quadratic.
-const (
-	maxMembers = 10_000            // the fields, values and ranges of a message or enum
-	maxImports = 2 * MaxReferences // including those that are built in
-)
-
-// checkDeclarations limits the imports of a Protobuf file, and the name, the depth and the members of each type.
-func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
-	if len(file.Dependency) > maxImports {
-		return fmt.Errorf("it has more than %d imports", maxImports)
-	}
-	if len(file.GetPackage()) > maxTypeName {
-		return errLongName
-	}
-	return walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
-		members := 0
-		switch d := declaration.(type) {
-		case *descriptorpb.DescriptorProto:
-			if d.GetOptions().GetMapEntry() && (len(d.Field) != 2 || d.Field[0].GetNumber() != 1 || d.Field[1].GetNumber() != 2) {
-				return fmt.Errorf("the map entry %.200s must have exactly the fields 1 and 2", name) // the libraries rely on that
-			}
-			members = len(d.Field) + len(d.OneofDecl) + len(d.ReservedRange) + len(d.ExtensionRange)
-		case *descriptorpb.EnumDescriptorProto:
-			members = len(d.Value) + len(d.ReservedRange)
-		case *descriptorpb.ServiceDescriptorProto:
-		default:
-			return nil
-		}
-		switch {
-		case len(name) > maxTypeName:
-			return errLongName
-		case strings.Count(string(name), ".") > MaxDepth:
-			return errTooDeep
-		case members > maxMembers:
-			return fmt.Errorf("%s has more than %d members", name, maxMembers)
-		}
-		return nil
-	})
-}

@@ -1,0 +1,115 @@
+package format
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/types/descriptorpb"
+)
+
+// protobufToken matches a comment, a string, or punctuation that changes the nesting.
+var protobufToken = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[{}<>.;=,:]`)
+
+// checkProtobufNesting limits the depth of options, as in {a: {a: 1}} or (a).a.a, for which the time to compile is quadratic.
+func checkProtobufNesting(text string) error {
+	depth, dots := 0, 0
+	for {
+		at := protobufToken.FindStringIndex(text)
+		if at == nil {
+			return nil
+		}
+		switch text[at[0]] {
+		case '{', '<':
+			depth, dots = depth+1, 0
+		case '}', '>':
+			depth = max(depth-1, 0)
+		case '.':
+			dots++
+		case ';', '=', ',', ':':
+			dots = 0
+		}
+		if depth > MaxDepth || dots > MaxDepth {
+			return errTooDeep
+		}
+		text = text[at[1]:]
+	}
+}
+
+// hasLongLine reports whether positions are expensive: the compiler scans a line once for each warning in it.
+func hasLongLine(text string) bool {
+	for line := range strings.Lines(text) {
+		if len(line) > 4<<10 {
+			return true
+		}
+	}
+	return false
+}
+
+var errOptionSource = errors.New("its descriptor has options that are not compiled")
+
+// checkDescriptor refuses options that are still source text, which bypass [checkProtobufNesting]. Generated descriptors have none.
+func checkDescriptor(m protoreflect.Message) error {
+	for field, value := range m.Range {
+		var err error
+		switch {
+		case field.Name() == "uninterpreted_option":
+			err = errOptionSource
+		case field.Message() == nil || field.IsMap():
+		case field.IsList():
+			for i := 0; i < value.List().Len() && err == nil; i++ {
+				err = checkDescriptor(value.List().Get(i).Message())
+			}
+		default:
+			err = checkDescriptor(value.Message())
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Limits of the lists in Protobuf for which the time to compile is quadratic.
+const (
+	maxMembers = 10_000            // the fields, values and ranges of a message or enum
+	maxImports = 2 * MaxReferences // including those that are built in
+)
+
+// checkDeclarations limits the imports of a Protobuf file, and the name, the depth and the members of each type.
+func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
+	if len(file.Dependency) > maxImports {
+		return fmt.Errorf("it has more than %d imports", maxImports)
+	}
+	if len(file.GetPackage()) > maxTypeName {
+		return errLongName
+	}
+	return walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
+		members := 0
+		switch d := declaration.(type) {
+		case *descriptorpb.DescriptorProto:
+			if d.GetOptions().GetMapEntry() && (len(d.Field) != 2 || d.Field[0].GetNumber() != 1 || d.Field[1].GetNumber() != 2) {
+				return fmt.Errorf("the map entry %.200s must have exactly the fields 1 and 2", name) // the libraries rely on that
+			}
+			members = len(d.Field) + len(d.OneofDecl) + len(d.ReservedRange) + len(d.ExtensionRange)
+		case *descriptorpb.EnumDescriptorProto:
+			members = len(d.Value) + len(d.ReservedRange)
+		case *descriptorpb.ServiceDescriptorProto:
+		default:
+			return nil
+		}
+		switch {
+		case len(name) > maxTypeName:
+			return errLongName
+		case strings.Count(string(name), ".") > MaxDepth:
+			return errTooDeep
+		case members > maxMembers:
+			return fmt.Errorf("%s has more than %d members", name, maxMembers)
+		}
+		return nil
+	})
+}
