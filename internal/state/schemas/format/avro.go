@@ -28,6 +28,7 @@ type AvroType struct {
 	aliases       []string // full names, sorted
 	fieldsByName  map[string]*AvroField
 	defaultSymbol any
+	definition    map[string]any // of a named type, in the standard spelling and without its namespace
 }
 
 // AvroField is a field of a record.
@@ -66,11 +67,12 @@ func CompileAvro(sources []Source, options ...avro.SchemaOpt) (schema *avro.Sche
 // avroDetails is the part of a [Schema] that only Avro has.
 type avroDetails struct {
 	avroDefined, avroImported []*AvroType // the named types
+	avroNormal                any         // the standard spelling, for an [avroPrinter]
 }
 
 // avroVerbatimParts implements [Schema.verbatimParts].
 func (s *Schema) avroVerbatimParts() (parts []string) {
-	if !strings.HasPrefix(s.identity, "{") {
+	if !slices.Contains(s.avroDefined, s.Avro) {
 		return nil
 	}
 	parts = append(parts, s.Avro.Name)
@@ -111,8 +113,8 @@ func (*avroParser) parse(sources []Source, strict bool) (*Schema, error) {
 	if err := json.Compact(&compact, []byte(text)); err != nil {
 		return nil, err
 	}
-	s := &Schema{Avro: root, text: compact.String(), identity: string(appendAvroJSON(nil, normal))}
-	s.normalize, s.avroDefined, s.avroImported = s.Identity, r.defined, imported
+	s := &Schema{Avro: root, text: compact.String(), avroDetails: avroDetails{r.defined, imported, normal}}
+	s.normalize = s.normalizeAvro
 	return s, nil
 }
 

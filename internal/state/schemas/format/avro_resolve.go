@@ -11,7 +11,7 @@ import (
 )
 
 // avroResolver builds types from their JSON, and rewrites that JSON in the standard spelling. Unlike Avro's canonical form, the standard
-// spelling keeps defaults, aliases, documentation and custom attributes.
+// spelling keeps defaults, aliases, documentation and custom attributes. It has the *AvroType in the place of each named type.
 type avroResolver struct {
 	named   map[string]*AvroType
 	defined []*AvroType // the named types of the current source
@@ -77,10 +77,11 @@ func (r *avroResolver) resolveObject(node map[string]any, namespace string, dept
 	}
 	t.Logical, _ = node["logicalType"].(string)
 	t.Precision, t.Scale = decimalOf(node)
-	if t.Name == "" { // other registries drop these, since they mean nothing here
-		for _, key := range []string{"name", "namespace", "aliases", "doc"} {
-			delete(node, key)
-		}
+	if t.definition != nil {
+		return t, t
+	}
+	for _, key := range []string{"name", "namespace", "aliases", "doc"} { // other registries drop these, since they mean nothing here
+		delete(node, key)
 	}
 	if len(node) == 1 {
 		return t, t.Kind
@@ -93,7 +94,7 @@ func (r *avroResolver) lookUp(name, namespace string) (t *AvroType, normal any) 
 		r.fail(fmt.Errorf("unknown type %.200q: define it before its first use, or add a reference", name))
 		return nil, nil
 	}
-	return t, relativeName(namespace, t.Name)
+	return t, t
 }
 
 // define names a type, and returns its namespace.
@@ -108,9 +109,8 @@ func (r *avroResolver) define(t *AvroType, node map[string]any, enclosing string
 	}
 	namespace, t.shortName = splitName(t.Name)
 	node["name"] = t.shortName
-	if node["namespace"] = namespace; namespace == enclosing {
-		delete(node, "namespace")
-	}
+	delete(node, "namespace")
+	t.definition = node
 	t.aliases = r.aliases(node, namespace)
 	deleteIfEqual(node, "doc", nil)
 	r.named[t.Name], r.defined = t, append(r.defined, t)
@@ -182,7 +182,7 @@ func listAttribute[T any](r *avroResolver, node map[string]any, key string) (val
 }
 
 func (r *avroResolver) failAttribute(node map[string]any, key string) {
-	r.fail(fmt.Errorf("the attribute %q is missing or invalid in %.100s", key, appendAvroJSON(nil, node)))
+	r.fail(fmt.Errorf("the attribute %q is missing or invalid in %.100s", key, quoteJSON(node)))
 }
 
 func intOrZero(value any) int {

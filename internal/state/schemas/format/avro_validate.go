@@ -32,7 +32,7 @@ func validateAvro(text string, defined, imported, previous []*AvroType) error {
 			seen[t.Name], placeholders = true, append(placeholders, map[string]any{"type": "fixed", "name": t.Name, "size": 1})
 		}
 	}
-	_, err := CompileAvro([]Source{{Text: string(appendAvroJSON(nil, placeholders))}, {Text: text}})
+	_, err := CompileAvro([]Source{{Text: quoteJSON(placeholders)}, {Text: text}})
 	return err
 }
 
@@ -52,7 +52,7 @@ func checkNamesAndDefaults(types []*AvroType) (defects []error) {
 			if defaults.steps > maxAvroSteps {
 				return append(defects, errComplexDefaults)
 			}
-			report("%s: the default %.100s is not a value of its type, %v", f.path, appendAvroJSON(nil, f.Default), f.Type)
+			report("%s: the default %.100s is not a value of its type, %v", f.path, quoteJSON(f.Default), f.Type)
 		}
 		for _, name := range names {
 			if !avroName.MatchString(name) {

@@ -1,0 +1,98 @@
+package format
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The keys that are printed first. The others follow in alphabetical order.
+var (
+	normalKeyOrder         = []string{"name", "namespace", "type", "doc"}
+	javaKeyOrder           = []string{"name", "type", "doc", "items", "values", "default", "order"}
+	javaDefinitionKeyOrder = []string{"type", "name", "namespace", "doc", "fields", "symbols", "size", "default"}
+)
+
+// Resolved returns an Avro schema as a text that needs no references. As in Java, each named type is defined at its first use.
+func (s *Schema) Resolved() string {
+	p := avroPrinter{keyOrder: javaKeyOrder, definitionKeyOrder: javaDefinitionKeyOrder, defined: map[*AvroType]bool{}}
+	p.print(s.avroNormal, "")
+	return string(p.out)
+}
+
+// normalizeAvro returns the standard spelling, in which the types of references remain names.
+func (s *Schema) normalizeAvro() string {
+	p := avroPrinter{keyOrder: normalKeyOrder, definitionKeyOrder: normalKeyOrder, defined: map[*AvroType]bool{}}
+	for _, t := range s.avroImported {
+		p.defined[t] = true
+	}
+	p.print(s.avroNormal, "")
+	return string(p.out)
+}
+
+// quoteJSON returns a decoded value as compact JSON, for a message.
+func quoteJSON(value any) string {
+	p := avroPrinter{keyOrder: normalKeyOrder}
+	p.print(value, "")
+	return string(p.out)
+}
+
+// avroPrinter writes decoded JSON in which an *AvroType stands for each named type.
+type avroPrinter struct {
+	out                          []byte
+	keyOrder, definitionKeyOrder []string
+	defined                      map[*AvroType]bool // the types to print by name; nil = all
+}
+
+func (p *avroPrinter) print(value any, namespace string) {
+	switch value := value.(type) {
+	case *AvroType:
+		p.printNamed(value, namespace)
+	case map[string]any:
+		p.printObject(value, p.keyOrder, namespace)
+	case []any:
+		p.out = append(p.out, '[')
+		for i, item := range value {
+			if i > 0 {
+				p.out = append(p.out, ',')
+			}
+			p.print(item, namespace)
+		}
+		p.out = append(p.out, ']')
+	default:
+		text, _ := json.Marshal(value) // it came from JSON
+		p.out = append(p.out, text...)
+	}
+}
+
+func (p *avroPrinter) printNamed(t *AvroType, enclosing string) {
+	if p.defined == nil || p.defined[t] {
+		p.print(relativeName(enclosing, t.Name), "")
+		return
+	}
+	p.defined[t] = true
+	namespace, _ := splitName(t.Name)
+	definition := t.definition
+	if namespace != enclosing {
+		definition = maps.Clone(definition)
+		definition["namespace"] = namespace
+	}
+	p.printObject(definition, p.definitionKeyOrder, namespace)
+}
+
+func (p *avroPrinter) printObject(object map[string]any, first []string, namespace string) {
+	rank := func(key string) uint { return uint(slices.Index(first, key)) } // -1 becomes the largest
+	byRank := func(a, b string) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a, b)) }
+	p.out = append(p.out, '{')
+	for i, key := range slices.SortedFunc(maps.Keys(object), byRank) {
+		if i > 0 {
+			p.out = append(p.out, ',')
+		}
+		p.print(key, "")
+		p.out = append(p.out, ':')
+		p.print(object[key], namespace)
+	}
+	p.out = append(p.out, '}')
+}
