@@ -42,8 +42,9 @@ type call struct {
 	reserved int64 // of bodies
 
 	// The parameters of the path. Each is zero if the route lacks it.
-	subject, guid string
-	version, id   int32
+	subject     string
+	guid        *schemas.GUID
+	version, id int32
 
 	query         url.Values
 	offset, limit int // of a list; a limit that is not positive means none
@@ -144,7 +145,8 @@ func (c *call) parseQuery() (err error) {
 			c.offset, err = strconv.Atoi(value)
 		case "limit":
 			c.limit, err = strconv.Atoi(value)
-		case "deleted", "deletedOnly", "defaultToGlobal", "fetchMaxId", "force", "latestOnly", "normalize", "permanent", "verbose":
+		case "aliases", "deleted", "deletedOnly", "defaultToGlobal", "fetchMaxId", "force", "latestOnly", "normalize", "permanent",
+			"recursive", "verbose":
 			_, err = strconv.ParseBool(value)
 			expected = "true or false"
 		}

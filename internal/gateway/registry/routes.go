@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/state/schemas"
 )
 
@@ -22,7 +23,8 @@ var routes = []struct {
 }{
 	{split("/"), methods{"GET": constant(struct{}{}), "POST": constant(struct{}{})}},
 	{split("/status"), methods{"GET": getStatus}},
-	{split("/contexts"), methods{"GET": constant([]string{"."})}},
+	{split("/contexts"), methods{"GET": listContexts}},
+	{split("/v1/metadata/id"), methods{"GET": getClusterID}},
 	{split("/schemas"), methods{"GET": current(listSchemas)}},
 	{split("/schemas/types"), methods{"GET": constant(schemas.Types())}},
 	{split("/schemas/ids/{id}"), methods{"GET": getSchema}},
@@ -32,14 +34,14 @@ var routes = []struct {
 	{split("/schemas/guids/{guid}"), methods{"GET": getSchema}},
 	{split("/schemas/guids/{guid}/ids"), methods{"GET": listSchemaIDs}},
 	{split("/subjects"), methods{"GET": current(listSubjects)}},
-	{split("/subjects/{subject}"), methods{"POST": current(lookUp), "DELETE": deleteSubject}},
-	{split("/subjects/{subject}/metadata"), methods{"GET": current(getByMetadata)}},
-	{split("/subjects/{subject}/versions"), methods{"GET": current(listVersions), "POST": register}},
-	{split("/subjects/{subject}/versions/{version}"), methods{"GET": current(getVersion), "DELETE": deleteVersion}},
-	{split("/subjects/{subject}/versions/{version}/schema"), methods{"GET": textOf(current(getVersion))}},
-	{split("/subjects/{subject}/versions/{version}/referencedby"), methods{"GET": current(listReferrers)}},
-	{split("/compatibility/subjects/{subject}/versions"), methods{"POST": current(checkCompatibility)}},
-	{split("/compatibility/subjects/{subject}/versions/{version}"), methods{"POST": current(checkCompatibility)}},
+	{split("/subjects/{subject}"), methods{"POST": onSubject(lookUp), "DELETE": deleteSubject}},
+	{split("/subjects/{subject}/metadata"), methods{"GET": onSubject(getByMetadata)}},
+	{split("/subjects/{subject}/versions"), methods{"GET": onSubject(listVersions), "POST": register}},
+	{split("/subjects/{subject}/versions/{version}"), methods{"GET": onSubject(getVersion), "DELETE": deleteVersion}},
+	{split("/subjects/{subject}/versions/{version}/schema"), methods{"GET": textOf(onSubject(getVersion))}},
+	{split("/subjects/{subject}/versions/{version}/referencedby"), methods{"GET": onSubject(listReferrers)}},
+	{split("/compatibility/subjects/{subject}/versions"), methods{"POST": onSubject(checkCompatibility)}},
+	{split("/compatibility/subjects/{subject}/versions/{version}"), methods{"POST": onSubject(checkCompatibility)}},
 	{split("/config"), methods{"GET": current(getConfig), "PUT": setConfig, "DELETE": deleteConfig}},
 	{split("/config/{subject}"), methods{"GET": current(getConfig), "PUT": setConfig, "DELETE": deleteConfig}},
 	{split("/mode"), methods{"GET": current(getMode), "PUT": setMode, "DELETE": deleteMode}},
@@ -80,7 +82,11 @@ func (c *call) setParameter(name, value string) (err error) {
 	case "{subject}":
 		c.subject, err = schemas.ParseSubject(value)
 	case "{guid}":
-		c.guid = value
+		guid, err := schemas.ParseGUID(value)
+		if err != nil {
+			return schemas.Errorf(schemas.SchemaNotFound, "schema not found: %v", err)
+		}
+		c.guid = &guid
 	case "{id}":
 		id, err := strconv.ParseInt(value, 10, 32)
 		if c.id = int32(id); err != nil {
@@ -110,6 +116,14 @@ func current(read func(*call, *schemas.State) (any, error)) handler {
 	}
 }
 
+// onSubject is like current, and replaces an alias in the path with its subject.
+func onSubject(read func(*call, *schemas.State) (any, error)) handler {
+	return current(func(c *call, state *schemas.State) (any, error) {
+		c.subject = state.Aliased(c.subject)
+		return read(c, state)
+	})
+}
+
 // textOf reduces a schemaReply to its text.
 func textOf(get handler) handler {
 	return func(c *call) (any, error) {
@@ -122,3 +136,11 @@ func textOf(get handler) handler {
 }
 
 func getStatus(c *call) (any, error) { return c.registry.Status(c.r.Context()) }
+
+func listContexts(c *call) (any, error) { return page(c, []string{"."}, itself), nil }
+
+// getClusterID tells a console to which cluster the registry belongs.
+func getClusterID(c *call) (any, error) {
+	clusters := map[string]string{"kafka-cluster": c.w.Header().Get(schemaregistry.ClusterHeader), "schema-registry-cluster": "whippet"}
+	return map[string]any{"id": "", "scope": map[string]any{"path": []string{}, "clusters": clusters}}, nil
+}

@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -16,20 +15,24 @@ type schemaReply struct {
 	ID      int32  `json:"id,omitempty"`
 	GUID    string `json:"guid,omitempty"`
 	schemas.Definition
-	Deleted bool  `json:"deleted,omitempty"`
-	MaxID   int32 `json:"maxId,omitempty"`
+	Deleted bool     `json:"deleted,omitempty"`
+	MaxID   int32    `json:"maxId,omitempty"`
+	Aliases []string `json:"aliases,omitempty"`
 }
 
 func viewVersion(v schemas.Version) schemaReply {
-	return schemaReply{Subject: v.Subject, Version: v.Number, ID: v.ID, GUID: v.GUID, Definition: v.Definition, Deleted: v.Deleted}
+	return schemaReply{Subject: v.Subject, Version: v.Number, ID: v.ID, GUID: v.GUID.String(), Definition: v.Definition, Deleted: v.Deleted}
 }
 
 // formatted is viewVersion in the requested format. A format that does not apply to the schema's type has no effect.
 func (c *call) formatted(state *schemas.State, v schemas.Version) (reply schemaReply, err error) {
 	reply = viewVersion(v)
 	switch form := c.query.Get("format"); {
-	case form == "resolved" && v.Type == "" && len(v.References) > 0 && c.r.Method == http.MethodGet:
-		err = schemas.Errorf(http.StatusBadRequest, "format=resolved is not supported: fetch the schema's references instead")
+	case form == "resolved" && v.Type == "" && len(v.References) > 0:
+		err = c.registry.Compile(c.r.Context(), func(context.Context) (err error) {
+			reply.Text, err = state.Resolve(v.Schema)
+			return err
+		})
 	case v.NeedsConversion(form == "serialized"):
 		err = c.registry.Compile(c.r.Context(), func(context.Context) (err error) {
 			reply.Text, err = state.Convert(v.Schema, form == "serialized")
@@ -47,8 +50,8 @@ func (c *call) findSchema() (*schemas.State, *schemas.Schema, error) {
 		}
 	}
 	return c.registry.Find(c.r.Context(), func(state *schemas.State) (*schemas.Schema, error) {
-		if c.guid != "" {
-			return state.ByGUID(c.guid)
+		if c.guid != nil {
+			return state.ByGUID(*c.guid)
 		}
 		return state.ByID(c.id)
 	})
@@ -79,7 +82,7 @@ func (c *call) findUses(f schemas.Filter) ([]schemas.Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	return state.Select(f, func(v schemas.Version) bool { return v.ID == schema.ID || c.guid != "" && v.GUID == schema.GUID }), nil
+	return state.Select(f, func(v schemas.Version) bool { return v.ID == schema.ID || c.guid != nil && state.HasGUID(v.Schema, *c.guid) }), nil
 }
 
 func listSchemaSubjects(c *call) (any, error) {
@@ -106,10 +109,24 @@ func idsOf(versions []schemas.Version) (ids []int32) {
 	return slices.Compact(ids)
 }
 
+// listSchemas lists versions. On request it names their aliases, and includes the subjects of the aliases that have the prefix.
 func listSchemas(c *call, state *schemas.State) (any, error) {
-	filter, prefix, latestOnly, rule := c.filter(), c.prefix(), c.flag("latestOnly"), c.query.Get("ruleType")
-	return page(c, state.Select(filter, func(v schemas.Version) bool {
+	filter := c.filter()
+	prefix := c.prefix()
+	latestOnly := c.flag("latestOnly")
+	rule := c.query.Get("ruleType")
+	var aliases map[string][]string
+	if c.flag("aliases") {
+		aliases = state.Aliases(prefix)
+	}
+	versions := state.Select(filter, func(v schemas.Version) bool {
 		latest, _ := state.Version(v.Subject, schemas.Latest, filter)
-		return strings.HasPrefix(v.Subject, prefix) && (!latestOnly || v == latest) && (rule == "" || v.HasRule(rule))
-	}), viewVersion), nil
+		selected := strings.HasPrefix(v.Subject, prefix) || aliases[v.Subject] != nil
+		return selected && (!latestOnly || v == latest) && (rule == "" || v.HasRule(rule))
+	})
+	return page(c, versions, func(v schemas.Version) schemaReply {
+		reply := viewVersion(v)
+		reply.Aliases = aliases[v.Subject]
+		return reply
+	}), nil
 }

@@ -4,8 +4,8 @@ import "github.com/whippetmq/whippet/internal/state/schemas"
 
 // configUpdate is a [schemas.Config] with the field names of a change.
 type configUpdate struct {
-	Level     schemas.Level `json:"compatibility,omitempty"`
-	Normalize *bool         `json:"normalize,omitempty"`
+	Level          schemas.Level `json:"compatibility,omitempty"`
+	schemas.Config               // without its level
 }
 
 type modeBody struct {
@@ -26,11 +26,14 @@ func setConfig(c *call) (any, error) {
 	if err := c.decode(&fields); err != nil {
 		return nil, err
 	}
-	config, err := schemas.ParseConfig(fields)
-	if err == nil {
-		config, err = c.registry.SetConfig(c.r.Context(), c.access, c.subject, config)
+	change, err := schemas.ParseConfig(fields)
+	if err != nil {
+		return nil, err
 	}
-	return configUpdate(config), err
+	config, err := c.registry.SetConfig(c.r.Context(), c.access, c.subject, change)
+	reply := configUpdate{config.Level, config}
+	reply.Config.Level = ""
+	return reply, err
 }
 
 func deleteConfig(c *call) (any, error) {
@@ -57,5 +60,5 @@ func setMode(c *call) (any, error) {
 }
 
 func deleteMode(c *call) (any, error) {
-	return modeReply(c.registry.DeleteMode(c.r.Context(), c.access, c.subject))
+	return modeReply(c.registry.DeleteMode(c.r.Context(), c.access, c.subject, c.flag("recursive")))
 }

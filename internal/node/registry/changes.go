@@ -15,6 +15,8 @@ import (
 type change[T any] struct {
 	name    string // in the audit log
 	subject string
+	// followsAlias means that the plan changes the subject for which subject stands. It then needs the permission for both.
+	followsAlias bool
 	// onTopic is the operation that it needs on the subject's topic, unless it needs Alter on the cluster.
 	onTopic   acl.Operation
 	onCluster bool
@@ -54,9 +56,9 @@ func (c *change[T]) audit(a *broker.Access, result T, outcome error) {
 // Like a lookup, an existing version needs no permission: serializers register every file that their schema imports.
 func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Request) (schemas.Version, error) {
 	c := change[schemas.Version]{
-		name: "RegisterSchema", subject: q.Subject, onTopic: acl.Write, onCluster: q.ID > 0,
+		name: "RegisterSchema", subject: q.Subject, followsAlias: true, onTopic: acl.Write, onCluster: q.ID > 0,
 		plan: func(ctx context.Context, state *schemas.State, log schemas.Log) (schemas.Version, []schemas.Record, error) {
-			return state.Register(ctx, q, log)
+			return state.Register(ctx, followAlias(state, q), log)
 		},
 		details: func(v schemas.Version) []any { return []any{"version", v.Number, "id", v.ID} },
 	}
@@ -68,11 +70,16 @@ func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Requ
 	return write(ctx, s, a, c)
 }
 
+func followAlias(state *schemas.State, q schemas.Request) schemas.Request {
+	q.Subject = state.Aliased(q.Subject)
+	return q
+}
+
 func (s *Service) lookUp(ctx context.Context, q schemas.Request) (found schemas.Version, _ error) {
 	state, err := s.Current(ctx)
 	if err == nil {
 		err = s.Compile(ctx, func(ctx context.Context) (err error) {
-			found, err = state.Lookup(ctx, q, schemas.Live)
+			found, err = state.Lookup(ctx, followAlias(state, q), schemas.Live)
 			return err
 		})
 	}
@@ -82,9 +89,9 @@ func (s *Service) lookUp(ctx context.Context, q schemas.Request) (found schemas.
 // DeleteVersion deletes a version, and returns its number.
 func (s *Service) DeleteVersion(ctx context.Context, a *broker.Access, subject string, number int32, permanent bool) (int32, error) {
 	return write(ctx, s, a, change[int32]{
-		name: "DeleteSchemaVersion", subject: subject, onTopic: acl.Alter, onCluster: permanent,
+		name: "DeleteSchemaVersion", subject: subject, followsAlias: true, onTopic: acl.Alter, onCluster: permanent,
 		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (int32, []schemas.Record, error) {
-			v, records, err := state.DeleteVersion(subject, number, permanent)
+			v, records, err := state.DeleteVersion(state.Aliased(subject), number, permanent)
 			number = v.Number // a further attempt must not delete the next latest version
 			return number, records, err
 		},
@@ -95,9 +102,9 @@ func (s *Service) DeleteVersion(ctx context.Context, a *broker.Access, subject s
 // DeleteSubject deletes a subject, and returns its versions.
 func (s *Service) DeleteSubject(ctx context.Context, a *broker.Access, subject string, permanent bool) ([]schemas.Version, error) {
 	return write(ctx, s, a, change[[]schemas.Version]{
-		name: "DeleteSchemaSubject", subject: subject, onTopic: acl.Alter, onCluster: permanent,
+		name: "DeleteSchemaSubject", subject: subject, followsAlias: true, onTopic: acl.Alter, onCluster: permanent,
 		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) ([]schemas.Version, []schemas.Record, error) {
-			return state.DeleteSubject(subject, permanent)
+			return state.DeleteSubject(state.Aliased(subject), permanent)
 		},
 		details: func(versions []schemas.Version) []any {
 			return []any{"versions", len(versions), "permanent", permanent}
@@ -105,13 +112,14 @@ func (s *Service) DeleteSubject(ctx context.Context, a *broker.Access, subject s
 	})
 }
 
-// SetConfig sets the fields that a config has, and returns them.
-func (s *Service) SetConfig(ctx context.Context, a *broker.Access, subject string, config schemas.Config) (schemas.Config, error) {
+// SetConfig sets the fields of a change, and returns them. An alias redirects the requests of other users, such as a deletion, so
+// it needs Alter on the cluster.
+func (s *Service) SetConfig(ctx context.Context, a *broker.Access, subject string, c schemas.ConfigChange) (schemas.Config, error) {
 	return write(ctx, s, a, change[schemas.Config]{
-		name: "SetSchemaConfig", subject: subject, onTopic: acl.Alter, details: configDetails,
-		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Config, []schemas.Record, error) {
-			records, err := state.SetConfig(subject, config)
-			return config, records, err
+		name: "SetSchemaConfig", subject: subject, onTopic: acl.Alter, onCluster: c.Alias != "", details: configDetails,
+		plan: func(_ context.Context, state *schemas.State, log schemas.Log) (schemas.Config, []schemas.Record, error) {
+			records, err := state.SetConfig(subject, c, log)
+			return c.Config, records, err
 		},
 	})
 }
@@ -138,11 +146,11 @@ func (s *Service) SetMode(ctx context.Context, a *broker.Access, subject string,
 }
 
 // DeleteMode deletes a mode, and returns it.
-func (s *Service) DeleteMode(ctx context.Context, a *broker.Access, subject string) (schemas.Mode, error) {
+func (s *Service) DeleteMode(ctx context.Context, a *broker.Access, subject string, recursive bool) (schemas.Mode, error) {
 	return write(ctx, s, a, change[schemas.Mode]{
 		name: "DeleteSchemaMode", subject: subject, onCluster: true, details: modeDetails,
 		plan: func(_ context.Context, state *schemas.State, _ schemas.Log) (schemas.Mode, []schemas.Record, error) {
-			return state.DeleteMode(subject)
+			return state.DeleteMode(subject, recursive)
 		},
 	})
 }
@@ -151,6 +159,9 @@ func configDetails(c schemas.Config) []any {
 	details := []any{"compatibility", string(c.Level)}
 	if c.Normalize != nil {
 		details = append(details, "normalize", *c.Normalize)
+	}
+	if c.Alias != "" {
+		details = append(details, "alias", c.Alias)
 	}
 	return details
 }

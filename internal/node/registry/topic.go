@@ -64,7 +64,7 @@ func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error 
 
 // log describes the topic for the planning of a change.
 func (v *view) log(now time.Time) schemas.Log {
-	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss()}
+	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss(), Legacy: !v.catalog.Supports(metadata.SchemaContracts)}
 	if t := v.topic; t != nil {
 		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it
 		old := created.Before(v.started) || now.Sub(created) > newTopicAge

@@ -33,6 +33,7 @@ type writer[T any] struct {
 	s      *Service
 	caller *broker.Access
 	conn   *broker.Conn
+	named  string // the subject of the request, which may be an alias of the change's
 
 	// The latest plan, and what it was made for.
 	view    *view
@@ -49,7 +50,7 @@ func write[T any](ctx context.Context, s *Service, a *broker.Access, c change[T]
 	if err := c.authorize(a); err != nil {
 		return none, err
 	}
-	w := &writer[T]{change: c, s: s, caller: a}
+	w := &writer[T]{change: c, s: s, caller: a, named: c.subject}
 	err := w.run(ctx)
 	switch {
 	case err == nil:
@@ -111,10 +112,21 @@ func (w *writer[T]) replan(ctx context.Context, v *view) error {
 			return err
 		}
 	}
-	if w.view = v; len(w.records) == 0 {
+	w.view = v
+	if len(w.records) == 0 {
 		return nil
 	}
-	return v.checkWritable()
+	return cmp.Or(w.followAlias(v.State), v.checkWritable())
+}
+
+// followAlias directs the authorization and the audit to the subject that the plan changes.
+func (w *writer[T]) followAlias(state *schemas.State) error {
+	subject := state.Aliased(w.named)
+	if !w.followsAlias || subject == w.subject {
+		return nil
+	}
+	w.subject = subject
+	return w.authorize(w.caller)
 }
 
 // attempt plans after it has fenced all earlier writers, and a later writer fences it in turn. So if it commits, its plan has seen every

@@ -55,14 +55,23 @@ type schemaValue struct {
 	Subject string `json:"subject"`
 	Version int32  `json:"version"`
 	ID      int32  `json:"id"`
+	// MD5 is the GUID. Without it, the GUID is the legacy one if this registry wrote the record, and otherwise the standard one.
+	MD5 []byte `json:"md5,omitempty"`
 	Definition
 	Deleted bool `json:"deleted"`
 }
 
 func (v Version) key() key { return key{keySchema, v.Subject, v.Number} }
 
-func (v Version) record() Record {
-	return v.key().record(schemaValue{v.Subject, v.Number, v.ID, v.Definition, v.Deleted})
+func (v Version) record() Record { return v.recordWith(v.GUID) }
+
+// recordWith returns a record after which the version's schema has a GUID, besides those that it has already.
+func (v Version) recordWith(guid GUID) Record {
+	value := schemaValue{Subject: v.Subject, Version: v.Number, ID: v.ID, Definition: v.Definition, Deleted: v.Deleted}
+	if guid != v.hashes.legacy || guid != v.hashes.standard {
+		value.MD5 = guid[:]
+	}
+	return v.key().record(value)
 }
 
 // deleteSubjectValue soft-deletes the versions up to and including one.

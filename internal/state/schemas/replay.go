@@ -16,6 +16,8 @@ type replay struct {
 
 	owned map[string]bool // the subjects whose versions it no longer shares with the previous state
 	*decoder
+
+	foreign bool // another registry wrote the records before the current one
 }
 
 // Apply returns the state after further records, which it does not keep. A record that cannot be applied becomes a warning.
@@ -23,10 +25,12 @@ func (s *State) Apply(records []Record) *State {
 	if len(records) == 0 {
 		return s
 	}
-	r := replay{new(*s), map[string]bool{}, new(decoder)}
+	r := replay{State: new(*s), owned: map[string]bool{}, decoder: new(decoder)}
 	r.subjects, r.ids, r.spellings = maps.Clone(s.subjects), maps.Clone(s.ids), maps.Clone(s.spellings)
 	r.configs, r.modes, r.warnings = maps.Clone(s.configs), maps.Clone(s.modes), slices.Clip(s.warnings)
+	r.guids = maps.Clone(s.guids)
 	for _, record := range records {
+		r.foreign = r.Foreign()
 		r.logBytes += int64(len(record.Key) + len(record.Value))
 		if err := r.applyRecord(record); err != nil {
 			if r.problems++; r.problems <= maxWarnings {
@@ -139,10 +143,13 @@ func (r replay) putVersion(k key, value schemaValue) (conflict error) {
 		return errors.New("skipped: a schema needs a subject, and a positive version and id")
 	}
 	c := r.ids[value.ID]
-	if c.versions == 0 {
-		c.Schema = newSchema(value.ID, value.Definition)
-	} else if c.Text != value.Text || !c.equalButForText(&value.Definition) {
+	switch {
+	case c.versions == 0:
+		c.Schema = r.schemaOf(value)
+	case c.Text != value.Text || !c.equalButForText(&value.Definition, contractOf(&value.Definition)):
 		conflict = fmt.Errorf("version %d of subject %q claims id %d for another schema: the first one is served", k.Version, k.Subject, c.ID)
+	case len(value.MD5) == len(GUID{}) && !r.HasGUID(c.Schema, GUID(value.MD5)):
+		r.guids[GUID(value.MD5)] = c.ID
 	}
 	v, versions := Version{c.Schema, k.Subject, k.Version, value.Deleted}, r.ownVersions(k.Subject)
 	i, found := search(versions, v.Number)
@@ -158,6 +165,18 @@ func (r replay) putVersion(k key, value schemaValue) (conflict error) {
 	return conflict
 }
 
+// schemaOf gives a schema the GUID that its writer reported. If a compaction has hidden who that was, it reports its other GUID.
+func (r replay) schemaOf(value schemaValue) *Schema {
+	schema := newSchema(value.ID, value.Definition)
+	switch {
+	case len(value.MD5) == len(GUID{}):
+		schema.GUID = GUID(value.MD5)
+	case !r.foreign:
+		schema.GUID = schema.hashes.legacy
+	}
+	return schema
+}
+
 func (r replay) deleteSubject(k key, value deleteSubjectValue) error {
 	versions := r.ownVersions(k.Subject)
 	for i, v := range versions {
@@ -168,8 +187,9 @@ func (r replay) deleteSubject(k key, value deleteSubjectValue) error {
 
 func (r replay) putConfig(k key, fields map[string]any) error {
 	delete(fields, "subject")
-	config, err := ParseConfig(fields)
-	if r.configs[k.Subject] = config; err != nil {
+	change, err := ParseConfig(fields)
+	r.configs[k.Subject] = change.Config
+	if err != nil {
 		return fmt.Errorf("a part of the config of %s is ignored: %w", describeScope(k.Subject), err)
 	}
 	return nil

@@ -1,15 +1,8 @@
 package schemas
 
 import (
-	"bytes"
 	"cmp"
-	"crypto/md5"
 	"crypto/sha256"
-	"encoding/binary"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -40,18 +33,15 @@ func (d *Definition) isDescriptor() bool {
 	return d.Type == format.Protobuf && !strings.ContainsAny(d.Text, " ;{")
 }
 
-// equalButForText compares all that needs no compilation.
-func (d *Definition) equalButForText(o *Definition) bool {
-	return d.format() == o.format() && d.Metadata == o.Metadata && d.RuleSet == o.RuleSet && slices.Equal(d.References, o.References)
-}
-
 // Schema is a definition with its id.
 type Schema struct {
 	Definition
 
 	ID   int32
-	GUID string
+	GUID GUID // the one that replies have; see [State.HasGUID]
 
+	hashes   hashes
+	contract contract
 	identity atomic.Pointer[identity] // see State.identify
 }
 
@@ -60,69 +50,16 @@ type identity [sha256.Size]byte
 
 func identityOf(parsed *format.Schema) identity { return sha256.Sum256([]byte(parsed.Identity())) }
 
+// newSchema returns a schema with the standard GUID.
 func newSchema(id int32, d Definition) *Schema {
 	if d.Type == format.Avro {
 		d.Type = ""
 	}
-	content := append(make([]byte, 0, 4096), d.Text...) // usually on the stack
-	for _, r := range d.References {
-		content = binary.BigEndian.AppendUint32(append(content, r.Name+r.Subject...), uint32(r.Version))
-	}
-	sum := md5.Sum(append(content, d.Metadata+d.RuleSet...))
-	return &Schema{Definition: d, ID: id, GUID: fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:])}
+	hashes := hashesOf(&d)
+	return &Schema{Definition: d, ID: id, GUID: hashes.standard, hashes: hashes, contract: contractOf(&d)}
 }
 
-// Object is a JSON object in a comparable form: its keys are sorted, and it has none of the null or empty members in which clients differ.
-// An object without members is the empty string.
-type Object string
-
-// MarshalJSON implements [json.Marshaler].
-func (o Object) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(o, "null")), nil }
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (o *Object) UnmarshalJSON(text []byte) error {
-	var members map[string]any
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if decoder.Decode(&members) != nil {
-		return errors.New("metadata and ruleSet must be objects")
-	}
-	if *o = ""; !prune(members) {
-		*o = Object(encode(members))
-	}
-	return nil
-}
-
-// prune removes the empty members of all objects in a value, and reports whether the value is empty.
-func prune(value any) (empty bool) {
-	switch v := value.(type) {
-	case map[string]any:
-		maps.DeleteFunc(v, func(_ string, member any) bool { return prune(member) })
-		return len(v) == 0
-	case []any:
-		for _, item := range v {
-			prune(item)
-		}
-		return len(v) == 0
-	}
-	return value == nil
-}
-
-// HasRule reports whether the rule set has a rule of a type.
-func (d *Definition) HasRule(kind string) bool {
-	type rule struct{ Type string }
-	var set struct{ DomainRules, MigrationRules, EncodingRules []rule }
-	_ = json.Unmarshal([]byte(d.RuleSet), &set) // what has another form does not match
-	return slices.Contains(slices.Concat(set.DomainRules, set.MigrationRules, set.EncodingRules), rule{kind})
-}
-
-func (d *Definition) hasProperties(wanted map[string]string) bool {
-	var metadata struct{ Properties map[string]any }
-	_ = json.Unmarshal([]byte(d.Metadata), &metadata) // what has another form does not match
-	for name, value := range wanted {
-		if metadata.Properties[name] != value {
-			return false
-		}
-	}
-	return true
+// equalButForText compares all that needs no compilation.
+func (s *Schema) equalButForText(d *Definition, c contract) bool {
+	return s.format() == d.format() && s.contract == c && slices.Equal(s.References, d.References)
 }

@@ -12,6 +12,7 @@ import (
 type State struct {
 	subjects  map[string][]Version // sorted by number; never empty
 	ids       map[int32]claim
+	guids     map[GUID]int32    // the further GUIDs that imports have given to existing ids
 	configs   map[string]Config // by subject, or Global
 	modes     map[string]Mode   // likewise
 	spellings map[key][]string  // other than this registry's
@@ -61,7 +62,7 @@ func (f Filter) selects(v Version) bool { return f == WithDeleted || v.Deleted =
 func New() *State {
 	return &State{
 		subjects: map[string][]Version{}, ids: map[int32]claim{}, configs: map[string]Config{}, modes: map[string]Mode{},
-		spellings: map[key][]string{},
+		spellings: map[key][]string{}, guids: map[GUID]int32{},
 	}
 }
 
@@ -96,16 +97,20 @@ func (s *State) ByID(id int32) (*Schema, error) {
 	return nil, Errorf(SchemaNotFound, "schema %d not found", id)
 }
 
+// HasGUID reports whether a record with a GUID means a schema. Its producer may have had the GUID from another registry or release.
+func (s *State) HasGUID(schema *Schema, guid GUID) bool {
+	return guid == schema.GUID || schema.hashes.include(guid) || s.guids[guid] == schema.ID
+}
+
 // ByGUID returns the schema with a GUID. Of several, it returns the one with the lowest id.
-func (s *State) ByGUID(guid string) (found *Schema, _ error) {
-	guid = strings.ToLower(guid)
+func (s *State) ByGUID(guid GUID) (found *Schema, _ error) {
 	for schema := range s.Schemas() {
-		if schema.GUID == guid && (found == nil || schema.ID < found.ID) {
+		if s.HasGUID(schema, guid) && (found == nil || schema.ID < found.ID) {
 			found = schema
 		}
 	}
 	if found == nil {
-		return nil, Errorf(SchemaNotFound, "schema %.40q not found", guid)
+		return nil, Errorf(SchemaNotFound, "schema %q not found", guid)
 	}
 	return found, nil
 }

@@ -58,6 +58,14 @@ func (r *registry) remove(subject string, permanent bool) error {
 	return r.commit(records, err)
 }
 
+func (r *registry) configure(subject, fields string) error {
+	change, err := ParseConfig(Object(fields).members())
+	if err != nil {
+		return err
+	}
+	return r.commit(r.SetConfig(subject, change, r.log))
+}
+
 func (r *registry) compiled() int {
 	return len(r.Select(WithDeleted, func(v Version) bool { return v.identity.Load() != nil }))
 }
@@ -108,7 +116,7 @@ const compactedTopic = `
 {"keytype":"SCHEMA","subject":":.other:f","version":1,"magic":1} {"id":7,"schema":"\"int\""}
 garbage garbage
 {"keytype":"SCHEMA","subject":"torn","version":1,"magic":1} {"id":
-{"keytype":"CONFIG","subject":"f","magic":0} {"compatibilityLevel":"NONE","compatibilityGroup":"major"}`
+{"keytype":"CONFIG","subject":"f","magic":0} {"compatibilityLevel":"NONE","compatibilityPolicy":"major"}`
 
 func TestReplayOfAnotherRegistrysCompactedTopic(t *testing.T) {
 	r := replayed(t, compactedTopic)
@@ -119,7 +127,7 @@ func TestReplayOfAnotherRegistrysCompactedTopic(t *testing.T) {
 	for _, id := range []int32{4, 5, 7} {
 		want(t, codeOf(r.ByID(id)), SchemaNotFound)
 	}
-	problems := []string{"claims id 6", "another context", "malformed key", "malformed value", "compatibilityGroup"}
+	problems := []string{"claims id 6", "another context", "malformed key", "malformed value", "compatibilityPolicy"}
 	if !slices.EqualFunc(r.Warnings(), problems, strings.Contains) {
 		t.Errorf("got %q, want %q", r.Warnings(), problems)
 	}
@@ -191,7 +199,7 @@ func TestCopyOfALogSkipsIDs(t *testing.T) {
 		return &registry{from.State, t, Log{TopicID: from.log.TopicID + "'", Now: from.log.Now.Add(after)}}
 	}
 	first := restore(original, time.Minute)
-	want(t, first.commit(first.SetConfig(Global, Config{Level: "NONE"})), nil) // its marker must keep the skip
+	want(t, first.configure(Global, `{"compatibility":"NONE"}`), nil) // its marker must keep the skip
 	want(t, first.register("b", `"long"`), 10_062)
 	want(t, first.register("b", `"null"`), 10_063)
 	want(t, restore(original, time.Hour).register("b", `"long"`), 13_602)
@@ -256,7 +264,7 @@ func TestLevels(t *testing.T) {
 		r := replayed(t, `{"keytype":"CONFIG"} {"compatibilityLevel":"NONE"}`)
 		r.register("s", `"string"`)
 		r.register("s", `"long"`)
-		want(t, r.commit(r.SetConfig("s", Config{Level: level})), nil)
+		want(t, r.configure("s", `{"compatibility":"`+string(level)+`"}`), nil)
 		for i, text := range candidates {
 			_, _, err := r.Register(t.Context(), request("s", text), r.log)
 			reasons, _ := r.Check(t.Context(), request("s", text), 0)
@@ -316,7 +324,7 @@ func FuzzReplay(f *testing.F) {
 			if schema, _ := r.ByID(v.ID); schema != v.Schema || v.ID > r.HighestID() {
 				t.Errorf("%+v: its id names %+v, and the highest is %d", v, schema, r.HighestID())
 			}
-			r.identify(v.Schema)
+			r.identify(new(format.Parser), v.Schema)
 		}
 	})
 }

@@ -177,3 +177,35 @@ func TestRegistryAppliesTheRequestQuota(t *testing.T) {
 		}
 	})
 }
+
+func TestRegistryAliasNeedsThePermissionsOfItsSubject(t *testing.T) {
+	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
+		createApp(f, nil)
+		app := r.as("app", "password")
+		allow := func(topic string) {
+			r.must(fleet.ErrorOf(f.Connect(1).CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{{
+				ResourceType: "TOPIC", PatternType: "LITERAL", Name: topic, Principal: "User:app", Host: "*", Operation: "ALL", Permission: "ALLOW",
+			}}})))
+		}
+		r.run(`POST /subjects/old-value/versions {INT} => …"id":1,…`)
+		allow("new")
+		app.run(`PUT /config/new-value {"alias":"old-value"} => 40301 …CLUSTER…`)
+		r.run(`PUT /config/new-value {"alias":"old-value"} => {"alias":"old-value"}`)
+		app.run(`
+			GET /subjects/new-value/versions/latest => {"subject":"old-value","version":1,…
+			GET /schemas?aliases=true&subjectPrefix=new => [{"subject":"old-value",…"aliases":["new-value"]}]
+			POST /subjects/new-value {INT} => …"id":1,…
+			POST /subjects/new-value/versions {INT} => …"id":1,…
+			POST /compatibility/subjects/new-value/versions {STRING} => {"is_compatible":false}
+			POST /subjects/new-value/versions {LONG} => 40301 …old…
+			DELETE /subjects/new-value/versions/1 => 40301 …old…
+			DELETE /subjects/new-value => 40301 …old…`)
+		allow("old")
+		app.run(`
+			POST /subjects/new-value/versions {LONG} => {"subject":"old-value","version":2,…
+			DELETE /subjects/new-value/versions/1 => 1
+			GET /subjects => ["old-value"]
+			PUT /config/new-value {"alias":null} => {}
+			GET /subjects/new-value/versions => 40401 …`)
+	})
+}

@@ -112,6 +112,8 @@ func TestRegistryReplies(t *testing.T) {
 		r.run(`
 			GET / => {}
 			GET /contexts => ["."]
+			GET /contexts?offset=1 => []
+			GET /v1/metadata/id => {"id":"","scope":{"clusters":{"kafka-cluster":"…","schema-registry-cluster":"whippet"},"path":[]}}
 			GET /schemas/types => ["AVRO","JSON","PROTOBUF"]
 			GET /subjects => []
 			GET /status => {"subjects":0,"schemas":0,"highest_id":0,"log_bytes":0,"writable":true,"warnings":[]}
@@ -190,7 +192,10 @@ func TestRegistryConfigsAndModes(t *testing.T) {
 			POST /subjects/s/versions {LONG,"id":80} => 42205 …
 			DELETE /mode/s => {"mode":"IMPORT"}
 			DELETE /mode => {"mode":"READONLY_OVERRIDE"}
-			POST /subjects/t/versions {LONG} => …"id":10071,…`)
+			POST /subjects/t/versions {LONG} => …"id":10071,…
+			PUT /mode/s {"mode":"READONLY"} => {"mode":"READONLY"}
+			DELETE /mode?recursive=true => {"mode":"READWRITE"}
+			GET /mode/s => 40409 …`)
 	})
 }
 
@@ -205,6 +210,17 @@ func TestRegistryServesProtobufInBothForms(t *testing.T) {
 		descriptor := r.call("GET /schemas/ids/2/schema?format=serialized")
 		r.must(fleet.ErrorOf(base64.StdEncoding.DecodeString(descriptor)))
 		r.run(`POST /subjects/v/versions {` + user + `,"schema":"` + descriptor + `"} => …"id":2,…"version":1}]…message U…`)
+	})
+}
+
+func TestRegistryResolvesAvroReferences(t *testing.T) {
+	onRegistry(t, func(_ *testing.T, _ *fleet.Fleet, r registryClient) {
+		const inlined = `"schema":"[\"null\",{\"type\":\"fixed\",\"name\":\"F\",\"size\":1}]"`
+		r.run(`
+			POST /subjects/f/versions {"schema":"{\"type\":\"fixed\",\"name\":\"F\",\"size\":1}"} => …"id":1,…
+			POST /subjects/u/versions {"schema":"[\"null\",\"F\"]","references":[{"name":"F","subject":"f","version":1}]} => …"id":2,…
+			GET /schemas/ids/2?format=resolved => {…` + inlined + `}
+			POST /subjects/u {` + inlined + `} => …"id":2,…"references"…`)
 	})
 }
 
@@ -242,7 +258,7 @@ func TestRegistryStoresNoBadInput(t *testing.T) {
 			POST /subjects//versions {INT} => 42208 …
 			POST /subjects/:.other:s/versions {INT} => 42208 …context…
 			PUT /config {"compatibility":"SIDEWAYS"} => 42203 …SIDEWAYS…
-			PUT /config {"compatibility":"NONE","compatibilityGroup":"g"} => 42203 …compatibilityGroup…
+			PUT /config {"compatibility":"NONE","validateFields":true} => 42203 …validateFields…
 			PUT /config {} => 42203 …
 			PUT /mode {"mode":"OFF"} => 42204 …`)
 		r.with("Content-Type", "text/plain").run(`POST /subjects/s/versions {INT} => 415 …`)

@@ -1,0 +1,136 @@
+package schemas
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A schema's metadata and rule set are its data contract. The registry stores and compares them, and clients execute the rules.
+
+// versionProperty is a property of the metadata that the registry keeps equal to the version's number.
+const versionProperty = "confluent:version"
+
+// ruleLists are the members of a rule set that list rules.
+var ruleLists = []string{"migrationRules", "domainRules", "encodingRules"}
+
+// contract is equal for contracts that differ only in spelling.
+type contract struct {
+	metadata, ruleSet Object
+	version           string // the versionProperty, which metadata lacks
+}
+
+func contractOf(d *Definition) (c contract) {
+	metadata := standardMetadata(d.Metadata.members())
+	properties := objectIn(metadata["properties"])
+	c.version = textIn(properties[versionProperty])
+	delete(properties, versionProperty)
+	c.metadata = pruned(metadata)
+	c.ruleSet = pruned(standardRuleSet(d.RuleSet.members()))
+	return c
+}
+
+// describes reports whether a request with this contract can mean a version. Either of them may lack the versionProperty.
+func (c contract) describes(v Version) bool {
+	version := cmp.Or(v.contract.version, strconv.Itoa(int(v.Number)))
+	return c.metadata == v.contract.metadata && c.ruleSet == v.contract.ruleSet && (c.version == "" || c.version == version)
+}
+
+// standardMetadata rewrites metadata as Confluent's Java classes do, through which most requests pass.
+func standardMetadata(metadata map[string]any) map[string]any {
+	tags := objectIn(metadata["tags"])
+	for path := range tags {
+		sortSet(tags, path)
+	}
+	quoteValues(objectIn(metadata["properties"]))
+	sortSet(metadata, "sensitive")
+	return metadata
+}
+
+// standardRuleSet is like standardMetadata. It fills in the defaults of rules, which not every client knows.
+func standardRuleSet(set map[string]any) map[string]any {
+	for _, rule := range rulesOf(set) {
+		rule["kind"] = cmp.Or(textIn(rule["kind"]), "TRANSFORM")
+		rule["mode"] = cmp.Or(textIn(rule["mode"]), "WRITEREAD")
+		if rule["disabled"] == nil {
+			rule["disabled"] = false
+		}
+		sortSet(rule, "tags")
+		quoteValues(objectIn(rule["params"]))
+	}
+	return set
+}
+
+func rulesOf(set map[string]any) (rules []map[string]any) {
+	for _, list := range ruleLists {
+		for _, item := range listIn(set[list]) {
+			if rule := objectIn(item); rule != nil {
+				rules = append(rules, rule)
+			}
+		}
+	}
+	return rules
+}
+
+// sortSet sorts a member that is a list of strings, and removes its duplicates.
+func sortSet(object map[string]any, name string) {
+	items := listIn(object[name])
+	if len(items) == 0 || slices.ContainsFunc(items, func(item any) bool { return textIn(item) == "" }) {
+		return
+	}
+	slices.SortFunc(items, func(a, b any) int { return strings.Compare(textIn(a), textIn(b)) })
+	object[name] = slices.Compact(items)
+}
+
+// quoteValues turns numbers and booleans into strings.
+func quoteValues(object map[string]any) {
+	for name, value := range object {
+		switch value.(type) {
+		case json.Number, bool:
+			object[name] = fmt.Sprint(value)
+		}
+	}
+}
+
+// inherit completes the contract of a request. What it omits comes from the latest version, if there is one.
+func inherit(d Definition, latest *Schema, config Contracts) Definition {
+	if latest != nil {
+		d.Metadata = cmp.Or(d.Metadata, withVersion(latest.Metadata, ""))
+		d.RuleSet = cmp.Or(d.RuleSet, latest.RuleSet)
+	}
+	d.Metadata = pruned(standardMetadata(merge(config.DefaultMetadata, d.Metadata, config.OverrideMetadata)))
+	d.RuleSet = pruned(standardRuleSet(merge(config.DefaultRuleSet, d.RuleSet, config.OverrideRuleSet)))
+	return d
+}
+
+// withVersion sets the versionProperty, or removes it for an empty version.
+func withVersion(metadata Object, version string) Object {
+	members := merge(metadata, Object(encode(map[string]any{"properties": map[string]string{versionProperty: version}})))
+	if version == "" {
+		delete(objectIn(members["properties"]), versionProperty)
+	}
+	return pruned(members)
+}
+
+// HasRule reports whether the rule set has a rule of a type.
+func (d *Definition) HasRule(kind string) bool {
+	return slices.ContainsFunc(rulesOf(d.RuleSet.members()), func(rule map[string]any) bool { return textIn(rule["type"]) == kind })
+}
+
+// properties returns the properties of the metadata.
+func (d *Definition) properties() map[string]any {
+	return objectIn(standardMetadata(d.Metadata.members())["properties"])
+}
+
+func (d *Definition) hasProperties(wanted map[string]string) bool {
+	properties := d.properties()
+	for name, value := range wanted {
+		if properties[name] != value {
+			return false
+		}
+	}
+	return true
+}

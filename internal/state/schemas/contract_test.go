@@ -1,0 +1,144 @@
+package schemas
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// parsed reads the body of a request for the subject "s".
+func (r *registry) parsed(body string) Request {
+	r.t.Helper()
+	q := Request{Subject: "s"}
+	body = strings.NewReplacer("INT", `"schema":"\"int\""`, "LONG", `"schema":"\"long\""`, "STRING", `"schema":"\"string\""`).Replace(body)
+	if err := json.Unmarshal([]byte("{"+body+"}"), &q); err != nil {
+		r.t.Fatal(err)
+	}
+	return q
+}
+
+// post registers a request, and returns the version's number with its contract, or the error's code.
+func (r *registry) post(body string) string {
+	r.t.Helper()
+	v, err := r.try(r.parsed(body))
+	if err != nil {
+		return fmt.Sprint(CodeOf(err))
+	}
+	return strings.TrimSpace(fmt.Sprint(v.Number, " ", v.Metadata+v.RuleSet))
+}
+
+// find returns the number of the version that a lookup finds, or 0.
+func (r *registry) find(body string) int32 {
+	r.t.Helper()
+	v, _ := r.Lookup(r.t.Context(), r.parsed(body), Live)
+	return v.Number
+}
+
+func TestRequestInheritsMetadataAndRules(t *testing.T) {
+	const (
+		owner = `{"properties":{"owner":"shop"}}`
+		rules = `{"domainRules":[{"disabled":false,"kind":"TRANSFORM","mode":"WRITEREAD","name":"r","type":"CEL"}]}`
+	)
+	r := replayed(t, "")
+	want(t, r.post(`INT,"metadata":`+owner), "1 "+owner)
+	want(t, r.find(`INT`), 1)
+	want(t, r.post(`INT,"metadata":null`), "1 "+owner)
+	want(t, r.find(`INT,"metadata":{}`), 0)
+	want(t, r.post(`"ruleSet":{"domainRules":[{"name":"r","type":"CEL"}]}`), "2 "+owner+rules)
+	want(t, r.find(`INT`), 2)
+	want(t, r.find(`INT,"metadata":`+owner+`,"ruleSet":`+rules), 2)
+	want(t, r.post(`LONG`), "3 "+owner+rules)
+	want(t, r.post(`LONG,"metadata":{}`), "4 "+rules)
+	want(t, r.post(`LONG,"ruleSet":{"domainRules":[]}`), "5")
+	want(t, r.post(``), InvalidSchema)
+}
+
+func TestVersionPropertyFollowsTheVersion(t *testing.T) {
+	metadata := func(version int) string {
+		return fmt.Sprintf(`{"properties":{"confluent:version":"%d","k":"v"}}`, version)
+	}
+	r := replayed(t, "")
+	want(t, r.post(`INT,"metadata":`+metadata(-1)), "1 "+metadata(1))
+	want(t, r.post(`INT`), "1 "+metadata(1))
+	want(t, r.post(`LONG`), "2 "+metadata(2))
+	want(t, r.find(`INT`), 1)
+	want(t, r.find(`INT,"metadata":{"properties":{"k":"v"}}`), 1)
+	want(t, r.find(`INT,"metadata":`+metadata(1)), 1)
+	want(t, r.find(`INT,"metadata":`+metadata(2)), 0)
+}
+
+func TestConfigSuppliesMetadataAndRules(t *testing.T) {
+	r := replayed(t, "")
+	want(t, r.post(`INT`), "1")
+	want(t, r.configure(Global, `{"defaultMetadata":{"properties":{"a":"default","b":"default"},"sensitive":["b"]},
+		"overrideMetadata":{"properties":{"c":"override"}}}`), nil)
+	want(t, r.find(`INT`), 1)
+	const merged = `2 {"properties":{"a":"own","b":"default","c":"override"},"sensitive":["a","b"]}`
+	want(t, r.post(`INT,"metadata":{"properties":{"a":"own","c":"own"},"sensitive":["a"]}`), merged)
+	want(t, r.post(`INT`), merged)
+
+	want(t, r.configure("s", `{"defaultRuleSet":{"domainRules":[{"name":"x","type":"A"},{"name":"y","type":"A"}]}}`), nil)
+	v, err := r.try(r.parsed(`INT,"metadata":{},"ruleSet":{"domainRules":[{"name":"x","type":"B"}]}`))
+	want(t, err, nil)
+	want(t, v.Metadata, "") // a subject with a config of its own has none of the registry's defaults
+	var rules []any
+	for _, rule := range rulesOf(v.RuleSet.members()) {
+		rules = append(rules, rule["name"], rule["type"])
+	}
+	want(t, rules, "[y A x B]")
+
+	want(t, r.configure("s", `{"defaultRuleSet":null}`), nil)
+	want(t, codeOf(r.OwnConfig("s")), ConfigNotFound)
+}
+
+func TestCompatibilityGroup(t *testing.T) {
+	r := replayed(t, "")
+	want(t, r.configure("s", `{"compatibilityGroup":"major"}`), nil)
+	want(t, r.post(`INT`), "1")
+	want(t, r.post(`STRING`), Incompatible)
+	want(t, r.post(`STRING,"metadata":{"properties":{"major":2}}`), `2 {"properties":{"major":"2"}}`)
+	want(t, r.post(`LONG`), Incompatible)
+	want(t, r.post(`LONG,"metadata":{}`), "3")
+}
+
+func TestValidationOfNewSchemasCanBeTurnedOff(t *testing.T) {
+	r := replayed(t, "")
+	q := request("s", `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`)
+	want(t, codeOf(r.try(q)), InvalidSchema)
+	want(t, r.configure(Global, `{"validateNewSchemas":false}`), nil)
+	want(t, codeOf(r.try(request("s", `"unknown"`))), InvalidSchema)
+	want(t, codeOf(r.try(q)), 0)
+}
+
+func TestInvalidConfigs(t *testing.T) {
+	r := replayed(t, "")
+	for fields, cause := range map[string]string{
+		`{"alias":7}`: "wrong type", `{"alias":":.other:s"}`: "invalid alias", `{"defaultMetadata":"x"}`: "wrong type",
+		`{"normalize":"yes"}`: "wrong type", `{"validateFields":true}`: "unsupported", `{"validateFields":false}`: "empty",
+	} {
+		if err := r.configure("s", fields); CodeOf(err) != InvalidConfig || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: %v", fields, err)
+		}
+	}
+	want(t, r.configure(Global, `{"alias":"s"}`), "only a subject can be an alias")
+	r.log.Legacy = true
+	want(t, CodeOf(r.configure("s", `{"alias":"t"}`)), InvalidConfig)
+	want(t, r.configure("s", `{"alias":"","compatibility":"FULL"}`), nil)
+}
+
+func TestInlinedAvroFindsTheVersionWithReferences(t *testing.T) {
+	const fixed = `{"type":"fixed","name":"a.F","size":1}`
+	r := replayed(t, "")
+	r.register("f", fixed)
+	for _, root := range []string{`{"type":"record","name":"a.R","fields":[{"name":"f","type":%s}]}`, `["null",%s]`, `%s`} {
+		id := r.register(root, fmt.Sprintf(root, `"a.F"`), Reference{"a.F", "f", 1})
+		inlined := request(root, fmt.Sprintf(root, fixed))
+		v, err := r.Lookup(t.Context(), inlined, Live)
+		if err != nil || v.ID != id || r.register(root, inlined.Text) != id {
+			t.Errorf("%s: found %+v (%v), want id %d", root, v, err, id)
+		}
+		inlined.Text = strings.Replace(inlined.Text, `"size":1`, `"size":2`, 1)
+		want(t, codeOf(r.Lookup(t.Context(), inlined, Live)), SchemaNotFound)
+	}
+}
