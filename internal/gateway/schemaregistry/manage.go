@@ -76,10 +76,12 @@ func (v *Version) Content() Version {
 	return Version{Type: v.Type, Schema: v.Schema, References: v.References, Metadata: v.Metadata, RuleSet: v.RuleSet}
 }
 
-// Register adds a schema to its subject, unless it is there. An id and a version number are accepted only in the mode IMPORT.
+// Register adds a schema to its subject, unless it is there. An id, a GUID and a version number are accepted only in the mode IMPORT.
 func (r *Registry) Register(ctx context.Context, v *Version) error {
 	request := v.Content()
-	request.ID, request.Version = v.ID, v.Version
+	request.ID = v.ID
+	request.GUID = v.GUID
+	request.Version = v.Version
 	return r.send(ctx, http.MethodPost, versionsPath(v.Subject), request, new(any))
 }
 

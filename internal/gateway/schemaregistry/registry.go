@@ -75,6 +75,7 @@ type Version struct {
 	Subject    string         `json:"subject,omitempty"`
 	Version    int            `json:"version,omitempty"`
 	ID         int32          `json:"id,omitempty"`
+	GUID       string         `json:"guid,omitempty"`
 	Type       string         `json:"schemaType"` // AVRO, PROTOBUF or JSON
 	Schema     string         `json:"schema"`
 	References []Reference    `json:"references,omitempty"`

@@ -31,7 +31,7 @@ func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error
 	if err != nil {
 		return nil, fmt.Errorf("read the source: %w", err)
 	}
-	steps, err := plan(ctx, source, to)
+	missing, err := compare(ctx, source, to)
 	if err != nil {
 		return nil, fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -39,17 +39,21 @@ func Run(ctx context.Context, from, to *schemaregistry.Registry) (*Result, error
 	if err != nil {
 		return nil, fmt.Errorf("read the target's mode: %w", err)
 	}
+	steps := missing.steps
 	if len(steps) > 0 {
 		if err := apply(ctx, to, steps); err != nil {
 			return nil, err
 		}
-		if left, err := plan(ctx, source, to); err != nil {
+		missing, err = compare(ctx, source, to)
+		if err != nil {
 			return nil, fmt.Errorf("verify the copy: %w", err)
-		} else if len(left) > 0 {
-			return nil, fmt.Errorf("verify the copy: the target reported success, but did not %s", left[0].title)
+		}
+		if len(missing.steps) > 0 {
+			return nil, fmt.Errorf("verify the copy: the target reported success, but did not %s", missing.steps[0].title)
 		}
 	}
 	r := &Result{Subjects: uint64(len(source.subjects)), Versions: uint64(len(source.ordered())), Changes: uint64(len(steps))}
+	r.Warnings = missing.warnings
 	for _, s := range steps {
 		if s.overwrites != "" {
 			r.Warnings = append(r.Warnings, s.overwrites)
@@ -83,8 +87,8 @@ func apply(ctx context.Context, to *schemaregistry.Registry, steps []step) (err 
 			return err
 		}
 		err := s.run(ctx)
-		switch e, refused := errors.AsType[*schemaregistry.Refusal](err); {
-		case refused && e.Status == http.StatusUnprocessableEntity: // one invalid schema must not keep the others from moving
+		switch e, _ := errors.AsType[*schemaregistry.Refusal](err); {
+		case isInvalid(err): // one invalid schema must not keep the others from moving
 			refusals, incomplete[s.subject] = append(refusals, fmt.Sprintf("%s: %.300s", s.title, e.Message)), true
 		case incomplete[s.subject] && errors.Is(err, schemaregistry.ErrNotFound): // the deletion of a refused version
 		case err != nil:

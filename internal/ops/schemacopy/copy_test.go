@@ -191,6 +191,7 @@ func TestFailedCopyRestoresTheModeAndCanBeRepeated(t *testing.T) {
 	// Another product formats schemas differently, and omits the default type.
 	foreign := from.intercept("GET /subjects/b/versions/1", func() (int, string) { return 200, `{"id":2,"schema":"[ \"null\", \"long\" ]"}` })
 	mustCopy(t, foreign, to.Registry, 1)
+	mustCopy(t, from.Registry, to.Registry, 1) // the GUID of the original spelling
 	mustCopy(t, from.Registry, to.Registry, 0)
 	to.wantVersions("a/1=1 b/1=2")
 }
@@ -205,9 +206,9 @@ func TestCopyReportsRefusalsAndOverwrites(t *testing.T) {
 	if _, err := Run(ctx, from.Registry, withoutModes); !strings.Contains(fmt.Sprint(err), "cannot keep the ids") {
 		t.Errorf("without the mode IMPORT: %v", err)
 	}
-	invalid := from.intercept("GET /subjects/a/versions/1", func() (int, string) { return 200, `{"id":1,"schema":"?"}` })
+	invalid := from.intercept("GET /subjects/a/versions/1", func() (int, string) { return 200, `{"id":1,"schemaType":"XML","schema":"?"}` })
 	if _, err := Run(ctx, invalid, to.Registry); !strings.Contains(fmt.Sprint(err), "refused 1 of 3 changes: import version 1 of a") {
-		t.Errorf("with an invalid schema: %v", err)
+		t.Errorf("with an unknown type: %v", err)
 	}
 	to.wantVersions("b/1=2")
 
@@ -216,5 +217,93 @@ func TestCopyReportsRefusalsAndOverwrites(t *testing.T) {
 	result, err := Run(ctx, from.Registry, to.Registry)
 	if check(t, err); !slices.EqualFunc(result.Warnings, []string{"version 1 of b was soft-deleted", "FULL"}, strings.Contains) {
 		t.Errorf("warnings: %q", result.Warnings)
+	}
+}
+
+func TestCopyKeepsWhatDoesNotCompile(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	const guid = "00000000-0000-0000-0000-000000000007"
+	stored := `{"id":1,"guid":"` + guid + `","schema":"?","metadata":{},"references":[{"name":"x","subject":"gone","version":1}]}`
+	foreign := from.intercept("GET /subjects/a/versions/1", func() (int, string) { return 200, stored })
+	mustCopy(t, foreign, to.Registry, 1)
+	mustCopy(t, foreign, to.Registry, 0)
+	v, err := to.Version(t.Context(), "a", 1)
+	if check(t, err); v.Schema != "?" || v.GUID != guid || len(v.References) != 1 {
+		t.Errorf("the copy is %+v", v)
+	}
+}
+
+func TestCopyVerifiesGUIDs(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	to.add("a", `{"type":"int"}`) // an equal schema with the same id, but another GUID
+	for _, r := range []*testRegistry{from, to} {
+		check(t, r.Delete(t.Context(), "a", 1))
+	}
+	result, err := Run(t.Context(), from.Registry, to.intercept("GET /status", func() (int, string) { return 404, "" }))
+	if check(t, err); !slices.EqualFunc(result.Warnings, []string{"other GUIDs for 1 versions"}, strings.Contains) {
+		t.Errorf("to another product: %q", result.Warnings)
+	}
+	mustCopy(t, from.Registry, to.Registry, 2)
+	to.wantVersions("a/1=1-")
+	if known, err := to.KnowsGUID(t.Context(), "ef524ea1-b91e-7317-3d93-8ade36c1db32"); !known {
+		t.Errorf("the source's GUID is unknown: %v", err)
+	}
+}
+
+func TestCopyDoesNotTakeAnInheritedContractForTheSame(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	from.add("a", `"int"`)
+	owner := map[string]any{"properties": map[string]any{"owner": "billing"}}
+	check(t, to.Register(t.Context(), &version{Subject: "a", Type: "AVRO", Schema: `"int"`, Metadata: owner}))
+	if _, err := Run(t.Context(), from.Registry, to.Registry); !strings.Contains(fmt.Sprint(err), "another schema in the target") {
+		t.Error(err)
+	}
+}
+
+func TestCopyOfAliasesAndConfigs(t *testing.T) {
+	t.Parallel()
+	ctx, from, to := t.Context(), startRegistry(t), startRegistry(t)
+	for i := range 60 { // more than one page
+		from.add(fmt.Sprint("s", 10+i), `"int"`)
+	}
+	from.add("hidden", `"long"`)
+	configs := map[string]map[string]any{
+		"hidden": {"alias": "s10"}, "short": {"alias": "s69"}, "s11": {"validateNewSchemas": false},
+		"s12": {"compatibilityGroup": "major", "defaultMetadata": map[string]any{"properties": map[string]any{"major": "1"}}},
+	}
+	for subject, config := range configs {
+		check(t, from.SetConfig(ctx, subject, config))
+	}
+	mustCopy(t, from.Registry, to.Registry, 61+4)
+	mustCopy(t, from.Registry, to.Registry, 0)
+	for subject, config := range configs {
+		if got, err := to.Config(ctx, subject); err != nil || fmt.Sprint(got) != fmt.Sprint(config) {
+			t.Errorf("config of %s: %v, %v", subject, got, err)
+		}
+	}
+	_, err := to.ByID(ctx, 2)
+	check(t, err)
+
+	from.add("next", `"string"`)
+	check(t, to.SetConfig(ctx, "next", map[string]any{"alias": "s10"}))
+	if _, err := Run(ctx, from.Registry, to.Registry); !strings.Contains(fmt.Sprint(err), "is an alias in the target") {
+		t.Errorf("an import through an alias: %v", err)
+	}
+}
+
+func TestCopySetsTheConfigFieldsThatTheTargetHas(t *testing.T) {
+	t.Parallel()
+	from, to := startRegistry(t), startRegistry(t)
+	foreign := from.intercept("GET /config", func() (int, string) { return 200, `{"compatibilityLevel":"FULL","validateFields":true}` })
+	if _, err := Run(t.Context(), foreign, to.Registry); !strings.Contains(fmt.Sprint(err), `unsupported config field "validateFields"`) {
+		t.Error(err)
+	}
+	if got, err := to.Config(t.Context(), schemaregistry.Global); err != nil || got["compatibility"] != "FULL" {
+		t.Errorf("the config is %v (%v)", got, err)
 	}
 }

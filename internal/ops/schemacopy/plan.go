@@ -19,19 +19,42 @@ type step struct {
 	title   string
 	run     func(context.Context) error
 	// overwrites is the warning for a step that may undo a change that was made in the target.
-	overwrites string
+	overwrites     string
+	changesVersion bool
 }
 
-// plan reads the target, and returns the steps after which it has all that the source has.
-func plan(ctx context.Context, source *snapshot, to *schemaregistry.Registry) (steps []step, err error) {
+// difference is what the target lacks.
+type difference struct {
+	steps    []step   // after which it has all that it can have
+	warnings []string // about the rest
+}
+
+// compare reads the target.
+func compare(ctx context.Context, source *snapshot, to *schemaregistry.Registry) (*difference, error) {
 	target, err := readSnapshot(ctx, to)
 	if err != nil {
 		return nil, fmt.Errorf("read the target: %w", err)
 	}
-	versions := source.ordered()
-	if err := checkConflicts(ctx, versions, target, to); err != nil {
+	if err := checkConflicts(ctx, source.ordered(), target, to); err != nil {
 		return nil, err
 	}
+	d := new(difference)
+	lacksGUID, err := d.compareGUIDs(ctx, source, target, to)
+	if err != nil {
+		return nil, err
+	}
+	d.steps = plan(source, target, lacksGUID, to)
+	for _, s := range d.steps {
+		if s.changesVersion && isAlias(target.configs[s.subject]) {
+			return nil, fmt.Errorf("cannot %s, which is an alias in the target: delete its config there, and copy again", s.title)
+		}
+	}
+	return d, nil
+}
+
+func plan(source, target *snapshot, lacksGUID map[key]bool, to *schemaregistry.Registry) (steps []step) {
+	versions := source.ordered()
+	configs := maps.Clone(target.configs)
 	referenced := map[key]bool{}
 	for _, v := range versions {
 		for _, ref := range v.References {
@@ -41,38 +64,44 @@ func plan(ctx context.Context, source *snapshot, to *schemaregistry.Registry) (s
 	var lastDeletions []step
 	for _, v := range versions {
 		k, have := keyOf(v), target.find(keyOf(v))
-		if have == nil || have.Deleted && !v.Deleted {
-			s := step{subject: v.Subject, title: "import " + k.String(), run: func(ctx context.Context) error { return to.Register(ctx, v) }}
-			if have != nil {
+		restores := have != nil && have.Deleted && !v.Deleted
+		imports := have == nil || restores || lacksGUID[k]
+		if imports {
+			s := step{subject: v.Subject, title: "import " + k.String(), changesVersion: true}
+			s.run = func(ctx context.Context) error { return to.Register(ctx, v) }
+			if restores {
 				s.overwrites = fmt.Sprintf("%v was soft-deleted in the target, and has been restored", k)
 			}
 			steps = append(steps, s)
 		}
-		if !v.Deleted || have != nil && have.Deleted {
+		if !v.Deleted || !imports && have.Deleted {
 			continue
 		}
-		deletion := step{subject: v.Subject, title: "soft-delete " + k.String()}
+		deletion := step{subject: v.Subject, title: "soft-delete " + k.String(), changesVersion: true}
 		deletion.run = func(ctx context.Context) error { return to.Delete(ctx, k.subject, k.number) }
 		if referenced[k] { // after its users
 			lastDeletions = append(lastDeletions, deletion)
 		} else { // at once, because a later version may have the same schema
 			steps = append(steps, deletion)
 		}
-		delete(target.configs, v.Subject) // deleting the only version deletes the config too
+		delete(configs, v.Subject) // deleting the only version deletes the config too
 	}
 	slices.Reverse(lastDeletions)
-	return slices.Concat(steps, lastDeletions, configSteps(source, target, to)), nil
+	return slices.Concat(steps, lastDeletions, configSteps(source, &snapshot{subjects: target.subjects, configs: configs}, to))
 }
+
+// onByDefault is the only field of a config whose absence means true.
+const onByDefault = "validateNewSchemas"
 
 func configSteps(source, target *snapshot, to *schemaregistry.Registry) (steps []step) {
 	for _, subject := range slices.Sorted(maps.Keys(source.configs)) {
 		want, have := maps.Clone(source.configs[subject]), target.configs[subject]
 		// The target may not know a field that the source reports with its default.
 		maps.DeleteFunc(want, func(name string, value any) bool {
-			return covers(nil, value) && covers(nil, have[name]) && covers(nil, source.configs[schemaregistry.Global][name])
+			return name != onByDefault && covers(nil, value) && covers(nil, have[name]) && covers(nil, source.configs[schemaregistry.Global][name])
 		})
-		if !covers(have, want) {
-			set := func(ctx context.Context) error { return to.SetConfig(ctx, subject, want) }
+		if !covers(have, want) || want[onByDefault] == false && have[onByDefault] != false {
+			set := func(ctx context.Context) error { return setConfig(ctx, to, subject, want) }
 			s := step{subject: subject, title: "set the config of " + scope(subject), run: set}
 			if len(have) > 0 && len(target.subjects) > 0 {
 				old, _ := json.Marshal(have) // it was decoded from JSON
@@ -82,6 +111,26 @@ func configSteps(source, target *snapshot, to *schemaregistry.Registry) (steps [
 		}
 	}
 	return steps
+}
+
+// setConfig sets the fields that the target accepts, even if it refuses others.
+func setConfig(ctx context.Context, to *schemaregistry.Registry, subject string, fields map[string]any) error {
+	refusal := to.SetConfig(ctx, subject, fields)
+	if !isInvalid(refusal) {
+		return refusal
+	}
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if err := to.SetConfig(ctx, subject, map[string]any{name: fields[name]}); err != nil && !isInvalid(err) {
+			return err
+		}
+	}
+	return refusal
+}
+
+// isInvalid reports whether a registry has refused the content of a request.
+func isInvalid(err error) bool {
+	e, refused := errors.AsType[*schemaregistry.Refusal](err)
+	return refused && e.Status == http.StatusUnprocessableEntity
 }
 
 // covers reports whether a JSON value has all that another has. An absent value equals false and an empty one.
@@ -138,13 +187,18 @@ func sameSchema(ctx context.Context, to *schemaregistry.Registry, have, want *ve
 		return true, nil
 	}
 	found, err := to.Find(ctx, have.Subject, want, true)
-	e, refused := errors.AsType[*schemaregistry.Refusal](err)
-	if refused && (e.Status == http.StatusNotFound || e.Status == http.StatusUnprocessableEntity) {
+	if errors.Is(err, schemaregistry.ErrNotFound) || isInvalid(err) {
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
 	same := found.ID == have.ID || reflect.DeepEqual(found.Content(), have.Content())
-	return same && covers(have.Metadata, want.Metadata) && covers(have.RuleSet, want.RuleSet), nil
+	sameContract := sameObject(have.Metadata, want.Metadata) && sameObject(have.RuleSet, want.RuleSet)
+	return same && sameContract && len(have.References) == len(want.References), nil // a lookup also finds what a request abbreviates
+}
+
+// sameObject allows for defaults that the target has added to metadata or rules.
+func sameObject(have, want map[string]any) bool {
+	return covers(have, want) && covers(nil, have) == covers(nil, want)
 }

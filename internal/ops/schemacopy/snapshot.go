@@ -37,6 +37,11 @@ func readSnapshot(ctx context.Context, r *schemaregistry.Registry) (*snapshot, e
 	if err != nil {
 		return nil, fmt.Errorf("list the subjects: %w", err)
 	}
+	aliases, err := r.Aliases(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the aliases: %w", err)
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(append(names, aliases...))))
 	global, err := r.Config(ctx, schemaregistry.Global)
 	if err != nil {
 		return nil, fmt.Errorf("global config: %w", err)
@@ -51,21 +56,33 @@ func readSnapshot(ctx context.Context, r *schemaregistry.Registry) (*snapshot, e
 			continue
 		}
 		readers.Go(func() error {
-			history, err := r.History(ctx, name)
-			if err != nil {
-				return fmt.Errorf("subject %s: %w", name, err)
-			}
 			config, err := r.Config(ctx, name)
 			if err != nil {
 				return fmt.Errorf("config of %s: %w", name, err)
 			}
+			read := r.History
+			if isAlias(config) {
+				read = r.HiddenHistory
+			}
+			history, err := read(ctx, name)
+			if err != nil {
+				return fmt.Errorf("subject %s: %w", name, err)
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			s.subjects[name], s.configs[name] = history, config
+			s.configs[name] = config
+			if len(history) > 0 {
+				s.subjects[name] = history
+			}
 			return nil
 		})
 	}
 	return s, readers.Wait()
+}
+
+func isAlias(config map[string]any) bool {
+	alias, _ := config["alias"].(string)
+	return alias != ""
 }
 
 // find returns nil if there is no such version.
