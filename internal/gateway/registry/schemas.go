@@ -82,7 +82,9 @@ func (c *call) findUses(f schemas.Filter) ([]schemas.Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	return state.Select(f, func(v schemas.Version) bool { return v.ID == schema.ID || c.guid != nil && state.HasGUID(v.Schema, *c.guid) }), nil
+	return state.Select(f, func(v schemas.Version) bool {
+		return v.ID == schema.ID || c.guid != nil && state.HasGUID(v.Schema, *c.guid)
+	}), nil
 }
 
 func listSchemaSubjects(c *call) (any, error) {

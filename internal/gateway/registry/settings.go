@@ -1,12 +1,10 @@
 package registry
 
-import "github.com/whippetmq/whippet/internal/state/schemas"
+import (
+	"maps"
 
-// configUpdate is a [schemas.Config] with the field names of a change.
-type configUpdate struct {
-	Level          schemas.Level `json:"compatibility,omitempty"`
-	schemas.Config               // without its level
-}
+	"github.com/whippetmq/whippet/internal/state/schemas"
+)
 
 type modeBody struct {
 	Mode schemas.Mode `json:"mode"`
@@ -21,6 +19,7 @@ func getConfig(c *call, state *schemas.State) (any, error) {
 	return state.OwnConfig(c.subject)
 }
 
+// setConfig repeats the request in its reply, with which clients compare it.
 func setConfig(c *call) (any, error) {
 	var fields map[string]any
 	if err := c.decode(&fields); err != nil {
@@ -30,10 +29,11 @@ func setConfig(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := c.registry.SetConfig(c.r.Context(), c.access, c.subject, change)
-	reply := configUpdate{config.Level, config}
-	reply.Config.Level = ""
-	return reply, err
+	maps.DeleteFunc(fields, func(name string, value any) bool { return value == nil || name == "compatibilityLevel" })
+	if change.Level != "" {
+		fields["compatibility"] = change.Level
+	}
+	return fields, c.registry.SetConfig(c.r.Context(), c.access, c.subject, change)
 }
 
 func deleteConfig(c *call) (any, error) {

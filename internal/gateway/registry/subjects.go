@@ -76,10 +76,16 @@ func checkCompatibility(c *call, state *schemas.State) (any, error) {
 	reply := map[string]any{}
 	return reply, c.registry.Compile(c.r.Context(), func(ctx context.Context) error {
 		reasons, err := state.Check(ctx, q, c.version)
-		if reply["is_compatible"] = len(reasons) == 0; c.flag("verbose") {
+		if schemas.CodeOf(err) == schemas.InvalidSchema && c.flag("verbose") { // so that a build plugin goes on to its other files
+			reasons = []string{err.Error()}
+		} else if err != nil {
+			return err
+		}
+		reply["is_compatible"] = len(reasons) == 0
+		if c.flag("verbose") {
 			reply["messages"] = append([]string{}, reasons...)
 		}
-		return err
+		return nil
 	})
 }
 

@@ -112,16 +112,16 @@ func (s *Service) DeleteSubject(ctx context.Context, a *broker.Access, subject s
 	})
 }
 
-// SetConfig sets the fields of a change, and returns them. An alias redirects the requests of other users, such as a deletion, so
-// it needs Alter on the cluster.
-func (s *Service) SetConfig(ctx context.Context, a *broker.Access, subject string, c schemas.ConfigChange) (schemas.Config, error) {
-	return write(ctx, s, a, change[schemas.Config]{
+// SetConfig sets the fields of a change. An alias redirects the requests of other users, so it needs Alter on the cluster.
+func (s *Service) SetConfig(ctx context.Context, a *broker.Access, subject string, c schemas.ConfigChange) error {
+	_, err := write(ctx, s, a, change[schemas.Config]{
 		name: "SetSchemaConfig", subject: subject, onTopic: acl.Alter, onCluster: c.Alias != "", details: configDetails,
 		plan: func(_ context.Context, state *schemas.State, log schemas.Log) (schemas.Config, []schemas.Record, error) {
 			records, err := state.SetConfig(subject, c, log)
 			return c.Config, records, err
 		},
 	})
+	return err
 }
 
 // DeleteConfig deletes a config, and returns it.

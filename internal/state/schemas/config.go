@@ -181,6 +181,9 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 	case log.Legacy && (change.Alias != "" || change.Contracts != Contracts{}):
 		return nil, Errorf(InvalidConfig, "aliases, compatibility groups and default metadata or rules need cluster version 14")
 	}
+	if err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet)); err != nil {
+		return nil, err
+	}
 	old := s.configs[subject]
 	c := old
 	for name, value := range inOrder(change.fields) {

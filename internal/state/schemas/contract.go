@@ -96,14 +96,35 @@ func quoteValues(object map[string]any) {
 }
 
 // inherit completes the contract of a request. What it omits comes from the latest version, if there is one.
-func inherit(d Definition, latest *Schema, config Contracts) Definition {
+func inherit(given Definition, latest *Schema, config Contracts) (metadata, ruleSet Object) {
+	metadata = given.Metadata
+	ruleSet = given.RuleSet
 	if latest != nil {
-		d.Metadata = cmp.Or(d.Metadata, withVersion(latest.Metadata, ""))
-		d.RuleSet = cmp.Or(d.RuleSet, latest.RuleSet)
+		metadata = cmp.Or(metadata, withVersion(latest.Metadata, ""))
+		ruleSet = cmp.Or(ruleSet, latest.RuleSet)
 	}
-	d.Metadata = pruned(standardMetadata(merge(config.DefaultMetadata, d.Metadata, config.OverrideMetadata)))
-	d.RuleSet = pruned(standardRuleSet(merge(config.DefaultRuleSet, d.RuleSet, config.OverrideRuleSet)))
-	return d
+	metadata = pruned(standardMetadata(merge(config.DefaultMetadata, metadata, config.OverrideMetadata)))
+	ruleSet = pruned(standardRuleSet(merge(config.DefaultRuleSet, ruleSet, config.OverrideRuleSet)))
+	return cmp.Or(metadata, given.Metadata.emptied()), cmp.Or(ruleSet, given.RuleSet.emptied())
+}
+
+// checkRules refuses rules that no client would execute.
+func checkRules(set Object) error {
+	members := standardRuleSet(set.members())
+	for _, list := range ruleLists {
+		modes := []string{"WRITE", "READ", "WRITEREAD"}
+		if list == "migrationRules" {
+			modes = []string{"UPGRADE", "DOWNGRADE", "UPDOWN"}
+		}
+		for _, item := range listIn(members[list]) {
+			rule := objectIn(item)
+			if textIn(rule["name"]) == "" || textIn(rule["type"]) == "" || !slices.Contains(modes, textIn(rule["mode"])) {
+				return Errorf(InvalidRuleSet, "invalid rule %.80q: each of the %s needs a name, a type, and one of the modes %v",
+					textIn(rule["name"]), list, modes)
+			}
+		}
+	}
+	return nil
 }
 
 // withVersion sets the versionProperty, or removes it for an empty version.

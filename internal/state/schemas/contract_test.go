@@ -49,9 +49,18 @@ func TestRequestInheritsMetadataAndRules(t *testing.T) {
 	want(t, r.find(`INT`), 2)
 	want(t, r.find(`INT,"metadata":`+owner+`,"ruleSet":`+rules), 2)
 	want(t, r.post(`LONG`), "3 "+owner+rules)
-	want(t, r.post(`LONG,"metadata":{}`), "4 "+rules)
-	want(t, r.post(`LONG,"ruleSet":{"domainRules":[]}`), "5")
+	want(t, r.post(`LONG,"metadata":{}`), "4 {}"+rules)
+	want(t, r.post(`LONG,"ruleSet":{"domainRules":[]}`), "5 {}")
 	want(t, r.post(``), InvalidSchema)
+}
+
+func TestRequestPrefersAnInheritedObjectToAnEmptyOne(t *testing.T) {
+	r := replayed(t, "")
+	want(t, r.post(`INT,"metadata":{"tags":null}`), "1 {}")
+	want(t, r.find(`INT`), 1)
+	r.post(`"metadata":{"properties":{"k":"v"}}`)
+	want(t, r.find(`INT`), 2)
+	want(t, r.find(`INT,"metadata":{}`), 1)
 }
 
 func TestVersionPropertyFollowsTheVersion(t *testing.T) {
@@ -81,7 +90,7 @@ func TestConfigSuppliesMetadataAndRules(t *testing.T) {
 	want(t, r.configure("s", `{"defaultRuleSet":{"domainRules":[{"name":"x","type":"A"},{"name":"y","type":"A"}]}}`), nil)
 	v, err := r.try(r.parsed(`INT,"metadata":{},"ruleSet":{"domainRules":[{"name":"x","type":"B"}]}`))
 	want(t, err, nil)
-	want(t, v.Metadata, "") // a subject with a config of its own has none of the registry's defaults
+	want(t, v.Metadata, "{}") // a subject with a config of its own has none of the registry's defaults
 	var rules []any
 	for _, rule := range rulesOf(v.RuleSet.members()) {
 		rules = append(rules, rule["name"], rule["type"])
@@ -99,7 +108,7 @@ func TestCompatibilityGroup(t *testing.T) {
 	want(t, r.post(`STRING`), Incompatible)
 	want(t, r.post(`STRING,"metadata":{"properties":{"major":2}}`), `2 {"properties":{"major":"2"}}`)
 	want(t, r.post(`LONG`), Incompatible)
-	want(t, r.post(`LONG,"metadata":{}`), "3")
+	want(t, r.post(`LONG,"metadata":{}`), "3 {}")
 }
 
 func TestValidationOfNewSchemasCanBeTurnedOff(t *testing.T) {
@@ -122,6 +131,7 @@ func TestInvalidConfigs(t *testing.T) {
 		}
 	}
 	want(t, r.configure(Global, `{"alias":"s"}`), "only a subject can be an alias")
+	want(t, CodeOf(r.configure("s", `{"overrideRuleSet":{"migrationRules":[{"name":"r","type":"T","mode":"READ"}]}}`)), InvalidRuleSet)
 	r.log.Legacy = true
 	want(t, CodeOf(r.configure("s", `{"alias":"t"}`)), InvalidConfig)
 	want(t, r.configure("s", `{"alias":"","compatibility":"FULL"}`), nil)

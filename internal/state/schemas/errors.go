@@ -29,6 +29,7 @@ const (
 	Referenced            Code = 42206
 	InvalidSubject        Code = 42208
 	TooLarge              Code = 42209
+	InvalidRuleSet        Code = 42210
 	StoreFailed           Code = 50001
 	TimedOut              Code = 50002
 )

@@ -51,12 +51,12 @@ func (s *State) read(q Request) ([]*candidate, error) {
 		}
 		readings = append(readings, normalized)
 	}
-	completed := inherit(q.Definition, latest.Schema, config.Contracts)
-	if completed.Metadata == q.Metadata && completed.RuleSet == q.RuleSet {
+	metadata, ruleSet := inherit(q.Definition, latest.Schema, config.Contracts)
+	if metadata == q.Metadata && ruleSet == q.RuleSet {
 		return readings, nil
 	}
 	for _, c := range readings {
-		readings = append(readings, c.withContract(completed.Metadata, completed.RuleSet))
+		readings = append(readings, c.withContract(metadata, ruleSet))
 	}
 	return readings, nil
 }
@@ -80,10 +80,24 @@ func certainRewrite(given, stored *format.Schema) bool {
 
 // match returns the version that a request means, or nil. The result is unreliable once ctx has ended.
 func (s *State) match(ctx context.Context, readings []*candidate, versions []Version, rewritten rewriteRule) *Version {
-	if found := firstOf(readings, func(c *candidate) *Version { return s.findVersion(ctx, c, versions) }); found != nil {
-		return found
+	for _, find := range []func(*candidate) *Version{
+		func(c *candidate) *Version { return s.findVersion(ctx, c, withSameObjects(c, versions)) },
+		func(c *candidate) *Version { return s.findVersion(ctx, c, versions) },
+		func(c *candidate) *Version { return s.findRewrite(ctx, c, versions, rewritten) },
+	} {
+		if found := firstOf(readings, find); found != nil {
+			return found
+		}
 	}
-	return firstOf(readings, func(c *candidate) *Version { return s.findRewrite(ctx, c, versions, rewritten) })
+	return nil
+}
+
+// withSameObjects returns the versions that have metadata and a rule set where the candidate has. These come first, because Confluent's
+// server tells an empty object from an absent one.
+func withSameObjects(c *candidate, versions []Version) []Version {
+	return slices.DeleteFunc(slices.Clone(versions), func(v Version) bool {
+		return (v.Metadata == "") != (c.Metadata == "") || (v.RuleSet == "") != (c.RuleSet == "")
+	})
 }
 
 // findVersion returns the newest version that is equal to a candidate. If there is none, the candidate may omit the version in its

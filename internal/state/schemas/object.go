@@ -30,6 +30,14 @@ func (o *Object) UnmarshalJSON(text []byte) error {
 	return nil
 }
 
+// emptied returns an empty object, unless this one is absent.
+func (o Object) emptied() Object {
+	if o == "" {
+		return ""
+	}
+	return "{}"
+}
+
 // members returns a new map, which is nil for an absent object.
 func (o Object) members() map[string]any {
 	if o == "" {
