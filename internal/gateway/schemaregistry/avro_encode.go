@@ -17,7 +17,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
-// avroEncoder is the inverse of [writeAvro]. An absent field gets its default.
+// avroEncoder is the inverse of [avroDecoder]. An absent field gets its default.
 type avroEncoder struct {
 	out    []byte
 	values int // including those of union branches that were tried in vain

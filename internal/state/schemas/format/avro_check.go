@@ -2,7 +2,7 @@ package format
 
 import "slices"
 
-// Limits of the work on Avro schemas. They allow comparing two unions of maxAvroTypes types.
+// Limits of the work on Avro schemas. They allow comparing two unions of 2,000 types.
 const (
 	maxAvroSteps   = 1 << 23
 	costlyStep     = 16 // the weight of a step that allocates
@@ -47,7 +47,7 @@ func (c *avroChecker) check(path string, reader, writer *AvroType) (found violat
 	c.depth++
 	defer func() { c.depth-- }()
 	switch c.steps += costlyStep; {
-	case c.steps > maxAvroSteps:
+	case c.steps > maxAvroSteps, reader == writer && reader.imported: // schemas share the types of their common references
 	case c.depth > maxAvroNesting:
 		c.steps += maxAvroSteps
 	case writer.Kind == "union":
@@ -70,6 +70,10 @@ func (c *avroChecker) check(path string, reader, writer *AvroType) (found violat
 
 // checkBranches looks for a branch of the reader's union that can read the writer's type.
 func (c *avroChecker) checkBranches(path string, reader, writer *AvroType) (found violations) {
+	c.steps += len(reader.Branches) / costlyStep
+	if writer.imported && slices.Contains(reader.Branches, writer) {
+		return nil
+	}
 	for _, branch := range reader.Branches {
 		if c.steps++; avroMatches(branch, writer) {
 			if found = c.check(path, branch, writer); found == nil {

@@ -114,7 +114,7 @@ func TestAvroDefaults(t *testing.T) {
 	for _, c := range []struct{ kind, valid, invalid string }{
 		{`"null"`, "null", `"null"`}, {`"boolean"`, "false", "0"}, {`"int"`, "-2147483648", "2147483648"}, {`"long"`, "2147483648", "1.5"},
 		{`"float"`, "1", "true"}, {`"double"`, `"NaN"`, `"x"`}, {`"string"`, `""`, "null"}, {`"bytes"`, `"\u00ff"`, "[]"},
-		{enum(`"A"`), `"A"`, `"B"`}, {`["int","null"]`, "null", `""`}, {record("S", intField), `{"a":1}`, "{}"},
+		{enum(`"A"`), `"A"`, "0"}, {`["int","null"]`, "null", `""`}, {record("S", intField), `{"a":1}`, "{}"},
 		{`{"type":"array","items":"int"}`, "[1]", "[null]"}, {`{"type":"map","values":"int"}`, `{"k":1}`, `{"k":null}`},
 	} {
 		parse(t, format.Avro, withDefault(c.kind, c.valid))
@@ -153,7 +153,7 @@ func TestInvalidAvro(t *testing.T) {
 		{`{"type":"fixed","name":"F","size":-1}`, "size"},
 		{record(strings.Repeat("n", 513)), "exceeds 512 bytes"},
 		{strings.Repeat(`{"type":"array","items":`, 101) + `"int"` + strings.Repeat("}", 101), "100 levels"},
-		{"[" + repeat(record("R#"), ",", 2001) + "]", "2000 named types"},
+		{"[" + repeat(record("R#"), ",", 10_001) + "]", "10000 named types"},
 		{withDefault(twoWays, strings.Repeat(`{"x":`, 60)+"1"+strings.Repeat("}", 60)), "too complex"},
 	} {
 		wantError(t, format.Avro, sources(c[0]), c[1])

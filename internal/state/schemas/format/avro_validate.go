@@ -14,31 +14,23 @@ import (
 // avroName allows the letters and digits of all scripts, as Java's parser does.
 var avroName = regexp.MustCompile(`^[\pL_][\pL\p{Nd}_]*$`)
 
-// validateAvro checks a new schema, but not its references, which are stored schemas. It may keep the defects of the previous types.
-func validateAvro(text string, defined, imported, previous []*AvroType) error {
+// validate checks a new schema, but not its references, which are stored schemas. It may keep the defects of the previous types.
+func (s *avroSource) validate(previous []*AvroType) error {
 	inherited := map[string]bool{}
 	for _, defect := range checkNamesAndDefaults(previous) {
 		inherited[defect.Error()] = !errors.Is(defect, errComplexDefaults)
 	}
-	for _, defect := range checkNamesAndDefaults(defined) {
+	for _, defect := range checkNamesAndDefaults(s.defined) {
 		if !inherited[defect.Error()] {
 			return defect
 		}
 	}
-	// The library gets placeholders for the imported types, because it would compile each reference again for every user.
-	placeholders, seen := []any{"null"}, map[string]bool{}
-	for _, t := range imported {
-		if !seen[t.Name] {
-			seen[t.Name], placeholders = true, append(placeholders, map[string]any{"type": "fixed", "name": t.Name, "size": 1})
-		}
-	}
-	_, err := CompileAvro([]Source{{Text: quoteJSON(placeholders)}, {Text: text}})
-	return err
+	return s.flaw
 }
 
 var errComplexDefaults = errors.New("its defaults are too complex to check")
 
-// checkNamesAndDefaults returns the defects that [CompileAvro] ignores.
+// checkNamesAndDefaults returns the defects that do not affect the encoding.
 func checkNamesAndDefaults(types []*AvroType) (defects []error) {
 	report := func(format string, args ...any) { defects = append(defects, fmt.Errorf(format, args...)) }
 	var defaults defaultChecker
@@ -46,6 +38,9 @@ func checkNamesAndDefaults(types []*AvroType) (defects []error) {
 		names := slices.Concat(strings.Split(t.Name, "."), slices.Sorted(maps.Keys(t.Symbols)))
 		for _, f := range t.Fields {
 			names = append(names, f.Name)
+			if f.order != nil && f.order != "descending" && f.order != "ignore" {
+				report("%s: invalid order %.100s", f.path, quoteJSON(f.order))
+			}
 			if !f.HasDefault || defaults.isValid(f.Type, f.Default) {
 				continue
 			}
@@ -96,7 +91,7 @@ func (c *defaultChecker) isValid(t *AvroType, value any) bool {
 			_, err := strconv.ParseFloat(value, 64)
 			return err == nil
 		}
-		return t.Kind == "string" || t.Kind == "bytes" || t.Kind == "fixed" || t.hasSymbol(value)
+		return t.Kind == "string" || t.Kind == "bytes" || t.Kind == "fixed" || t.Kind == "enum" // Java does not check the content
 	case []any:
 		return t.Kind == "array" && !slices.ContainsFunc(value, isInvalidElement)
 	case map[string]any:

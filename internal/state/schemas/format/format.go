@@ -119,7 +119,7 @@ func (s *Schema) Text() string { return s.text }
 // referenced types inlined. It may change between releases, so it must not be stored.
 func (s *Schema) Identity() string {
 	if s.Avro != nil {
-		return s.Resolved()
+		return s.identifyAvro()
 	}
 	return s.identity
 }
