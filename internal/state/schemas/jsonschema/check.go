@@ -2,7 +2,6 @@ package jsonschema
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"math/big"
@@ -15,7 +14,7 @@ type Violation struct{ Path, Rule, Reason string }
 
 // Check returns nothing if the reader can read the writer's data, and otherwise the first violations.
 func Check(reader, writer *Schema) []Violation {
-	if reader.normalized == writer.normalized && maps.Equal(reader.references, writer.references) {
+	if reader.identity == writer.identity && maps.Equal(reader.references, writer.references) {
 		return nil
 	}
 	if err := cmp.Or(reader.unusable, writer.unusable); err != nil {
@@ -99,7 +98,7 @@ func (c *checker) equal(a, b *node) bool {
 	if a == nil || b == nil || a == b {
 		return a == b
 	}
-	if !c.spend(1) || a.signature != b.signature || a.signature == [sha256.Size]byte{} {
+	if !c.spend(1) || a.signature != b.signature || !a.isSigned() {
 		return false
 	}
 	return nil == c.equalities.get([2]*node{a, b}, func() []Violation {
@@ -152,6 +151,8 @@ func (c *checker) compareKeywords(r *node, w shape) []Violation {
 	switch {
 	case !c.spend(len(w.parts) + len(r.children)):
 		return nil
+	case r.metaschema != "":
+		return c.violation(r.path, "UNSUPPORTED_CHANGE", "the reader requires the metaschema %s, but the writer does not", r.metaschema)
 	case r.values != nil:
 		return c.compareEnum(r, w)
 	case r.alternatives != nil:

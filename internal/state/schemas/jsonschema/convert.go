@@ -5,42 +5,53 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net/url"
 	"slices"
-	"strings"
-
-	library "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// converter turns the library's schemas into nodes.
+// converter turns the subschemas that a schema uses into nodes. Those of a reference may exist already.
 type converter struct {
-	base    string
-	nodes   map[*library.Schema]*node
-	created []*node
-	steps   int
+	resolver   resolver
+	patterns   patternCompiler
+	created    []*node
+	subschemas int
+	steps      int
+	defect     error // the first malformed keyword of the schema itself
+	err        error // once it is set, the nodes are useless
 }
 
-func (c *converter) convertRoot(s *library.Schema) (*node, error) {
-	root, finished := c.convert(s), map[*node]bool{}
-	for _, n := range c.created {
-		if err := c.finish(n, finished); err != nil {
-			return nil, err
-		}
+func (c *converter) fail(err error) { c.err = cmp.Or(c.err, err) }
+
+func (c *converter) addDefect(p place, suffix, want string) {
+	if c.defect == nil && p.document == c.resolver.root {
+		c.defect = fmt.Errorf("invalid keyword at %s%s: want %s", p.path(), abbreviate(suffix), want)
 	}
-	return root, nil
 }
+
+func (c *converter) convertRoot() (*node, error) {
+	root := c.convert(c.resolver.root.root)
+	started := map[*node]bool{}
+	for i := 0; i < len(c.created) && c.err == nil; i++ {
+		c.fail(c.finish(c.created[i], started))
+	}
+	if c.resolver.hasDynamicScope() {
+		c.fail(errDynamicScope)
+	}
+	return root, c.err
+}
+
+var errCycle = errors.New("refers to itself without a property or an item in between")
 
 // finish completes a node after those that apply to the same value. It refuses a cycle among them: validation would not end, and the
 // checker's induction needs every cycle to pass through a property or an item.
-func (c *converter) finish(n *node, finished map[*node]bool) error {
-	if done, started := finished[n]; n == nil || done {
+func (c *converter) finish(n *node, started map[*node]bool) error {
+	if n == nil || n.isSigned() {
 		return nil
-	} else if started {
-		return fmt.Errorf("%s refers to itself without a property or an item in between", n.path)
+	} else if started[n] {
+		return fmt.Errorf("%s %w", n.path, errCycle)
 	}
-	finished[n] = false
+	started[n] = true
 	for _, sub := range n.inPlace() {
-		if err := c.finish(sub, finished); err != nil {
+		if err := c.finish(sub, started); err != nil {
 			return err
 		}
 	}
@@ -48,7 +59,6 @@ func (c *converter) finish(n *node, finished map[*node]bool) error {
 		return errors.New("unevaluatedProperties and unevaluatedItems apply to too many subschemas")
 	}
 	n.sign()
-	finished[n] = true
 	return nil
 }
 
@@ -57,149 +67,161 @@ func (c *converter) add(path string, n *node) *node {
 	return n
 }
 
-func (c *converter) convert(s *library.Schema) *node {
-	if s == nil || c.nodes[s] != nil {
-		return c.nodes[s]
+func (c *converter) convert(p place) *node {
+	if n := p.document.nodes[p.pointer]; n != nil {
+		return n
 	}
-	path := strings.TrimPrefix(strings.TrimPrefix(s.Location, c.base), rootName)
-	if unescaped, err := url.PathUnescape(path); err == nil {
-		path = unescaped
+	n := c.add(p.path(), &node{types: anyType})
+	p.document.nodes[p.pointer] = n
+	c.subschemas++
+	if c.subschemas > maxSubschemas {
+		c.fail(fmt.Errorf("the schema has more than %d subschemas", maxSubschemas))
 	}
-	n := c.add(abbreviate(path), &node{types: anyType, hasDefault: s.Default != nil})
-	c.nodes[s] = n
-	if s.Ref != nil {
-		target := c.convert(s.Ref)
-		n.all, n.hasDefault = []*node{target}, n.hasDefault || target.hasDefault
-		if s.DraftVersion <= 7 { // these drafts ignore the siblings of $ref
-			s.Const = nil // the library would validate it
-			return n
-		}
+	switch {
+	case c.err != nil, p.value == true:
+	case p.value == false:
+		n.types = 0
+	case p.object() == nil:
+		c.addDefect(p, "", "boolean or object")
+	default:
+		c.convertKeywords(n, keywords{p, c})
 	}
-	convertScalars(n, s)
-	c.convertCombinators(n, s)
-	c.convertObject(n, s)
-	c.convertArray(n, s)
 	return n
 }
 
-func (c *converter) convertAll(schemas ...*library.Schema) (nodes []*node) {
-	for _, s := range schemas {
-		if s != nil {
-			nodes = append(nodes, c.convert(s))
+func (c *converter) convertKeywords(n *node, k keywords) {
+	_, n.hasDefault = k.object()["default"]
+	if target := k.target("$ref"); target != nil {
+		n.all = []*node{target}
+		n.hasDefault = n.hasDefault || target.hasDefault
+		if k.draft() <= version7 { // these drafts ignore the siblings of $ref
+			return
 		}
 	}
-	return nodes
+	convertScalars(n, k)
+	c.convertCombinators(n, k)
+	c.convertObject(n, k)
+	convertArray(n, k)
 }
 
-// convertVariant converts a keyword's value that is a schema, a boolean or a list of required properties.
-func (c *converter) convertVariant(path string, value any) *node {
-	switch value := value.(type) {
-	case *library.Schema:
-		return c.convert(value)
-	case []string:
-		return c.add(path, &node{types: anyType, required: slices.Sorted(slices.Values(value))})
-	case bool:
-		if value {
-			return c.add(path, &node{types: anyType})
+func convertScalars(n *node, k keywords) {
+	n.types = k.types()
+	n.bounds[minimum] = k.limit("minimum", "exclusiveMinimum", minimum)
+	n.bounds[maximum] = k.limit("maximum", "exclusiveMaximum", maximum)
+	for kind := minLength; kind < len(boundKinds); kind++ {
+		n.bounds[kind] = k.count(boundKinds[kind].keyword)
+	}
+	if divisor := k.number("multipleOf"); divisor != nil && divisor.Sign() != 0 {
+		n.multipleOf = divisor
+	}
+	if text, ok := keyword[string](k, "pattern", "a string"); ok {
+		n.pattern = k.pattern(text)
+	}
+	if k.draft() <= version7 { // later drafts treat it as an annotation
+		n.format = k.text("format")
+	}
+}
+
+func (c *converter) convertCombinators(n *node, k keywords) {
+	if k.draft() >= version2019 {
+		n.all = append(n.all, k.target("$recursiveRef"))
+	}
+	n.all = append(n.all, k.subschemas("allOf")...)
+	if k.draft() >= version2020 {
+		n.all = append(n.all, k.target("$dynamicRef"))
+	}
+	n.all = slices.DeleteFunc(n.all, func(target *node) bool { return target == nil })
+	if values, ok := keyword[[]any](k, "enum", "an array"); ok {
+		n.all = append(n.all, c.add(n.path, newEnum(values...)))
+	}
+	if value, ok := k.object()["const"]; ok && k.draft() >= version6 {
+		n.all = append(n.all, c.add(n.path, newEnum(value)))
+	}
+	for _, key := range []string{"anyOf", "oneOf"} {
+		if alternatives := k.subschemas(key); alternatives != nil {
+			n.all = append(n.all, c.add(n.path+"/"+key, &node{types: anyType, alternatives: alternatives, exclusive: key == "oneOf"}))
 		}
-		return c.add(path, &node{})
-	default:
-		return nil
 	}
-}
-
-func convertScalars(n *node, s *library.Schema) {
-	if s.Bool != nil && !*s.Bool {
-		n.types = 0
-	} else if s.Types != nil {
-		n.types = 0
-		for _, name := range s.Types.ToStrings() {
-			n.types |= typesByName[name]
-		}
-	}
-	n.bounds = [...]bound{
-		stricter(bound{s.Minimum, false}, bound{s.ExclusiveMinimum, true}, minimum),
-		stricter(bound{s.Maximum, false}, bound{s.ExclusiveMaximum, true}, maximum),
-		countBound(s.MinLength), countBound(s.MaxLength), countBound(s.MinItems), countBound(s.MaxItems),
-		countBound(s.MinProperties), countBound(s.MaxProperties),
-	}
-	if s.MultipleOf != nil && s.MultipleOf.Sign() == 0 { // in a stored schema; the library would divide by it
-		s.MultipleOf = nil
-	}
-	n.multipleOf = s.MultipleOf
-	n.pattern, _ = s.Pattern.(*pattern)
-}
-
-func (c *converter) convertCombinators(n *node, s *library.Schema) {
-	n.all = slices.Concat(n.all, c.convertAll(s.RecursiveRef), c.convertAll(s.AllOf...))
-	if s.DynamicRef != nil {
-		n.all = append(n.all, c.convert(s.DynamicRef.Ref))
-	}
-	if s.Enum != nil {
-		n.all = append(n.all, c.add(n.path, newEnum(s.Enum.Values...)))
-	}
-	if s.Const != nil {
-		n.all = append(n.all, c.add(n.path, newEnum(*s.Const)))
-	}
-	if len(s.AnyOf) > 0 {
-		n.all = append(n.all, c.add(n.path+"/anyOf", &node{types: anyType, alternatives: c.convertAll(s.AnyOf...)}))
-	}
-	if len(s.OneOf) > 0 {
-		n.all = append(n.all, c.add(n.path+"/oneOf", &node{types: anyType, alternatives: c.convertAll(s.OneOf...), exclusive: true}))
-	}
-	if s.Not != nil && s.Not.Bool != nil && *s.Not.Bool { // zod's spelling of false
+	n.not = k.subschema("not")
+	if not, _ := k.child("not"); not.value == true || not.object() != nil && len(not.object()) == 0 { // zod's spelling of false
 		n.types = 0
 	}
-	n.not, n.condition, n.then, n.otherwise = c.convert(s.Not), c.convert(s.If), c.convert(s.Then), c.convert(s.Else)
+	if k.draft() >= version7 && k.object()["if"] != nil {
+		n.condition = k.subschema("if")
+		n.then = k.subschema("then")
+		n.otherwise = k.subschema("else")
+	}
 }
 
-func (c *converter) convertObject(n *node, s *library.Schema) {
-	n.properties, n.required = map[string]*node{}, slices.Sorted(slices.Values(s.Required))
-	for _, name := range sortedKeys(s.Properties) {
-		n.properties[name] = c.convert(s.Properties[name])
+func (c *converter) convertObject(n *node, k keywords) {
+	n.required = k.names("required")
+	n.properties = map[string]*node{}
+	properties, names := k.members("properties")
+	for _, name := range names {
+		n.properties[name] = properties.subschema(name)
 	}
-	for re := range s.PatternProperties {
-		n.patterns = append(n.patterns, patternProperty{pattern: re.(*pattern)})
+	patterns, texts := k.members("patternProperties")
+	for _, text := range texts {
+		n.patterns = append(n.patterns, patternProperty{k.pattern(text), patterns.subschema(text)})
 	}
-	slices.SortFunc(n.patterns, func(a, b patternProperty) int { return cmp.Compare(a.pattern.text, b.pattern.text) })
-	for i, p := range n.patterns {
-		n.patterns[i].schema = c.convert(s.PatternProperties[p.pattern])
+	n.additional = k.subschema("additionalProperties")
+	if k.draft() >= version6 {
+		n.propertyNames = k.subschema("propertyNames")
 	}
-	n.additional = c.convertVariant(n.path+"/additionalProperties", s.AdditionalProperties)
-	n.propertyNames, n.unevaluatedProperties = c.convert(s.PropertyNames), c.convert(s.UnevaluatedProperties)
-	convertDependencies(c, n, "dependencies", s.Dependencies)
-	convertDependencies(c, n, "dependentRequired", s.DependentRequired)
-	convertDependencies(c, n, "dependentSchemas", s.DependentSchemas)
+	c.convertDependencies(n, k, "dependencies")
+	if k.draft() >= version2019 {
+		n.unevaluatedProperties = k.subschema("unevaluatedProperties")
+		c.convertDependencies(n, k, "dependentRequired")
+		c.convertDependencies(n, k, "dependentSchemas")
+	}
 }
 
-func convertDependencies[V any](c *converter, n *node, keyword string, values map[string]V) {
-	if len(values) == 0 {
+// convertDependencies reads entries that are subschemas or lists of required properties.
+func (c *converter) convertDependencies(n *node, k keywords, key string) {
+	entries, names := k.members(key)
+	if len(names) == 0 {
 		return
 	}
 	dependencies := map[string]*node{}
-	for _, name := range sortedKeys(values) {
-		dependencies[name] = c.convertVariant(n.pathOf(keyword, name), values[name])
+	for _, name := range names {
+		if _, isList := entries.object()[name].([]any); isList {
+			dependencies[name] = c.add(n.pathOf(key, name), &node{types: anyType, required: entries.names(name)})
+		} else {
+			dependencies[name] = entries.subschema(name)
+		}
 	}
 	n.all = append(n.all, c.add(n.path, &node{types: anyType, dependencies: dependencies}))
 }
 
 // pathOf returns the path of an entry of one of the node's keywords.
 func (n *node) pathOf(keyword, name string) string {
-	return n.path + "/" + keyword + "/" + strings.ReplaceAll(strings.ReplaceAll(abbreviate(name), "~", "~0"), "/", "~1")
+	return n.path + "/" + keyword + "/" + tokenEscaper.Replace(abbreviate(name))
 }
 
-func (c *converter) convertArray(n *node, s *library.Schema) {
-	switch items := s.Items.(type) {
-	case *library.Schema:
-		n.rest = c.convert(items)
-	case []*library.Schema:
-		n.prefix, n.rest = c.convertAll(items...), c.convertVariant(n.path+"/additionalItems", s.AdditionalItems)
+func convertArray(n *node, k keywords) {
+	switch _, isTuple := k.object()["items"].([]any); {
+	case k.draft() >= version2020:
+		n.prefix = k.subschemas("prefixItems")
+		n.rest = k.subschema("items")
+	case isTuple:
+		n.prefix = k.subschemas("items")
+		n.rest = k.subschema("additionalItems")
 	default:
-		n.prefix, n.rest = c.convertAll(s.PrefixItems...), c.convert(s.Items2020)
+		n.rest = k.subschema("items")
 	}
-	n.unique, n.unevaluatedItems = s.UniqueItems, c.convert(s.UnevaluatedItems)
-	if n.contains = c.convert(s.Contains); n.contains != nil {
-		n.minContains, n.maxContains = *cmp.Or(s.MinContains, new(1)), *cmp.Or(s.MaxContains, new(math.MaxInt))
+	n.unique, _ = keyword[bool](k, "uniqueItems", "a boolean")
+	if k.draft() >= version6 {
+		n.contains = k.subschema("contains")
+	}
+	if n.contains != nil {
+		n.minContains, n.maxContains = 1, math.MaxInt
+	}
+	if n.contains != nil && k.draft() >= version2019 {
+		n.minContains = k.countOr("minContains", n.minContains)
+		n.maxContains = k.countOr("maxContains", n.maxContains)
+	}
+	if k.draft() >= version2019 {
+		n.unevaluatedItems = k.subschema("unevaluatedItems")
 	}
 }
 

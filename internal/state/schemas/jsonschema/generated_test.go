@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	library "github.com/santhosh-tekuri/jsonschema/v6"
+
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 )
 
@@ -53,7 +55,24 @@ func generate(rng *rand.Rand, text string, depth int, edits bool) string {
 	})
 }
 
-// The library's validator is the judge.
+// judgeOf returns the library's verdict on a value, and requires that [Schema.Validate] agrees.
+func judgeOf(t *testing.T, s *Schema) func(value any) bool {
+	document, _ := decode(s.Text())
+	compiler := library.NewCompiler()
+	if err := compiler.AddResource(baseURL, document); err != nil {
+		t.Fatal(err)
+	}
+	judge := compiler.MustCompile(baseURL)
+	return func(value any) bool {
+		want, got := judge.Validate(value), s.Validate([]byte(encode(value)))
+		if (want == nil) != (got == nil) {
+			t.Fatalf("%s\n%s: got %v, want %v", s.Text(), encode(value), got, want)
+		}
+		return want == nil
+	}
+}
+
+// The library's validator is the judge, also of ours.
 func TestCompatibleReadersAcceptGeneratedValues(t *testing.T) {
 	rng, pairs := rand.New(rand.NewPCG(testseed.Get(t), 0)), 1000
 	if testing.Short() {
@@ -74,11 +93,12 @@ func TestCompatibleReadersAcceptGeneratedValues(t *testing.T) {
 		} else if before == after || len(found) > 0 {
 			continue
 		}
+		writerAccepts, readerAccepts := judgeOf(t, writer), judgeOf(t, reader)
 		for text, value := range values {
-			if writer.validator.validate(value, maxSteps) != nil {
+			if !writerAccepts(value) {
 				continue
 			}
-			if validated++; reader.validator.validate(value, maxSteps) != nil {
+			if validated++; !readerAccepts(value) {
 				t.Fatalf("a compatible reader rejects %s\nwriter: %s\nreader: %s", text, writer.Normalized(), reader.Normalized())
 			}
 		}

@@ -9,18 +9,15 @@ import (
 	"strings"
 )
 
-// The limits of a schema with its references. The library's time is quadratic in the subschemas and the URIs, it stores the path of each
-// subschema, and it expands exponents.
+// The limits of a schema with its references. Each subschema stores its path, and exponents are expanded.
 const (
-	maxDepth         = 100
-	maxSubschemas    = 10_000
-	maxValues        = 100_000
-	maxComparedBytes = 2 << 20
-	maxURIs          = 1_000
-	maxURIBytes      = 2_000
-	maxPathBytes     = 8 << 20
-	maxDigits        = 400
-	maxPatternSize   = 500_000 // in instructions
+	maxDepth       = 100
+	maxSubschemas  = 50_000
+	maxValues      = 200_000
+	maxIDBytes     = 2_000
+	maxPathBytes   = 32 << 20
+	maxDigits      = 400
+	maxPatternSize = 500_000 // in instructions
 )
 
 // The limits of one check.
@@ -63,72 +60,17 @@ func walk(value any, visit func(key string, value any, pathBytes int) error) err
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// size adds up the documents of a schema. A $ref can make a subschema of any value, so it does not distinguish keywords from data.
-type size struct {
-	values, subschemas, pathBytes, ids, comparedBytes int
-	targets                                           map[string]bool
-}
+// size adds up the documents of a schema.
+type size struct{ values, pathBytes int }
 
-func (s *size) add(key string, value any, pathBytes int) error {
-	s.values, s.pathBytes = s.values+1, s.pathBytes+pathBytes
-	object, isObject := value.(map[string]any)
-	if isObject {
-		s.subschemas++
-	}
-	uri := ""
-	switch key {
-	case "$ref", "$dynamicRef", "$recursiveRef":
-		uri, _ = value.(string)
-		s.targets[uri] = true
-	case "$id", "id":
-		if uri, _ = value.(string); uri != "" && !strings.HasPrefix(uri, "#/") { // some generators label every subschema with its path
-			s.ids++
-		}
-	case "enum", "required", "type":
-		s.addSet(value)
-	}
-	if slices.Contains(subschemaKeywords, key) {
-		s.addSubschema(value)
-	}
-	if key == "dependentRequired" || slices.Contains(namedSubschemaKeywords, key) {
-		for _, entry := range object {
-			s.addSubschema(entry)
-			s.addSet(entry)
-		}
-	}
+func (s *size) add(pathBytes int) error {
+	s.values++
+	s.pathBytes += pathBytes
 	switch {
-	case len(uri) > maxURIBytes:
-		return fmt.Errorf("a value of %s has more than %d bytes", key, maxURIBytes)
 	case s.values > maxValues:
 		return fmt.Errorf("the schema has more than %d JSON values", maxValues)
-	case s.subschemas > maxSubschemas:
-		return fmt.Errorf("the schema has more than %d objects and subschemas", maxSubschemas)
-	case s.ids+len(s.targets) > maxURIs:
-		return fmt.Errorf("the schema has more than %d ids and $ref targets", maxURIs)
 	case s.pathBytes > maxPathBytes:
 		return fmt.Errorf("the paths of the schema's values have more than %d bytes in total", maxPathBytes)
-	case s.comparedBytes > maxComparedBytes:
-		return fmt.Errorf("%s lists too many arrays or objects", key)
 	}
 	return nil
-}
-
-// addSubschema counts a value in the place of a subschema, which the library compiles whatever its type. Objects are counted already.
-func (s *size) addSubschema(value any) {
-	if _, isObject := value.(map[string]any); !isObject {
-		s.subschemas++
-	}
-}
-
-// addSet counts the search for duplicates in a list. The library's hashes of arrays and objects collide, so it may compare all pairs.
-func (s *size) addSet(value any) {
-	items, _ := value.([]any)
-	count, bytes := 0, 0
-	for _, item := range items {
-		switch item.(type) {
-		case []any, map[string]any:
-			count, bytes = count+1, bytes+len(encode(item))
-		}
-	}
-	s.comparedBytes += count * bytes
 }

@@ -50,6 +50,8 @@ type node struct {
 	bounds     [len(boundKinds)]bound
 	multipleOf *big.Rat
 	pattern    *pattern
+	format     string // only for validation
+	metaschema string // the URL of one that applies to the value; its constraints are unknown
 
 	// all has the targets of $ref and allOf, and a separate node for each enum, const, anyOf and oneOf.
 	all          []*node
@@ -103,19 +105,27 @@ func (n *node) requires(name string) bool {
 	return found
 }
 
-// sign sets the signature and the children.
+func (n *node) isSigned() bool { return n.signature != [sha256.Size]byte{} }
+
+// sign sets the signature and the children. The subschemas that apply to the same value must be signed.
 func (n *node) sign() {
 	names := sortedKeys(n.properties)
 	text := fmt.Appendln(nil, uint8(n.types), n.bounds, n.exclusive, n.minContains, n.maxContains, n.unique)
 	text = fmt.Appendln(text, len(n.all), len(n.alternatives), len(n.prefix), bound{value: n.multipleOf})
-	text = fmt.Appendf(text, "%q %q %q", names, sortedKeys(n.dependencies), n.required)
+	text = fmt.Appendf(text, "%q %q %q %q", names, sortedKeys(n.dependencies), n.required, n.metaschema)
 	if n.pattern != nil {
 		text = fmt.Appendf(text, "pattern %q", n.pattern.text)
 	}
 	if n.values != nil {
 		text = fmt.Appendf(text, "values %q", n.values.keys)
 	}
-	n.children = append(n.inPlace(), n.additional, n.propertyNames, n.rest, n.contains, n.unevaluatedProperties, n.unevaluatedItems)
+	n.children = n.inPlace()
+	for _, sub := range n.children {
+		if sub != nil { // this tells the alternatives of a union apart at once
+			text = append(text, sub.signature[:]...)
+		}
+	}
+	n.children = append(n.children, n.additional, n.propertyNames, n.rest, n.contains, n.unevaluatedProperties, n.unevaluatedItems)
 	n.children = append(n.children, n.prefix...)
 	for _, name := range names {
 		n.children = append(n.children, n.properties[name])

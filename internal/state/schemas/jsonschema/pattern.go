@@ -6,8 +6,6 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
-
-	library "github.com/santhosh-tekuri/jsonschema/v6"
 )
 
 // maxPatternBytes is the length above which a pattern is not evaluated.
@@ -44,7 +42,7 @@ type patternCompiler struct {
 
 var errPatternSize = fmt.Errorf("the schema's patterns need more than %d instructions", maxPatternSize)
 
-func (c *patternCompiler) compile(text string) (library.Regexp, error) {
+func (c *patternCompiler) compile(text string) (*pattern, error) {
 	if c.size > maxPatternSize {
 		return nil, errPatternSize
 	}

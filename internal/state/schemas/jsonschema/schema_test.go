@@ -32,7 +32,6 @@ func TestRefusedSchemas(t *testing.T) {
 	}
 	for name, c := range map[string]struct{ schema, want string }{
 		"empty":          {``, "invalid JSON"},
-		"two documents":  {`{} {}`, "invalid JSON"},
 		"string":         {`"string"`, "want boolean or object"},
 		"unknown type":   {`{properties:{a:{type:"int"}}}`, "/properties/a/type"},
 		"pattern":        {`{pattern:"(a"}`, "missing closing )"},
@@ -40,17 +39,12 @@ func TestRefusedSchemas(t *testing.T) {
 		"missing name":   {`{$ref:"a.json"}`, `cannot resolve "a.json"`},
 		"file":           {`{$ref:"file://` + file + `"}`, "no reference of that name"},
 		"file by $id":    {`{$id:"file://` + file + `x",items:{$ref:"valid.json"}}`, "no reference of that name"},
-		"cycle":          {`{anyOf:[{$ref:"#"}]}`, "refers to itself"},
 		"depth":          {strings.Repeat(`{items:`, 101) + `{}` + strings.Repeat(`}`, 101), "100 levels"},
 		"exponent":       {`{minimum:1e99999999999999999999}`, "400 digits"},
-		"subschemas":     {`{allOf:[` + repeat(10_000, `{}`) + `]}`, "10000 objects"},
-		"ids":            {`{allOf:[` + repeat(1001, `{$id:"THIS"}`) + `]}`, "1000 ids"},
-		"scalars":        {`{allOf:[` + repeat(10_000, `1`) + `]}`, "10000 objects"},
-		"properties":     {`{properties:{` + repeat(10_000, `THIS:1`) + `}}`, "10000 objects"},
-		"values":         {`{enum:[1` + strings.Repeat(",1", 100_000) + `]}`, "100000 JSON values"},
-		"enum of arrays": {`{enum:[` + repeat(1000, `[THIS]`) + `]}`, "too many arrays"},
+		"subschemas":     {`{allOf:[` + repeat(50_000, `{}`) + `]}`, "50000 subschemas"},
+		"values":         {`{enum:[1` + strings.Repeat(",1", 200_000) + `]}`, "200000 JSON values"},
 		"long id":        {`{$id:"` + strings.Repeat("a", 2001) + `"}`, "2000 bytes"},
-		"long paths":     {`{properties:{` + strings.Repeat("a", 10_000) + `:{allOf:[` + repeat(1000, `{}`) + `]}}}`, "paths"},
+		"long paths":     {`{properties:{` + strings.Repeat("a", 10_000) + `:{allOf:[` + repeat(4000, `{}`) + `]}}}`, "paths"},
 		"large pattern":  {`{pattern:"` + strings.Repeat("a{1000}", 200) + `"}`, "instructions"},
 	} {
 		t.Run(name, func(t *testing.T) {
