@@ -35,9 +35,10 @@ type AvroField struct {
 	Default    any // as from [DecodeJSON]; it can be invalid in a stored schema
 	HasDefault bool
 
-	aliases []string
-	order   any // nil = ascending
-	path    string
+	aliases    []string
+	order      any // nil = ascending
+	path       string
+	simpleType string // see [AvroType.simpleType]
 }
 
 // Field returns a field of a record, or nil.

@@ -99,7 +99,10 @@ func (c *avroChecker) checkNamed(reader, writer *AvroType) violations {
 	}
 	found.add(c.checkSymbols(reader, writer)...)
 	for i := 0; i < len(reader.Fields) && c.steps <= maxAvroSteps; i++ {
-		found.add(c.checkField(reader.Fields[i], writer)...)
+		c.steps++
+		if i >= len(writer.Fields) || !reader.Fields[i].isUnchanged(writer.Fields[i]) {
+			found.add(c.checkField(reader.Fields[i], writer)...)
+		}
 	}
 	if found != nil {
 		for _, dependent := range c.compatible[earlier:] {
@@ -109,6 +112,27 @@ func (c *avroChecker) checkNamed(reader, writer *AvroType) violations {
 		c.steps += costlyStep * len(found)
 	}
 	return found
+}
+
+// isUnchanged recognizes the commonest case quickly: a field that has kept its name and its simple type.
+func (f *AvroField) isUnchanged(written *AvroField) bool {
+	return f.simpleType != "" && f.simpleType == written.simpleType && f.aliases == nil &&
+		len(f.Name) <= maxTypeName && f.Name == written.Name
+}
+
+// simpleType spells a type that consists of a few primitives, such as a nullable string. It returns "" for any other.
+func (t *AvroType) simpleType() string {
+	if t.Name != "" || t.Element != nil || len(t.Branches) > 2 {
+		return ""
+	}
+	spelling := t.Kind
+	for _, branch := range t.Branches {
+		if !slices.Contains(avroPrimitives, branch.Kind) {
+			return ""
+		}
+		spelling += " " + branch.Kind
+	}
+	return spelling
 }
 
 func (c *avroChecker) checkSymbols(reader, writer *AvroType) (found violations) {

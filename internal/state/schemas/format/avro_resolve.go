@@ -245,6 +245,7 @@ func (r *avroResolver) addField(record *AvroType, node map[string]any, namespace
 	normalizeField(node, f.Type.Kind)
 	f.Default, f.HasDefault = node["default"]
 	f.order = node["order"]
+	f.simpleType = f.Type.simpleType()
 	if record.Field(f.Name) != nil {
 		r.flawf("duplicate field %s", f.path)
 	}

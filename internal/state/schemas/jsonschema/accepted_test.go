@@ -5,16 +5,17 @@ import "testing"
 // Each schema is one that Confluent's registry accepts, with a value that it allows and one that it does not.
 func TestSchemasThatBreakTheMetaschema(t *testing.T) {
 	for name, c := range map[string]struct{ schema, valid, invalid string }{
-		"repeated entries":     {`{type:["object","object"],required:["a","a"],enum:[{a:1},{a:1}]}`, `{a:1}`, `{}`},
-		"empty lists":          {`{` + draft4 + `type:"object",required:[],oneOf:[],allOf:[],items:[]}`, `{}`, `1`},
-		"annotations":          {`{type:"string",examples:"a",$comment:5}`, `"a"`, `1`},
-		"labels as ids":        {`{` + draft2020 + `items:{$id:"#/items",type:"string"}}`, `["a"]`, `[1]`},
-		"unused definition":    {`{type:"string",definitions:{a:{type:"int"}}}`, `"a"`, `1`},
-		"$defs or definitions": {`{$ref:"#/$defs/a",definitions:{a:STR}}`, `"a"`, `1`},
-		"unescaped pointer":    {`{$ref:"#/definitions/a+b~",definitions:{"a b~":STR}}`, `"a"`, `1`},
-		"pointer below an id":  {`{items:{$id:"item",items:{$ref:"#/definitions/a"}},definitions:{a:STR}}`, `[["a"]]`, `[[1]]`},
-		"a brace too many":     {`{type:"string"}}`, `"a"`, `1`},
-		"use of a metaschema":  {`{items:{$ref:"http://json-schema.org/draft-07/schema#"}}`, `[STR]`, `[{type:1}]`},
+		"repeated entries":      {`{type:["object","object"],required:["a","a"],enum:[{a:1},{a:1}]}`, `{a:1}`, `{}`},
+		"empty lists":           {`{` + draft4 + `type:"object",required:[],oneOf:[],allOf:[],items:[]}`, `{}`, `1`},
+		"dependency of draft 3": {`{` + draft2020 + `type:"object",dependencies:{a:"b"}}`, `{}`, `1`},
+		"annotations":           {`{type:"string",examples:"a",$comment:5}`, `"a"`, `1`},
+		"labels as ids":         {`{` + draft2020 + `items:{$id:"#/items",type:"string"}}`, `["a"]`, `[1]`},
+		"unused definition":     {`{type:"string",definitions:{a:{type:"int"}}}`, `"a"`, `1`},
+		"$defs or definitions":  {`{$ref:"#/$defs/a",definitions:{a:STR}}`, `"a"`, `1`},
+		"unescaped pointer":     {`{$ref:"#/definitions/a+b~",definitions:{"a b~":STR}}`, `"a"`, `1`},
+		"pointer below an id":   {`{items:{$id:"item",items:{$ref:"#/definitions/a"}},definitions:{a:STR}}`, `[["a"]]`, `[[1]]`},
+		"a brace too many":      {`{type:"string"}}`, `"a"`, `1`},
+		"use of a metaschema":   {`{items:{$ref:"http://json-schema.org/draft-07/schema#"}}`, `[STR]`, `[{type:1}]`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := mustParse(t, c.schema)

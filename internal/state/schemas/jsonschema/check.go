@@ -101,6 +101,9 @@ func (c *checker) equal(a, b *node) bool {
 	if !c.spend(1) || a.signature != b.signature || !a.isSigned() {
 		return false
 	}
+	if a.hasDigest() || b.hasDigest() {
+		return a.digest == b.digest
+	}
 	return nil == c.equalities.get([2]*node{a, b}, func() []Violation {
 		return c.recurse(func() []Violation {
 			if slices.EqualFunc(a.children, b.children, c.equal) {

@@ -33,6 +33,9 @@ func (c *converter) convertRoot() (*node, error) {
 	for i := 0; i < len(c.created) && c.err == nil; i++ {
 		c.fail(c.finish(c.created[i], started))
 	}
+	for i := 0; i < len(c.created) && c.err == nil; i++ {
+		c.created[i].computeDigest()
+	}
 	if c.resolver.hasDynamicScope() {
 		c.fail(errDynamicScope)
 	}
@@ -184,9 +187,11 @@ func (c *converter) convertDependencies(n *node, k keywords, key string) {
 	}
 	dependencies := map[string]*node{}
 	for _, name := range names {
-		if _, isList := entries.object()[name].([]any); isList {
+		switch entries.object()[name].(type) {
+		case string: // draft 3's form, which Confluent's registry ignores in the drafts that lack this keyword
+		case []any:
 			dependencies[name] = c.add(n.pathOf(key, name), &node{types: anyType, required: entries.names(name)})
-		} else {
+		default:
 			dependencies[name] = entries.subschema(name)
 		}
 	}

@@ -77,6 +77,9 @@ type node struct {
 	// Two nodes are equal if their signatures and their children are.
 	signature [sha256.Size]byte
 	children  []*node
+	// digest covers the children too. It is zero if they lead to a cycle.
+	digest   [sha256.Size]byte
+	digested bool
 }
 
 type patternProperty struct {
@@ -134,6 +137,29 @@ func (n *node) sign() {
 		text, n.children = fmt.Appendf(text, "%q", p.pattern.text), append(n.children, p.schema)
 	}
 	n.signature = sha256.Sum256(text)
+}
+
+func (n *node) hasDigest() bool { return n.digest != [sha256.Size]byte{} }
+
+// computeDigest requires that all nodes are signed.
+func (n *node) computeDigest() {
+	if n.digested {
+		return
+	}
+	n.digested = true
+	text := slices.Clone(n.signature[:])
+	for _, child := range n.children {
+		if child == nil {
+			text = append(text, 0)
+			continue
+		}
+		child.computeDigest()
+		if !child.hasDigest() {
+			return
+		}
+		text = append(append(text, 1), child.digest[:]...)
+	}
+	n.digest = sha256.Sum256(text)
 }
 
 // valueSet has the values of an enum or a const, by keys that are equal for equal values.
