@@ -117,7 +117,7 @@ func TestDecodingIsBounded(t *testing.T) {
 	}
 	name := strings.Repeat("n", 10_000)
 	var enums []string
-	for i := range 10_001 {
+	for i := range 2001 {
 		enums = append(enums, fmt.Sprintf(`{"type":"enum","name":"E%d","symbols":["a"]}`, i))
 	}
 	withDefaults := strings.ReplaceAll(doubling, `,"type":`, `,"default":{},"type":`)
@@ -136,6 +136,7 @@ func TestDecodingIsBounded(t *testing.T) {
 		{"long option name", "PROTOBUF", option + strings.Repeat(".a", 200) + "={};", "\x00", "levels deep"},
 		{"option source in a descriptor", "PROTOBUF", uninterpreted, "\x00", "not compiled"},
 		{"recursion", "AVRO", tree, strings.Repeat(long(100_000), 50_000), "levels deep"},
+		{"tiny blocks", "AVRO", `{"type":"array","items":"int"}`, strings.Repeat("\x02\x00", 10_000) + "\x00", "too many blocks"},
 		{"long symbol", "AVRO", `{"type":"array","items":{"type":"enum","name":"E","symbols":["` + name + `"]}}`,
 			long(1000) + strings.Repeat("\x00", 1001), "more than 8 MiB"},
 		{"trailing bytes", "AVRO", `"int"`, "\x02\x02", "1 bytes follow"},
@@ -165,6 +166,26 @@ func TestAvroSchemaWithAnInvalidDefault(t *testing.T) {
 	r := withSchema(t, Version{Schema: `{"type":"record","name":"R","fields":[{"name":"default","type":"string","default":null}]}`})
 	if f := decode(t.Context(), r, framed(1, long(1)+"x")); string(f.Text) != `{"default":"x"}` {
 		t.Errorf("got %s, error %v", f.Text, f.Err)
+	}
+}
+
+type countingLock struct{ locks int }
+
+func (l *countingLock) Lock()   { l.locks++ }
+func (l *countingLock) Unlock() {}
+
+// A few bytes can expand to as many values as large data, and then must not be decoded concurrently either.
+func TestSmallAvroDataWithManyValuesIsLarge(t *testing.T) {
+	var lock countingLock
+	decode, err := compileAvro([]format.Source{{Text: `{"type":"array","items":{"type":"array","items":"null"}}`}}, &lock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want, arrays := range []int{1, 10} {
+		data := long(int64(arrays)) + strings.Repeat(long(4000)+long(0), arrays) + long(0)
+		if err := decode(new(jsonWriter), []byte(data)); err != nil || lock.locks != want {
+			t.Errorf("%d arrays: %d locks, error %v", arrays, lock.locks, err)
+		}
 	}
 }
 

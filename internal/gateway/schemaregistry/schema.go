@@ -46,7 +46,7 @@ func (r *Registry) load(ctx context.Context, id kafkarecord.SchemaID) entry {
 	switch root.Type {
 	case typeAvro:
 		s.format = recordview.Avro
-		s.decode, err = compileAvro(f.sources)
+		s.decode, err = compileAvro(f.sources, &r.decodingLarge)
 	case "PROTOBUF":
 		s.format = recordview.Protobuf
 		s.decode, err = compileProtobuf(ctx, f.sources)

@@ -152,3 +152,9 @@ func TestInlinedAvroFindsTheVersionWithReferences(t *testing.T) {
 		want(t, codeOf(r.Lookup(t.Context(), inlined, Live)), SchemaNotFound)
 	}
 }
+
+func TestLookupPrefersTheSameText(t *testing.T) {
+	r := replayed(t, `{"keytype":"SCHEMA","subject":"s","version":1} {"id":1,"schema":"\"int\""}
+		{"keytype":"SCHEMA","subject":"s","version":2} {"id":2,"schema":"{\"type\":\"int\"}"}`)
+	want(t, r.find(`INT`), 1)
+}

@@ -103,6 +103,11 @@ func withSameObjects(c *candidate, versions []Version) []Version {
 // findVersion returns the newest version that is equal to a candidate. If there is none, the candidate may omit the version in its
 // metadata, and an Avro schema may have the types of the references inlined, as a generated Java class has.
 func (s *State) findVersion(ctx context.Context, c *candidate, versions []Version) *Version {
+	for _, v := range slices.Backward(versions) { // an import or an earlier release can have stored several spellings
+		if v.Text == c.Text && v.equalButForText(&c.Definition, c.contract) {
+			return &v
+		}
+	}
 	for _, v := range slices.Backward(versions) {
 		if s.equal(ctx, c, v.Schema) {
 			return &v

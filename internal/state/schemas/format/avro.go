@@ -1,7 +1,6 @@
 package format
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 )
@@ -45,18 +44,6 @@ type AvroField struct {
 func (t *AvroType) Field(name string) *AvroField { return t.fieldsByName[name] }
 
 func (t *AvroType) String() string { return strings.TrimSpace(t.Kind + " " + t.Name) }
-
-// CompileAvro returns the type of a stored schema, for decoding. Unlike [ParseStored], it fails if the encoding is in doubt.
-func CompileAvro(sources []Source) (*AvroType, error) {
-	s, err := ParseStored(Avro, sources)
-	if err != nil {
-		return nil, err
-	}
-	for _, reference := range s.avroReferences {
-		err = cmp.Or(err, reference.flaw)
-	}
-	return s.Avro, cmp.Or(err, s.avroSource.flaw)
-}
 
 // avroDetails is the part of a [Schema] that only Avro has.
 type avroDetails struct {

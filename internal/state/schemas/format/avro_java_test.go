@@ -1,6 +1,7 @@
 package format_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -57,8 +58,9 @@ func TestAvroReferencesThatDefineOneType(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		if got := r.Field("b").Type.Field("s").Type.Field("a").Type.Kind; got != "int" {
-			t.Errorf("%s: the first definition has an int, but got %s", name, got)
+		var value any
+		if _, err := r.Decode([]byte{2, 4}, &value); err != nil || fmt.Sprint(value) != "map[a:map[s:map[a:1]] b:map[s:map[a:2]]]" {
+			t.Errorf("%s: the first definition has an int, but got %v (%v)", name, value, err)
 		}
 	}
 	if _, err := format.CompileAvro(diamond("rival", other)); err == nil || !strings.Contains(err.Error(), "duplicate type S") {

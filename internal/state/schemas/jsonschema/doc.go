@@ -6,7 +6,7 @@
 //   - The reader may require a property for which it has a default.
 //   - A oneOf is a union of object types, so its alternatives may have some objects in common.
 //
-// Each subschema that is used becomes a node, for checks and validation. Schemas from one [Parser] share the nodes of their references.
+// Each subschema that is used becomes a node. Schemas from one [Parser] share the nodes of their references. A library validates values.
 //
 // Annotations, unknown keywords and formats do not affect a verdict. The package does no I/O, and bounds its work by counting steps.
 package jsonschema

@@ -72,7 +72,7 @@ func judgeOf(t *testing.T, s *Schema) func(value any) bool {
 	}
 }
 
-// The library's validator is the judge, also of ours.
+// The library's validator is the judge, on the original text.
 func TestCompatibleReadersAcceptGeneratedValues(t *testing.T) {
 	rng, pairs := rand.New(rand.NewPCG(testseed.Get(t), 0)), 1000
 	if testing.Short() {

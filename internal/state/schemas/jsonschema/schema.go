@@ -17,9 +17,9 @@ type Schema struct {
 	text, normalized, identity string
 	references                 map[string]string
 
-	root     *node
-	unusable error    // why there is no root
-	builtIns sync.Map // see [validator.validateBuiltIn]
+	root      *node
+	unusable  error                      // why there is no root
+	validator func() (*validator, error) // compiled at its first use
 }
 
 // Parser parses schemas. It keeps the references of the last one, so that the next can share their subschemas. It is for one goroutine.
@@ -75,6 +75,7 @@ func newSchema(text string, references map[string]string) (s *Schema, value any,
 	}
 	s = &Schema{text: compact.String(), normalized: encode(value), references: maps.Clone(references)}
 	s.identity = encode(withStandardNumbers(value))
+	s.validator = sync.OnceValues(func() (*validator, error) { return newValidator(s.root) })
 	return s, value, nil
 }
 
