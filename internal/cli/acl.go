@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/ops/spec"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -116,25 +117,9 @@ func (*aclAddCmd) Help() string {
 
 // Run adds the ACLs.
 func (c *aclAddCmd) Run(inv *invocation) error {
-	filters, err := c.filters(acl.Literal)
+	list, err := (*spec.ACL)(&c.aclFlags).Bindings()
 	if err != nil {
-		return err
-	}
-	var list []wire.ACL
-	for _, f := range filters {
-		switch f.Host = cmp.Or(f.Host, acl.Wildcard); {
-		case f.Principal == "":
-			return badUsage("name a user with --allow-principal or --deny-principal")
-		case f.Type == 0:
-			return badUsage("name a resource with --topic, --group, --transactional-id or --cluster")
-		case f.Operation == 0:
-			return badUsage("name the operations with --operation, --producer or --consumer")
-		}
-		b, err := acl.ParseBinding(f.Wire())
-		if err = cmp.Or(err, b.Unmatchable()); err != nil {
-			return badUsage("%v", err)
-		}
-		list = append(list, b.Wire())
+		return badUsage("%v", err)
 	}
 	created, err := inv.createACLs(wire.CreateACLs{ACLs: list, DryRun: c.DryRun})
 	if err != nil {

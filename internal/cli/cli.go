@@ -169,9 +169,9 @@ func fail(stderr io.Writer, node *kong.Node, err error) int {
 	return failureCode(node)
 }
 
-// failureCode is the exit code of a command that has failed. As with diff, that of "schema check" differs from its negative verdict.
+// failureCode is the exit code of a command that has failed. As with diff, it is 2 for the commands whose negative verdict is 1.
 func failureCode(node *kong.Node) int {
-	if commandOf(node) == "schema check" {
+	if command := commandOf(node); command == "schema check" || command == "apply" {
 		return exitUsage
 	}
 	return exitError

@@ -38,6 +38,7 @@ type grammar struct {
 	Transaction    transactionCmd    `cmd:"" name:"transaction" aliases:"txn" group:"data" help:"List, inspect and abort transactions."`
 	Schema         schemaCmd         `cmd:"" name:"schema" group:"data" help:"List, register, check, delete and copy the schemas of a registry."`
 
+	Apply    applyCmd    `cmd:"" name:"apply" group:"system" help:"Make topics, queues, users, ACLs and quotas match a file."`
 	Ping     pingCmd     `cmd:"" name:"ping" group:"system" help:"Measure the round-trip time to the server."`
 	Me       meCmd       `cmd:"" name:"me" group:"system" help:"Show the current connection and user."`
 	Stats    statsCmd    `cmd:"" name:"stats" group:"system" help:"Show server statistics."`

@@ -83,7 +83,7 @@ func overviewText() string {
 	for _, row := range overviewRows {
 		fmt.Fprintf(&b, "%-9s%-13s%-27s%s\n", row.task, row.command, row.summary, row.example)
 	}
-	return b.String() + "\n" + globalFlagsLine + "Examples and flags of a command: whippet <command> --help\n" +
+	return b.String() + globalFlagsLine + "Examples and flags of a command: whippet <command> --help\n" +
 		"All commands, including Iggy's, version and completion: whippet --help-all\n"
 }
 

@@ -18,6 +18,7 @@ var overviewRows = []struct{ task, command, summary, example string }{
 	{"", "queue", "Work queues", "whippet queue list"},
 	{"", "transaction", "Open transactions", "whippet transaction list"},
 	{"", "schema", "The schema registry", "whippet schema list"},
+	{"", "apply", "Set up from a file", "whippet apply cluster.toml"},
 	{"Operate", "cluster", "Nodes and their health", "whippet cluster health"},
 	{"", "top", "Live throughput and lag", "whippet top"},
 	{"", "partition", "Move and recover replicas", "whippet partition --help"},
@@ -36,7 +37,11 @@ var examples = []string{
 	"up",
 	"up --nodes 3",
 	"up --with-schema-registry",
+	"up --apply cluster.toml",
 	"server --config whippet.toml",
+
+	"apply cluster.toml",
+	"apply cluster.toml --dry-run --prune-acls",
 
 	"topic create orders -p 6 -c retention.ms=7d",
 	"topic create --topics payments,refunds --if-not-exists",

@@ -21,6 +21,7 @@ type kubernetesCmd struct {
 	Check kubernetesCheckCmd `cmd:"" name:"check" help:"Wait until all nodes are ready, unless there are no pods yet."`
 	Drain kubernetesDrainCmd `cmd:"" name:"drain" help:"Remove the nodes whose pods are about to be deleted."`
 	Zone  kubernetesZoneCmd  `cmd:"" name:"zone" help:"Write a machine's zone to a file of variables."`
+	Apply kubernetesApplyCmd `cmd:"" name:"apply" help:"Wait for the cluster, and apply a file."`
 	Test  kubernetesTestCmd  `cmd:"" name:"test" help:"Write a record to a temporary topic, and read it back."`
 }
 
@@ -103,6 +104,23 @@ func (c *kubernetesZoneCmd) Run(inv *invocation) error {
 		return err
 	}
 	return os.WriteFile(c.File, []byte("IGGY_NODE_ZONE="+zone+"\n"), 0o644)
+}
+
+type kubernetesApplyCmd struct {
+	Apply applyCmd      `embed:""`
+	Limit time.Duration `name:"limit" default:"5m" placeholder:"DURATION" help:"How long to try to log in. Default: ${default}."`
+}
+
+// Run waits because the job starts together with the pods. It needs only a quorum, so it also works while a node is down.
+func (c *kubernetesApplyCmd) Run(inv *invocation) error {
+	file, err := c.Apply.load(inv)
+	if err != nil {
+		return err
+	}
+	if _, err := inv.connectDuringRotation(c.Limit); err != nil {
+		return err
+	}
+	return c.Apply.apply(inv, file)
 }
 
 type kubernetesTestCmd struct {

@@ -1,18 +1,15 @@
 package cli
 
 import (
-	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/wire"
+	"github.com/whippetmq/whippet/internal/ops/spec"
 )
 
-// queueFlags are the settings of a queue. A flag that is not given is nil.
-type queueFlags struct {
+// queueSettings has the fields of [spec.Queue].
+type queueSettings struct {
 	Lock          *time.Duration `name:"lock-duration" placeholder:"DURATION" help:"Time until an unrenewed lock expires. Default: 30s."`
 	MaxDeliveries *uint32        `name:"max-deliveries" placeholder:"N" help:"Reject a record after N failed deliveries. Default: 5."`
 	Backoff       *time.Duration `name:"backoff" placeholder:"DURATION" help:"Redelivery delay, which doubles each time. Default: 1s."`
@@ -21,45 +18,27 @@ type queueFlags struct {
 	OrderByKey    *bool          `name:"order-by-key" negatable:"" help:"Deliver the records of a stored key one at a time, in order."`
 	HoldRetention *bool          `name:"hold-retention" negatable:"" help:"Keep unfinished records despite retention. Default: on."`
 	MaxLocks      *uint32        `name:"max-locks" placeholder:"N" help:"Lock at most N records of a partition at a time. Default: 2000."`
-	Set           optionPairs    `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, or reset it if empty. Repeatable."`
+}
+
+// queueFlags are the settings of a queue.
+type queueFlags struct {
+	Settings queueSettings `embed:""`
+	Set      optionPairs   `name:"set" sep:"none" placeholder:"KEY=VALUE" help:"Set a config, or reset it if empty. Repeatable."`
 }
 
 // configs returns the configs that have a flag. start may be nil.
-func (f *queueFlags) configs(start *string) (map[string]string, error) {
-	configs := map[string]string{}
-	if start != nil {
-		configs[wire.QueueStart] = units.KafkaConfigValue(wire.QueueStart, *start)
-	}
-	setConfig(configs, wire.QueueLockDuration, f.Lock)
-	setConfig(configs, wire.QueueMaxDeliveries, f.MaxDeliveries)
-	setConfig(configs, wire.QueueBackoff, f.Backoff)
-	setConfig(configs, wire.QueueMaxBackoff, f.MaxBackoff)
-	setConfig(configs, wire.QueueDeadLetterTopic, f.DeadLetter)
-	setConfig(configs, wire.QueueOrderByKey, f.OrderByKey)
-	setConfig(configs, wire.QueueHoldRetention, f.HoldRetention)
-	setConfig(configs, wire.QueueMaxLocks, f.MaxLocks)
+func (f *queueFlags) configs(start *string) (spec.Configs, error) {
+	configs := spec.Queue(f.Settings).Configs(start)
 	for _, pair := range f.Set {
 		key, value, ok := strings.Cut(pair, "=")
-		if key = units.Keyword(key); !ok {
+		if !ok {
 			return nil, badUsage("--set %q is not KEY=VALUE", pair)
 		}
-		if _, twice := configs[key]; twice {
-			return nil, badUsage("%s is set twice", key)
+		if err := configs.Set(key, value); err != nil {
+			return nil, badUsage("%v", err)
 		}
-		configs[key] = units.KafkaConfigValue(key, strings.TrimSpace(value))
 	}
 	return configs, nil
-}
-
-func setConfig[T any](configs map[string]string, key string, flag *T) {
-	if flag == nil {
-		return
-	}
-	if d, isDuration := any(*flag).(time.Duration); isDuration {
-		configs[key] = strconv.FormatFloat(float64(d)/float64(time.Millisecond), 'f', -1, 64) // the server refuses a fraction
-	} else {
-		configs[key] = fmt.Sprint(*flag)
-	}
 }
 
 // queueChanged is the document of create and update.

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/ops/spec"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -80,28 +81,36 @@ func (inv *invocation) alterQuotas(changes []quota.Change, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	req := wire.AlterQuotas{DryRun: dryRun}
-	for _, c := range changes {
-		req.Changes = append(req.Changes, c.Wire())
-	}
-	if err := conn.AlterQuotas(inv.ctx, req); err != nil {
+	if err := conn.AlterQuotas(inv.ctx, quotaRequest(changes, dryRun)); err != nil {
 		return accessFailed(err, "change the quotas")
 	}
 	return nil
 }
 
+func quotaRequest(changes []quota.Change, dryRun bool) wire.AlterQuotas {
+	req := wire.AlterQuotas{DryRun: dryRun}
+	for _, c := range changes {
+		req.Changes = append(req.Changes, c.Wire())
+	}
+	return req
+}
+
 // lowByteRate is the quota below which a unit was probably forgotten.
 const lowByteRate = 1 << 10
 
-func (inv *invocation) setQuotas(changes []quota.Change, dryRun bool) error {
-	if err := inv.alterQuotas(changes, dryRun); err != nil {
-		return err
-	}
+func (inv *invocation) warnOfLowQuotas(changes []quota.Change) {
 	for _, c := range changes {
 		if (c.Key == quota.ProducerByteRate || c.Key == quota.ConsumerByteRate) && c.Value < lowByteRate {
 			inv.warn("%s is only %g bytes per second, at which most clients time out; for more, add a unit such as KiB or MiB", c.Key, c.Value)
 		}
 	}
+}
+
+func (inv *invocation) setQuotas(changes []quota.Change, dryRun bool) error {
+	if err := inv.alterQuotas(changes, dryRun); err != nil {
+		return err
+	}
+	inv.warnOfLowQuotas(changes)
 	verb := "Set"
 	if dryRun {
 		verb = "Would set"
@@ -181,7 +190,8 @@ func (c *quotaSetCmd) Run(inv *invocation) error {
 	}
 	var changes []quota.Change
 	for setting := range strings.SplitSeq(strings.Join(c.Settings, ","), ",") {
-		change, err := parseQuotaSetting(e, setting)
+		key, value, _ := strings.Cut(setting, "=")
+		change, err := spec.Quota(e, key, value)
 		if err != nil {
 			return badUsage("%v", err)
 		}
@@ -200,18 +210,6 @@ func (c *quotaSetCmd) Run(inv *invocation) error {
 		}
 	}
 	return inv.setQuotas(changes, c.DryRun)
-}
-
-func parseQuotaSetting(e quota.Entity, setting string) (c quota.Change, err error) {
-	name, text, _ := strings.Cut(setting, "=")
-	if c.Key, err = quota.ParseKey(units.Keyword(name)); err != nil {
-		return c, err
-	}
-	if c.Value, err = units.ParseQuota(c.Key.String(), text); err != nil {
-		return c, err
-	}
-	c.Entity = e
-	return c, c.Validate()
 }
 
 type quotaRemoveCmd struct {

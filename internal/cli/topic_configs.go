@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/ops/spec"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
@@ -77,8 +78,8 @@ func (c *topicAlterConfigCmd) changes() (changes []wire.ConfigChange, _ error) {
 			if !ok {
 				return nil, badUsage("--%s %q is not KEY=VALUE", flag.name, pair)
 			}
-			key = units.Keyword(key)
-			changes = append(changes, wire.ConfigChange{Op: flag.op, Name: key, Value: units.KafkaConfigValue(key, strings.TrimSpace(value))})
+			key, value = spec.Config(key, value)
+			changes = append(changes, wire.ConfigChange{Op: flag.op, Name: key, Value: value})
 		}
 	}
 	for _, key := range c.Delete {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/ops/apply"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -35,7 +36,11 @@ type upCmd struct {
 
 	WithRegistry bool `name:"with-schema-registry" help:"Start the built-in schema registry, on port 8081 and one more port for each further node. With another --base-port, it takes free ports."`
 
+	Apply string `name:"apply" placeholder:"FILE" help:"Run \"whippet apply FILE\" before reporting that the nodes are ready."`
+
 	Nodes int `kong:"-"` // how many there will be
+
+	file *apply.File // of --apply, or nil
 
 	customPassword bool   // root has another one than upPassword
 	cliFlags       string // what a command in the same shell needs to reach the nodes, after a space
@@ -114,6 +119,9 @@ func (c *upCmd) Run(inv *invocation) error {
 	if err := c.checkFlags(); err != nil {
 		return err
 	}
+	if err := c.loadFile(inv); err != nil {
+		return err
+	}
 	if config.RunsInImage() {
 		return c.runInImage(inv)
 	}
@@ -174,14 +182,17 @@ func (c *upCmd) Run(inv *invocation) error {
 	return c.wait(inv, []*localnode.Node{node})
 }
 
-// announce completes the description of a single node with its name and the addresses for clients, and writes the ready file.
-// serving is called before that, with the addresses on which the node listens.
+// announce completes the description of a single node with its name and the addresses for clients, applies the file of --apply, and writes
+// the ready file. serving is called first, with the addresses on which the node listens.
 func (c *upCmd) announce(inv *invocation, up *config.Up, info *nodeInfo, serving func(nodeInfo)) (err error) {
 	info.Addresses = dialable(info.Addresses)
 	if *info, err = c.describe(inv, *info); err != nil {
 		return err
 	}
 	serving(*info)
+	if err := c.applyFile(inv, *info); err != nil {
+		return err
+	}
 	if info.Kafka = cmp.Or(up.Config.Kafka.AdvertisedAddress, info.Kafka); c.ReadyFile == "" {
 		return nil
 	}

@@ -30,6 +30,9 @@ func (c *upCmd) cluster(inv *invocation, cfg localnode.ClusterConfig) error {
 	c.customPassword = started.HasCustomPassword()
 	c.offerToCLI(inv, doc.Nodes...)
 	defer inv.forgetLocalServer(c.Data)
+	if err := c.applyFile(inv, doc.Nodes...); err != nil {
+		return errors.Join(err, started.Stop())
+	}
 	if c.ReadyFile != "" {
 		if err := writeJSONFile(c.ReadyFile, doc); err != nil {
 			return errors.Join(fmt.Errorf("write the ready file: %w", err), started.Stop())

@@ -41,10 +41,15 @@ func (inv *invocation) warnOfAmbiguities(kctx *kong.Context) {
 	for _, f := range kctx.Flags() {
 		pairs, _ := f.Target.Interface().(optionPairs)
 		for _, pair := range pairs {
-			if m := tinyRetention.FindStringSubmatch(pair); m != nil {
-				inv.warn("%s means %s %s; for more, add a unit, as in 7d or 10GB", pair, m[2], strings.ToLower(m[1]))
-			}
+			inv.warnOfTinyRetention(pair)
 		}
+	}
+}
+
+// warnOfTinyRetention checks a config in the form KEY=VALUE.
+func (inv *invocation) warnOfTinyRetention(pair string) {
+	if m := tinyRetention.FindStringSubmatch(pair); m != nil {
+		inv.warn("%s means %s %s; for more, add a unit, as in 7d or 10GB", pair, m[2], strings.ToLower(m[1]))
 	}
 }
 

@@ -107,7 +107,7 @@ func (l *loader) openKafka(t *translation) {
 	}
 	if p := t.use("CREATE_TOPICS"); p.value != "" {
 		l.rep.note(slog.LevelWarn, p.source+" creates no topics, so clients may create them with the default settings",
-			"remedy", "add an init step that runs: whippet topic create NAME --partitions N --if-not-exists (docs/containers.md)")
+			"remedy", "list the topics in a file, and add an init step that runs: whippet apply FILE (docs/containers.md)")
 	}
 	if len(t.unused) > 0 {
 		l.rep.note(slog.LevelInfo, "Kafka variables without effect", "variables", t.unused.variables())

@@ -29,7 +29,12 @@ func Read(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // read only
-	raw, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
+	return ReadFrom(f, name)
+}
+
+// ReadFrom is [Read] for a stream, such as standard input. name is used in errors.
+func ReadFrom(r io.Reader, name string) ([]byte, error) {
+	raw, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/ops/apply"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+)
+
+// applyCmd makes a cluster match a file. Package apply has the format and the planner.
+type applyCmd struct {
+	File          string `arg:"" name:"file" help:"TOML file, or - for standard input."`
+	DryRun        bool   `name:"dry-run" help:"Show the plan, and change nothing."`
+	PruneACLs     bool   `name:"prune-acls" help:"Remove the allow ACLs of the file's users that it does not list."`
+	AllowDeletion bool   `name:"allow-deletion" help:"Allow changes that delete records, such as a shorter retention. Without it, a terminal asks and a script fails."`
+}
+
+// Help gives the guarantees and the exit codes.
+func (*applyCmd) Help() string {
+	return "It creates what is missing, and sets the listed configs and quotas. It deletes no topic, queue or user, and can be repeated. " +
+		"The exit code is 0 on success, 1 if a dry run finds a difference, and 2 after an error or a conflict. See docs/apply.md for the format."
+}
+
+// Run reads the file, and applies it.
+func (c *applyCmd) Run(inv *invocation) error {
+	file, err := c.load(inv)
+	if err != nil {
+		return err
+	}
+	return c.apply(inv, file)
+}
+
+func (c *applyCmd) load(inv *invocation) (*apply.File, error) {
+	name, read := c.File, textfile.Read
+	if c.File == "-" {
+		name = "standard input"
+		read = func(name string) ([]byte, error) { return textfile.ReadFrom(inv.stdin, name) }
+	}
+	text, err := read(name)
+	if err != nil {
+		return nil, err
+	}
+	file, err := apply.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return file, nil
+}
+
+// applier is one run of apply.
+type applier struct {
+	*invocation
+
+	dir       string            // of the file; relative paths in it begin there
+	pins      pinSet            // of the objects that the plan has shown
+	passwords map[string]string // of the users to create
+	reported  time.Time         // when the run began, or last printed its progress
+}
+
+// applyView is the document of a run.
+type applyView struct {
+	DryRun    bool       `json:"dry_run"`
+	Steps     []stepView `json:"steps"`
+	Conflicts []string   `json:"conflicts,omitempty"`
+	Unlisted  []string   `json:"unlisted,omitempty"`
+	Warnings  []string   `json:"warnings,omitempty"`
+}
+
+type stepView struct {
+	apply.Step
+
+	ACLs []schema.ACL `json:"acls,omitempty"`
+	// Deletes says, by topic, which records the step would delete.
+	Deletes map[string]string `json:"deletes,omitempty"`
+	Done    bool              `json:"done"`
+}
+
+// apply changes nothing until the whole plan has been checked and accepted.
+func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
+	if _, err := inv.connect(); err != nil {
+		return err
+	}
+	a := &applier{invocation: inv, dir: filepath.Dir(c.File), pins: pinSet{}, passwords: map[string]string{}, reported: time.Now()}
+	state, err := a.readState(file)
+	if err != nil {
+		return nothingChanged(err)
+	}
+	plan := apply.NewPlan(file, state, c.PruneACLs)
+	steps, err := a.checkSteps(plan.Steps)
+	if err != nil {
+		return nothingChanged(err)
+	}
+	view := &applyView{c.DryRun, steps, plan.Conflicts, plan.Unlisted, plan.Warnings}
+	defer inv.out.Document(view)
+	deletes := a.printPlan(view)
+	changes := plural(uint64(plan.Changes()), "change")
+	switch {
+	case inv.out.Err() != nil:
+		return inv.out.Err()
+	case len(plan.Conflicts) > 0:
+		return nothingChanged(conflictError(plan.Conflicts))
+	case len(steps) == 0:
+		inv.out.Line("The cluster matches the file.")
+		return nil
+	case c.DryRun:
+		inv.out.Line("Would apply %s.", changes)
+		return cmp.Or(inv.out.Err(), errNegative)
+	case deletes && !c.AllowDeletion && !inv.attended(): // unlike a command that someone types, a typo in a file runs unattended
+		return &advisedError{"the plan deletes records, so nothing was changed", `To accept that, run "whippet apply" with --allow-deletion.`}
+	case deletes:
+		if err := (confirmFlag{Yes: c.AllowDeletion}).confirm(inv, "Apply the plan, and delete these records?"); err != nil {
+			return err
+		}
+	}
+	if err := a.executeSteps(steps, plan.Changes()); err != nil {
+		return err
+	}
+	inv.out.Line("Applied %s.", changes)
+	return nil
+}
+
+// printPlan reports whether a step deletes records.
+func (a *applier) printPlan(v *applyView) (deletes bool) {
+	for _, s := range v.Steps {
+		for _, line := range s.Lines() {
+			a.out.Line("%s", line)
+		}
+		for _, loss := range setAll(s.Deletes) {
+			a.warnAlways("topic %s: %s", loss.Name, loss.Value)
+			deletes = true
+		}
+		for _, config := range setAll(s.Set) {
+			a.warnOfTinyRetention(config.Name + "=" + config.Value)
+		}
+		a.warnOfLowQuotas(s.Quotas)
+	}
+	for _, text := range v.Unlisted {
+		a.out.Line("keep unlisted %s", text)
+	}
+	for _, text := range v.Warnings {
+		a.warn("%s", text)
+	}
+	return deletes
+}
+
+func conflictError(conflicts []string) error {
+	return errors.New("the file conflicts with the cluster:\n  " + strings.Join(conflicts, "\n  "))
+}
+
+func nothingChanged(err error) error { return &advisedError{err.Error(), "Nothing was changed."} }
+
+// progress prints a line about once per second, so a short run prints none.
+func (a *applier) progress(activity string, done, total int) {
+	if time.Since(a.reported) >= watchEvery && !a.out.Quiet {
+		_, _ = fmt.Fprintf(a.Stderr, "%s: %d of %d\n", activity, done, total)
+		a.reported = time.Now()
+	}
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/auth/credential"
+	"github.com/whippetmq/whippet/internal/base/textfile"
+	"github.com/whippetmq/whippet/internal/ops/apply"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// errCombinedLoss stands in for a preview of several changes to one topic. A shorter retention deletes nothing while a queue holds the
+// records, and neither does the end of that hold under the old retention.
+var errCombinedLoss = errors.New("several steps change how long its records are kept")
+
+// checkSteps has the cluster validate the steps, reads the passwords that they need, and previews what they would delete.
+func (a *applier) checkSteps(steps []apply.Step) ([]stepView, error) {
+	views := make([]stepView, len(steps))
+	previewed := map[string]bool{} // topics
+	for i, s := range steps {
+		a.progress("Checking the plan", i, len(steps))
+		if err := a.checkStep(s); err != nil {
+			return nil, accessFailed(err, s.String())
+		}
+		views[i] = stepView{Step: s, ACLs: schema.ACLsOf(s.ACLs), Deletes: map[string]string{}}
+		for _, loss := range a.previewStep(s) {
+			if previewed[loss.topic] && loss.summary() == "" {
+				loss = unknownLoss(loss.topic, errCombinedLoss)
+			}
+			previewed[loss.topic] = true
+			if loss.summary() != "" {
+				views[i].Deletes[loss.topic] = loss.summary()
+			}
+		}
+	}
+	return views, a.ctx.Err()
+}
+
+// checkStep sends a step's dry run. Streams and queues have none.
+func (a *applier) checkStep(s apply.Step) (err error) {
+	switch s.Action {
+	case apply.CreateTopic, apply.UpdateTopic:
+		_, err = a.configureTopic(s, true)
+		if errors.Is(err, wire.ErrTopicNameAlreadyExists) { // a concurrent run; executeStep compares the topic
+			return nil
+		}
+	case apply.CreateUser:
+		a.passwords[s.Name], err = a.readPassword(s.Password)
+		if err == nil {
+			_, err = a.conn.CreateACLs(a.ctx, wire.CreateACLs{DryRun: true}) // which needs the same permission
+		}
+	case apply.AddACLs:
+		_, err = a.conn.CreateACLs(a.ctx, wire.CreateACLs{ACLs: s.ACLs, DryRun: true})
+	case apply.RemoveACLs:
+		_, err = a.conn.DeleteACLs(a.ctx) // without filters, it only authorizes the user
+	case apply.SetQuotas:
+		err = a.conn.AlterQuotas(a.ctx, quotaRequest(s.Quotas, true))
+	}
+	return err
+}
+
+// previewStep returns an entry for each topic from which a step might delete records.
+func (a *applier) previewStep(s apply.Step) (losses []topicLoss) {
+	changes := setAll(s.Set)
+	switch {
+	case !configsMayDelete(changes):
+	case s.Action == apply.UpdateTopic:
+		losses = append(losses, a.previewLoss(s.Name, wire.Preview{}, nil, changes))
+	case s.Action == apply.UpdateQueue:
+		for _, topic := range s.Topics {
+			losses = append(losses, a.previewLoss(topic, wire.Preview{Queue: s.Name}, nil, changes))
+		}
+	}
+	return losses
+}
+
+// readPassword takes a variable verbatim, and a file without its final line break. No error contains the password.
+func (a *applier) readPassword(source apply.PasswordSource) (string, error) {
+	origin, password := "the variable "+source.Env, a.Getenv(source.Env)
+	if source.File != "" {
+		origin = source.File
+		if !filepath.IsAbs(origin) {
+			origin = filepath.Join(a.dir, origin)
+		}
+		text, err := textfile.Read(origin)
+		if err != nil {
+			return "", err
+		}
+		password = strings.TrimRight(string(text), "\r\n")
+		if strings.Contains(password, "\n") {
+			return "", fmt.Errorf("%s has several lines, but must have only the password", origin)
+		}
+	}
+	switch {
+	case password == "":
+		return "", fmt.Errorf("%s has no password", origin)
+	case !credential.ValidPassword(password):
+		return "", fmt.Errorf("the password in %s must be %d to %d bytes", origin, credential.MinPassword, credential.MaxPassword)
+	}
+	a.warnOfStray(password)
+	return password, nil
+}
