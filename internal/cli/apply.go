@@ -104,7 +104,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	case inv.out.Err() != nil:
 		return inv.out.Err()
 	case len(plan.Conflicts) > 0:
-		return nothingChanged(conflictError(plan.Conflicts))
+		return errors.New("the file conflicts with the cluster, so nothing was changed:\n  " + strings.Join(plan.Conflicts, "\n  "))
 	case len(steps) == 0:
 		inv.out.Line("The cluster matches the file.")
 		return nil
@@ -149,11 +149,7 @@ func (a *applier) printPlan(v *applyView) (deletes bool) {
 	return deletes
 }
 
-func conflictError(conflicts []string) error {
-	return errors.New("the file conflicts with the cluster:\n  " + strings.Join(conflicts, "\n  "))
-}
-
-func nothingChanged(err error) error { return &advisedError{err.Error(), "Nothing was changed."} }
+func nothingChanged(err error) error { return fmt.Errorf("%w; nothing was changed", err) }
 
 // progress prints a line about once per second, so a short run prints none.
 func (a *applier) progress(activity string, done, total int) {

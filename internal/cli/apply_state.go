@@ -30,11 +30,13 @@ func (a *applier) pinned(topic, queue string) context.Context {
 	return a.ctx
 }
 
-// addPin skips an object for which the server issues no pin.
+// addPin skips an object for which the server issues no pin: the request that reads it reports why.
 func (a *applier) addPin(key pinKey, o wire.Object) error {
 	ctx, err := a.conn.Pin(a.pinned(key.topic, ""), o)
 	if err == nil {
 		a.pins[key] = ctx
+	} else if concealed(err) {
+		return nil
 	}
 	return ignoreNotFound(err)
 }

@@ -99,10 +99,16 @@ func TestTerminalConfirmation(t *testing.T) {
 	if err := os.WriteFile(goRun, []byte("printf go >/proc/$$/comm; whippet \"$@\"; exit"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	compact := filepath.Join(home, "compact.toml")
+	if err := os.WriteFile(compact, []byte(`topics."s.t".configs."cleanup.policy" = "compact"`), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	path := searchPath(t) // it may build the binary, which must not count against a terminal's deadline
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
 		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 records)?" + declined},
+		{"exec whippet apply " + compact, "n\n", "update topic s.t: cleanup.policy=compact (was delete)\nWarning: topic s.t: Compaction deletes " +
+			"tombstones and all but the newest record of each key; how many is unknown.\nApply the plan, and delete these records?" + declined},
 		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 records)?" + declined},
 		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 records)? [y/N] \nError: canceled; nothing was deleted\n"},
 		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 records)?" + declined},
