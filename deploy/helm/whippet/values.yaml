@@ -123,6 +123,14 @@ drain:
   enabled: true # without it, run "whippet cluster remove-node" yourself before you lower nodes
   timeoutSeconds: 21600 # after which it fails the operation
 
+# After each installation and upgrade, a job runs "whippet apply". See docs/apply.md.
+apply:
+  file: "" # the TOML text with topics, queues, users, ACLs and quotas, as from --set-file apply.file=cluster.toml
+  envFrom: [] # the Secrets with the variables that password_env names: [{secretRef: {name: ...}}]
+  pruneACLs: false
+  allowDeletion: false # set it only for the upgrade that needs it
+  timeoutSeconds: 1800
+
 # Scheduled backups, enabled by setting a backup location in "place". See docs/operations/backup.md.
 backup:
   place: "" # s3://BUCKET/PREFIX

@@ -48,6 +48,8 @@ type manifests struct {
 	check    batch.Job
 	drain    batch.Job
 	rollback batch.Job
+	apply    batch.Job
+	file     core.ConfigMap // of apply
 	test     core.Pod
 	claims   []core.PersistentVolumeClaim          // hooks, which delete the claims with their names
 	others   map[string]*unstructured.Unstructured // by kind
@@ -151,6 +153,9 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 				continue
 			case "ConfigMap":
 				into = &m.config
+				if kind.Metadata.Labels["app.kubernetes.io/component"] == "apply" {
+					into = &m.file
+				}
 			case "Secret":
 				into = new(core.Secret)
 			case "Service":
@@ -166,7 +171,7 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			case "CronJob":
 				into = &m.backup
 			case "Job":
-				jobs := map[string]*batch.Job{"settings": &m.settings, "pre-upgrade": &m.check, "drain": &m.drain}
+				jobs := map[string]*batch.Job{"settings": &m.settings, "pre-upgrade": &m.check, "drain": &m.drain, "apply": &m.apply}
 				into = jobs[cmp.Or(kind.Metadata.Labels["app.kubernetes.io/component"], "pre-upgrade")] // released charts have no such label
 				if kind.Metadata.Annotations["helm.sh/hook"] == "pre-rollback" {
 					into = &m.rollback

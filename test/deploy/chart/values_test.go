@@ -26,10 +26,10 @@ func parse(t *testing.T, text string) map[string]any {
 // allPods renders an upgrade that has every job.
 func allPods(t *testing.T, values string) (node core.PodTemplateSpec, jobs []core.PodTemplateSpec) {
 	t.Helper()
-	m := renderUpgrade(t, render(t, parse(t, "nodes: 5")), parse(t, "backup: {place: s3://b/p}\n"+values))
+	m := renderUpgrade(t, render(t, parse(t, "nodes: 5")), parse(t, "backup: {place: s3://b/p}\napply: {file: '[topics.a]'}\n"+values))
 	return m.nodes.Spec.Template, []core.PodTemplateSpec{
 		m.check.Spec.Template, m.settings.Spec.Template, m.drain.Spec.Template, m.backup.Spec.JobTemplate.Spec.Template,
-		{ObjectMeta: m.test.ObjectMeta, Spec: m.test.Spec},
+		m.apply.Spec.Template, {ObjectMeta: m.test.ObjectMeta, Spec: m.test.Spec},
 	}
 }
 
@@ -45,6 +45,9 @@ func TestValuesWithoutEffectAreRefused(t *testing.T) {
 		"drain: {timeoutSeconds: 6h}":                                      "timeoutSeconds",
 		"upgradeCheck: {enabled: 'false'}":                                 "enabled",
 		"podLabels: {app.kubernetes.io/name: x}":                           "the chart sets app.kubernetes.io/name",
+		"apply: {file: {topics: {}}}":                                      "file",
+		"apply: {allowDeletion: 'false'}":                                  "allowDeletion",
+		"{apply: {file: a}, image: {tag: 0.5.0}}":                          "needs an image of 0.6.0",
 		"podSpread: always":                                                "podSpread",
 		"kafka: {service: {type: NodePort}}":                               "needs kafka.advertised",
 		"kafka: {service: {annotations: {a: b}}}":                          "needs kafka.service.type",

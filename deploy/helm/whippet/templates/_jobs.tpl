@@ -86,7 +86,7 @@ metadata:
     app.kubernetes.io/component: {{ .job }}
   annotations: {{- include "whippet.hook" (dict "on" .on "weight" .weight) | nindent 4 }}
 spec:
-  backoffLimit: 0 # "remove-node --undo" fails a drain, and a retry would start it again
+  backoffLimit: {{ int .retries }} # none by default: "remove-node --undo" fails a drain, and a retry would start it again
   activeDeadlineSeconds: {{ int .seconds }}
   {{- if not $online }}
   ttlSecondsAfterFinished: 3600
