@@ -1,6 +1,7 @@
 package containers
 
 import (
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -48,6 +49,20 @@ func timestamp(t *testing.T, line string) time.Time {
 func TestUpWithAMappedPort(t *testing.T) {
 	start(t, "-p 127.0.0.1:29092:9092", "up --advertise localhost:29092").awaitLine(t, readyLine)
 	exchange(t, kcat{broker: "localhost:29092"})
+}
+
+// As with Testcontainers, the file is copied into the container before its start.
+func TestUpAppliesAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "cluster.toml")
+	if err := os.WriteFile(file, []byte("[topics.payments]\npartitions = 5\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	c := container(docker(t, "create --pull never %s %s up --apply /cluster.toml", ports, image))
+	t.Cleanup(func() { docker(t, "rm --force --volumes %s", c) })
+	docker(t, "cp %s %s:/cluster.toml", file, c)
+	docker(t, "start %s", c)
+	c.awaitLine(t, readyLine)
+	wantAll(t, host.run(t, "-L"), `"payments" with 5 partitions`)
 }
 
 func TestUpWithTwoListeners(t *testing.T) {

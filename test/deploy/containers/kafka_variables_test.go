@@ -50,9 +50,9 @@ func projectOfPage(t *testing.T, name string) project {
 
 func TestComposeFileOfTheManual(t *testing.T) {
 	p := projectOfPage(t, "containers.md")
-	p.compose(t, "run --rm --pull never create-topics")
+	p.compose(t, "run --rm --pull never init")
 	records := exchange(t, host, kcat{network: p.network(), broker: "kafka:19092"})
-	wantAll(t, host.run(t, "-L"), `"orders" with 6 partitions`)
+	wantAll(t, host.run(t, "-L"), `"orders" with 6 partitions`, `"payments" with 1 partitions`)
 	wantAll(t, host.run(t, "-L -X allow.auto.create.topics=true -t absent"), "Unknown topic")
 	if strings.Contains(p.container(t, "kafka").log(t), volumeWarning) {
 		t.Error("the node warns although its data is on the volume")
@@ -63,7 +63,7 @@ func TestComposeFileOfTheManual(t *testing.T) {
 	}
 
 	p.compose(t, "down")
-	p.compose(t, "run --rm --pull never create-topics")
+	p.compose(t, "run --rm --pull never init")
 	host.wantRecords(t, append(records, "a line")...)
 }
 

@@ -101,6 +101,10 @@ func TestConceptsPage(t *testing.T) { startWalkthrough(t, "concepts.md").run() }
 
 func TestTopicsPage(t *testing.T) { startWalkthrough(t, "topics.md").run() }
 
+func TestApplyPage(t *testing.T) {
+	startWalkthrough(t, "apply.md").run("Applied 8 changes.", "The cluster matches the file.")
+}
+
 func TestGroupsPage(t *testing.T) {
 	w := startWalkthrough(t, "groups.md")
 	w.run()
