@@ -327,7 +327,9 @@ func TestApplyFailsOnADeniedRead(t *testing.T) {
 			team.expect("apply -", "topics.team-a = {}\n"+entry, exitUsage, want, "nothing was changed")
 		}
 		r.must("acl add --allow-principal team --operation describe --cluster")
-		for _, entry := range []string{"users.ann.password_env = 'PASSWORD'", "users.team = {}", "users.ann.acls = {producer = true, topic = 'a'}"} {
+		for _, entry := range []string{
+			"users.ann.password_env = 'PASSWORD'", "users.team = {}", "users.ann.acls = {producer = true, topic = 'a'}",
+		} {
 			team.expect("apply - --prune-acls", "topics.team-a = {}\n"+entry, exitUsage, "denied", "nothing was changed")
 		}
 		r.must("acl remove --principal team --cluster")
@@ -382,21 +384,22 @@ func TestApplyNeedsPermissionToDeleteRecords(t *testing.T) {
 	})
 }
 
-func TestKubernetesApplyWaitsForAQuorum(t *testing.T) {
+func TestKubernetesApplyWaitsForItsLoginButNotForAllNodes(t *testing.T) {
 	onCluster(t, 3, func(t *testing.T, cluster *whippettest.Cluster, job *chartJob) {
 		file := filepath.Join(t.TempDir(), "f.toml")
 		if err := os.WriteFile(file, []byte("topics.orders.replicas = 3"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		for _, n := range cluster.Nodes() {
-			n.Kill()
-		}
-		var restart sync.WaitGroup
-		defer restart.Wait()
-		restart.Go(func() {
-			time.Sleep(2 * time.Minute) // longer than other commands try
-			cluster.Nodes()[0].Restart()
-			cluster.Nodes()[1].Restart()
+		cluster.Nodes()[2].Kill()
+		job.variables["WHIPPET_PASSWORD"] = "rotated"
+		var rotation sync.WaitGroup
+		defer rotation.Wait()
+		rotation.Go(func() {
+			time.Sleep(2 * time.Minute) // until a kubelet has updated the nodes' file
+			root := applyRig{t: t, ctx: t.Context(), connect: cluster.Nodes()[0].ConnectionString(), dialer: cluster}
+			if code, output := root.try("user password iggy iggy rotated", ""); code != exitOK {
+				t.Error(output)
+			}
 		})
 		job.expect("kubernetes apply "+file, exitOK, "Applied 1 change.")
 		job.expect("apply --dry-run "+file, exitOK, "matches")

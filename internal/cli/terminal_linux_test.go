@@ -107,8 +107,9 @@ func TestTerminalConfirmation(t *testing.T) {
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
 		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 records)?" + declined},
-		{"exec whippet apply " + compact, "n\n", "update topic s.t: cleanup.policy=compact (was delete)\nWarning: topic s.t: Compaction deletes " +
-			"tombstones and all but the newest record of each key; how many is unknown.\nApply the plan, and delete these records?" + declined},
+		{"exec whippet apply " + compact, "n\n", "update topic s.t: cleanup.policy=compact (was delete)\n" +
+			"Warning: topic s.t: Compaction deletes tombstones and all but the newest record of each key; how many is unknown.\n" +
+			"Apply the plan, and delete these records?" + declined},
 		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 records)?" + declined},
 		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 records)? [y/N] \nError: canceled; nothing was deleted\n"},
 		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 records)?" + declined},

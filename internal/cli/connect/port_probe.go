@@ -120,6 +120,9 @@ func probe(ctx context.Context, address string, kind portKind, secure *client.TL
 // identifyPorts returns an address that serves what is expected, or else the one with the best evidence. The expected protocol comes first,
 // so that the right port logs no malformed request.
 func identifyPorts(ctx context.Context, o *client.Options, expected portKind) port {
+	if _, kafka := o.Dialer.(*kafkaDialer); o.Dialer != nil && !kafka { // a test's addresses do not exist in the real network
+		return port{}
+	}
 	secure := *cmp.Or(o.TLS, &client.TLSOptions{})
 	secure.InsecureSkipVerify = true // the connection itself verifies, and no answer turns its TLS off
 	best := func(ways ...port) port {

@@ -172,7 +172,8 @@ func TestBadFileNamesItsLine(t *testing.T) {
 
 // FuzzParse also checks that the plan for an empty cluster creates everything.
 func FuzzParse(f *testing.F) {
-	f.Add("streams = ['s']\n[topics.a]\nconfigs = {'retention.ms' = '1d'}\n[queues.q]\ntopics = ['a']\n[[users.u.acls]]\nproducer = true")
+	f.Add("streams = ['s']\n[topics.a]\nconfigs = {'retention.ms' = '1d'}\n[queues.q]\ntopics = ['a']")
+	f.Add("[[users.u.acls]]\nproducer = true\ntopic = 'a'")
 	f.Add("[users.ann]\nacls = [{consumer = true, topic = 'a'}]\nquotas.connections_max = 1")
 	f.Fuzz(func(t *testing.T, text string) {
 		file, err := Parse([]byte(text))

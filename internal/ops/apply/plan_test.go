@@ -156,7 +156,7 @@ func TestPlan(t *testing.T) {
 			"remove ACL: allow User:ann read", "remove ACL: allow User:ann write", "unlisted ACL: deny User:ann", "unlisted ACL: allow User:* read",
 		},
 	}, {
-		name: "the quota of a client id is not that of its user", file: "users.bob.quotas = {consumer_byte_rate = '1MiB', producer_byte_rate = 5}",
+		name: "the quota of a client id does not count", file: "users.bob.quotas = {consumer_byte_rate = '1MiB', producer_byte_rate = 5}",
 		want: []string{"set quotas of user bob: consumer_byte_rate=1048576, producer_byte_rate=5 (was 1048576)"},
 	}, {
 		name: "the first ACL", file: "users.'spiffe://a'.acls = {operation = 'read', group = 'g'}", change: func(s *State) { s.ACLs = nil },

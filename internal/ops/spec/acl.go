@@ -153,7 +153,8 @@ func (f *ACL) operations(t acl.ResourceType) (operations []acl.Operation, _ erro
 			operations = append(operations, consumerOperations[t]...)
 		}
 		if operations == nil || len(f.Operations) > 0 {
-			return nil, errors.New("--producer takes topics and transactional ids, --consumer takes topics and groups, and neither takes --operation")
+			return nil, errors.New("--producer takes topics and transactional ids, --consumer takes topics and groups, " +
+				"and neither takes --operation")
 		}
 	}
 	for _, name := range f.Operations {

@@ -21,7 +21,8 @@ func TestApplyJob(t *testing.T) {
 		!slices.Equal(pod.Containers[0].Args, []string{"kubernetes", "apply", "/etc/whippet/apply/apply.toml"}) {
 		t.Errorf("the job does not apply the file as it is: %+v", pod)
 	}
-	if m.apply.Annotations["helm.sh/hook"] != "post-install,post-upgrade" || *m.apply.Spec.BackoffLimit == 0 || *m.check.Spec.BackoffLimit != 0 {
+	if m.apply.Annotations["helm.sh/hook"] != "post-install,post-upgrade" ||
+		*m.apply.Spec.BackoffLimit == 0 || *m.check.Spec.BackoffLimit != 0 {
 		t.Errorf("wrong events or retries: %+v", m.apply)
 	}
 	if !reflect.DeepEqual(m.nodes.Spec.Template, plain.nodes.Spec.Template) {
@@ -37,7 +38,7 @@ apply: {file: "[topics.a]", pruneACLs: true, allowDeletion: true, timeoutSeconds
 		*other.apply.Spec.ActiveDeadlineSeconds != 60 {
 		t.Errorf("the job lacks an option: %+v", other.apply.Spec)
 	}
-	if !mountsVolume(job, "tls", "/etc/whippet/tls/ca.crt") || pod.Volumes[1].Name != "tls" {
+	if job.VolumeMounts[1].MountPath != "/etc/whippet/tls/ca.crt" || pod.Volumes[1].Name != "tls" {
 		t.Errorf("the job lacks the certificate: %+v", pod)
 	}
 	if other.file.Name == m.file.Name {
