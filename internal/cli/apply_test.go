@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -278,7 +279,7 @@ func (c killingConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func TestApplyKilledAfterEachRequest(t *testing.T) {
+func TestApplyKilledAfterEachStep(t *testing.T) {
 	t.Parallel()
 	virtualtime.Require(t)
 	const file = shopFile + "[queues.auditors]\ntopics = 'orders'"
@@ -289,8 +290,10 @@ func TestApplyKilledAfterEachRequest(t *testing.T) {
 			r.must("acl add --allow-principal billing --producer --topic orders", "topic create orders -p 2", "queue create orders mailers")
 			r.must("queue update orders mailers --set share.auto.offset.reset=latest")
 			dialer := &killingDialer{Dialer: r.dialer}
-			dialer.remaining.Store(writes)
+			dialer.remaining.Store(math.MaxInt32)
 			victim := r
+			arm := sync.OnceFunc(func() { dialer.remaining.Store(writes) })
+			victim.printed = func(string) { arm() } // nothing changes before the plan is printed
 			victim.dialer = dialer
 			victim.ctx, dialer.kill = context.WithCancel(t.Context())
 			defer dialer.kill()

@@ -205,7 +205,7 @@ func TestComplete(t *testing.T) {
 		words string // "_" is the empty word
 		want  string
 	}{
-		{"_", "up server topic group queue transaction cluster top partition backup mirror tier schema bench context user acl quota"},
+		{"_", "up server apply topic group queue transaction cluster top partition backup mirror tier schema bench context user acl quota"},
 		{"bench _", "produce consume"},
 		{"str", "stream"},
 		{"s _", "create delete update get list purge"},

@@ -15,7 +15,7 @@ import (
 type Action string
 
 // The actions. A plan has streams, topics, users, denies, allows, quotas, queues and pruning in that order: a topic goes into its stream
-// only if that exists, a user never has more access than before or after the run, except until the pruning, and a queue needs its topics.
+// only if that exists, a queue needs its topics, and a client must get its new ACLs before it loses the old ones.
 const (
 	CreateStream Action = "create_stream"
 	CreateTopic  Action = "create_topic"
