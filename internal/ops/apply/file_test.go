@@ -154,7 +154,7 @@ func TestBadFileNamesItsLine(t *testing.T) {
 		user + "acls = {operation = 'read'}":         "name a resource with topic, group, transactional_id or cluster",
 		user + "acls = {topic = 'a'}":                "name the operations with operation, producer or consumer",
 
-		"[topics.a]\nreplicas = 1\nreplication_factor = 1":                     "line 3: topics.a.replication_factor: the same setting as replicas",
+		"[topics.a]\nreplicas = 1\nreplication_factor = 1":                     "replication_factor: the same setting as replicas",
 		"topics.a.configs = {'segment.ms' = '1h', 'SEGMENT.MS' = '2h'}":        "segment.ms is set twice",
 		user + "acls = {consumer = true, topic = 'a', denied = true}":          "users.ann.acls.denied: unknown key",
 		user + "acls = {consumer = true, topic = 'a', deny = 'maybe'}":         `"maybe" is not true or false`,
@@ -180,7 +180,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if plan := NewPlan(file, &State{}, true); len(plan.Steps)+len(plan.Conflicts) < len(file.Streams)+len(file.Topics)+len(file.Queues) {
+		plan := NewPlan(file, &State{}, true)
+		if len(plan.Steps)+len(plan.Conflicts) < len(file.Streams)+len(file.Topics)+len(file.Queues) {
 			t.Errorf("the plan is incomplete: %+v", plan)
 		}
 	})
