@@ -41,8 +41,8 @@ func compileProtobuf(ctx context.Context, sources []format.Source) (func(*jsonWr
 	}, nil
 }
 
-// cutMessageType reads the indexes that select a possibly nested message type of a file. An empty list selects the first type.
-func cutMessageType(file protoreflect.FileDescriptor, data []byte) (message protoreflect.MessageDescriptor, rest []byte, err error) {
+// cutMessageType reads the indexes that select a possibly nested message type of a file.
+func cutMessageType(file *format.ProtobufFile, data []byte) (message protoreflect.MessageDescriptor, rest []byte, err error) {
 	next := func() int64 {
 		v, n := binary.Varint(data)
 		if n <= 0 {
@@ -51,19 +51,16 @@ func cutMessageType(file protoreflect.FileDescriptor, data []byte) (message prot
 		data = data[n:]
 		return v
 	}
-	count, types := next(), file.Messages()
-	for i := range max(count, 1) {
-		index := min(count, 0)
-		if count > 0 {
-			index = next()
-		}
-		if index < 0 || index >= int64(types.Len()) || i == maxDepth {
-			return nil, nil, errors.New("its message indexes select no message type of the schema")
-		}
-		message = types.Get(int(index))
-		types = message.Messages()
+	count := next()
+	if count < 0 || count > maxDepth {
+		return nil, nil, errors.New("its message indexes select no message type of the schema")
 	}
-	return message, data, nil
+	indexes := make([]int64, count)
+	for i := range indexes {
+		indexes[i] = next()
+	}
+	message, err = file.MessageAt(indexes)
+	return message, data, err
 }
 
 // writeMessage differs from protojson in that its output is bounded, 64-bit integers are numbers, and an Any stays encoded. Fields have

@@ -152,7 +152,8 @@ func TestDecodingIsBounded(t *testing.T) {
 			"\x00" + strings.Repeat("\x0a\x00", 1000), "more than 8 MiB"},
 		{"empty map entry", "PROTOBUF", `message M { repeated AEntry a = 1; message AEntry { option map_entry = true; } }`,
 			"\x00\x0a\x00", "map entry"},
-		{"missing import", "PROTOBUF", `syntax = "proto3"; import "/etc/x.proto";`, "\x00", "not among its references"},
+		{"missing import", "PROTOBUF", `syntax = "proto3"; import "/etc/x.proto"; message M { X x = 1; }`, "\x00",
+			"not among its references"},
 	} {
 		f := decode(t.Context(), withSchema(t, Version{Type: c.kind, Schema: c.schema}), framed(1, c.data))
 		if f.Format != recordview.Bytes || f.Err == nil || !strings.Contains(f.Err.Error(), c.want) {

@@ -1,6 +1,10 @@
 package format
 
-import "google.golang.org/protobuf/reflect/protoreflect"
+import (
+	"strings"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
 
 // scalarGroups has the same value for the scalar types that can read each other.
 var scalarGroups = map[protoreflect.Kind]string{
@@ -36,9 +40,10 @@ func checkProtobuf(reader, writer protoreflect.FileDescriptor) []Violation {
 		messages[m.FullName()] = m
 	}
 	entries, _ := mapEntries(writer)
+	implicit := writer.(*ProtobufFile).implicit
 	for _, m := range allMessages(writer.Messages()) {
 		switch {
-		case m.IsMapEntry(), entries[m.FullName()] && messages[m.FullName()] == nil: // it is part of its field
+		case m.IsMapEntry(), implicit[m.FullName()], entries[m.FullName()] && messages[m.FullName()] == nil: // it is part of its field
 		case messages[m.FullName()] == nil:
 			c.report(m, "MESSAGE_REMOVED", "the reader lacks the writer's message")
 		default:
@@ -55,8 +60,9 @@ func (c *protobufChecker) report(at protoreflect.Descriptor, rule, reason string
 	c.found.addf(string(at.FullName()), rule, reason, args...)
 }
 
+// enqueue skips a type from a shared import.
 func (c *protobufChecker) enqueue(reader, writer protoreflect.MessageDescriptor) {
-	if pair := (messagePair{reader, writer}); !c.queued[pair] {
+	if pair := (messagePair{reader, writer}); reader != writer && !c.queued[pair] {
 		c.queued[pair], c.queue = true, append(c.queue, pair)
 	}
 }
@@ -92,7 +98,7 @@ func (c *protobufChecker) checkMessage(reader, writer protoreflect.MessageDescri
 		c.checkExclusive(oneof, written)
 	}
 	for oneof := range all(writer.Oneofs()) {
-		if !oneof.IsSynthetic() {
+		if !oneof.IsSynthetic() && oneofs[oneof.Name()] != nil {
 			c.checkOneofFields(oneofs[oneof.Name()], oneof, read)
 		}
 	}
@@ -122,7 +128,7 @@ func (c *protobufChecker) checkField(reader, writer protoreflect.FieldDescriptor
 		c.enqueue(reader.Message(), writer.Message())
 	case fieldKind(reader) != fieldKind(writer):
 		changed("FIELD_KIND_CHANGED", "a "+fieldKind(reader), "a "+fieldKind(writer))
-	case reader.Message() != nil && reader.Message().FullName() != writer.Message().FullName():
+	case reader.Message() != nil && nameInPackage(reader.Message()) != nameInPackage(writer.Message()):
 		changed("FIELD_NAMED_TYPE_CHANGED", reader.Message().FullName(), writer.Message().FullName())
 	case reader.Message() != nil:
 		c.enqueue(reader.Message(), writer.Message())
@@ -131,6 +137,11 @@ func (c *protobufChecker) checkField(reader, writer protoreflect.FieldDescriptor
 	case group != "bytes" && writer.IsList() && !reader.IsList(): // only a repeated field reads packed numbers
 		changed("FIELD_NUMERIC_LABEL_CHANGED", reader.Cardinality(), writer.Cardinality())
 	}
+}
+
+// nameInPackage lets an imported type move to another package, provided that its fields stay compatible.
+func nameInPackage(m protoreflect.MessageDescriptor) string {
+	return strings.TrimPrefix(string(m.FullName()), string(m.ParentFile().Package())+".")
 }
 
 // declaredOneof returns nil for an absent field, and for one whose oneof only stands for the keyword "optional".
@@ -158,14 +169,9 @@ func (c *protobufChecker) checkExclusive(reader protoreflect.OneofDescriptor, wr
 	}
 }
 
-// checkOneofFields requires that a oneof keeps all its fields, unless it is removed as a whole. Otherwise the reader would see a oneof
-// that is set as unset. reader is the oneof of the same name, or nil.
+// checkOneofFields requires that a oneof keeps all its fields, unless it is removed or renamed. Otherwise the reader would see a oneof
+// that is set as unset.
 func (c *protobufChecker) checkOneofFields(reader, writer protoreflect.OneofDescriptor, read fieldIndex) {
-	for f := range all(writer.Fields()) {
-		if reader == nil { // it may have been renamed
-			reader = declaredOneof(read[f.Number()])
-		}
-	}
 	for f := range all(writer.Fields()) {
 		if declaredOneof(read[f.Number()]) != reader {
 			c.report(f, "ONEOF_FIELD_REMOVED", "the reader's oneof %.200s lacks the writer's field %d", reader.Name(), f.Number())

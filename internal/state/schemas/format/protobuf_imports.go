@@ -3,6 +3,7 @@ package format
 const (
 	googleType    = `syntax = "proto3"; package google.type; `
 	confluentType = `syntax = "proto3"; package confluent.type; `
+	confluentMeta = "confluent/meta.proto"
 )
 
 // builtInImports declares the types that serializers import without a reference, because Confluent's registry has them built in.
@@ -45,7 +46,7 @@ var builtInImports = map[string]string{
 	"confluent/type/decimal.proto":  confluentType + `message Decimal { bytes value = 1; uint32 precision = 2; int32 scale = 3; }`,
 	"confluent/types/decimal.proto": `syntax = "proto3"; import public "confluent/type/decimal.proto";`, // its path in older clients
 	"confluent/type/variant.proto":  confluentType + `message Variant { bytes metadata = 1; bytes value = 2; }`,
-	"confluent/meta.proto": `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
+	confluentMeta: `syntax = "proto3"; package confluent; import "google/protobuf/descriptor.proto";
 		message Meta { string doc = 1; map<string, string> params = 2; repeated string tags = 3; repeated Rule rules = 4; }
 		message Rule { string name = 1; string doc = 2; string expr = 3; string sql = 4; }
 		extend google.protobuf.FileOptions { Meta file_meta = 1088; }

@@ -12,8 +12,10 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
+const commentOrString = `(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?`
+
 // protobufToken matches a comment, a string, or punctuation that changes the nesting.
-var protobufToken = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|[{}<>.;=,:]`)
+var protobufToken = regexp.MustCompile(commentOrString + `|[{}<>.;=,:]`)
 
 // checkProtobufNesting limits the depth of options, as in {a: {a: 1}} or (a).a.a, for which the time to compile is quadratic.
 func checkProtobufNesting(text string) error {
@@ -40,16 +42,6 @@ func checkProtobufNesting(text string) error {
 	}
 }
 
-// hasLongLine reports whether positions are expensive: the compiler scans a line once for each warning in it.
-func hasLongLine(text string) bool {
-	for line := range strings.Lines(text) {
-		if len(line) > 4<<10 {
-			return true
-		}
-	}
-	return false
-}
-
 var errOptionSource = errors.New("its descriptor has options that are not compiled")
 
 // checkDescriptor refuses options that are still source text, which bypass [checkProtobufNesting]. Generated descriptors have none.
@@ -57,7 +49,7 @@ func checkDescriptor(m protoreflect.Message) error {
 	for field, value := range m.Range {
 		var err error
 		switch {
-		case field.Name() == "uninterpreted_option":
+		case field.Name() == uninterpretedOption:
 			err = errOptionSource
 		case field.Message() == nil || field.IsMap():
 		case field.IsList():
@@ -92,9 +84,6 @@ func checkDeclarations(file *descriptorpb.FileDescriptorProto) error {
 		members := 0
 		switch d := declaration.(type) {
 		case *descriptorpb.DescriptorProto:
-			if d.GetOptions().GetMapEntry() && (len(d.Field) != 2 || d.Field[0].GetNumber() != 1 || d.Field[1].GetNumber() != 2) {
-				return fmt.Errorf("the map entry %.200s must have exactly the fields 1 and 2", name) // the libraries rely on that
-			}
 			members = len(d.Field) + len(d.OneofDecl) + len(d.ReservedRange) + len(d.ExtensionRange)
 		case *descriptorpb.EnumDescriptorProto:
 			members = len(d.Value) + len(d.ReservedRange)

@@ -2,100 +2,314 @@ package format
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/linker"
-	"github.com/jhump/protoreflect/v2/protoprint"
-	"github.com/jhump/protoreflect/v2/sourceloc"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// identifyProtobuf compiles a schema. Its identity is its printed form and the order of its messages, which records address by index.
-func identifyProtobuf(sources []Source) (s *Schema, err error) {
-	defer func() {
-		if recover() != nil { // the libraries assume that a compiler wrote the descriptor
-			s, err = nil, errors.New("its descriptor is malformed")
-		}
-	}()
-	file, err := linkProtobuf(context.Background(), sources)
-	if err != nil {
-		return nil, err
-	}
-	setPrintOrder(file)
-	var identity strings.Builder
-	for _, m := range allMessages(file.Messages()) {
-		fmt.Fprintln(&identity, m.FullName())
-	}
-	if err := (&protoprint.Printer{Compact: true, ForceFullyQualifiedNames: true}).PrintProtoFile(file, &identity); err != nil {
-		return nil, err
-	}
-	return &Schema{Protobuf: file, text: rootText(sources), identity: identity.String()}, nil
+// maxPrinted limits the work of printing, since a few bytes of a file can stand for a long name.
+const maxPrinted = 64 * MaxBytes
+
+// protobufStyle selects how a file is printed. By default, the result is text that Java can parse, with the file's message indexes.
+type protobufStyle struct {
+	// isMap selects the fields that are spelled as maps.
+	isMap fieldPredicate
+	// indexes makes the text canonical, for comparisons only: names are absolute, enums are sorted, and each message has its index.
+	indexes indexCounting
+	// omits may be nil.
+	omits omission
 }
 
-// reprintProtobuf prints a schema, and compiles the text to verify that it is the same schema.
-func reprintProtobuf(s *Schema, sources []Source) (printed *Schema, err error) {
-	for _, qualified := range []bool{false, true} { // a relative name is easier to read, but can resolve to another type
-		var text string
-		text, err = (&protoprint.Printer{Compact: true, ForceFullyQualifiedNames: qualified}).PrintProtoToString(s.Protobuf)
-		sources = withRoot(sources, text)
-		if err := cmp.Or(err, checkSize(sources)); err != nil {
-			return nil, err
-		}
-		if printed, err = identifyProtobuf(sources); err == nil && printed.identity == s.identity {
-			return printed, nil
-		}
-	}
-	return nil, cmp.Or(err, errors.New("converting its descriptor to text would change it; register the .proto file instead"))
+// omission selects the options of a declaration by their printed name, and its other parts by their keyword.
+type omission func(d protoreflect.Descriptor, part string) bool
+
+type indexCounting int
+
+const (
+	noIndexes indexCounting = iota
+	descriptorIndexes
+	javaIndexes
+)
+
+func (f *ProtobufFile) identityStyle() protobufStyle {
+	return protobufStyle{isMap: f.keepsMap, indexes: descriptorIndexes}
 }
 
-// setPrintOrder assigns source lines, by which the printer sorts: imports by path, and the members of messages as in [printOrder].
-func setPrintOrder(file linker.Result) {
-	const importsField = 3 // of a file descriptor
-	info := new(descriptorpb.SourceCodeInfo)
-	place := func(path []int32) {
-		span := []int32{int32(len(info.Location) + 1), 0, 1}
-		info.Location = append(info.Location, &descriptorpb.SourceCodeInfo_Location{Path: path, Span: span})
-	}
-	imports := file.FileDescriptorProto().Dependency
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(imports))) {
-		place([]int32{importsField, int32(slices.Index(imports, name))})
-	}
-	for _, m := range allMessages(file.Messages()) {
-		for _, member := range printOrder(m) {
-			place(sourceloc.PathFor(member))
-		}
-	}
-	file.FileDescriptorProto().SourceCodeInfo = info
-	file.PopulateSourceCodeInfo()
+func printAlike(a *ProtobufFile, aStyle protobufStyle, b *ProtobufFile, bStyle protobufStyle) bool {
+	aText, aErr := a.print(aStyle)
+	bText, bErr := b.print(bStyle)
+	return aErr == nil && bErr == nil && aText == bText
 }
 
-// printOrder sorts fields by number, but keeps the order of nested messages. That includes those that a map or group field declares.
-func printOrder(m protoreflect.MessageDescriptor) (members []protoreflect.Descriptor) {
-	declaresMessage := func(f protoreflect.FieldDescriptor) bool {
-		return (f.IsMap() || f.Kind() == protoreflect.GroupKind && f.Syntax() == protoreflect.Proto2) && f.Message().Parent() == m
+type protobufPrinter struct {
+	protobufStyle
+
+	file         *ProtobufFile
+	out          strings.Builder
+	depth, spent int
+}
+
+func (f *ProtobufFile) print(style protobufStyle) (string, error) {
+	p := protobufPrinter{protobufStyle: style, file: f}
+	p.printFile()
+	if p.spent > maxPrinted {
+		return "", ErrTooLarge
 	}
-	var nested []protoreflect.Descriptor // the declaration of each nested message
-	for message := range all(m.Messages()) {
-		nested = append(nested, message)
+	return p.out.String(), nil
+}
+
+func (p *protobufPrinter) canonical() bool { return p.indexes != noIndexes }
+
+func (p *protobufPrinter) includes(d protoreflect.Descriptor, part string) bool {
+	return p.omits == nil || !p.omits(d, part)
+}
+
+func (p *protobufPrinter) linef(format string, args ...any) {
+	if p.spent <= maxPrinted {
+		n, _ := fmt.Fprintf(&p.out, strings.Repeat("  ", p.depth)+format+"\n", args...)
+		p.spent += n
 	}
-	fields := slices.SortedFunc(all(m.Fields()), func(a, b protoreflect.FieldDescriptor) int { return cmp.Compare(a.Number(), b.Number()) })
+}
+
+func (p *protobufPrinter) block(head string, body func()) {
+	p.linef("%s {", head)
+	p.depth++
+	body()
+	p.depth--
+	p.linef("}")
+}
+
+func (p *protobufPrinter) printFile() {
+	file := p.file.FileDescriptor
+	switch {
+	case file.Syntax() == protoreflect.Proto3:
+		p.linef(`syntax = "proto3";`)
+	case p.canonical(): // Java prints neither of the others
+	case file.Syntax() == protoreflect.Editions:
+		p.linef(editionComment)
+	default:
+		p.linef(`syntax = "proto2";`)
+	}
+	if file.Package() != "" {
+		p.linef("package %s;", file.Package())
+	}
+	for _, imported := range p.file.imports {
+		if imported.public && p.includes(file, "public") {
+			p.linef("import public %s;", quoteProtobuf(imported.path))
+		} else {
+			p.linef("import %s;", quoteProtobuf(imported.path))
+		}
+	}
+	p.printOptions(file)
+	p.printMembers(file, nil)
+	for service := range all(file.Services()) {
+		if p.includes(file, "service") {
+			p.printService(service)
+		}
+	}
+}
+
+// container is a file or a message.
+type container interface {
+	protoreflect.Descriptor
+	Messages() protoreflect.MessageDescriptors
+	Enums() protoreflect.EnumDescriptors
+	Extensions() protoreflect.ExtensionDescriptors
+}
+
+// printMembers sorts fields by number. Text keeps the order of nested messages, which includes those that fields declare.
+func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldDescriptor) {
+	slices.SortFunc(fields, compareFields)
+	extensions := slices.SortedFunc(all(c.Extensions()), compareFields)
+	nested := slices.Collect(all(c.Messages()))
+	declarers := map[protoreflect.Descriptor]protoreflect.FieldDescriptor{}
+	for _, f := range slices.Concat(fields, extensions) {
+		if p.isMap(f) || declaresGroup(f) {
+			declarers[f.Message()] = f
+		}
+	}
+	printed := map[protoreflect.Descriptor]bool{}
+	next, explicit := 0, 0
+	printNested := func(end int) {
+		for ; next < min(end, len(nested)); next++ {
+			m := nested[next]
+			if declarer := declarers[m]; declarer == nil {
+				p.printMessage(m, explicit)
+			} else if !declarer.IsExtension() {
+				p.printFieldOrOneof(declarer, printed)
+			}
+			if !p.file.implicit[m.FullName()] {
+				explicit++
+			}
+		}
+	}
 	for _, f := range fields {
-		if declaresMessage(f) {
-			nested[f.Message().Index()] = f
+		if declarers[f.Message()] == f && !p.canonical() {
+			printNested(f.Message().Index())
+		}
+		p.printFieldOrOneof(f, printed)
+	}
+	printNested(len(nested))
+	for enum := range all(c.Enums()) {
+		p.printEnum(enum)
+	}
+	for _, f := range extensions {
+		if p.includes(c, "extend") {
+			p.block("extend "+p.typeName(f, f.ContainingMessage()), func() { p.printField(f) })
 		}
 	}
-	placed := 0
-	for _, f := range fields {
-		if !declaresMessage(f) {
-			members = append(members, f)
-		} else if end := f.Message().Index() + 1; end > placed {
-			members, placed = append(members, nested[placed:end]...), end
+}
+
+func compareFields(a, b protoreflect.FieldDescriptor) int {
+	return cmp.Or(cmp.Compare(a.Number(), b.Number()), cmp.Compare(a.Name(), b.Name()))
+}
+
+func (p *protobufPrinter) printMessage(m protoreflect.MessageDescriptor, javaIndex int) {
+	if p.indexes == javaIndexes {
+		p.linef("// %d", javaIndex)
+	}
+	p.block("message "+string(m.Name()), func() { p.printMessageBody(m) })
+}
+
+func (p *protobufPrinter) printMessageBody(m protoreflect.MessageDescriptor) {
+	if p.indexes == descriptorIndexes {
+		p.linef("// %d", m.Index())
+	}
+	p.printOptions(m)
+	var reserved, extensions []numberRange
+	for r := range all(m.ReservedRanges()) {
+		reserved = append(reserved, numberRange{first: int32(r[0]), last: int32(r[1]) - 1})
+	}
+	for i, r := range slices.Collect(all(m.ExtensionRanges())) {
+		extensions = append(extensions, numberRange{int32(r[0]), int32(r[1]) - 1, bracket(p.options(m, m.ExtensionRangeOptions(i)))})
+	}
+	p.printRanges(m, "reserved", reserved, int32(protowire.MaxValidNumber))
+	p.printReservedNames(m, m.ReservedNames())
+	p.printRanges(m, "extensions", extensions, int32(protowire.MaxValidNumber))
+	p.printMembers(m, slices.Collect(all(m.Fields())))
+}
+
+type numberRange struct {
+	first, last int32
+	options     string
+}
+
+func (p *protobufPrinter) printRanges(d protoreflect.Descriptor, keyword string, ranges []numberRange, highest int32) {
+	slices.SortStableFunc(ranges, func(a, b numberRange) int { return cmp.Compare(a.first, b.first) })
+	for _, r := range ranges {
+		switch {
+		case !p.includes(d, keyword):
+		case r.first == r.last:
+			p.linef("%s %d%s;", keyword, r.first, r.options)
+		case r.last == highest:
+			p.linef("%s %d to max%s;", keyword, r.first, r.options)
+		default:
+			p.linef("%s %d to %d%s;", keyword, r.first, r.last, r.options)
 		}
 	}
-	return append(members, nested[placed:]...)
+}
+
+func (p *protobufPrinter) printReservedNames(d protoreflect.Descriptor, names protoreflect.Names) {
+	for _, name := range slices.Sorted(all(names)) {
+		if p.includes(d, "reserved") {
+			p.linef("reserved %s;", quoteProtobuf(string(name)))
+		}
+	}
+}
+
+// printFieldOrOneof prints a field, or all fields of its oneof, unless that is among those printed.
+func (p *protobufPrinter) printFieldOrOneof(f protoreflect.FieldDescriptor, printed map[protoreflect.Descriptor]bool) {
+	switch oneof := declaredOneof(f); {
+	case printed[f]:
+	case oneof == nil:
+		printed[f] = true
+		p.printField(f)
+	default:
+		p.block("oneof "+string(oneof.Name()), func() {
+			p.printOptions(oneof)
+			for _, member := range slices.SortedFunc(all(oneof.Fields()), compareFields) {
+				printed[member] = true
+				p.printField(member)
+			}
+		})
+	}
+}
+
+func (p *protobufPrinter) printField(f protoreflect.FieldDescriptor) {
+	options := bracket(append(p.pseudoOptions(f), p.options(f, f.Options())...))
+	switch {
+	case p.isMap(f):
+		entry := f.Message().Fields()
+		p.linef("map<%s, %s> %s = %d%s;", p.fieldType(entry.ByNumber(1)), p.fieldType(entry.ByNumber(2)), f.Name(), f.Number(), options)
+	case declaresGroup(f) && f.Message().Parent() == f.Parent():
+		p.block(fmt.Sprintf("%sgroup %s = %d%s", label(f), f.Message().Name(), f.Number(), options), func() { p.printMessageBody(f.Message()) })
+	default:
+		p.linef("%s%s %s = %d%s;", label(f), p.fieldType(f), f.Name(), f.Number(), options)
+	}
+}
+
+func label(f protoreflect.FieldDescriptor) string {
+	switch {
+	case f.Cardinality() == protoreflect.Repeated:
+		return "repeated "
+	case f.Cardinality() == protoreflect.Required && f.Syntax() != protoreflect.Editions: // where a feature says so
+		return "required "
+	case declaredOneof(f) != nil, f.Syntax() == protoreflect.Proto3 && f.ContainingOneof() == nil:
+		return ""
+	}
+	return "optional "
+}
+
+func (p *protobufPrinter) fieldType(f protoreflect.FieldDescriptor) string {
+	switch {
+	case f.Message() != nil:
+		return p.typeName(f, f.Message())
+	case f.Enum() != nil:
+		return p.typeName(f, f.Enum())
+	}
+	return f.Kind().String()
+}
+
+// typeName returns the short name of a type if it resolves to that type, and cannot be a keyword.
+func (p *protobufPrinter) typeName(user, t protoreflect.Descriptor) string {
+	short := string(t.Name())
+	if !p.canonical() && short[0] <= 'Z' && p.file.scope.resolve(user.FullName().Parent(), short, isType) == t.FullName() {
+		return short
+	}
+	return "." + string(t.FullName())
+}
+
+func (p *protobufPrinter) printEnum(enum protoreflect.EnumDescriptor) {
+	values := slices.Collect(all(enum.Values()))
+	if p.canonical() {
+		slices.SortFunc(values, func(a, b protoreflect.EnumValueDescriptor) int { return cmp.Compare(a.Name(), b.Name()) })
+	}
+	var reserved []numberRange
+	for r := range all(enum.ReservedRanges()) {
+		reserved = append(reserved, numberRange{first: int32(r[0]), last: int32(r[1])})
+	}
+	p.block("enum "+string(enum.Name()), func() {
+		p.printOptions(enum)
+		p.printRanges(enum, "reserved", reserved, math.MaxInt32)
+		p.printReservedNames(enum, enum.ReservedNames())
+		for _, value := range values {
+			p.linef("%s = %d%s;", value.Name(), value.Number(), bracket(p.options(value, value.Options())))
+		}
+	})
+}
+
+func (p *protobufPrinter) printService(service protoreflect.ServiceDescriptor) {
+	stream := map[bool]string{true: "stream "}
+	p.block("service "+string(service.Name()), func() {
+		p.printOptions(service)
+		for m := range all(service.Methods()) {
+			input := stream[m.IsStreamingClient()] + p.typeName(m, m.Input())
+			output := stream[m.IsStreamingServer()] + p.typeName(m, m.Output())
+			p.block(fmt.Sprintf("rpc %s(%s) returns (%s)", m.Name(), input, output), func() { p.printOptions(m) })
+		}
+	})
 }

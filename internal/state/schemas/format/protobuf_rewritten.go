@@ -1,20 +1,16 @@
 package format
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
-	"github.com/bufbuild/protocompile/walk"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// Karapace rewrites a schema before it stores it. It moves maps before nested messages. Of a descriptor, it also drops services, extensions
-// and most options, including the one that distinguishes a map from a list of entries. None of that changes the encoding of a message.
+// Other registries rewrite a schema before they store it. They move maps before nested messages. Of a descriptor, Confluent's drops custom
+// options. Karapace drops services, extensions and most options, including the one that distinguishes a map from a list of entries. None of
+// that changes the encoding of a message.
 
 // encodesMap reports whether a field is a map, or the list of entries that a map stands for.
 func encodesMap(f protoreflect.FieldDescriptor) bool {
@@ -46,108 +42,82 @@ func (s *Schema) ExpandsMaps() bool {
 	return expanded
 }
 
-// RewrittenAs reports whether Karapace could have stored a Protobuf schema as another.
+// RewrittenAs reports whether another registry could have stored a Protobuf schema as another, with the same message indexes for Java.
 func (s *Schema) RewrittenAs(stored *Schema) bool {
-	return rewrittenAs(s.Protobuf, stored.Protobuf, s.fromDescriptor)
+	return rewrittenAs(s.file, stored.file, s.fromDescriptor)
+}
+
+// SameInConfluentAs reports whether Confluent's registry would take a Protobuf schema for a stored one with another identity.
+func (s *Schema) SameInConfluentAs(stored *Schema) bool {
+	given, found := s.file.identityStyle(), stored.file.identityStyle()
+	switch {
+	case s.fromDescriptor:
+		given.omits = confluentOmits
+	case len(s.file.implicit) > 0:
+		given.indexes, found.indexes = javaIndexes, javaIndexes
+	default:
+		return false
+	}
+	return printAlike(s.file, given, stored.file, found)
 }
 
 // RewrittenWithImportsAs is like [Schema.RewrittenAs] for a descriptor and all files that it imports, directly or not.
 func (s *Schema) RewrittenWithImportsAs(stored *Schema) bool {
-	given, found := map[string]protoreflect.FileDescriptor{}, map[string]protoreflect.FileDescriptor{}
-	collectImports(s.Protobuf, given)
-	collectImports(stored.Protobuf, found)
+	given, found := map[string]*ProtobufFile{}, map[string]*ProtobufFile{}
+	collectImports(s.file, given)
+	collectImports(stored.file, found)
 	return s.fromDescriptor && s.RewrittenAs(stored) &&
-		maps.EqualFunc(given, found, func(a, b protoreflect.FileDescriptor) bool { return rewrittenAs(a, b, true) })
+		maps.EqualFunc(given, found, func(a, b *ProtobufFile) bool { return rewrittenAs(a, b, true) })
 }
 
-func collectImports(file protoreflect.FileDescriptor, byPath map[string]protoreflect.FileDescriptor) {
-	for i := range file.Imports().Len() {
-		if imported := file.Imports().Get(i).FileDescriptor; byPath[imported.Path()] == nil {
-			byPath[imported.Path()] = imported
-			collectImports(imported, byPath)
+func collectImports(file *ProtobufFile, byPath map[string]*ProtobufFile) {
+	for _, imported := range file.imports {
+		if imported.file != nil && byPath[imported.path] == nil {
+			byPath[imported.path] = imported.file
+			collectImports(imported.file, byPath)
 		}
 	}
 }
 
-func rewrittenAs(file, stored protoreflect.FileDescriptor, fromDescriptor bool) bool {
-	given, found := outline(file), outline(stored)
-	if proto.Equal(given, found) {
+func rewrittenAs(file, stored *ProtobufFile, fromDescriptor bool) bool {
+	alike := func(fileOmits, storedOmits omission) bool {
+		return printAlike(file, protobufStyle{encodesMap, javaIndexes, fileOmits}, stored, protobufStyle{encodesMap, javaIndexes, storedOmits})
+	}
+	omitsPublic := func(_ protoreflect.Descriptor, part string) bool { return part == "public" }
+	switch {
+	case alike(omitsPublic, omitsPublic):
+		return true
+	case !fromDescriptor:
+		return false
+	case alike(confluentOmits, nil):
 		return true
 	}
-	if !fromDescriptor || file.Syntax() == protoreflect.Editions { // where options select the encoding
-		return false
+	// In editions, options select the encoding.
+	return file.Syntax() != protoreflect.Editions && alike(karapaceOmits, karapaceMayOmit)
+}
+
+func confluentOmits(d protoreflect.Descriptor, part string) bool {
+	if _, isOneof := d.(protoreflect.OneofDescriptor); isOneof {
+		return part != "features"
 	}
-	dropAnnotations(given)
-	given.Options, found.Options = nil, nil // it keeps some of the file's
-	return proto.Equal(given, found)
+	isCustom := strings.HasPrefix(part, "(") && !strings.HasPrefix(part, "(confluent.")
+	return isCustom || slices.Contains([]string{"lazy", "unverified_lazy", "weak"}, part)
 }
 
-// outline returns a descriptor that does not depend on the order of imports and fields, nor on the spelling and position of maps.
-func outline(file protoreflect.FileDescriptor) *descriptorpb.FileDescriptorProto {
-	entries, _ := mapEntries(file)
-	d := protodesc.ToFileDescriptorProto(file)
-	d.SourceCodeInfo, d.PublicDependency = nil, nil
-	slices.Sort(d.Dependency)
-	_ = walk.DescriptorProtos(d, func(name protoreflect.FullName, declaration proto.Message) error {
-		m, ok := declaration.(*descriptorpb.DescriptorProto)
-		if !ok {
-			return nil
-		}
-		if entries[name] {
-			m.Options = nil
-		}
-		sortKey := func(nested *descriptorpb.DescriptorProto) string {
-			if entries[name.Append(protoreflect.Name(nested.GetName()))] {
-				return nested.GetName()
-			}
-			return "" // other messages keep their order
-		}
-		slices.SortStableFunc(m.NestedType, func(a, b *descriptorpb.DescriptorProto) int { return cmp.Compare(sortKey(a), sortKey(b)) })
-		slices.SortFunc(m.Field, func(a, b *descriptorpb.FieldDescriptorProto) int { return cmp.Compare(a.GetNumber(), b.GetNumber()) })
-		sortOneofs(m)
-		return nil
-	})
-	return d
-}
-
-// sortOneofs puts the oneofs of a message into the order of its fields.
-func sortOneofs(m *descriptorpb.DescriptorProto) {
-	declared, moved := m.OneofDecl, map[int32]*int32{}
-	m.OneofDecl = nil
-	for _, f := range m.Field {
-		if f.OneofIndex == nil {
-			continue
-		}
-		if old := *f.OneofIndex; moved[old] == nil {
-			moved[old] = new(int32(len(m.OneofDecl)))
-			m.OneofDecl = append(m.OneofDecl, declared[old])
-		}
-		f.OneofIndex = moved[*f.OneofIndex]
+func karapaceOmits(d protoreflect.Descriptor, part string) bool {
+	switch d.(type) {
+	case protoreflect.MessageDescriptor:
+		return part != "reserved"
+	case protoreflect.EnumDescriptor:
+		return part != "allow_alias" // which allowAliases restores
+	case protoreflect.EnumValueDescriptor:
+		return part != "deprecated"
 	}
+	return true
 }
 
-// dropAnnotations removes what Karapace omits from a descriptor.
-func dropAnnotations(file *descriptorpb.FileDescriptorProto) {
-	file.Service, file.Extension = nil, nil
-	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
-		switch d := declaration.(type) {
-		case *descriptorpb.DescriptorProto:
-			d.Options, d.Extension, d.ExtensionRange = nil, nil, nil
-		case *descriptorpb.FieldDescriptorProto:
-			d.Options, d.DefaultValue, d.JsonName = nil, nil, nil
-		case *descriptorpb.OneofDescriptorProto:
-			d.Options = nil
-		case *descriptorpb.EnumDescriptorProto:
-			aliased := d.Options.GetAllowAlias() // which repairProtobuf restores
-			if d.Options, d.ReservedRange, d.ReservedName = nil, nil, nil; aliased {
-				d.Options = &descriptorpb.EnumOptions{AllowAlias: &aliased}
-			}
-		case *descriptorpb.EnumValueDescriptorProto:
-			deprecated := d.Options.GetDeprecated()
-			if d.Options = nil; deprecated {
-				d.Options = &descriptorpb.EnumValueOptions{Deprecated: &deprecated}
-			}
-		}
-		return setJSONName(name, declaration)
-	})
+// karapaceMayOmit selects the options of a file, of which it keeps some.
+func karapaceMayOmit(d protoreflect.Descriptor, part string) bool {
+	_, isFile := d.(protoreflect.FileDescriptor)
+	return isFile && part != "service" && part != "extend"
 }

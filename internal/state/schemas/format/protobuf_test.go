@@ -56,13 +56,14 @@ var protobufChanges = []change{
 	symmetric("map value", "map<string, N> a = 1;", "map<string, M> a = 1;", "M.AEntry.value FIELD_NAMED_TYPE_CHANGED"),
 	symmetric("enum", "", "enum F { A = 0; }", ""),
 	symmetric("enum value", "enum F { A = 0; } F f = 1;", "enum F { A = 0; B = 1; } F f = 1;", ""),
-	symmetric("reordered messages", "message A {} map<bool, N> b = 1;", "map<bool, N> b = 1; message A {}", ""),
+	symmetric("reordered messages", "message A {} message B {}", "message B {} message A {}", ""),
+	{"removed group", proto2("optional group G = 1 {}"), proto2(""), "", ""},
 	symmetric("nested field", "message A { float a = 1; }", "message A { double a = 1; }", "M.A.a FIELD_SCALAR_KIND_CHANGED"),
 	symmetric("oneof", "", twoInOneof, ""),
 	symmetric("renamed oneof", "oneof p { int32 a = 1; int32 b = 2; }", twoInOneof, ""),
 	symmetric("one field into a new oneof", "int32 a = 1;", twoInOneof, ""),
 	{"oneof field", proto3("oneof o { int32 a = 1; }"), proto3(twoInOneof), "", "M.b ONEOF_FIELD_REMOVED"},
-	{"field of a renamed oneof", proto3("oneof p { int32 a = 1; }"), proto3(twoInOneof), "", "M.b ONEOF_FIELD_REMOVED"},
+	symmetric("field of a renamed oneof", "oneof p { int32 a = 1; }", twoInOneof, ""),
 	{"two fields into a oneof", proto3("int32 a = 1; optional int32 b = 2;"), proto3(twoInOneof), "M.o MULTIPLE_FIELDS_MOVED_TO_ONEOF", ""},
 	{"field into an existing oneof", proto3("oneof o { int32 a = 1; } int32 b = 2;"), proto3(twoInOneof),
 		"M.o FIELD_MOVED_TO_EXISTING_ONEOF", "M.b ONEOF_FIELD_REMOVED"},
@@ -121,11 +122,15 @@ func TestProtobufReferences(t *testing.T) {
 	if got := verdict(parse(t, format.Protobuf, root, reference), older); got != "M.a FIELD_SCALAR_KIND_CHANGED" {
 		t.Errorf("got %q", got)
 	}
+	moved := format.Source{Name: reference.Name, Text: proto3("int32 a = 1;") + "package q;"}
+	if got := verdict(parse(t, format.Protobuf, strings.Replace(root, "M m", "q.M m", 1), moved), older); got != "" {
+		t.Errorf("a type that moved to another package: got %q", got)
+	}
 	path := filepath.Join(t.TempDir(), "r.proto")
 	if err := os.WriteFile(path, []byte(reference.Text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, format.Protobuf, sources(fmt.Sprintf("import %q;", path)), "not among its references")
+	wantError(t, format.Protobuf, sources(strings.Replace(root, "a/r.proto", path, 1)), "not among its references")
 }
 
 func TestBuiltInImports(t *testing.T) {
@@ -169,7 +174,11 @@ var longLine = strings.Repeat(" ", 5000)
 
 func TestProtobufSurvivesPrinting(t *testing.T) {
 	for _, text := range []string{
-		proto3("message A {} map<int32, A> z = 9; message B {} map<int32, B> y = 1; message C {} oneof o { A a = 10; B b = 2; } C c = 5;"),
+		proto3("message A {} message B {} map<int32, A> z = 9; map<int32, B> y = 1; oneof o { A a = 10; B b = 2; } A c = 5;"),
+		proto2(`optional double a = 1 [default = 1e+30]; optional string b = 010 [default = "é\t\"", json_name = "x"];`),
+		`import "google/protobuf/descriptor.proto"; message O { optional float f = 1; repeated O o = 2; extensions 5; }
+			extend O { optional bytes b = 5; } extend google.protobuf.FileOptions { repeated O o = 5000; }
+			option (o) = { f: 0.1 o < f: -inf > o {} [b]: "\xff" }; option (o) = {};`,
 		proto3("message N {} .N outer = 1; N inner = 2;"),
 		proto3(`reserved 5, 7 to max; reserved "x";`) + "service S { rpc Call(stream M) returns (N); }",
 		proto2(`optional bytes a = 1 [default = "\0\xff"]; optional double b = 2 [default = -inf]; optional E e = 3 [default = ONE];
@@ -194,8 +203,14 @@ func TestInvalidProtobuf(t *testing.T) {
 		{proto3("Missing a = 1;"), "unknown type Missing"},
 		{proto3("int32 a = 1; int32 b = 1;"), "same tag"},
 		{proto3("int32 a = 1; int32 b = 1;") + longLine, "same tag"},
+		{proto3("int32 a = 1; int32 a = 2;"), "M.a is already defined"},
+		{proto3("int32 a-b = 1;"), "invalid name"},
+		{proto2("int32 a = 1;"), "no label"},
+		{proto3("map<string, Missing> a = 1;"), "unknown type Missing"},
+		{proto3("enum F { A = 0; A = 1; }"), "distinct names"},
+		{proto3(strings.Repeat(`reserved "a";`, 200)), "already reserved"},
 		{`edition = "2024";`, "2024"},
-		{repeat(`import "#";`, "", 201), "more than 200 imports"},
+		{repeat(`import "#";`, "", 2001), "more than 2000 imports"},
 		{strings.Repeat("message M {", 101) + strings.Repeat("}", 101), "100 levels"},
 		{"message " + strings.Repeat("M", 513) + " {}", "exceeds 512 bytes"},
 		{proto3(repeat("bool f# = #;", "", 10_001)), "more than 10000 members"},
@@ -311,7 +326,6 @@ func TestInvalidTextOfKarapaceIsRepaired(t *testing.T) {
 		if _, err := format.CompileProtobuf(t.Context(), sources(stored)); err != nil {
 			t.Errorf("%s cannot decode: %v", stored, err)
 		}
-		wantError(t, format.Protobuf, sources(stored), "<schema>:1:")
 		parse(t, format.Protobuf, `import "a";`, format.Source{Name: "a", Text: stored})
 	}
 }
