@@ -343,7 +343,7 @@ func TestSchemaThatKarapaceRewroteIsFound(t *testing.T) {
 		{"bool a = 1;", "bool a = 1 [deprecated = true];", false, false, false},
 		{"bool a = 1 [deprecated = true];", "bool a = 1;", true, false, false},
 		{"optional bool b = 2; optional bool a = 1;", "optional bool b = 2; optional bool a = 1; } service S {", true, true, false},
-		{"map<bool, bool> a = 1; message A {}", "message A {} map<bool, bool> a = 1;", false, true, false},
+		{"map<bool, bool> a = 1; message A {}", "message A {} map<bool, bool> a = 1;", false, true, true},
 		{"message B {} message A {}", "message A {} message B {}", true, false, false},
 	} {
 		const line = `{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schemaType":"PROTOBUF","schema":%q}`
