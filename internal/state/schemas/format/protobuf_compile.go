@@ -53,16 +53,18 @@ type protobufParser struct {
 }
 
 func (p *protobufParser) compile(ctx context.Context, sources []Source) (file *ProtobufFile, err error) {
-	defer func() {
-		if recover() != nil { // the libraries assume that a compiler wrote the descriptor
-			*p = protobufParser{}
-			file, err = nil, errors.New("its descriptor is malformed")
-		}
-	}()
+	defer recoverMalformed(&err)
 	if p.cache == nil || p.cachedBytes > maxCachedBytes {
 		*p = protobufParser{cache: map[Source]*ProtobufFile{}, symbols: symbolIndex{}}
 	}
 	return p.newLoader(referencesByName(sources)).compileFile(ctx, Source{rootFile, rootText(sources)})
+}
+
+// recoverMalformed must be deferred. The libraries assume that a compiler wrote a descriptor, and panic otherwise.
+func recoverMalformed(err *error) {
+	if recover() != nil {
+		*err = errors.New("its descriptor is malformed")
+	}
 }
 
 // importLoader resolves the imports of one schema.
@@ -89,7 +91,8 @@ func (l *importLoader) compileFile(ctx context.Context, source Source) (*Protobu
 	if err != nil {
 		return nil, err
 	}
-	file := &ProtobufFile{fromDescriptor: parsed.AST() == nil, unreadableInJava: unreadableInJava(parsed.AST())}
+	file := &ProtobufFile{fromDescriptor: parsed.AST() == nil}
+	file.unreadableInJava = source.Name == rootFile && unreadableInJava(parsed.AST())
 	file.imports, err = l.loadAll(ctx, declaredImports(parsed.FileDescriptorProto()))
 	if err != nil {
 		return nil, err
@@ -106,7 +109,10 @@ func (l *importLoader) compileFile(ctx context.Context, source Source) (*Protobu
 		}
 		file.scope.add(meta)
 	}
-	return file, file.link(parsed)
+	if err := file.link(parsed); err != nil {
+		return nil, err
+	}
+	return file, nil
 }
 
 func declaredImports(file *descriptorpb.FileDescriptorProto) (imports []protobufImport) {
@@ -166,9 +172,9 @@ func (l *importLoader) loadSource(ctx context.Context, source Source) (file *Pro
 		return nil, err
 	}
 	file.scope = nil
-	l.cache[source] = file
 	l.cachedBytes += len(source.Text)
 	l.symbols.add(file)
+	l.cache[source] = file
 	return file, nil
 }
 

@@ -58,7 +58,7 @@ func TestParserSharesOnlyEqualImports(t *testing.T) {
 }
 
 func BenchmarkProtobufImports(b *testing.B) {
-	for _, predecessors := range []int{0, 1, 50} {
+	for _, predecessors := range []int{0, 1, 30} {
 		shape := envelope(1000, predecessors, "string id = 1;")
 		b.Run(fmt.Sprint("public=", predecessors), func(b *testing.B) {
 			for b.Loop() {
@@ -78,7 +78,7 @@ func BenchmarkProtobufTransitiveCheck(b *testing.B) {
 		var p format.Parser
 		var newest *format.Schema
 		for version := 501; version > 0; version-- {
-			text := strings.TrimSuffix(root, "}") + repeat("bool added# = 100#;", "", version) + "}"
+			text := strings.TrimSuffix(root, "}") + fmt.Sprintf("bool added = %d; }", 1000+version)
 			s, err := p.ParseStored(format.Protobuf, sources(text, references...))
 			if err != nil {
 				b.Fatal(err)

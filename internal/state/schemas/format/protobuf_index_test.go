@@ -9,7 +9,8 @@ import (
 
 const (
 	mapFirst      = "map<bool, bool> m = 1; message A {} message B {}"
-	expandedFirst = "repeated MEntry m = 1; message MEntry { option map_entry = true; bool key = 1; bool value = 2; } message A {} message B {}"
+	expandedFirst = "repeated MEntry m = 1; message MEntry { option map_entry = true; bool key = 1; bool value = 2; }" +
+		"message A {} message B {}"
 )
 
 func TestSpellingsOfAMapDifferIfTheyShiftAnIndex(t *testing.T) {

@@ -3,7 +3,6 @@ package format
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/bufbuild/protocompile/walk"
@@ -12,20 +11,11 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-const commentOrString = `(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?`
-
-// protobufToken matches a comment, a string, or punctuation that changes the nesting.
-var protobufToken = regexp.MustCompile(commentOrString + `|[{}<>.;=,:]`)
-
 // checkProtobufNesting limits the depth of options, as in {a: {a: 1}} or (a).a.a, for which the time to compile is quadratic.
 func checkProtobufNesting(text string) error {
 	depth, dots := 0, 0
-	for {
-		at := protobufToken.FindStringIndex(text)
-		if at == nil {
-			return nil
-		}
-		switch text[at[0]] {
+	for ; text != ""; text = skipToken(text) {
+		switch text[0] {
 		case '{', '<':
 			depth, dots = depth+1, 0
 		case '}', '>':
@@ -38,8 +28,29 @@ func checkProtobufNesting(text string) error {
 		if depth > MaxDepth || dots > MaxDepth {
 			return errTooDeep
 		}
-		text = text[at[1]:]
 	}
+	return nil
+}
+
+// skipToken removes the first comment, string or byte of a text.
+func skipToken(text string) (rest string) {
+	switch quote := text[0]; {
+	case strings.HasPrefix(text, "//"):
+		_, rest, _ = strings.Cut(text, "\n")
+	case strings.HasPrefix(text, "/*"):
+		_, rest, _ = strings.Cut(text[2:], "*/")
+	case quote == '"' || quote == '\'':
+		end := 1
+		for ; end < len(text) && text[end] != quote && text[end] != '\n'; end++ {
+			if text[end] == '\\' {
+				end++
+			}
+		}
+		rest = text[min(end+1, len(text)):]
+	default:
+		rest = text[1:]
+	}
+	return rest
 }
 
 var errOptionSource = errors.New("its descriptor has options that are not compiled")

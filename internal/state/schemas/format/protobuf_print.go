@@ -18,7 +18,7 @@ const maxPrinted = 64 * MaxBytes
 type protobufStyle struct {
 	// isMap selects the fields that are spelled as maps.
 	isMap fieldPredicate
-	// indexes makes the text canonical, for comparisons only: names are absolute, enums are sorted, and each message has its index.
+	// indexes makes the text canonical, for comparisons only: names are absolute, enum values are sorted, and messages have their index.
 	indexes indexCounting
 	// omits may be nil.
 	omits omission
@@ -53,7 +53,8 @@ type protobufPrinter struct {
 	depth, spent int
 }
 
-func (f *ProtobufFile) print(style protobufStyle) (string, error) {
+func (f *ProtobufFile) print(style protobufStyle) (_ string, err error) {
+	defer recoverMalformed(&err)
 	p := protobufPrinter{protobufStyle: style, file: f}
 	p.printFile()
 	if p.spent > maxPrinted {
@@ -286,6 +287,7 @@ func (p *protobufPrinter) typeName(user, t protoreflect.Descriptor) string {
 func (p *protobufPrinter) printEnum(enum protoreflect.EnumDescriptor) {
 	values := slices.Collect(all(enum.Values()))
 	if p.canonical() {
+		p.linef("// %d", values[0].Number()) // the value of an absent field
 		slices.SortFunc(values, func(a, b protoreflect.EnumValueDescriptor) int { return cmp.Compare(a.Name(), b.Name()) })
 	}
 	var reserved []numberRange

@@ -37,8 +37,8 @@ func readProtobuf(source Source) (parsed parser.Result, err error) {
 	if file.Syntax == nil && (strings.HasPrefix(source.Text, editionComment) || usesFeatures(file)) {
 		file.Syntax, file.Edition = new("editions"), descriptorpb.Edition_EDITION_2023.Enum()
 	}
-	if file.GetEdition() > descriptorpb.Edition_EDITION_2023 {
-		return nil, errors.New("edition 2024 and later are not supported")
+	if file.GetSyntax() == "editions" && file.GetEdition() != descriptorpb.Edition_EDITION_2023 {
+		return nil, errors.New("only edition 2023 is supported")
 	}
 	return parsed, checkDeclarations(file)
 }
@@ -82,10 +82,14 @@ func usesFeatures(file *descriptorpb.FileDescriptorProto) bool {
 	return false
 }
 
-// harmlessError matches the parser's complaints about what Java accepts and what does not affect the encoding.
-var harmlessError = regexp.MustCompile(`already (imported|reserved)|reserved name|in (disallowed )?(reserved|extension) range` +
-	`|overlap|^range|allow_alias|first value of enum|'features' may only|map_entry option` +
-	`|(extension ranges|default values) are not allowed|more than once|oneof must contain|extend sections must`)
+// harmlessError matches the parser's complaints about what Java accepts and what does not affect the encoding. Each has several words, so
+// that no name in another complaint can match.
+var harmlessError = regexp.MustCompile(strings.Join([]string{
+	"was already imported", "is already reserved", "using a reserved name", ": reserved name ", "in (disallowed )?(reserved|extension) range",
+	"ranges overlap", "overlaps reserved range", "^range(,| start| end) ", "allow_alias (option|is true)", "first value of enum",
+	"'features' may only", "map_entry option", "(extension ranges|default values) are not allowed", "defined more than once",
+	"oneof must contain", "extend sections must",
+}, "|"))
 
 // maxRepetitions limits the repeated imports and reserved names, since the parser scans a line for each.
 const maxRepetitions = 100
@@ -109,7 +113,7 @@ func parseProtobufText(source Source) (parser.Result, error) {
 		if strings.Contains(message, " already ") {
 			repetitions++
 		}
-		if repetitions > maxRepetitions || !harmlessError.MatchString(message) || strings.HasPrefix(message, "must use") {
+		if repetitions > maxRepetitions || !harmlessError.MatchString(message) {
 			return err
 		}
 		return nil
@@ -133,6 +137,8 @@ var (
 	wireEscape      = regexp.MustCompile(`(\\[0-7abfnrtvxXuU\\'"?])|\\(.)`)
 	leadingDigit    = regexp.MustCompile(`(^|\.)(\d)`)
 )
+
+const commentOrString = `(?s)//[^\n]*|/\*.*?(?:\*/|\z)|"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?`
 
 // These stand for the characters of a name that protoc refuses.
 const (
