@@ -189,7 +189,8 @@ func parseShopOrder(t *testing.T, text string) (order shopOrder) {
 	return order
 }
 
-// verify reads all orders with both clients. Both must have written each version with the same id.
+// verify reads all orders with both clients. Both must have written each version with the same id, except in Protobuf: a map
+// precedes the nested message, so Python's descriptor and the file are different schemas for a Java consumer.
 func (x *orderExchange) verify(t *testing.T) {
 	registry := registryClient(t, x.urls...)
 	var python, franz []shopOrder
@@ -198,7 +199,11 @@ func (x *orderExchange) verify(t *testing.T) {
 	}
 	for _, f := range orderFormats {
 		for i, record := range x.records(t, f.topic()) {
-			version, err := registry.SchemaByVersion(deadline(t), f.topic()+"-value", 1+i/2)
+			number := 1 + i/2
+			if f.kind == sr.TypeProtobuf {
+				number = 1 + i
+			}
+			version, err := registry.SchemaByVersion(deadline(t), f.topic()+"-value", number)
 			check(t, err)
 			header, err := new(sr.ConfluentHeader).AppendEncode(nil, version.ID, f.index)
 			check(t, err)

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/bufbuild/protocompile"
+
 	"github.com/whippetmq/whippet/internal/state/schemas/format"
 )
 
@@ -18,6 +20,10 @@ func TestSpellingsOfAMapDifferIfTheyShiftAnIndex(t *testing.T) {
 	python := parse(t, format.Protobuf, serialize(t, file))
 	if python.Identity() != java.Identity() || !strings.Contains(python.Normalized(), "message MEntry") {
 		t.Errorf("the descriptor is stored as\n%s", python.Normalized())
+	}
+	files := protocompile.SourceAccessorFromMap(map[string]string{"a": python.Text()})
+	if _, err := (&protocompile.Compiler{Resolver: &protocompile.SourceResolver{Accessor: files}}).Compile(t.Context(), "a"); err != nil {
+		t.Errorf("a strict compiler cannot read it: %v", err)
 	}
 	for _, pair := range [][2]*format.Schema{{java, file}, {python, file}, {file, java}} {
 		if given, stored := pair[0], pair[1]; given.Identity() == stored.Identity() || given.RewrittenAs(stored) ||

@@ -91,7 +91,7 @@ func TestTextThatJavaCannotReadIsRewritten(t *testing.T) {
 	}
 }
 
-func TestDescriptorMatchesConfluentsTextWithoutCustomOptions(t *testing.T) {
+func TestDescriptorMatchesConfluentsText(t *testing.T) {
 	const declared = `import "google/protobuf/descriptor.proto"; extend google.protobuf.FieldOptions { bool x = 5000; }`
 	withOptions := func(options string) *format.Schema {
 		return parse(t, format.Protobuf, proto3("bool a = 1 "+options+";")+declared)
@@ -100,5 +100,9 @@ func TestDescriptorMatchesConfluentsTextWithoutCustomOptions(t *testing.T) {
 	stored := withOptions("[deprecated = true]")
 	if !given.SameInConfluentAs(stored) || !given.RewrittenAs(stored) || given.SameInConfluentAs(withOptions("")) {
 		t.Error("exactly the custom options must be ignored")
+	}
+	group := parse(t, format.Protobuf, serialize(t, parse(t, format.Protobuf, proto2("optional group G = 1 {}"))))
+	if !group.SameInConfluentAs(parse(t, format.Protobuf, proto2("optional G g = 1; message G {}"))) {
+		t.Error("a group must match the message that Confluent prints for it")
 	}
 }

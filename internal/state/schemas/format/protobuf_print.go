@@ -129,7 +129,7 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 	nested := slices.Collect(all(c.Messages()))
 	declarers := map[protoreflect.Descriptor]protoreflect.FieldDescriptor{}
 	for _, f := range slices.Concat(fields, extensions) {
-		if p.isMap(f) || declaresGroup(f) {
+		if p.isMap(f) || p.isGroup(f) {
 			declarers[f.Message()] = f
 		}
 	}
@@ -163,6 +163,10 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 			p.block("extend "+p.typeName(f, f.ContainingMessage()), func() { p.printField(f) })
 		}
 	}
+}
+
+func (p *protobufPrinter) isGroup(f protoreflect.FieldDescriptor) bool {
+	return declaresGroup(f) && f.Message().Parent() == f.Parent() && p.includes(f, "group")
 }
 
 func compareFields(a, b protoreflect.FieldDescriptor) int {
@@ -246,7 +250,7 @@ func (p *protobufPrinter) printField(f protoreflect.FieldDescriptor) {
 	case p.isMap(f):
 		entry := f.Message().Fields()
 		p.linef("map<%s, %s> %s = %d%s;", p.fieldType(entry.ByNumber(1)), p.fieldType(entry.ByNumber(2)), f.Name(), f.Number(), options)
-	case declaresGroup(f) && f.Message().Parent() == f.Parent():
+	case p.isGroup(f):
 		p.block(fmt.Sprintf("%sgroup %s = %d%s", label(f), f.Message().Name(), f.Number(), options), func() { p.printMessageBody(f.Message()) })
 	default:
 		p.linef("%s%s %s = %d%s;", label(f), p.fieldType(f), f.Name(), f.Number(), options)

@@ -15,7 +15,11 @@ import (
 
 func (p *protobufPrinter) printOptions(d protoreflect.Descriptor) {
 	for _, option := range p.options(d, d.Options()) {
-		p.linef("option %s;", option)
+		if option == mapEntryOption {
+			p.linef(mapEntryComment)
+		} else {
+			p.linef("option %s;", option)
+		}
 	}
 }
 

@@ -17,8 +17,14 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// editionComment stands for the edition line, which Java cannot parse. Such a file has the syntax of proto2, as Java prints it.
-const editionComment = `// edition = "2023";`
+// Printed text has comments in place of the statements that some clients cannot parse. Stored schemas depend on their wording.
+const (
+	// Java cannot parse an edition line. Such a file has the syntax of proto2, as Java prints it.
+	editionComment = `// edition = "2023";`
+	// Go's deserializer and protoc refuse the option. Without it, they see a list of entries, which has the same encoding.
+	mapEntryOption  = "map_entry = true"
+	mapEntryComment = "// This is the entry of a map. It is spelled out to keep the indexes of the messages after it."
+)
 
 // readProtobuf parses one file, and checks the limits before it is linked.
 func readProtobuf(source Source) (parsed parser.Result, err error) {
@@ -99,6 +105,7 @@ func parseProtobufText(source Source) (parser.Result, error) {
 		return nil, err
 	}
 	text := numericOptimize.ReplaceAllStringFunc(source.Text, nameOptimizeMode)
+	text = strings.ReplaceAll(text, mapEntryComment, "option "+mapEntryOption+";")
 	tree, err := parser.Parse(source.Name, strings.NewReader(text), reporter.NewHandler(nil))
 	respelled := err != nil
 	if respelled {

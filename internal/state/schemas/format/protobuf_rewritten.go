@@ -9,8 +9,8 @@ import (
 )
 
 // Other registries rewrite a schema before they store it. They move maps before nested messages. Of a descriptor, Confluent's drops custom
-// options. Karapace drops services, extensions and most options, including the one that distinguishes a map from a list of entries. None of
-// that changes the encoding of a message.
+// options, and spells groups as messages. Karapace drops services, extensions and most options, including the one that distinguishes a map
+// from a list of entries.
 
 // encodesMap reports whether a field is a map, or the list of entries that a map stands for.
 func encodesMap(f protoreflect.FieldDescriptor) bool {
@@ -44,7 +44,7 @@ func (s *Schema) ExpandsMaps() bool {
 
 // RewrittenAs reports whether another registry could have stored a Protobuf schema as another, with the same message indexes for Java.
 func (s *Schema) RewrittenAs(stored *Schema) bool {
-	return rewrittenAs(s.file, stored.file, s.fromDescriptor)
+	return s.SameInConfluentAs(stored) || rewrittenAs(s.file, stored.file, s.fromDescriptor)
 }
 
 // SameInConfluentAs reports whether Confluent's registry would take a Protobuf schema for a stored one with another identity.
@@ -101,7 +101,7 @@ func confluentOmits(d protoreflect.Descriptor, part string) bool {
 		return part != "features"
 	}
 	isCustom := strings.HasPrefix(part, "(") && !strings.HasPrefix(part, "(confluent.")
-	return isCustom || slices.Contains([]string{"lazy", "unverified_lazy", "weak"}, part)
+	return isCustom || slices.Contains([]string{"group", "lazy", "unverified_lazy", "weak"}, part)
 }
 
 func karapaceOmits(d protoreflect.Descriptor, part string) bool {
@@ -113,7 +113,7 @@ func karapaceOmits(d protoreflect.Descriptor, part string) bool {
 	case protoreflect.EnumValueDescriptor:
 		return part != "deprecated"
 	}
-	return true
+	return part != "group"
 }
 
 // karapaceMayOmit selects the options of a file, of which it keeps some.
