@@ -76,7 +76,9 @@ func TestTextThatJavaCannotReadIsRewritten(t *testing.T) {
 		`edition = "2023"; message M { M a = 1 [features.message_encoding = DELIMITED]; }`: edition,
 		"message M { optional int32 a = 010; }":                                            "optional int32 a = 8;",
 		"message M { optional double a = 1 [default = 1e+30]; }":                           "[default = 1e30]",
-		"option (x) = { a < b: 1 > };":                                                     "(x) = {a: {b: 1}}",
+		`import "google/protobuf/descriptor.proto"; message O { extensions 1; } extend O { optional bool b = 1; }
+			extend google.protobuf.FileOptions { optional O o = 5000; } option (o).(b) = true;`: "(o) = {[b]: true}",
+		"option (x) = { a < b: 1 > };": "(x) = {a: {b: 1}}",
 	} {
 		if got := parse(t, format.Protobuf, text).Text(); !strings.Contains(got, want) {
 			t.Errorf("%s\nis stored as\n%s", text, got)

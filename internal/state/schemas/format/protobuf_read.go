@@ -199,6 +199,8 @@ func unreadableInJava(file *ast.FileNode) (found bool) {
 		switch n := node.(type) {
 		case *ast.EditionNode:
 			found = true
+		case *ast.OptionNameNode:
+			found = found || slices.ContainsFunc(n.Parts[1:], (*ast.FieldReferenceNode).IsExtension)
 		case *ast.MessageLiteralNode:
 			found = found || n.Open.Rune == '<'
 		case *ast.FloatLiteralNode:
