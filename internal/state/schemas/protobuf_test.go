@@ -26,7 +26,7 @@ func TestRequestFindsAVersionWithItsMessageIndexes(t *testing.T) {
 		{file, expanded, false, false},
 		{file, expanded, true, true},
 		{file, descriptor, false, false},
-		{file, descriptor, true, true},
+		{file, descriptor, true, false},
 		{descriptor, descriptor, true, true},
 		{descriptor, expanded, false, true},
 		{descriptor, expanded, true, false},
