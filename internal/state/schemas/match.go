@@ -49,6 +49,9 @@ func (s *State) read(q Request) ([]*candidate, error) {
 		if err != nil {
 			return nil, err
 		}
+		if normalized.identity != given.identity { // the client uses the message indexes of the normalized form
+			readings = nil
+		}
 		readings = append(readings, normalized)
 	}
 	metadata, ruleSet := inherit(q.Definition, latest.Schema, config.Contracts)
@@ -75,7 +78,7 @@ type rewriteRule func(given, stored *format.Schema) bool
 
 // certainRewrite is the rule for registrations. Without evidence of a rewrite, an added option or service is a new version.
 func certainRewrite(given, stored *format.Schema) bool {
-	return stored.ExpandsMaps() && !given.ExpandsMaps() && given.RewrittenAs(stored)
+	return given.SameInConfluentAs(stored) || stored.ExpandsMaps() && !given.ExpandsMaps() && given.RewrittenAs(stored)
 }
 
 // match returns the version that a request means, or nil. The result is unreliable once ctx has ended.

@@ -124,7 +124,8 @@ func (s *Schema) Identity() string {
 	return s.identity
 }
 
-// Normalized returns the schema in a standard spelling, which has the same identity.
+// Normalized returns the schema in a standard spelling. That has the same identity, unless spelling a list of entries as a Protobuf map
+// changes a message index.
 func (s *Schema) Normalized() string { return s.normalize() }
 
 // Serialized returns the file descriptor of a Protobuf schema in base64, and the text of any other schema.
