@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
@@ -85,8 +86,16 @@ func (c registryClient) named(n *node, id int, text string, asOf model.Time) {
 
 func (c registryClient) register(n *node, subject, text string) (id int, err error) {
 	var reply struct{ ID, Version int }
-	if err := c.request(n, http.MethodPost, "/subjects/"+subject+"/versions", fmt.Appendf(nil, `{"schema":%q}`, text), &reply); err != nil {
+	metadata := "null"
+	if subject != sharedSubject && strings.HasSuffix(subject, "0") { // each registration of this would be a new version
+		metadata = `{"properties":{"confluent:version":"-1"}}`
+	}
+	body := fmt.Appendf(nil, `{"schema":%q,"metadata":%s}`, text, metadata)
+	if err := c.request(n, http.MethodPost, "/subjects/"+subject+"/versions", body, &reply); err != nil {
 		return 0, err
+	}
+	if subject != sharedSubject && reply.Version != 1 {
+		c.report(n, fmt.Errorf("the only request for subject %s has added version %d", subject, reply.Version))
 	}
 	c.w.debug(c.name, "%s has registered version %d of %s with id %d", n.name, reply.Version, subject, reply.ID)
 	if c.named(n, reply.ID, text, c.copiedAt); subject == sharedSubject && n.index < maxNodes {
