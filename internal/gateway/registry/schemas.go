@@ -36,6 +36,10 @@ func (c *call) formatted(state *schemas.State, v schemas.Version) (reply schemaR
 	case v.NeedsConversion(form == "serialized"):
 		err = c.registry.Compile(c.r.Context(), func(context.Context) (err error) {
 			reply.Text, err = state.Convert(v.Schema, form == "serialized")
+			if err != nil && form != "serialized" { // an imported descriptor need not compile
+				reply.Text = v.Text
+				return nil
+			}
 			return err
 		})
 	}

@@ -3,12 +3,13 @@ package schemaregistry
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"slices"
 )
 
-// listPage is the number of schemas in one response, which must stay below maxResponse.
+// listPage is the number of schemas in one response, unless that exceeds maxResponse.
 const listPage = 50
 
 // listed is an item of the list of all schemas.
@@ -21,9 +22,14 @@ type listed struct {
 // list reads the list of all schemas with a query. It stops at a page without new versions, since not every registry has pages.
 func (r *Registry) list(ctx context.Context, query string) (all []listed, _ error) {
 	seen := map[Reference]bool{}
-	for {
+	for limit := listPage; ; {
 		var page []listed
-		if err := r.get(ctx, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, len(all), listPage), &page); err != nil {
+		err := r.get(ctx, fmt.Sprintf("/schemas?%s&offset=%d&limit=%d", query, len(all), limit), &page)
+		if errors.Is(err, errResponseTooLarge) && limit > 1 {
+			limit /= 2
+			continue
+		}
+		if err != nil {
 			return nil, err
 		}
 		before := len(all)
@@ -33,7 +39,7 @@ func (r *Registry) list(ctx context.Context, query string) (all []listed, _ erro
 				all = append(all, item)
 			}
 		}
-		if len(all) == before || len(page) != listPage {
+		if len(all) == before || len(page) != limit {
 			return all, nil
 		}
 	}

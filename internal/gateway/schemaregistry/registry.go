@@ -30,6 +30,8 @@ import (
 // maxResponse limits a response, of which the list of subjects is the largest.
 const maxResponse = 16 << 20
 
+var errResponseTooLarge = fmt.Errorf("the response of the schema registry exceeds %d MiB", maxResponse>>20)
+
 // MaxRequests is the number of requests that a client sends to one host at a time.
 const MaxRequests = 8
 
@@ -79,8 +81,8 @@ type Version struct {
 	Type       string         `json:"schemaType"` // AVRO, PROTOBUF or JSON
 	Schema     string         `json:"schema"`
 	References []Reference    `json:"references,omitempty"`
-	Metadata   map[string]any `json:"metadata,omitempty"`
-	RuleSet    map[string]any `json:"ruleSet,omitempty"`
+	Metadata   map[string]any `json:"metadata,omitzero"`
+	RuleSet    map[string]any `json:"ruleSet,omitzero"`
 	Deleted    bool           `json:"deleted,omitempty"` // soft-deleted
 }
 
@@ -247,7 +249,7 @@ func (r *Registry) sendTo(ctx context.Context, base *url.URL, method, path strin
 	case status != http.StatusOK:
 		return parseRefusal(status, body)
 	case len(body) > maxResponse:
-		return fmt.Errorf("the response of the schema registry exceeds %d MiB", maxResponse>>20)
+		return errResponseTooLarge
 	}
 	if err := json.Unmarshal(body, into); err != nil {
 		return unavailable(fmt.Errorf("its response is not that of a schema registry: %w", err))

@@ -24,6 +24,8 @@ type change[T any] struct {
 
 	plan    func(context.Context, *schemas.State, schemas.Log) (T, []schemas.Record, error)
 	details func(T) []any // for the audit log
+	// isStored recognizes the result of an attempt with an unknown outcome. It is nil if planning again does that.
+	isStored func(*schemas.State, T) bool
 }
 
 func (c *change[T]) permission(a *broker.Access) (acl.Operation, metadata.Resource) {
@@ -61,6 +63,9 @@ func (s *Service) Register(ctx context.Context, a *broker.Access, q schemas.Requ
 			return state.Register(ctx, followAlias(state, q), log)
 		},
 		details: func(v schemas.Version) []any { return []any{"version", v.Number, "id", v.ID} },
+	}
+	if q.ID <= 0 {
+		c.isStored = (*schemas.State).Has
 	}
 	if op, resource := c.permission(a); q.ID <= 0 && q.Version <= 0 && !a.May(metadata.ActionOf(resource.Type, op), resource) {
 		if found, err := s.lookUp(ctx, q); schemas.CodeOf(err) == 0 { // success, or a transient error

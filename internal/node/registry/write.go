@@ -55,11 +55,11 @@ func write[T any](ctx context.Context, s *Service, a *broker.Access, c change[T]
 	switch {
 	case err == nil:
 		if w.sent != nil {
-			c.audit(a, w.result, nil)
+			w.audit(a, w.result, nil)
 		}
 		return w.result, nil
 	case w.sent != nil:
-		c.audit(a, *w.sent, wire.ErrTransientNotCommitted)
+		w.audit(a, *w.sent, wire.ErrTransientNotCommitted)
 		return none, schemas.Errorf(schemas.TimedOut, "the outcome of the change is unknown: %v", err)
 	case schemas.CodeOf(err) == 0:
 		return none, schemas.Errorf(schemas.TimedOut, "the change timed out, and was not stored: %v", err)
@@ -99,6 +99,11 @@ func (w *writer[T]) replan(ctx context.Context, v *view) error {
 	if w.view == nil || w.view.State != v.State {
 		w.view, w.log = nil, v.log(w.s.cfg.Broker.Now())
 		err := w.s.Compile(ctx, func(ctx context.Context) (err error) {
+			if w.sent != nil && w.isStored != nil && w.isStored(v.State, *w.sent) {
+				w.result = *w.sent
+				w.records = nil
+				return nil
+			}
 			w.result, w.records, err = w.plan(ctx, v.State, w.log)
 			return err
 		})

@@ -230,7 +230,7 @@ func TestCopyKeepsWhatDoesNotCompile(t *testing.T) {
 	mustCopy(t, foreign, to.Registry, 1)
 	mustCopy(t, foreign, to.Registry, 0)
 	v, err := to.Version(t.Context(), "a", 1)
-	if check(t, err); v.Schema != "?" || v.GUID != guid || len(v.References) != 1 {
+	if check(t, err); v.Schema != "?" || v.GUID != guid || len(v.References) != 1 || v.Metadata == nil {
 		t.Errorf("the copy is %+v", v)
 	}
 }

@@ -45,7 +45,7 @@ func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
 		return nil, Errorf(InvalidSchema, "invalid schema type %.40q: expected one of %v", d.Type, Types())
 	case d.Text == "":
 		return nil, Errorf(InvalidSchema, "invalid schema: it is empty")
-	case len(d.Text)+len(d.Metadata)+len(d.RuleSet) > format.MaxBytes:
+	case d.size() > format.MaxBytes:
 		return nil, errTooLarge
 	}
 	c := &candidate{Definition: d, contract: contractOf(&d), parser: parser}
@@ -71,25 +71,25 @@ func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
 	return c, nil
 }
 
-// pin returns references to exact versions. With an error, it returns them as they are.
-func (s *State) pin(references []Reference) ([]Reference, error) {
+// pin returns references to exact versions. With an error, those that it cannot resolve are as they were.
+func (s *State) pin(references []Reference) (pinned []Reference, invalid error) {
 	if len(references) > format.MaxReferences {
 		return references, errTooManyReferences
 	}
-	pinned := slices.Clone(references)
 	byName := map[string]Reference{}
-	for i, r := range references {
+	for _, r := range references {
 		target, err := s.resolve(r, WithDeleted)
-		if err != nil {
-			return references, err
+		if err == nil {
+			r = Reference{r.Name, target.Subject, target.Number}
 		}
-		pinned[i] = Reference{r.Name, target.Subject, target.Number}
-		if other, taken := byName[r.Name]; r.Name == "" || taken && other != pinned[i] {
-			return references, Errorf(InvalidSchema, "invalid reference %.200q: each needs a name of its own", r.Name)
+		if other, taken := byName[r.Name]; err == nil && (r.Name == "" || taken && other != r) {
+			err = Errorf(InvalidSchema, "invalid reference %.200q: each needs a name of its own", r.Name)
 		}
-		byName[r.Name] = pinned[i]
+		byName[r.Name] = r
+		pinned = append(pinned, r)
+		invalid = cmp.Or(invalid, err)
 	}
-	return pinned, nil
+	return pinned, invalid
 }
 
 func (s *State) normalize(c *candidate) (*candidate, error) {

@@ -81,6 +81,9 @@ func (s *State) validate(ctx context.Context, c *candidate, config Config, earli
 		if _, err := s.resolve(r, Live); err != nil {
 			return err
 		}
+		if subject := s.Aliased(r.Subject); subject != r.Subject { // clients would read that one
+			return Errorf(InvalidSchema, "invalid reference %.200q: subject %q is an alias, so refer to %q", r.Name, r.Subject, subject)
+		}
 	}
 	_, err := s.sources(&c.Definition) // the text to store may be larger than the given one
 	if c.invalid == nil || isFalse(config.ValidateNew) || s.findEqual(ctx, c) != nil {

@@ -184,6 +184,9 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 	if err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet)); err != nil {
 		return nil, err
 	}
+	if by := s.Referrers(WithDeleted, s.subjects[subject]...); change.Alias != "" && len(by) > 0 { // clients would read other types
+		return nil, Errorf(InvalidConfig, "subject %q cannot be an alias, because subject %q refers to it", subject, by[0].Subject)
+	}
 	old := s.configs[subject]
 	c := old
 	for name, value := range inOrder(change.fields) {

@@ -158,3 +158,44 @@ func TestLookupPrefersTheSameText(t *testing.T) {
 		{"keytype":"SCHEMA","subject":"s","version":2} {"id":2,"schema":"{\"type\":\"int\"}"}`)
 	want(t, r.find(`INT`), 1)
 }
+
+func TestMetadataWithOnlyAVersionCountsAsAbsent(t *testing.T) {
+	r := replayed(t, "")
+	r.post(`INT,"metadata":{"properties":{"confluent:version":"1"}}`)
+	r.post(`INT,"metadata":{"properties":{"owner":"shop"}}`)
+	want(t, r.find(`INT`), 1)
+}
+
+func TestNothingIsInheritedWhileOlderNodesRemain(t *testing.T) {
+	const rules = `{"domainRules":[{"name":"r","type":"CEL"}]}`
+	r := replayed(t, "")
+	r.log.Legacy = true
+	want(t, r.post(`INT,"ruleSet":`+rules), "1 "+rules)
+	want(t, r.post(`LONG`), "2")
+}
+
+func TestAliasNeverChangesWhatAReferenceMeans(t *testing.T) {
+	r := replayed(t, "")
+	r.register("f", `{"type":"fixed","name":"F","size":1}`)
+	r.register("user", `["F"]`, Reference{"F", "f", 1})
+	want(t, CodeOf(r.configure("f", `{"alias":"other"}`)), InvalidConfig)
+	r.register("g", `{"type":"fixed","name":"G","size":1}`)
+	want(t, r.configure("g", `{"alias":"f"}`), nil)
+	want(t, codeOf(r.try(request("late", `["G"]`, Reference{"G", "g", 1}))), InvalidSchema)
+}
+
+func TestImportRefusesHarmfulReferences(t *testing.T) {
+	r := replayed(t, "")
+	want(t, r.commit(r.SetMode(Global, Import, false)), nil)
+	imported := func(subject string, id int32, references ...Reference) Code {
+		q := request(subject, `"int"`, references...)
+		q.ID = id
+		return codeOf(r.try(q))
+	}
+	want(t, imported("a", 1, Reference{"b", "b", Latest}), InvalidSchema)
+	want(t, imported("a", 1, make([]Reference, 100_000)...), TooLarge)
+	want(t, imported("a", 1, Reference{"b", "b", 1}), 0)
+	want(t, imported("b", 2, Reference{"a", "a", 1}), InvalidSchema)
+	want(t, imported("c", 3, Reference{"a", "a", Latest}, Reference{"b", "b", 1}), 0)
+	want(t, r.ids[3].References, "[{a a 1} {b b 1}]")
+}

@@ -23,7 +23,7 @@ type Log struct {
 	LostByRebuild bool
 	// Loss identifies the latest deletion of the topic's first records. It is 0 if there was none.
 	Loss uint64
-	// Legacy means that nodes of a version before 0.6.0 may read it. They know neither standard GUIDs nor [Contracts].
+	// Legacy means that nodes of a version before 0.6.0 may read it. They know neither standard GUIDs, nor inheritance, nor [Contracts].
 	Legacy bool
 }
 

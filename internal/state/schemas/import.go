@@ -35,7 +35,26 @@ func (s *State) importVersion(ctx context.Context, q Request, log Log) (Version,
 		return Version{}, nil, Errorf(NotPermitted, "version %d of subject %q already has id %d", number, q.Subject, old.ID)
 	}
 	v := Version{Schema: schema, Subject: q.Subject, Number: number}
+	if s.refersToItself(v) {
+		return Version{}, nil, Errorf(InvalidSchema, "invalid references: they lead back to version %d of subject %q", number, q.Subject)
+	}
 	return v, []Record{v.recordWith(guid)}, nil
+}
+
+// refersToItself finds a cycle of references, whose versions could not be deleted.
+func (s *State) refersToItself(v Version) bool {
+	seen := map[*Schema]bool{}
+	for pending := slices.Clone(v.References); len(pending) > 0; pending = pending[1:] {
+		r := pending[0]
+		if subject, _ := cutContext(r.Subject); subject == v.Subject && r.Version == v.Number {
+			return true
+		}
+		if target, err := s.resolve(r, WithDeleted); err == nil && !seen[target.Schema] {
+			seen[target.Schema] = true
+			pending = append(pending, target.References...)
+		}
+	}
+	return false
 }
 
 // importSchema keeps the text, the metadata and the rules as they are given, because GUIDs derive from them. If the id has an equal schema,
@@ -44,6 +63,9 @@ func (s *State) importSchema(ctx context.Context, q Request, log Log) (*Schema, 
 	c, err := s.parse(new(format.Parser), q.Definition)
 	if err != nil {
 		return nil, GUID{}, err
+	}
+	if slices.ContainsFunc(c.References, func(r Reference) bool { return r.Version == Latest }) { // its meaning would change
+		return nil, GUID{}, c.invalid
 	}
 	c.Text = q.Text
 	schema := s.ids[q.ID].Schema

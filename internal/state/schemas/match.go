@@ -99,7 +99,8 @@ func (s *State) match(ctx context.Context, readings []*candidate, versions []Ver
 // server tells an empty object from an absent one.
 func withSameObjects(c *candidate, versions []Version) []Version {
 	return slices.DeleteFunc(slices.Clone(versions), func(v Version) bool {
-		return (v.Metadata == "") != (c.Metadata == "") || (v.RuleSet == "") != (c.RuleSet == "")
+		onlyVersion := v.contract.version != "" && v.contract.metadata == ""
+		return !onlyVersion && (v.Metadata == "") != (c.Metadata == "") || (v.RuleSet == "") != (c.RuleSet == "")
 	})
 }
 

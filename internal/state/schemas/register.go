@@ -45,6 +45,8 @@ func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Re
 		err = Errorf(NotPermitted, "subject %q is not in IMPORT mode, so the registry assigns the id", q.Subject)
 	case q.Version > 0 && q.Version != v.Number:
 		err = Errorf(InvalidSchema, "the next version of subject %q is %d, not %d", q.Subject, v.Number, q.Version)
+	case log.Legacy: // an older node finds only the metadata and the rules that the request has
+		v.Schema, err = s.admitSchema(ctx, q.Subject, c.withContract(pruned(q.Metadata.members()), pruned(q.RuleSet.members())), log)
 	default:
 		v.Schema, err = s.admitSchema(ctx, q.Subject, s.numbered(c, q, v.Number), log)
 	}
@@ -52,6 +54,12 @@ func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Re
 		return Version{}, nil, err
 	}
 	return v, []Record{v.record()}, nil
+}
+
+// Has reports whether a planned version has been stored. Planning its request again cannot tell, since what that inherits may have changed.
+func (s *State) Has(planned Version) bool {
+	v, err := s.Version(planned.Subject, planned.Number, Live)
+	return err == nil && v.ID == planned.ID && v.GUID == planned.GUID
 }
 
 // findRegistered returns the schema that a request would register, and the version that makes this unnecessary, if there is one.

@@ -28,6 +28,15 @@ type Definition struct {
 
 func (d *Definition) format() format.Type { return cmp.Or(d.Type, format.Avro) }
 
+// size approximates the bytes of a record.
+func (d *Definition) size() int {
+	size := len(d.Text) + len(d.Metadata) + len(d.RuleSet)
+	for _, r := range d.References {
+		size += len(`{"name":"","subject":"","version":1},`) + len(r.Name) + len(r.Subject)
+	}
+	return size
+}
+
 // isDescriptor reports whether the text is a Protobuf descriptor in base64.
 func (d *Definition) isDescriptor() bool {
 	return d.Type == format.Protobuf && !strings.ContainsAny(d.Text, " ;{")

@@ -179,6 +179,7 @@ func TestRegistryAppliesTheRequestQuota(t *testing.T) {
 }
 
 func TestRegistryAliasNeedsThePermissionsOfItsSubject(t *testing.T) {
+	file := fleet.NewAuditFile(t)
 	onRegistry(t, func(t *testing.T, f *fleet.Fleet, r registryClient) {
 		createApp(f, nil)
 		app := r.as("app", "password")
@@ -207,5 +208,7 @@ func TestRegistryAliasNeedsThePermissionsOfItsSubject(t *testing.T) {
 			GET /subjects => ["old-value"]
 			PUT /config/new-value {"alias":null} => {}
 			GET /subjects/new-value/versions => 40401 …`)
-	})
+		f.Stop(1)
+		file.Want(t, nil, "event=admin user=app operation=DeleteSchemaVersion details=old-value")
+	}, file.Configure)
 }

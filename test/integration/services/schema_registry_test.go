@@ -210,6 +210,10 @@ func TestRegistryServesProtobufInBothForms(t *testing.T) {
 		descriptor := r.call("GET /schemas/ids/2/schema?format=serialized")
 		r.must(fleet.ErrorOf(base64.StdEncoding.DecodeString(descriptor)))
 		r.run(`POST /subjects/v/versions {` + user + `,"schema":"` + descriptor + `"} => …"id":2,…"version":1}]…message U…`)
+		r.run(`
+			PUT /mode/w {"mode":"IMPORT"} => {…}
+			POST /subjects/w/versions {"schemaType":"PROTOBUF","id":9,"schema":"` + descriptor + `"} => …"id":9,…
+			GET /schemas/ids/9/schema => ` + descriptor) // without its reference, it does not compile
 	})
 }
 

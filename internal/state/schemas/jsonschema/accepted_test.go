@@ -1,6 +1,9 @@
 package jsonschema
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // Each schema is one that Confluent's registry accepts, with a value that it allows and one that it does not.
 func TestSchemasThatBreakTheMetaschema(t *testing.T) {
@@ -37,5 +40,16 @@ func TestCycleIsAcceptedButNotEvaluated(t *testing.T) {
 	wantError(t, s.Validate([]byte("1")), "refers to itself")
 	if got := Check(s, mustParse(t, `{}`)); firstRule(got) != "UNSUPPORTED_CHANGE" {
 		t.Errorf("got %v", got)
+	}
+}
+
+// Each $ref resolves against the id of the root, so a long one would make the work quadratic.
+func TestLongIDOfAnotherDraftIsIgnored(t *testing.T) {
+	for length, found := range map[int]bool{10: true, maxIDBytes: false} {
+		base := "http://example.com/" + strings.Repeat("a", length) + "/"
+		_, err := Parse(`{"id":"`+base+`root","items":{"$ref":"item"}}`, map[string]string{base + "item": `{}`})
+		if (err == nil) != found {
+			t.Errorf("an id of %d bytes: %v", len(base), err)
+		}
 	}
 }

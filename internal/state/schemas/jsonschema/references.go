@@ -110,9 +110,13 @@ func (r *resolver) indexReferences() {
 
 func (r *resolver) rootURL() string { return resolve(baseURL, declaredID(r.root.root)) }
 
-// declaredID returns the id of a document in the spelling of any draft.
+// declaredID returns the id of a document in the spelling of any draft. One that is too long counts as absent.
 func declaredID(root place) string {
-	return strings.TrimSuffix(cmp.Or(root.text("$id"), root.text("id")), "#")
+	id := cmp.Or(root.text("$id"), root.text("id"))
+	if len(id) > maxIDBytes {
+		return ""
+	}
+	return strings.TrimSuffix(id, "#")
 }
 
 func (r *resolver) load(name string) (*resource, error) {
