@@ -13,7 +13,7 @@ type candidate struct {
 
 	contract contract
 	parser   *format.Parser // of all schemas that the request compiles
-	parsed   *format.Schema // nil if it does not compile
+	parsed   *format.Schema // nil if it is not compiled
 	identity identity
 	sieve    format.Sieve
 	// invalid is why it cannot be a new schema. It can still be found or imported, since other registries accept it.
@@ -38,8 +38,8 @@ func (c candidate) withContract(metadata, ruleSet Object) *candidate {
 // Types returns the supported types of schemas.
 func Types() []format.Type { return []format.Type{format.Avro, format.JSON, format.Protobuf} }
 
-// parse pins the references of a definition, and compiles it. It fails only for a definition that not even an import may store.
-func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
+// prepare pins the references of a definition, but does not compile it. It fails only for one that not even an import may store.
+func (s *State) prepare(d Definition) (*candidate, error) {
 	switch {
 	case !slices.Contains(Types(), d.format()):
 		return nil, Errorf(InvalidSchema, "invalid schema type %.40q: expected one of %v", d.Type, Types())
@@ -48,11 +48,18 @@ func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
 	case d.size() > format.MaxBytes:
 		return nil, errTooLarge
 	}
-	c := &candidate{Definition: d, contract: contractOf(&d), parser: parser}
+	c := &candidate{Definition: d, contract: contractOf(&d)}
 	c.References, c.invalid = s.pin(d.References)
-	if c.invalid != nil {
-		return c, nil
+	return c, nil
+}
+
+// parse prepares a definition, and tries to compile it.
+func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
+	c, err := s.prepare(d)
+	if err != nil || c.invalid != nil {
+		return c, err
 	}
+	c.parser = parser
 	sources, err := s.sources(&c.Definition)
 	if err != nil {
 		c.invalid = err

@@ -111,6 +111,7 @@ func inherit(given Definition, latest *Schema, config Contracts) (metadata, rule
 // checkRules refuses rules that no client would execute.
 func checkRules(set Object) error {
 	members := standardRuleSet(set.members())
+	taken := map[string]bool{"": true}
 	for _, list := range ruleLists {
 		modes := []string{"WRITE", "READ", "WRITEREAD"}
 		if list == "migrationRules" {
@@ -118,10 +119,12 @@ func checkRules(set Object) error {
 		}
 		for _, item := range listIn(members[list]) {
 			rule := objectIn(item)
-			if textIn(rule["name"]) == "" || textIn(rule["type"]) == "" || !slices.Contains(modes, textIn(rule["mode"])) {
-				return Errorf(InvalidRuleSet, "invalid rule %.80q: each of the %s needs a name, a type, and one of the modes %v",
-					textIn(rule["name"]), list, modes)
+			name := textIn(rule["name"])
+			if taken[name] || textIn(rule["type"]) == "" || !slices.Contains(modes, textIn(rule["mode"])) {
+				return Errorf(InvalidRuleSet, "invalid rule %.80q: each of the %s needs a name of its own, a type, and one of the modes %v",
+					name, list, modes)
 			}
+			taken[name] = true
 		}
 	}
 	return nil

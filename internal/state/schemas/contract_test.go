@@ -132,6 +132,7 @@ func TestInvalidConfigs(t *testing.T) {
 	}
 	want(t, r.configure(Global, `{"alias":"s"}`), "only a subject can be an alias")
 	want(t, CodeOf(r.configure("s", `{"overrideRuleSet":{"migrationRules":[{"name":"r","type":"T","mode":"READ"}]}}`)), InvalidRuleSet)
+	want(t, CodeOf(r.configure("s", `{"defaultRuleSet":{"domainRules":[{"name":"r","type":"A"},{"name":"r","type":"B"}]}}`)), InvalidRuleSet)
 	r.log.Legacy = true
 	want(t, CodeOf(r.configure("s", `{"alias":"t"}`)), InvalidConfig)
 	want(t, r.configure("s", `{"alias":"","compatibility":"FULL"}`), nil)

@@ -60,19 +60,18 @@ func (s *State) refersToItself(v Version) bool {
 // importSchema keeps the text, the metadata and the rules as they are given, because GUIDs derive from them. If the id has an equal schema,
 // it returns that, and the GUID may be a further one for it.
 func (s *State) importSchema(ctx context.Context, q Request, log Log) (*Schema, GUID, error) {
-	c, err := s.parse(new(format.Parser), q.Definition)
+	c, err := s.prepare(q.Definition)
 	if err != nil {
 		return nil, GUID{}, err
 	}
 	if slices.ContainsFunc(c.References, func(r Reference) bool { return r.Version == Latest }) { // its meaning would change
 		return nil, GUID{}, c.invalid
 	}
-	c.Text = q.Text
 	schema := s.ids[q.ID].Schema
 	switch {
 	case schema == nil:
 		schema = log.newSchema(q.ID, c.Definition)
-	case !s.equal(ctx, c, schema):
+	case !s.equalImport(ctx, c, schema):
 		return nil, GUID{}, Errorf(NotPermitted, "id %d has been given to another schema", q.ID)
 	}
 	if q.GUID == "" {
@@ -83,7 +82,7 @@ func (s *State) importSchema(ctx context.Context, q Request, log Log) (*Schema, 
 		return nil, guid, Errorf(InvalidSchema, "%v", err)
 	}
 	if !schema.hashes.include(guid) { // nothing else shows that the two belong together
-		if holder, err := s.ByGUID(guid); err == nil && !s.equal(ctx, c, holder) {
+		if holder, err := s.ByGUID(guid); err == nil && !s.equalImport(ctx, c, holder) {
 			return nil, guid, Errorf(NotPermitted, "GUID %v has been given to another schema, whose id is %d", guid, holder.ID)
 		}
 	}
@@ -91,4 +90,13 @@ func (s *State) importSchema(ctx context.Context, q Request, log Log) (*Schema, 
 		schema.GUID = guid
 	}
 	return schema, guid, nil
+}
+
+// equalImport compiles a prepared candidate only if its text differs from the stored one.
+func (s *State) equalImport(ctx context.Context, c *candidate, stored *Schema) bool {
+	if s.equal(ctx, c, stored) {
+		return true
+	}
+	compiled, err := s.parse(new(format.Parser), c.Definition)
+	return err == nil && s.equal(ctx, compiled, stored)
 }
