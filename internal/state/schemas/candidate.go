@@ -72,7 +72,7 @@ func (s *State) parse(parser *format.Parser, d Definition) (*candidate, error) {
 	}
 	if err == nil {
 		c.Text = c.parsed.Text()
-		c.identity = identityOf(c.parsed)
+		c.identity = identityOf(c.parsed.Identity())
 		c.sieve = c.parsed.Sieve()
 	}
 	return c, nil

@@ -68,16 +68,25 @@ func (s *State) compile(parser *format.Parser, d *Definition) (*format.Schema, e
 	return parser.ParseStored(d.format(), sources)
 }
 
-// identify caches its result, unless a reference is missing: that may be later in the log.
 func (s *State) identify(parser *format.Parser, schema *Schema) identity {
-	if known := schema.identity.Load(); known != nil {
+	return s.identifyOnce(parser, schema, &schema.identity, (*format.Schema).Identity)
+}
+
+// identifyResolved returns the identity of an Avro schema with the types of its references inlined.
+func (s *State) identifyResolved(parser *format.Parser, schema *Schema) identity {
+	return s.identifyOnce(parser, schema, &schema.resolved, (*format.Schema).ResolvedIdentity)
+}
+
+// identifyOnce caches its result, unless a reference is missing: that may be later in the log.
+func (s *State) identifyOnce(parser *format.Parser, schema *Schema, cache *identityCache, form func(*format.Schema) string) identity {
+	if known := cache.Load(); known != nil {
 		return *known
 	}
 	id := new(identity)
 	if sources, err := s.sources(&schema.Definition); err == nil {
-		defer schema.identity.Store(id) // also after a parser's panic, which must not recur in every registration
+		defer cache.Store(id) // also after a parser's panic, which must not recur in every registration
 		if parsed, err := parser.ParseStored(schema.format(), sources); err == nil {
-			*id = identityOf(parsed)
+			*id = identityOf(form(parsed))
 		}
 	}
 	return *id

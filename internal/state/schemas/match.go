@@ -117,14 +117,23 @@ func (s *State) findVersion(ctx context.Context, c *candidate, versions []Versio
 			return &v
 		}
 	}
-	inlined := c.format() == format.Avro && c.parsed != nil && len(c.References) == 0
 	for _, v := range slices.Backward(versions) {
-		sameReferences := inlined || slices.Equal(c.References, v.References)
-		if sameReferences && c.format() == v.format() && c.contract.describes(v) && s.equalText(ctx, c, v.Schema) {
+		if c.format() != v.format() || !c.contract.describes(v) {
+			continue
+		}
+		if slices.Equal(c.References, v.References) && s.equalText(ctx, c, v.Schema) || s.inlines(ctx, c, v.Schema) {
 			return &v
 		}
 	}
 	return nil
+}
+
+// inlines reports whether a candidate is a stored Avro schema with the types of its references inlined.
+func (s *State) inlines(ctx context.Context, c *candidate, stored *Schema) bool {
+	if c.format() != format.Avro || c.parsed == nil || len(c.References) > 0 || len(stored.References) == 0 {
+		return false
+	}
+	return ctx.Err() == nil && c.identity == s.identifyResolved(c.parser, stored)
 }
 
 func (s *State) findRewrite(ctx context.Context, c *candidate, versions []Version, rewritten rewriteRule) *Version {
@@ -174,13 +183,13 @@ func (s *State) equal(ctx context.Context, c *candidate, stored *Schema) bool {
 	return stored.equalButForText(&c.Definition, c.contract) && s.equalText(ctx, c, stored)
 }
 
-// equalText compares the parsed forms of two schemas of one type. A candidate that does not compile equals only the same text.
+// equalText compares the parsed forms of two schemas of one type with the same references.
+// A candidate that is not compiled equals only the same text.
 func (s *State) equalText(ctx context.Context, c *candidate, stored *Schema) bool {
 	if c.Text == stored.Text || c.parsed == nil {
 		return c.Text == stored.Text
 	}
-	sievable := stored.identity.Load() == nil && !stored.isDescriptor() && len(c.References) == len(stored.References)
-	if sievable && c.sieve.Excludes(stored.Text) {
+	if stored.identity.Load() == nil && !stored.isDescriptor() && c.sieve.Excludes(stored.Text) {
 		return false
 	}
 	return ctx.Err() == nil && c.identity == s.identify(c.parser, stored)

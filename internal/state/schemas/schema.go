@@ -51,13 +51,16 @@ type Schema struct {
 
 	hashes   hashes
 	contract contract
-	identity atomic.Pointer[identity] // see State.identify
+	identity identityCache // see State.identify
+	resolved identityCache // see State.identifyResolved
 }
 
 // identity is the hash of a parsed form. It is zero for a schema that cannot be parsed.
 type identity [sha256.Size]byte
 
-func identityOf(parsed *format.Schema) identity { return sha256.Sum256([]byte(parsed.Identity())) }
+type identityCache = atomic.Pointer[identity]
+
+func identityOf(text string) identity { return sha256.Sum256([]byte(text)) }
 
 // newSchema returns a schema with the standard GUID.
 func newSchema(id int32, d Definition) *Schema {

@@ -380,3 +380,15 @@ func TestLookupSurvivesTheRegistrationOfARewrittenImport(t *testing.T) {
 		want(t, codeOf(r.Lookup(t.Context(), q, Live)), tt.code)
 	}
 }
+
+func TestNextVersionOfALargeSchemaIsComparedOnlyForCompatibility(t *testing.T) {
+	r := replayed(t, "")
+	var fields []string
+	for i := range 302 {
+		fields = append(fields, fmt.Sprintf(`{"name":"f%d","type":"int","default":0}`, i))
+		if i >= 300 {
+			r.register("s", `{"type":"record","name":"R","fields":[`+strings.Join(fields, ",")+`]}`)
+		}
+	}
+	want(t, r.compiled(), 0)
+}

@@ -22,20 +22,31 @@ func (s *Schema) Resolved() string {
 	return p.text(s.avroSource.normal)
 }
 
-func (s *Schema) identifyAvro() string {
+// ResolvedIdentity returns the [Schema.Identity] of [Schema.Resolved]. Its cost grows with the references.
+func (s *Schema) ResolvedIdentity() string {
 	p := avroPrinter{defined: map[*AvroType]bool{}, wholeAsInteger: true}
+	return p.text(s.avroSource.normal)
+}
+
+func (s *Schema) identifyAvro() string {
+	p := avroPrinter{defined: s.importedTypes(), wholeAsInteger: true}
 	return p.text(s.avroSource.normal)
 }
 
 // normalizeAvro returns the standard spelling, in which the types of references remain names.
 func (s *Schema) normalizeAvro() string {
-	p := avroPrinter{keyOrder: normalKeyOrder, definitionKeyOrder: normalKeyOrder, defined: map[*AvroType]bool{}}
+	p := avroPrinter{keyOrder: normalKeyOrder, definitionKeyOrder: normalKeyOrder, defined: s.importedTypes()}
+	return p.text(s.avroSource.normal)
+}
+
+func (s *Schema) importedTypes() map[*AvroType]bool {
+	imported := map[*AvroType]bool{}
 	for _, reference := range s.avroReferences {
 		for _, t := range reference.defined {
-			p.defined[t] = true
+			imported[t] = true
 		}
 	}
-	return p.text(s.avroSource.normal)
+	return imported
 }
 
 // outline returns the definition of a named type without documentation, and with only the names of the types that it contains.

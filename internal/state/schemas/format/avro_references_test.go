@@ -27,8 +27,8 @@ func TestAvroIdentityIsThatOfTheResolvedSchema(t *testing.T) {
 	} {
 		s := parse(t, format.Avro, c.text, references...)
 		inlined := parse(t, format.Avro, c.resolved)
-		if s.Resolved() != c.resolved || s.Identity() != inlined.Identity() {
-			t.Errorf("%s resolves to %s, with the identity %s", c.text, s.Resolved(), s.Identity())
+		if s.Resolved() != c.resolved || s.ResolvedIdentity() != inlined.Identity() {
+			t.Errorf("%s resolves to %s, with the identity %s", c.text, s.Resolved(), s.ResolvedIdentity())
 		}
 		if s.Text() != c.text || s.Sieve().Excludes(c.text) || s.Sieve().Excludes(c.resolved) {
 			t.Errorf("%s has the text %s and the sieve %q", c.text, s.Text(), s.Sieve())

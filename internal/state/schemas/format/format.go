@@ -115,8 +115,7 @@ func referencesByName(sources []Source) map[string]string {
 func (s *Schema) Text() string { return s.text }
 
 // Identity is equal for schemas that differ only in spelling: white space, comments, the order of JSON keys or Protobuf fields, qualified
-// names, and text or descriptor. It covers the references only in Avro, where it is computed on each call, and is the same as with the
-// referenced types inlined. It may change between releases, so it must not be stored.
+// names, and text or descriptor. It does not cover the references. It may change between releases, so it must not be stored.
 func (s *Schema) Identity() string {
 	if s.Avro != nil {
 		return s.identifyAvro()

@@ -15,10 +15,15 @@ type Sieve []string
 // Sieve returns a new sieve for the schema.
 func (s *Schema) Sieve() (words Sieve) {
 	separates := func(r rune) bool { return r != '_' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }
+	seen := map[string]bool{}
 	for word := range strings.FieldsFuncSeq(strings.Join(s.verbatimParts(), " "), separates) {
-		if len(words) < maxSieveWords && !slices.Contains(words, word) {
+		if !seen[word] {
+			seen[word] = true
 			words = append(words, word)
 		}
+	}
+	if len(words) > maxSieveWords { // schemas differ in their names, and versions in their last fields
+		words = slices.Delete(words, maxSieveWords/2, len(words)-maxSieveWords/2)
 	}
 	return words
 }
