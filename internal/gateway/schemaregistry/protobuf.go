@@ -66,25 +66,36 @@ func cutMessageType(file *format.ProtobufFile, data []byte) (message protoreflec
 // writeMessage differs from protojson in that its output is bounded, 64-bit integers are numbers, and an Any stays encoded. Fields have
 // their names from the schema, and appear with their default value unless they track presence.
 func writeMessage(w *jsonWriter, m protoreflect.Message) {
-	if text, ok := wellKnownJSON(w, m); ok {
+	text, ok := wellKnownJSON(w, m)
+	if ok {
 		w.raw(text)
 		return
 	}
 	w.container("{", "}", func() {
 		fields := m.Descriptor().Fields()
 		for i := 0; i < fields.Len() && w.err == nil; i++ {
-			if f := fields.Get(i); m.Has(f) || !f.HasPresence() {
+			f := fields.Get(i)
+			if m.Has(f) || !f.HasPresence() {
 				w.member(string(f.Name()))
-				writeField(w, f, m.Get(f))
+				writeField(w, f, fieldValue(m, f))
 			} else {
 				w.skip()
 			}
 		}
-		if unknown := m.GetUnknown(); len(unknown) > 0 {
+		unknown := m.GetUnknown()
+		if len(unknown) > 0 {
 			w.member(unknownMember)
 			w.scalar([]byte(unknown))
 		}
 	})
+}
+
+// fieldValue returns zero for an absent enum, even if that is not its first value. An enum without a zero defaults to its first value.
+func fieldValue(m protoreflect.Message, f protoreflect.FieldDescriptor) protoreflect.Value {
+	if !m.Has(f) && !f.IsList() && f.Enum() != nil && f.Enum().Values().ByNumber(0) != nil {
+		return protoreflect.ValueOfEnum(0)
+	}
+	return m.Get(f)
 }
 
 // wellKnownFiles define the types that have a special JSON form.

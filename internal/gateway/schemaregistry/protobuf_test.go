@@ -17,6 +17,7 @@ func TestProtobufRecordIsDecodedWithItsTypeOrNotAtAll(t *testing.T) {
 		{`import "rules.proto"; message M { int32 a = 1 [(rules).min = 1, default = 7]; }`, "\x00", `{"a":0}`},
 		{`package my-db.t; message M { E e = 1; F f = 2; enum E { X = 1; } enum F { X = 2; } }`, "\x00\x08\x01\x10\x02", `{"e":"X","f":"X"}`},
 		{`message M { E e = 1; enum E { X = 1; } }`, "\x00", `{"e":"X"}`}, // Java omits the first value
+		{`message M { F f = 1; repeated F r = 2; enum F { A = 1; B = 0; } }`, "\x00", `{"f":"B","r":[]}`},
 	} {
 		decode, err := compileProtobuf(t.Context(), []format.Source{{Text: `syntax = "proto3"; ` + c.schema}})
 		if err != nil {

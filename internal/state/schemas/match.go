@@ -78,7 +78,8 @@ type rewriteRule func(given, stored *format.Schema) bool
 
 // certainRewrite is the rule for registrations. Without evidence of a rewrite, an added option or service is a new version.
 func certainRewrite(given, stored *format.Schema) bool {
-	return given.SameInConfluentAs(stored) || stored.ExpandsMaps() && !given.ExpandsMaps() && given.RewrittenAs(stored)
+	rewritten := given.SameInConfluentAs(stored) || stored.ExpandsMaps() && !given.ExpandsMaps() && given.RewrittenAs(stored)
+	return rewritten && !given.RaisesIndexOf(stored)
 }
 
 // match returns the version that a request means, or nil. The result is unreliable once ctx has ended.

@@ -344,6 +344,8 @@ func TestSchemaThatKarapaceRewroteIsFound(t *testing.T) {
 		{"bool a = 1 [deprecated = true];", "bool a = 1;", true, false, false},
 		{"optional bool b = 2; optional bool a = 1;", "optional bool b = 2; optional bool a = 1; } service S {", true, true, false},
 		{"map<bool, bool> a = 1; message A {}", "message A {} map<bool, bool> a = 1;", false, true, true},
+		{"message A {} message B {} map<bool, bool> a = 1;", "map<bool, bool> a = 1; message A {} message B {}", false, true, false},
+		{"message A {} " + expanded, "map<string, bool> a = 1; message A {}", false, true, false},
 		{"message B {} message A {}", "message A {} message B {}", true, false, false},
 	} {
 		const line = `{"keytype":"SCHEMA","subject":"s","version":1} {"id":9,"schemaType":"PROTOBUF","schema":%q}`

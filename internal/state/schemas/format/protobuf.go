@@ -29,12 +29,14 @@ func (p *protobufParser) parse(sources []Source, strict bool) (*Schema, error) {
 	if file.fromDescriptor || strict && file.unreadableInJava {
 		printed, text, err := p.reprint(file, sources, file.keepsMap)
 		if err == nil {
-			file, s.text = printed, text
+			file = printed
+			s.text = text
 		} else if file.fromDescriptor {
 			return nil, err
 		}
 	}
-	s.Protobuf, s.file = file, file
+	s.Protobuf = file
+	s.file = file
 	s.normalize = func() string { return s.normalizeProtobuf(sources) }
 	s.identity, err = file.print(file.identityStyle())
 	return s, err

@@ -29,7 +29,9 @@ type protobufChecker struct {
 }
 
 // checkProtobuf compares all messages of two files, and the imported messages that their fields use.
-func checkProtobuf(reader, writer protoreflect.FileDescriptor) []Violation {
+func checkProtobuf(readerFile, writerFile protoreflect.FileDescriptor) []Violation {
+	reader := readerFile.(*ProtobufFile).unwrap()
+	writer := writerFile.(*ProtobufFile).unwrap()
 	c := protobufChecker{queued: map[messagePair]bool{}}
 	if reader.Package() != writer.Package() {
 		c.found.addf(rootPath, "PACKAGE_CHANGED", "the reader's package is %q, and the writer's is %q", reader.Package(), writer.Package())
@@ -40,10 +42,9 @@ func checkProtobuf(reader, writer protoreflect.FileDescriptor) []Violation {
 		messages[m.FullName()] = m
 	}
 	entries, _ := mapEntries(writer)
-	implicit := writer.(*ProtobufFile).implicit
 	for _, m := range allMessages(writer.Messages()) {
 		switch {
-		case m.IsMapEntry(), implicit[m.FullName()], entries[m.FullName()] && messages[m.FullName()] == nil: // it is part of its field
+		case m.IsMapEntry(), writer.implicit[m.FullName()], entries[m.FullName()] && messages[m.FullName()] == nil: // it is part of its field
 		case messages[m.FullName()] == nil:
 			c.report(m, "MESSAGE_REMOVED", "the reader lacks the writer's message")
 		default:
@@ -62,8 +63,10 @@ func (c *protobufChecker) report(at protoreflect.Descriptor, rule, reason string
 
 // enqueue skips a type from a shared import.
 func (c *protobufChecker) enqueue(reader, writer protoreflect.MessageDescriptor) {
-	if pair := (messagePair{reader, writer}); reader != writer && !c.queued[pair] {
-		c.queued[pair], c.queue = true, append(c.queue, pair)
+	pair := messagePair{reader, writer}
+	if reader != writer && !c.queued[pair] {
+		c.queued[pair] = true
+		c.queue = append(c.queue, pair)
 	}
 }
 

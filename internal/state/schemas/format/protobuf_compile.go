@@ -85,7 +85,8 @@ func (l *importLoader) compileFile(ctx context.Context, source Source) (*Protobu
 		return nil, err
 	}
 	parsed, err := readProtobuf(source)
-	if _, positioned := errors.AsType[reporter.ErrorWithPos](err); err != nil && !positioned {
+	_, positioned := errors.AsType[reporter.ErrorWithPos](err)
+	if err != nil && !positioned {
 		err = fmt.Errorf("%s: %w", source.Name, err)
 	}
 	if err != nil {
@@ -140,7 +141,8 @@ func (l *importLoader) loadAll(ctx context.Context, imports []protobufImport) (_
 
 // load returns nil for an unknown path.
 func (l *importLoader) load(ctx context.Context, path string) (*ProtobufFile, error) {
-	if file, done := l.loaded[path]; done {
+	file, done := l.loaded[path]
+	if done {
 		return file, nil
 	}
 	if l.loading[path] {
@@ -157,7 +159,8 @@ func (l *importLoader) load(ctx context.Context, path string) (*ProtobufFile, er
 }
 
 func (l *importLoader) loadSource(ctx context.Context, source Source) (file *ProtobufFile, err error) {
-	if cached := l.cache[source]; cached != nil {
+	cached := l.cache[source]
+	if cached != nil {
 		imports, err := l.loadAll(ctx, cached.imports)
 		if err != nil || slices.Equal(imports, cached.imports) {
 			return cached, err

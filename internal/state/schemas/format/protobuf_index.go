@@ -50,11 +50,17 @@ func (f *ProtobufFile) keepsMap(field protoreflect.FieldDescriptor) bool {
 	return ownsMapEntry(field) && !f.pinned[field.Message().FullName()]
 }
 
+// unwrap returns the file that defines the types of records. Java lets a file without messages stand for the only one that it exports.
+func (f *ProtobufFile) unwrap() *ProtobufFile {
+	if f.Messages().Len() == 0 && len(f.imports) == 1 && f.imports[0].public && f.imports[0].file != nil {
+		return f.imports[0].file
+	}
+	return f
+}
+
 // MessageAt returns the type that a record's indexes select. It fails if that depends on which client wrote the record.
 func (f *ProtobufFile) MessageAt(indexes []int64) (protoreflect.MessageDescriptor, error) {
-	if f.Messages().Len() == 0 && len(f.imports) == 1 && f.imports[0].public && f.imports[0].file != nil {
-		f = f.imports[0].file // Java lets a file stand for the only one that it exports
-	}
+	f = f.unwrap()
 	if len(indexes) == 0 {
 		indexes = []int64{0}
 	}

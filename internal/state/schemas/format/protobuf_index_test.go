@@ -61,3 +61,21 @@ func TestMessageAt(t *testing.T) {
 		t.Errorf("a file that only exports another: %v, %v", m, err)
 	}
 }
+
+func TestFileThatOnlyExportsAnotherIsCheckedAsThatFile(t *testing.T) {
+	wrap := func(body string) *format.Schema {
+		s, err := format.Parse(format.Protobuf, sources(`import public "a";`, format.Source{Name: "a", Text: proto3(body)}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	wrapper := wrap("int32 a = 1;")
+	if got := verdict(wrap("string a = 1;"), wrapper); !strings.Contains(got, "FIELD_SCALAR_KIND_CHANGED") {
+		t.Errorf("a changed type gives %q", got)
+	}
+	plain := parse(t, format.Protobuf, proto3("int32 a = 1;"))
+	if got := verdict(wrapper, plain) + verdict(plain, wrapper); got != "" {
+		t.Errorf("the exported file gives %q", got)
+	}
+}

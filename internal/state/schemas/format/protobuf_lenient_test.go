@@ -104,7 +104,28 @@ func TestDescriptorMatchesConfluentsText(t *testing.T) {
 		t.Error("exactly the custom options must be ignored")
 	}
 	group := parse(t, format.Protobuf, serialize(t, parse(t, format.Protobuf, proto2("optional group G = 1 {}"))))
-	if !group.SameInConfluentAs(parse(t, format.Protobuf, proto2("optional G g = 1; message G {}"))) {
-		t.Error("a group must match the message that Confluent prints for it")
+	if group.RewrittenAs(parse(t, format.Protobuf, proto2("optional G g = 1; message G {}"))) {
+		t.Error("a group must not match a message field, which has another encoding")
+	}
+}
+
+func TestProto2IsNotTakenForAnEdition(t *testing.T) {
+	for _, start := range []string{"// edition = \"2023\";\n", "message F { option features.json_format = ALLOW; }"} {
+		for body, want := range map[string]string{"required bool a = 1;": "required bool", "optional group G = 1 {}": "group G"} {
+			if got := parse(t, format.Protobuf, start+"message M { "+body+" }").Identity(); !strings.Contains(got, want) {
+				t.Errorf("%s: %q is missing from\n%s", start, want, got)
+			}
+		}
+	}
+	if got := parse(t, format.Protobuf, "// edition = \"2023\";\n"+proto2("")).Protobuf.Syntax().String(); got != "proto2" {
+		t.Errorf("despite the syntax statement, the syntax is %s", got)
+	}
+}
+
+func TestInfinityIsRespelledOnlyAsAValue(t *testing.T) {
+	const text = "package a-b; message Infinity { optional double Infinity = 1 [default = -Infinity]; }"
+	field := parse(t, format.Protobuf, text).Protobuf.Messages().Get(0).Fields().Get(0)
+	if field.FullName() != "a-b.Infinity.Infinity" || field.Default().String() != "-Inf" {
+		t.Errorf("%s has the default %v", field.FullName(), field.Default())
 	}
 }

@@ -5,19 +5,73 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/bufbuild/protocompile/ast"
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
+// checkProtobufText applies the limits that must hold before a text is parsed.
+func checkProtobufText(text string) error {
+	if err := checkProtobufNesting(text); err != nil {
+		return err
+	}
+	return checkProtobufColumns(text)
+}
+
+// maxColumns limits the sum of the columns of comments and reserved names. The parser scans the line up to each of them.
+const maxColumns = 1 << 30
+
+func checkProtobufColumns(text string) error {
+	var column, sum int
+	reserving := false
+	for text != "" {
+		rest := skipToken(text)
+		token := text[:len(text)-len(rest)]
+		switch {
+		case token == ";":
+			reserving = false
+		case strings.HasPrefix(text, "reserved"):
+			reserving = true
+			sum += column
+		case token[0] == '/', reserving && token == ",":
+			sum += column
+		}
+		if sum > maxColumns {
+			return errors.New("its lines are too long for so many comments or reserved names; add line breaks")
+		}
+		column += len(token)
+		if strings.Contains(token, "\n") {
+			column = len(token) - 1 - strings.LastIndexByte(token, '\n')
+		}
+		text = rest
+	}
+	return nil
+}
+
+// checkRangeOptions limits the options of statements with several extension ranges, since each range gets a copy.
+func checkRangeOptions(file *ast.FileNode) error {
+	copied := 0
+	return ast.Walk(file, &ast.SimpleVisitor{DoVisitExtensionRangeNode: func(n *ast.ExtensionRangeNode) error {
+		if n.Options != nil {
+			copied += (len(n.Ranges) - 1) * len(file.NodeInfo(n.Options).RawText())
+		}
+		if copied > MaxBytes {
+			return fmt.Errorf("the options of its extension ranges exceed %d bytes when repeated for each range", MaxBytes)
+		}
+		return nil
+	}})
+}
+
 // checkProtobufNesting limits the depth of options, as in {a: {a: 1}} or (a).a.a, for which the time to compile is quadratic.
 func checkProtobufNesting(text string) error {
-	depth, dots := 0, 0
+	var depth, dots int
 	for ; text != ""; text = skipToken(text) {
 		switch text[0] {
 		case '{', '<':
-			depth, dots = depth+1, 0
+			depth++
+			dots = 0
 		case '}', '>':
 			depth = max(depth-1, 0)
 		case '.':

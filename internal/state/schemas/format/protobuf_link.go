@@ -10,6 +10,7 @@ import (
 	"github.com/bufbuild/protocompile/parser"
 	"github.com/bufbuild/protocompile/reporter"
 	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -51,7 +52,8 @@ func (l *fileLinker) errorf(at proto.Message, format string, args ...any) error 
 }
 
 func (l *fileLinker) declare(name protoreflect.FullName, declaration proto.Message) error {
-	if own := declaration.(interface{ GetName() string }).GetName(); !protoreflect.Name(own).IsValid() {
+	own := declaration.(interface{ GetName() string }).GetName()
+	if !protoreflect.Name(own).IsValid() {
 		return l.errorf(declaration, "invalid name %.200q", own)
 	}
 	kind := memberSymbol
@@ -67,7 +69,8 @@ func (l *fileLinker) declare(name protoreflect.FullName, declaration proto.Messa
 			kind = extensionSymbol
 		}
 	}
-	if _, taken := l.file.scope.own[name]; taken {
+	_, taken := l.file.scope.own[name]
+	if taken {
 		return l.errorf(declaration, "%s is already defined", name)
 	}
 	l.file.scope.own[name] = kind
@@ -92,7 +95,8 @@ func (l *fileLinker) hideConflicts(name protoreflect.FullName, declaration proto
 	if ownName == nil {
 		return nil
 	}
-	if _, taken := l.file.scope.own[name]; !taken {
+	_, taken := l.file.scope.own[name]
+	if !taken {
 		l.file.scope.own[name] = memberSymbol
 		return nil
 	}
@@ -132,7 +136,8 @@ func (l *fileLinker) qualify(user protoreflect.FullName, at proto.Message, typeN
 	if full == "" {
 		return l.errorf(at, "%s: unknown type %s%s", user, *typeName, l.file.describeMissingImports())
 	}
-	if _, count := scope.lookUp(full); count > 1 && !isType(scope.own[full]) {
+	_, count := scope.lookUp(full)
+	if count > 1 && !isType(scope.own[full]) {
 		return l.errorf(at, "%s: %d imports define the type %s", user, count, full)
 	}
 	*typeName = "." + string(full)
@@ -160,7 +165,8 @@ func (l *fileLinker) createDescriptors() (linker.Result, error) {
 	}
 	descriptor := l.parsed.FileDescriptorProto()
 	descriptor.Dependency = []string{empty.Path()}
-	descriptor.PublicDependency, descriptor.WeakDependency = nil, nil
+	descriptor.PublicDependency = nil
+	descriptor.WeakDependency = nil
 	ignore := reporter.NewReporter(func(reporter.ErrorWithPos) error { return nil }, nil)
 	linked, err := linker.Link(l.parsed, linker.Files{mergedImports{empty, l.file.scope}}, nil, reporter.NewHandler(ignore))
 	if linked == nil {
@@ -194,12 +200,16 @@ func checkLinked(d protoreflect.Descriptor) error {
 	var err error
 	switch d := d.(type) {
 	case protoreflect.FieldDescriptor:
-		if _, isScalar := scalarGroups[d.Kind()]; d.Message() == nil && d.Enum() == nil && (!isScalar || d.Kind() == protoreflect.EnumKind) {
+		_, isScalar := scalarGroups[d.Kind()]
+		if d.Message() == nil && d.Enum() == nil && (!isScalar || d.Kind() == protoreflect.EnumKind) {
 			err = errors.New("invalid type")
 		}
 	case protoreflect.MessageDescriptor:
 		if d.IsMapEntry() && !isValidMapEntry(d.Fields()) {
 			err = errors.New("a map entry must have exactly a key 1 and a value 2")
+		}
+		if !hasValidNumbers(d.Fields()) {
+			err = fmt.Errorf("its fields must have distinct tag numbers from 1 to %d", protowire.MaxValidNumber)
 		}
 	case protoreflect.EnumDescriptor:
 		names := map[protoreflect.Name]bool{}
@@ -214,6 +224,17 @@ func checkLinked(d protoreflect.Descriptor) error {
 		return fmt.Errorf("%s: %s: %w", d.ParentFile().Path(), d.FullName(), err)
 	}
 	return nil
+}
+
+func hasValidNumbers(fields protoreflect.FieldDescriptors) bool {
+	seen := map[protoreflect.FieldNumber]bool{}
+	for f := range all(fields) {
+		if seen[f.Number()] || f.Number() < protowire.MinValidNumber || f.Number() > protowire.MaxValidNumber {
+			return false
+		}
+		seen[f.Number()] = true
+	}
+	return true
 }
 
 func isValidMapEntry(fields protoreflect.FieldDescriptors) bool {

@@ -34,14 +34,16 @@ func allOptions(file *descriptorpb.FileDescriptorProto) iter.Seq2[protoreflect.F
 		more := true
 		visit := func(scope protoreflect.FullName, declaration proto.Message) {
 			m := declaration.ProtoReflect()
-			if field := m.Descriptor().Fields().ByName("options"); more && m.Has(field) {
+			field := m.Descriptor().Fields().ByName("options")
+			if more && m.Has(field) {
 				more = yield(scope, m.Get(field).Message().Interface().(optionSet))
 			}
 		}
 		visit(protoreflect.FullName(file.GetPackage()), file)
 		_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, declaration proto.Message) error {
 			visit(name.Parent(), declaration)
-			if m, ok := declaration.(*descriptorpb.DescriptorProto); ok {
+			m, ok := declaration.(*descriptorpb.DescriptorProto)
+			if ok {
 				for _, r := range m.ExtensionRange {
 					visit(name, r)
 				}
@@ -59,7 +61,8 @@ func (s *protobufScope) qualifyOptions(file *descriptorpb.FileDescriptorProto) {
 				if !part.GetIsExtension() {
 					continue
 				}
-				if full := s.resolve(within, part.GetNamePart(), isExtension); full != "" {
+				full := s.resolve(within, part.GetNamePart(), isExtension)
+				if full != "" {
 					part.NamePart = new("." + string(full))
 				}
 			}
@@ -156,10 +159,12 @@ func (r extensionResolver) decode(set optionSet) {
 
 func (r extensionResolver) FindExtensionByName(name protoreflect.FullName) (protoreflect.ExtensionType, error) {
 	found := r.scope.imported(name)
-	if own := r.own[name]; own != nil {
+	own := r.own[name]
+	if own != nil {
 		found = own[0].descriptor
 	}
-	if extension, ok := found.(protoreflect.ExtensionDescriptor); ok {
+	extension, ok := found.(protoreflect.ExtensionDescriptor)
+	if ok {
 		return dynamicpb.NewExtensionType(extension), nil
 	}
 	return nil, protoregistry.NotFound

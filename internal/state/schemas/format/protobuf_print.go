@@ -134,11 +134,12 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 		}
 	}
 	printed := map[protoreflect.Descriptor]bool{}
-	next, explicit := 0, 0
+	var next, explicit int
 	printNested := func(end int) {
 		for ; next < min(end, len(nested)); next++ {
 			m := nested[next]
-			if declarer := declarers[m]; declarer == nil {
+			declarer := declarers[m]
+			if declarer == nil {
 				p.printMessage(m, explicit)
 			} else if !declarer.IsExtension() {
 				p.printFieldOrOneof(declarer, printed)
@@ -166,7 +167,7 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 }
 
 func (p *protobufPrinter) isGroup(f protoreflect.FieldDescriptor) bool {
-	return declaresGroup(f) && f.Message().Parent() == f.Parent() && p.includes(f, "group")
+	return declaresGroup(f) && f.Message().Parent() == f.Parent()
 }
 
 func compareFields(a, b protoreflect.FieldDescriptor) int {

@@ -127,7 +127,8 @@ func (p *protobufPrinter) value(f protoreflect.FieldDescriptor, v protoreflect.V
 		text = "{" + strings.Join(fields, ", ") + "}"
 	case protoreflect.EnumNumber:
 		text = fmt.Sprint(value)
-		if symbol := f.Enum().Values().ByNumber(value); symbol != nil {
+		symbol := f.Enum().Values().ByNumber(value)
+		if symbol != nil {
 			text = string(symbol.Name())
 		}
 	case string:

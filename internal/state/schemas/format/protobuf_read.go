@@ -28,11 +28,9 @@ const (
 
 // readProtobuf parses one file, and checks the limits before it is linked.
 func readProtobuf(source Source) (parsed parser.Result, err error) {
-	if file := decodeDescriptor(source.Text); file != nil {
-		file.Name = &source.Name
-		file.SourceCodeInfo = nil
-		parsed = parser.ResultWithoutAST(file)
-		err = errors.Join(checkDescriptor(file.ProtoReflect()), walk.DescriptorProtos(file, setJSONName))
+	descriptor := decodeDescriptor(source.Text)
+	if descriptor != nil {
+		parsed, err = readDescriptor(source.Name, descriptor)
 	} else {
 		parsed, err = parseProtobufText(source)
 	}
@@ -40,19 +38,45 @@ func readProtobuf(source Source) (parsed parser.Result, err error) {
 		return nil, err
 	}
 	file := parsed.FileDescriptorProto()
-	if file.Syntax == nil && (strings.HasPrefix(source.Text, editionComment) || usesFeatures(file)) {
-		file.Syntax, file.Edition = new("editions"), descriptorpb.Edition_EDITION_2023.Enum()
+	if file.Syntax == nil && (strings.HasPrefix(source.Text, editionComment) || usesFeatures(file)) && !requiresProto2(parsed) {
+		file.Syntax = new("editions")
+		file.Edition = descriptorpb.Edition_EDITION_2023.Enum()
 	}
 	if file.GetSyntax() == "editions" && file.GetEdition() != descriptorpb.Edition_EDITION_2023 {
 		return nil, errors.New("only edition 2023 is supported")
 	}
-	return parsed, checkDeclarations(file)
+	return parsed, nil
+}
+
+func readDescriptor(name string, file *descriptorpb.FileDescriptorProto) (parser.Result, error) {
+	if err := checkDeclarations(file); err != nil {
+		return nil, err
+	}
+	file.Name = &name
+	file.SourceCodeInfo = nil
+	if err := checkDescriptor(file.ProtoReflect()); err != nil {
+		return nil, err
+	}
+	return parser.ResultWithoutAST(file), walk.DescriptorProtos(file, setJSONName)
+}
+
+// requiresProto2 reports whether a file has what no edition has: a syntax statement, a group or a required label.
+func requiresProto2(parsed parser.Result) bool {
+	found := parsed.AST() != nil && parsed.AST().Syntax != nil
+	_ = walk.DescriptorProtos(parsed.FileDescriptorProto(), func(_ protoreflect.FullName, declaration proto.Message) error {
+		f, _ := declaration.(*descriptorpb.FieldDescriptorProto)
+		found = found || f.GetType() == descriptorpb.FieldDescriptorProto_TYPE_GROUP ||
+			f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED
+		return nil
+	})
+	return found
 }
 
 // decodeDescriptor returns nil for source text.
 func decodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
 	file := new(descriptorpb.FileDescriptorProto)
-	if b, err := base64.StdEncoding.DecodeString(text); err != nil || proto.Unmarshal(b, file) != nil {
+	b, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || proto.Unmarshal(b, file) != nil {
 		return nil
 	}
 	return file
@@ -60,7 +84,8 @@ func decodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
 
 // setJSONName fills in a field's default JSON name, which the linker requires and generated descriptors omit.
 func setJSONName(_ protoreflect.FullName, declaration proto.Message) error {
-	if f, ok := declaration.(*descriptorpb.FieldDescriptorProto); ok && f.JsonName == nil {
+	f, ok := declaration.(*descriptorpb.FieldDescriptorProto)
+	if ok && f.JsonName == nil {
 		f.JsonName = new(defaultJSONName(f.GetName()))
 	}
 	return nil
@@ -97,15 +122,17 @@ var harmlessError = regexp.MustCompile(strings.Join([]string{
 	"oneof must contain", "extend sections must",
 }, "|"))
 
-// maxRepetitions limits the repeated imports and reserved names, since the parser scans a line for each.
+// maxRepetitions limits the errors about repeated imports and about reserved names, since the parser scans a line or a list for each.
 const maxRepetitions = 100
 
+var mapEntryLine = regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(mapEntryComment) + `\r?$`)
+
 func parseProtobufText(source Source) (parser.Result, error) {
-	if err := checkProtobufNesting(source.Text); err != nil {
+	text := numericOptimize.ReplaceAllStringFunc(source.Text, nameOptimizeMode)
+	text = mapEntryLine.ReplaceAllLiteralString(text, "option "+mapEntryOption+";")
+	if err := checkProtobufText(text); err != nil {
 		return nil, err
 	}
-	text := numericOptimize.ReplaceAllStringFunc(source.Text, nameOptimizeMode)
-	text = strings.ReplaceAll(text, mapEntryComment, "option "+mapEntryOption+";")
 	tree, err := parser.Parse(source.Name, strings.NewReader(text), reporter.NewHandler(nil))
 	respelled := err != nil
 	if respelled {
@@ -114,10 +141,33 @@ func parseProtobufText(source Source) (parser.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkRangeOptions(tree); err != nil {
+		return nil, err
+	}
+	// Validation is quadratic without the limits on declarations.
+	unvalidated, err := convertTree(tree, false)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkDeclarations(unvalidated.FileDescriptorProto()); err != nil {
+		return nil, err
+	}
+	parsed, err := convertTree(tree, true)
+	if err != nil {
+		return nil, err
+	}
+	if respelled {
+		unescapeNames(parsed.FileDescriptorProto())
+	}
+	return parsed, nil
+}
+
+// convertTree builds the descriptor of a syntax tree, and tolerates harmless errors.
+func convertTree(tree *ast.FileNode, validate bool) (parser.Result, error) {
 	repetitions := 0
 	tolerate := func(err reporter.ErrorWithPos) error {
 		message := err.Unwrap().Error()
-		if strings.Contains(message, " already ") {
+		if strings.Contains(message, " already ") || strings.Contains(message, "reserved name") {
 			repetitions++
 		}
 		if repetitions > maxRepetitions || !harmlessError.MatchString(message) {
@@ -125,12 +175,9 @@ func parseProtobufText(source Source) (parser.Result, error) {
 		}
 		return nil
 	}
-	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(tolerate, nil)))
+	parsed, err := parser.ResultFromAST(tree, validate, reporter.NewHandler(reporter.NewReporter(tolerate, nil)))
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) { // which stands for the tolerated errors
 		return nil, err
-	}
-	if respelled {
-		unescapeNames(parsed.FileDescriptorProto())
 	}
 	return parsed, nil
 }
@@ -140,7 +187,7 @@ func parseProtobufText(source Source) (parser.Result, error) {
 var (
 	numericOptimize = regexp.MustCompile(`option optimize_for = [123];`)
 	mixedReserved   = regexp.MustCompile(`(\breserved \d+(?:(?:,| to) \d+)*), "`)
-	wireToken       = regexp.MustCompile(commentOrString + `|\w[\w.-]*`)
+	wireToken       = regexp.MustCompile(commentOrString + `|[=:-]\s*Infinity\b|\w[\w.-]*`)
 	wireEscape      = regexp.MustCompile(`(\\[0-7abfnrtvxXuU\\'"?])|\\(.)`)
 	leadingDigit    = regexp.MustCompile(`(^|\.)(\d)`)
 )
@@ -166,8 +213,8 @@ func respell(text string) string {
 		switch {
 		case token[0] == '"', token[0] == '\'':
 			return strings.ReplaceAll(wireEscape.ReplaceAllString(token, "$1$2"), "\x00", `\000`)
-		case token == "Infinity":
-			return "inf"
+		case token[0] == '=', token[0] == ':', token[0] == '-':
+			return strings.TrimSuffix(token, "Infinity") + "inf"
 		case token[0] == '/', notFloat == nil, notInteger == nil:
 			return token
 		}
@@ -180,7 +227,8 @@ func unescapeNames(file *descriptorpb.FileDescriptorProto) {
 	unescape := func(_ protoreflect.FullName, declaration proto.Message) error {
 		m := declaration.ProtoReflect()
 		for _, name := range []protoreflect.Name{"package", "name", "type_name", "extendee", "input_type", "output_type"} {
-			if field := m.Descriptor().Fields().ByName(name); field != nil && m.Has(field) {
+			field := m.Descriptor().Fields().ByName(name)
+			if field != nil && m.Has(field) {
 				m.Set(field, protoreflect.ValueOfString(replacer.Replace(m.Get(field).String())))
 			}
 		}

@@ -9,15 +9,15 @@ import (
 )
 
 // Other registries rewrite a schema before they store it. They move maps before nested messages. Of a descriptor, Confluent's drops custom
-// options, and spells groups as messages. Karapace drops services, extensions and most options, including the one that distinguishes a map
-// from a list of entries.
+// options. Karapace drops services, extensions and most options, including the one that distinguishes a map from a list of entries.
 
 // encodesMap reports whether a field is a map, or the list of entries that a map stands for.
 func encodesMap(f protoreflect.FieldDescriptor) bool {
 	if !f.IsList() || f.Kind() != protoreflect.MessageKind {
 		return f.IsMap()
 	}
-	entry, fields := f.Message(), f.Message().Fields()
+	entry := f.Message()
+	fields := entry.Fields()
 	return entry.FullName().Parent() == f.FullName().Parent() && fields.Len() == 2 &&
 		strings.EqualFold(string(entry.Name()), strings.ReplaceAll(string(f.Name()), "_", "")+"Entry") &&
 		fields.Get(0).Name() == "key" && fields.Get(0).Number() == 1 && fields.Get(1).Name() == "value" && fields.Get(1).Number() == 2
@@ -29,7 +29,8 @@ func mapEntries(file protoreflect.FileDescriptor) (entries map[protoreflect.Full
 	for _, m := range allMessages(file.Messages()) {
 		for f := range all(m.Fields()) {
 			if encodesMap(f) {
-				entries[f.Message().FullName()], expanded = true, expanded || !f.IsMap()
+				entries[f.Message().FullName()] = true
+				expanded = expanded || !f.IsMap()
 			}
 		}
 	}
@@ -59,6 +60,19 @@ func (s *Schema) SameInConfluentAs(stored *Schema) bool {
 		return false
 	}
 	return printAlike(s.file, given, stored.file, found)
+}
+
+// RaisesIndexOf reports whether a message has a higher index in a Protobuf schema's descriptor than in a stored one's. With the stored
+// schema, [ProtobufFile.MessageAt] could take such a message for another.
+func (s *Schema) RaisesIndexOf(stored *Schema) bool {
+	indexes := map[protoreflect.FullName]int{}
+	for _, m := range allMessages(stored.file.Messages()) {
+		indexes[m.FullName()] = m.Index()
+	}
+	return slices.ContainsFunc(allMessages(s.file.Messages()), func(m protoreflect.MessageDescriptor) bool {
+		index, found := indexes[m.FullName()]
+		return found && !m.IsMapEntry() && m.Index() > index
+	})
 }
 
 // RewrittenWithImportsAs is like [Schema.RewrittenAs] for a descriptor and all files that it imports, directly or not.
@@ -97,11 +111,12 @@ func rewrittenAs(file, stored *ProtobufFile, fromDescriptor bool) bool {
 }
 
 func confluentOmits(d protoreflect.Descriptor, part string) bool {
-	if _, isOneof := d.(protoreflect.OneofDescriptor); isOneof {
+	_, isOneof := d.(protoreflect.OneofDescriptor)
+	if isOneof {
 		return part != "features"
 	}
 	isCustom := strings.HasPrefix(part, "(") && !strings.HasPrefix(part, "(confluent.")
-	return isCustom || slices.Contains([]string{"group", "lazy", "unverified_lazy", "weak"}, part)
+	return isCustom || slices.Contains([]string{"lazy", "unverified_lazy", "weak"}, part)
 }
 
 func karapaceOmits(d protoreflect.Descriptor, part string) bool {
@@ -113,7 +128,7 @@ func karapaceOmits(d protoreflect.Descriptor, part string) bool {
 	case protoreflect.EnumValueDescriptor:
 		return part != "deprecated"
 	}
-	return part != "group"
+	return true
 }
 
 // karapaceMayOmit selects the options of a file, of which it keeps some.

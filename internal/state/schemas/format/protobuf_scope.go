@@ -58,7 +58,8 @@ type protobufScope struct {
 }
 
 func (s *protobufScope) add(file *ProtobufFile) {
-	if _, added := s.visible[file]; added || file == nil {
+	_, added := s.visible[file]
+	if added || file == nil {
 		return
 	}
 	s.visible[file] = len(s.visible)
@@ -91,7 +92,8 @@ func (s *protobufScope) imported(name protoreflect.FullName) protoreflect.Descri
 }
 
 func (s *protobufScope) kindOf(name protoreflect.FullName) symbolKind {
-	if kind, declared := s.own[name]; declared {
+	kind, declared := s.own[name]
+	if declared {
 		return kind
 	}
 	found, _ := s.lookUp(name)
@@ -109,7 +111,8 @@ func (s *protobufScope) resolve(within protoreflect.FullName, name string, wante
 		within = ""
 	}
 	for ; ; within = within.Parent() {
-		if full := within.Append(protoreflect.Name(name)); wanted(s.kindOf(full)) {
+		full := within.Append(protoreflect.Name(name))
+		if wanted(s.kindOf(full)) {
 			return full
 		}
 		if within == "" {
