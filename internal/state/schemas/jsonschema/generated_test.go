@@ -98,7 +98,8 @@ func TestCompatibleReadersAcceptGeneratedValues(t *testing.T) {
 			if !writerAccepts(value) {
 				continue
 			}
-			if validated++; !readerAccepts(value) {
+			validated++
+			if !readerAccepts(value) {
 				t.Fatalf("a compatible reader rejects %s\nwriter: %s\nreader: %s", text, writer.Normalized(), reader.Normalized())
 			}
 		}
