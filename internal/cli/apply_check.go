@@ -3,6 +3,7 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"strings"
 
@@ -10,12 +11,18 @@ import (
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/ops/apply"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // errCombinedLoss stands in for a preview of several changes to one topic. A shorter retention deletes nothing while a queue holds the
 // records, and neither does the end of that hold under the old retention.
 var errCombinedLoss = errors.New("several steps change how long its records are kept")
+
+// hiddenTopics stands for the topics of a queue that the user may not see. A deny can hide a topic from any user but root.
+const hiddenTopics = "*"
+
+var errHiddenTopics = errors.New("the queue may also hold records of topics that you may not see")
 
 // checkSteps has the cluster validate the steps, reads the passwords that they need, and previews what they would delete.
 func (a *applier) checkSteps(steps []apply.Step) ([]stepView, error) {
@@ -74,21 +81,35 @@ func (a *applier) previewStep(s apply.Step) (losses []topicLoss) {
 		for _, topic := range s.Topics {
 			losses = append(losses, a.previewLoss(topic, wire.Preview{Queue: s.Name}, nil, changes))
 		}
+		if !a.isRoot() {
+			losses = append(losses, unknownLoss(hiddenTopics, errHiddenTopics))
+		}
 	}
 	return losses
 }
 
-// readPassword takes a variable verbatim, and a file without its final line break. No error contains the password.
+// isRoot is false if the user is unknown.
+func (a *applier) isRoot() bool {
+	me, err := a.conn.Me(a.ctx)
+	return err == nil && me.UserID == metadata.RootUser
+}
+
+// readPassword takes a variable verbatim, and a file without its final line break. No error contains the password, nor the name of the
+// variable or file: a template may have put the password in its place.
 func (a *applier) readPassword(source apply.PasswordSource) (string, error) {
-	origin, password := "the variable "+source.Env, a.Getenv(source.Env)
+	origin, password := "the variable that password_env names", a.Getenv(source.Env)
 	if source.File != "" {
-		origin = source.File
-		if !filepath.IsAbs(origin) {
-			origin = filepath.Join(a.dir, origin)
+		origin = "the file that password_file names"
+		path := source.File
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(a.dir, path)
 		}
-		text, err := textfile.Read(origin)
+		text, err := textfile.Read(path)
+		if failure, ok := errors.AsType[*fs.PathError](err); ok {
+			err = failure.Err
+		}
 		if err != nil {
-			return "", err
+			return "", fmt.Errorf("%s is unreadable: %s", origin, strings.TrimPrefix(err.Error(), path+": "))
 		}
 		password = strings.TrimRight(string(text), "\r\n")
 		if strings.Contains(password, "\n") {

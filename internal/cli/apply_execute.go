@@ -19,15 +19,23 @@ func (a *applier) executeSteps(steps []stepView, changes int) error {
 			err = a.compareAgain(s.Step)
 		}
 		if err != nil {
-			return &advisedError{
-				accessFailed(err, s.String()).Error(),
-				fmt.Sprintf("Applied %d of %d changes, those before this one. Apply the file again to continue.", done, changes),
+			advice := fmt.Sprintf("Applied %d of %d changes, those before this one.", done, changes)
+			if rerunMayHelp(err) {
+				advice += " Apply the file again to continue."
 			}
+			return &advisedError{accessFailed(err, s.String()).Error(), advice}
 		}
 		steps[i].Done = true
 		done += s.Changes()
 	}
 	return nil
+}
+
+// rerunMayHelp is false for a refusal that the same file would get again. A new plan accounts for objects that were deleted or replaced.
+func rerunMayHelp(err error) bool {
+	code, refused := errors.AsType[wire.ErrorCode](err)
+	return !refused || code.Class() != wire.ClassTerminal || code == wire.ErrStalePin ||
+		errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrOutcomeUnknown)
 }
 
 func (a *applier) executeStep(s apply.Step) (err error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/apply"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -62,12 +63,19 @@ func (a *applier) readState(f *apply.File) (*apply.State, error) {
 func (a *applier) readStreams(f *apply.File, s *apply.State) error {
 	for i, name := range f.Streams {
 		a.progress("Reading streams", i, len(f.Streams))
-		_, err := a.conn.Stream(a.ctx, name)
-		if ignoreNotFound(err) != nil {
-			return failed(err, "read stream %s", name)
+		if err := a.readStream(name, s); err != nil {
+			return err
 		}
-		s.Streams[name] = err == nil
 	}
+	return nil
+}
+
+func (a *applier) readStream(name string, s *apply.State) error {
+	_, err := a.conn.Stream(a.ctx, name)
+	if ignoreNotFound(err) != nil {
+		return failed(err, "read stream %s", name)
+	}
+	s.Streams[name] = err == nil
 	return nil
 }
 
@@ -169,7 +177,32 @@ func (a *applier) readQueue(q apply.Queue, s *apply.State) error {
 	if q.DeadLetter() == "" {
 		return nil
 	}
-	return a.readTopic(q.DeadLetter(), s)
+	return a.readDeadLetter(q.DeadLetter(), s)
+}
+
+// readDeadLetter also reads the stream of a missing STREAM/TOPIC, into which one of the file's new topics may go.
+func (a *applier) readDeadLetter(name string, s *apply.State) error {
+	if err := a.readTopic(name, s); err != nil {
+		return err
+	}
+	stream, _, isPath := strings.Cut(name, "/")
+	if !isPath || s.Topics[name] != nil || stream == metadata.KafkaStream {
+		return nil
+	}
+	return a.readStream(stream, s)
+}
+
+// readACLMirrors cannot fail, because applying a file needs neither the permission to read mirrors nor working mirrors.
+func (a *applier) readACLMirrors(s *apply.State) {
+	ctx, cancel := context.WithTimeout(a.ctx, statusLimit)
+	defer cancel()
+	mirrors, err := a.conn.Mirrors(ctx)
+	s.MirrorsUnknown = err != nil
+	for _, m := range mirrors {
+		if m.Settings.ACLs {
+			s.ACLMirrors = append(s.ACLMirrors, m.Settings.Name)
+		}
+	}
 }
 
 func (a *applier) readUsers(f *apply.File, s *apply.State) (err error) {
@@ -184,6 +217,7 @@ func (a *applier) readUsers(f *apply.File, s *apply.State) (err error) {
 	if err != nil {
 		return accessFailed(err, "list ACLs")
 	}
+	a.readACLMirrors(s)
 	if !slices.ContainsFunc(f.Users, func(u apply.User) bool { return len(u.Quotas) > 0 }) {
 		return nil
 	}

@@ -175,8 +175,8 @@ func TestApplyChangesNothingUnlessThePlanIsValid(t *testing.T) {
 			"[queues.readers]\ntopics = 'old'":                 "has the name of a consumer group",
 			"[queues.q]\ntopics = 'old'\ndead_letter = 'nope'": "needs the topic nope",
 			"[users.iggy]":                                     "user iggy is root",
-			"[users.ann]\npassword_env = 'UNSET'":              "could not create user ann: the variable UNSET has no password",
-			"[users.ann]\npassword_file = '/no/such/file'":     "/no/such/file",
+			"[users.ann]\npassword_env = 'UNSET'":              "could not create user ann: the variable that password_env names has no password",
+			"[users.ann]\npassword_file = '/no/such/file'":     "password_file names is unreadable",
 		} {
 			r.expect("apply -", shopFile+entry, exitUsage, want, "nothing was changed")
 			r.expect("apply - --dry-run", shopFile+entry, exitUsage, want)
@@ -206,6 +206,74 @@ func TestApplyReadsPasswordsBesideTheFile(t *testing.T) {
 		r.expect(command, "", exitOK, "matches")
 		r.as("ann", billingPassword).must("me")
 	})
+}
+
+func TestApplyHidesAPasswordInPlaceOfItsSource(t *testing.T) {
+	onApplyRig(t, 1, func(t *testing.T, r applyRig) {
+		paths := []string{billingPassword, t.TempDir()}
+		for _, text := range []string{"", "a\nb", "a", "a\x00b"} {
+			path := filepath.Join(t.TempDir(), billingPassword)
+			if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			paths = append(paths, path)
+		}
+		for _, line := range []string{"apply -", "apply - --json"} { // expect refuses the password in any output
+			r.expect(line, "users.ann.password_env = '"+billingPassword+"'", exitUsage, "password_env")
+			for _, path := range paths {
+				r.expect(line, "users.ann.password_file = '"+path+"'", exitUsage, "password_file")
+			}
+			if plan := r.expect(line+" --dry-run", "users.ann.password_env = 'PASSWORD'", exitError, "ann"); strings.Contains(plan, "PASSWORD") {
+				t.Errorf("the plan names the variable:\n%s", plan)
+			}
+		}
+	})
+}
+
+func TestApplyReleasesAHoldOnHiddenTopicsOnlyIfAllowed(t *testing.T) {
+	onApplyRig(t, 1, func(t *testing.T, r applyRig) {
+		r.must("user create team secret", "topic create visible", "topic create hidden", "queue create visible q", "queue create hidden q",
+			"queue create visible solo", "acl add --allow-principal team --operation all --topic visible --group q")
+		r.as("team", "secret").expect("apply -", "queues.q = {topics = 'visible', hold_retention = false}", exitUsage,
+			"topics that you may not see", "nothing was changed", "--allow-deletion")
+		r.expect("apply -", "queues.solo = {topics = 'visible', hold_retention = false}", exitOK, "Applied 1 change.")
+	})
+}
+
+func TestApplyAdvisesARerunOnlyIfItMayHelp(t *testing.T) {
+	onApplyRig(t, 1, func(t *testing.T, r applyRig) {
+		const advice = "Apply the file again"
+		r.must("user create team secret", "topic create a", "acl add --allow-principal team --operation all --topic a --group q")
+		output := r.afterPlan("acl remove --principal team").as("team", "secret").
+			expect("apply -", "queues.q.topics = 'a'", exitUsage, "Applied 0 of 1 changes")
+		if strings.Contains(output, advice) {
+			t.Errorf("a denial has the advice to run again:\n%s", output)
+		}
+		r.afterPlan("topic delete a", "topic create a").expect("apply -", "queues.q.topics = 'a'", exitUsage, advice)
+	})
+}
+
+func TestApplyCreatesADeadLetterTopicInAnUnlistedStream(t *testing.T) {
+	onApplyRig(t, 1, func(t *testing.T, r applyRig) {
+		r.must("stream create shop")
+		r.expect("apply -", strings.TrimPrefix(shopFile, `streams = ["shop"]`), exitOK)
+		r.expectShop()
+	})
+}
+
+func TestApplyDoesNotPruneWhileAMirrorCopiesACLs(t *testing.T) {
+	t.Parallel()
+	source, profiles := whippettest.Start(t), t.TempDir()
+	if err := os.WriteFile(filepath.Join(profiles, "old.toml"), []byte(`hosts = ["`+source.KafkaAddr()+`"]`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.Mirror.ProfilesDir = profiles }))
+	r := applyRig{t: t, ctx: t.Context(), connect: node.ConnectionString()}
+	r.must("acl add --allow-principal ann --operation read --topic a",
+		"mirror create m --profile old --topics .* --groups= --acls --bootstrap "+source.KafkaAddr())
+	const file = "users.ann.acls = {deny = true, operation = 'write', topic = 'a'}"
+	r.expect("apply - --prune-acls", file, exitUsage, "omit --prune-acls", "nothing was changed")
+	r.expect("apply -", file, exitOK, "mirror m copies ACLs", "Applied 1 change.")
 }
 
 func TestApplyConcurrently(t *testing.T) {
@@ -404,8 +472,13 @@ func TestKubernetesApplyWaitsForItsLoginButNotForAllNodes(t *testing.T) {
 				t.Error(output)
 			}
 		})
-		job.expect("kubernetes apply "+file, exitOK, "Applied 1 change.")
+		job.expect("kubernetes apply --nodes 3 "+file, exitOK, "Applied 1 change.")
 		job.expect("apply --dry-run "+file, exitOK, "matches")
+		began := time.Now()
+		job.expect("kubernetes apply --nodes 4 --limit 20s "+file, exitError, "only 3 of 4 nodes are active")
+		if waited := time.Since(began); waited < 20*time.Second || waited > time.Minute {
+			t.Errorf("the job has waited %v for the fourth node", waited)
+		}
 	})
 }
 

@@ -108,7 +108,8 @@ func (c *kubernetesZoneCmd) Run(inv *invocation) error {
 
 type kubernetesApplyCmd struct {
 	Apply applyCmd      `embed:""`
-	Limit time.Duration `name:"limit" default:"5m" placeholder:"DURATION" help:"How long to try to log in. Default: ${default}."`
+	Nodes int           `name:"nodes" placeholder:"N" help:"Wait until the cluster has this many members."`
+	Limit time.Duration `name:"limit" default:"5m" placeholder:"DURATION" help:"How long to wait for the cluster. Default: ${default}."`
 }
 
 // Run waits because the job starts together with the pods. It needs only a quorum, so it also works while a node is down.
@@ -117,10 +118,52 @@ func (c *kubernetesApplyCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	if _, err := inv.connectDuringRotation(c.Limit); err != nil {
+	deadline := time.Now().Add(c.Limit)
+	conn, err := inv.connectDuringRotation(c.Limit)
+	if err != nil {
 		return err
 	}
+	if err := c.awaitMembers(inv.ctx, conn, deadline); err != nil {
+		return nothingChanged(err)
+	}
 	return c.Apply.apply(inv, file)
+}
+
+// awaitMembers keeps the job from overtaking a scale-up, before which topics would get too few replicas.
+func (c *kubernetesApplyCmd) awaitMembers(ctx context.Context, conn *client.Client, deadline time.Time) error {
+	if c.Nodes <= 1 {
+		return nil
+	}
+	for {
+		err := c.checkMembers(ctx, conn)
+		switch {
+		case err == nil:
+			return nil
+		case !time.Now().Before(deadline):
+			return fmt.Errorf("timed out after %v: %w", c.Limit, err)
+		case !clock.Sleep(ctx, watchEvery):
+			return ctx.Err()
+		}
+	}
+}
+
+func (c *kubernetesApplyCmd) checkMembers(ctx context.Context, conn *client.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, statusLimit)
+	defer cancel()
+	placement, err := conn.Placement(ctx)
+	if err != nil {
+		return failed(err, "count the nodes")
+	}
+	active := 0
+	for _, n := range placement.Nodes {
+		if n.State == "active" { // a joining or draining node gets no replicas
+			active++
+		}
+	}
+	if active < c.Nodes {
+		return fmt.Errorf("only %d of %d nodes are active members of the cluster", active, c.Nodes)
+	}
+	return nil
 }
 
 type kubernetesTestCmd struct {

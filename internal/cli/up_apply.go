@@ -39,7 +39,7 @@ func (c *upCmd) applyFile(inv *invocation, nodes ...nodeInfo) error {
 	defer local.close()
 	local.trace = nil // inv closes it
 	if err := (&applyCmd{File: c.Apply}).apply(&local, c.file); err != nil {
-		return fmt.Errorf("--apply: %w", err)
+		return fmt.Errorf("--apply: %w\nTo run other commands on the existing data, start without --apply first", err)
 	}
 	return nil
 }

@@ -37,8 +37,22 @@ type node struct {
 	known    []string         // the keys that were asked for
 }
 
+// maxSeparators bounds the number of keys and values, each of which takes hundreds of bytes. The library builds a whole array before it
+// returns, so the text is counted instead, with its strings and comments. 2,000 topics and 10,000 ACLs need about 150,000.
+const maxSeparators = 1_000_000
+
+func countSeparators(text []byte) (n int) {
+	for _, separator := range []byte(",.=[") {
+		n += bytes.Count(text, []byte{separator})
+	}
+	return n
+}
+
 // parseDocument returns the root table.
 func parseDocument(text []byte) (*node, error) {
+	if countSeparators(text) > maxSeparators {
+		return nil, fmt.Errorf("the file has too many values (over %d commas, dots, equals signs and brackets): split it", maxSeparators)
+	}
 	root := &node{doc: &document{text: text}, kind: unstable.Table}
 	var p unstable.Parser
 	p.Reset(text)

@@ -142,6 +142,8 @@ func TestBadFileNamesItsLine(t *testing.T) {
 		queue + "dead_letter = ''":                   "line 3: queues.q.dead_letter: the value is empty",
 		queue + "configs = {color = 'red'}":          `unknown queue config "color"`,
 		user + "password = 'hunter2'":                "line 2: users.ann.password: unknown key: use one of password_env, password_file",
+		user + "password_env = hunter2":              "line 2: ",
+		user + "password_file = 'hunter2":            "line 2: ",
 		user + "password_env = ''":                   "line 2: users.ann.password_env: the value is empty",
 		user + "password_env='A'\npassword_file='b'": "mutually exclusive",
 		"users.a.password_env = 'A'":                 "must be 3 to 50 bytes",
@@ -166,6 +168,17 @@ func TestBadFileNamesItsLine(t *testing.T) {
 	} {
 		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%.100q: got %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestTooManyValuesAreRefusedBeforeParsing(t *testing.T) {
+	for _, value := range []string{"1,", "[", "{a=", "{a.a.a.a.a.a=1},"} {
+		text := []byte("streams = [" + strings.Repeat(value, (4<<20)/len(value)))
+		var err error
+		allocations := testing.AllocsPerRun(1, func() { _, err = Parse(text) })
+		if err == nil || !strings.Contains(err.Error(), "too many values") || allocations > 20 {
+			t.Errorf("%s: %v after %v allocations", value, err, allocations)
 		}
 	}
 }

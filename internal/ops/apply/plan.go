@@ -21,6 +21,9 @@ type State struct {
 	Users  []wire.User
 	ACLs   []wire.ACL
 	Quotas []wire.Quota
+	// ACLMirrors names the mirrors that copy ACLs, unless MirrorsUnknown is set.
+	ACLMirrors     []string
+	MirrorsUnknown bool
 }
 
 // Plan is the difference between a file and a cluster.
@@ -74,6 +77,10 @@ func (p *planner) add(s Step) { p.Steps = append(p.Steps, s) }
 
 func (p *planner) conflictf(format string, args ...any) {
 	p.Conflicts = append(p.Conflicts, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
 func (p *planner) noteUnlisted(object string, configs map[string]string) {

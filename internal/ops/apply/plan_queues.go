@@ -15,7 +15,7 @@ func (p *planner) planQueues(queues []Queue) {
 		byName[s.Name] = append(byName[s.Name], s)
 	}
 	for _, q := range queues {
-		p.checkQueueTopics(q)
+		p.checkQueueTopics(q, byName[q.Name])
 		if p.state.Groups[q.Name] {
 			p.conflictf(`queue %s has the name of a consumer group: rename it in the file, or use "whippet group delete"`, q.Name)
 		}
@@ -23,16 +23,22 @@ func (p *planner) planQueues(queues []Queue) {
 	}
 }
 
-func (p *planner) checkQueueTopics(q Queue) {
+func (p *planner) checkQueueTopics(q Queue, existing []wire.QueueStatus) {
 	for _, name := range q.Topics {
 		p.checkQueueTopic(q, name)
 	}
-	if q.DeadLetter() == "" {
-		return
+	deadLetter := q.DeadLetter()
+	if deadLetter != "" {
+		p.checkQueueTopic(q, deadLetter)
+	} else if len(existing) > 0 { // an unlisted setting stays
+		deadLetter = existing[0].Configs[wire.QueueDeadLetterTopic]
 	}
-	p.checkQueueTopic(q, q.DeadLetter())
-	if slices.Contains(q.Topics, p.kafkaName(q.DeadLetter())) {
-		p.conflictf("queue %s cannot consume its own dead-letter topic %s: correct the file", q.Name, q.DeadLetter())
+	isDeadLetter := func(name string) bool {
+		t := p.state.Topics[name]
+		return name == p.kafkaName(deadLetter) || t != nil && t.Stream+"/"+t.Topic == deadLetter
+	}
+	if slices.ContainsFunc(q.Topics, isDeadLetter) {
+		p.conflictf("queue %s cannot consume its own dead-letter topic %s: correct the file", q.Name, deadLetter)
 	}
 }
 
@@ -47,7 +53,8 @@ func (p *planner) kafkaName(name string) string {
 	if t := p.state.Topics[name]; t != nil {
 		return t.Name
 	}
-	if stream, topic, isPath := strings.Cut(name, "/"); isPath && (p.streams[stream] || stream == metadata.KafkaStream) {
+	stream, topic, isPath := strings.Cut(name, "/")
+	if isPath && (p.streams[stream] || p.state.Streams[stream] || stream == metadata.KafkaStream) {
 		name = metadata.NaturalKafkaName(stream, topic)
 	}
 	if p.topics[name] && p.state.Topics[name] == nil {

@@ -123,8 +123,53 @@ func TestPlan(t *testing.T) {
 			"conflict: user admin is root", "conflict: topic copy belongs", "conflict: queue billing has the name of a consumer group",
 		},
 	}, {
-		name: "missing topics of a queue", file: "queues.q = {topics = 'nope', dead_letter = 'old/dead'}\n[topics.'old.dead']",
-		want: []string{"create topic", "create queue", "conflict: queue q needs the topic nope", "conflict: queue q needs the topic old/dead"},
+		name: "missing topics of a queue", file: "queues.q = {topics = 'nope', dead_letter = 'no/dead'}\n[topics.'no.dead']",
+		want: []string{"create topic", "create queue", "conflict: queue q needs the topic nope", "conflict: queue q needs the topic no/dead"},
+	}, {
+		name: "a new dead-letter topic in an unlisted stream",
+		file: "queues.q = {topics = 'orders', dead_letter = 'old/dead'}\n[topics.'old.dead']",
+		want: []string{"create topic old.dead", "create queue"},
+	}, {
+		name: "an unlisted dead-letter topic", file: "queues.solo.topics = ['orders', 'keys']",
+		change: func(s *State) { s.Queues[0].Configs[wire.QueueDeadLetterTopic] = "keys" },
+		want:   []string{"create queue", "conflict: queue solo cannot consume its own dead-letter topic keys", "unlisted queue solo"},
+	}, {
+		name: "an unlisted dead-letter topic by its path", file: "queues.solo.topics = ['orders', 'keys']",
+		change: func(s *State) {
+			s.Queues[0].Configs[wire.QueueDeadLetterTopic] = "s/t"
+			s.Topics["keys"] = &wire.KafkaTopic{Name: "keys", TopicID: 2, Stream: "s", Topic: "t"}
+		},
+		want: []string{"create queue", "conflict: queue solo cannot consume its own dead-letter topic s/t", "unlisted queue solo"},
+	}, {
+		name: "pruning the last allows", file: "[users.ann]", prune: true,
+		change: func(s *State) {
+			s.ACLs = []wire.ACL{
+				literalACL("ALLOW", "ann", "READ", "GROUP", "g"), literalACL("ALLOW", "ann", "DELETE", "GROUP", "g"),
+				literalACL("ALLOW", "ann", "READ", "GROUP", "*"), literalACL("ALLOW", "ann", "WRITE", "TRANSACTIONAL_ID", "x"),
+			}
+		},
+		want: []string{
+			"remove", "remove", "remove", "remove", "pruning removes the last allow ACL of group g,",
+			"pruning removes the last allow ACL of transactional id x,", "pruning removes the cluster's last ACL",
+		},
+	}, {
+		name: "other allows keep a group, but * and denies do not", prune: true,
+		file: "users.ann.acls = {operation = 'read', group = 'a', pattern = 'prefixed'}",
+		change: func(s *State) {
+			s.ACLs = []wire.ACL{
+				literalACL("ALLOW", "ann", "READ", "GROUP", "ab"), literalACL("ALLOW", "ann", "READ", "GROUP", "b"),
+				literalACL("ALLOW", "ann", "READ", "GROUP", "c"), literalACL("ALLOW", "other", "READ", "GROUP", "b"),
+				literalACL("DENY", "other", "READ", "GROUP", "c"), literalACL("ALLOW", "other", "READ", "GROUP", "*"),
+			}
+		},
+		want: []string{"add ACL", "remove", "remove", "remove", "pruning removes the last allow ACL of group c,"},
+	}, {
+		name: "a mirror copies ACLs", file: "users.ann.acls = {deny = true, operation = 'all', topic = 'keys'}", prune: true,
+		change: func(s *State) { s.ACLMirrors = []string{"m"} },
+		want:   []string{"remove", "remove", "conflict: mirror m copies ACLs", "mirror m copies ACLs: a listed ACL"},
+	}, {
+		name: "the mirrors are unknown", file: "[users.other]", prune: true, change: func(s *State) { s.MirrorsUnknown = true },
+		want: []string{"remove", "could not read the mirrors"},
 	}, {
 		name: "a queue's own dead letters", file: "queues.q = {topics = 'orders', dead_letter = 'kafka/orders'}",
 		want: []string{"create queue", "conflict: queue q cannot consume its own dead-letter topic"},

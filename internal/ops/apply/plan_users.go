@@ -1,7 +1,10 @@
 package apply
 
 import (
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/quota"
@@ -50,6 +53,10 @@ func (p *planner) planACLs(users []User) {
 	if len(existing) == 0 && len(missing) > 0 {
 		p.Warnings = append(p.Warnings, firstACLWarning)
 	}
+	if len(p.state.ACLMirrors) > 0 && slices.ContainsFunc(users, func(u User) bool { return len(u.ACLs) > 0 }) {
+		p.warnf("mirror %s copies ACLs: a listed ACL that its source has too, even a deny, may be deleted when the source deletes it",
+			strings.Join(p.state.ACLMirrors, ", "))
+	}
 }
 
 // planUnlistedACLs never prunes a deny, which would widen access, nor an ACL of *, on which users outside the file may depend.
@@ -62,18 +69,82 @@ func (p *planner) planUnlistedACLs(users []User, prune bool) {
 		}
 	}
 	var pruned []wire.ACL
+	remaining := maps.Clone(listed)
 	for _, a := range p.state.ACLs {
 		switch {
 		case listed[a] || !principals[a.Principal]:
 		case prune && a.Permission == acl.Allow.String() && a.Principal != acl.UserPrefix+acl.Wildcard:
 			pruned = append(pruned, a)
+			continue
 		default:
 			p.Unlisted = append(p.Unlisted, "ACL: "+describeACL(a))
 		}
+		remaining[a] = true
 	}
-	if len(pruned) > 0 {
-		p.add(Step{Action: RemoveACLs, ACLs: pruned})
+	if len(pruned) == 0 {
+		return
 	}
+	p.add(Step{Action: RemoveACLs, ACLs: pruned})
+	p.warnOfWiderAccess(pruned, remaining)
+	switch {
+	case p.state.MirrorsUnknown:
+		p.warnf("could not read the mirrors: if one copies ACLs, it restores the pruned ACLs that its source has")
+	case len(p.state.ACLMirrors) > 0:
+		p.conflictf("mirror %s copies ACLs, and would restore those that its source has: omit --prune-acls while it does",
+			strings.Join(p.state.ACLMirrors, ", "))
+	}
+}
+
+// warnOfWiderAccess covers the two ways in which an allow also restricts: it withdraws the group or transactional id that it names from
+// permissions, and any ACL tightens some checks.
+func (p *planner) warnOfWiderAccess(pruned []wire.ACL, remaining map[wire.ACL]bool) {
+	claims := map[claim]bool{}
+	for a := range remaining {
+		if c, ok := claimOf(a); ok {
+			claims[c] = true
+		}
+	}
+	warned := map[claim]bool{}
+	for _, a := range pruned {
+		if c, ok := claimOf(a); ok && !warned[c] && !c.coveredBy(claims) {
+			warned[c] = true
+			p.warnf("pruning removes the last allow ACL of %v, so users who have only permissions gain access to it "+
+				"(see docs/operations/secure.md)", c)
+		}
+	}
+	if len(remaining) == 0 {
+		p.warnf("pruning removes the cluster's last ACL, which loosens some checks for users who have only permissions " +
+			"(see docs/operations/secure.md)")
+	}
+}
+
+// claim is the groups or transactional ids that an allow ACL names other than by *.
+type claim struct {
+	resourceType, name string
+	prefixed           bool
+}
+
+func claimOf(a wire.ACL) (claim, bool) {
+	c := claim{a.ResourceType, a.Name, a.PatternType == acl.Prefixed.String()}
+	claimable := a.ResourceType == acl.Group.String() || a.ResourceType == acl.TransactionalID.String()
+	return c, claimable && a.Permission == acl.Allow.String() && (c.prefixed || a.Name != acl.Wildcard)
+}
+
+func (c claim) coveredBy(claims map[claim]bool) bool {
+	for end := range len(c.name) {
+		if claims[claim{c.resourceType, c.name[:end+1], true}] {
+			return true
+		}
+	}
+	return claims[c]
+}
+
+func (c claim) String() string {
+	kind := strings.ToLower(strings.ReplaceAll(c.resourceType, "_", " "))
+	if c.prefixed {
+		kind += " prefix"
+	}
+	return kind + " " + c.name
 }
 
 func (p *planner) planQuotas(users []User) {

@@ -3,6 +3,7 @@ package chart
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -18,7 +19,7 @@ func TestApplyJob(t *testing.T) {
 		t.Errorf("the file is %q", got)
 	}
 	if pod.Volumes[0].ConfigMap.Name != m.file.Name || !mountsVolume(pod.Containers[0], "apply", "/etc/whippet/apply") ||
-		!slices.Equal(pod.Containers[0].Args, []string{"kubernetes", "apply", "/etc/whippet/apply/apply.toml"}) {
+		!slices.Equal(pod.Containers[0].Args, []string{"kubernetes", "apply", "/etc/whippet/apply/apply.toml", "--nodes=3"}) {
 		t.Errorf("the job does not apply the file as it is: %+v", pod)
 	}
 	if m.apply.Annotations["helm.sh/hook"] != "post-install,post-upgrade" ||
@@ -30,11 +31,13 @@ func TestApplyJob(t *testing.T) {
 	}
 
 	other := render(t, parse(t, `
+nodes: 5
 tls: {secretName: tls}
 apply: {file: "[topics.a]", pruneACLs: true, allowDeletion: true, timeoutSeconds: 60, envFrom: [{secretRef: {name: passwords}}]}`))
 	pod = other.apply.Spec.Template.Spec
 	job := pod.Containers[0]
-	if !slices.Equal(job.Args[3:], []string{"--prune-acls", "--allow-deletion"}) || job.EnvFrom[0].SecretRef.Name != "passwords" ||
+	if !slices.Equal(job.Args[3:], []string{"--nodes=5", "--prune-acls", "--allow-deletion"}) ||
+		job.EnvFrom[0].SecretRef.Name != "passwords" ||
 		*other.apply.Spec.ActiveDeadlineSeconds != 60 {
 		t.Errorf("the job lacks an option: %+v", other.apply.Spec)
 	}
@@ -43,5 +46,20 @@ apply: {file: "[topics.a]", pruneACLs: true, allowDeletion: true, timeoutSeconds
 	}
 	if other.file.Name == m.file.Name {
 		t.Error("two files have the same ConfigMap")
+	}
+}
+
+func TestApplyFileWithAPasswordIsRefused(t *testing.T) {
+	for file, refused := range map[string]bool{
+		"[users.ann]\npassword = 'hunter2'":      true,
+		"users.ann.password='hunter2'":           true,
+		`users.ann = {"password" = "hunter2"}`:   true,
+		"[users.ann]\npassword_env = 'PASSWORD'": false,
+		"topics.password = {}":                   false,
+	} {
+		_, err := renderFiles(dir, "whippet", map[string]any{"apply": map[string]any{"file": file}}, manifests{})
+		if (err != nil) != refused || refused && (!strings.Contains(err.Error(), "password_env") || strings.Contains(err.Error(), "hunter2")) {
+			t.Errorf("%q: %v", file, err)
+		}
 	}
 }

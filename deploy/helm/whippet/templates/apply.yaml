@@ -1,9 +1,12 @@
 {{- $apply := .Values.apply | default dict }}
 {{- if $apply.file }}
 {{- if include "whippet.oldImage" . }}{{ fail "apply.file needs an image of 0.6.0 or later" }}{{ end }}
+{{- if regexMatch `(?i)(^|[^\w-])password["']?[ \t]*=[ \t]*[^\s{]` $apply.file }}
+{{- fail "apply.file has a password key, which a ConfigMap would expose: remove it, also from comments, and use password_env with apply.envFrom" }}
+{{- end }}
 {{- /* With the digest in its name, a job cannot get the file of another revision from a kubelet's cache. */}}
 {{- $name := printf "%s-apply-%s" (include "whippet.name" .) (sha256sum $apply.file | trunc 8) }}
-{{- $command := list "kubernetes" "apply" "/etc/whippet/apply/apply.toml" }}
+{{- $command := list "kubernetes" "apply" "/etc/whippet/apply/apply.toml" (printf "--nodes=%d" (int .Values.nodes)) }}
 {{- if $apply.pruneACLs }}{{ $command = append $command "--prune-acls" }}{{ end }}
 {{- if $apply.allowDeletion }}{{ $command = append $command "--allow-deletion" }}{{ end }}
 apiVersion: v1
