@@ -37,7 +37,8 @@ func (c *applyCmd) Run(inv *invocation) error {
 }
 
 func (c *applyCmd) load(inv *invocation) (*apply.File, error) {
-	name, read := c.File, textfile.Read
+	name := c.File
+	read := textfile.Read
 	if c.File == "-" {
 		name = "standard input"
 		read = func(name string) ([]byte, error) { return textfile.ReadFrom(inv.stdin, name) }

@@ -97,7 +97,8 @@ func (a *applier) isRoot() bool {
 // readPassword takes a variable verbatim, and a file without its final line break. No error contains the password, nor the name of the
 // variable or file: a template may have put the password in its place.
 func (a *applier) readPassword(source apply.PasswordSource) (string, error) {
-	origin, password := "the variable that password_env names", a.Getenv(source.Env)
+	origin := "the variable that password_env names"
+	password := a.Getenv(source.Env)
 	if source.File != "" {
 		origin = "the file that password_file names"
 		path := source.File

@@ -64,7 +64,10 @@ func Parse(text []byte) (*File, error) {
 	if err != nil {
 		return nil, err
 	}
-	streams, topics, queues, users := root.field("streams"), root.field("topics"), root.field("queues"), root.field("users")
+	streams := root.field("streams")
+	topics := root.field("topics")
+	queues := root.field("queues")
+	users := root.field("users")
 	root.refuseOtherKeys()
 	f := &File{Streams: distinct(streams.names())}
 	for _, name := range f.Streams {
@@ -155,7 +158,8 @@ func parseQueue(n *node) Queue {
 func parseUser(n *node, maxACLs int) User {
 	u := User{Name: n.key}
 	u.Password = PasswordSource{Env: orZero(n.field("password_env"), parseText), File: orZero(n.field("password_file"), parseText)}
-	quotas, acls := n.field("quotas"), n.field("acls")
+	quotas := n.field("quotas")
+	acls := n.field("acls")
 	n.refuseOtherKeys()
 	hasPassword := u.Password != PasswordSource{}
 	switch {

@@ -113,7 +113,8 @@ func (p *planner) planTopic(t Topic) {
 		return
 	}
 	p.compareCounts(t, existing)
-	current, unlisted := map[string]string{}, map[string]string{}
+	current := map[string]string{}
+	unlisted := map[string]string{}
 	for _, c := range existing.Configs {
 		if _, listed := t.Configs[c.Name]; listed {
 			current[c.Name] = c.Value

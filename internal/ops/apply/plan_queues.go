@@ -103,7 +103,8 @@ func (p *planner) compareSettings(q Queue, current map[string]string, getsTopic 
 		p.conflictf("queue %s: %v: list both settings in the file", q.Name, err)
 		return Step{}
 	}
-	wanted, unlisted := map[string]string{}, map[string]string{}
+	wanted := map[string]string{}
+	unlisted := map[string]string{}
 	for _, c := range metadata.QueueConfigs {
 		value, _ := c.Value(after)
 		switch _, listed := q.Configs[c.Name]; {

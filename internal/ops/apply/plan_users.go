@@ -61,7 +61,8 @@ func (p *planner) planACLs(users []User) {
 
 // planUnlistedACLs never prunes a deny, which would widen access, nor an ACL of *, on which users outside the file may depend.
 func (p *planner) planUnlistedACLs(users []User, prune bool) {
-	principals, listed := map[string]bool{}, map[wire.ACL]bool{}
+	principals := map[string]bool{}
+	listed := map[wire.ACL]bool{}
 	for _, u := range users {
 		principals[u.principal()] = true
 		for _, a := range u.ACLs {

@@ -78,7 +78,9 @@ func (f *ACL) Filters(pattern acl.PatternType, anyPermission ...string) (filters
 		}
 		for _, c := range clients {
 			for _, filter.Operation = range operations {
-				filter.Principal, filter.Host, filter.Permission = c.Principal, c.Host, c.Permission
+				filter.Principal = c.Principal
+				filter.Host = c.Host
+				filter.Permission = c.Permission
 				filters = append(filters, filter)
 			}
 		}

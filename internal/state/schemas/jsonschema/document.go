@@ -192,7 +192,8 @@ func (p place) child(key string) (child place, found bool) {
 		child.value, found = p.object()[key]
 	} else if i, err := strconv.Atoi(key); err == nil && i >= 0 && i < len(items) {
 		key = strconv.Itoa(i)
-		child.value, found = items[i], true
+		child.value = items[i]
+		found = true
 	}
 	if !found {
 		return place{}, false
