@@ -65,26 +65,22 @@ type ConfigChange struct {
 // ParseConfig reads the fields of a request or a record. With an error it still returns the valid ones.
 func ParseConfig(fields map[string]any) (change ConfigChange, invalid error) {
 	change.fields = map[string]any{}
-	for name, value := range inOrder(fields) {
-		switch used, err := change.set(name, value); {
+	for _, name := range fieldOrder(fields) {
+		switch used, err := change.set(name, fields[name]); {
 		case err != nil:
 			invalid = err
 		case used:
-			change.fields[name] = value
+			change.fields[name] = fields[name]
 		}
 	}
 	return change, invalid
 }
 
-// inOrder yields fields so that "compatibility" comes after "compatibilityLevel", and takes precedence.
-func inOrder(fields map[string]any) func(func(string, any) bool) {
-	return func(yield func(string, any) bool) {
-		for _, name := range slices.Backward(slices.Sorted(maps.Keys(fields))) {
-			if !yield(name, fields[name]) {
-				return
-			}
-		}
-	}
+// fieldOrder returns the names of fields so that "compatibility" comes after "compatibilityLevel", and takes precedence.
+func fieldOrder(fields map[string]any) []string {
+	names := slices.Sorted(maps.Keys(fields))
+	slices.Reverse(names)
+	return names
 }
 
 // set changes one field. It ignores those that clients send for the features that they do not use.
@@ -184,13 +180,15 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 	if err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet)); err != nil {
 		return nil, err
 	}
-	if by := s.Referrers(WithDeleted, s.subjects[subject]...); change.Alias != "" && len(by) > 0 { // clients would read other types
-		return nil, Errorf(InvalidConfig, "subject %q cannot be an alias, because subject %q refers to it", subject, by[0].Subject)
+	if change.Alias != "" {
+		if by := s.Referrers(WithDeleted, s.subjects[subject]...); len(by) > 0 { // clients would read other types
+			return nil, Errorf(InvalidConfig, "subject %q cannot be an alias, because subject %q refers to it", subject, by[0].Subject)
+		}
 	}
 	old := s.configs[subject]
 	c := old
-	for name, value := range inOrder(change.fields) {
-		_, _ = c.set(name, value) // they are valid
+	for _, name := range fieldOrder(change.fields) {
+		_, _ = c.set(name, change.fields[name]) // they are valid
 	}
 	k := key{Type: keyConfig, Subject: subject}
 	switch {
