@@ -95,7 +95,7 @@ func (a *applier) isRoot() bool {
 }
 
 // readPassword takes a variable verbatim, and a file without its final line break. No error contains the password, nor the name of the
-// variable or file: a template may have put the password in its place.
+// variable or file: a template may have replaced that name with the password.
 func (a *applier) readPassword(source apply.PasswordSource) (string, error) {
 	origin := "the variable that password_env names"
 	password := a.Getenv(source.Env)

@@ -46,7 +46,7 @@ func viewUser(u wire.User) userView {
 	return userView{ID: u.ID, CreatedAt: u.CreatedAt, Status: u.Status.String(), Username: u.Username, External: u.External()}
 }
 
-// userCreated formats a user's creation time. That of root is not recorded, and the server reports 1 µs in its place. Scripts
+// userCreated formats a user's creation time. That of root is not recorded, and the server reports 1 µs instead. Scripts
 // get that as a date, as from Iggy's CLI.
 func (inv *invocation) userCreated(us uint64) string {
 	if us <= 1 && inv.out.Terse {

@@ -21,7 +21,7 @@ type converter struct {
 
 func (c *converter) fail(err error) { c.err = cmp.Or(c.err, err) }
 
-func (c *converter) addDefect(p place, suffix, want string) {
+func (c *converter) addDefect(p element, suffix, want string) {
 	if c.defect == nil && p.document == c.resolver.root {
 		c.defect = fmt.Errorf("invalid keyword at %s%s: want %s", p.path(), abbreviate(suffix), want)
 	}
@@ -70,7 +70,7 @@ func (c *converter) add(path string, n *node) *node {
 	return n
 }
 
-func (c *converter) convert(p place) *node {
+func (c *converter) convert(p element) *node {
 	if n := p.document.nodes[p.pointer]; n != nil {
 		return n
 	}

@@ -41,7 +41,7 @@ var (
 // document is the decoded text of a schema or a reference.
 type document struct {
 	name, text     string // only a reference has a name
-	root           place
+	root           element
 	resources      map[string]*resource // by pointer
 	ids            map[string]*resource // by URL; the first copy of a fragment that is inlined repeatedly
 	dynamicAnchors map[string]string    // the names, by pointer
@@ -51,14 +51,14 @@ type document struct {
 
 // resource is the root of a document, or a subschema with an id.
 type resource struct {
-	root    place
+	root    element
 	url     string
 	draft   int
-	anchors map[string]place
+	anchors map[string]element
 }
 
-// place is a value in a document.
-type place struct {
+// element is a value in a document, with its location.
+type element struct {
 	document *document
 	resource *resource // the innermost one
 	pointer  string
@@ -75,8 +75,8 @@ func newDocument(name, text string, value any, total *size) (*document, error) {
 		nodes: map[string]*node{}, users: map[string]bool{},
 	}
 	enclosing := &resource{url: resolve(baseURL, name), draft: draft}
-	err = d.index(place{d, enclosing, "", value})
-	d.root = place{d, d.resources[""], "", value}
+	err = d.index(element{d, enclosing, "", value})
+	d.root = element{d, d.resources[""], "", value}
 	return d, err
 }
 
@@ -101,7 +101,7 @@ func inspect(document any, total *size) (draft int, _ error) {
 }
 
 // index finds the resources and anchors in a subschema.
-func (d *document) index(p place) error {
+func (d *document) index(p element) error {
 	if r := d.resources[p.pointer]; r != nil {
 		p.resource = r
 	} else if r := newResource(p); r != nil {
@@ -122,7 +122,7 @@ func (d *document) index(p place) error {
 }
 
 // newResource returns nil for a subschema that belongs to the enclosing resource.
-func newResource(p place) *resource {
+func newResource(p element) *resource {
 	r := resource{root: p, url: p.resource.url, draft: p.resource.draft}
 	if match := knownDraft.FindStringSubmatch(p.text("$schema")); match != nil {
 		r.draft = draftsByPath[match[1]]
@@ -132,12 +132,12 @@ func newResource(p place) *resource {
 		return nil
 	}
 	r.url = resolve(r.url, id)
-	r.anchors = map[string]place{}
+	r.anchors = map[string]element{}
 	r.root.resource = &r
 	return &r
 }
 
-func (d *document) indexAnchors(p place) {
+func (d *document) indexAnchors(p element) {
 	_, fragment, _ := strings.Cut(p.id(p.resource.draft), "#")
 	dynamic := p.text("$dynamicAnchor")
 	for _, name := range []string{fragment, p.text("$anchor"), dynamic} {
@@ -157,17 +157,17 @@ func addIfAbsent[V any](m map[string]V, key string, value V) {
 }
 
 // object returns nil for a value of another type.
-func (p place) object() map[string]any {
+func (p element) object() map[string]any {
 	object, _ := p.value.(map[string]any)
 	return object
 }
 
-func (p place) text(key string) string {
+func (p element) text(key string) string {
 	text, _ := p.object()[key].(string)
 	return text
 }
 
-func (p place) id(draft int) string {
+func (p element) id(draft int) string {
 	switch {
 	case draft <= version7 && p.text("$ref") != "": // these drafts ignore the siblings of $ref
 		return ""
@@ -177,8 +177,8 @@ func (p place) id(draft int) string {
 	return p.text("$id")
 }
 
-// path describes the place in a message.
-func (p place) path() string { return abbreviate(p.document.name + "#" + p.pointer) }
+// path describes the element in a message.
+func (p element) path() string { return abbreviate(p.document.name + "#" + p.pointer) }
 
 var (
 	tokenEscaper   = strings.NewReplacer("~", "~0", "/", "~1")
@@ -186,7 +186,7 @@ var (
 )
 
 // child returns a member of an object, or an item of an array.
-func (p place) child(key string) (child place, found bool) {
+func (p element) child(key string) (child element, found bool) {
 	child = p
 	if items, isArray := p.value.([]any); !isArray {
 		child.value, found = p.object()[key]
@@ -196,7 +196,7 @@ func (p place) child(key string) (child place, found bool) {
 		found = true
 	}
 	if !found {
-		return place{}, false
+		return element{}, false
 	}
 	child.pointer += "/" + tokenEscaper.Replace(key)
 	if r := p.document.resources[child.pointer]; r != nil {
@@ -206,7 +206,7 @@ func (p place) child(key string) (child place, found bool) {
 }
 
 // children returns the items of an array, or the members of an object in the order of their keys.
-func (p place) children() (children []place) {
+func (p element) children() (children []element) {
 	keys := sortedKeys(p.object())
 	items, _ := p.value.([]any)
 	for i := range items {
@@ -219,7 +219,7 @@ func (p place) children() (children []place) {
 	return children
 }
 
-func (p place) subschemas() (subschemas []place) {
+func (p element) subschemas() (subschemas []element) {
 	for _, key := range sortedKeys(p.object()) {
 		isDirect := slices.Contains(subschemaKeywords, key)
 		if !isDirect && !slices.Contains(namedSubschemaKeywords, key) {
@@ -235,7 +235,7 @@ func (p place) subschemas() (subschemas []place) {
 }
 
 // find returns the target of a URL's fragment. Where the specification finds none, it tries what Confluent's registry accepts.
-func (r *resource) find(fragment string) (place, bool) {
+func (r *resource) find(fragment string) (element, bool) {
 	if p, found := r.anchors[unescape(fragment)]; found && fragment[0] != '/' {
 		return p, true
 	}
@@ -243,17 +243,17 @@ func (r *resource) find(fragment string) (place, bool) {
 	if name, ok := strings.CutPrefix(spellings[0], "/$defs/"); ok {
 		spellings = append(spellings, "/definitions/"+name)
 	}
-	for _, start := range []place{r.root, r.root.document.root} {
+	for _, start := range []element{r.root, r.root.document.root} {
 		for _, pointer := range spellings {
 			if p, found := start.follow(pointer); found {
 				return p, true
 			}
 		}
 	}
-	return place{}, false
+	return element{}, false
 }
 
-func (p place) follow(pointer string) (_ place, found bool) {
+func (p element) follow(pointer string) (_ element, found bool) {
 	tokens := strings.Split(pointer, "/")
 	found = tokens[0] == ""
 	for i := 1; i < len(tokens) && found; i++ {

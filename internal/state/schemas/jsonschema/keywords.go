@@ -13,7 +13,7 @@ import (
 
 // keywords reads the constraints of a subschema. It reports a malformed one as a defect, and treats it as absent.
 type keywords struct {
-	place
+	element
 
 	c *converter
 }
@@ -21,7 +21,7 @@ type keywords struct {
 func (k keywords) draft() int { return k.resource.draft }
 
 func (k keywords) malformed(key, want string) {
-	k.c.addDefect(k.place, "/"+key, want)
+	k.c.addDefect(k.element, "/"+key, want)
 }
 
 // keyword returns a value of the given type.
@@ -135,7 +135,7 @@ func (k keywords) target(key string) *node {
 	if !ok {
 		return nil
 	}
-	p, err := k.c.resolver.target(k.place, reference)
+	p, err := k.c.resolver.target(k.element, reference)
 	if location, fragment, _ := strings.Cut(reference, "#"); errors.Is(err, errNoReference) && metaschema.MatchString(location) {
 		return k.c.add(k.path(), &node{types: anyType, metaschema: location + "#" + fragment})
 	}

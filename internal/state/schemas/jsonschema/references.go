@@ -43,20 +43,20 @@ type resolver struct {
 	size       size
 }
 
-// target returns the place that a $ref names.
-func (r *resolver) target(from place, reference string) (place, error) {
+// target returns the element that a $ref names.
+func (r *resolver) target(from element, reference string) (element, error) {
 	location, fragment, _ := strings.Cut(reference, "#")
 	within := from.resource
 	if location != "" {
 		var err error
 		within, err = r.locate(from, reference, location)
 		if err != nil {
-			return place{}, fmt.Errorf("%s: cannot resolve %q: %w", from.path(), abbreviate(location), err)
+			return element{}, fmt.Errorf("%s: cannot resolve %q: %w", from.path(), abbreviate(location), err)
 		}
 	}
 	p, found := within.find(fragment)
 	if !found {
-		return place{}, fmt.Errorf("%s: %q not found", from.path(), abbreviate(reference))
+		return element{}, fmt.Errorf("%s: %q not found", from.path(), abbreviate(reference))
 	}
 	d := p.document
 	d.users[from.document.name] = true
@@ -69,7 +69,7 @@ func (r *resolver) target(from place, reference string) (place, error) {
 }
 
 // locate prefers the name of a reference, which need not be a URL, and whose meaning no id changes.
-func (r *resolver) locate(from place, reference, location string) (*resource, error) {
+func (r *resolver) locate(from element, reference, location string) (*resource, error) {
 	for _, name := range []string{reference, location} {
 		if _, ok := r.references[name]; ok {
 			return r.load(name)
@@ -111,7 +111,7 @@ func (r *resolver) indexReferences() {
 func (r *resolver) rootURL() string { return resolve(baseURL, declaredID(r.root.root)) }
 
 // declaredID returns the id of a document in the spelling of any draft. One that is too long counts as absent.
-func declaredID(root place) string {
+func declaredID(root element) string {
 	id := cmp.Or(root.text("$id"), root.text("id"))
 	if len(id) > maxIDBytes {
 		return ""
