@@ -237,16 +237,26 @@ func (c *Conn) setFaults(cut, frozen bool) {
 }
 
 // fail breaks this end.
-func (c *Conn) fail(err error) {
-	c.n.mu.Lock()
-	defer c.n.mu.Unlock()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.err == nil {
-		c.err, c.dropped, c.packets, c.unread = err, len(c.packets) > 0, nil, 0
-		c.arrival.Broadcast()
-		c.wakeWriter()
-		c.n.conns = slices.DeleteFunc(c.n.conns, func(other *Conn) bool { return other == c })
+func (c *Conn) fail(err error) { c.n.fail(err, c) }
+
+// fail breaks connection ends at the same instant: a goroutine that sees one fail can no longer write to another.
+func (n *Network) fail(err error, ends ...*Conn) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, c := range ends {
+		c.mu.Lock()
+	}
+	for _, c := range ends {
+		if c.err == nil {
+			c.err = err
+			c.dropped = len(c.packets) > 0
+			c.packets = nil
+			c.unread = 0
+			c.arrival.Broadcast()
+			c.wakeWriter()
+			n.conns = slices.DeleteFunc(n.conns, func(other *Conn) bool { return other == c })
+		}
+		c.mu.Unlock()
 	}
 }
 

@@ -197,8 +197,10 @@ func (n *Network) CloseAll(host string) {
 	for _, l := range listeners {
 		_ = l.Close()
 	}
-	for _, c := range n.Conns(host) {
-		_ = c.Close()
+	ends := n.Conns(host)
+	n.fail(net.ErrClosed, ends...)
+	for _, c := range ends {
+		c.CloseWrite()
 	}
 }
 

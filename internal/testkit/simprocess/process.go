@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"net"
-	"sync/atomic"
+	"sync"
 	"syscall"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -18,18 +18,25 @@ type Process struct {
 	Network *simnet.Network
 	Host    string
 
-	dead atomic.Bool
+	mu   sync.RWMutex // held while Kill closes the connections, so that the server sees no other effect of the kill before that
+	dead bool
 }
 
 // Dead reports whether Kill was called.
-func (p *Process) Dead() bool { return p.dead.Load() }
+func (p *Process) Dead() bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.dead
+}
 
 // Kill is SIGKILL. It returns the disk for the host's next process, which has everything that was written to this one's.
 //
-// The network goes first: a write that is in progress may miss the new disk, and must then not be acknowledged.
+// The network goes first: a write that is in progress may fail or miss the new disk, and its client must then get no reply.
 func (p *Process) Kill(disk *vfs.Mem) *vfs.Mem {
-	p.dead.Store(true)
+	p.mu.Lock()
+	p.dead = true
 	p.Network.CloseAll(p.Host)
+	p.mu.Unlock()
 	return disk.KillClone()
 }
 

@@ -3,6 +3,9 @@ package simprocess
 import (
 	"errors"
 	"io"
+	"net"
+	"runtime"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -48,4 +51,56 @@ func TestKilledProcessReachesNothing(t *testing.T) {
 	if network.Listening("127.0.0.1:1") {
 		t.Error("it still listens")
 	}
+}
+
+// A server that could still write would report its kill to a client: as a failed disk, or as a lost peer.
+func TestKilledProcessCannotReportItsKill(t *testing.T) {
+	for name, awaitKill := range map[string]func(*Process, *vfs.Mem, net.Conn){
+		"disk": func(p *Process, disk *vfs.Mem, _ net.Conn) {
+			files := p.Mount(disk, nil)
+			for files.SyncDir("/") == nil {
+				runtime.Gosched()
+			}
+		},
+		"connection": func(_ *Process, _ *vfs.Mem, c net.Conn) {
+			_, _ = c.Read(make([]byte, 1)) // the peer sends nothing
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for range 10 {
+				p := &Process{Network: simnet.New(1), Host: "127.0.0.1"}
+				disk := vfs.NewMem(0)
+				conns := dialMany(t, p, 1000) // closing so many takes long enough for another goroutine to run
+				var server sync.WaitGroup
+				server.Go(func() {
+					awaitKill(p, disk, conns[0])
+					if _, err := conns[len(conns)-1].Write([]byte("late")); err == nil {
+						t.Error("it wrote to a connection")
+					}
+					if !p.Dead() {
+						t.Error("it is not reported as dead")
+					}
+				})
+				p.Kill(disk)
+				server.Wait()
+			}
+		})
+	}
+}
+
+// dialMany opens connections to another host, oldest first.
+func dialMany(t *testing.T, p *Process, count int) []*simnet.Conn {
+	t.Helper()
+	const peer = "127.0.0.2:1"
+	p.Network.Listen(peer)
+	var dials sync.WaitGroup
+	for range count {
+		dials.Go(func() {
+			if _, err := p.Dial(t.Context(), peer); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	dials.Wait()
+	return p.Network.Conns(p.Host)
 }
