@@ -73,7 +73,7 @@ func (c *Client) onPrimary(ctx context.Context, stream, topic, partition uint32,
 	if q.pool = pool; !c.router.on.Load() {
 		return c.readCall(ctx, q, needSession)
 	}
-	m := readMode{code: q.code, body: q.meta, pool: pool, effect: q.effect}
+	m := readMode{code: q.code, body: q.meta, pool: pool, effect: q.effect, pins: pinsOf(ctx)}
 	return c.readPrimary(ctx, c.partition(ctx, wire.ID(stream), wire.ID(topic), partition), m)
 }
 

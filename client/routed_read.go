@@ -49,6 +49,7 @@ type readMode struct {
 	attached     bool
 	detachedCode wire.Code
 	effect       command.Effect
+	pins         []byte
 }
 
 // readPrimary is readCall on the primary of a partition, which it follows when that moves.
@@ -68,6 +69,7 @@ func (c *Client) readPrimary(caller context.Context, rt *route, m readMode) (rea
 		}
 		got, err := l.roundTripWithin(caller, min(c.o.AttemptTimeout+time.Second, time.Until(deadline)), call{
 			op: wire.OpNonReplicated, code: code, meta: m.body, pool: m.pool, awaits: m.awaits, deadline: deadline, read: overdueRead{route: rt},
+			pins: m.pins,
 		})
 		if err != nil {
 			if got.wrote == wroteAll && !a.raise(err) {

@@ -60,6 +60,9 @@ func (c *Conn) Export(q *wire.ExportMessages, out *Polled) error {
 func restoreMessages(ctx context.Context, a *Access, m *wire.RestoreMessages) (wire.Reply, error) {
 	c, bound := a.c, a.bound
 	write := metadata.Action{Rule: metadata.RuleManageTopic, Operation: acl.Write}
+	if err := a.Catalog.CheckPins(bound.pins); err != nil { // in the catalog that resolves the ids
+		return nil, err
+	}
 	_, part, err := a.caller().resolvePartition(write, wire.ID(m.StreamID), wire.ID(m.TopicID), m.PartitionID)
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 )
 
 var restoreOffsetCall = CoordinatorCall[*wire.RestoreMessages, None]{
-	Code: cluster.CodeRestoreOffset, Early: true, Request: Message[wire.RestoreMessages], Reply: Empty,
+	Code: cluster.CodeRestoreOffset, Early: true, Pinned: true, Request: Message[wire.RestoreMessages], Reply: Empty,
 }
 
 // RestoreOffset has a coordinator's leader commit the one offset of m, which is that of a Kafka group.

@@ -133,8 +133,11 @@ func kafkaLag(o coordinator.Committed) wire.Lag {
 
 // Restore commits the one offset of m on the leader. It clears the leader epoch, which means nothing in a restored partition.
 func (c *Coordinator) Restore(ctx context.Context, m *wire.RestoreMessages) wire.ErrorCode {
-	_, t := c.store.Catalog().Topic(wire.ID(m.StreamID), wire.ID(m.TopicID))
+	cat := c.store.Catalog()
+	_, t := cat.Topic(wire.ID(m.StreamID), wire.ID(m.TopicID))
 	switch {
+	case cat.CheckPins(metadata.PinsOf(ctx)) != nil:
+		return wire.ErrStalePin
 	case len(m.Offsets) != 1 || m.Offsets[0].Offset > math.MaxInt64:
 		return wire.ErrInvalidCommand
 	case t == nil || uint64(m.PartitionID) >= uint64(len(t.Partitions)):

@@ -80,7 +80,7 @@ const (
 	ErrMirrorSource wire.ErrorCode = 9225
 	// ErrMirrorTopic means that a mirror topic cannot be written or changed before its promotion.
 	ErrMirrorTopic wire.ErrorCode = 9226
-	// ErrImportPending means that a topic cannot be written before the final pass of its import.
+	// ErrImportPending means that a topic cannot be written before its import or its restore is finished.
 	ErrImportPending wire.ErrorCode = 9227
 )
 

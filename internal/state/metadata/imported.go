@@ -43,7 +43,7 @@ func ParseIggyOption(o wire.Option) (v wire.Value, supported bool) {
 	return v, err == nil && !IsSetting(o.Key) && o.Key != OptKafkaName
 }
 
-// OptImportPending is the derived option of a topic whose import is not finished.
+// OptImportPending is the derived option of a topic whose import is not finished. The restore of one topic is an import too.
 const OptImportPending = "import_pending"
 
 // ImportPending reports whether the topic's import is not finished. [Topic.Check] has the consequences.
