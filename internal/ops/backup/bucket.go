@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/objstore"
@@ -17,24 +18,24 @@ const (
 )
 
 // bucket is a store in S3 or in a compatible service.
-type bucket struct{ objects objstore.Store }
+type bucket struct{ objects *s3.Store }
 
 // openBucket opens s3://BUCKET/PREFIX. It loads the credentials, so that their errors come before any work.
 func openBucket(location string, o s3.Options) (Store, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	objects, err := s3.Open(ctx, location, o)
+	store, err := s3.Open(ctx, location, o)
 	if err == nil {
-		err = objects.LoadCredentials(ctx)
+		err = store.LoadCredentials(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return bucket{objects}, nil
+	return bucket{store}, nil
 }
 
 // Lock does nothing: not every S3-compatible service has conditional writes.
-func (b bucket) Lock() (io.Closer, error) { return io.NopCloser(nil), nil }
+func (b bucket) Lock() (io.Closer, error) { return noLock, nil }
 
 func (b bucket) String() string { return b.objects.String() }
 
@@ -72,4 +73,27 @@ func (b bucket) List(ctx context.Context, below string) (map[string]int64, error
 		}
 	}
 	return sizes, nil
+}
+
+func (b bucket) Stat(ctx context.Context, name string) (s3.ObjectInfo, error) {
+	return b.objects.Stat(ctx, name)
+}
+
+func (b bucket) Rename(ctx context.Context, from, to string) error {
+	content, err := b.Get(ctx, from)
+	if err != nil {
+		return err
+	}
+	if err := b.Put(ctx, to, content); err != nil {
+		return err
+	}
+	return b.Delete(ctx, []string{from})
+}
+
+func (b bucket) Delete(ctx context.Context, names []string) error {
+	err := b.objects.Delete(ctx, names)
+	if err != nil && strings.Contains(err.Error(), "AccessDenied") { // package s3 reports the code only as text
+		return fmt.Errorf("deleting needs the permission s3:DeleteObject: %w", err)
+	}
+	return err
 }

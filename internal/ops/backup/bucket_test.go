@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -27,6 +28,8 @@ type fakeS3 struct {
 	rejected map[string]int // by method and URL
 	objects  map[string][]byte
 	classes  map[string]string // the storage classes of archived objects
+	headers  http.Header       // of every object
+	noDelete bool              // the credentials lack s3:DeleteObject
 }
 
 type listing struct {
@@ -71,6 +74,10 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		s.objects[key] = body
 		delete(s.classes, key)
+	case r.Method == http.MethodPost && r.URL.Query().Has("delete"):
+		s.deleteObjects(w, r)
+	case r.Method == http.MethodHead && there:
+		maps.Copy(w.Header(), s.headers)
 	case s.classes[key] != "":
 		s.fail(w, http.StatusForbidden, "InvalidObjectState")
 	case r.Method == http.MethodGet && key == "":
@@ -82,6 +89,23 @@ func (s *fakeS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		s.t.Errorf("%s %s", r.Method, r.URL)
 	}
+}
+
+func (s *fakeS3) deleteObjects(w http.ResponseWriter, r *http.Request) {
+	var request struct {
+		Keys []string `xml:"Object>Key"`
+	}
+	if err := xml.NewDecoder(r.Body).Decode(&request); err != nil {
+		s.t.Error(err)
+	}
+	if s.noDelete {
+		_, _ = io.WriteString(w, "<DeleteResult><Error><Key>k</Key><Code>AccessDenied</Code></Error></DeleteResult>")
+		return
+	}
+	for _, key := range request.Keys {
+		delete(s.objects, key)
+	}
+	_, _ = io.WriteString(w, "<DeleteResult></DeleteResult>")
 }
 
 func (s *fakeS3) list(w http.ResponseWriter, r *http.Request) {

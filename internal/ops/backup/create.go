@@ -3,8 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -67,6 +65,8 @@ type copying struct {
 	pace     pace
 	copied   atomic.Int64
 	manifest *Manifest // its catalog does not change while partitions are copied
+	// infix makes the names of segments unique, while a prune may delete the usual ones.
+	infix string
 	// latest is the newest catalog that was exported.
 	latest *metadata.Catalog
 	// transactions says that the cluster supports them, and so reports the bounds of partitions.
@@ -112,14 +112,11 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	}
 	defer lock.Close()
 	began := time.Now().UTC().Truncate(time.Millisecond)
-	var unique [2]byte
-	_, _ = rand.Read(unique[:]) // never fails
 	m := &Manifest{
-		Format: format, ID: strings.ReplaceAll(began.Format("20060102-150405.000-"), ".", "") + hex.EncodeToString(unique[:]), Release: o.Release,
-		Began:   began,
+		Format: format, ID: newID(began), Release: o.Release, Began: began,
 		Cluster: caps.ClusterID.Hex(), Encrypted: v.Seal != nil,
 	}
-	r := &copying{Options: o, client: c, vault: v, cluster: path.Join("data", m.Cluster), pace: pace{rate: o.Rate},
+	r := &copying{Options: o, client: c, vault: v, cluster: path.Join(objects, m.Cluster), pace: pace{rate: o.Rate},
 		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}, urgent: map[replica.GroupID]bool{}}
 	if r.latest, _, err = export(ctx, c); err != nil {
 		return nil, err
@@ -127,11 +124,8 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	if err = r.survey(ctx, r.latest); err != nil {
 		return nil, err
 	}
-	cat, err := r.copyCluster(ctx)
+	cat, err := r.copyAndCommit(ctx)
 	if err != nil {
-		return nil, err
-	}
-	if err = r.finish(ctx); err != nil {
 		return nil, err
 	}
 	return m, incomplete(m, cat)
@@ -482,7 +476,8 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)
 	}
-	s.Object, err = r.vault.put(ctx, path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-", first)), content)
+	prefix := path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-%s", first, r.infix))
+	s.Object, err = r.vault.put(ctx, prefix, content)
 	if err != nil {
 		return p.Segments, err
 	}
@@ -496,22 +491,20 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 	return p.Segments, r.note(ctx)
 }
 
-// finish stores what ties all together.
-func (r *copying) finish(ctx context.Context) error {
+// summarize sets the manifest's format, totals and end time.
+func (r *copying) summarize() {
 	m := r.manifest
-	m.Copied = r.copied.Add(m.Catalog.Size)
+	m.Copied = r.copied.Load() + m.Catalog.Size
+	m.Messages, m.Missing = 0, 0
 	m.Format, m.Bytes = formatOf(m.Partitions), m.Catalog.Size
 	for _, p := range m.Partitions {
-		m.Messages += p.Next - p.First
+		m.Messages += p.messages()
+		m.Bytes += p.bytesFrom(0)
 		for _, s := range p.Segments {
-			m.Bytes += s.Size
-			m.Messages -= min(s.Compacted+s.Hidden, s.Next-max(s.First, p.First))
 			if s.Gap {
 				m.Missing += s.Next - s.First
 			}
 		}
 	}
-	m.Messages -= m.Missing
 	m.Ended = time.Now().UTC().Truncate(time.Millisecond)
-	return r.vault.commit(ctx, m)
 }

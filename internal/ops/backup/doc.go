@@ -1,13 +1,17 @@
-// Package backup copies what is in a cluster into a store, a directory or a bucket, while the cluster works, and puts it into another one.
+// Package backup copies what is in a cluster into a store, a directory or a bucket, while the cluster works, and restores it into another one,
+// or one of its topics into any cluster.
 //
-// A store has two kinds of objects:
+// A store has these objects. Readers take the names in data/ from a manifest, and never derive them.
 //
 //	backups/ID.json                   a manifest: what a backup consists of
+//	backups/ID.pending                the manifest of a backup that is about to be listed
+//	backups/ID.pruned                 a tombstone: the manifest of a backup whose objects are being deleted
+//	backups/ID.pruning                an empty marker of a prune that may be running
 //	data/CLUSTER/GROUP/OFFSET-SUM     a segment: whole batches of one partition, from an offset on
-//	data/CLUSTER/catalog/SUM          streams, topics, consumer groups and users
+//	data/CLUSTER/catalog/ID-SUM       streams, topics, consumer groups and users
 //	data/CLUSTER/unfinished           a manifest of what the last backup has copied so far, for the next one if it is interrupted
 //
-// But for the last one they never change. The manifest is written last, so that a backup is there as a whole or not at all. Segments that
+// Segments and catalogs never change. The manifest is written last, so that a backup is there as a whole or not at all. Segments that
 // are full are shared with the backups after it; the last one of a partition, which is not, is copied again with what has come behind it.
 //
 // Each partition is as it was at one moment: all messages up to an offset, and no consumer's offset that is behind it. Partitions are

@@ -8,9 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
+	"iter"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -23,8 +22,10 @@ import (
 )
 
 const (
+	// The directories of a store. That of the catalogs is inside a cluster's.
 	manifests = "backups"
-	extension = ".json"
+	objects   = "data"
+	catalogs  = "catalog"
 	// format 2 has gaps, encrypted consumer offsets and wire.OffsetBeforeFirst, and its segments were checked before they were stored.
 	// Format 3 may also have packed Kafka batches and offsets of external and Kafka groups.
 	// Format 4 may also have kept records of compacted partitions, and compressed batches.
@@ -52,6 +53,22 @@ type Manifest struct {
 	ConcurrentTransactions bool `json:"concurrent_transactions,omitempty"`
 
 	skipTiering bool // see SkipTiering
+}
+
+// objects yields the catalog, if it has been written, and the segments.
+func (m *Manifest) objects() iter.Seq[Object] {
+	return func(yield func(Object) bool) {
+		if m.Catalog.Name != "" && !yield(m.Catalog) {
+			return
+		}
+		for i := range m.Partitions {
+			for _, s := range m.Partitions[i].Segments {
+				if !s.Gap && !yield(s.Object) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Object is one of the store's.
@@ -102,6 +119,28 @@ func (p *Partition) copied() uint64 {
 		return p.Segments[n-1].Next
 	}
 	return p.First
+}
+
+// messages counts those that the backup has.
+func (p *Partition) messages() uint64 {
+	count := p.Next - p.First
+	for _, s := range p.Segments {
+		count -= min(s.Compacted+s.Hidden, s.Next-max(s.First, p.First))
+		if s.Gap {
+			count -= s.Next - s.First
+		}
+	}
+	return count
+}
+
+// bytesFrom returns the size of the segments that end after an offset.
+func (p *Partition) bytesFrom(offset uint64) (bytes int64) {
+	for _, s := range p.Segments {
+		if s.Next > offset {
+			bytes += s.Size
+		}
+	}
+	return bytes
 }
 
 // Segment is a part of a partition's messages.
@@ -174,44 +213,33 @@ type Entry struct {
 
 // List returns the backups of a store, oldest first.
 func (v *Vault) List(ctx context.Context) ([]Entry, error) {
-	ids, err := v.ids(ctx)
+	index, err := v.index(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list := make([]Entry, len(ids))
-	for i, id := range ids {
-		m, err := v.manifest(ctx, path.Join(manifests, id+extension))
-		list[i] = Entry{id, m, err}
-	}
-	return list, nil
-}
-
-// ids returns the IDs of all backups, oldest first.
-func (v *Vault) ids(ctx context.Context) ([]string, error) {
-	sizes, err := v.Store.List(ctx, manifests)
-	var ids []string
-	for name := range sizes {
-		if id, ok := strings.CutSuffix(path.Base(name), extension); ok { // else it is on its way
-			ids = append(ids, id)
+	var list []Entry
+	for _, id := range index.listed {
+		m, err := v.manifest(ctx, manifestName(id, extension))
+		if !errors.Is(err, fs.ErrNotExist) { // else it has just been pruned
+			list = append(list, Entry{id, m, err})
 		}
 	}
-	slices.Sort(ids)
-	return ids, err
+	return list, nil
 }
 
 // Find reads the manifest of a backup; "" is the newest one.
 func (v *Vault) Find(ctx context.Context, id string) (*Manifest, error) {
 	if id == "" {
-		ids, err := v.ids(ctx)
+		index, err := v.index(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if len(ids) == 0 {
+		if len(index.listed) == 0 {
 			return nil, fmt.Errorf("%s: %w", v.Store, ErrNone)
 		}
-		id = ids[len(ids)-1]
+		id = index.listed[len(index.listed)-1]
 	}
-	m, err := v.manifest(ctx, path.Join(manifests, id+extension))
+	m, err := v.manifest(ctx, manifestName(id, extension))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %s: %w", v.Store, id, ErrNone)
 	}
@@ -247,13 +275,12 @@ func (v *Vault) manifest(ctx context.Context, name string) (*Manifest, error) {
 	return decodeManifest(name, b)
 }
 
-// commit stores the manifest of a backup and reads it back: a proxy in front of a bucket may acknowledge writes that it drops.
-func (v *Vault) commit(ctx context.Context, m *Manifest) error {
+// putManifest stores a manifest and reads it back: a proxy in front of a bucket may acknowledge writes that it drops.
+func (v *Vault) putManifest(ctx context.Context, name string, m *Manifest) error {
 	b, err := m.encode()
 	if err != nil {
 		return err
 	}
-	name := path.Join(manifests, m.ID+extension)
 	if err := v.Store.Put(ctx, name, b); err != nil {
 		return err
 	}

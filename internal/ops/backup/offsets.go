@@ -49,26 +49,16 @@ func (r *copying) allOffsets(ctx context.Context, cat *metadata.Catalog) (offset
 // consumers returns the consumers of a topic with their stored offsets, by partition.
 func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metadata.Topic) (map[uint32][]wire.Lag, error) {
 	stream, topic := client.ID(t.Stream), client.ID(t.ID)
-	lags, err := r.client.Lags(ctx, stream, topic)
+	lags, err := groupLags(ctx, r.client, cat, t)
 	if err != nil {
 		return nil, err
-	}
-	external, err := r.client.ExternalGroupLags(ctx, stream, topic)
-	if err != nil {
-		return nil, err
-	}
-	var kafka []wire.Lag
-	if cat.Coordinators() != nil {
-		if kafka, err = r.client.KafkaGroupLags(ctx, stream, topic); err != nil {
-			return nil, err
-		}
 	}
 	queues, err := r.queueOffsets(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	byPartition := map[uint32][]wire.Lag{}
-	for _, l := range slices.Concat(lags, external, kafka, queues) {
+	for _, l := range slices.Concat(lags, queues) {
 		if !l.Stored && !cat.Supports(metadata.RewoundOffsets) { // an older node may have answered, which does not tell
 			o, err := r.client.ConsumerOffset(ctx, wire.Consumer{Kind: l.Kind, ID: wire.ID(l.ID)}, stream, topic, l.PartitionID)
 			if err == nil {
@@ -80,6 +70,24 @@ func (r *copying) consumers(ctx context.Context, cat *metadata.Catalog, t *metad
 		byPartition[l.PartitionID] = append(byPartition[l.PartitionID], l)
 	}
 	return byPartition, nil
+}
+
+// groupLags returns all consumers of a topic except its queues.
+func groupLags(ctx context.Context, c *client.Client, cat *metadata.Catalog, t *metadata.Topic) ([]wire.Lag, error) {
+	stream, topic := client.ID(t.Stream), client.ID(t.ID)
+	lags, err := c.Lags(ctx, stream, topic)
+	if err != nil {
+		return nil, err
+	}
+	external, err := c.ExternalGroupLags(ctx, stream, topic)
+	if err != nil {
+		return nil, err
+	}
+	if cat.Coordinators() == nil {
+		return slices.Concat(lags, external), nil
+	}
+	kafka, err := c.KafkaGroupLags(ctx, stream, topic)
+	return slices.Concat(lags, external, kafka), err
 }
 
 // clampOffset limits a stored offset to a partition that ends before next. Both it and the result may be wire.OffsetBeforeFirst. The

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// pace bounds how many bytes are read a second; 0 = no bound.
+// pace bounds how many bytes are copied per second; 0 = no bound.
 type pace struct {
 	rate uint64
 	mu   sync.Mutex
 	next time.Time
 }
 
-// wait holds the caller back after it has read n bytes.
+// wait holds the caller back after it has copied n bytes.
 func (p *pace) wait(ctx context.Context, n int) error {
 	if p.rate == 0 {
 		return ctx.Err()

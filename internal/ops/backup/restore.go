@@ -93,7 +93,7 @@ func Restore(ctx context.Context, c *client.Client, v *Vault, m *Manifest) error
 	if err := r.checkTarget(ctx, there, cat); err != nil {
 		return err
 	}
-	if err := r.requireObjectStore(ctx, cat); err != nil {
+	if err := r.checkTiering(ctx, cat); err != nil {
 		return err
 	}
 	if err := r.access(ctx); err != nil {
@@ -134,6 +134,8 @@ type restoring struct {
 	resume     map[*Partition]uint64 // where the partitions end that an earlier run has created
 	maxBytes   int                   // of the content of one request; the server closes the connection on more
 	origin     string                // what errors call the source
+	// appended is told the size of each request with messages, and may delay the next one. It may be nil.
+	appended func(ctx context.Context, bytes int) error
 }
 
 func newRestoring(ctx context.Context, c *client.Client, v *Vault, m *Manifest, cat *metadata.Catalog) (*restoring, error) {
@@ -197,9 +199,7 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 				err = fmt.Errorf("its former Kafka names need cluster version %d; upgrade every node and repeat the restore: %w",
 					metadata.GuardedRenames.Version(), err)
 			}
-			if errors.Is(err, wire.ErrInvalidOptionValue) && t.Tiered() {
-				err = r.explainStoreRefusal(ctx, err)
-			}
+			err = explainTopicRefusal(ctx, r.client, &t, err)
 			if errors.Is(err, wire.ErrTooManyPartitions) {
 				err = fmt.Errorf("the backup has %d partitions; raise metadata.partitions_max or the nodes' memory, and repeat the restore: %w",
 					cat.PartitionCount(), err)
@@ -354,6 +354,11 @@ func (r *restoring) appendBatches(ctx context.Context, p *Partition, records []b
 			return next, explainRefusal(err, some)
 		}
 		records, next = rest, end
+		if r.appended != nil {
+			if err := r.appended(ctx, len(some)); err != nil {
+				return next, err
+			}
+		}
 	}
 }
 

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -15,17 +17,17 @@ var ErrNoObjectStore = errors.New("the backup has tiered topics, but the cluster
 // SkipTiering makes Restore drop the settings of tiered storage, so that all messages stay on local disks.
 func SkipTiering(m *Manifest) { m.skipTiering = true }
 
-// requireObjectStore refuses tiered topics for a cluster without a store, before anything is restored.
-func (r *restoring) requireObjectStore(ctx context.Context, cat *metadata.Catalog) error {
-	tiered := false
-	for t := range cat.Topics() {
-		tiered = tiered || t.Tiered()
-	}
-	if !tiered || r.m.skipTiering {
+// checkTiering refuses tiered topics for a cluster without a store, before anything is restored.
+func (r *restoring) checkTiering(ctx context.Context, cat *metadata.Catalog) error {
+	if r.m.skipTiering || !slices.ContainsFunc(slices.Collect(cat.Topics()), (*metadata.Topic).Tiered) {
 		return nil
 	}
+	return requireObjectStore(ctx, r.client)
+}
+
+func requireObjectStore(ctx context.Context, c *client.Client) error {
 	err := untilAgreed(ctx, func() error {
-		store, err := r.client.ObjectStore(ctx)
+		store, err := c.ObjectStore(ctx)
 		if err == nil && store.Location == "" {
 			return fmt.Errorf("%w: tiered.location is not set", ErrNoObjectStore)
 		}
@@ -40,9 +42,12 @@ func (r *restoring) requireObjectStore(ctx context.Context, cat *metadata.Catalo
 	return err
 }
 
-// explainStoreRefusal asks why a tiered topic was refused, since the reply has only an error code.
-func (r *restoring) explainStoreRefusal(ctx context.Context, refusal error) error {
-	switch store, err := r.client.ObjectStore(ctx); {
+// explainTopicRefusal asks why a tiered topic was refused, since the reply has only an error code.
+func explainTopicRefusal(ctx context.Context, c *client.Client, t *metadata.Topic, refusal error) error {
+	if !errors.Is(refusal, wire.ErrInvalidOptionValue) || !t.Tiered() {
+		return refusal
+	}
+	switch store, err := c.ObjectStore(ctx); {
 	case err != nil:
 		return fmt.Errorf("%w: the metadata leader's log has the cause", ErrNoObjectStore)
 	case store.Error != "":

@@ -56,7 +56,7 @@ func TestExtendFormat1(t *testing.T) {
 	bad.Object, err = v.put(t.Context(), bad.Name+"-sliced-", content)
 	must(t, err)
 	old.Format = 1
-	must(t, v.commit(t.Context(), old))
+	must(t, v.putManifest(t.Context(), manifestName(old.ID, extension), old))
 	if m := create(t, c, v); m.Copied != m.Catalog.Size+int64(len(batch)) {
 		t.Errorf("%d bytes copied, want the catalog and one batch of %d", m.Copied, len(batch))
 	}

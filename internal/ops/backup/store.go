@@ -1,14 +1,17 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -27,12 +30,20 @@ type Store interface {
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the size, or archivedSize, of all objects under a name, which may be none. A directory store must exist.
 	List(ctx context.Context, below string) (map[string]int64, error)
-	// Lock excludes other backups from a directory until the result is closed. In a bucket they cannot interfere: objects are written
-	// atomically, and a name always has the same content.
+	// Stat describes an object. A directory store leaves all fields zero.
+	Stat(ctx context.Context, name string) (s3.ObjectInfo, error)
+	// Rename durably moves an object within its directory. If it is interrupted, the object may have both names.
+	Rename(ctx context.Context, from, to string) error
+	// Delete durably deletes objects, and ignores those that do not exist.
+	Delete(ctx context.Context, names []string) error
+	// Lock excludes other backups and prunes until the result is closed. The result is noLock if the store cannot do that. Backups do not
+	// interfere even then: objects are written atomically, and a name always has the same content.
 	Lock() (io.Closer, error)
 	// String says where the store is.
 	String() string
 }
+
+var noLock io.Closer = io.NopCloser(nil)
 
 // Open finds a store: a directory, or s3://BUCKET/PREFIX.
 func Open(target string) (Store, error) {
@@ -70,8 +81,10 @@ func gently(s Store) Store {
 
 func (d *directory) String() string { return d.root }
 
+func (d *directory) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
+
 func (d *directory) Put(_ context.Context, name string, content []byte) error {
-	file := filepath.Join(d.root, filepath.FromSlash(name))
+	file := d.path(name)
 	err := d.make(filepath.Dir(file))
 	switch {
 	case err != nil:
@@ -104,15 +117,15 @@ func (d *directory) Lock() (io.Closer, error) {
 	var locked *vfs.LockedError
 	switch {
 	case errors.As(err, &locked):
-		return nil, fmt.Errorf("another backup is in progress in %s: wait until it finishes", d.root)
+		return nil, fmt.Errorf("another backup is in progress in %s, or a prune: wait until it finishes", d.root)
 	case errors.Is(err, errors.ErrUnsupported), errors.Is(err, syscall.ENOLCK): // on Windows, and on some network file systems
-		return io.NopCloser(nil), nil
+		return noLock, nil
 	}
 	return lock, err
 }
 
 func (d *directory) Get(_ context.Context, name string) ([]byte, error) {
-	return vfs.ReadFile(d.files, filepath.Join(d.root, filepath.FromSlash(name)), math.MaxInt64)
+	return vfs.ReadFile(d.files, d.path(name), math.MaxInt64)
 }
 
 func (d *directory) List(_ context.Context, below string) (map[string]int64, error) {
@@ -124,7 +137,7 @@ func (d *directory) List(_ context.Context, below string) (map[string]int64, err
 }
 
 func (d *directory) list(below string, sizes map[string]int64) error {
-	entries, err := d.files.List(filepath.Join(d.root, filepath.FromSlash(below)))
+	entries, err := d.files.List(d.path(below))
 	if err != nil {
 		return ignoreMissing(err)
 	}
@@ -134,13 +147,46 @@ func (d *directory) list(below string, sizes map[string]int64) error {
 			err = d.list(name, sizes)
 		} else {
 			var info vfs.FileInfo
-			if info, err = d.files.Stat(filepath.Join(d.root, filepath.FromSlash(name))); err == nil {
+			if info, err = d.files.Stat(d.path(name)); err == nil {
 				sizes[name] = info.Size
 			}
 			err = ignoreMissing(err) // it was on its way, and has its name now
 		}
 		if err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+func (d *directory) Stat(_ context.Context, name string) (s3.ObjectInfo, error) {
+	_, err := d.files.Stat(d.path(name))
+	return s3.ObjectInfo{}, err
+}
+
+// Rename needs no free space, so that a full disk can be pruned.
+func (d *directory) Rename(_ context.Context, from, to string) error {
+	if err := d.files.Rename(d.path(from), d.path(to)); err != nil {
+		return err
+	}
+	return d.files.SyncDir(filepath.Dir(d.path(to)))
+}
+
+// Delete also removes the directories of partitions that become empty.
+func (d *directory) Delete(ctx context.Context, names []string) error {
+	parents := map[string]bool{}
+	for _, name := range names {
+		if err := cmp.Or(ctx.Err(), ignoreMissing(d.files.Remove(d.path(name)))); err != nil {
+			return err
+		}
+		parents[path.Dir(name)] = true
+	}
+	for _, parent := range slices.Sorted(maps.Keys(parents)) {
+		if err := ignoreMissing(d.files.SyncDir(d.path(parent))); err != nil {
+			return err
+		}
+		if path.Dir(path.Dir(parent)) == objects {
+			_ = d.files.Remove(d.path(parent)) // it fails unless the directory is empty
 		}
 	}
 	return nil

@@ -112,16 +112,21 @@ func (r *restoring) checkTopic(ctx context.Context, s *metadata.Stream, t, known
 		if mp.First != p.First { // only one of the two restores skipped the corruption
 			return fmt.Errorf("%s starts at different offsets: restore into an empty cluster", name)
 		}
-		next, err := r.append(ctx, p, wire.RestoreMessages{})
-		if err == nil {
-			err = r.checkMessages(ctx, p, next)
-		}
-		if err != nil {
+		if err := r.findEnd(ctx, p); err != nil {
 			return fmt.Errorf("partition %d of %s: %w", p.ID, name, err)
 		}
-		r.resume[p] = next
 	}
 	return nil
+}
+
+// findEnd records where an earlier run has stopped in a partition.
+func (r *restoring) findEnd(ctx context.Context, p *Partition) error {
+	next, err := r.append(ctx, p, wire.RestoreMessages{})
+	if err != nil {
+		return err
+	}
+	r.resume[p] = next
+	return r.checkMessages(ctx, p, next)
 }
 
 // checkMessages checks that the messages of a partition, which end before next, are those of the backup. The last batch decides: a

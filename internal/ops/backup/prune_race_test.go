@@ -1,0 +1,256 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/whippettest"
+)
+
+// lockless is a store that cannot exclude other commands, like a bucket.
+type lockless struct{ Store }
+
+func (lockless) Lock() (io.Closer, error) { return noLock, nil }
+
+func inLocklessStore(t *testing.T) *Vault {
+	files := vfs.NewMem(0)
+	must(t, files.MkdirAll("/b"))
+	return &Vault{Store: lockless{Directory(files, "/b")}}
+}
+
+var errKilled = errors.New("killed")
+
+// process is one command's view of a bucket. Each of its operations waits for its turn, and is atomic for one object only.
+type process struct {
+	lockless
+
+	mu      sync.Mutex // one operation waits at a time
+	waiting chan struct{}
+	proceed chan bool // false = it is killed
+	done    chan error
+	killed  bool
+}
+
+func (p *process) step(operation func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.killed {
+		p.waiting <- struct{}{}
+		p.killed = !<-p.proceed
+	}
+	if p.killed {
+		return errKilled
+	}
+	return operation()
+}
+
+func (p *process) Put(ctx context.Context, name string, content []byte) error {
+	return p.step(func() error { return p.Store.Put(ctx, name, content) })
+}
+
+func (p *process) Get(ctx context.Context, name string) (content []byte, err error) {
+	err = p.step(func() error {
+		content, err = p.Store.Get(ctx, name)
+		return err
+	})
+	return content, err
+}
+
+func (p *process) List(ctx context.Context, below string) (sizes map[string]int64, err error) {
+	err = p.step(func() error {
+		sizes, err = p.Store.List(ctx, below)
+		return err
+	})
+	return sizes, err
+}
+
+func (p *process) Delete(ctx context.Context, names []string) error {
+	for _, name := range names {
+		if err := p.step(func() error { return p.Store.Delete(ctx, []string{name}) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *process) Rename(ctx context.Context, from, to string) error {
+	content, err := p.Get(ctx, from)
+	if err == nil {
+		err = p.Put(ctx, to, content)
+	}
+	if err != nil {
+		return err
+	}
+	return p.Delete(ctx, []string{from})
+}
+
+// pruneRace runs backups and prunes on one store, and decides the order of their operations.
+type pruneRace struct {
+	t       *testing.T
+	rng     *rand.Rand
+	client  *client.Client
+	vault   *Vault
+	running []*process           // each waits for its turn
+	listed  map[string]*Manifest // all backups that have ever been listed
+	// rewritten has the names that were written again after a deletion. An interrupted backup may have left those.
+	deleted, rewritten map[string]bool
+}
+
+func (r *pruneRace) start(command func(*Vault) error) {
+	p := &process{lockless: lockless{r.vault.Store}, waiting: make(chan struct{}), proceed: make(chan bool), done: make(chan error)}
+	go func() { p.done <- command(&Vault{Store: p}) }()
+	r.running = append(r.running, p)
+	r.await(p)
+}
+
+// await returns when a process waits for its turn again, or has ended.
+func (r *pruneRace) await(p *process) (alive bool) {
+	select {
+	case <-p.waiting:
+		return true
+	case err := <-p.done:
+		if err != nil && !p.killed {
+			r.t.Error(err)
+		}
+		r.running = slices.DeleteFunc(r.running, func(other *process) bool { return other == p })
+		return false
+	}
+}
+
+func (r *pruneRace) backUp(v *Vault) error {
+	_, err := Create(r.t.Context(), r.client, v, Options{full: 8 << 10})
+	return err
+}
+
+func (r *pruneRace) startPrune() {
+	options := keeping(1)
+	options.batch = 1 + r.rng.IntN(8)
+	if newest, err := r.vault.Find(r.t.Context(), ""); err == nil && r.rng.IntN(2) == 0 {
+		options = deleting(newest.ID) // the next backup writes the same names again
+	}
+	r.start(func(v *Vault) error {
+		_, err := prune(r.t, v, options)
+		if errors.Is(err, errOtherPrune) || errors.Is(err, ErrNone) {
+			return nil
+		}
+		return err
+	})
+}
+
+// advance runs some operations of one process, and checks the invariant after each.
+func (r *pruneRace) advance() {
+	p := r.running[r.rng.IntN(len(r.running))]
+	for range 1 + r.rng.IntN(1<<r.rng.IntN(7)) {
+		p.proceed <- r.rng.IntN(150) > 0
+		alive := r.await(p)
+		r.checkListed()
+		if !alive {
+			return
+		}
+	}
+}
+
+func (r *pruneRace) checkListed() {
+	index, err := r.vault.index(r.t.Context())
+	must(r.t, err)
+	sizes, err := r.vault.Store.List(r.t.Context(), objects)
+	must(r.t, err)
+	for _, m := range r.listed {
+		for o := range m.objects() {
+			if _, stored := sizes[o.Name]; !stored {
+				r.deleted[o.Name] = true
+			} else if r.deleted[o.Name] {
+				r.rewritten[o.Name] = true
+			}
+		}
+	}
+	for _, id := range index.listed {
+		if r.listed[id] == nil {
+			r.listed[id], err = r.vault.Find(r.t.Context(), id)
+			must(r.t, err)
+		}
+		for o := range r.listed[id].objects() {
+			if sizes[o.Name] != o.Size {
+				r.t.Fatalf("backup %s is listed without %s", id, o.Name)
+			}
+		}
+	}
+}
+
+// checkEnd finishes all prunes. A new backup must first replace the draft of an interrupted one, which holds objects.
+func (r *pruneRace) checkEnd() {
+	t, ctx := r.t, r.t.Context()
+	send(t, r.client, "orders", 0, 1)
+	last := create(t, r.client, r.vault)
+	index, err := r.vault.index(ctx)
+	must(t, err)
+	for _, id := range index.pending { // as if they were stale
+		must(t, r.vault.Store.Delete(ctx, []string{manifestName(id, pendingExtension)}))
+	}
+	_, err = prune(t, r.vault, keeping(1))
+	must(t, err)
+	wantListed(t, r.vault, last)
+	sizes, err := r.vault.Store.List(ctx, "")
+	must(t, err)
+	for o := range last.objects() {
+		delete(sizes, o.Name)
+	}
+	for id, m := range r.listed {
+		for o := range m.objects() {
+			if _, left := sizes[o.Name]; left && !r.rewritten[o.Name] {
+				t.Errorf("%s of the pruned backup %s is left", o.Name, id)
+			}
+		}
+		if _, left := sizes[manifestName(id, prunedExtension)]; left {
+			t.Errorf("the tombstone of %s is left", id)
+		}
+	}
+}
+
+// Every listed backup is whole, however backups and prunes are interleaved and killed.
+func TestPruneBesideBackupsAndKills(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	_, err := c.EnsureTopic(t.Context(), "shop", "orders", client.TopicConfig{Partitions: 1})
+	must(t, err)
+	seeds := uint64(60)
+	if testing.Short() {
+		seeds = 5
+	}
+	for seed := range seeds {
+		must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
+		send(t, c, "orders", 0, 3)
+		r := &pruneRace{
+			t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: c, listed: map[string]*Manifest{},
+			deleted: map[string]bool{}, rewritten: map[string]bool{},
+			vault: inLocklessStore(t),
+		}
+		create(t, c, r.vault)
+		for commands := 0; commands < 16 || len(r.running) > 0; {
+			if commands == 16 || len(r.running) > r.rng.IntN(4) {
+				r.advance()
+				continue
+			}
+			commands++
+			switch r.rng.IntN(5) {
+			case 0:
+				send(t, c, "orders", 0, 1)
+			case 1, 2:
+				r.start(r.backUp)
+			default:
+				r.startPrune()
+			}
+		}
+		r.checkEnd()
+		if t.Failed() {
+			t.Fatalf("seed %d", seed)
+		}
+	}
+}

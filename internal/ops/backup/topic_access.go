@@ -1,0 +1,92 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// checkAccess compares what the cluster's ACLs and permissions mean for the topic under its old and its new name.
+func (r *TopicRestore) checkAccess(context.Context) error {
+	oldName, acls := r.Source.Name, r.there.ACLs()
+	if oldName == r.Name {
+		return nil
+	}
+	var reasons []string
+	for b := range acls.Filter(acl.Filter{Type: acl.Topic}) {
+		if !b.Covers(oldName) || b.Covers(r.Name) || hasCounterpart(acls, b, r.Name) {
+			continue
+		}
+		difference := fmt.Sprintf("the ACL %v does not cover %s", b, r.Name)
+		if b.Permission == acl.Deny {
+			reasons = append(reasons, difference)
+		} else {
+			r.warn("%s", difference)
+		}
+	}
+	if readers := r.newReaders(); len(readers) > 0 {
+		reasons = append(reasons, fmt.Sprintf("these users could read %s, but not %s: %s", r.Name, oldName, strings.Join(readers, ", ")))
+	}
+	if len(reasons) > 0 && !r.options.Force {
+		return fmt.Errorf("%w:\n%s", ErrWiderAccess, strings.Join(reasons, "\n"))
+	}
+	r.Warnings = append(r.Warnings, reasons...)
+	return nil
+}
+
+// hasCounterpart reports whether a binding covers a name that differs from b only in its pattern.
+func hasCounterpart(acls *acl.Set, b acl.Binding, name string) bool {
+	filter := b.Filter()
+	filter.Name, filter.Pattern = name, acl.Match
+	for range acls.Filter(filter) {
+		return true
+	}
+	return false
+}
+
+// newReaders returns the users who may read the topic only under its new name.
+func (r *TopicRestore) newReaders() (names []string) {
+	before := r.futureResource(r.Source.Name, r.Source.Stream)
+	if t := r.there.KafkaTopic(r.Source.Name); t != nil {
+		before = metadata.TopicResource(t)
+	}
+	after := r.futureResource(r.Name, r.stream)
+	for u := range r.there.Users() {
+		mayRead := func(topic metadata.Resource) bool {
+			return r.there.Authorize(metadata.AtAnyHost(u.ID), metadata.ActionPoll, topic).Allowed()
+		}
+		if mayRead(after) && !mayRead(before) {
+			names = append(names, u.Name)
+		}
+	}
+	return names
+}
+
+// futureResource returns a topic as it would be if it were created now.
+func (r *TopicRestore) futureResource(name, stream string) metadata.Resource {
+	s := r.streamNamed(stream)
+	return metadata.TopicResource(&metadata.Topic{Stream: s.ID, ID: freeTopicID(s), Kafka: metadata.KafkaTopic{Name: name}})
+}
+
+// streamNamed returns a stream of the cluster, or a new one with a free id.
+func (r *TopicRestore) streamNamed(name string) *metadata.Stream {
+	if s := r.there.Stream(wire.Name(name)); s != nil {
+		return s
+	}
+	s := &metadata.Stream{Name: name, CreatedAt: nowMicros()}
+	for r.there.StreamByID(s.ID) != nil {
+		s.ID++
+	}
+	return s
+}
+
+func freeTopicID(s *metadata.Stream) (id uint32) {
+	for s.TopicByID(id) != nil {
+		id++
+	}
+	return id
+}
