@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/ops/apply"
@@ -58,10 +57,10 @@ func (c *applyCmd) load(inv *invocation) (*apply.File, error) {
 type applier struct {
 	*invocation
 
-	dir       string            // of the file; relative paths in it begin there
-	pins      pinSet            // of the objects that the plan has shown
-	passwords map[string]string // of the users to create
-	reported  time.Time         // when the run began, or last printed its progress
+	dir       string                           // of the file; relative paths in it begin there
+	pins      pinSet                           // of the objects that the plan has shown
+	passwords map[string]string                // of the users to create
+	report    func(format string, args ...any) // prints progress
 }
 
 // applyView is the document of a run.
@@ -87,7 +86,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	if _, err := inv.connect(); err != nil {
 		return err
 	}
-	a := &applier{invocation: inv, dir: filepath.Dir(c.File), pins: pinSet{}, passwords: map[string]string{}, reported: time.Now()}
+	a := &applier{invocation: inv, dir: filepath.Dir(c.File), pins: pinSet{}, passwords: map[string]string{}, report: inv.newProgressLine()}
 	state, err := a.readState(file)
 	if err != nil {
 		return nothingChanged(err)
@@ -152,10 +151,6 @@ func (a *applier) printPlan(v *applyView) (deletes bool) {
 
 func nothingChanged(err error) error { return fmt.Errorf("%w; nothing was changed", err) }
 
-// progress prints a line about once per second, so a short run prints none.
 func (a *applier) progress(activity string, done, total int) {
-	if time.Since(a.reported) >= watchEvery && !a.out.Quiet {
-		_, _ = fmt.Fprintf(a.Stderr, "%s: %d of %d\n", activity, done, total)
-		a.reported = time.Now()
-	}
+	a.report("%s: %d of %d", activity, done, total)
 }

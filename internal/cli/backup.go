@@ -15,9 +15,10 @@ import (
 // backupCmd groups the commands about backups of the whole cluster.
 type backupCmd struct {
 	Create  backupCreateCmd  `cmd:"" name:"create" help:"Back up records, offsets, streams and users of a running cluster to a directory or S3 bucket."`
-	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or S3 bucket."`
+	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or S3 bucket, or the topics of one."`
 	Verify  backupVerifyCmd  `cmd:"" name:"verify" help:"Read a backup and verify its checksums."`
-	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Restore a backup into an empty cluster of any size."`
+	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Restore a backup into an empty cluster of any size, or one topic into a running cluster."`
+	Prune   backupPruneCmd   `cmd:"" name:"prune" help:"Delete old backups, and the files that no other backup needs."`
 }
 
 type backupPlace struct {
@@ -72,14 +73,23 @@ type backupCreateCmd struct {
 	Rate        string `name:"rate" placeholder:"SIZE" default:"64MiB" help:"Maximum bytes per second to read from the cluster, or unlimited (${default})."`
 }
 
-// Run makes a backup.
-func (c *backupCreateCmd) Run(inv *invocation) error {
-	rate, err := units.ParseSizeLimit(c.Rate)
+// parseBackupRate returns 0 for an unlimited rate.
+func parseBackupRate(text string) (uint64, error) {
+	rate, err := units.ParseSizeLimit(text)
 	if err != nil || rate == 0 {
-		return badUsage("--rate %q must be a positive size, such as 64MiB, or unlimited", c.Rate)
+		return 0, badUsage("--rate %q must be a positive size, such as 64MiB, or unlimited", text)
 	}
 	if rate == units.Unlimited {
-		rate = 0
+		return 0, nil
+	}
+	return rate, nil
+}
+
+// Run makes a backup.
+func (c *backupCreateCmd) Run(inv *invocation) error {
+	rate, err := parseBackupRate(c.Rate)
+	if err != nil {
+		return err
 	}
 	v, err := c.vault(inv)
 	if err != nil {
@@ -118,6 +128,7 @@ func warnOfPartialTransactions(inv *invocation, m *backup.Manifest) {
 
 type backupListCmd struct {
 	backupPlace `embed:""`
+	Backup      string `arg:"" optional:"" name:"backup" help:"ID of a backup whose topics to list."`
 	listMode    `embed:""`
 }
 
@@ -150,6 +161,9 @@ func (c *backupListCmd) Run(inv *invocation) error {
 	v, err := c.vault(inv)
 	if err != nil {
 		return err
+	}
+	if c.Backup != "" {
+		return c.listTopics(inv, v)
 	}
 	inv.out.Executing("list backups in %s in %s mode", v.Store, c.Mode)
 	list, err := v.List(inv.ctx)
@@ -217,6 +231,8 @@ type backupRestoreCmd struct {
 	chosenBackup `embed:""`
 	BehindDamage bool `name:"behind-damage" help:"For corrupt partitions, restore the records after the corruption instead of those before it. Reads the backup twice."`
 	NoTiering    bool `name:"no-tiering" help:"Restore tiered topics as ordinary ones, with all their records on local disks."`
+
+	topicRestoreFlags `embed:""`
 }
 
 // explainLoss says why a restore has left out intact messages too, and lists the remedies that fit the causes.
@@ -245,6 +261,12 @@ func (c *backupRestoreCmd) explainLoss(loss *backup.LossError, store backup.Stor
 
 // Run restores a backup.
 func (c *backupRestoreCmd) Run(inv *invocation) error {
+	if c.Topic != nil {
+		return c.restoreTopic(inv)
+	}
+	if err := c.checkUnused(); err != nil {
+		return err
+	}
 	v, m, err := c.find(inv)
 	if err != nil {
 		return err

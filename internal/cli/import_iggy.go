@@ -6,13 +6,13 @@ import (
 	"net"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/ops/iggyimport"
 	iggy "github.com/whippetmq/whippet/internal/ops/iggyimport/source"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -115,14 +115,10 @@ func canonicalAddress(address string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// importProgress prints at most one line per second.
 func importProgress(inv *invocation) func(iggyimport.Progress) {
-	shown := time.Now()
+	report := inv.newProgressLine()
 	return func(p iggyimport.Progress) {
-		if !inv.out.Quiet && time.Since(shown) >= watchEvery {
-			shown = time.Now()
-			_, _ = fmt.Fprintf(inv.Stderr, "Copied %s (%s), up to %d remaining\n", plural(p.Messages, "message"), units.Size(p.Bytes), p.Remaining)
-		}
+		report("Copied %s (%s), up to %d remaining", plural(p.Messages, "message"), units.Size(p.Bytes), p.Remaining)
 	}
 }
 
@@ -144,13 +140,17 @@ func printImport(inv *invocation, r *iggyimport.Report) {
 	}
 }
 
-// explainPendingImport explains an unavailable feature if the command's topic is read-only because of an import.
+// explainPendingImport explains an unavailable feature if the command's topic is read-only because of an import or a restore.
 func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.KafkaTopic, refusal error) error {
 	at := slices.IndexFunc(topics, func(t wire.KafkaTopic) bool { return actsOnTopic(node, t) })
 	if at < 0 {
 		return refusal
 	}
 	if t, err := inv.conn.Topic(inv.ctx, client.ID(topics[at].StreamID), client.ID(topics[at].TopicID)); err == nil {
+		if id, pending := backup.PendingRestore(t.Derived); pending {
+			return &advisedError{fmt.Sprintf("topic %s is read-only until it is restored from backup %s", topics[at].Name, id),
+				`If "whippet backup restore --topic" was interrupted, repeat it, or delete the topic.`}
+		}
 		if _, pending := t.Derived.Get(metadata.OptImportPending); pending {
 			return &advisedError{fmt.Sprintf("topic %s is read-only until its import is finished", topics[at].Name),
 				`Use Iggy until "whippet import iggy --final" has succeeded. If Iggy is lost, run it from this cluster into an empty one.`}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -71,6 +72,20 @@ func (f waitFlags) await(inv *invocation, resume string, poll func(context.Conte
 		select {
 		case <-inv.ctx.Done():
 		case <-tick.C:
+		}
+	}
+}
+
+// newProgressLine returns a function that prints at most one line per second, so a short run prints none. Any goroutine may call it.
+func (inv *invocation) newProgressLine() func(format string, args ...any) {
+	var mu sync.Mutex
+	shown := time.Now()
+	return func(format string, args ...any) {
+		mu.Lock()
+		defer mu.Unlock()
+		if !inv.out.Quiet && time.Since(shown) >= watchEvery {
+			shown = time.Now()
+			_, _ = fmt.Fprintf(inv.Stderr, format+"\n", args...)
 		}
 	}
 }

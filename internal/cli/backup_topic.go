@@ -1,0 +1,164 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/ops/backup"
+)
+
+type backupTopicView struct {
+	Name       string `json:"name"`
+	Stream     string `json:"stream"`
+	Topic      string `json:"topic"`
+	Partitions int    `json:"partitions_count"`
+	Messages   uint64 `json:"messages_count"`
+	Size       int64  `json:"size"`
+}
+
+// listTopics lists the topics of one backup.
+func (c *backupListCmd) listTopics(inv *invocation, v *backup.Vault) error {
+	m, err := v.Find(inv.ctx, c.Backup)
+	if err != nil {
+		return failed(err, "find the backup")
+	}
+	topics, err := v.Topics(inv.ctx, m)
+	if err != nil {
+		return failed(err, "read backup %s", m.ID)
+	}
+	views := make([]backupTopicView, len(topics))
+	rows := make([][]string, len(topics))
+	for i, t := range topics {
+		views[i] = backupTopicView{t.Name, t.Stream, t.Topic, t.Partitions, t.Messages, t.Bytes}
+		rows[i] = []string{t.Name, strconv.Itoa(t.Partitions), strconv.FormatUint(t.Messages, 10), units.Size(uint64(t.Bytes))}
+	}
+	inv.out.Sheet(output.Sheet{
+		Header: []string{"Topic", "Partitions", inv.out.Terms("Messages Count"), "Size"},
+		Rows:   rows, Doc: views, List: c.list(), None: "Backup " + m.ID + " has no topics",
+	})
+	return nil
+}
+
+// topicRestoreFlags are the flags of "backup restore" that restore one topic.
+type topicRestoreFlags struct {
+	Topic         *string     `name:"topic" placeholder:"NAME" help:"Restore only this topic, into any running cluster, from the newest backup that has it."`
+	As            *string     `name:"as" placeholder:"NAME" help:"Give that topic a new name. Groups then get no offsets."`
+	Configs       optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Override a config of that topic, such as retention.ms=-1. Repeatable."`
+	Rate          *string     `name:"rate" placeholder:"SIZE" help:"Maximum bytes per second to write to that topic, or unlimited. Default: 64MiB."`
+	AllowDeletion bool        `name:"allow-deletion" help:"Restore that topic although its retention deletes records at once."`
+	Force         bool        `name:"force" help:"Restore that topic although its new name widens access, it may not fit, or its backup is corrupt."`
+}
+
+// checkUnused refuses the flags in a restore of the whole cluster.
+func (f *topicRestoreFlags) checkUnused() error {
+	if f.As != nil || len(f.Configs) > 0 || f.Rate != nil || f.AllowDeletion || f.Force {
+		return badUsage("--as, --config, --rate, --allow-deletion and --force need --topic")
+	}
+	return nil
+}
+
+func (c *backupRestoreCmd) topicOptions() (o backup.TopicOptions, err error) {
+	if *c.Topic == "" || c.As != nil && *c.As == "" {
+		return o, badUsage("the names of --topic and --as must not be empty")
+	}
+	o = backup.TopicOptions{
+		Topic: *c.Topic, As: *cmp.Or(c.As, new("")), Backup: c.Backup,
+		SkipTiering: c.NoTiering, SkipCorruption: c.BehindDamage, AllowDeletion: c.AllowDeletion, Force: c.Force,
+	}
+	if at := slices.IndexFunc(c.Configs, func(pair string) bool { return !strings.Contains(pair, "=") }); at >= 0 {
+		return o, badUsage("--config %q is not KEY=VALUE", c.Configs[at])
+	}
+	o.Configs, err = c.Configs.options()
+	if err != nil {
+		return o, err
+	}
+	o.Rate, err = parseBackupRate(*cmp.Or(c.Rate, new("64MiB")))
+	return o, err
+}
+
+type restoredTopicView struct {
+	Backup     string `json:"backup"`
+	CreatedAt  int64  `json:"backup_created_at"`
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions_count"`
+	Messages   uint64 `json:"messages_count"`
+}
+
+func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
+	o, err := c.topicOptions()
+	if err != nil {
+		return err
+	}
+	v, err := c.vault(inv)
+	if err != nil {
+		return err
+	}
+	inv.globals.EncryptionKey = "" // it decrypts the backup's files; messages are copied as they are stored
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	report := inv.newProgressLine()
+	o.Progress = func(bytes, total int64) {
+		report("Restored %s of %s", units.Size(uint64(bytes)), units.Size(uint64(total)))
+	}
+	plan, err := backup.PlanTopicRestore(inv.ctx, conn, v, o)
+	if err != nil {
+		return c.explainTopicFailure(err, "Nothing was changed.")
+	}
+	m := plan.Backup
+	verb := "Restoring"
+	if plan.Resumes {
+		verb = "Continuing to restore"
+	}
+	inv.out.Line("%s %s from backup %s, which is %s old", verb, plan.Source.Name, m.ID, ageOfBackup(m))
+	warnOfPartialTransactions(inv, m)
+	for _, warning := range plan.Warnings {
+		inv.warn("%s", warning)
+	}
+	err = plan.Run(inv.ctx)
+	if errors.As(err, new(*backup.LossError)) {
+		return &advisedError{fmt.Sprintf("topic %s was only partly restored: %v", plan.Name, err), c.adviseAfterTopicLoss()}
+	}
+	if err != nil {
+		return c.explainTopicFailure(err, "To continue, repeat the command. An unfinished topic refuses producers until it is deleted or complete.")
+	}
+	view := restoredTopicView{m.ID, m.Began.UnixMicro(), plan.Name, plan.Source.Partitions, plan.Source.Messages}
+	inv.out.Done(view, "Restored topic %s (%s, %s)", plan.Name, plural(uint64(view.Partitions), "partition"), plural(view.Messages, "record"))
+	return nil
+}
+
+func (c *backupRestoreCmd) adviseAfterTopicLoss() string {
+	if c.Force {
+		return "The topic is open for producers without these records."
+	}
+	return "The topic refuses producers. Repeat the command with intact copies of the files, or with --force to accept the loss.\n" +
+		"Or delete the topic, and restore an earlier backup, or the records after the corruption with --behind-damage."
+}
+
+// explainTopicFailure adds the remedy for a known cause, or else the usual advice.
+func (c *backupRestoreCmd) explainTopicFailure(err error, advice string) error {
+	switch {
+	case errors.Is(err, backup.ErrTopicExists):
+		advice = "Restore it under another name with --as NAME. To get the old name back, stop the applications,\n" +
+			`and first rename the existing topic with "whippet topic update TOPIC --name NEW".`
+	case errors.Is(err, backup.ErrWiderAccess):
+		advice = "Add the same denies for the new name, choose another name, or add --force."
+	case errors.Is(err, backup.ErrRetention):
+		advice = "To keep them, add --config retention.ms=-1; for a size limit, retention.bytes=-1 or max_topic_size=unlimited.\n" +
+			"To let them go, add --allow-deletion."
+	case errors.Is(err, backup.ErrNoSpace):
+		advice = "Free some space, or add --force."
+	case errors.Is(err, backup.ErrNoObjectStore):
+		advice = "To keep all records on local disks instead, add --no-tiering."
+	case errors.Is(err, backup.ErrNoTopic):
+		advice = `"whippet backup list LOCATION ID" shows the topics of a backup.`
+	}
+	return &advisedError{failed(needsRights(err), "restore topic %s", *c.Topic).Error(), advice}
+}
