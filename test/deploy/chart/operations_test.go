@@ -2,6 +2,7 @@ package chart
 
 import (
 	"path"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -71,6 +72,23 @@ func TestBackupOptions(t *testing.T) {
 	job := render(t, map[string]any{"backup": map[string]any{"place": "s3://b/p"}}).backup.Spec.JobTemplate.Spec
 	if d := job.ActiveDeadlineSeconds; d == nil || *d >= 24*60*60 {
 		t.Errorf("by default a job that hangs prevents the next night's: %+v", job)
+	}
+}
+
+func TestBackupJobPrunesOnlyAfterABackup(t *testing.T) {
+	pod := func(keep any) core.PodSpec {
+		values := map[string]any{"backup": map[string]any{"place": "s3://b/p", "secretName": "s3", "caSecretName": "s3-ca", "keep": keep}}
+		return render(t, values).backup.Spec.JobTemplate.Spec.Template.Spec
+	}
+	plain, pruning := pod(0), pod(14)
+	if len(plain.InitContainers) > 0 || len(plain.Containers) != 1 || !reflect.DeepEqual(pruning.InitContainers, plain.Containers) {
+		t.Fatalf("without keep: %+v\nwith keep: %+v", plain, pruning)
+	}
+	want := plain.Containers[0]
+	want.Name = "prune"
+	want.Args = []string{"backup", "prune", "s3://b/p", "--keep", "14"}
+	if !reflect.DeepEqual(pruning.Containers, []core.Container{want}) {
+		t.Errorf("%+v", pruning.Containers)
 	}
 }
 

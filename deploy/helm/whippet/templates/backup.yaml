@@ -20,30 +20,45 @@ spec:
           {{- with $backup.serviceAccountName }}
           serviceAccountName: {{ . | quote }}
           {{- end }}
-          containers:
-            - name: backup
-              args: [backup, create, {{ $backup.place | quote }}]
-              {{- include "whippet.jobContainer" . | nindent 14 }}
-                {{- if $backup.caSecretName }}
-                - {name: AWS_CA_BUNDLE, value: /etc/whippet/backup-ca/ca.crt}
-                {{- end }}
-              {{- with $backup.secretName }}
-              envFrom:
-                - secretRef: {name: {{ . | quote }}}
-              {{- end }}
-              {{- if or .Values.tls.secretName $backup.caSecretName }}
-              volumeMounts:
-                {{- if .Values.tls.secretName }}
-                {{- include "whippet.caMount" . | nindent 16 }}
-                {{- end }}
-                {{- if $backup.caSecretName }}
-                - {name: backup-ca, mountPath: /etc/whippet/backup-ca}
-                {{- end }}
+          {{- $create := dict "root" . "name" "backup" "args" (list "backup" "create" $backup.place) }}
+          {{- if int64 $backup.keep }}
+          # As an init container, the backup must succeed before anything is pruned.
+          initContainers: {{- include "whippet.backupContainer" $create | nindent 12 }}
+          {{- $arguments := list "backup" "prune" $backup.place "--keep" (int64 $backup.keep) }}
+          containers: {{- include "whippet.backupContainer" (dict "root" . "name" "prune" "args" $arguments) | nindent 12 }}
+          {{- else }}
+          containers: {{- include "whippet.backupContainer" $create | nindent 12 }}
+          {{- end }}
+          {{- if or .Values.tls.secretName $backup.caSecretName }}
           volumes:
             {{- include "whippet.tlsVolume" . | indent 12 }}
             {{- with $backup.caSecretName }}
             - name: backup-ca
               secret: {secretName: {{ . | quote }}, items: [{key: ca.crt, path: ca.crt}]}
             {{- end }}
-              {{- end }}
+          {{- end }}
+{{- end }}
+
+{{- /* A container of the backup job, with the name .name and the arguments .args. */}}
+{{- define "whippet.backupContainer" -}}
+{{- $backup := .root.Values.backup -}}
+- name: {{ .name }}
+  args: {{ toStrings .args | toJson }}
+  {{- include "whippet.jobContainer" .root | nindent 2 }}
+    {{- if $backup.caSecretName }}
+    - {name: AWS_CA_BUNDLE, value: /etc/whippet/backup-ca/ca.crt}
+    {{- end }}
+  {{- with $backup.secretName }}
+  envFrom:
+    - secretRef: {name: {{ . | quote }}}
+  {{- end }}
+  {{- if or .root.Values.tls.secretName $backup.caSecretName }}
+  volumeMounts:
+    {{- if .root.Values.tls.secretName }}
+    {{- include "whippet.caMount" .root | nindent 4 }}
+    {{- end }}
+    {{- if $backup.caSecretName }}
+    - {name: backup-ca, mountPath: /etc/whippet/backup-ca}
+    {{- end }}
+  {{- end }}
 {{- end }}
