@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -121,6 +122,48 @@ func TestBackups(t *testing.T) {
 			})
 		}
 	})
+}
+
+// A topic of a release's backup comes back alone, and a prune leaves that backup whole until it is named.
+func TestTopicRestoreAndPrune(t *testing.T) {
+	t.Parallel()
+	eachRelease(t, func(t *testing.T, dir string) {
+		files := unpack(t, filepath.Join(dir, "backups.zip"))
+		location, flags := filepath.Join(files, "encrypted"), backups["encrypted"]
+		c := harness.New(t, harness.Options{Set: encryption(), Kafka: true, ClockFile: recordedClock(t, files)})
+		run := func(command string, args ...string) {
+			t.Helper()
+			runCommand(t, c, slices.Concat([]string{"backup", command, location}, args, flags)...)
+		}
+		manifests, err := filepath.Glob(filepath.Join(location, "backups", "*.json"))
+		must(t, err)
+		id := strings.TrimSuffix(filepath.Base(manifests[0]), ".json")
+		run("create")
+		run("create")
+		run("prune", "--keep", "1")
+		run("verify", id)
+
+		run("restore", "--topic", "orders/events")
+		cl, _ := c.Client(t, 0)
+		restored, err := contents(bounded(t), cl)
+		must(t, err)
+		want := topicSection(string(readFile(t, filepath.Join(files, contentsFile))), "events")
+		if got := topicSection(restored, "events"); got != want || !strings.Contains(want, "encrypted-2") {
+			t.Errorf("restored:\n%s\nwant:\n%s", got, want)
+		}
+
+		run("prune", id)
+		run("verify")
+	})
+}
+
+// topicSection returns the options, groups, offsets and messages of a topic from the result of contents.
+func topicSection(contents, topic string) string {
+	match := regexp.MustCompile(`  topic \d+ ` + topic + ` created=\d+ (.*\n(?:    .*\n)*)`).FindStringSubmatch(contents)
+	if match == nil {
+		return ""
+	}
+	return match[1]
 }
 
 // checkFixture reads everything back, writes more, and reads again after a restart. Topics that are not persisted skip gap offsets.

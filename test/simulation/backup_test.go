@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
 // Two emptied founders found a second cluster. A backup through them is empty, and violates nothing.
@@ -22,4 +24,33 @@ func TestSimulatedBackupOfASecondCluster(t *testing.T) {
 		}
 	}
 	t.Error("no run took a backup of the second cluster")
+}
+
+// Each kind of topic is deleted beside its workloads, and comes back through a failover.
+func TestSimulatedTopicRestores(t *testing.T) {
+	if seedsChosen() || *planFlag != "" || testing.Short() {
+		t.Skip("-seed, -seeds, -plan or -short is set")
+	}
+	for name, change := range map[string]func(*Plan){
+		"compacted": func(p *Plan) { p.Topics[0].Cleanup = model.Compacted },
+		"tiered-encrypted": func(p *Plan) {
+			p.Tiering = &Tiering{LocalAge: 1000}
+			p.Cluster.Encrypted = true
+		},
+		"transactional": func(p *Plan) { p.Workloads = append(p.Workloads, Workload{Row: "transactions v2"}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			plan := Plan{
+				Cluster: Cluster{Nodes: 3, Founders: 3}, Topics: []Topic{{Partitions: 2}}, Workloads: []Workload{{Row: "producer", Busy: true}},
+				Steps: []Step{{Row: topicRestoreRow.name, At: 8000, Target: MetadataLeader, Seed: 1}},
+			}
+			change(&plan)
+			trace := check(t, "topic-restore-"+name, plan).Trace
+			for _, want := range []string{"delete t0: done", "continue the restore: done", "read the restored topic: done"} {
+				if !slices.ContainsFunc(trace, func(line string) bool { return strings.Contains(line, want) }) {
+					t.Errorf("the trace lacks %q", want)
+				}
+			}
+		})
+	}
 }
