@@ -222,6 +222,7 @@ func (r *copying) note(ctx context.Context) error {
 	r.mu.Lock()
 	m.Partitions = slices.Collect(maps.Values(r.stored))
 	r.mu.Unlock()
+	m.Partitions = m.withoutOwned(m.Partitions)
 	m.Format = formatOf(m.Partitions)
 	b, err := m.encode()
 	if err != nil {

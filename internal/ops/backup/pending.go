@@ -50,15 +50,41 @@ func (r *copying) copyAndCommit(ctx context.Context) (*metadata.Catalog, error) 
 			return nil, fmt.Errorf("%s acknowledged %s, but does not have it, or it is being pruned",
 				r.vault.Store, slices.Min(slices.Collect(maps.Keys(lost))))
 		}
-		r.forgetObjects(lost)
+		if err := r.abandon(ctx, lost, attempt); err != nil {
+			return nil, err
+		}
 	}
 }
 
-func (r *copying) forgetObjects(names map[string]bool) {
+// abandon forgets segments, so that they are copied again. It leaves a tombstone for them, because no other manifest may name them.
+func (r *copying) abandon(ctx context.Context, names map[string]bool, attempt int) error {
+	m := r.manifest
+	var abandoned Partition
+	for o := range m.objects() {
+		if names[o.Name] && !m.owns(o) {
+			abandoned.Segments = append(abandoned.Segments, Segment{Object: o})
+		}
+	}
 	for group, p := range r.stored {
 		p.Segments = slices.DeleteFunc(slices.Clone(p.Segments), func(s Segment) bool { return names[s.Name] })
 		r.stored[group] = p
 	}
+	tombstone := &Manifest{
+		Format: format, ID: fmt.Sprintf("%s-attempt-%d", m.ID, attempt), Release: m.Release, Began: m.Began, Ended: m.Ended, Cluster: m.Cluster,
+		Partitions: []Partition{abandoned},
+	}
+	return r.vault.putManifest(ctx, manifestName(tombstone.ID, prunedExtension), tombstone)
+}
+
+// owns reports whether an object has the backup's ID in its name. No other manifest may name it until the backup is listed.
+func (m *Manifest) owns(o Object) bool { return strings.Contains(o.Name, m.ID) }
+
+// withoutOwned removes the segments that the backup owns from partitions that it shares with other backups.
+func (m *Manifest) withoutOwned(partitions []Partition) []Partition {
+	for i, p := range partitions {
+		partitions[i].Segments = slices.DeleteFunc(slices.Clone(p.Segments), func(s Segment) bool { return m.owns(s.Object) })
+	}
+	return partitions
 }
 
 // commitIfWhole lists a backup, unless it returns objects that are missing or may be deleted.
@@ -100,7 +126,7 @@ func (v *Vault) endangered(ctx context.Context, m *Manifest) (map[string]bool, e
 		return endangered, err
 	}
 	for o := range m.objects() {
-		if !strings.Contains(o.Name, m.ID) {
+		if !m.owns(o) {
 			endangered[o.Name] = true
 		}
 	}

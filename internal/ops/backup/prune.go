@@ -20,7 +20,7 @@ var errOtherPrune = errors.New("another prune has deleted backups meanwhile: rep
 // PruneResult is what [Prune.Run] has done.
 type PruneResult struct {
 	Bytes int64
-	// Held is the number of objects that stay until a later prune, because an unfinished backup names them.
+	// Held is the number of objects that stay until a later prune, because an unfinished backup may use them.
 	Held int
 }
 
@@ -41,7 +41,7 @@ func (p *Prune) Run(ctx context.Context) (result PruneResult, err error) {
 		return p.delete(ctx)
 	}
 	if !p.options.Force {
-		if err := p.checkOlderReleases(ctx); err != nil {
+		if err := p.respectOlderReleases(ctx); err != nil {
 			return result, err
 		}
 	}

@@ -25,7 +25,7 @@ type batch struct {
 type prunedObject struct {
 	size   int64
 	backup string // the ID of one that names it
-	held   bool   // an unfinished backup names it
+	held   bool   // an unfinished backup may use it
 }
 
 // forEachBatch divides the backups to delete, and visits each batch.
@@ -47,6 +47,13 @@ func (p *Prune) forEachBatch(ctx context.Context, activity string, visit func(*b
 				return err
 			}
 			b.spare(m)
+		}
+		for _, base := range p.olderBases {
+			m, err := p.read(ctx, base.ID)
+			if err != nil {
+				return err
+			}
+			b.hold(m)
 		}
 		if err := p.spareUsed(ctx, b); err != nil {
 			return err
@@ -96,7 +103,9 @@ func (p *Prune) spareUsed(ctx context.Context, b *batch) error {
 
 // holdUnfinished marks the objects of backups that are running or were interrupted.
 func (p *Prune) holdUnfinished(ctx context.Context, b *batch, index index) error {
-	for _, name := range p.drafts(index) {
+	unlisted := index
+	unlisted.pending = slices.DeleteFunc(slices.Clone(index.pending), index.isFinished)
+	for _, name := range p.drafts(unlisted) {
 		m, err := p.readObject(ctx, name)
 		if err != nil {
 			return err
@@ -154,7 +163,11 @@ func (b *batch) spare(m *Manifest) {
 	}
 }
 
+// hold accepts a nil manifest.
 func (b *batch) hold(m *Manifest) {
+	if m == nil {
+		return
+	}
 	for o := range m.objects() {
 		if pruned, found := b.objects[o.Name]; found {
 			pruned.held = true

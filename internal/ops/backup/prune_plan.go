@@ -40,6 +40,8 @@ type Prune struct {
 	vault   *Vault
 	listed  []candidate // newest first
 	kept    []candidate
+	// olderBases are the backups on which a release before 0.6.0 may be building. Run sets them.
+	olderBases []*Manifest
 }
 
 // PlanPrune reads a store, and decides what to delete. It changes nothing.
@@ -187,7 +189,7 @@ func (p *Prune) checkBucket(ctx context.Context, pruned []candidate) error {
 	case info.Locked:
 		return fmt.Errorf("the bucket's object lock protects backup %s: keep backups for at least its retention period", pruned[0].ID)
 	case info.Versioned:
-		p.Notes = append(p.Notes, "the bucket keeps versions, so the space returns only through a lifecycle rule that expires noncurrent versions")
+		p.Notes = append(p.Notes, "the bucket keeps versions, so space is reclaimed only by a lifecycle rule that expires noncurrent versions")
 	}
 	return nil
 }

@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -230,22 +233,79 @@ func TestPruneInABucket(t *testing.T) {
 	}
 }
 
-func TestPruneSparesTheBaseOfAnOlderRelease(t *testing.T) {
+// midPut calls a function before an object whose name has a suffix is stored for the first time.
+type midPut struct {
+	Store
+	suffix string
+	before func()
+}
+
+func (s *midPut) Put(ctx context.Context, name string, content []byte) error {
+	if before := s.before; strings.HasSuffix(name, s.suffix) && before != nil {
+		s.before = nil
+		before()
+	}
+	return s.Store.Put(ctx, name, content)
+}
+
+func TestBackupBesideAPrune(t *testing.T) {
 	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	shop(t, c)
+	send(t, c, "orders", 0, 30)
 	v := inLocklessStore(t)
-	m := create(t, connect(t, whippettest.Start(t)), v)
+	startPrune := func() { must(t, v.Store.Put(t.Context(), manifestName(newID(time.Now()), markerExtension), nil)) }
+	repeated := create(t, c, &Vault{Store: &midPut{v.Store, pendingExtension, startPrune}})
+	_, err := prune(t, v, keeping(1))
+	must(t, err)
+	wantListed(t, v, repeated)
+	if left := storedBytes(t, v); left != repeated.Bytes {
+		t.Errorf("%d bytes are left of a backup of %d that was copied twice", left, repeated.Bytes)
+	}
+
+	// A backup relies on being the only one to name its own objects.
+	send(t, c, "orders", 0, 30)
+	var other *Manifest
+	slow := create(t, c, &Vault{Store: &midPut{v.Store, pendingExtension, func() { other = create(t, c, v) }}})
+	for o := range other.objects() {
+		if slow.owns(o) {
+			t.Errorf("backup %s has reused %s", other.ID, o.Name)
+		}
+	}
+}
+
+// An older release rewrites the catalog of its previous backup when it starts another one.
+func TestPruneBesideAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	dir := t.TempDir()
+	v := &Vault{Store: lockless{Directory(vfs.OS(), dir)}}
+	m := create(t, c, v)
 	older := path.Join(path.Dir(m.Catalog.Name), m.Catalog.Sum)
 	must(t, v.Store.Rename(t.Context(), m.Catalog.Name, older))
 	m.Catalog.Name = older
 	must(t, v.putManifest(t.Context(), manifestName(m.ID, extension), m))
-	options := deleting(m.ID)
+	writtenAt := func(at time.Time) { must(t, os.Chtimes(filepath.Join(dir, older), at, at)) }
+	newer := create(t, c, v)
+	writtenAt(time.Now().Add(time.Second))
+	options := keeping(1)
 	if _, err := prune(t, v, options); !errors.Is(err, ErrOlderBackup) {
 		t.Fatal(err)
 	}
-	options.Force = true
+	wantListed(t, v, m, newer)
+
+	writtenAt(m.Began) // a bucket's times have whole seconds
 	_, err := prune(t, v, options)
 	must(t, err)
-	wantListed(t, v)
+	must(t, Verify(t.Context(), v, m))
+
+	options.Force = true
+	_, err = prune(t, v, options)
+	must(t, err)
+	wantListed(t, v, newer)
+	if left := storedBytes(t, v); left != newer.Bytes {
+		t.Errorf("%d bytes are left, want %d", left, newer.Bytes)
+	}
 }
 
 // BenchmarkPruneMemory reports the peak of the live heap while 99 backups that share no object are pruned.

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"maps"
 	"math"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,7 @@ type Store interface {
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the size, or archivedSize, of all objects under a name, which may be none. A directory store must exist.
 	List(ctx context.Context, below string) (map[string]int64, error)
-	// Stat describes an object. A directory store leaves all fields zero.
+	// Stat describes an object. A directory store reports only the time.
 	Stat(ctx context.Context, name string) (s3.ObjectInfo, error)
 	// Rename durably moves an object within its directory. If it is interrupted, the object may have both names.
 	Rename(ctx context.Context, from, to string) error
@@ -160,8 +161,11 @@ func (d *directory) list(below string, sizes map[string]int64) error {
 }
 
 func (d *directory) Stat(_ context.Context, name string) (s3.ObjectInfo, error) {
-	_, err := d.files.Stat(d.path(name))
-	return s3.ObjectInfo{}, err
+	info, err := os.Stat(d.path(name)) // package vfs has no times
+	if err != nil {
+		return s3.ObjectInfo{}, err
+	}
+	return s3.ObjectInfo{Modified: info.ModTime()}, nil
 }
 
 // Rename needs no free space, so that a full disk can be pruned.

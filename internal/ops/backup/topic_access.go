@@ -10,10 +10,46 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// checkOwnAccess refuses a user who could create the topic, but not fill it. The server decides denies that depend on the host.
+func (r *TopicRestore) checkOwnAccess(ctx context.Context) error {
+	me, err := r.client.Me(ctx)
+	if err != nil {
+		return err
+	}
+	for _, action := range []metadata.Action{metadata.ActionPoll, metadata.ActionSend, metadata.ActionConfigureTopic} {
+		if d := r.there.Authorize(metadata.AtAnyHost(me.UserID), action, r.futureResource(r.Name, r.stream)); d.Reason == metadata.DeniedByACL {
+			return fmt.Errorf("%v is denied on topic %s: %w", action.Operation, r.Name, wire.ErrUnauthorized)
+		}
+	}
+	return nil
+}
+
+// warnOfRevocations names the users whose permission ended with the deleted topic. A group is closed to a user who may not read all
+// topics in which it has offsets.
+func (r *TopicRestore) warnOfRevocations() {
+	backup, future := r.source.catalog, r.futureResource(r.Name, r.stream)
+	var names []string
+	for u := range r.there.Users() {
+		was := backup.UserByName(u.Name)
+		if was != nil && u.Active && mayRead(backup, was, metadata.TopicResource(r.source.topic)) && !mayRead(r.there, u, future) {
+			names = append(names, u.Name)
+		}
+	}
+	if len(names) > 0 {
+		r.warn("these users may no longer read %s, nor share a Kafka group that gets offsets in it, until you grant that again: %s",
+			r.Name, strings.Join(names, ", "))
+	}
+}
+
+func mayRead(cat *metadata.Catalog, u *metadata.User, topic metadata.Resource) bool {
+	return cat.Authorize(metadata.AtAnyHost(u.ID), metadata.ActionPoll, topic).Allowed()
+}
+
 // checkAccess compares what the cluster's ACLs and permissions mean for the topic under its old and its new name.
 func (r *TopicRestore) checkAccess(context.Context) error {
 	oldName, acls := r.Source.Name, r.there.ACLs()
 	if oldName == r.Name {
+		r.warnOfRevocations()
 		return nil
 	}
 	var reasons []string
@@ -56,10 +92,7 @@ func (r *TopicRestore) newReaders() (names []string) {
 	}
 	after := r.futureResource(r.Name, r.stream)
 	for u := range r.there.Users() {
-		mayRead := func(topic metadata.Resource) bool {
-			return r.there.Authorize(metadata.AtAnyHost(u.ID), metadata.ActionPoll, topic).Allowed()
-		}
-		if mayRead(after) && !mayRead(before) {
+		if mayRead(r.there, u, after) && !mayRead(r.there, u, before) {
 			names = append(names, u.Name)
 		}
 	}

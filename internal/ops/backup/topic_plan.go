@@ -28,7 +28,9 @@ type TopicOptions struct {
 	SkipTiering, SkipCorruption bool
 	// AllowDeletion overrides [ErrRetention].
 	AllowDeletion bool
-	// Force overrides [ErrWiderAccess] and [ErrNoSpace], and opens the topic for producers after a [LossError].
+	// AllowLoss opens the topic for producers after a [LossError].
+	AllowLoss bool
+	// Force overrides [ErrWiderAccess] and [ErrNoSpace].
 	Force bool
 	// Progress may be nil. It is called from several goroutines.
 	Progress func(bytes, total int64)
@@ -36,6 +38,7 @@ type TopicOptions struct {
 
 // The reasons for which a topic is not restored. Nothing has been changed.
 var (
+	ErrAmbiguous   = errors.New("the topic was recreated or purged between two backups")
 	ErrTopicExists = errors.New("the name is taken")
 	ErrWiderAccess = errors.New("the new name would widen access")
 	ErrRetention   = errors.New("retention would delete restored records at once")
@@ -53,6 +56,8 @@ type TopicRestore struct {
 	Resumes bool
 	// Warnings are for the operator.
 	Warnings []string
+	// KeptOffsets are the sorted names of the consumers that had committed in the new topic before Run restored their offsets.
+	KeptOffsets []string
 
 	options TopicOptions
 	client  *client.Client
@@ -74,8 +79,8 @@ func PlanTopicRestore(ctx context.Context, c *client.Client, v *Vault, o TopicOp
 	}
 	r := &TopicRestore{options: o, client: c, vault: v}
 	for _, step := range []func(context.Context) error{
-		r.readCluster, r.chooseSource, r.designTopic, r.overrideConfigs, r.selectPartitions,
-		r.checkName, r.checkAccess, r.checkRetention, r.checkSpace,
+		r.readCluster, r.chooseSource, r.buildTopic, r.overrideConfigs, r.selectPartitions,
+		r.checkName, r.checkOwnAccess, r.checkAccess, r.checkRetention, r.checkSpace,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -119,24 +124,34 @@ func (r *TopicRestore) chooseSource(ctx context.Context) (err error) {
 		}
 	}
 	r.source, err = r.vault.newestTopic(ctx, o.Topic, func(*topicSource) bool { return true })
-	if err == nil {
-		r.warnOfPredecessor(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	return r.checkPredecessor(ctx)
 }
 
-// warnOfPredecessor covers the usual accident: producers have recreated the deleted topic, and the newest backup has only theirs.
-func (r *TopicRestore) warnOfPredecessor(ctx context.Context) {
-	chosen := r.source
-	earlier, err := r.vault.newestTopic(ctx, r.options.Topic, func(s *topicSource) bool { return s.topic.CreatedAt != chosen.topic.CreatedAt })
-	if err == nil {
-		r.warn("topic %s was recreated before backup %s; to get the earlier topic of that name, restore from backup %s",
-			r.options.Topic, chosen.manifest.ID, earlier.manifest.ID)
+// checkPredecessor covers the usual accident: the topic was recreated by its producers or purged, and a backup has run since.
+func (r *TopicRestore) checkPredecessor(ctx context.Context) error {
+	chosen := r.source.topic
+	earlier, err := r.vault.newestTopic(ctx, r.options.Topic, func(s *topicSource) bool {
+		return s.topic.CreatedAt != chosen.CreatedAt || s.topic.Purged != chosen.Purged
+	})
+	if err != nil {
+		if !errors.Is(err, ErrNoTopic) {
+			r.warn("an earlier topic of that name may exist: %v", err)
+		}
+		return nil
 	}
+	choice := fmt.Sprintf("%v has the earlier topic, and %v the later one", earlier, r.source)
+	if _, t := r.there.Topic(wire.ID(chosen.Stream), wire.ID(chosen.ID)); t != nil && t.CreatedAt == chosen.CreatedAt {
+		return fmt.Errorf("%w: %s, which still exists", ErrAmbiguous, choice)
+	}
+	r.warn("%v: %s", ErrAmbiguous, choice)
+	return nil
 }
 
-// designTopic derives the new topic's names and settings.
-func (r *TopicRestore) designTopic(context.Context) error {
+// buildTopic derives the new topic's names and settings.
+func (r *TopicRestore) buildTopic(context.Context) error {
 	cat, old := r.source.catalog, r.source.topic
 	oldName := kafkaName(cat, old)
 	r.Name = cmp.Or(r.options.As, oldName)

@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -22,7 +24,7 @@ const createAttempts = 10
 var ErrDiverged = errors.New("the topic has changed unexpectedly")
 
 // Run creates the topic as a pending import without limits, fills it, and then gives it its own settings. A new plan continues an
-// interrupted run. After a [LossError] the topic stays pending, unless the restore is forced.
+// interrupted run. After a [LossError] the topic stays pending, unless the loss is allowed.
 func (r *TopicRestore) Run(ctx context.Context) error {
 	if err := r.create(ctx); err != nil {
 		return err
@@ -108,7 +110,7 @@ func (r *TopicRestore) fill(ctx context.Context) error {
 	}
 	if loss.Messages == 0 {
 		err = r.checkEnds(ctx, w)
-	} else if !r.options.Force {
+	} else if !r.options.AllowLoss {
 		err = loss
 	}
 	if err != nil {
@@ -212,13 +214,17 @@ func (r *TopicRestore) restoreMissingOffsets(ctx context.Context, w *restoring, 
 	for _, l := range lags {
 		committed[ownerOf(l.PartitionID, l.Kind, l.ID, l.Name)] = l.Stored
 	}
+	kept := map[string]bool{}
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(atOnce)
 	for i := range r.Backup.Partitions {
 		p := r.Backup.Partitions[i]
 		p.Offsets = slices.DeleteFunc(r.offsets[p.ID], func(o wire.RestoredOffset) bool {
-			isQueue := o.Kind == wire.ConsumerKafkaGroup && r.there.Queue(o.Name) != nil // the name cannot have offsets any more
-			return isQueue || committed[ownerOf(p.ID, o.Kind, o.ID, o.Name)]
+			if committed[ownerOf(p.ID, o.Kind, o.ID, o.Name)] {
+				kept[cmp.Or(o.Name, fmt.Sprint(o.ID))] = true
+				return true
+			}
+			return o.Kind == wire.ConsumerKafkaGroup && r.there.Queue(o.Name) != nil // a queue's name cannot have offsets
 		})
 		if len(p.Offsets) == 0 {
 			continue
@@ -231,6 +237,7 @@ func (r *TopicRestore) restoreMissingOffsets(ctx context.Context, w *restoring, 
 			return w.restoreOffsets(ctx, &p, next)
 		})
 	}
+	r.KeptOffsets = slices.Sorted(maps.Keys(kept))
 	return g.Wait()
 }
 

@@ -121,7 +121,7 @@ func TestInterruptedTopicRestore(t *testing.T) {
 
 	plan, err := a.restore(a.v, TopicOptions{})
 	must(t, err)
-	if !plan.Resumes || plan.Backup.ID != a.backup.ID || plan.Source.Messages != 410 {
+	if !plan.Resumes || plan.Backup.ID != a.backup.ID || plan.Source.Messages != 410 || !slices.Equal(plan.KeptOffsets, []string{"mail"}) {
 		t.Errorf("%+v", plan)
 	}
 	a.wantRecords("orders")
@@ -142,11 +142,9 @@ func TestTopicRestoreBesideItsSuccessor(t *testing.T) {
 	a.recreate()
 	must(t, a.trySend())
 	create(t, a.c, a.v)
-	plan, err := PlanTopicRestore(t.Context(), a.c, a.v, TopicOptions{Topic: "shop/orders", As: "shop.old"})
-	must(t, err)
-	if len(plan.Warnings) != 1 || !strings.Contains(plan.Warnings[0], "restore from backup "+a.backup.ID) {
-		t.Errorf("warnings: %q", plan.Warnings)
-	}
+	_, err := a.restore(a.v, TopicOptions{Topic: "shop/orders", As: "shop.old"})
+	a.wantIs(err, ErrAmbiguous)
+	wantError(t, err, a.backup.ID+" (partitions: 2, records: 410) has the earlier topic")
 	_, err = a.restore(a.v, TopicOptions{Backup: a.backup.ID, As: "shop.old"})
 	must(t, err)
 	a.wantRecords("old")
@@ -218,6 +216,27 @@ func TestNewNameMustNotWidenAccess(t *testing.T) {
 	must(t, err)
 }
 
+func TestTopicRestoreChecksItsUsers(t *testing.T) {
+	t.Parallel()
+	server := whippettest.Start(t)
+	a := &accident{T: t, c: connect(t, server), v: inDirectory(t)}
+	shop(t, a.c)
+	reader := &wire.Permissions{Streams: []wire.StreamPermissions{{StreamID: 1, Topics: []wire.TopicPermissions{{PollMessages: true}}}}}
+	_, err := a.c.CreateUser(t.Context(), wire.CreateUser{Username: "ann", Password: "secret", Status: wire.UserActive, Permissions: reader})
+	must(t, err)
+	create(t, a.c, a.v)
+	must(t, a.c.DeleteTopic(t.Context(), "shop", "orders"))
+	_, err = a.c.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{denyTopic("operator", "WRITE", "shop.orders")}})
+	must(t, err)
+	_, err = PlanTopicRestore(t.Context(), connectOperator(t, server, a.c), a.v, TopicOptions{Topic: "shop.orders"})
+	a.wantIs(err, wire.ErrUnauthorized)
+	plan, err := a.restore(a.v, TopicOptions{})
+	must(t, err)
+	if len(plan.Warnings) != 1 || !strings.HasSuffix(plan.Warnings[0], ": ann") {
+		t.Errorf("warnings: %q", plan.Warnings)
+	}
+}
+
 func TestCorruptTopicStaysPending(t *testing.T) {
 	a := newAccident(t)
 	name := a.backup.Partitions[0].Segments[1].Name
@@ -228,7 +247,7 @@ func TestCorruptTopicStaysPending(t *testing.T) {
 	if !errors.As(err, new(*LossError)) || a.trySend() == nil {
 		t.Fatalf("it accepts producers after %v", err)
 	}
-	_, err = a.restore(a.v, TopicOptions{As: "shop.forced", Force: true})
+	_, err = a.restore(a.v, TopicOptions{As: "shop.forced", AllowLoss: true})
 	if _, pending := PendingRestore(a.describe("forced").Derived); pending || !errors.As(err, new(*LossError)) {
 		t.Errorf("a forced restore: pending = %t, %v", pending, err)
 	}

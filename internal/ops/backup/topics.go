@@ -95,7 +95,7 @@ func (v *Vault) topicIn(ctx context.Context, id, name string) (*topicSource, err
 	case t == nil:
 		return nil, fmt.Errorf("%w: backup %s does not have %s", ErrNoTopic, id, name)
 	case t.ImportPending():
-		return nil, fmt.Errorf("%w: backup %s was created while %s was being restored or imported", ErrNoTopic, id, name)
+		return nil, fmt.Errorf("%w: backup %s has only an unfinished restore or import of %s", ErrNoTopic, id, name)
 	default:
 		return &topicSource{m, cat, t}, nil
 	}
@@ -119,7 +119,13 @@ func (v *Vault) newestTopic(ctx context.Context, name string, accept func(*topic
 			return source, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: no backup in %s has %s", ErrNoTopic, v.Store, name)
+	return nil, fmt.Errorf("%w: no backup in %s has a complete copy of %s", ErrNoTopic, v.Store, name)
+}
+
+// String describes the source for a choice between two.
+func (s *topicSource) String() string {
+	t := summarizeTopic(s.catalog, s.topic, s.manifest.partitionsByTopic()[topicKey{s.topic.Stream, s.topic.ID}])
+	return fmt.Sprintf("backup %s (partitions: %d, records: %d)", s.manifest.ID, t.Partitions, t.Messages)
 }
 
 // mark returns the value of [metadata.OptImportPending] for a topic that is restored from s.
