@@ -138,7 +138,7 @@ backup:
   serviceAccountName: "" # an existing service account whose cloud role gives access to the bucket, instead of keys
   caSecretName: "" # a secret whose ca.crt verifies the S3 endpoint
   schedule: "0 3 * * *"
-  keep: 0 # after each successful backup, delete all but so many; 0 = keep all. It needs s3:DeleteObject
+  keep: 0 # the number of backups to keep after each successful one; 0 = all. Pruning needs s3:DeleteObject
   activeDeadlineSeconds: 72000 # a job is terminated after this long; the next one resumes its work
 
 # These apply to every pod, including those of jobs. Of affinity, jobs take only nodeAffinity.

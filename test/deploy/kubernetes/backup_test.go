@@ -21,4 +21,11 @@ func TestBackupJobPrunes(t *testing.T) {
 	r.must(r.tryKubectl(strings.NewReader(job), "create", "--filename", "-"))
 	r.awaitLog("job/backup", "Deleted 1 backup")
 	expectAll(t, r.kubectl("logs", "job/backup", "--container", "backup"), "is complete: 100 messages")
+
+	// A prune that fails ends the job, instead of repeating the backup.
+	job = strings.NewReplacer("\n  name: backup\n", "\n  name: failing\n", "- --keep\n", "- --unknown\n").Replace(job)
+	r.must(r.tryKubectl(strings.NewReader(job), "create", "--filename", "-"))
+	await(t, "the failure of the job", func() error {
+		return containsAll(r.get("job/failing", "{.status.failed} {.status.conditions[0].reason}"), "1 PodFailurePolicy")
+	})
 }

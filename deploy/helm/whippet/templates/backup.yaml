@@ -13,6 +13,13 @@ spec:
     spec:
       # A job that hangs would prevent all later ones. Each attempt keeps its log and continues with what the last one copied.
       activeDeadlineSeconds: {{ $backup.activeDeadlineSeconds | default 72000 | int64 }}
+      {{- if int64 $backup.keep }}
+      # A retry would create another backup, which would count towards backup.keep.
+      podFailurePolicy:
+        rules:
+          - action: FailJob
+            onExitCodes: {containerName: prune, operator: NotIn, values: [0]}
+      {{- end }}
       template:
         metadata: {{- include "whippet.jobMetadata" (dict "job" "backup" "root" .) | nindent 10 }}
         spec:
