@@ -1,5 +1,5 @@
-// Package backup copies what is in a cluster into a store, a directory or a bucket, while the cluster works, and restores it into another one,
-// or one of its topics into any cluster.
+// Package backup copies a running cluster into a store, which is a directory or a bucket. It restores a backup into another cluster, or
+// one of its topics into any cluster.
 //
 // A store has these objects. Readers take the names in data/ from a manifest, and never derive them.
 //

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -103,24 +104,30 @@ type pruneRace struct {
 	deleted, rewritten map[string]bool
 }
 
-func (r *pruneRace) start(command func(*Vault) error) {
+func newPruneRace(t *testing.T, c *client.Client, seed uint64) *pruneRace {
+	return &pruneRace{
+		t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: c, vault: inLocklessStore(t),
+		listed: map[string]*Manifest{}, deleted: map[string]bool{}, rewritten: map[string]bool{},
+	}
+}
+
+func (r *pruneRace) start(command func(*Vault) error) *process {
 	p := &process{lockless: lockless{r.vault.Store}, waiting: make(chan struct{}), proceed: make(chan bool), done: make(chan error)}
 	go func() { p.done <- command(&Vault{Store: p}) }()
 	r.running = append(r.running, p)
 	r.await(p)
+	return p
 }
 
 // await returns when a process waits for its turn again, or has ended.
-func (r *pruneRace) await(p *process) (alive bool) {
+func (r *pruneRace) await(p *process) {
 	select {
 	case <-p.waiting:
-		return true
 	case err := <-p.done:
 		if err != nil && !p.killed {
 			r.t.Error(err)
 		}
 		r.running = slices.DeleteFunc(r.running, func(other *process) bool { return other == p })
-		return false
 	}
 }
 
@@ -144,16 +151,25 @@ func (r *pruneRace) startPrune() {
 	})
 }
 
-// advance runs some operations of one process, and checks the invariant after each.
+// run lets a process do up to n operations, and checks the invariant after each. It reports whether the process still runs.
+func (r *pruneRace) run(p *process, n int) bool {
+	for ; n > 0 && slices.Contains(r.running, p); n-- {
+		p.proceed <- true
+		r.await(p)
+		r.checkListed()
+	}
+	return slices.Contains(r.running, p)
+}
+
+func (r *pruneRace) kill(p *process) {
+	p.proceed <- false
+	r.await(p)
+}
+
 func (r *pruneRace) advance() {
 	p := r.running[r.rng.IntN(len(r.running))]
-	for range 1 + r.rng.IntN(1<<r.rng.IntN(7)) {
-		p.proceed <- r.rng.IntN(150) > 0
-		alive := r.await(p)
-		r.checkListed()
-		if !alive {
-			return
-		}
+	if r.run(p, 1+r.rng.IntN(1<<r.rng.IntN(7))) && r.rng.IntN(15) == 0 {
+		r.kill(p)
 	}
 }
 
@@ -220,18 +236,14 @@ func TestPruneBesideBackupsAndKills(t *testing.T) {
 	c := connect(t, whippettest.Start(t))
 	_, err := c.EnsureTopic(t.Context(), "shop", "orders", client.TopicConfig{Partitions: 1})
 	must(t, err)
-	seeds := uint64(60)
+	seeds := uint64(30)
 	if testing.Short() {
 		seeds = 5
 	}
 	for seed := range seeds {
 		must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
 		send(t, c, "orders", 0, 3)
-		r := &pruneRace{
-			t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: c, listed: map[string]*Manifest{},
-			deleted: map[string]bool{}, rewritten: map[string]bool{},
-			vault: inLocklessStore(t),
-		}
+		r := newPruneRace(t, c, seed)
 		create(t, c, r.vault)
 		for commands := 0; commands < 16 || len(r.running) > 0; {
 			if commands == 16 || len(r.running) > r.rng.IntN(4) {
@@ -251,6 +263,45 @@ func TestPruneBesideBackupsAndKills(t *testing.T) {
 		r.checkEnd()
 		if t.Failed() {
 			t.Fatalf("seed %d", seed)
+		}
+	}
+}
+
+// The deletion of the newest backup meets a backup that reuses or rewrites its objects. One command stops before each of its operations
+// in turn, and is killed or continues after the other has run.
+func TestPruneAndBackupAtEachOperation(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	_, err := c.EnsureTopic(t.Context(), "shop", "orders", client.TopicConfig{Partitions: 1})
+	must(t, err)
+	for _, tt := range []struct {
+		pruneFirst, killed bool
+		headStart          int // operations of the other command
+	}{{true, false, 0}, {true, false, 5}, {true, true, 0}, {false, false, 0}, {false, true, 0}} {
+		for operations, stopped := 0, true; stopped; operations++ {
+			must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
+			send(t, c, "orders", 0, 1)
+			r := newPruneRace(t, c, 0)
+			newest := create(t, c, r.vault)
+			first := r.start(func(v *Vault) error {
+				_, err := prune(t, v, deleting(newest.ID))
+				return err
+			})
+			second := r.start(r.backUp)
+			if !tt.pruneFirst {
+				first, second = second, first
+			}
+			r.run(second, tt.headStart)
+			stopped = r.run(first, operations)
+			if stopped && tt.killed {
+				r.kill(first)
+			}
+			r.run(second, math.MaxInt)
+			r.run(first, math.MaxInt)
+			r.checkEnd()
+			if t.Failed() {
+				t.Fatalf("%+v, after %d operations", tt, operations)
+			}
 		}
 	}
 }

@@ -254,7 +254,8 @@ func TestBackupBesideAPrune(t *testing.T) {
 	shop(t, c)
 	send(t, c, "orders", 0, 30)
 	v := inLocklessStore(t)
-	startPrune := func() { must(t, v.Store.Put(t.Context(), manifestName(newID(time.Now()), markerExtension), nil)) }
+	marker := manifestName(newID(time.Now()), markerExtension)
+	startPrune := func() { must(t, v.Store.Put(t.Context(), marker, nil)) }
 	repeated := create(t, c, &Vault{Store: &midPut{v.Store, pendingExtension, startPrune}})
 	_, err := prune(t, v, keeping(1))
 	must(t, err)
@@ -266,7 +267,10 @@ func TestBackupBesideAPrune(t *testing.T) {
 	// A backup relies on being the only one to name its own objects.
 	send(t, c, "orders", 0, 30)
 	var other *Manifest
-	slow := create(t, c, &Vault{Store: &midPut{v.Store, pendingExtension, func() { other = create(t, c, v) }}})
+	slow := create(t, c, &Vault{Store: &midPut{v.Store, pendingExtension, func() {
+		must(t, v.Store.Delete(t.Context(), []string{marker}))
+		other = create(t, c, v)
+	}}})
 	for o := range other.objects() {
 		if slow.owns(o) {
 			t.Errorf("backup %s has reused %s", other.ID, o.Name)

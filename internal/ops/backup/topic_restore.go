@@ -34,7 +34,7 @@ func (r *TopicRestore) Run(ctx context.Context) error {
 	case errors.Is(err, wire.ErrStalePin), errors.Is(err, client.ErrNotFound):
 		return fmt.Errorf("topic %s was deleted during the restore: %w", r.Name, err)
 	case errors.Is(err, errForeignMessages):
-		return fmt.Errorf("%w: another restore of %s is running, or its replicas have lost records; if this persists, delete it", ErrDiverged, r.Name)
+		return fmt.Errorf("%w: another restore of %s is running, or replicas have lost records; if this persists, delete it", ErrDiverged, r.Name)
 	}
 	return err
 }
