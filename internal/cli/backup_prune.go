@@ -87,16 +87,14 @@ func (c *backupPruneCmd) Run(inv *invocation) error {
 	}
 	result, err := plan.Run(inv.ctx)
 	if errors.Is(err, backup.ErrOlderBackup) {
-		return &advisedError{
-			nothingChanged(failed(err, "prune %s", v.Store)).Error(),
-			"Upgrade whippet wherever it creates backups. If none is running, add --force.",
-		}
+		const advice = "Upgrade whippet wherever it creates backups. If none is running, add --force."
+		return &advisedError{failed(err, "prune %s", v.Store).Error(), advice}
 	}
 	if err != nil {
 		return failed(err, "prune %s", v.Store)
 	}
 	if result.Held > 0 {
-		inv.warn("an unfinished backup uses %s of them, which a later prune deletes", plural(uint64(result.Held), "file"))
+		inv.warn("keeping %s for a backup that may be unfinished; a later prune completes the deletion", plural(uint64(result.Held), "file"))
 	}
 	view.Size = result.Bytes
 	inv.out.Done(view, "Deleted %s (%s) and kept %d", count, units.Size(uint64(result.Bytes)), kept)

@@ -52,13 +52,14 @@ type topicRestoreFlags struct {
 	Configs       optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Override a config of that topic, such as retention.ms=-1. Repeatable."`
 	Rate          *string     `name:"rate" placeholder:"SIZE" help:"Maximum bytes per second to write to that topic, or unlimited. Default: 64MiB."`
 	AllowDeletion bool        `name:"allow-deletion" help:"Restore that topic although its retention deletes records at once."`
-	Force         bool        `name:"force" help:"Restore that topic although its new name widens access, it may not fit, or its backup is corrupt."`
+	AllowLoss     bool        `name:"allow-loss" help:"Open that topic for producers although the backup is corrupt and records are missing."`
+	Force         bool        `name:"force" help:"Restore that topic although its new name widens access, or it may not fit."`
 }
 
 // checkUnused refuses the flags in a restore of the whole cluster.
 func (f *topicRestoreFlags) checkUnused() error {
-	if f.As != nil || len(f.Configs) > 0 || f.Rate != nil || f.AllowDeletion || f.Force {
-		return badUsage("--as, --config, --rate, --allow-deletion and --force need --topic")
+	if f.As != nil || len(f.Configs) > 0 || f.Rate != nil || f.AllowDeletion || f.AllowLoss || f.Force {
+		return badUsage("--as, --config, --rate, --allow-deletion, --allow-loss and --force need --topic")
 	}
 	return nil
 }
@@ -69,7 +70,7 @@ func (c *backupRestoreCmd) topicOptions() (o backup.TopicOptions, err error) {
 	}
 	o = backup.TopicOptions{
 		Topic: *c.Topic, As: *cmp.Or(c.As, new("")), Backup: c.Backup,
-		SkipTiering: c.NoTiering, SkipCorruption: c.BehindDamage, AllowDeletion: c.AllowDeletion, Force: c.Force,
+		SkipTiering: c.NoTiering, SkipCorruption: c.BehindDamage, AllowDeletion: c.AllowDeletion, AllowLoss: c.AllowLoss, Force: c.Force,
 	}
 	if at := slices.IndexFunc(c.Configs, func(pair string) bool { return !strings.Contains(pair, "=") }); at >= 0 {
 		return o, badUsage("--config %q is not KEY=VALUE", c.Configs[at])
@@ -123,6 +124,9 @@ func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
 		inv.warn("%s", warning)
 	}
 	err = plan.Run(inv.ctx)
+	if len(plan.KeptOffsets) > 0 {
+		inv.warn("these groups keep the offsets that they have committed in the new topic: %s", strings.Join(plan.KeptOffsets, ", "))
+	}
 	if errors.As(err, new(*backup.LossError)) {
 		return &advisedError{fmt.Sprintf("topic %s was only partly restored: %v", plan.Name, err), c.adviseAfterTopicLoss()}
 	}
@@ -135,16 +139,18 @@ func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
 }
 
 func (c *backupRestoreCmd) adviseAfterTopicLoss() string {
-	if c.Force {
+	if c.AllowLoss {
 		return "The topic is open for producers without these records."
 	}
-	return "The topic refuses producers. Repeat the command with intact copies of the files, or with --force to accept the loss.\n" +
-		"Or delete the topic, and restore an earlier backup, or the records after the corruption with --behind-damage."
+	return "The topic refuses producers. Repeat the command with intact copies of the files, or with --allow-loss to accept the loss.\n" +
+		"Or delete the topic and restore an earlier backup. --behind-damage restores the records after the corruption instead."
 }
 
 // explainTopicFailure adds the remedy for a known cause, or else the usual advice.
 func (c *backupRestoreCmd) explainTopicFailure(err error, advice string) error {
 	switch {
+	case errors.Is(err, backup.ErrAmbiguous):
+		advice = "Choose one by adding its ID after the location."
 	case errors.Is(err, backup.ErrTopicExists):
 		advice = "Restore it under another name with --as NAME. To get the old name back, stop the applications,\n" +
 			`and first rename the existing topic with "whippet topic update TOPIC --name NEW".`
@@ -152,7 +158,7 @@ func (c *backupRestoreCmd) explainTopicFailure(err error, advice string) error {
 		advice = "Add the same denies for the new name, choose another name, or add --force."
 	case errors.Is(err, backup.ErrRetention):
 		advice = "To keep them, add --config retention.ms=-1; for a size limit, retention.bytes=-1 or max_topic_size=unlimited.\n" +
-			"To let them go, add --allow-deletion."
+			"To allow their deletion, add --allow-deletion."
 	case errors.Is(err, backup.ErrNoSpace):
 		advice = "Free some space, or add --force."
 	case errors.Is(err, backup.ErrNoObjectStore):

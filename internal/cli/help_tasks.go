@@ -110,6 +110,8 @@ var examples = []string{
 	"backup list s3://backups/prod",
 	"backup verify s3://backups/prod",
 	"backup restore s3://backups/prod",
+	"backup restore s3://backups/prod --topic orders",
+	"backup prune s3://backups/prod --keep 14",
 
 	"mirror create old --profile old --bootstrap kafka:9092 --topics '.*'",
 	"mirror list",

@@ -6,7 +6,7 @@ import "fmt"
 type messageCmd struct {
 	Send   messageSendCmd   `cmd:"" name:"send" aliases:"s" help:"Send messages from the command line, standard input or a file."`
 	Poll   messagePollCmd   `cmd:"" name:"poll" aliases:"p" help:"Read messages from a topic or from one of its partitions."`
-	Replay messageReplayCmd `cmd:"" name:"replay" help:"Send the messages of a dead-letter topic back to their original topics."`
+	Replay messageReplayCmd `cmd:"" name:"replay" help:"Send the messages of a dead-letter topic back to their original topics, or those of any topic to --to-topic."`
 	Flush  messageFlushCmd  `cmd:"" name:"flush" aliases:"f" help:"Flush a partition's acknowledged messages to disk on a quorum of replicas."`
 }
 
