@@ -16,15 +16,6 @@ import (
 
 var topicRestoreRow = row{name: "restore topic", run: restoreTopic, sometimes: []string{"deleted", "continued", "checked"}}
 
-// destructiveRows has the names of the rows that destroy copies. It is filled in init, because the table of rows refers to its reader.
-var destructiveRows = map[string]bool{}
-
-func init() {
-	for _, r := range allRows() {
-		destructiveRows[r.name] = r.damages || r.exceeds
-	}
-}
-
 // addTopicRestore has its own random numbers, so that it leaves the rest of a seed's plan as it is.
 func addTopicRestore(p *Plan) {
 	rng := rand.New(rand.NewPCG(p.Seed, 0x726573))
@@ -38,6 +29,9 @@ type topicRestore struct {
 	*step
 	vault   *backup.Vault
 	options backup.TopicOptions
+	// damageBefore is the number of destructive steps that had ended when the restore began.
+	damageBefore int32
+	attempted    bool
 }
 
 // restoreTopic takes a backup, deletes the topic if the plan permits that, and restores it while the target is killed. The copy must have
@@ -59,18 +53,16 @@ func restoreTopic(s *step) bool {
 		s.saw("deleted")
 	}
 	defer s.insist("delete the restored topic", r.deleteCopy)
-	if s.mayLoseReplicas() { // the model excuses losses only in the plan's topics
-		return s.operate("restore a topic", r.restoreDespiteKill) == nil
-	}
+	r.damageBefore = s.damageEnded.Load()
 	if s.operate("restore a topic", r.restoreDespiteKill) != nil && !s.insist("continue the restore", r.restore) {
 		return false
 	}
-	return s.insist("read the restored topic", func(ctx context.Context, c *client.Client) error { return r.readCopy(ctx, c, taken) })
+	return s.insist("read the restored topic", func(ctx context.Context, c *client.Client) error { return r.checkCopy(ctx, c, taken) })
 }
 
-// mayLoseReplicas reports whether the plan has a step that destroys copies.
-func (w *world) mayLoseReplicas() bool {
-	return slices.ContainsFunc(w.plan.allSteps(), func(s Step) bool { return destructiveRows[s.Row] })
+// mayBeDamaged reports whether a step may have destroyed replicas of the copy. The model excuses that only in the plan's topics.
+func (r *topicRestore) mayBeDamaged() bool {
+	return r.damageBegun.Load() > r.damageBefore || r.foundersEmptied()
 }
 
 func (r *topicRestore) backUp(ctx context.Context, c *client.Client) error {
@@ -90,6 +82,10 @@ func (r *topicRestore) restoreDespiteKill(ctx context.Context, c *client.Client)
 }
 
 func (r *topicRestore) restore(ctx context.Context, c *client.Client) error {
+	if r.attempted && r.mayBeDamaged() {
+		return nil
+	}
+	r.attempted = true
 	plan, err := backup.PlanTopicRestore(ctx, c, r.vault, r.options)
 	if errors.Is(err, backup.ErrTopicExists) {
 		return nil // an attempt has finished whose reply was lost
@@ -104,14 +100,33 @@ func (r *topicRestore) restore(ctx context.Context, c *client.Client) error {
 	return plan.Run(ctx)
 }
 
-// readCopy records the copy's messages as reads at the time of the backup.
-func (r *topicRestore) readCopy(ctx context.Context, c *client.Client, taken model.Span) error {
-	t, err := c.Topic(ctx, metadata.KafkaStream, r.options.As)
+// checkCopy records the copy's messages as reads at the time of the backup.
+func (r *topicRestore) checkCopy(ctx context.Context, c *client.Client, taken model.Span) error {
+	reads, err := r.readCopy(ctx, c)
+	if r.mayBeDamaged() {
+		return nil
+	}
 	if err != nil {
 		return err
 	}
+	for _, read := range reads {
+		read.Span, read.Checks = taken, model.Backups
+		if len(read.Records) == 0 {
+			read.EndAsOf = taken.From
+		}
+		r.history.Read(read)
+	}
+	r.saw("checked")
+	return nil
+}
+
+func (r *topicRestore) readCopy(ctx context.Context, c *client.Client) (reads []model.Read, err error) {
+	t, err := c.Topic(ctx, metadata.KafkaStream, r.options.As)
+	if err != nil {
+		return nil, err
+	}
 	if _, pending := backup.PendingRestore(t.Derived); pending {
-		r.fail(model.Backups, "the restore of %s has succeeded, but the topic is still read-only", r.options.As)
+		return nil, errors.New("the topic is still read-only")
 	}
 	for id := range t.PartitionsCount {
 		for from, more := uint64(0), true; more; {
@@ -119,20 +134,15 @@ func (r *topicRestore) readCopy(ctx context.Context, c *client.Client, taken mod
 				Stream: metadata.KafkaStream, Topic: r.options.As, Partition: id, Strategy: wire.FromOffset(from), Count: 1000,
 			})
 			if err != nil {
-				return err
+				return nil, err
 			}
-			read := r.newRead("the restored topic", r.topic.partition(id), from, taken.From, polled)
+			read := r.newRead("the restored topic", r.topic.partition(id), from, r.now(), polled)
 			polled.Release()
-			read.Span, read.Checks = taken, model.Backups
+			reads = append(reads, read)
 			from, more = next(read)
-			if !more {
-				read.EndAsOf = taken.From
-			}
-			r.history.Read(read)
 		}
 	}
-	r.saw("checked")
-	return nil
+	return reads, nil
 }
 
 func (r *topicRestore) deleteCopy(ctx context.Context, c *client.Client) error {

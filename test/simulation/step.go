@@ -114,6 +114,10 @@ func (s *step) execute(triggering *node) {
 	s.active, s.changes = append(s.active, s), s.changes+1
 	s.mu.Unlock()
 
+	if s.row.damages || s.row.exceeds {
+		s.damageBegun.Add(1)
+		defer s.damageEnded.Add(1)
+	}
 	if s.row.run(s) {
 		s.saw(tookEffect)
 		if slices.Contains(s.plan.Steps, s.Step) {
