@@ -36,7 +36,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	wire.ErrStalePin:               {"stale_pin", wire.ErrStalePin.Text()},
 	wire.ErrObjectStore:            {"object_store", wire.ErrObjectStore.Text()},
 	ErrMirrorTopic:                 {"mirror_topic", "a mirror topic is read-only until it is promoted"},
-	ErrImportPending:               {"import_pending", "the topic is read-only until `whippet import iggy --final` or its restore has succeeded"},
+	ErrImportPending:               {"import_pending", "the topic is read-only until its restore or `whippet import iggy --final` ends"},
 	ErrProducerMismatch:            {"producer_mismatch", "the transactional id is unknown or has another producer id"},
 	ErrOtherContents:               {"other_contents", "the producer has committed another transaction with this epoch"},
 	ErrTransactionState:            {"invalid_transaction_state", "the request contradicts the state of the transaction"},
