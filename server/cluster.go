@@ -150,6 +150,9 @@ func (s *Server) keepAddress(ctx context.Context) {
 
 // leave transfers all of this node's leaderships while it still serves its clients, whose requests are forwarded from then on.
 func (s *Server) leave(ctx context.Context) {
+	if s.kafka != nil {
+		s.kafka.ReleaseFollowerFetches()
+	}
 	s.duties.Close()
 	if len(s.mesh.Others()) == 0 {
 		return

@@ -156,6 +156,7 @@ var kafkaProperties = []struct{ prefixes, equivalent string }{
 	{"process_roles", "nothing: every node serves clients, and the cluster chooses the metadata voters"},
 	{"message_max_bytes socket_request_max_bytes", "message_bus.max_message_size"},
 	{"broker_rack", "node.zone"},
+	{"replica_selector_class", "kafka.follower_fetch"},
 	{"broker_id node_id", "--replica-id"},
 	{"controller_quorum zookeeper_connect", "cluster.nodes or cluster.join"},
 	{"log_retention log_segment_bytes log_cleanup_policy", "the options of each topic, or kafka.default_topic_configs"},

@@ -52,6 +52,9 @@ func (n Node) TakesReplicas() bool { return n.Serving() && !n.Unfit() }
 // TakesLeadership reports whether the node would keep a leadership. With any fault it would pass it on to a fitter node.
 func (n Node) TakesLeadership() bool { return n.Serving() && n.Faults() == 0 }
 
+// TakesFollowerFetches reports whether Kafka's consumers should read from the node's followers. With any fault those may be stale.
+func (n Node) TakesFollowerFetches() bool { return n.Serving() && n.Faults() == 0 }
+
 // FitterThan is [Condition.FitterThan].
 func (n Node) FitterThan(other Node) bool { return n.Faults().FitterThan(other.Faults()) }
 

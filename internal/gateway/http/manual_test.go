@@ -46,6 +46,7 @@ var metricSections = []struct{ name, pattern string }{
 	{"Mirrors", "_mirror_"},
 	{"Queues", "_queue_"},
 	{"Compaction", "_compaction_"},
+	{"Fetching from followers", "_rack_"},
 	{"Transactions", "_transaction|_blocked_"},
 	{"Consumer lag", "_lag_"},
 	{"Memory", "_memory_"},

@@ -134,6 +134,14 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_held_requests", "Requests waiting for a leader or being forwarded to one.", float64(f.Held))
 	out.gauge("whippet_waiting_polls", "Long polls waiting for records.", float64(f.Parked))
 	out.gauge("whippet_kafka_fetch_sessions", "Open fetch sessions of Kafka consumers.", float64(f.FetchSessions))
+	const zoneBytesHelp = "Bytes of records sent to Kafka consumers with a `client.rack`, by whether that is this node's zone."
+	out.count("whippet_kafka_rack_fetch_bytes_total", zoneBytesHelp, f.Zones.SameZoneBytes, "zone", "same")
+	out.count("whippet_kafka_rack_fetch_bytes_total", zoneBytesHelp, f.Zones.OtherZoneBytes, "zone", "other")
+	out.count("whippet_kafka_rack_redirects_total", "Redirects of a partition's consumer to a follower in its zone.", f.Zones.Redirects)
+	for why := broker.NotRefused + 1; int(why) < len(f.Zones.Refusals); why++ {
+		out.count("whippet_kafka_rack_refusals_total", "Fetches of a partition that sent a consumer with a `client.rack` back to the leader.",
+			f.Zones.Refusals[why], "reason", why.String())
+	}
 	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))
 	out.count("whippet_refused_sign_ins_total", "Logins rejected for invalid credentials.", f.Refused)
 	out.count("whippet_audit_dropped_total", "Events missing from the audit log, because its file was too slow or failed.", f.AuditDropped)

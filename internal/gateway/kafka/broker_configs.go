@@ -63,6 +63,11 @@ func (c *conn) nodeConfigs(access *broker.Access) []brokerConfig {
 	if self.Rack != "" {
 		rack.source, rack.value = static, self.Rack
 	}
+	selector := brokerConfig{"replica.selector.class", kmsg.ConfigTypeString, kmsg.ConfigSourceDefaultConfig, nil,
+		"kafka.follower_fetch: whether consumers with a client.rack read from a replica in that zone."}
+	if cfg.FollowerFetch {
+		selector.source, selector.value = static, "org.apache.kafka.common.replica.RackAwareReplicaSelector"
+	}
 	configs := []brokerConfig{
 		{"advertised.listeners", kmsg.ConfigTypeList, static, listener, "The address that this listener advertises for the node."},
 		{"auto.create.topics.enable", kmsg.ConfigTypeBoolean, static, cfg.AutoCreate, "Whether Metadata requests create missing topics."},
@@ -74,6 +79,7 @@ func (c *conn) nodeConfigs(access *broker.Access) []brokerConfig {
 			"Each connection can have one fetch session, within the memory account fetches."},
 		{"node.id", kmsg.ConfigTypeInt, static, cfg.Replica, "The node's replica id."},
 		{"num.partitions", kmsg.ConfigTypeInt, static, cfg.Admin.KafkaPartitions(), "The partitions of a new topic that does not state them."},
+		selector,
 		{"sasl.enabled.mechanisms", kmsg.ConfigTypeList, static, strings.Join(c.listener.Mechanisms, ","), "The mechanisms of this listener."},
 		{"socket.request.max.bytes", kmsg.ConfigTypeInt, static, cfg.MaxRequest, "message_bus.max_message_size: the largest Produce request."},
 		{"transaction.max.timeout.ms", kmsg.ConfigTypeInt, static, min(cfg.MaxTransactionTimeout.Milliseconds(), math.MaxInt32),

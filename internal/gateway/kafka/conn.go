@@ -117,6 +117,7 @@ type conn struct {
 	out           *socket.Writer
 	unsent        *gateway.Buffer // responses that leave with the next one
 	records       heldRecords     // of the current Fetch response
+	racks         rackHistory     // of fetches with a rack
 	changeArrived time.Time       // of the current request, if it administers
 	lastCommit    time.Time       // when a wait for a batch last ended in success
 	listingBytes  int64           // charged to the listings account for the current response

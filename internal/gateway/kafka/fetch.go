@@ -50,12 +50,26 @@ type fetchRound struct {
 
 	remoteFailure bool // a partition could not be read from the object store
 	wrapped       bool // the consumer is the mirror of another Whippet cluster
+
+	rack         rackView
+	refusedAgain bool // a partition has repeated its refusal
 }
 
-func newFetchRound(req *kmsg.FetchRequest) fetchRound {
-	resp := req.ResponseKind().(*kmsg.FetchResponse)
-	return fetchRound{resp: resp, level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes)), wrapped: wraps(req)}
+func (c *conn) newFetchRound(access *broker.Access, req *kmsg.FetchRequest) fetchRound {
+	return fetchRound{
+		resp: req.ResponseKind().(*kmsg.FetchResponse), level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes)),
+		wrapped: wraps(req), rack: c.viewRack(access, req),
+	}
 }
+
+// readMode is what readPartition reads.
+type readMode uint8
+
+const (
+	leaderRecords readMode = iota
+	leaderOffsets          // no records
+	followerRecords
+)
 
 // wraps reports whether a request asks for records in Whippet's own format.
 func wraps(req *kmsg.FetchRequest) (found bool) {
@@ -86,12 +100,12 @@ func isolationOf(level int8) store.Isolation {
 	return store.ReadCommitted
 }
 
-// startFetch drops the parts of a request that are not used, so that a long poll retains only its topics and partitions.
+// startFetch drops the parts of a request that are not used, so that a long poll retains only its rack, topics and partitions.
 //
 // It also stores each topic's id, if the version has ids, in place of its name. Sessions and rounds then have one key for a topic.
 func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
-	size, wrapped := fetchEntrySize, wraps(req)
-	req.Rack, req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = "", nil, kmsg.Tags{}, kmsg.Tags{}
+	size, wrapped := fetchEntrySize+len(req.Rack), wraps(req)
+	req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = nil, kmsg.Tags{}, kmsg.Tags{}
 	if wrapped {
 		req.UnknownTags.Set(recordbatch.WrapperTag, nil)
 	}
@@ -162,6 +176,9 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) (kmsg.Respon
 				shortened.Stop()
 			}
 			c.client.CountDelivered(round.count, round.size)
+			if req.Rack != "" {
+				c.finishRackFetch(&round)
+			}
 			return round.resp, nil
 		}
 		c.records.release()
@@ -172,11 +189,7 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) (kmsg.Respon
 			clock.Sleep(ctx, minBytesPause)
 		}
 		if c.requests.beginWait(cancel) {
-			if session != nil {
-				access.AwaitSignal(ctx, session.wake)
-			} else {
-				access.AwaitRecords(ctx, round.ends)
-			}
+			c.awaitChange(ctx, access, &round, session)
 			c.requests.endWait()
 		} else {
 			// The connection holds too much memory to wait. The pause keeps the client from polling in a tight loop.
@@ -189,10 +202,28 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) (kmsg.Respon
 	}
 }
 
+// awaitChange waits until another round may have a different result, or ctx ends. session may be nil.
+func (c *conn) awaitChange(ctx context.Context, access *broker.Access, round *fetchRound, session *fetchSession) {
+	if round.rack.servesFollowers() {
+		checked := time.Now()
+		if session != nil {
+			checked = session.rechecked
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = c.g.limitFollowerWait(ctx, checked)
+		defer cancel()
+	}
+	if session != nil {
+		access.AwaitSignal(ctx, session.wake)
+	} else {
+		access.AwaitRecords(ctx, round.ends)
+	}
+}
+
 // readPartitions builds a complete response. Its records stay in c.records, keyed by the address of each partition's entry, so the slices
 // of the response must not be reallocated afterwards.
 func (c *conn) readPartitions(access *broker.Access, req *kmsg.FetchRequest) fetchRound {
-	round := newFetchRound(req)
+	round := c.newFetchRound(access, req)
 	round.resp.Topics = make([]kmsg.FetchResponseTopic, len(req.Topics))
 	for i, t := range req.Topics {
 		partitions := make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
@@ -211,24 +242,50 @@ func (c *conn) answerPartition(
 	round *fetchRound, access *broker.Access, topic string, asked *kmsg.FetchRequestTopicPartition, subscription *store.Subscription,
 	out *kmsg.FetchResponseTopicPartition,
 ) {
-	out.Default()
-	out.Partition, out.HighWatermark = asked.Partition, -1
+	resetFetched(out, asked.Partition)
 	p, err := c.fetchedPartition(access, round.resp.Version, topic, asked)
-	if err == nil && subscription != nil {
+	if err != nil && c.asksFollower(&round.rack, p, asked.CurrentLeaderEpoch) {
+		if why := c.readAsFollower(round, p, asked, subscription, out); why != broker.NotRefused {
+			c.refusePartition(round, p, why, out)
+			c.addLeaderHint(round, p, out)
+		}
+		return
+	}
+	if err == nil {
 		err = p.Subscribe(subscription)
 	}
 	if err == nil {
-		err = c.readPartition(round, p, asked, out)
+		err = c.readAsLeader(round, p, asked, out)
 	}
 	if out.ErrorCode = codeOf(err); isRemoteFailure(err) {
 		round.remoteFailure = true
 	} else if err != nil {
 		round.ready = true
 	}
-	if round.resp.Version < fetchHintsSince || out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
+	if out.ErrorCode != codeNotLeaderOrFollower && out.ErrorCode != codeFencedLeaderEpoch {
 		return
 	}
-	access.AwaitLeaderChange(p) // it may have begun during the read
+	if round.resp.Version >= fetchHintsSince {
+		access.AwaitLeaderChange(p) // it may have begun during the read
+	}
+	if round.rack.enabled && out.ErrorCode == codeNotLeaderOrFollower { // a follower's refusal may have sent the consumer here
+		c.refusePartition(round, p, broker.RefusedLeader, out)
+	}
+	c.addLeaderHint(round, p, out)
+}
+
+// resetFetched makes out the entry of a partition without offsets or records.
+func resetFetched(out *kmsg.FetchResponseTopicPartition, partition int32) {
+	*out = kmsg.NewFetchResponseTopicPartition()
+	out.Partition = partition
+	out.HighWatermark = -1
+}
+
+// addLeaderHint names a partition's leader, if that is another node (KIP-951).
+func (c *conn) addLeaderHint(round *fetchRound, p broker.KafkaPartition, out *kmsg.FetchResponseTopicPartition) {
+	if round.resp.Version < fetchHintsSince {
+		return
+	}
 	if node, epoch, ok := c.otherLeader(p); ok {
 		out.CurrentLeader.LeaderID, out.CurrentLeader.LeaderEpoch = node.ID, epoch
 		round.addEndpoint(node)
@@ -271,11 +328,13 @@ func readableEnd(p *kmsg.FetchResponseTopicPartition, level store.Isolation) int
 // readPartition adds one partition's records to a response. The response's first batch may exceed all limits, so that a consumer always
 // makes progress.
 func (c *conn) readPartition(
-	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, out *kmsg.FetchResponseTopicPartition,
+	round *fetchRound, p broker.KafkaPartition, asked *kmsg.FetchRequestTopicPartition, mode readMode, out *kmsg.FetchResponseTopicPartition,
 ) error {
 	account := &c.g.cfg.Memory[memory.Polls]
 	limit := min(int(asked.PartitionMaxBytes), round.limit-round.read)
-	if round.size == 0 {
+	if mode == leaderOffsets {
+		limit = 0
+	} else if round.size == 0 {
 		limit = max(limit, 1)
 	} else if account.Used() > account.Size/2 {
 		// Under memory pressure, a response that already has records gets no more. This partition still reports its offsets.
@@ -284,12 +343,16 @@ func (c *conn) readPartition(
 	fetched := fetchedPool.Get().(*store.Fetched)
 	defer func() { releaseFetched(fetched) }()
 	fetched.Wrapped, fetched.Compress, fetched.Join = round.wrapped, true, round.resp.Version >= fetchZstdSince
+	fetched.AsFollower = mode == followerRecords
 	err := p.Fetch(uint64(asked.FetchOffset), limit, round.level, fetched) // a negative offset is out of range
 	if errors.Is(err, wire.ErrInvalidOffset) {
 		err = errorf(codeOffsetOutOfRange, "offset out of range")
 	} else if errors.Is(err, store.ErrLoading) {
 		err = nil // no records yet; the end of the load wakes a long poll
 	} else if err != nil {
+		if errors.Is(err, store.ErrBehind) && round.resp.SessionID == 0 {
+			round.ends = append(round.ends, fetched.End)
+		}
 		return err
 	}
 	out.HighWatermark, out.LogStartOffset = int64(fetched.HighWatermark), int64(fetched.LogStart)

@@ -33,6 +33,7 @@ type fetchSession struct {
 	// What the last read of all partitions relied on, and when it was.
 	catalog   *metadata.Catalog
 	level     store.Isolation
+	refusal   broker.FetchRefusal
 	rechecked time.Time
 
 	wake    chan struct{} // capacity 1; receives after changed has grown
@@ -140,7 +141,7 @@ func (s *fetchSession) markPending(p *sessionPartition) {
 }
 
 // collectPending brings s.pending up to date, in the order in which a round reads it.
-func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolation) {
+func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolation, refusal broker.FetchRefusal) {
 	select {
 	case <-s.wake: // first, so that a later change leaves a signal
 	default:
@@ -153,8 +154,9 @@ func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolati
 	s.changed = s.changed[:0]
 	s.mu.Unlock()
 
-	if cat != s.catalog || level != s.level || time.Since(s.rechecked) >= sessionRecheckInterval {
+	if cat != s.catalog || level != s.level || refusal != s.refusal || time.Since(s.rechecked) >= sessionRecheckInterval {
 		s.catalog, s.level, s.rechecked = cat, level, time.Now()
+		s.refusal = refusal
 		for _, p := range s.partitions {
 			s.markPending(p)
 		}
@@ -162,21 +164,21 @@ func (s *fetchSession) collectPending(cat *metadata.Catalog, level store.Isolati
 	slices.SortFunc(s.pending, func(a, b *sessionPartition) int { return cmp.Compare(a.turn, b.turn) })
 }
 
-// readSession is readPartitions for a session. The response has only the partitions with records, an error or new offsets. A topic appears
-// once for each run of its partitions.
+// readSession is readPartitions for a session. The response has only the partitions with records, an error, a redirect or new offsets. A
+// topic appears once for each run of its partitions.
 func (c *conn) readSession(access *broker.Access, req *kmsg.FetchRequest, s *fetchSession) fetchRound {
-	round := newFetchRound(req)
+	round := c.newFetchRound(access, req)
 	round.resp.SessionID = s.id
-	s.collectPending(access.Catalog, round.level)
+	s.collectPending(access.Catalog, round.level, round.rack.refusal)
 	entries, used := make([]kmsg.FetchResponseTopicPartition, len(s.pending)), 0
 	for _, p := range s.pending {
 		out, sizeBefore := &entries[used], round.size
-		*out = kmsg.FetchResponseTopicPartition{}
 		c.answerPartition(&round, access, p.topic, &p.asked, &p.subscription, out)
 		if p.latest = (partitionRead{offsets: unreported}); out.ErrorCode == 0 {
 			offsets := partitionOffsets{out.HighWatermark, out.LastStableOffset, out.LogStartOffset}
-			p.latest = partitionRead{offsets, round.size > sizeBefore, p.asked.FetchOffset >= readableEnd(out, round.level)}
-			if !p.latest.hasRecords && offsets == p.reported {
+			end := readableEnd(out, round.level) // negative while a follower is behind the consumer
+			p.latest = partitionRead{offsets, round.size > sizeBefore, end >= 0 && p.asked.FetchOffset >= end}
+			if !p.latest.hasRecords && offsets == p.reported && out.PreferredReadReplica == noReplica {
 				continue
 			}
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
@@ -25,7 +26,7 @@ func TestSessionReadsOnlyChangedPartitions(t *testing.T) {
 		wantRead := func(what string, want ...int32) {
 			t.Helper()
 			var got []int32
-			s.collectPending(cat, store.ReadCommitted)
+			s.collectPending(cat, store.ReadCommitted, broker.NotRefused)
 			for _, p := range s.pending {
 				got, p.latest = append(got, p.asked.Partition), partitionRead{atEnd: true}
 			}

@@ -39,6 +39,8 @@ type Config struct {
 	Scram      bool             // SCRAM credentials can be set
 	Issuers    *issuer.Verifier // for SASL/OAUTHBEARER
 	AutoCreate bool             // Metadata requests create missing topics
+	// FollowerFetch lets consumers with a rack read from the followers in that zone.
+	FollowerFetch bool
 
 	// ServeSwitched serves a connection in Iggy's protocol until it ends: see SwitchTag.
 	ServeSwitched  func(net.Conn, *broker.Switched)
@@ -92,6 +94,9 @@ type Gateway struct {
 	active atomic.Int64 // connections
 	conns  sync.Map     // a set of *conn
 
+	leaving      context.Context // ends with ReleaseFollowerFetches
+	beginLeaving context.CancelFunc
+
 	leadsNothing atomic.Bool // as of the last CloseStuck
 
 	readAhead socket.ReadAheadPool
@@ -114,6 +119,7 @@ func Serve(cfg Config, listeners ...Listener) *Gateway {
 	aborted, abort := context.WithCancel(context.Background())
 	g.abort = abort
 	g.ctx, g.cancel = context.WithCancel(aborted)
+	g.leaving, g.beginLeaving = context.WithCancel(g.ctx)
 	for _, ln := range listeners {
 		g.wg.Go(func() { g.accept(aborted, ln) })
 	}

@@ -1,6 +1,10 @@
 package kafka
 
-import "strings"
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
 
 // workarounds is a set of departures from Kafka's behavior, each for a fault of some client. Only this file looks at a client's name.
 type workarounds uint32
@@ -18,6 +22,8 @@ const (
 	delayShutdown
 	// assumeDeepPipeline counts the client's whole send buffer when the age of a request is estimated.
 	assumeDeepPipeline
+	// stayOnLeader never sends a consumer to a follower.
+	stayOnLeader
 )
 
 // workaroundsFor is the table of rules by the software name and version in ApiVersions. Such a rule is a last resort. Each states the
@@ -46,11 +52,26 @@ func workaroundsFor(name, version string) workarounds {
 	case name == "platformatic-kafka":
 		return 0
 
+	// Before 1.22.4, franz-go stays on a follower that has failed for 30 minutes (franz-go issue 1566). TestFollowerFetch.
+	case name == "kgo" && !versionAtLeast(version, 1, 22, 4):
+		return addressByName | stayOnLeader
+
 	// franz-go, by design, never adopts the id that a purge or a recreation gives a topic, but continues if it uses names. Its applications
 	// can report any name and version, so the rule has to cover unknown software. TestConsumersContinueWithNewTopicID.
 	default:
 		return addressByName
 	}
+}
+
+// versionAtLeast compares a Go module's version with a release. It is false for an unknown version, and for a prerelease of that release.
+func versionAtLeast(version string, release ...int) bool {
+	core, _, prerelease := strings.Cut(strings.TrimPrefix(version, "v"), "-")
+	numbers := make([]int, 3)
+	if _, err := fmt.Sscanf(core, "%d.%d.%d", &numbers[0], &numbers[1], &numbers[2]); err != nil {
+		return false
+	}
+	order := slices.Compare(numbers, release)
+	return order > 0 || order == 0 && !prerelease
 }
 
 // needs reports whether the client gets a workaround. It may be called from any goroutine.

@@ -85,7 +85,7 @@ func awaitElection(ctx context.Context, leader func() uint64, connected func(nod
 }
 
 // KafkaPartition is a partition on which a request has a permission. Its operations are never forwarded: they fail with
-// [wire.ErrTransientNotAccepted] unless this node is the primary.
+// [wire.ErrTransientNotAccepted] unless this node is the primary. Only Fetch can read a follower.
 type KafkaPartition struct {
 	Topic *metadata.Topic
 
@@ -213,8 +213,11 @@ func (p KafkaPartition) Fetch(offset uint64, maxBytes int, level store.Isolation
 	return local.Fetch(p.c.ctx, p.Topic, offset, maxBytes, level, p.c.budget, out)
 }
 
-// Subscribe is [store.Partition.Subscribe].
+// Subscribe is [store.Partition.Subscribe]. It does nothing if s is nil.
 func (p KafkaPartition) Subscribe(s *store.Subscription) error {
+	if s == nil {
+		return nil
+	}
 	local := p.part.Local()
 	if local == nil {
 		return wire.ErrTransientNotAccepted

@@ -23,6 +23,7 @@ type meters struct {
 	fetchSessions       atomic.Int64
 	denied              atomic.Uint64
 	compression         compressionMeters
+	zones               zoneMeters
 }
 
 type traffic struct{ messages, bytes metrics.Counter }
@@ -55,6 +56,7 @@ type NodeMetrics struct {
 	Received, Delivered Traffic // of messages
 	Commands, KafkaAPIs []CommandLatency
 	Compression         CompressionStats
+	Zones               ZoneStats
 	Compaction          upkeep.CompactionStats
 	Clock               clock.Status
 	Memory              *memory.Accounts
@@ -85,6 +87,7 @@ func (b *Broker) Metrics() NodeMetrics {
 		Held: b.cfg.Router.Held(), Parked: b.parking.len(), LeadsMetadata: b.meta.Leadership().Elected, Refused: b.refusals.count.Load(),
 		AuditDropped: b.cfg.Audit.Dropped(), Compaction: b.cfg.Upkeep.CompactionStats(), Clock: b.cfg.Clock.Status(),
 		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
+		Zones: m.zones.sum(),
 	}
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {

@@ -190,14 +190,14 @@ func (k *parking) add(w *waiter) (parked, passed bool) {
 	return true, false
 }
 
-// await blocks until one of the partitions, which this node leads, may have more to read or another leader, or until ctx ends. It is for
+// await blocks until one of the local replicas may have more to read, or gains or loses the leadership, or until ctx ends. It is for
 // gateways that serve a connection's requests one at a time.
 func (k *parking) await(ctx context.Context, ends []store.End) {
 	woken := make(chan struct{})
 	w := &waiter{until: math.MaxInt64, ends: ends, wake: func(wakeReason) { close(woken) }}
 	defer k.takeOne(w)
 	// A leadership change before add did not wake this waiter.
-	if _, passed := k.add(w); passed || slices.ContainsFunc(ends, func(e store.End) bool { return e.Part.Follows() }) {
+	if _, passed := k.add(w); passed || slices.ContainsFunc(ends, store.End.RoleChanged) {
 		return
 	}
 	select {

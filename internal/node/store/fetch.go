@@ -32,6 +32,8 @@ type Fetched struct {
 	Compress bool
 	// Join is set likewise by a caller that does not look into the batches. An element of Batches may then hold several.
 	Join bool
+	// AsFollower is set likewise by a caller that has checked that this follower may be read. All offsets are then those that it has applied.
+	AsFollower bool
 
 	// Batches are whole Kafka batches. The first has the first message from the requested offset on, and may begin before it.
 	// Batches of compacted records have offset gaps, and never begin before it.
@@ -64,18 +66,22 @@ func (f *Fetched) Release() {
 // Fetch reads committed messages on the primary as Kafka batches: up to maxBytes, but at least one batch. It does not wait for messages.
 // It returns only the positions if maxBytes is not positive or the budget is used up, and also with wire.ErrInvalidOffset, which means
 // that the offset is out of range, and with ErrLoading. t is the partition's topic.
+//
+// With [Fetched.AsFollower] it can fail with ErrBehind, and wire.ErrInvalidOffset says nothing about the primary's log.
 func (p *Partition) Fetch(
 	ctx context.Context, t *metadata.Topic, offset uint64, maxBytes int, level Isolation, budget *Budget, out *Fetched,
 ) error {
 	out.Release()
-	stats, err := p.primaryStats(ctx, t)
+	stats, err := p.fetchStats(ctx, t, out.AsFollower)
 	if err != nil {
 		return err
 	}
 	ends := p.endsOf(stats)
 	out.LogStart, out.HighWatermark, out.LastStable = stats.FirstOffset, ends.Next, ends.Stable
-	out.End = End{Key: p.Key, Part: p, next: ends.Of(level), level: level, topic: t}
+	out.End = End{Key: p.Key, Part: p, next: ends.Of(level), level: level, topic: t, follower: out.AsFollower}
 	switch {
+	case out.AsFollower && p.precedes(stats, t, offset):
+		return ErrBehind
 	case offset < out.LogStart || offset > out.HighWatermark:
 		return wire.ErrInvalidOffset
 	// One request reads many partitions before its reply is written, so waiting for the client's own budget would never end.
@@ -100,6 +106,8 @@ func (p *Partition) Fetch(
 		switch {
 		case p.machine.Generation() != stats.Generation:
 			err = wire.ErrTransientNotAccepted // purged during the read
+		case out.AsFollower && p.Compacted():
+			err = wire.ErrTransientNotAccepted
 		case (read.Count == 0 || read.First > offset) && p.machine.Stats().FirstOffset > offset:
 			err = wire.ErrInvalidOffset // trimmed during the read; other gaps are compaction's
 		case read.Count == 0 && !p.machine.Transactional():

@@ -82,6 +82,5 @@ func (q *Poll) readsImmutable() bool {
 	if kind := q.Request.Strategy.Kind; kind == wire.StrategyLast || kind == wire.StrategyNext {
 		return false
 	}
-	_, compacts := q.Part.CompactedTopic()
-	return !compacts && q.Part.machine.Image() == nil
+	return !q.Part.Compacted()
 }

@@ -180,6 +180,8 @@ type End struct {
 	member *metadata.Member // nil for a single consumer
 	group  uint32           // of the member
 
+	follower bool // a Kafka fetch has read a follower
+
 	loading *tier.Pending // what the read waits for, if its messages are offloaded
 }
 

@@ -298,6 +298,9 @@ const (
 	// The lag that a node measures for another ends with its blocked part.
 	BlockedLag Feature = 14
 
+	// Leaders redirect Kafka's consumers to followers. An older node would neither serve them nor send them back.
+	FollowerFetch Feature = 14
+
 	// The schema registry assigns the GUIDs that Confluent's does, and has aliases and default metadata. An older node knows neither.
 	SchemaContracts Feature = 14
 )
