@@ -71,6 +71,13 @@ func showNode(out *output.Printer, n schema.DescribedNode) error {
 		return nil
 	}
 	out.Line("Version %s; data in %s; %s of %s free", d.Version, d.DataDir, units.Size(d.DiskFree), units.Size(d.DiskSize))
+	if slices.ContainsFunc(d.Config, func(s schema.NodeSetting) bool { return s.Key == "kafka.follower_fetch" && s.Value == "true" }) {
+		if n.Rack == "" {
+			out.Line("Follower fetch: on, but this node has no zone; set node.zone")
+		} else {
+			out.Line("Follower fetch: on, for client.rack=%s", n.Rack)
+		}
+	}
 	settings := output.Sheet{Header: []string{"Setting", "Value", "Source"}, None: "All settings have their defaults."}
 	for _, s := range d.Config {
 		if s.Source != "default" {

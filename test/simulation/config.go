@@ -86,8 +86,9 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	c.Cluster.AddressCacheTime = plan.AddressCache.duration()
 	c.Cluster.TLS.Enabled, c.Cluster.TLS.SelfSigned = n.w.usesTLS(), true
 	if plan.Zones > 0 {
-		c.Zone = fmt.Sprint("zone", n.index%plan.Zones)
+		c.Zone = plan.zoneOf(n.index)
 	}
+	c.Kafka.FollowerFetch = plan.FollowerFetch
 	founder := n.index < plan.Founders
 	if founder {
 		c.ReplicaID = n.index

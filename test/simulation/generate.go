@@ -85,6 +85,7 @@ func Generate(seed uint64) Plan {
 	keepWithinGuarantees(&p) // it edits the parts above
 	addRegistry(&p)
 	addBackfill(&p)
+	addFollowerFetch(&p)
 	return p
 }
 

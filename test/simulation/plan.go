@@ -53,6 +53,9 @@ type Cluster struct {
 	Skew         Millis `json:",omitzero"` // of all wall clocks, until the first phase begins
 	ShutdownWait Millis `json:",omitzero"` // cluster.shutdown_wait, which applies to the graceful stops of all rows
 	AddressCache Millis `json:",omitzero"` // cluster.address_cache_time
+
+	// FollowerFetch sets kafka.follower_fetch, and gives Kafka's consumers a rack. It needs Zones.
+	FollowerFetch bool `json:",omitzero"`
 }
 
 // Mirror makes the cluster copy mirrorTopics from a scripted Kafka cluster.

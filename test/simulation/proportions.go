@@ -37,7 +37,7 @@ var proportionWorkloads = []workload{
 }
 
 func allWorkloads() []workload {
-	return slices.Concat(workloads, proportionWorkloads, []workload{registryWorkload})
+	return slices.Concat(workloads, proportionWorkloads, []workload{registryWorkload, zoneWorkload})
 }
 
 const outlasted, expired = "outlasted the expiry", "expired"

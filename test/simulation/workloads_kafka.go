@@ -22,7 +22,7 @@ func (w *world) newKafkaClient(options ...kgo.Opt) *kgo.Client {
 }
 
 func (a *actor) newKafkaClient(options ...kgo.Opt) *kgo.Client {
-	return a.newKafkaClientWith(a.dial, options)
+	return a.newKafkaClientWith(a.dial, append(a.rackOptions(), options...))
 }
 
 func (w *world) newKafkaClientWith(from simnet.Dialer, options []kgo.Opt) *kgo.Client {

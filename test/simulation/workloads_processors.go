@@ -43,7 +43,7 @@ func processWithKafka(a *actor) {
 	a.history.InUse(kafkaProcessor, a.now())
 	a.runMembers(func(ctx context.Context, a *actor, id string) {
 		k := a.newKafkaTransactor(id, pick(a.rng, version1, version2))
-		session, err := kgo.NewGroupTransactSession(a.withCluster(k.dialer, append(k.options(),
+		session, err := kgo.NewGroupTransactSession(a.withCluster(k.dialer, append(append(a.rackOptions(), k.options()...),
 			kgo.ConsumerGroup(kafkaProcessor), kgo.ConsumeTopics(a.topic.kafkaName()), kgo.FetchIsolationLevel(kgo.ReadCommitted()),
 			kgo.SessionTimeout(a.stretch(6*time.Second)), kgo.RebalanceTimeout(a.stretch(6*time.Second)), kgo.HeartbeatInterval(time.Second),
 			kgo.Balancers(pick(a.rng, kgo.CooperativeStickyBalancer(), kgo.RangeBalancer()), kgo.RangeBalancer()),

@@ -50,12 +50,14 @@ type world struct {
 	logLines atomic.Int64             // of all nodes
 	advice   atomic.Pointer[[]string] // the latest match of copyMetadataAdvice in their logs
 	// recreating is set while an action changes which topics and partitions exist.
-	recreating atomic.Bool
+	recreating  atomic.Bool
+	recovered   atomic.Int64  // the time at which the cluster recovered; 0 = not yet
+	rotating    atomic.Bool   // an action changes the encryption keys
+	clientHosts atomic.Int32  // how many machines the workloads have used
+	rackTurn    atomic.Uint32 // see rackOptions
+
 	// damageBegun and damageEnded count the steps that may destroy copies.
 	damageBegun, damageEnded atomic.Int32
-	recovered                atomic.Int64 // the time at which the cluster recovered; 0 = not yet
-	rotating                 atomic.Bool  // an action changes the encryption keys
-	clientHosts              atomic.Int32 // how many machines the workloads have used
 
 	flushDelay  atomic.Int64 // of all disks
 	overflowing atomic.Bool  // a step uses the filler

@@ -37,7 +37,7 @@ func newAPITable() apiTable {
 		// Version 13 is offered to the same clients as Fetch 13.
 		{key: kmsg.Produce, min: 0, max: 13, start: onReader((*conn).produce)},
 		// Versions from 13 address topics by id, and are offered only to Java, librdkafka, @platformatic/kafka and clients without a
-		// software name. Versions below 10 get zstd batches uncompressed.
+		// software name. Versions below 10 get zstd batches uncompressed. With `kafka.follower_fetch`, a rack selects a follower.
 		{key: kmsg.Fetch, min: 4, max: 16, start: onReader((*conn).startFetch), maxSize: allTopicsLimit},
 		{key: kmsg.ListOffsets, min: 1, max: 11, start: onWriter((*conn).listOffsets), maxSize: allTopicsLimit},
 		// A node's zone is its rack. Every node names itself as the controller.

@@ -123,7 +123,7 @@ func (r *FaultRig) PeerView() map[string]bool {
 	return map[string]bool{
 		"Connected": n.Connected(), "Responds": n.Responds(), "Callable": n.Callable(), "Serving": n.Serving(), "Unfit": n.Unfit(),
 		"ServesClients": b.ServesClients(2), "TakesReplicas": n.TakesReplicas(), "TakesLeadership": n.TakesLeadership(),
-		"Gone": !n.Responds() && n.Gone(FaultSettles),
+		"Gone": !n.Responds() && n.Gone(FaultSettles), "TakesFollowerFetches": n.TakesFollowerFetches(),
 	}
 }
 

@@ -101,7 +101,7 @@ func (l *ledger) verify(stored []string) (acked int, _ error) {
 }
 
 // target is what a client needs to know.
-type target struct{ host, password, topic string }
+type target struct{ host, password, topic, rack string }
 
 // A loadFunc starts a client, and returns the function that stops it.
 type loadFunc func(target, *ledger) (stop func(), _ error)
@@ -110,7 +110,7 @@ type loadFunc func(target, *ledger) (stop func(), _ error)
 func program(command ...string) loadFunc {
 	return func(to target, l *ledger) (func(), error) {
 		cmd := exec.Command(command[0], append(command[1:], to.host, to.topic, strconv.Itoa(loadPartitions))...)
-		cmd.Env = append(os.Environ(), "PASSWORD="+to.password)
+		cmd.Env = append(os.Environ(), "PASSWORD="+to.password, "RACK="+to.rack)
 		cmd.Stderr = os.Stderr
 		events, err := cmd.StdoutPipe()
 		if err != nil {

@@ -21,6 +21,8 @@ type release struct {
 	namespace string
 	chart     string
 	written   int // records in the topic "orders"
+
+	clientRack string // of the Kafka consumers that startLoad starts
 }
 
 // newRelease creates the namespace, with the strictest pod security standard, and deletes it when the test ends.

@@ -29,7 +29,7 @@ type load struct {
 // startLoad returns once all clients are producing and consuming.
 func startLoad(r *release) *load {
 	r.t.Helper()
-	to := target{host: "whippet." + r.namespace + ".svc", password: r.secretValue("whippet", "root-password")}
+	to := target{host: "whippet." + r.namespace + ".svc", password: r.secretValue("whippet", "root-password"), rack: r.clientRack}
 	_, err := net.DefaultResolver.LookupHost(r.t.Context(), to.host)
 	if err != nil {
 		r.t.Skipf("the clients run on this machine, which cannot reach the cluster: %v", err)

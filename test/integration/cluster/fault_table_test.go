@@ -30,7 +30,7 @@ type faultRow struct {
 const (
 	notRunning = "not running"
 
-	usable          = "Callable Connected Responds ServesClients Serving TakesLeadership TakesReplicas"
+	usable          = "Callable Connected Responds ServesClients Serving TakesFollowerFetches TakesLeadership TakesReplicas"
 	servedByAll     = "3-brokers leader n3-healthy readyz receive servingz"
 	servedWithoutN3 = "2-brokers leader readyz receive servingz"
 	sentAway        = "closes-Kafka n3-healthy"
@@ -49,7 +49,7 @@ var faultTable = []faultRow{
 		inject: func(r *fleet.FaultRig) { r.Fleet.Kill(3) },
 		after:  200 * time.Millisecond,
 		own:    notRunning, ownClients: notRunning,
-		peer: "Responds ServesClients Serving TakesLeadership TakesReplicas", peerClients: servedByAll,
+		peer: "Responds ServesClients Serving TakesFollowerFetches TakesLeadership TakesReplicas", peerClients: servedByAll,
 	},
 	{
 		name:   "killed",

@@ -55,9 +55,11 @@ export function nodePage({ node: nodeName }) {
   function showTotals() {
     if (!node) return;
     const activity = findNode(nodeName);
+    const followerFetch = details?.config.some((setting) => setting.key === 'kafka.follower_fetch' && setting.value === 'true');
+    const rack = followerFetch && node.rack ? `${node.rack} (follower fetch)` : node.rack;
     cards.update(aboutNode(node));
     totals.update([
-      ['Broker ID', String(node.broker_id)], ['Rack', node.rack || '–'], ['Version', details?.version || null],
+      ['Broker ID', String(node.broker_id)], ['Rack', rack || '–'], ['Version', details?.version || null],
       ['Replicas', known(activity?.placement?.replicas)], ['Leaders', known(activity?.figures?.primaries)],
       ['Disk free', details?.disk_size ? `${bytes(details.disk_free)} of ${bytes(details.disk_size)}` : null],
     ]);

@@ -17,6 +17,7 @@ public class Load {
   static void consume(Map<String, Object> login, String topic) {
     Map<String, Object> config = new HashMap<>(login);
     config.put("group.id", topic);
+    config.put("client.rack", System.getenv("RACK"));
     config.put("auto.offset.reset", "earliest");
     var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer());
     consumer.subscribe(List.of(topic));

@@ -30,7 +30,7 @@ def librdkafka():
     }
 
     def consume():
-        consumer = Consumer(login | {"group.id": topic, "auto.offset.reset": "earliest"})
+        consumer = Consumer(login | {"group.id": topic, "auto.offset.reset": "earliest", "client.rack": os.environ["RACK"]})
         consumer.subscribe([topic])
         while True:
             record = consumer.poll(1)
