@@ -65,6 +65,7 @@ var ordinaryTests = map[string]map[string]string{
 	},
 	"test/integration/protocol": {
 		"age-ignored":            "TestRequestThatHasAgedInTheSocketIsNotStored",
+		"follower-ignores-lag":   "TestConsumerLeavesAFailedFollower",
 		"late-send-written":      "TestOverloadLeavesNoGoSendUnknown",
 		"retries-in-any-order":   "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
 		"throttled-send-starves": "TestThrottledGoProducerGetsItsTurnsBesideOverload",
