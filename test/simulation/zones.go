@@ -35,7 +35,7 @@ func addFollowerFetch(p *Plan) {
 
 func (c Cluster) zoneOf(index int) string { return fmt.Sprint("zone", index%c.Zones) }
 
-// rackOptions puts the workloads' Kafka clients into the zones in turn. A test binary may not know franz-go's version, on which redirects
+// rackOptions puts the workloads' Kafka clients into the zones in turn. A test binary does not know franz-go's version, on which redirects
 // depend.
 func (w *world) rackOptions() []kgo.Opt {
 	if !w.plan.Cluster.FollowerFetch {

@@ -44,7 +44,8 @@ func runLoad(l *ledger, produce func(ctx context.Context, value []byte, done fun
 
 func franzGo(to target, l *ledger) (func(), error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(to.host+":9092"), kgo.SASL(plain.Auth{User: "iggy", Pass: to.password}.AsMechanism()),
-		kgo.ConsumerGroup(to.topic), kgo.ConsumeTopics(to.topic), kgo.Rack(to.rack))
+		kgo.ConsumerGroup(to.topic), kgo.ConsumeTopics(to.topic), kgo.Rack(to.rack),
+		kgo.SoftwareNameAndVersion("kgo", "v1.22.4")) // a test binary does not know its version, on which redirects depend
 	if err != nil {
 		return nil, err
 	}

@@ -85,7 +85,7 @@ func TestFollowerFetch(t *testing.T) {
 			return got
 		}
 	}
-	current := kgo.SoftwareNameAndVersion("kgo", "v1.22.4") // a test binary may not know the versions of its modules
+	current := kgo.SoftwareNameAndVersion("kgo", "v1.22.4") // a test binary does not know the versions of its modules
 	for _, client := range []struct {
 		name, zone string
 		read       func(*testing.T) []string
