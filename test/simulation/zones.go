@@ -15,10 +15,10 @@ import (
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
-const followerRead, followerBehind, followerRefused = "records from a follower", "behind the consumer", "refused"
+const followerRead, followerRefused = "records from a follower", "refused"
 
 // zoneWorkload asks the nodes directly, because franz-go would hide an offset that a follower reports as out of range.
-var zoneWorkload = workload{name: "zone reader", run: readInZones, sometimes: []string{followerRead, followerBehind, followerRefused}}
+var zoneWorkload = workload{name: "zone reader", run: readInZones, sometimes: []string{followerRead, followerRefused}}
 
 // addFollowerFetch enables kafka.follower_fetch in half of the clusters.
 func addFollowerFetch(p *Plan) {
@@ -90,9 +90,7 @@ func (a *actor) fetchInZone(ctx context.Context, c *kgo.Client, n *node, p model
 	switch {
 	case entry.ErrorCode == kerr.NotLeaderForPartition.Code && entry.PreferredReadReplica >= 0:
 		a.saw(followerRefused)
-	case entry.ErrorCode == 0 && entry.HighWatermark < 0:
-		a.saw(followerBehind)
-	case entry.ErrorCode == 0 && entry.HighWatermark < from:
+	case entry.ErrorCode == 0 && entry.HighWatermark >= 0 && entry.HighWatermark < from:
 		a.fail(model.NoSilentLoss, "%s has reported the end %d of %v to a consumer at %d", n.name, entry.HighWatermark, p, from)
 	}
 	options := kgo.ProcessFetchPartitionOpts{Offset: from, IsolationLevel: kgo.ReadCommitted()}

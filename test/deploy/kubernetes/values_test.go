@@ -56,7 +56,9 @@ func TestServicesAndSchemaRegistry(t *testing.T) {
 		"--schema-registry-username", "iggy", "--schema-registry-password", r.secretValue("whippet", "root-password")), `"string"`)
 }
 
-func TestZonesOfMachines(t *testing.T) {
+// newReleaseWithMachineZones makes the test parallel, or skips it if zoneFromMachine cannot be used.
+func newReleaseWithMachineZones(t *testing.T) *release {
+	t.Helper()
 	if !*zones {
 		t.Skip("the chart would create objects outside the namespace: pass -zones")
 	}
@@ -66,10 +68,20 @@ func TestZonesOfMachines(t *testing.T) {
 		t.Skip("this cluster gives its pods no certificate with which to verify the API server")
 	}
 	t.Cleanup(func() { r.helm("uninstall", "whippet", "--ignore-not-found") }) // deletes the ClusterRole
+	return r
+}
+
+func (r *release) zoneOfMachine(machine string) string {
+	r.t.Helper()
+	return r.get("node/"+machine, `{.metadata.labels.topology\.kubernetes\.io/zone}`)
+}
+
+func TestZonesOfMachines(t *testing.T) {
+	r := newReleaseWithMachineZones(t)
 	r.install(quick, "zoneFromMachine=true")
 	status := r.cli("cluster", "status", "--json")
 	for _, machine := range r.ofPods(".spec.nodeName") {
-		expectAll(t, status, `"zone":"`+r.get("node/"+machine, `{.metadata.labels.topology\.kubernetes\.io/zone}`)+`"`)
+		expectAll(t, status, `"zone":"`+r.zoneOfMachine(machine)+`"`)
 	}
 	r.upgrade()
 }

@@ -11,7 +11,10 @@ import (
 	"time"
 )
 
-const metricsToken = "a-metrics-token-for-this-test-only"
+const (
+	metricsToken  = "a-metrics-token-for-this-test-only"
+	followerFetch = "settings.kafka.follower_fetch=true,settings.http.metrics.token=" + metricsToken
+)
 
 var rackBytes = regexp.MustCompile(`(?m)^whippet_kafka_rack_fetch_bytes_total\{zone="(same|other)"\} (\S+)$`)
 
@@ -65,14 +68,23 @@ func (l *load) awaitReadsInZone() {
 }
 
 func TestFollowerFetchSurvivesARollout(t *testing.T) {
-	if !*zones {
-		t.Skip("the chart would create objects outside the namespace: pass -zones")
-	}
-	t.Parallel()
-	r := newRelease(t)
-	t.Cleanup(func() { r.helm("uninstall", "whippet", "--ignore-not-found") }) // deletes the ClusterRole
-	r.install("zoneFromMachine=true", "settings.kafka.follower_fetch=true", "settings.http.metrics.token="+metricsToken)
-	r.clientRack = r.get("node/"+r.ofPods(".spec.nodeName")[0], `{.metadata.labels.topology\.kubernetes\.io/zone}`)
+	t.Run("zones of machines", func(t *testing.T) {
+		r := newReleaseWithMachineZones(t)
+		r.install(followerFetch, "zoneFromMachine=true")
+		r.rollOutInZone(r.zoneOfMachine(r.ofPods(".spec.nodeName")[0]))
+	})
+	t.Run("a zone for each pod", func(t *testing.T) {
+		t.Parallel()
+		r := newRelease(t)
+		r.install(followerFetch, "settings.node.zone=zone-$(POD_INDEX)")
+		r.rollOutInZone("zone-0")
+	})
+}
+
+// rollOutInZone restarts all pods while the Kafka consumers have a rack.
+func (r *release) rollOutInZone(rack string) {
+	r.t.Helper()
+	r.clientRack = rack
 	l := startLoad(r)
 	l.awaitReadsInZone()
 	for round := range *rounds {
