@@ -104,7 +104,8 @@ func isolationOf(level int8) store.Isolation {
 //
 // It also stores each topic's id, if the version has ids, in place of its name. Sessions and rounds then have one key for a topic.
 func (c *conn) startFetch(req *kmsg.FetchRequest) finisher {
-	size, wrapped := fetchEntrySize+len(req.Rack), wraps(req)
+	size := fetchEntrySize + len(req.Rack)
+	wrapped := wraps(req)
 	req.ClusterID, req.UnknownTags, req.ReplicaState.UnknownTags = nil, kmsg.Tags{}, kmsg.Tags{}
 	if wrapped {
 		req.UnknownTags.Set(recordbatch.WrapperTag, nil)

@@ -21,7 +21,7 @@ import (
 // reset the consumer's position.
 
 const (
-	// redirectInterval keeps a consumer that its follower has refused, or that cannot reach it, from bouncing between the two nodes.
+	// redirectInterval keeps a consumer that its follower has refused from bouncing between the two nodes.
 	redirectInterval = time.Minute
 	// behindWait is how long a follower may take to reach a consumer's offset.
 	behindWait = time.Second
@@ -36,10 +36,10 @@ const (
 
 // rackView is what one round of a fetch knows about the consumer's rack. It is zero for a consumer without one.
 type rackView struct {
-	nodes    []Node
-	sameZone bool // the rack is this node's zone
-	movable  bool // the client may be sent to a follower
-	enabled  bool // and this node does that
+	nodes        []Node
+	sameZone     bool // the rack is this node's zone
+	redirectable bool // the client may be sent to a follower
+	enabled      bool // it may, and this node has follower fetching on
 
 	targets []uint8             // the other nodes in the rack that take consumers, if this node is not in it
 	refusal broker.FetchRefusal // why this node serves the consumer from none of its followers
@@ -50,17 +50,18 @@ func (c *conn) viewRack(access *broker.Access, req *kmsg.FetchRequest) rackView 
 		return rackView{}
 	}
 	g := c.g
-	v := rackView{nodes: c.nodes(), movable: !c.needs(stayOnLeader) && !wraps(req)}
+	v := rackView{nodes: c.nodes(), redirectable: !c.needs(stayOnLeader) && !wraps(req)}
 	self, _ := findNode(v.nodes, int32(g.cfg.Replica))
 	v.sameZone = self.Rack == req.Rack
-	v.enabled = v.movable && g.cfg.FollowerFetch && access.Catalog.Supports(metadata.FollowerFetch)
+	v.enabled = v.redirectable && g.cfg.FollowerFetch && access.Catalog.Supports(metadata.FollowerFetch)
 	switch {
 	case !v.enabled:
 		v.refusal = broker.RefusedDisabled
 	case !v.sameZone:
 		v.refusal = broker.RefusedZone
 		for _, n := range v.nodes {
-			if n.Rack == req.Rack && access.TakesFollowerFetches(uint8(n.ID)) {
+			// A broken link shows a crash before the node stops responding, and its consumers return sooner than that.
+			if n.Rack == req.Rack && access.TakesFollowerFetches(uint8(n.ID)) && g.cfg.Broker.Node(uint8(n.ID)).Connected() {
 				v.targets = append(v.targets, uint8(n.ID))
 			}
 		}
@@ -102,9 +103,11 @@ func (c *conn) redirectTarget(v *rackView, p broker.KafkaPartition) int32 {
 	if len(v.targets) == 0 || time.Since(c.racks.partitions[p.Group()].redirected) < redirectInterval || p.LeaderOnly() {
 		return noReplica
 	}
-	leader, first := p.Leader(), int(p.Placement().ID) // partitions are spread over the followers of a zone
+	leader := p.Leader()
+	first := int(p.Placement().ID) // partitions are spread over the followers of a zone
 	for i := range v.targets {
-		if target := v.targets[(first+i)%len(v.targets)]; p.InSyncVoter(target, leader) {
+		target := v.targets[(first+i)%len(v.targets)]
+		if p.InSyncVoter(target, leader) {
 			return int32(target)
 		}
 	}
@@ -133,7 +136,7 @@ func (c *conn) readAsLeader(
 // asksFollower reports whether a fetch that has failed the leader's checks is one from a follower. If the feature is off here, that holds
 // only for a consumer that knows the current leader, and so was redirected by a node on which it is on.
 func (c *conn) asksFollower(v *rackView, p broker.KafkaPartition, epoch int32) bool {
-	if !v.movable || p.Topic == nil {
+	if !v.redirectable || p.Topic == nil {
 		return false
 	}
 	leader := p.Leader()

@@ -18,7 +18,7 @@ const (
 	RefusedDisabled              // follower fetching is off on this node
 	RefusedZone                  // the consumer's rack is not this node's zone
 	RefusedNode                  // the node has a fault, or is draining, cut off or shutting down
-	RefusedTopic                 // the topic is compacted or a mirror's
+	RefusedTopic                 // the topic is compacted, a mirror's, or recently purged
 	RefusedReplica               // the node has no usable replica
 	RefusedLeader                // no leader responds
 	RefusedEpoch                 // the consumer knows another leader epoch
@@ -50,7 +50,7 @@ func (p KafkaPartition) Placement() metadata.Partition {
 // LeaderOnly reports whether the partition's records must not be read from a follower.
 func (p KafkaPartition) LeaderOnly() bool {
 	local := p.part.Local()
-	return p.Topic.ReadOnly() || local != nil && local.Running() && local.Compacted()
+	return p.Topic.ReadOnly() || local != nil && local.Running() && (local.Compacted() || local.RecentlyPurged(p.Topic))
 }
 
 // InSyncVoter reports whether a node has a voter that is in sync with a leader.
@@ -63,9 +63,11 @@ func (p KafkaPartition) InSyncVoter(replica uint8, leader KafkaLeader) bool {
 //
 // Being in sync is not enough: that is assumed when the leader's list has expired, and counts stored entries, not applied ones.
 func (p KafkaPartition) CheckFollower(epoch int32) FetchRefusal {
-	b, local, leader := p.c.b, p.part.Local(), p.Leader()
+	b := p.c.b
+	local := p.part.Local()
+	leader := p.Leader()
 	switch {
-	case local == nil, !local.Running(), local.Lost(), local.Suspect(), local.Frozen():
+	case local == nil, !local.Running(), !local.Serves(), local.Lost(), local.Suspect(), local.Frozen():
 		return RefusedReplica
 	case p.LeaderOnly():
 		return RefusedTopic
@@ -103,7 +105,8 @@ func (m *zoneMeters) sum() ZoneStats {
 
 // CountZoneBytes counts the records of a Fetch response to a consumer with a rack.
 func (k *KafkaConn) CountZoneBytes(sameZone bool, bytes int) {
-	if m := &k.c.b.meters.zones; sameZone {
+	m := &k.c.b.meters.zones
+	if sameZone {
 		m.sameZone.Add(k.c.id, uint64(bytes))
 	} else {
 		m.otherZone.Add(k.c.id, uint64(bytes))

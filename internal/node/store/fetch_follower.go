@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -17,6 +18,15 @@ var ErrBehind = fmt.Errorf("the follower is behind the consumer: %w", wire.ErrTr
 func (p *Partition) Compacted() bool {
 	_, compacts := p.CompactedTopic()
 	return compacts || p.machine.Image() != nil
+}
+
+// purgeSettles is far longer than a follower can lag and still serve consumers.
+const purgeSettles = time.Minute
+
+// RecentlyPurged reports whether the replicas may disagree on which records an offset denotes. A purge restarts the offsets within a leader
+// epoch, so neither a stale follower nor its consumer could tell.
+func (p *Partition) RecentlyPurged(t *metadata.Topic) bool {
+	return p.machine.Generation() < t.Generation(metadata.Partition{Created: p.Created}) || p.machine.PurgedWithin(purgeSettles)
 }
 
 // fetchStats returns the state that a fetch reads. A follower asks no other node, because committed records stay valid.

@@ -227,6 +227,8 @@ func TestLeaderKeepsConsumers(t *testing.T) {
 		}
 		unchanged := func(*rackConsumer) {}
 		r.Fleet.Kill(3)
+		time.Sleep(100 * time.Millisecond) // virtual
+		want("a follower that has just died", "0:0-1*", unchanged)
 		r.AwaitFailureDetection()
 		want("a dead follower", "0:0-1*", unchanged)
 		r.start(3)
@@ -376,7 +378,25 @@ func TestFollowerServesNoPurgedRecords(t *testing.T) {
 		r.must(err)
 		r.must(r.Admin.PurgeTopic(r.Ctx, metadata.KafkaStream, "t"))
 		c := r.consumerAt(3, false)
-		wantWithin(t, "the fetch", c.want("before the purge is applied", c.request(0, inT(0, 0)), "0:-1--1"), 0, 50*time.Millisecond)
+		wantWithin(t, "the fetch", c.want("before the purge is applied", c.request(0, inT(0, 0)), refused), 0, 50*time.Millisecond)
+	})
+}
+
+// A stale follower would serve the purged records, and a current one would wait for the new records at the consumer's old offset.
+func TestConsumersStayOnTheLeaderAfterAPurge(t *testing.T) {
+	withAndWithoutSession(t, func(t *testing.T, r *zoneRig, session bool) {
+		c := r.consumerAt(3, session)
+		c.want("a record", c.request(0, inT(0, 0)), "0:0-1*")
+		req := c.request(time.Minute, inT(0, 1))
+		c.Send(req)
+		time.Sleep(100 * time.Millisecond) // virtual
+		r.must(r.Admin.PurgeTopic(r.Ctx, metadata.KafkaStream, "t"))
+		wantWithin(t, "the refusal", c.wantResponse("a long poll", req, refused), 0, 50*time.Millisecond)
+		r.append(0)
+		leader := r.consumerAt(1, false)
+		leader.want("just after the purge", leader.request(0, inT(0, 0)), "0:0-1*")
+		time.Sleep(time.Minute) // virtual
+		leader.want("a minute later", leader.request(0, inT(0, 0)), redirected)
 	})
 }
 
