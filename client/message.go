@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"iter"
 	"time"
 
@@ -26,6 +27,23 @@ type Message struct {
 	// Opaque sends HeadersBytes without validating them, to copy a message that another client has encrypted. A client with an encryption
 	// key ignores it.
 	Opaque bool
+	// DeliverAt sets the header [wire.HeaderDeliverAt], unless it is zero. A queue with [QueueConfig.AllowDelays] delivers the message no
+	// earlier, and other consumers ignore it. A client with an encryption key refuses it, because the server could not read the header.
+	DeliverAt time.Time
+}
+
+// toWire returns a message in the form that the client encodes, before its encryption.
+func (c *Client) toWire(m *Message) (wire.Message, error) {
+	if m.DeliverAt.IsZero() {
+		return m.wire(), nil
+	}
+	if c.sealer != nil {
+		return wire.Message{}, fmt.Errorf("DeliverAt cannot be combined with client-side encryption, which hides headers from the server: %w",
+			wire.ErrInvalidHeaderValue)
+	}
+	scheduled := *m
+	err := scheduled.SetHeader(wire.HeaderDeliverAt, m.DeliverAt.UTC().Format(time.RFC3339Nano))
+	return scheduled.wire(), err
 }
 
 func (m *Message) wire() wire.Message {

@@ -195,7 +195,10 @@ func (p *Producer) enqueue(ctx context.Context, m *Message, e entry) error {
 	if ctx.Err() != nil {
 		return notAdmitted("SendMessages", context.Cause(ctx))
 	}
-	wm := m.wire()
+	wm, err := p.c.toWire(m)
+	if err != nil {
+		return fmt.Errorf("message: %w", err)
+	}
 	if len(m.Key) > 0 {
 		if store, err := p.storesKeys(ctx); err != nil {
 			return err

@@ -22,6 +22,8 @@ type QueueConfig struct {
 	DeadLetterTopic string
 	// OrderByKey delivers a message only after the earlier messages with its key are finished. Producers must use [WithStoredKeys].
 	OrderByKey bool
+	// AllowDelays delivers a message no earlier than its [Message.DeliverAt]. It requires a dead-letter topic.
+	AllowDelays bool
 	// Configs sets any config by name, such as [wire.QueueStart], and overrides the fields above. An empty value restores the default.
 	Configs map[string]string
 }
@@ -44,6 +46,9 @@ func (q *QueueConfig) configs() map[string]string {
 	}
 	if q.OrderByKey {
 		configs[wire.QueueOrderByKey] = "true"
+	}
+	if q.AllowDelays {
+		configs[wire.QueueAllowDelays] = "true"
 	}
 	maps.Copy(configs, q.Configs)
 	return configs

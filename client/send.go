@@ -36,8 +36,10 @@ func (c *Client) send(ctx context.Context, stream, topic wire.Identifier, p wire
 	s := newSendCall(c)
 	now := nowMicros()
 	for i := range msgs {
-		m := &msgs[i]
-		wm := m.wire()
+		wm, err := c.toWire(&msgs[i])
+		if err != nil {
+			return Confirmation{}, fmt.Errorf("send: message %d: %w", i, err)
+		}
 		if wm.OriginTimestamp == 0 {
 			wm.OriginTimestamp = now
 		}

@@ -209,7 +209,10 @@ func (tx *Tx) add(to *txTopic, p Partitioner, m *Message) error {
 	if err != nil {
 		return err
 	}
-	wm := m.wire()
+	wm, err := tx.t.c.toWire(m)
+	if err != nil {
+		return err
+	}
 	if wm.OriginTimestamp == 0 {
 		wm.OriginTimestamp = nowMicros()
 	}

@@ -20,6 +20,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Logger: s.log})
 	s.queues = queue.New(queue.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
+		KeepUnread: c.Cleaner.KeepUnread,
 	})
 	s.upkeep = upkeep.New(upkeep.Config{
 		Host: s.host, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory, Keys: s.keys,

@@ -1,5 +1,7 @@
 package wire
 
+import "time"
+
 // The configs of a queue. Durations are in milliseconds. Kafka's tools set the same configs on a share group.
 const (
 	// QueueLockDuration is how long a delivered message stays locked unless its lock is renewed.
@@ -22,7 +24,17 @@ const (
 	QueueHoldRetention = "whippet.hold.retention"
 	// QueueOrderByKey is "true" if a message waits until the earlier messages with its key are finished.
 	QueueOrderByKey = "whippet.order.by.key"
+	// QueueAllowDelays is "true" if a message waits until the time in its [HeaderDeliverAt]. It requires QueueDeadLetterTopic,
+	// QueueHoldRetention and cluster version 14.
+	QueueAllowDelays = "whippet.allow.delays"
 )
+
+// HeaderDeliverAt names the header with a message's delivery time, as RFC 3339 text. If it repeats, the last one applies. A queue with
+// [QueueAllowDelays] rejects a message whose time is invalid, or more than [MaxDeliveryDelay] after its append.
+const HeaderDeliverAt = "deliver-at"
+
+// MaxDeliveryDelay limits [HeaderDeliverAt].
+const MaxDeliveryDelay = 30 * 24 * time.Hour
 
 // QueueStatus describes a queue on one topic. A queue's name and configs are cluster-wide: it can subscribe to several topics.
 type QueueStatus struct {
@@ -54,9 +66,11 @@ type QueuePartition struct {
 type QueueCounts struct {
 	// Backlog counts all unfinished offsets, including those in Locked, Delayed and Dead.
 	Backlog uint64
-	// Locked messages are with a worker, Delayed ones wait for their redelivery, and Dead ones wait to be sent to the dead-letter topic.
+	// Locked messages are with a worker, Delayed ones wait for their redelivery or their [HeaderDeliverAt], and Dead ones wait to be sent
+	// to the dead-letter topic.
 	Locked, Delayed, Dead uint64
-	// OldestAgeMillis is the time since the oldest unfinished message was appended; 0 = there is none.
+	// OldestAgeMillis is the time since the oldest unfinished message was appended; 0 = there is none. With [QueueAllowDelays], it
+	// omits the messages that are not due, and counts from the delivery time.
 	OldestAgeMillis uint64
 	// Redelivered and DeadLettered count events since the partition's primary was elected.
 	Redelivered, DeadLettered uint64

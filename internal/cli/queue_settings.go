@@ -18,6 +18,7 @@ type queueSettings struct {
 	OrderByKey    *bool          `name:"order-by-key" negatable:"" help:"Deliver the records of a stored key one at a time, in order."`
 	HoldRetention *bool          `name:"hold-retention" negatable:"" help:"Keep unfinished records despite retention. Default: on."`
 	MaxLocks      *uint32        `name:"max-locks" placeholder:"N" help:"Lock at most N records of a partition at a time. Default: 2000."`
+	AllowDelays   *bool          `name:"allow-delays" negatable:"" help:"Deliver records at their deliver-at time. Needs --dead-letter."`
 }
 
 // queueFlags are the settings of a queue.

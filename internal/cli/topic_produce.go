@@ -27,6 +27,7 @@ type topicProduceCmd struct {
 	Partition     *uint32  `name:"partition" short:"p" xor:"where" placeholder:"ID" help:"Send to this partition."`
 	Partitioner   string   `name:"partitioner" xor:"where" placeholder:"HASH" help:"How a key selects its partition: murmur2 (Kafka's Java client), crc32 (librdkafka), fnv1a (sarama) or iggy. Default: auto, which detects it from the topic's newest keys."`
 	Tombstone     bool     `name:"tombstone" short:"Z" help:"Send an empty value as null, which deletes its key from a compacted topic."`
+	DeliverAt     *string  `name:"deliver-at" placeholder:"TIME" help:"When queues with --allow-delays deliver each record: after a duration such as 30m, or at a time such as 2030-01-31T08:00:00Z."`
 
 	encodingFlags   `embed:""`
 	csvFlag         `embed:""`
@@ -96,6 +97,7 @@ type recordInput struct {
 	scanner *lineScanner
 	format  recordFormat // nil = JSON
 	headers []client.RecordHeader
+	due     func() time.Time // nil without --deliver-at
 	encoder recordEncoder
 	line    int
 
@@ -126,6 +128,15 @@ func (c *topicProduceCmd) newInput(inv *invocation) (in *recordInput, err error)
 		return nil, badUsage("--key-schema requires a key: pass --key, --key-separator or a format with %%k")
 	case c.Tombstone && c.Key == nil && in.format != nil && !in.format.has('k'):
 		return nil, badUsage("--tombstone requires a key: pass --key, --key-separator or a format with %%k")
+	}
+	if c.DeliverAt != nil {
+		if inv.globals.EncryptionKey != "" {
+			return nil, badUsage("--deliver-at cannot be combined with --encryption-key, which hides headers from the server")
+		}
+		in.due, err = parseDeliverAt(*c.DeliverAt, time.Now())
+		if err != nil {
+			return nil, badUsage("--deliver-at: %v", err)
+		}
 	}
 	for _, spec := range c.Headers {
 		at := strings.IndexAny(spec, "=:")
@@ -178,6 +189,9 @@ func (in *recordInput) next(src *source) (r client.Record, partition *uint32, er
 			partition = in.Partition
 		}
 		r.Headers = slices.Concat(r.Headers, in.headers)
+		if in.due != nil {
+			r.Headers = append(withoutDeliverAt(r.Headers), deliverAtHeader(in.due()))
+		}
 		return r, partition, nil
 	}
 	if err := in.scanner.Err(); errors.Is(err, bufio.ErrTooLong) {

@@ -52,7 +52,7 @@ func KafkaConfigValue(key, text string) string {
 		(key == "retention.ms" || key == "retention.bytes") && IsUnlimited(word):
 		return "-1"
 	case strings.HasSuffix(key, ".enable"), strings.HasSuffix(key, ".disable"),
-		key == "preallocate", key == wire.QueueHoldRetention, key == wire.QueueOrderByKey:
+		key == "preallocate", key == wire.QueueHoldRetention, key == wire.QueueOrderByKey, key == wire.QueueAllowDelays:
 		if on, err := ParseBool(text); err == nil {
 			return strconv.FormatBool(on)
 		}

@@ -55,6 +55,11 @@ func ParseTime(text string, now time.Time) (us uint64, err error) {
 	return toMicros(now) - min(ago, toMicros(now)), nil
 }
 
+// ParseDate reads those forms of [ParseTime] that begin with a date in digits, and so do not depend on the current time.
+func ParseDate(text string, local *time.Location) (time.Time, bool) {
+	return parseDate(cutZone(strings.ToUpper(singleSpaced(text)), local))
+}
+
 // parseSpelled reads a time in upper case that has the English name of its month. The only zone abbreviations that it accepts are UTC, GMT
 // and that of the local zone at that time, because others are ambiguous.
 func parseSpelled(text string, local *time.Location) (at time.Time, ok bool, err error) {
@@ -93,6 +98,20 @@ func parseSpelled(text string, local *time.Location) (at time.Time, ok bool, err
 	return time.Time{}, false, nil
 }
 
+func parseDate(text string, zone *time.Location) (time.Time, bool) {
+	if layout, ok := compactLayouts[len(text)]; ok && strings.HasPrefix(text, "20") {
+		if at, err := time.ParseInLocation(layout, text, zone); err == nil {
+			return at, true
+		}
+	}
+	for _, layout := range dateLayouts {
+		if at, err := time.ParseInLocation(layout, strings.NewReplacer("T", " ", "/", "-").Replace(text), zone); err == nil {
+			return at, true
+		}
+	}
+	return time.Time{}, false
+}
+
 // parseCalendar reads a date or a time of day in upper case.
 func parseCalendar(text string, now time.Time) (time.Time, bool) {
 	text, zone := cutZone(text, now.Location())
@@ -105,15 +124,8 @@ func parseCalendar(text string, now time.Time) (time.Time, bool) {
 	case "YESTERDAY":
 		return time.Date(year, month, day-1, 0, 0, 0, 0, zone), true
 	}
-	if layout, ok := compactLayouts[len(text)]; ok && strings.HasPrefix(text, "20") {
-		if at, err := time.ParseInLocation(layout, text, zone); err == nil {
-			return at, true
-		}
-	}
-	for _, layout := range dateLayouts {
-		if at, err := time.ParseInLocation(layout, strings.NewReplacer("T", " ", "/", "-").Replace(text), zone); err == nil {
-			return at, true
-		}
+	if at, ok := parseDate(text, zone); ok {
+		return at, true
 	}
 	for _, layout := range []string{"15:04:05", "15:04"} {
 		if at, err := time.Parse(layout, text); err == nil {

@@ -187,9 +187,10 @@ func (s series) queues(from *admin.Service) {
 		of := []string{"stream", q.Stream, "topic", q.Topic, "queue", q.Name}
 		s.gauge("whippet_queue_backlog_messages", "Unfinished records, including locked, delayed and dead ones.", float64(q.Backlog), of...)
 		s.gauge("whippet_queue_locked_messages", "Records that workers hold.", float64(q.Locked), of...)
-		s.gauge("whippet_queue_delayed_messages", "Records that wait for their redelivery.", float64(q.Delayed), of...)
+		s.gauge("whippet_queue_delayed_messages", "Records that wait for a retry or their delivery time.", float64(q.Delayed), of...)
 		s.gauge("whippet_queue_dead_messages", "Rejected records that wait to be sent to the dead-letter topic.", float64(q.Dead), of...)
-		s.gauge("whippet_queue_oldest_message_age_seconds", "Age of the oldest unfinished record.", float64(q.OldestAgeMillis)/1000, of...)
+		s.gauge("whippet_queue_oldest_message_age_seconds", "Age of the oldest unfinished record. With delays, the time since it became due.",
+			float64(q.OldestAgeMillis)/1000, of...)
 		s.gauge("whippet_queue_full_partitions", "Partitions at their limit of tracked records.", float64(q.FullPartitions), of...)
 	}
 	for event, n := range map[string]uint64{

@@ -73,7 +73,7 @@ func (c *conn) configureGroup(
 		}
 	}
 	for _, config := range metadata.QueueConfigs {
-		if _, named := values[config.Name]; how.Replace && !named {
+		if _, named := values[config.Name]; how.Replace && !named && access.Catalog.SupportsQueueConfig(config.Name) {
 			values[config.Name] = ""
 		}
 	}

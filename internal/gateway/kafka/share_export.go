@@ -32,18 +32,37 @@ type progressExporter struct {
 func (e *progressExporter) export(
 	ctx context.Context, asked *kmsg.DescribeShareGroupOffsetsRequestGroup, topics []describedShareTopic,
 ) error {
-	wanted := false
-	asked.UnknownTags.Each(func(tag uint32, _ []byte) { wanted = wanted || tag == queue.ProgressTag })
+	var wanted, knowsDelays bool
+	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
+		wanted = wanted || tag == queue.ProgressTag
+		knowsDelays = knowsDelays || tag == queue.DelaysTag
+	})
 	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
 		return nil
 	}
+	q := e.access.Catalog.Queue(asked.GroupID)
 	for i := range topics {
+		if q != nil && q.Settings.AllowDelays {
+			if !knowsDelays {
+				refuseOlderMirror(&topics[i])
+				continue
+			}
+			topics[i].UnknownTags.Set(queue.DelaysTag, nil)
+		}
 		err := e.exportTopic(ctx, asked.GroupID, &topics[i])
 		if err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
 			return wire.ErrTransientNotAccepted
 		}
 	}
 	return nil
+}
+
+// refuseOlderMirror keeps a mirror from creating a copy that would deliver delayed records early.
+func refuseOlderMirror(described *describedShareTopic) {
+	for i := range described.Partitions {
+		p := &described.Partitions[i]
+		p.ErrorCode, p.ErrorMessage = describeError(errorf(codeUnsupportedVersion, "the queue allows delays: upgrade the mirror's cluster"))
+	}
 }
 
 func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic) error {

@@ -87,6 +87,9 @@ func (s *Service) restoreEntry(ctx context.Context, a *broker.Access, op wire.Op
 }
 
 func (s *Service) restoreQueue(ctx context.Context, a *broker.Access, m *wire.RestoreQueue) (wire.Reply, error) {
+	if err := a.Catalog.CheckRestoredQueue(m.Entry); err != nil {
+		return new(wire.Queues), err
+	}
 	return new(wire.Queues), s.restoreEntry(ctx, a, metadata.OpRestoreQueue, m.Entry)
 }
 

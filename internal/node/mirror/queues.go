@@ -29,6 +29,7 @@ const (
 	errGroupName    omission = "a consumer group in this cluster has its name: delete that group"
 	errQueueConfigs omission = "its settings are not copied: grant the profile's user DescribeConfigs on the group at the source"
 	errQueueVersion omission = "copying a queue needs cluster version 12: upgrade all nodes"
+	errDelayVersion omission = "copying a queue that allows delays needs cluster version 14: upgrade all nodes"
 )
 
 // eachQueue calls f concurrently for the share groups that have been read, and have a progress.
@@ -51,6 +52,10 @@ func (l *link) defineQueues(ctx context.Context, groups sourceGroups) {
 	ctx, cancel := context.WithTimeout(ctx, storeRoundTimeout)
 	defer cancel()
 	groups.eachQueue(func(name string, q *sourceQueue) {
+		if err := q.fitDelays(l.Store.Catalog()); err != nil {
+			q.refusal = err
+			return
+		}
 		op := &metadata.CopyQueue{Mirror: l.id, Name: name, Topics: slices.Sorted(maps.Keys(q.byTopic())), SendsDeadLetters: q.sendsDeadLetters}
 		if q.configs == nil {
 			q.refusal = errQueueConfigs
@@ -60,6 +65,20 @@ func (l *link) defineQueues(ctx context.Context, groups sourceGroups) {
 		err := l.commitQueue(ctx, op)
 		q.defined, q.refusal = err == nil, cmp.Or(err, q.refusal, checkDeadLetters(l.Store.Catalog().Queue(name)))
 	})
+}
+
+// fitDelays refuses a queue whose copy would deliver delayed records early. For any other, it drops a config that the cluster lacks.
+func (q *sourceQueue) fitDelays(cat *metadata.Catalog) error {
+	switch allowed := q.allowsDelays || q.configs[wire.QueueAllowDelays].Value == "true"; {
+	case allowed && q.configs == nil:
+		return errQueueConfigs
+	case cat.Supports(metadata.DelayedDelivery):
+		return nil
+	case allowed:
+		return errDelayVersion
+	}
+	delete(q.configs, wire.QueueAllowDelays)
+	return nil
 }
 
 func (l *link) commitQueue(ctx context.Context, op *metadata.CopyQueue) error {

@@ -31,6 +31,7 @@ type sourceQueue struct {
 	configs  map[string]metadata.SourceConfig // nil = the profile's user may not describe them
 	// sendsDeadLetters means that every selected topic has queue.DeadLettersTag.
 	sendsDeadLetters bool
+	allowsDelays     bool // known even if the configs are not
 
 	defined bool  // the catalog has its copy
 	refusal error // why not, or why that is incomplete
@@ -98,6 +99,7 @@ func (groups sourceGroups) readProgress(ctx context.Context, from kmsg.Requestor
 		for i, name := range names {
 			req.Groups[i].GroupID = name
 			req.Groups[i].UnknownTags.Set(queue.ProgressTag, nil)
+			req.Groups[i].UnknownTags.Set(queue.DelaysTag, nil)
 		}
 		resp, err := req.RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.DescribeShareGroupOffsetsResponse)).Groups {
@@ -117,7 +119,10 @@ func (q *sourceQueue) setProgress(topics []kmsg.DescribeShareGroupOffsetsRespons
 			continue
 		}
 		sends := false
-		t.UnknownTags.Each(func(tag uint32, _ []byte) { sends = sends || tag == queue.DeadLettersTag })
+		t.UnknownTags.Each(func(tag uint32, _ []byte) {
+			sends = sends || tag == queue.DeadLettersTag
+			q.allowsDelays = q.allowsDelays || tag == queue.DelaysTag
+		})
 		q.sendsDeadLetters = q.sendsDeadLetters && sends
 		for _, p := range t.Partitions {
 			partition := source.Partition{Topic: t.Topic, ID: p.Partition}

@@ -33,6 +33,8 @@ type Local struct {
 	closed      error
 	catalog     *metadata.Catalog // that config is from
 	config      share.Config
+	allowDelays bool
+	wallOffset  int64 // the least lead of the wall clock over now with which a current delay was computed, in µs
 	dispatcher  *share.Dispatcher
 	now         uint64 // monotonic µs, at enter
 	charged     int64  // to the memory account
@@ -45,6 +47,7 @@ type Local struct {
 	pausedUntil uint64        // while the object store is unavailable
 	readError   error         // of the last read
 	oldest      datedOffset
+	dueSearch   dueSearch
 	history     diagnosis.QueueHistory
 
 	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
@@ -82,6 +85,7 @@ func (q *Local) refresh() error {
 			return missingQueue(q.part.Key, cat, q.lease.Queue)
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
+		q.allowDelays = queue.Settings.AllowDelays
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)
 	if !ok || q.part.Deleted() || s.tasks.Context().Err() != nil {
@@ -95,6 +99,7 @@ func (q *Local) refresh() error {
 		q.loading, q.rereadAt = nil, 0
 	}
 	q.checkStall()
+	q.checkClockStep()
 	q.dispatcher.Configure(q.config)
 	q.dispatcher.Advance(q.now, bounds)
 	return nil

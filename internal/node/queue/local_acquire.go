@@ -117,6 +117,10 @@ type localAcquisition struct {
 	loads    []*tier.Pending // of the messages that it has postponed
 	scans    int             // since the last read of messages
 	full     bool            // it takes no more messages
+	// allowDelays is the queue's setting before the current read.
+	allowDelays bool
+	// readAhead extends the next read of messages. It doubles while all are withheld, so a small request passes them in few reads.
+	readAhead uint64
 }
 
 func (a *localAcquisition) run(ctx context.Context, budget *store.Budget) (err error) {
@@ -135,7 +139,10 @@ func (a *localAcquisition) run(ctx context.Context, budget *store.Budget) (err e
 	for reads := 0; reads < maxQueueReads && !a.Complete() && !a.full && ctx.Err() == nil; reads++ {
 		var next share.Span
 		var scan bool
-		if err := a.q.update(func(d *share.Dispatcher) { next, scan = d.Next(&a.Delivery) }); next.Len() == 0 {
+		if err := a.q.update(func(d *share.Dispatcher) {
+			next, scan = d.Next(&a.Delivery)
+			a.allowDelays = a.q.allowDelays
+		}); next.Len() == 0 {
 			return err
 		}
 		if a.exceedsCacheShare(next) {
@@ -205,14 +212,25 @@ func (a *localAcquisition) indexKeys(ctx context.Context, s share.Span) error {
 
 func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error {
 	space := a.maxBytes - len(a.records)
+	s.To += a.readAhead
+	a.readAhead = 0
 	if err := a.reader.read(ctx, s, a.form, space); err != nil {
 		return err
 	}
 	if a.full = a.Count > 0 && a.reader.result.Bytes > space; a.full {
 		return nil
 	}
+	if !a.allowDelays {
+		a.Schedule = share.Schedule{}
+	} else if err := a.readSchedule(); err != nil {
+		return err
+	}
 	batches := a.reader.batches
+	count, withheld := a.Count, a.Withheld
 	if err := a.applyRead(func(d *share.Dispatcher) {
+		if a.q.allowDelays != a.allowDelays { // the messages must be read again
+			batches = nil
+		}
 		if a.q.suspended() { // its locks may have been logged already
 			batches, a.full = nil, true
 		}
@@ -221,10 +239,16 @@ func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error
 			batches[i].Span = d.Lock(&a.Delivery, batches[i].Span)
 			batches[i].locked = a.Count - before
 		}
+		if a.Withheld > withheld {
+			a.q.wallOffset = min(a.q.wallOffset, int64(a.Schedule.Wall-a.q.now))
+		}
 	}); err != nil {
 		return err
 	}
-	if len(batches) > 1 {
+	if a.Count == count {
+		a.readAhead = min(2*(a.Withheld-withheld), maxReadAhead)
+	}
+	if len(batches) > 1 && a.Count > count {
 		a.records = slices.Grow(a.records, a.reader.result.Bytes)
 	}
 	for _, b := range batches {

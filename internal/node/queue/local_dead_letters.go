@@ -138,11 +138,22 @@ func (p localPartition) readDead(ctx context.Context, dead []share.DeadRange) (l
 		for _, b := range r.batches {
 			for m := range wire.Batch(slices.Clone(b.Data)).Messages() {
 				if m.Offset < d.To {
-					letters = append(letters, DeadLetter{m, d.Deliveries, d.Reason})
+					letters = append(letters, DeadLetter{m, d.Deliveries, rejectionReason(&m, d)})
 				}
 			}
 		}
 		covered = append(covered, share.Span{From: d.From, To: min(d.To, r.result.Next)})
 	}
 	return letters, covered, nil
+}
+
+// rejectionReason takes the reason from the header of a message that was never delivered, which only its delivery time can have caused.
+// That reason survives a failover.
+func rejectionReason(m *wire.MessageView, dead share.DeadRange) string {
+	if dead.Deliveries == 0 {
+		if _, err := deliveryTime(m); err != nil {
+			return err.Error()
+		}
+	}
+	return dead.Reason
 }

@@ -112,10 +112,12 @@ func (p localPartition) openQueue(ctx context.Context, id uint64) (*Local, error
 		return nil, wire.ErrTransientNotAccepted
 	}
 	clk, config := p.s.cfg.Clock, dispatcherConfig(p.s.cfg.Store.Catalog(), &queue.Settings)
+	wall := clk.Now()
+	now := microseconds(clk.Mono())
 	q := &Local{
 		s: p.s, part: p, name: queue.Name, lease: lease, incarnation: nonzeroHash(t.CreatedAt, p.Created, uint64(p.ID), id, lease.Epoch),
 		owner: queue.Owner, reading: make(chan struct{}, 1),
-		dispatcher: share.NewDispatcher(progress, config, microseconds(clk.Mono()), clk.Now()),
+		dispatcher: share.NewDispatcher(progress, config, now, wall), wallOffset: int64(wall - now),
 	}
 	q.ctx, q.cancel = context.WithCancel(p.s.tasks.Context())
 	q = p.s.registry.add(q)

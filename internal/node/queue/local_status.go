@@ -18,13 +18,14 @@ type Status struct {
 	WindowFull bool
 }
 
-// Status describes the queue; a closed one is Unavailable. It may read one local message, but never the object store.
+// Status describes the queue; a closed one is Unavailable. It reads at most once, and never waits for the object store.
 func (q *Local) Status(ctx context.Context) Status {
 	out := Status{QueuePartition: wire.QueuePartition{ID: q.part.ID}}
-	var oldest datedOffset
+	var allowDelays bool
 	out.Unavailable = q.update(func(d *share.Dispatcher) {
 		s := d.Status()
-		out.Start, out.End, out.WindowFull, out.Problem, oldest = s.From, s.To, s.WindowFull, q.describeProblem(s), q.oldest
+		out.Start, out.End, out.WindowFull, out.Problem = s.From, s.To, s.WindowFull, q.describeProblem(s)
+		allowDelays = q.allowDelays
 		out.Backlog, out.Locked, out.Delayed, out.Dead = s.Backlog, s.Locked, s.Delayed, s.Dead
 		out.Redelivered, out.DeadLettered = d.Counters.Redelivered, d.Counters.DeadLettered
 		out.Skipped, out.Trimmed = d.Counters.Discarded+d.Counters.Trimmed, d.Counters.Trimmed
@@ -32,20 +33,35 @@ func (q *Local) Status(ctx context.Context) Status {
 	if out.Backlog == 0 {
 		return out
 	}
-	if remote := q.part.Machine().Offloaded(); out.Start < remote.End() {
-		oldest.time = remote.EstimateTime(out.Start)
-	} else if oldest.time == 0 || oldest.offset < out.Start {
+	if since := q.waitingSince(ctx, out.Start, allowDelays); since != 0 {
+		now := q.s.cfg.Clock.Now()
+		out.OldestAgeMillis = max(1, (now-min(now, since))/1000)
+	}
+	return out
+}
+
+// waitingSince returns the time from which the age of the oldest message counts, or 0 if there is none.
+func (q *Local) waitingSince(ctx context.Context, start uint64, allowDelays bool) uint64 {
+	if allowDelays {
+		due, err := q.oldestDue(ctx)
+		if err == nil {
+			return due.time
+		}
+		start = max(start, due.offset) // its header is unknown, and the time since its append is an upper bound
+	}
+	if remote := q.part.Machine().Offloaded(); start < remote.End() {
+		return remote.EstimateTime(start)
+	}
+	var oldest datedOffset
+	_ = q.update(func(*share.Dispatcher) { oldest = q.oldest })
+	if oldest.time == 0 || oldest.offset < start {
 		// After an error the previous message stands in, whose age is an upper bound.
-		if found, err := q.part.firstMessage(ctx, wire.FromOffset(out.Start)); err == nil {
+		if found, err := q.part.firstMessage(ctx, wire.FromOffset(start)); err == nil {
 			oldest = found
 			_ = q.update(func(*share.Dispatcher) { q.oldest = found })
 		}
 	}
-	if oldest.time != 0 {
-		now := q.s.cfg.Clock.Now()
-		out.OldestAgeMillis = max(1, (now-min(now, oldest.time))/1000)
-	}
-	return out
+	return oldest.time
 }
 
 func (q *Local) describeProblem(s share.Status) string {
@@ -73,9 +89,13 @@ func (q *Local) describeProblem(s share.Status) string {
 func (q *Local) observe() {
 	d := q.dispatcher
 	attended := d.HasLocks() || q.waiters.Len()+q.standby.Len() > 0
+	var fullWindow uint64
+	if q.allowDelays && d.DelaysFillWindow() {
+		fullWindow = q.config.Window
+	}
 	q.history.Observe(time.Duration(q.now)*time.Microsecond, diagnosis.QueueSample{
 		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
-		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed,
+		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow,
 	})
 }
 

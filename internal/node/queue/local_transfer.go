@@ -17,6 +17,9 @@ const (
 	WorkersTag = 0x574a
 	// DeadLettersTag on a topic of the response is empty, and means that nothing forbids sending its dead letters.
 	DeadLettersTag = 0x574b
+	// DelaysTag is empty. On a group of the request, it means that the mirror knows [wire.QueueAllowDelays]. On a topic of the response, it
+	// means that the queue has that setting.
+	DelaysTag = 0x574c
 )
 
 // Export is the state of a queue in a partition, for a backup or a mirror.

@@ -30,6 +30,8 @@ type Config struct {
 	Clock    clock.Clock
 	Logger   *slog.Logger
 	Memory   *memory.Accounts
+	// KeepUnread is how long an inactive queue holds retention back; 0 = not at all.
+	KeepUnread time.Duration
 }
 
 // Service serves the queues on one node. Its methods may be called from any goroutine.

@@ -138,6 +138,7 @@ func parseQueue(n *node) Queue {
 		OrderByKey:    optional(n.field("order_by_key"), units.ParseBool),
 		HoldRetention: optional(n.field("hold_retention"), units.ParseBool),
 		MaxLocks:      optional(n.field("max_locks"), parseCount),
+		AllowDelays:   optional(n.field("allow_delays"), units.ParseBool),
 	}.Configs(optional(n.field("start"), parseText))
 	for _, c := range n.field("configs").entries() {
 		c.check(q.Configs.Set(c.key, orZero(c, parseText)))

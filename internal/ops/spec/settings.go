@@ -38,6 +38,7 @@ type Queue struct {
 	DeadLetter                *string
 	OrderByKey, HoldRetention *bool
 	MaxLocks                  *uint32
+	AllowDelays               *bool
 }
 
 // Configs returns the given settings as configs. start may be nil.
@@ -54,6 +55,7 @@ func (q Queue) Configs(start *string) Configs {
 	setConfig(configs, wire.QueueOrderByKey, q.OrderByKey)
 	setConfig(configs, wire.QueueHoldRetention, q.HoldRetention)
 	setConfig(configs, wire.QueueMaxLocks, q.MaxLocks)
+	setConfig(configs, wire.QueueAllowDelays, q.AllowDelays)
 	return configs
 }
 

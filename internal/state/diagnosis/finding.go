@@ -28,6 +28,7 @@ const (
 	TenantThrottled     Kind = "tenant_throttled"
 	GroupStuck          Kind = "group_stuck"
 	GroupFallingBehind  Kind = "group_falling_behind"
+	QueueFull           Kind = "queue_full"
 	QueueWithoutWorker  Kind = "queue_without_worker"
 	MirrorStopped       Kind = "mirror_stopped"
 	SchemaRegistry      Kind = "schema_registry"
@@ -60,6 +61,7 @@ var kinds = []struct {
 	{TenantThrottled, false, "Throttled users"},
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},
+	{QueueFull, false, "Queues full of delayed jobs"},
 	{QueueWithoutWorker, false, "Queues without a worker"},
 	{MirrorStopped, false, "Stopped mirrors"},
 	{SchemaRegistry, false, "Problems of the schema registry"},

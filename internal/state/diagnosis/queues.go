@@ -9,6 +9,8 @@ const (
 	unattendedAfter = time.Minute
 	// dropMemory is how long a dropped job is reported.
 	dropMemory = 15 * time.Minute
+	// fullMemory is how long a full window is reported. It opens for a moment whenever a job is finished.
+	fullMemory = time.Minute
 )
 
 // QueueHistory is what a primary remembers of a queue in one partition. Times are those of a monotonic clock.
@@ -16,6 +18,7 @@ type QueueHistory struct {
 	begun, waiting     bool
 	attended, emptyAt  time.Duration
 	discarded, trimmed dropHistory
+	full               fullHistory
 }
 
 // QueueSample is the state of a queue after a change.
@@ -23,6 +26,37 @@ type QueueSample struct {
 	// Attended means that a worker holds or awaits a job. Otherwise Waiting says whether one could be delivered.
 	Attended, Waiting  bool
 	Discarded, Trimmed uint64 // totals
+	// FullWindow is the limit of tracked jobs, if newer jobs wait because delayed ones have reached it. Otherwise it is 0.
+	FullWindow uint64
+}
+
+// fullHistory is the latest period in which the window was full, with gaps of less than fullMemory.
+type fullHistory struct {
+	window      uint64
+	ongoing     bool
+	first, last time.Duration
+}
+
+func (f *fullHistory) observe(now time.Duration, window uint64) {
+	if f.ongoing {
+		f.last = now
+	}
+	f.ongoing = window > 0
+	if !f.ongoing {
+		return
+	}
+	if f.recent(now).Count == 0 {
+		f.first = now
+	}
+	f.window = window
+	f.last = now
+}
+
+func (f *fullHistory) recent(now time.Duration) Jobs {
+	if f.window == 0 || now-f.last >= fullMemory {
+		return Jobs{}
+	}
+	return Jobs{f.window, now - f.first}
 }
 
 // dropHistory is the latest series of drops that were less than dropMemory apart.
@@ -59,11 +93,13 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 	h.begun, h.waiting = true, s.Waiting
 	h.discarded.observe(now, s.Discarded)
 	h.trimmed.observe(now, s.Trimmed)
+	h.full.observe(now, s.FullWindow)
 }
 
 // State returns the partition's part of a queue's state, without the names.
 func (h *QueueHistory) State(now time.Duration, backlog uint64) Queue {
 	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
+	q.FullWindow = h.full.recent(now)
 	if h.waiting {
 		q.Waiting = Jobs{backlog, now - h.emptyAt}
 	}
@@ -85,6 +121,8 @@ type Queue struct {
 	Partitions                  int
 	Unattended                  time.Duration // since a worker was last seen
 	Waiting, Discarded, Trimmed Jobs
+	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it.
+	FullWindow Jobs `json:",omitzero"`
 }
 
 // MergeQueues adds up the parts of each queue.
@@ -100,6 +138,7 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q := &merged[i]
 		q.Partitions, q.Unattended = q.Partitions+p.Partitions, min(q.Unattended, p.Unattended)
 		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
+		q.FullWindow = Jobs{max(q.FullWindow.Count, p.FullWindow.Count), max(q.FullWindow.Age, p.FullWindow.Age)}
 	}
 	return merged
 }
@@ -123,6 +162,11 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 	if q.Trimmed.Count > 0 {
 		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.",
 			"Add workers, raise the topic's retention, or run "+command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)+".")
+	}
+	if q.FullWindow.Count > 0 {
+		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+
+			"they are due.", "Add partitions, or use a topic for each length of delay. For details, run "+
+			command("queue get %s %s", q.Topic.Name, q.Name)+".")
 	}
 	return found
 }

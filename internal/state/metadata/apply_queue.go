@@ -86,6 +86,9 @@ func (o *PutQueue) execute(c *change) error {
 	if err != nil {
 		return err
 	}
+	if err := c.catalog.checkQueueConfigs(o.Configs); err != nil {
+		return err
+	}
 	old, next := c.catalog.Queue(o.Name), Queue{Name: o.Name, Owner: o.Actor, Native: o.Native}
 	resumed := o.resumedQueue(&c.catalog, t)
 	if known := cmp.Or(old, resumed); known != nil {
@@ -277,14 +280,23 @@ func (o *DeleteQueue) execute(c *change) error {
 }
 
 // RestoreQueue is the body of [OpRestoreQueue]: a queue of a backup, whose topics have been restored. Its subscriptions start at the
-// earliest message. A queue of the same owner that exists already keeps its configs.
+// earliest message. A queue of the same owner that exists already keeps its configs, so it must allow delays if the backup's does.
 type RestoreQueue struct{ Queue Queue }
+
+// CheckRestoredQueue refuses the body of an [OpRestoreQueue] that some node could not decode. It leaves a malformed one to the commit.
+func (c *Catalog) CheckRestoredQueue(body []byte) error {
+	var o RestoreQueue
+	if decodeBody(body, o.decode) != nil {
+		return nil
+	}
+	return c.checkQueueConfigs(o.Queue.Configs)
+}
 
 func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 	next := o.Queue
 	next.topics = nil
 	if old := c.catalog.Queue(next.Name); old != nil {
-		if next = *old; old.Owner != o.Queue.Owner {
+		if next = *old; old.Owner != o.Queue.Owner || o.Queue.Settings.AllowDelays && !old.Settings.AllowDelays {
 			return wire.ErrQueueExists
 		}
 	}

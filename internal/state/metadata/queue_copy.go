@@ -132,7 +132,7 @@ func (o *CopyQueue) execute(c *change) error {
 	case !next.IsCopy(), c.catalog.hasQueueTopic(&next, func(t *Topic) bool { return t.Mirror != nil && t.Mirror.Mirror != o.Mirror }):
 		return wire.ErrQueueExists
 	}
-	if err := cmp.Or(ValidateQueueName(o.Name), o.configure(&c.catalog, &next)); err != nil {
+	if err := cmp.Or(ValidateQueueName(o.Name), c.catalog.checkQueueConfigs(o.configs), o.configure(&c.catalog, &next)); err != nil {
 		return err
 	}
 	for _, name := range o.Topics {
@@ -155,6 +155,8 @@ func (o *CopyQueue) subscribe(c *change, q *Queue, t *Topic) error {
 	case exists && s.from == 0:
 		return nil
 	case exists, c.catalog.hasQueueTopic(q, func(other *Topic) bool { return other.Mirror == nil }): // local, or of a deleted mirror
+		return wire.ErrQueueExists
+	case o.configs[wire.QueueAllowDelays] == "true" && !q.Settings.AllowDelays: // it has stopped following the source's settings
 		return wire.ErrQueueExists
 	}
 	return c.subscribe(q, t, 0)

@@ -31,8 +31,8 @@ type QueueSettings struct {
 	LockDuration, Backoff, MaxBackoff time.Duration
 	MaxDeliveries, MaxLocks           uint32
 	// DeadLetterTopic is empty if there is none. See [Catalog.DeadLetterTarget].
-	DeadLetterTopic                            string
-	CopyDeadLetters, HoldRetention, OrderByKey bool
+	DeadLetterTopic                                         string
+	CopyDeadLetters, HoldRetention, OrderByKey, AllowDelays bool
 
 	lookback time.Duration // how long before its subscription the queue starts in a topic
 }
@@ -81,6 +81,23 @@ var QueueConfigs = []QueueConfig{
 		func(s *QueueSettings, v string) error { return parseSwitch(&s.HoldRetention, v) }},
 	{wire.QueueOrderByKey, QueueConfigBool, "Whether a message waits until the earlier ones with its key are finished.", "false", "",
 		func(s *QueueSettings, v string) error { return parseSwitch(&s.OrderByKey, v) }},
+	{wire.QueueAllowDelays, QueueConfigBool, "Whether a message waits until the time in its header deliver-at.", "false", "",
+		func(s *QueueSettings, v string) error { return parseSwitch(&s.AllowDelays, v) }},
+}
+
+// SupportsQueueConfig reports whether a log entry may name a config of [QueueConfigs], with any value.
+func (c *Catalog) SupportsQueueConfig(name string) bool {
+	return name != wire.QueueAllowDelays || c.Supports(DelayedDelivery)
+}
+
+// checkQueueConfigs refuses configs that some node does not know.
+func (c *Catalog) checkQueueConfigs(configs map[string]string) error {
+	for _, config := range QueueConfigs {
+		if _, named := configs[config.Name]; named && !c.SupportsQueueConfig(config.Name) {
+			return command.Refusef(wire.ErrFeatureUnavailable, "%s %s", config.Name, NeedsUpgrade)
+		}
+	}
+	return nil
 }
 
 // Default returns the value that applies to a queue unless the config is set. For nil it is that of a new share group.
@@ -134,8 +151,19 @@ func (q *Queue) configure(changes map[string]string) error {
 			return command.Refusef(wire.ErrInvalidQueue, "invalid value %q for %s: %v", value, c.Name, err)
 		}
 	}
-	if s := &q.Settings; s.Backoff > s.MaxBackoff {
+	return q.Settings.checkCombination()
+}
+
+func (s *QueueSettings) checkCombination() error {
+	switch {
+	case s.Backoff > s.MaxBackoff:
 		return command.Refusef(wire.ErrInvalidQueue, "%s (%v) exceeds %s (%v)", wire.QueueBackoff, s.Backoff, wire.QueueMaxBackoff, s.MaxBackoff)
+	case s.AllowDelays && s.DeadLetterTopic == "":
+		return command.Refusef(wire.ErrInvalidQueue, "%s requires a dead-letter topic (%s) for records with an invalid time",
+			wire.QueueAllowDelays, wire.QueueDeadLetterTopic)
+	case s.AllowDelays && !s.HoldRetention:
+		return command.Refusef(wire.ErrInvalidQueue, "%s requires %s=true, or retention could delete records before they are due",
+			wire.QueueAllowDelays, wire.QueueHoldRetention)
 	}
 	return nil
 }

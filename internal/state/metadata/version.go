@@ -301,6 +301,9 @@ const (
 	// Leaders redirect Kafka's consumers to followers. An older node would neither serve them nor send them back.
 	FollowerFetch Feature = 14
 
+	// Queues have the config [wire.QueueAllowDelays]. An older primary would deliver early.
+	DelayedDelivery Feature = 14
+
 	// The schema registry assigns the GUIDs that Confluent's does, and has aliases and default metadata. An older node knows neither.
 	SchemaContracts Feature = 14
 )

@@ -11,9 +11,13 @@ type Delivery struct {
 	WholeBatches bool
 	// Session means that the token is valid only on this node.
 	Session bool
+	// Schedule must cover the batch of each call of Lock, if the queue allows delays.
+	Schedule Schedule
 
 	Ranges []wire.DeliveredRange // ascending
 	Count  uint32
+	// Withheld counts the messages that were delayed or rejected because of Schedule.
+	Withheld uint64
 	// Alone means that the only message is on its last delivery, or is to be isolated.
 	Alone bool
 	// Isolate means that the message may have crashed a worker, or shared one with a message that did. It should run with no other.
@@ -158,6 +162,7 @@ func (d *Dispatcher) Skip(absent Span) {
 }
 
 // Lock adds those messages of a batch to a delivery that can be delivered, and returns the span from the first to the last of them.
+// It checks the schedule itself, because it extends the window beyond the offsets that Next has returned.
 func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 	if v.Complete() {
 		return Span{}
@@ -178,6 +183,13 @@ func (d *Dispatcher) Lock(v *Delivery, batch Span) (locked Span) {
 			break
 		}
 		r, _ := d.ranges.first(ready.Head(want))
+		if t, withheld := v.Schedule.firstWithheld(r.Span); withheld && r.value.Deliveries == 0 {
+			if t.Offset == r.From {
+				d.withhold(v, t, r.value)
+				continue
+			}
+			r.To = t.Offset
+		}
 		if v.closed = d.goesAlone(r.value); v.closed {
 			if v.Count > 0 {
 				break

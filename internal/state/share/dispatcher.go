@@ -189,12 +189,23 @@ type Status struct {
 	UnknownKey bool
 }
 
+func (d *Dispatcher) hasUntracked() bool {
+	return d.firstUntracked() < d.end || len(d.keys.drained) > 0
+}
+
+func (d *Dispatcher) windowFull() bool {
+	return d.windowSpace() == 0 && len(d.ready) == 0 && d.hasUntracked()
+}
+
+// DelaysFillWindow reports whether newer messages wait for a full window that has delayed ones.
+func (d *Dispatcher) DelaysFillWindow() bool { return d.delayed > 0 && d.windowFull() }
+
 // Status counts the unfinished messages.
 func (d *Dispatcher) Status() Status {
-	start, untracked := d.ranges[0].From, d.firstUntracked() < d.end || len(d.keys.drained) > 0
+	start := d.ranges[0].From
 	return Status{
 		Span: Span{start, max(start, d.end)}, Backlog: d.ranges.count(Span{0, d.end}), Locked: d.locked, Delayed: d.delayed, Dead: d.dead,
-		WindowFull: untracked && len(d.ready) == 0 && d.windowSpace() == 0, LocksFull: d.freeLocks() == 0 && (untracked || len(d.ready) > 0),
+		WindowFull: d.windowFull(), LocksFull: d.freeLocks() == 0 && (d.hasUntracked() || len(d.ready) > 0),
 		UnknownKey: d.awaitsUnknownKey(),
 	}
 }

@@ -6,7 +6,7 @@
 // Invariants:
 //
 //   - A finished offset never becomes unfinished.
-//   - A message has at most one lock, and is not locked before it is due.
+//   - A message has at most one lock, and is not locked before it is due. Its first lock also waits for its time in a [Schedule].
 //   - In an ordered queue a message is locked only if no earlier unfinished message has its key. Keys are not replicated: a new
 //     dispatcher reads them from the log, in ascending order, before it delivers the messages.
 //   - The dispatcher tracks at most Config.Window unfinished messages, however far apart. A run of parked messages counts as one, and

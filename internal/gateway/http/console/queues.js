@@ -24,9 +24,9 @@ const millis = (ms) => (ms === 0 ? '–' : duration(ms * 1000));
 const counts = [
   { field: 'backlog', title: 'Backlog', help: 'All unfinished records' },
   { field: 'locked', title: 'Locked', minor: true, help: 'Records that workers are processing' },
-  { field: 'delayed', title: 'Delayed', minor: true, help: 'Records that wait for their redelivery' },
+  { field: 'delayed', title: 'Delayed', minor: true, help: 'Records that wait for their redelivery or their deliver-at time' },
   { field: 'dead', title: 'Dead', minor: true, help: 'Rejected records that wait to be sent to the dead-letter topic' },
-  { field: 'oldest_age_ms', title: 'Oldest', format: millis, help: 'Age of the oldest unfinished record' },
+  { field: 'oldest_age_ms', title: 'Oldest', format: millis, help: 'Age of the oldest unfinished record. With delays, the time since it became due' },
 ].map(({ field, format, ...column }) => ({
   ...column, number: true, by: (row) => row.counts?.[field] ?? -1, text: (row) => known(row.counts?.[field], format),
 }));

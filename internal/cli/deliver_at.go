@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// parseDeliverAt reads a duration, which counts from each call of due, or a date with its time.
+func parseDeliverAt(text string, now time.Time) (due func() time.Time, _ error) {
+	text = strings.TrimSpace(text)
+	due, ok := parseDue(text, now)
+	if !ok {
+		return nil, fmt.Errorf("%q is neither a duration such as 30m, nor a time such as \"2030-01-31 08:00\" or 2030-01-31T08:00:00Z", text)
+	}
+	if time.Until(due()) > wire.MaxDeliveryDelay {
+		return nil, fmt.Errorf("%s is more than %d days from now", text, wire.MaxDeliveryDelay/(24*time.Hour))
+	}
+	return due, nil
+}
+
+func parseDue(text string, now time.Time) (due func() time.Time, ok bool) {
+	if delay, err := units.ParseInterval(text); err == nil {
+		return func() time.Time { return time.Now().Add(delay) }, true
+	}
+	at, ok := units.ParseDate(text, now.Location())
+	return func() time.Time { return at }, ok
+}
+
+func deliverAtHeader(at time.Time) client.RecordHeader {
+	return client.RecordHeader{Name: wire.HeaderDeliverAt, Value: at.UTC().AppendFormat(nil, time.RFC3339Nano)}
+}
+
+func withoutDeliverAt(headers []client.RecordHeader) []client.RecordHeader {
+	return slices.DeleteFunc(headers, func(h client.RecordHeader) bool { return h.Name == wire.HeaderDeliverAt })
+}
+
+// removeDeliverAt makes a message due at once. It leaves headers unchanged that it cannot decode, as the server cannot either.
+func removeDeliverAt(m *client.Message) {
+	stored := client.Received{MessageView: wire.MessageView{OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}}
+	headers, err := stored.Headers()
+	if _, found := stored.Header(wire.HeaderDeliverAt); err != nil || !found {
+		return
+	}
+	if kafkarecord.Decode(&stored.MessageView).Enveloped { // the payload holds the record's headers
+		record := stored.Record()
+		record.Headers = withoutDeliverAt(record.Headers)
+		encoded := record.Message()
+		m.Payload = encoded.Payload
+		m.HeadersBytes = encoded.HeadersBytes
+		return
+	}
+	m.HeadersBytes = slices.DeleteFunc(headers, func(h wire.KeyValue) bool {
+		return strings.TrimPrefix(string(h.Key.Data), kafkarecord.HeaderPrefix) == wire.HeaderDeliverAt
+	}).Append(nil)
+}
