@@ -124,6 +124,7 @@ func (w *world) message(s *model.Send) client.Message {
 	} else if s.Key != "" {
 		m.Headers = wire.KeyHeaders([]byte(s.Key), false)
 	}
+	m.Headers = append(m.Headers, w.delayHeaders(s)...)
 	m.ID, m.Key = wire.U128{Hi: uint64(s.Partition.ID), Lo: uint64(s.ID) + 1}, nil
 	return m
 }

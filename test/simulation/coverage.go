@@ -67,6 +67,7 @@ func conditions() []string {
 		deliveryLimitReached, checkpointsCompared, disksFreed, burstHeld, linksOverloaded, creationRefused, nodeRejoined,
 		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
+		invalidTimeRejected, longDelayEnded, monthPassed,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {

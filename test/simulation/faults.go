@@ -151,7 +151,6 @@ func resetConnections(s *step) bool {
 }
 
 func wrongClock(rng *rand.Rand) (skew time.Duration) {
-	const day = 24 * time.Hour
 	return pick(rng, 5*time.Second, 10*time.Minute, 8*day, 400*day) * pick[time.Duration](rng, -1, 1)
 }
 

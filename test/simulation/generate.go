@@ -86,6 +86,7 @@ func Generate(seed uint64) Plan {
 	addRegistry(&p)
 	addBackfill(&p)
 	addFollowerFetch(&p)
+	addDelays(&p)
 	return p
 }
 

@@ -139,7 +139,7 @@ func (n *node) machine(p *process, clustered bool) machine.Machine {
 		FS: p.Mount(n.disk, p.interceptDisk), Dial: n.w.watchPeerConns(p.Dial), BootID: fmt.Sprint(n.boots),
 		Workers: 1 + n.rng.IntN(8), Memory: cmp.Or(n.memory.Load(), n.w.memory()),
 		Clients: network.Listen(address(n.host, clientPort)), Kafka: network.Listen(address(n.host, kafkaPort)),
-		Skew: func() time.Duration { return time.Duration(n.skew.Load()) }, Audit: p.audit,
+		Skew: func() time.Duration { return time.Duration(n.skew.Load() + n.w.clockLead.Load()) }, Audit: p.audit,
 	}
 	if n.w.usesHTTP() {
 		m.HTTP = network.Listen(address(n.host, httpPort))

@@ -90,6 +90,9 @@ func (w *world) run() {
 	if w.plan.CreationBurst {
 		w.phase("4: creation burst", w.overfillSmallNode)
 	}
+	if w.plan.Queue != nil && w.plan.Queue.Month {
+		w.phase("4: month", w.passMonth)
+	}
 	w.phase("4: deletion", w.deleteEverything)
 	if w.bucket != nil {
 		w.phase("4: garbage collection", w.awaitEmptyBucket)

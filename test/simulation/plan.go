@@ -91,6 +91,10 @@ type Queue struct {
 	DeadLetters   bool `json:",omitzero"` // it has a dead-letter topic, and a low delivery limit
 	HoldRetention bool `json:",omitzero"`
 	MaxLocks      int  `json:",omitzero"` // 0 = the default
+	// Delays gives some of the topic's messages a delivery time. It needs DeadLetters and HoldRetention.
+	Delays bool `json:",omitzero"`
+	// Month lets 30 days pass for a delayed message of another queue, after the final reads.
+	Month bool `json:",omitzero"`
 }
 
 // TableBurst fills a third of each disk with a compacted table, and rewrites that at full speed.

@@ -89,7 +89,7 @@ func (w *world) setUpQueue() {
 	plan := w.plan.Queue
 	config := client.QueueConfig{
 		LockDuration: queueLock, MaxDeliveries: plan.maxDeliveries(), Backoff: 100 * time.Millisecond, MaxBackoff: time.Second,
-		OrderByKey: plan.Ordered,
+		OrderByKey: plan.Ordered, AllowDelays: plan.Delays,
 		Configs: map[string]string{
 			wire.QueueHoldRetention: fmt.Sprint(plan.HoldRetention), wire.QueueMaxLocks: fmt.Sprint(cmp.Or(plan.MaxLocks, 2000)),
 		},
@@ -160,7 +160,8 @@ func (w *world) recordQueueStatus(ctx context.Context, c *client.Client, reporte
 	if err != nil {
 		return nil, err
 	}
-	if got := status.Configs[wire.QueueMaxDeliveries]; got != fmt.Sprint(w.plan.Queue.maxDeliveries()) {
+	if status.Configs[wire.QueueMaxDeliveries] != fmt.Sprint(w.plan.Queue.maxDeliveries()) ||
+		status.Configs[wire.QueueAllowDelays] != fmt.Sprint(w.plan.Queue.Delays) {
 		w.fail(model.NoLostJob, "%s: the queue has lost its settings: %v", reporter, status.Configs)
 	}
 	span := *cmp.Or(asOf, new(w.since(began)))

@@ -22,8 +22,17 @@ func (w *world) drainQueue() {
 	w.insist("subscribe the queue", w.subscribeQueue)
 	c := w.newClient(w.reachable()...)
 	defer w.closeClient(c)
+	if w.plan.Queue.Delays {
+		defer w.drainDelays(c)()
+	}
+	w.drainUntil(c, func(model.Partition, wire.QueuePartition) bool { return false })
+}
+
+// drainUntil runs the last worker until each partition is empty, or may keep its backlog.
+func (w *world) drainUntil(c *client.Client, mayKeep func(model.Partition, wire.QueuePartition) bool) {
+	accept := connected(c, func(ctx context.Context, c *client.Client) error { return w.acceptAvailable(ctx, c, mayKeep) })
 	why := w.await(drainLimit, func() string {
-		if err := w.call(w.ctx, "the last worker", "drain", connected(c, w.acceptAvailable)); err != nil {
+		if err := w.call(w.ctx, "the last worker", "drain", accept); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -34,7 +43,7 @@ func (w *world) drainQueue() {
 }
 
 // acceptAvailable fails if it leaves a backlog.
-func (w *world) acceptAvailable(ctx context.Context, c *client.Client) error {
+func (w *world) acceptAvailable(ctx context.Context, c *client.Client, mayKeep func(model.Partition, wire.QueuePartition) bool) error {
 	const worker = "the last worker"
 	t := w.topics[0]
 	var wait time.Duration
@@ -56,6 +65,7 @@ func (w *world) acceptAvailable(ctx context.Context, c *client.Client) error {
 		switch p := t.partition(progress.ID); {
 		case !progress.Unavailable && progress.Backlog == 0:
 			w.history.QueueStart(model.QueueStart{Reporter: worker, Partition: p, Span: w.since(w.now()), Offset: model.QueueEmpty})
+		case !progress.Unavailable && mayKeep(p, progress):
 		case !w.history.MayFail(p) && (progress.Dead == 0 || !slices.ContainsFunc(partitionsOf(w.deadLetterTopics), w.history.MayFail)):
 			return fmt.Errorf("the queue does not become empty in %v: %+v", p, progress)
 		}
@@ -99,5 +109,7 @@ func (w *world) recordDeadLetter(m client.Received) {
 	}
 	if w.history.DeadLetter(original, deliveries); deliveries == w.plan.Queue.maxDeliveries() {
 		w.rec.saw(deliveryLimitReached)
+	} else if deliveries == 0 {
+		w.rec.saw(invalidTimeRejected)
 	}
 }

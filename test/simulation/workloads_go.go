@@ -72,7 +72,7 @@ func (a *actor) produceWith(option client.Option) {
 				s := a.newSend(a.topic.partition(a.topic.anyPartition(a.rng)), false)
 				m := a.message(s)
 				if m.Key = []byte(s.Key); !s.Tombstone {
-					m.Headers = nil // the producer stores the key
+					m.Headers = a.delayHeaders(s) // the producer stores the key
 				}
 				if err := producer.Enqueue(ctx, m, func(conf client.Confirmation, err error) { a.finish(s, conf, err) }); err != nil {
 					a.finish(s, client.Confirmation{}, err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/testkit/simnet"
 	"github.com/whippetmq/whippet/test/simulation/model"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // newKafkaClient returns a franz-go client with default options. Its seed is a service name, which leads to the current members in turn.
@@ -141,6 +142,9 @@ func (w *world) kafkaMessage(s *model.Send) *kgo.Record {
 	}
 	if !s.Tombstone {
 		r.Value = t.payload(s.ID)
+	}
+	if at := w.deliverAt(s); at != "" {
+		r.Headers = []kgo.RecordHeader{{Key: wire.HeaderDeliverAt, Value: []byte(at)}}
 	}
 	return r
 }

@@ -33,6 +33,8 @@ type world struct {
 	bucket  *bucket // nil = the plan has no tiering
 	// realClock is set if the run is not in virtual time, where no bound on a duration is certain.
 	realClock bool
+	// clockLead is how far the final phases have advanced the wall clocks of all nodes.
+	clockLead atomic.Int64
 	// deadLetterTopics has that of the plan's queue, if any. Workloads do not use it.
 	deadLetterTopics []*topic
 	registry         *registry // nil = the plan has none

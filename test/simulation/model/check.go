@@ -38,6 +38,7 @@ const (
 	Deliveries Invariant = "S13 deliveries"
 	KeyOrder   Invariant = "S13 key order"
 	NoLostJob  Invariant = "S13 no lost job"
+	NotEarly   Invariant = "S13 not early"
 	EqualState Invariant = "S13 equal state"
 
 	Diagnosis Invariant = "S15 diagnosis"

@@ -75,6 +75,7 @@ type Send struct {
 	stamp   Time // its timestamp
 	readAt  Time // when that was first read; 0 = never
 
+	schedule   schedule
 	staleTopic bool // see [History.StaleTopic]
 }
 

@@ -145,6 +145,7 @@ func (c *checker) checkQueue() {
 		if d.Number < 1 || d.Number > c.queue.MaxDeliveries {
 			c.report(Deliveries, d.Span.To, "%v: %v is outside the limit", d.Partition, d)
 		}
+		q.checkSchedule(d)
 		for _, other := range q.byMessage[d.Record] {
 			if why := q.conflict(other, d); other != d && why != "" && !q.mayHaveRestarted(other, d) {
 				c.report(Deliveries, max(d.Span.To, other.Span.To), "%v: %v, although %v %s", d.Partition, d, other, why)
@@ -158,6 +159,9 @@ func (c *checker) checkQueue() {
 		q.checkStart(s)
 	}
 	for m, deliveries := range c.queue.deadLetters {
+		if deliveries == 0 && q.mayHaveInvalidTime(m) {
+			continue
+		}
 		if deliveries < c.queue.MaxDeliveries && !q.hasVerdict(m, Rejected, forever) {
 			c.report(Deliveries, c.now(), "message %d at offset %d is a dead letter after %d deliveries, but nobody rejected it",
 				m.Send, m.Offset, deliveries)

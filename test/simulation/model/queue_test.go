@@ -60,7 +60,14 @@ func TestVerdictsOnQueues(t *testing.T) {
 			s.time++
 			s.Finish(late, Acknowledged, 2)
 		}, "", ""},
-		"no dead letter": {func(s script, d *Delivery) { s.end(d, Rejected, 0); s.startAt(1) }, NoLostJob, NoLostJob},
+		"due":             {func(s script, d *Delivery) { s.Schedule(s.sends[0], d.Span.To) }, "", ""},
+		"not due":         {func(s script, d *Delivery) { s.Schedule(s.sends[0], d.Span.To+1) }, NotEarly, NotEarly},
+		"due by a clock":  {func(s script, d *Delivery) { s.Schedule(s.sends[0], d.Span.To+9); s.ClockWrong(9) }, "", ""},
+		"due by no clock": {func(s script, d *Delivery) { s.Schedule(s.sends[0], d.Span.To+9); s.ClockWrong(8) }, NotEarly, NotEarly},
+		"invalid time":    {func(s script, _ *Delivery) { s.ScheduleInvalid(s.sends[0]) }, NotEarly, NotEarly},
+		"time rejected":   {func(s script, _ *Delivery) { s.ScheduleInvalid(s.sends[1]); s.DeadLetter(Record{1, 1}, 0) }, "", ""},
+		"valid rejected":  {func(s script, _ *Delivery) { s.Schedule(s.sends[1], 9); s.DeadLetter(Record{1, 1}, 0) }, Deliveries, Deliveries},
+		"no dead letter":  {func(s script, d *Delivery) { s.end(d, Rejected, 0); s.startAt(1) }, NoLostJob, NoLostJob},
 	} {
 		for ordered, want := range map[bool]Invariant{false: test.plain, true: test.ordered} {
 			s := new(queueScript)

@@ -37,7 +37,7 @@ func before(file, anchor, lines string) edit {
 }
 
 func all() []bug {
-	return slices.Concat(knownBugs, bugsOf030, linkBugs, admissionBugs, mistakes, deploymentMistakes, zoneMistakes)
+	return slices.Concat(knownBugs, bugsOf030, linkBugs, admissionBugs, mistakes, deploymentMistakes, zoneMistakes, delayMistakes)
 }
 
 var condition = regexp.MustCompile(`\bplanted\b`)

@@ -1,0 +1,26 @@
+package mutation
+
+// delayMistakes break the delayed delivery of queues.
+var delayMistakes = []bug{
+	// A message whose delay has ended is delivered without another look at its header.
+	{"delay-not-rechecked", []edit{
+		before("internal/state/share/dispatcher.go", "d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries,",
+			"if planted && r.value.scheduled() { d.change(r.Span, r.value, State{interrupted: true}); continue }"),
+		{"internal/state/share/acquire.go", "withheld && r.value.Deliveries == 0 {",
+			"withheld && r.value.Deliveries == 0 && !(planted && r.value.interrupted) {"},
+	}},
+	{"kafka-batch-not-delayed", []edit{
+		before("internal/node/queue/local_delay.go", "if err := recordbatch.EachHeader(", "if planted { continue }"),
+	}},
+	{"invalid-time-delivered", []edit{
+		{"internal/node/queue/local_delay.go", "Invalid: err != nil}", "Invalid: err != nil && !planted}"},
+	}},
+	// Delays keep running on the monotonic clock after the wall clock has passed their end.
+	{"delay-ignores-clock-step", []edit{
+		{"internal/node/queue/local_delay.go", "\tif !q.allowDelays {\n", "\tif !q.allowDelays || planted {\n"},
+	}},
+	// A long delay is logged at once, so nothing renews the queue's hold on retention.
+	{"delay-outlasts-hold", []edit{
+		before("internal/state/share/schedule.go", "delayed := state", "if planted { delay = rounded - v.Schedule.Wall }"),
+	}},
+}
