@@ -1492,7 +1492,7 @@ components:
       properties:
         backlog: {type: integer, minimum: 0, description: All unfinished offsets}
         locked: {type: integer, minimum: 0}
-        delayed: {type: integer, minimum: 0}
+        delayed: {type: integer, minimum: 0, description: Waiting for a retry or for the time in the header deliver-at}
         dead: {type: integer, minimum: 0, description: Waiting to be sent to the dead-letter topic}
         oldest_age_ms: {type: integer, minimum: 0}
         redelivered: {type: integer, minimum: 0, description: Since the election of the primary}

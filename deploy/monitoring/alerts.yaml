@@ -231,7 +231,8 @@ groups:
           description: |
             A queue's oldest unfinished record is more than 15 minutes old. Run `whippet queue list`. If nothing is locked or delayed, no worker is
             running. If the backlog grows, add workers. If one record stays locked, its handler hangs; `whippet queue get` shows its offset as the
-            partition's start. Raise the threshold for queues with long jobs or delays.
+            partition's start. Raise the threshold for queues with long jobs or backoffs. With `--allow-delays`, the age counts from
+            `deliver-at`.
       - alert: WhippetQueueFull
         expr: sum by (job, stream, topic, queue) (whippet_queue_full_partitions) > 0
         for: 10m
@@ -240,7 +241,8 @@ groups:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} delivers no new messages in {{ $value }} partitions."
           description: |
             A partition has too many records that are delayed, dead or waiting for their key, so newer ones are not delivered. Fix what makes the
-            handlers fail. In an ordered queue, look for one key with a long backlog.
+            handlers fail. In an ordered queue, look for one key with a long backlog. With `--allow-delays`, add partitions, or use a
+            topic for each length of delay.
       - alert: WhippetQueueDeadLettersStuck
         expr: sum by (job, stream, topic, queue) (whippet_queue_dead_messages) > 0
         for: 10m

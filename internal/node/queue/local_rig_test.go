@@ -4,12 +4,14 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -33,7 +35,8 @@ type queueRig struct {
 	sink    *deadLetterSink
 	part    *store.Partition
 	budget  *store.Budget
-	decided []delivered // see write
+	decided []delivered  // see write
+	skew    atomic.Int64 // of the queues' wall clock
 }
 
 func queueTest(t *testing.T, test func(*queueRig)) {
@@ -58,7 +61,8 @@ func newQueueRig(t *testing.T) *queueRig {
 func (k *queueRig) boot(t *testing.T) {
 	k.Node, k.sink = teststore.New(t, k.fs, cluster.Standalone("n")), new(deadLetterSink)
 	k.s = New(Config{
-		Metadata: k.Metadata, Store: k.Store, Router: k.Router, Peers: k.Peers, Clock: k.Clock, Logger: k.Logger, Memory: k.Memory,
+		Metadata: k.Metadata, Store: k.Store, Router: k.Router, Peers: k.Peers, Logger: k.Logger, Memory: k.Memory,
+		Clock: clock.Skewed(func() time.Duration { return time.Duration(k.skew.Load()) }, nil), KeepUnread: time.Hour,
 	})
 	k.s.send, k.budget = k.sink.send, k.Store.NewBudget(nil)
 	k.Start(k.s, upkeep.New(upkeep.Config{

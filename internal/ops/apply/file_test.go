@@ -36,6 +36,7 @@ func TestEveryFormOfTOMLGivesTheSameFile(t *testing.T) {
 		},
 		Queues: []Queue{{Name: "mailers", Topics: []string{"shop.orders"}, Configs: spec.Configs{
 			"errors.deadletterqueue.topic.name": "dead", "share.record.lock.duration.ms": "60000", wire.QueueOrderByKey: "true",
+			"whippet.allow.delays": "true",
 		}}},
 		Users: []User{{
 			Name: "billing", Password: PasswordSource{Env: "PASSWORD"},
@@ -61,6 +62,7 @@ topics = ["shop.orders"]
 dead_letter = "dead"
 lock_duration = "1m"
 order_by_key = true
+allow_delays = true
 [users.billing]
 password_env = "PASSWORD" # a comment
 quotas = { consumer_byte_rate = "20MiB" }
@@ -72,7 +74,11 @@ acls = [
 		"usual": usual,
 		"CRLF":  strings.ReplaceAll(usual, "\n", "\r\n"),
 		"other spellings": `streams = ['shop', "shop"]
-queues.mailers = { topics = "shop.orders", dead_letter = 'dead', order_by_key = "yes", configs."share.record.lock.duration.ms" = 60_000 }
+[queues.mailers]
+topics = "shop.orders"
+dead_letter = 'dead'
+order_by_key = "yes"
+configs = { "share.record.lock.duration.ms" = 60_000, "whippet.allow.delays" = "on" }
 [topics.'shop.orders'.configs]
 "Retention.MS" = 604_800_000
 "cleanup.policy" = " Compact "

@@ -68,3 +68,33 @@ func TestRestoreRepeatsOnlyUnfinishedJobs(t *testing.T) {
 	m.Partitions[0].Offsets[0].Metadata = "" // as in a backup of 0.3.0
 	restoreAndExpect(4, 0)
 }
+
+func TestRestoreKeepsDelayedJobs(t *testing.T) {
+	t.Parallel()
+	c, ctx := connect(t, whippettest.Start(t)), t.Context()
+	for _, topic := range []string{"jobs", "dead"} {
+		_, err := c.EnsureTopic(ctx, "shop", topic, client.TopicConfig{Partitions: 1})
+		must(t, err)
+	}
+	must(t, c.CreateQueue(ctx, "shop", "jobs", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "shop/dead"}))
+	sendAndReceive := func(c *client.Client, wantOffset uint64) {
+		t.Helper()
+		later := client.Message{Payload: []byte("later"), DeliverAt: time.Now().Add(time.Hour)}
+		_, err := c.Send(ctx, "shop", "jobs", wire.PartitionID(0), later, client.Message{Payload: []byte("now")}, later)
+		must(t, err)
+		q := c.Queue("shop", "jobs", "q")
+		jobs, err := q.Receive(ctx, 1, time.Minute)
+		if must(t, err); len(jobs) != 1 || jobs[0].Offset != wantOffset {
+			t.Fatalf("got %v, want offset %d", jobs, wantOffset)
+		}
+		must(t, q.Acknowledge(ctx, jobs[0].Accept()))
+	}
+	sendAndReceive(c, 1)
+	v, target := inDirectory(t), connect(t, whippettest.Start(t))
+	must(t, Restore(ctx, target, v, create(t, c, v)))
+	sendAndReceive(target, 4)
+	status, err := target.QueueStatus(ctx, "shop", "jobs", "q")
+	if must(t, err); status.Partitions[0].Backlog != 4 {
+		t.Errorf("restored %+v", status.Partitions)
+	}
+}

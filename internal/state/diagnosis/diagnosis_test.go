@@ -233,3 +233,21 @@ func TestCommandsAreSafeToPaste(t *testing.T) {
 		}
 	}
 }
+
+func TestFullWindowIsReportedAcrossShortGaps(t *testing.T) {
+	var h QueueHistory
+	for _, step := range []struct {
+		now    time.Duration
+		window uint64
+		want   Jobs
+	}{
+		{0, 0, Jobs{}}, {time.Second, 256, Jobs{256, 0}}, {time.Hour, 0, Jobs{256, time.Hour - time.Second}},
+		{time.Hour + time.Second, 256, Jobs{256, time.Hour}}, {2 * time.Hour, 0, Jobs{256, 2*time.Hour - time.Second}},
+		{2*time.Hour + time.Minute, 0, Jobs{}}, {3 * time.Hour, 9, Jobs{9, 0}},
+	} {
+		h.Observe(step.now, QueueSample{FullWindow: step.window})
+		if got := h.State(step.now, 0).FullWindow; got != step.want {
+			t.Errorf("at %v: %+v, want %+v", step.now, got, step.want)
+		}
+	}
+}

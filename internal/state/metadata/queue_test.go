@@ -305,3 +305,41 @@ func TestCreationKeepsTheSettingsOfOtherTopics(t *testing.T) {
 	r.want(wire.ErrQueueConflict, create("shop.dead", "9"))
 	r.want(0, create("shop.dead", "2"))
 }
+
+func TestDelaysNeedDeadLettersAndAHold(t *testing.T) {
+	r := newQueueRig(t)
+	put := func(configs ...string) *PutQueue { return r.ensure("ann", "q", "shop.orders", configs...) }
+	r.want(wire.ErrInvalidQueue, put(wire.QueueAllowDelays, "true"))
+	r.want(wire.ErrInvalidQueue, r.ensure("ann", "of Kafka", "", wire.QueueAllowDelays, "true", wire.QueueDeadLetterTopic, "shop.dead"))
+	r.want(0, put(wire.QueueAllowDelays, "true", wire.QueueDeadLetterTopic, "shop.dead"))
+	r.want(wire.ErrInvalidQueue, put(wire.QueueDeadLetterTopic, ""))
+	r.want(wire.ErrInvalidQueue, put(wire.QueueHoldRetention, "false"))
+	backup := &RestoreQueue{*r.m.Catalog().Queue("q")}
+	checkCode(t, r.server(OpRestoreQueue, backup), 0)
+	r.want(0, put(wire.QueueAllowDelays, "", wire.QueueDeadLetterTopic, ""))
+	checkCode(t, r.server(OpRestoreQueue, backup), wire.ErrQueueExists)
+}
+
+func TestDelaysNeedTheClusterVersion(t *testing.T) {
+	base, root, mirror := mirrorRig(t)
+	r := queueRig{base, root}
+	r.raise(DelayedDelivery.Version() - 1)
+	owner := r.m.Catalog().UserByID(RootUser).Name
+	for _, value := range []string{"true", "false", ""} { // an older node refuses the name
+		r.want(wire.ErrFeatureUnavailable, r.ensure(owner, "q", "", wire.QueueAllowDelays, value))
+	}
+	copied := &CopyQueue{Mirror: mirror, Name: "q", Topics: []string{"t"}}
+	if err := copied.SetConfigs(map[string]SourceConfig{
+		wire.QueueAllowDelays: {"true", true}, wire.QueueDeadLetterTopic: {"dead", true}, wire.QueueHoldRetention: {"true", true},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	r.want(wire.ErrFeatureUnavailable, copied)
+	older := r.m.Catalog()
+	r.raise(DelayedDelivery.Version())
+	r.want(0, copied)
+	backup := (&RestoreQueue{*r.m.Catalog().Queue("q")}).Append(nil)
+	if err := older.CheckRestoredQueue(backup); wire.StatusOf(err) != wire.ErrFeatureUnavailable || r.m.Catalog().CheckRestoredQueue(backup) != nil {
+		t.Errorf("a restore at the older version: %v", err)
+	}
+}

@@ -19,9 +19,13 @@ import (
 
 // startGroupMirror starts a Whippet source with three records in partition 0 of "t".
 func startGroupMirror(f *fleet.Fleet, size int) *fleet.GroupMirror {
-	m := fleet.NewGroupMirror(fleet.StartMirrorTarget(f, size))
-	f.Start(fleet.SourceMachine, fleet.WithKafka)
-	m.Source = fleet.NewRawKafka(f, fleet.SourceMachine)
+	return addSource(fleet.NewGroupMirror(fleet.StartMirrorTarget(f, size)))
+}
+
+// addSource starts a Whippet source with three records in "t".
+func addSource(m *fleet.GroupMirror) *fleet.GroupMirror {
+	m.Start(fleet.SourceMachine, fleet.WithKafka)
+	m.Source = fleet.NewRawKafka(m.Fleet, fleet.SourceMachine)
 	for range 3 {
 		m.Source.Want("Produce", m.Source.Append("t", 0), nil)
 	}

@@ -1,0 +1,83 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestParseDeliverAt(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) { // which begins at 2000-01-01T00:00:00Z
+		now := time.Now().In(time.FixedZone("", 3600))
+		for text, want := range map[string]string{
+			"30m": "2000-01-01T00:30:00Z", "30d": "2000-01-31T00:00:00Z", "0": "2000-01-01T00:00:00Z",
+			"2000-01-02 08:00": "2000-01-02T07:00:00Z", "2000-01-02T08:00:00.5-02:00": "2000-01-02T10:00:00.5Z",
+			"": "neither", "30": "neither", "1700000000": "neither", "-5m": "neither", "10m ago": "neither", "08:00": "neither",
+			"31d": "more than 30 days", "2000-03-01": "more than 30 days",
+		} {
+			due, err := parseDeliverAt(text, now)
+			got := fmt.Sprint(err)
+			if err == nil {
+				got = string(deliverAtHeader(due()).Value)
+			}
+			if !strings.Contains(got, want) {
+				t.Errorf("%q: got %s, want %s", text, got, want)
+			}
+		}
+		due, _ := parseDeliverAt("1m", now)
+		time.Sleep(time.Hour)
+		if got := time.Until(due()); got != time.Minute {
+			t.Errorf("a later record is due in %v", got)
+		}
+	})
+}
+
+func TestProduceDelayedRecords(t *testing.T) {
+	testrace.SkipSequential(t)
+	r := newReplayRig(t, 1)
+	r.expect("queue create s jobs other --allow-delays", 1, "requires a dead-letter topic")
+	r.run("queue update s jobs q --allow-delays")
+	expectOutput(t, "--connect "+r.node.ConnectionString()+" topic produce s.jobs --deliver-at 1h -H deliver-at=replaced", 0, "")
+	r.expect("queue update s jobs q --no-hold-retention", 1, "requires whippet.hold.retention")
+	r.expect("topic produce s.jobs --deliver-at 1h --encryption-key "+strings.Repeat("A", 43)+"=", 2, "cannot be combined")
+	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
+	r.expect("queue get s jobs q", 0, `Delayed +\| 3 .*allow.delays\W+true`)
+	r.expect("topic consume s.jobs --num 1 --json", 0, `^[^\n]*"headers":\[\{[^{]*"deliver-at"[^{]*Z"\}\]`)
+}
+
+func TestReplayRemovesTheDeliveryTime(t *testing.T) {
+	testrace.SkipSequential(t)
+	for _, copies := range []string{"true", "false"} {
+		t.Run("copies: "+copies, func(t *testing.T) {
+			r := newReplayRig(t, 1)
+			r.run("queue update s jobs q --allow-delays --set errors.deadletterqueue.copy.record.enable=" + copies)
+			producer, err := kgo.NewClient(kgo.SeedBrokers(r.node.KafkaAddr()))
+			r.must(err)
+			defer producer.Close()
+			invalid, kept := kgo.RecordHeader{Key: "deliver-at", Value: []byte("soon")}, kgo.RecordHeader{Key: "kept", Value: []byte("1")}
+			for _, headers := range [][]kgo.RecordHeader{{invalid, kept}, {invalid, kept, invalid}} { // a repeated name needs an envelope
+				r.must(producer.ProduceSync(r.Context(), &kgo.Record{Topic: "s.jobs", Value: []byte("job"), Headers: headers}).FirstErr())
+			}
+			_, err = r.c.Send(r.Context(), "s", "jobs", wire.Balanced(), client.Message{Payload: []byte("job"), Headers: wire.Headers{
+				wire.Header("deliver-at", wire.Uint64Value(1700000000)), wire.Header("kept", wire.StringValue("1")),
+			}})
+			r.must(err)
+			r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
+			r.expect("topic consume s.dead --num 3 --json", 0, "(invalid header deliver-at.*){3}")
+			r.run("queue replay s dead")
+			for _, d := range r.receive(3) {
+				if got := d.Record(); string(got.Value) != "job" || len(got.Headers) != 1 || got.Headers[0].Name != "kept" {
+					t.Errorf("replayed %q", got)
+				}
+			}
+		})
+	}
+}
