@@ -79,8 +79,17 @@ type dueSearch struct {
 }
 
 // oldestDue returns the lowest unfinished message that is due, with the later of its append time and its delivery time. The time is 0 if
-// one read finds none, and the next call continues that search. After an error, the offset is that of the first message that may be due.
+// it finds none, and the next call continues that search. After an error, the offset is that of the first message that may be due.
 func (q *Local) oldestDue(ctx context.Context) (datedOffset, error) {
+	found, err := q.searchDue(ctx, 1) // which is enough while workers read the headers
+	if err != nil || found.time != 0 {
+		return found, err
+	}
+	return q.searchDue(ctx, timesPerStatus)
+}
+
+// searchDue continues the search of oldestDue with one read of up to count messages.
+func (q *Local) searchDue(ctx context.Context, count uint64) (datedOffset, error) {
 	now := q.s.cfg.Clock.Now()
 	var search dueSearch
 	var unread share.Span
@@ -94,7 +103,7 @@ func (q *Local) oldestDue(ctx context.Context) (datedOffset, error) {
 			search.until = min(search.until, now+at-min(at, q.now))
 		}
 		if first, ok := d.FirstUnscheduled(share.Span{From: search.from, To: math.MaxUint64}); ok {
-			unread = share.Span{From: first, To: first + timesPerStatus}
+			unread = share.Span{From: first, To: first + count}
 		}
 	}); err != nil || unread.Len() == 0 {
 		return datedOffset{}, err

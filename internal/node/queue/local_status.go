@@ -18,7 +18,7 @@ type Status struct {
 	WindowFull bool
 }
 
-// Status describes the queue; a closed one is Unavailable. It reads at most once, and never waits for the object store.
+// Status describes the queue; a closed one is Unavailable. It may read a few messages, but never waits for the object store.
 func (q *Local) Status(ctx context.Context) Status {
 	out := Status{QueuePartition: wire.QueuePartition{ID: q.part.ID}}
 	var allowDelays bool
