@@ -105,19 +105,18 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 		return
 	}
 	d.nextDue = noEnd
-	var ended runs[State]
+	if d.delayed > 0 {
+		d.endDelays(now)
+	}
+	var expired runs[State]
 	for _, r := range d.ranges {
 		if r.value.Due > now {
 			d.nextDue = min(d.nextDue, r.value.Due)
 		} else if r.value.Due != 0 {
-			ended = append(ended, r)
+			expired = append(expired, r)
 		}
 	}
-	for _, r := range ended {
-		if r.value.Token == 0 {
-			d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries, abandoned: r.value.abandoned})
-			continue
-		}
+	for _, r := range expired {
 		d.expire(r.Span, r.value)
 	}
 	d.nextDue = max(d.nextDue, now+timerResolution)

@@ -68,6 +68,20 @@ func (r *runs[V]) set(s Span, value V) { r.replace(s, run[V]{value, s}) }
 
 func (r *runs[V]) remove(s Span) { r.replace(s, run[V]{}) }
 
+// rewrite replaces the value of each run. It takes one pass, whereas each call of set may move all later runs.
+func (r *runs[V]) rewrite(value func(run[V]) V) {
+	out := (*r)[:0]
+	for _, next := range *r {
+		next.value = value(next)
+		if n := len(out); n > 0 && out[n-1].To == next.From && out[n-1].value == next.value {
+			out[n-1].To = next.To
+		} else {
+			out = append(out, next)
+		}
+	}
+	*r = out
+}
+
 // replace puts a run, which is empty or covers s, in the place of s.
 func (r *runs[V]) replace(s Span, with run[V]) {
 	if s.Len() == 0 {

@@ -68,12 +68,13 @@ func (s State) scheduled() bool { return s.Deliveries == 0 && s.DelayMillis != 0
 
 // RecheckSchedule ends the delays of all scheduled messages at the next Advance, so that their times are checked again.
 func (d *Dispatcher) RecheckSchedule() {
-	for s, state := range d.ranges.within(Span{0, noEnd}) {
-		if state.scheduled() {
-			d.ranges.set(s, State{Due: 1, DelayMillis: 1})
-			d.nextDue = 0
+	d.ranges.rewrite(func(r run[State]) State {
+		if r.value.scheduled() {
+			r.value.Due = 1
 		}
-	}
+		return r.value
+	})
+	d.nextDue = 0
 }
 
 // FirstUnscheduled returns the lowest unfinished offset of a span, apart from the scheduled messages and those that wait for an earlier

@@ -85,6 +85,22 @@ func (w *window) change(s Span, from, to State) {
 	}
 }
 
+// endDelays makes the messages idle whose delay has ended. After an outage those may be all, each in a run of its own.
+func (w *window) endDelays(now uint64) {
+	var ended offsetSet
+	w.ranges.rewrite(func(r run[State]) State {
+		if r.value.Token != 0 || r.value.Due == 0 || r.value.Due > now {
+			return r.value
+		}
+		ended.set(r.Span, struct{}{})
+		w.delayed -= r.Len()
+		return State{Deliveries: r.value.Deliveries, abandoned: r.value.abandoned}
+	})
+	for _, r := range ended {
+		w.markReady(r.below(w.cursor))
+	}
+}
+
 // remove finishes messages that have a state, and unblocks the next message of each key.
 func (w *window) remove(s Span, state State) {
 	w.tally(state, -s.Len())

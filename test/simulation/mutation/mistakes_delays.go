@@ -4,8 +4,8 @@ package mutation
 var delayMistakes = []bug{
 	// A message whose delay has ended is delivered without another look at its header.
 	{"delay-not-rechecked", []edit{
-		before("internal/state/share/dispatcher.go", "d.change(r.Span, r.value, State{Deliveries: r.value.Deliveries,",
-			"if planted && r.value.scheduled() { d.change(r.Span, r.value, State{interrupted: true}); continue }"),
+		before("internal/state/share/window.go", "return State{Deliveries: r.value.Deliveries,",
+			"if planted && r.value.scheduled() { return State{interrupted: true} }"),
 		{"internal/state/share/acquire.go", "withheld && r.value.Deliveries == 0 {",
 			"withheld && r.value.Deliveries == 0 && !(planted && r.value.interrupted) {"},
 	}},

@@ -1,0 +1,39 @@
+package share
+
+import "testing"
+
+// withSchedule returns a dispatcher whose window is full of delayed messages, of which no two neighbors are due together.
+func withSchedule() *Dispatcher {
+	d := withBacklog(defaults, MaxWindow)
+	v := Delivery{Token: 1, Limit: 1, Schedule: Schedule{Wall: second, MaxStep: MaxDelayStep}}
+	for offset := range uint64(MaxWindow) {
+		v.Schedule.Times = append(v.Schedule.Times, DeliveryTime{Offset: offset, At: (10 + offset%7) * second})
+	}
+	d.Lock(&v, Span{0, MaxWindow})
+	return d
+}
+
+func TestAllDelaysEndAtOnce(t *testing.T) {
+	d := withSchedule()
+	if s := d.Status(); s.Delayed != MaxWindow || d.Available() {
+		t.Fatalf("%+v", s)
+	}
+	d.Advance(10*second, Span{0, MaxWindow})
+	if got, s := lockNext(d, 9), d.Status(); got != (Span{0, 1}) || s.Delayed != MaxWindow-(MaxWindow+6)/7 {
+		t.Fatalf("when every seventh message is due, %v was delivered: %+v", got, s)
+	}
+	d.RecheckSchedule()
+	d.Advance(10*second, Span{0, MaxWindow})
+	if got, s := lockNext(d, 9), d.Status(); got != (Span{1, 10}) || s.Delayed != 0 || len(d.ranges) != 2 {
+		t.Fatalf("after a recheck, %v was delivered: %+v in %d ranges", got, s, len(d.ranges))
+	}
+}
+
+// BenchmarkEndAllDelays is the work of a new primary after an outage, or after a step of its clock. It blocks the partition's shard.
+func BenchmarkEndAllDelays(b *testing.B) {
+	for b.Loop() {
+		d := withSchedule()
+		d.RecheckSchedule()
+		d.Advance(2*second, Span{0, MaxWindow})
+	}
+}
