@@ -43,7 +43,8 @@ func withoutDeliverAt(headers []client.RecordHeader) []client.RecordHeader {
 
 // removeDeliverAt makes a message due at once. It leaves headers unchanged that it cannot decode, as the server cannot either.
 func removeDeliverAt(m *client.Message) {
-	stored := client.Received{MessageView: wire.MessageView{OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}}
+	var stored client.Received
+	stored.MessageView = wire.MessageView{OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
 	headers, err := stored.Headers()
 	if _, found := stored.Header(wire.HeaderDeliverAt); err != nil || !found {
 		return

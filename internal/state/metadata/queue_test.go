@@ -339,7 +339,8 @@ func TestDelaysNeedTheClusterVersion(t *testing.T) {
 	r.raise(DelayedDelivery.Version())
 	r.want(0, copied)
 	backup := (&RestoreQueue{*r.m.Catalog().Queue("q")}).Append(nil)
-	if err := older.CheckRestoredQueue(backup); wire.StatusOf(err) != wire.ErrFeatureUnavailable || r.m.Catalog().CheckRestoredQueue(backup) != nil {
-		t.Errorf("a restore at the older version: %v", err)
+	before, after := older.CheckRestoredQueue(backup), r.m.Catalog().CheckRestoredQueue(backup)
+	if wire.StatusOf(before) != wire.ErrFeatureUnavailable || after != nil {
+		t.Errorf("a restore before the upgrade: %v; after it: %v", before, after)
 	}
 }
