@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -56,6 +57,35 @@ func TestQueueReadsOffloadedMessages(t *testing.T) {
 		expect(ordered, time.Second, "new")
 		if d := expect(plain, time.Minute, "old"); d.Deliveries != 2 {
 			t.Errorf("failed reads were counted: delivery %d", d.Deliveries)
+		}
+	})
+}
+
+func TestDelayedMessageIsOffloaded(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		c := startColdTopic(f, true)
+		s, _ := c.S[c.Entry].Catalog().Topic(c.Stream, c.Topic)
+		ctx, due := t.Context(), time.Now().Add(3*time.Minute)
+		_, topicErr := c.admin.CreateTopic(ctx, s.Name, "dead", client.TopicConfig{})
+		queueErr := c.admin.CreateQueue(ctx, s.Name, "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: s.Name + "/dead"})
+		_, sendErr := c.admin.Send(ctx, s.Name, "t", wire.PartitionID(0), client.Message{Payload: []byte("job"), DeliverAt: due})
+		if err := errors.Join(topicErr, queueErr, sendErr); err != nil {
+			t.Fatal(err)
+		}
+		c.seal()
+		c.offload(1)
+		f.Await("a status that has read the header", func() bool {
+			status, err := c.admin.QueueStatus(ctx, s.Name, "t", "q")
+			return err == nil && status.Partitions[0].QueueCounts == wire.QueueCounts{Backlog: 1}
+		})
+		q := c.admin.Queue(s.Name, "t", "q")
+		f.Await("the job", func() bool {
+			got, _ := q.Receive(ctx, 1, 10*time.Second) // an error is retried
+			return len(got) == 1
+		})
+		if late := time.Since(due); late < 0 || late > 5*time.Second {
+			t.Errorf("delivered %v after its time", late)
 		}
 	})
 }
