@@ -40,6 +40,7 @@ func (u *kafkaUser) viewQueue() {
 	u.heading(name)
 	u.cells("0", "0", "4", "4", "2", "1", "0")
 	u.says(wire.QueueOrderByKey)
+	u.cells(wire.QueueAllowDelays, "false")
 	u.shots("queue")
 	u.click("mail/outbox")
 	u.cells(name, "4", "2", "1", "0")
