@@ -81,3 +81,11 @@ func TestReplayRemovesTheDeliveryTime(t *testing.T) {
 		})
 	}
 }
+
+func TestReplayKeepsAValidDeliveryTime(t *testing.T) {
+	testrace.SkipSequential(t)
+	r := newReplayRig(t, 1)
+	expectOutput(t, "--connect "+r.node.ConnectionString()+" topic produce s.dead --deliver-at 1h", 0, "")
+	r.run("message replay s dead --to-topic jobs")
+	r.expect("topic consume s.jobs --num 1 --json", 0, `"deliver-at"`)
+}

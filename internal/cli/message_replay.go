@@ -33,8 +33,8 @@ type messageReplayCmd struct {
 
 // Help is the long description of the command.
 func (*messageReplayCmd) Help() string {
-	return "Each record is sent to its original topic and partition, without the dead-letter headers and deliver-at. Its offset is " +
-		"committed after the send is acknowledged, and the next run continues there. The dead-letter topic keeps its records. " +
+	return "Each record is sent to its original topic and partition, without the dead-letter headers and an invalid deliver-at. " +
+		"Its offset is committed after the send is acknowledged, and the next run continues there. The dead-letter topic keeps its records. " +
 		"Every queue and group of the original topic receives the records again, not only the one that rejected them."
 }
 
@@ -213,7 +213,9 @@ func (r *replayer) restore(m client.Received) (message client.Message, to destin
 		message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload}
 		message.HeadersBytes = deadletter.Strip(headers).Append(nil) // Headers would be sorted
 	}
-	removeDeliverAt(&message) // an invalid time would be rejected again
+	if deadletter.NeverDelivered(headers) {
+		removeDeliverAt(&message) // it would be rejected again
+	}
 	switch {
 	case r.ToStream.text != "":
 		to, err = r.lookUp(topicArgs{streamArg{r.ToStream}, r.ToTopic})

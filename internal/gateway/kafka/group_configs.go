@@ -28,9 +28,13 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 	if err := access.AuthorizeQueue(acl.DescribeConfigs, id, nil); err != nil {
 		return nil, asGroupDenial(err)
 	}
-	q, entries := access.Catalog.Queue(id), make([]configEntry, len(metadata.QueueConfigs))
-	for i := range entries {
+	q := access.Catalog.Queue(id)
+	var entries []configEntry
+	for i := range metadata.QueueConfigs {
 		config := &metadata.QueueConfigs[i]
+		if !access.Catalog.SupportsQueueConfig(config.Name) { // a client may write back what it has read
+			continue
+		}
 		value, set := config.Value(q)
 		e := configEntry{Name: config.Name, Value: &value, Source: kmsg.ConfigSourceDefaultConfig, ConfigType: kmsg.ConfigType(config.Type)}
 		if set {
@@ -42,7 +46,7 @@ func groupConfigs(access *broker.Access, id string, req *kmsg.DescribeConfigsReq
 		if req.IncludeDocumentation {
 			e.Documentation = &config.Doc
 		}
-		entries[i] = e
+		entries = append(entries, e)
 	}
 	return entries, nil
 }

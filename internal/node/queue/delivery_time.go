@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -29,7 +30,8 @@ func parseDeliveryTime(value []byte, appended uint64) (at uint64, _ error) {
 	return at, nil
 }
 
-// deliveryHeader returns the last value of [wire.HeaderDeliverAt].
+// deliveryHeader returns the last value of [wire.HeaderDeliverAt]. It ignores that of a dead letter which was rejected for it, so that
+// a queue on the dead-letter topic delivers that.
 func deliveryHeader(m *wire.MessageView) (value []byte, found bool) {
 	record := kafkarecord.Decode(m)
 	for h := range record.Headers {
@@ -38,7 +40,11 @@ func deliveryHeader(m *wire.MessageView) (value []byte, found bool) {
 			found = true
 		}
 	}
-	return value, found
+	if !found {
+		return nil, false
+	}
+	headers, err := m.Headers()
+	return value, err != nil || !deadletter.NeverDelivered(headers)
 }
 
 // deliveryTime returns 0 for a message without the header.

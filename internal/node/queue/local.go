@@ -34,7 +34,7 @@ type Local struct {
 	catalog     *metadata.Catalog // that config is from
 	config      share.Config
 	allowDelays bool
-	wallOffset  int64 // the least lead of the wall clock over now with which a current delay was computed, in µs
+	wallOffset  int64 // the minimum offset of the wall clock from now with which a current delay was computed, in µs
 	dispatcher  *share.Dispatcher
 	now         uint64 // monotonic µs, at enter
 	charged     int64  // to the memory account

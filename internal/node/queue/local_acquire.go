@@ -226,7 +226,8 @@ func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error
 		return err
 	}
 	batches := a.reader.batches
-	count, withheld := a.Count, a.Withheld
+	count := a.Count
+	withheld := a.Withheld
 	if err := a.applyRead(func(d *share.Dispatcher) {
 		if a.q.allowDelays != a.allowDelays { // the messages must be read again
 			batches = nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/wire"
@@ -161,6 +162,14 @@ func TestInvalidTimeIsRejectedWithItsReason(t *testing.T) {
 				t.Errorf("dead letter %d has %d deliveries and the reason %q", i, l.Deliveries, l.Reason)
 			}
 		}
+	})
+}
+
+func TestDeadLetterIsNotRejectedForItsTimeAgain(t *testing.T) {
+	delayTest(t, func(k *queueRig) {
+		headers := deadletter.Origin{Stream: "s", Topic: "other"}.Headers(0, "invalid header")
+		k.send(wire.Message{Payload: []byte("job"), Headers: append(headers, wire.Header(wire.HeaderDeliverAt, wire.StringValue("soon")))})
+		k.expect(9, "0")
 	})
 }
 

@@ -75,6 +75,12 @@ func (o Origin) Headers(attempts uint32, reason string) wire.Headers {
 	return h
 }
 
+// NeverDelivered reports whether a queue has rejected a dead letter before any delivery, which only an invalid delivery time causes.
+func NeverDelivered(h wire.Headers) bool {
+	attempts, err := valueOf(h, headerAttempts).AsUint32()
+	return err == nil && attempts == 0
+}
+
 // OriginOf reads the headers of a dead letter. It returns false if they are missing or malformed.
 func OriginOf(h wire.Headers) (Origin, bool) {
 	stream, streamErr := valueOf(h, headerStream).AsString()

@@ -9,8 +9,8 @@ const (
 	unattendedAfter = time.Minute
 	// dropMemory is how long a dropped job is reported.
 	dropMemory = 15 * time.Minute
-	// fullMemory is how long a full window is reported. It opens for a moment whenever a job is finished.
-	fullMemory = time.Minute
+	// fullReportPeriod is how long a full window is reported. It opens for a moment whenever a job is finished.
+	fullReportPeriod = time.Minute
 )
 
 // QueueHistory is what a primary remembers of a queue in one partition. Times are those of a monotonic clock.
@@ -30,7 +30,7 @@ type QueueSample struct {
 	FullWindow uint64
 }
 
-// fullHistory is the latest period in which the window was full, with gaps of less than fullMemory.
+// fullHistory is the latest period in which the window was full, with gaps of less than fullReportPeriod.
 type fullHistory struct {
 	window      uint64
 	ongoing     bool
@@ -53,7 +53,7 @@ func (f *fullHistory) observe(now time.Duration, window uint64) {
 }
 
 func (f *fullHistory) recent(now time.Duration) Jobs {
-	if f.window == 0 || now-f.last >= fullMemory {
+	if f.window == 0 || now-f.last >= fullReportPeriod {
 		return Jobs{}
 	}
 	return Jobs{f.window, now - f.first}

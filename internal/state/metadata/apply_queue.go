@@ -292,13 +292,23 @@ func (c *Catalog) CheckRestoredQueue(body []byte) error {
 	return c.checkQueueConfigs(o.Queue.Configs)
 }
 
+// precheck repeats [Catalog.CheckRestoredQueue], because an older node forwards the body without it.
+func (o *RestoreQueue) precheck(m *Machine, _ *Command) error {
+	if m.current.checkQueueConfigs(o.Queue.Configs) != nil {
+		return &StatusError{Code: wire.ErrFeatureUnavailable}
+	}
+	return nil
+}
+
 func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 	next := o.Queue
 	next.topics = nil
 	if old := c.catalog.Queue(next.Name); old != nil {
-		if next = *old; old.Owner != o.Queue.Owner || o.Queue.Settings.AllowDelays && !old.Settings.AllowDelays {
+		losesDelays := o.Queue.Settings.AllowDelays && !old.Settings.AllowDelays
+		if old.Owner != o.Queue.Owner || losesDelays {
 			return wire.ErrQueueExists
 		}
+		next = *old
 	}
 	for _, ref := range o.Queue.topics {
 		_, t := c.catalog.Topic(wire.ID(ref.stream), wire.ID(ref.topic))

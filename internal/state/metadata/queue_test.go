@@ -335,6 +335,10 @@ func TestDelaysNeedTheClusterVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.want(wire.ErrFeatureUnavailable, copied)
+	restored := &RestoreQueue{Queue{Name: "restored", Configs: map[string]string{wire.QueueAllowDelays: "false"}}}
+	if err := restored.precheck(r.m, nil); wire.StatusOf(err) != wire.ErrFeatureUnavailable {
+		t.Errorf("a restore that an older node has forwarded: %v", err)
+	}
 	older := r.m.Catalog()
 	r.raise(DelayedDelivery.Version())
 	r.want(0, copied)

@@ -196,8 +196,8 @@ func (d *Dispatcher) windowFull() bool {
 	return d.windowSpace() == 0 && len(d.ready) == 0 && d.hasUntracked()
 }
 
-// DelaysFillWindow reports whether newer messages wait for a full window that has delayed ones.
-func (d *Dispatcher) DelaysFillWindow() bool { return d.delayed > 0 && d.windowFull() }
+// DelaysFillWindow reports whether newer messages wait for a full window that has more delayed ones than dead ones.
+func (d *Dispatcher) DelaysFillWindow() bool { return d.delayed > d.dead && d.windowFull() }
 
 // Status counts the unfinished messages.
 func (d *Dispatcher) Status() Status {

@@ -172,6 +172,26 @@ func startDelayingSource(m *fleet.GroupMirror) (due time.Time) {
 	return due
 }
 
+// A client may write back the configs that it has read, so a cluster lists none that it would refuse.
+func TestOlderClusterListsNoConfigForDelays(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Option = beforeDelays
+		l := startLedger(f)
+		l.must(l.iggy.CreateQueue(t.Context(), metadata.KafkaStream, ledgerTopic, "q", client.QueueConfig{}))
+		status, err := l.iggy.QueueStatus(t.Context(), metadata.KafkaStream, ledgerTopic, "q")
+		l.must(err)
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "q"}}
+		resp, err := req.RequestWith(t.Context(), l.kafka())
+		l.must(err)
+		want := len(metadata.QueueConfigs) - 1
+		if len(status.Configs) != want || len(resp.Resources[0].Configs) != want {
+			t.Errorf("the status has %v, and Kafka's clients get %+v", status.Configs, resp.Resources[0])
+		}
+	})
+}
+
 func TestMirrorKeepsDelays(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
