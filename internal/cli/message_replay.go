@@ -203,6 +203,7 @@ func (r *replayer) restore(m client.Received) (message client.Message, to destin
 		return message, to, p, errors.New("the headers are encrypted or malformed; for encrypted messages, pass --encryption-key")
 	}
 	from, known := originOf(headers)
+	invalidTime := deadletter.NeverDelivered(headers)
 	stored := m
 	if known && deadletter.IsReference(headers) {
 		if message, err = r.fetchOriginal(m, from); err != nil {
@@ -213,7 +214,7 @@ func (r *replayer) restore(m client.Received) (message client.Message, to destin
 		message = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload}
 		message.HeadersBytes = deadletter.Strip(headers).Append(nil) // Headers would be sorted
 	}
-	if deadletter.NeverDelivered(headers) {
+	if invalidTime {
 		removeDeliverAt(&message) // it would be rejected again
 	}
 	switch {

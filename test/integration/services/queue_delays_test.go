@@ -177,7 +177,11 @@ func TestOlderClusterListsNoConfigForDelays(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Option = beforeDelays
-		l := startLedger(f)
+		for i := 1; i <= 3; i++ {
+			f.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
+		}
+		f.Settle()
+		l := openLedger(f, 1).create()
 		l.must(l.iggy.CreateQueue(t.Context(), metadata.KafkaStream, ledgerTopic, "q", client.QueueConfig{}))
 		status, err := l.iggy.QueueStatus(t.Context(), metadata.KafkaStream, ledgerTopic, "q")
 		l.must(err)
