@@ -73,7 +73,8 @@ func (c *backupPruneCmd) Run(inv *invocation) error {
 	for _, note := range plan.Notes {
 		inv.warn("%s", note)
 	}
-	count, kept := plural(uint64(len(plan.Backups)), "backup"), uint64(plan.Kept)
+	count := plural(uint64(len(plan.Backups)), "backup")
+	kept := uint64(plan.Kept)
 	switch {
 	case len(plan.Backups) == 0:
 		inv.out.Done(view, "Nothing to prune; keeping %s", plural(kept, "backup"))

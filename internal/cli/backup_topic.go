@@ -131,7 +131,7 @@ func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
 		return &advisedError{fmt.Sprintf("topic %s was only partly restored: %v", plan.Name, err), c.adviseAfterTopicLoss()}
 	}
 	if err != nil {
-		return c.explainTopicFailure(err, "To continue, repeat the command. An unfinished topic refuses producers until it is deleted or complete.")
+		return c.explainTopicFailure(err, "To continue, repeat the command. An unfinished topic refuses producers.")
 	}
 	view := restoredTopicView{m.ID, m.Began.UnixMicro(), plan.Name, plan.Source.Partitions, plan.Source.Messages}
 	inv.out.Done(view, "Restored topic %s (%s, %s)", plan.Name, plural(uint64(view.Partitions), "partition"), plural(view.Messages, "record"))

@@ -110,7 +110,8 @@ func (r *topicRestore) checkCopy(ctx context.Context, c *client.Client, taken mo
 		return err
 	}
 	for _, read := range reads {
-		read.Span, read.Checks = taken, model.Backups
+		read.Span = taken
+		read.Checks = model.Backups
 		if len(read.Records) == 0 {
 			read.EndAsOf = taken.From
 		}

@@ -139,7 +139,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.count("whippet_kafka_rack_fetch_bytes_total", zoneBytesHelp, f.Zones.OtherZoneBytes, "zone", "other")
 	out.count("whippet_kafka_rack_redirects_total", "Redirects of a partition's consumer to a follower in its zone.", f.Zones.Redirects)
 	for why := broker.NotRefused + 1; int(why) < len(f.Zones.Refusals); why++ {
-		out.count("whippet_kafka_rack_refusals_total", "Fetches of a partition with a `client.rack` that were referred to another node, by the cause.",
+		out.count("whippet_kafka_rack_refusals_total", "Fetches of a partition with a `client.rack` that were referred to another node.",
 			f.Zones.Refusals[why], "reason", why.String())
 	}
 	out.gauge("whippet_sessions", "Authenticated connections to this node.", float64(f.Sessions))

@@ -496,7 +496,8 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 func (r *copying) summarize() {
 	m := r.manifest
 	m.Copied = r.copied.Load() + m.Catalog.Size
-	m.Messages, m.Missing = 0, 0
+	m.Messages = 0
+	m.Missing = 0
 	m.Format, m.Bytes = formatOf(m.Partitions), m.Catalog.Size
 	for _, p := range m.Partitions {
 		m.Messages += p.messages()

@@ -58,7 +58,8 @@ func (r *copying) copyOnce(ctx context.Context, pass int) (_ *metadata.Catalog, 
 	if err = r.awaitStable(ctx, cat); err != nil {
 		return nil, nil, err
 	}
-	if m.Catalog, err = r.vault.put(ctx, path.Join(r.cluster, catalogs, m.ID)+"-", encoded); err != nil {
+	m.Catalog, err = r.vault.put(ctx, path.Join(r.cluster, catalogs, m.ID)+"-", encoded)
+	if err != nil {
 		return nil, nil, err
 	}
 	if m.Partitions, err = r.partitions(ctx, cat, offsets); err != nil {

@@ -82,7 +82,7 @@ func (p *Prune) unlist(ctx context.Context) error {
 	}
 	for _, m := range p.Backups {
 		err := p.vault.Store.Rename(ctx, manifestName(m.ID, extension), manifestName(m.ID, prunedExtension))
-		if err = ignoreMissing(err); err != nil {
+		if ignoreMissing(err) != nil {
 			return err
 		}
 	}

@@ -216,7 +216,7 @@ func TestPruneInABucket(t *testing.T) {
 		return http.Header{"Last-Modified": {time.Now().Add(-age).UTC().Format(http.TimeFormat)}, "X-Amz-Version-Id": {"1"}}
 	}
 	set(modified(time.Hour), false)
-	if _, err = prune(t, v, keeping(1)); !errors.Is(err, ErrOlderBackup) {
+	if _, err := prune(t, v, keeping(1)); !errors.Is(err, ErrOlderBackup) {
 		t.Fatalf("beside an older release: %v", err)
 	}
 	wantListed(t, v, first, second)

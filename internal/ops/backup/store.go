@@ -148,7 +148,8 @@ func (d *directory) list(below string, sizes map[string]int64) error {
 			err = d.list(name, sizes)
 		} else {
 			var info vfs.FileInfo
-			if info, err = d.files.Stat(d.path(name)); err == nil {
+			info, err = d.files.Stat(d.path(name))
+			if err == nil {
 				sizes[name] = info.Size
 			}
 			err = ignoreMissing(err) // it was on its way, and has its name now

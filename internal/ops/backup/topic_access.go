@@ -27,7 +27,8 @@ func (r *TopicRestore) checkOwnAccess(ctx context.Context) error {
 // warnOfRevocations names the users whose permission ended with the deleted topic. A group is closed to a user who may not read all
 // topics in which it has offsets.
 func (r *TopicRestore) warnOfRevocations() {
-	backup, future := r.source.catalog, r.futureResource(r.Name, r.stream)
+	backup := r.source.catalog
+	future := r.futureResource(r.Name, r.stream)
 	var names []string
 	for u := range r.there.Users() {
 		was := backup.UserByName(u.Name)
@@ -47,7 +48,8 @@ func mayRead(cat *metadata.Catalog, u *metadata.User, topic metadata.Resource) b
 
 // checkAccess compares what the cluster's ACLs and permissions mean for the topic under its old and its new name.
 func (r *TopicRestore) checkAccess(context.Context) error {
-	oldName, acls := r.Source.Name, r.there.ACLs()
+	oldName := r.Source.Name
+	acls := r.there.ACLs()
 	if oldName == r.Name {
 		r.warnOfRevocations()
 		return nil

@@ -25,7 +25,8 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	if r.options.AllowDeletion {
 		return nil
 	}
-	limits, partitions := r.topic.Retention(), r.Backup.Partitions
+	limits := r.topic.Retention()
+	partitions := r.Backup.Partitions
 	sizes := make([]int64, len(partitions))
 	for i := range partitions {
 		sizes[i] = partitions[i].bytesFrom(0)

@@ -152,7 +152,8 @@ func (r *TopicRestore) checkPredecessor(ctx context.Context) error {
 
 // buildTopic derives the new topic's names and settings.
 func (r *TopicRestore) buildTopic(context.Context) error {
-	cat, old := r.source.catalog, r.source.topic
+	cat := r.source.catalog
+	old := r.source.topic
 	oldName := kafkaName(cat, old)
 	r.Name = cmp.Or(r.options.As, oldName)
 	switch {
@@ -247,7 +248,8 @@ func (r *TopicRestore) selectPartitions(ctx context.Context) error {
 		if r.Name == r.Source.Name {
 			r.offsets[p.ID] = slices.DeleteFunc(offsets, func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerQueue })
 		}
-		p.Offsets, p.SealedOffsets = nil, nil
+		p.Offsets = nil
+		p.SealedOffsets = nil
 	}
 	if r.topic.Tiered() {
 		if err := requireObjectStore(ctx, r.client); err != nil {
