@@ -35,6 +35,7 @@ type Partition struct {
 	fresh         freshness
 	times         recordTimes
 	codec         recentCodec
+	seenPurge     atomic.Pointer[seenPurge]
 	statsComplete atomic.Bool // the statistics include everything that was committed before this node started
 	steppingDown  atomic.Bool
 	progressBytes atomic.Int64  // the memory of the queues' applied progress

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/storage/reader"
@@ -283,12 +282,6 @@ func offsetBefore(end uint64) uint64 { return end - min(end, 1) }
 
 // Generation is that of the newest purge that was applied, from any goroutine.
 func (p *Replica) Generation() uint64 { return p.generation.Load() }
-
-// PurgedWithin reports whether a purge may have been applied within a period, from any goroutine.
-func (p *Replica) PurgedWithin(period time.Duration) bool {
-	at := p.purgedAt.Load()
-	return at != nil && p.cfg.Clock.Mono()-*at < period
-}
 
 // NextOffset is the offset of the next message to be committed, from any goroutine.
 func (p *Replica) NextOffset() uint64 { return p.next.Load() }

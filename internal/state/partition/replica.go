@@ -143,10 +143,9 @@ type Replica struct {
 	times  atomic.Pointer[timeindex.Index] // see TimeIndex
 
 	// What other goroutines see of the applied state.
-	next         atomic.Uint64                 // offset of the next message = first offset that a poll must not see
-	keep         atomic.Uint64                 // lowest offset kept by trims
-	generation   atomic.Uint64                 // stored after next, read before it: see readConsistently
-	purgedAt     atomic.Pointer[time.Duration] // when generation last changed, by the monotonic clock
+	next         atomic.Uint64 // offset of the next message = first offset that a poll must not see
+	keep         atomic.Uint64 // lowest offset kept by trims
+	generation   atomic.Uint64 // stored after next, read before it: see readConsistently
 	image        atomic.Pointer[Image]
 	unfinished   atomic.Pointer[Image] // state.building
 	manifest     atomic.Pointer[Manifest]
@@ -286,10 +285,7 @@ func (p *Replica) publish() {
 		p.transactions.Store(t)
 	}
 	p.next.Store(p.state.next)
-	if p.generation.Load() != p.state.generation {
-		p.purgedAt.Store(new(p.cfg.Clock.Mono()))
-		p.generation.Store(p.state.generation)
-	}
+	p.generation.Store(p.state.generation)
 	if p.mirror != nil {
 		p.mirror.publish(&p.state)
 	}
