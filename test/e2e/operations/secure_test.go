@@ -112,7 +112,7 @@ func TestSecureCluster(t *testing.T) {
 	joins += zones.code("toml")
 	m.start("10.0.0.4", regexp.MustCompile(`(?s)cluster\.nodes = .*?\n\]\n`).ReplaceAllLiteralString(settings, joins))
 	await("whippet cluster info", m.localize("10.0.0.4:9092"))
-	await(zones.commands("sh")[0]+" || true", "Follower fetch: on, for client.rack=eu-1a") // the node may still be starting
+	await(zones.commands("console")[0]+" || true", "Follower fetch: on, for client.rack=eu-1a") // the node may still be starting
 }
 
 // TestOptionalSettings loads the cluster's file with each block that the pages add to it.
