@@ -115,10 +115,8 @@ func (p *Prune) deleteLeftovers(ctx context.Context) error {
 
 func (p *Prune) deleteBatch(ctx context.Context, b *batch, result *PruneResult) error {
 	var names []string
-	incomplete := map[string]bool{}
 	for name, o := range b.objects {
 		if o.held {
-			incomplete[o.backup] = true
 			result.Held++
 		} else {
 			names = append(names, name)
@@ -136,9 +134,31 @@ func (p *Prune) deleteBatch(ctx context.Context, b *batch, result *PruneResult) 
 	result.Bytes += b.bytes()
 	var tombstones []string
 	for _, id := range b.ids {
-		if !incomplete[id] {
-			tombstones = append(tombstones, manifestName(id, prunedExtension))
+		if len(names) < len(b.objects) {
+			held, err := p.hasHeldObjects(ctx, b, id)
+			if err != nil {
+				return err
+			}
+			if held {
+				continue
+			}
 		}
+		tombstones = append(tombstones, manifestName(id, prunedExtension))
 	}
 	return p.vault.Store.Delete(ctx, tombstones)
+}
+
+// hasHeldObjects reports whether a backup of a batch needs its tombstone. Each that names a held object does: another prune may remove
+// one of them.
+func (p *Prune) hasHeldObjects(ctx context.Context, b *batch, id string) (bool, error) {
+	m, err := p.read(ctx, id)
+	if m == nil {
+		return false, err
+	}
+	for o := range m.objects() {
+		if b.objects[o.Name].held {
+			return true, nil
+		}
+	}
+	return false, nil
 }

@@ -16,16 +16,15 @@ const (
 	maxListings = 10
 )
 
-// batch has the objects of some pruned backups that no listed backup needs. Those of a later batch are left to that one.
+// batch has the objects of some pruned backups that no listed backup needs.
 type batch struct {
 	ids     []string
 	objects map[string]prunedObject
 }
 
 type prunedObject struct {
-	size   int64
-	backup string // the ID of one that names it
-	held   bool   // an unfinished backup may use it
+	size int64 // 0 if a later batch counts it
+	held bool  // an unfinished backup may use it
 }
 
 // forEachBatch divides the backups to delete, and visits each batch.
@@ -46,7 +45,7 @@ func (p *Prune) forEachBatch(ctx context.Context, activity string, visit func(*b
 			if err != nil {
 				return err
 			}
-			b.spare(m)
+			b.discount(m)
 		}
 		for _, base := range p.olderBases {
 			m, err := p.read(ctx, base.ID)
@@ -149,7 +148,7 @@ func (b *batch) add(id string, m *Manifest) {
 	}
 	b.ids = append(b.ids, id)
 	for o := range m.objects() {
-		b.objects[o.Name] = prunedObject{size: o.Size, backup: id}
+		b.objects[o.Name] = prunedObject{size: o.Size}
 	}
 }
 
@@ -160,6 +159,19 @@ func (b *batch) spare(m *Manifest) {
 	}
 	for o := range m.objects() {
 		delete(b.objects, o.Name)
+	}
+}
+
+// discount accepts a nil manifest. It leaves no object to a later batch, whose tombstone another prune may remove first.
+func (b *batch) discount(m *Manifest) {
+	if m == nil {
+		return
+	}
+	for o := range m.objects() {
+		if pruned, found := b.objects[o.Name]; found {
+			pruned.size = 0
+			b.objects[o.Name] = pruned
+		}
 	}
 }
 

@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"math"
 	"math/rand/v2"
+	"path"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -124,11 +127,18 @@ func (r *pruneRace) await(p *process) {
 	select {
 	case <-p.waiting:
 	case err := <-p.done:
-		if err != nil && !p.killed {
+		if err != nil && !p.killed && !r.prunedAtOnce(err) {
 			r.t.Error(err)
 		}
 		r.running = slices.DeleteFunc(r.running, func(other *process) bool { return other == p })
 	}
+}
+
+// prunedAtOnce reports whether a backup has failed because it was listed and pruned before it could read its manifest back.
+func (r *pruneRace) prunedAtOnce(err error) bool {
+	missing, ok := errors.AsType[*fs.PathError](err)
+	return ok && errors.Is(err, fs.ErrNotExist) && r.listed[strings.TrimSuffix(path.Base(missing.Path), extension)] != nil &&
+		strings.Contains(err.Error(), "reading it back")
 }
 
 func (r *pruneRace) backUp(v *Vault) error {
@@ -240,7 +250,7 @@ func TestPruneBesideBackupsAndKills(t *testing.T) {
 	if testing.Short() {
 		seeds = 5
 	}
-	for seed := range seeds {
+	for seed := 85 - seeds; seed < 85; seed++ { // in the last, two prunes meet an object that a killed backup holds
 		must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
 		send(t, c, "orders", 0, 3)
 		r := newPruneRace(t, c, seed)
