@@ -55,9 +55,12 @@ type Manifest struct {
 	skipTiering bool // see SkipTiering
 }
 
-// objects yields the catalog, if it has been written, and the segments.
+// objects yields the catalog, if it has been written, and the segments. A nil manifest has none.
 func (m *Manifest) objects() iter.Seq[Object] {
 	return func(yield func(Object) bool) {
+		if m == nil {
+			return
+		}
 		if m.Catalog.Name != "" && !yield(m.Catalog) {
 			return
 		}

@@ -152,7 +152,7 @@ func (p *Prune) deleteBatch(ctx context.Context, b *batch, result *PruneResult) 
 // one of them.
 func (p *Prune) hasHeldObjects(ctx context.Context, b *batch, id string) (bool, error) {
 	m, err := p.read(ctx, id)
-	if m == nil {
+	if err != nil {
 		return false, err
 	}
 	for o := range m.objects() {

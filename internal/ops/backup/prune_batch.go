@@ -152,37 +152,22 @@ func (b *batch) add(id string, m *Manifest) {
 	}
 }
 
-// spare accepts a nil manifest.
 func (b *batch) spare(m *Manifest) {
-	if m == nil {
-		return
-	}
 	for o := range m.objects() {
 		delete(b.objects, o.Name)
 	}
 }
 
-// discount accepts a nil manifest. It leaves no object to a later batch, whose tombstone another prune may remove first.
-func (b *batch) discount(m *Manifest) {
-	if m == nil {
-		return
-	}
-	for o := range m.objects() {
-		if pruned, found := b.objects[o.Name]; found {
-			pruned.size = 0
-			b.objects[o.Name] = pruned
-		}
-	}
-}
+// discount leaves the size of an object to a later batch, but not its deletion: another prune may remove that tombstone first.
+func (b *batch) discount(m *Manifest) { b.update(m, func(o *prunedObject) { o.size = 0 }) }
 
-// hold accepts a nil manifest.
-func (b *batch) hold(m *Manifest) {
-	if m == nil {
-		return
-	}
+func (b *batch) hold(m *Manifest) { b.update(m, func(o *prunedObject) { o.held = true }) }
+
+// update changes the objects of the batch that a manifest names.
+func (b *batch) update(m *Manifest, change func(*prunedObject)) {
 	for o := range m.objects() {
 		if pruned, found := b.objects[o.Name]; found {
-			pruned.held = true
+			change(&pruned)
 			b.objects[o.Name] = pruned
 		}
 	}
