@@ -23,7 +23,12 @@
 //
 // The capacity comparison confines all servers to one core, and sends them requests that are encoded in advance from another. It warms
 // Kafka up until its rates are steady, compares every batch with the one that was sent, and reports how busy each core was.
-// In these three comparisons, -before FILE measures another build of Whippet in place of Kafka.
+//
+//	go run . ordinary [-nodes 1,3] [-only 6,300-group-tls,...] [-rounds 3] [-duration 1.5s] [-json FILE]
+//
+// The ordinary comparison has four producers send small keyed records at a fixed rate, and a consumer read the tail. It reports latency,
+// and the servers' CPU time, context switches and system calls per record. Its floor is a set of processes that only pass those messages.
+// In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
 //	go run . production [-systems kafka,whippet] [-only steady,catch-up,restart] [-rate N] [-chart FILE.svg] [-json FILE]
 //

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"strings"
 )
 
 // metric is a measured quantity, with the target for Whippet ÷ Kafka: at least Min or at most Max. Both are zero if there is none.
@@ -63,7 +64,11 @@ func (r *report) add(nodes int, workload string, m metric, s samples) error {
 	if ours := s["Whippet"]; m.Absolute && len(ours) > 0 {
 		verdict = "Whippet " + m.verdict(median(ours))
 	}
-	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, m.Name, cell(s["Whippet"]), cell(s[other]), ratio, verdict)
+	name := m.Name
+	if floor := s["Floor"]; len(floor) > 0 {
+		name += " (floor: " + strings.TrimSpace(cell(floor)) + ")"
+	}
+	fmt.Fprintf(r.out, "| %d | %s | %s | %s | %s | %s | %s |\n", nodes, workload, name, cell(s["Whippet"]), cell(s[other]), ratio, verdict)
 	r.rows = append(r.rows, row)
 	return saveJSON(r.file, r.rows)
 }

@@ -23,6 +23,10 @@ func main() {
 		err = runProduction(ctx, os.Args[2:])
 	case len(os.Args) > 1 && os.Args[1] == "capacity":
 		err = runCapacity(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "ordinary":
+		err = runOrdinary(ctx, os.Args[2:])
+	case len(os.Args) > 1 && os.Args[1] == "floor-node":
+		err = runFloorNode(ctx, os.Args[2:])
 	default:
 		err = runSystems(ctx, os.Args[1:])
 	}
