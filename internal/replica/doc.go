@@ -13,9 +13,9 @@
 // system begin to write to the device, a keeper (checkpoints, background flushes) and a reaper (deletion of segments). Open starts these; a
 // copy or a repair has a goroutine while it lasts. All have ended when Close returns.
 //
-// Links and replies keep goroutines of their own, so that a slow disk cannot delay the heartbeats of other shards. Entries and commit
-// notices are sent at once: batching them for 1 ms gains 3 % at most, and delays readers on followers and sends that need only the faster
-// follower.
+// Links and replies keep goroutines of their own, so that a slow disk cannot delay the heartbeats of other shards. Entries are sent at
+// once: batching them for 1 ms gains 3 % at most, and delays sends that need only the faster follower. A new commit index is sent at once
+// only to a follower that has readers (commit_notice.go).
 //
 // # A turn
 //

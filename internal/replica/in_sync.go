@@ -100,6 +100,7 @@ func (g *Group) startLag() lag.Mark {
 // SleepsWithout implements presence.Replica. Those replicas stay out of sync after their nodes return, until the leader has checked them.
 func (p *participant) SleepsWithout(nodes []uint64) {
 	g := (*Group)(p)
+	g.notices.dropWithheld()
 	if len(nodes) == 0 {
 		g.forgetLag()
 		return

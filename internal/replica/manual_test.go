@@ -25,6 +25,7 @@ type stage struct {
 	nodes []*actor
 	pipes map[[2]uint64]*pipe
 	ids   []GroupID
+	mode  func(*GroupConfig) // of the groups that are opened; may be nil
 }
 
 // actor is one of them.
@@ -145,6 +146,9 @@ func (n *actor) open(id GroupID) {
 	gc.Voters = nil
 	for _, o := range s.nodes {
 		gc.Voters = append(gc.Voters, o.id)
+	}
+	if s.mode != nil {
+		s.mode(&gc)
 	}
 	g, err := n.h.StartGroup(s.t.Context(), gc)
 	if err != nil {

@@ -55,6 +55,7 @@ func (p *Partition) fetchStats(ctx context.Context, t *metadata.Topic, asFollowe
 	if !p.Running() {
 		return partition.Stats{}, wire.ErrTransientNotAccepted
 	}
+	p.raft.NoteReader()
 	return p.machine.Stats(), nil
 }
 

@@ -134,6 +134,7 @@ func (q *Poll) Prepare(ctx context.Context, out *Polled) (ok bool, err error) {
 	if !q.Part.AwaitStart(ctx, pollStartWait) || !q.Part.Serves() {
 		return false, q.Part.unavailable(q.MayBeEmpty())
 	}
+	q.Part.raft.NoteReader()
 	if q.Request.Count > 0 {
 		out.End = q.EndAt(q.Part.machine.Ends().Readable)
 	}

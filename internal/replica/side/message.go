@@ -28,6 +28,9 @@ const (
 // LogStart goes from a leader to a follower that reports a full disk. Its log starts at offset Index of purge generation Nonce.
 const LogStart Kind = 32
 
+// Reading goes from a follower to the leader of Term, and requests the commit notice that the leader may have withheld.
+const Reading Kind = 33
+
 // The verification of logs before a demotion.
 const (
 	Verify   Kind = iota + 20 // leader to a voter that stays: requests a scrub for the assignment whose epoch is Nonce

@@ -295,6 +295,53 @@ func TestFollowerServesItsZone(t *testing.T) {
 	})
 }
 
+// The followers have no readers at first, so they learn of commits only with the next heartbeat.
+func TestReadersOfAFollowerWaitForNoHeartbeat(t *testing.T) {
+	const records = 80 // more than a follower remembers its readers for
+	t.Parallel()
+	for name, newReader := range map[string]func(*zoneRig) func(offset int64, produce func()){
+		"a fetch":              func(r *zoneRig) func(int64, func()) { return r.consumerAt(3, false).readNext },
+		"a fetch in a session": func(r *zoneRig) func(int64, func()) { return r.consumerAt(3, true).readNext },
+		"a poll":               (*zoneRig).newPoller,
+	} {
+		t.Run(name, func(t *testing.T) {
+			inZones(t, func(t *testing.T, r *zoneRig) {
+				readNext := newReader(r)
+				for offset := range int64(records) {
+					var produced time.Time
+					readNext(1+offset, func() {
+						time.Sleep(37 * time.Millisecond) // virtual; the reader waits, and the records fall between the ticks
+						r.kafka.Append("t", 0)
+						produced = time.Now()
+					})
+					wantWithin(t, fmt.Sprint("record ", offset), time.Since(produced), 0, 20*time.Millisecond)
+				}
+			})
+		})
+	}
+}
+
+// readNext waits for the record at an offset, which produce appends meanwhile.
+func (c *rackConsumer) readNext(offset int64, produce func()) {
+	req := c.request(time.Minute, inT(0, offset))
+	c.Send(req)
+	produce()
+	c.wantResponse("a long poll", req, fmt.Sprintf("0:0-%d*", offset+1))
+}
+
+// newPoller returns the equivalent of readNext in Iggy's protocol.
+func (r *zoneRig) newPoller() func(offset int64, produce func()) {
+	c := r.LoginFrames011(3)
+	return func(offset int64, produce func()) {
+		poll := fleet.PollRequest(wire.Name("kafka"), wire.Name("t"), 0, uint64(offset), 10)
+		c.Start(&wire.AwaitMessages{PollMessages: *poll, Wait: 60_000})
+		produce()
+		if reply := c.Read(); !reply.Ok() {
+			r.T.Fatalf("a poll at offset %d: %v", offset, reply)
+		}
+	}
+}
+
 func TestFollowerRefuses(t *testing.T) {
 	withAndWithoutSession(t, func(t *testing.T, r *zoneRig, session bool) {
 		c := r.consumerAt(3, session)
