@@ -17,21 +17,33 @@ const (
 	lookEvery = 10 * time.Second
 	// idleFrames is what a connection that only pings sends meanwhile, and some more.
 	idleFrames = 4
+	// idleBytes covers the commits of consumers that have nothing to read.
+	idleBytes = 64 << 10
 	// worthTrimming is how much memory must have been taken since the last time.
 	worthTrimming = 4 << 20
 )
 
+// activity counts what a node has done since its start.
+type activity struct {
+	frames uint64 // of Iggy's protocol
+	bytes  uint64 // appended to its logs or delivered to its clients, in any protocol
+}
+
+func (s *Server) activity() activity {
+	return activity{frames: s.gateway.Stats().Frames.Load(), bytes: s.host.Appended() + s.broker.Delivered().Bytes}
+}
+
 // idleness decides when memory is given back.
 type idleness struct {
-	seen uint64 // frames at the last look
-	kept uint64 // memory after the last time, or at the start
+	seen activity // at the last look
+	kept uint64   // memory after the last time, or at the start
 }
 
 // trim reports whether the node has been idle since the last look, and holds enough more memory than it needs to.
-func (i *idleness) trim(frames uint64, connections int64, resident uint64) bool {
-	since := frames - i.seen
-	i.seen = frames
-	return since <= idleFrames*uint64(max(connections, 0)) && resident > i.kept+worthTrimming
+func (i *idleness) trim(now activity, connections int64, resident uint64) bool {
+	idle := now.frames-i.seen.frames <= idleFrames*uint64(max(connections, 0)) && now.bytes-i.seen.bytes <= idleBytes
+	i.seen = now
+	return idle && resident > i.kept+worthTrimming
 }
 
 // housekeep logs resource usage while the node is active, and returns memory to the operating system when it becomes idle, because the
@@ -70,7 +82,7 @@ func (s *Server) housekeep() {
 			s.logFull(&full)
 			s.certificates.check(s.log)
 			// A recovering node is busy even without clients, and forced collections would take most of its CPU time.
-			if !s.sharesProcess && idle.trim(frames(), connections(), resident()) && !s.host.BackloggedWithin(lookEvery) {
+			if !s.sharesProcess && idle.trim(s.activity(), connections(), resident()) && !s.host.BackloggedWithin(lookEvery) {
 				// The first collection empties the free lists, the second finds what was in them.
 				runtime.GC()
 				debug.FreeOSMemory()

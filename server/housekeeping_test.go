@@ -46,12 +46,12 @@ func TestIdleness(t *testing.T) {
 		{"somebody came and left", 101, 0, taken, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			i := idleness{seen: 100, kept: kept}
-			if got := i.trim(tt.frames, tt.connections, tt.resident); got != tt.want {
+			i := idleness{seen: activity{frames: 100}, kept: kept}
+			if got := i.trim(activity{frames: tt.frames}, tt.connections, tt.resident); got != tt.want {
 				t.Errorf("trim: %v", got)
 			}
-			if i.seen != tt.frames {
-				t.Errorf("%d frames seen", i.seen)
+			if i.seen.frames != tt.frames {
+				t.Errorf("%d frames seen", i.seen.frames)
 			}
 		})
 	}

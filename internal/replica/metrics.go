@@ -38,6 +38,14 @@ func (h *Host) Metrics() Metrics {
 // Elected is Metrics.Elected alone, which takes no lock.
 func (h *Host) Elected() uint64 { return h.elected.Load() }
 
+// Appended returns about how many bytes all logs have taken since the start, as leaders or as followers.
+func (h *Host) Appended() (bytes uint64) {
+	for _, s := range h.shards {
+		bytes += uint64(s.cache.Stats().Appended)
+	}
+	return bytes
+}
+
 // SpaceLow reports whether requests that are not Vital are refused for lack of disk space.
 func (h *Host) SpaceLow() bool { return h.dir.Space.Full() }
 

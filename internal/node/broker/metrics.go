@@ -103,6 +103,9 @@ func (b *Broker) Metrics() NodeMetrics {
 	return f
 }
 
+// Delivered is NodeMetrics.Delivered alone, which takes no lock.
+func (b *Broker) Delivered() Traffic { return b.meters.delivered.sum() }
+
 // kafkaProduceAPI is the name of the Kafka API that sends messages.
 const kafkaProduceAPI = "Produce"
 

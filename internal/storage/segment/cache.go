@@ -49,6 +49,8 @@ func NewCache(limit int64) *Cache { return &Cache{limit: limit} }
 type CacheStats struct {
 	// Bytes is the memory in use, Limit the limit.
 	Bytes, Limit int64
+	// Appended is the memory of all entries so far.
+	Appended int64
 	// Hits and Misses count reads served from memory and from a file;
 	// EntryMisses counts reads of the owner (Entries) that went to a file.
 	Hits, Misses, EntryMisses uint64
@@ -57,7 +59,7 @@ type CacheStats struct {
 // Stats returns the counters.
 func (c *Cache) Stats() CacheStats {
 	return CacheStats{
-		Bytes: c.used.Load(), Limit: c.limit,
+		Bytes: c.used.Load(), Limit: c.limit, Appended: c.appended.Load(),
 		Hits: c.hits.Load(), Misses: c.misses.Load(), EntryMisses: c.entryMisses.Load(),
 	}
 }
