@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
@@ -31,4 +32,23 @@ func TestPeerClosedBehindUnreadBytes(t *testing.T) {
 	}
 	_ = client.Close()
 	testwait.For(t, "the close", func() bool { return PeerClosed(tls.Server(server, nil)) })
+}
+
+func TestTryWriteNeitherWaitsNorFails(t *testing.T) {
+	near, _ := connect(t)
+	w, chunk := NewWriter(near), make([]byte, 4<<10)
+	if err := near.SetWriteDeadline(time.Unix(1, 0)); err != nil {
+		t.Fatal(err)
+	}
+	if rest := w.TryWrite(net.Buffers{chunk}); len(rest) > 0 {
+		t.Fatal("an idle socket has not taken 4 KiB after an earlier write's deadline")
+	}
+	for len(w.TryWrite(net.Buffers{chunk})) == 0 { // until the socket is full
+	}
+	if err := near.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if rest := w.TryWrite(net.Buffers{chunk}); len(rest) != 1 || len(rest[0]) != len(chunk) {
+		t.Error("a closed socket has taken bytes")
+	}
 }

@@ -132,13 +132,29 @@ func (r *reader) read(b []byte) (int, error) {
 }
 
 // Writer writes to a connection.
-type Writer struct{ half }
+type Writer struct {
+	half
+	once func(fd uintptr) // one attempt, as a closure that is created once
+}
 
 // NewWriter returns a writer for one goroutine at a time. Nothing else may write to the connection.
 func NewWriter(conn net.Conn) *Writer {
 	w := &Writer{}
 	w.init(conn, unix.SYS_WRITEV)
+	w.once = func(fd uintptr) { w.attempt(fd) }
 	return w
+}
+
+// TryWrite writes as much as it can without waiting, which may be nothing, and returns the rest. It ignores the deadline, and leaves
+// errors to the Write of that rest.
+func (w *Writer) TryWrite(buffers net.Buffers) net.Buffers {
+	if w.raw == nil || !small(buffers) {
+		return buffers
+	}
+	w.buffers = buffers
+	n, _ := w.outcome("write", w.raw.Control(w.once))
+	consume(&buffers, n)
+	return buffers
 }
 
 // Write is buffers.WriteTo: it writes all of them or fails, and takes off what it has written.

@@ -60,8 +60,13 @@ func TestBytesArriveAsTheyWereWritten(t *testing.T) {
 						n := min(len(rest), sizes[rng.IntN(kinds)])
 						buffers, rest = append(buffers, rest[:n]), rest[n:]
 					}
-					if n, err := w.Write(&buffers); err != nil || int(n) != before-len(rest) {
-						t.Errorf("wrote %d of %d bytes: %v", n, before-len(rest), err)
+					left := before - len(rest)
+					if rng.IntN(2) == 0 {
+						buffers = w.TryWrite(buffers)
+						left = len(bytes.Join(buffers, nil))
+					}
+					if n, err := w.Write(&buffers); err != nil || int(n) != left {
+						t.Errorf("wrote %d of %d bytes: %v", n, left, err)
 						return
 					}
 				}

@@ -135,16 +135,16 @@ func (f *osFile) retry(op string, call func(fd int) error) error {
 // kernel's limit, and continues inside a buffer after a short write.
 func writevLoop(bufs [][]byte, off int64, maxIov int, writev func(bufs [][]byte, off int64) (int, error)) (int, error) {
 	total := 0
-	var head [1][]byte // the rest of a buffer that was written in part
+	var head []byte // the rest of a buffer that was written in part
 	for len(bufs) > 0 {
-		if len(head[0]) == 0 && len(bufs[0]) == 0 {
+		if len(head) == 0 && len(bufs[0]) == 0 {
 			bufs = bufs[1:]
 			continue
 		}
 		var n int
 		var err error
-		if len(head[0]) > 0 {
-			n, err = writev(head[:], off)
+		if len(head) > 0 {
+			n, err = writev([][]byte{head}, off)
 		} else {
 			n, err = writev(bufs[:min(len(bufs), maxIov)], off)
 		}
@@ -163,15 +163,15 @@ func writevLoop(bufs [][]byte, off int64, maxIov int, writev func(bufs [][]byte,
 		}
 		for n > 0 {
 			cur := bufs[0]
-			if len(head[0]) > 0 {
-				cur = head[0]
+			if len(head) > 0 {
+				cur = head
 			}
 			if n < len(cur) {
-				head[0] = cur[n:]
+				head = cur[n:]
 				break
 			}
 			n -= len(cur)
-			head[0] = nil
+			head = nil
 			bufs = bufs[1:]
 		}
 	}

@@ -160,6 +160,24 @@ func (a *api) newRequest(version int16) kmsg.Request {
 	return req
 }
 
+// isFlexible reports whether a version has compact lengths and tagged fields.
+func (a *api) isFlexible(version int16) bool { return version >= flexibleSince[a.key] }
+
+// flexibleSince has the first flexible version of each API, or one that it does not have. Asking kmsg would allocate a request each time.
+var flexibleSince = func() (since [kmsg.MaxKey + 1]int16) {
+	for key := range since {
+		req := kmsg.RequestForKey(int16(key))
+		for req != nil && since[key] <= req.MaxVersion() {
+			req.SetVersion(since[key])
+			if req.IsFlexible() {
+				break
+			}
+			since[key]++
+		}
+	}
+	return since
+}()
+
 // sizeLimit is checked before the body is read. Public APIs have the lowest limits, because their senders may be unauthenticated.
 func (a *api) sizeLimit(maxRequest int) int64 {
 	switch {

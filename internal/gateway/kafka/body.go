@@ -31,7 +31,7 @@ func (c *conn) readBody(size int, share *gateway.BodyShare) (requestBody, error)
 	body := newRequestBody(budget.Begin(share, min(size, max(firstStep, 2*c.largestBody))))
 	for have := 0; ; {
 		missing := body.request()[have:]
-		if err := c.setReadDeadline(transferTime(len(missing))); err != nil {
+		if err := c.limitTransfer(len(missing)); err != nil {
 			return body, err
 		}
 		have += len(missing)
@@ -46,6 +46,14 @@ func (c *conn) readBody(size int, share *gateway.BodyShare) (requestBody, error)
 		body.Release()
 		body = grown
 	}
+}
+
+// limitTransfer sets the deadline for reading some bytes, unless they are buffered.
+func (c *conn) limitTransfer(size int) error {
+	if size <= c.in.Buffered() {
+		return c.closing.Err()
+	}
+	return c.setReadDeadline(transferTime(size))
 }
 
 // sharedRecord is a part of a request's memory.

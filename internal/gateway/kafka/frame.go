@@ -47,7 +47,7 @@ func decodeHeader(a *api, request []byte) (header, []byte, error) {
 		return h, nil, refuse("%s version %d is not supported (supported: %d to %d)", a.key.Name(), h.version, a.min, a.max)
 	}
 	h.clientID = s.stringBytes()
-	s.flexible = a.newRequest(h.version).IsFlexible()
+	s.flexible = a.isFlexible(h.version)
 	if s.skipTags(); s.failed {
 		return h, nil, refuse("malformed %s request header", a.key.Name())
 	}
@@ -63,7 +63,7 @@ func (a *api) decodedSize(version int16, payload []byte) (int64, error) {
 	case a.key != kmsg.Produce:
 		return expansion * int64(len(payload)+1), nil
 	}
-	s := scanner{data: payload, flexible: a.newRequest(version).IsFlexible()}
+	s := scanner{data: payload, flexible: a.isFlexible(version)}
 	if version >= 3 {
 		s.skipString() // the transactional id
 	}

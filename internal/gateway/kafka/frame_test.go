@@ -20,6 +20,16 @@ func encodeRequest(req kmsg.Request) []byte {
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("test")).AppendRequest(nil, req, 7)[lengthSize:]
 }
 
+func TestFlexibleVersionsAreThoseOfKmsg(t *testing.T) {
+	for _, a := range newAPITable() {
+		for version := a.min; version <= a.max; version++ {
+			if got := a.isFlexible(version); got != a.newRequest(version).IsFlexible() {
+				t.Errorf("%s %d: flexible = %v", a.key.Name(), version, got)
+			}
+		}
+	}
+}
+
 func produceWith(version int16, partitions int) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Version = version

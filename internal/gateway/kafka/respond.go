@@ -88,13 +88,22 @@ func (c *conn) postpone(frame [][]byte) bool {
 	return true
 }
 
-// write sends the postponed responses and one frame. A write that exceeds writeGrace counts as a wait for the client, so that a client that
-// stops reading cannot hold the memory that producers need.
+// write sends the postponed responses and one frame. What the socket takes at once needs no timers.
 func (c *conn) write(frame ...[]byte) error {
 	if unsent := c.unsent; unsent != nil {
 		defer unsent.Release()
 		frame, c.unsent = append([][]byte{unsent.B}, frame...), nil
 	}
+	rest := c.out.TryWrite(frame)
+	if len(rest) == 0 {
+		return nil
+	}
+	return c.writeAndWait(rest)
+}
+
+// writeAndWait counts a write that exceeds writeGrace as a wait for the client, so that a client that stops reading cannot hold the memory
+// that producers need.
+func (c *conn) writeAndWait(frame [][]byte) error {
 	if err := c.nc.SetWriteDeadline(time.Now().Add(transferTime(totalSize(frame)))); err != nil {
 		return err
 	}

@@ -148,6 +148,9 @@ func (r *Replica) VerifyLeader(ctx context.Context) bool {
 	if r.Follows() {
 		return false
 	}
+	if r.store.cfg.Host.HoldsLease(r.raft) {
+		return true
+	}
 	if _, bounded := ctx.Deadline(); !bounded && !r.Sole() { // a sole voter does not wait
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, ReadWait)
