@@ -27,7 +27,7 @@
 //	go run . ordinary [-nodes 1,3] [-only 6,300-group-tls,...] [-rounds 3] [-duration 1.5s] [-json FILE]
 //
 // The ordinary comparison has four producers send small keyed records at a fixed rate, and a consumer read the tail. It reports latency,
-// and the servers' CPU time, context switches and system calls per record. Its floor is a set of processes that only pass those messages.
+// and the servers' CPU time, context switches, reads and writes per record. Its floor is a set of processes that only pass the messages.
 // In these four comparisons, -before FILE measures another build of Whippet in place of Kafka.
 //
 //	go run . production [-systems kafka,whippet] [-only steady,catch-up,restart] [-rate N] [-chart FILE.svg] [-json FILE]

@@ -17,7 +17,7 @@ import (
 
 // The floor is what the ordinary load costs processes that only pass its messages: a request to a leader, one message to each follower
 // and its acknowledgement, a write to the partition's file on each node, the response, and the consumer's long poll. There is no protocol,
-// consensus, checksum, flush or garbage, and each process is one thread.
+// consensus, checksum, flush or garbage collection, and each process is one thread.
 //
 // A frame is its length without the header (u32), a kind, and records. A record is its partition (u32), its value, and padding.
 const (

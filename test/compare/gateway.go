@@ -95,7 +95,7 @@ func (g *gatewayRun) withSystems(ctx context.Context, compare func() error) erro
 			if g.kafka, err = newKafka(ctx, g.bin); err != nil {
 				return err
 			}
-			g.kafka.options = compileCiphersEarly
+			g.kafka.options = append([]string{keepCompilerThreads}, compileCiphersEarly...)
 		}
 		return compare()
 	})

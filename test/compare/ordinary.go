@@ -109,19 +109,20 @@ func (g *ordinaryRun) compareRow(ctx context.Context, clusters []*cluster, nodes
 	}
 	systems = slices.DeleteFunc(systems, func(s ordinarySystem) bool { return !g.warm(ctx, s, row, cold) })
 
-	figures := make([]samples, len(ordinaryMetrics))
-	for i := range figures {
-		figures[i] = samples{}
+	results := make([]samples, len(ordinaryMetrics))
+	for i := range results {
+		results[i] = samples{}
 	}
 	inTurns(ctx, g.rounds, systems, func(s ordinarySystem) bool {
+		awaitRest(ctx, clusters)
 		result, ok := g.runTurn(ctx, s, row, g.duration)
-		for i := 0; ok && i < len(figures); i++ {
-			figures[i][s.name] = append(figures[i][s.name], ordinaryMetrics[i].of(result))
+		for i := 0; ok && i < len(results); i++ {
+			results[i][s.name] = append(results[i][s.name], ordinaryMetrics[i].of(result))
 		}
 		return ok
 	})
 	for i, m := range ordinaryMetrics {
-		g.addRow(ctx, nodes, row.name, m.metric, figures[i])
+		g.addRow(ctx, nodes, row.name, m.metric, results[i])
 	}
 }
 
@@ -133,24 +134,42 @@ var ordinaryMetrics = []struct {
 	{metric{Name: "Server CPU per record", Unit: "µs", Max: 0.55}, func(r ordinaryResult) float64 { return each(r.used.cpu, r.records) }},
 	{metric{Name: "End-to-end p50", Unit: "ms"}, func(r ordinaryResult) float64 { return r.latency(0.5) }},
 	{metric{Name: "End-to-end p99", Unit: "ms"}, func(r ordinaryResult) float64 { return r.latency(0.99) }},
-	{metric{Name: "End-to-end p99.9", Unit: "ms"}, func(r ordinaryResult) float64 { return r.latency(0.999) }},
 	{metric{Name: "Context switches per record"}, func(r ordinaryResult) float64 { return r.perRecord(r.used.switches) }},
 	{metric{Name: "Reads and writes per record"}, func(r ordinaryResult) float64 { return r.perRecord(r.used.transfers) }},
 	{metric{Name: "TCP segments per record, whole machine"}, func(r ordinaryResult) float64 { return r.perRecord(r.used.segments) }},
 	{metric{Name: "All cores busy", Unit: "%"}, ordinaryResult.busyPercent},
 }
 
-// warm runs a row without recording it: for a second, or on Kafka long enough for its JIT compilers.
+// warm runs a row without recording it: for a second, or on Kafka long enough for its JIT compilers. They count calls, so the
+// slow rows run faster here.
 func (g *ordinaryRun) warm(ctx context.Context, s ordinarySystem, row ordinaryRow, cold bool) bool {
 	length := time.Second
 	switch {
 	case s.name == "Kafka" && cold:
 		length = g.warmUp * time.Duration(len(s.addresses))
 	case s.name == "Kafka":
-		length = g.warmUp
+		length = g.warmUp / 4
 	}
+	row.rate = max(row.rate, ordinaryRows[0].rate)
 	_, ok := g.runTurn(ctx, s, row, max(length, time.Second))
 	return ok
+}
+
+// awaitRest waits until Whippet has flushed the partitions that became idle, and for up to a minute until Kafka's JIT compilers have
+// emptied their queues. Both would take the cores from the next turn, whose servers would then save CPU time by handling more at once.
+func awaitRest(ctx context.Context, clusters []*cluster) {
+	const untilFlushed, interval = 2500 * time.Millisecond, 500 * time.Millisecond
+	_ = pause(ctx, untilFlushed) // the loop ends with ctx too
+	var processes []*process
+	for _, c := range clusters {
+		processes = append(processes, c.processes...)
+	}
+	for range time.Minute / interval {
+		before := compilerCPU(processes)
+		if pause(ctx, interval) != nil || compilerCPU(processes)-before < interval/10 {
+			return
+		}
+	}
 }
 
 func (g *ordinaryRun) runTurn(ctx context.Context, s ordinarySystem, row ordinaryRow, length time.Duration) (ordinaryResult, bool) {

@@ -22,8 +22,6 @@ const (
 	ordinarySize      = 200 // of a value
 	// ordinaryLeadIn is not measured. The clients connect, and idle partitions wake up.
 	ordinaryLeadIn = time.Second
-	// dueAt is the position in a value of the time when it was due. [tally] takes that for its id.
-	dueAt = len(`{"id":"`)
 )
 
 // ordinaryClients are the producers and the consumer of a turn.
@@ -75,17 +73,18 @@ func runOrdinaryTurn(ctx context.Context, s ordinarySystem, rate int, length tim
 	unmeasured := int(ordinaryLeadIn.Seconds() * float64(rate))
 	result.records = max(1, int(length.Seconds()*float64(rate)))
 	total := unmeasured + result.records
+	timedFrom := dueTime(unmeasured+result.records/20, rate) // reading the counters disturbs the records before
 	start := time.Now()
 
-	var consumer sync.WaitGroup
+	var tasks sync.WaitGroup
 	var got tally
 	var pollErr error
-	consumer.Go(func() {
+	tasks.Go(func() {
 		for got.records < total && pollErr == nil {
 			pollErr = clients.poll(ctx, func(value []byte) {
 				got.add(value)
-				due := time.Duration(binary.LittleEndian.Uint64(value[dueAt:]))
-				if due >= ordinaryLeadIn {
+				due := time.Duration(binary.LittleEndian.Uint64(value[idAt:]))
+				if due >= timedFrom {
 					result.latencies = append(result.latencies, time.Since(start)-due)
 				}
 			})
@@ -94,16 +93,13 @@ func runOrdinaryTurn(ctx context.Context, s ordinarySystem, rate int, length tim
 	var sent tally
 	var before counters
 	for i := 0; i < total && ctx.Err() == nil; i++ {
-		if i == unmeasured/2 { // reading the counters takes a moment, which must not delay a measured record
-			consumer.Go(func() {
-				time.Sleep(time.Until(start.Add(ordinaryLeadIn)))
-				before = readCounters(s.processes)
-			})
-		}
-		due := time.Duration(i) * time.Second / time.Duration(rate)
+		due := dueTime(i, rate)
 		time.Sleep(time.Until(start.Add(due)))
+		if i == unmeasured {
+			tasks.Go(func() { before = readCounters(s.processes) })
+		}
 		value := make([]byte, ordinarySize)
-		binary.LittleEndian.PutUint64(value[dueAt:], uint64(due))
+		binary.LittleEndian.PutUint64(value[idAt:], uint64(due)) // also its id for the tally
 		sent.add(value)
 		clients.send(ctx, i%ordinaryProducers, value)
 	}
@@ -111,7 +107,7 @@ func runOrdinaryTurn(ctx context.Context, s ordinarySystem, rate int, length tim
 	if err != nil {
 		cancel()
 	}
-	consumer.Wait()
+	tasks.Wait()
 	result.length = time.Since(start) - ordinaryLeadIn
 	result.used = readCounters(s.processes).since(before)
 	slices.Sort(result.latencies)
@@ -120,6 +116,10 @@ func runOrdinaryTurn(ctx context.Context, s ordinarySystem, rate int, length tim
 		err = fmt.Errorf("sent %+v, but the consumer got %+v", sent, got)
 	}
 	return result, err
+}
+
+func dueTime(record, rate int) time.Duration {
+	return time.Duration(record) * time.Second / time.Duration(rate)
 }
 
 // counters are what Linux has counted so far. One that cannot be read stays 0.
@@ -140,10 +140,12 @@ func (c counters) since(earlier counters) counters {
 }
 
 func readCounters(processes []*process) (c counters) {
-	c.compiling = compilerCPU(processes)
-	c.cpu = -c.compiling
-	for _, p := range processes {
+	for _, p := range processes { // first, because the rest takes longer for a JVM
 		c.cpu += p.cpu()
+	}
+	c.compiling = compilerCPU(processes)
+	c.cpu -= c.compiling
+	for _, p := range processes {
 		dir := fmt.Sprintf("/proc/%d", p.cmd.Process.Pid)
 		c.transfers += sumValues(dir+"/io", "syscr", "syscw")
 		threads, _ := filepath.Glob(dir + "/task/*/status") // the pattern is valid

@@ -78,6 +78,9 @@ func compilerCPU(processes []*process) (total time.Duration) {
 	return total
 }
 
+// keepCompilerThreads is an option of the JVM. The CPU time of a compiler thread that has ended could not be told from the broker's.
+const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
+
 // compilerThreads returns the CPU time of each JIT compiler, by thread id.
 func compilerThreads(processes []*process) map[string]time.Duration {
 	found := map[string]time.Duration{}
@@ -86,9 +89,11 @@ func compilerThreads(processes []*process) map[string]time.Duration {
 		for _, thread := range threads {
 			stat, _ := os.ReadFile(thread + "/stat") // the thread may have ended
 			if _, rest, ok := strings.Cut(string(stat), " CompilerThre) "); ok {
-				const userField, tick = 11, 10 * time.Millisecond
-				ticks, _ := strconv.Atoi(strings.Fields(rest)[userField]) // the kernel writes numbers
-				found[filepath.Base(thread)] = time.Duration(ticks) * tick
+				const userField, systemField, tick = 11, 12, 10 * time.Millisecond
+				fields := strings.Fields(rest)
+				user, _ := strconv.Atoi(fields[userField]) // the kernel writes numbers
+				system, _ := strconv.Atoi(fields[systemField])
+				found[filepath.Base(thread)] = time.Duration(user+system) * tick
 			}
 		}
 	}

@@ -62,8 +62,10 @@ type tally struct {
 
 func (t *tally) merge(other tally) { t.records, t.sum = t.records+other.records, t.sum+other.sum }
 
+// idAt is the position of an event's id, which has eight bytes.
+const idAt = len(`{"id":"`)
+
 func (t *tally) add(value []byte) {
-	const idAt = len(`{"id":"`)
 	t.records++
 	if t.sum += uint64(len(value)); len(value) >= idAt+8 {
 		t.sum += binary.LittleEndian.Uint64(value[idAt:])
