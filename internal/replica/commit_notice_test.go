@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -97,16 +98,42 @@ func TestNoticesEndAfterTheLastReader(t *testing.T) {
 	s := newNoticeStage(t)
 	s.follower.groups[5].NoteReader()
 	s.until("sleep", 10*time.Second, s.allAsleep)
-	for range readerAcks / 2 {
+	for range acksPerRead / 2 {
 		s.writeNext()
-		s.wantCurrent("during a long poll")
+		s.wantCurrent("after a read")
 	}
-	for range readerAcks {
+	for range acksPerRead {
 		s.writeNext()
 	}
 	s.notices = 0
 	s.writeNext()
 	if s.notices != 0 {
+		t.Errorf("%d notices", s.notices)
+	}
+}
+
+func TestWaitingReaderGetsEveryNotice(t *testing.T) {
+	s := newNoticeStage(t)
+	s.follower.groups[5].cfg.Watched = func() bool { return true }
+	for range 2 * acksPerRead {
+		s.writeNext()
+		s.wantCurrent("after a write")
+	}
+}
+
+// Each readiness check and each scrape of the metrics waits for a commit index.
+func TestWaitingForAnIndexRequestsOneNotice(t *testing.T) {
+	s := newNoticeStage(t)
+	s.writeNext()
+	expired, cancel := context.WithCancel(t.Context())
+	cancel()
+	_ = s.follower.groups[5].WaitApplied(expired, s.leader.groups[5].applied.Load()) // no turn is taken meanwhile
+	s.settle()
+	s.wantCurrent("after the wait")
+	for range 3 {
+		s.writeNext()
+	}
+	if s.notices > 2 { // the leader may commit the next entry before this follower's acknowledgement
 		t.Errorf("%d notices", s.notices)
 	}
 }

@@ -183,6 +183,9 @@ type GroupConfig struct {
 	Assignment membership.Assignment // as of the start; see Mover.Assign
 	RefuseLost bool                  // never restart a group whose replicas were all lost; a sole one fails with ErrReplicaLost
 
+	// Watched reports whether a reader waits for the next commit. It is called on the shard, and may be nil.
+	Watched func() bool
+
 	// ConfirmCopy reports whether other nodes have every committed entry of the metadata group. It must work without links, and return
 	// within seconds. If it is nil, an unreadable log is always kept.
 	ConfirmCopy func(context.Context) bool

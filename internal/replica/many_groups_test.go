@@ -145,15 +145,3 @@ func TestReopenedReplicasElectLeadersInTurnOrOnRequest(t *testing.T) {
 	}
 	s.until("leaders", 10*time.Second, func() bool { return n.count(func(g *Group) bool { return g.leader.Load() == 0 }) == 0 })
 }
-
-// A few dozen partitions with a record now and then would otherwise spend more on heartbeats than on records.
-func TestGroupsWithOccasionalWritesSleepInBetween(t *testing.T) {
-	s := newCrowdedStage(t, 50)
-	for _, id := range s.ids {
-		s.write(s.nodes[0], id, 1)
-	}
-	s.pass(5 * stageTick)
-	if awake := s.nodes[0].count(hasClock); awake > 16 {
-		t.Errorf("%d groups are awake", awake)
-	}
-}

@@ -163,7 +163,8 @@ func (a *api) newRequest(version int16) kmsg.Request {
 // isFlexible reports whether a version has compact lengths and tagged fields.
 func (a *api) isFlexible(version int16) bool { return version >= flexibleSince[a.key] }
 
-// flexibleSince has the first flexible version of each API, or one that it does not have. Asking kmsg would allocate a request each time.
+// flexibleSince has the first flexible version of each API. If there is none, it has a version above the newest. Asking kmsg would
+// allocate a request each time.
 var flexibleSince = func() (since [kmsg.MaxKey + 1]int16) {
 	for key := range since {
 		req := kmsg.RequestForKey(int16(key))

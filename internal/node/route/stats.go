@@ -92,11 +92,13 @@ func (r *Router) RefreshStats(ctx context.Context, topics iter.Seq[*metadata.Top
 
 func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic], maxAge time.Duration, required bool) error {
 	var items []Item[None, statsReply]
+	var locals []*store.Partition
 	asked := time.Now()
 	for t := range topics {
 		for _, mp := range t.Partitions {
 			p := r.Partition(store.KeyOf(t, mp))
-			if p.Local() != nil {
+			if local := p.Local(); local != nil {
+				locals = append(locals, local)
 				continue
 			}
 			last := p.stats.Load()
@@ -109,6 +111,7 @@ func (r *Router) fetchStats(ctx context.Context, topics iter.Seq[*metadata.Topic
 			}
 		}
 	}
+	store.AwaitStored(ctx, locals)
 	err := statsQuery.Run(ctx, r, items)
 	for _, it := range items {
 		switch it.Status {

@@ -31,6 +31,7 @@ func (c *Consumer) BacklogAt(start, readable, logEnd, generation uint64) Backlog
 // Backlog locates a read of up to count messages. It reads from the log only to resolve a timestamp, or a count of
 // messages among compacted or hidden offsets.
 func (c *Consumer) Backlog(ctx context.Context, from wire.PollingStrategy, count uint32, budget *Budget) (Backlog, error) {
+	c.Part.raft.NoteReader()
 	m := c.Part.machine
 	stats := m.Stats()
 	end := stats.Readable()

@@ -264,6 +264,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.Labels()
 		c.Persisted, c.PersistControl = cfg.Durability == wire.DurabilityPersisted, cfg.ConsumerOffsetDurability == wire.DurabilityPersisted
+		c.Watched = part.watched
 		if s.Bucket() != nil {
 			c.Archive = part.copyFromObject
 		}

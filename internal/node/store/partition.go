@@ -159,6 +159,9 @@ func (p *Partition) Flush(ctx context.Context, index uint64) wire.ErrorCode {
 // Check [End.Passed] afterwards, since earlier commits are not reported.
 func (p *Partition) Watch(notify *func(*Partition)) { p.watcher.Store(notify) }
 
+// watched is the partition's [replica.GroupConfig.Watched].
+func (p *Partition) watched() bool { return p.watcher.Load() != nil || p.subscriptions.any.Load() }
+
 func (p *Partition) notifyWatcher() {
 	p.subscriptions.notify()
 	p.reportProgress()

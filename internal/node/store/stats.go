@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/cluster"
@@ -32,6 +33,34 @@ func (p *Partition) AwaitStats(ctx context.Context) bool {
 		p.statsComplete.Store(true)
 	}
 	return true
+}
+
+// storedWait limits AwaitStored. It covers a round trip to the primaries, and passes in full if an entry cannot be committed.
+const storedWait = 100 * time.Millisecond
+
+// AwaitStored waits briefly until the followers among parts have applied the entries that they have now. One without readers learns of
+// commits late, so its statistics would omit the newest acknowledged messages.
+func AwaitStored(ctx context.Context, parts []*Partition) {
+	stored := map[*Partition]uint64{}
+	for _, p := range parts {
+		if !p.Running() || !p.Follows() {
+			continue
+		}
+		if st := p.raft.Status(); st.Leader != 0 && st.Applied < st.LastIndex {
+			stored[p] = st.LastIndex
+			p.raft.RequestCommit()
+		}
+	}
+	if len(stored) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, storedWait)
+	defer cancel()
+	for _, p := range parts {
+		if index, lags := stored[p]; lags && !p.AwaitApplied(ctx, index) && ctx.Err() != nil {
+			return
+		}
+	}
 }
 
 // HasOldestSegments reports whether the replica has its log from the start. A primary that does not serves nothing.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/quic-go/quic-go"
 
@@ -191,6 +192,36 @@ func TestFetchThroughAProxyAndAcrossFailover(t *testing.T) {
 			send(1, "d")
 			return fleet.SectionsOf(f.Exchange(link, f.FetchFrame(1, 1))) == "1!89"
 		})
+	})
+}
+
+// A follower without readers learns of commits with the next heartbeat, unless a request makes it ask.
+func TestFollowerShowsAnAcknowledgedSend(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, machines *fleet.Fleet) {
+		n := fleet.StartNodes(machines, nil)
+		producer := n.Login(0)
+		stream, topic := n.TopicOn(producer, 1)
+		n.Move(stream, topic, 0, 1)
+		for sent := uint64(1); sent <= 10; sent++ {
+			time.Sleep(37 * time.Millisecond) // virtual; the sends fall between the ticks
+			producer.Send(stream, topic, wire.PartitionID(0), "a")
+			var details wire.TopicDetails
+			err := details.Decode(producer.Repeat(producer.Frame(&wire.GetTopic{Stream: stream, Topic: topic})).Body)
+			if err != nil || details.MessagesCount != sent {
+				t.Fatalf("the topic has %d messages after %d sends: %v", details.MessagesCount, sent, err)
+			}
+		}
+
+		f := fleet.NewFetcher(t, n.S[0])
+		link := f.Login(n.S[0], fleet.RootCredentials)
+		producer.Send(stream, topic, wire.PartitionID(0), "b")
+		const waitMicros, byOffset = uint64(5000), uint8(wire.StrategyOffset)
+		body := fleet.PackFields(fleet.FetchAddress, waitMicros, uint64(70e6), uint32(1), uint32(10), uint32(1<<20), false,
+			uint32(1), uint32(0), byOffset, uint64(10), uint32(1<<20), f.Incarnation, uint64(0))
+		if got := fleet.SectionsOf(f.Exchange(link, f.Frame(wire.OpNonReplicated, 109, body))); got != "0:b→11" {
+			t.Errorf("a short fetch got %s", got)
+		}
 	})
 }
 
