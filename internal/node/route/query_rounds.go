@@ -139,9 +139,19 @@ func (q *queryRow) runRound(ctx context.Context, items []*queryItem) []*queryIte
 	for node, batch := range remote {
 		wg.Go(func() { q.askNode(ctx, node, batch) })
 	}
+	store.AwaitStored(ctx, r.localReplicas(local))
 	q.answerLocally(ctx, local, false)
 	wg.Wait()
 	return slices.DeleteFunc(items, func(it *queryItem) bool { return it.status != wire.ErrTransientNotAccepted })
+}
+
+func (r *Router) localReplicas(items []*queryItem) (parts []*store.Partition) {
+	for _, it := range items {
+		if part := r.Partition(it.key).Local(); part != nil {
+			parts = append(parts, part)
+		}
+	}
+	return parts
 }
 
 // answerLocally answers items from the local replicas. For another node, a follower leaves that to a primary that it can reach.

@@ -39,7 +39,7 @@ func (p *Partition) AwaitStats(ctx context.Context) bool {
 const storedWait = 100 * time.Millisecond
 
 // AwaitStored waits briefly until the followers among parts have applied the entries that they have now. One without readers learns of
-// commits late, so its statistics would omit the newest acknowledged messages.
+// commits late, so its statistics and queries would omit the newest acknowledged messages.
 func AwaitStored(ctx context.Context, parts []*Partition) {
 	stored := map[*Partition]uint64{}
 	for _, p := range parts {
