@@ -295,7 +295,7 @@ conformance-proxy: # the rows that share a node, through a node that holds no re
 ##@ Measure
 
 .PHONY: bench
-bench: build ## the speed targets, and the figures of docs/benchmarks.md
+bench: build ## the speed targets, and the main benchmarks
 	./tools/bench
 
 .PHONY: cover

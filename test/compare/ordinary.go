@@ -24,7 +24,7 @@ var ordinaryRows = []ordinaryRow{
 	{name: "300", partitions: 300, rate: 2000},
 	{name: "300-slow", partitions: 300, rate: 300},
 	{name: "300-group-tls", partitions: 300, rate: 2000, tls: true, group: true},
-	{name: "300-slow-group-tls", partitions: 300, rate: 300, tls: true, group: true},
+	{name: "300-rare-group-tls", partitions: 300, rate: 50, tls: true, group: true},
 }
 
 // ordinaryRun compares what a few small keyed records at a time cost Whippet and Apache Kafka.

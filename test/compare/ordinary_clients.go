@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -58,6 +59,15 @@ func (k *kafkaClients) connect(ctx context.Context, c *cluster, topic string, ro
 
 // joinGroup resumes where the previous turn has committed, so the check of the records also checks the commits.
 func (k *kafkaClients) joinGroup(ctx context.Context, c *cluster, topic string) (err error) {
+	if err := retry(ctx, func() error { // Kafka creates its coordinators for the first group
+		_, err := c.admin.FetchOffsets(ctx, topic)
+		if errors.Is(err, kerr.GroupIDNotFound) {
+			return nil
+		}
+		return err
+	}); err != nil {
+		return fmt.Errorf("find the group's coordinator: %w", err)
+	}
 	joined := make(chan struct{})
 	announce := sync.OnceFunc(func() { close(joined) })
 	k.consumer, err = c.client(append(retryEvery(100*time.Millisecond), kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic),
