@@ -57,13 +57,9 @@ func runCapacity(ctx context.Context, args []string) (err error) {
 	if err := g.parseCommon(flags, args); err != nil {
 		return err
 	}
-	byTLS := map[bool][]capacityRow{}
-	for _, name := range splitList(*only) {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return fmt.Errorf("-only: unknown workload %q (known: %s)", name, strings.Join(names, ", "))
-		}
-		byTLS[capacityRows[i].tls] = append(byTLS[capacityRows[i].tls], capacityRows[i])
+	byTLS, err := selectByTLS(*only, names, capacityRows, func(row capacityRow) bool { return row.tls })
+	if err != nil {
+		return err
 	}
 	if g.cores, err = chooseCores(); err != nil {
 		return err

@@ -49,14 +49,9 @@ func runOrdinary(ctx context.Context, args []string) error {
 	if err := g.parseCommon(flags, args); err != nil {
 		return err
 	}
-	byTLS := map[bool][]ordinaryRow{}
-	for _, name := range splitList(*only) {
-		i := slices.Index(names, name)
-		if i < 0 {
-			return fmt.Errorf("-only: unknown workload %q (known: %s)", name, strings.Join(names, ", "))
-		}
-		row := ordinaryRows[i]
-		byTLS[row.tls] = append(byTLS[row.tls], row)
+	byTLS, err := selectByTLS(*only, names, ordinaryRows, func(row ordinaryRow) bool { return row.tls })
+	if err != nil {
+		return err
 	}
 	return g.withSystems(ctx, func() error {
 		for _, nodes := range g.sizes {

@@ -115,6 +115,20 @@ func splitList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
+// selectByTLS returns the rows that the value of -only lists, by whether they use TLS. names are those of rows, in the same order.
+func selectByTLS[Row any](only string, names []string, rows []Row, usesTLS func(Row) bool) (map[bool][]Row, error) {
+	selected := map[bool][]Row{}
+	for _, name := range splitList(only) {
+		i := slices.Index(names, name)
+		if i < 0 {
+			return nil, fmt.Errorf("-only: unknown workload %q (known: %s)", name, strings.Join(names, ", "))
+		}
+		secure := usesTLS(rows[i])
+		selected[secure] = append(selected[secure], rows[i])
+	}
+	return selected, nil
+}
+
 // saveJSON replaces a file, unless its name is empty.
 func saveJSON(file string, v any) error {
 	if file == "" {
