@@ -40,7 +40,11 @@ func (n *Network) transmit(p path, bytes int) time.Duration {
 
 // writeSegments may fail after a part of b, as a socket does.
 func (c *Conn) writeSegments(b []byte, window int) (written int, err error) {
-	for segment := range slices.Chunk(b, segmentSize) {
+	size := segmentSize
+	if window > 0 { // a larger packet would delay the path's other connections for longer than the window allows
+		size = min(size, window)
+	}
+	for segment := range slices.Chunk(b, size) {
 		n, err := c.writePacket(segment, window)
 		if written += n; err != nil {
 			return written, err

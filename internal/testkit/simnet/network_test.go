@@ -54,6 +54,24 @@ func TestFullWindowEndsAWriteEarly(t *testing.T) {
 	})
 }
 
+func TestSmallWindowLimitsTheDelayOfOtherConnections(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		const window = 1 << 10
+		n := New(1)
+		bulk, _ := openPair(n, hostA, hostB)
+		near, far := openPair(n, hostA, hostB)
+		n.Limit(hostA, hostB, Capacity{Rate: 10 * window, Window: window})
+		_ = bulk.SetWriteDeadline(time.Now())
+		_, _ = bulk.Write(make([]byte, 1<<20))
+		began := time.Now()
+		_, _ = near.Write([]byte("a"))
+		_, err := far.Read(make([]byte, 1))
+		if took := time.Since(began); err != nil || took < 100*time.Millisecond || took > 300*time.Millisecond {
+			t.Errorf("a byte behind two windows took %v: %v", took, err)
+		}
+	})
+}
+
 func TestBlockSparesTheConnectionsOfTheOtherHost(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		n := New(1)
