@@ -18,6 +18,9 @@ const committedSnapshot = "/incoming-complete"
 // A kept record may span the offsets that a recovery has skipped, up to a multiple of resumeStep. Only the first can have had messages.
 const resumeStep, mostMessages = 1_000_000_000, 10_000
 
+// mostOffsets is more than a record can span without skipped offsets.
+const mostOffsets = 100 * mostMessages
+
 // watchDisposal runs before a file operation. If that takes messages which no disk of the cluster has otherwise, it tells the model.
 func (n *node) watchDisposal(op vfs.Op) {
 	n.watchQuarantine(op)
@@ -112,8 +115,8 @@ func (n *node) visitOffsets(replica string, visit func(file string, end int64, o
 				}
 				for offset, end := item.Offset, item.Offset+uint64(item.Count); offset < end; offset++ {
 					visit(file, item.Position+item.Bytes, offset)
-					if resumed := offset - offset%resumeStep + resumeStep; offset%resumeStep >= mostMessages && resumed <= end {
-						offset = resumed - 1
+					if item.Count > mostOffsets && offset%resumeStep >= mostMessages {
+						offset += resumeStep - 1 - offset%resumeStep
 					}
 				}
 			}
