@@ -1,7 +1,6 @@
 package loginqueue
 
 import (
-	"context"
 	"crypto"
 	"crypto/tls"
 	"io"
@@ -24,7 +23,7 @@ func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
 	limited := q.limitSignatures(base)
 	limited.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		client, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String()) // clients without an IP address share a turn
-		err := q.run(hello.Context(), ticket{from: NetworkOf(client.Addr()), extra: handshakeCost}, func() {})
+		err := q.runInHandshake(hello, ticket{from: NetworkOf(client.Addr()), extra: handshakeCost}, func() {})
 		if err != nil || base.GetConfigForClient == nil {
 			return nil, err
 		}
@@ -35,6 +34,16 @@ func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
 		return q.limitSignatures(own), nil
 	}
 	return limited
+}
+
+// runInHandshake closes the connection if the job is refused, so that crypto/tls cannot send an alert. Java's Kafka client takes any alert
+// for a failed authentication and gives up, but it reconnects after a closed connection.
+func (q *Queue) runInHandshake(hello *tls.ClientHelloInfo, t ticket, work func()) error {
+	err := q.run(hello.Context(), t, work)
+	if err != nil {
+		_ = hello.Conn.Close() // the handshake fails either way
+	}
+	return err
 }
 
 func (q *Queue) limitSignatures(base *tls.Config) *tls.Config {
@@ -50,7 +59,7 @@ func (q *Queue) limitSignatures(base *tls.Config) *tls.Config {
 			return nil, err
 		}
 		own := *shared
-		own.PrivateKey = queuedSigner{shared.PrivateKey.(crypto.Signer), q, hello.Context()}
+		own.PrivateKey = queuedSigner{shared.PrivateKey.(crypto.Signer), q, hello}
 		return &own, nil
 	}
 	return limited
@@ -61,11 +70,11 @@ type queuedSigner struct {
 	crypto.Signer
 
 	queue *Queue
-	ctx   context.Context
+	hello *tls.ClientHelloInfo
 }
 
 func (s queuedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) (signature []byte, err error) {
-	refused := s.queue.run(s.ctx, ticket{continues: true}, func() { signature, err = s.Signer.Sign(random, digest, opts) })
+	refused := s.queue.runInHandshake(s.hello, ticket{continues: true}, func() { signature, err = s.Signer.Sign(random, digest, opts) })
 	if refused != nil {
 		return nil, refused
 	}
