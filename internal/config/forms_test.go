@@ -155,7 +155,9 @@ func TestUnlimitedIsNoLimitOrRefused(t *testing.T) {
 		if c.Cleaner.KeepUnread != forever || c.Logging.Retention != 0 || c.Logging.MaxTotalSize != 0 || c.Metadata.MaxPartitions != 0 {
 			t.Errorf("%s: %+v", value, c)
 		}
-		for _, key := range []string{"http.jwt.clock_skew", "http.jwt.not_before", "scrub.rate", "heartbeat.interval"} {
+		for _, key := range []string{
+			"http.jwt.clock_skew", "http.jwt.not_before", "scrub.rate", "heartbeat.interval", "cluster.shutdown_wait", "cluster.address_cache_time",
+		} {
 			if _, _, err := load(t, key+" = "+value); err == nil || !strings.Contains(err.Error(), key) {
 				t.Errorf("%s = %s: %v", key, value, err)
 			}
