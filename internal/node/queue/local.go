@@ -50,6 +50,8 @@ type Local struct {
 	dueSearch   dueSearch
 	history     diagnosis.QueueHistory
 
+	affordableDelays uint64 // delayed messages when the queue was opened, or could last take more memory
+
 	writing, nextWrite *queueWrite // in flight, and for the changes since it began; nil = none
 	overdue            Commit      // was refused or is late; no delivery starts until it ends, so workers turn to other partitions
 	sendingDead        bool
@@ -93,7 +95,7 @@ func (q *Local) refresh() error {
 	}
 	// In a cluster the catalog can be stale, so only discardDead may conclude that there is no dead-letter topic.
 	q.config.DeadLetters = q.config.DeadLetters || !s.cfg.Store.Metadata().Sole()
-	q.config.Window = q.allowedWindow()
+	q.resizeWindow()
 	q.now = microseconds(s.cfg.Clock.Mono())
 	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
 		q.loading, q.rereadAt = nil, 0

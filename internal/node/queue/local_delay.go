@@ -17,7 +17,7 @@ import (
 
 const (
 	// minDelayStep bounds how often a delayed message is read.
-	minDelayStep = time.Minute
+	minDelayStep = time.Second
 	// maxReadAhead limits by how many messages a read is extended to pass delayed ones.
 	maxReadAhead = 512
 	// timesPerStatus limits the messages that one status reads.

@@ -141,7 +141,9 @@ func TestLongDelayIsLoggedInSteps(t *testing.T) {
 		k.pass(30 * time.Minute)
 		k.expect(9, "0")
 	})
-	for keepUnread, want := range map[time.Duration]time.Duration{0: 24 * time.Hour, time.Second: time.Minute, 1 << 62: 24 * time.Hour} {
+	for keepUnread, want := range map[time.Duration]time.Duration{
+		0: 24 * time.Hour, time.Millisecond: time.Second, 30 * time.Second: 15 * time.Second, 1 << 62: 24 * time.Hour,
+	} {
 		if got := (&Config{KeepUnread: keepUnread}).delayStep(); got != microseconds(want) {
 			t.Errorf("with a hold of %v, a step has %d µs", keepUnread, got)
 		}
@@ -178,6 +180,33 @@ func TestSmallRequestPassesManyDelayedMessages(t *testing.T) {
 		k.produce(append(slices.Repeat([]wire.Message{job("a", after(time.Hour))}, 5000), job("b"))...)
 		k.expect(1, "5000")
 	})
+}
+
+func TestDelayedMessagesDoNotFillAReducedWindow(t *testing.T) {
+	for name, reopen := range map[string]bool{"in the same term": false, "in the next term": true} {
+		t.Run(name, func(t *testing.T) {
+			delayTest(t, func(k *queueRig) {
+				delayed := slices.Repeat([]wire.Message{job("a", after(time.Hour))}, 1000)
+				k.produce(append(delayed, job("b"))...)
+				k.ack(k.expect(1, "1000"), 1000, wire.AckAccept, 0)
+				k.account().Add(k.account().Size)
+				defer k.account().Give(k.account().Size)
+				if reopen {
+					q := k.queue()
+					q.mu.Lock()
+					q.close(wire.ErrTransientNotAccepted)
+					q.mu.Unlock()
+				}
+				k.produce(job("c"))
+				k.expect(1, "1001")
+				k.produce(append(delayed, job("d"))...)
+				k.expect(1, "")
+				if s := k.status(); s.Delayed > 1000+reducedWindow || !strings.Contains(s.Problem, "account groups") {
+					k.T.Errorf("the queue keeps growing: %+v", s)
+				}
+			})
+		})
+	}
 }
 
 func TestAgeCountsFromTheDeliveryTime(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 const (
 	// queueBytes is the memory of an open queue without its dispatcher's tables.
 	queueBytes = 1024
-	// reducedWindow replaces share.MaxWindow while a queue may take no more memory, so that it can still drain.
+	// reducedWindow is what a queue may track beside its delayed messages while it may take no more memory, so that it can still drain.
 	reducedWindow = 256
 	// smallQueueBytes is the memory that a queue can take in a partition although its owner's other queues have used up the owner's share.
 	smallQueueBytes = 64 << 10
@@ -40,14 +40,23 @@ func (u *ownerUsage) add(owner metadata.Actor, delta int64) {
 	}
 }
 
-// allowedWindow lets an owner's queues take half of what the others leave free. It requires q.mu.
-func (q *Local) allowedWindow() uint64 {
-	s := q.s
-	account := &s.cfg.Memory[memory.Groups]
-	if free := account.Size - account.Used(); free <= 0 || q.charged > smallQueueBytes && s.usage.of(q.owner) >= free {
-		return reducedWindow
+// mayGrow lets an owner's queues take half of what the others leave free. It requires q.mu.
+func (q *Local) mayGrow() bool {
+	account := &q.s.cfg.Memory[memory.Groups]
+	free := account.Size - account.Used()
+	return free > 0 && (q.charged <= smallQueueBytes || q.s.usage.of(q.owner) < free)
+}
+
+// resizeWindow requires q.mu. Delayed messages keep their memory for days, so a reduced window has room for as many as the queue had
+// before. Otherwise it would deliver nothing new until nearly all of them were due.
+func (q *Local) resizeWindow() {
+	delayed := q.dispatcher.Delayed()
+	if q.mayGrow() {
+		q.affordableDelays = delayed
+		q.config.Window = share.MaxWindow
+		return
 	}
-	return share.MaxWindow
+	q.config.Window = min(reducedWindow+min(delayed, q.affordableDelays), share.MaxWindow)
 }
 
 // charge sets the queue's memory. It requires q.mu.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
-	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -23,7 +22,8 @@ func TestOwnerTakesHalfOfTheFreeMemory(t *testing.T) {
 			k.T.Errorf("%d bytes are left: %+v", left, k.status())
 		}
 		foreign, small := &Local{s: k.s, owner: metadata.Actor{User: 7}}, &Local{s: k.s, owner: k.queue().owner}
-		if foreign.charge(smallQueueBytes + 1); foreign.allowedWindow() != share.MaxWindow || small.allowedWindow() != share.MaxWindow {
+		foreign.charge(smallQueueBytes + 1)
+		if !foreign.mayGrow() || !small.mayGrow() {
 			k.T.Error("another queue is limited")
 		}
 		foreign.charge(0)

@@ -234,6 +234,15 @@ func TestCommandsAreSafeToPaste(t *testing.T) {
 	}
 }
 
+func TestFullWindowNamesTheRemedyForItsLimit(t *testing.T) {
+	for limit, want := range map[uint64]string{32768: "Add partitions", 20256: "more memory"} {
+		found := Queue{FullWindow: Jobs{Count: limit}}.Findings(time.Time{}, 1, true)
+		if len(found) != 1 || !strings.Contains(found[0].NextStep, want) {
+			t.Errorf("with a limit of %d: %+v", limit, found)
+		}
+	}
+}
+
 func TestFullWindowIsReportedAcrossShortGaps(t *testing.T) {
 	var h QueueHistory
 	for _, step := range []struct {

@@ -3,6 +3,8 @@ package diagnosis
 import (
 	"fmt"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/state/share"
 )
 
 const (
@@ -164,9 +166,12 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 			"Add workers, raise the topic's retention, or run "+command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)+".")
 	}
 	if q.FullWindow.Count > 0 {
+		remedy := "Add partitions, or use a topic for each length of delay."
+		if q.FullWindow.Count < share.MaxWindow {
+			remedy = "The node's memory for queues has lowered that limit. Give the nodes more memory, or add nodes."
+		}
 		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+
-			"they are due.", "Add partitions, or use a topic for each length of delay. For details, run "+
-			command("queue get %s %s", q.Topic.Name, q.Name)+".")
+			"they are due.", remedy+" For details, run "+command("queue get %s %s", q.Topic.Name, q.Name)+".")
 	}
 	return found
 }

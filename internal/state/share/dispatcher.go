@@ -125,6 +125,9 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 // HasLocks reports whether any message is locked.
 func (d *Dispatcher) HasLocks() bool { return d.locked > 0 }
 
+// Delayed returns the number of delayed messages.
+func (d *Dispatcher) Delayed() uint64 { return d.delayed }
+
 // NextDue returns when Advance should be called at the latest.
 func (d *Dispatcher) NextDue() (at uint64, ok bool) { return d.nextDue, d.locked+d.delayed > 0 }
 
