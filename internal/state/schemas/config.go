@@ -180,6 +180,9 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 	if err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet)); err != nil {
 		return nil, err
 	}
+	if err := cmp.Or(checkMetadata(change.DefaultMetadata), checkMetadata(change.OverrideMetadata)); err != nil {
+		return nil, err
+	}
 	if change.Alias != "" {
 		if by := s.Referrers(WithDeleted, s.subjects[subject]...); len(by) > 0 { // clients would read other types
 			return nil, Errorf(InvalidConfig, "subject %q cannot be an alias, because subject %q refers to it", subject, by[0].Subject)

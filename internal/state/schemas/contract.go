@@ -127,7 +127,40 @@ func checkRules(set Object) error {
 			taken[name] = true
 		}
 	}
+	return checkRuleForms(set)
+}
+
+// checkRuleForms refuses rules that clients could not decode. Later versions would inherit them.
+func checkRuleForms(set Object) error {
+	members := standardRuleSet(set.members())
+	kinds := []string{"TRANSFORM", "CONDITION"}
+	modes := []string{"WRITE", "READ", "WRITEREAD", "UPGRADE", "DOWNGRADE", "UPDOWN"}
+	for _, list := range ruleLists {
+		if members[list] != nil && listIn(members[list]) == nil {
+			return Errorf(InvalidRuleSet, "%s must be a list", list)
+		}
+		for _, item := range listIn(members[list]) {
+			rule := objectIn(item)
+			name := textIn(rule["name"])
+			if !slices.Contains(kinds, textIn(rule["kind"])) || !slices.Contains(modes, textIn(rule["mode"])) {
+				return Errorf(InvalidRuleSet, "invalid rule %.80q: it needs one of the kinds %v, and one of the modes %v", name, kinds, modes)
+			}
+			if !isTextList(rule["tags"]) || !isObjectOf(rule["params"], isText) {
+				return Errorf(InvalidRuleSet, "invalid rule %.80q: its tags must be a list of strings, and its params an object of strings", name)
+			}
+		}
+	}
 	return nil
+}
+
+// checkMetadata refuses metadata that clients could not decode. Later versions would inherit it.
+func checkMetadata(metadata Object) error {
+	members := standardMetadata(metadata.members())
+	if isObjectOf(members["tags"], isTextList) && isObjectOf(members["properties"], isText) && isTextList(members["sensitive"]) {
+		return nil
+	}
+	return Errorf(InvalidSchema, "invalid metadata: tags must be an object of lists of strings, properties an object of strings, "+
+		"and sensitive a list of strings")
 }
 
 // withVersion sets the versionProperty, or removes it for an empty version.

@@ -63,6 +63,36 @@ func TestRequestPrefersAnInheritedObjectToAnEmptyOne(t *testing.T) {
 	want(t, r.find(`INT,"metadata":{}`), 1)
 }
 
+func TestEmptyObjectClearsWhatAnEarlierVersionLacked(t *testing.T) {
+	for field, value := range map[string]string{
+		`"metadata":`: `{"properties":{"owner":"shop"}}`, `"ruleSet":`: `{"domainRules":[{"name":"r","type":"CEL"}]}`,
+	} {
+		r := replayed(t, "")
+		r.post(`INT`)
+		r.post(`INT,` + field + value)
+		want(t, r.post(`INT,`+field+`{}`), "3")
+		want(t, r.post(`INT,`+field+`{}`), "3")
+		want(t, r.post(`LONG`), "4")
+		r.post(`LONG,` + field + value)
+		want(t, r.post(`INT,`+field+`{}`), "3") // an earlier schema clears nothing
+	}
+}
+
+func TestMalformedContractIsRefused(t *testing.T) {
+	r := replayed(t, "")
+	for _, rules := range []string{
+		`[{"name":"r","type":"CEL","kind":"condition"}]`, `[{"name":"r","type":"CEL","tags":"PII"}]`, `[{"name":"r","type":"CEL","params":[]}]`,
+		`[{"name":"r","type":"CEL","mode":"write"}]`, `["r"]`, `{"name":"r","type":"CEL"}`,
+	} {
+		want(t, r.post(`INT,"ruleSet":{"domainRules":`+rules+`}`), InvalidRuleSet)
+	}
+	for _, metadata := range []string{`{"tags":["PII"]}`, `{"tags":{"a":"PII"}}`, `{"properties":{"a":["b"]}}`, `{"sensitive":"a"}`} {
+		want(t, r.post(`INT,"metadata":`+metadata), InvalidSchema)
+		want(t, CodeOf(r.configure("s", `{"defaultMetadata":`+metadata+`}`)), InvalidSchema)
+	}
+	want(t, r.post(`INT,"metadata":{"properties":{"a":1,"b":null},"tags":null},"ruleSet":{"domainRules":[]}`), `1 {"properties":{"a":"1"}}{}`)
+}
+
 func TestVersionPropertyFollowsTheVersion(t *testing.T) {
 	metadata := func(version int) string {
 		return fmt.Sprintf(`{"properties":{"confluent:version":"%d","k":"v"}}`, version)

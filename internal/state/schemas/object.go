@@ -116,3 +116,23 @@ func textIn(value any) string {
 	text, _ := value.(string)
 	return text
 }
+
+// isText, isTextList and isObjectOf also accept null.
+
+func isText(value any) bool {
+	_, ok := value.(string)
+	return ok || value == nil
+}
+
+func isTextList(value any) bool {
+	items, ok := value.([]any)
+	return value == nil || ok && !slices.ContainsFunc(items, func(item any) bool { return !isText(item) })
+}
+
+func isObjectOf(value any, valid func(any) bool) bool {
+	members, ok := value.(map[string]any)
+	for _, member := range members {
+		ok = ok && valid(member)
+	}
+	return ok || value == nil
+}

@@ -32,7 +32,7 @@ func (s *State) Register(ctx context.Context, q Request, log Log) (Version, []Re
 	if found != nil {
 		return *found, nil, nil
 	}
-	if err := cmp.Or(err, s.CheckMode(q.Subject)); err != nil {
+	if err := cmp.Or(err, s.CheckMode(q.Subject), checkMetadata(q.Metadata), checkRuleForms(q.RuleSet)); err != nil {
 		return Version{}, nil, err
 	}
 	v := Version{Subject: q.Subject}
@@ -75,10 +75,20 @@ func (s *State) findRegistered(ctx context.Context, q Request) (*candidate, *Ver
 	versions := slices.DeleteFunc(s.versions(q.Subject, Live), func(v Version) bool {
 		return q.ID > 0 && q.ID != v.ID || q.Version > 0 && q.Version != v.Number
 	})
-	if found := s.match(ctx, readings, versions, certainRewrite); found != nil {
+	found := s.match(ctx, readings, versions, certainRewrite)
+	if found != nil && !s.clearsLatest(ctx, q, c, found) {
 		return c, found, nil
 	}
 	return c, nil, cmp.Or(ctx.Err(), c.unusable())
+}
+
+// clearsLatest reports whether a request removes the metadata or the rules of the latest version with an empty object. An earlier version
+// that never had them does not satisfy it, because later versions would still inherit them.
+func (s *State) clearsLatest(ctx context.Context, q Request, c *candidate, found *Version) bool {
+	latest, _ := s.Version(q.Subject, Latest, Live) // there is one, since a version was found
+	metadata := q.Metadata != "" && found.Metadata == "" && latest.contract.metadata != ""
+	rules := q.RuleSet != "" && found.RuleSet == "" && latest.contract.ruleSet != ""
+	return (metadata || rules) && s.equalText(ctx, c, latest.Schema)
 }
 
 func (s *State) nextNumber(subject string) (int32, error) {
