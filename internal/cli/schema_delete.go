@@ -1,6 +1,10 @@
 package cli
 
-import "github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+import (
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+)
 
 type schemaDeleteCmd struct {
 	Subject     string  `arg:"" name:"subject" help:"Subject, such as orders-value."`
@@ -23,6 +27,11 @@ func (c *schemaDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	defer registry.Close()
+	config, _ := registry.Config(inv.ctx, c.Subject) // a user may be allowed to delete a subject without reading its config
+	if target, _ := config["alias"].(string); target != "" {
+		return fmt.Errorf("%s is an alias, so this would delete the schemas of %s: name that subject if you mean it, "+
+			"or remove the alias with DELETE /config/SUBJECT", c.Subject, target)
+	}
 	if number == schemaregistry.Latest { // the question and the deletion must mean the same version
 		v, err := registry.Version(inv.ctx, c.Subject, number)
 		if err == nil && v.Version <= 0 {

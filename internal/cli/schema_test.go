@@ -9,7 +9,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -76,6 +79,23 @@ func TestSchemaCommands(t *testing.T) {
 	n.expect("", "schema delete o", 1, "(?i)alter")
 	n.connect = node.KafkaAddr()
 	n.expect("", "schema get o", 0, "Order")
+}
+
+func TestSchemaDeleteRefusesAnAlias(t *testing.T) {
+	t.Parallel()
+	n, node := startRegistryNode(t)
+	n.must(orderSchema, "schema register orders - --type avro")
+	registry, err := schemaregistry.New(config.SchemaRegistry{URL: node.SchemaRegistryURL(), Timeout: time.Minute})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer registry.Close()
+	err = registry.SetConfig(t.Context(), "former", map[string]any{"alias": "orders"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.expect("", "schema delete former --permanent", 1, "former is an alias.* of orders")
+	n.expect("", "schema get orders", 0, "Order")
 }
 
 func TestSchemaFilesAsEditorsSaveThem(t *testing.T) {
