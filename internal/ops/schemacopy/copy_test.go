@@ -296,6 +296,25 @@ func TestCopyOfAliasesAndConfigs(t *testing.T) {
 	}
 }
 
+func TestCopyWarnsOfSettingsThatTheSourceLacks(t *testing.T) {
+	t.Parallel()
+	ctx, from, to := t.Context(), startRegistry(t), startRegistry(t)
+	from.add("s", `"int"`)
+	mustCopy(t, from.Registry, to.Registry, 1)
+	to.add("own", `"long"`)
+	for subject, config := range map[string]map[string]any{
+		schemaregistry.Global: {"normalize": true}, "former": {"alias": "s"}, "s": {"compatibility": "NONE"}, "own": {"compatibility": "NONE"},
+	} {
+		check(t, to.SetConfig(ctx, subject, config))
+	}
+	result, err := Run(ctx, from.Registry, to.Registry)
+	check(t, err)
+	want := []string{"target keeps normalize", "former keeps alias", "s keeps compatibility"}
+	if !slices.EqualFunc(result.Warnings, want, strings.Contains) {
+		t.Errorf("warnings: %q", result.Warnings)
+	}
+}
+
 func TestCopySetsTheConfigFieldsThatTheTargetHas(t *testing.T) {
 	t.Parallel()
 	from, to := startRegistry(t), startRegistry(t)

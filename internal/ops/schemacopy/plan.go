@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
 )
@@ -43,6 +44,7 @@ func compare(ctx context.Context, source *snapshot, to *schemaregistry.Registry)
 	if err != nil {
 		return nil, err
 	}
+	d.warnings = append(d.warnings, surplusSettings(source, target)...)
 	d.steps = plan(source, target, lacksGUID, to)
 	for _, s := range d.steps {
 		if s.changesVersion && isAlias(target.configs[s.subject]) {
@@ -112,6 +114,28 @@ func configSteps(source, target *snapshot, to *schemaregistry.Registry) (steps [
 	}
 	return steps
 }
+
+// surplusSettings describes the target's aliases, and the settings of copied subjects, that the source lacks. The source may have removed
+// them since an earlier copy, or they may be the target's own, so they stay.
+func surplusSettings(source, target *snapshot) (warnings []string) {
+	for _, subject := range slices.Sorted(maps.Keys(target.configs)) {
+		have := target.configs[subject]
+		want, copied := source.configs[subject]
+		if !copied && !isAlias(have) {
+			continue
+		}
+		surplus := slices.DeleteFunc(slices.Sorted(maps.Keys(have)), func(name string) bool {
+			return name == onByDefault || isEmpty(have[name]) || !isEmpty(want[name])
+		})
+		if len(surplus) > 0 {
+			names := strings.Join(surplus, " and ")
+			warnings = append(warnings, fmt.Sprintf("the config of %s keeps %s, which the source lacks", scope(subject), names))
+		}
+	}
+	return warnings
+}
+
+func isEmpty(value any) bool { return value == "" || covers(nil, value) }
 
 // setConfig sets the fields that the target accepts, even if it refuses others.
 func setConfig(ctx context.Context, to *schemaregistry.Registry, subject string, fields map[string]any) error {
