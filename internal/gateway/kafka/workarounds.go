@@ -44,8 +44,18 @@ func workaroundsFor(name, version string) workarounds {
 	//     The client then cancels its pending OffsetForLeaderEpoch, which can deadlock a consumer (5476). TestConsumerGroupChurn.
 	//   - A producer has up to a million requests in flight, and no id by default. They time out in its own socket, and are stored
 	//     twice. TestProducerOverItsQuotaStoresNothingTwice.
+	//   - A consumer of 2.0.2 stays on a follower that has failed or refuses it. One of 2.1.1 leaves, and TestFollowerFetch runs a newer one.
 	case strings.Contains(name, "rdkafka"), strings.Contains(version, "rdkafka"), strings.HasPrefix(name, "confluent-kafka-"):
-		return listFailedNodes | disconnectOffsetFetch | delayShutdown | assumeDeepPipeline
+		const always = listFailedNodes | disconnectOffsetFetch | delayShutdown | assumeDeepPipeline
+		library, known := librdkafkaVersion(name, version)
+		if known && !versionAtLeast(library, 2, 1, 1) {
+			return always | stayOnLeader
+		}
+		return always
+
+	// 3.0.12 stays on a follower that refuses it for five minutes, and leaves one that serves it after each response. TestFollowerFetch.
+	case name == "kafka-python":
+		return addressByName | stayOnLeader
 
 	// With Fetch 12, 1.35.0 sends the topic's id as the name, and reads nothing. 2.12.1 reads, but fails after a purge with names too.
 	// TestPlatformaticConsumes.
@@ -63,7 +73,16 @@ func workaroundsFor(name, version string) workarounds {
 	}
 }
 
-// versionAtLeast compares a Go module's version with a release. It is false for an unknown version, and for a prerelease of that release.
+// librdkafkaVersion returns the version of the library. A binding reports its own, to which some append the library's.
+func librdkafkaVersion(name, version string) (_ string, known bool) {
+	_, library, appended := strings.Cut(version, "rdkafka-")
+	if appended {
+		return library, true
+	}
+	return version, name == "librdkafka"
+}
+
+// versionAtLeast compares a semantic version with a release. It is false for an unknown version, and for a prerelease of that release.
 func versionAtLeast(version string, release ...int) bool {
 	core, _, prerelease := strings.Cut(strings.TrimPrefix(version, "v"), "-")
 	numbers := make([]int, 3)

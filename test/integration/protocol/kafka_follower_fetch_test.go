@@ -225,6 +225,15 @@ func TestLeaderKeepsConsumers(t *testing.T) {
 				c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kgo", ClientSoftwareVersion: version})
 			})
 		}
+		for software, result := range map[string]string{
+			"librdkafka 2.0.2": "0:0-1*", "confluent-kafka-python 2.3.0-rdkafka-2.0.2": "0:0-1*", "kafka-python 3.0.12": "0:0-1*",
+			"librdkafka 2.1.1": redirected, "node-rdkafka 2.0.0-librdkafka-2.3.0": redirected, "confluent-kafka-dotnet 1.0.0": redirected,
+		} {
+			name, version, _ := strings.Cut(software, " ")
+			want(software, result, func(c *rackConsumer) {
+				c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: name, ClientSoftwareVersion: version})
+			})
+		}
 		unchanged := func(*rackConsumer) {}
 		r.Fleet.Kill(3)
 		time.Sleep(100 * time.Millisecond) // virtual

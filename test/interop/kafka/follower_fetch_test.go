@@ -85,6 +85,11 @@ func TestFollowerFetch(t *testing.T) {
 			return got
 		}
 	}
+	inPython := func(library string) func(*testing.T) []string {
+		return func(t *testing.T) []string {
+			return strings.Fields(run(t, "", append(python("rack_consumer.py")(t), library, c.brokers, topic, rack, fmt.Sprint(count))...))
+		}
+	}
 	current := kgo.SoftwareNameAndVersion("kgo", "v1.22.4") // a test binary does not know the versions of its modules
 	for _, client := range []struct {
 		name, zone string
@@ -94,9 +99,8 @@ func TestFollowerFetch(t *testing.T) {
 			return strings.Fields(run(t, "", java(t, "kafka", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", c.brokers,
 				"--topic", topic, "--from-beginning", "--max-messages", fmt.Sprint(count), "--command-property", "client.rack="+rack)...))
 		}},
-		{"librdkafka", "same", func(t *testing.T) []string {
-			return strings.Fields(run(t, "", "kcat", "-b", c.brokers, "-C", "-t", topic, "-e", "-X", "client.rack="+rack))
-		}},
+		{"librdkafka", "same", inPython("librdkafka")},
+		{"kafka-python", "other", inPython("kafka-python")},
 		{"sarama", "same", func(t *testing.T) []string { return readWithSarama(t, c.brokers, topic, rack, count) }},
 		{"franz-go", "same", franzGo(current)},
 		{"franz-go without sessions", "same", franzGo(current, kgo.DisableFetchSessions())},
