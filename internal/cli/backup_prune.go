@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"regexp"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/units"
@@ -27,6 +28,9 @@ type pruneView struct {
 	Size   int64    `json:"size"`
 }
 
+// ambiguousMinutes finds the unit m, which means months in other backup tools.
+var ambiguousMinutes = regexp.MustCompile(`\d\s*m($|[^a-zA-Z])`)
+
 func (c *backupPruneCmd) policy() (backup.Policy, error) {
 	policy := backup.Policy{IDs: c.Backups}
 	if c.Keep == nil && c.KeepWithin == nil && len(c.Backups) == 0 {
@@ -39,6 +43,9 @@ func (c *backupPruneCmd) policy() (backup.Policy, error) {
 		}
 	}
 	if c.KeepWithin != nil {
+		if ambiguousMinutes.MatchString(*c.KeepWithin) {
+			return policy, badUsage("--keep-within %q is ambiguous: write min for minutes, or use days, such as 180d", *c.KeepWithin)
+		}
 		micros, err := units.ParseDuration(*c.KeepWithin)
 		if err != nil || micros == 0 {
 			return policy, badUsage("--keep-within %q must be a positive duration, such as 30d", *c.KeepWithin)
