@@ -181,7 +181,8 @@ func (r *TopicRestore) buildTopic(context.Context) error {
 		for i, s := range queues {
 			names[i] = s.Queue
 		}
-		r.warn("the topic's queues are not restored: %s", strings.Join(names, ", "))
+		r.warn("the topic's queues are not restored: %s. A new queue does not know which jobs were finished, so choose where it starts "+
+			`with "whippet queue reset"`, strings.Join(names, ", "))
 	}
 	r.topic = &t
 	return nil

@@ -137,6 +137,32 @@ func TestInterruptedTopicRestore(t *testing.T) {
 	a.wantIs(err, ErrTopicExists)
 }
 
+func TestUnfinishedRestoreIsReportedAndIgnoresLimits(t *testing.T) {
+	a := newAccident(t)
+	reported := func() bool {
+		info, err := a.c.ClusterInfo(t.Context(), wire.GetClusterInfo{Health: true})
+		must(t, err)
+		return slices.ContainsFunc(info.Health.Diagnosis, func(d wire.Diagnosis) bool { return d.Kind == "unfinished_restore" })
+	}
+	down := errors.New("the line is down")
+	_, err := a.restore(a.midway(func() error { return down }), TopicOptions{})
+	a.wantIs(err, down)
+	if !reported() {
+		t.Error("the health check does not report the restore")
+	}
+	limit := wire.ConfigureKafkaTopic{Name: "shop.orders", Configs: []wire.ConfigChange{{Name: "retention.ms", Value: "1"}}}
+	limited, err := a.c.ConfigureKafkaTopic(t.Context(), limit)
+	must(t, err)
+	if slices.ContainsFunc(limited.Configs, func(c wire.KafkaConfig) bool { return c.Name == "retention.ms" && c.Effective }) {
+		t.Error("retention applies during the restore")
+	}
+	_, err = a.restore(a.v, TopicOptions{})
+	must(t, err)
+	if reported() {
+		t.Error("the health check reports a finished restore")
+	}
+}
+
 func TestTopicRestoreBesideItsSuccessor(t *testing.T) {
 	a := newAccident(t)
 	a.recreate()

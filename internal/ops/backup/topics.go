@@ -130,14 +130,12 @@ func (s *topicSource) String() string {
 
 // mark returns the value of [metadata.OptImportPending] for a topic that is restored from s.
 func (s *topicSource) mark() string {
-	return fmt.Sprintf("%s%d/%d/%s", markPrefix, s.topic.Stream, s.topic.ID, s.manifest.ID)
+	return fmt.Sprintf("%s%d/%d/%s", metadata.RestoreMarkPrefix, s.topic.Stream, s.topic.ID, s.manifest.ID)
 }
-
-const markPrefix = "restore "
 
 // PendingRestore returns the backup from which a topic with these derived options is being restored.
 func PendingRestore(derived wire.Options) (id string, pending bool) {
-	rest, pending := strings.CutPrefix(markOfTopic(derived), markPrefix)
+	rest, pending := strings.CutPrefix(markOfTopic(derived), metadata.RestoreMarkPrefix)
 	return rest[strings.LastIndex(rest, "/")+1:], pending
 }
 

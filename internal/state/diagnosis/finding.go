@@ -31,6 +31,7 @@ const (
 	QueueFull           Kind = "queue_full"
 	QueueWithoutWorker  Kind = "queue_without_worker"
 	MirrorStopped       Kind = "mirror_stopped"
+	UnfinishedRestore   Kind = "unfinished_restore"
 	SchemaRegistry      Kind = "schema_registry"
 	Tiering             Kind = "tiering"
 	Certificate         Kind = "certificate"
@@ -64,6 +65,7 @@ var kinds = []struct {
 	{QueueFull, false, "Queues full of delayed jobs"},
 	{QueueWithoutWorker, false, "Queues without a worker"},
 	{MirrorStopped, false, "Stopped mirrors"},
+	{UnfinishedRestore, false, "Topics with an unfinished restore"},
 	{SchemaRegistry, false, "Problems of the schema registry"},
 	{Tiering, false, "Problems of tiered storage"},
 	{Certificate, false, "Certificates to renew"},

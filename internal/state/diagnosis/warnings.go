@@ -36,6 +36,11 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 				fmt.Sprintf("Topic %s has replication factor 1, so each partition stops with its node.", t.Kafka.Name),
 				"To raise the factor of all such topics, run `whippet topic alter-config --from-factor 1 --replication-factor 3`."))
 		}
+		if t.RestorePending() {
+			found = append(found, TopicOf(t).finding(UnfinishedRestore, time.UnixMicro(int64(t.CreatedAt)),
+				fmt.Sprintf("Topic %s refuses producers and may lack records, because its restore has not finished.", t.Kafka.Name),
+				"If `whippet backup restore` is no longer running, run the same command again, or delete the topic."))
+		}
 		if m := mirrorOf(cat, t); m != nil && m.Paused {
 			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", "Run "+command("mirror resume %s", m.Name)+"."))
 		} else if m != nil && t.Mirror.State == wire.MirrorStopped {

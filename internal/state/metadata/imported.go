@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -50,4 +51,13 @@ const OptImportPending = "import_pending"
 func (t *Topic) ImportPending() bool {
 	_, marked := t.Derived.Get(OptImportPending)
 	return marked
+}
+
+// RestoreMarkPrefix begins the value of [OptImportPending] for a topic that is restored from a backup.
+const RestoreMarkPrefix = "restore "
+
+// RestorePending reports whether the topic's pending import is a restore from a backup.
+func (t *Topic) RestorePending() bool {
+	mark, _ := t.Derived.Get(OptImportPending)
+	return bytes.HasPrefix(mark.Data, []byte(RestoreMarkPrefix))
 }

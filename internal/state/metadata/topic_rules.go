@@ -67,6 +67,8 @@ func (t *Topic) IgnoresLimits() string {
 	switch {
 	case t.Kafka.Name == SchemasTopic: // also on nodes without a registry; any limit would delete the schemas before their records
 		return "this topic ignores retention limits, because records need their schemas"
+	case t.RestorePending(): // a limit that is set meanwhile would delete records that the restore reports as restored
+		return "the topic's restore is not finished"
 	case !t.Kafka.Deletes():
 		return "the cleanup.policy does not include delete"
 	}
