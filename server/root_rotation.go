@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
@@ -84,26 +85,39 @@ func (s *Server) rotateRoot(ctx context.Context, password string) error {
 	return vfs.ReplaceFile(s.fs, record, []byte(hash))
 }
 
-// setRootPassword does nothing if another node was faster, since a reset also ends the credentials that were derived from the password.
+// setRootPassword does nothing if another node has applied the same rotation: a command may have changed the password since. Nor does
+// it set the current password again, which would end the credentials that were derived from it.
 func (s *Server) setRootPassword(ctx context.Context, password string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
 	if !s.store.SyncMetadata(ctx) {
 		return errors.New("the metadata has no leader")
 	}
+	cat := s.machine.Catalog()
+	rotation := metadata.RotateRoot{Previous: cat.RotatedRootHash(), PasswordHash: cat.UserByID(metadata.RootUser).PasswordHash}
+	if rotation.Previous != "" {
+		applied, err := s.hasher.Verify(ctx, rotation.Previous, password)
+		if err != nil || applied {
+			return err
+		}
+	}
 	// A match with one SCRAM credential would not do: the other mechanism may have another password.
-	current := credential.WithoutScram(s.machine.Catalog().UserByID(metadata.RootUser).PasswordHash)
-	same, err := s.hasher.Verify(ctx, current, password)
-	if err != nil || same {
-		return err
+	same, err := s.hasher.Verify(ctx, credential.WithoutScram(rotation.PasswordHash), password)
+	if err == nil && !same {
+		rotation.PasswordHash, err = s.hashRootPassword(ctx, password)
 	}
-	hash, err := s.hashRootPassword(ctx, password)
-	if err != nil {
-		return err
+	switch {
+	case err != nil:
+	case cat.Supports(metadata.RecordedRotations):
+		err = s.commitAsNode(ctx, metadata.OpRotateRoot, rotation.Append(nil))
+	case !same:
+		err = committer(s.commitAsNode).setRootHash(ctx, rotation.PasswordHash)
 	}
-	err = committer(s.commitAsNode).setRootHash(ctx, hash)
-	if err == nil {
+	if err == nil && !same {
 		s.log.Warn("root password changed, because node.password_rotation_file has changed")
+		if strings.HasSuffix(password, "\n") {
+			s.log.Warn("the new root password ends with a line break, because its file does")
+		}
 	}
 	return err
 }

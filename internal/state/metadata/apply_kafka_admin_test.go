@@ -74,6 +74,27 @@ func TestAlterScramEndsThePasswordOnlyWithItsVersion(t *testing.T) {
 	}
 }
 
+func TestRotationOfRootAppliesOnce(t *testing.T) {
+	r, _ := newRig(t, Config{})
+	r.raise(RecordedRotations.Version())
+	root := func() User { return *r.m.Catalog().UserByID(RootUser) }
+	revision := root().Revision
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{PasswordHash: rootHash}), 0)
+	if root().Revision != revision {
+		t.Error("a rotation to the current password has ended its credentials")
+	}
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: rootHash, PasswordHash: "first"}), 0)
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: rootHash, PasswordHash: "late"}), 0)
+	cat := r.checkRestorable().Catalog()
+	if cat.RotatedRootHash() != "first" || root().PasswordHash != "first" {
+		t.Errorf("rotated to %q; root has %q", cat.RotatedRootHash(), root().PasswordHash)
+	}
+	saved, err := ReadBackup(cat.Backup())
+	if err != nil || saved.RotatedRootHash() != "" {
+		t.Errorf("a backup has the rotation, or is unreadable: %v", err)
+	}
+}
+
 func TestAddRootScramCannotUndoAPasswordChange(t *testing.T) {
 	r, _ := newRig(t, Config{})
 	o := &AddRootScram{Before: rootHash, After: rootHash + " " + credential.UnknownScram(credential.ScramSHA256, make([]byte, 16)).String()}

@@ -20,6 +20,7 @@ func (c *Catalog) Backup() []byte {
 	kept.nodes, kept.table, kept.streams, kept.retired = nil, new(NodeTable), vector[Stream]{}, nil
 	kept.mirrors, kept.acls = nil, clearOrigins(c.acls, func(acl.Binding) bool { return true })
 	kept.objectStore = ObjectStore{}
+	kept.rotatedRoot = ""
 	kept.ticketKey = sha256.Sum256(append([]byte("whippet cluster identity "), c.ticketKey[:]...))
 	for s := range c.streams.all() {
 		next := *s

@@ -69,6 +69,45 @@ func (o *ResetRoot) apply(c *change) wire.ErrorCode {
 	return 0
 }
 
+// RotateRoot is the body of [OpRotateRoot]. The catalog remembers the password, so that the cluster applies each rotation once.
+type RotateRoot struct {
+	// Previous is the [Catalog.RotatedRootHash] that the password was compared with. If that has changed since, the command has no effect.
+	Previous string
+	// PasswordHash is the [User.PasswordHash] of the new password. If root has it already, only the catalog's record changes.
+	PasswordHash string
+}
+
+// Append encodes the body of the command.
+func (o *RotateRoot) Append(dst []byte) []byte { return o.append(dst) }
+
+func (o *RotateRoot) append(dst []byte) []byte {
+	return appendText(appendText(dst, o.Previous), o.PasswordHash)
+}
+
+func (o *RotateRoot) decode(r *reader) {
+	o.Previous = r.text()
+	o.PasswordHash = r.text()
+}
+
+func (o *RotateRoot) apply(c *change) wire.ErrorCode {
+	root := c.catalog.users.get(RootUser)
+	switch {
+	case root == nil:
+		return wire.ErrResourceNotFound
+	case c.catalog.rotatedRoot != o.Previous:
+		return 0
+	}
+	c.catalog.rotatedRoot = credential.WithoutScram(o.PasswordHash)
+	c.changed = true
+	if root.PasswordHash == o.PasswordHash {
+		return 0
+	}
+	return (&ResetRoot{PasswordHash: o.PasswordHash}).apply(c)
+}
+
+// RotatedRootHash is the hash of the password of the last [OpRotateRoot], or empty. Root's password may have changed since.
+func (c *Catalog) RotatedRootHash() string { return c.rotatedRoot }
+
 // AddRootScram is the body of [OpAddRootScram]. The password stays the same, and so does the user's revision.
 type AddRootScram struct {
 	// Before is the [User.PasswordHash] that the password was verified against. If it has changed since, the command has no effect.

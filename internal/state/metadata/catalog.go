@@ -42,6 +42,7 @@ type Catalog struct {
 	version      uint16 // see version.go
 	ticketKey    credential.TicketKey
 	identity     [32]byte // of the cluster; set by ReadBackup only
+	rotatedRoot  string   // see RotatedRootHash
 
 	streams     vector[Stream]
 	streamNames index[Stream]

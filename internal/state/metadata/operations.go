@@ -101,6 +101,8 @@ const (
 	OpDeleteTokens wire.Operation = 237
 	// OpAddRootScram gives the root user the SCRAM credentials of its password; body: [AddRootScram.Append].
 	OpAddRootScram wire.Operation = 238
+	// OpRotateRoot is [OpResetRoot] for a password from a node's rotation file; body: [RotateRoot.Append].
+	OpRotateRoot wire.Operation = 239
 )
 
 // operations has a row for each operation of the log, under the value that its entries carry, and for those of the protocol that the
@@ -112,6 +114,7 @@ var operations = [256]row{
 	OpResetRoot:    {new: func() operation { return new(ResetRoot) }, server: true, class: startup},
 	OpRaiseVersion: {new: func() operation { return new(RaiseVersion) }, server: true, class: startup},
 	OpAddRootScram: {new: func() operation { return new(AddRootScram) }, server: true, class: startup, since: SinglePassword},
+	OpRotateRoot:   {new: func() operation { return new(RotateRoot) }, server: true, class: startup, since: RecordedRotations},
 	OpRestoreTopic: {new: func() operation { return new(RestoreTopic) }, server: true, since: Restorable},
 	OpRestoreUser:  {new: func() operation { return new(RestoreUser) }, server: true, since: Restorable},
 

@@ -37,6 +37,7 @@ import (
 //	object store (from version 11): id u64, claims u64 each                 oldest first
 //	queues and their subscriptions (from version 11; queue_codec.go)
 //	reused user ids (from version 12; user_ids.go)
+//	hash of root's last rotated password (from version 14)
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
@@ -127,6 +128,9 @@ func (c *Catalog) append(dst []byte, time uint64) []byte {
 	}
 	if c.Supports(LastingRevocations) {
 		dst = c.appendReusedIDs(dst)
+	}
+	if c.Supports(RecordedRotations) {
+		dst = appendText(dst, c.rotatedRoot)
 	}
 	return dst
 }
@@ -328,6 +332,9 @@ func (d *restored) decode(b []byte, index uint64) error {
 	}
 	if c.Supports(LastingRevocations) {
 		d.reusedIDs(r)
+	}
+	if c.Supports(RecordedRotations) {
+		c.rotatedRoot = r.text()
 	}
 	d.table(r)
 	r.End()

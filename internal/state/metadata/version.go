@@ -295,6 +295,9 @@ const (
 	// [OpAlterScram] ends the user's password, and [OpAddRootScram] exists. An older node would keep the password.
 	SinglePassword Feature = 14
 
+	// [OpRotateRoot] exists, and a checkpoint has [Catalog.RotatedRootHash].
+	RecordedRotations Feature = 14
+
 	// The lag that a node measures for another ends with its blocked part.
 	BlockedLag Feature = 14
 

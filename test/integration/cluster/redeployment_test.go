@@ -235,6 +235,36 @@ func TestRootPasswordFollowsItsFile(t *testing.T) {
 	}
 }
 
+func TestReturningNodeDoesNotRepeatARotation(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		rotate := func(password string) {
+			for i := 1; i <= 3; i++ {
+				writeRotationFile(f, i, password)
+			}
+		}
+		start := func(i int) { f.Start(i, fleet.Founder(i, 3), withRotationFile) }
+		rotate("iggy")
+		for i := 1; i <= 3; i++ {
+			start(i)
+		}
+		expectRootPassword(f, "iggy")
+		f.Stop(3)
+		rotate("second")
+		f.Await("the new password", func() bool { return tryRootLogin(f, "second") == nil })
+		err := f.Connect(1, client.WithCredentials("iggy", "second")).ChangePassword(t.Context(), "iggy", "second", "by-command")
+		if err != nil {
+			t.Fatal(err)
+		}
+		start(3)
+		expectRootPassword(f, "by-command", "second")
+		rotate("iggy")
+		expectRootPassword(f, "iggy", "by-command")
+		rotate("second")
+		expectRootPassword(f, "second", "iggy")
+	})
+}
+
 func TestStandaloneRootPasswordFollowsItsFile(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
