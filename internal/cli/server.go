@@ -121,7 +121,8 @@ func (c *serverCmd) Run(inv *invocation) (err error) {
 // checkConfig prints the warnings that a start would log, such as those about unknown keys.
 func checkConfig(inv *invocation, cfg *server.Config, report *server.LoadReport) error {
 	report.Log(slog.New(slog.NewTextHandler(inv.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
-	err := server.CheckConfig(cfg)
+	_, err := objectStoreOptions(inv.ctx, cfg)
+	err = errors.Join(server.CheckConfig(cfg), err)
 	if err != nil {
 		return fmt.Errorf("configuration: %w", err)
 	}
@@ -186,15 +187,24 @@ func serve(inv *invocation, cfg *server.Config, started func(nodeInfo) error) er
 // the kernel frees both a moment after the process is gone for others.
 const takeOver = 2 * time.Second
 
-func startServer(ctx context.Context, cfg *server.Config, release string) (*server.Server, error) {
-	options := []server.Option{server.WithRelease(release), server.WithAWSCredentials(awslogin.Credentials)}
-	if cfg.Tiered.InS3() {
-		objects, err := s3.Open(ctx, cfg.Tiered.Location, s3.Options{})
-		if err != nil {
-			return nil, fmt.Errorf("tiered.location: %w", err)
-		}
-		options = append(options, server.WithObjectStore(objects))
+// objectStoreOptions reads the AWS configuration if tiered storage is in S3. It sends no request.
+func objectStoreOptions(ctx context.Context, cfg *server.Config) ([]server.Option, error) {
+	if !cfg.Tiered.InS3() {
+		return nil, nil
 	}
+	objects, err := s3.Open(ctx, cfg.Tiered.Location, s3.Options{})
+	if err != nil {
+		return nil, fmt.Errorf("tiered.location: %w", err)
+	}
+	return []server.Option{server.WithObjectStore(objects)}, nil
+}
+
+func startServer(ctx context.Context, cfg *server.Config, release string) (*server.Server, error) {
+	options, err := objectStoreOptions(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	options = append(options, server.WithRelease(release), server.WithAWSCredentials(awslogin.Credentials))
 	deadline := time.Now().Add(takeOver)
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
