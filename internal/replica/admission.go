@@ -4,12 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/internal/replica/admission"
 )
-
-// admissionWindow is [admission.Limits.Window].
-const admissionWindow = 1 << 20
 
 var errWaitCanceled = errors.New("replica: wait for admission canceled")
 
@@ -27,7 +23,7 @@ type groupFlow struct {
 }
 
 func newGate(cfg *Config) *admission.Gate {
-	limits := admission.Limits{Window: int64(scale.AdmissionWindow.Or(admissionWindow)), MaxPending: cfg.MaxGroupBytes}
+	limits := admission.Limits{Window: admission.DefaultWindow(), MaxPending: cfg.MaxGroupBytes}
 	return admission.NewGate(limits, cfg.Clock.Mono)
 }
 

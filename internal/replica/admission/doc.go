@@ -8,7 +8,8 @@
 //
 // A partition that commits promptly may always have as many bytes pending as it has committed recently, so it never waits for another one.
 // All other bytes are excess. They are limited for each partition, and for the whole node, since all its logs share the links and the
-// disk. Once the node's window is full, small writes draw on a reserve, of which a partition may take a share of what is left.
+// disk. Once the node's window is full, small writes draw on a reserve, of which a partition may take a share of what is left. A
+// partition whose last commit was fast does not share the bottleneck, so its writes of any size may use the first half of the reserve.
 //
 // # Order
 //

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// recheck is how often a waiter asks whether to cancel its wait.
-const recheck = 100 * time.Millisecond
+// recheckInterval is how often a waiter asks whether it can enter, and whether to cancel its wait.
+const recheckInterval = 100 * time.Millisecond
 
 // Gate is a [Scheduler] that is safe for concurrent use. Its lock also guards the flows, and no other lock is taken under it.
 type Gate struct {
@@ -76,7 +76,7 @@ func (g *Gate) enqueue(f *Flow, size int64, sender uint64) *Waiter {
 }
 
 func (g *Gate) await(ctx context.Context, w *Waiter, check func() error) error {
-	ticker := time.NewTicker(recheck)
+	ticker := time.NewTicker(recheckInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -89,15 +89,15 @@ func (g *Gate) await(ctx context.Context, w *Waiter, check func() error) error {
 		if err := check(); err != nil {
 			return err
 		}
-		g.advance()
+		g.recheck(w.flow)
 	}
 }
 
-func (g *Gate) advance() {
+func (g *Gate) recheck(f *Flow) {
 	now := g.mono()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.scheduler.Advance(now)
+	g.scheduler.Recheck(now, f)
 }
 
 func (g *Gate) cancel(w *Waiter) bool {

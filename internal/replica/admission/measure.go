@@ -41,6 +41,14 @@ type latencySample struct {
 
 func (l *latencySample) slow() bool { return l.took > 2*period }
 
+// age returns for how long the followed write has been pending, or 0 if there is none.
+func (l *latencySample) age(now time.Duration) time.Duration {
+	if l.left == 0 {
+		return 0
+	}
+	return now - l.began
+}
+
 // recentPart returns how much of a commit counts for the current period. Writes that enter together commit together, however long their
 // replication takes. If such a burst counted in full, each one would be larger than the last, without a limit.
 func (l *latencySample) recentPart(committed int64) int64 {

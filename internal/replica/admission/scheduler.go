@@ -6,11 +6,14 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/scale"
 )
 
 const (
 	// reserveShares is how many times a partition's part fits into what is left of the reserve.
 	reserveShares = 64
+	// promptCommit is the longest commit that shows that a partition does not share a saturated link or disk.
+	promptCommit = period / 2
 	// slowestDrain is the rate, in windows of a partition per period, below which excess counts as stuck.
 	slowestDrain = 0.25
 	// retryWindow is how long the position of a canceled waiter is kept for its retry, which may have to wait for a quota first.
@@ -25,6 +28,9 @@ type Limits struct {
 	MaxPending int64
 }
 
+// DefaultWindow returns the [Limits.Window] of a node.
+func DefaultWindow() int64 { return int64(scale.AdmissionWindow.Or(1 << 20)) }
+
 // Flow is the state of one partition. The zero value is ready to use with one Scheduler.
 type Flow struct {
 	pending   int64 // bytes that have entered, and have no outcome
@@ -37,6 +43,7 @@ type Flow struct {
 	due       int64      // of its turn, or of the one that its last waiter has left; 0 = that was served
 	epoch     uint32     // of excess
 	hasTurn   bool       // it is in Scheduler.turns
+	prompt    bool       // its last outcome was a commit within promptCommit
 }
 
 func (f *Flow) add(now time.Duration, size int64) {
@@ -95,10 +102,8 @@ func (s *Scheduler) TryEnter(now time.Duration, f *Flow, size int64) bool {
 	switch {
 	case excess == 0 || len(s.turns) == 0 && s.nodeOpen():
 		s.admit(f, size)
-	case f.reserved+excess <= (2*s.limits.Window-s.reserved)/reserveShares:
-		f.add(s.now, size)
-		f.reserved += excess
-		s.reserved += excess
+	case f.reserved+excess <= (2*s.limits.Window-s.reserved)/reserveShares || s.mayOvertake(f, size):
+		s.admitToReserve(f, size)
 	default:
 		return false
 	}
@@ -152,6 +157,7 @@ func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 	f.pending -= bytes
 	f.latency.leave(s.now, bytes)
 	f.committed.add(s.now, f.latency.recentPart(committed))
+	f.prompt = committed > 0 && f.latency.took <= promptCommit
 
 	reserved := min(f.reserved, bytes)
 	f.reserved -= reserved
@@ -184,6 +190,12 @@ func (s *Scheduler) Advance(now time.Duration) {
 	}
 }
 
+// Recheck is Advance for a partition with waiters, which may use what others have left of the reserve since.
+func (s *Scheduler) Recheck(now time.Duration, f *Flow) {
+	s.Advance(now)
+	s.reconsider(f)
+}
+
 // Both windows are open until they are full, whatever the size of the next write. Otherwise small writes could starve a large one.
 
 func (s *Scheduler) partitionOpen(f *Flow, size int64) bool {
@@ -199,6 +211,19 @@ func (s *Scheduler) excessOf(f *Flow, size int64) int64 {
 		return size
 	}
 	return min(size, max(0, f.pending+size-f.committed.total(s.now)))
+}
+
+// mayOvertake reports whether a write may use the first half of the reserve. The node's window may be full of writes for one slow
+// follower, and a partition that commits promptly evidently does not depend on that follower.
+func (s *Scheduler) mayOvertake(f *Flow, size int64) bool {
+	return f.prompt && f.latency.age(s.now) <= promptCommit && s.reserved+s.excessOf(f, size) <= s.limits.Window
+}
+
+func (s *Scheduler) admitToReserve(f *Flow, size int64) {
+	excess := s.excessOf(f, size)
+	f.add(s.now, size)
+	f.reserved += excess
+	s.reserved += excess
 }
 
 func (s *Scheduler) admit(f *Flow, size int64) {
@@ -223,10 +248,13 @@ func (s *Scheduler) dropStaleExcess(f *Flow) {
 // reconsider must follow each change that can open a partition's window, or gives it another oldest waiter.
 func (s *Scheduler) reconsider(f *Flow) {
 	for s.oldestFits(f) && s.excessOf(f, f.waiters[0].size) == 0 {
-		s.admitOldest(f)
+		s.admitOldest(f, s.admit)
 	}
 	s.requestTurn(f)
 	s.dispatch()
+	for s.oldestFits(f) && s.mayOvertake(f, f.waiters[0].size) {
+		s.admitOldest(f, s.admitToReserve)
+	}
 }
 
 // oldestFits reports whether a partition has a waiter that its own window would admit.
@@ -255,15 +283,15 @@ func (s *Scheduler) dispatch() {
 		s.served = max(s.served, f.due)
 		f.due = 0
 		if s.oldestFits(f) {
-			s.admitOldest(f)
+			s.admitOldest(f, s.admit)
 			s.requestTurn(f)
 		}
 	}
 }
 
-func (s *Scheduler) admitOldest(f *Flow) {
+func (s *Scheduler) admitOldest(f *Flow, admit func(*Flow, int64)) {
 	w := f.waiters[0]
-	s.admit(f, w.size)
+	admit(f, w.size)
 	s.remove(f, 0)
 	close(w.admitted)
 }

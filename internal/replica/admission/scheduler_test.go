@@ -194,6 +194,48 @@ func TestSmallAndFlowingPartitionsDoNotWaitForOthers(t *testing.T) {
 	}
 }
 
+// Other partitions fill the node's window because they need a slow follower.
+func TestPartitionWithFastCommitsPassesAFullWindow(t *testing.T) {
+	const later = 5 * time.Second // its commit no longer widens its own window
+	for took, want := range map[time.Duration]bool{promptCommit: true, promptCommit + 1: false} {
+		s, f := NewScheduler(limits), new(Flow)
+		s.TryEnter(0, f, window/8)
+		s.Leave(took, f, window/8, window/8)
+		s.Advance(later)
+		fillNode(t, s)
+		s.Enqueue(new(Flow), window, 0)
+		if got := s.TryEnter(later, f, window/2); got != want {
+			t.Errorf("after a commit that took %v: entered is %t", took, got)
+		}
+		if s.TryEnter(later+promptCommit+1, f, window/4) {
+			t.Errorf("after a commit that took %v: it passes others although its own write is slow", took)
+		}
+	}
+}
+
+func TestPartitionsWithFastCommitsShareHalfOfTheReserve(t *testing.T) {
+	const later = 5 * time.Second
+	s, first, second := NewScheduler(limits), new(Flow), new(Flow)
+	for _, f := range []*Flow{first, second} {
+		s.TryEnter(0, f, 1)
+		s.Leave(0, f, 1, 1)
+	}
+	s.Advance(later)
+	fillNode(t, s)
+	if !s.TryEnter(later, first, window) || s.TryEnter(later, second, window) {
+		t.Fatal("they do not share one window")
+	}
+	if !s.TryEnter(later, new(Flow), 8<<10) {
+		t.Error("they have left nothing for a small write")
+	}
+	w := s.Enqueue(second, window/2, 0)
+	s.Leave(later, first, window, window)
+	s.Recheck(later, second)
+	if !entered(w) {
+		t.Error("a waiter does not get the reserve once it is free")
+	}
+}
+
 func TestSlowPartitionNeedsTheNodesWindowUntilItIsPromptAgain(t *testing.T) {
 	s, f := NewScheduler(limits), new(Flow)
 	s.TryEnter(0, f, window)
