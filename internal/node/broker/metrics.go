@@ -89,6 +89,7 @@ func (b *Broker) Metrics() NodeMetrics {
 		KafkaAPIs: m.kafka.read(), Compression: m.compression.sum(), FetchSessions: m.fetchSessions.Load(), Denied: m.denied.Load(),
 		Zones: m.zones.sum(),
 	}
+	f.Waiting += b.cfg.Router.ForwardsWaiting()
 	for i, code := range m.codes {
 		if took := m.took[i].Read(); took.Count > 0 {
 			info, _ := code.Info()

@@ -277,7 +277,7 @@ func (q *sendQueue) pumpAndWait() {
 	q.pumping = false
 }
 
-// pumpLocked returns true if a callback has stopped at a send that has to wait for its partition. It releases q.mu while it submits.
+// pumpLocked returns true if it has stopped at a send for whose turn only a helper may wait. It releases q.mu while it submits.
 func (q *sendQueue) pumpLocked(by submitter) (mustWait bool) {
 	for op := q.first; op != nil; op = q.first {
 		if op.code == 0 && op.pipelined && q.barrier.Load() {
@@ -329,8 +329,15 @@ func (q *sendQueue) pumpLocked(by submitter) (mustWait bool) {
 			q.take(op)
 			q.settleLocked(op, wire.ErrTransientNotAccepted)
 		default:
+			window := q.part.SendWindow(dest.Node)
+			entered := window.TryEnter(len(op.batch))
+			if !entered && by != byHelper { // the connection's sends to other partitions do not wait either
+				return true
+			}
 			q.take(op)
-			q.forward(op, dest.Node)
+			if entered || q.awaitWindow(op, window, dest.Node) {
+				q.forward(op, window, dest.Node)
+			}
 		}
 	}
 	return false
@@ -506,7 +513,7 @@ func (q *sendQueue) tick(now time.Duration, stranded bool) bool {
 		op.place = answered
 		q.raise(op)
 	}
-	if c := q.call; c != nil && q.cursor.Overdue(q.part, c.node, now-c.at, now-c.op.until) {
+	if c := q.call; c != nil && c.overdue(now) {
 		// What became of it is not known, and its client may find out sooner.
 		op := c.op
 		q.detach(c)

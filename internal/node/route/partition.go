@@ -27,6 +27,7 @@ type Partition struct {
 	r       *Router
 	running atomic.Pointer[store.Partition] // the last result of Local that was running
 	stats   atomic.Pointer[remoteStats]
+	window  atomic.Pointer[SendWindow]
 	watch   remoteWatch
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/replica/admission"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -64,6 +65,7 @@ type Router struct {
 	announcer  announcer
 	outOfSync  outOfSyncLists
 	sends      sendGate
+	windows    forwardWindows
 
 	groupCounts sync.Map // the last known number of Kafka groups, a uint32, by coordinator id
 
@@ -78,6 +80,7 @@ func New(cfg Config) *Router {
 		metadata:   cfg.Store.MetadataReplica,
 		tasks:      task.NewGroup(),
 		partitions: partitions{byID: map[group.ID]*Partition{}},
+		windows:    forwardWindows{byNode: map[uint64]*admission.Gate{}},
 		announcer:  announcer{wake: make(chan struct{}, 1), current: map[uint64]bool{}, asked: map[uint64]bool{}},
 	}
 	r.calls, r.queries = map[wire.Code]any{}, map[QueryKind]*queryRow{}

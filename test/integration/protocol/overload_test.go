@@ -106,6 +106,47 @@ func TestRequestThatHasAgedInTheSocketIsNotStored(t *testing.T) {
 	}
 }
 
+// Together the clients offer what the link needs 32 s for. They cannot route, and repeat a send that was refused.
+func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
+	t.Parallel()
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		const clients, each, size, rate = 32, 2, 512 << 10, 1 << 20
+		r.Net.Limit(fleet.HostOf(1), fleet.HostOf(2), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		send := func(c *client.Client, size int) {
+			for {
+				_, err := c.Send(r.Ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
+				if !errors.Is(err, client.ErrNotAdmitted) || r.Ctx.Err() != nil {
+					if err != nil {
+						r.T.Error(err)
+					}
+					return
+				}
+			}
+		}
+		began := time.Now()
+		var running sync.WaitGroup
+		for range clients {
+			c := r.Fleet.Connect(1, client.WithRouting(false))
+			running.Go(func() {
+				for range each {
+					send(c, size)
+				}
+			})
+		}
+		running.Wait()
+		if took, needed := time.Since(began), clients*each*size/rate*time.Second; took > needed*5/4 {
+			r.T.Errorf("the sends took %v, and the link needs %v", took, needed)
+		}
+		r.With(1, func(ctx context.Context, c *client.Client) error {
+			last, err := c.Producer("s", "t").Send(ctx, client.Message{Payload: []byte("last")})
+			if err == nil && last.Offset != clients*each {
+				r.T.Errorf("%d sends were stored, and %d acknowledged", last.Offset, clients*each)
+			}
+			return err
+		})
+	})
+}
+
 // The producers enqueue more than the link can take within their delivery timeout.
 func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
 	t.Parallel()
