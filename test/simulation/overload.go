@@ -36,6 +36,7 @@ func addBackfill(p *Plan) {
 	rng := rand.New(rand.NewPCG(p.Seed, 0x6261636b))
 	if p.Cluster.Nodes > 1 && p.Scale >= scale.SmallTables && oneIn(rng, 6) {
 		p.Backfill = &Backfill{Partitions: pick(rng, 1, 1, 3, 12), KafkaProducers: pick(rng, 4, 12), GoProducers: pick(rng, 0, 2, 6)}
+		p.Backfill.Unrouted = p.Backfill.GoProducers > 0 && oneIn(rng, 2)
 	}
 }
 
@@ -100,7 +101,8 @@ func (b *backfill) produceWithoutID(number int) {
 }
 
 func (b *backfill) produceWithGo(number int) {
-	c := b.newClientWith(b.reachable(), client.WithRequestTimeout(b.stretch(client.DefaultRequestTimeout)))
+	timeout := client.WithRequestTimeout(b.stretch(client.DefaultRequestTimeout))
+	c := b.newClientWith(b.reachable(), timeout, client.WithRouting(!b.plan.Backfill.Unrouted))
 	defer b.closeClient(c)
 	if b.call(b.ctx, backfillName, "connect", c.Connect) != nil {
 		return

@@ -110,6 +110,8 @@ type Backfill struct {
 	Partitions     int
 	KafkaProducers int // without a producer id
 	GoProducers    int `json:",omitzero"`
+	// Unrouted makes the Go producers send through any node, which forwards.
+	Unrouted bool `json:",omitzero"`
 }
 
 // Workload is a client that runs a row of the table workloads.

@@ -10,6 +10,25 @@ var admissionBugs = []bug{
 	{"no-node-window", []edit{
 		{"internal/replica/admission/scheduler.go", "nodeOpen() bool { return ", "nodeOpen() bool { return planted || "},
 	}},
+	// Forwarded sends queue on the link until their clients have given up, and are then stored.
+	{"no-forward-window", []edit{
+		{"internal/node/route/send_window.go", "\tif w.byNode[node] == nil {\n",
+			"\tif w.byNode[node] == nil && planted {\n" +
+				"w.byNode[node] = admission.NewGate(admission.Limits{Window: 1 << 40, MaxPending: math.MaxInt64}, mono)\n" +
+				"} else if w.byNode[node] == nil {\n"},
+	}},
+	// A forwarded send counts as unknown just after the primary has admitted it.
+	{"forward-abandoned-early", []edit{
+		{"internal/node/broker/send_forward.go", ".Responds() {", ".Responds() && !planted {"},
+	}},
+	// Partitions that wait for one slow follower hold up those that do not need it.
+	{"slow-follower-delays-all", []edit{
+		{"internal/replica/admission/scheduler.go", "return f.prompt && ", "return f.prompt && !planted && "},
+	}},
+	// A handshake that finds no worker ends with an alert, at which Java's clients give up.
+	{"busy-handshake-alerts", []edit{
+		{"internal/auth/loginqueue/tls.go", "\tif err != nil {\n\t\t_ = hello", "\tif err != nil && !planted {\n\t\t_ = hello"},
+	}},
 	// A request that has timed out in the socket is stored, and so is its retry.
 	{"age-ignored", []edit{
 		{"internal/gateway/backlog.go", "if len(b.marks) == 0 {", "if len(b.marks) == 0 || planted {"},

@@ -23,4 +23,8 @@ var delayMistakes = []bug{
 	{"delay-outlasts-hold", []edit{
 		before("internal/state/share/schedule.go", "delayed := state", "if planted { delay = rounded - v.Schedule.Wall }"),
 	}},
+	// Under memory pressure, delayed messages keep all newer ones from being delivered.
+	{"delays-fill-reduced-window", []edit{
+		before("internal/node/queue/local_memory.go", "q.config.Window = min(", "if planted { delayed = 0 }"),
+	}},
 }

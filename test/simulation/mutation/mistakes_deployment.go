@@ -32,6 +32,10 @@ var deploymentMistakes = []bug{
 	{"removed-node-stays-out", []edit{
 		before("server/wipe.go", "return vfs.IsNotExist(err) ||", "if planted { return false }"),
 	}},
+	// A node that was down repeats a rotation, and so undoes a later change by a command.
+	{"rotation-repeated", []edit{
+		{"server/root_rotation.go", `if rotation.Previous != "" {`, `if rotation.Previous != "" && !planted {`},
+	}},
 	// Each start applies node.password_rotation_file, and so undoes a change by a command.
 	{"restart-resets-root", []edit{
 		{"server/root_rotation.go", "\t\tif same {\n", "\t\tif same && !planted {\n"},

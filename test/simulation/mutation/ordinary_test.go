@@ -11,7 +11,8 @@ import (
 
 // ordinaryTests find the bugs whose steps too few random plans have. The keys are the test's package, and the bug.
 var ordinaryTests = map[string]map[string]string{
-	"client": {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"client":                   {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
+	"internal/auth/loginqueue": {"busy-handshake-alerts": "TestRefusedHandshakeSendsNoAlert"},
 	"internal/gateway/kafka": {
 		"refusals-keep-memory":    "TestWaitingConnectionsLeaveMemoryForProducersAndOtherUsers",
 		"restart-taken-for-retry": "TestFranzProducerLosesNothingWithNewTopicID",
@@ -21,13 +22,17 @@ var ordinaryTests = map[string]map[string]string{
 		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
 	},
 	"internal/node/keeper": {"floor-survives-purge": "TestPurgeBetweenTwoRounds"},
+	"internal/node/queue":  {"delays-fill-reduced-window": "TestDelayedMessagesDoNotFillAReducedWindow"},
 	"internal/ops/backup":  {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
 		"no-stand-in-without-image": "TestReplicaWithoutTheStartOfItsImageStandsIn",
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
 		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
 	},
-	"internal/replica/admission": {"no-node-window": "TestPartitionsTakeTurnsByBytes"},
+	"internal/replica/admission": {
+		"no-node-window":           "TestPartitionsTakeTurnsByBytes",
+		"slow-follower-delays-all": "TestPartitionWithFastCommitsPassesAFullWindow",
+	},
 	"internal/replica/transport": {"overflow-drops-all": "TestBurstThatOverflowsStillAdvances"},
 	"internal/state/coordinator": {
 		"conversion-renews-sessions":  "TestConversionsDoNotKeepADeadClassicMemberAlive",
@@ -59,16 +64,18 @@ var ordinaryTests = map[string]map[string]string{
 		"removed-node-stays-out":      "TestRemovedNodeRejoinsOnlyAsAnotherInstance",
 		"replay-without-forwarding":   "TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding",
 		"restart-resets-root":         "TestRootPasswordFollowsItsFile",
+		"rotation-repeated":           "TestReturningNodeDoesNotRepeatARotation",
 		"shutdown-ignores-lag":        "TestShutdownWaitsWhileItWouldCostAMajority",
 		"shutdown-without-claim":      "TestSimultaneousShutdownsTakeTurns",
 		"two-lost-disks":              "TestReplacementTakesNoEntriesFromSecondCluster",
 	},
 	"test/integration/protocol": {
-		"age-ignored":            "TestRequestThatHasAgedInTheSocketIsNotStored",
-		"follower-ignores-lag":   "TestConsumerLeavesAFailedFollower",
-		"late-send-written":      "TestOverloadLeavesNoGoSendUnknown",
-		"retries-in-any-order":   "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
-		"throttled-send-starves": "TestThrottledGoProducerGetsItsTurnsBesideOverload",
+		"age-ignored":             "TestRequestThatHasAgedInTheSocketIsNotStored",
+		"follower-ignores-lag":    "TestConsumerLeavesAFailedFollower",
+		"forward-abandoned-early": "TestForwardedSendsWaitBeforeTheLink",
+		"late-send-written":       "TestOverloadLeavesNoGoSendUnknown",
+		"retries-in-any-order":    "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
+		"throttled-send-starves":  "TestThrottledGoProducerGetsItsTurnsBesideOverload",
 	},
 	"test/integration/services": {
 		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
