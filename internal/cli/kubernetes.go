@@ -22,6 +22,7 @@ type kubernetesCmd struct {
 	Drain kubernetesDrainCmd `cmd:"" name:"drain" help:"Remove the nodes whose pods are about to be deleted."`
 	Zone  kubernetesZoneCmd  `cmd:"" name:"zone" help:"Write a machine's zone to a file of variables."`
 	Apply kubernetesApplyCmd `cmd:"" name:"apply" help:"Wait for the cluster, and apply a file."`
+	Parse kubernetesParseCmd `cmd:"" name:"parse" help:"Check the file of apply without a cluster."`
 	Test  kubernetesTestCmd  `cmd:"" name:"test" help:"Write a record to a temporary topic, and read it back."`
 }
 
@@ -80,7 +81,8 @@ func (c *kubernetesCheckCmd) Run(inv *invocation) error {
 		_, err = awaitReadyNodes(inv, conn, began, c.Limit)
 	}
 	if err != nil {
-		return fmt.Errorf(`%w. Nothing was changed. If the last upgrade caused this, undo it with "helm rollback". `+
+		return fmt.Errorf(`%w. Nothing was changed. If the last upgrade caused this, find the last good revision with "helm history", `+
+			`and name it in "helm rollback RELEASE REVISION". `+
 			"To upgrade regardless, set upgradeCheck.enabled=false", err)
 	}
 	inv.out.Line("All nodes are ready.")
@@ -104,6 +106,20 @@ func (c *kubernetesZoneCmd) Run(inv *invocation) error {
 		return err
 	}
 	return os.WriteFile(c.File, []byte("IGGY_NODE_ZONE="+zone+"\n"), 0o644)
+}
+
+type kubernetesParseCmd struct {
+	File string `arg:"" name:"file" help:"The file of apply."`
+}
+
+// Run precedes an upgrade. After it, a failure would make Helm record, or even roll back, a release that has already taken effect.
+func (c *kubernetesParseCmd) Run(inv *invocation) error {
+	_, err := (&applyCmd{File: c.File}).load(inv)
+	if err != nil {
+		return nothingChanged(err)
+	}
+	inv.out.Line("The file is well-formed.")
+	return nil
 }
 
 type kubernetesApplyCmd struct {

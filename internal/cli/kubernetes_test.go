@@ -156,6 +156,31 @@ func TestPasswordFromAFile(t *testing.T) {
 	job.expect("me", exitOK, "")
 }
 
+func TestApplyFileIsParsedWithoutACluster(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "apply.toml")
+	for text, code := range map[string]int{"[topics.a]\npartitions = 3": exitOK, "[topics.a]\npartition = 3": exitError} {
+		err := os.WriteFile(file, []byte(text), 0o600)
+		if err != nil {
+			t.Fatal(err)
+		}
+		newChartJob(t, "").expect("kubernetes parse "+file, code, map[int]string{exitOK: "well-formed", exitError: "partition"}[code])
+	}
+}
+
+func TestCheckConfigReadsTheAWSConfiguration(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_ENDPOINT_URL", "http://127.0.0.1:9")
+	t.Setenv("AWS_CA_BUNDLE", filepath.Join(dir, "missing.pem"))
+	file := filepath.Join(dir, "whippet.toml")
+	err := os.WriteFile(file, []byte(`tiered.location = "s3://bucket/prefix"`), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	newChartJob(t, "").expect("server --check-config --config "+file+" --data "+dir, exitError, "missing.pem")
+}
+
 func TestCheckConfig(t *testing.T) {
 	t.Parallel()
 	const member = `cluster.enabled = true

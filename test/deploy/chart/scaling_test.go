@@ -142,6 +142,36 @@ func TestPodSpread(t *testing.T) {
 	}
 }
 
+// Helm 3, Argo CD and kubectl merge the constraints by their key, and mix up two that share one.
+func TestSpreadConstraintsHaveDistinctKeys(t *testing.T) {
+	for _, spread := range []string{"preferred", "initial", "required"} {
+		keys := map[string]bool{}
+		for _, rule := range render(t, parse(t, "podSpread: "+spread)).nodes.Spec.Template.Spec.TopologySpreadConstraints {
+			if keys[rule.TopologyKey] {
+				t.Errorf("%s: %s occurs twice", spread, rule.TopologyKey)
+			}
+			keys[rule.TopologyKey] = true
+		}
+		if !keys[core.LabelHostname] {
+			t.Errorf("%s: nothing spreads the pods over machines", spread)
+		}
+	}
+}
+
+func TestLaterPodsPreferAFreeMachine(t *testing.T) {
+	const own = `
+affinity:
+  podAntiAffinity:
+    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, podAffinityTerm: {topologyKey: rack}}]
+`
+	nodes := render(t, parse(t, own)).nodes.Spec
+	terms := nodes.Template.Spec.Affinity.PodAntiAffinity.PreferredDuringSchedulingIgnoredDuringExecution
+	if len(terms) != 2 || terms[0].PodAffinityTerm.TopologyKey != "rack" || terms[1].PodAffinityTerm.TopologyKey != core.LabelHostname ||
+		!reflect.DeepEqual(terms[1].PodAffinityTerm.LabelSelector, nodes.Selector) {
+		t.Errorf("anti-affinity: %+v", terms)
+	}
+}
+
 func TestUpgradeFromEachRelease(t *testing.T) {
 	releases, err := os.ReadDir("../../compat/testdata")
 	if err != nil {

@@ -196,6 +196,22 @@ func TestSecretSettingsComeFromSecrets(t *testing.T) {
 	}
 }
 
+func TestSettingsJobSeesWhatTheUpgradeBrings(t *testing.T) {
+	m := render(t, parse(t, "apply: {file: '[topics.a]'}\nenvFrom: [{secretRef: {name: later}}, {configMapRef: {name: later}}]"))
+	job, node := m.settings.Spec.Template.Spec, m.nodes.Spec.Template.Spec
+	if !reflect.DeepEqual(job.SecurityContext, node.SecurityContext) {
+		t.Errorf("the job may be unable to read the nodes' files: %v", job.SecurityContext)
+	}
+	sources := job.Containers[0].EnvFrom
+	if sources[0].SecretRef.Optional == nil || sources[1].ConfigMapRef.Optional == nil ||
+		node.Containers[0].EnvFrom[0].SecretRef.Optional != nil {
+		t.Errorf("only the job can do without its variables: %v", sources)
+	}
+	if len(job.Containers) != 2 || string(m.secrets["whippet-hooks"].Data["apply.toml"]) != "[topics.a]" {
+		t.Errorf("nothing checks the file of apply: %v", job.Containers)
+	}
+}
+
 func TestSecurityContexts(t *testing.T) {
 	node, jobs := allPods(t, "podSecurityContext: {runAsUser: null, runAsGroup: '', fsGroup: null}\nsecurityContext: {runAsUser: 7}")
 	for _, pod := range append(jobs, node) {

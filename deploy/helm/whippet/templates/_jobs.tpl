@@ -18,12 +18,13 @@ Jobs do not inherit pod anti-affinity: a rule that keeps the nodes apart could l
 {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" dict "values" (include "whippet.jobValues" .root | fromJson)) }}
 {{- end }}
 
-{{- /* What the pods of jobs have in common. */}}
+{{- /* What the pods of jobs have in common. Only a job that reads the nodes' files has their fsGroup, and sets .fsGroup. */}}
 {{- define "whippet.jobPod" -}}
 restartPolicy: Never
 automountServiceAccountToken: false
 enableServiceLinks: false
-securityContext: {{- omit (include "whippet.podSecurityContext" . | fromYaml) "fsGroup" "fsGroupChangePolicy" | toYaml | nindent 2 }}
+{{- $context := include "whippet.podSecurityContext" . | fromYaml }}
+securityContext: {{- ternary $context (omit $context "fsGroup" "fsGroupChangePolicy") (not (empty .fsGroup)) | toYaml | nindent 2 }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets: {{- toYaml . | nindent 2 }}
 {{- end }}
@@ -94,5 +95,5 @@ spec:
   template:
     metadata: {{- include "whippet.jobMetadata" (dict "job" .job "root" .root) | nindent 6 }}
     spec:
-      {{- include "whippet.jobPod" .root | nindent 6 }}
+      {{- include "whippet.jobPod" (merge (dict "fsGroup" .fsGroup) .root) | nindent 6 }}
 {{- end }}

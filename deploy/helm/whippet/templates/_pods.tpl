@@ -23,6 +23,21 @@ annotations: {{- include "whippet.podStrings" (dict "name" "podAnnotations" "own
 {{- end }}
 {{- end }}
 
+{{- /* The nodes' values for whippet.scheduling, as JSON. With podSpread "initial", an anti-affinity makes later pods prefer a free machine. */}}
+{{- define "whippet.nodeScheduling" -}}
+{{- $values := pick .Values "nodeSelector" "tolerations" "affinity" "priorityClassName" | deepCopy }}
+{{- if eq (include "whippet.podSpread" .) "initial" }}
+{{- $affinity := $values.affinity | default dict }}
+{{- $anti := $affinity.podAntiAffinity | default dict }}
+{{- $field := "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $pods := dict "matchLabels" (include "whippet.selector" . | fromYaml) }}
+{{- $apart := dict "weight" 100 "podAffinityTerm" (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $pods) }}
+{{- $_ := set $anti $field (append (get $anti $field | default list) $apart) }}
+{{- $_ = set $values "affinity" (set $affinity "podAntiAffinity" $anti) }}
+{{- end }}
+{{- toJson $values }}
+{{- end }}
+
 {{- /*
 The defaults of the next three are here, because "helm upgrade --reuse-values" does not read a newer values.yaml. In a security context,
 null or "" removes a default.

@@ -5,4 +5,6 @@ metadata:
   name: {{ include "whippet.name" . }}-hooks
   labels: {{- include "whippet.labels" . | nindent 4 }}
   annotations: {{- include "whippet.hook" (dict "on" "pre-upgrade,pre-rollback" "weight" -2) | nindent 4 }}
-data: {{- merge (dict "whippet.toml" (include "whippet.config" . | b64enc)) (include "whippet.secretSettings" . | fromYaml) | toYaml | nindent 2 }}
+{{- $files := dict "whippet.toml" (include "whippet.config" . | b64enc) }}
+{{- with (.Values.apply).file }}{{ $_ := set $files "apply.toml" (b64enc .) }}{{ end }}
+data: {{- merge $files (include "whippet.secretSettings" . | fromYaml) | toYaml | nindent 2 }}

@@ -58,14 +58,16 @@ spec:
       {{- with .Values.image.pullSecrets }}
       imagePullSecrets: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- include "whippet.scheduling" .Values | indent 6 }}
+      {{- include "whippet.scheduling" (include "whippet.nodeScheduling" . | fromJson) | indent 6 }}
+      # Patches merge this list by topologyKey, so each key may occur only once.
       topologySpreadConstraints:
+        {{- if eq $spread "preferred" }}
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: {{- include "whippet.selector" . | nindent 14 }}
-        {{- if ne $spread "preferred" }}
+        {{- else }}
         # With fewer domains than minDomains, a machine gets at most maxSkew of the selected pods. Unlike an anti-affinity, this leaves
         # the other pods free to join them.
         - maxSkew: 1

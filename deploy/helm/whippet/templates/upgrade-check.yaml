@@ -8,8 +8,8 @@
 {{- if include "whippet.oldImage" . }}
 {{- $command = list "cluster" "wait" }}
 {{- else }}
-# Validates the new settings with the new image, as the first pod would read them.
-{{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline) }}
+# Validates the new settings with the new image, as the first pod would read them, and the file of apply.
+{{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline "fsGroup" true) }}
       containers:
         - name: check
           args: [server, --config, /etc/whippet/whippet.toml, --data, /data, --replica-id, "0", --check-config]
@@ -17,9 +17,24 @@
           resources: {{- (include "whippet.jobValues" . | fromJson).resources | toYaml | nindent 12 }}
           {{- $own := include "whippet.nodeEnv" (merge (dict "placeholders" true) .) }}
           env: {{- include "whippet.env" (dict "root" . "own" $own "all" true "secret" "hooks") | indent 12 }}
-          {{- include "whippet.envFrom" . | indent 10 }}
+          {{- /* A parent chart creates its Secrets and ConfigMaps only after this hook. */}}
+          {{- with (include "whippet.envFrom" . | fromYaml).envFrom }}
+          {{- range . }}{{ $_ := set (.secretRef | default .configMapRef) "optional" true }}{{ end }}
+          envFrom: {{- toYaml . | nindent 12 }}
+          {{- end }}
           volumeMounts: {{- include "whippet.fileMounts" . | nindent 12 }}
+        {{- if (.Values.apply).file }}
+        - name: apply
+          args: [kubernetes, parse, /etc/whippet/apply/apply.toml]
+          {{- include "whippet.container" . | nindent 10 }}
+          resources: {{- (include "whippet.jobValues" . | fromJson).resources | toYaml | nindent 12 }}
+          volumeMounts: [{name: whippet-apply, mountPath: /etc/whippet/apply}]
+        {{- end }}
       volumes:
+        {{- if (.Values.apply).file }}
+        - name: whippet-apply
+          secret: {secretName: {{ $name }}-hooks, items: [{key: apply.toml, path: apply.toml}]}
+        {{- end }}
         - name: config
           secret: {secretName: {{ $name }}-hooks, items: [{key: whippet.toml, path: whippet.toml}]}
         {{- include "whippet.fileVolumes" . | indent 8 }}
