@@ -161,7 +161,7 @@ func (w *world) recordQueueStatus(ctx context.Context, c *client.Client, reporte
 		return nil, err
 	}
 	if status.Configs[wire.QueueMaxDeliveries] != fmt.Sprint(w.plan.Queue.maxDeliveries()) ||
-		status.Configs[wire.QueueAllowDelays] != fmt.Sprint(w.plan.Queue.Delays) {
+		cmp.Or(status.Configs[wire.QueueAllowDelays], "false") != fmt.Sprint(w.plan.Queue.Delays) { // an older version lacks the config
 		w.fail(model.NoLostJob, "%s: the queue has lost its settings: %v", reporter, status.Configs)
 	}
 	span := *cmp.Or(asOf, new(w.since(began)))
