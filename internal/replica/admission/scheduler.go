@@ -76,7 +76,7 @@ type Scheduler struct {
 	excess    int64
 	reserved  int64
 	committed recentBytes   // of excess
-	drainedAt time.Duration // when excess last fell, or began
+	drainedAt time.Duration // when excess was last committed, or began
 	epoch     uint32        // increases whenever stuck excess is no longer counted
 
 	// turns are the partitions whose oldest waiter needs only the node's window, by Flow.due and then by arrival. A turn is due at the value
@@ -169,6 +169,8 @@ func (s *Scheduler) Leave(now time.Duration, f *Flow, bytes, committed int64) {
 		f.excess -= excess
 		s.excess -= excess
 		s.committed.add(s.now, f.latency.recentPart(min(excess, committed)))
+	}
+	if excess > 0 && committed > 0 { // writes that fail and return show no progress
 		s.drainedAt = s.now
 	}
 	s.expirePositions(f)

@@ -272,6 +272,19 @@ func TestStuckPartitionsDoNotKeepTheNodeClosed(t *testing.T) {
 	}
 }
 
+// The primary refuses forwarded sends for stuck partitions after a while, and their clients repeat them.
+func TestWritesThatKeepFailingCountAsStuck(t *testing.T) {
+	s := NewScheduler(limits)
+	stuck, _ := fillNode(t, s)
+	s.Leave(5*time.Second, stuck, window, 0)
+	s.TryEnter(5*time.Second, stuck, window)
+	healthy := s.Enqueue(new(Flow), window, 0)
+	s.Advance(8 * time.Second)
+	if !entered(healthy) {
+		t.Error("a healthy partition still waits")
+	}
+}
+
 func TestEveryWaiterEntersAndNothingRemains(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s, flows := NewScheduler(Limits{Window: window, MaxPending: 3 * window}), make([]Flow, 5)
