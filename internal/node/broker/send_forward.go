@@ -14,7 +14,7 @@ const (
 	// minForwardWait is how long the primary may hold a send that has used up its own time before it crossed the link.
 	minForwardWait = 2 * time.Second
 	// commitGrace is how long a node that responds may take to commit a send, which it may have admitted at the last moment.
-	commitGrace = 10 * time.Second
+	commitGrace = 5 * time.Second
 )
 
 // call is a send in flight to another node. It owns the bytes until it completes, even if the client has been answered.
