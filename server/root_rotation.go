@@ -85,39 +85,53 @@ func (s *Server) rotateRoot(ctx context.Context, password string) error {
 	return vfs.ReplaceFile(s.fs, record, []byte(hash))
 }
 
-// setRootPassword does nothing if another node has applied the same rotation: a command may have changed the password since. Nor does
-// it set the current password again, which would end the credentials that were derived from it.
+// setRootPassword returns once the cluster has applied a rotation. Another node may commit a different one first.
 func (s *Server) setRootPassword(ctx context.Context, password string) error {
 	ctx, cancel := context.WithTimeout(ctx, readyLimit)
 	defer cancel()
-	if !s.store.SyncMetadata(ctx) {
-		return errors.New("the metadata has no leader")
-	}
-	cat := s.machine.Catalog()
-	rotation := metadata.RotateRoot{Previous: cat.RotatedRootHash(), PasswordHash: cat.UserByID(metadata.RootUser).PasswordHash}
-	if rotation.Previous != "" {
-		applied, err := s.hasher.Verify(ctx, rotation.Previous, password)
-		if err != nil || applied {
+	for s.store.SyncMetadata(ctx) {
+		cat := s.machine.Catalog()
+		applied, err := s.wasLastRotation(ctx, cat, password)
+		if err != nil || applied { // a command may have changed the password since
+			return err
+		}
+		err = s.commitRotation(ctx, cat, password)
+		if err != nil || !cat.Supports(metadata.RecordedRotations) {
 			return err
 		}
 	}
+	return errors.New("the metadata has no leader")
+}
+
+func (s *Server) wasLastRotation(ctx context.Context, cat *metadata.Catalog, password string) (bool, error) {
+	if cat.RotatedRootHash() == "" {
+		return false, nil
+	}
+	return s.hasher.Verify(ctx, cat.RotatedRootHash(), password)
+}
+
+// commitRotation does not set the current password again, which would end the credentials that were derived from it.
+func (s *Server) commitRotation(ctx context.Context, cat *metadata.Catalog, password string) (err error) {
 	// A match with one SCRAM credential would not do: the other mechanism may have another password.
-	same, err := s.hasher.Verify(ctx, credential.WithoutScram(rotation.PasswordHash), password)
-	if err == nil && !same {
+	current := credential.WithoutScram(cat.UserByID(metadata.RootUser).PasswordHash)
+	rotation := metadata.RotateRoot{Previous: cat.RotatedRootHash(), PasswordHash: current}
+	rotation.Current, err = s.hasher.Verify(ctx, current, password)
+	if err == nil && !rotation.Current {
 		rotation.PasswordHash, err = s.hashRootPassword(ctx, password)
 	}
 	switch {
 	case err != nil:
 	case cat.Supports(metadata.RecordedRotations):
 		err = s.commitAsNode(ctx, metadata.OpRotateRoot, rotation.Append(nil))
-	case !same:
+	case !rotation.Current:
 		err = committer(s.commitAsNode).setRootHash(ctx, rotation.PasswordHash)
 	}
-	if err == nil && !same {
-		s.log.Warn("root password changed, because node.password_rotation_file has changed")
-		if strings.HasSuffix(password, "\n") {
-			s.log.Warn("the new root password ends with a line break, because its file does")
-		}
+	if err != nil || rotation.Current {
+		return err
 	}
-	return err
+	s.log.Warn("root password changed, because node.password_rotation_file has changed")
+	if strings.HasSuffix(password, "\n") {
+		s.log.Warn("the new root password ends with a line break, because its file does")
+	}
+	return nil
 }

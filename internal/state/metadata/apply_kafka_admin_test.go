@@ -79,12 +79,12 @@ func TestRotationOfRootAppliesOnce(t *testing.T) {
 	r.raise(RecordedRotations.Version())
 	root := func() User { return *r.m.Catalog().UserByID(RootUser) }
 	revision := root().Revision
-	checkCode(t, r.server(OpRotateRoot, &RotateRoot{PasswordHash: rootHash}), 0)
-	if root().Revision != revision {
-		t.Error("a rotation to the current password has ended its credentials")
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{PasswordHash: "replaced since", Current: true}), 0)
+	if root().Revision != revision || root().PasswordHash != rootHash {
+		t.Error("a rotation to what was the current password has changed root")
 	}
-	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: rootHash, PasswordHash: "first"}), 0)
-	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: rootHash, PasswordHash: "late"}), 0)
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: "replaced since", PasswordHash: "first"}), 0)
+	checkCode(t, r.server(OpRotateRoot, &RotateRoot{Previous: "replaced since", PasswordHash: "late"}), 0)
 	cat := r.checkRestorable().Catalog()
 	if cat.RotatedRootHash() != "first" || root().PasswordHash != "first" {
 		t.Errorf("rotated to %q; root has %q", cat.RotatedRootHash(), root().PasswordHash)

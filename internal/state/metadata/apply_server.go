@@ -73,33 +73,32 @@ func (o *ResetRoot) apply(c *change) wire.ErrorCode {
 type RotateRoot struct {
 	// Previous is the [Catalog.RotatedRootHash] that the password was compared with. If that has changed since, the command has no effect.
 	Previous string
-	// PasswordHash is the [User.PasswordHash] of the new password. If root has it already, only the catalog's record changes.
+	// PasswordHash is the [User.PasswordHash] of the new password.
 	PasswordHash string
+	// Current means that root had the password already, so only the catalog's record changes.
+	Current bool
 }
 
 // Append encodes the body of the command.
 func (o *RotateRoot) Append(dst []byte) []byte { return o.append(dst) }
 
 func (o *RotateRoot) append(dst []byte) []byte {
-	return appendText(appendText(dst, o.Previous), o.PasswordHash)
+	return appendFlag(appendText(appendText(dst, o.Previous), o.PasswordHash), o.Current)
 }
 
 func (o *RotateRoot) decode(r *reader) {
 	o.Previous = r.text()
 	o.PasswordHash = r.text()
+	o.Current = r.Flag()
 }
 
 func (o *RotateRoot) apply(c *change) wire.ErrorCode {
-	root := c.catalog.users.get(RootUser)
-	switch {
-	case root == nil:
-		return wire.ErrResourceNotFound
-	case c.catalog.rotatedRoot != o.Previous:
+	if c.catalog.rotatedRoot != o.Previous {
 		return 0
 	}
 	c.catalog.rotatedRoot = credential.WithoutScram(o.PasswordHash)
 	c.changed = true
-	if root.PasswordHash == o.PasswordHash {
+	if o.Current {
 		return 0
 	}
 	return (&ResetRoot{PasswordHash: o.PasswordHash}).apply(c)
