@@ -57,6 +57,7 @@ type manifests struct {
 	// These describe the installation that a rendering sees.
 	offline bool   // it has no access to the cluster
 	helm    string // the version; empty = that of the library
+	upgrade bool   // Helm says that the release exists
 	volumes int    // the pods with a claim, if there is no StatefulSet
 }
 
@@ -117,7 +118,9 @@ func renderFiles(chartDir, releaseName string, values map[string]any, installed 
 	if err != nil {
 		return nil, err
 	}
-	release := chartutil.ReleaseOptions{Name: releaseName, Namespace: "logs", Revision: 1, IsInstall: true}
+	release := chartutil.ReleaseOptions{
+		Name: releaseName, Namespace: "logs", Revision: 1, IsInstall: !installed.upgrade, IsUpgrade: installed.upgrade,
+	}
 	capabilities := chartutil.DefaultCapabilities.Copy()
 	capabilities.HelmVersion.Version = cmp.Or(installed.helm, capabilities.HelmVersion.Version)
 	v, err := chartutil.ToRenderValues(c, values, release, capabilities)

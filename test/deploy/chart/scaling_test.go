@@ -144,7 +144,7 @@ func TestPodSpread(t *testing.T) {
 
 // Helm 3, Argo CD and kubectl merge the constraints by their key, and mix up two that share one.
 func TestSpreadConstraintsHaveDistinctKeys(t *testing.T) {
-	for _, spread := range []string{"preferred", "initial", "required"} {
+	for _, spread := range []string{"preferred", "initial", "required", "required\nzoneLabel: kubernetes.io/hostname"} {
 		keys := map[string]bool{}
 		for _, rule := range render(t, parse(t, "podSpread: "+spread)).nodes.Spec.Template.Spec.TopologySpreadConstraints {
 			if keys[rule.TopologyKey] {

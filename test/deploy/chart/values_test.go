@@ -197,18 +197,32 @@ func TestSecretSettingsComeFromSecrets(t *testing.T) {
 }
 
 func TestSettingsJobSeesWhatTheUpgradeBrings(t *testing.T) {
-	m := render(t, parse(t, "apply: {file: '[topics.a]'}\nenvFrom: [{secretRef: {name: later}}, {configMapRef: {name: later}}]"))
+	m := render(t, parse(t, "apply: {file: '[topics.a]'}"))
 	job, node := m.settings.Spec.Template.Spec, m.nodes.Spec.Template.Spec
 	if !reflect.DeepEqual(job.SecurityContext, node.SecurityContext) {
 		t.Errorf("the job may be unable to read the nodes' files: %v", job.SecurityContext)
 	}
-	sources := job.Containers[0].EnvFrom
-	if sources[0].SecretRef.Optional == nil || sources[1].ConfigMapRef.Optional == nil ||
-		node.Containers[0].EnvFrom[0].SecretRef.Optional != nil {
-		t.Errorf("only the job can do without its variables: %v", sources)
-	}
 	if len(job.Containers) != 2 || string(m.secrets["whippet-hooks"].Data["apply.toml"]) != "[topics.a]" {
 		t.Errorf("nothing checks the file of apply: %v", job.Containers)
+	}
+}
+
+func TestUpgradeNamesAMissingSecret(t *testing.T) {
+	installed := render(t, nil)
+	installed.upgrade = true
+	for values, missing := range map[string]bool{
+		"envFrom: [{secretRef: {name: absent}}]":                                   true,
+		"tls: {secretName: absent}":                                                true,
+		"extraVolumes: [{name: keys, secret: {secretName: absent}}]":               true,
+		"envFrom: [{secretRef: {name: whippet}}, {configMapRef: {name: other}}]":   false,
+		"envFrom: [{secretRef: {name: absent, optional: true}}]":                   false,
+		"{envFrom: [{secretRef: {name: absent}}], upgradeCheck: {enabled: false}}": false,
+		"": false,
+	} {
+		_, err := renderFiles(dir, "whippet", parse(t, values), installed)
+		if (err != nil) != missing || missing && !strings.Contains(err.Error(), "the Secret absent does not exist") {
+			t.Errorf("%s: %v", values, err)
+		}
 	}
 }
 

@@ -97,3 +97,19 @@ spec:
     spec:
       {{- include "whippet.jobPod" (merge (dict "fsGroup" .fsGroup) .root) | nindent 6 }}
 {{- end }}
+
+{{- /* Fails if a Secret that the nodes need is missing. The job that reads their settings would otherwise wait for it, without a log. */}}
+{{- define "whippet.requireSecrets" -}}
+{{- $names := list .Values.tls.secretName }}
+{{- range (include "whippet.envFrom" . | fromYaml).envFrom }}
+{{- with .secretRef }}{{ if not .optional }}{{ $names = append $names .name }}{{ end }}{{ end }}
+{{- end }}
+{{- range include "whippet.fileVolumes" . | fromYamlArray }}
+{{- with .secret }}{{ if not .optional }}{{ $names = append $names .secretName }}{{ end }}{{ end }}
+{{- end }}
+{{- range compact $names }}
+{{- if not (lookup "v1" "Secret" $.Release.Namespace (toString .)) }}
+{{- fail (printf "the Secret %v does not exist: create it first, or set upgradeCheck.enabled=false if this upgrade creates it" .) }}
+{{- end }}
+{{- end }}
+{{- end }}

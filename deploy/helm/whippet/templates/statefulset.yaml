@@ -81,7 +81,7 @@ spec:
               - {key: apps.kubernetes.io/pod-index, operator: In, values: {{ until (max 3 $founders | int) | toStrings | toJson }}}
             {{- end }}
         {{- end }}
-        {{- if $zoneLabel }}
+        {{- if and $zoneLabel (ne $zoneLabel "kubernetes.io/hostname") }}
         - maxSkew: 1
           topologyKey: {{ $zoneLabel | quote }}
           whenUnsatisfiable: ScheduleAnyway

@@ -8,6 +8,7 @@
 {{- if include "whippet.oldImage" . }}
 {{- $command = list "cluster" "wait" }}
 {{- else }}
+{{- if and .Release.IsUpgrade (include "whippet.online" .) }}{{ include "whippet.requireSecrets" . }}{{ end }}
 # Validates the new settings with the new image, as the first pod would read them, and the file of apply.
 {{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline "fsGroup" true) }}
       containers:
@@ -17,11 +18,7 @@
           resources: {{- (include "whippet.jobValues" . | fromJson).resources | toYaml | nindent 12 }}
           {{- $own := include "whippet.nodeEnv" (merge (dict "placeholders" true) .) }}
           env: {{- include "whippet.env" (dict "root" . "own" $own "all" true "secret" "hooks") | indent 12 }}
-          {{- /* A parent chart creates its Secrets and ConfigMaps only after this hook. */}}
-          {{- with (include "whippet.envFrom" . | fromYaml).envFrom }}
-          {{- range . }}{{ $_ := set (.secretRef | default .configMapRef) "optional" true }}{{ end }}
-          envFrom: {{- toYaml . | nindent 12 }}
-          {{- end }}
+          {{- include "whippet.envFrom" . | indent 10 }}
           volumeMounts: {{- include "whippet.fileMounts" . | nindent 12 }}
         {{- if (.Values.apply).file }}
         - name: apply
