@@ -169,8 +169,11 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	b.producer.id, b.sequence = batch.ProducerID(), batch.BaseSequence()
 	b.plain = unsequenced{topic: t.Topic, fingerprint: batch.CRC(), silent: b.call.silent}
 	b.call.c.unsequenced = !b.idempotent()
+	var follows bool
 	if b.idempotent() { // also if the batch fails below
-		b.oldest = b.call.c.produceOrder.lock().resumes(b.producer, b.sequence)
+		order := b.call.c.produceOrder.lock()
+		follows = order.arrive(b.call.started)
+		b.oldest = order.resumes(b.producer, b.sequence)
 		b.call.c.produceOrder.unlock()
 	}
 	if b.partition, err = producedPartition(access, req.Version, t, b.producer.partition); err != nil {
@@ -180,6 +183,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 		return err
 	}
 	how := store.Submit{Resumes: b.oldest, Naming: store.NamingOf(access.Catalog, b.partition.Topic, batch), Burst: &b.call.c.burst.batches}
+	how.Follows = follows
 	how.MayRestart = b.partition.Topic.OffsetsRestarted() != 0
 	if batch.Transactional() {
 		// In version 2 of KIP-890 each transaction begins at sequence number 0. One that began later would commit without its first

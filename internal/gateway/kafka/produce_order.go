@@ -39,6 +39,7 @@ var errTransactionGap = errorf(codeOutOfOrderSequenceNumber, "the partition lack
 //   - A partition that does not know a producer cannot tell why it begins above 0. Its earlier batches may be gone for good, because the
 //     topic was recreated or they were too large; then it must be accepted, as Kafka does. Or one has failed transiently, perhaps on
 //     another node. So the batch is refused. Clients retry from their oldest batch, so the one with which a producer goes back may begin.
+//     A producer that the partition has forgotten is spared that refusal, unless an earlier batch on the connection may have failed.
 //
 // Only the connection orders the batches of other producers:
 //
@@ -53,6 +54,9 @@ type produceOrder struct {
 	held      map[group.ID]*heldPartition // at most the node's partitions
 	arrivals  uint64                      // of batches without a producer id
 	ended     bool
+
+	undecided int       // batches of idempotent producers between arrive and complete
+	failedAt  time.Time // when one of those last failed
 
 	topic         string // of the first batch without a producer id
 	severalTopics bool
@@ -112,6 +116,12 @@ const (
 	alreadyEnded                // refuse it, because the connection is ending
 )
 
+// arrive notes a batch of an idempotent producer, and reports whether an earlier one may still be retried. complete must follow.
+func (o *produceOrder) arrive(now time.Time) (follows bool) {
+	o.undecided++
+	return o.undecided > 1 || now.Sub(o.failedAt) < maxRequestTimeout
+}
+
 // resumes notes a batch that has arrived, and reports whether a refused producer goes back with it.
 func (o *produceOrder) resumes(p producerKey, sequence int32) bool {
 	state := o.producers[p]
@@ -126,6 +136,10 @@ func (o *produceOrder) resumes(p producerKey, sequence int32) bool {
 
 // complete notes the result of a batch, and returns the one to report.
 func (o *produceOrder) complete(now time.Time, b sequenced, err error) error {
+	o.undecided--
+	if err != nil {
+		o.failedAt = now
+	}
 	state := o.producers[b.producer]
 	switch {
 	case err == nil && b.transactional == 0:

@@ -51,6 +51,7 @@ func (p *Partition) Produce(
 		op.Copied = func(s *partition.Send) { s.Owner.(*produceOp).releaseSpace() }
 	}
 	op.part, op.to, op.User, op.Memory, op.Resumes, op.Naming = p, to, user, rec, how.Resumes, how.Naming
+	op.Follows = how.Follows
 	op.Barrier, op.MayRestart = how.Barrier, how.MayRestart
 	op.codec = recordbatch.Batch(rec.Bytes()[RecordHeadroom:]).Codec()
 	op.Pack(rec.Bytes(), packedSummary(sum))

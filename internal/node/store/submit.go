@@ -76,8 +76,8 @@ type Submit struct {
 	Waiter Waiter
 	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
 	Barrier *atomic.Bool
-	// Resumes is [partition.Send.Resumes] for [Partition.Produce].
-	Resumes bool
+	// Resumes and Follows are those of [partition.Send], for [Partition.Produce].
+	Resumes, Follows bool
 	// MayRestart is [partition.Send.MayRestart] for [Partition.Produce].
 	MayRestart bool
 	// Naming is [partition.Send.Naming] for [Partition.Produce]; see [NamingOf].

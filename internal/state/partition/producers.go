@@ -85,13 +85,13 @@ func sequencedOf(header []byte) (sequenced, bool) {
 }
 
 // check decides whether a batch may be appended. If it was committed before, it returns the offset that it got then.
-func (t *producerTable) check(b sequenced, resumes, transactional bool) (offset uint64, repeated bool, code wire.ErrorCode) {
+func (t *producerTable) check(b sequenced, resumes, strict bool) (offset uint64, repeated bool, code wire.ErrorCode) {
 	r := t.rows[b.producer]
 	if r == nil {
 		// Without this rule a producer's second batch could overtake its refused first. Kafka's ids are given in ascending order, so one
 		// that may have been forgotten can be told from a new one, and may continue. Iggy's clients continue with a new epoch instead.
-		// A transactional producer may not: its first batch is refused whenever its grant is late, and it could commit without that batch.
-		if b.first != 0 && !resumes && (b.protocol != record.Kafka || b.producer >= t.forgotten || transactional) {
+		// strict forbids that if an earlier batch may have been refused. In a transaction, that happens whenever the grant is late.
+		if b.first != 0 && !resumes && (b.protocol != record.Kafka || b.producer >= t.forgotten || strict) {
 			return 0, false, cmd.ErrProducerUnknown
 		}
 		return 0, false, 0
@@ -250,7 +250,7 @@ func (p *Replica) admitSequence(s *Send) bool {
 	}
 	b.naming = s.Naming // the header gets it with the stamp
 	b.mayRestart = s.MayRestart
-	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes, s.Grant.Number != 0); {
+	switch offset, repeated, code := p.state.table(b.protocol).check(b, s.Resumes, s.Follows || s.Grant.Number != 0); {
 	case code != 0:
 		s.Fail(code)
 		return false

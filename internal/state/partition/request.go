@@ -29,6 +29,8 @@ type Send struct {
 	Restored bool
 	// Resumes says that the producer has no earlier batch to retry, so Batch may begin its sequence here with any number.
 	Resumes bool
+	// Follows says that an earlier batch may have been refused. Then even a producer that the partition has forgotten needs Resumes.
+	Follows bool
 	// MayRestart says that the topic has had another Kafka id. A producer that learns of that may begin at sequence number 0 again in the
 	// same epoch, also in a partition that remembers it.
 	MayRestart bool

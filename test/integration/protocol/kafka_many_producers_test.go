@@ -1,8 +1,10 @@
 package protocol
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -31,5 +33,34 @@ func TestRetryAfterManyProducersAndAFailover(t *testing.T) {
 		if got := k.Fetch("t", 0).HighWatermark; got != 1+others {
 			t.Errorf("the partition has %d records, want %d", got, 1+others)
 		}
+	})
+}
+
+func TestForgottenProducerDoesNotOvertakeItsRefusedBatch(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		_, k := fleet.StartRawKafka(f)
+		request := func(partition, sequence int32, producers ...int64) *kmsg.ProduceRequest {
+			req := &kmsg.ProduceRequest{Version: 9, Acks: -1, TimeoutMillis: 30000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t"}}}
+			for _, id := range producers {
+				batch := kmsg.ProduceRequestTopicPartition{Partition: partition, Records: fleet.OneRecordBatch(0, id, 0, sequence, "x")}
+				req.Topics[0].Partitions = append(req.Topics[0].Partitions, batch)
+			}
+			return req
+		}
+		const perRequest, beyondTheTable = 512, 1<<15 + 512
+		producers := make([]int64, beyondTheTable)
+		for i := range producers {
+			producers[i] = int64(i)
+		}
+		for some := range slices.Chunk(producers, perRequest) {
+			k.Want("first batches", k.Submit(request(0, 0, some...)), nil)
+		}
+		c := k.Connect(k.Leader("t", 0)())
+		k.Want("a forgotten producer on a quiet connection", c.Produce(request(0, 7, 0)), nil)
+		k.Want("a batch that fails", c.Produce(request(99, 1, 1)), kerr.UnknownTopicOrPartition)
+		k.Want("its successor", c.Produce(request(0, 2, 1)), kerr.NotLeaderForPartition)
+		k.Want("the oldest batch", c.Produce(request(0, 1, 1)), nil)
+		k.Want("its successor again", c.Produce(request(0, 2, 1)), nil)
 	})
 }

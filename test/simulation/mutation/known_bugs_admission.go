@@ -41,6 +41,10 @@ var admissionBugs = []bug{
 	{"throttled-send-starves", []edit{
 		{"internal/node/broker/send_queue.go", "op.code == 0 && by == byCallback", "op.code == 0 && !planted && by == byCallback"},
 	}},
+	// The batch of a producer that the partition has forgotten overtakes its refused predecessor.
+	{"forgotten-producer-overtakes", []edit{
+		{"internal/gateway/kafka/produce.go", "how.Follows = follows", "how.Follows = follows && !planted"},
+	}},
 	// After a compaction hold, retries are stored in the order in which they return.
 	{"retries-in-any-order", []edit{
 		{"internal/gateway/kafka/produce_order.go", "(len(held.refused) == 0 ||", "(planted || len(held.refused) == 0 ||"},
