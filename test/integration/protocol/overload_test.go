@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -144,6 +145,21 @@ func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
 			}
 			return err
 		})
+	})
+}
+
+// The primary admits the send at once, and needs 7 s to replicate it.
+func TestForwardedSendAwaitsASlowCommit(t *testing.T) {
+	t.Parallel()
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		const rate = 128 << 10
+		c := r.LoginFrames011(1)
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(1), simnet.Capacity{Rate: rate, Window: 8 << 10})
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 8 << 10})
+		reply := c.Do(fleet.SendTo(r.T, wire.Name("s"), wire.Name("t"), 0, strings.Repeat("x", 7*rate)))
+		if reply.Status != 0 || reply.Closed {
+			r.T.Errorf("got %+v", reply)
+		}
 	})
 }
 

@@ -73,7 +73,7 @@ var ordinaryTests = map[string]map[string]string{
 		"age-ignored":                  "TestRequestThatHasAgedInTheSocketIsNotStored",
 		"follower-ignores-lag":         "TestConsumerLeavesAFailedFollower",
 		"forgotten-producer-overtakes": "TestForgottenProducerDoesNotOvertakeItsRefusedBatch",
-		"forward-abandoned-early":      "TestForwardedSendsWaitBeforeTheLink",
+		"forward-abandoned-early":      "TestForwardedSendAwaitsASlowCommit",
 		"late-send-written":            "TestOverloadLeavesNoGoSendUnknown",
 		"retries-in-any-order":         "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
 		"throttled-send-starves":       "TestThrottledGoProducerGetsItsTurnsBesideOverload",
