@@ -172,7 +172,7 @@ func (b *producedBatch) submit(access *broker.Access, req *kmsg.ProduceRequest, 
 	var follows bool
 	if b.idempotent() { // also if the batch fails below
 		order := b.call.c.produceOrder.lock()
-		follows = order.arrive(b.call.started)
+		follows = order.arrive(b.call.started, b.producer)
 		b.oldest = order.resumes(b.producer, b.sequence)
 		b.call.c.produceOrder.unlock()
 	}

@@ -39,7 +39,7 @@ var errTransactionGap = errorf(codeOutOfOrderSequenceNumber, "the partition lack
 //   - A partition that does not know a producer cannot tell why it begins above 0. Its earlier batches may be gone for good, because the
 //     topic was recreated or they were too large; then it must be accepted, as Kafka does. Or one has failed transiently, perhaps on
 //     another node. So the batch is refused. Clients retry from their oldest batch, so the one with which a producer goes back may begin.
-//     A producer that the partition has forgotten is spared that refusal, unless an earlier batch on the connection may have failed.
+//     A producer that the partition has forgotten is spared that refusal, unless its previous batch may have failed.
 //
 // Only the connection orders the batches of other producers:
 //
@@ -55,8 +55,8 @@ type produceOrder struct {
 	arrivals  uint64                      // of batches without a producer id
 	ended     bool
 
-	undecided int       // batches of idempotent producers between arrive and complete
-	failedAt  time.Time // when one of those last failed
+	// unconfirmed has the last arrival of each producer's batches, until one succeeds. The partition then knows the producer.
+	unconfirmed map[producerKey]time.Time
 
 	topic         string // of the first batch without a producer id
 	severalTopics bool
@@ -116,10 +116,11 @@ const (
 	alreadyEnded                // refuse it, because the connection is ending
 )
 
-// arrive notes a batch of an idempotent producer, and reports whether an earlier one may still be retried. complete must follow.
-func (o *produceOrder) arrive(now time.Time) (follows bool) {
-	o.undecided++
-	return o.undecided > 1 || now.Sub(o.failedAt) < maxRequestTimeout
+// arrive notes a batch of an idempotent producer, and reports whether an earlier one for the same partition may still be retried.
+func (o *produceOrder) arrive(now time.Time, p producerKey) (follows bool) {
+	previous, unconfirmed := o.unconfirmed[p]
+	o.unconfirmed = putBounded(o.unconfirmed, maxTrackedProducers, p, now)
+	return unconfirmed && now.Sub(previous) < maxRequestTimeout
 }
 
 // resumes notes a batch that has arrived, and reports whether a refused producer goes back with it.
@@ -136,9 +137,8 @@ func (o *produceOrder) resumes(p producerKey, sequence int32) bool {
 
 // complete notes the result of a batch, and returns the one to report.
 func (o *produceOrder) complete(now time.Time, b sequenced, err error) error {
-	o.undecided--
-	if err != nil {
-		o.failedAt = now
+	if err == nil {
+		delete(o.unconfirmed, b.producer)
 	}
 	state := o.producers[b.producer]
 	switch {

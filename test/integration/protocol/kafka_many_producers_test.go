@@ -57,8 +57,13 @@ func TestForgottenProducerDoesNotOvertakeItsRefusedBatch(t *testing.T) {
 			k.Want("first batches", k.Submit(request(0, 0, some...)), nil)
 		}
 		c := k.Connect(k.Leader("t", 0)())
-		k.Want("a forgotten producer on a quiet connection", c.Produce(request(0, 7, 0)), nil)
-		k.Want("a batch that fails", c.Produce(request(99, 1, 1)), kerr.UnknownTopicOrPartition)
+		k.Want("a failure in another partition", c.Produce(request(99, 1, 0)), kerr.UnknownTopicOrPartition)
+		for _, p := range c.Call(request(0, 7, 0, 2)).(*kmsg.ProduceResponse).Topics[0].Partitions {
+			k.Want("a forgotten producer without a predecessor", p.ErrorCode, nil)
+		}
+		failing := request(0, 1, 1)
+		failing.Topics[0].Partitions[0].Records = fleet.BatchOfRecord(0, 1, 0, 1, kmsg.Record{OffsetDelta: 1})
+		k.Want("a batch that fails", c.Produce(failing), kerr.InvalidRecord)
 		k.Want("its successor", c.Produce(request(0, 2, 1)), kerr.NotLeaderForPartition)
 		k.Want("the oldest batch", c.Produce(request(0, 1, 1)), nil)
 		k.Want("its successor again", c.Produce(request(0, 2, 1)), nil)
