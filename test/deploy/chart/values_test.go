@@ -212,15 +212,18 @@ func TestUpgradeNamesAMissingSecret(t *testing.T) {
 	installed.upgrade = true
 	for values, missing := range map[string]bool{
 		"envFrom: [{secretRef: {name: absent}}]":                                   true,
+		"envFrom: [{configMapRef: {name: absent}}]":                                true,
+		"existingSecret: absent":                                                   true,
+		"monitoring: {enabled: true, secretName: absent}":                          true,
 		"tls: {secretName: absent}":                                                true,
 		"extraVolumes: [{name: keys, secret: {secretName: absent}}]":               true,
-		"envFrom: [{secretRef: {name: whippet}}, {configMapRef: {name: other}}]":   false,
+		"envFrom: [{secretRef: {name: whippet}}, {configMapRef: {name: whippet}}]": false,
 		"envFrom: [{secretRef: {name: absent, optional: true}}]":                   false,
 		"{envFrom: [{secretRef: {name: absent}}], upgradeCheck: {enabled: false}}": false,
 		"": false,
 	} {
 		_, err := renderFiles(dir, "whippet", parse(t, values), installed)
-		if (err != nil) != missing || missing && !strings.Contains(err.Error(), "the Secret absent does not exist") {
+		if (err != nil) != missing || missing && !strings.Contains(err.Error(), "absent does not exist") {
 			t.Errorf("%s: %v", values, err)
 		}
 	}

@@ -98,18 +98,23 @@ spec:
       {{- include "whippet.jobPod" (merge (dict "fsGroup" .fsGroup) .root) | nindent 6 }}
 {{- end }}
 
-{{- /* Fails if a Secret that the nodes need is missing. The job that reads their settings would otherwise wait for it, without a log. */}}
-{{- define "whippet.requireSecrets" -}}
-{{- $names := list .Values.tls.secretName }}
+{{- /* Fails if a Secret or ConfigMap that the nodes need is missing. The job that reads their settings would otherwise wait for it, without a log. */}}
+{{- define "whippet.requireObjects" -}}
+{{- $names := list .Values.tls.secretName .Values.existingSecret }}
+{{- if (.Values.monitoring).enabled }}{{ $names = append $names .Values.monitoring.secretName }}{{ end }}
 {{- range (include "whippet.envFrom" . | fromYaml).envFrom }}
+{{- with .configMapRef }}{{ if not .optional }}{{ include "whippet.requireObject" (list $ "ConfigMap" .name) }}{{ end }}{{ end }}
 {{- with .secretRef }}{{ if not .optional }}{{ $names = append $names .name }}{{ end }}{{ end }}
 {{- end }}
 {{- range include "whippet.fileVolumes" . | fromYamlArray }}
 {{- with .secret }}{{ if not .optional }}{{ $names = append $names .secretName }}{{ end }}{{ end }}
 {{- end }}
-{{- range compact $names }}
-{{- if not (lookup "v1" "Secret" $.Release.Namespace (toString .)) }}
-{{- fail (printf "the Secret %v does not exist: create it first, or set upgradeCheck.enabled=false if this upgrade creates it" .) }}
+{{- range compact $names }}{{ include "whippet.requireObject" (list $ "Secret" .) }}{{ end }}
 {{- end }}
+
+{{- /* Takes the root, a kind and a name. */}}
+{{- define "whippet.requireObject" -}}
+{{- if not (lookup "v1" (index . 1) (first .).Release.Namespace (toString (last .))) }}
+{{- fail (printf "the %s %v does not exist: create it first, or set upgradeCheck.enabled=false if this upgrade creates it" (index . 1) (last .)) }}
 {{- end }}
 {{- end }}

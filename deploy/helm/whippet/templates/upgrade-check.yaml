@@ -8,7 +8,7 @@
 {{- if include "whippet.oldImage" . }}
 {{- $command = list "cluster" "wait" }}
 {{- else }}
-{{- if and .Release.IsUpgrade (include "whippet.online" .) }}{{ include "whippet.requireSecrets" . }}{{ end }}
+{{- if and .Release.IsUpgrade (include "whippet.online" .) }}{{ include "whippet.requireObjects" . }}{{ end }}
 # Validates the new settings with the new image, as the first pod would read them, and the file of apply.
 {{ include "whippet.hookJob" (dict "root" . "job" "settings" "on" "pre-upgrade" "weight" -1 "seconds" $deadline "fsGroup" true) }}
       containers:
