@@ -7,11 +7,13 @@ func putBounded[K comparable, V any](m map[K]V, limit int, key K, value V) map[K
 		m = map[K]V{}
 	}
 	delete(m, key)
-	for other := range m {
-		if len(m) < limit {
-			break
+	if len(m) >= limit {
+		for other := range m {
+			delete(m, other)
+			if len(m) < limit {
+				break
+			}
 		}
-		delete(m, other)
 	}
 	m[key] = value
 	return m
