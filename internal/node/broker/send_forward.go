@@ -36,19 +36,22 @@ func (q *sendQueue) awaitWindow(op *sendOp, window *route.SendWindow, node uint6
 	ctx, cancel := context.WithTimeout(q.c.ctx, op.until-b.since())
 	defer cancel()
 	q.mu.Unlock()
-	entered := window.Enter(ctx, len(op.batch), op.Sender(), func() bool {
+	err := window.Enter(ctx, len(op.batch), op.Sender(), func() error {
 		leader := q.part.Leadership().Leader
-		return leader == 0 || leader == node
+		if leader != 0 && leader != node {
+			return wire.ErrTransientNotAccepted
+		}
+		return nil
 	})
 	q.mu.Lock()
 	switch {
-	case entered:
+	case err == nil:
 	case ctx.Err() == nil: // the primary has moved
 		q.untake(op)
 	default:
 		q.settleLocked(op, wire.ErrTransientNotAccepted)
 	}
-	return entered
+	return err == nil
 }
 
 // forward passes a send that has entered the window to the primary's node. It requires q.mu, and releases it during the call.

@@ -147,7 +147,8 @@ func (q *queryRow) runRound(ctx context.Context, items []*queryItem) []*queryIte
 
 func (r *Router) localReplicas(items []*queryItem) (parts []*store.Partition) {
 	for _, it := range items {
-		if part := r.Partition(it.key).Local(); part != nil {
+		part := r.Partition(it.key).Local()
+		if part != nil {
 			parts = append(parts, part)
 		}
 	}

@@ -62,14 +62,9 @@ func (p *Partition) SendWindow(node uint64) *SendWindow {
 // TryEnter admits a send unless it has to wait. Leave must follow each admission.
 func (w *SendWindow) TryEnter(size int) bool { return w.gate.TryEnter(&w.flow, int64(size)) }
 
-// Enter waits for a send's turn, until ctx ends or keepWaiting returns false. sender is equal for a send and its retry.
-func (w *SendWindow) Enter(ctx context.Context, size int, sender uint64, keepWaiting func() bool) bool {
-	return nil == w.gate.Enter(ctx, &w.flow, int64(size), sender, func() error {
-		if !keepWaiting() {
-			return wire.ErrTransientNotAccepted
-		}
-		return nil
-	})
+// Enter waits for a send's turn, until ctx ends or check returns an error. sender is equal for a send and its retry.
+func (w *SendWindow) Enter(ctx context.Context, size int, sender uint64, check func() error) error {
+	return w.gate.Enter(ctx, &w.flow, int64(size), sender, check)
 }
 
 // Leave releases the window when a call has ended, whether or not its client still waits.
