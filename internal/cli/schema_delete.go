@@ -28,7 +28,8 @@ func (c *schemaDeleteCmd) Run(inv *invocation) error {
 	}
 	defer registry.Close()
 	config, _ := registry.Config(inv.ctx, c.Subject) // a user may be allowed to delete a subject without reading its config
-	if target, _ := config["alias"].(string); target != "" {
+	target, _ := config["alias"].(string)
+	if target != "" {
 		return fmt.Errorf("%s is an alias, so this would delete the schemas of %s: name that subject if you mean it, "+
 			"or remove the alias with DELETE /config/SUBJECT", c.Subject, target)
 	}

@@ -177,10 +177,9 @@ func (s *State) SetConfig(subject string, change ConfigChange, log Log) ([]Recor
 	case log.Legacy && (change.Alias != "" || change.Contracts != Contracts{}):
 		return nil, Errorf(InvalidConfig, "aliases, compatibility groups and default metadata or rules need cluster version 14")
 	}
-	if err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet)); err != nil {
-		return nil, err
-	}
-	if err := cmp.Or(checkMetadata(change.DefaultMetadata), checkMetadata(change.OverrideMetadata)); err != nil {
+	err := cmp.Or(checkRules(change.DefaultRuleSet), checkRules(change.OverrideRuleSet),
+		checkMetadata(change.DefaultMetadata), checkMetadata(change.OverrideMetadata))
+	if err != nil {
 		return nil, err
 	}
 	if change.Alias != "" {
