@@ -113,24 +113,13 @@ func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
 	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
 		const clients, each, size, rate = 32, 2, 512 << 10, 1 << 20
 		r.Net.Limit(fleet.HostOf(1), fleet.HostOf(2), simnet.Capacity{Rate: rate, Window: 32 << 10})
-		send := func(c *client.Client, size int) {
-			for {
-				_, err := c.Send(r.Ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
-				if !errors.Is(err, client.ErrNotAdmitted) || r.Ctx.Err() != nil {
-					if err != nil {
-						r.T.Error(err)
-					}
-					return
-				}
-			}
-		}
 		began := time.Now()
 		var running sync.WaitGroup
 		for range clients {
 			c := r.Fleet.Connect(1, client.WithRouting(false))
 			running.Go(func() {
 				for range each {
-					send(c, size)
+					sendUntilAdmitted(r, c, size)
 				}
 			})
 		}
@@ -138,13 +127,58 @@ func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
 		if took, needed := time.Since(began), clients*each*size/rate*time.Second; took > needed*5/4 {
 			r.T.Errorf("the sends took %v, and the link needs %v", took, needed)
 		}
+		expectStoredSends(r, clients*each)
+	})
+}
+
+// The sends that wait on the old primary are requeued, and more of them than fit on the link are forwarded at once.
+func TestRequeuedSendsWaitBeforeTheLink(t *testing.T) {
+	t.Parallel()
+	fleet.RunFailoverRig(t, 1, func(r *fleet.FailoverRig) {
+		const clients, each, size, rate = 12, 3, 512 << 10, 4 << 20
+		r.Net.Limit(fleet.HostOf(1), fleet.HostOf(2), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		r.Net.Limit(fleet.HostOf(1), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		var acknowledged atomic.Int64
+		var running sync.WaitGroup
+		for range clients {
+			c := r.Fleet.Connect(1, client.WithRouting(false))
+			running.Go(func() {
+				for range each {
+					sendUntilAdmitted(r, c, size)
+					acknowledged.Add(1)
+				}
+			})
+		}
+		r.Await("the first sends", func() bool { return acknowledged.Load() >= 2 })
 		r.With(1, func(ctx context.Context, c *client.Client) error {
-			last, err := c.Producer("s", "t").Send(ctx, client.Message{Payload: []byte("last")})
-			if err == nil && last.Offset != clients*each {
-				r.T.Errorf("%d sends were stored, and %d acknowledged", last.Offset, clients*each)
-			}
+			move := wire.TransferLeader{Kind: wire.TransferPartition, Stream: wire.Name("s"), Topic: wire.Name("t"), Target: "n2"}
+			_, err := c.TransferLeader(ctx, move)
 			return err
 		})
+		running.Wait()
+		expectStoredSends(r, clients*each)
+	})
+}
+
+func sendUntilAdmitted(r *fleet.FailoverRig, c *client.Client, size int) {
+	for {
+		_, err := c.Send(r.Ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, size)})
+		if !errors.Is(err, client.ErrNotAdmitted) || r.Ctx.Err() != nil {
+			if err != nil {
+				r.T.Error(err)
+			}
+			return
+		}
+	}
+}
+
+func expectStoredSends(r *fleet.FailoverRig, acknowledged uint64) {
+	r.With(1, func(ctx context.Context, c *client.Client) error {
+		last, err := c.Producer("s", "t").Send(ctx, client.Message{Payload: []byte("last")})
+		if err == nil && last.Offset != acknowledged {
+			r.T.Errorf("%d sends were stored, and %d acknowledged", last.Offset, acknowledged)
+		}
+		return err
 	})
 }
 
