@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -118,6 +119,9 @@ const (
 
 // arrive notes a batch of an idempotent producer, and reports whether an earlier one for the same partition may still be retried.
 func (o *produceOrder) arrive(now time.Time, p producerKey) (follows bool) {
+	if !metadata.ValidKafkaName(p.topic) { // the name is still unchecked, and may be long
+		return false
+	}
 	previous, unconfirmed := o.unconfirmed[p]
 	o.unconfirmed = putBounded(o.unconfirmed, maxTrackedProducers, p, now)
 	return unconfirmed && now.Sub(previous) < maxRequestTimeout

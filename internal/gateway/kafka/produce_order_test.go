@@ -3,6 +3,7 @@ package kafka
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,6 +38,18 @@ func TestSuccessorsShareARefusalAfterAWait(t *testing.T) {
 		}
 		if got := o.complete(now.Add(maxRequestTimeout), sequenced{}, gap); !errors.Is(got, gap) {
 			t.Errorf("gave up %v: a gap that stays is reported as %v", waitFailed, got)
+		}
+	}
+}
+
+// A batch arrives before its topic is looked up, so its name may have 32 KiB.
+func TestInvalidTopicNamesAreNotRetained(t *testing.T) {
+	t.Parallel()
+	for length, want := range map[int]int{249: 1, 250: 0} {
+		var o produceOrder
+		o.arrive(time.Now(), producerKey{topic: strings.Repeat("x", length)})
+		if len(o.unconfirmed) != want {
+			t.Errorf("a name of %d bytes left %d entries", length, len(o.unconfirmed))
 		}
 	}
 }
