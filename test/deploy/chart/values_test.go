@@ -211,15 +211,19 @@ func TestUpgradeNamesAMissingSecret(t *testing.T) {
 	installed := render(t, nil)
 	installed.upgrade = true
 	for values, missing := range map[string]bool{
-		"envFrom: [{secretRef: {name: absent}}]":                                   true,
-		"envFrom: [{configMapRef: {name: absent}}]":                                true,
-		"existingSecret: absent":                                                   true,
-		"monitoring: {enabled: true, secretName: absent}":                          true,
-		"tls: {secretName: absent}":                                                true,
-		"extraVolumes: [{name: keys, secret: {secretName: absent}}]":               true,
-		"envFrom: [{secretRef: {name: whippet}}, {configMapRef: {name: whippet}}]": false,
-		"envFrom: [{secretRef: {name: absent, optional: true}}]":                   false,
-		"{envFrom: [{secretRef: {name: absent}}], upgradeCheck: {enabled: false}}": false,
+		"envFrom: [{secretRef: {name: absent}}]":                                            true,
+		"envFrom: [{configMapRef: {name: absent}}]":                                         true,
+		"existingSecret: absent":                                                            true,
+		"monitoring: {enabled: true, secretName: absent}":                                   true,
+		"tls: {secretName: absent}":                                                         true,
+		"extraVolumes: [{name: keys, secret: {secretName: absent}}]":                        true,
+		"extraVolumes: [{name: keys, configMap: {name: absent}}]":                           true,
+		"extraVolumes: [{name: keys, projected: {sources: [{secret: {name: absent}}]}}]":    true,
+		"extraVolumes: [{name: keys, projected: {sources: [{configMap: {name: absent}}]}}]": true,
+		"extraVolumes: [{name: keys, configMap: {name: absent, optional: true}}]":           false,
+		"envFrom: [{secretRef: {name: whippet}}, {configMapRef: {name: whippet}}]":          false,
+		"envFrom: [{secretRef: {name: absent, optional: true}}]":                            false,
+		"{envFrom: [{secretRef: {name: absent}}], upgradeCheck: {enabled: false}}":          false,
 		"": false,
 	} {
 		_, err := renderFiles(dir, "whippet", parse(t, values), installed)

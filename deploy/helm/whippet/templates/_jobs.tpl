@@ -107,7 +107,10 @@ spec:
 {{- with .secretRef }}{{ if not .optional }}{{ $names = append $names .name }}{{ end }}{{ end }}
 {{- end }}
 {{- range include "whippet.fileVolumes" . | fromYamlArray }}
-{{- with .secret }}{{ if not .optional }}{{ $names = append $names .secretName }}{{ end }}{{ end }}
+{{- range append ((.projected).sources | default list) . }}
+{{- with .configMap }}{{ if not .optional }}{{ include "whippet.requireObject" (list $ "ConfigMap" .name) }}{{ end }}{{ end }}
+{{- with .secret }}{{ if not .optional }}{{ $names = append $names (.secretName | default .name) }}{{ end }}{{ end }}
+{{- end }}
 {{- end }}
 {{- range compact $names }}{{ include "whippet.requireObject" (list $ "Secret" .) }}{{ end }}
 {{- end }}
