@@ -114,6 +114,14 @@ func (j *tierJob) prepare(seg segment.Info) (*tier.Upload, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A purge, or a trim beyond the segment, has dropped the aborts whose markers are in later segments.
+	now, err := j.part.Machine().Tiers()
+	if err != nil {
+		return nil, err
+	}
+	if now.Start >= seg.NextOffset || now.Manifest.Generation != j.plan.Manifest.Generation {
+		return nil, partition.ErrStaleChange
+	}
 	return tier.Prepare(j.s.tasks.Context(), file, file.Path, file.Start, file.End, j.s.cfg.Keys, aborts)
 }
 

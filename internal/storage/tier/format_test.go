@@ -109,6 +109,36 @@ func TestObjectHasTheDocumentedLayout(t *testing.T) {
 	}
 }
 
+func TestPrepareAddsTheAbortsOfItsMarkers(t *testing.T) {
+	s := newTestSegment(100)
+	batch := func(producer int64, number txn.Number) {
+		s.add(1, recordtest.Transactional(recordtest.Batch(s.end.Offset, 1, []byte("x")), txn.Producer{ID: producer}, number, 0))
+	}
+	marker := func(producer int64, number txn.Number, commit bool) {
+		s.add(1, recordtest.Marker(s.end.Offset, 1, txn.Producer{ID: producer}, number, commit))
+	}
+	batch(1, 5)
+	batch(2, 5)
+	batch(1, 5)
+	batch(3, 5)
+	marker(3, 4, false) // of an earlier transaction
+	marker(1, 5, false)
+	marker(2, 5, false)
+	marker(3, 5, true)
+	marker(3, 5, false) // after the decision
+	batch(1, 6)
+	batch(4, 5)
+	marker(1, 6, true)
+	beganEarlier := txn.Abort{ProducerID: 2, FirstOffset: 90, MarkerOffset: 106}
+	endsLater := txn.Abort{ProducerID: 4, FirstOffset: 110, MarkerOffset: 200}
+	want := []txn.Abort{beganEarlier, {ProducerID: 1, FirstOffset: 100, MarkerOffset: 105}, endsLater}
+
+	_, object := s.prepare(t, nil, beganEarlier, endsLater)
+	if f, err := ParseFooter(object[len(s.data):]); err != nil || !slices.Equal(f.Aborts, want) {
+		t.Errorf("footer %+v, %v", f, err)
+	}
+}
+
 func TestPrepareFindsTimestampsAndKeys(t *testing.T) {
 	batch := func() []byte { return recordtest.Batch(0, 7_000_001, make([]byte, 2000)) }
 	var builder record.KeptBuilder

@@ -34,7 +34,8 @@ type Upload struct {
 }
 
 // Prepare reads a sealed segment once, verifies every record and builds the footer. start and end are the states around its records,
-// and aborts the aborted transactions that overlap it, by first offset. Equal input gives equal bytes on every node.
+// and aborts the aborted transactions that overlap it, by first offset. Those with a marker in the segment may be missing. Equal input
+// gives equal bytes on every node.
 //
 // It fails with a *record.CorruptionError for path, or with a *record.DecryptError: the timestamps of Iggy batches are in their bodies.
 func Prepare(
@@ -52,6 +53,7 @@ func (b *footerBuilder) build(ctx context.Context, file io.ReaderAt, path string
 	if err := b.scan(ctx, file, start, end); err != nil {
 		return nil, record.AsCorruption(path, err)
 	}
+	b.Aborts = b.aborts.complete(b.Aborts)
 	footer := b.encode()
 	size := end.Pos + int64(len(footer))
 	if size > math.MaxUint32 {
@@ -73,6 +75,7 @@ type footerBuilder struct {
 	Footer
 
 	keys           *record.Keys
+	aborts         abortFinder
 	md5            hash.Hash
 	open           Block // not yet in Blocks
 	blockSum       *xxh3.Hasher
@@ -117,6 +120,7 @@ func (b *footerBuilder) addRecord(h *record.Header, data []byte) error {
 	if b.addBytes(data); !h.IsData() {
 		return nil
 	}
+	b.aborts.add(h, data)
 	if id, encrypted := record.KeyOf(data); encrypted && !slices.Contains(b.Keys, id) {
 		b.Keys = append(b.Keys, id)
 	}

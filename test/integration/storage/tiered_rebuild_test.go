@@ -178,6 +178,49 @@ func TestRebuildChangesNoRead(t *testing.T) {
 	})
 }
 
+// The segment is uploaded after a trim within it, and the newest recovery point precedes that trim.
+func TestRebuildHidesAnAbortThatATrimHasDropped(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		c := startColdTopic(f, true)
+		c.configure("segment.ms", "86400000", "remote.storage.enable", "true")
+		aborting := c.kafka.Producer("a")
+		aborting.Topic = "cold"
+		c.Say(0, "deleted")
+		c.kafka.Want("produce", aborting.Produce(12, 0, 0, "aborted"), nil)
+		c.kafka.Want("abort", aborting.Abort(5), nil)
+		aborting.AwaitState("CompleteAbort")
+		c.Say(0, "kept")
+		lost := clusterIn(c.objects, c.S[0])
+		lost.key = c.S[0].Secrets[0]
+		lost.awaitSample(f)
+
+		c.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, op simstore.Op, name string) error {
+			if op == simstore.Put && !strings.Contains(name, "/data/") {
+				return errors.New("no further recovery point")
+			}
+			return nil
+		}})
+		if _, err := c.admin.DeleteRecords(t.Context(), "cold", 0, 3); err != nil {
+			t.Fatal(err)
+		}
+		c.configure("segment.ms", "1000")
+		f.Await("the upload", func() bool { return len(c.objects.Names("/data/")) > 0 })
+
+		_ = c.admin.Close()
+		f.Wipe(0, 1, 2)
+		c.objects.SetFaults(simstore.Faults{})
+		c.Nodes = fleet.StartNodes(f, c.Change)
+		if _, err := lost.rebuild(t.Context(), f.Connect(0), backup.RefuseDamage); err != nil {
+			t.Fatal(err)
+		}
+		c.Settled(c.Stream, c.Topic)
+		if got := c.Nodes.Login(0).All(c.Stream, c.Topic, 0); !slices.Equal(got, []string{"deleted", "kept"}) {
+			t.Errorf("the rebuilt partition has %q", got)
+		}
+	})
+}
+
 type observedConn struct {
 	net.Conn
 

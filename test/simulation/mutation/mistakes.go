@@ -160,6 +160,10 @@ var mistakes = []bug{
 	{"offload-without-verification", []edit{
 		after("internal/node/upkeep/offload.go", "verifyObjects(segs []segment.Info) (int, error) {", "if planted { return len(segs), nil }"),
 	}},
+	// An object lacks the aborts that a trim has dropped before its upload.
+	{"object-forgets-aborts", []edit{
+		after("internal/storage/tier/aborts.go", "complete(known []txn.Abort) []txn.Abort {", "if planted { return known }"),
+	}},
 	// A cluster deletes objects although another has claimed the store.
 	{"clone-deletes", []edit{
 		after("internal/node/keeper/claims.go", "soleFor(period time.Duration) bool {", "if planted { return true }"),

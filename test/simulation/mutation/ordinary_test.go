@@ -92,6 +92,7 @@ var ordinaryTests = map[string]map[string]string{
 	"test/integration/storage": {
 		"dead-letter-on-full-disk": "TestRejectedJobDoesNotKeepTheDisksFull",
 		"destination-unused":       "TestRecoverFromTheDestinationOfAMove",
+		"object-forgets-aborts":    "TestRebuildHidesAnAbortThatATrimHasDropped",
 		"quarantine-not-served":    "TestRepairFromAQuarantinedLog",
 		"stale-follower":           "TestCutOffReplicaServesNoCompactedMessages",
 	},
