@@ -37,23 +37,34 @@ type lastRead struct {
 // first of them. That follows a power failure which removes the end of a log, and a purge on a server that reports no epochs.
 //
 // A replica that lags ends before the cursor as well. The proof is a message that is newer than the last one fetched, but not after it.
+// It is no proof if older timestamps follow it: then the server's clock has stepped back.
 func (f *fetcher) detectRewrite(ctx context.Context, c *cursor) (bool, error) {
-	k := f.k
-	req := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(c.pos.partition),
-		Strategy: wire.FromTimestamp(c.last.timestamp + 1), Count: 1,
-	}
-	var first Polled
-	if _, err := k.c.poll(ctx, &req, pollMode{}, &first); err != nil {
+	newer, found, err := f.peek(ctx, c, wire.FromTimestamp(c.last.timestamp+1))
+	if err != nil || !found || newer.Offset > c.last.offset || newer.Timestamp <= c.last.timestamp {
 		return false, err
 	}
-	for m := range first.Messages() {
-		if m.Offset <= c.last.offset && m.Timestamp > c.last.timestamp {
-			k.goBack(c.pos, m.Offset)
-			return true, nil
-		}
+	later, found, err := f.peek(ctx, c, wire.FromOffset(c.last.offset))
+	if err != nil || found && later.Timestamp < newer.Timestamp {
+		return false, err
 	}
-	return false, nil
+	f.k.goBack(c.pos, newer.Offset)
+	return true, nil
+}
+
+// peek returns the first message of a poll, which has no effect on the consumer.
+func (f *fetcher) peek(ctx context.Context, c *cursor, from wire.PollingStrategy) (m Received, found bool, err error) {
+	req := wire.PollMessages{
+		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: f.k.stream, Topic: f.k.topic, Partition: wire.SomePartition(c.pos.partition),
+		Strategy: from, Count: 1,
+	}
+	var polled Polled
+	if _, err := f.k.c.poll(ctx, &req, pollMode{}, &polled); err != nil {
+		return m, false, err
+	}
+	for m := range polled.Messages() {
+		return m, true, nil
+	}
+	return m, false, nil
 }
 
 // goBack replaces a position with one that is at most at an offset, and ignores the committed one. See restartAfterPurge.

@@ -58,6 +58,42 @@ func TestMessagesSentAfterAClockCorrectionSurviveARestart(t *testing.T) {
 	})
 }
 
+// After a reconnection, the consumer must not take a newer timestamp at a lower offset for a log that has been rewritten.
+func TestConsumerDoesNotGoBackAfterAClockStep(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		set := f.SkewClock(1, 0)
+		f.Start(1)
+		createExpiringTopic(f, 1, fleet.ClockDay)
+		f.Send(1, "before")
+		set(-time.Hour)
+		f.Send(1, "past")
+		set(0)
+
+		ctx, cancel := context.WithTimeout(t.Context(), fleet.Patience)
+		defer cancel()
+		consumer := f.Connect(1).Consumer("s", "t", "reader", client.WithPartitions(0), client.WithoutPrefetch())
+		var got []string
+		for m, err := range consumer.Messages(ctx) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, string(m.Payload))
+			if len(got) == 3 {
+				break
+			}
+			if len(got) == 2 {
+				f.Stop(1)
+				f.Start(1)
+				f.Send(1, "after")
+			}
+		}
+		if want := "[before past after]"; fmt.Sprint(got) != want {
+			t.Errorf("got %v, want %s", got, want)
+		}
+	})
+}
+
 func TestTimestampsReturnFromTheFuture(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

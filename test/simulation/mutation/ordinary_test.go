@@ -55,6 +55,7 @@ var ordinaryTests = map[string]map[string]string{
 		"trim-repeated":        "TestLostReplyDoesNoHarm",
 	},
 	"test/integration/cluster": {
+		"clock-step-rewinds":          "TestConsumerDoesNotGoBackAfterAClockStep",
 		"clustering-blocks-producer":  "TestGoClientRepeatsASendAfterItsNodeHasBecomeACluster",
 		"http-keeps-dead-node":        "TestHTTPClientLeavesANodeThatCannotServe",
 		"inbound-firewall":            "TestCutOffNodeSendsIggyClientsAway",
