@@ -76,9 +76,14 @@ func (a *application) awaitReads(t *testing.T, c *cluster) {
 	})
 	for protocol, g := range a.groups {
 		eventually(t, "the group "+a.name+"-"+protocol, func(context.Context) error {
-			reads, _ := g.events(t)
+			reads, changes := g.events(t)
+			rewinds := a.allowedRewinds(protocol, changes)
 			var next [partitions]int64
 			for _, e := range reads {
+				if e.value < next[e.partition] && rewinds[e.partition] > 0 {
+					rewinds[e.partition]--
+					next[e.partition] = e.value
+				}
 				if e.value != next[e.partition] {
 					t.Fatalf("%s read offset %d of partition %d, want %d", e.member, e.value, e.partition, next[e.partition])
 				}
@@ -92,6 +97,17 @@ func (a *application) awaitReads(t *testing.T, c *cluster) {
 			return nil
 		})
 	}
+}
+
+// allowedRewinds returns how often a group may return to its committed offset in each partition. With the classic protocol, franz-go gives
+// up its partitions without a commit when a heartbeat cannot connect to the coordinator.
+func (a *application) allowedRewinds(protocol string, changes []memberEvent) (rewinds [partitions]int) {
+	for _, e := range changes {
+		if e.kind == "lost" && a.name == franzGo.name && protocol == "classic" {
+			rewinds[e.partition]++
+		}
+	}
+	return rewinds
 }
 
 // A node is killed while each application moves, and one is down during the promotion.
