@@ -24,13 +24,13 @@ type openTransaction struct {
 func (f *abortFinder) add(h *record.Header, data []byte) {
 	switch {
 	case h.Transactional:
-		if _, begun := f.open[h.Producer]; begun {
+		_, number, _ := record.TransactionOf(data)
+		if open, begun := f.open[h.Producer]; begun && number <= open.number { // a higher number means that the marker was lost
 			return
 		}
 		if f.open == nil {
 			f.open = map[int64]openTransaction{}
 		}
-		_, number, _ := record.TransactionOf(data)
 		f.open[h.Producer] = openTransaction{number, h.Offset}
 	case h.Marker && !record.IsGap(data):
 		marker := record.MarkerOf(data)

@@ -129,9 +129,14 @@ func TestPrepareAddsTheAbortsOfItsMarkers(t *testing.T) {
 	batch(1, 6)
 	batch(4, 5)
 	marker(1, 6, true)
+	batch(5, 5) // a recovery has replaced its marker
+	batch(5, 6)
+	marker(5, 6, false)
 	beganEarlier := txn.Abort{ProducerID: 2, FirstOffset: 90, MarkerOffset: 106}
 	endsLater := txn.Abort{ProducerID: 4, FirstOffset: 110, MarkerOffset: 200}
-	want := []txn.Abort{beganEarlier, {ProducerID: 1, FirstOffset: 100, MarkerOffset: 105}, endsLater}
+	want := []txn.Abort{
+		beganEarlier, {ProducerID: 1, FirstOffset: 100, MarkerOffset: 105}, endsLater, {ProducerID: 5, FirstOffset: 113, MarkerOffset: 114},
+	}
 
 	_, object := s.prepare(t, nil, beganEarlier, endsLater)
 	if f, err := ParseFooter(object[len(s.data):]); err != nil || !slices.Equal(f.Aborts, want) {
