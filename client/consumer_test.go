@@ -1193,6 +1193,30 @@ func TestConsumerGoesBackAfterTheLogLostItsEnd(t *testing.T) {
 	}
 }
 
+func TestClockStepIsToldFromARewrite(t *testing.T) {
+	message := func(offset, timestamp uint64) *Received {
+		var m Received
+		m.Offset = offset
+		m.Timestamp = timestamp
+		return &m
+	}
+	last, newer := lastRead{offset: 25, timestamp: 100}, message(10, 200)
+	for name, tt := range map[string]struct {
+		later *Received
+		want  bool
+	}{
+		"unchanged":               {message(25, 100), true},
+		"rewritten":               {message(25, 210), false},
+		"rewritten after a step":  {message(25, 150), false},
+		"compacted after a step":  {message(27, 110), true},
+		"rewritten and compacted": {message(27, 210), false},
+	} {
+		if got := last.survives(tt.later, newer); got != tt.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestMemberOutlivesADeletedPartitionOfItsAssignment(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := newFake(t, 2)

@@ -33,18 +33,27 @@ type lastRead struct {
 	session           uint64 // the generation of the last session in which it was known to be there
 }
 
+// survives reports whether the log is still the one that was read. later is its first message from the offset on, and newer an earlier one
+// with a newer timestamp.
+func (l lastRead) survives(later, newer *Received) bool {
+	if later.Offset == l.offset {
+		return later.Timestamp == l.timestamp
+	}
+	return later.Timestamp < newer.Timestamp // compaction has deleted it; only a clock that has stepped back explains this order
+}
+
 // detectRewrite reports whether offsets that the cursor has fetched now hold other messages, in which case the consumer goes back to the
 // first of them. That follows a power failure which removes the end of a log, and a purge on a server that reports no epochs.
 //
 // A replica that lags ends before the cursor as well. The proof is a message that is newer than the last one fetched, but not after it.
-// It is no proof if older timestamps follow it: then the server's clock has stepped back.
+// A step back of the server's clock leaves such a message too, so the last one is read again.
 func (f *fetcher) detectRewrite(ctx context.Context, c *cursor) (bool, error) {
 	newer, found, err := f.peek(ctx, c, wire.FromTimestamp(c.last.timestamp+1))
 	if err != nil || !found || newer.Offset > c.last.offset || newer.Timestamp <= c.last.timestamp {
 		return false, err
 	}
 	later, found, err := f.peek(ctx, c, wire.FromOffset(c.last.offset))
-	if err != nil || found && later.Timestamp < newer.Timestamp {
+	if err != nil || found && c.last.survives(&later, &newer) {
 		return false, err
 	}
 	f.k.goBack(c.pos, newer.Offset)
