@@ -35,9 +35,8 @@ func (q *sendQueue) awaitWindow(op *sendOp, window *route.SendWindow, node uint6
 	b := q.c.b
 	ctx, cancel := context.WithTimeout(q.c.ctx, op.until-b.since())
 	defer cancel()
-	sender := op.Client.Hi ^ op.Client.Lo // op.Sender reads op.Batch, which a requeued send has released
 	q.mu.Unlock()
-	err := window.Enter(ctx, len(op.batch), sender, func() error {
+	err := window.Enter(ctx, len(op.batch), op.Sender(), func() error {
 		leader := q.part.Leadership().Leader
 		if leader != 0 && leader != node {
 			return wire.ErrTransientNotAccepted

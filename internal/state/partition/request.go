@@ -128,8 +128,9 @@ func (s *Send) Size() int {
 }
 
 // Sender implements replica.Paced. Sends without a Client share one value if they are Kafka's, and another if they are the node's own.
+// It may be called after Proposed, as for a send that was refused here and is forwarded.
 func (s *Send) Sender() uint64 {
-	if record.IsPacked(s.Batch) {
+	if s.Batch != nil && record.IsPacked(s.Batch) {
 		return 1
 	}
 	return s.Client.Hi ^ s.Client.Lo
