@@ -79,12 +79,8 @@ func (k *Consumer) findStart(ctx context.Context, partition uint32, born incarna
 	if born.differs(k.firstInfo.Load().incarnation(partition)) {
 		return 0, nil
 	}
-	req := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(partition),
-		Strategy: wire.FromLast(), Count: 1,
-	}
-	var newest Polled
-	if _, err := k.c.poll(ctx, &req, pollMode{sealed: true}, &newest); err != nil {
+	newest, err := k.pollOne(ctx, partition, wire.FromLast(), pollMode{sealed: true})
+	if err != nil {
 		return 0, err
 	}
 	defer newest.Release()
@@ -92,6 +88,17 @@ func (k *Consumer) findStart(ctx context.Context, partition uint32, born incarna
 		return 0, nil
 	}
 	return newest.CurrentOffset + 1, nil
+}
+
+// pollOne polls at most one message, without the consumer's identity or group.
+func (k *Consumer) pollOne(ctx context.Context, partition uint32, from wire.PollingStrategy, mode pollMode) (*Polled, error) {
+	req := wire.PollMessages{
+		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: k.stream, Topic: k.topic, Partition: wire.SomePartition(partition),
+		Strategy: from, Count: 1,
+	}
+	polled := new(Polled)
+	_, err := k.c.poll(ctx, &req, mode, polled)
+	return polled, err
 }
 
 // readLag returns the consumer's lag, which unlike readCommitted shows [wire.OffsetBeforeFirst].

@@ -60,14 +60,10 @@ func (f *fetcher) detectRewrite(ctx context.Context, c *cursor) (bool, error) {
 	return true, nil
 }
 
-// peek returns the first message of a poll, which has no effect on the consumer.
+// peek returns the first message from a position. It neither moves the cursor nor commits.
 func (f *fetcher) peek(ctx context.Context, c *cursor, from wire.PollingStrategy) (m Received, found bool, err error) {
-	req := wire.PollMessages{
-		Consumer: wire.SingleConsumer(wire.ID(0)), Stream: f.k.stream, Topic: f.k.topic, Partition: wire.SomePartition(c.pos.partition),
-		Strategy: from, Count: 1,
-	}
-	var polled Polled
-	if _, err := f.k.c.poll(ctx, &req, pollMode{}, &polled); err != nil {
+	polled, err := f.k.pollOne(ctx, c.pos.partition, from, pollMode{})
+	if err != nil {
 		return m, false, err
 	}
 	for m := range polled.Messages() {
