@@ -21,6 +21,7 @@ let bounds = [];
 let counters = null; // of the nodes at the last poll
 let lengths = new Map(); // of the topics at the last poll
 let polled = 0; // time of the last successful poll
+let missed = false; // the node's history is needed for a period without polls
 let session = 0; // counts logouts, so that a late response is not shown to the next user
 let timer = 0;
 let running = null; // the poll in progress
@@ -70,8 +71,8 @@ async function fetchActivity() {
   api.comeHome();
   const mine = session;
   const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
-  const missed = Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
-  const asked = Date.now(); // rates use it, because the time of the transfer varies
+  missed ||= Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
+  const asked = Date.now(); // rates and the node's samples use it, because the time of the transfer varies
   let slow = false;
   const overdue = setTimeout(() => {
     if (mine !== session) return;
@@ -104,7 +105,8 @@ async function fetchActivity() {
   const reshaped = before !== '' && live.nodes.length > 0 && before !== nodeNames();
   if (reshaped) api.resume().catch(() => {}); // the next poll finds out if the session has ended
   if (streams.value) updateStreams(streams.value, asked);
-  if (history.value) mergeHistory(history.value, time);
+  if (history.value) mergeHistory(history.value, asked);
+  if (history.value || history.error instanceof api.Refusal) missed = false;
   record(time);
   polled = time;
 }
