@@ -42,7 +42,8 @@ func (c *Consumer) Export(ctx context.Context, q *wire.ExportMessages, maxBytes 
 	}
 	if err == nil && out.Count > 0 && out.First == p.machine.Stats().FirstOffset {
 		if first := partition.Exported(out.Records()[0]); !first.Kept() && wire.Batch(first).BaseOffset() < out.First {
-			query.Strategy, query.BeforeStart = wire.FromOffset(wire.Batch(first).BaseOffset()), true // the log starts inside this batch
+			query.Strategy = wire.FromOffset(wire.Batch(first).BaseOffset())
+			query.StartInBatch = out.First
 			err = p.Read(ctx, query, &res, &out.PollResult)
 		}
 	}

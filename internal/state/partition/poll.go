@@ -33,8 +33,9 @@ type PollQuery struct {
 
 	// WholeBatches asks for a *reader.LargeError also when a slice of the first batch could be served without reading all of it.
 	WholeBatches bool
-	// BeforeStart reads also the deleted messages that the log still holds before its start.
-	BeforeStart bool
+	// StartInBatch, unless 0, is a log start that lies inside a batch. The deleted messages of that batch are read too. The poll fails
+	// if the start has moved since, because a trim drops the aborts of the batches before it.
+	StartInBatch uint64
 
 	Isolation Isolation
 	// Form is how records are returned: in PollResult.Records, or with reader.AsStored in PollResult.Stored.
@@ -122,7 +123,10 @@ func (p *Replica) poll(s readState, q *PollQuery, out *PollResult) error {
 		visible = p.newVisibleRead(s, table)
 	}
 	start := p.keep.Load()
-	if q.BeforeStart {
+	if q.StartInBatch != 0 {
+		if start > q.StartInBatch {
+			return wire.ErrTransientNotAccepted
+		}
 		start = 0
 	}
 	var from uint64

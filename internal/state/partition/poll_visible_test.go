@@ -414,3 +414,27 @@ func TestConcurrentPollsNeverSeeAbortedMessages(t *testing.T) {
 		runtime.Gosched()
 	}
 }
+
+// An export reads a batch again if the log starts inside it. A trim between the two reads must not reveal an aborted batch.
+func TestTrimBetweenTheReadsOfAnExport(t *testing.T) {
+	t.Parallel()
+	l := newTransactionalLog(newShelf(t, 1<<20))
+	l.plain(4, 10)
+	l.write(1, 2, 10)
+	l.end(1, false)
+	l.plain(1, 10)
+	q := PollQuery{Strategy: wire.FromOffset(0), Count: math.MaxUint32, Isolation: Decided, StartInBatch: 2}
+	var out PollResult
+	defer out.Release()
+
+	l.run(&Cut{Kind: TrimBelow, Value: 2})
+	err := l.p.Poll(q, &out)
+	if err != nil || out.First != 0 || out.Count != 5 {
+		t.Errorf("%d messages from offset %d, want 5 from 0; %v", out.Count, out.First, err)
+	}
+	l.run(&Cut{Kind: TrimBelow, Value: l.p.NextOffset() - 1})
+	err = l.p.Poll(q, &out)
+	if !errors.Is(err, wire.ErrTransientNotAccepted) {
+		t.Errorf("after another trim: %d messages, %v", out.Count, err)
+	}
+}
