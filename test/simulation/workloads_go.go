@@ -150,6 +150,10 @@ func (a *actor) readOffset(c *client.Client, consumer wire.Consumer, name string
 	return offset, err
 }
 
+// scanRetries is how many polls in a row may time out before a scan starts over. The reduced cache of tiered storage holds one block, so
+// each reader that gives up delays all others for over a second.
+const scanRetries = 5
+
 // scan reads partitions from offset 0 to the end, each poll through any node and from that node's replica.
 func scan(a *actor) {
 	anyClient, closeAll := a.connectToEach()
@@ -157,12 +161,12 @@ func scan(a *actor) {
 	for a.pause(time.Second) {
 		p, began := a.topic.partition(a.topic.anyPartition(a.rng)), a.now()
 		var records []model.Record
-		for from, advanced := uint64(0), false; ; {
+		for from, retries := uint64(0), 0; ; {
 			ctx, cancel := context.WithTimeout(a.ctx, 2*time.Second) // so that a node that refuses does not keep it from the others
 			r, err := a.poll(ctx, anyClient(), a.name, p, from, 50+a.rng.Uint32N(500))
 			cancel()
-			if advanced && errors.Is(err, context.DeadlineExceeded) { // a node may wait longer than that for the object store
-				advanced = false
+			if retries > 0 && errors.Is(err, context.DeadlineExceeded) {
+				retries--
 				continue
 			}
 			if err != nil {
@@ -170,7 +174,10 @@ func scan(a *actor) {
 			}
 			a.history.Read(r)
 			records = append(records, r.Records...)
-			if from, advanced = next(r); advanced {
+			after, advanced := next(r)
+			if advanced {
+				from = after
+				retries = scanRetries
 				continue
 			}
 			if a.succeeded(); a.now()-began < tombstoneLife/3 && !a.realClock { // the compaction check assumes a bounded replica lag
