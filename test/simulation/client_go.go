@@ -193,7 +193,7 @@ func (w *world) poll(ctx context.Context, c *client.Client, who string, p model.
 }
 
 func (w *world) newRead(who string, p model.Partition, from uint64, began model.Time, polled *client.Polled) model.Read {
-	r := model.Read{Reader: who, Partition: p, Span: w.since(began), From: from, Checks: model.NoSilentLoss}
+	r := model.Read{Reader: who, Partition: p, Span: w.since(began), From: from, Newest: polled.CurrentOffset, Checks: model.NoSilentLoss}
 	t := w.topic(p.Topic)
 	for m := range polled.Messages() {
 		r.Records = append(r.Records, w.record(t, m))

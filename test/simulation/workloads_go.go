@@ -161,6 +161,7 @@ func scan(a *actor) {
 	for a.pause(time.Second) {
 		p, began := a.topic.partition(a.topic.anyPartition(a.rng)), a.now()
 		var records []model.Record
+		var newest uint64 // when the scan began
 		for from, retries := uint64(0), 0; ; {
 			ctx, cancel := context.WithTimeout(a.ctx, 2*time.Second) // so that a node that refuses does not keep it from the others
 			r, err := a.poll(ctx, anyClient(), a.name, p, from, 50+a.rng.Uint32N(500))
@@ -174,8 +175,14 @@ func scan(a *actor) {
 			}
 			a.history.Read(r)
 			records = append(records, r.Records...)
+			if from == 0 {
+				newest = r.Newest
+			}
 			after, advanced := next(r)
 			if advanced {
+				if after > newest { // producers may outrun a reader of the reduced tiered cache
+					a.succeeded()
+				}
 				from = after
 				retries = scanRetries
 				continue

@@ -99,6 +99,7 @@ type Read struct {
 	Span      Span
 	From      uint64
 	Records   []Record
+	Newest    uint64 // the offset of the partition's last message, if the response reported it
 	// EndAsOf is not zero if the read reported the end of the partition. It must then include what was committed before that time.
 	EndAsOf Time
 	Checks  Invariant // what a missing message violates
