@@ -34,7 +34,7 @@ type PollQuery struct {
 	// WholeBatches asks for a *reader.LargeError also when a slice of the first batch could be served without reading all of it.
 	WholeBatches bool
 	// StartInBatch, unless 0, is a log start that lies inside a batch. The deleted messages of that batch are read too. The poll fails
-	// if the start has moved since, because a trim drops the aborts of the batches before it.
+	// if the start has risen since, because a trim drops the aborts of the batches before it.
 	StartInBatch uint64
 
 	Isolation Isolation
