@@ -405,11 +405,13 @@ func createUser(p *page) {
 	p.says("Password changed.")
 }
 
-// awaitHistory waits until the node has sampled sends and lag.
+// awaitHistory waits until the node has sampled sends and lag. The samples must have some age, because the page dates them later by the
+// time of the transfer.
 func (p *page) awaitHistory() {
 	p.t.Helper()
 	p.wait(`(window.asking ??= import('./api.js').then((api) => api.get('activity/history')).then(({traffic, lag}) => {
-		window.sampled = traffic.some(({rates}) => rates?.received > 0) && lag.some(({messages}) => messages > 0);
+		const old = ({age}) => age > 5e6;
+		window.sampled = traffic.filter(old).some(({rates}) => rates?.received > 0) && lag.filter(old).some(({messages}) => messages > 0);
 	}).finally(() => setTimeout(() => delete window.asking, 200))) && window.sampled`)
 }
 

@@ -14,11 +14,12 @@ func TestHistoryAfterReload(t *testing.T) {
 	p.do("Fetch.enable", map[string]any{"patterns": []any{map[string]any{"urlPattern": "*/cluster/placement"}}})
 	p.reload()
 	p.wait(`window.arrived = performance.getEntriesByType('resource').find((e) => e.name.endsWith('activity/history')).responseEnd`)
-	p.wait(`(window.released = performance.now()) > arrived + 6000`) // the newest sample is younger than that
+	p.wait(`window.handled = arrived + 3000`)                        // the page's script has seen the response by then
+	p.wait(`(window.released = performance.now()) > handled + 5000`) // the newest sample is younger than that
 	p.do("Fetch.disable", nil)
 	p.wait(`live.history.length > 1`)
 	var late int
-	p.check(p.eval(`live.history.map(({time}) => time - performance.timeOrigin).filter((t) => t > arrived && t < released).length`, &late))
+	p.check(p.eval(`live.history.map(({time}) => time - performance.timeOrigin).filter((t) => t > handled && t < released).length`, &late))
 	if late > 0 {
 		t.Errorf("%d of the node's samples are dated after the response that contained them", late)
 	}

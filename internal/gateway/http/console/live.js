@@ -72,7 +72,7 @@ async function fetchActivity() {
   const mine = session;
   const attempt = (promise) => promise.then((value) => ({ value }), (error) => ({ error }));
   missed ||= Date.now() - polled > 5 * every + topics().length; // the page is new, or was hidden or offline
-  const asked = Date.now(); // rates and the node's samples use it, because the time of the transfer varies
+  const asked = Date.now(); // rates use it, because the time of the transfer varies
   let slow = false;
   const overdue = setTimeout(() => {
     if (mine !== session) return;
@@ -80,7 +80,7 @@ async function fetchActivity() {
     notify();
   }, slowPoll);
   const [nodes, streams, history, placement] = await Promise.all([
-    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin&policy=true')), missed ? attempt(api.get('activity/history')) : {},
+    attempt(api.get('activity/nodes')), attempt(api.get('activity/streams?include=pin&policy=true')), missed ? attempt(fetchHistory()) : {},
     attempt(api.get('cluster/placement')), attempt(api.refresh()),
   ]);
   clearTimeout(overdue);
@@ -105,8 +105,8 @@ async function fetchActivity() {
   const reshaped = before !== '' && live.nodes.length > 0 && before !== nodeNames();
   if (reshaped) api.resume().catch(() => {}); // the next poll finds out if the session has ended
   if (streams.value) updateStreams(streams.value, asked);
-  if (history.value) mergeHistory(history.value, asked);
-  if (history.value || history.error instanceof api.Refusal) missed = false;
+  if (history.value) mergeHistory(history.value);
+  if (history.value || history.error?.code === 'feature_unavailable') missed = false;
   record(time);
   polled = time;
 }
@@ -191,9 +191,12 @@ function record(time) {
   live.history = [...live.history.filter((point) => point.time > time - span), live.now];
 }
 
+// fetchHistory notes when the response arrived, because the other requests of a poll may take longer.
+const fetchHistory = () => api.get('activity/history').then((history) => ({ ...history, arrived: Date.now() }));
+
 // mergeHistory adds the node's samples for the periods in which this page did not poll. They are dated by age, since clocks may differ.
-function mergeHistory({ interval, send_bounds: limits, traffic: samples, lag }, now) {
-  const point = ({ age }, values) => ({ time: now - age / 1000, ...values });
+function mergeHistory({ interval, send_bounds: limits, traffic: samples, lag, arrived }) {
+  const point = ({ age }, values) => ({ time: arrived - age / 1000, ...values });
   const measured = ({ sends, ...totals }) => ({ ...totals, ...latency(sends, limits), measured: true });
   const points = [
     ...samples.map((sample) => point(sample, sample.rates ? measured(sample.rates) : unknownTraffic)),
