@@ -50,7 +50,7 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	gate := g.host.gate
 	write, paced := r.(Paced)
 	switch {
-	case !paced || !g.ready.Load(): // a replica that does not lead refuses at once
+	case !paced || !g.leads(): // a replica that does not lead refuses at once
 		gate.Force(&g.flow.window, size)
 		return nil
 	case p.ctx != nil:
@@ -61,10 +61,13 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	return ErrBusy
 }
 
+// leads includes a new leader that is not ready. That holds its requests and proposes them all later, so they must fit the windows too.
+func (g *Group) leads() bool { return Role(g.role.Load()) == Leader }
+
 // checkWaiter returns an error if a request has no reason to wait any longer.
 func (g *Group) checkWaiter(keepWaiting func() bool) error {
 	switch {
-	case !g.ready.Load():
+	case !g.leads():
 		return ErrNotAdmitted
 	case keepWaiting != nil && !keepWaiting():
 		return errWaitCanceled

@@ -4,7 +4,11 @@ package mutation
 var admissionBugs = []bug{
 	// A log takes more than it can commit before its producers time out.
 	{"no-admission", []edit{
-		{"internal/replica/admission.go", "case !paced || !g.ready.Load():", "case !paced || !g.ready.Load() || planted:"},
+		{"internal/replica/admission.go", "case !paced || !g.leads():", "case !paced || !g.leads() || planted:"},
+	}},
+	// Writes that reach a new leader before it is ready all enter its log.
+	{"new-leader-admits-all", []edit{
+		{"internal/replica/admission.go", "case !paced || !g.leads():", "case !paced || !g.leads() || planted && !g.ready.Load():"},
 	}},
 	// Each partition has its window, but many of them together overload the node's links.
 	{"no-node-window", []edit{
