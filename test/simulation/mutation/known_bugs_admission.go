@@ -8,7 +8,7 @@ var admissionBugs = []bug{
 	}},
 	// Writes that reach a new leader before it is ready all enter its log.
 	{"new-leader-admits-all", []edit{
-		{"internal/replica/admission.go", "case !paced || !g.leads():", "case !paced || !g.leads() || planted && !g.ready.Load():"},
+		{"internal/replica/admission.go", "leads() bool { return ", "leads() bool { return (!planted || g.ready.Load()) && "},
 	}},
 	// Each partition has its window, but many of them together overload the node's links.
 	{"no-node-window", []edit{
