@@ -50,7 +50,7 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	gate := g.host.gate
 	write, paced := r.(Paced)
 	switch {
-	case !paced || !g.leads(): // a replica that does not lead refuses at once
+	case !paced || !g.mayPropose(): // the write will be refused at once
 		gate.Force(&g.flow.window, size)
 		return nil
 	case p.ctx != nil:
@@ -61,13 +61,14 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	return ErrBusy
 }
 
-// leads includes a new leader that is not ready. That holds its requests and proposes them all later, so they must fit the windows too.
-func (g *Group) leads() bool { return Role(g.role.Load()) == Leader }
+// mayPropose reports whether a request that arrives now can enter the log. A replica that awaits an election, or has just won one, holds
+// its requests and proposes them all once it is ready, so they must fit the windows too.
+func (g *Group) mayPropose() bool { return Role(g.role.Load()) == Leader || g.awaitsElection() }
 
 // checkWaiter returns an error if a request has no reason to wait any longer.
 func (g *Group) checkWaiter(keepWaiting func() bool) error {
 	switch {
-	case !g.leads():
+	case !g.mayPropose():
 		return ErrNotAdmitted
 	case keepWaiting != nil && !keepWaiting():
 		return errWaitCanceled

@@ -57,3 +57,31 @@ func TestNewLeaderHoldsOnlyAWindowOfWrites(t *testing.T) {
 		}
 	}
 }
+
+// A replica that has just lost its leader holds writes too, and proposes them if it wins the election.
+func TestLeaderlessReplicaHoldsOnlyAWindowOfWrites(t *testing.T) {
+	const id = 1
+	s := newStage(t, 3, id)
+	var former *Group
+	s.until("election", 10*time.Second, func() bool {
+		for _, n := range s.nodes {
+			if n.groups[id].Status().Ready {
+				former = n.groups[id]
+			}
+		}
+		return former != nil
+	})
+	for _, p := range s.pipes {
+		p.drops = func(*raftpb.Message) bool { return true }
+	}
+	former.RaiseTerm(former.Status().Term + 10)
+	s.until("the step-down", time.Second, func() bool { return former.Status().Role != Leader })
+
+	for i := range 5 {
+		err := former.TrySubmit(newPacedCommand())
+		if busy := errors.Is(err, ErrBusy); busy != (i == 4) {
+			t.Errorf("write %d: %v", i, err)
+		}
+	}
+	s.until("the end of the hold", 10*time.Second, func() bool { return errors.Is(former.checkWaiter(nil), ErrNotAdmitted) })
+}

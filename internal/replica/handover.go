@@ -82,7 +82,13 @@ func (g *Group) holds() bool {
 	case g.state == raft.StateLeader:
 		return true // until its first entry is applied, or it steps down
 	}
-	return g.transfer.holdUntil != 0 && g.leader.Load() == 0 && !g.presence.Dormant() // only a tick ends the hold
+	return g.awaitsElection() && !g.presence.Dormant() // without ticks nothing would release them
+}
+
+// awaitsElection reports whether the group has lost its leader so recently that requests wait for the next one. Any goroutine.
+func (g *Group) awaitsElection() bool {
+	until := time.Duration(g.transfer.holdUntil.Load())
+	return until != 0 && g.leader.Load() == 0 && g.host.cfg.Clock.Mono() <= until
 }
 
 // HandOver calls TransferLeaderships, and then announces that this node is leaving, so that the others need not wait for a timeout.

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/raft/v3"
@@ -29,7 +30,7 @@ type leaderTransfer struct {
 	since     time.Duration // Clock.Mono, like holdUntil
 	begun     bool          // requests are held; until then the target is catching up
 	stepped   bool          // raft was told
-	holdUntil time.Duration // 0 = requests are not held for lack of a leader
+	holdUntil atomic.Int64  // how long requests are held for lack of a leader, 0 = not at all; submitters read it too
 	stepDown  *stepDown     // also of a solo group that begins a move; nil = none
 }
 
@@ -50,12 +51,9 @@ func (t *leaderTransfer) tryBegin(leader *raft.RawNode, hasCaughtUp func(uint64,
 	}
 }
 
-// tick ends a transfer that raft has abandoned or that could not begin, and an expired hold.
+// tick ends a transfer that raft has abandoned or that could not begin.
 func (t *leaderTransfer) tick(leader *raft.RawNode) {
 	now := t.cfg.Clock.Mono()
-	if now > t.holdUntil {
-		t.holdUntil = 0
-	}
 	switch {
 	case !t.pending(), t.awaitsMachine():
 	// Raft silently abandons a transfer after an election timeout.
@@ -89,5 +87,6 @@ func (t *leaderTransfer) end(err error) bool {
 
 // holdFor has requests wait for a leader for at most the given number of ticks.
 func (t *leaderTransfer) holdFor(ticks int) {
-	t.holdUntil = max(t.holdUntil, t.cfg.Clock.Mono()+time.Duration(ticks)*t.cfg.Tick)
+	until := t.cfg.Clock.Mono() + time.Duration(ticks)*t.cfg.Tick
+	t.holdUntil.Store(max(t.holdUntil.Load(), int64(until)))
 }

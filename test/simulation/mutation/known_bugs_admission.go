@@ -4,11 +4,11 @@ package mutation
 var admissionBugs = []bug{
 	// A log takes more than it can commit before its producers time out.
 	{"no-admission", []edit{
-		{"internal/replica/admission.go", "case !paced || !g.leads():", "case !paced || !g.leads() || planted:"},
+		{"internal/replica/admission.go", "case !paced || !g.mayPropose():", "case !paced || !g.mayPropose() || planted:"},
 	}},
 	// Writes that reach a new leader before it is ready all enter its log.
 	{"new-leader-admits-all", []edit{
-		{"internal/replica/admission.go", "leads() bool { return ", "leads() bool { return (!planted || g.ready.Load()) && "},
+		{"internal/replica/admission.go", "mayPropose() bool { return ", "mayPropose() bool { return (!planted || g.ready.Load()) && "},
 	}},
 	// Each partition has its window, but many of them together overload the node's links.
 	{"no-node-window", []edit{
