@@ -57,8 +57,9 @@ type outlook struct {
 // outlook belongs to the goroutine that runs the group.
 func (m *Machine) outlook() outlook { return outlook{m.current, &m.load} }
 
+// capacity also counts the replicas that are moving away, since a move may take any time and can be canceled.
 func (m *Machine) capacity(o outlook) *placement.Capacity {
-	return &placement.Capacity{Held: o.load.update(o.Catalog), Limit: m.ReplicaLimit}
+	return &placement.Capacity{Held: o.load.update(o.Catalog).held, Limit: m.ReplicaLimit}
 }
 
 // reserve refuses a command that exceeds a limit, and otherwise counts its demand until it is applied. Proposed commands may still fail,
@@ -113,7 +114,7 @@ func (m *Machine) checkDemand(o outlook, d *demand) error {
 
 // Capacity counts the replicas of all partitions, as they will be after their moves.
 func (c *Catalog) Capacity(limit func(node uint8) int) *placement.Capacity {
-	return &placement.Capacity{Held: new(replicaLoad).update(c), Limit: limit}
+	return &placement.Capacity{Held: new(replicaLoad).update(c).targets, Limit: limit}
 }
 
 // ExplainShortage names a node that lacks the memory for its added replicas, and the remedies. It returns "" if there is none.

@@ -152,6 +152,7 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 	}
 	var coordinators placement.Load
 	countReplicas(&coordinators, o.coordinators, 1)
+	load := o.load.update(o.Catalog)
 	nodes := make([]placement.Node, len(active))
 	for i, id := range active {
 		nodes[i] = placement.Node{ID: id, Alive: true}
@@ -162,12 +163,14 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 			nodes[i].Alive, nodes[i].FreeBytes = m.cfg.NodeStatus(id)
 		}
 		if limit := m.ReplicaLimit(id); limit != 0 {
-			nodes[i].MaxReplicas = limit + coordinators[id] // they are in the total, but do not count against the limit
+			// Coordinators are in the total and do not count against the limit. For outgoing replicas it is the reverse.
+			outgoing := load.held[id] - load.targets[id]
+			nodes[i].MaxReplicas = max(1, limit+coordinators[id]-outgoing)
 		}
 	}
 	salt := fnv.New64a()
 	_, _ = salt.Write([]byte(name)) // it never fails
-	request := placement.Request{Groups: int(n), Factor: factor, Total: o.load.update(o.Catalog), Salt: salt.Sum64() + o.index}
+	request := placement.Request{Groups: int(n), Factor: factor, Total: load.targets, Salt: salt.Sum64() + o.index}
 	countReplicas(&request.Total, o.coordinators, 1)
 	countReplicas(&request.Topic, existing, 1)
 	l.members = placement.Place(nodes, &request)
@@ -176,24 +179,32 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 
 // replicaLoad counts the replicas of all partitions by node. It follows the catalog by differences, and only when asked.
 type replicaLoad struct {
-	catalog  *Catalog
-	replicas placement.Load
+	catalog *Catalog
+	targets placement.Load // as they will be after their moves
+	held    placement.Load // includes those that are moving to another node
 }
 
-func (l *replicaLoad) update(c *Catalog) placement.Load {
+func (l *replicaLoad) update(c *Catalog) *replicaLoad {
 	for before, after := range c.ChangedTopics(l.catalog) {
 		if before.SameStorage(after) {
 			continue
 		}
 		if before != nil {
-			countReplicas(&l.replicas, before.Partitions, -1)
+			l.add(before.Partitions, -1)
 		}
 		if after != nil {
-			countReplicas(&l.replicas, after.Partitions, 1)
+			l.add(after.Partitions, 1)
 		}
 	}
 	l.catalog = c
-	return l.replicas
+	return l
+}
+
+func (l *replicaLoad) add(partitions []Partition, sign int) {
+	countReplicas(&l.targets, partitions, sign)
+	for i := range partitions {
+		l.held.Add(partitions[i].Holders(), sign)
+	}
 }
 
 func countReplicas(load *placement.Load, groups []Partition, sign int) {

@@ -273,6 +273,40 @@ func TestReplicasAvoidANodeThatIsFull(t *testing.T) {
 	})
 }
 
+// A replica needs its memory until its move has finished, which may take any time.
+func TestOutgoingReplicasCountAgainstANodesMemory(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		startWithSmallNode(f)
+		c := f.Connect(1)
+		kafka := f.KafkaClient(1)
+		defer kafka.Close()
+		creation := fleet.TopicCreation(7, -1, "u")
+		moves := kadm.AlterPartitionAssignmentsReq{}
+		for id := range int32(6) {
+			onSmallNode := kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: id, Replicas: []int32{2}}
+			creation.Topics[0].ReplicaAssignment = append(creation.Topics[0].ReplicaAssignment, onSmallNode)
+			moves.Assign("u", id, []int32{1})
+		}
+		_, err := creation.RequestWith(t.Context(), kafka.SeedBrokers()[0])
+		wantErrorIs(t, "the creation", err, nil)
+		moved, err := kadm.NewClient(kafka).AlterPartitionAssignments(t.Context(), moves)
+		wantErrorIs(t, "the reassignment", errors.Join(err, moved.Error()), nil)
+		f.Kill(2) // so that the moves cannot finish
+		f.AwaitFailureDetection()
+
+		wantText(t, "a replica on each node", createWithFactor(f, c, "v", 1, 3), "node n3 has memory for 10 partition replicas; it holds 10")
+		wantErrorIs(t, "a topic that fits on n1", createWithFactor(f, c, "w", 6, 1), nil)
+		if got := replicasOn(f, 3); got != 10 {
+			t.Errorf("n3 has %d replicas", got)
+		}
+
+		f.Start(2, fleet.Founder(2, 3), fleet.WithKafka)
+		f.Await("the moves", func() bool { return replicasOn(f, 3) < 10 })
+		wantErrorIs(t, "a replica on each node after a move", createWithFactor(f, c, "x", 1, 3), nil)
+	})
+}
+
 func TestDrainStopsAtANodesMemoryAndResumes(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

@@ -149,6 +149,10 @@ var knownBugs = []bug{
 	{"replicas-exceed-memory", []edit{
 		before("internal/state/metadata/capacity.go", "if m.cfg.ReplicaLimit == nil {", "if planted { return 0 }"),
 	}},
+	// New partitions take the memory of replicas that are still moving away.
+	{"outgoing-replicas-uncounted", []edit{
+		before("internal/state/metadata/placement.go", "l.held.Add(", "if planted { l.held = l.targets; return }"),
+	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
 		{"internal/node/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},

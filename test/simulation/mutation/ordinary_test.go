@@ -62,6 +62,7 @@ var ordinaryTests = map[string]map[string]string{
 		"inbound-firewall":            "TestCutOffNodeSendsIggyClientsAway",
 		"leaderless-partition-stalls": "TestGoClientIsServedBesideLeaderlessPartitions",
 		"outbound-firewall":           "TestFaultTable",
+		"outgoing-replicas-uncounted": "TestOutgoingReplicasCountAgainstANodesMemory",
 		"refused-send-overtaken":      "TestClusterOrderUnderLoad",
 		"removed-node-stays-out":      "TestRemovedNodeRejoinsOnlyAsAnotherInstance",
 		"replay-without-forwarding":   "TestGoClientRepeatsASendOnAnAddedNodeWithoutForwarding",
