@@ -75,13 +75,19 @@ func TestLeaderlessReplicaHoldsOnlyAWindowOfWrites(t *testing.T) {
 		p.drops = func(*raftpb.Message) bool { return true }
 	}
 	former.RaiseTerm(former.Status().Term + 10)
-	s.until("the step-down", time.Second, func() bool { return former.Status().Role != Leader })
+	s.until("step-down", time.Second, func() bool { return former.Status().Role != Leader })
 
-	for i := range 5 {
-		err := former.TrySubmit(newPacedCommand())
+	var writes [5]pacedCommand
+	for i := range writes {
+		writes[i] = newPacedCommand()
+		err := former.TrySubmit(writes[i])
 		if busy := errors.Is(err, ErrBusy); busy != (i == 4) {
 			t.Errorf("write %d: %v", i, err)
 		}
 	}
-	s.until("the end of the hold", 10*time.Second, func() bool { return errors.Is(former.checkWaiter(nil), ErrNotAdmitted) })
+	held := s.until("end of the hold", 10*time.Second, func() bool { return writes[3].outcomes > 0 })
+	waiter := former.checkWaiter(nil)
+	if held < stageTick || !errors.Is(writes[3].err, ErrNotAdmitted) || !errors.Is(waiter, ErrNotAdmitted) {
+		t.Errorf("after %v a held write gets %v, and a waiting one %v", held, writes[3].err, waiter)
+	}
 }

@@ -30,7 +30,7 @@ type leaderTransfer struct {
 	since     time.Duration // Clock.Mono, like holdUntil
 	begun     bool          // requests are held; until then the target is catching up
 	stepped   bool          // raft was told
-	holdUntil atomic.Int64  // how long requests are held for lack of a leader, 0 = not at all; submitters read it too
+	holdUntil atomic.Int64  // when requests stop waiting for a leader, 0 = they do not wait; submitters read it too
 	stepDown  *stepDown     // also of a solo group that begins a move; nil = none
 }
 

@@ -8,7 +8,11 @@ var admissionBugs = []bug{
 	}},
 	// Writes that reach a new leader before it is ready all enter its log.
 	{"new-leader-admits-all", []edit{
-		{"internal/replica/admission.go", "mayPropose() bool { return ", "mayPropose() bool { return (!planted || g.ready.Load()) && "},
+		{"internal/replica/admission.go", "Role(g.role.Load()) == Leader", "(!planted || g.ready.Load()) && Role(g.role.Load()) == Leader"},
+	}},
+	// Writes that wait for an election all enter the winner's log.
+	{"election-admits-all", []edit{
+		{"internal/replica/admission.go", "return g.awaitsElection()", "return !planted && g.awaitsElection()"},
 	}},
 	// Each partition has its window, but many of them together overload the node's links.
 	{"no-node-window", []edit{

@@ -25,6 +25,7 @@ var ordinaryTests = map[string]map[string]string{
 	"internal/node/queue":  {"delays-fill-reduced-window": "TestDelayedMessagesDoNotFillAReducedWindow"},
 	"internal/ops/backup":  {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
+		"election-admits-all":       "TestLeaderlessReplicaHoldsOnlyAWindowOfWrites",
 		"new-leader-admits-all":     "TestNewLeaderHoldsOnlyAWindowOfWrites",
 		"no-stand-in-without-image": "TestReplicaWithoutTheStartOfItsImageStandsIn",
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
