@@ -150,8 +150,8 @@ func (a *actor) readOffset(c *client.Client, consumer wire.Consumer, name string
 	return offset, err
 }
 
-// scanRetries is how many polls in a row may time out before a scan starts over. The reduced cache of tiered storage holds one block, so
-// each reader that gives up delays all others for over a second.
+// scanRetries is how many polls in a row may time out before a scan starts over. The reduced cache of tiered storage holds a few blocks,
+// so readers that give up can delay all others for over a second.
 const scanRetries = 5
 
 // scan reads partitions from offset 0 to the end, each poll through any node and from that node's replica.

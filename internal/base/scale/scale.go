@@ -43,7 +43,7 @@ const (
 	TimeSpans          Size = 16
 	TimeSpanBytes      Size = 1 << 10
 	AdmissionWindow    Size = 16 << 10
-	RemoteBytes        Size = 128 << 10
+	RemoteBytes        Size = 512 << 10
 )
 
 // AgingSize is the reduced capacity of a table that evicts only entries of some Age.
