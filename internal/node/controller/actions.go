@@ -144,10 +144,8 @@ func drainShortage(cat *metadata.Catalog, view *View, node uint8, others []uint8
 	leaving := func(id uint8) bool { return id == node || !slices.Contains(others, id) }
 	var added placement.Load
 	for g := range groups(cat) {
-		voters := g.Target()
-		lost := countNodes(voters, leaving)
-		if lost > 0 && g.ref.IsPartition() {
-			capacity.Spread(&added, g.factor-(len(voters)-lost), others, voters)
+		if slices.ContainsFunc(g.Target(), leaving) && g.ref.IsPartition() {
+			capacity.Spread(&added, g.factor, others, g.Holders())
 		}
 	}
 	return cat.ExplainShortage(capacity, &added)

@@ -57,9 +57,8 @@ type outlook struct {
 // outlook belongs to the goroutine that runs the group.
 func (m *Machine) outlook() outlook { return outlook{m.current, &m.load} }
 
-// capacity also counts the replicas that are moving away, since a move may take any time and can be canceled.
 func (m *Machine) capacity(o outlook) *placement.Capacity {
-	return &placement.Capacity{Held: o.load.update(o.Catalog).held, Limit: m.ReplicaLimit}
+	return o.load.update(o.Catalog).capacity(m.ReplicaLimit)
 }
 
 // reserve refuses a command that exceeds a limit, and otherwise counts its demand until it is applied. Proposed commands may still fail,
@@ -112,9 +111,9 @@ func (m *Machine) checkDemand(o outlook, d *demand) error {
 	return nil
 }
 
-// Capacity counts the replicas of all partitions, as they will be after their moves.
+// Capacity counts the replicas of all partitions.
 func (c *Catalog) Capacity(limit func(node uint8) int) *placement.Capacity {
-	return &placement.Capacity{Held: new(replicaLoad).update(c).targets, Limit: limit}
+	return new(replicaLoad).update(c).capacity(limit)
 }
 
 // ExplainShortage names a node that lacks the memory for its added replicas, and the remedies. It returns "" if there is none.
@@ -127,9 +126,12 @@ func (c *Catalog) ExplainShortage(capacity *placement.Capacity, added *placement
 	if n := c.table.Node(id); n != nil {
 		name = n.Name
 	}
-	return fmt.Sprintf("node %s has memory for %d partition replicas; it holds %d and would get %d more: "+
-		"give it more memory (%d KiB per replica), add nodes, or delete topics",
-		name, capacity.Limit(id), capacity.Held[id], added[id], memory.ReplicaBytes>>10)
+	remedies := fmt.Sprintf("give it more memory (%d KiB per replica), add nodes, or delete topics", memory.ReplicaBytes>>10)
+	if capacity.Outgoing[id] > 0 {
+		remedies = fmt.Sprintf("wait for the %d that are moving to other nodes, %s", capacity.Outgoing[id], remedies)
+	}
+	return fmt.Sprintf("node %s has memory for %d partition replicas; it holds %d and would get %d more: %s",
+		name, capacity.Limit(id), capacity.Held(id), added[id], remedies)
 }
 
 // CheckPartitions returns the refusal that the leader would give n more partitions of a topic, for a request that only validates. The
@@ -160,8 +162,7 @@ func (m *Machine) reserveFactor(cmd *Command, t *Topic, p *optionPatch) error {
 	active := m.current.table.Active()
 	d := new(demand)
 	for i := range t.Partitions {
-		voters := t.Partitions[i].Target()
-		capacity.Spread(&d.replicas, factor-len(voters), active, voters)
+		capacity.Spread(&d.replicas, factor, active, t.Partitions[i].Holders())
 	}
 	return m.reserve(cmd, d)
 }

@@ -152,7 +152,6 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 	}
 	var coordinators placement.Load
 	countReplicas(&coordinators, o.coordinators, 1)
-	load := o.load.update(o.Catalog)
 	nodes := make([]placement.Node, len(active))
 	for i, id := range active {
 		nodes[i] = placement.Node{ID: id, Alive: true}
@@ -163,14 +162,13 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 			nodes[i].Alive, nodes[i].FreeBytes = m.cfg.NodeStatus(id)
 		}
 		if limit := m.ReplicaLimit(id); limit != 0 {
-			// Coordinators are in the total and do not count against the limit. For outgoing replicas it is the reverse.
-			outgoing := load.held[id] - load.targets[id]
-			nodes[i].MaxReplicas = max(1, limit+coordinators[id]-outgoing)
+			nodes[i].MaxReplicas = limit + coordinators[id] // they are in the total, but do not count against the limit
 		}
 	}
 	salt := fnv.New64a()
 	_, _ = salt.Write([]byte(name)) // it never fails
-	request := placement.Request{Groups: int(n), Factor: factor, Total: load.targets, Salt: salt.Sum64() + o.index}
+	load := o.load.update(o.Catalog)
+	request := placement.Request{Groups: int(n), Factor: factor, Total: load.staying, Outgoing: load.outgoing, Salt: salt.Sum64() + o.index}
 	countReplicas(&request.Total, o.coordinators, 1)
 	countReplicas(&request.Topic, existing, 1)
 	l.members = placement.Place(nodes, &request)
@@ -179,9 +177,9 @@ func (m *Machine) planGroups(o outlook, name string, existing []Partition, n uin
 
 // replicaLoad counts the replicas of all partitions by node. It follows the catalog by differences, and only when asked.
 type replicaLoad struct {
-	catalog *Catalog
-	targets placement.Load // as they will be after their moves
-	held    placement.Load // includes those that are moving to another node
+	catalog  *Catalog
+	staying  placement.Load // as they will be after their moves
+	outgoing placement.Load
 }
 
 func (l *replicaLoad) update(c *Catalog) *replicaLoad {
@@ -201,10 +199,15 @@ func (l *replicaLoad) update(c *Catalog) *replicaLoad {
 }
 
 func (l *replicaLoad) add(partitions []Partition, sign int) {
-	countReplicas(&l.targets, partitions, sign)
+	countReplicas(&l.staying, partitions, sign)
 	for i := range partitions {
-		l.held.Add(partitions[i].Holders(), sign)
+		l.outgoing.Add(partitions[i].Holders(), sign)
+		l.outgoing.Add(partitions[i].Target(), -sign) // these are among the holders
 	}
+}
+
+func (l *replicaLoad) capacity(limit func(node uint8) int) *placement.Capacity {
+	return &placement.Capacity{Staying: l.staying, Outgoing: l.outgoing, Limit: limit}
 }
 
 func countReplicas(load *placement.Load, groups []Partition, sign int) {

@@ -4,10 +4,16 @@ import "slices"
 
 // Capacity counts the replicas on each node against the number that its memory allows.
 type Capacity struct {
-	Held Load
+	// Staying counts the replicas as they will be after their moves.
+	Staying Load
+	// Outgoing replicas count too, since a move may take any time and can be canceled.
+	Outgoing Load
 	// Limit returns a node's [Node.MaxReplicas].
 	Limit func(node uint8) int
 }
+
+// Held returns how many replicas a node has or is getting.
+func (c *Capacity) Held(node uint8) int { return c.Staying[node] + c.Outgoing[node] }
 
 // spare returns how many more replicas a node can hold. It is negative if the node is above its limit.
 func (c *Capacity) spare(node uint8) int {
@@ -16,7 +22,7 @@ func (c *Capacity) spare(node uint8) int {
 	if limit == 0 {
 		limit = unlimited
 	}
-	return limit - c.Held[node]
+	return limit - c.Held(node)
 }
 
 // Full reports whether a node can hold no more replicas.
@@ -32,13 +38,14 @@ func (c *Capacity) Overflow(added *Load) (node uint8, found bool) {
 	return 0, false
 }
 
-// Spread adds n more replicas of a group to added, on those candidates that lack one and have the most spare capacity. It estimates
-// whether [Plan] will find destinations.
-func (c *Capacity) Spread(added *Load, n int, candidates, voters []uint8) {
+// Spread adds the replicas that a group lacks for its factor to added, on those candidates that are not among its holders and have the
+// most spare capacity. It estimates whether [Plan] will find destinations.
+func (c *Capacity) Spread(added *Load, factor int, candidates, holders []uint8) {
+	free := without(candidates, func(id uint8) bool { return slices.Contains(holders, id) })
+	n := factor - (len(candidates) - len(free))
 	if n <= 0 {
 		return
 	}
-	free := without(candidates, func(id uint8) bool { return slices.Contains(voters, id) })
 	left := func(id uint8) int { return c.spare(id) - added[id] }
 	slices.SortStableFunc(free, func(a, b uint8) int { return left(b) - left(a) })
 	added.Add(free[:min(n, len(free))], 1)

@@ -48,6 +48,8 @@ type Request struct {
 	Groups, Factor int
 	// Total and Topic count the existing replicas of all topics and of this one.
 	Total, Topic Load
+	// Outgoing counts the replicas that are moving to another node. They are not in Total, but still need their memory.
+	Outgoing Load
 	// Salt breaks ties, so that concurrent requests choose different nodes.
 	Salt uint64
 }
@@ -57,6 +59,7 @@ type Request struct {
 func Place(nodes []Node, r *Request) [][]uint8 {
 	c := newCluster(nodes)
 	c.total, c.topic = r.Total, r.Topic
+	c.outgoing = r.Outgoing
 	placed := make([][]uint8, r.Groups)
 	for i := range placed {
 		chosen := make([]uint8, 0, r.Factor)
@@ -77,12 +80,13 @@ func Place(nodes []Node, r *Request) [][]uint8 {
 
 // cluster is the nodes and their load, indexed by node ID.
 type cluster struct {
-	node    [256]Node
-	staying []uint8
-	zone    [256]uint8
-	total   Load
-	topic   Load        // of the topic that is being placed
-	inbound [256]uint64 // bytes on their way to each node
+	node     [256]Node
+	staying  []uint8
+	zone     [256]uint8
+	total    Load
+	outgoing Load        // see [Request.Outgoing]
+	topic    Load        // of the topic that is being placed
+	inbound  [256]uint64 // bytes on their way to each node
 }
 
 func newCluster(nodes []Node) *cluster {
@@ -122,7 +126,7 @@ func (c *cluster) canReceive(id uint8, size uint64) bool {
 
 func (c *cluster) atLimit(id uint8) bool {
 	limit := c.node[id].MaxReplicas
-	return limit != 0 && c.total[id] >= limit
+	return limit != 0 && c.total[id]+c.outgoing[id] >= limit
 }
 
 // fitness orders the nodes for a replica of one group; lower is better.

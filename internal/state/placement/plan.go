@@ -157,6 +157,11 @@ func (p *planner) count(g *Group, sign int) {
 	if g.Target == nil {
 		return
 	}
+	for _, id := range g.Members {
+		if !slices.Contains(g.Target, id) {
+			p.outgoing[id] += sign
+		}
+	}
 	active := sign
 	if g.Stalled || !p.hasQuorum(g) { // the move is not progressing, and must not hold up others
 		active = 0

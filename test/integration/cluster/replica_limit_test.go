@@ -295,15 +295,13 @@ func TestOutgoingReplicasCountAgainstANodesMemory(t *testing.T) {
 		f.Kill(2) // so that the moves cannot finish
 		f.AwaitFailureDetection()
 
-		wantText(t, "a replica on each node", createWithFactor(f, c, "v", 1, 3), "node n3 has memory for 10 partition replicas; it holds 10")
+		wantText(t, "a replica on each node", createWithFactor(f, c, "v", 1, 3), "it holds 10 and would get 1 more: wait for the 6 that are moving")
 		wantErrorIs(t, "a topic that fits on n1", createWithFactor(f, c, "w", 6, 1), nil)
 		if got := replicasOn(f, 3); got != 10 {
 			t.Errorf("n3 has %d replicas", got)
 		}
-
-		f.Start(2, fleet.Founder(2, 3), fleet.WithKafka)
-		f.Await("the moves", func() bool { return replicasOn(f, 3) < 10 })
-		wantErrorIs(t, "a replica on each node after a move", createWithFactor(f, c, "x", 1, 3), nil)
+		three := wire.Options{{Key: metadata.OptReplicationFactor, Value: wire.StringValue("3")}}
+		wantErrorIs(t, "a factor that keeps the outgoing replicas", c.UpdateTopic(t.Context(), metadata.KafkaStream, "u", "u", three), nil)
 	})
 }
 

@@ -151,7 +151,7 @@ var knownBugs = []bug{
 	}},
 	// New partitions take the memory of replicas that are still moving away.
 	{"outgoing-replicas-uncounted", []edit{
-		before("internal/state/metadata/placement.go", "l.held.Add(", "if planted { l.held = l.targets; return }"),
+		before("internal/state/metadata/placement.go", "l.outgoing.Add(partitions[i].Holders()", "if planted { return }"),
 	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
