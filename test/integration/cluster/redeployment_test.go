@@ -205,6 +205,9 @@ func TestRootPasswordFollowsItsFile(t *testing.T) {
 					start(i)
 				}
 				expectRootPassword(f, "iggy", "stale") // only a change counts
+				f.Stop(1)
+				start(1)
+				expectRootPassword(f, "iggy", "stale")
 
 				for i := 1; i <= count; i++ {
 					writeRotationFile(f, i, "second")
