@@ -102,7 +102,8 @@ func (b *backfill) produceWithoutID(number int) {
 
 func (b *backfill) produceWithGo(number int) {
 	timeout := client.WithRequestTimeout(b.stretch(client.DefaultRequestTimeout))
-	c := b.newClientWith(b.reachable(), timeout, client.WithRouting(!b.plan.Backfill.Unrouted))
+	routed := !b.plan.Backfill.Unrouted || b.plan.Cluster.NoForwarding // nothing would reach the other nodes' partitions
+	c := b.newClientWith(b.reachable(), timeout, client.WithRouting(routed))
 	defer b.closeClient(c)
 	if b.call(b.ctx, backfillName, "connect", c.Connect) != nil {
 		return
