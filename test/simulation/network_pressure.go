@@ -21,7 +21,7 @@ const (
 	saturatedLinks, appendsCut, lateAppends = "saturated links", "appends cut", "late appends"
 
 	loadStream = "load"
-	// Each primary of the load has a backlog of twice the stall bound.
+	// The load would take twice the stall bound to replicate, if admission let it into the log at once.
 	saturatedRate, loadMessageBytes, loadProducers = 1 << 20, 128 << 10, 48
 )
 

@@ -35,7 +35,10 @@ var ordinaryTests = map[string]map[string]string{
 		"no-node-window":           "TestPartitionsTakeTurnsByBytes",
 		"slow-follower-delays-all": "TestPartitionWithFastCommitsPassesAFullWindow",
 	},
-	"internal/replica/transport": {"overflow-drops-all": "TestBurstThatOverflowsStillAdvances"},
+	"internal/replica/transport": {
+		"one-queue-per-peer": "TestBacklogDelaysOnlyItsGroup",
+		"overflow-drops-all": "TestBurstThatOverflowsStillAdvances",
+	},
 	"internal/state/coordinator": {
 		"conversion-renews-sessions":  "TestConversionsDoNotKeepADeadClassicMemberAlive",
 		"corrupt-coordinator-record":  "TestLostRecordStopsTheMachine",
