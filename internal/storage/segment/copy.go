@@ -104,7 +104,7 @@ func (l *Log) SnapshotFiles(index uint64) ([]SnapshotFile, error) {
 // droppable tells whether a sealed segment has nothing that a reader could
 // want once a checkpoint at an index is there; l.mu is held.
 func (l *Log) droppable(s *seg, index uint64) bool {
-	return s.end.Index <= index && (s.start.Generation < l.readGen || l.obsolete(s, index))
+	return s.end.Index <= index && l.obsolete(s, index)
 }
 
 // repeated tells whether the segment's name has its first index.

@@ -83,7 +83,8 @@ func (l *Log) AwaitsCheckpoint() bool {
 
 // obsolete reports whether the state at a checkpoint needs nothing of a sealed segment before it; l.mu is held.
 func (l *Log) obsolete(s *seg, checkpoint uint64) bool {
-	return !l.images.pins(s) && (l.trimmed(s) || l.images.at(checkpoint).replaces(s) || s.end.Offset == s.start.Offset)
+	purged := s.start.Generation < l.readGen
+	return !l.images.pins(s) && (purged || l.trimmed(s) || l.images.at(checkpoint).replaces(s) || s.end.Offset == s.start.Offset)
 }
 
 // checkImage returns a *record.CorruptionError if the oldest kept records are missing; l.mu is held.

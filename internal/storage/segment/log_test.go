@@ -509,6 +509,32 @@ func TestPurge(t *testing.T) {
 	}
 }
 
+// A restart returns to the checkpoint, and applies the purge only once a quorum has it. That may take a snapshot with the old image.
+func TestPurgeKeepsTheImageOfTheCheckpoint(t *testing.T) {
+	e := newEnv(t, Options{SegmentBytes: 5000})
+	e.append(rand.New(rand.NewPCG(5, 5)), 1, 20, 3, 500)
+	e.l.Applied(20)
+	e.l.SetImage(20, Image{Boundary: 3, FirstIndex: 1})
+	e.l.Checkpointed(20)
+	e.put(record.Entry{Index: 21, Term: 1, Data: record.AppendControl(nil, record.KindPurge, le.AppendUint64(nil, 1))})
+	e.put(record.Entry{Index: 22, Term: 1, Data: recordtest.Batch(0, 5000, []byte("new"))})
+	e.l.SetImage(21, Image{})
+	e.l.Applied(22)
+	e.l.Evict()
+
+	files, err := e.l.SnapshotFiles(20)
+	if err != nil || files[0].First != 1 {
+		t.Errorf("a snapshot of the checkpoint has the files %+v: %v", files, err)
+	}
+	if r := e.l.Reap(); r != nil {
+		t.Fatalf("%d segments of the image are deleted", r.Segments())
+	}
+	e.l.Checkpointed(22)
+	if e.l.Reap() == nil || e.l.FirstIndex() != 22 {
+		t.Errorf("after the next checkpoint, the log begins at %d", e.l.FirstIndex())
+	}
+}
+
 // A purge begins offsets again: what was trimmed before it says nothing about them.
 func TestTrimBeforePurge(t *testing.T) {
 	rng := rand.New(rand.NewPCG(8, 8))

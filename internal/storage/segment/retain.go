@@ -131,13 +131,7 @@ func (l *Log) reapable(s *seg) bool {
 			return false
 		}
 	}
-	switch {
-	case s.start.Generation < l.readGen:
-		return true
-	case s.start.Generation > l.readGen:
-		return false
-	}
-	return l.obsolete(s, l.checkpointed)
+	return s.start.Generation <= l.readGen && l.obsolete(s, l.checkpointed)
 }
 
 func (l *Log) reaped(s *seg) bool {

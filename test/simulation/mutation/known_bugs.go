@@ -153,6 +153,14 @@ var knownBugs = []bug{
 	{"outgoing-replicas-uncounted", []edit{
 		before("internal/state/metadata/placement.go", "l.outgoing.Add(partitions[i].Holders()", "if planted { return }"),
 	}},
+	// A purge deletes the image of the checkpoint, so after a restart no snapshot can be made for the replica that would commit the purge.
+	{"purge-deletes-image", []edit{
+		after("internal/storage/segment/image.go", "purged := s.start.Generation < l.readGen", "if planted && purged { return true }"),
+	}},
+	// A rebuilt registry takes its empty topic for a new one if the lost cluster's clock was ahead, and reuses ids.
+	{"registry-trusts-future-topic", []edit{
+		before("internal/node/registry/topic.go", "old := created.Before(", "if planted && created.After(now) { created = now }"),
+	}},
 	// A follower serves a compacted topic however stale it is, so a deleted key returns.
 	{"stale-follower", []edit{
 		{"internal/node/store/poll.go", "&& !q.readsImmutable() {", "&& !q.readsImmutable() && !planted {"},

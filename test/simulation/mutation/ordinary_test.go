@@ -21,9 +21,10 @@ var ordinaryTests = map[string]map[string]string{
 		"drain-behind-drain": "TestDrainNamesTheBlockedDrainOfAnotherVoter",
 		"stalled-moves":      "TestStalledMovesGiveUpTheirSlots",
 	},
-	"internal/node/keeper": {"floor-survives-purge": "TestPurgeBetweenTwoRounds"},
-	"internal/node/queue":  {"delays-fill-reduced-window": "TestDelayedMessagesDoNotFillAReducedWindow"},
-	"internal/ops/backup":  {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
+	"internal/node/keeper":   {"floor-survives-purge": "TestPurgeBetweenTwoRounds"},
+	"internal/node/queue":    {"delays-fill-reduced-window": "TestDelayedMessagesDoNotFillAReducedWindow"},
+	"internal/node/registry": {"registry-trusts-future-topic": "TestOnlyATopicThatWasJustCreatedCountsAsComplete"},
+	"internal/ops/backup":    {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
 		"election-admits-all":       "TestLeaderlessReplicaHoldsOnlyAWindowOfWrites",
 		"new-leader-admits-all":     "TestNewLeaderHoldsOnlyAWindowOfWrites",
@@ -50,6 +51,7 @@ var ordinaryTests = map[string]map[string]string{
 		"transaction-number-reused":   "TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead",
 	},
 	"internal/state/partition": {"corrupt-marker-unreported": "TestLostMarkerIsReported"},
+	"internal/storage/segment": {"purge-deletes-image": "TestPurgeKeepsTheImageOfTheCheckpoint"},
 	"internal/testkit/sim": {
 		"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters",
 		"move-ends-early":         "TestGrowthWaitsForNewVoter",
