@@ -170,6 +170,9 @@ func (c *keeperDone) run(s *shard) {
 		g.host.keeper.failures.Log(g.logger().Warn, "background checkpoint, flush or segment deletion failed", "error", c.err)
 		g.checkpointDue = g.checkpointDue || t.state != nil
 		g.news, g.unflushed, g.failedAt = true, true, s.lastTick
+		if isDiskFull(c.err) {
+			g.log.AbandonPurged()
+		}
 	default:
 		if t.flush {
 			g.flushed = t.appended

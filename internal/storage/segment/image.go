@@ -20,7 +20,7 @@ type imageSince struct {
 	Image
 
 	index     uint64
-	abandoned bool // a snapshot was to replace it. The download can fail, so this does not apply to later images.
+	abandoned bool // a snapshot was to replace it, or see AbandonPurged. A download can fail, so this does not apply to later images.
 }
 
 // images tracks which segments compaction or offloading has made obsolete, and which ones compaction needs although they have no other
@@ -81,7 +81,18 @@ func (l *Log) AwaitsCheckpoint() bool {
 	return n > 0 && l.images.history[n-1].index > l.checkpointed
 }
 
-// obsolete reports whether the state at a checkpoint needs nothing of a sealed segment before it; l.mu is held.
+// AbandonPurged lets the segments of purged images go before a checkpoint covers the purge. It is for a disk that has no space for that
+// checkpoint, because after a restart the log cannot serve a snapshot without them. Owner.
+func (l *Log) AbandonPurged() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.images.history {
+		h := &l.images.history[i]
+		h.abandoned = h.abandoned || h.Generation < l.readGen
+	}
+}
+
+// obsolete reports whether a sealed segment before a checkpoint is part of no image, and has no messages that are served; l.mu is held.
 func (l *Log) obsolete(s *seg, checkpoint uint64) bool {
 	purged := s.start.Generation < l.readGen
 	return !l.images.pins(s) && (purged || l.trimmed(s) || l.images.at(checkpoint).replaces(s) || s.end.Offset == s.start.Offset)
