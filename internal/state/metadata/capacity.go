@@ -128,7 +128,7 @@ func (c *Catalog) ExplainShortage(capacity *placement.Capacity, added *placement
 	}
 	remedies := fmt.Sprintf("give it more memory (%d KiB per replica), add nodes, or delete topics", memory.ReplicaBytes>>10)
 	if capacity.Outgoing[id] > 0 {
-		remedies = fmt.Sprintf("wait for the %d that are moving to other nodes, %s", capacity.Outgoing[id], remedies)
+		remedies = fmt.Sprintf("wait for its outgoing moves (%d), %s", capacity.Outgoing[id], remedies)
 	}
 	return fmt.Sprintf("node %s has memory for %d partition replicas; it holds %d and would get %d more: %s",
 		name, capacity.Limit(id), capacity.Held(id), added[id], remedies)

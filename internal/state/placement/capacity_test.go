@@ -31,3 +31,14 @@ func TestPlanWaitsForOutgoingReplicas(t *testing.T) {
 		t.Errorf("after its replica has left: %+v", moves)
 	}
 }
+
+func TestHigherFactorKeepsAnOutgoingReplicaOnAFullNode(t *testing.T) {
+	view := &View{
+		Nodes:  []Node{{ID: 0, Alive: true, MaxReplicas: 1}, {ID: 1, Alive: true}},
+		Groups: []Group{{ID: 1, Factor: 2, Members: []uint8{0}, Target: []uint8{1}, Preferred: 1}},
+	}
+	moves := Plan(view, Limits{})
+	if len(moves) != 1 || !slices.Equal(moves[0].Voters, []uint8{0, 1}) {
+		t.Errorf("got the moves %+v", moves)
+	}
+}

@@ -33,7 +33,7 @@ type Group struct {
 	Size uint64
 	// Pinned groups are repaired and drained, but not balanced.
 	Pinned bool
-	// Stalled marks a move that makes no progress. It does not count against the limits of its nodes.
+	// Stalled marks a move that makes no progress. It takes none of the copy slots of its nodes.
 	Stalled bool
 }
 
@@ -142,6 +142,11 @@ func (g *Group) voters() []uint8 {
 	return g.Members
 }
 
+// outgoing returns the members that a group's move removes.
+func (g *Group) outgoing() []uint8 {
+	return without(g.Members, func(id uint8) bool { return slices.Contains(g.voters(), id) })
+}
+
 // slots is how much of a node's limit a copy of the group takes.
 func (g *Group) slots() int {
 	if g.Size != 0 && g.Size <= smallBytes {
@@ -157,11 +162,7 @@ func (p *planner) count(g *Group, sign int) {
 	if g.Target == nil {
 		return
 	}
-	for _, id := range g.Members {
-		if !slices.Contains(g.Target, id) {
-			p.outgoing[id] += sign
-		}
-	}
+	p.outgoing.Add(g.outgoing(), sign)
 	active := sign
 	if g.Stalled || !p.hasQuorum(g) { // the move is not progressing, and must not hold up others
 		active = 0
@@ -304,6 +305,9 @@ func (p *planner) extend(i int) {
 		return
 	}
 	p.selectTopic(i)
+	outgoing := g.outgoing() // keeping one of these takes no further memory
+	p.outgoing.Add(outgoing, -1)
+	defer p.outgoing.Add(outgoing, 1)
 	voters := slices.Clone(g.Target)
 	for len(voters) < g.Factor {
 		id, ok := p.bestDestination(voters, g.ID, g.Size)
