@@ -61,8 +61,8 @@ func (g *Group) enterWindow(p waitLimit, r Request, size int64) error {
 	return ErrBusy
 }
 
-// mayPropose returns false if a request that arrives now is certain to be refused. A replica that awaits an election, or has just won one,
-// may hold its requests and propose them all once it is ready, so they must fit the windows too.
+// mayPropose reports whether a request that arrives now may enter the log. A replica that awaits an election, or has just won one, may
+// hold its requests and propose them all once it is ready, so they must fit the windows too.
 func (g *Group) mayPropose() bool { return g.awaitsElection() || Role(g.role.Load()) == Leader }
 
 // checkWaiter returns an error if a request has no reason to wait any longer.

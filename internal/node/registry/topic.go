@@ -66,7 +66,7 @@ func (s *Service) enableTiering(ctx context.Context, root *broker.Access) error 
 func (v *view) log(now time.Time) schemas.Log {
 	log := schemas.Log{TopicID: v.topicID, Now: now, Loss: v.loss(), Legacy: !v.catalog.Supports(metadata.SchemaContracts)}
 	if t := v.topic; t != nil {
-		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it, although that clock may have been ahead
+		created := time.UnixMicro(int64(t.CreatedAt)) // a restore or a rebuild keeps it, and the old cluster's clock may have been ahead
 		old := created.Before(v.started) || now.Sub(created).Abs() > newTopicAge
 		p, _ := t.Partition(0)
 		log.MayHaveLost = old || p.Recovery() != nil || v.bounds.Start > 0 || t.OffsetsRestarted() != 0 || t.WasPromoted()
