@@ -247,10 +247,12 @@ const trimmingConsumer = "trimming"
 
 // consumeAndTrim deletes each message once it has committed it, as Kafka Streams does in a repartition topic.
 func consumeAndTrim(ctx context.Context, c *client.Client, stream, topic string) error {
-	for offset := uint64(0); offset < 6 && sleep(ctx, 250*time.Millisecond); offset++ {
-		if _, err := c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("short")}); err != nil {
+	for i := 0; i < 6 && sleep(ctx, 250*time.Millisecond); i++ {
+		sent, err := c.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: []byte("short")})
+		if err != nil || !sent.Known {
 			return err
 		}
+		offset := sent.Offset // the topic has earlier messages if its deletion has failed
 		if err := c.StoreConsumerOffset(ctx, wire.SingleConsumer(wire.Name(trimmingConsumer)), stream, topic, 0, offset); err != nil {
 			return err
 		}
