@@ -63,6 +63,9 @@ func (n *node) watchDisposal(op vfs.Op) {
 		offsets := slices.Sorted(maps.Keys(taken))
 		n.w.log(n.name, "%s offsets %d to %d, which have no other copy: %s", how, offsets[0], offsets[len(offsets)-1], op.Name)
 		n.w.history.Discard(n.name, how, p, offsets)
+		if setsAside && n.w.topic(p.Topic).mirrored() { // S4 does not cover its messages, but the partition now needs an operator
+			n.w.history.SetAside(n.name, p)
+		}
 	}
 }
 
