@@ -8,6 +8,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/test/simulation/model"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // storedMessage identifies a message on a disk. A deposed leader may have another one at the same offset.
@@ -38,13 +39,17 @@ func (n *node) inflict(damage func()) {
 	damage()
 	for p, had := range before {
 		placed := w.view.Load().placements[p]
-		voters := slices.DeleteFunc(w.members(), func(n *node) bool {
-			return n.leaving.Load() || !slices.Contains(placed.Replicas, n.name) || slices.Contains(placed.Adding, n.name)
-		})
+		voters := slices.DeleteFunc(w.members(), func(n *node) bool { return n.leaving.Load() || !countsAsVoter(placed, n.name) })
 		left := survivingOffsets(had, storedMessages(p, voters))
 		w.log("model", "%v is beyond the guarantees: %d messages were on its disks, and %d offsets are demanded", p, len(had), len(left))
 		w.history.Survived(p, now, left)
 	}
+}
+
+// countsAsVoter reports whether a node's log must count in a recovery election. A move that only removes replicas demotes them at once.
+func countsAsVoter(placed wire.PartitionPlacement, node string) bool {
+	demoted := len(placed.Adding) == 0 && slices.Contains(placed.Removing, node)
+	return slices.Contains(placed.Replicas, node) && !slices.Contains(placed.Adding, node) && !demoted
 }
 
 // survivingOffsets returns the offsets at which no message was destroyed. Those before the local logs are offloaded or deleted. They count
