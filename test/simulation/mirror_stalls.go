@@ -50,7 +50,7 @@ func (a *actor) timeCopies(c *client.Client, p model.Partition) {
 				return nil
 			})
 		}
-		a.recordMirrorWait(p, fmt.Sprint("the copy of offset ", offset), began)
+		a.recordMirrorWait(p, model.MirrorWait{What: fmt.Sprint("the copy of offset ", offset), Span: a.since(began), Polled: true})
 	}
 }
 
@@ -67,7 +67,7 @@ func (a *actor) timeWrites(c *kgo.Client, p model.Partition) {
 		}
 		if timed {
 			a.saw("written")
-			a.recordMirrorWait(p, "a write", began)
+			a.recordMirrorWait(p, model.MirrorWait{What: "a write", Span: a.since(began)})
 		}
 	}
 }
@@ -79,7 +79,7 @@ func (w *world) lastServed(s service) model.Time {
 }
 
 // recordMirrorWait allows for three slow answers of the source: to the fetch in flight, to a verification, and to the next fetch.
-func (a *actor) recordMirrorWait(p model.Partition, what string, began model.Time) {
-	wait := model.MirrorWait{What: what, Span: a.since(began), AtSource: 3 * a.plan.Mirror.Delay.duration()}
+func (a *actor) recordMirrorWait(p model.Partition, wait model.MirrorWait) {
+	wait.AtSource = 3 * a.plan.Mirror.Delay.duration()
 	a.mirror.update(p, func(state *mirrorPartition) { state.Waits = append(state.Waits, wait) })
 }
