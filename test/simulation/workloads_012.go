@@ -50,7 +50,7 @@ func useProtocol012(a *actor) {
 	}
 }
 
-// send012 repeats a send, with the same request number and in the same session, until its outcome is certain or the time is up.
+// send012 sends a message. If a full session table has evicted the session before that, it uses the next one, as Iggy's clients do.
 func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 	first := current.Load()
 	if first == nil {
@@ -62,11 +62,29 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 	body := (&wire.SendMessages{
 		Stream: wire.Name(stream), Topic: wire.Name(p.Topic), Partitioning: wire.PartitionID(p.ID), Batch: batch,
 	}).Append(nil)
-	incarnation, err := first.incarnation(a.ctx, stream, p.Topic, p.ID)
+	if a.sendInSession(current, first, s, body) {
+		return
+	}
+	for deadline := a.now() + patience; a.now() < deadline && sleep(a.ctx, 100*time.Millisecond); {
+		l := current.Load()
+		if l != nil && l != first && a.sendInSession(current, l, s, body) {
+			return
+		}
+	}
+	a.history.Finish(s, model.Refused, 0)
+}
+
+// sendInSession repeats a send, with the same request number and in the session of first, until its outcome is certain or the time is up.
+// It returns false, and records no outcome, if the session has ended before the send could be executed.
+func (a *actor) sendInSession(current *atomic.Pointer[link012], first *link012, s *model.Send, body []byte) (finished bool) {
+	incarnation, err := first.incarnation(a.ctx, stream, s.Partition.Topic, s.Partition.ID)
+	if errors.Is(err, wire.ErrUnauthenticated) {
+		return false
+	}
 	if err != nil {
 		a.debug(a.name, "look up: %v", err)
 		a.history.Finish(s, model.Refused, 0)
-		return
+		return true
 	}
 	header, outcome := first.newRequest(wire.CodeSendMessages), model.Refused
 	for deadline := a.now() + patience; a.now() < deadline; a.saw("send repeated") {
@@ -74,9 +92,12 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 			reply, err := l.do(a.ctx, header, incarnation, body)
 			if err == nil {
 				a.finish(s, a.confirmation(reply), nil)
-				return
+				return true
 			}
 			a.debug(a.name, "send: %v", err)
+			if outcome == model.Refused && errors.Is(err, wire.ErrUnauthenticated) {
+				return false
+			}
 			if code, refused := errors.AsType[wire.ErrorCode](err); !refused || code == wire.ErrTransientNotCommitted {
 				outcome = model.Unknown
 			} else if code != wire.ErrTransientNotAccepted && code != errNotPrimary {
@@ -88,6 +109,7 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 		}
 	}
 	a.history.Finish(s, outcome, 0)
+	return true
 }
 
 // confirmation decodes the reply to a successful send. The reply to a duplicate may have no offset.
