@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"cmp"
 	"sync"
 	"sync/atomic"
@@ -200,7 +201,7 @@ func (q *sendQueue) enter(op *sendOp) {
 		op.place = onItsWay
 		q.away++
 		q.mu.Unlock()
-		if code := q.submit(op, byConnection); code != 0 {
+		if code := q.submit(op, byConnection, 0); code != 0 {
 			q.settle(op, code)
 		}
 		return
@@ -235,8 +236,8 @@ const (
 )
 
 // submit hands a send to its replica. A code means that it was not taken.
-// Without one the send may be answered and reused when submit returns.
-func (q *sendQueue) submit(op *sendOp, by submitter) wire.ErrorCode {
+// Without one the send may be answered and reused when submit returns. A helper waits only until the given time, which is sendOp.until.
+func (q *sendQueue) submit(op *sendOp, by submitter, until time.Duration) wire.ErrorCode {
 	switch {
 	case op.code != 0:
 		return op.code
@@ -244,8 +245,12 @@ func (q *sendQueue) submit(op *sendOp, by submitter) wire.ErrorCode {
 		return wire.ErrTransientNotAccepted
 	case by == byConnection:
 		return op.local.Send(q.c.b.ctx, &op.Send, q.c.inline)
+	case by == byCallback:
+		return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
 	}
-	return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: by == byCallback})
+	ctx, cancel := context.WithTimeout(q.c.b.ctx, until-q.c.b.since())
+	defer cancel()
+	return op.local.Send(ctx, &op.Send, store.Submit{})
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine
@@ -307,8 +312,9 @@ func (q *sendQueue) pumpLocked(by submitter) (mustWait bool) {
 				op.renew(q)
 			}
 			op.used = true
+			until := op.until
 			q.mu.Unlock()
-			code := q.submit(op, by)
+			code := q.submit(op, by, until)
 			q.mu.Lock()
 			switch {
 			case code == 0:

@@ -131,6 +131,27 @@ func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
 	})
 }
 
+// The connection waits for a send's turn first, and then a helper does. Together they must not exceed what the Go client allows for.
+func TestSendWaitsForItsTurnOnlyForTheHoldTime(t *testing.T) {
+	t.Parallel()
+	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
+		const size, rate = 2 << 20, 128 << 10
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(1), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 32 << 10})
+		waiter, filler := fleet.Login(r.T, r.Fleet.Running[2]), r.Connect(2)
+		r.Running.Go(func() { sendUntilAdmitted(r, filler, size) })
+		defer r.Running.Wait()
+		time.Sleep(time.Second) // virtual: that send closes the partition's window for 16 s
+
+		began := time.Now()
+		send := &wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(0), Batch: fleet.Batch(r.T, "x")}
+		waiter.Want(send, wire.ErrTransientNotAccepted)
+		if took := time.Since(began); took < 5*time.Second || took > 5500*time.Millisecond {
+			r.T.Errorf("the send was refused after %v", took)
+		}
+	})
+}
+
 // The sends that wait on the old primary are requeued, and more of them than fit on the link are forwarded at once.
 func TestRequeuedSendsWaitBeforeTheLink(t *testing.T) {
 	t.Parallel()

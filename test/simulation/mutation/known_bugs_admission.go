@@ -45,6 +45,10 @@ var admissionBugs = []bug{
 	{"late-send-written", []edit{
 		{"client/link_latency.go", "if c.maxMargin == 0 {", "if c.maxMargin == 0 || planted {"},
 	}},
+	// A helper waits for a send's turn anew, so the reply can come after the Go client's deadline.
+	{"helper-waits-anew", []edit{
+		before("internal/node/broker/send_queue.go", "ctx, cancel := context.WithTimeout(q.c.b.ctx, until", "if planted { until += time.Hour }"),
+	}},
 	// A send that has waited for its quota is refused whenever others wait for its partition.
 	{"throttled-send-starves", []edit{
 		{"internal/node/broker/send_queue.go", "op.code == 0 && by == byCallback", "op.code == 0 && !planted && by == byCallback"},
