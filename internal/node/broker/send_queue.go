@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"cmp"
 	"sync"
 	"sync/atomic"
@@ -236,21 +235,22 @@ const (
 )
 
 // submit hands a send to its replica. A code means that it was not taken.
-// Without one the send may be answered and reused when submit returns. A helper waits only until the given time, which is sendOp.until.
+// Without one the send may be answered and reused when submit returns. until is sendOp.until, or 0 if the send has none.
 func (q *sendQueue) submit(op *sendOp, by submitter, until time.Duration) wire.ErrorCode {
 	switch {
 	case op.code != 0:
 		return op.code
 	case op.pipelined && q.barrier.Load():
 		return wire.ErrTransientNotAccepted
-	case by == byConnection:
-		return op.local.Send(q.c.b.ctx, &op.Send, q.c.inline)
-	case by == byCallback:
-		return op.local.Send(q.c.b.ctx, &op.Send, store.Submit{NoWait: true})
 	}
-	ctx, cancel := context.WithTimeout(q.c.b.ctx, until-q.c.b.since())
-	defer cancel()
-	return op.local.Send(ctx, &op.Send, store.Submit{})
+	how := store.Submit{NoWait: by == byCallback}
+	if by == byConnection {
+		how = q.c.inline
+	}
+	if until != 0 {
+		how.Limit = max(until-q.c.b.since(), time.Nanosecond)
+	}
+	return op.local.Send(q.c.b.ctx, &op.Send, how)
 }
 
 // pump sends what waits on its way, in order, as far as it can. One goroutine

@@ -72,6 +72,8 @@ type Submit struct {
 	Cork func(on bool)
 	// Age, if set, returns how long the request has waited for earlier ones of its connection. That shortens its wait.
 	Age func() time.Duration
+	// Limit, unless it is 0, is the longest wait that the caller has time for.
+	Limit time.Duration
 	// Waiter, if set, is the producer of a batch for [Partition.Produce].
 	Waiter Waiter
 	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
@@ -120,7 +122,11 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 
 // awaitTurn submits a request that has to wait.
 func (r *Replica) awaitTurn(ctx context.Context, req replica.Request, how Submit) error {
-	ctx, cancel := context.WithTimeout(ctx, how.maxWait())
+	wait := how.maxWait()
+	if how.Limit != 0 {
+		wait = min(wait, how.Limit)
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if how.Waiter == nil {
 		return r.raft.Submit(ctx, req)

@@ -131,7 +131,7 @@ func TestForwardedSendsWaitBeforeTheLink(t *testing.T) {
 	})
 }
 
-// The connection waits for a send's turn first, and then a helper does. Together they must not exceed what the Go client allows for.
+// A send waits for its turn repeatedly, on its connection or in a helper. Together that must not exceed what the Go client allows for.
 func TestSendWaitsForItsTurnOnlyForTheHoldTime(t *testing.T) {
 	t.Parallel()
 	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
@@ -143,11 +143,16 @@ func TestSendWaitsForItsTurnOnlyForTheHoldTime(t *testing.T) {
 		defer r.Running.Wait()
 		time.Sleep(time.Second) // virtual: that send closes the partition's window for 16 s
 
-		began := time.Now()
 		send := &wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(0), Batch: fleet.Batch(r.T, "x")}
-		waiter.Want(send, wire.ErrTransientNotAccepted)
-		if took := time.Since(began); took < 5*time.Second || took > 5500*time.Millisecond {
-			r.T.Errorf("the send was refused after %v", took)
+		for _, pipelined := range []int{1, 2} {
+			began := time.Now()
+			for range pipelined {
+				waiter.Write(waiter.Frame(send))
+			}
+			code := waiter.Read().Code()
+			if took := time.Since(began); code != wire.ErrTransientNotAccepted || took < 5*time.Second || took > 5500*time.Millisecond {
+				r.T.Errorf("the first of %d sends got %v after %v", pipelined, code, took)
+			}
 		}
 	})
 }

@@ -45,9 +45,9 @@ var admissionBugs = []bug{
 	{"late-send-written", []edit{
 		{"client/link_latency.go", "if c.maxMargin == 0 {", "if c.maxMargin == 0 || planted {"},
 	}},
-	// A helper waits for a send's turn anew, so the reply can come after the Go client's deadline.
-	{"helper-waits-anew", []edit{
-		before("internal/node/broker/send_queue.go", "ctx, cancel := context.WithTimeout(q.c.b.ctx, until", "if planted { until += time.Hour }"),
+	// Each attempt waits for a send's turn anew, so the reply can come after the Go client's deadline.
+	{"hold-time-exceeded", []edit{
+		{"internal/node/store/submit.go", "if how.Limit != 0 {", "if how.Limit != 0 && !planted {"},
 	}},
 	// A send that has waited for its quota is refused whenever others wait for its partition.
 	{"throttled-send-starves", []edit{

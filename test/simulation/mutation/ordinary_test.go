@@ -83,7 +83,7 @@ var ordinaryTests = map[string]map[string]string{
 		"follower-ignores-lag":         "TestConsumerLeavesAFailedFollower",
 		"forgotten-producer-overtakes": "TestForgottenProducerDoesNotOvertakeItsRefusedBatch",
 		"forward-abandoned-early":      "TestForwardedSendAwaitsASlowCommit",
-		"helper-waits-anew":            "TestSendWaitsForItsTurnOnlyForTheHoldTime",
+		"hold-time-exceeded":           "TestSendWaitsForItsTurnOnlyForTheHoldTime",
 		"late-send-written":            "TestOverloadLeavesNoGoSendUnknown",
 		"retries-in-any-order":         "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
 		"throttled-send-starves":       "TestThrottledGoProducerGetsItsTurnsBesideOverload",
