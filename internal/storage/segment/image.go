@@ -81,8 +81,8 @@ func (l *Log) AwaitsCheckpoint() bool {
 	return n > 0 && l.images.history[n-1].index > l.checkpointed
 }
 
-// AbandonPurged lets the segments of purged images go before a checkpoint covers the purge. It is for a disk that has no space for that
-// checkpoint, because after a restart the log cannot serve a snapshot without them. Owner.
+// AbandonPurged lets the segments of purged images go before a checkpoint covers the purge. Use it only if the disk has no space for that
+// checkpoint: after a restart, the log cannot serve a snapshot until the purge is applied again. Owner.
 func (l *Log) AbandonPurged() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

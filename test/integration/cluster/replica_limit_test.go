@@ -295,7 +295,8 @@ func TestOutgoingReplicasCountAgainstANodesMemory(t *testing.T) {
 		f.Kill(2) // so that the moves cannot finish
 		f.AwaitFailureDetection()
 
-		wantText(t, "a replica on each node", createWithFactor(f, c, "v", 1, 3), "it holds 10 and would get 1 more: wait for its outgoing moves (6)")
+		const reason = "it holds 10 and would get 1 more: wait for its outgoing moves (6)"
+		wantText(t, "a replica on each node", createWithFactor(f, c, "v", 1, 3), reason)
 		wantErrorIs(t, "a topic that fits on n1", createWithFactor(f, c, "w", 6, 1), nil)
 		if got := replicasOn(f, 3); got != 10 {
 			t.Errorf("n3 has %d replicas", got)
