@@ -63,7 +63,9 @@ func (n *node) watchDisposal(op vfs.Op) {
 		offsets := slices.Sorted(maps.Keys(taken))
 		n.w.log(n.name, "%s offsets %d to %d, which have no other copy: %s", how, offsets[0], offsets[len(offsets)-1], op.Name)
 		n.w.history.Discard(n.name, how, p, offsets)
-		if setsAside && n.w.topic(p.Topic).mirrored() { // S4 does not cover its messages, but the partition now needs an operator
+		// The copy that justified it may have been destroyed since. The partition then needs an operator, even if nobody has read it.
+		damaged := func(other *node) bool { return other != n && n.w.history.Damaged(other.name, p) != 0 }
+		if setsAside && n.w.topic(p.Topic).mirrored() && slices.ContainsFunc(n.w.members(), damaged) {
 			n.w.history.SetAside(n.name, p)
 		}
 	}

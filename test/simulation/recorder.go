@@ -103,6 +103,9 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	})
 	n.w.logLines.Add(1)
 	n.checkDiskVerdict(text)
+	if r.Message == "changing membership" {
+		n.w.noteDemotion(text)
+	}
 	if r.Message == stoppingMessage {
 		close(l.p.stopping)
 	}

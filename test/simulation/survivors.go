@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"errors"
+	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -39,16 +41,35 @@ func (n *node) inflict(damage func()) {
 	damage()
 	for p, had := range before {
 		placed := w.view.Load().placements[p]
-		voters := slices.DeleteFunc(w.members(), func(n *node) bool { return n.leaving.Load() || !countsAsVoter(placed, n.name) })
+		demoting := w.isDemoting(p)
+		voters := slices.DeleteFunc(w.members(), func(n *node) bool { return n.leaving.Load() || !countsAsVoter(placed, demoting, n.name) })
 		left := survivingOffsets(had, storedMessages(p, voters))
 		w.log("model", "%v is beyond the guarantees: %d messages were on its disks, and %d offsets are demanded", p, len(had), len(left))
 		w.history.Survived(p, now, left)
 	}
 }
 
-// countsAsVoter reports whether a node's log must count in a recovery election. A move that only removes replicas demotes them at once.
-func countsAsVoter(placed wire.PartitionPlacement, node string) bool {
-	demoted := len(placed.Adding) == 0 && slices.Contains(placed.Removing, node)
+// demotionLine matches the logs of a move's first step, and of its demotions.
+var demotionLine = regexp.MustCompile(`step=(record|demote) .*(stream=\d+ topic=\d+ partition=\d+)`)
+
+// noteDemotion must see each line that a node logs about a step of a move.
+func (w *world) noteDemotion(logged string) {
+	match := demotionLine.FindStringSubmatch(logged)
+	if match != nil {
+		w.demoting.Store(match[2], match[1] == "demote")
+	}
+}
+
+// isDemoting reports whether a partition's latest move has begun to demote voters.
+func (w *world) isDemoting(p model.Partition) bool {
+	t := w.topic(p.Topic)
+	demoting, _ := w.demoting.Load(fmt.Sprintf("stream=%d topic=%d partition=%d", t.streamID, t.id, p.ID))
+	return demoting == true
+}
+
+// countsAsVoter reports whether a node's log must count in a recovery election. That of a demoted replica does not.
+func countsAsVoter(placed wire.PartitionPlacement, demoting bool, node string) bool {
+	demoted := demoting && len(placed.Adding) == 0 && slices.Contains(placed.Removing, node)
 	return slices.Contains(placed.Replicas, node) && !slices.Contains(placed.Adding, node) && !demoted
 }
 

@@ -17,8 +17,11 @@ func TestOnlyAShrinkExcusesTheMessagesOfARemovedReplica(t *testing.T) {
 		"another's removal": {wire.PartitionPlacement{Replicas: replicas, Removing: []string{"n2"}}, true},
 		"its removal":       {wire.PartitionPlacement{Replicas: replicas, Removing: []string{"n1"}}, false},
 	} {
-		if got := countsAsVoter(c.placed, "n1"); got != c.counts {
+		if got := countsAsVoter(c.placed, true, "n1"); got != c.counts {
 			t.Errorf("%s: %t", name, got)
+		}
+		if !countsAsVoter(c.placed, false, "n1") {
+			t.Errorf("%s: it does not count before any demotion", name)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -65,7 +66,8 @@ func (a *actor) send012(current *atomic.Pointer[link012], p model.Partition) {
 	if a.sendInSession(current, first, s, body) {
 		return
 	}
-	for deadline := a.now() + patience; a.now() < deadline && sleep(a.ctx, 100*time.Millisecond); {
+	tableMayFill := a.plan.Scale >= scale.SmallTables
+	for deadline := a.now() + patience; tableMayFill && a.now() < deadline && sleep(a.ctx, 100*time.Millisecond); {
 		l := current.Load()
 		if l != nil && l != first && a.sendInSession(current, l, s, body) {
 			return

@@ -108,8 +108,8 @@ func (h *History) addDamage(node string, d Damage, p Partition) {
 	h.assess(p, true)
 }
 
-// SetAside records that a node has given up a log that another replica has too. The partition may fail as if that copy were lost. But
-// no fault has destroyed it, so it excuses no loss.
+// SetAside records that a node has given up a log because another replica had it too. The partition may fail as if that copy were lost.
+// But no fault has destroyed it, so it excuses no loss.
 func (h *History) SetAside(node string, p Partition) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
