@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -87,8 +88,16 @@ func shop(t *testing.T, c *client.Client) {
 	must(t, err)
 }
 
+// awaitNextID waits for the next millisecond. Backups are ordered by the one in which they began, and in memory a backup can take less.
+func awaitNextID() {
+	time.Sleep(time.Until(time.Now().Truncate(time.Millisecond).Add(time.Millisecond)))
+}
+
+// create makes a backup that is newer than all earlier ones, and older than all later ones.
 func create(t *testing.T, c *client.Client, v *Vault) *Manifest {
 	t.Helper()
+	awaitNextID()
+	defer awaitNextID()
 	m, err := Create(t.Context(), c, v, small)
 	must(t, err)
 	must(t, Verify(t.Context(), v, m))
