@@ -62,15 +62,7 @@ func TestNewLeaderHoldsOnlyAWindowOfWrites(t *testing.T) {
 func TestLeaderlessReplicaHoldsOnlyAWindowOfWrites(t *testing.T) {
 	const id = 1
 	s := newStage(t, 3, id)
-	var former *Group
-	s.until("election", 10*time.Second, func() bool {
-		for _, n := range s.nodes {
-			if n.groups[id].Status().Ready {
-				former = n.groups[id]
-			}
-		}
-		return former != nil
-	})
+	former := s.leader(id).groups[id]
 	for _, p := range s.pipes {
 		p.drops = func(*raftpb.Message) bool { return true }
 	}

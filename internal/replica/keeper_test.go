@@ -12,32 +12,41 @@ import (
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
+// startOnManualClock starts a sole replica on a disk that consults fault, and lets it elect itself. pass advances its time.
+func startOnManualClock(t *testing.T, gc GroupConfig, fault func(vfs.Op) error) (g *Group, pass func(time.Duration)) {
+	t.Helper()
+	now := clock.NewManual(1)
+	cfg := testConfig(vfs.NewFaulty(vfs.NewMem(1), fault))
+	cfg.Clock, cfg.Tick, cfg.Manual = now, stageTick, true
+	h := openHost(t, cfg)
+	g, err := h.StartGroup(t.Context(), gc)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pass = func(d time.Duration) {
+		for range d / stageTick {
+			now.Advance(stageTick)
+			turns(h)
+		}
+	}
+	pass(time.Second)
+	return g, pass
+}
+
 // Segments go only when a checkpoint covers them, and on a full disk there may be no further entry that makes one due.
 func TestFailedCheckpointIsRepeated(t *testing.T) { inVirtualTime(t, testFailedCheckpointIsRepeated) }
 
 func testFailedCheckpointIsRepeated(t *testing.T) {
 	for _, persisted := range []bool{false, true} {
-		full, now := false, clock.NewManual(1)
-		cfg := testConfig(vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		full := false
+		gc := groupConfig(5, &listMachine{t: t})
+		gc.Persisted = persisted
+		g, pass := startOnManualClock(t, gc, func(op vfs.Op) error {
 			if full && op.Kind == vfs.OpRename {
 				return syscall.ENOSPC
 			}
 			return nil
-		}))
-		cfg.Clock, cfg.Tick, cfg.Manual = now, stageTick, true
-		h, gc := openHost(t, cfg), groupConfig(5, &listMachine{t: t})
-		gc.Persisted = persisted
-		g, err := h.StartGroup(t.Context(), gc)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pass := func(d time.Duration) {
-			for range d / stageTick {
-				now.Advance(stageTick)
-				turns(h)
-			}
-		}
-		pass(time.Second)
+		})
 		submit(t, g, 1)
 		pass(stageTick)
 		g.keep(true)
@@ -72,30 +81,16 @@ func (m purgingMachine) Apply(e record.Entry, rs []Request) error {
 // A purged image stays until a checkpoint covers the purge, unless only its deletion can make space for that.
 func TestPurgeDeletesTheImageIfNoCheckpointFits(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T) {
+		image := segment.Image{Boundary: 1, FirstIndex: 1}
+		gc := groupConfig(5, purgingMachine{&dataMachine{listMachine: &listMachine{t: t}, keepLast: 1000, image: image}})
+		gc.SegmentBytes = 4 << 10
 		var failure error
-		now := clock.NewManual(1)
-		cfg := testConfig(vfs.NewFaulty(vfs.NewMem(1), func(op vfs.Op) error {
+		g, pass := startOnManualClock(t, gc, func(op vfs.Op) error {
 			if op.Kind == vfs.OpRename && !strings.Contains(op.Name, ".start") {
 				return failure
 			}
 			return nil
-		}))
-		cfg.Clock, cfg.Tick, cfg.Manual = now, stageTick, true
-		h := openHost(t, cfg)
-		image := segment.Image{Boundary: 1, FirstIndex: 1}
-		gc := groupConfig(5, purgingMachine{&dataMachine{listMachine: &listMachine{t: t}, keepLast: 1000, image: image}})
-		gc.SegmentBytes = 4 << 10
-		g, err := h.StartGroup(t.Context(), gc)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pass := func(d time.Duration) {
-			for range d / stageTick {
-				now.Advance(stageTick)
-				turns(h)
-			}
-		}
-		pass(time.Second)
+		})
 		for value := range uint64(50) {
 			submit(t, g, 1+value)
 			pass(stageTick)

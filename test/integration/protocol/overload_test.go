@@ -138,10 +138,13 @@ func TestSendWaitsForItsTurnOnlyForTheHoldTime(t *testing.T) {
 		const size, rate = 2 << 20, 128 << 10
 		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(1), simnet.Capacity{Rate: rate, Window: 32 << 10})
 		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 32 << 10})
-		waiter, filler := fleet.Login(r.T, r.Fleet.Running[2]), r.Connect(2)
+		primary := r.Fleet.Running[2]
+		waiter := fleet.Login(r.T, primary)
+		filler := r.Connect(2)
 		r.Running.Go(func() { sendUntilAdmitted(r, filler, size) })
 		defer r.Running.Wait()
-		time.Sleep(time.Second) // virtual: that send closes the partition's window for 16 s
+		log := primary.Host.Group(primary.Catalog().KafkaTopic("s.t").Partitions[0].Group()).Log()
+		r.Await("a send that closes the partition's window for 16 s", func() bool { return log.NextOffset() == 1 })
 
 		send := &wire.SendMessages{Stream: wire.Name("s"), Topic: wire.Name("t"), Partitioning: wire.PartitionID(0), Batch: fleet.Batch(r.T, "x")}
 		for _, pipelined := range []int{1, 2} {

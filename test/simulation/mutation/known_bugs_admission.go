@@ -45,7 +45,7 @@ var admissionBugs = []bug{
 	{"late-send-written", []edit{
 		{"client/link_latency.go", "if c.maxMargin == 0 {", "if c.maxMargin == 0 || planted {"},
 	}},
-	// Each attempt waits for a send's turn anew, so the reply can come after the Go client's deadline.
+	// Each attempt restarts a send's wait for its turn, so the reply can come after the Go client's deadline.
 	{"hold-time-exceeded", []edit{
 		{"internal/node/store/submit.go", "if how.Limit != 0 {", "if how.Limit != 0 && !planted {"},
 	}},
