@@ -114,6 +114,13 @@ func StartFaultRig(f *Fleet) *FaultRig {
 	Login(f.T, f.Running[1]).Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
 	r.Sessions = map[int]*FrameClient{1: f.loginApp(1), 3: f.loginApp(3)}
 	f.Settle()
+	// The cached readiness may predate a topic. A follower that has never been checked counts as lagging once its primary is gone.
+	for _, n := range f.Running {
+		f.Await("a readiness check of all partitions", func() bool {
+			readiness := n.Broker.Readiness()
+			return readiness.Ready && readiness.Partitions == n.Catalog().PartitionCount()
+		})
+	}
 	return r
 }
 
