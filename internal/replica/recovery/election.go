@@ -16,6 +16,11 @@ const (
 	flagHasLeader = 1 << 7
 )
 
+// maxDeferrals is for how many rounds, of half an election timeout each, a recovery election is left to a quorum that looks healthy. The
+// quorum is counted by this replica's configuration, which is outdated if it has lost or missed a change. The candidate with the longest
+// log may then need its vote.
+const maxDeferrals = 10
+
 // election is one replica's view of a recovery election.
 type election struct {
 	sinceStart    int // ticks since the last round started
@@ -23,6 +28,7 @@ type election struct {
 	reports       map[uint64]report
 	winner        uint64 // the only replica that may be voted for, 0 = none
 	validFor      int    // ticks until winner expires
+	deferrals     int    // rounds that were left to a healthy quorum since a leader was last known
 }
 
 func (e *election) isWinner(id uint64) bool { return e.winner != 0 && e.winner == id }
@@ -106,11 +112,14 @@ func (m *Machine) sendReport(request side.Message, st Status) {
 
 func (m *Machine) handleReport(msg side.Message, st Status) {
 	m.contact.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
+	if msg.Flags&flagHasLeader != 0 {
+		m.contact.deferrals = 0
+	}
 	m.decideElection(st)
 }
 
-// decideElection names the winner once the electorate has answered: without a leader and without a healthy quorum, it is the voter with the
-// longest log.
+// decideElection names the winner once the electorate has answered: without a leader, and unless a healthy quorum elects one, it is the
+// voter with the longest log.
 func (m *Machine) decideElection(st Status) {
 	c, self := &m.contact, st.Members.Self()
 	own, err := m.ownReport(st)
@@ -139,8 +148,14 @@ func (m *Machine) decideElection(st Status) {
 	}
 	// Without a winner no replica can lead, and an operator must know whether a learner has a log.
 	m.allEmpty.Store(winner == 0 && !m.stopForLearners(report{}, st))
-	if healthy >= largestQuorum(st) && st.Members.IsVoter(self) || winner == 0 {
-		return // an ordinary election will succeed, or no replica can lead
+	if winner == 0 {
+		return
+	}
+	// A healthy quorum has every committed entry, so a damaged log never replaces it.
+	quorumLooksHealthy := healthy >= largestQuorum(st) && st.Members.IsVoter(self)
+	if quorumLooksHealthy && (c.deferrals < maxDeferrals || best.flags&flagDamaged != 0) {
+		c.deferrals++
+		return
 	}
 	if m.stopForLearners(best, st) {
 		return

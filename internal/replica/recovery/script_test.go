@@ -24,6 +24,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the expected output in testda
 //
 //	nodes N                N voters in term 1 with 10 entries each, without a leader
 //	lead N                 node N leads in the next term
+//	knows-leader N LEADER  node N follows LEADER, or nobody if that is 0
 //	lose-tail N LAST       node N restarts suspect with LAST entries
 //	lose-votes N           node N restarts with an empty directory
 //	damage N               node N finds corruption in its log
@@ -124,6 +125,8 @@ func (n *node) run(command string, arg uint64) {
 	switch command {
 	case "lead":
 		n.lead()
+	case "knows-leader":
+		n.status.Leader = arg
 	case "lose-tail":
 		n.restart(nodedir.TailLost, arg)
 	case "lose-votes":

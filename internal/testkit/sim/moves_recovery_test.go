@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica"
 )
 
 // loseTail restarts a node after a power loss that leaves it with an earlier state of its disk.
@@ -177,4 +178,23 @@ func TestMoveKeepsWipedPreferredLeaderFromLeading(t *testing.T) {
 		n.isolate(false)
 		s.settle()
 	})
+}
+
+// Node 1 misses its demotion, and the emptied node 3 knows only the founders. Both take nodes 1 and 2 for a quorum, but node 2 has the
+// longer log and needs the vote of node 3.
+func TestMoveElectsLeaderAfterMissedDemotion(t *testing.T) {
+	for _, group := range []replica.GroupID{replica.MetadataGroup, partitionGroup} {
+		play(t, group, nodes(1, 2, 3), true, func(s *scene) {
+			s.node(1).isolate(true)
+			s.assign(s.g, nodes(2, 3), 1)
+			s.until("the demotion", func() bool { return s.on(2).group.Mover().Members().IsLearner(1) })
+			s.writes(3)
+			s.node(3).died("and loses its directory")
+			s.wipe(s.node(3), vfs.NewMem(3))
+			s.until("the loss of the quorum", func() bool { return s.on(2).group.Status().Leader == 0 })
+			s.node(1).isolate(false)
+			s.node(3).start()
+			s.settle()
+		})
+	}
 }
