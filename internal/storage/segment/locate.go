@@ -42,8 +42,8 @@ func (l *Log) rebuildIndex(s *seg, end record.State) (record.Index, error) {
 	}
 	defer l.o.Handles.release(hd)
 	entries, err := record.BuildIndex(hd.f, s.start, end)
-	if err != nil {
-		return nil, err
+	if err != nil || s.estimated {
+		return entries, err
 	}
 	// A hint: without the file it is made again another time.
 	_ = writeIndex(l.fs, s.path+indexSuffix, s.key, s.start, entries, &end)

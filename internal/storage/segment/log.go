@@ -135,6 +135,9 @@ type seg struct {
 	source *source
 	// end is the state after its last record as appended.
 	end record.State
+	// estimated is set for a sealed segment that was corrupt and had no trailer when the log was opened. Its end must not be stored as a
+	// trailer, because the next start may be able to read it all.
+	estimated bool
 	// entries is the sparse index of the active segment, and of a sealed one
 	// until it is written. After that it is in Handles.
 	entries record.Index

@@ -429,13 +429,35 @@ func (r *recovery) pass(at int, sc *record.Scanner, b *record.ScanError, entries
 	if at == len(r.files)-1 {
 		return nil, nil
 	}
-	// The next segment says how this one ended.
+	// The next segment says how this one ended. The timestamp is an upper bound, so that neither retention nor a search by time takes the
+	// unreadable messages for older than they are.
+	later, err := r.firstTimestamp(r.files[at+1])
+	if err != nil {
+		return nil, err
+	}
 	end := r.files[at+1].start
-	end.Pos, end.ControlBytes, end.Timestamp = sc.End, sc.State.ControlBytes, sc.State.Timestamp
+	end.Pos, end.ControlBytes, end.Timestamp = sc.End, sc.State.ControlBytes, max(sc.State.Timestamp, later)
 	if trailer := r.files[at].trailer; trailer.Chain == end.Chain && trailer.Pos == end.Pos {
 		end = trailer // exact, so it stays valid if the segment is repaired while the log is open
 	}
 	return &record.Scanner{File: sc.File, State: end, Chained: true, End: sc.End}, nil
+}
+
+// firstTimestamp returns the timestamp of a file's first batch, or 0 if it has none before its end or a corrupt record.
+func (r *recovery) firstTimestamp(f *found) (uint64, error) {
+	file, done, err := f.open(r.l.fs)
+	if err != nil {
+		return 0, err
+	}
+	defer done()
+	sc := &record.Scanner{File: file, State: f.start, Chained: true, End: f.size, HeadersOnly: true}
+	for err == nil && sc.State.Timestamp == 0 {
+		_, _, err = sc.Next()
+	}
+	if _, corrupt := errors.AsType[*record.ScanError](err); corrupt || errors.Is(err, io.EOF) {
+		return 0, nil
+	}
+	return sc.State.Timestamp, err
 }
 
 // passes tells whether a break is corruption, and to be passed over.
@@ -700,7 +722,8 @@ func (r *recovery) build(d Dir) error {
 		s.saved = -1
 		l.segs = append(l.segs, s)
 		if i < len(r.files)-1 {
-			if f.hasIdx && !f.sealed && !r.estimated(f) {
+			s.estimated = !f.sealed && slices.Contains(r.out.Corrupt, f.path+logSuffix)
+			if f.hasIdx && !f.sealed && !s.estimated {
 				// Found while walking: keep it, so that the next start need
 				// not walk again.
 				_ = writeIndex(l.fs, s.path+indexSuffix, s.key, s.start, f.idx.Entries, &f.end)

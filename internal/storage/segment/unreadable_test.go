@@ -95,3 +95,43 @@ func TestUnreadableIndexIsRebuilt(t *testing.T) {
 		t.Errorf("last index %d, %v", last, damage)
 	}
 }
+
+// Without its index, the end of a sealed segment that cannot be read is only an estimate. A timestamp that is too low would let retention
+// delete the segment early, and a search by time skip its messages.
+func TestUnreadableEndOfSealedSegmentIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	e, _ := closedLog(t)
+	want := e.l.Segments()[0]
+	fs := vfs.NewFaulty(e.fs, func(op vfs.Op) error {
+		inEnd := op.Name == want.File && op.Off+int64(op.Len) > 2*record.PageSize
+		if op.Kind == vfs.OpRead && (inEnd || strings.HasSuffix(op.Name, indexSuffix)) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	e.o.SkipCorrupt = true
+	l, _, err := List(fs, testDir).Open(e.o, e.l.LastIndex())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := l.Segments()[0].LastTimestamp; got < want.LastTimestamp {
+		t.Errorf("the segment's newest timestamp is %d, want at least %d", got, want.LastTimestamp)
+	}
+	if offset, _, err := offsetAtTime(l, want.LastTimestamp); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a search for an unreadable message returns offset %d, %v", offset, err)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+
+	l, _, err = List(e.fs, testDir).Open(e.o, e.l.LastIndex())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := l.Segments()[0]; got != want {
+		t.Errorf("readable again, the segment is %+v, want %+v", got, want)
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -51,7 +51,11 @@ var ordinaryTests = map[string]map[string]string{
 		"transaction-number-reused":   "TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead",
 	},
 	"internal/state/partition": {"corrupt-marker-unreported": "TestLostMarkerIsReported"},
-	"internal/storage/segment": {"purge-deletes-image": "TestPurgeKeepsTheImageOfTheCheckpoint"},
+	"internal/storage/segment": {
+		"estimated-end-stored": "TestUnreadableEndOfSealedSegmentIsNotForgotten",
+		"purge-deletes-image":  "TestPurgeKeepsTheImageOfTheCheckpoint",
+		"unreadable-is-old":    "TestUnreadableEndOfSealedSegmentIsNotForgotten",
+	},
 	"internal/testkit/sim": {
 		"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters",
 		"move-ends-early":         "TestGrowthWaitsForNewVoter",
