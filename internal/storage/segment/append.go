@@ -283,6 +283,7 @@ func (l *Log) applyCut(c *cut) (freed int64) {
 	l.segs = l.segs[:c.at+1]
 	l.o.Handles.dropIndex(s)
 	s.entries, s.end = c.entries, c.st
+	s.partialIndex = nil
 	s.x.Resume(s.entries, s.start, s.end)
 	n := len(l.items)
 	for n > 0 && l.items[n-1].st.Index > c.st.Index {

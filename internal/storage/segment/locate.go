@@ -12,9 +12,13 @@ import (
 func (l *Log) indexOf(s *seg) (record.Index, error) {
 	l.mu.RLock()
 	active, entries, end := s == l.active(), s.entries, s.end
+	partial := s.partialIndex
 	l.mu.RUnlock()
 	if active || entries != nil {
 		return entries, nil
+	}
+	if partial != nil {
+		return partial, nil
 	}
 	if entries, ok := l.o.Handles.index(s); ok {
 		return entries, nil
@@ -36,14 +40,20 @@ func (l *Log) indexOf(s *seg) (record.Index, error) {
 // rebuildIndex makes the index of a sealed segment from its records and
 // replaces the file.
 func (l *Log) rebuildIndex(s *seg, end record.State) (record.Index, error) {
+	l.mu.RLock()
+	partial := s.partialIndex
+	l.mu.RUnlock()
+	if partial != nil {
+		return partial, nil
+	}
 	hd, err := l.o.Handles.acquire(l.fs, s, false)
 	if err != nil {
 		return nil, err
 	}
 	defer l.o.Handles.release(hd)
 	entries, err := record.BuildIndex(hd.f, s.start, end)
-	if err != nil || s.estimated {
-		return entries, err
+	if err != nil {
+		return nil, err
 	}
 	// A hint: without the file it is made again another time.
 	_ = writeIndex(l.fs, s.path+indexSuffix, s.key, s.start, entries, &end)

@@ -67,6 +67,8 @@ type Options struct {
 	// reopened before anything is appended. Offsets and sizes after a corrupt
 	// range are estimates, and then none of them is written to disk.
 	AwaitsRepair bool
+	// Now is the time of Open in µs. It is the upper bound for the timestamps of corrupt batches after which none can be read.
+	Now uint64
 	// TruncateCorruptTail takes corruption at the very end, after the verified index, for a
 	// torn end: who can get the entries again has them cut off.
 	TruncateCorruptTail bool
@@ -117,7 +119,7 @@ type Info struct {
 	// FirstIndex-1 in an empty segment.
 	FirstIndex, LastIndex uint64
 	// LastTimestamp is the highest base timestamp in the segment, or that of the previous one if it has no batch. It is lower than that
-	// of the previous one if the clock was stepped back.
+	// of the previous one if the clock was stepped back. If the last batch is corrupt, it may be an upper bound.
 	LastTimestamp uint64
 	// DataBytes counts the data records, FileBytes the whole file.
 	DataBytes, FileBytes int64
@@ -135,9 +137,9 @@ type seg struct {
 	source *source
 	// end is the state after its last record as appended.
 	end record.State
-	// estimated is set for a sealed segment that was corrupt and had no trailer when the log was opened. Its end must not be stored as a
-	// trailer, because the next start may be able to read it all.
-	estimated bool
+	// partialIndex is what Open found of a sealed segment that was corrupt and had no trailer, or nil. Its end is then an estimate. Neither
+	// is written to the index file, because the next start may be able to read the whole segment.
+	partialIndex record.Index
 	// entries is the sparse index of the active segment, and of a sealed one
 	// until it is written. After that it is in Handles.
 	entries record.Index

@@ -350,6 +350,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 	}
 	sc := &record.Scanner{File: file, State: st, Chained: chained, End: end}
 	sc.HeadersOnly = st.Index < bound
+	var passed *record.ScanError // the last corruption
 	for {
 		before := sc.State
 		if sc.HeadersOnly && before.Index >= bound {
@@ -368,6 +369,9 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 		case errors.Is(err, io.EOF):
 			f.end = sc.State
 			r.out.Walked += f.end.Pos - from
+			if sc.OffsetUnknown {
+				return nil, false, r.endWithoutOffset(at, passed)
+			}
 			return nil, false, nil
 		case errors.As(err, &broken):
 			f.end = before
@@ -379,6 +383,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 			if next == nil || err != nil {
 				return broken, false, err
 			}
+			passed = broken
 			if next != sc {
 				// Whoever looks for what is after the corruption begins there.
 				if len(f.idx.Entries) == 0 {
@@ -429,35 +434,11 @@ func (r *recovery) pass(at int, sc *record.Scanner, b *record.ScanError, entries
 	if at == len(r.files)-1 {
 		return nil, nil
 	}
-	// The next segment says how this one ended. The timestamp is an upper bound, so that neither retention nor a search by time takes the
-	// unreadable messages for older than they are.
-	later, err := r.firstTimestamp(r.files[at+1])
-	if err != nil {
-		return nil, err
-	}
+	// The next segment says how this one ended.
 	end := r.files[at+1].start
-	end.Pos, end.ControlBytes, end.Timestamp = sc.End, sc.State.ControlBytes, max(sc.State.Timestamp, later)
-	if trailer := r.files[at].trailer; trailer.Chain == end.Chain && trailer.Pos == end.Pos {
-		end = trailer // exact, so it stays valid if the segment is repaired while the log is open
-	}
-	return &record.Scanner{File: sc.File, State: end, Chained: true, End: sc.End}, nil
-}
-
-// firstTimestamp returns the timestamp of a file's first batch, or 0 if it has none before its end or a corrupt record.
-func (r *recovery) firstTimestamp(f *found) (uint64, error) {
-	file, done, err := f.open(r.l.fs)
-	if err != nil {
-		return 0, err
-	}
-	defer done()
-	sc := &record.Scanner{File: file, State: f.start, Chained: true, End: f.size, HeadersOnly: true}
-	for err == nil && sc.State.Timestamp == 0 {
-		_, _, err = sc.Next()
-	}
-	if _, corrupt := errors.AsType[*record.ScanError](err); corrupt || errors.Is(err, io.EOF) {
-		return 0, nil
-	}
-	return sc.State.Timestamp, err
+	end.Pos, end.ControlBytes, end.Timestamp = sc.End, sc.State.ControlBytes, sc.State.Timestamp
+	end, err = r.estimateEnd(at, end)
+	return &record.Scanner{File: sc.File, State: end, Chained: true, End: sc.End}, err
 }
 
 // passes tells whether a break is corruption, and to be passed over.
@@ -722,8 +703,10 @@ func (r *recovery) build(d Dir) error {
 		s.saved = -1
 		l.segs = append(l.segs, s)
 		if i < len(r.files)-1 {
-			s.estimated = !f.sealed && slices.Contains(r.out.Corrupt, f.path+logSuffix)
-			if f.hasIdx && !f.sealed && !s.estimated {
+			if !f.sealed && slices.Contains(r.out.Corrupt, f.path+logSuffix) {
+				s.partialIndex = f.idx.Entries
+			}
+			if f.hasIdx && !f.sealed && s.partialIndex == nil {
 				// Found while walking: keep it, so that the next start need
 				// not walk again.
 				_ = writeIndex(l.fs, s.path+indexSuffix, s.key, s.start, f.idx.Entries, &f.end)

@@ -159,11 +159,11 @@ var knownBugs = []bug{
 	}},
 	// The unreadable end of a sealed segment counts as no newer than the part before it, so a search by time skips its messages.
 	{"unreadable-is-old", []edit{
-		before("internal/storage/segment/recover.go", "end := r.files[at+1].start", "if planted { later = 0 }"),
+		before("internal/storage/segment/recover_estimate.go", "end.Timestamp = max(", "if planted { bound = 0 }"),
 	}},
 	// The estimated end of a segment that was unreadable at one start is stored, and trusted at the next.
 	{"estimated-end-stored", []edit{
-		before("internal/storage/segment/recover.go", "if f.hasIdx && !f.sealed && !s.estimated", "if planted { s.estimated = false }"),
+		before("internal/storage/segment/recover.go", "if f.hasIdx && !f.sealed && s.partialIndex", "if planted { s.partialIndex = nil }"),
 	}},
 	// A rebuilt registry takes its empty topic for a new one if the lost cluster's clock was ahead, and reuses ids.
 	{"registry-trusts-future-topic", []edit{

@@ -1,0 +1,121 @@
+package segment
+
+import (
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/storage/record"
+)
+
+// withoutIndexes fails all reads of index files, and those of the given pages of a file.
+func withoutIndexes(fs vfs.FS, file string, pages ...int64) vfs.FS {
+	for _, page := range pages {
+		fs = withBadPage(fs, file, page)
+	}
+	return vfs.NewFaulty(fs, func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, indexSuffix) {
+			return syscall.EIO
+		}
+		return nil
+	})
+}
+
+// openCorrupt opens the closed log of e as its only replica would.
+func openCorrupt(t *testing.T, e *env, fs vfs.FS, verified uint64) *Log {
+	t.Helper()
+	o := e.o
+	o.Handles, o.Cache, o.SkipCorrupt = nil, nil, true
+	l, _, err := List(fs, testDir).Open(o, verified)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// A timestamp that is too low would let retention delete the segment early, and a search by time skip its messages.
+func TestUnreadableEndOfSealedSegmentIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	e, _ := closedLog(t)
+	want := e.l.Segments()[0]
+	last := want.FileBytes / record.PageSize
+	l := openCorrupt(t, e, withoutIndexes(e.fs, want.File, last-1, last), e.l.LastIndex())
+	if got := l.Segments()[0].LastTimestamp; got < want.LastTimestamp {
+		t.Errorf("the segment's newest timestamp is %d, want at least %d", got, want.LastTimestamp)
+	}
+	offset, _, err := offsetAtTime(l, want.LastTimestamp)
+	if !errors.Is(err, syscall.EIO) {
+		t.Errorf("a search for an unreadable message returns offset %d, %v", offset, err)
+	}
+	if got := openCorrupt(t, e, e.fs.KillClone(), e.l.LastIndex()).Segments()[0]; got != want {
+		t.Errorf("readable again, the segment is %+v, want %+v", got, want)
+	}
+}
+
+func TestMessagesBetweenTwoUnreadableRangesAreServed(t *testing.T) {
+	t.Parallel()
+	e, all := closedLog(t)
+	s := e.l.Segments()[0]
+	last := s.FileBytes / record.PageSize
+	l := openCorrupt(t, e, withoutIndexes(e.fs, s.File, 1, last-1, last), e.l.LastIndex())
+	if lost := unreadable(t, l, all); len(lost) == 0 || slices.Contains(lost, s.NextOffset/2) {
+		t.Errorf("offsets %v cannot be read", lost)
+	}
+}
+
+// sealedOnThirdPage is a closed log whose first segment has no batch that begins after page 1, and a seal on page 2. The given number of
+// batches follows.
+func sealedOnThirdPage(t *testing.T, following int) *env {
+	e := newEnv(t, Options{})
+	rng := rand.New(rand.NewPCG(1, 1))
+	for e.l.active().end.Pos < 2*record.PageSize {
+		e.append(rng, 1, 1, 1, 200)
+	}
+	e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindSeal, nil)})
+	if following > 0 {
+		e.append(rng, 1, following, 1, 200)
+	}
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+// The seal does not state an offset. After a power failure, a next segment that does not seem to fit would be deleted as a torn write.
+func TestSealAfterUnreadableBatchesKeepsTheNextSegment(t *testing.T) {
+	t.Parallel()
+	for _, following := range []int{0, 3} {
+		e := sealedOnThirdPage(t, following)
+		want := e.l.Segments()
+		e.o.Now = 1 << 40
+		got := openCorrupt(t, e, withoutIndexes(e.fs, want[0].File, 1), 0).Segments()
+		if len(got) != 2 || got[0].NextOffset != want[0].NextOffset || got[1].NextOffset != want[1].NextOffset {
+			t.Fatalf("%d batches follow: segments %+v, want %+v", following, got, want)
+		}
+		if newest := got[0].LastTimestamp; newest < want[0].LastTimestamp || following > 0 && newest > want[1].LastTimestamp {
+			t.Errorf("%d batches follow: the newest timestamp is %d, and the segments were %+v", following, newest, want)
+		}
+	}
+}
+
+func TestNoSegmentIsStartedAfterUnreadableBatches(t *testing.T) {
+	t.Parallel()
+	e := sealedOnThirdPage(t, 0)
+	want := e.l.Segments()
+	if err := e.fs.Remove(want[1].File); err != nil { // the process was killed before it created the file
+		t.Fatal(err)
+	}
+	e.o.Handles, e.o.SkipCorrupt = nil, true
+	_, _, err := List(withoutIndexes(e.fs, want[0].File, 1), testDir).Open(e.o, 0)
+	if !errors.Is(err, syscall.EIO) {
+		t.Errorf("the log opens with %v", err)
+	}
+	if got := openCorrupt(t, e, e.fs, 0).NextOffset(); got != want[1].NextOffset {
+		t.Errorf("readable again, the next offset is %d, want %d", got, want[1].NextOffset)
+	}
+}
