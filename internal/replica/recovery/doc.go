@@ -11,11 +11,12 @@
 // other voters have confirmed that they know of no newer term. After reaching the goal it waits for two election timeouts, until no
 // election in which a forgotten vote counts can still be running.
 //
-// If too few healthy voters remain for a quorum, or they elect nobody for five election timeouts, the suspect replicas hold a recovery
-// election (election.go): when all voters have answered and none knows a leader, the one with the longest log is elected. Entries that
-// reached no disk are then lost, which the durability `replicated` allows. There is no leader until all have answered, because the missing
-// voter may have what the others lost. A node that is permanently gone is replaced by one with an empty directory, which answers. An empty
-// replacement cannot win (Status.Lost), so a partition that has lost all its logs gets no leader.
+// If too few healthy voters remain for a quorum, the suspect replicas hold a recovery election (election.go): when all voters have
+// answered and none knows a leader, the one with the longest log is elected. Entries that reached no disk are then lost, which the
+// durability `replicated` allows. There is no leader until all have answered, because the missing voter may have what the others lost.
+// A node that is permanently gone is replaced by one with an empty directory, which answers. An empty replacement cannot win
+// (Status.Lost), so a partition that has lost all its logs gets no leader. The election is also held if a quorum looks healthy, but its
+// campaigns keep failing, unless the longest log is corrupt.
 //
 // Learners must answer too, but cannot win. The election waits while one of them is ahead of every voter (stopForLearners). It does
 // not wait for a learner that is being removed, unless flushed data was lost, nor for a node that was declared dead.

@@ -16,10 +16,10 @@ const (
 	flagHasLeader = 1 << 7
 )
 
-// maxDeferrals is for how many rounds, of half an election timeout each, a recovery election is left to a quorum that looks healthy. The
-// quorum is counted by this replica's configuration, which is outdated if it has lost or missed a change. The candidate with the longest
-// log may then need its vote.
-const maxDeferrals = 10
+// maxRefusals is the number of vote requests that a suspect replica ignores before it holds a recovery election although a quorum looks
+// healthy. It counts the quorum by its own configuration, which is outdated if it has lost or missed a change. The others may then be
+// unable to elect a leader without it.
+const maxRefusals = 10
 
 // election is one replica's view of a recovery election.
 type election struct {
@@ -28,10 +28,19 @@ type election struct {
 	reports       map[uint64]report
 	winner        uint64 // the only replica that may be voted for, 0 = none
 	validFor      int    // ticks until winner expires
-	deferrals     int    // rounds that were left to a healthy quorum since a leader was last known
+	refusals      int    // vote requests that were ignored since a leader was last known
 }
 
 func (e *election) isWinner(id uint64) bool { return e.winner != 0 && e.winner == id }
+
+// allowRequest reports whether a candidate's vote request may be considered.
+func (e *election) allowRequest(candidate uint64) bool {
+	if e.isWinner(candidate) {
+		return true
+	}
+	e.refusals++
+	return false
+}
 
 func (e *election) tick() {
 	e.sinceStart++
@@ -113,7 +122,7 @@ func (m *Machine) sendReport(request side.Message, st Status) {
 func (m *Machine) handleReport(msg side.Message, st Status) {
 	m.contact.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
 	if msg.Flags&flagHasLeader != 0 {
-		m.contact.deferrals = 0
+		m.contact.refusals = 0
 	}
 	m.decideElection(st)
 }
@@ -151,10 +160,9 @@ func (m *Machine) decideElection(st Status) {
 	if winner == 0 {
 		return
 	}
-	// A healthy quorum has every committed entry, so a damaged log never replaces it.
+	// A quorum that looks healthy probably has every committed entry, so a corrupt log never wins against it.
 	quorumLooksHealthy := healthy >= largestQuorum(st) && st.Members.IsVoter(self)
-	if quorumLooksHealthy && (c.deferrals < maxDeferrals || best.flags&flagDamaged != 0) {
-		c.deferrals++
+	if quorumLooksHealthy && (c.refusals < maxRefusals || best.flags&flagDamaged != 0) {
 		return
 	}
 	if m.stopForLearners(best, st) {

@@ -25,6 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the expected output in testda
 //	nodes N                N voters in term 1 with 10 entries each, without a leader
 //	lead N                 node N leads in the next term
 //	knows-leader N LEADER  node N follows LEADER, or nobody if that is 0
+//	campaign-fails N TIMES node N requests votes, and gets none
 //	lose-tail N LAST       node N restarts suspect with LAST entries
 //	lose-votes N           node N restarts with an empty directory
 //	damage N               node N finds corruption in its log
@@ -127,6 +128,12 @@ func (n *node) run(command string, arg uint64) {
 		n.lead()
 	case "knows-leader":
 		n.status.Leader = arg
+	case "campaign-fails":
+		for range arg {
+			for _, voter := range n.c.nodes {
+				n.passes(raftpb.MsgPreVote, voter, n.status.Term+1)
+			}
+		}
 	case "lose-tail":
 		n.restart(nodedir.TailLost, arg)
 	case "lose-votes":
