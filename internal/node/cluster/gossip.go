@@ -10,7 +10,8 @@ import (
 )
 
 // A node exchanges node tables with each peer that does not answer on its links. That is how a node learns of peers that joined while it
-// was away, of its own removal, and of a peer's new address; and how an emptied founder learns that its cluster exists.
+// was away, of its own removal, and of a peer's new address; and how an emptied founder learns that its cluster exists. A node whose
+// metadata replica waits for a recovery election exchanges tables with all peers.
 
 // gossipInterval is the pause between two exchanges with such a peer.
 const gossipInterval = 400 * time.Millisecond
@@ -42,8 +43,11 @@ func (m *Membership) gossip(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
+		leader := m.meta.Group.Status().Leader
+		// A recovery election must ask every voter, and only a peer's table may name one that has joined meanwhile.
+		recovering := leader == 0 && m.meta.Group.Suspect() && m.Seeded()
 		for _, p := range m.mesh.roster.Load().peers(m.mesh.self) {
-			if !m.mesh.Node(p.NodeID).Callable() && (m.Seeded() || t.RemovalReported(p.NodeID)) {
+			if recovering || !m.mesh.Node(p.NodeID).Callable() && (m.Seeded() || t.RemovalReported(p.NodeID)) {
 				exchange(p.Address)
 			}
 			hello, _ := t.Known(p.NodeID)
@@ -56,7 +60,7 @@ func (m *Membership) gossip(ctx context.Context) {
 				})
 			}
 		}
-		if leader := m.meta.Group.Status().Leader; len(m.local.Seeds) > 0 && m.Seeded() && !m.mesh.Node(leader).Responds() {
+		if len(m.local.Seeds) > 0 && m.Seeded() && !m.mesh.Node(leader).Responds() {
 			once("", func() {
 				addresses, _ := resolveSeeds(ctx, m.local.Seeds)
 				for _, address := range addresses {

@@ -28,7 +28,8 @@ type election struct {
 	reports       map[uint64]report
 	winner        uint64 // the only replica that may be voted for, 0 = none
 	validFor      int    // ticks until winner expires
-	refusals      int    // vote requests that were ignored since a leader was last known
+	deferred      bool   // all have answered once since a leader was last known, and a quorum looked healthy
+	refusals      int    // vote requests that were ignored since then; meanwhile the node learns the newest assignment from its peers
 }
 
 func (e *election) isWinner(id uint64) bool { return e.winner != 0 && e.winner == id }
@@ -38,7 +39,9 @@ func (e *election) allowRequest(candidate uint64) bool {
 	if e.isWinner(candidate) {
 		return true
 	}
-	e.refusals++
+	if e.deferred {
+		e.refusals++
+	}
 	return false
 }
 
@@ -122,6 +125,7 @@ func (m *Machine) sendReport(request side.Message, st Status) {
 func (m *Machine) handleReport(msg side.Message, st Status) {
 	m.contact.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
 	if msg.Flags&flagHasLeader != 0 {
+		m.contact.deferred = false
 		m.contact.refusals = 0
 	}
 	m.decideElection(st)
@@ -163,6 +167,7 @@ func (m *Machine) decideElection(st Status) {
 	// A quorum that looks healthy probably has every committed entry, so a corrupt log never wins against it.
 	quorumLooksHealthy := healthy >= largestQuorum(st) && st.Members.IsVoter(self)
 	if quorumLooksHealthy && (c.refusals < maxRefusals || best.flags&flagDamaged != 0) {
+		c.deferred = true
 		return
 	}
 	if m.stopForLearners(best, st) {

@@ -49,7 +49,7 @@ var moveMutations = []struct {
 	{"TestMoveRepeatsRecoveryElectionAfterLostVote", mutation{"never repeat a failed campaign", "replica/recovery/election.go",
 		" || c.sinceCampaign >= 3*m.electionTicks", ""}},
 	{"TestMoveElectsLeaderAfterMissedDemotion", mutation{"wait forever for a quorum that looks healthy", "replica/recovery/election.go",
-		"	e.refusals++\n", ""}},
+		"		e.refusals++\n", ""}},
 	{"TestMoveKeepsWipedPreferredLeaderFromLeading", mutation{"let a suspect sole voter campaign", "replica/presence.go",
 		"g.recovery.Suspicion() != 0 && len(g.members.Load().OtherVoters()) == 0", "false"}},
 	{"TestMoveToReplacedNodeIsNotSuspect", mutation{"suspect every replica of a replaced node", "replica/host.go",

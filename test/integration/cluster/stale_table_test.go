@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// The emptied n3 first meets n1, which has missed that n4 replaced it as a voter. Only n4 still has the last change.
+func TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		for i := 1; i <= 3; i++ {
+			f.Start(i, fleet.Founder(i, 3))
+		}
+		f.Settle()
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateStream(ctx, "s")
+			if err == nil { // the only replica of a partition keeps n1 in the cluster
+				_, err = c.CreateTopic(ctx, "s", "t", client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
+			}
+			return err
+		})
+		f.Stop(1)
+		f.Start(4, fleet.Joining(2))
+		f.Await("the start of the drain", func() bool { return f.Running[2].Drain(context.Background(), "n1", false) == nil })
+		f.Await("n4 to replace n1 as a voter", func() bool {
+			members := f.Running[2].Host.Group(replica.MetadataGroup).Mover().Members()
+			return members.IsVoter(members.OnNode(4)) && !members.IsVoter(1)
+		})
+		time.Sleep(time.Minute) // virtual: n2 writes a checkpoint with the new voters
+		f.Stop(2)
+		f.With(3, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateStream(ctx, "last")
+			return err
+		})
+		f.Stop(4)
+		f.Wipe(3)
+
+		f.Start(1, fleet.Founder(1, 3))
+		f.Start(3, fleet.Founder(3, 3))
+		time.Sleep(time.Minute) // virtual: n3 takes the table of n1, which campaigns
+		f.Start(2, fleet.Founder(2, 3))
+		time.Sleep(time.Minute) // virtual: n2 campaigns
+		f.Start(4, fleet.Joining(2))
+		f.Await("the last change on n2", func() bool { return f.Running[2].Catalog().Stream(wire.Name("last")) != nil })
+	})
+}
