@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -148,7 +149,7 @@ func (o *overflow) apply(remedy string) bool {
 	}
 	if now, aloneNow := o.runsAlone(); aloneNow && (!alone || now != changes) {
 		return o.apply(remedy)
-	} else if aloneNow && o.hasIntactQuorum() {
+	} else if aloneNow && o.hasIntactQuorum() && (remedy == "delete" || !o.needsUnfinishedCopy()) {
 		o.fail(model.DisksAreFreed, "%v after the %s began: %s", remedyLimit, remedy, why)
 	}
 	return false
@@ -165,6 +166,33 @@ func (o *overflow) hasIntactQuorum() bool {
 	shrunk := o.dead != nil && o.history.Factor(model.Metadata.Topic) < 3
 	return !shrunk && o.history.Intact(model.Coordinators.Topic) &&
 		!slices.ContainsFunc(o.holders, func(n *node) bool { return n.gone.Load() })
+}
+
+// needsUnfinishedCopy reports whether the filler has no quorum without a replica that was quarantined, and has no space to resynchronize.
+// Read errors cause that without any damage.
+func (o *overflow) needsUnfinishedCopy() bool {
+	usable := len(o.holders)
+	for _, n := range o.full {
+		n.withDisk(func(disk *vfs.Mem) {
+			if isMostlyQuarantined(disk, o.dir) {
+				usable--
+			}
+		})
+	}
+	return usable < len(o.holders) && usable <= len(o.holders)/2
+}
+
+// isMostlyQuarantined reports whether a topic's directory holds more than twice as many quarantined bytes as others.
+func isMostlyQuarantined(disk *vfs.Mem, dir string) bool {
+	var quarantined, live int64
+	for _, file := range listFiles(disk, dir) {
+		if strings.Contains(file, "/"+snapshot.QuarantineName+"/") {
+			quarantined += sizeOf(disk, file)
+		} else {
+			live += sizeOf(disk, file)
+		}
+	}
+	return quarantined > 2*live
 }
 
 // describeUnfreed names a node that still has the filler's segments, or that has space and still reports a full disk.
