@@ -73,6 +73,9 @@ func (c *checker) checkRead(r Read) {
 		}
 		_, transactional := c.firstTransactional[r.Partition]
 		needsMarker := !r.Uncommitted && (e.Transaction != nil || transactional && e.at >= next && r.Span.From < c.allEnded)
+		if e.Transaction != nil && c.topics[r.Partition.Topic].cleanup == Compacted {
+			needsMarker = true // without it the message is aborted, and compaction removes it for all readers
+		}
 		demanded := r.Demanded[e.at] && !slices.ContainsFunc(log, func(later *entry) bool {
 			return later.at == e.at && e.stored.To < later.span.From && later.stored.To < r.Span.From
 		})

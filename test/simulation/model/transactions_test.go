@@ -61,6 +61,21 @@ func committedAndLost(damage func(*script)) func(*script) {
 	}
 }
 
+// missedUncommitted commits a message that survives a number of power failures. A reader of uncommitted messages then misses it.
+func missedUncommitted(failures int) func(*script) {
+	return func(s *script) {
+		t := s.begin()
+		m := s.write(t, 0)
+		s.commit(t, Acknowledged)
+		s.readAll(m)
+		for range failures {
+			s.destroy(Unflushed, 0)
+		}
+		s.TransactionsEnded()
+		s.readUncommitted()
+	}
+}
+
 // skippedAndLaterRead has a reader pass a transaction with an unknown outcome, which is committed after some damage.
 func skippedAndLaterRead(damage func(*script)) func(*script) {
 	return func(s *script) {
@@ -137,6 +152,9 @@ func TestVerdictsOnTransactions(t *testing.T) {
 		{"coordinator that should have stopped", KeepAll, committedAndLost(func(s *script) { s.StopCoordinator() }), NoLoss},
 		{"loss accepted", KeepAll, committedAndLost(func(s *script) { s.AcceptCoordinatorLoss() }), ""},
 		{"marker lost", KeepAll, committedAndLost(func(s *script) { s.Settle(s.now()); s.damage(Unflushed, "a", "b") }), ""},
+		{"marker destroyed, and its message compacted", Compacted, missedUncommitted(1), ""},
+		{"marker destroyed without compaction", KeepAll, missedUncommitted(1), NoLoss},
+		{"marker intact, and its message compacted", Compacted, missedUncommitted(0), NoLoss},
 		{"lost by a producer that started after the damage", KeepAll, func(s *script) {
 			s.damageCoordinators(Lost)
 			s.Recovered(nil)
