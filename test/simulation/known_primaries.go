@@ -30,7 +30,8 @@ func (s *step) checkPrimariesKnown() {
 		v := s.view.Load()
 		for _, p := range topic.Partitions {
 			primary := v.primaries[s.topic.partition(p.ID)]
-			if p.Leader == wire.NoNode && v.conditions[primary] == wire.NodeReady && primary != "" && s.now()-v.at < 10*time.Second {
+			serves := primary != "" && v.conditions[primary] == wire.NodeReady && canCommit(v.groups[s.topic.partition(p.ID)])
+			if p.Leader == wire.NoNode && serves && s.now()-v.at < 10*time.Second {
 				return fmt.Sprintf("%v: %s names no primary, but %s leads", s.topic.partition(p.ID), s.node.name, primary)
 			}
 		}
@@ -38,4 +39,16 @@ func (s *step) checkPrimariesKnown() {
 	}); why != "" && s.ctx.Err() == nil {
 		s.fail(model.NoStall, "%s", why)
 	}
+}
+
+// canCommit reports whether a majority of a group has the leader's committed entries. The winner of a recovery election cannot serve
+// before that.
+func canCommit(g wire.GroupState) bool {
+	copies := 1
+	for _, f := range g.Followers {
+		if f.Match >= max(g.Commit, 1) {
+			copies++
+		}
+	}
+	return 2*copies > 1+len(g.Followers)
 }
