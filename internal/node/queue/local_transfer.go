@@ -76,8 +76,9 @@ func (q *Local) Import(ctx context.Context, mode ImportMode, in Import) (result 
 	}
 	if mode != ImportRestore {
 		w.Op = partition.CopyShare
+		stable := p.Machine().Ends().Stable // before the preview, which then covers it
 		if result.Differs, result.Local = p.Machine().PreviewShareCopy(&w); !result.Differs || mode != ImportCopy {
-			result.Differs = result.Differs || mode == ImportCompare && in.Progress.Frontier() > p.Machine().Ends().Readable
+			result.Differs = result.Differs || mode == ImportCompare && in.Progress.Frontier() > stable
 			return result, nil
 		}
 	}

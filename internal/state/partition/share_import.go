@@ -23,7 +23,8 @@ func (q *sharedQueue) follow(source share.Progress, sourceStart uint64, log shar
 // PreviewShareCopy reports whether a [CopyShare] would change a queue, and whether local workers have used that. It may be called from
 // any goroutine.
 func (p *Replica) PreviewShareCopy(w *ShareWrite) (changes, local bool) {
-	log, t := share.Span{From: p.keep.Load(), To: p.Ends().Readable}, p.shares.Load()
+	log := share.Span{From: p.keep.Load(), To: p.Ends().Stable} // the source's progress may be past the last marker
+	t := p.shares.Load()
 	if t == nil {
 		return true, false
 	}

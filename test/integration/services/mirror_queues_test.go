@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -105,6 +106,34 @@ func TestMirrorHandsOverAShareGroup(t *testing.T) {
 		s.Source.SetMembers("q", 0)
 		if got := poll(); len(got) != 1 || got[0].Offset != 1 {
 			t.Fatalf("the moved worker got %v, want offset 1", got)
+		}
+	})
+}
+
+// A share group that has finished a transactional topic is past the last marker, and so past the last readable message.
+func TestMirrorHandsOverAShareGroupAfterAMarker(t *testing.T) {
+	fleet.WithScriptedSource(t, "from Kafka", func(t *testing.T, s fleet.ScriptedMirror) {
+		s.Log.Begin(sourcetest.Record{Value: "c"}).Commit()
+		_, _, end := s.Log.Bounds()
+		s.Source.SetGroupType("q", sourcetest.ShareProtocol, nil)
+		s.Source.Commit("q", "t", 0, end)
+		s.CopyAll()
+		worker := s.Producer(1, kgo.ShareGroup("q"), kgo.ConsumeTopics("t"))
+		poll := func() []*kgo.Record {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			return worker.PollFetches(ctx).Records()
+		}
+		if got := poll(); len(got) > 0 {
+			t.Fatalf("the worker got the finished records %v", got)
+		}
+		described, err := kadm.NewClient(worker).DescribeShareGroups(t.Context(), "q")
+		if err != nil || len(described["q"].Members) != 1 {
+			t.Fatalf("the worker has not joined: %+v, %v", described, err)
+		}
+		s.Append("d")
+		if got := poll(); len(got) != 1 || got[0].Offset != end {
+			t.Fatalf("the worker got %v, want offset %d", got, end)
 		}
 	})
 }

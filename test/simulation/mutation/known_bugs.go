@@ -165,6 +165,10 @@ var knownBugs = []bug{
 	{"estimated-end-stored", []edit{
 		before("internal/storage/segment/recover.go", "if f.hasIdx && !f.sealed && s.partialIndex", "if planted { s.partialIndex = nil }"),
 	}},
+	// The copy of a share group that is past the last marker never counts as complete.
+	{"marker-blocks-handover", []edit{
+		before("internal/state/partition/share_import.go", "t := p.shares.Load()", "if planted { log.To = p.Ends().Readable }"),
+	}},
 	// A rebuilt registry takes its empty topic for a new one if the lost cluster's clock was ahead, and reuses ids.
 	{"registry-trusts-future-topic", []edit{
 		before("internal/node/registry/topic.go", "old := created.Before(", "if planted && created.After(now) { created = now }"),

@@ -96,6 +96,7 @@ var ordinaryTests = map[string]map[string]string{
 		"accept-before-commit":        "TestIsolatedPrimaryConfirmsNoAccept",
 		"cut-off-node-keeps-workers":  "TestCutOffNodeReportsNoEmptyQueue",
 		"dead-letter-dropped":         "TestDeadLettersOutlastAForbiddenOrDeletedTopic",
+		"marker-blocks-handover":      "TestMirrorHandsOverAShareGroupAfterAMarker",
 		"mirror-ignores-shared-group": "TestServicesThatShareAGroupMoveSeparately",
 		"mirror-ignores-transactions": "TestMirrorFollowsItsSource",
 		"mirror-misses-tombstones":    "TestMirrorFollowsItsSource",
