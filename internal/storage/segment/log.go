@@ -67,7 +67,7 @@ type Options struct {
 	// reopened before anything is appended. Offsets and sizes after a corrupt
 	// range are estimates, and then none of them is written to disk.
 	AwaitsRepair bool
-	// Now is the time of Open in µs. It is the upper bound for the timestamps of corrupt batches after which none can be read.
+	// Now is the time of Open in µs. It bounds the timestamp of a corrupt segment end if no later batch is readable.
 	Now uint64
 	// TruncateCorruptTail takes corruption at the very end, after the verified index, for a
 	// torn end: who can get the entries again has them cut off.

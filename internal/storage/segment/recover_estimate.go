@@ -12,14 +12,20 @@ import (
 // endWithoutOffset completes the end of a file in which only control records follow a corrupt range.
 func (r *recovery) endWithoutOffset(at int, corruption *record.ScanError) (err error) {
 	f := r.files[at]
-	switch {
-	case at < len(r.files)-1:
-		f.end, err = r.estimateEnd(at, f.end)
-	case corruption.Cause != nil && !r.l.o.AwaitsRepair:
-		// A read error may be transient, but a segment that was started at too low an offset would stay.
-		err = corruption.InFile(f.path + logSuffix)
+	if at < len(r.files)-1 {
+		next := r.files[at+1]
+		if next.gen != f.gen || next.offset != f.end.Offset { // otherwise the range has no batch
+			f.end, err = r.estimateEnd(at, f.end)
+		}
+		return err
 	}
-	return err
+	// A read error may be transient, but a next segment that was started at too low an offset would stay. The offset of a log without
+	// messages, such as the metadata, is always 0.
+	_, ended := r.l.ended(f.start, f.end)
+	if ended && f.end.Offset > 0 && corruption.Cause != nil && !r.l.o.AwaitsRepair {
+		return corruption.InFile(f.path + logSuffix)
+	}
+	return nil
 }
 
 // estimateEnd corrects the offset and the timestamp of a sealed segment's end. Without a trailer the timestamp is an upper bound, so that

@@ -119,3 +119,42 @@ func TestNoSegmentIsStartedAfterUnreadableBatches(t *testing.T) {
 		t.Errorf("readable again, the next offset is %d, want %d", got, want[1].NextOffset)
 	}
 }
+
+// batchAndControlRecords is a closed log with a number of batches, and control records that fill three pages. If sealed, a seal and a batch
+// follow.
+func batchAndControlRecords(t *testing.T, batches int, sealed bool) *env {
+	e := newEnv(t, Options{})
+	rng := rand.New(rand.NewPCG(1, 1))
+	control := func(kind record.Kind, body []byte) {
+		e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, kind, body)})
+	}
+	if batches > 0 {
+		e.append(rng, 1, batches, 1, 200)
+	}
+	for e.l.active().end.Pos < 3*record.PageSize {
+		control(record.KindCommands, make([]byte, 200))
+	}
+	if sealed {
+		control(record.KindSeal, nil)
+		e.append(rng, 1, 1, 1, 200)
+	}
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func TestUnreadableControlRecordsChangeNoOffsetOrTimestamp(t *testing.T) {
+	t.Parallel()
+	for name, e := range map[string]*env{
+		"no batches": batchAndControlRecords(t, 0, false),
+		"active":     batchAndControlRecords(t, 1, false),
+		"sealed":     batchAndControlRecords(t, 1, true),
+	} {
+		want := e.l.Segments()[0]
+		got := openCorrupt(t, e, withoutIndexes(e.fs, want.File, 1), e.l.LastIndex()).Segments()[0]
+		if got.NextOffset != want.NextOffset || got.LastTimestamp != want.LastTimestamp {
+			t.Errorf("%s: the segment is %+v, want %+v", name, got, want)
+		}
+	}
+}
