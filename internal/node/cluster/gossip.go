@@ -16,7 +16,7 @@ import (
 // gossipInterval is the pause between two exchanges with such a peer.
 const gossipInterval = 400 * time.Millisecond
 
-// gossip runs until ctx ends, with at most one exchange per address at a time.
+// gossip runs until ctx ends, with at most one exchange of tables and one of settings per address at a time.
 func (m *Membership) gossip(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -53,7 +53,7 @@ func (m *Membership) gossip(ctx context.Context) {
 			hello, _ := t.Known(p.NodeID)
 			run, _ := compared.Load(p.NodeID)
 			if run != hello.Run && metadata.AnnouncedSettings.SupportedBy(hello.Newest) && m.mesh.Node(p.NodeID).Responds() {
-				once(p.Address, func() {
+				once("settings of "+p.Address, func() {
 					if m.readSettings(ctx, p.Name, p.Address) {
 						compared.Store(p.NodeID, hello.Run)
 					}
