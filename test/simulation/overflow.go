@@ -134,6 +134,7 @@ func (o *overflow) loseHolder(remedy string) {
 func (o *overflow) apply(remedy string) bool {
 	changes, alone := o.runsAlone()
 	accepted := false
+	blocked := remedy != "delete" && o.needsUnfinishedCopy() // a remedy that has freed only the live segments must not pass for this
 	why := o.await(remedyLimit, func() string {
 		if !accepted {
 			if err := o.operate(remedy+" on full disks", remedyCommand(remedy)); err != nil {
@@ -149,7 +150,7 @@ func (o *overflow) apply(remedy string) bool {
 	}
 	if now, aloneNow := o.runsAlone(); aloneNow && (!alone || now != changes) {
 		return o.apply(remedy)
-	} else if aloneNow && o.hasIntactQuorum() && (remedy == "delete" || !o.needsUnfinishedCopy()) {
+	} else if aloneNow && o.hasIntactQuorum() && (!blocked || !o.needsUnfinishedCopy()) {
 		o.fail(model.DisksAreFreed, "%v after the %s began: %s", remedyLimit, remedy, why)
 	}
 	return false
@@ -169,7 +170,7 @@ func (o *overflow) hasIntactQuorum() bool {
 }
 
 // needsUnfinishedCopy reports whether the filler has no quorum without a replica that was quarantined, and has no space to resynchronize.
-// Read errors cause that without any damage.
+// Read errors cause that without corruption.
 func (o *overflow) needsUnfinishedCopy() bool {
 	usable := len(o.holders)
 	for _, n := range o.full {
