@@ -33,7 +33,6 @@ func TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed(t *testing.T) {
 			members := f.Running[2].Host.Group(replica.MetadataGroup).Mover().Members()
 			return members.IsVoter(members.OnNode(4)) && !members.IsVoter(1)
 		})
-		time.Sleep(time.Minute) // virtual: n2 writes a checkpoint with the new voters
 		f.Stop(2)
 		f.With(3, func(ctx context.Context, c *client.Client) error {
 			_, err := c.CreateStream(ctx, "last")
@@ -44,9 +43,9 @@ func TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed(t *testing.T) {
 
 		f.Start(1, fleet.Founder(1, 3))
 		f.Start(3, fleet.Founder(3, 3))
-		time.Sleep(time.Minute) // virtual: n3 takes the table of n1, which campaigns
+		f.Await("n3 to reach n1", func() bool { return f.Running[3].Host.Alive(1) })
 		f.Start(2, fleet.Founder(2, 3))
-		time.Sleep(time.Minute) // virtual: n2 campaigns
+		time.Sleep(time.Minute) // virtual: n2 campaigns, and must not be elected
 		f.Start(4, fleet.Joining(2))
 		f.Await("the last change on n2", func() bool { return f.Running[2].Catalog().Stream(wire.Name("last")) != nil })
 	})
