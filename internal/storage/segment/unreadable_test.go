@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"math/rand/v2"
-	"strings"
 	"syscall"
 	"testing"
 
@@ -85,12 +84,7 @@ func TestUnreadableEndIsNotCut(t *testing.T) {
 func TestUnreadableIndexIsRebuilt(t *testing.T) {
 	t.Parallel()
 	e, all := closedLog(t)
-	fs := vfs.NewFaulty(e.fs, func(op vfs.Op) error {
-		if op.Kind == vfs.OpRead && strings.HasSuffix(op.Name, indexSuffix) {
-			return syscall.EIO
-		}
-		return nil
-	})
+	fs := withoutIndexes(e.fs, "")
 	if last, damage := outcome(t, fs, e.o, 0, all); last != uint64(len(all)) || damage != nil {
 		t.Errorf("last index %d, %v", last, damage)
 	}
