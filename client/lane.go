@@ -173,6 +173,8 @@ type laneCore struct {
 	// compressing is read without the lane's lock. If it is removed meanwhile, its memory is released only afterwards.
 	compressing *write
 
+	slowest time.Duration // the link's slowest recent reply to a send; current only while writes are in flight
+
 	verify   bool // before writes of unknown outcome are sent again, the topic is looked at
 	verified bool
 
@@ -223,7 +225,7 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		k.drain, k.counted = false, false
 		w := k.firstUnsent()
 		switch {
-		case w == nil || k.inFlight >= k.limit(l):
+		case w == nil || k.inFlight >= k.limit(l) || k.mustAwaitReplies(w, now):
 			return step{kind: stepWait, until: k.attend(now, fx)}
 		case w.ambiguous && !k.replayable(w, l):
 			k.settleUnknown(w, errNotReplayable, fx)

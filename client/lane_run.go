@@ -344,6 +344,9 @@ func (ln *lane) run() {
 		if ln.core.dialErr = nil; l == nil {
 			ln.core.dialErr = ln.links.dialError()
 		}
+		if l != nil && ln.core.inFlight > 0 {
+			ln.core.slowest = l.slowestSend(now)
+		}
 		ln.core.expire(now, withdraw, &fx)
 		if fault != nil {
 			ln.core.abort(fault, &fx)

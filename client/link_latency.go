@@ -47,6 +47,21 @@ func (s *sendLatency) rotate(now time.Time) {
 	}
 }
 
+func (l *link) slowestSend(now time.Time) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.latency.slowest(now)
+}
+
+// mustAwaitReplies reports whether a send has too little time left to be written behind those in flight. The sends of a connection wait
+// for their turns one after the other, so each predecessor can add a wait.
+func (k *laneCore) mustAwaitReplies(w *write, now time.Time) bool {
+	if !k.sends || k.inFlight == 0 || w.ambiguous {
+		return false
+	}
+	return w.due.Sub(now) < time.Duration(2+k.inFlight)*k.slowest
+}
+
 // removeLateSends returns the queued calls that are too late to be written. It requires l.mu, and the caller must complete them.
 func (l *link) removeLateSends(now time.Time) (late []*call) {
 	for i := 0; i < len(l.queue); { // release can append to the queue

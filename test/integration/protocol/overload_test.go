@@ -229,8 +229,18 @@ func TestForwardedSendAwaitsASlowCommit(t *testing.T) {
 // The producers enqueue more than the link can take within their delivery timeout.
 func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
 	t.Parallel()
+	overloadWithGoProducers(t, 4, 30*time.Second)
+}
+
+// Each send of a pipeline waits for its own turn, and the waits add up to more than the delivery timeout.
+func TestOverloadLeavesNoPipelinedGoSendUnknown(t *testing.T) {
+	t.Parallel()
+	overloadWithGoProducers(t, 6, 15*time.Second)
+}
+
+func overloadWithGoProducers(t *testing.T, producers int, timeout time.Duration) {
 	fleet.RunFailoverRig(t, 2, func(r *fleet.FailoverRig) {
-		const producers, each, size, rate = 4, 24, 256 << 10, 512 << 10
+		const each, size, rate = 24, 256 << 10, 512 << 10
 		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(1), simnet.Capacity{Rate: rate, Window: 32 << 10})
 		r.Net.Limit(fleet.HostOf(2), fleet.HostOf(3), simnet.Capacity{Rate: rate, Window: 32 << 10})
 		var stored, failed atomic.Int64
@@ -246,7 +256,7 @@ func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
 		}
 		var running sync.WaitGroup
 		for range producers {
-			p := r.Connect(1).Producer("s", "t", client.WithBatchMessages(1))
+			p := r.Connect(1).Producer("s", "t", client.WithBatchMessages(1), client.WithDeliveryTimeout(timeout))
 			running.Go(func() {
 				for range each {
 					if err := p.Enqueue(r.Ctx, client.Message{Payload: make([]byte, size)}, count); err != nil {
@@ -257,7 +267,7 @@ func TestOverloadLeavesNoGoSendUnknown(t *testing.T) {
 			})
 		}
 		running.Wait()
-		if stored.Load() < 15*rate/size || failed.Load() == 0 {
+		if stored.Load() < int64(timeout/2*rate/size/time.Second) || failed.Load() == 0 {
 			r.T.Errorf("%d sends were stored, and %d failed", stored.Load(), failed.Load())
 		}
 		r.With(1, func(ctx context.Context, c *client.Client) error {

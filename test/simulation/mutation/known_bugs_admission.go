@@ -45,6 +45,10 @@ var admissionBugs = []bug{
 	{"late-send-written", []edit{
 		{"client/link_latency.go", "if c.maxMargin == 0 {", "if c.maxMargin == 0 || planted {"},
 	}},
+	// The Go client writes a whole pipeline with time for only one wait.
+	{"pipeline-ignores-waits", []edit{
+		{"client/link_latency.go", "if !k.sends || k.inFlight == 0", "if planted || !k.sends || k.inFlight == 0"},
+	}},
 	// Each attempt restarts a send's wait for its turn, so the reply can come after the Go client's deadline.
 	{"hold-time-exceeded", []edit{
 		{"internal/node/store/submit.go", "if how.Limit != 0 {", "if how.Limit != 0 && !planted {"},

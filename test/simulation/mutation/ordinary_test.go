@@ -89,6 +89,7 @@ var ordinaryTests = map[string]map[string]string{
 		"forward-abandoned-early":      "TestForwardedSendAwaitsASlowCommit",
 		"hold-time-exceeded":           "TestSendWaitsForItsTurnOnlyForTheHoldTime",
 		"late-send-written":            "TestOverloadLeavesNoGoSendUnknown",
+		"pipeline-ignores-waits":       "TestOverloadLeavesNoPipelinedGoSendUnknown",
 		"retries-in-any-order":         "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
 		"throttled-send-starves":       "TestThrottledGoProducerGetsItsTurnsBesideOverload",
 	},
