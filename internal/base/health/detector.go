@@ -119,8 +119,10 @@ func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
 	if d.lagging++; !outpaced || latency < slowTicks*d.tick {
 		d.lagging = 0
 	}
+	// Only a current wait starts a fault. Peers that have just started do not remember that all disks were slow.
+	hung := wait >= hungTicks*d.tick || d.faults != 0 && latency >= hungTicks*d.tick
 	switch {
-	case latency >= hungTicks*d.tick && outpaced:
+	case hung && outpaced:
 		d.faults, d.faultyUntil = DiskHung, d.now+recoveryTicks
 	case d.lagging >= sustainTicks && wait >= slowTicks*d.tick: // not just the memory of one long wait
 		d.faults, d.faultyUntil = DiskSlow, d.now+recoveryTicks

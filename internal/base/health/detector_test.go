@@ -154,6 +154,21 @@ func TestOneShortHiccupIsNoFault(t *testing.T) {
 	}
 }
 
+func TestPastWaitIsNotComparedWithNewNodes(t *testing.T) {
+	all := newNodes(never, never)
+	all.pass(5 * time.Second)
+	for _, n := range all {
+		n.delay = fast
+	}
+	all = append(all, newNodes(fast, fast, fast)...)
+	all.pass(time.Minute)
+	for i, n := range all {
+		if n.seen != 0 {
+			t.Errorf("node %d has been %v", i, n.seen)
+		}
+	}
+}
+
 func TestReportsExpire(t *testing.T) {
 	d := NewDetector(tick)
 	d.Receive(7, Report{Condition: DiskFull})

@@ -141,6 +141,10 @@ var knownBugs = []bug{
 			}`),
 	}},
 
+	// After all disks were slow, a node compares its last wait with nodes that have just started, and gives up its leaderships.
+	{"past-wait-is-a-fault", []edit{
+		{"internal/base/health/detector.go", "|| d.faults != 0 && latency >=", "|| (planted || d.faults != 0) && latency >="},
+	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{
 		before("internal/node/upkeep/compaction_hold.go", "if !reserved && !c.admits(", "if planted { reserved = true }"),

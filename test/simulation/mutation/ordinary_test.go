@@ -13,6 +13,7 @@ import (
 var ordinaryTests = map[string]map[string]string{
 	"client":                   {"stale-roster": "TestIdleClientLearnsOfAddedNodeWithinAHeartbeat"},
 	"internal/auth/loginqueue": {"busy-handshake-alerts": "TestRefusedHandshakeSendsNoAlert"},
+	"internal/base/health":     {"past-wait-is-a-fault": "TestPastWaitIsNotComparedWithNewNodes"},
 	"internal/gateway/kafka": {
 		"refusals-keep-memory":    "TestWaitingConnectionsLeaveMemoryForProducersAndOtherUsers",
 		"restart-taken-for-retry": "TestFranzProducerLosesNothingWithNewTopicID",
