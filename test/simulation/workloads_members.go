@@ -92,16 +92,41 @@ func runMixedGroup(a *actor) {
 	c := a.newKafkaClient()
 	defer c.Close()
 	var owned model.Time
+	var term coordinatorTerm
 	for a.pause(time.Second) {
 		recovered := model.Time(a.recovered.Load())
 		switch why := a.unownedPartition(c, mixedGroup); {
 		case why == "":
 			owned = a.now()
 			a.succeeded()
-		case recovered > owned && a.now() > recovered+2*coordinator.ConsumerSessionTimeout && a.history.CoordinatorsIntact():
-			a.fail(model.ClientsRecover, "%s, two session timeouts after the recovery", why)
+		case recovered > owned:
+			term.update(a, c, mixedGroup)
+			if a.now() > max(recovered, term.began)+2*coordinator.ConsumerSessionTimeout && a.history.CoordinatorsIntact() {
+				a.fail(model.ClientsRecover, "%s, two session timeouts after the recovery and the last change of the coordinator", why)
+			}
 		}
 	}
+}
+
+// coordinatorTerm is the period for which one node has coordinated a group. A new coordinator starts the sessions of all members again,
+// also of those that have crashed.
+type coordinatorTerm struct {
+	known bool
+	node  int32
+	began model.Time // 0 until a change has been seen
+}
+
+func (t *coordinatorTerm) update(a *actor, c *kgo.Client, group string) {
+	req := &kmsg.FindCoordinatorRequest{CoordinatorKey: group}
+	resp, err := askKafka(a, c, req, func(r *kmsg.FindCoordinatorResponse) int16 { return r.ErrorCode })
+	if err != nil {
+		return
+	}
+	if t.known && resp.NodeID != t.node {
+		t.began = a.now()
+	}
+	t.known = true
+	t.node = resp.NodeID
 }
 
 // liveAsMember is the life of one member. Those of the first slot subscribe to all topics, and those of the last may be static.
