@@ -53,7 +53,7 @@ func (l *link) slowestSend(now time.Time) time.Duration {
 	return l.latency.slowest(now)
 }
 
-// mustAwaitReplies reports whether a send has too little time left to be written behind those in flight. The sends of a connection wait
+// mustAwaitReplies reports whether a send has too little time left to be written after those in flight. The sends of a connection wait
 // for their turns one after the other, so each predecessor can add a wait.
 func (k *laneCore) mustAwaitReplies(w *write, now time.Time) bool {
 	if !k.sends || k.inFlight == 0 || w.ambiguous {
