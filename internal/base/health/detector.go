@@ -119,8 +119,8 @@ func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
 	if d.lagging++; !outpaced || latency < slowTicks*d.tick {
 		d.lagging = 0
 	}
-	// Only a current wait starts a fault. Peers that have just started do not remember that all disks were slow.
-	hung := wait >= hungTicks*d.tick || d.faults != 0 && latency >= hungTicks*d.tick
+	// Only a current wait makes a disk hung. Peers that have just started do not remember that all disks were slow.
+	hung := wait >= hungTicks*d.tick || d.faults == DiskHung && latency >= hungTicks*d.tick
 	switch {
 	case hung && outpaced:
 		d.faults, d.faultyUntil = DiskHung, d.now+recoveryTicks

@@ -143,7 +143,7 @@ var knownBugs = []bug{
 
 	// After all disks were slow, a node compares its last wait with nodes that have just started, and gives up its leaderships.
 	{"past-wait-is-a-fault", []edit{
-		{"internal/base/health/detector.go", "|| d.faults != 0 && latency >=", "|| (planted || d.faults != 0) && latency >="},
+		{"internal/base/health/detector.go", "|| d.faults == DiskHung && latency", "|| (planted || d.faults == DiskHung) && latency"},
 	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{
