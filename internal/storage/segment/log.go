@@ -36,6 +36,8 @@ type Options struct {
 	// FirstOffset is the offset of the first message of a new log: what was before
 	// it is not to be had any more.
 	FirstOffset uint64
+	// StateOnly promises that the log has only control records, so that its offset never changes.
+	StateOnly bool
 	// Cache is the tail cache, shared by the logs of a shard. Nil makes one
 	// of the default size for this log alone.
 	Cache *Cache

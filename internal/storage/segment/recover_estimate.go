@@ -19,10 +19,8 @@ func (r *recovery) endWithoutOffset(at int, corruption *record.ScanError) (err e
 		}
 		return err
 	}
-	// A read error may be transient, but a next segment that was started at too low an offset would stay. The offset of a log without
-	// messages, such as the metadata, is always 0.
-	_, ended := r.l.ended(f.start, f.end)
-	if ended && f.end.Offset > 0 && corruption.Cause != nil && !r.l.o.AwaitsRepair {
+	// A read error may be transient, but an index entry or a next segment with too low an offset would stay.
+	if corruption.Cause != nil && !r.l.o.StateOnly && !r.l.o.AwaitsRepair {
 		return corruption.InFile(f.path + logSuffix)
 	}
 	return nil

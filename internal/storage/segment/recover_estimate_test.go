@@ -146,15 +146,27 @@ func batchAndControlRecords(t *testing.T, batches int, sealed bool) *env {
 
 func TestUnreadableControlRecordsChangeNoOffsetOrTimestamp(t *testing.T) {
 	t.Parallel()
-	for name, e := range map[string]*env{
-		"no batches": batchAndControlRecords(t, 0, false),
-		"active":     batchAndControlRecords(t, 1, false),
-		"sealed":     batchAndControlRecords(t, 1, true),
-	} {
+	stateOnly := batchAndControlRecords(t, 0, false)
+	stateOnly.o.StateOnly = true
+	for name, e := range map[string]*env{"state only": stateOnly, "sealed": batchAndControlRecords(t, 1, true)} {
 		want := e.l.Segments()[0]
 		got := openCorrupt(t, e, withoutIndexes(e.fs, want.File, 1), e.l.LastIndex()).Segments()[0]
 		if got.NextOffset != want.NextOffset || got.LastTimestamp != want.LastTimestamp {
 			t.Errorf("%s: the segment is %+v, want %+v", name, got, want)
+		}
+	}
+}
+
+// The range could hide batches, even the first ones. The index entry of a new record would then store too low an offset.
+func TestActiveSegmentDoesNotContinueAtAnUnknownOffset(t *testing.T) {
+	t.Parallel()
+	for _, batches := range []int{0, 1} {
+		e := batchAndControlRecords(t, batches, false)
+		e.o.Handles = nil
+		e.o.SkipCorrupt = true
+		_, _, err := List(withoutIndexes(e.fs, e.l.Segments()[0].File, 1), testDir).Open(e.o, e.l.LastIndex())
+		if !errors.Is(err, syscall.EIO) {
+			t.Errorf("after %d readable batches, the log opens with %v", batches, err)
 		}
 	}
 }

@@ -145,6 +145,10 @@ var knownBugs = []bug{
 	{"past-wait-is-a-fault", []edit{
 		{"internal/base/health/detector.go", "|| d.faults == DiskHung && latency", "|| (planted || d.faults == DiskHung) && latency"},
 	}},
+	// A log continues at too low an offset if its last batches cannot be read.
+	{"unknown-offset-continued", []edit{
+		{"internal/storage/segment/recover_estimate.go", "if corruption.Cause != nil &&", "if !planted && corruption.Cause != nil &&"},
+	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{
 		before("internal/node/upkeep/compaction_hold.go", "if !reserved && !c.admits(", "if planted { reserved = true }"),
