@@ -169,6 +169,27 @@ func TestPastWaitIsNotComparedWithNewNodes(t *testing.T) {
 	}
 }
 
+func TestPastWaitDoesNotTurnASlowDiskIntoAHungOne(t *testing.T) {
+	all := newNodes(600*time.Millisecond, fast, fast)
+	all.pass(time.Minute)
+	all[0].expect(t, "at first", DiskSlow)
+	all[1].delay = never
+	all[2].delay = never
+	all[1].busy = true
+	all[2].busy = true
+	all.pass(2 * time.Second)
+	all[0].delay = never
+	all.pass(5 * time.Second)
+	for _, n := range all {
+		n.delay = fast
+	}
+	all = append(all, newNodes(fast)...)
+	all.pass(time.Minute)
+	if all[0].seen != DiskSlow {
+		t.Errorf("the node has been %v", all[0].seen)
+	}
+}
+
 func TestReportsExpire(t *testing.T) {
 	d := NewDetector(tick)
 	d.Receive(7, Report{Condition: DiskFull})
