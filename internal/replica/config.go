@@ -195,6 +195,8 @@ type GroupConfig struct {
 	Archive func(context.Context, *segment.CorruptRange, io.Writer) error
 }
 
+func (c *GroupConfig) stateOnly() bool { return c.StateOnly || c.ID == MetadataGroup }
+
 func (c *GroupConfig) validate() error {
 	switch {
 	case c.Dir == "":

@@ -174,7 +174,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	}
 	o.Group, o.SegmentBytes, o.ControlBytes = uint64(cfg.ID), cfg.SegmentBytes, cfg.ControlBytes
 	o.FirstOffset = cfg.FirstOffset
-	o.StateOnly = cfg.StateOnly || cfg.ID == MetadataGroup
+	o.StateOnly = cfg.stateOnly()
 	o.Now = h.cfg.Clock.Now()
 	o.Cache, o.Handles, o.Writeback = f.cache, h.handles, h.writeback
 	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // or an earlier start may not have opened this log

@@ -183,7 +183,7 @@ func (g *Group) sendLogStart() {
 	})
 }
 
-func (g *Group) stateOnly() bool { return g.cfg.StateOnly || g.cfg.ID == MetadataGroup }
+func (g *Group) stateOnly() bool { return g.cfg.stateOnly() }
 
 // needsRecycling reports whether the leader of the metadata or a coordinator should seal its segment. Such a segment has no messages, so
 // every replica deletes it after the checkpoint that the seal causes.

@@ -130,10 +130,13 @@ func (w *Write) build(entries []record.Entry, cur *seg, st record.State) {
 		} else {
 			st = w.data(e, st)
 			ts = st.Timestamp
+			cur.offsetUnknown = false
 		}
-		if entry, ok := cur.x.Add(cur.start, before, ts); ok {
-			w.idx = append(w.idx, indexRec{cur, entry})
-			w.ops[len(w.ops)-1].idx++
+		if !cur.offsetUnknown { // an index entry stores the offset
+			if entry, ok := cur.x.Add(cur.start, before, ts); ok {
+				w.idx = append(w.idx, indexRec{cur, entry})
+				w.ops[len(w.ops)-1].idx++
+			}
 		}
 		w.items = append(w.items, item{e.Data, e.Mem, cur, st})
 		w.end = st

@@ -34,8 +34,9 @@ type found struct {
 	idx     record.IndexFile
 	hasIdx  bool
 
-	end   record.State
-	saved int
+	end           record.State
+	offsetUnknown bool // no batch has stated the offset of end since a corrupt range
+	saved         int
 }
 
 // generations gives the directories of the purge generations, also those without a file.
@@ -350,13 +351,16 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 	}
 	sc := &record.Scanner{File: file, State: st, Chained: chained, End: end}
 	sc.HeadersOnly = st.Index < bound
-	var passed *record.ScanError // the last corruption
+	var hidden unreadableRange // the last one since a batch has stated the offset
 	for {
 		before := sc.State
 		if sc.HeadersOnly && before.Index >= bound {
 			sc = &record.Scanner{File: file, State: before, Chained: sc.Chained, OffsetUnknown: sc.OffsetUnknown, End: sc.End}
 		}
 		chained, lost := sc.Chained, sc.OffsetUnknown
+		if !lost {
+			hidden = unreadableRange{}
+		}
 		rec, body, err := sc.Next()
 		if err == nil && !sc.HeadersOnly {
 			if reason := record.VerifyBody(body, &rec, &r.scratch); reason != "" {
@@ -369,8 +373,8 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 		case errors.Is(err, io.EOF):
 			f.end = sc.State
 			r.out.Walked += f.end.Pos - from
-			if sc.OffsetUnknown {
-				return nil, false, r.endWithoutOffset(at, passed)
+			if lost {
+				return nil, false, r.endWithoutOffset(at, hidden)
 			}
 			return nil, false, nil
 		case errors.As(err, &broken):
@@ -380,10 +384,15 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 				return broken, true, nil
 			}
 			next, err := r.pass(at, sc, broken, entries)
+			if next == nil && err == nil && lost {
+				err = r.continueWithoutOffset(f, hidden) // if the break is a torn write, the log will end here
+			}
 			if next == nil || err != nil {
 				return broken, false, err
 			}
-			passed = broken
+			if broken.Cause != nil {
+				hidden = unreadableRange{broken, next.State.Index}
+			}
 			if next != sc {
 				// Whoever looks for what is after the corruption begins there.
 				if len(f.idx.Entries) == 0 {
@@ -718,6 +727,7 @@ func (r *recovery) build(d Dir) error {
 			s.unsaved = slices.Clone(s.entries[s.saved:])
 		}
 		s.x.Resume(s.entries, s.start, s.end)
+		s.offsetUnknown = f.offsetUnknown
 		if f.file != nil {
 			defer l.o.Handles.release(l.o.Handles.add(s, f.file))
 			f.file = nil

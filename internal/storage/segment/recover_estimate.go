@@ -9,20 +9,37 @@ import (
 
 // This file estimates the end of a segment whose last batch is corrupt or unreadable.
 
+// unreadableRange is a range that the walk has skipped because of a read error. The zero value is no range.
+type unreadableRange struct {
+	err       *record.ScanError
+	lastIndex uint64
+}
+
 // endWithoutOffset completes the end of a file in which only control records follow a corrupt range.
-func (r *recovery) endWithoutOffset(at int, corruption *record.ScanError) (err error) {
+func (r *recovery) endWithoutOffset(at int, hidden unreadableRange) (err error) {
 	f := r.files[at]
-	if at < len(r.files)-1 {
-		next := r.files[at+1]
-		if next.gen != f.gen || next.offset != f.end.Offset { // otherwise the range has no batch
-			f.end, err = r.estimateEnd(at, f.end)
-		}
-		return err
+	if at == len(r.files)-1 {
+		return r.continueWithoutOffset(f, hidden)
 	}
-	// A read error may be transient, but an index entry or a next segment with too low an offset would stay.
-	if corruption.Cause != nil && !r.l.o.StateOnly && !r.l.o.AwaitsRepair {
-		return corruption.InFile(f.path + logSuffix)
+	next := r.files[at+1]
+	if next.gen != f.gen || next.offset != f.end.Offset { // otherwise the range has no batch
+		f.end, err = r.estimateEnd(at, f.end)
 	}
+	return err
+}
+
+// continueWithoutOffset decides whether the log may continue at the end of a file, although that offset may be too low. A read error may
+// be transient, but reused offsets or a next segment with a wrong offset would stay. If the checkpoint covers the range, the state machine
+// knows the offset, and appends no batch to a log that disagrees.
+func (r *recovery) continueWithoutOffset(f *found, hidden unreadableRange) error {
+	if r.l.o.StateOnly || r.l.o.AwaitsRepair {
+		return nil
+	}
+	_, ended := r.l.ended(f.start, f.end)
+	if hidden.err != nil && (ended || hidden.lastIndex > r.verified) {
+		return hidden.err.InFile(f.path + logSuffix)
+	}
+	f.offsetUnknown = true
 	return nil
 }
 

@@ -111,7 +111,7 @@ func TestNoSegmentIsStartedAfterUnreadableBatches(t *testing.T) {
 		t.Fatal(err)
 	}
 	e.o.Handles, e.o.SkipCorrupt = nil, true
-	_, _, err := List(withoutIndexes(e.fs, want[0].File, 1), testDir).Open(e.o, 0)
+	_, _, err := List(withoutIndexes(e.fs, want[0].File, 1), testDir).Open(e.o, e.l.LastIndex())
 	if !errors.Is(err, syscall.EIO) {
 		t.Errorf("the log opens with %v", err)
 	}
@@ -125,17 +125,14 @@ func TestNoSegmentIsStartedAfterUnreadableBatches(t *testing.T) {
 func batchAndControlRecords(t *testing.T, batches int, sealed bool) *env {
 	e := newEnv(t, Options{})
 	rng := rand.New(rand.NewPCG(1, 1))
-	control := func(kind record.Kind, body []byte) {
-		e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, kind, body)})
-	}
 	if batches > 0 {
 		e.append(rng, 1, batches, 1, 200)
 	}
 	for e.l.active().end.Pos < 3*record.PageSize {
-		control(record.KindCommands, make([]byte, 200))
+		e.putCommands(200)
 	}
 	if sealed {
-		control(record.KindSeal, nil)
+		e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindSeal, nil)})
 		e.append(rng, 1, 1, 1, 200)
 	}
 	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
@@ -146,9 +143,11 @@ func batchAndControlRecords(t *testing.T, batches int, sealed bool) *env {
 
 func TestUnreadableControlRecordsChangeNoOffsetOrTimestamp(t *testing.T) {
 	t.Parallel()
-	stateOnly := batchAndControlRecords(t, 0, false)
-	stateOnly.o.StateOnly = true
-	for name, e := range map[string]*env{"state only": stateOnly, "sealed": batchAndControlRecords(t, 1, true)} {
+	for name, e := range map[string]*env{
+		"no batches": batchAndControlRecords(t, 0, false),
+		"active":     batchAndControlRecords(t, 1, false),
+		"sealed":     batchAndControlRecords(t, 1, true),
+	} {
 		want := e.l.Segments()[0]
 		got := openCorrupt(t, e, withoutIndexes(e.fs, want.File, 1), e.l.LastIndex()).Segments()[0]
 		if got.NextOffset != want.NextOffset || got.LastTimestamp != want.LastTimestamp {
@@ -157,16 +156,79 @@ func TestUnreadableControlRecordsChangeNoOffsetOrTimestamp(t *testing.T) {
 	}
 }
 
-// The range could hide batches, even the first ones. The index entry of a new record would then store too low an offset.
+func TestStateOnlyLogStartsASegmentAfterAnUnreadableRange(t *testing.T) {
+	t.Parallel()
+	e := batchAndControlRecords(t, 0, false)
+	e.o.StateOnly = true
+	e.o.ControlBytes = record.PageSize // the segment is full
+	l := openCorrupt(t, e, withoutIndexes(e.fs, e.l.Segments()[0].File, 1), e.l.LastIndex())
+	if got := l.Segments(); len(got) != 2 || l.LastIndex() != e.l.LastIndex() {
+		t.Errorf("the log ends at index %d with segments %+v", l.LastIndex(), got)
+	}
+}
+
+// Without a checkpoint, nothing tells whether the range hides batches.
 func TestActiveSegmentDoesNotContinueAtAnUnknownOffset(t *testing.T) {
 	t.Parallel()
-	for _, batches := range []int{0, 1} {
-		e := batchAndControlRecords(t, batches, false)
-		e.o.Handles = nil
-		e.o.SkipCorrupt = true
-		_, _, err := List(withoutIndexes(e.fs, e.l.Segments()[0].File, 1), testDir).Open(e.o, e.l.LastIndex())
-		if !errors.Is(err, syscall.EIO) {
-			t.Errorf("after %d readable batches, the log opens with %v", batches, err)
+	tails := map[string]func(e *env, s Info){
+		"intact": func(*env, Info) {},
+		"torn": func(e *env, s Info) {
+			if err := truncateDurably(e.fs, s.File, s.FileBytes-100); err != nil {
+				t.Fatal(err)
+			}
+		},
+		"corrupt": func(e *env, s Info) {
+			for i := range int64(300) { // more than a record, so that a header is among them
+				e.fs.Corrupt(s.File, s.FileBytes-1000+i, 1)
+			}
+		},
+	}
+	for name, change := range tails {
+		for _, batches := range []int{0, 1} {
+			e := batchAndControlRecords(t, batches, false)
+			s := e.l.Segments()[0]
+			change(e, s)
+			e.o.Handles = nil
+			e.o.SkipCorrupt = true
+			e.o.SameBoot = true
+			_, _, err := List(withoutIndexes(e.fs, s.File, 1), testDir).Open(e.o, 0)
+			if !errors.Is(err, syscall.EIO) {
+				t.Errorf("with %d readable batches and a tail that is %s, the log opens with %v", batches, name, err)
+			}
 		}
 	}
+}
+
+func TestUnknownOffsetIsNotStoredInTheIndex(t *testing.T) {
+	t.Parallel()
+	e := newEnv(t, Options{SegmentBytes: 1 << 20, ControlBytes: 1 << 20})
+	e.append(rand.New(rand.NewPCG(1, 1)), 1, 1, 1, 200)
+	for e.l.active().end.Pos < record.PageSize {
+		e.putCommands(200)
+	}
+	e.append(rand.New(rand.NewPCG(1, 1)), 1, 1, 1, 200)
+	for e.l.active().end.Pos < 3*record.PageSize {
+		e.putCommands(200)
+	}
+	want := e.l.Segments()[0]
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	e.l = openCorrupt(t, e, withBadPage(e.fs, want.File, 1), e.l.LastIndex())
+	if e.l.NextOffset() >= want.NextOffset {
+		t.Fatal("the unreadable page hides no batch")
+	}
+	for e.l.active().end.Pos < 2*record.IndexInterval {
+		e.putCommands(200)
+	}
+	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if got := openCorrupt(t, e, e.fs, e.l.LastIndex()).NextOffset(); got != want.NextOffset {
+		t.Errorf("readable again, the next offset is %d, want %d", got, want.NextOffset)
+	}
+}
+
+func (e *env) putCommands(size int) {
+	e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindCommands, make([]byte, size))})
 }

@@ -147,7 +147,11 @@ var knownBugs = []bug{
 	}},
 	// A log continues at too low an offset if its last batches cannot be read.
 	{"unknown-offset-continued", []edit{
-		{"internal/storage/segment/recover_estimate.go", "if corruption.Cause != nil &&", "if !planted && corruption.Cause != nil &&"},
+		{"internal/storage/segment/recover_estimate.go", "|| hidden.lastIndex >", "|| !planted && hidden.lastIndex >"},
+	}},
+	// The index entry of a control record stores too low an offset while the last batches cannot be read.
+	{"unknown-offset-indexed", []edit{
+		{"internal/storage/segment/append.go", "if !cur.offsetUnknown {", "if planted || !cur.offsetUnknown {"},
 	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{

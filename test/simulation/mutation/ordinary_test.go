@@ -56,6 +56,7 @@ var ordinaryTests = map[string]map[string]string{
 		"estimated-end-stored":     "TestUnreadableEndOfSealedSegmentIsNotForgotten",
 		"purge-deletes-image":      "TestPurgeKeepsTheImageOfTheCheckpoint",
 		"unknown-offset-continued": "TestActiveSegmentDoesNotContinueAtAnUnknownOffset",
+		"unknown-offset-indexed":   "TestUnknownOffsetIsNotStoredInTheIndex",
 		"unreadable-is-old":        "TestUnreadableEndOfSealedSegmentIsNotForgotten",
 	},
 	"internal/testkit/sim": {
