@@ -35,7 +35,7 @@ type found struct {
 	hasIdx  bool
 
 	end           record.State
-	offsetUnknown bool // no batch has stated the offset of end since a corrupt range
+	offsetUnknown bool // no batch has stated the offset of end since an unreadable range
 	saved         int
 }
 
@@ -351,7 +351,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 	}
 	sc := &record.Scanner{File: file, State: st, Chained: chained, End: end}
 	sc.HeadersOnly = st.Index < bound
-	var hidden unreadableRange // the last one since a batch has stated the offset
+	var unreadable *record.ScanError // the last read error since a batch has stated the offset
 	for {
 		before := sc.State
 		if sc.HeadersOnly && before.Index >= bound {
@@ -359,7 +359,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 		}
 		chained, lost := sc.Chained, sc.OffsetUnknown
 		if !lost {
-			hidden = unreadableRange{}
+			unreadable = nil
 		}
 		rec, body, err := sc.Next()
 		if err == nil && !sc.HeadersOnly {
@@ -374,7 +374,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 			f.end = sc.State
 			r.out.Walked += f.end.Pos - from
 			if lost {
-				return nil, false, r.endWithoutOffset(at, hidden)
+				return nil, false, r.endWithoutOffset(at, unreadable)
 			}
 			return nil, false, nil
 		case errors.As(err, &broken):
@@ -385,13 +385,13 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 			}
 			next, err := r.pass(at, sc, broken, entries)
 			if next == nil && err == nil && lost {
-				err = r.continueWithoutOffset(f, hidden) // if the break is a torn write, the log will end here
+				err = r.continueWithoutOffset(f, unreadable) // if the break is a torn write, the log will end here
 			}
 			if next == nil || err != nil {
 				return broken, false, err
 			}
 			if broken.Cause != nil {
-				hidden = unreadableRange{broken, next.State.Index}
+				unreadable = broken
 			}
 			if next != sc {
 				// Whoever looks for what is after the corruption begins there.

@@ -9,17 +9,11 @@ import (
 
 // This file estimates the end of a segment whose last batch is corrupt or unreadable.
 
-// unreadableRange is a range that the walk has skipped because of a read error. The zero value is no range.
-type unreadableRange struct {
-	err       *record.ScanError
-	lastIndex uint64
-}
-
 // endWithoutOffset completes the end of a file in which only control records follow a corrupt range.
-func (r *recovery) endWithoutOffset(at int, hidden unreadableRange) (err error) {
+func (r *recovery) endWithoutOffset(at int, unreadable *record.ScanError) (err error) {
 	f := r.files[at]
 	if at == len(r.files)-1 {
-		return r.continueWithoutOffset(f, hidden)
+		return r.continueWithoutOffset(f, unreadable)
 	}
 	next := r.files[at+1]
 	if next.gen != f.gen || next.offset != f.end.Offset { // otherwise the range has no batch
@@ -28,16 +22,16 @@ func (r *recovery) endWithoutOffset(at int, hidden unreadableRange) (err error) 
 	return err
 }
 
-// continueWithoutOffset decides whether the log may continue at the end of a file, although that offset may be too low. A read error may
-// be transient, but reused offsets or a next segment with a wrong offset would stay. If the checkpoint covers the range, the state machine
-// knows the offset, and appends no batch to a log that disagrees.
-func (r *recovery) continueWithoutOffset(f *found, hidden unreadableRange) error {
-	if r.l.o.StateOnly || r.l.o.AwaitsRepair {
+// continueWithoutOffset keeps the offset at the end of the log from being stored, in the index or as the start of a next segment, if a read
+// error may hide batches. The error may be transient, but too low an offset would stay. No batch is appended at such an offset: the state
+// machine either has the right one from its checkpoint, or cannot replay the range.
+func (r *recovery) continueWithoutOffset(f *found, unreadable *record.ScanError) error {
+	if unreadable == nil || r.l.o.StateOnly || r.l.o.AwaitsRepair {
 		return nil
 	}
 	_, ended := r.l.ended(f.start, f.end)
-	if hidden.err != nil && (ended || hidden.lastIndex > r.verified) {
-		return hidden.err.InFile(f.path + logSuffix)
+	if ended {
+		return unreadable.InFile(f.path + logSuffix)
 	}
 	f.offsetUnknown = true
 	return nil

@@ -128,9 +128,7 @@ func batchAndControlRecords(t *testing.T, batches int, sealed bool) *env {
 	if batches > 0 {
 		e.append(rng, 1, batches, 1, 200)
 	}
-	for e.l.active().end.Pos < 3*record.PageSize {
-		e.putCommands(200)
-	}
+	e.putCommandsUpTo(3 * record.PageSize)
 	if sealed {
 		e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindSeal, nil)})
 		e.append(rng, 1, 1, 1, 200)
@@ -167,68 +165,47 @@ func TestStateOnlyLogStartsASegmentAfterAnUnreadableRange(t *testing.T) {
 	}
 }
 
-// Without a checkpoint, nothing tells whether the range hides batches.
-func TestActiveSegmentDoesNotContinueAtAnUnknownOffset(t *testing.T) {
+func TestUnknownOffsetIsNotStoredInTheIndex(t *testing.T) {
 	t.Parallel()
-	tails := map[string]func(e *env, s Info){
-		"intact": func(*env, Info) {},
-		"torn": func(e *env, s Info) {
-			if err := truncateDurably(e.fs, s.File, s.FileBytes-100); err != nil {
-				t.Fatal(err)
-			}
-		},
-		"corrupt": func(e *env, s Info) {
-			for i := range int64(300) { // more than a record, so that a header is among them
-				e.fs.Corrupt(s.File, s.FileBytes-1000+i, 1)
-			}
-		},
-	}
-	for name, change := range tails {
-		for _, batches := range []int{0, 1} {
-			e := batchAndControlRecords(t, batches, false)
-			s := e.l.Segments()[0]
-			change(e, s)
-			e.o.Handles = nil
-			e.o.SkipCorrupt = true
-			e.o.SameBoot = true
-			_, _, err := List(withoutIndexes(e.fs, s.File, 1), testDir).Open(e.o, 0)
-			if !errors.Is(err, syscall.EIO) {
-				t.Errorf("with %d readable batches and a tail that is %s, the log opens with %v", batches, name, err)
-			}
+	for _, tornBytes := range []int64{0, 100} {
+		e := newEnv(t, Options{})
+		rng := rand.New(rand.NewPCG(1, 1))
+		e.append(rng, 1, 1, 1, 200)
+		e.putCommandsUpTo(record.PageSize)
+		e.append(rng, 1, 1, 1, 200)
+		e.putCommandsUpTo(3 * record.PageSize)
+		want := e.l.Segments()[0]
+		if err := errors.Join(e.l.Sync(), e.l.Close(), truncateDurably(e.fs, want.File, want.FileBytes-tornBytes)); err != nil {
+			t.Fatal(err)
+		}
+		e.l = openCorrupt(t, e, withBadPage(e.fs, want.File, 1), e.l.LastIndex()-3)
+		if e.l.NextOffset() >= want.NextOffset {
+			t.Fatal("the unreadable page hides no batch")
+		}
+		e.putCommandsUpTo(2 * record.IndexInterval)
+		if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if got := openCorrupt(t, e, e.fs, e.l.LastIndex()).NextOffset(); got != want.NextOffset {
+			t.Errorf("%d torn bytes: readable again, the next offset is %d, want %d", tornBytes, got, want.NextOffset)
 		}
 	}
 }
 
-func TestUnknownOffsetIsNotStoredInTheIndex(t *testing.T) {
+func TestIndexResumesWithTheFirstBatchAfterAnUnreadableRange(t *testing.T) {
 	t.Parallel()
-	e := newEnv(t, Options{SegmentBytes: 1 << 20, ControlBytes: 1 << 20})
+	e := batchAndControlRecords(t, 1, false)
+	e.l = openCorrupt(t, e, withBadPage(e.fs, e.l.Segments()[0].File, 1), e.l.LastIndex())
 	e.append(rand.New(rand.NewPCG(1, 1)), 1, 1, 1, 200)
-	for e.l.active().end.Pos < record.PageSize {
-		e.putCommands(200)
-	}
-	e.append(rand.New(rand.NewPCG(1, 1)), 1, 1, 1, 200)
-	for e.l.active().end.Pos < 3*record.PageSize {
-		e.putCommands(200)
-	}
-	want := e.l.Segments()[0]
-	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
-		t.Fatal(err)
-	}
-	e.l = openCorrupt(t, e, withBadPage(e.fs, want.File, 1), e.l.LastIndex())
-	if e.l.NextOffset() >= want.NextOffset {
-		t.Fatal("the unreadable page hides no batch")
-	}
-	for e.l.active().end.Pos < 2*record.IndexInterval {
-		e.putCommands(200)
-	}
-	if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
-		t.Fatal(err)
-	}
-	if got := openCorrupt(t, e, e.fs, e.l.LastIndex()).NextOffset(); got != want.NextOffset {
-		t.Errorf("readable again, the next offset is %d, want %d", got, want.NextOffset)
+	e.putCommandsUpTo(2 * record.IndexInterval)
+	if index := e.l.active().entries; len(index) < 2 {
+		t.Errorf("the index is %+v", index)
 	}
 }
 
-func (e *env) putCommands(size int) {
-	e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindCommands, make([]byte, size))})
+// putCommandsUpTo appends control records until the active segment has reached a size.
+func (e *env) putCommandsUpTo(size int64) {
+	for e.l.active().end.Pos < size {
+		e.put(record.Entry{Index: e.l.LastIndex() + 1, Term: 1, Data: record.AppendControl(nil, record.KindCommands, make([]byte, 200))})
+	}
 }

@@ -145,10 +145,6 @@ var knownBugs = []bug{
 	{"past-wait-is-a-fault", []edit{
 		{"internal/base/health/detector.go", "|| d.faults == DiskHung && latency", "|| (planted || d.faults == DiskHung) && latency"},
 	}},
-	// A log continues at too low an offset if its last batches cannot be read.
-	{"unknown-offset-continued", []edit{
-		{"internal/storage/segment/recover_estimate.go", "|| hidden.lastIndex >", "|| !planted && hidden.lastIndex >"},
-	}},
 	// The index entry of a control record stores too low an offset while the last batches cannot be read.
 	{"unknown-offset-indexed", []edit{
 		{"internal/storage/segment/append.go", "if !cur.offsetUnknown {", "if planted || !cur.offsetUnknown {"},

@@ -53,11 +53,10 @@ var ordinaryTests = map[string]map[string]string{
 	},
 	"internal/state/partition": {"corrupt-marker-unreported": "TestLostMarkerIsReported"},
 	"internal/storage/segment": {
-		"estimated-end-stored":     "TestUnreadableEndOfSealedSegmentIsNotForgotten",
-		"purge-deletes-image":      "TestPurgeKeepsTheImageOfTheCheckpoint",
-		"unknown-offset-continued": "TestActiveSegmentDoesNotContinueAtAnUnknownOffset",
-		"unknown-offset-indexed":   "TestUnknownOffsetIsNotStoredInTheIndex",
-		"unreadable-is-old":        "TestUnreadableEndOfSealedSegmentIsNotForgotten",
+		"estimated-end-stored":   "TestUnreadableEndOfSealedSegmentIsNotForgotten",
+		"purge-deletes-image":    "TestPurgeKeepsTheImageOfTheCheckpoint",
+		"unknown-offset-indexed": "TestUnknownOffsetIsNotStoredInTheIndex",
+		"unreadable-is-old":      "TestUnreadableEndOfSealedSegmentIsNotForgotten",
 	},
 	"internal/testkit/sim": {
 		"members-ahead-of-commit": "TestSurvivorWithOldCheckpointFillsEmptyVoters",
