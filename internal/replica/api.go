@@ -82,7 +82,7 @@ type Machine interface {
 
 	// Lead tells that this node leads the group and that everything older is applied (admission starts here), or that it
 	// does not lead any more. Calls alternate, beginning with true. An error, which only true may give, means that it cannot
-	// lead: the group is fenced, so that another node does.
+	// lead: the group is fenced, so that another node does. A Machine that stores messages must fail if the log's next offset is not its own.
 	Lead(term uint64, leading bool) error
 
 	// Tick is for housekeeping: about every 100 ms while the group is active, every 10 s or rarer while it is idle; only

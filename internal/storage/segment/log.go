@@ -146,7 +146,7 @@ type seg struct {
 	// until it is written. After that it is in Handles.
 	entries record.Index
 	x       record.Indexer // owner
-	// offsetUnknown says that Open found no batch after an unreadable range, and none was appended since, so end.Offset may be too low.
+	// offsetUnknown says that end.Offset may be too low: Open found no batch after an unreadable range, and nothing has confirmed it since.
 	offsetUnknown bool // owner
 
 	// created tells that the file is there with its header.

@@ -29,6 +29,8 @@ func (r *recovery) continueWithoutOffset(f *found, unreadable *record.ScanError)
 	if unreadable == nil || r.l.o.StateOnly || r.l.o.AwaitsRepair {
 		return nil
 	}
+	// The range was counted as data. But its batches cannot have filled the segment, since other records follow them.
+	f.end.ControlBytes += max(0, f.end.DataBytes()-(r.l.o.SegmentBytes-1))
 	_, ended := r.l.ended(f.start, f.end)
 	if ended {
 		return unreadable.InFile(f.path + logSuffix)
@@ -36,6 +38,9 @@ func (r *recovery) continueWithoutOffset(f *found, unreadable *record.ScanError)
 	f.offsetUnknown = true
 	return nil
 }
+
+// ConfirmOffset declares that NextOffset is right even if Open could not read the last batches, so that it may be stored. Owner.
+func (l *Log) ConfirmOffset() { l.active().offsetUnknown = false }
 
 // estimateEnd corrects the offset and the timestamp of a sealed segment's end. Without a trailer the timestamp is an upper bound, so that
 // retention and searches by time do not underestimate it.

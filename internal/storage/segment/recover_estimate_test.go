@@ -165,6 +165,17 @@ func TestStateOnlyLogStartsASegmentAfterAnUnreadableRange(t *testing.T) {
 	}
 }
 
+func TestUnreadableControlRecordsDoNotFillTheSegment(t *testing.T) {
+	t.Parallel()
+	e := batchAndControlRecords(t, 1, false)
+	want := e.l.Segments()[0]
+	e.o.SegmentBytes = record.PageSize // more than the batch, and less than the unreadable range
+	l := openCorrupt(t, e, withoutIndexes(e.fs, want.File, 1), e.l.LastIndex())
+	if got := l.Segments(); len(got) != 1 || got[0].NextOffset != want.NextOffset {
+		t.Errorf("the segments are %+v, want %+v", got, want)
+	}
+}
+
 func TestUnknownOffsetIsNotStoredInTheIndex(t *testing.T) {
 	t.Parallel()
 	for _, tornBytes := range []int64{0, 100} {

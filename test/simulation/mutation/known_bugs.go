@@ -149,6 +149,10 @@ var knownBugs = []bug{
 	{"unknown-offset-indexed", []edit{
 		{"internal/storage/segment/append.go", "if !cur.offsetUnknown {", "if planted || !cur.offsetUnknown {"},
 	}},
+	// The control records after an unreadable range get no index entries, although the leader knows their offset.
+	{"offset-never-confirmed", []edit{
+		{"internal/replica/runner.go", "g.log.ConfirmOffset()", "if !planted {\ng.log.ConfirmOffset()\n}"},
+	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{
 		before("internal/node/upkeep/compaction_hold.go", "if !reserved && !c.admits(", "if planted { reserved = true }"),

@@ -30,6 +30,7 @@ var ordinaryTests = map[string]map[string]string{
 		"election-admits-all":       "TestLeaderlessReplicaHoldsOnlyAWindowOfWrites",
 		"new-leader-admits-all":     "TestNewLeaderHoldsOnlyAWindowOfWrites",
 		"no-stand-in-without-image": "TestReplicaWithoutTheStartOfItsImageStandsIn",
+		"offset-never-confirmed":    "TestLeaderIndexesRecordsAfterAnUnreadableRange",
 		"unflushed-copy":            "TestConfirmedCopySurvivesAPowerFailure",
 		"unreadable-rest-truncated": "TestReadErrorsTruncateNothingAfterACorruptRecord",
 	},
