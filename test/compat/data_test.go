@@ -66,8 +66,16 @@ func clockAfterRecording(t *testing.T, files string) string {
 	recorded, err := time.Parse(time.RFC3339Nano, string(readFile(t, filepath.Join(files, timeFile))))
 	must(t, err)
 	file := filepath.Join(t.TempDir(), "clock")
-	writeFile(t, file, fmt.Append(nil, time.Until(recorded.Add(time.Hour)).Microseconds()))
+	setClock(t, file, recorded.Add(time.Hour))
 	return file
+}
+
+// setClock sets the time of the nodes that read a clock file, and returns how far they are then ahead of the machine.
+func setClock(t *testing.T, file string, now time.Time) time.Duration {
+	step := time.Until(now).Truncate(time.Microsecond)
+	writeFile(t, file+".new", fmt.Append(nil, step.Microseconds()))
+	must(t, os.Rename(file+".new", file)) // a running node must not read half of the number
+	return step
 }
 
 // openGrown starts all nodes at once, because the first has no quorum alone. Every address differs from the recorded one.
@@ -135,9 +143,7 @@ func TestTopicRestoreAndPrune(t *testing.T) {
 			t.Helper()
 			runCommand(t, c, slices.Concat([]string{"backup", command, location}, args, flags)...)
 		}
-		manifests, err := filepath.Glob(filepath.Join(location, "backups", "*.json"))
-		must(t, err)
-		id := strings.TrimSuffix(filepath.Base(manifests[0]), ".json")
+		id := backupIDs(t, location, ".json")[0]
 		run("create")
 		run("create")
 		run("prune", "--keep", "1")

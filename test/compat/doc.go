@@ -9,6 +9,7 @@
 //     From 3208f408 on they also include transactions, both group protocols, ACLs, quotas, queues, mirrors and tiered topics.
 //     From 163dc45e on they also include renamed topics, recovered partitions, half-promoted mirrors and recovery points.
 //     From 7aa29869 on they also include a schema registry, and an import from Iggy before its final pass.
+//     From 48906eb5 on they also include delayed records, a pruned backup location and an unfinished restore of a topic.
 //   - With WHIPPET_SLOW=1, a running cluster of the release is upgraded node by node under load. The release is built from the git
 //     history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
 //
@@ -19,7 +20,7 @@
 // On another file system than the tests', the nodes of a fixture assume a power loss on every machine, not only after a reboot.
 //
 // Commit 109f44d predates this package. It was recorded with the same command, after copying this package, internal/cli/syntax.go,
-// internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf, 163dc45e and 7aa29869 were recorded after
-// copying only this package, and 3208f408 after copying it without flags_test.go, and the process harness. The chart values of the
-// releases before 7aa29869 were added later, from the charts of their commits.
+// internal/config/known.go and the module's requirements into its tree. Commits c6ffc5cf, 163dc45e, 7aa29869 and 48906eb5 were
+// recorded after copying only this package, and 3208f408 after copying it without flags_test.go, and the process harness. The chart
+// values of the releases before 7aa29869 were added later, from the charts of their commits.
 package compat

@@ -22,6 +22,8 @@ var requiredFlags = map[string][]string{
 	"whippet consumer copy":        {"--to-kind=consumer"},
 	"whippet consumer reset":       {"--first"},
 	"whippet group offset-delete":  {"--topic=t"},
+	"whippet kubernetes check":     {"--service=s"},
+	"whippet kubernetes drain":     {"--nodes=1", "--prefix=p", "--service=s"},
 	"whippet queue reset":          {"--first"},
 	"whippet topic add-partitions": {"--num=1"},
 	"whippet topic trim-prefix":    {"--offset=1"},

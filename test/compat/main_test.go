@@ -24,6 +24,8 @@ const (
 	thirdRelease = "3208f408"
 	// fourthRelease has no schema registry, and imports nothing from Iggy.
 	fourthRelease = "163dc45e"
+	// fifthRelease delays no records, prunes no backups, and restores no single topic.
+	fifthRelease = "7aa29869"
 )
 
 var record = flag.String("record", "", "record this checkout as the release with the given commit")
@@ -43,6 +45,9 @@ func TestRecord(t *testing.T) {
 	recordAPI(t, dir)
 	recordSurfaces(t, dir)
 	recordChart(t, dir)
+	recordDelays(t, dir)
+	recordPrune(t, dir)
+	recordTopicRestore(t, dir)
 	recordRegistry(t, dir)
 	recordImport(t, dir)
 	recordServices(t, dir)
@@ -69,6 +74,10 @@ func hasOperations(dir string) bool { return hasServices(dir) && filepath.Base(d
 
 func hasRegistryAndImport(dir string) bool {
 	return hasOperations(dir) && filepath.Base(dir) != fourthRelease
+}
+
+func hasDelaysAndPrunes(dir string) bool {
+	return hasRegistryAndImport(dir) && filepath.Base(dir) != fifthRelease
 }
 
 func must(t *testing.T, err error) {

@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10), 0.3.0 (11), 0.4.0 (12) and 0.5.0 (13). Add the
-// versions of each release; never edit a row.
+// releasedFeatures has the cluster versions of 0.1.0 (up to 7), 0.2.0 (up to 10), 0.3.0 (11), 0.4.0 (12), 0.5.0 (13) and 0.6.0 (14).
+// Add the versions of each release; never edit a row.
 var releasedFeatures = map[uint16][]string{
 	5: {"EncryptedBatches"},
 	6: {"Restorable"},
@@ -38,6 +38,10 @@ var releasedFeatures = map[uint16][]string{
 		"TrimmedCopies",
 	},
 	13: {"GuardedRenames", "RetainedSchemas", "TokenRevocation"},
+	14: {
+		"BlockedLag", "DelayedDelivery", "FollowerFetch", "OrderedShutdowns", "ProtectedImports", "RecordedRotations",
+		"SchemaContracts", "SinglePassword",
+	},
 }
 
 // Released nodes have their own copy of these rows. If a feature moved to another version or joined a released one, they would

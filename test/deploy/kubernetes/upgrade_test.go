@@ -11,8 +11,8 @@ import (
 
 // The previous release.
 const (
-	previousCommit  = "7aa29869"
-	previousVersion = "0.5.0"
+	previousCommit  = "48906eb5"
+	previousVersion = "0.6.0"
 )
 
 func previousChart(t *testing.T) string {
