@@ -7,7 +7,7 @@
 name: whippet
 
 x-node: &node
-  image: ${IMAGE:-whippet:0.6.0}
+  image: ${IMAGE:-whippet:0.7.0}
   restart: on-failure
   stop_grace_period: 1m
   configs:

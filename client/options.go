@@ -25,7 +25,7 @@ const (
 
 	// Name and Version identify this client library to the server.
 	Name    = "whippet-go"
-	Version = "0.6.0"
+	Version = "0.7.0"
 )
 
 // failoverDialTimeout bounds one dial while other addresses are known.

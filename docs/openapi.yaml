@@ -1,7 +1,7 @@
 openapi: 3.0.3
 info:
   title: Whippet
-  version: 0.6.0
+  version: 0.7.0
   description: |
     Whippet's HTTP API, compatible with that of Apache Iggy (protocol 0.11.0). Any node of a cluster accepts requests.
 
