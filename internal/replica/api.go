@@ -46,7 +46,7 @@ type Giver interface {
 // Vital is a Request that may be needed most when the disk is full, such as one that frees disk space. It is admitted while others are
 // rejected with ErrDiskFull, and may use the reserve and the ballast.
 type Vital interface {
-	// Class says how much of them. It is called after Machine.Admit.
+	// Class says how much of them. It is called after Machine.Admit, and before Prefacer.Preface.
 	Class() nodedir.Class
 }
 

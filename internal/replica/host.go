@@ -7,9 +7,11 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/whippetmq/whippet/internal/base/loglimit"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/base/pace"
@@ -39,8 +41,10 @@ type Host struct {
 	gate       *admission.Gate
 	votes      *votesWriter
 	suspicions *backlog[suspicionNote]
-	keeper     *keeper
-	reaper     *keeper
+
+	truncations *loglimit.Limit // a power failure affects all groups
+	keeper      *keeper
+	reaper      *keeper
 
 	// Snapshot transfers and repairs: what runs outside the shards ends with life and is waited for by serving.
 	snapshots *snapshot.Service
@@ -115,6 +119,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.journal = newHostJournal(h)
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()
+	h.truncations = loglimit.New(5, time.Minute)
 	h.keeper, h.reaper = newKeeper(h), newKeeper(h)
 	for i := range h.cfg.Shards + 1 {
 		h.shards = append(h.shards, newShard(h, i))

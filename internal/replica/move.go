@@ -136,7 +136,7 @@ func (m *Mover) tick(rn *raft.RawNode) {
 		m.sendHint()
 	case !g.admits || !m.unfinished():
 		m.progressAt = 0
-	case m.logged == nil && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
+	case m.logged == nil && !g.truncated && !g.transfer.pending() && !g.closing() && !g.onlyFollows() && !g.full.Load():
 		a := m.assignment.Load()
 		healthy := m.healthy(rn)
 		step := m.awaitIntactCopies(m.Members().Next(a, healthy, matchIndexes(rn)), healthy)

@@ -20,32 +20,6 @@ func (g *Group) Suspect() bool {
 	return g.recovery.Suspicion() != 0 || g.host.dir.Suspects.Of(g.cfg.ID) != 0
 }
 
-// dismissSuspicion drops a suspicion that is irrelevant at startup. A sole replica's log of messages then counts as truncated, which is
-// stored no later than the end of the suspicion.
-func (g *Group) dismissSuspicion() {
-	dismissed := g.recovery.Dismiss(g.cfg.Persisted)
-	switch {
-	case !g.members.Load().Sole() || g.cfg.Persisted || g.cfg.StateOnly || g.cfg.ID == MetadataGroup:
-		g.ClearTruncated()
-	case dismissed == nodedir.TailLost, dismissed != 0 && g.log.LastIndex() > 0: // a suspicion of all groups includes new ones
-		g.host.dir.Suspects.SetTruncated(g.cfg.ID, true)
-	}
-	if dismissed != 0 {
-		g.host.suspicions.put(suspicionNote{g: g, known: dismissed, dismissed: true})
-	}
-}
-
-// Truncated reports whether this sole replica has resumed from a log that may have lost committed entries. That is known once it is ready,
-// and lasts across restarts until ClearTruncated. Meanwhile a gap record is flushed before it is applied. Any goroutine.
-func (g *Group) Truncated() bool { return g.host.dir.Suspects.Truncated(g.cfg.ID) }
-
-// ClearTruncated ends Truncated. It does not block, so a crash may undo it. Any goroutine.
-func (g *Group) ClearTruncated() {
-	if g.host.dir.Suspects.SetTruncated(g.cfg.ID, false) {
-		g.host.suspicions.put(suspicionNote{})
-	}
-}
-
 // markSuspect makes the replica suspect. The suspicion is stored in the background: after a crash the same cause is found again.
 func (g *Group) markSuspect(more nodedir.Suspicion, reason string) {
 	if g.members.Load().Sole() || g.recovery.Suspicion()&more == more {

@@ -285,10 +285,7 @@ func isControl(data []byte) bool { return len(data) > 0 && record.KindOf(data) !
 
 // flushesEntry reports whether an entry of the Machine is flushed although the group is not persisted.
 func (g *Group) flushesEntry(data []byte) bool {
-	if isControl(data) {
-		return g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed
-	}
-	return record.IsData(data) && record.IsGap(data) && g.Truncated()
+	return limitsLostOffsets(data) || isControl(data) && (g.cfg.PersistControl || record.KindOf(data) == record.KindCoordinatorFlushed)
 }
 
 // voting reports whether the votes writer has a job of the group.

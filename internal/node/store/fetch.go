@@ -76,12 +76,16 @@ func (p *Partition) Fetch(
 	if err != nil {
 		return err
 	}
+	gapEnd := p.machine.GapEnd()
 	ends := p.endsOf(stats)
 	out.LogStart, out.HighWatermark, out.LastStable = stats.FirstOffset, ends.Next, ends.Stable
 	out.End = End{Key: p.Key, Part: p, next: ends.Of(level), level: level, topic: t, follower: out.AsFollower}
 	switch {
 	case out.AsFollower && p.precedes(stats, t, offset):
 		return ErrBehind
+	case offset > out.HighWatermark && offset <= gapEnd:
+		out.awaitGap(offset)
+		return nil
 	case offset < out.LogStart || offset > out.HighWatermark:
 		return wire.ErrInvalidOffset
 	// One request reads many partitions before its reply is written, so waiting for the client's own budget would never end.

@@ -257,9 +257,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		OnRetentionDue: part.Recheck, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
 		OnSuperseded: func() { task.Signal(s.superseded) },
-		StepsBack:    func() bool { return s.Catalog().Supports(metadata.TimeSteps) },
-
-		RetainsProducers: func() bool { return s.Catalog().Supports(metadata.RetainedProducers) },
+		Supports:     func(f partition.Feature) bool { return s.Catalog().Supports(partitionFeatures[f]) },
 	})
 	err := s.startGroup(&part.Replica, part.urgent, func(c *replica.GroupConfig) {
 		c.SegmentBytes, c.Machine, c.Labels = int64(cfg.SegmentSize), part.machine, part.Labels()
@@ -275,12 +273,18 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		cancel()
 		if _, broken := errors.AsType[*partition.InvariantError](err); broken {
 			err = nil // the group has logged why it is fenced; its messages can be read, and a retry would fail again
-		} else if err == nil {
-			part.requireGap()
 		}
 	}
 	s.completeStart(&part.Replica, err, "partition could not be started", part.Labels())
 	part.Recheck() // checks that were scheduled during the start have been ignored
+}
+
+// partitionFeatures has the cluster versions of a partition's features.
+var partitionFeatures = [...]metadata.Feature{
+	partition.TimeSteps:         metadata.TimeSteps,
+	partition.RetainedProducers: metadata.RetainedProducers,
+	partition.Gaps:              metadata.Transactions,
+	partition.AnnouncedGaps:     metadata.AnnouncedGaps,
 }
 
 // initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an

@@ -34,9 +34,6 @@ func (s *Store) assign(cat *metadata.Catalog, r *Replica) {
 	if !exists || !r.Running() || r.Deleted() {
 		return
 	}
-	if part := s.parts[r.id]; part != nil && mp.Moving() {
-		part.writeDueGap()
-	}
 	if err := r.raft.Mover().Assign(AssignmentOf(cat, mp)); err != nil {
 		s.cfg.Logger.Error("invalid assignment", "error", err)
 	}

@@ -28,6 +28,7 @@ type election struct {
 	reports       map[uint64]report
 	winner        uint64 // the only replica that may be voted for, 0 = none
 	validFor      int    // ticks until winner expires
+	casualties    int    // as of the round that named winner; see loss.go
 	deferred      bool   // all have answered once since a leader was last known, and a quorum looked healthy
 	refusals      int    // vote requests that were ignored since then; meanwhile the node learns the newest assignment from its peers
 }
@@ -174,6 +175,7 @@ func (m *Machine) decideElection(st Status) {
 		return
 	}
 	c.winner, c.validFor = winner, 3*m.electionTicks
+	c.casualties = countCasualties(c.reports, st.Dead)
 	// A campaign is not disturbed while slow disks store its votes. Raft's clock stands still, so only this repeats one that has failed.
 	if winner == self && (st.State != raft.StateCandidate || c.sinceCampaign >= 3*m.electionTicks) {
 		c.sinceCampaign = 0

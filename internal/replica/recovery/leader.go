@@ -40,6 +40,9 @@ func (m *Machine) handleSuspect(msg side.Message, st Status) {
 		return // the follower asks the next leader
 	}
 	f.nonce = msg.Nonce
+	if m.Truncated() {
+		return
+	}
 	if nodedir.Suspicion(msg.Flags)&nodedir.VotesLost == 0 {
 		m.replica.Send(side.Message{Kind: side.Goal, To: msg.From, Nonce: msg.Nonce, Term: st.LeadTerm, Index: st.LastIndex})
 		return
@@ -95,7 +98,10 @@ func (m *Machine) handleProbeReply(msg side.Message) {
 }
 
 // ForgetFollowers must be called when the replica loses the leadership.
-func (m *Machine) ForgetFollowers() { m.followers = nil }
+func (m *Machine) ForgetFollowers() {
+	m.followers = nil
+	m.loss.truncated = false
+}
 
 // ResetProgress makes raft forget what a replica has acknowledged, and reports whether that was possible. Progress never decreases
 // within a term, but an added member starts from zero. So the replica is removed and added again, locally and between two messages.

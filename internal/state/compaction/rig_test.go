@@ -83,7 +83,8 @@ func (r *rig) open() {
 	r.log, _, err = segment.List(r.fs, logDir).Open(options, index)
 	must(0, err)
 	r.p = partition.New(partition.Config{
-		Partition: 3, Clock: r.clock, Keys: r.keys, ReadCache: reader.NewCache(1<<20, unpack), StepsBack: func() bool { return true },
+		Partition: 3, Clock: r.clock, Keys: r.keys, ReadCache: reader.NewCache(1<<20, unpack),
+		Supports: func(f partition.Feature) bool { return f == partition.TimeSteps },
 		Mirrored: r.mirrored,
 	})
 	must(0, r.p.Restore(r.log, checkpoint, index))

@@ -18,7 +18,7 @@ import (
 const firstVersion = 4
 
 // Newest is the highest cluster version that this build supports. It is constant once the package is initialized.
-var Newest uint16 = 14
+var Newest uint16 = 15
 
 // A Feature is a change that older nodes would misread. Its value is the cluster version that introduces it. An operation names its
 // feature in its row of the operations table; other code asks [Catalog.Supports].
@@ -309,6 +309,11 @@ const (
 
 	// The schema registry assigns the GUIDs that Confluent's does, and has aliases and default metadata. An older node knows neither.
 	SchemaContracts Feature = 14
+
+	// Version 15
+
+	// A partition logs that a gap is due, and its checkpoint lists its wide gaps. An older node knows neither the record nor the format.
+	AnnouncedGaps Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

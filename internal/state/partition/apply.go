@@ -48,6 +48,8 @@ func (p *Replica) Apply(e record.Entry, rs []replica.Request) error {
 		return p.applyTier(e, body, rs)
 	case record.KindShare:
 		return p.applyShare(e, body, rs)
+	case record.KindGapDue:
+		return p.applyGapDue(e, body)
 	case record.KindLost:
 		return p.applyLost(e, body)
 	case record.KindTerm, record.KindConfChange:
@@ -100,14 +102,13 @@ func (p *Replica) applyData(e record.Entry, rs []replica.Request) error {
 	}
 	p.checkKey(e.Data)
 	p.TimeIndex().Append(timeindex.SpanOf(e.Data))
+	p.trackGaps(e.Data)
 	p.publish()
 	for _, r := range rs {
-		switch r := r.(type) {
-		case *Send:
-			r.Term, r.Index, r.Receipt = e.Term, e.Index, e.Index
-			r.finish()
-		case *Gap:
-			p.completeGap(r)
+		s, ok := r.(*Send)
+		if ok {
+			s.Term, s.Index, s.Receipt = e.Term, e.Index, e.Index
+			s.finish()
 		}
 	}
 	completeMarkers(rs, closed)

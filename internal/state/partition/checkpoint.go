@@ -33,6 +33,8 @@ import (
 //
 // Format 10 is written only for a partition with a manifest. It wraps a checkpoint of a lower format (see checkpointTiered).
 //
+// Format 12 is written only while a gap is due, or after a wide one. It wraps a checkpoint of format 10 or lower (see checkpointGaps).
+//
 // Format 3 has no names, and is written while there are none: so older releases can read it until all nodes keep names
 // (metadata.NamedConsumers). Format 2 ends a key behind its offset, format 1 a remembered request behind its outcome too. They are read,
 // never written.
@@ -68,9 +70,14 @@ type state struct {
 	manifest *Manifest // nil until the first upload
 
 	mirror mirrorState
+
+	gaps *gapTable // nil unless a gap is due, or the log has a wide one
 }
 
 func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTable) []byte {
+	if s.gaps != nil {
+		dst = appendGaps(dst, s.gaps)
+	}
 	if s.manifest != nil {
 		dst = appendManifest(dst, s.manifest)
 	}
@@ -149,6 +156,13 @@ func appendCheckpoint(dst []byte, s state, offsets *offsetTable, dedup *dedupTab
 
 // decodeCheckpoint fills empty tables. Counts are bounded by the bytes that are there before anything is allocated.
 func decodeCheckpoint(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
+	if len(b) >= 8 && le.Uint64(b) == checkpointGaps {
+		return decodeGaps(b, dedup)
+	}
+	return decodeWithoutGaps(b, dedup)
+}
+
+func decodeWithoutGaps(b []byte, dedup *dedupTable) (state, map[offsetKey]storedOffset, error) {
 	if len(b) >= 8 && le.Uint64(b) == checkpointTiered {
 		return decodeTiered(b, dedup)
 	}

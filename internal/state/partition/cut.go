@@ -159,6 +159,7 @@ func (p *Replica) applyPurge(e record.Entry, body []byte, rs []replica.Request) 
 		p.state.table(record.Kafka).expire(p.state.stamp)
 	}
 	p.purging = false
+	p.forgetGaps()
 	p.forgetSourceEpoch()
 	p.offsets.reset(nil)
 	if t := p.state.transactions; t != nil {

@@ -1,131 +1,185 @@
 package partition
 
 import (
-	"fmt"
-	"time"
+	"sync/atomic"
 
-	"github.com/whippetmq/whippet/internal/storage/reader"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
-// After a power failure, a sole replica may lack messages that consumers have read. Iggy's clients drop offsets that they have seen, so the
-// replica leaves a gap before it numbers another message. Kafka's clients detect the truncation by the leader epoch, and need none.
+// A truncated log may lack messages that consumers have read (replica.Truncatable). Most clients do not notice that, and would skip new
+// messages with the same offsets. So the primary leaves a gap before it numbers another message of a client.
 //
-// The gap waits for the first send, and is flushed with it. So a crash loop adds no gaps, and an interrupted restore can continue.
+// The gap waits for that message. An idle partition therefore shows no lag, and an interrupted restore or a mirror can continue. If other
+// replicas exist, a record announces the gap meanwhile, so that the next primary leaves it.
 
-const (
-	// MinGap is the fewest offsets that are skipped.
-	MinGap = 1 << 16
-	// The gap is gapFactor times the offsets that the surviving log used in its last gapWindow.
-	gapFactor = 4
-	gapWindow = time.Minute
-	// gapSamples is how many batches of that window are examined for their protocol.
-	gapSamples = 32
-)
+// MinGap is how far beyond the end of a truncated log the next message of a client is.
+const MinGap = replica.MaxUnflushedOffsets
 
-// dueGap is a gap that has not been applied yet. Once published, it belongs to the shard's goroutine.
-type dueGap struct {
-	size     uint64
-	iggy     bool // Iggy's clients are known to use the partition
-	inFlight bool
-	done     func(first, count uint64)
+var _ replica.Truncatable = (*Replica)(nil)
+
+// gapState is allocated only for a partition that has to do with a gap, which keeps the others small.
+type gapState struct {
+	// resumeAt is the lowest offset that this primary gives to a client's message. Any goroutine may read it.
+	resumeAt atomic.Uint64
+	// applied is state.gaps, for any goroutine.
+	applied atomic.Pointer[gapTable]
+	// truncation is nil unless resumeAt is known only to this primary. It belongs to the shard's goroutine.
+	truncation *truncation
 }
 
-// RequireGap makes the next send skip the offsets that the log may have lost, if Iggy's clients use the partition; hasGroups says that they
-// do. It reads files, and must be called after the log was applied and before any send. done is called once, possibly on the shard's
-// goroutine, with the gap or a count of 0. After an error the gap is still required, with a size from what could be read.
-func (p *Replica) RequireGap(hasGroups bool, done func(first, count uint64)) error {
-	gap := &dueGap{size: MinGap, iggy: hasGroups, done: done}
-	err := p.measureGap(gap)
-	gap.iggy = gap.iggy || err != nil
-	p.gap.Store(gap)
-	return err
+type truncation struct {
+	done       func()
+	announcing bool // an announcement is in flight
 }
 
-// GapDue reports whether a required gap is still to be written. It may be called from any goroutine.
-func (p *Replica) GapDue() bool { return p.gap.Load() != nil }
+// gapState returns the state, which it creates on first use.
+func (p *Replica) gapState() *gapState {
+	if p.gaps.Load() == nil {
+		p.gaps.Store(new(gapState))
+	}
+	return p.gaps.Load()
+}
 
-// measureGap samples the end of the log. An earlier gap there counts once, not gapFactor times, or each crash would multiply it. Samples
-// are at most MinGap apart, so they miss none.
-func (p *Replica) measureGap(gap *dueGap) error {
-	stats := p.Stats()
-	start, end := max(stats.FirstOffset, p.Image().Boundary(), p.Manifest().Offloaded()), stats.NextOffset
-	if start >= end {
+// resumeAfterDueGap lets a new primary take over the gap that an earlier one has announced.
+func (p *Replica) resumeAfterDueGap() {
+	if p.gaps.Load() != nil {
+		p.gapState().resumeAt.Store(p.state.gaps.dueEnd())
+	}
+}
+
+// LeadTruncated implements [replica.Truncatable]. A gap that is still due is extended, because the lost entries may include that gap and
+// the messages after it.
+func (p *Replica) LeadTruncated(done func()) {
+	next := p.state.next
+	if !p.supports(Gaps) || next > maxOffset-record.MaxGap {
+		done()
+		return
+	}
+	g := p.gapState()
+	g.truncation = &truncation{done: done}
+	g.resumeAt.Store(min(max(next, p.state.gaps.dueEnd())+MinGap, next+record.MaxGap))
+}
+
+// GapEnd returns, on the primary, the offset at which the newest gap that it was to leave ends, or 0. A consumer that is beyond the end of
+// the log, but not beyond that offset, has read lost messages. It may be called from any goroutine.
+func (p *Replica) GapEnd() uint64 {
+	g := p.gaps.Load()
+	if g == nil {
+		return 0
+	}
+	return g.resumeAt.Load()
+}
+
+// needsGap reports whether a gap must precede the next message of a client. The offsets of a mirror are those of its source.
+func (p *Replica) needsGap() bool {
+	return p.admitNext < p.GapEnd() && !p.purging && !p.mirroring()
+}
+
+// gap is the request for a gap record.
+type gap struct{ first uint64 }
+
+func (*gap) Size() int  { return record.HeaderSize }
+func (*gap) Proposed()  {}
+func (*gap) Fail(error) {} // the next send brings another
+
+func (p *Replica) admitGap(g *gap) []byte {
+	g.first = p.admitNext
+	p.admitNext = p.GapEnd()
+	p.admitTime = p.entryTime()
+	at := record.Position{Partition: p.cfg.Partition, Offset: g.first, Timestamp: p.admitTime}
+	return record.AppendGap(nil, at, uint32(p.admitNext-g.first))
+}
+
+// announcement is the request that makes a truncation known to the other replicas.
+type announcement struct {
+	gap
+
+	of *truncation
+}
+
+// Fail permits another announcement.
+func (a *announcement) Fail(error) { a.of.announcing = false }
+
+// Class is that of a remedy, because suspect replicas and moves wait for the announcement.
+func (*announcement) Class() nodedir.Class { return nodedir.Remedy }
+
+// AnnounceTruncation implements [replica.Truncatable].
+func (p *Replica) AnnounceTruncation() replica.Request {
+	t := p.gapState().truncation
+	if t == nil || t.announcing {
 		return nil
 	}
-	last, err := p.batchAt(end - 1)
-	if err != nil {
-		return err
-	}
-	from, err := p.OffsetAtTime(ago(last.Timestamp, uint64(gapWindow.Microseconds())))
-	if err != nil {
-		return err
-	}
-	from = min(max(from, start), end-1)
-	used := end - from
-	for at := from; at < end && err == nil; {
-		var b reader.Batch
-		b, err = p.batchAt(at)
-		switch at = max(b.Next, at+min(used/gapSamples, MinGap)); {
-		case b.Header == nil:
-		case record.IsGap(b.Header):
-			used -= b.Next - max(b.BaseOffset, from)
-			gap.size, at = max(gap.size, b.Next-b.BaseOffset), b.Next
-		case !record.IsMarker(b.Header) && !record.IsPacked(b.Header):
-			gap.iggy = true
-		}
-	}
-	gap.size = min(max(gap.size, gapFactor*used), record.MaxGap)
-	return err
+	t.announcing = true
+	return &announcement{of: t}
 }
 
-// batchAt is localBatchAt for an offset that must exist.
-func (p *Replica) batchAt(offset uint64) (found reader.Batch, err error) {
-	err = p.readConsistently(func(s readState) (err error) {
-		if found, err = p.localBatchAt(s, offset); err == nil && found.Next <= offset {
-			return fmt.Errorf("no intact header at offset %d", offset)
-		}
-		return err
-	})
-	return found, err
-}
-
-// Gap is a replica.Request that writes a required gap without waiting for a send, which another node may be about to take.
-type Gap struct {
-	due   *dueGap // set at admission
-	first uint64
-}
-
-// Size implements replica.Request.
-func (*Gap) Size() int { return record.HeaderSize }
-
-// Proposed implements replica.Request.
-func (*Gap) Proposed() {}
-
-// Fail leaves the gap to the next send.
-func (g *Gap) Fail(error) {
-	if g.due != nil {
-		g.due.inFlight = false
-	}
-}
-
-// admitGap returns the record of the gap that is due, or nil. iggy says that an Iggy batch follows.
-func (p *Replica) admitGap(g *Gap, iggy bool) []byte {
-	due := p.gap.Load()
+// admitAnnouncement returns the record that says where the gap ends. While an older node would not understand it, it returns the gap.
+func (p *Replica) admitAnnouncement(a *announcement) []byte {
+	a.first = p.admitNext
 	switch {
-	case due == nil || due.inFlight || !p.leading:
-		return nil
-	case p.mirroring(), !iggy && !due.iggy && len(p.offsets.stored) == 0, due.size > maxOffset-p.admitNext:
-		p.gap.Store(nil)
-		due.done(0, 0)
-		return nil
+	case a.of != p.gapState().truncation, p.purging, p.admitNext >= p.GapEnd(): // it is over, or an entry in flight ends it
+	case p.supports(AnnouncedGaps):
+		return record.AppendControl(nil, record.KindGapDue, le.AppendUint64(nil, p.GapEnd()))
+	case p.mirroring():
+		p.endTruncation()
+	default:
+		return p.admitGap(&a.gap)
 	}
-	g.due, g.first, due.inFlight = due, p.admitNext, true
-	p.admitNext, p.admitTime = p.admitNext+due.size, p.entryTime()
-	return record.AppendGap(nil, record.Position{Partition: p.cfg.Partition, Offset: g.first, Timestamp: p.admitTime}, uint32(due.size))
+	a.Fail(replica.ErrNotAdmitted)
+	return nil
 }
 
-func (p *Replica) completeGap(g *Gap) {
-	p.gap.Store(nil)
-	g.due.done(g.first, g.due.size)
+func (p *Replica) applyGapDue(e record.Entry, body []byte) error {
+	if len(body) != 8 {
+		return p.broken(e, "announced gap", corrupt("offset of %d bytes", len(body)))
+	}
+	end := min(le.Uint64(body), p.state.next+record.MaxGap)
+	if end > max(p.state.next, p.state.gaps.dueEnd()) {
+		p.setGaps(p.state.gaps.withDue(end))
+	}
+	p.endTruncation() // a primary has applied all earlier announcements before it leads
+	return nil
+}
+
+// trackGaps follows the application of a data record.
+func (p *Replica) trackGaps(data []byte) {
+	next := p.state.next
+	if record.IsGap(data) && record.MessageCount(data) >= minWideGap {
+		p.setGaps(p.state.gaps.withWide(offsetRange{record.BaseOffset(data), next}, p.state.keep))
+	}
+	due := p.state.gaps.dueEnd()
+	if due != 0 && next >= due {
+		p.setGaps(p.state.gaps.withDue(0))
+	}
+	if next >= p.GapEnd() {
+		p.endTruncation()
+	}
+}
+
+// forgetGaps follows a purge, after which offsets start again.
+func (p *Replica) forgetGaps() {
+	p.setGaps(nil)
+	p.resumeAfterDueGap()
+	p.endTruncation()
+}
+
+// endTruncation reports that an applied entry accounts for the loss.
+func (p *Replica) endTruncation() {
+	t := p.dropTruncation()
+	if t != nil {
+		t.done()
+	}
+}
+
+// dropTruncation returns the truncation that this primary has had to account for, or nil.
+func (p *Replica) dropTruncation() *truncation {
+	g := p.gaps.Load()
+	if g == nil {
+		return nil
+	}
+	t := g.truncation
+	g.truncation = nil
+	return t
 }

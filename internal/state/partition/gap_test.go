@@ -1,92 +1,155 @@
 package partition
 
 import (
+	"bytes"
 	"testing"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/record"
-	"github.com/whippetmq/whippet/wire"
 )
-
-// gapBefore requires a gap, offers a send, and returns how many offsets were skipped.
-func (s *shelf) gapBefore(send *Send, hasGroups bool) (skipped uint64) {
-	s.t.Helper()
-	end := s.p.NextOffset()
-	if err := s.p.RequireGap(hasGroups, func(_, count uint64) { skipped = count }); err != nil {
-		s.t.Fatal(err)
-	}
-	if data, own := s.p.Preface(send); data != nil {
-		s.applyEntry(s.place(data, nil), own)
-	}
-	if s.p.GapDue() || s.p.NextOffset() != end+skipped {
-		s.t.Fatalf("due: %t; the end went from %d to %d with a gap of %d", s.p.GapDue(), end, s.p.NextOffset(), skipped)
-	}
-	return skipped
-}
 
 func iggySend() *Send { return &Send{Batch: offsetBatch(0, 1, 10)} }
 
-func TestSizeOfTheGap(t *testing.T) {
-	s := newShelf(t, 1<<20)
-	want := func(situation string, size uint64) {
-		t.Helper()
-		if got := s.gapBefore(iggySend(), false); got != size {
-			t.Errorf("%s: a gap of %d, want %d", situation, got, size)
-		}
-	}
-	want("empty log", MinGap)
-	for range 8 {
-		s.clock.Advance(11 * time.Second)
-		s.send(5000, 10)
-	}
-	s.clock.Advance(time.Hour)
-	want("six batches in the last minute", 4*6*5000)
-	want("everything after a gap was lost", 4*6*5000)
-	s.send(10, 10)
-	want("soon after two gaps", 4*6*5000)
-	s.clock.Advance(time.Hour)
-	s.send(10, 10)
-	want("quiet minute", MinGap)
+// leadTruncated begins a new term with a truncated log. The result says whether the loss is accounted for.
+func (s *shelf) leadTruncated(announces bool) (done *bool) {
+	s.t.Helper()
+	s.p.cfg.Supports = func(f Feature) bool { return f != AnnouncedGaps || announces }
+	s.leadAgain()
+	done = new(bool)
+	s.p.LeadTruncated(func() { *done = true })
+	return done
 }
 
-func TestOnlyPartitionsOfIggyClientsGetAGap(t *testing.T) {
-	for name, tt := range map[string]struct {
-		use       func(*shelf)
-		hasGroups bool
-		want      uint64
-	}{
-		"only Kafka": {use: func(*shelf) {}},
-		"group":      {func(*shelf) {}, true, MinGap},
-		"batch":      {func(s *shelf) { s.send(1, 10) }, false, MinGap},
-		"consumer":   {func(s *shelf) { s.run(&OffsetWrite{Op: StoreOffset, Kind: wire.ConsumerSingle, Key: 1}) }, false, MinGap},
-	} {
+func (s *shelf) leadAgain() {
+	s.t.Helper()
+	if err := s.p.Lead(1, true); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// failOver continues from a checkpoint, like another replica.
+func (s *shelf) failOver() {
+	s.t.Helper()
+	checkpoint := s.p.Checkpoint(nil)
+	s.p = New(s.p.cfg)
+	if err := s.p.Restore(s.log, checkpoint, s.index); err != nil {
+		s.t.Fatal(err)
+	}
+	if again := s.p.Checkpoint(nil); !bytes.Equal(again, checkpoint) {
+		s.t.Fatalf("the checkpoint % x was read as % x", checkpoint, again)
+	}
+	s.leadAgain()
+}
+
+// wantOffset runs a send with its preface.
+func (s *shelf) wantOffset(send *Send, want uint64) {
+	s.t.Helper()
+	if data, own := s.p.Preface(send); data != nil {
+		s.applyEntry(s.place(data, nil), own)
+	}
+	s.run(send)
+	if send.Err != nil || send.BaseOffset != want {
+		s.t.Fatalf("the send is at offset %d, want %d; error: %v", send.BaseOffset, want, send.Err)
+	}
+}
+
+func TestGapPrecedesTheNextSendOfEitherProtocol(t *testing.T) {
+	for name, send := range map[string]*Send{"Iggy": iggySend(), "Kafka": sequencedSend(record.Kafka, 1, 0, 0, 1)} {
+		t.Run(name, func(t *testing.T) {
+			s := newShelf(t, 1<<20)
+			s.send(5, 10)
+			done := s.leadTruncated(true)
+			if *done || s.p.NextOffset() != 5 || s.p.GapEnd() != 5+MinGap {
+				t.Fatalf("before the send: done %t, end %d, end of the gap %d", *done, s.p.NextOffset(), s.p.GapEnd())
+			}
+			s.wantOffset(send, 5+MinGap)
+			s.wantOffset(iggySend(), 6+MinGap)
+			if messages := s.p.Stats().Messages; !*done || messages != 7 {
+				t.Errorf("done %t, %d messages", *done, messages)
+			}
+			s.failOver()
+			if messages := s.p.Stats().Messages; messages != 7 {
+				t.Errorf("%d messages after a failover", messages)
+			}
+		})
+	}
+}
+
+func TestAnnouncedGapOutlivesItsPrimary(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	s.send(5, 10)
+	done := s.leadTruncated(true)
+	first := s.p.AnnounceTruncation()
+	if s.p.AnnounceTruncation() != nil {
+		t.Error("two announcements are in flight")
+	}
+	first.Fail(replica.ErrNotAdmitted)
+	s.run(s.p.AnnounceTruncation())
+	if !*done || s.p.NextOffset() != 5 {
+		t.Fatalf("done %t, end %d", *done, s.p.NextOffset())
+	}
+	s.failOver()
+	s.wantOffset(iggySend(), 5+MinGap)
+	s.failOver()
+	s.wantOffset(iggySend(), 6+MinGap)
+}
+
+func TestSecondLossExtendsADueGap(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	for range 2 {
+		s.leadTruncated(true)
+		s.run(s.p.AnnounceTruncation())
+	}
+	s.wantOffset(iggySend(), 2*MinGap)
+
+	for range 30 {
+		s.leadTruncated(true)
+		s.run(s.p.AnnounceTruncation())
+	}
+	s.wantOffset(iggySend(), 2*MinGap+1+record.MaxGap)
+}
+
+func TestGapIsWrittenAtOnceForOlderNodes(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	done := s.leadTruncated(false)
+	s.run(s.p.AnnounceTruncation())
+	if format := le.Uint32(s.p.Checkpoint(nil)); !*done || s.p.NextOffset() != MinGap || format != checkpointTransactional {
+		t.Errorf("done %t, end %d, checkpoint format %d", *done, s.p.NextOffset(), format)
+	}
+}
+
+func TestPurgeEndsADueGap(t *testing.T) {
+	for _, announced := range []bool{false, true} {
 		s := newShelf(t, 1<<20)
-		s.run(sequencedSend(record.Kafka, 1, 0, 0, 1))
-		tt.use(s)
-		s.run(sequencedSend(record.Kafka, 1, 0, 1, 1))
-		if got := s.gapBefore(sequencedSend(record.Kafka, 1, 0, 2, 1), tt.hasGroups); got != tt.want {
-			t.Errorf("%s: a gap of %d, want %d", name, got, tt.want)
+		done := s.leadTruncated(true)
+		if announced {
+			s.run(s.p.AnnounceTruncation())
+		}
+		s.run(&Cut{Kind: PurgeAll, Value: 1})
+		s.wantOffset(iggySend(), 0)
+		s.failOver()
+		s.wantOffset(iggySend(), 1)
+		if !*done {
+			t.Error("the truncation has not ended")
 		}
 	}
 }
 
-func TestMirrorGetsNoGap(t *testing.T) {
+func TestGapInterruptsNeitherAMirrorNorARestore(t *testing.T) {
 	s := newShelf(t, 1<<20)
+	s.leadTruncated(true)
+	if data, _ := s.p.Preface(&Send{Batch: offsetBatch(0, 1, 10), Restored: true}); data != nil {
+		t.Error("a gap interrupts a restore")
+	}
 	s.p.mirror = new(mirror)
-	if got := s.gapBefore(iggySend(), true); got != 0 {
-		t.Errorf("a gap of %d", got)
+	if data, _ := s.p.Preface(iggySend()); data != nil {
+		t.Error("a gap interrupts a mirror")
 	}
 }
 
 func TestGapIsProposedOnceUnlessItIsDropped(t *testing.T) {
 	s := newShelf(t, 1<<20)
-	if err := s.p.RequireGap(true, func(_, _ uint64) {}); err != nil {
-		t.Fatal(err)
-	}
-	if data, _ := s.p.Preface(&Send{Batch: offsetBatch(0, 1, 10), Restored: true}); data != nil {
-		t.Fatal("a gap interrupts a restore")
-	}
+	s.leadTruncated(true)
 	for range 2 {
 		send := iggySend()
 		_, own := s.p.Preface(send)

@@ -45,7 +45,7 @@ func TestLossOfEachKind(t *testing.T) {
 		prepare(32, 1, 2), commit(32), prepare(48, 2, 3), commit(48),
 		control(record.KindForget, appendForget(nil, 1, nil)), control(record.KindForgetProducers, make([]byte, 8)),
 		control(record.KindSeal, nil), control(record.KindTerm, nil), control(record.KindConfChange, nil),
-		keptEntry(record.Kept{Next: 2, First: true}), lostEntry(7),
+		keptEntry(record.Kept{Next: 2, First: true}), lostEntry(7), control(record.KindGapDue, le.AppendUint64(nil, MinGap)),
 	}, repeated, repeated)
 	index := control(record.KindAbortIndex, appendAborts(make([]byte, 8), []txn.Abort{abortOf(1, 4, 6)}))
 	for k := range math.MaxUint8 {

@@ -63,7 +63,7 @@ func (p *Replica) spans(segs []segment.Info, generation uint64) (spans []Span) {
 			continue
 		}
 		first := min(max(s.BaseOffset, keep), s.NextOffset)
-		messages := s.NextOffset - first - p.cfg.Unused.between(generation, first, s.NextOffset)
+		messages := s.NextOffset - first - p.skippedBetween(generation, first, s.NextOffset)
 		if first < image.Boundary() {
 			messages = min(messages, uint64(image.Records[image.find(first)].Messages))
 		}

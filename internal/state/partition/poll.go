@@ -342,6 +342,6 @@ func (p *Replica) Stats() Stats {
 	s.HiddenBeforeStart = p.transactions.Load().hiddenBefore(s.FirstOffset)
 	readable := max(ends.Readable, s.FirstOffset)
 	s.CurrentOffset, s.Messages = offsetBefore(readable), min(s.Messages+readable-min(first, readable), readable-s.FirstOffset)
-	s.Messages -= min(s.Messages, p.cfg.Unused.between(s.Generation, first, readable))
+	s.Messages -= min(s.Messages, p.skippedBetween(s.Generation, first, readable))
 	return s
 }

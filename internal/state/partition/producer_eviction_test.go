@@ -12,7 +12,7 @@ import (
 // crowd lets new producers write one batch each.
 func (r *rig) crowd(protocol record.Protocol, firstID, count uint64, upgraded bool) {
 	r.t.Helper()
-	r.p.cfg.Keys, r.p.cfg.RetainsProducers = nil, func() bool { return upgraded }
+	r.p.cfg.Keys, r.p.cfg.Supports = nil, func(Feature) bool { return upgraded }
 	for id := firstID; id < firstID+count; id++ {
 		s := sequencedSend(protocol, id, 0, 0, 1)
 		if preface, _ := r.p.Preface(s); preface != nil {

@@ -54,10 +54,8 @@ type Config struct {
 	// ForgetAfter when it is crowded. On the shard's goroutine; it must not block. Nil = every client is forgotten after ForgetAfter.
 	HasSession func(client wire.U128) bool
 
-	// StepsBack reports whether all replicas understand the record of stepBack. On the shard's goroutine; it must not block. Nil = no.
-	StepsBack func() bool
-	// RetainsProducers is the same for the record that lets the producer tables grow.
-	RetainsProducers func() bool
+	// Supports reports whether all replicas understand a feature. On the shard's goroutine; it must not block. Nil = none.
+	Supports func(Feature) bool
 
 	// Keys encrypt what is admitted. Nil = none.
 	Keys *record.Keys
@@ -257,6 +255,7 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 	p.image.Store(s.image)
 	p.unfinished.Store(s.building)
 	p.manifest.Store(s.manifest)
+	p.setGaps(s.gaps)
 	p.reportManifestKeys()
 	p.publish()
 	p.log.Store(log) // last: a poll must not read it up to where the one before was committed
@@ -266,7 +265,11 @@ func (p *Replica) Restore(log *segment.Log, checkpoint []byte, index uint64) err
 
 // Checkpoint appends the applied state to dst.
 func (p *Replica) Checkpoint(dst []byte) []byte {
-	return appendCheckpoint(p.appendShares(dst), p.state, &p.offsets, &p.dedup)
+	s := p.state
+	if s.gaps.dueEnd() == 0 && !p.supports(AnnouncedGaps) {
+		s.gaps = nil // the wide gaps only improve the counts of messages
+	}
+	return appendCheckpoint(p.appendShares(dst), s, &p.offsets, &p.dedup)
 }
 
 func (p *Replica) notifyProgress() {
@@ -311,6 +314,7 @@ func (p *Replica) Lead(term uint64, leading bool) error {
 	p.leading, p.term, p.leadsSince = true, term, p.cfg.Clock.Mono()
 	p.leadShares(term)
 	p.admitNext, p.admitTime = p.state.next, p.state.stamp
+	p.resumeAfterDueGap()
 	if p.mirror != nil {
 		p.mirror.admitTime, p.mirror.ending = p.state.mirror.time, false
 	}
@@ -328,6 +332,7 @@ func (p *Replica) stopLeading() {
 	}
 	p.writing, p.admission = 0, nil
 	p.purging = false
+	p.dropTruncation()
 	p.crowded, p.dating = false, false
 	p.forgotAt, p.expiredAt, p.steppedFrom, p.told = 0, 0, 0, notTold
 	for _, w := range p.fold.drop() {
@@ -355,8 +360,8 @@ func (p *Replica) Admit(r replica.Request) []byte {
 		return p.admitPrepare(r)
 	case *ShareWrite:
 		return p.admitShare(r)
-	case *Gap:
-		return p.admitGap(r, false)
+	case *announcement:
+		return p.admitAnnouncement(r)
 	case *DescribeProducers:
 		p.describeProducers(r)
 	default:
@@ -547,7 +552,9 @@ func (p *Replica) Rejected(rs []replica.Request) {
 			if r.Request != 0 {
 				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.content)
 			}
-		case *Gap:
+		case *gap:
+			p.admitNext = r.first
+		case *announcement:
 			p.admitNext = r.first
 		case *Marker:
 			p.undoMarker(r)

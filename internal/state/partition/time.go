@@ -35,7 +35,7 @@ type primaryTimes struct {
 	idle        clock.AgeWatch // samples the applied entry time, to find the rows that have been unused for Config.ForgetAfter
 
 	restored atomic.Pointer[restoredBatch] // nil = none. Any goroutine may read it.
-	gap      atomic.Pointer[dueGap]        // likewise
+	gaps     atomic.Pointer[gapState]      // nil until the partition has to do with a gap. Likewise.
 
 	expiredAt uint64 // entry time at which this primary last proposed to forget producers
 }
@@ -71,11 +71,9 @@ func (p *Replica) Preface(r replica.Request) ([]byte, replica.Request) {
 		return nil, nil
 	case s.Restored:
 		return p.sealBeforeRestored(s), nil
-	case p.GapDue() && record.IsData(s.Batch):
-		own := new(Gap)
-		if gap := p.admitGap(own, !record.IsPacked(s.Batch)); gap != nil {
-			return gap, own
-		}
+	case p.needsGap():
+		own := new(gap)
+		return p.admitGap(own), own
 	}
 	if step := p.stepBack(); step != nil {
 		return step, nil
@@ -86,11 +84,8 @@ func (p *Replica) Preface(r replica.Request) ([]byte, replica.Request) {
 // stepBack returns the record that steps entry time back, if that is far ahead of a trusted clock. The record seals the segment, so
 // timestamps still ascend within each segment.
 func (p *Replica) stepBack() []byte {
-	if p.cfg.StepsBack == nil {
-		return nil
-	}
 	now := p.cfg.Clock.Now()
-	if p.admitTime <= clock.Horizon(now) || !p.cfg.Clock.Status().Trusted || !p.cfg.StepsBack() {
+	if p.admitTime <= clock.Horizon(now) || !p.cfg.Clock.Status().Trusted || !p.supports(TimeSteps) {
 		return nil
 	}
 	p.steppedFrom, p.admitTime = p.admitTime, now

@@ -29,7 +29,7 @@ func (s *shelf) sendPrefaced(client uint64) uint64 {
 // afterFutureMessage has a message and a committed offset from a year ahead.
 func afterFutureMessage(t *testing.T) *shelf {
 	s := newShelf(t, 1<<20)
-	s.p.cfg.StepsBack = func() bool { return true }
+	s.p.cfg.Supports = func(Feature) bool { return true }
 	s.clock.Jump(year)
 	s.sendPrefaced(1)
 	store := appendCommands(nil, s.clock.Now(), 1, []command{{op: opStore, target: offsetKey{wire.ConsumerSingle, 1}}})
@@ -93,7 +93,7 @@ func (distrusted) Status() clock.Status { return clock.Status{Outvoted: true} }
 
 func TestEntryTimeStaysWithoutGoodReason(t *testing.T) {
 	for name, change := range map[string]func(*shelf){
-		"older cluster version": func(s *shelf) { s.p.cfg.StepsBack = func() bool { return false } },
+		"older cluster version": func(s *shelf) { s.p.cfg.Supports = func(Feature) bool { return false } },
 		"outvoted clock":        func(s *shelf) { s.p.cfg.Clock = distrusted{s.clock} },
 		"small difference":      func(s *shelf) { s.clock.Jump(year - clock.Tolerance) },
 	} {

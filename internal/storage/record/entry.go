@@ -53,6 +53,8 @@ const (
 	KindTier Kind = 19
 	// KindShare changes the progress of a queue in a partition.
 	KindShare Kind = 20
+	// KindGapDue announces a gap before the next batch of a client. Its body is the offset at which the gap ends, as a u64.
+	KindGapDue Kind = 21
 )
 
 // String is the name of the kind.
@@ -98,6 +100,8 @@ func (k Kind) String() string {
 		return "coordinator-flushed"
 	case KindShare:
 		return "share"
+	case KindGapDue:
+		return "gap-due"
 	default:
 		return "unknown"
 	}

@@ -190,10 +190,11 @@ func (k *RawKafka) CreateTopic(name string) {
 // Fetch reads a partition from its start with read_committed.
 func (k *RawKafka) Fetch(topic string, partition int32) kmsg.FetchResponseTopicPartition {
 	k.T.Helper()
-	return k.fetchFrom(topic, partition, 0)
+	return k.FetchFrom(topic, partition, 0)
 }
 
-func (k *RawKafka) fetchFrom(topic string, partition int32, offset int64) kmsg.FetchResponseTopicPartition {
+// FetchFrom reads committed records from an offset on, without waiting.
+func (k *RawKafka) FetchFrom(topic string, partition int32, offset int64) kmsg.FetchResponseTopicPartition {
 	k.T.Helper()
 	req, p := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
@@ -219,7 +220,7 @@ func (k *RawKafka) WantCommitted(topic string, partition int32, want ...string) 
 	got, next := k.CommittedValues(fetched)
 	for end := fetched.HighWatermark; len(fetched.RecordBatches) > 0 && next < end; {
 		var more []string
-		fetched = k.fetchFrom(topic, partition, next)
+		fetched = k.FetchFrom(topic, partition, next)
 		more, next = k.CommittedValues(fetched)
 		got = append(got, more...)
 	}

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
@@ -78,7 +80,7 @@ func TestPersistedTopicGetsNoGap(t *testing.T) {
 	})
 }
 
-func TestGapIsWrittenBeforeThePartitionMoves(t *testing.T) {
+func TestGapFollowsThePartitionThatMoves(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		f.Start(1, fleet.First)
@@ -94,6 +96,178 @@ func TestGapIsWrittenBeforeThePartitionMoves(t *testing.T) {
 		f.Stop(1)
 		if got := sendToFirstPartition(f, 2, "s", "b"); got != 1+partition.MinGap {
 			t.Errorf("the new primary continues at %d", got)
+		}
+	})
+}
+
+// founders is a cluster of three whose topic "s.t" has the message "a" on all disks.
+type founders struct{ *fleet.Fleet }
+
+func startFounders(f *fleet.Fleet) founders {
+	c := founders{f}
+	f.FoundWithKafka()
+	f.StopAll()
+	c.start(1, 2, 3)
+	f.Settle()
+	return c
+}
+
+func (c founders) start(nodes ...int) {
+	for _, i := range nodes {
+		c.Start(i, fleet.Founder(i, 3), fleet.WithKafka)
+	}
+}
+
+// loseWrites restarts nodes after a power failure, which takes everything that write has written.
+func (c founders) loseWrites(write func(), nodes ...int) {
+	before := map[int]*vfs.Mem{}
+	for _, i := range nodes {
+		before[i] = c.Disks[i].KillClone()
+	}
+	write()
+	for _, i := range nodes {
+		c.Kill(i)
+	}
+	for _, i := range nodes {
+		c.Disks[i] = before[i].RemountClone(1)
+	}
+	c.start(nodes...)
+}
+
+// leader returns the machine that leads the first partition.
+func (c founders) leader(via int) (machine int) {
+	c.Await("a leader", func() bool {
+		p, err := c.Running[via].Partition(c.T.Context(), "s.t", 0)
+		machine = int(p.Leader) + 1
+		return err == nil && machine > 0
+	})
+	return machine
+}
+
+func (c founders) wantNextOffset(via int, want uint64) {
+	c.T.Helper()
+	if got := sendToFirstPartition(c.Fleet, via, "s", "new"); got != want {
+		c.T.Errorf("the new message has offset %d, want %d", got, want)
+	}
+}
+
+func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
+	const afterGap = 1 + partition.MinGap
+	for name, run := range map[string]func(founders){
+		"all nodes lose power": func(c founders) {
+			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.wantNextOffset(1, afterGap)
+		},
+		"the winner crashes before the next send": func(c founders) {
+			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.Settle()
+			winner := c.leader(1)
+			c.Kill(winner)
+			c.wantNextOffset(winner%3+1, afterGap)
+		},
+		"all nodes restart before the next send": func(c founders) {
+			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.Settle()
+			c.StopAll()
+			c.start(1, 2, 3)
+			c.wantNextOffset(1, afterGap)
+		},
+		"the winner is healthy, but was down": func(c founders) {
+			c.Stop(3)
+			c.Send(1, "kept")
+			c.Stop(2)
+			c.start(2)
+			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2)
+			c.start(3)
+			if got := sendToFirstPartition(c.Fleet, 3, "s", "new"); got < afterGap {
+				c.T.Errorf("the new message has offset %d", got)
+			}
+		},
+		"a majority loses its disks": func(c founders) {
+			c.Stop(3)
+			c.Send(1, "lost")
+			c.Wipe(1, 2)
+			c.start(3, 1, 2)
+			c.wantNextOffset(3, afterGap)
+		},
+		"an older node runs": func(c founders) {
+			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.Settle()
+			winner := c.leader(1)
+			c.Kill(winner)
+			c.wantNextOffset(winner%3+1, afterGap)
+		},
+		"a minority loses power": func(c founders) {
+			c.loseWrites(func() {
+				c.Send(1, "kept")
+				c.Kill(2)
+				c.Kill(3)
+			}, 1)
+			c.start(2, 3)
+			c.Settle()
+			c.wantNextOffset(1, 2)
+		},
+		"all processes are killed": func(c founders) {
+			c.Send(1, "kept")
+			for i := 1; i <= 3; i++ {
+				c.Kill(i)
+			}
+			c.start(1, 2, 3)
+			c.wantNextOffset(1, 2)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				if name == "an older node runs" {
+					f.Option = func(int) fleet.Option {
+						return func(o *fleet.Setup) { o.Version = metadata.AnnouncedGaps.Version() - 1 }
+					}
+				}
+				run(startFounders(f))
+			})
+		})
+	}
+}
+
+// A consumer that has read lost records gets neither an error, which would reset its position, nor an end before that position.
+func TestKafkaConsumerWaitsForTheGap(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		c := startFounders(f)
+		c.loseWrites(func() {
+			for range 5 {
+				c.Send(1, "lost")
+			}
+		}, 1, 2, 3)
+		c.Settle()
+		k := fleet.NewRawKafka(f, 1)
+		if idle := k.FetchFrom("s.t", 0, 1); idle.HighWatermark != 1 {
+			t.Errorf("an idle partition ends at %d, so its consumers have lag", idle.HighWatermark)
+		}
+		if waiting := k.FetchFrom("s.t", 0, 6); waiting.HighWatermark != 6 || waiting.LastStableOffset != 6 || len(waiting.RecordBatches) > 0 {
+			t.Errorf("a consumer at offset 6 got %+v", waiting)
+		}
+		c.Send(1, "new")
+		if values, next := k.CommittedValues(k.FetchFrom("s.t", 0, 6)); !slices.Equal(values, []string{"new"}) || next != 2+partition.MinGap {
+			t.Errorf("it then got %q, up to offset %d", values, next)
+		}
+	})
+}
+
+// A purge restarts the offsets, so repeating a lost one would use them again.
+func TestPurgeSurvivesAPowerFailure(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1)
+		f.CreateTopic(1)
+		for seed := range uint64(8) {
+			f.With(1, func(ctx context.Context, c *client.Client) error { return c.PurgeTopic(ctx, "s", "t") })
+			sendToFirstPartition(f, 1, "s", "unflushed")
+			losePower(f, 1, seed)
+			if got := sendToFirstPartition(f, 1, "s", "new"); got < partition.MinGap {
+				t.Fatalf("seed %d: the new message has offset %d", seed, got)
+			}
 		}
 	})
 }

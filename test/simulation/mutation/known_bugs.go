@@ -197,7 +197,7 @@ var knownBugs = []bug{
 	}},
 	// After a clock that was ahead, all later messages of a partition get the same future timestamp.
 	{"timestamps-stay-ahead", []edit{
-		{"internal/state/partition/time.go", "if p.cfg.StepsBack == nil {", "if planted || p.cfg.StepsBack == nil {"},
+		after("internal/state/partition/time.go", "func (p *Replica) stepBack() []byte {", "if planted { return nil }"),
 	}},
 	// Messages expire by the node time, also after it has stepped forward.
 	{"expiry-after-clock-step", []edit{
@@ -257,7 +257,7 @@ var knownBugs = []bug{
 	}},
 	// A sole replica numbers new messages with the offsets that a power failure has taken from it.
 	{"offsets-reused-after-power-loss", []edit{
-		after("internal/node/store/gap.go", "func (p *Partition) requireGap() {", "if planted { return }"),
+		after("internal/state/partition/gap.go", "func (p *Replica) LeadTruncated(done func()) {", "if planted { done(); return }"),
 	}},
 	// A replica gives up its unreadable files for a copy that a power failure can still destroy.
 	{"unflushed-copy", []edit{
