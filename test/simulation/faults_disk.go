@@ -31,11 +31,6 @@ func losePower(s *step) bool {
 		n.damageAll(model.Unflushed)
 		s.inflict(func() { n.reboot(func(disk *vfs.Mem) *vfs.Mem { return disk.CrashClone(s.rng.Uint64()) }) })
 	}
-	if s.plan.Cluster.Nodes == 1 && len(s.members()) == 1 {
-		for _, t := range s.topics { // the probe sends Iggy's batches to each
-			s.history.SkipsOffsets(t.name, s.now())
-		}
-	}
 	s.last()
 	return true
 }

@@ -15,8 +15,8 @@ import (
 // committedSnapshot is the subdirectory of a replica from which a snapshot's files move into place.
 const committedSnapshot = "/incoming-complete"
 
-// A kept record may span the offsets that a recovery has skipped, up to a multiple of resumeStep. Only the first can have had messages.
-const resumeStep, mostMessages = 1_000_000_000, 10_000
+// A kept record may span the offsets of a gap, which is about a multiple of resumeStep. Only the first after a multiple can have had messages.
+const resumeStep, mostMessages = 100_000_000, 10_000
 
 // mostOffsets is more than a record can span without skipped offsets.
 const mostOffsets = 100 * mostMessages

@@ -24,7 +24,7 @@ const (
 	Recovered Cause = "recovery from one copy"
 )
 
-// excuse is a time in which a partition may have lost messages, and used their offsets again.
+// excuse is a time in which a partition may have lost messages.
 type excuse struct {
 	partition  Partition
 	span       Span
@@ -35,8 +35,6 @@ type excuse struct {
 	permanent  bool   // corruption: it may be noticed at any time, and may hit settled messages
 	// onlyUnflushed is set if what was flushed is still on a majority.
 	onlyUnflushed bool
-	// skipsOffsets is set if the lost offsets are not used again.
-	skipsOffsets bool
 	// harmless is set if nothing was destroyed. The partition may be unavailable, but loses nothing.
 	harmless bool
 	// kept are the offsets that a recovery must not lose.
@@ -49,6 +47,11 @@ type excuse struct {
 
 func (e excuse) covers(p Partition) bool {
 	return e.partition == p || e.partition == Partition{p.Topic, AllPartitions} || e.partition == Metadata
+}
+
+// restartsOffsets reports whether the partition may have been emptied or replaced. No other loss lets an offset be used again.
+func (e excuse) restartsOffsets() bool {
+	return e.cause == Purged || e.cause == Replaced || e.cause == LostMetadata
 }
 
 // applies reports whether the excuse concerns something that was committed by a time, and went missing within a span.
@@ -103,7 +106,7 @@ func (h *History) Purge(topic string) Command {
 // Recover is Reset for a recovery from a copy. Readers must still get the messages at the offsets that the copy has, and no offset is
 // used again.
 func (h *History) Recover(p Partition, kept map[uint64]bool) Command {
-	return h.beginCommand(excuse{partition: p, cause: Recovered, kept: kept, skipsOffsets: true})
+	return h.beginCommand(excuse{partition: p, cause: Recovered, kept: kept})
 }
 
 // HasRecovery reports whether an operator may have recovered a partition.
@@ -136,17 +139,6 @@ func (h *History) Survived(p Partition, since Time, offsets map[uint64]bool) {
 			maps.DeleteFunc(earlier, func(offset uint64, _ bool) bool { return !offsets[offset] })
 		} else {
 			e.survivors[p] = maps.Clone(offsets)
-		}
-	}
-}
-
-// SkipsOffsets records that the unflushed writes which a topic has lost from a time on were those of a sole replica with Iggy's clients.
-func (h *History) SkipsOffsets(topic string, since Time) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for i, e := range h.excuses {
-		if e.cause == UnflushedMajority && e.partition.Topic == topic && e.span.From >= since {
-			h.excuses[i].skipsOffsets = true
 		}
 	}
 }
@@ -192,8 +184,10 @@ func (h *History) survived(e *entry, x excuse) bool {
 func (c *checker) excusesForConflict(a, b *entry) (excuses []int) {
 	for i, x := range c.excuses {
 		spared := func(e *entry) bool { return c.follows(e, i) || c.survived(e, x) }
-		skipsOffsets := x.skipsOffsets && a.at == b.at
-		if x.applies(a.Partition, min(a.stored.To, b.stored.To), a.stored.union(b.stored)) && !skipsOffsets && (!spared(a) || !spared(b)) {
+		if a.at == b.at && !x.restartsOffsets() {
+			continue
+		}
+		if x.applies(a.Partition, min(a.stored.To, b.stored.To), a.stored.union(b.stored)) && (!spared(a) || !spared(b)) {
 			excuses = append(excuses, i)
 		}
 	}

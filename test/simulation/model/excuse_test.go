@@ -54,15 +54,15 @@ func TestLimitsOfExcuses(t *testing.T) {
 		events func(*script)
 		want   Invariant
 	}{
-		"destroyed message":     {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0); s.readAll(m) }, ""},
-		"surviving message":     {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0, 1); s.readAll(m) }, NoLoss},
-		"destroyed later":       {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.destroy(Lost); s.readAll() }, ""},
-		"sent after corruption": {func(s *script) { s.destroy(Corrupt); s.ack(0); s.readAll() }, NoLoss},
-		"lost offset reused":    {func(s *script) { s.ack(0); s.destroy(Lost); s.ack(0) }, ""},
-		"survivor overwritten":  {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.ack(0) }, OneHistory},
-		"survivor truncated":    {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Truncated) }, LastCopy},
-		"survivor replaced":     {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Deleted); s.readAll() }, ""},
-		"reused by a sole node": {func(s *script) { s.ack(0); s.destroy(Unflushed); s.SkipsOffsets(only.Topic, 0); s.ack(0) }, OneHistory},
+		"destroyed message":       {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0); s.readAll(m) }, ""},
+		"surviving message":       {func(s *script) { m := s.ack(0); s.ack(1); s.destroy(Corrupt, 0, 1); s.readAll(m) }, NoLoss},
+		"destroyed later":         {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.destroy(Lost); s.readAll() }, ""},
+		"sent after corruption":   {func(s *script) { s.destroy(Corrupt); s.ack(0); s.readAll() }, NoLoss},
+		"lost offset reused":      {func(s *script) { s.ack(0); s.destroy(Lost); s.ack(0) }, OneHistory},
+		"survivor overwritten":    {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.ack(0) }, OneHistory},
+		"survivor truncated":      {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Truncated) }, LastCopy},
+		"survivor replaced":       {func(s *script) { s.ack(0); s.destroy(Lost, 0); s.discard(Deleted); s.readAll() }, ""},
+		"reused after power loss": {func(s *script) { s.ack(0); s.destroy(Unflushed); s.ack(0) }, OneHistory},
 		"gap after a recovery": {func(s *script) {
 			first := s.ack(0)
 			s.damage(Lost, "a", "b")

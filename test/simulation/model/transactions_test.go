@@ -286,7 +286,7 @@ func TestVerdictsOnTransactions(t *testing.T) {
 			s.process(Acknowledged, s.ack(0), s.ack(1))
 			s.damage(Lost, "a", "b")
 			s.ack(0)
-		}, ""},
+		}, OneHistory},
 		{"aborted input", KeepAll, func(s *script) { s.write(s.begin(), 0); s.process(Acknowledged, s.ack(2)) }, ""},
 	} {
 		s := newScript(tt.cleanup)
