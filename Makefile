@@ -178,6 +178,12 @@ test-containers: docker-image test-containers-install # the image, compose.yaml 
 test-containers-install: # download the libraries of test-containers, which then needs no network
 	./test/deploy/containers/install
 
+.PHONY: test-disks
+test-disks: # power failures of real ext4 and XFS file systems (needs root; half an hour; RUN=/ext4/all for one, ROUNDS=3)
+	./test/interop/kafka/install kafka
+	./test/interop/kafka/install python
+	$(CHECK) ./test/e2e/disks/run -run '$(RUN)' -rounds $(or $(ROUNDS),3)
+
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck and go.mod
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +36,8 @@ type Node struct {
 	EditRoster func(*RosterEntry)
 	// Build is the binary that it runs from the next start on; "" = that of the options.
 	Build Build
+	// Wrapper is a command that is given the binary and its arguments, and replaces itself with it.
+	Wrapper []string
 
 	cluster *Cluster
 	direct  string
@@ -124,7 +127,7 @@ func (n *Node) Start() error {
 		args = append(args, "--replica-id", fmt.Sprint(n.Index))
 	}
 	o := &n.cluster.Options
-	launched, err := launch(cmp.Or(n.Build, o.build()), n.log, append(args, o.Args...), o.environment())
+	launched, err := launch(cmp.Or(n.Build, o.build()), n.Wrapper, n.log, append(args, o.Args...), o.environment())
 	if err != nil {
 		return fmt.Errorf("start %s: %w", n.Name, err)
 	}
@@ -135,7 +138,7 @@ func (n *Node) Start() error {
 }
 
 // launch starts a process of a binary that appends its output to a log.
-func launch(build Build, path string, args, env []string) (*localnode.Process, error) {
+func launch(build Build, wrapper []string, path string, args, env []string) (*localnode.Process, error) {
 	binary, err := Binary(build)
 	if err != nil {
 		return nil, err
@@ -152,7 +155,8 @@ func launch(build Build, path string, args, env []string) (*localnode.Process, e
 		"PATH=" + os.Getenv("PATH"), "HOME=" + os.TempDir(),
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
 	}, env...)
-	return localnode.Launch(localnode.Program{Executable: binary, Args: args, Env: env, Log: path})
+	command := slices.Concat(wrapper, []string{binary}, args)
+	return localnode.Launch(localnode.Program{Executable: command[0], Args: command[1:], Env: env, Log: path})
 }
 
 // watch waits for the end of a process.

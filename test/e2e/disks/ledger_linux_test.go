@@ -1,0 +1,157 @@
+package disks
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+// unflushedFor is how long a default topic's records may stay in the page cache, with some slack for a busy machine.
+const unflushedFor = 35 * time.Second
+
+// unknownOffset is that of a record whose producer is not told one.
+const unknownOffset = -1
+
+type position struct {
+	partition int32
+	offset    int64
+}
+
+// acknowledgement is what a producer was told of a record.
+type acknowledgement struct {
+	position
+
+	at time.Time
+}
+
+// risk is a period whose acknowledged records a fault may have taken.
+type risk struct {
+	from, to time.Time
+	flushed  bool // also those of persisted topics
+}
+
+// ledger has what the clients of one topic were told. A record is known by its name, with which its value begins.
+type ledger struct {
+	t     *testing.T
+	topic topic
+
+	mu           sync.Mutex
+	acknowledged map[string]acknowledgement // until the record is found to be lost or deleted
+	total        int                        // of acknowledgements
+	aborted      map[string]bool
+	names        map[position]string
+	received     map[string]map[string]bool // by consumer
+	lost         int                        // within the guarantees
+}
+
+func newLedger(t *testing.T, of topic) *ledger {
+	return &ledger{
+		t: t, topic: of, acknowledged: map[string]acknowledgement{}, aborted: map[string]bool{}, names: map[position]string{},
+		received: map[string]map[string]bool{},
+	}
+}
+
+// locate requires l.mu.
+func (l *ledger) locate(name string, at position) {
+	if other, used := l.names[at]; used && other != name {
+		l.t.Errorf("%s/%d: offset %d has named both %s and %s", l.topic.name, at.partition, at.offset, other, name)
+	}
+	if at.offset != unknownOffset {
+		l.names[at] = name
+	}
+}
+
+func (l *ledger) acknowledge(name string, at position) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.locate(name, at)
+	l.acknowledged[name] = acknowledgement{at, time.Now()}
+	l.total++
+}
+
+func (l *ledger) abort(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.aborted[name] = true
+}
+
+func (l *ledger) receive(consumer, name string, at position) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.locate(name, at)
+	if l.received[consumer] == nil {
+		l.received[consumer] = map[string]bool{}
+	}
+	l.received[consumer][name] = true
+}
+
+func (l *ledger) acknowledgements() int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.total
+}
+
+// storedRecord is a record that a read of the whole topic has found.
+type storedRecord struct {
+	position
+
+	name string
+}
+
+// compare checks a read of the whole topic, which began at a time, against the acknowledgements before it.
+func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	found := map[string]position{}
+	first := map[int32]int64{}
+	for _, r := range slices.Backward(stored) {
+		l.locate(r.name, r.position)
+		if other, twice := found[r.name]; twice && !l.topic.duplicates {
+			l.t.Errorf("%s: %s is stored at %v and at %v", l.topic.name, r.name, r.position, other)
+		}
+		if l.aborted[r.name] {
+			l.t.Errorf("%s: %s was aborted, but is visible at %v", l.topic.name, r.name, r.position)
+		}
+		found[r.name] = r.position
+		first[r.partition] = r.offset
+	}
+	for name, a := range maps.Clone(l.acknowledged) {
+		at, kept := found[name]
+		switch {
+		case a.at.After(began):
+			continue
+		case kept && a.offset != unknownOffset && at != a.position:
+			l.t.Errorf("%s: %s was acknowledged at %v, but is at %v", l.topic.name, name, a.position, at)
+		case kept:
+			continue
+		case l.topic.trimmed && a.offset < first[a.partition]:
+		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.at, l.topic.persisted) }):
+			l.lost++
+		default:
+			l.t.Errorf("%s: %s is lost; it was acknowledged at %v, %v ago", l.topic.name, name, a.position, time.Since(a.at))
+		}
+		delete(l.acknowledged, name)
+	}
+}
+
+func (r risk) covers(acknowledged time.Time, persisted bool) bool {
+	from := r.from
+	if !persisted {
+		from = from.Add(-unflushedFor)
+	}
+	return (r.flushed || !persisted) && !acknowledged.Before(from) && !acknowledged.After(r.to)
+}
+
+// missedBy returns an error if a consumer has not received all stored records.
+func (l *ledger) missedBy(consumer string, stored []storedRecord) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	missed := slices.DeleteFunc(slices.Clone(stored), func(r storedRecord) bool { return l.received[consumer][r.name] })
+	if len(missed) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s has missed %d of the %d records of %s, such as %v", consumer, len(missed), len(stored), l.topic.name, missed[0])
+}

@@ -1,0 +1,164 @@
+package disks
+
+import (
+	"context"
+	"flag"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/testseed"
+	"github.com/whippetmq/whippet/test/e2e/harness"
+)
+
+var (
+	python    = flag.String("python", "", "an interpreter with Kafka's Python clients and Iggy's of protocol 0.11")
+	python012 = flag.String("python-0.12", "", "an interpreter with Iggy's client of protocol 0.12")
+	classPath = flag.String("classpath", "", "the jars of Apache Kafka, and the classes of programs/Consumers.java")
+	rounds    = flag.Int("rounds", 3, "power failures in each test")
+)
+
+// fault damages a site, and returns the machines that are down.
+type fault struct {
+	name   string
+	nodes  int
+	inject func(*load) []*machine
+}
+
+var faults = []fault{
+	{"single", 1, func(l *load) []*machine { return l.cutPower(l.site.machines) }},
+	{"one", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(1)) }},
+	{"two", 3, func(l *load) []*machine { return l.cutPower(l.site.pick(2)) }},
+	{"all", 3, func(l *load) []*machine { return l.cutPower(l.site.machines) }},
+	{"again", 3, cutDuringRecovery},
+	{"replaced", 3, cutAndReplaceOne},
+	{"stopping", 3, cutDuringShutdown},
+	{"snapshots", 3, restoreSnapshots},
+}
+
+// cutPower tells the ledgers what may be lost.
+func (l *load) cutPower(machines []*machine) []*machine {
+	began := time.Now()
+	l.site.cutPower(machines)
+	if 2*len(machines) > len(l.site.machines) {
+		l.risks = append(l.risks, risk{from: began, to: time.Now().Add(time.Second)}) // a reply may be on its way
+	}
+	return machines
+}
+
+// awaitRandomMoment chooses when a fault strikes.
+func (l *load) awaitRandomMoment(within time.Duration) {
+	<-time.After(time.Duration(l.site.rng.Int64N(int64(within))))
+}
+
+func cutDuringRecovery(l *load) []*machine {
+	down := l.cutPower(l.site.machines)
+	for range 1 + l.site.rng.IntN(3) {
+		l.site.start(down)
+		l.awaitRandomMoment(4 * time.Second)
+		l.cutPower(down)
+	}
+	return down
+}
+
+func cutAndReplaceOne(l *load) []*machine {
+	down := l.cutPower(l.site.machines)
+	must(l.t, os.RemoveAll(l.site.pick(1)[0].Dir))
+	return down
+}
+
+func cutDuringShutdown(l *load) []*machine {
+	var stopping sync.WaitGroup
+	defer stopping.Wait()
+	for _, m := range l.site.machines {
+		stopping.Go(func() { _ = m.Stop(context.Background()) }) // the power fails first, or not
+	}
+	l.awaitRandomMoment(time.Second)
+	return l.cutPower(l.site.machines)
+}
+
+// restoreSnapshots copies the disks seconds apart, and restores those copies.
+func restoreSnapshots(l *load) []*machine {
+	began := time.Now()
+	for _, m := range l.site.machines {
+		run(l.t, "cp", "--reflink=always", m.disk.image, m.disk.image+".snapshot")
+		l.awaitRandomMoment(3 * time.Second)
+	}
+	down := l.cutPower(l.site.machines)
+	l.risks = append(l.risks, risk{from: began, to: time.Now(), flushed: true})
+	for _, m := range down {
+		m.disk.unmount()
+		must(l.t, os.Rename(m.disk.image+".snapshot", m.disk.image))
+		m.disk.mount()
+	}
+	return down
+}
+
+// schedule says what the consumers do around a power failure. fail returns when the nodes are ready again.
+type schedule struct {
+	name string
+	run  func(l *load, fail func())
+}
+
+var schedules = []schedule{
+	{"consumers restart after new records", func(l *load, fail func()) {
+		l.stopConsumers()
+		fail()
+		l.awaitRecords(100)
+		l.startConsumers()
+	}},
+	{"consumers restart before new records", func(l *load, fail func()) {
+		l.stopConsumers()
+		l.producing.Lock()
+		defer l.producing.Unlock()
+		fail()
+		l.startConsumers()
+		l.awaitGroups()
+	}},
+	{"consumers keep running", func(_ *load, fail func()) { fail() }},
+}
+
+func TestPowerFailures(t *testing.T) {
+	if *python == "" {
+		t.Skip(`"make test-disks" runs this test`)
+	}
+	for _, format := range []string{"ext4", "xfs"} {
+		for _, f := range faults {
+			t.Run(format+"/"+f.name, func(t *testing.T) {
+				rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
+				l := startLoad(t, startSite(t, rng, format, f.nodes))
+				l.awaitRecords(50)
+				l.check()
+				for round := 0; round < *rounds && !t.Failed(); round++ {
+					l.runRound(f, schedules[round%len(schedules)])
+				}
+				lost := 0
+				for _, book := range l.ledgers {
+					lost += book.lost
+				}
+				t.Logf("%d acknowledged records were lost within the guarantees", lost)
+			})
+		}
+	}
+}
+
+func (l *load) runRound(f fault, s schedule) {
+	l.awaitRandomMoment(5 * time.Second)
+	s.run(l, func() {
+		down := f.inject(l)
+		began := time.Now()
+		l.site.start(down)
+		l.site.awaitReady()
+		l.t.Logf("%s: the nodes were ready after %.1f s", s.name, time.Since(began).Seconds())
+	})
+	l.awaitRecords(50)
+	l.check()
+	if slices.ContainsFunc(l.site.machines, func(m *machine) bool { return !m.Running() }) {
+		l.t.Error("a node has ended")
+	}
+}
+
+func TestMain(m *testing.M) { harness.Main(m) }
