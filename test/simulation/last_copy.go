@@ -15,7 +15,7 @@ import (
 // committedSnapshot is the subdirectory of a replica from which a snapshot's files move into place.
 const committedSnapshot = "/incoming-complete"
 
-// A kept record may span the offsets of a gap, which is about a multiple of resumeStep. Only the first after a multiple can have had messages.
+// A kept record may span a gap. Only the first offsets after each multiple of resumeStep can have had messages.
 const resumeStep, mostMessages = 100_000_000, 10_000
 
 // mostOffsets is more than a record can span without skipped offsets.

@@ -43,8 +43,9 @@ type ledger struct {
 	total        int                        // of acknowledgements
 	aborted      map[string]bool
 	names        map[position]string
+	reused       bool                       // only the first reuse of an offset is reported
 	received     map[string]map[string]bool // by consumer
-	lost         int                        // within the guarantees
+	lost         []string                   // within the guarantees
 }
 
 func newLedger(t *testing.T, of topic) *ledger {
@@ -56,7 +57,8 @@ func newLedger(t *testing.T, of topic) *ledger {
 
 // locate requires l.mu.
 func (l *ledger) locate(name string, at position) {
-	if other, used := l.names[at]; used && other != name {
+	if other, used := l.names[at]; used && other != name && !l.reused {
+		l.reused = true
 		l.t.Errorf("%s/%d: offset %d has named both %s and %s", l.topic.name, at.partition, at.offset, other, name)
 	}
 	if at.offset != unknownOffset {
@@ -129,12 +131,28 @@ func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
 			continue
 		case l.topic.trimmed && a.offset < first[a.partition]:
 		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.at, l.topic.persisted) }):
-			l.lost++
+			l.lost = append(l.lost, name)
 		default:
 			l.t.Errorf("%s: %s is lost; it was acknowledged at %v, %v ago", l.topic.name, name, a.position, time.Since(a.at))
 		}
 		delete(l.acknowledged, name)
 	}
+}
+
+// losses returns how many records were lost within the guarantees, and how many of those every consumer had received.
+func (l *ledger) losses() (lost, read int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, name := range l.lost {
+		byAll := len(l.received) > 0
+		for _, names := range l.received {
+			byAll = byAll && names[name]
+		}
+		if byAll {
+			read++
+		}
+	}
+	return len(l.lost), read
 }
 
 func (r risk) covers(acknowledged time.Time, persisted bool) bool {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -140,6 +141,15 @@ func (l *load) check() {
 		return missed
 	})
 	must(l.t, err)
+}
+
+// logLosses shows what the faults have taken within the guarantees. A run in which no consumer has read a lost record proves little.
+func (l *load) logLosses() {
+	for _, name := range slices.Sorted(maps.Keys(l.ledgers)) {
+		if lost, read := l.ledgers[name].losses(); lost > 0 {
+			l.t.Logf("%s has lost %d acknowledged records, of which all its consumers had read %d", name, lost, read)
+		}
+	}
 }
 
 // readAll returns the committed records of a topic, at least up to its present end.

@@ -99,18 +99,19 @@ func restoreSnapshots(l *load) []*machine {
 
 // schedule says what the consumers do around a power failure. fail returns when the nodes are ready again.
 type schedule struct {
-	name string
-	run  func(l *load, fail func())
+	name        string
+	writtenBack float64 // see site
+	run         func(l *load, fail func())
 }
 
 var schedules = []schedule{
-	{"consumers restart after new records", func(l *load, fail func()) {
+	{"consumers restart after new records", 0, func(l *load, fail func()) {
 		l.stopConsumers()
 		fail()
 		l.awaitRecords(100)
 		l.startConsumers()
 	}},
-	{"consumers restart before new records", func(l *load, fail func()) {
+	{"consumers restart before new records", 0.1, func(l *load, fail func()) {
 		l.stopConsumers()
 		l.producing.Lock()
 		defer l.producing.Unlock()
@@ -118,7 +119,7 @@ var schedules = []schedule{
 		l.startConsumers()
 		l.awaitGroups()
 	}},
-	{"consumers keep running", func(_ *load, fail func()) { fail() }},
+	{"consumers keep running", 0.3, func(_ *load, fail func()) { fail() }},
 }
 
 func TestPowerFailures(t *testing.T) {
@@ -130,22 +131,19 @@ func TestPowerFailures(t *testing.T) {
 			t.Run(format+"/"+f.name, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
 				l := startLoad(t, startSite(t, rng, format, f.nodes))
+				defer l.logLosses()
 				l.awaitRecords(50)
 				l.check()
 				for round := 0; round < *rounds && !t.Failed(); round++ {
 					l.runRound(f, schedules[round%len(schedules)])
 				}
-				lost := 0
-				for _, book := range l.ledgers {
-					lost += book.lost
-				}
-				t.Logf("%d acknowledged records were lost within the guarantees", lost)
 			})
 		}
 	}
 }
 
 func (l *load) runRound(f fault, s schedule) {
+	l.site.writtenBack = s.writtenBack
 	l.awaitRandomMoment(5 * time.Second)
 	s.run(l, func() {
 		down := f.inject(l)

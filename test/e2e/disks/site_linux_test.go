@@ -32,6 +32,8 @@ type site struct {
 	t        *testing.T
 	rng      *rand.Rand
 	machines []*machine
+
+	writtenBack float64 // the share of the files of which a power failure spares a range
 }
 
 func startSite(t *testing.T, rng *rand.Rand, format string, nodes int) *site {
@@ -106,9 +108,8 @@ func (s *site) cutPower(machines []*machine) {
 			s.t.Log(err)
 		}
 	}
-	share := []float64{0, 0.3}[s.rng.IntN(2)]
 	for _, m := range machines {
-		m.disk.writeBack(s.rng, share, store.CoordinatorsDir)
+		m.disk.writeBack(s.rng, s.writtenBack, store.CoordinatorsDir)
 		m.disk.shutDown()
 	}
 	for _, m := range machines {
