@@ -135,7 +135,7 @@ func (*clusterHealthCmd) Run(inv *invocation) error {
 	switch {
 	case v.Controller == nil:
 		return errNoController
-	case v.OfflineCount > 0:
+	case v.OfflineCount > 0 && len(v.Findings) == 0: // a finding names its own remedy
 		return errOffline
 	case !v.Healthy:
 		return errUnhealthy

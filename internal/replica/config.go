@@ -190,6 +190,10 @@ type GroupConfig struct {
 	// within seconds. If it is nil, an unreadable log is always kept.
 	ConfirmCopy func(context.Context) bool
 
+	// KnowsTableOf reports whether the assignment of the metadata group is at least as new as a node's table. A recovery election waits for
+	// that. It is called on the shard, and may be nil.
+	KnowsTableOf func(node uint64) bool
+
 	// Archive writes the bytes of a corrupt range from a copy outside the group, or returns ErrNoCopy. The caller verifies them. It is
 	// called on any goroutine, and must give up when it makes no progress. nil = there is no such copy.
 	Archive func(context.Context, *segment.CorruptRange, io.Writer) error

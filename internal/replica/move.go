@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/replica/recovery"
 	"github.com/whippetmq/whippet/internal/replica/side"
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
@@ -90,7 +91,7 @@ func (m *Mover) Members() *membership.Config { return m.g.members.Load() }
 // Lost reports whether the replica is empty because the node's directory was replaced: see GroupConfig.RefuseLost. Any goroutine.
 func (m *Mover) Lost() bool { return m.g.last.Load() == 0 && m.g.files.lost(m.g.Log()) }
 
-// LearnerAhead returns the node of the learner that stops this replica's recovery election because its log is the longest, or 0.
+// LearnerAhead returns the node of the learner that stops this replica's recovery election because its log must be kept, or 0.
 func (m *Mover) LearnerAhead() uint64 { return membership.Node(m.g.recovery.LearnerAhead()) }
 
 // AllEmpty reports whether this replica's recovery election cannot finish because no replica has a log.
@@ -219,17 +220,18 @@ func (m *Mover) noteApplied(index uint64) {
 	}
 }
 
-// sendHint resolves a deadlock: a learner whose promotion is committed, but which has not learned that, may have the longest log. It then
-// neither campaigns nor grants the vote that the other voters need.
+// sendHint names the newest entry that is known to be committed: see recovery.HintRecipients.
 func (m *Mover) sendHint() {
 	g, members := m.g, m.Members()
-	if m.sinceHint++; m.sinceHint < g.host.cfg.ElectionTicks/2 || members.Epoch() == 0 || !members.IsVoter(members.Self()) {
+	m.sinceHint++
+	recipients := recovery.HintRecipients(members)
+	if m.sinceHint < g.host.cfg.ElectionTicks/2 || len(recipients) == 0 {
 		return
 	}
 	m.sinceHint = 0
 	index := max(g.applied.Load(), members.Index())
 	if term, err := g.store.Term(index); err == nil {
-		for _, id := range members.OtherVoters() {
+		for _, id := range recipients {
 			g.sendSide(side.Message{Kind: side.Committed, To: id, Term: g.term.Load(), Index: index, LogTerm: term})
 		}
 	}
@@ -241,30 +243,15 @@ func (m *Mover) handleHint(rn *raft.RawNode, msg side.Message) {
 	if g.state == raft.StateLeader || g.presence.Bound(g.host.cfg.Clock.Mono()) || g.jobs.len() > 0 || !g.quiescent() {
 		return
 	}
-	switch {
-	case m.logged != nil && m.logged.IsVoter(self) && m.provesPromotion(msg):
+	switch recovery.ReactToHint(msg, recovery.HintedLog{Members: m.Members(), Logged: m.logged, Last: g.log.LastIndex(), Term: g.store.Term}) {
+	case recovery.Promote:
 		// Raft learns the commit index only from a leader, so the sender stands in for one.
 		term, commit := g.term.Load(), m.logged.Index()
 		_ = rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &msg.From, To: &self, Term: &term, Commit: &commit})
 		_ = rn.ForgetLeader()
-	case msg.Kind != side.Overtaken || m.Members().IsVoter(self) || g.log.LastIndex() == 0:
-	default:
+	case recovery.SetAside:
 		m.discardLog(msg.Index+1, "the learner has entries that all voters have lost")
 	}
-}
-
-// provesPromotion reports whether a hint shows that the logged configuration entry is committed, or is about to be.
-//
-// Overtaken names the last entry of the best voter. Configuration entries are flushed, so if that entry is older, no voter has the
-// promotion. Otherwise this replica may have acknowledged writes as a voter, and must compete in the election: also if the voter's last
-// entry is not in this log, because a deposed leader wrote it.
-func (m *Mover) provesPromotion(msg side.Message) bool {
-	if msg.Kind == side.Committed {
-		term, err := m.g.store.Term(msg.Index)
-		return err == nil && term == msg.LogTerm && m.logged.Index() <= msg.Index
-	}
-	term, err := m.g.store.Term(m.logged.Index())
-	return err == nil && (term < msg.LogTerm || term == msg.LogTerm && m.logged.Index() <= msg.Index)
 }
 
 // discardLog has a replica resynchronized that may have applied entries which a leader overwrites. Raft cannot undo those.

@@ -49,6 +49,18 @@ func (g *Group) enterTerm(term, from uint64) {
 	_ = g.rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeatResp.Enum(), From: &from, To: &to, Term: &term})
 }
 
+// isPremature reports whether a message is a report that the recovery election must not count yet. Inquiries are repeated.
+//
+// The metadata group learns its assignment from the node tables of its peers, and must know all of them before it decides:
+//
+//  1. A is stopped, and D replaces it as a voter. C and D commit an entry without B.
+//  2. C loses its disk, and takes the table of A, which does not name D.
+//  3. A and B answer. Without B's table, C would elect B, although only D has that entry.
+func (g *Group) isPremature(m side.Message) bool {
+	electing := m.Kind == side.Report && g.state != raft.StateLeader
+	return electing && g.cfg.KnowsTableOf != nil && !g.cfg.KnowsTableOf(membership.Node(m.From))
+}
+
 // recoveryPort implements recovery.Replica for a group.
 type recoveryPort Group
 
@@ -56,11 +68,9 @@ func (p *recoveryPort) Status() recovery.Status {
 	st := recovery.Status{
 		Members: p.members.Load(), State: p.state, Leader: p.leader.Load(), Term: p.term.Load(), VoteTerm: p.vote.Term, LeadTerm: p.leadTerm,
 		LogIndex: p.log.LastIndex(), LastIndex: (*Group)(p).lastIndex(), Suspended: p.phase == phaseSuspended,
-		Lost: p.files.lost(p.log),
+		Lost: p.files.lost(p.log), Logged: p.mover.logged, KeepsLogs: p.cfg.ID == MetadataGroup,
 	}
-	a := p.mover.assignment.Load()
-	st.Electorate, st.Leaving = membership.Electorate(st.Members, p.mover.logged, a)
-	st.Dead = a.Dead
+	st.Assign(p.mover.assignment.Load())
 	return st
 }
 
@@ -78,6 +88,10 @@ func (p *recoveryPort) Send(m side.Message) {
 }
 
 func (p *recoveryPort) ForgetLeader() { _ = p.rn.ForgetLeader() } // a local message, which cannot be rejected
+
+func (p *recoveryPort) ClaimSlot() bool {
+	return !(*Group)(p).isPartition() || p.presence.ClaimSlot(p.host.cfg.Clock.Mono())
+}
 
 // Campaign has the rules for the winner of a recovery election. For other elections see presence/campaign.go.
 func (p *recoveryPort) Campaign() {

@@ -1,8 +1,12 @@
 package replica
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
 // Replicas that lack their oldest file wait for a leader to fill them, and the complete replica cannot lead without one of their votes.
@@ -37,4 +41,58 @@ func TestElectionNeedsReplicasWithoutTheirOldestFile(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Nodes 1 and 2 miss their demotions, so to the emptied node 3 they are a healthy quorum. Node 4 has the longest log and needs the vote of
+// node 3, but lacks its oldest file.
+func TestStandInWinsAfterMissedDemotions(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		var assignment membership.Assignment
+		d := newDoubtCluster(t, 4, func(gc *GroupConfig) {
+			withData(16<<10, 1000)(gc)
+			gc.Voters = []uint64{1, 2, 3}
+			gc.Assignment = assignment
+		})
+		f := &filler{t: t, c: d.cluster}
+		all := slices.Clone(d.nodes)
+		moveTo := func(voters ...uint64) {
+			assignment = membership.Assignment{Epoch: assignment.Epoch + 1, Voters: voters, Replicas: []uint64{1, 2, 3, 4}}
+			for _, n := range d.nodes {
+				err := n.g.Mover().Assign(assignment)
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			waitFor(t, "the move", func() bool { return all[3].g.Mover().Members().Reached(assignment.Epoch) })
+		}
+		f.send(50, 1000)
+		moveTo(1, 2, 3, 4)
+		for i, demoted := range all[:2] {
+			d.waitEqual(upTo(f.next))
+			d.kill(demoted)
+			d.nodes = d.others(demoted)
+			moveTo([]uint64{2, 3, 4}[i:]...)
+		}
+		f.send(5, 1000)
+		d.waitEqual(upTo(f.next))
+
+		emptied, longest := all[2], all[3]
+		oldest := longest.g.Log().Segments()[0].File
+		d.kill(emptied)
+		emptied.fs = vfs.NewMem(3)
+		closeHost(t, longest.h)
+		err := longest.fs.Remove(oldest)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.nodes = all
+		d.boot(longest)
+		if !longest.g.Damaged() {
+			t.Fatal("it has not missed the file")
+		}
+		for _, n := range all[:3] {
+			d.boot(n)
+		}
+		waitFor(t, "the election of the longest log", func() bool { return emptied.g.Status().Leader == longest.id })
+	})
 }

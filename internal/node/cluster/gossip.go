@@ -47,6 +47,9 @@ func (m *Membership) gossip(ctx context.Context) {
 		// A recovery election must ask every voter, and only a peer's table may name one that has joined meanwhile.
 		recovering := leader == 0 && m.meta.Group.Suspect() && m.Seeded()
 		for _, p := range m.mesh.roster.Load().peers(m.mesh.self) {
+			if leader != 0 || !m.mesh.Node(p.NodeID).Responds() { // its table may change unnoticed
+				m.exchanged.Delete(p.NodeID)
+			}
 			if recovering || !m.mesh.Node(p.NodeID).Callable() && (m.Seeded() || t.RemovalReported(p.NodeID)) {
 				exchange(p.Address)
 			}
@@ -93,14 +96,21 @@ func (m *Membership) learn(a *announcement) {
 		// The catalog may be unable to advance until the recovery election knows whom to ask.
 		_ = m.meta.Group.Mover().Assign(metadataAssignment(t)) // a decoded assignment is valid
 	}
+	from := a.Sender
+	m.exchanged.Store(from.Node, nil)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	from := a.Sender
 	n := m.table.Load().Node(uint8(from.Node - 1))
 	if n != nil && n.Joined == from.Joined && !m.record.Removed && !m.mesh.Node(from.Node).Responds() && m.moved[from.Node] != from {
 		m.moved[from.Node] = from
 		m.updateMesh()
 	}
+}
+
+// knowsTableOf implements replica.GroupConfig.KnowsTableOf. Nodes exchange no tables until one is seeded.
+func (m *Membership) knowsTableOf(node uint64) bool {
+	_, exchanged := m.exchanged.Load(node)
+	return exchanged || !m.Seeded()
 }
 
 // serveExchange answers an announcement.

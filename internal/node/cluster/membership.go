@@ -64,6 +64,9 @@ type Membership struct {
 	founding founding
 	limits   replicaLimits
 
+	// exchanged has the nodes whose tables were learned since the metadata last had a leader, and which have responded ever since.
+	exchanged sync.Map
+
 	saving chan struct{} // capacity 1: held while the record is written
 
 	mu      sync.Mutex
@@ -113,6 +116,7 @@ func (m *Membership) Prepare(host *replica.Host, cfg *replica.GroupConfig) error
 		}
 	}
 	cfg.ConfirmCopy = m.confirmCopy
+	cfg.KnowsTableOf = m.knowsTableOf
 	if t := m.table.Load(); t.Seeded() {
 		id, _ := t.Metadata.RaftID(m.local.Self.ID)
 		cfg.Voters, cfg.Epoch, cfg.Assignment = NodeIDs(t.Metadata.Founders()), membership.Epoch(id), metadataAssignment(t)

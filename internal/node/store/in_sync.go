@@ -8,6 +8,9 @@ type Location = replica.Location
 // OutOfSync returns the followers that are out of sync in the groups that this node leads.
 func (s *Store) OutOfSync() *replica.OutOfSync { return s.cfg.Host.OutOfSync() }
 
+// RecoveryElections lists the recovery elections that this node holds.
+func (s *Store) RecoveryElections() []replica.RecoveryElection { return s.cfg.Host.RecoveryElections() }
+
 // KeepsUpWith is [replica.Host.KeepsUpWith].
 func (s *Store) KeepsUpWith(follower, leader uint64) bool {
 	return s.cfg.Host.KeepsUpWith(follower, leader)

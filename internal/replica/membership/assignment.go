@@ -78,6 +78,18 @@ func (a *Assignment) OlderThan(b *Assignment) bool {
 // Others returns the replicas other than self.
 func (a *Assignment) Others(self uint64) []uint64 { return without(a.Replicas, self) }
 
+// Redundant reports whether the group has several voters after this move, and had several replicas before it. Otherwise a single voter
+// may have committed entries during the move.
+func (a *Assignment) Redundant() bool {
+	earlier := 0
+	for _, id := range a.Replicas {
+		if Epoch(id) < a.Epoch {
+			earlier++
+		}
+	}
+	return len(a.Voters) > 1 && earlier > 1
+}
+
 func (a *Assignment) wants(id uint64) bool {
 	return slices.Contains(a.Voters, id) || slices.Contains(a.Learners, id)
 }

@@ -102,6 +102,15 @@ func (g *Group) AwaitSlot(now time.Duration) bool {
 	return true
 }
 
+// ClaimSlot is AwaitSlot for a suspect replica, which keeps its clock while it waits. It reports whether the group has a slot.
+func (g *Group) ClaimSlot(now time.Duration) bool {
+	if !g.slot.held {
+		g.claimsSlot = true
+		g.wakeInTurn(now, g.electionBacklog(now))
+	}
+	return g.slot.held
+}
+
 // Postpones reports whether a leader may fall asleep without a node that is up, and leave its catch-up to a later turn.
 func (g *Group) Postpones(node uint64) bool { return g.postponing && g.Refuses(node) }
 
@@ -190,6 +199,7 @@ func (t *Table) grantSlot(g *Group, kind backlogKind) {
 	if kind == catchUps {
 		ticks *= catchUpTimeouts
 	}
+	g.claimsSlot = false
 	g.slot = slot{held: true, left: ticks * strainedSlowdown}
 	t.backlogs[kind].holders = append(t.backlogs[kind].holders, g)
 }
@@ -254,7 +264,7 @@ func (g *Group) needsTurn(kind backlogKind) bool {
 	if kind == catchUps {
 		return g.opened || len(g.absent) > 0
 	}
-	return g.deferred || g.opened || g.lacksLeader() || g.lacksQuorum() || g.inReview && !g.replica.Idle()
+	return g.deferred || g.opened || g.claimsSlot || g.lacksLeader() || g.lacksQuorum() || g.inReview && !g.replica.Idle()
 }
 
 // lacksLeader reports whether the group sleeps although its leader has been silent for an election timeout.

@@ -56,6 +56,7 @@ func (g *Group) Elected() {
 	g.lostLeader = 0
 	g.opened = false
 	g.deferred = false
+	g.claimsSlot = false
 	if !g.slot.held || g.slot.elected {
 		return
 	}

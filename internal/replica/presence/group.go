@@ -90,6 +90,7 @@ type Group struct {
 	preferred      bool               // it campaigns when its turn comes
 	fresh          bool               // the group is new
 	deferred       bool               // it has no leader, and waits for a slot
+	claimsSlot     bool               // it has won a recovery election, and waits for a slot
 	postponing     bool               // it leads, and has no slot for a catch-up; see Postpones
 	inReview       bool               // see Review
 	slot           slot

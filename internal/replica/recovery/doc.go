@@ -11,13 +11,15 @@
 // other voters have confirmed that they know of no newer term. After reaching the goal it waits for two election timeouts, until no
 // election in which a forgotten vote counts can still be running.
 //
-// If too few healthy voters remain for a quorum, the suspect replicas hold a recovery election (election.go): when all voters have
-// answered and none knows a leader, the one with the longest log is elected. Entries that reached no disk are then lost, which the
-// durability `replicated` allows. There is no leader until all have answered, because the missing voter may have what the others lost.
-// A node that is permanently gone is replaced by one with an empty directory, which answers. An empty replacement cannot win
-// (Status.Lost), so a partition that has lost all its logs gets no leader. The election is also held if a quorum looks healthy, but its
-// campaigns keep failing, unless the longest log is corrupt.
+// Without a leader, the suspect replicas hold a recovery election (election.go): when all voters have answered and none knows a leader,
+// the one with the longest log is elected. Entries that reached no disk are then lost, which the durability `replicated` allows. Unless
+// the healthy voters elect a leader by themselves, there is none until all have answered, because the missing voter may have what the
+// others lost. A node that is permanently gone is replaced by one with an empty directory, which answers. An empty replacement cannot win
+// (Status.Lost), so a partition that has lost all its logs gets no leader.
 //
-// Learners must answer too, but cannot win. The election waits while one of them is ahead of every voter (stopForLearners). It does
-// not wait for a learner that is being removed, unless flushed data was lost, nor for a node that was declared dead.
+// Learners must answer too, but cannot win. One that is ahead of every voter sets its log aside, unless that may have the last copy of an
+// acknowledged entry: then the election stops for an operator (learners.go). The election does not wait for a learner that is being
+// removed, unless flushed data was lost, nor for a node that was declared dead.
+//
+// TestEnumeration checks these rules in every leaderless state of small groups.
 package recovery

@@ -11,15 +11,11 @@ import (
 
 // Flags of a side.Report. The other bits hold the sender's suspicion.
 const (
+	flagOneVoter  = 1 << 4 // it is a learner, and knows a configuration with a single voter; see electionReport
 	flagNonVoter  = 1 << 5 // it cannot win
 	flagDamaged   = 1 << 6
 	flagHasLeader = 1 << 7
 )
-
-// maxRefusals is the number of vote requests that a suspect replica ignores before it holds a recovery election although a quorum looks
-// healthy. It counts the quorum by its own configuration, which is outdated if it has lost or missed a change. The others may then be
-// unable to elect a leader without it.
-const maxRefusals = 10
 
 // election is one replica's view of a recovery election.
 type election struct {
@@ -29,21 +25,21 @@ type election struct {
 	winner        uint64 // the only replica that may be voted for, 0 = none
 	validFor      int    // ticks until winner expires
 	casualties    int    // as of the round that named winner; see loss.go
-	deferred      bool   // all have answered once since a leader was last known, and a quorum looked healthy
-	refusals      int    // vote requests that were ignored since then; meanwhile the node learns the newest assignment from its peers
+
+	// due is set once a campaign was due since a leader was last known: another replica has requested a vote, or it was this one's turn.
+	due bool
+	// overdue is set if that happened before the current round, so that the campaign has had its chance.
+	overdue bool
+	// surplus is the newest range of entries that was found to be dispensable.
+	surplus surplus
 }
 
 func (e *election) isWinner(id uint64) bool { return e.winner != 0 && e.winner == id }
 
 // allowRequest reports whether a candidate's vote request may be considered.
 func (e *election) allowRequest(candidate uint64) bool {
-	if e.isWinner(candidate) {
-		return true
-	}
-	if e.deferred {
-		e.refusals++
-	}
-	return false
+	e.due = true
+	return e.isWinner(candidate)
 }
 
 func (e *election) tick() {
@@ -56,10 +52,20 @@ func (e *election) tick() {
 	}
 }
 
-// lostFlushedData reports whether a replica has lost more than its tail. It may then have forgotten that a learner was promoted.
-func (e *election) lostFlushedData() bool {
+// lostFlushedData reports whether a replica has lost more than its tail, or is dead.
+func (e *election) lostFlushedData(st Status) bool {
 	for _, r := range e.reports {
-		if nodedir.Suspicion(r.flags)&(nodedir.VotesLost|nodedir.LogLost) != 0 || r.flags&flagDamaged != 0 {
+		if r.suspicion()&(nodedir.VotesLost|nodedir.LogLost) != 0 || r.flags&flagDamaged != 0 {
+			return true
+		}
+	}
+	return len(st.Dead) > 0
+}
+
+// hasHealthyVoter reports whether a replica could campaign in an ordinary election.
+func (e *election) hasHealthyVoter() bool {
+	for _, r := range e.reports {
+		if r.flags == 0 {
 			return true
 		}
 	}
@@ -72,12 +78,18 @@ type report struct {
 	flags       uint8
 }
 
+func (r report) suspicion() nodedir.Suspicion {
+	return nodedir.Suspicion(r.flags) & (nodedir.TailLost | nodedir.VotesLost | nodedir.LogLost)
+}
+
+// aheadOf reports whether r's log ends later than o's, by raft's order of logs.
+func (r report) aheadOf(o report) bool {
+	return r.term > o.term || r.term == o.term && r.index > o.index
+}
+
 // beats reports whether r is the better candidate: by raft's order of logs, then by being undamaged.
 func (r report) beats(o report) bool {
-	if r.term != o.term {
-		return r.term > o.term
-	}
-	return r.index > o.index || r.index == o.index && r.flags&flagDamaged < o.flags&flagDamaged
+	return r.aheadOf(o) || !o.aheadOf(r) && r.flags&flagDamaged < o.flags&flagDamaged
 }
 
 // startElection requests a report from the electorate.
@@ -88,6 +100,7 @@ func (m *Machine) startElection() {
 	}
 	m.nonce++
 	c.nonce, c.sinceStart, c.reports = m.nonce, 0, map[uint64]report{}
+	c.overdue = c.due
 	for _, id := range st.Electorate {
 		m.replica.Send(side.Message{Kind: side.Inquire, To: id, Flags: uint8(m.Suspicion()), Nonce: c.nonce, Term: st.Term})
 	}
@@ -115,63 +128,78 @@ func (m *Machine) ownReport(st Status) (report, error) {
 	return r, err
 }
 
-func (m *Machine) sendReport(request side.Message, st Status) {
-	if r, err := m.ownReport(st); err == nil {
-		m.replica.Send(side.Message{
-			Kind: side.Report, To: request.From, Flags: r.flags, Nonce: request.Nonce, Term: st.Term, Index: r.index, LogTerm: r.term,
-		})
+// electionReport is ownReport with flagOneVoter. Only a recovery election gets that flag, because older releases take any unknown flag in
+// the reply to another inquiry for a suspicion.
+func (m *Machine) electionReport(st Status) (report, error) {
+	r, err := m.ownReport(st)
+	oneVoter := len(st.Members.Voters()) == 1 || st.Logged != nil && len(st.Logged.Voters()) == 1
+	if oneVoter && !st.Members.IsVoter(st.Members.Self()) {
+		r.flags |= flagOneVoter
 	}
+	return r, err
+}
+
+func (m *Machine) sendReport(request side.Message, st Status) {
+	describe := m.ownReport
+	if request.Flags != 0 { // the sender is suspect
+		describe = m.electionReport
+	}
+	r, err := describe(st)
+	if err != nil {
+		return
+	}
+	m.replica.Send(side.Message{
+		Kind: side.Report, To: request.From, Flags: r.flags, Nonce: request.Nonce, Term: st.Term, Index: r.index, LogTerm: r.term,
+	})
 }
 
 func (m *Machine) handleReport(msg side.Message, st Status) {
-	m.contact.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
+	c := &m.contact
+	c.reports[msg.From] = report{msg.LogTerm, msg.Index, msg.Flags}
 	if msg.Flags&flagHasLeader != 0 {
-		m.contact.deferred = false
-		m.contact.refusals = 0
+		c.due = false
+		c.overdue = false
+		m.learnerAhead.Store(0)
 	}
 	m.decideElection(st)
 }
 
-// decideElection names the winner once the electorate has answered: without a leader, and unless a healthy quorum elects one, it is the
-// voter with the longest log.
+// decideElection names the winner: once the electorate has answered and none knows a leader, the voter with the longest log wins.
+//
+// It does not matter whether the healthy voters look like a quorum, because this replica counts by a configuration that may be outdated:
+//
+//  1. A, B and C vote. A is cut off, and misses that it is demoted.
+//  2. C loses its disk, and now knows only the founders.
+//  3. To C, A and B are a healthy quorum. But B has the longer log, so A cannot win, and B needs the vote of C.
+//
+// If the healthy voters are a quorum, they lose nothing by this rule. They still hold their own election, and the longest log has every
+// entry that they have committed.
 func (m *Machine) decideElection(st Status) {
 	c, self := &m.contact, st.Members.Self()
-	own, err := m.ownReport(st)
+	own, err := m.electionReport(st)
 	if err != nil {
 		return
 	}
 	c.reports[self] = own
-	var best report
-	healthy, winner := 0, uint64(0)
-	for _, id := range append([]uint64{self}, st.Electorate...) {
-		r, answered := c.reports[id]
-		if !answered && slices.Contains(st.Leaving, id) && !c.lostFlushedData() {
-			continue
-		}
-		// A missing voter may have the only copy of an acknowledged entry. If a leader exists, recovery goes through it.
-		if !answered || r.flags&flagHasLeader != 0 {
-			return
-		}
-		if r.flags == 0 && st.Members.IsVoter(id) {
-			healthy++
-		}
-		// The lower ID breaks ties, so that the same reports give the same winner everywhere.
-		if r.flags&flagNonVoter == 0 && (winner == 0 || r.beats(best) || !best.beats(r) && id < winner) {
-			best, winner = r, id
-		}
-	}
-	// Without a winner no replica can lead, and an operator must know whether a learner has a log.
-	m.allEmpty.Store(winner == 0 && !m.stopForLearners(report{}, st))
-	if winner == 0 {
+	if !c.complete(st) {
 		return
 	}
-	// A quorum that looks healthy probably has every committed entry, so a corrupt log never wins against it.
-	quorumLooksHealthy := healthy >= largestQuorum(st) && st.Members.IsVoter(self)
-	if quorumLooksHealthy && (c.refusals < maxRefusals || best.flags&flagDamaged != 0) {
-		c.deferred = true
+	winner := c.longest(st, func(r report) bool { return r.flags&flagNonVoter == 0 })
+	best := c.reports[winner]
+	ahead := c.longest(st, func(r report) bool { return r.aheadOf(best) })
+	m.allEmpty.Store(winner == 0 && ahead == 0)
+	// When a node with thousands of leaders loses power and returns at once, the healthy voters campaign a few groups at a time. Its own
+	// replicas would all campaign together, and overload the cluster. Without a healthy voter, no other election competes for the time.
+	waits := winner == self && c.hasHealthyVoter() && !m.replica.ClaimSlot()
+	if winner == self && !waits {
+		c.due = true
+	}
+	if ahead != 0 {
+		m.stopForLearners(best, ahead, st)
 		return
 	}
-	if m.stopForLearners(best, st) {
+	m.learnerAhead.Store(0)
+	if winner == 0 || waits {
 		return
 	}
 	c.winner, c.validFor = winner, 3*m.electionTicks
@@ -183,42 +211,45 @@ func (m *Machine) decideElection(st Status) {
 	}
 }
 
-// largestQuorum is the quorum if every dead replica is a voter. This replica may have missed their promotion, and they cannot report it.
-func largestQuorum(st Status) int {
-	voters := len(st.Members.Voters())
-	for _, id := range st.Dead {
-		if !st.Members.IsVoter(id) {
-			voters++
-		}
-	}
-	return voters/2 + 1
-}
-
-// stopForLearners reports whether a learner's log is ahead of the best voter's, and tells each such learner. It may have applied entries
-// that every voter has lost, so it must become a voter or discard its log before any voter wins. If no voter has any entry, its log is the
-// only copy and is left alone.
-func (m *Machine) stopForLearners(best report, st Status) bool {
-	self, longest, ahead := st.Members.Self(), report{}, uint64(0)
-	// An emptied voter that joined after the founders does not know that it votes, and may be the only replica that holds an election.
-	tells := st.Members.IsVoter(self) || st.LogIndex == 0 && m.Suspicion()&nodedir.LogLost != 0
-	for _, id := range append([]uint64{self}, st.Electorate...) {
-		r := report{term: m.contact.reports[id].term, index: m.contact.reports[id].index}
-		if !r.beats(report{term: best.term, index: best.index}) {
+// complete reports whether all replicas that matter have answered, and none knows a leader. A missing voter may have the only copy of an
+// acknowledged entry. If a leader exists, recovery goes through it.
+//
+// A learner that is being removed may be gone for good, and matters only after a loss of flushed data:
+//
+//  1. A, the only voter, promotes B, and they commit entries.
+//  2. The move is canceled, and A restarts with an old copy of its directory.
+//  3. To A, B is a learner that leaves. But only B has those entries.
+func (e *election) complete(st Status) bool {
+	for _, id := range st.participants() {
+		r, answered := e.reports[id]
+		if !answered && slices.Contains(st.Leaving, id) && !e.lostFlushedData(st) {
 			continue
 		}
-		if r.beats(longest) {
-			longest, ahead = r, id
-		}
-		if id != self && best.index > 0 && tells {
-			m.replica.Send(side.Message{Kind: side.Overtaken, To: id, Term: st.Term, Index: best.index, LogTerm: best.term})
+		if !answered || r.flags&flagHasLeader != 0 {
+			return false
 		}
 	}
-	m.learnerAhead.Store(ahead)
-	return ahead != 0
+	return true
 }
 
-// LearnerAhead returns the learner with the longest log if learners have stopped the last round of the recovery election, or else 0.
-func (m *Machine) LearnerAhead() uint64 { return m.learnerAhead.Load() }
+// longest returns the replica with the best log of those that have answered and are eligible, or 0. The lower ID breaks ties, so that
+// the same reports give the same result everywhere.
+func (e *election) longest(st Status, eligible func(report) bool) (found uint64) {
+	var best report
+	for _, id := range st.participants() {
+		r, answered := e.reports[id]
+		if answered && eligible(r) && (found == 0 || r.beats(best) || !best.beats(r) && id < found) {
+			found = id
+			best = r
+		}
+	}
+	return found
+}
+
+// participants returns the local replica and its electorate.
+func (st Status) participants() []uint64 {
+	return append([]uint64{st.Members.Self()}, st.Electorate...)
+}
 
 // AllEmpty reports whether the last round of the recovery election found no replica that can lead, and no learner with a log.
 func (m *Machine) AllEmpty() bool { return m.allEmpty.Load() }

@@ -1,10 +1,6 @@
 package recovery
 
-import (
-	"go.etcd.io/raft/v3/raftpb"
-
-	"github.com/whippetmq/whippet/internal/storage/nodedir"
-)
+import "go.etcd.io/raft/v3/raftpb"
 
 // The winner of a recovery election has the longest log, so it lacks an acknowledged entry only if a whole quorum has lost that entry.
 // Its log then counts as truncated.
@@ -28,7 +24,7 @@ type loss struct {
 func countCasualties(reports map[uint64]report, dead []uint64) int {
 	casualties := len(dead)
 	for _, r := range reports {
-		if nodedir.Suspicion(r.flags)&(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost) != 0 {
+		if r.suspicion() != 0 {
 			casualties++
 		}
 	}

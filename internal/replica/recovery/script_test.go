@@ -25,7 +25,7 @@ var rewrite = flag.Bool("rewrite", false, "replace the expected output in testda
 //	nodes N                N voters in term 1 with 10 entries each, without a leader
 //	lead N                 node N leads in the next term
 //	knows-leader N LEADER  node N follows LEADER, or nobody if that is 0
-//	campaign-fails N TIMES node N requests votes, and gets none
+//	no-slot N, slot N      node N has to wait for an election slot, and gets one
 //	lose-tail N LAST       node N restarts suspect with LAST entries
 //	lose-votes N           node N restarts with an empty directory
 //	damage N               node N finds corruption in its log
@@ -79,6 +79,8 @@ type node struct {
 	status  Status
 	damaged bool
 	cut     bool
+
+	backlogged bool
 }
 
 func (c *cluster) run(command []string) string {
@@ -128,12 +130,8 @@ func (n *node) run(command string, arg uint64) {
 		n.lead()
 	case "knows-leader":
 		n.status.Leader = arg
-	case "campaign-fails":
-		for range arg {
-			for _, voter := range n.c.nodes {
-				n.passes(raftpb.MsgPreVote, voter, n.status.Term+1)
-			}
-		}
+	case "no-slot", "slot":
+		n.backlogged = command == "no-slot"
 	case "lose-tail":
 		n.restart(nodedir.TailLost, arg)
 	case "lose-votes":
@@ -219,6 +217,8 @@ func (n *node) Send(m side.Message) {
 	}
 	n.c.queue = append(n.c.queue, func() { to.machine.Step(m) })
 }
+
+func (n *node) ClaimSlot() bool { return !n.backlogged }
 
 func (n *node) Campaign() {
 	n.c.queue = append(n.c.queue, func() {

@@ -43,9 +43,13 @@ func Failures(cat *metadata.Catalog, c *wire.ClusterInfo, lost func(node string)
 		}
 		found = append(found, f)
 	}
+	offline := "If this lasts, start the nodes that are down. If they cannot bring the partition back, run `whippet partition recover`."
+	if len(h.Findings) > 0 { // one of them may be the cause, and have a remedy that loses less
+		offline = "Solve the problems on the nodes first, and start those that are down. " +
+			"Only if the partition stays offline, run `whippet partition recover`."
+	}
 	return slices.Concat(found,
-		partitionFailures(cat, PartitionOffline, h.OfflineCount, h.Offline, "no leader",
-			"If this lasts, start the nodes that are down. If they cannot bring the partition back, run `whippet partition recover`."),
+		partitionFailures(cat, PartitionOffline, h.OfflineCount, h.Offline, "no leader", offline),
 		partitionFailures(cat, UnderReplicated, h.UnderReplicatedCount, h.UnderReplicated, "too few replicas in sync",
 			"Start the nodes that are down, and let them catch up. `whippet cluster status` shows the lagging replicas."))
 }

@@ -6,6 +6,10 @@ import (
 	"testing"
 )
 
+// looksHealthy is the source of a condition: the healthy replicas are a quorum of the voters that the local replica knows.
+const looksHealthy = "len(slices.DeleteFunc(slices.Clone(st.Members.OtherVoters()), " +
+	"func(id uint64) bool { return c.reports[id].flags != 0 })) >= st.Members.Quorum()"
+
 // moveMutations are mistakes in membership changes, each with the scripted test that must notice it.
 var moveMutations = []struct {
 	test string
@@ -23,9 +27,9 @@ var moveMutations = []struct {
 	{"TestMoveNeedsNoVoteOfDeletedReplica", mutation{"wait for reports when there is nobody to ask", "replica/recovery/election.go",
 		"	m.decideElection(st) // there may be no other replica to ask\n", ""}},
 	{"TestMoveDiscardsLearnerAheadOfAllVoters", mutation{"let a learner win a recovery election", "replica/recovery/election.go",
-		"r.flags&flagNonVoter == 0 && ", ""}},
+		"return r.flags&flagNonVoter == 0 }", "return true }"}},
 	{"TestMoveDiscardsLearnerAheadOfAllVoters", mutation{"ignore a learner that is ahead of the winner", "replica/recovery/election.go",
-		"	if m.stopForLearners(best, st) {", "	if false {"}},
+		"	if ahead != 0 {", "	if false {"}},
 	{"TestMoveReleasesRemovedFollower", mutation{"remove a follower without a resignation", "replica/presence/group.go",
 		"		g.releaseRemoved(others)\n", ""}},
 	{"TestMoveBackIgnoresOldReplica", mutation{"deliver messages to any replica on the node", "replica/host.go",
@@ -36,20 +40,31 @@ var moveMutations = []struct {
 	{"TestMoveStaysCancelledUnderLaggingLeader", mutation{"record an older assignment", "replica/membership/next.go",
 		"a.Epoch > c.target.Epoch", "a.Epoch != c.target.Epoch && a.Epoch != 0"}},
 	{"TestMoveElectsVoterThatMissedItsPromotion", mutation{"keep a committed promotion secret", "replica/move.go", "		m.sendHint()\n", ""}},
-	{"TestMoveKeepsWritesOfVoterThatMissedItsPromotion", mutation{"discard a voter that missed its promotion", "replica/move.go",
-		"	if msg.Kind == side.Committed {\n", "	if true {\n"}},
+	{"TestMoveKeepsWritesOfVoterThatMissedItsPromotion", mutation{"discard a voter that missed its promotion",
+		"replica/recovery/learners.go", "	if hint.Kind == side.Committed {\n", "	if true {\n"}},
 	{"TestMoveCancelledUnblocksRecoveryElection", mutation{"wait for a cancelled destination", "replica/recovery/election.go",
 		"!answered && slices.Contains(st.Leaving, id)", "!answered && slices.Contains(st.Leaving, 0)"}},
 	{"TestMoveCancelledUnblocksRecoveryElection", mutation{"keep applied entries that were overwritten", "replica/move.go",
 		"err != nil || term <= own", "err != nil || term <= own || true"}},
 	{"TestMoveCancelledStillAsksDestinationAfterDataLoss", mutation{"skip a destination whose promotion may be forgotten",
-		"replica/recovery/election.go", " && !c.lostFlushedData()", ""}},
+		"replica/recovery/election.go", " && !e.lostFlushedData(st)", ""}},
 	{"TestMoveDeadNodeUnblocksRecoveryElection", mutation{"wait for a dead node", "replica/membership/assignment.go",
 		"slices.Contains(a.Dead, id)", "false"}},
 	{"TestMoveRepeatsRecoveryElectionAfterLostVote", mutation{"never repeat a failed campaign", "replica/recovery/election.go",
 		" || c.sinceCampaign >= 3*m.electionTicks", ""}},
-	{"TestMoveElectsLeaderAfterMissedDemotion", mutation{"wait forever for a quorum that looks healthy", "replica/recovery/election.go",
-		"		e.refusals++\n", ""}},
+	{"TestMoveElectsLeaderAfterMissedDemotion", mutation{"wait for a quorum that looks healthy", "replica/recovery/election.go",
+		"	if winner == 0 || waits {\n", "	if winner == 0 || waits || " + looksHealthy + " {\n"}},
+	{"TestStandInWinsAfterMissedDemotions", mutation{"keep a corrupt log from winning against a quorum that looks healthy",
+		"replica/recovery/election.go",
+		"	if winner == 0 || waits {\n", "	if winner == 0 || waits || best.flags&flagDamaged != 0 && " + looksHealthy + " {\n"}},
+	{"TestShrinkKeepsLastCopyOnDemotedVoter", mutation{"set aside a log that may have the last copy", "replica/recovery/learners.go",
+		"best.index > 0 && c.surplusIsDispensable(st)", "best.index > 0"}},
+	{"TestMoveKeepsLastCopyOnLearner", mutation{"set aside a learner's log after two lost disks", "replica/recovery/learners.go",
+		"failed <= 1 && ", "failed <= 2 && "}},
+	{"TestShrinkKeepsLastCopyOnDemotedVoter", mutation{"trust the assignment of a canceled shrink", "replica/recovery/election.go",
+		"r.flags |= flagOneVoter", "r.flags |= 0"}},
+	{"TestMoveOfTwoReplicasSurvivesLostDisk", mutation{"let only voters send hints", "replica/recovery/learners.go",
+		"	if members.Epoch() == 0 {", "	if members.Epoch() == 0 || !members.IsVoter(members.Self()) {"}},
 	{"TestMoveKeepsWipedPreferredLeaderFromLeading", mutation{"let a suspect sole voter campaign", "replica/presence.go",
 		"g.recovery.Suspicion() != 0 && len(g.members.Load().OtherVoters()) == 0", "false"}},
 	{"TestMoveToReplacedNodeIsNotSuspect", mutation{"suspect every replica of a replaced node", "replica/host.go",
@@ -102,6 +117,8 @@ var moveMutations = []struct {
 	// The tests below run whole nodes, in test/integration/cluster.
 	{"TestNodesThatWereAway", mutation{"take a removed node for the new occupant of its ID", "node/cluster/membership.go",
 		"(n == nil || n.Joined != joined)", "(n == nil || false && n.Joined != joined)"}},
+	{"TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed", mutation{"decide before the node tables are exchanged", "node/cluster/gossip.go",
+		"return exchanged || !m.Seeded()", "return exchanged || true"}},
 	{"TestStandaloneGrowsAndShrinks", mutation{"start from a directory that is marked as removed", "../server/join.go",
 		"s.requiredClusterName(); {\n	case record.Removed:", "s.requiredClusterName(); {\n	case false && record.Removed:"}},
 	{"TestNodesThatWereAway", mutation{"ask no seed when all known nodes are gone", "node/cluster/gossip.go",

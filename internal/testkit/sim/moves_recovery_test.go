@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -120,7 +121,7 @@ func TestMoveElectsAfterMissedPromotionOfDeadNode(t *testing.T) {
 		s.node(4).died("for good")
 		s.pass(5 * time.Second)
 		s.assign(s.g, nodes(1, 2, 3))
-		s.g.history[len(s.g.history)-1].Dead = nodes(4)
+		s.g.history[len(s.g.history)-1].Dead = nodes(s.g.replicaOn(s.g.at(s.index), 4))
 		s.node(2).start()
 		s.until("the end of the move", func() bool { return s.g.finished(s.g.at(s.index)) })
 	})
@@ -197,4 +198,96 @@ func TestMoveElectsLeaderAfterMissedDemotion(t *testing.T) {
 			s.settle()
 		})
 	}
+}
+
+// loseDisks restarts nodes with empty directories.
+func (s *scene) loseDisks(ids ...uint64) {
+	for _, id := range ids {
+		s.node(id).died("and loses its directory")
+		s.wipe(s.node(id), vfs.NewMem(id))
+	}
+	for _, id := range ids {
+		s.node(id).start()
+	}
+}
+
+// leadFrom makes a node the leader.
+func (s *scene) leadFrom(id uint64) {
+	s.until("the transfer", func() bool {
+		leader := s.leader(s.g)
+		if leader != nil && leader.n.id != id {
+			transfer(leader.group, s.node(id))
+		}
+		return leader != nil && leader.n.id == id
+	})
+}
+
+// expectLastCopyKept expects the recovery election of a node to stop for a learner, which keeps all writes.
+func (s *scene) expectLastCopyKept(on, learner uint64) {
+	s.pass(20 * time.Second)
+	s.expect(s.on(learner).count == len(s.g.chains), "the last copy was set aside")
+	s.expect(s.leader(s.g) == nil, "a replica without the acknowledged writes leads")
+	s.expect(s.on(on).group.Mover().LearnerAhead() == learner, "the election does not name the last copy")
+}
+
+// Node 1 misses a shrink to node 3, and still claims to vote. When node 3 loses its disk, only the demoted node 2 has the later writes. If
+// the shrink is canceled, the assignment has three voters again.
+func TestShrinkKeepsLastCopyOnDemotedVoter(t *testing.T) {
+	for _, canceled := range []bool{false, true} {
+		play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+			s.keepOld = true
+			s.leadFrom(3)
+			s.node(1).died("at once")
+			s.pass(time.Second)
+			s.writes(5)
+			s.assign(s.g, nodes(3))
+			s.until("the demotion", func() bool { return !s.on(2).group.Mover().Members().IsVoter(2) })
+			s.node(3).died("at once")
+			if canceled {
+				s.assign(s.g, nodes(1, 2, 3))
+			}
+			s.node(1).start()
+			s.loseDisks(3)
+			s.expectLastCopyKept(3, 2)
+		})
+	}
+}
+
+// Two voters commit writes that reach the learner but not the third voter, and lose their disks.
+func TestMoveKeepsLastCopyOnLearner(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2, 3), true, func(s *scene) {
+		s.move(nodes(1, 2, 3), 4)
+		s.leadFrom(1)
+		s.node(3).died("at once")
+		s.pass(time.Second)
+		s.writes(5)
+		s.pass(time.Second)
+		s.loseDisks(1, 2)
+		s.node(3).start()
+		s.expectLastCopyKept(1, 4)
+	})
+}
+
+// Node 3 restarts without knowing that its promotion is committed, and node 2 loses its disk. Only the demoted node 1 can tell node 3.
+func TestMoveOfTwoReplicasSurvivesLostDisk(t *testing.T) {
+	play(t, partitionGroup, nodes(1, 2), true, func(s *scene) {
+		s.keepOld = true
+		s.move(nodes(1, 2), 3)
+		s.leadFrom(2)
+		s.stallKeeper(3) // so no checkpoint has the promotion
+		s.assign(s.g, nodes(2, 3))
+		var promoted *vfs.Mem
+		s.until("the demotion", func() bool {
+			if s.on(3).group.Status().LastIndex < s.on(2).group.Mover().Members().Index() || s.traced("step=demote") == 0 {
+				promoted = s.node(3).disk.mem.KillClone()
+			}
+			return !slices.Contains(s.on(1).group.Mover().Members().Voters(), 1)
+		})
+		s.node(3).died("before it has stored the demotion")
+		s.node(2).died("at once")
+		s.node(3).disk.mem = promoted
+		s.node(3).start()
+		s.loseDisks(2)
+		s.settle()
+	})
 }

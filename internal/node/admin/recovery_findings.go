@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+)
+
+// recoveryFindings explains why recovery elections of this node's partitions and coordinators cannot finish.
+func (s *Service) recoveryFindings(context.Context) []finding {
+	elections := map[group.ID]replica.RecoveryElection{}
+	for _, e := range s.cfg.Store.RecoveryElections() {
+		elections[e.Group] = e
+	}
+	if len(elections) == 0 {
+		return nil
+	}
+	cat := s.cfg.Metadata.Catalog()
+	waits := map[uint64]recoveryWait{} // by the node that is down
+	var stopped []finding
+	for _, mp := range cat.Assignments() {
+		e, held := elections[mp.Group()]
+		if !held {
+			continue
+		}
+		missing := s.missingHolders(cat, mp)
+		for _, node := range missing {
+			waits[node] = waits[node].with(e)
+		}
+		if len(missing) == 0 && e.LearnerAhead != 0 {
+			stopped = append(stopped, finding{Group: e.Group, Problem: lastCopyProblem(s.cfg.Peers.Name(e.LearnerAhead))})
+		}
+	}
+	var found []finding
+	for _, node := range slices.Sorted(maps.Keys(waits)) {
+		found = append(found, finding{Problem: waits[node].problem(s.cfg.Peers.Name(node))})
+	}
+	return append(found, stopped...)
+}
+
+// missingHolders returns the nodes of a group that do not respond, and were not declared dead.
+func (s *Service) missingHolders(cat *metadata.Catalog, mp metadata.Partition) (nodes []uint64) {
+	for _, id := range mp.Holders() {
+		entry, node := cat.NodeTable().Node(id), cluster.NodeID(id)
+		if node != s.cfg.Peers.Self() && !s.cfg.Peers.Node(node).Responds() && (entry == nil || !entry.Dead) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+func lastCopyProblem(node string) string {
+	return fmt.Sprintf("the replica on %s may have the last copy of acknowledged records, but cannot be elected because of an unfinished "+
+		"move: keep that node's data, and run `whippet partition recover`", node)
+}
+
+// recoveryWait summarizes the recovery elections that wait for one node.
+type recoveryWait struct {
+	groups   int
+	lostData bool // a replica has lost more than a power failure takes
+}
+
+func (w recoveryWait) with(e replica.RecoveryElection) recoveryWait {
+	return recoveryWait{groups: w.groups + 1, lostData: w.lostData || !e.TailOnly}
+}
+
+func (w recoveryWait) problem(node string) string {
+	cause := "a power failure or another unclean shutdown"
+	if w.lostData {
+		cause = "a loss of data"
+	}
+	return fmt.Sprintf("after %s, %d of its partitions and coordinators wait for %s, which may have records that the other nodes have lost: "+
+		"start %[3]s; if it is gone for good, `whippet cluster remove-node %[3]s --dead` ends the wait and gives up those records",
+		cause, w.groups, node)
+}
