@@ -69,10 +69,11 @@
 //   - The configuration survives a restart without a checkpoint (members.go).
 //   - A solo group holds its requests, drains its writes and wins a new term with a new raft node. A sleeping leader wakes up, and sends
 //     a removed follower its resignation.
-//   - A recovery election asks all assigned replicas. Learners answer but cannot win. One whose log is ahead of every voter's discards it
-//     and catches up again; in the metadata group it stops the election instead, and logs an error. A learner with its own promotion in its
-//     log becomes a voter. The election does not wait for the destination of a cancelled move or for a dead node; if such a replica returns
-//     with entries that were overwritten, it discards its log too.
+//   - A recovery election asks all assigned replicas. Learners answer but cannot win. One with its own promotion in its log becomes a
+//     voter. Any other whose log is ahead of every voter's sets it aside and catches up again, unless it may have the last copy of an
+//     acknowledged entry or belongs to the metadata group: then the election stops for an operator. The election does not wait for a dead
+//     node, nor after a mere power failure for the destination of a cancelled move; if such a replica returns with entries that were
+//     overwritten, it sets its log aside too.
 //
 // The layer above must start a replica with a current assignment after the node's directory was replaced, and must never start one whose
 // deletion has begun. A group that never gets an assignment writes and sends nothing of all this.
@@ -101,7 +102,8 @@
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.
-//   - A partition's log or an unreadable metadata log is set aside only if another replica has confirmed a copy (copies.go). An
-//     unreadable tail is never truncated: its log is set aside whole.
+//   - A partition's log or an unreadable metadata log is set aside only if another replica has confirmed a copy (copies.go), or
+//     if it is a learner's whose surplus is dispensable (recovery/learners.go). An unreadable tail is never truncated: its log is set aside
+//     whole.
 //   - A corrupt range is repaired only with data that matches the chain on both sides of it.
 package replica

@@ -197,7 +197,7 @@ func (s *state) String() string {
 	}
 	fmt.Fprintf(&b, "committed: %d entries\n", s.commit)
 	for i, id := range s.replicas {
-		fmt.Fprintf(&b, "node %d: had %d entries, %v, applied its last configuration: %t", membership.Node(id), s.length[i], s.faults[i], s.applied[i])
+		fmt.Fprintf(&b, "node %d: had %d entries, %v, applied its last change: %t", membership.Node(id), s.length[i], s.faults[i], s.applied[i])
 		if s.twist != plain && s.twisted == i {
 			fmt.Fprintf(&b, ", %v", s.twist)
 		}

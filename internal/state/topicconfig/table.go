@@ -150,7 +150,7 @@ var table = []config{
 	{name: metadata.KafkaSegmentAge, broker: "log.roll.ms", kind: Long, fallback: "604800000", min: 1,
 		doc: "The age at which the active segment is sealed. The default applies only to compacted and tiered topics."},
 	{name: "unclean.leader.election.enable", broker: "unclean.leader.election.enable", kind: Boolean, fallback: "false",
-		ignored: "a replica that lacks committed records is never elected"},
+		ignored: "a minority of the replicas never elects a leader, and if a majority has lost data, the longest remaining log is elected"},
 }
 
 // find returns nil for an unknown name.

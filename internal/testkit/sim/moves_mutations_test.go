@@ -1,10 +1,17 @@
 package sim
 
 import (
+	"cmp"
 	"os/exec"
 	"strings"
 	"testing"
 )
+
+// packageOfTest has the scripted tests that are not in the package of their mutation's finder.
+var packageOfTest = map[string]string{
+	"TestEnumeration":                     "../../replica/recovery",
+	"TestStandInWinsAfterMissedDemotions": "../../replica",
+}
 
 // looksHealthy is the source of a condition: the healthy replicas are a quorum of the voters that the local replica knows.
 const looksHealthy = "len(slices.DeleteFunc(slices.Clone(st.Members.OtherVoters()), " +
@@ -59,6 +66,10 @@ var moveMutations = []struct {
 		"	if winner == 0 || waits {\n", "	if winner == 0 || waits || best.flags&flagDamaged != 0 && " + looksHealthy + " {\n"}},
 	{"TestShrinkKeepsLastCopyOnDemotedVoter", mutation{"set aside a log that may have the last copy", "replica/recovery/learners.go",
 		"best.index > 0 && c.surplusIsDispensable(st)", "best.index > 0"}},
+	{"TestEnumeration", mutation{"set aside a possible last copy in any state", "replica/recovery/learners.go",
+		"best.index > 0 && c.surplusIsDispensable(st)", "best.index > 0"}},
+	{"TestEnumeration", mutation{"keep a corrupt log from winning in any state", "replica/recovery/election.go",
+		"	if winner == 0 || waits {\n", "	if winner == 0 || waits || best.flags&flagDamaged != 0 && " + looksHealthy + " {\n"}},
 	{"TestMoveKeepsLastCopyOnLearner", mutation{"set aside a learner's log after two lost disks", "replica/recovery/learners.go",
 		"failed <= 1 && ", "failed <= 2 && "}},
 	{"TestShrinkKeepsLastCopyOnDemotedVoter", mutation{"trust the assignment of a canceled shrink", "replica/recovery/election.go",
@@ -160,7 +171,11 @@ func (m *mutation) expectFailure(t *testing.T, test string) {
 	if *plant != "all" {
 		return
 	}
-	out, _ := exec.CommandContext(t.Context(), m.build(t, overlay), "-test.run", "^"+test+"$").CombinedOutput()
+	binary, err := overlay.Build(t.Context(), t.TempDir(), cmp.Or(packageOfTest[test], m.finder().pkg))
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, _ := exec.CommandContext(t.Context(), binary, "-test.run", "^"+test+"$").CombinedOutput()
 	_, cause, failed := strings.Cut(string(out), "--- FAIL: "+test)
 	if !failed {
 		t.Fatalf("%s does not notice it:\n%s", test, out)
