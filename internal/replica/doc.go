@@ -99,6 +99,7 @@
 //     follower stops following.
 //   - A group without work has no timer and no goroutine, and no heartbeat while a quorum is up; its Machine is ticked now and
 //     then, in turn with the others.
+//   - A leader whose log may lack acknowledged entries tells its Machine, and no replica recovers until that is logged (truncation.go).
 //   - A suspect replica gives no vote, except when all voters have answered, none knows a leader, and the longest log is
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.

@@ -103,7 +103,8 @@ func (l *load) produceRecords(ctx context.Context, book *ledger) {
 	t := book.topic
 	l.eachSend(ctx, func(number int) {
 		name := fmt.Sprint("r", number)
-		r := &kgo.Record{Topic: t.name, Partition: int32(number) % t.partitions, Key: fmt.Append(nil, number%7), Value: valueOf(name, t.valueSize)}
+		r := &kgo.Record{Topic: t.name, Partition: int32(number) % t.partitions, Value: valueOf(name, t.valueSize)}
+		r.Key = fmt.Append(nil, number%7)
 		if number%10 == 0 {
 			r.Key = []byte(name)
 		}
