@@ -25,6 +25,8 @@ var (
 	mirrorsFlag  = flag.Bool("mirrors", false, "skip the seeds whose plans have no mirror")
 	tieredFlag   = flag.Bool("tiered", false, "skip the seeds whose plans have no tiered storage")
 	schemasFlag  = flag.Bool("schemas", false, "skip the seeds whose plans have no schema registry")
+	rowsFlag     = flag.String("rows", "", "skip the seeds whose plans have a step of none of these rows, which commas separate")
+	beyondFlag   = flag.Bool("beyond", false, "skip the seeds whose plans stay within the guarantees")
 	planFlag     = flag.String("plan", "", "run the plan in this file")
 	shrinkFlag   = flag.Bool("shrink", false, "shrink a plan that fails")
 	outFlag      = flag.String("out", os.TempDir(), "the directory for the plans and traces of failures")
@@ -45,6 +47,10 @@ func seedsChosen() bool { return *seedFlag != 0 || *seedsFlag > 0 }
 // gateSeeds run when no flag names others. Each costs about two CPU seconds; other seeds cost up to ten times as much.
 var gateSeeds = []uint64{7001, 7009, 7021, 7038, 2741, 69}
 
+func hasRow(plan Plan, rows string) bool {
+	return slices.ContainsFunc(plan.Steps, func(s Step) bool { return slices.Contains(strings.Split(rows, ","), s.Row) })
+}
+
 // TestSimulatedSeeds runs the plans of seeds.
 func TestSimulatedSeeds(t *testing.T) {
 	seeds := gateSeeds
@@ -64,7 +70,7 @@ func TestSimulatedSeeds(t *testing.T) {
 	seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed uint64) bool {
 		plan := Generate(seed)
 		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil ||
-			*schemasFlag && !plan.usesRegistry()
+			*schemasFlag && !plan.usesRegistry() || *beyondFlag && plan.WithinGuarantees || *rowsFlag != "" && !hasRow(plan, *rowsFlag)
 	})
 	var mu sync.Mutex
 	var statistics Statistics
