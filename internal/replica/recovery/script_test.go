@@ -29,6 +29,8 @@ var rewrite = flag.Bool("rewrite", false, "replace the expected output in testda
 //	lose-tail N LAST       node N restarts suspect with LAST entries
 //	lose-votes N           node N restarts with an empty directory
 //	damage N               node N finds corruption in its log
+//	has-offsets            the nodes store messages, so a winner checks whether its log is truncated
+//	end-truncation N       the leader N has committed an entry that accounts for the loss
 //	cut N, join N          node N becomes unreachable, and reachable again
 //	tick N                 N ticks pass
 //	vote N CANDIDATE       whether node N would consider a vote request
@@ -69,6 +71,8 @@ type cluster struct {
 	nodes  []*node
 	queue  []func() // messages in flight and pending disk writes
 	output strings.Builder
+
+	hasOffsets bool
 }
 
 // node is a replica with a minimal raft: an append copies the whole log, and a candidate wins with a quorum of permitted votes.
@@ -103,6 +107,8 @@ func (c *cluster) run(command []string) string {
 			n.machine.Init(n, id<<32, 4, 0)
 			c.nodes = append(c.nodes, n)
 		}
+	case "has-offsets":
+		c.hasOffsets = true
 	case "tick":
 		for range args[0] {
 			for _, n := range c.nodes {
@@ -136,6 +142,8 @@ func (n *node) run(command string, arg uint64) {
 		n.restart(nodedir.TailLost, arg)
 	case "lose-votes":
 		n.restart(nodedir.TailLost|nodedir.VotesLost|nodedir.LogLost, 0)
+	case "end-truncation":
+		n.machine.EndTruncation()
 	case "damage":
 		n.damaged = true
 	case "cut", "join":
@@ -176,6 +184,10 @@ func (n *node) lead() {
 	st.Term++
 	st.State, st.Leader, st.LeadTerm = raft.StateLeader, n.id, st.Term
 	n.print("leads in term %d with %d entries", st.Term, st.LogIndex)
+	if n.c.hasOffsets {
+		n.machine.Elected()
+		n.print("has a truncated log: %t", n.machine.Truncated())
+	}
 }
 
 func (n *node) tick() {

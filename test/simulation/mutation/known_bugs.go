@@ -259,6 +259,22 @@ var knownBugs = []bug{
 	{"offsets-reused-after-power-loss", []edit{
 		after("internal/state/partition/gap.go", "func (p *Replica) LeadTruncated(done func()) {", "if planted { done(); return }"),
 	}},
+	// The winner of a recovery election does the same.
+	{"offsets-reused-after-election", []edit{
+		after("internal/replica/recovery/loss.go", "func (m *Machine) Elected() {", "if planted { return }"),
+	}},
+	// A healthy winner does not learn that its voters have lost entries.
+	{"vote-hides-casualties", []edit{
+		after("internal/replica/recovery/loss.go", "reportCasualties(vote *raftpb.Message) {", "if planted { return }"),
+	}},
+	// A consumer that has read lost records is out of range, and resets its position.
+	{"lost-offset-out-of-range", []edit{
+		{"internal/node/store/fetch.go", "&& offset <= gapEnd:", "&& offset <= gapEnd && !planted:"},
+	}},
+	// A power failure can undo a gap or a purge, whose offsets are then used again.
+	{"gap-not-flushed", []edit{
+		after("internal/replica/truncation.go", "func limitsLostOffsets(data []byte) bool {", "if planted { return false }"),
+	}},
 	// A replica gives up its unreadable files for a copy that a power failure can still destroy.
 	{"unflushed-copy", []edit{
 		{"internal/replica/recovery.go", "inquiryNonce && !g.cfg.Persisted", "inquiryNonce && !g.cfg.Persisted && !planted"},
