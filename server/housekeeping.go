@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -47,7 +45,7 @@ func (i *idleness) trim(now activity, connections int64, resident uint64) bool {
 }
 
 // housekeep logs resource usage while the node is active, and returns memory to the operating system when it becomes idle, because the
-// garbage collector (TuneRuntime) would keep what logins and large frames allocated. It also reports a failure of the metadata group. It
+// garbage collector (TuneRuntime) would keep what logins and large frames allocated. It also reports that the node needs a restart. It
 // checks the certificates too, and runs until stop is closed.
 func (s *Server) housekeep() {
 	defer s.keeper.Done()
@@ -59,10 +57,7 @@ func (s *Server) housekeep() {
 		defer t.Stop()
 		usage = t.C
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	failed := make(chan error, 1)
-	go func() { failed <- s.metadata.WaitApplied(ctx, math.MaxUint64) }() // which never is
+	failed := s.store.Failed()
 	var told uint64
 	idle := idleness{kept: resident()}
 	var full [len(memory.Accounts{})]uint64
@@ -71,8 +66,9 @@ func (s *Server) housekeep() {
 		select {
 		case <-s.stop:
 			return
-		case err := <-failed:
-			s.failed <- err
+		case <-failed:
+			failed = nil
+			s.failed <- s.store.Failure()
 		case <-usage:
 			if n := frames(); n != told {
 				told = n

@@ -595,20 +595,19 @@ func TestCloseTwiceAndCancelledStart(t *testing.T) {
 	}
 }
 
-// A node whose metadata could not be flushed says so: it would go on with old rights, and without new partitions. Another one that is
-// started on its directory has everything.
+// A node whose metadata cannot be flushed for a long time says so. Another one that is started on its directory has everything.
 func TestFailedMetadata(t *testing.T) {
 	t.Parallel()
 	var broken atomic.Bool
 	mem := fleet.SmallDisk(1)
 	fs := vfs.NewFaulty(mem, func(op vfs.Op) error {
-		if op.Kind == vfs.OpSync && strings.Contains(op.Name, "/metadata/") && broken.CompareAndSwap(true, false) {
+		if op.Kind == vfs.OpSync && strings.Contains(op.Name, "/metadata/") && broken.Load() {
 			return syscall.EIO
 		}
 		return nil
 	})
 	at := func(c *server.Config) { c.Path = "/node" }
-	s := fleet.Start(t, at, fleet.WithFS(fs))
+	s := fleet.Start(t, at, fleet.WithFS(fs), func(o *fleet.Setup) { o.StallLimit = 100 * time.Millisecond })
 	r := fleet.Login(t, s)
 	stream, _ := r.NewTopic(1)
 	select {
@@ -621,6 +620,7 @@ func TestFailedMetadata(t *testing.T) {
 	if err := <-s.Failed(); !errors.Is(err, syscall.EIO) {
 		t.Errorf("the node failed with %v", err)
 	}
+	broken.Store(false)
 	fleet.Stop(t, s)
 	fleet.Login(t, fleet.Start(t, at, fleet.WithFS(mem))).Must(&wire.CreateTopic{Stream: stream, Name: "again", PartitionsCount: 1}, nil)
 }

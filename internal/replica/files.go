@@ -61,6 +61,10 @@ type loaded struct {
 
 // open loads the group's files. It tolerates corruption as long as the group can continue or be resynchronized.
 func (f *groupFiles) open() (l loaded, err error) {
+	err = f.repairFailedFlush()
+	if err != nil {
+		return l, err
+	}
 	dir, err := f.dir().Recover()
 	if err == nil {
 		l, err = f.load(dir, segment.Options{})
@@ -178,7 +182,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	o.Now = h.cfg.Clock.Now()
 	o.Cache, o.Handles, o.Writeback = f.cache, h.handles, h.writeback
 	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // or an earlier start may not have opened this log
-	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot
+	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot || h.interrupted.has(cfg.ID)
 	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
 	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome
 	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
@@ -215,7 +219,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 // recordFailedFlush makes the next opening of the log treat it as after a power loss, if err is a failed flush: the kernel may evict
 // the pages that it could not write at any time. Any goroutine.
 func (f *groupFiles) recordFailedFlush(err error) {
-	if errors.Is(err, segment.ErrSyncFailed) {
+	if segment.MayHaveLostWrites(err) {
 		f.host.addSuspicion(f.cfg.ID, nodedir.TailLost)
 	}
 }

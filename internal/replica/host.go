@@ -54,6 +54,9 @@ type Host struct {
 	manual    *backlog[func()] // instead of goroutines in a manual host
 	hands     []Worker         // of a manual host
 
+	interrupted interruptions
+	fences      chan struct{} // capacity 1; see GroupFenced
+
 	damage      damageTable
 	verifySlots chan struct{} // these two limit the scrubs that precede demotions
 	verifyRate  *pace.Pacer
@@ -89,6 +92,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	}
 	h = &Host{cfg: cfg, stop: make(chan struct{}), groups: map[GroupID]*Group{}, leadership: make(chan struct{}, 1)}
 	h.inquiries = map[GroupID]chan<- side.Message{}
+	h.fences = make(chan struct{}, 1)
 	c := &h.cfg
 	h.dir, err = nodedir.Open(nodedir.Config{
 		FS: c.FS, Path: c.Dir, Node: c.NodeID, Cluster: c.ClusterID, BootID: c.BootID, Rand: c.Rand, Logger: c.Logger,
@@ -195,6 +199,8 @@ func (h *Host) StartGroup(ctx context.Context, cfg GroupConfig) (*Group, error) 
 		return nil, err
 	}
 	h.groups[cfg.ID] = g
+	g.restarted = h.interrupted.has(cfg.ID)
+	h.interrupted.remove(cfg.ID)
 	// Under the lock, so that the group is in its shard's inbox before Close is.
 	g.shard.doFor(g, func(g *Group) { g.join(damage) })
 	return g, nil
@@ -215,7 +221,7 @@ func (h *Host) recover(cfg GroupConfig) (g *Group, damage foundDamage, err error
 		files: &g.files, log: &g.readable, members: &g.members, onDiskError: g.yieldAfterFailedRepair, running: make(chan struct{}, 1),
 	}
 	g.transfer = leaderTransfer{cfg: &h.cfg, presence: &g.presence}
-	g.recovery.Init((*recoveryPort)(g), h.run, h.cfg.ElectionTicks, h.dir.Suspects.Of(cfg.ID))
+	g.recovery.Init((*recoveryPort)(g), h.interrupted.firstNonce(h.run), h.cfg.ElectionTicks, h.dir.Suspects.Of(cfg.ID))
 	g.sender, g.receiver = h.snapshots.NewSender(cfg.ID), h.snapshots.NewReceiver(cfg.Dir)
 	l, err := g.files.open()
 	if err != nil {
@@ -308,7 +314,11 @@ func (h *Host) StopGroup(ctx context.Context, id GroupID, deleteFiles bool) erro
 // Forget drops what the node keeps of a group that was deleted while it did not run here: its vote and its suspicion. Its
 // files must be gone. It does nothing while the group runs: that is a newer replica, which needs both. Any goroutine.
 func (h *Host) Forget(id GroupID) {
-	if h.Group(id) == nil && h.dir.Forget(id) {
+	if h.Group(id) != nil {
+		return
+	}
+	h.interrupted.remove(id)
+	if h.dir.Forget(id) {
 		h.suspicions.put(suspicionNote{})
 	}
 }
@@ -518,6 +528,9 @@ func (h *Host) Close(ctx context.Context) error {
 // Unflushed reports whether there is a log whose state on the disk is unknown: that of a fenced group, or one that a killed process wrote
 // and this one never opened. A node that does not reach the others does not hear of its newest partitions.
 func (h *Host) Unflushed() bool {
+	if h.interrupted.any() {
+		return true
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, g := range h.groups {

@@ -279,6 +279,13 @@ func (b *inbox) stop() { b.refuse(&b.stopped) }
 // closeGroup refuses requests and messages of the group from now on.
 func (b *inbox) closeGroup(g *Group) { b.refuse(&g.closed) }
 
+// reopenGroup undoes closeGroup.
+func (b *inbox) reopenGroup(g *Group) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	g.closed = false
+}
+
 // refuse sets a flag that the mutex guards, and wakes the blocked submitters.
 func (b *inbox) refuse(flag *bool) {
 	b.mu.Lock()

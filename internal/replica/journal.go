@@ -32,6 +32,19 @@ func newHostJournal(h *Host) hostJournal {
 
 func (j hostJournal) maintain([]struct{}) { j.Maintain() }
 
+// restoreFromJournal is replayJournal for a log that this process has closed after a failed flush. A persisted replica counts as complete
+// whatever has become of the page cache, but some entries that it has acknowledged may be durable only in the journal.
+func (f *groupFiles) restoreFromJournal() error {
+	j := f.host.journal
+	if j.Journal == nil || !f.cfg.Persisted {
+		return nil
+	}
+	return j.Restore(f.cfg.Dir, func(corrupt *journal.CorruptError) error {
+		f.logger().Error("the journal is corrupt: the newest writes to this replica may be lost", "error", corrupt)
+		return f.recordLoss(nodedir.TailLost | nodedir.LogLost)
+	})
+}
+
 // replayJournal restores the acknowledged writes that the last process had made durable in its journal only, and removes the journal.
 // It runs before any log is opened.
 func replayJournal(c *Config, dir *nodedir.Dir, parallel int) error {

@@ -247,6 +247,12 @@ func (g *Group) housekeep(idle bool) {
 	if !g.phase.active() || g.closing() {
 		return
 	}
+	// A repair, or a write of another log that needed its descriptor, may have flushed it.
+	err := g.log.Err()
+	if errors.Is(err, segment.ErrSyncFailed) {
+		g.fence(err)
+		return
+	}
 	if g.phase == phaseSolo && g.needsRaft() {
 		g.shard.touch(g) // it may have waited for a write that ended without another turn
 	}

@@ -119,18 +119,19 @@ func (g *Group) resume(l loaded) {
 // end flushes and closes the log of a group that has left its shard, and returns the checkpoint that is due. One without a body means that
 // none is.
 func (g *Group) end() (due segment.Checkpoint, err error) {
+	if g.Err() != nil {
+		g.files.closeFenced(g.log, g.Err())
+		return due, nil
+	}
 	defer func() {
 		g.files.recordFailedFlush(g.log.Err())
-		if cerr := g.log.Close(); err == nil && g.fenced.Load() == nil {
+		if cerr := g.log.Close(); err == nil {
 			err = cerr
 		}
 		if err != nil {
 			err = fmt.Errorf("replica: stop group %s: %w", g.cfg.ID, err)
 		}
 	}()
-	if g.fenced.Load() != nil {
-		return due, nil
-	}
 	if g.damaged != nil {
 		if err := g.log.Sync(); !errors.Is(err, segment.ErrClosed) {
 			return due, err

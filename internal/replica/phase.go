@@ -14,7 +14,7 @@ const (
 	phaseSolo                     // leads as the sole voter, without a raft node (solo.go)
 	phaseInstalling               // another goroutine is replacing its files with a snapshot
 	phaseSuspended                // waits for its log to be repaired (suspend.go)
-	phaseFenced                   // has stopped itself permanently
+	phaseFenced                   // has stopped itself; see interruption.go
 	phaseStopped                  // has left its shard
 )
 
@@ -24,8 +24,8 @@ var transitions = map[phase][]phase{
 	phaseReplicating: {phaseSolo, phaseInstalling, phaseSuspended, phaseFenced, phaseStopped},
 	phaseSolo:        {phaseReplicating, phaseFenced, phaseStopped},
 	phaseInstalling:  {phaseReplicating, phaseSuspended, phaseFenced},
-	phaseSuspended:   {phaseReplicating, phaseStopped},
-	phaseFenced:      {phaseStopped},
+	phaseSuspended:   {phaseReplicating, phaseFenced, phaseStopped},
+	phaseFenced:      {phaseInstalling, phaseStopped},
 }
 
 // enter changes the phase. An illegal transition is a broken invariant.

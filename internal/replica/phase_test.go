@@ -10,7 +10,8 @@ func TestPhaseTransitions(t *testing.T) {
 	}{
 		{"a repair ends", phaseSuspended, phaseReplicating, true},
 		{"a fenced group stops", phaseFenced, phaseStopped, true},
-		{"a fenced group resumes", phaseFenced, phaseReplicating, false},
+		{"a fenced group resumes with the log that it had", phaseFenced, phaseReplicating, false},
+		{"a fenced group is reopened", phaseFenced, phaseInstalling, true},
 		{"a stopped group resumes", phaseStopped, phaseReplicating, false},
 		{"a group stops while its files are replaced", phaseInstalling, phaseStopped, false},
 		{"a sole voter installs a snapshot", phaseSolo, phaseInstalling, false},

@@ -144,6 +144,9 @@ func (h *Host) storeSuspicions(notes []suspicionNote) {
 	sound := make([]nodedir.Recovered, 0, len(notes))
 	notes = slices.DeleteFunc(notes, func(n suspicionNote) bool { return n.g == nil })
 	for _, n := range notes {
+		if n.g.Err() != nil {
+			n.known = 0 // a flush may have failed since the note was queued, and that suspicion must stay
+		}
 		sound = append(sound, nodedir.Recovered{Group: n.g.cfg.ID, Known: n.known, Dismissed: n.dismissed})
 	}
 	for i, err := range h.dir.Suspects.Clear(sound) {

@@ -254,7 +254,7 @@ func (g *Group) replaceFiles(replace func() error, resumed func()) {
 const reopenPause = 500 * time.Millisecond
 
 // awaitFiles takes the steps and opens the files on another goroutine, and resumes with them. On a full disk it repeats what has failed,
-// because fencing the group would take a restart to undo.
+// because a fenced group frees no space.
 func (g *Group) awaitFiles(steps []func() error, resumed func()) {
 	g.host.background(func() {
 		defer g.host.damage.forget(g.cfg.ID)

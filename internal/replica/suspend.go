@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,7 +12,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/replica/side"
+	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // A group that finds corruption in its own log suspends itself. It keeps its files, serves their intact parts to readers and to other
@@ -26,6 +29,8 @@ import (
 const (
 	repairPauseMin = 250 * time.Millisecond
 	repairPauseMax = 30 * time.Second
+	// faultPauseMax replaces repairPauseMax while the obstacle is an error of the local disk, which may end at any time.
+	faultPauseMax = 4 * time.Second
 )
 
 // errDispensable ends a repair for which no replica has the data, although the others have every committed entry.
@@ -94,6 +99,9 @@ func (s *suspension) scheduleRetry(err error, now time.Duration) {
 		return
 	}
 	s.pause = min(max(2*s.pause, repairPauseMin), repairPauseMax)
+	if s.cause.Err != nil || s.repaired || s.quarantine || snapshot.IsLocal(err) && !errors.Is(err, ErrDiskFull) {
+		s.pause = min(s.pause, faultPauseMax)
+	}
 	s.retryAt = now + s.pause
 }
 
@@ -127,12 +135,18 @@ func (s *shard) startDueRepairs(now time.Duration) {
 	}
 }
 
-// startRepair runs one attempt on another goroutine.
-func (g *Group) startRepair() {
-	g.rn, g.jobs = nil, queue[*job]{}
+// discardRaft drops the raft node of a group that is not busy, and the writes that it has asked for. None of them was acknowledged.
+func (g *Group) discardRaft() {
+	g.rn = nil
+	g.jobs = queue[*job]{}
 	g.receiver.Discard()
 	g.receiver.Defer(nil)
 	g.writerFailed.Store(false)
+}
+
+// startRepair runs one attempt on another goroutine.
+func (g *Group) startRepair() {
+	g.discardRaft()
 	ctx, cancel := context.WithCancel(g.host.life)
 	log, s := g.log, g.damaged
 	s.stop, s.retryNow = cancel, false
@@ -154,14 +168,23 @@ func (g *Group) finishRepair(l loaded, err error) {
 	switch {
 	case g.closing():
 		g.log = cmp.Or(l.log, g.log) // to be closed with the group
+	case l.log == nil && !s.repaired && !s.quarantine && g.log.Err() != nil:
+		// The attempt has failed to flush or close the log, so no other one can use it.
+		g.shard.unlistDamaged(g)
+		g.damaged = nil
+		g.fence(fmt.Errorf("%w: repair: %v", segment.ErrSyncFailed, err))
 	case l.log == nil:
 		s.scheduleRetry(err, g.host.cfg.Clock.Mono())
 	default:
-		g.shard.damaged = slices.DeleteFunc(g.shard.damaged, func(o *Group) bool { return o == g })
+		g.shard.unlistDamaged(g)
 		g.damaged, g.standsIn = nil, s.needed // only checkStart can tell what is missing: the log does not know its image yet
 		g.campaignAfter = max(g.campaignAfter, s.campaignAfter)
 		g.resume(l)
 	}
+}
+
+func (s *shard) unlistDamaged(g *Group) {
+	s.damaged = slices.DeleteFunc(s.damaged, func(o *Group) bool { return o == g })
 }
 
 // handleDamage suspends a group whose log was opened with corruption. A sole voter continues with what is left.

@@ -226,6 +226,7 @@ func (s *step) chooseVictim() string {
 }
 
 // failOperations makes one kind of file operation fail with EIO, once or for a while. The data stays intact, except in a failed flush.
+// Nobody restarts the node afterwards: its replicas must resume by themselves.
 func failOperations(s *step) bool {
 	n, files := s.node, pick(s.rng, PartitionFiles, PartitionFiles, MetadataFiles, AllFiles)
 	kind := pick(s.rng, vfs.OpRead, vfs.OpRead, vfs.OpRead, vfs.OpSync, vfs.OpSync, vfs.OpWrite, vfs.OpOpen, vfs.OpCreate, vfs.OpList,
@@ -259,7 +260,6 @@ func failOperations(s *step) bool {
 		s.saw("flush")
 		n.damageAll(model.Unflushed)
 	}
-	n.kill()() // the documented remedy for a fenced replica
 	return true
 }
 
@@ -285,7 +285,6 @@ func failReads(s *step) bool {
 	s.checkPrimariesKnown()
 	remove()
 	n.unreadable.Clear()
-	n.kill()() // the documented remedy for a fenced replica
 	return failed
 }
 

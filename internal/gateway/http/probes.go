@@ -12,7 +12,7 @@ func isProbe(path string) bool { return path == "/healthz" || path == "/servingz
 // alive is the liveness probe.
 func alive(c *call) error {
 	if !c.g.cfg.Broker.Alive() {
-		return &problem{http.StatusServiceUnavailable, "broken", "the metadata replica has failed: restart the process"}
+		return &problem{http.StatusServiceUnavailable, "broken", "the metadata replica or the disk has failed: check the disk, and restart"}
 	}
 	if c.g.cfg.Broker.DiskStalled() {
 		return &problem{http.StatusServiceUnavailable, "disk_stalled", "a flush to the data directory is stalled"}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 
@@ -45,6 +46,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 		s.segmentFindings,
 		s.coordinatorFindings,
 		s.faultFindings,
+		s.storageFindings,
 		s.tierFindings,
 		s.compactionFindings,
 	} {
@@ -112,6 +114,17 @@ func (s *Service) faultFindings(context.Context) (found []finding) {
 		}
 	}
 	return found
+}
+
+// storageFindings reports the replicas of this node that wait for the end of a storage error.
+func (s *Service) storageFindings(context.Context) []finding {
+	count, first := s.cfg.Store.StorageFaults()
+	if first == nil {
+		return nil
+	}
+	const problem = "a storage error has stopped %d of its replicas: fix the disk or the limit on open files, " +
+		"and they resume by themselves (%v)"
+	return []finding{{Problem: fmt.Sprintf(problem, count, first)}}
 }
 
 // coordinatorFindings reports the coordinators that have stopped on this node, and that no other replica can restore.

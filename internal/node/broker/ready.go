@@ -28,7 +28,7 @@ const (
 	Healthy    Condition = "ok"
 	Starting   Condition = "starting"
 	Failed     Condition = "failed"     // it could not be started, which is tried again
-	Fenced     Condition = "fenced"     // it stopped itself, and says why in the log
+	Fenced     Condition = "fenced"     // it stopped itself, and says why in the log; after a storage error it resumes
 	Suspect    Condition = "suspect"    // it may have lost data, and cannot vote until it has resynchronized
 	Leaderless Condition = "leaderless" // no quorum, or an election is under way
 	Lagging    Condition = "lagging"    // it lacks what was committed a moment ago, or is not in sync
@@ -96,8 +96,8 @@ type readiness struct {
 	last Readiness
 }
 
-// Alive reports whether the node can make progress at all. If not, a restart may help.
-func (b *Broker) Alive() bool { return !b.meta.Fenced() }
+// Alive reports whether the node can make progress, or may resume by itself. If not, a restart may help; see [store.Store.Failure].
+func (b *Broker) Alive() bool { return b.cfg.Store.Failure() == nil }
 
 // DiskStalled reports whether a flush has hung for too long. The node can then commit nothing, not even a login.
 func (b *Broker) DiskStalled() bool { return b.cfg.DiskStalled != nil && b.cfg.DiskStalled() }

@@ -18,6 +18,7 @@ type MetadataReplica struct {
 	Voters []uint64 // their Raft IDs
 	Leader uint64   // 0 = none
 	Full   bool     // its disk cannot take entries that others have committed
+	Fenced bool     // it has stopped, and the others may commit without it
 	Frozen bool     // it has stopped at an entry of a newer release
 }
 
@@ -32,11 +33,11 @@ func Majority(p Peers, voters []uint64, question func(health.Node) bool) bool {
 // SeesQuorum reports whether most voters respond. Otherwise this node's view of the others says more about itself than about them.
 func (s Standing) SeesQuorum() bool { return Majority(s.mesh, s.Voters, health.Node.Responds) }
 
-// LeftBehind reports whether a quorum works without this node, because its disk hangs or is full. It does not ask who responds, which a
-// node cannot tell while its shards hang.
+// LeftBehind reports whether a quorum works without this node, because its disk hangs, fails or is full. It does not ask who responds,
+// which a node cannot tell while its shards hang.
 func (s Standing) LeftBehind() bool {
 	keepsUp := func(n health.Node) bool { return n.Connected() && !n.Stalled() }
-	return s.Full || s.mesh.Node(s.mesh.self).Hung() && Majority(s.mesh, s.Voters, keepsUp)
+	return s.Full || s.Fenced || s.mesh.Node(s.mesh.self).Hung() && Majority(s.mesh, s.Voters, keepsUp)
 }
 
 // CutOff reports whether a quorum may be working without this node. On a healthy node it takes no lock.

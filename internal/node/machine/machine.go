@@ -31,7 +31,7 @@ type Machine struct {
 	Audit io.WriteCloser
 	// Skew returns how far the wall clock is ahead of the true time. It is called concurrently, and may change at any time.
 	Skew func() time.Duration
-	// StallLimit is how long a flush may take before the health probes fail.
+	// StallLimit is how long a flush may take, or a storage error may last, before the health probes fail.
 	StallLimit time.Duration
 	// UploadBacklog is how many bytes of a tiered partition may wait for their upload.
 	UploadBacklog uint64

@@ -70,7 +70,10 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		err := s.startGroup(&c.Replica, urgent, func(cfg *replica.GroupConfig) {
 			cfg.Machine, cfg.LargeEntries, cfg.PersistSome, cfg.Labels = c.machine, true, true, labels
 		})
-		withRemedy := []any{"coordinator", ref.Partition, "remedy", CoordinatorRemedy(ref.Partition)}
+		withRemedy := []any{"coordinator", ref.Partition}
+		if !isPassingFault(err) {
+			withRemedy = append(withRemedy, "remedy", CoordinatorRemedy(ref.Partition))
+		}
 		if s.completeStart(&c.Replica, err, "coordinator could not be started", withRemedy); err == nil {
 			c.run()
 		}

@@ -21,6 +21,9 @@ import (
 // restartDelay is the pause before a failed start is retried.
 const restartDelay = 5 * time.Second
 
+// minRetryPause lets the retries of many replicas share a reconciliation, which visits all of them.
+const minRetryPause = 500 * time.Millisecond
+
 // errUnassigned ends the start of a replica that the catalog has dropped in the meantime.
 var errUnassigned = errors.New("the replica is no longer assigned to this node")
 
@@ -84,20 +87,22 @@ func (s *Store) reconcileLoop() {
 		case <-s.wake:
 		case <-retry:
 		}
-		if retry = nil; s.reconcile() {
-			retry = time.After(restartDelay)
+		retry = nil
+		retryAt := s.reconcile()
+		if !retryAt.IsZero() {
+			retry = time.After(max(time.Until(retryAt), minRetryPause))
 		}
 	}
 }
 
-// reconcile executes the result of Diff. It returns true if a failed start is waiting for its retry.
-func (s *Store) reconcile() (retry bool) {
+// reconcile executes the result of Diff. It returns when the next retry of a failed start is due, or zero.
+func (s *Store) reconcile() (retryAt time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	current := s.isCurrent() // before the catalog is read
 	cat := s.Catalog()       // read under the mutex, so that it contains everything that Partition has added
 	if !cat.Bootstrapped() {
-		return false
+		return retryAt
 	}
 	s.assign(cat, &s.meta)
 	restart := map[group.ID]bool{}
@@ -111,10 +116,10 @@ func (s *Store) reconcile() (retry bool) {
 		for r := range s.unreconciled {
 			have.Unreconciled = append(have.Unreconciled, r.incarnation)
 			restart[r.id] = r.Failed() && !time.Now().Before(r.retryAt)
-			if r.Failed() && !restart[r.id] {
-				retry = true
-			} else {
+			if !r.Failed() || restart[r.id] {
 				delete(s.unreconciled, r)
+			} else if retryAt.IsZero() || r.retryAt.Before(retryAt) {
+				retryAt = r.retryAt
 			}
 		}
 		s.reconciled = cat
@@ -124,22 +129,18 @@ func (s *Store) reconcile() (retry bool) {
 		s.swept = true
 		s.spawn(func() { s.deleteLeftovers(cat, current) })
 	}
-	return retry
+	return retryAt
 }
 
 // execute starts, stops and updates replicas. It requires s.mu.
 func (s *Store) execute(cat *metadata.Catalog, actions Actions) {
 	for _, i := range actions.Stop {
-		s.stopReplica(s.replica(i.Group()))
+		s.unregister(s.replica(i.Group()), s.deleteReplica)
 	}
 	// A shard lists its groups by id, and inserts in constant time only at the end.
 	slices.SortFunc(actions.Start, byGroup)
 	for _, i := range actions.Start {
-		if i.IsPartition() {
-			s.addPartition(cat, i.GroupRef)
-		} else {
-			s.addCoordinator(cat, i.GroupRef)
-		}
+		s.addReplica(cat, i.GroupRef)
 		// Later changes of its topic are compared anyway. Otherwise each new topic would cost a visit of all queued starts.
 		delete(s.unreconciled, s.replica(i.Group()))
 	}
@@ -163,6 +164,15 @@ func (s *Store) register(r *Replica, cat *metadata.Catalog, ref metadata.GroupRe
 		s.unreconciled[r] = struct{}{}
 	}
 	return assigned
+}
+
+// addReplica registers a partition or a coordinator, and has it started. It requires s.mu.
+func (s *Store) addReplica(cat *metadata.Catalog, ref metadata.GroupRef) {
+	if ref.IsPartition() {
+		s.addPartition(cat, ref)
+	} else {
+		s.addCoordinator(cat, ref)
+	}
 }
 
 // addPartition registers a partition and queues its start. It returns nil if cat does not assign it to this node. It requires s.mu.
@@ -215,6 +225,7 @@ func (s *Store) await(done <-chan struct{}) bool {
 
 // completeStart publishes the outcome of a start. After a failure it stops the group, so that the retry begins from scratch.
 func (s *Store) completeStart(r *Replica, err error, failure string, labels []any) {
+	r.retryAt = time.Now().Add(resumeDelay)
 	if r.err = err; err != nil && s.ctx.Err() == nil {
 		if !errors.Is(err, errUnassigned) {
 			s.startLog.Log(s.cfg.Logger.Error, failure, append(labels, "error", err)...)
@@ -224,10 +235,15 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 				s.cfg.Logger.Warn("replica could not be stopped", append(labels, "error", err)...)
 			}
 		}
-		r.retryAt = time.Now().Add(restartDelay)
+		if !isPassingFault(err) {
+			r.retryAt = time.Now().Add(restartDelay)
+		}
 		defer task.Signal(s.wake) // after the failure has become visible
 	}
 	close(r.started)
+	if r.storageFault() != nil {
+		task.Signal(s.startFailed) // also if it was fenced: resumeLoop skips a replica that is starting
+	}
 	if err == nil && r.Leadership().Ready {
 		s.cfg.Host.SignalLeadership(r.id) // again: Led omitted the replica when it won its election, because it was still starting
 	}
@@ -300,8 +316,8 @@ func (s *Store) initialLeader(mp metadata.Partition) (best uint64) {
 	return cmp.Or(best, cluster.NodeID(mp.Preferred))
 }
 
-// stopReplica unregisters a replica that the catalog has dropped, and has it deleted. It requires s.mu.
-func (s *Store) stopReplica(r *Replica) {
+// unregister takes a replica out of use, and has stop called for it in the background. A successor waits for that. It requires s.mu.
+func (s *Store) unregister(r *Replica, stop func(*Replica)) {
 	r.deleted.Store(true)
 	part := s.parts[r.id]
 	delete(s.parts, r.id)
@@ -314,7 +330,8 @@ func (s *Store) stopReplica(r *Replica) {
 			part.notifyWatcher()
 			part.reportStop()
 		}
-		if s.deleteReplica(r); part != nil {
+		stop(r)
+		if part != nil {
 			shareHost{part}.SetProgressBytes(0)
 		}
 		s.mu.Lock()

@@ -23,9 +23,11 @@ func (p *Partition) reportLostRecord(index uint64) {
 		"corrupt record skipped: an offset commit, an acknowledgement, a queue reset or a trim may be undone", p.Labels("index", index)...)
 }
 
-// StopCause says why the replica has no state to serve from. It is empty if the replica has one, or is still starting.
+// StopCause says why the replica has no state to serve from. It is empty if the replica has one, is still starting, or waits for the
+// end of a storage error.
 func (c *Coordinator) StopCause() string {
 	switch {
+	case c.storageFault() != nil:
 	case c.Wiped(), c.Emptied():
 		return "its files are missing"
 	case c.Failed(), c.Fenced():

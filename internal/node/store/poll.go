@@ -255,7 +255,7 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 // unavailable returns the result of a poll that has no log to read. A partition that failed to start or has moved must never look empty.
 func (p *Partition) unavailable(mayBeEmpty bool) error {
 	switch {
-	case p.Failed() && p.Sole():
+	case p.Failed() && p.Sole() && p.storageFault() == nil:
 		return wire.ErrCannotReadMessage
 	case p.Failed(), !p.Serves(), !mayBeEmpty:
 		return wire.ErrTransientNotAccepted

@@ -60,7 +60,8 @@ func (r *Replica) Fenced() bool {
 	return r.Failed() && errors.As(r.err, new(*replica.FencedError)) || r.Running() && r.raft.Err() != nil
 }
 
-// Deleted reports whether the replica has been stopped, because its group was deleted or has moved to other nodes.
+// Deleted reports whether the replica has been stopped, because its group was deleted or has moved to other nodes, or because a new
+// Replica has taken its place after a storage error.
 func (r *Replica) Deleted() bool { return r.deleted.Load() }
 
 // Sole reports whether this is the group's only replica: it is never stale, and no other node can serve in its place.
@@ -75,13 +76,17 @@ func (r *Replica) Sole() bool {
 func (r *Replica) Suspect() bool { return r.raft.Suspect() }
 
 // Lost reports whether the replica has no log to read: it has failed, is fenced, was emptied, or is a learner that has received nothing.
+// One that waits for the end of a storage error is not lost.
 func (r *Replica) Lost() bool {
+	if r.storageFault() != nil {
+		return false
+	}
 	return r.Failed() || r.Fenced() || r.Emptied() || r.Running() && !r.Serves() && r.raft.Status().LastIndex == 0
 }
 
-// HasLog reports whether the replica has entries that it can read. That is not known while it is starting.
+// HasLog reports whether the replica has entries that it can read. That is not known while it is starting, or during a storage error.
 func (r *Replica) HasLog() (has, known bool) {
-	known = r.startEnded()
+	known = r.startEnded() && r.storageFault() == nil
 	return known && !r.Lost() && r.raft.Status().LastIndex > 0, known
 }
 

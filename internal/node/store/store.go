@@ -55,6 +55,7 @@ type Config struct {
 	OffsetKeys int           // committed offsets per consumer kind; 0 = the default
 	Workers    int           // concurrent starts and stops; 0 = 8
 	BudgetWait time.Duration // how long a poll waits for memory; 0 = 3 s
+	FaultLimit time.Duration // how long a storage error may last before it is a Store.Failure; 0 = 30 s
 
 	Tier TierConfig
 }
@@ -72,6 +73,8 @@ type Store struct {
 	current                chan struct{}     // closed when the catalog is current: see Inventory.Current
 	moveStarted            chan struct{}     // wakes ReportMoves; capacity 1
 	superseded             chan struct{}     // see Superseded; capacity 1
+	startFailed            chan struct{}     // wakes resumeLoop; capacity 1
+	failed                 chan struct{}     // closed after failure is set
 	tierTrimmed            chan struct{}     // see TierTrimmed; capacity 1
 	workers, urgentWorkers chan struct{}     // semaphores; the second is for partitions that a request waits for
 	dirs                   sync.Mutex        // held while the parents of partition directories are created or removed
@@ -84,6 +87,7 @@ type Store struct {
 	groupBudget            *coordinator.Budget
 	markerSender           atomic.Pointer[MarkerSender]
 	lostMarkers            atomic.Uint64
+	failure                atomic.Pointer[error]
 
 	startLog, crowdedLog, keyLog, skippedLog *loglimit.Limit
 
@@ -103,6 +107,7 @@ type Store struct {
 // New returns a store, which [Store.Start] completes.
 func New(cfg Config) *Store {
 	cfg.Workers, cfg.BudgetWait = cmp.Or(cfg.Workers, 8), cmp.Or(cfg.BudgetWait, 3*time.Second)
+	cfg.FaultLimit = cmp.Or(cfg.FaultLimit, 30*time.Second)
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
 		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(),
@@ -112,7 +117,7 @@ func New(cfg Config) *Store {
 		coordinators: map[group.ID]*Coordinator{}, stopping: map[group.ID]*Replica{}, moving: map[group.ID]*Replica{},
 		keptDirs: map[Incarnation]bool{},
 		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
-		tierTrimmed: make(chan struct{}, 1),
+		tierTrimmed: make(chan struct{}, 1), startFailed: make(chan struct{}, 1), failed: make(chan struct{}),
 	}
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)
@@ -132,6 +137,7 @@ func (s *Store) Start(observers ...Observer) {
 	task.Signal(s.wake)
 	s.wg.Go(s.awaitCurrentCatalog)
 	s.wg.Go(s.reconcileLoop)
+	s.wg.Go(s.resumeLoop)
 }
 
 // Close waits for starts and stops in progress. The groups keep running until the host is closed.

@@ -75,6 +75,7 @@ type Group struct {
 	// As a follower.
 	promisedTo uint64 // node
 	promised   time.Duration
+	quietUntil time.Duration // see Restarted
 
 	// See sleep.go.
 	asleep     bool

@@ -192,7 +192,7 @@ func (g *Group) Leased(now time.Duration) bool {
 // Bound reports whether a promise forbids this replica to take part in an election.
 func (g *Group) Bound(now time.Duration) bool {
 	t := g.table
-	if now < t.quietUntil && len(g.others) > 0 {
+	if now < max(t.quietUntil, g.quietUntil) && len(g.others) > 0 {
 		return true
 	}
 	if g.promisedTo == 0 {

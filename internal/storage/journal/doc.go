@@ -1,6 +1,6 @@
 // Package journal makes small writes to many files durable with one flush (group commit). It is a redo log of a node: the caller writes
-// to its files first, without flushing them, and then gives a copy of the bytes to [Journal.Append]. The journal is read only by
-// [Replay] after a crash. docs/internals/storage-format.md has the layout.
+// to its files first, without flushing them, and then gives a copy of the bytes to [Journal.Append]. The journal is read only after
+// a crash ([Replay]) or a failed flush ([Journal.Restore]). docs/internals/storage-format.md has the layout.
 //
 // The file is a ring that is filled with zeros once and then overwritten, so that a flush writes no file system metadata. It is created
 // when it would have saved as many flushes as its creation costs, and removed by [Journal.Close].
@@ -13,5 +13,5 @@
 //     the guard first, which works even when the journal is full or has failed.
 //   - A writer never waits for the journal to become usable: when it is missing, full or failed, Append declines and the caller flushes its
 //     own files.
-//   - After a failed flush of a file the journal may have the only copy of its data. It is then kept for the next start.
+//   - After a failed flush of a file the journal may have the only copy of its data. It is then kept until the file has been restored.
 package journal

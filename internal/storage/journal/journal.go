@@ -41,7 +41,7 @@ type Entry struct {
 // Stats describe a journal since the start of the process.
 type Stats struct {
 	Active      bool   // it accepts records
-	Failed      bool   // an I/O error has disabled it until the next start
+	Failed      bool   // an I/O error has disabled it, and it has not been created again
 	Commits     uint64 // batches written and flushed
 	Records     uint64 // in those batches; each would have cost a flush
 	Bytes       uint64 // written, with padding
@@ -55,13 +55,12 @@ const (
 	absent   state = iota // there has been too little demand
 	creating              // Maintain is to create the file
 	active
-	broken   // a write or flush of the journal failed; Maintain is to flush the files and remove it
-	retained // a file could not be flushed; the journal stays for the next start
-	removed
+	broken   // it takes no more records; Maintain is to flush the files and remove it
+	retained // that has failed, so it stays until there is demand for another attempt
+	removed  // by Close
 )
 
-// Journal is the journal of a running node. Maintain and Close must not run at the same time; everything else may be called from any
-// goroutine.
+// Journal is the journal of a running node. Its methods may be called from any goroutine.
 type Journal struct {
 	cfg     Config
 	sectors uint64
@@ -69,6 +68,9 @@ type Journal struct {
 	// Owned by the goroutine that has set writing.
 	file vfs.File
 	buf  []byte
+
+	maintaining chan struct{} // capacity 1; held by Maintain, Restore and Close. It is no mutex, because they wait for the disk
+	contents    *Contents     // guarded by maintaining: as Restore has read them, until the file is removed
 
 	mu      sync.Mutex
 	written sync.Cond // a batch is done
@@ -105,6 +107,7 @@ type batch struct {
 func New(cfg Config) *Journal {
 	j := &Journal{cfg: cfg, sectors: uint64(cfg.Bytes/pageSize) * pageSectors, open: new(batch), pending: map[string]source{}}
 	j.written.L = &j.mu
+	j.maintaining = make(chan struct{}, 1)
 	return j
 }
 
@@ -126,13 +129,20 @@ func (j *Journal) NewGuardID() string {
 func (j *Journal) Ready(files int) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.state == absent {
-		if j.demand += int64(files - 1); j.demand*bytesPerFlush >= j.cfg.Bytes {
-			j.state = creating
-			j.wake()
-		}
+	if j.state != absent && j.state != retained {
+		return j.state == active
 	}
-	return j.state == active
+	j.demand += int64(files - 1)
+	if j.demand*bytesPerFlush < j.cfg.Bytes {
+		return false
+	}
+	if j.state == absent {
+		j.state = creating
+	} else {
+		j.state = broken
+	}
+	j.wake()
+	return false
 }
 
 // Append makes entries durable, together with those of concurrent callers. If it reports false, the caller must flush the files itself.
@@ -181,7 +191,7 @@ func (j *Journal) commit() bool {
 	j.mu.Unlock()
 	err := j.write(b, first, tail)
 	if err != nil {
-		j.cfg.Logger.Error("journal write failed; flushing each partition separately until the next start", "error", err)
+		j.cfg.Logger.Error("journal write failed; flushing each partition separately", "error", err)
 	}
 	j.mu.Lock()
 	j.writing, b.done, b.durable = false, true, err == nil
@@ -245,7 +255,7 @@ func (j *Journal) Needs(guard string) bool {
 }
 
 // Release takes the outcome of the last flush of the files under a guard, after which their owner is not called any more. With an error
-// the records stay until the next start. No Append with that guard may be running.
+// the records stay until Restore or the next start. No Append with that guard may be running.
 func (j *Journal) Release(guard string, flushErr error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -14,6 +14,8 @@ import (
 
 // Maintain does the slow work that Config.Wake has announced: the creation of the file, a checkpoint, or the removal after a failure.
 func (j *Journal) Maintain() {
+	j.maintaining <- struct{}{}
+	defer func() { <-j.maintaining }()
 	j.mu.Lock()
 	j.woken = false
 	state, due := j.state, j.checkpointDue()
@@ -27,26 +29,46 @@ func (j *Journal) Maintain() {
 	case due:
 		err = j.checkpoint()
 	}
-	if err != nil {
-		j.cfg.Logger.Error("journal is disabled; flushing each partition separately until the next start", "error", err)
-		j.mu.Lock()
-		defer j.mu.Unlock()
-		j.stats.Failed = true
+	if err != nil && !j.setFailed(true) {
+		j.cfg.Logger.Error("journal is disabled; flushing each partition separately", "error", err)
 	}
+}
+
+// setFailed returns the previous value.
+func (j *Journal) setFailed(failed bool) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	before := j.stats.Failed
+	j.stats.Failed = failed
+	return before
 }
 
 // Close flushes the files that depend on the journal, and removes it. After an error it stays, and the next start replays it. No Append
 // may be running.
 func (j *Journal) Close() error {
-	if j.file == nil {
-		j.setState(removed)
-		return nil
+	j.maintaining <- struct{}{}
+	defer func() { <-j.maintaining }()
+	var err error
+	if j.file != nil {
+		err = j.remove()
 	}
-	err := j.remove()
 	if j.file != nil {
 		_ = j.file.Close() // every batch that counts was flushed
+		return err
 	}
+	j.setState(removed)
 	return err
+}
+
+// retire stops accepting records, and waits for the batch that is being written.
+func (j *Journal) retire() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.state = retained
+	j.demand = 0
+	for j.writing {
+		j.written.Wait()
+	}
 }
 
 func (j *Journal) setState(s state) {
@@ -62,7 +84,7 @@ func (j *Journal) create() error {
 	}
 	f, err := j.cfg.FS.Create(filepath.Join(j.cfg.Dir, FileName))
 	if err != nil {
-		j.setState(removed)
+		j.setState(absent)
 		return fmt.Errorf("create journal: %w", err)
 	}
 	j.file = f
@@ -72,6 +94,7 @@ func (j *Journal) create() error {
 	if err := j.cfg.Mark(true); err != nil { // until then the next start deletes the file unread
 		return errors.Join(fmt.Errorf("create journal: %w", err), j.remove())
 	}
+	j.setFailed(false)
 	j.setState(active)
 	j.cfg.Logger.Info("journal created for persisted topics", "bytes", j.cfg.Bytes)
 	return nil
@@ -101,7 +124,7 @@ func (j *Journal) format() error {
 func (j *Journal) checkpoint() error {
 	upTo, err := j.flushSources()
 	if err != nil {
-		j.setState(retained)
+		j.retire()
 		return err
 	}
 	j.mu.Lock()
@@ -139,9 +162,9 @@ func (j *Journal) flushSources() (upTo uint64, err error) {
 	return upTo, flushes.Wait()
 }
 
-// remove requires that no batch is being written.
+// remove flushes the files that depend on the journal, and deletes it.
 func (j *Journal) remove() error {
-	j.setState(retained)
+	j.retire()
 	if _, err := j.flushSources(); err != nil {
 		return err
 	}
@@ -151,9 +174,14 @@ func (j *Journal) remove() error {
 	return j.discard()
 }
 
-// discard deletes the file of a directory that is not marked.
+// discard deletes the file of a directory that is not marked. Further demand creates a new one.
 func (j *Journal) discard() error {
-	j.setState(removed)
+	j.mu.Lock()
+	j.state = absent
+	j.demand = 0
+	j.reusable, j.tail, j.head, j.next = 0, 0, 0, 0
+	j.mu.Unlock()
+	j.contents = nil
 	_ = j.file.Close() // its content is obsolete
 	j.file, j.buf = nil, nil
 	return Remove(j.cfg.FS, j.cfg.Dir)

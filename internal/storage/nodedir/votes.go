@@ -31,11 +31,11 @@ type Votes struct {
 	table     map[group.ID]Vote
 	forgotten []group.ID // written with the next save
 
-	file vfs.File
-	size int64
-	seq  uint64
-	buf  []byte
-	err  error // sticky: a failed flush; nothing more is written
+	file  vfs.File
+	size  int64
+	seq   uint64
+	buf   []byte
+	stale bool // what the device has of the file is unknown, so it must be rewritten before the next batch
 }
 
 // loadVotes reads the log and changes nothing; resume must follow before the first Save. lost reports that the log ends with a
@@ -94,8 +94,8 @@ func (l *Votes) Get(id group.ID) Vote {
 	return l.table[id]
 }
 
-// Save makes the changes durable, and releases the ballast if the disk is full. The last change to a group wins. The caller may retry after
-// a full disk; any other error is fatal.
+// Save makes the changes durable, and releases the ballast if the disk is full. The last change to a group wins. After an error the changes
+// may or may not be found by the next start, and the caller may retry.
 func (l *Votes) Save(changes []VoteChange) error {
 	err := l.save(changes)
 	if vfs.IsDiskFull(err) && l.space.ReleaseBallast() {
@@ -105,8 +105,14 @@ func (l *Votes) Save(changes []VoteChange) error {
 }
 
 func (l *Votes) save(changes []VoteChange) error {
-	if l.err != nil {
-		return l.err
+	// A batch whose flush has failed may stay in the page cache only. If the next one were appended to it, a power failure would leave a
+	// hole before a valid batch, and the node could not start. The table has every vote that was reported as stored.
+	if l.stale {
+		err := l.rewrite()
+		if err != nil {
+			return err
+		}
+		l.stale = false
 	}
 	l.mu.Lock()
 	forgotten := l.forgotten
@@ -135,15 +141,12 @@ func (l *Votes) save(changes []VoteChange) error {
 		if l.size > l.compactAt && l.size > 2*int64(live) {
 			// What was just stored is in the old file and in the new one. A disk too full for a new one only leaves the log
 			// long; after any other failure it is not known which of them the next start finds.
-			if rerr := l.rewrite(); rerr != nil && !vfs.IsDiskFull(rerr) {
-				l.err = rerr
-			}
+			rerr := l.rewrite()
+			l.stale = rerr != nil && !vfs.IsDiskFull(rerr)
 		}
 		return nil
 	}
-	if !vfs.IsDiskFull(err) {
-		l.err = err
-	}
+	l.stale = !vfs.IsDiskFull(err)
 	l.mu.Lock()
 	l.forgotten = append(forgotten, l.forgotten...)
 	l.mu.Unlock()

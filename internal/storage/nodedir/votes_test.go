@@ -195,3 +195,42 @@ func TestVotesLogFullWhileCompacting(t *testing.T) {
 		}
 	}
 }
+
+// After an error the log takes votes again, and what it then reports as stored survives a power failure.
+func TestVotesLogResumesAfterAnError(t *testing.T) {
+	for _, kind := range []vfs.OpKind{vfs.OpWrite, vfs.OpSync, vfs.OpCreate, vfs.OpOpen, vfs.OpRename, vfs.OpSyncDir} {
+		t.Run(kind.String(), func(t *testing.T) {
+			mem, _ := newVotes(t)
+			broken := false
+			l, err := openVotes(vfs.NewFaulty(mem, func(op vfs.Op) error {
+				if broken && op.Kind == kind {
+					return syscall.EIO
+				}
+				return nil
+			}), "/n")
+			if err != nil {
+				t.Fatal(err)
+			}
+			l.compactAt = 1 // so that the steps of a rewrite fail too
+			broken = true
+			for term := uint64(1); err == nil; term++ {
+				err = l.save([]VoteChange{{1, Vote{term, 1}}})
+			}
+			broken = false
+			l.compactAt = votesCompactAt
+			for id := range group.ID(2) {
+				err = l.save([]VoteChange{{2 + id, Vote{7, 1}}})
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			again, err := openVotes(mem.CrashClone(1), "/n")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if again.Get(1) != l.Get(1) || again.Get(2) != (Vote{7, 1}) || again.Get(3) != (Vote{7, 1}) {
+				t.Errorf("after a power failure: %v, want %v", again.table, l.table)
+			}
+		})
+	}
+}

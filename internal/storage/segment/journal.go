@@ -167,7 +167,7 @@ func (l *Log) syncForJournal() error {
 	return err
 }
 
-// leaveJournal voids the log's journal records. If the log cannot be flushed they stay valid, and the next start replays them.
+// leaveJournal voids the log's journal records. If the log cannot be flushed they stay valid, for Journal.Restore or the next start.
 func (l *Log) leaveJournal() error {
 	st, j := l.journaled, l.o.Journal
 	if st == nil {
@@ -205,7 +205,7 @@ func (d Dir) removeGuards(j *journal.Journal) error {
 		name := filepath.Join(d.path, e.Name)
 		if j != nil {
 			if guard, _ := j.Relative(name); j.Needs(guard) {
-				return fmt.Errorf("%w: restart the node to restore it from the journal", ErrSyncFailed)
+				return fmt.Errorf("%w: it has yet to be restored from the journal", ErrSyncFailed)
 			}
 		}
 		if err := d.fs.Remove(name); err != nil && !vfs.IsNotExist(err) {

@@ -298,11 +298,20 @@ func TestJournalFails(t *testing.T) {
 				n.checkPowerCuts("after a round")
 				n.journal.Maintain()
 			}
-			if _, err := n.mem.Stat(journalDir + "/" + journal.FileName); failures != 1 || n.marked || !vfs.IsNotExist(err) {
-				t.Errorf("%d failures, marked %v, file: %v; want one failure and no journal", failures, n.marked, err)
+			if _, err := n.mem.Stat(journalDir + "/" + journal.FileName); failures == 0 || n.marked || !vfs.IsNotExist(err) {
+				t.Errorf("%d failures, marked %v, file: %v; want a failure and no journal", failures, n.marked, err)
 			}
 			if !n.journal.Stats().Failed {
 				t.Error("the failure is not reported")
+			}
+			n.hook = nil
+			for range 4 {
+				n.mustRound(0, 300, 0, 1)
+				n.checkPowerCuts("after the fault")
+				n.journal.Maintain()
+			}
+			if stats := n.journal.Stats(); stats.Failed || !stats.Active {
+				t.Errorf("the journal has not resumed: %+v", stats)
 			}
 		})
 	}

@@ -160,6 +160,8 @@ type seg struct {
 	// flushed, cuts how often it was cut.
 	written, durable int64
 	cuts             int
+	// inherited is the end of what Open found and no cut has removed. Any of it may have been flushed.
+	inherited int64
 	// reaped tells that it left the log, and that its files go or are gone.
 	reaped bool
 	// retired is set by Handles.retire, and guarded by Handles.mu.

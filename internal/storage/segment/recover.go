@@ -710,6 +710,7 @@ func (r *recovery) build(d Dir) error {
 		s.end, s.headerQueued, s.created = f.end, true, true
 		s.written, s.writeback = f.end.Pos, f.end.Pos
 		s.saved = -1
+		s.inherited = f.end.Pos
 		l.segs = append(l.segs, s)
 		if i < len(r.files)-1 {
 			if !f.sealed && slices.Contains(r.out.Corrupt, f.path+logSuffix) {

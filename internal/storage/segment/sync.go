@@ -20,10 +20,26 @@ import (
 func (l *Log) fail(err error) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.fatal == nil {
+	attempted := !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE)
+	switch {
+	case attempted && !MayHaveLostWrites(l.fatal):
+		l.fatal = lostWritesError{fmt.Errorf("%w: group %d: %w", ErrSyncFailed, l.o.Group, err)}
+	case l.fatal == nil:
 		l.fatal = fmt.Errorf("%w: group %d: %w", ErrSyncFailed, l.o.Group, err)
 	}
 	return l.fatal
+}
+
+// lostWritesError marks the failure of a flush that has reached the kernel.
+type lostWritesError struct{ error }
+
+func (e lostWritesError) Unwrap() error { return e.error }
+
+// MayHaveLostWrites reports whether err is a failed flush after which the kernel may drop written data. That is not so if the flush never
+// began, for lack of a file descriptor: the log is unusable all the same, but its pages are still waiting to be written.
+func MayHaveLostWrites(err error) bool {
+	_, found := errors.AsType[lostWritesError](err)
+	return found
 }
 
 // Sync makes this and all earlier writes of the log durable.
@@ -189,17 +205,14 @@ func (g *logSync) end(jobs []syncJob, failed map[string]error) error {
 	l, dirs := g.l, g.dirs
 	var err error
 	for i := range jobs {
-		if jobs[i].err != nil && err == nil {
-			err = jobs[i].err
+		if jobs[i].err != nil {
+			err = l.fail(jobs[i].err)
 		}
 	}
 	for _, d := range dirs {
-		if err == nil {
-			err = failed[d]
+		if failed[d] != nil {
+			err = l.fail(failed[d])
 		}
-	}
-	if err != nil {
-		err = l.fail(err)
 	}
 	var used, unpin []*handle
 	l.mu.Lock()

@@ -421,6 +421,7 @@ func (l *Log) cutFiles(c *cut) error {
 	s.writeback = min(s.writeback, c.st.Pos)
 	l.mu.Lock()
 	s.durable = min(s.durable, c.st.Pos)
+	s.inherited = min(s.inherited, c.st.Pos)
 	s.cuts++
 	l.mu.Unlock()
 	return err

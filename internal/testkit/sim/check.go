@@ -26,8 +26,12 @@ func (c *cluster) watch() {
 				continue
 			}
 			noticed := !c.calm && c.w.now >= c.quiet && n.fenced() && c.w.chance(10)
-			if n.metaRaft.Err() != nil || noticed { // without the metadata a node ends itself
+			failure := n.metaRaft.Err()
+			switch {
+			case noticed, failure != nil && !replica.IsStorageError(failure): // without the metadata a node ends itself
 				n.stop(n.rest)
+			case n.fenced() && (c.calm || c.w.chance(3)):
+				n.resume()
 			}
 		}
 		c.conns = slices.DeleteFunc(c.conns, func(k *conn) bool { return k.over })
@@ -156,12 +160,9 @@ func (c *cluster) settle() {
 		a.stopped = true
 	}
 	w.run(w.now + 5*time.Second)
-	if slices.ContainsFunc(c.groups(), func(id replica.GroupID) bool { return !c.quorumWell(id) }) {
-		c.restartFenced() // one replica less can be one too few
-	}
+	c.within("no group is fenced", c.stillFenced)
 	c.within("every group has a leader", c.leaderless)
 	c.within("the clients' requests are answered", c.unanswered)
-	c.restartFenced()
 	c.elastic.settle()
 	c.within("silent sessions have expired", c.leases.unexpired)
 	c.within("what was purged is gone", c.unpurged)
@@ -214,6 +215,16 @@ func (c *cluster) leftover() string {
 			if id != replica.MetadataGroup {
 				return fmt.Sprintf("%v remembers group %s", n, id)
 			}
+		}
+	}
+	return ""
+}
+
+// stillFenced names a node that has a fenced group.
+func (c *cluster) stillFenced() string {
+	for _, n := range c.nodes {
+		if n.up() && n.fenced() {
+			return fmt.Sprintf("%v has one", n)
 		}
 	}
 	return ""

@@ -1,7 +1,9 @@
 package sim
 
 import (
+	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -326,6 +328,49 @@ func (n *node) relapse() {
 // fenced reports whether a group has stopped itself on the node.
 func (n *node) fenced() bool {
 	return slices.ContainsFunc(n.groups(), func(g *replica.Group) bool { return g.Err() != nil })
+}
+
+// resume opens the groups again that a storage error has fenced, as the store does.
+func (n *node) resume() {
+	n.metaRaft.Reopen()
+	for _, id := range sortedKeys(n.parts) {
+		p := n.parts[id]
+		if !n.up() || p == nil || p.gone || p.group == nil || !replica.IsStorageError(p.group.Err()) {
+			continue
+		}
+		if p.incarnation.Assigned(n.meta.Catalog(), n.replicaID()) {
+			n.restartPart(p)
+		}
+	}
+	n.stir()
+}
+
+func (n *node) restartPart(p *part) {
+	n.say("restarts partition %s", p.id)
+	err := n.host.StopGroup(context.Background(), p.id, false)
+	if !n.up() {
+		return
+	}
+	if err != nil {
+		n.w.fail("%v cannot stop the fenced group %s: %v", n, p.id, err)
+	}
+	p.group = nil
+	if !p.incarnation.Assigned(n.meta.Catalog(), n.replicaID()) {
+		return // the stop has applied its deletion, which is about to be executed
+	}
+	if n.w.chance(3) && (n.c.persisted || n.mayLose()) {
+		n.say("the pages that it could not write are evicted")
+		n.lost = n.lost || !n.c.persisted
+		for _, name := range n.disk.unwritten {
+			if strings.HasPrefix(name, replicaDir(p.incarnation)+"/") {
+				n.disk.evict(name)
+			}
+		}
+	}
+	p.gone = true
+	p.stopped = true
+	delete(n.parts, p.id)
+	n.compare(p.incarnation)
 }
 
 // votes makes some groups change their leaders while the node's disk has no space for directory entries.

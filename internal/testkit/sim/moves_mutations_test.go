@@ -43,7 +43,7 @@ var moveMutations = []struct {
 		"m.Raft.GetTo() != g.files.self()", "membership.Node(m.Raft.GetTo()) != h.cfg.NodeID"}},
 	{"TestMoveBackIgnoresOldReplica", mutation{"deliver heartbeats to any replica on the node", "replica/presence/heartbeat.go",
 		"		case h.epochs.To != st.Epoch:", "		case false:"}},
-	{"TestMoveBackIgnoresOldReplica", mutation{"forget the vote of a running replica", "replica/host.go", "h.Group(id) == nil && ", ""}},
+	{"TestMoveBackIgnoresOldReplica", mutation{"forget the vote of a running replica", "replica/host.go", "h.Group(id) != nil {", "false {"}},
 	{"TestMoveStaysCancelledUnderLaggingLeader", mutation{"record an older assignment", "replica/membership/next.go",
 		"a.Epoch > c.target.Epoch", "a.Epoch != c.target.Epoch && a.Epoch != 0"}},
 	{"TestMoveElectsVoterThatMissedItsPromotion", mutation{"keep a committed promotion secret", "replica/move.go", "		m.sendHint()\n", ""}},
