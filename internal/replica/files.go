@@ -182,9 +182,11 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	o.Now = h.cfg.Clock.Now()
 	o.Cache, o.Handles, o.Writeback = f.cache, h.handles, h.writeback
 	o.SameBoot = !h.dir.Identity().Unclean && h.dir.Suspects.Of(cfg.ID) == 0 // or an earlier start may not have opened this log
+	torn := h.dir.Suspects.Torn(cfg.ID)
+	o.SameBoot = o.SameBoot && !torn
 	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot || h.interrupted.has(cfg.ID)
-	o.CheckTornEnd = cfg.Persisted && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
-	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome
+	o.CheckTornEnd = (cfg.Persisted || torn) && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
+	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome || h.flushesAll.Load()
 	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
 		o.Journal, o.OnJournalFlushError = h.journal.Journal, f.onFlushError
 	}

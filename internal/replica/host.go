@@ -80,6 +80,8 @@ type Host struct {
 		groups map[GroupID]struct{} // see TakeSignaled
 	}
 	flushes metrics.Histogram
+
+	flushesAll atomic.Bool // every write is flushed before it is acknowledged; see FlushForShutdown
 }
 
 // Open opens the node's directory and starts the shards. Errors about the directory are those of nodedir.Open.

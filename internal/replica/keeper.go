@@ -41,6 +41,7 @@ type keeperState struct {
 	failedAt         time.Duration    // of the last task that failed
 	unreaped         *segment.Removal // what could not be deleted; nothing newer may go before it
 	waitingReports   []side.Message   // for the next flush, one per replica; see confirmCopy
+	flushWaiters     []chan<- error   // for the outcome of the next flush; see flushForWaiters
 
 	// The last checkpoint. The log is flushed before one is written, because startup treats a log that ends before it as corrupt.
 	checkpoint    uint64 // its index
@@ -68,6 +69,7 @@ type keeperTask struct {
 	removal  *segment.Removal
 	offer    *snapshot.Offer
 	reports  []side.Message // sent after the flush
+	waiters  []chan<- error // get the task's outcome
 }
 
 func newKeeper(h *Host) *keeper {
@@ -150,6 +152,8 @@ func (c *keeperDone) run(s *shard) {
 		g.reaping = false
 	} else {
 		g.keeping = false
+		answer(t.waiters, c.err)
+		defer g.flushForWaiters()
 		defer g.confirmCopy(g.waitingReports...)
 		g.waitingReports = nil
 	}
@@ -273,5 +277,9 @@ func (g *Group) housekeep(idle bool) {
 
 func (g *Group) toKeeper(t keeperTask) {
 	g.keeping = true
+	if t.flush {
+		t.waiters = g.flushWaiters
+		g.flushWaiters = nil
+	}
 	g.host.keeper.tasks.put(t)
 }

@@ -102,7 +102,7 @@ func (g *Group) proposeSolo(props []waiter) {
 
 // storeSolo is storeNext for the entries of a sole voter.
 func (g *Group) storeSolo(es []record.Entry) {
-	flush := g.cfg.Persisted || slices.ContainsFunc(es, func(e record.Entry) bool { return g.flushesEntry(e.Data) })
+	flush := g.flushesWrites() || slices.ContainsFunc(es, func(e record.Entry) bool { return g.flushesEntry(e.Data) })
 	var w *segment.Write
 	if g.jobs.len() == 0 && !flush {
 		var err error

@@ -65,7 +65,7 @@ func (g *Group) storeNext() {
 		return
 	}
 	reconfigures := g.mover.noteAppend(m.Entries)
-	flush := g.cfg.Persisted && len(m.Entries) > 0 || slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
+	flush := g.flushesWrites() && len(m.Entries) > 0 || slices.ContainsFunc(m.Entries, func(e *raftpb.Entry) bool {
 		return e.GetType() == raftpb.EntryNormal && g.flushesEntry(e.Data)
 	}) || reconfigures
 	var w *segment.Write
@@ -125,7 +125,7 @@ func (g *Group) pump() {
 			j.write = w
 		}
 		// Several of a group may be with the writer at a time, which is what makes one flush of many.
-		if j.flush {
+		if j.flush || j.write != nil && g.flushesWrites() { // it may have been queued before the shutdown began
 			g.started++
 			s.unwritten.writer += j.write.Bytes()
 			s.writer.jobs.put(j)

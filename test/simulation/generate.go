@@ -73,6 +73,7 @@ func Generate(seed uint64) Plan {
 	addDiagnosis(&p)
 	addShutdownWait(&p)
 	addRedeployment(&p)
+	addReclaimedMachine(&p)
 	addTopicRestore(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)

@@ -58,6 +58,7 @@ type node struct {
 	disk         *vfs.Mem
 	diskFaults   []*diskFault
 	boots        int
+	flushedBoot  int // the boot whose first start follows a flushed shutdown; 0 = none
 	holds        int
 	process      *process // nil = none runs
 	exitErr      error    // why the last process ended by itself; nil once another has started successfully
@@ -70,10 +71,12 @@ type process struct {
 
 	node      *node
 	began     model.Time
+	boot      int
 	terminate context.CancelFunc
 	started   atomic.Bool
 	closed    atomic.Bool   // it has shut down without an error
 	stopping  chan struct{} // closed when it begins its shutdown, which may be long after the signal
+	flushed   chan struct{} // closed when it has reported that it can be killed
 	exited    chan struct{}
 	audit     *auditFile
 	mayWipe   bool
@@ -110,11 +113,14 @@ func (n *node) start() {
 	ctx, terminate := context.WithCancel(context.Background())
 	p := &process{node: n, began: n.w.now(), terminate: terminate, exited: make(chan struct{}), audit: newAuditFile()}
 	p.stopping = make(chan struct{})
+	p.flushed = make(chan struct{})
+	p.boot = n.boots
 	p.Network, p.Host = n.w.net, n.host
 	cfg := n.config(settings)
 	p.mayWipe = n.mayWipe(cfg.Instance)
 	m := n.machine(p, cfg.Cluster.Enabled)
 	m.Version = settings.version
+	n.expectNoPowerFailure(&m)
 	if n.w.plan.WithinGuarantees && !mayStartAhead {
 		n.skew.Store(0) // the service waits for the time server
 	} else if n.skew.Load() > 0 {

@@ -109,6 +109,9 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	if r.Message == stoppingMessage {
 		close(l.p.stopping)
 	}
+	if strings.Contains(r.Message, flushedMessage) {
+		l.p.noteFlush()
+	}
 	if advice := copyMetadataAdvice.FindStringSubmatch(text); advice != nil {
 		n.w.advice.Store(&advice)
 	}

@@ -142,12 +142,24 @@ func (r *rollout) watchShutdown(p *process) {
 			return
 		case <-time.After(reportEvery):
 		}
+		if r.now()-told > spareLimit {
+			r.checkFlushed(p)
+		}
 		if !r.canSpare(p.node) {
 			needed = r.now()
 		}
 		if r.now()-needed > spareLimit {
 			r.fail(model.ShutdownsEnd, "%s still waits, although all other nodes have been ready since %v", p.node.name, needed)
 		}
+	}
+}
+
+// checkFlushed runs while a node has been waiting for a while.
+func (r *rollout) checkFlushed(p *process) {
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	if r.ordered && !isClosed(p.flushed) {
+		r.fail(model.SafeKills, "%s has been waiting for %v, and has not reported its flush", p.node.name, spareLimit)
 	}
 }
 

@@ -38,7 +38,7 @@ func encryption(c Cluster) bool   { return c.Encrypted }
 func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
 		maintenanceRows, networkRows, pressureRows, guardRows,
-		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow})
+		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow, reclaimedMachineRow})
 }
 
 func findRow(name string) *row {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -43,9 +44,10 @@ type Dir struct {
 	cfg  Config
 	lock io.Closer
 
-	mu       sync.Mutex // the next two
-	meta     nodeMeta
-	identity Identity
+	mu   sync.Mutex // guards meta, and is held while that is written
+	meta nodeMeta
+
+	identity atomic.Pointer[Identity] // replaced under mu, but read without it, since the disk may hang
 }
 
 // Open locks the directory, makes it if need be, and records the start. A directory of another node or cluster is an
@@ -63,9 +65,12 @@ func Open(cfg Config) (_ *Dir, err error) {
 	if err = shrinkBallastForStart(&cfg); err != nil {
 		return nil, err
 	}
-	if d.meta, d.identity, err = recordStart(&cfg); err != nil {
+	var id Identity
+	d.meta, id, err = recordStart(&cfg)
+	if err != nil {
 		return nil, err
 	}
+	d.identity.Store(&id)
 	var votesLost bool
 	if d.Votes, votesLost, err = loadVotes(cfg.FS, cfg.Path); err != nil {
 		return nil, err
@@ -81,7 +86,7 @@ func Open(cfg Config) (_ *Dir, err error) {
 	if d.Peers, err = openPeers(&cfg); err != nil {
 		return nil, err
 	}
-	if d.Suspects, err = openSuspects(&cfg, d.identity.Unclean, d.Votes.groups()); err != nil {
+	if d.Suspects, err = openSuspects(&cfg, id, d.Votes.groups()); err != nil {
 		return nil, err
 	}
 	if votesLost {
@@ -95,7 +100,8 @@ func Open(cfg Config) (_ *Dir, err error) {
 	if err = d.Votes.resume(); err != nil {
 		return nil, err
 	}
-	if d.identity.Unclean {
+	if id.Unclean || id.torn {
+		d.meta.state = runActive
 		d.meta.boot = cacheID(&cfg)
 		if err = d.meta.save(&cfg); err != nil {
 			return nil, err
@@ -108,11 +114,7 @@ func Open(cfg Config) (_ *Dir, err error) {
 }
 
 // Identity is what the directory says of itself.
-func (d *Dir) Identity() Identity {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.identity
-}
+func (d *Dir) Identity() Identity { return *d.identity.Load() }
 
 // Renew is called when another node refused the directory of the given id with ErrOutdated. From now on all replicas of the node
 // are suspect and have lost their votes, and the directory has a new id, which the others accept. It reports false when the
@@ -120,7 +122,8 @@ func (d *Dir) Identity() Identity {
 func (d *Dir) Renew(outdated [16]byte) (bool, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if outdated != d.identity.Directory {
+	id := d.Identity()
+	if outdated != id.Directory {
 		return false, nil
 	}
 	d.cfg.Logger.Error("this node's data directory is empty or an old copy; resynchronizing from the other nodes",
@@ -138,7 +141,9 @@ func (d *Dir) Renew(outdated [16]byte) (bool, error) {
 		return false, err
 	}
 	d.meta = meta
-	d.identity.Directory, d.identity.Starts = meta.directory, meta.starts
+	id.Directory = meta.directory
+	id.Starts = meta.starts
+	d.identity.Store(&id)
 	return true, nil
 }
 
@@ -156,12 +161,26 @@ func (d *Dir) Forget(id group.ID) (save bool) {
 	return d.Suspects.forget(id)
 }
 
+// MarkFlushed records that everything that the node has acknowledged is durable. The caller must keep that true until Close. The next
+// start then suspects no replica, even if the page cache is lost. Durable when it returns nil.
+func (d *Dir) MarkFlushed() error {
+	// A suspicion that is only in memory has so far been covered by the suspicion of all groups after a loss of the page cache.
+	err := d.Suspects.saveRaised()
+	if err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.meta.state = runFlushed // true even if the write fails
+	return d.meta.save(&d.cfg)
+}
+
 // Close releases the directory. If orderly is set, it records a graceful shutdown: everything in the directory has been flushed.
 func (d *Dir) Close(orderly bool) error {
 	err := d.Votes.close()
 	if orderly && err == nil {
 		d.mu.Lock()
-		d.meta.clean = true
+		d.meta.state = runClosed
 		err = d.meta.save(&d.cfg)
 		d.mu.Unlock()
 	} else {

@@ -28,7 +28,7 @@ const (
 // one reads. A file that was changed or cut anywhere is refused.
 func TestFormats(t *testing.T) {
 	directory, cluster := [16]byte{0: 0xd1, 15: 0xd2}, [16]byte{0: 0xc1, 15: 0xc2}
-	meta := nodeMeta{directory: directory, cluster: cluster, node: 3, starts: 0x0102, clean: true, boot: "boot-1"}
+	meta := nodeMeta{directory: directory, cluster: cluster, node: 3, starts: 0x0102, state: runClosed, boot: "boot-1"}
 	suspects := suspectTable{all: VotesLost, bound: 9, groups: map[group.ID]Suspicion{5: 0, group.Metadata: TailLost | LogLost}}
 	peers := map[uint64]Identity{2: {Directory: directory, Starts: 3, Run: 4}, 9: {}}
 	members := []Member{{1, "a"}, {2, ""}, {3, "name"}}

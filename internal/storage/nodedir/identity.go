@@ -32,6 +32,8 @@ type Identity struct {
 	Unclean bool
 	// Unflushed means that the last run recorded no graceful shutdown, so its writes may be only in the page cache.
 	Unflushed bool
+	// torn is set in place of Unclean if the last run had flushed everything that it acknowledged.
+	torn bool
 }
 
 // cacheID identifies the page cache that holds unflushed writes: it lasts for one mount of the volume in one run of the kernel.
@@ -51,8 +53,8 @@ func cacheID(cfg *Config) string {
 	return id[:min(len(id), maxBootID)]
 }
 
-// recordStart reads or makes node.meta, refuses a foreign directory, and records this start durably. After an unclean stop the
-// old cache id stays until the suspicion that follows is stored (Open): a start that fails before that must not make the next
+// recordStart reads or makes node.meta, refuses a foreign directory, and records this start durably. If the page cache was lost, the
+// old cache id and state stay until the consequences are stored (Open): a start that fails before that must not make the next
 // one believe that the machine never went down.
 func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	path := filepath.Join(cfg.Path, MetaName)
@@ -63,7 +65,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	}
 	b, err := vfs.ReadFile(cfg.FS, path, 4096)
 	var m nodeMeta
-	var unflushed, unclean bool
+	var unflushed, cacheLost bool
 	switch {
 	case vfs.IsNotExist(err):
 		if _, err := cfg.FS.Stat(filepath.Join(cfg.Path, votesName)); err == nil {
@@ -87,17 +89,21 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 		if m.node != cfg.Node {
 			return m, Identity{}, &IdentityError{"node", cfg.Path, strconv.FormatUint(m.node, 10), strconv.FormatUint(cfg.Node, 10)}
 		}
-		unflushed = !m.clean
-		unclean = unflushed && (m.boot != boot || boot == "")
+		unflushed = m.state != runClosed
+		cacheLost = unflushed && (m.boot != boot || boot == "")
 	}
-	if distrusted {
-		unflushed, unclean = true, true
-	}
-	m.starts++
-	m.clean = false
-	if !unclean {
+	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted}
+	switch {
+	case distrusted, cacheLost && m.state != runFlushed:
+		id.Unclean = true
+		m.state = runActive
+	case cacheLost:
+		id.torn = true
+	default:
+		m.state = runActive
 		m.boot = boot
 	}
+	m.starts++
 	if err := m.save(cfg); err != nil {
 		return m, Identity{}, err
 	}
@@ -105,7 +111,9 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 	if _, err := io.ReadFull(cfg.Rand, run[:]); err != nil {
 		return m, Identity{}, fmt.Errorf("nodedir: generate run ID: %w", err)
 	}
-	return m, Identity{Directory: m.directory, Starts: m.starts, Run: le.Uint64(run[:]) | 1, Unclean: unclean, Unflushed: unflushed}, nil
+	id.Starts = m.starts
+	id.Run = le.Uint64(run[:]) | 1
+	return m, id, nil
 }
 
 func (m *nodeMeta) save(cfg *Config) error {

@@ -7,14 +7,14 @@ import (
 )
 
 // node.meta says whose directory this is and how the last run ended. It is replaced as a whole (temporary file, flush, rename, flush of the
-// directory) at each start and at each graceful shutdown.
+// directory) at each start, and twice in a graceful shutdown.
 //
 //	  0   8  magic "WPNODE\0\1" (last byte = format version; 2 while the journal may need a replay)
 //	  8  16  directory id, random, generated when the directory was created
 //	 24  16  cluster id
 //	 40   8  node id
 //	 48   8  start counter
-//	 56   1  1 = the last run shut down gracefully
+//	 56   1  state of the last run: 0 = running, 1 = shut down gracefully, 2 = flushed (see Dir.MarkFlushed)
 //	 57   1  length of the cache id
 //	 58  62  cache id (mount id, "/", boot id) under which a start was last complete, zero padded
 //	120   8  XXH3-64 of bytes 0..119
@@ -26,12 +26,21 @@ const (
 	maxBootID        = 62
 )
 
+// runState says how far a run has got with its shutdown. Releases before 0.7.0 read every value but runClosed as runActive.
+type runState uint8
+
+const (
+	runActive  runState = iota // acknowledged writes may be only in the page cache
+	runClosed                  // everything is flushed
+	runFlushed                 // everything that was acknowledged is flushed; other writes may be incomplete
+)
+
 type nodeMeta struct {
 	directory [16]byte
 	cluster   [16]byte
 	node      uint64
 	starts    uint64
-	clean     bool
+	state     runState
 	journaled bool
 	boot      string
 }
@@ -46,9 +55,7 @@ func (m *nodeMeta) encode() []byte {
 	copy(b[24:], m.cluster[:])
 	le.PutUint64(b[40:], m.node)
 	le.PutUint64(b[48:], m.starts)
-	if m.clean {
-		b[56] = 1
-	}
+	b[56] = byte(m.state)
 	boot := m.boot
 	if len(boot) > maxBootID {
 		boot = boot[:maxBootID]
@@ -80,7 +87,7 @@ func decodeNodeMeta(path string, b []byte) (nodeMeta, error) {
 	copy(m.cluster[:], b[24:])
 	m.node = le.Uint64(b[40:])
 	m.starts = le.Uint64(b[48:])
-	m.clean = b[56] == 1
+	m.state = runState(b[56])
 	m.boot = string(b[58 : 58+int(b[57])])
 	return m, nil
 }

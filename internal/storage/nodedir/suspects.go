@@ -36,8 +36,10 @@ const (
 //	16  8  groups that were created above this index of the metadata are not meant by it; 0 = no such bound yet
 //	24  4  number of groups
 //	28  4  zero
-//	32  n  16 each: group, suspicion and truncatedFlag (1), zero (7); ascending
+//	32  n  16 each: group, suspicion and truncatedFlag (1), 1 = TailLost stands for the torn mark (1), zero (6); ascending
 //	..  8  XXH3-64 of everything before
+//
+// Releases before 0.7.0 ignore the second byte, and so suspect a torn group. A group that really has TailLost needs no mark.
 const (
 	suspectsName   = "suspects.meta"
 	suspectsMagic  = 0x01_00_50_53_55_53_50_57 // "WPSUSP\0\1" read little-endian
@@ -53,11 +55,13 @@ type suspectTable struct {
 	groups map[group.ID]Suspicion
 
 	truncated map[group.ID]bool
+	torn      map[group.ID]bool
 }
 
 // listed returns the groups that have a record, ascending.
 func (t *suspectTable) listed() []group.ID {
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(t.groups)), maps.Keys(t.truncated))
+	ids = slices.AppendSeq(ids, maps.Keys(t.torn))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
@@ -84,8 +88,13 @@ func (t *suspectTable) encode() []byte {
 		if t.truncated[id] {
 			flags |= truncatedFlag
 		}
+		var torn byte
+		if t.torn[id] && t.of(id)&TailLost == 0 {
+			flags |= byte(TailLost)
+			torn = 1
+		}
 		b = le.AppendUint64(b, uint64(id))
-		b = append(b, flags, 0, 0, 0, 0, 0, 0, 0)
+		b = append(b, flags, torn, 0, 0, 0, 0, 0, 0)
 	}
 	return le.AppendUint64(b, xxh3.Hash(b))
 }
@@ -103,6 +112,10 @@ func decodeSuspects(path string, b []byte) (suspectTable, error) {
 		id := group.ID(le.Uint64(r))
 		t.groups[id] = Suspicion(r[8] &^ truncatedFlag)
 		t.setTruncated(id, r[8]&truncatedFlag != 0)
+		if r[9] == 1 {
+			t.groups[id] &^= TailLost
+			t.setTorn(id)
+		}
 	}
 	return t, nil
 }
@@ -125,7 +138,7 @@ type Suspects struct {
 
 // openSuspects reads the table. found are the groups that took part in votes here: after a start that may follow a loss
 // of power the ends of their logs are in doubt.
-func openSuspects(cfg *Config, unclean bool, found []group.ID) (*Suspects, error) {
+func openSuspects(cfg *Config, start Identity, found []group.ID) (*Suspects, error) {
 	s := &Suspects{
 		fs: cfg.FS, path: filepath.Join(cfg.Path, suspectsName), mark: distrustMark{cfg.FS, cfg.Path},
 		table: suspectTable{groups: map[group.ID]Suspicion{}},
@@ -141,11 +154,15 @@ func openSuspects(cfg *Config, unclean bool, found []group.ID) (*Suspects, error
 		}
 		s.there = true
 	}
-	if !unclean || len(found) == 0 {
+	if !start.Unclean && !start.torn || len(found) == 0 {
 		return s, nil
 	}
 	for _, id := range found {
-		s.table.groups[id] = s.table.of(id) | TailLost
+		if start.torn {
+			s.table.setTorn(id)
+		} else {
+			s.table.groups[id] = s.table.of(id) | TailLost
+		}
 	}
 	return s, s.Save()
 }
@@ -217,7 +234,8 @@ func (s *Suspects) forget(id group.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, there := s.table.groups[id]
-	there = there || s.table.truncated[id]
+	there = there || s.table.truncated[id] || s.table.torn[id]
+	delete(s.table.torn, id)
 	delete(s.table.groups, id)
 	delete(s.table.truncated, id)
 	return there
@@ -235,7 +253,7 @@ func (s *Suspects) Save() error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	s.mu.Lock()
-	empty := s.table.all == 0 && len(s.table.groups) == 0 && len(s.table.truncated) == 0
+	empty := s.table.all == 0 && len(s.table.groups) == 0 && len(s.table.truncated) == 0 && len(s.table.torn) == 0
 	if empty && !s.there {
 		s.mu.Unlock()
 		return nil
@@ -252,6 +270,19 @@ func (s *Suspects) Save() error {
 	s.stored = raised
 	s.marked = s.marked && s.mark.clear() != nil
 	return nil
+}
+
+// saveRaised is Save if a suspicion has been raised since the last successful write.
+func (s *Suspects) saveRaised() error {
+	s.saving.Lock()
+	s.mu.Lock()
+	stored := s.raised == s.stored
+	s.mu.Unlock()
+	s.saving.Unlock()
+	if stored {
+		return nil
+	}
+	return s.Save()
 }
 
 // Recovered is a group whose replica has regained everything for which it was known to be suspect.

@@ -45,6 +45,7 @@ const (
 	SchemaIDs Invariant = "S16 schema ids"
 
 	OrderedShutdowns Invariant = "S17 ordered shutdowns"
+	SafeKills        Invariant = "S17 safe kills"
 
 	ActionsEnd       Invariant = "L2 actions end"
 	ClientsRecover   Invariant = "L3 clients recover"

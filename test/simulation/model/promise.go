@@ -92,6 +92,13 @@ func (h *History) Damage(node string, d Damage, partitions ...Partition) {
 	}
 }
 
+// TearWrites records that a node has lost only writes that it had not acknowledged. That damages no copy.
+func (h *History) TearWrites(node string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.tornWrites[node] = true
+}
+
 func (h *History) addDamage(node string, d Damage, p Partition) {
 	h.tornWrites[node] = h.tornWrites[node] || d == Unflushed
 	if d == Unflushed && h.topics[p.Topic].persisted {
