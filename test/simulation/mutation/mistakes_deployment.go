@@ -21,6 +21,13 @@ var deploymentMistakes = []bug{
 		after("internal/node/admin/shutdown.go", "reason := s.claimTurnToStop(ctx, addressCache)",
 			`if reason == "" && planted { reason = logged }`),
 	}},
+	// A stopping node records its flush, and then acknowledges unflushed writes again.
+	{"shutdown-stops-flushing", []edit{
+		before("internal/replica/shutdown_flush.go", "return h.dir.MarkFlushed()", "if planted { h.flushesAll.Store(false) }"),
+	}},
+	{"shutdown-flush-unrecorded", []edit{
+		before("internal/replica/shutdown_flush.go", "return h.dir.MarkFlushed()", "if planted { return nil }"),
+	}},
 	// A new node.instance empties the directory of a node that was never removed.
 	{"member-wiped", []edit{
 		{"server/wipe.go", "|| !record.Removed {", "|| !record.Removed && !planted {"},

@@ -118,6 +118,7 @@ var ordinaryTests = map[string]map[string]string{
 		"object-forgets-aborts":         "TestRebuildHidesAnAbortThatATrimHasDropped",
 		"quarantine-not-served":         "TestRepairFromAQuarantinedLog",
 		"stale-follower":                "TestCutOffReplicaServesNoCompactedMessages",
+		"shutdown-stops-flushing":       "TestPowerCutDuringAShutdown",
 	},
 	"whippettest": {"seek-reports-target": "TestSeekReportsTheCommittedOffset"},
 }
