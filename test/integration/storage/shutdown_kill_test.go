@@ -31,7 +31,7 @@ type shutdownCase struct {
 	wait  time.Duration // cluster.shutdown_wait; with it, node 3 is down, so node 1 waits that long
 }
 
-// Once a stopping node has flushed, a power cut costs it neither a record, nor an offset, nor its vote. Before that, it must notice the cut.
+// Once a stopping node has flushed, a power cut costs it no record, no offset and no vote. Before that, it must notice the cut.
 func TestPowerCutDuringAShutdown(t *testing.T) {
 	t.Parallel()
 	const moments = 12
