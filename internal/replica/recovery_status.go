@@ -22,6 +22,9 @@ func (h *Host) RecoveryElections() (all []RecoveryElection) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for id, g := range h.groups {
+		if g == nil { // it is starting or stopping
+			continue
+		}
 		suspicion := g.recovery.Suspicion()
 		if suspicion != 0 && g.leader.Load() == 0 {
 			all = append(all, RecoveryElection{id, suspicion == nodedir.TailLost, membership.Node(g.recovery.LearnerAhead())})
