@@ -22,9 +22,9 @@ type election struct {
 	sinceStart    int // ticks since the last round started
 	sinceCampaign int // ticks
 	reports       map[uint64]report
-	winner        uint64 // the only replica that may be voted for, 0 = none
-	validFor      int    // ticks until winner expires
-	casualties    int    // as of the round that named winner; see loss.go
+	winner        uint64     // the only replica that may be voted for, 0 = none
+	validFor      int        // ticks until winner expires
+	casualties    casualties // as of the round that named winner; see loss.go
 
 	// due is set once a campaign was due since a leader was last known: another replica has requested a vote, or it was this one's turn.
 	due bool

@@ -3,12 +3,13 @@ package storage
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
@@ -118,18 +119,27 @@ func (c founders) start(nodes ...int) {
 	}
 }
 
-// loseWrites restarts nodes after a power failure, which takes everything that write has written.
-func (c founders) loseWrites(write func(), nodes ...int) {
-	before := map[int]*vfs.Mem{}
+// loseMessages sends five messages to the first partition, and restarts some nodes after a power failure that takes them all. meanwhile
+// runs while those nodes are down.
+func (c founders) loseMessages(meanwhile func(), nodes ...int) {
+	const copies = 10 // the disk of machine copies+i has the earlier state of machine i
 	for _, i := range nodes {
-		before[i] = c.Disks[i].KillClone()
+		c.Disks[copies+i] = c.Disks[i].KillClone()
 	}
-	write()
+	for range 5 {
+		sendToFirstPartition(c.Fleet, 1, "s", "unflushed")
+	}
 	for _, i := range nodes {
 		c.Kill(i)
 	}
+	meanwhile()
 	for _, i := range nodes {
-		c.Disks[i] = before[i].RemountClone(1)
+		c.Disks[i] = c.Disks[i].RemountClone(1)
+		partitions := filepath.Join(fleet.DataDir, store.StreamsDir)
+		if err := c.Disks[i].RemoveAll(partitions); err != nil {
+			c.T.Fatal(err)
+		}
+		c.CopyDirBetweenDisks(copies+i, i, partitions)
 	}
 	c.start(nodes...)
 }
@@ -155,33 +165,28 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 	const afterGap = 1 + partition.MinGap
 	for name, run := range map[string]func(founders){
 		"all nodes lose power": func(c founders) {
-			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.loseMessages(func() {}, 1, 2, 3)
 			c.wantNextOffset(1, afterGap)
 		},
 		"the winner crashes before the next send": func(c founders) {
-			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.loseMessages(func() {}, 1, 2, 3)
 			c.Settle()
 			winner := c.leader(1)
 			c.Kill(winner)
 			c.wantNextOffset(winner%3+1, afterGap)
 		},
 		"all nodes restart before the next send": func(c founders) {
-			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.loseMessages(func() {}, 1, 2, 3)
 			c.Settle()
 			c.StopAll()
 			c.start(1, 2, 3)
 			c.wantNextOffset(1, afterGap)
 		},
-		"the winner is healthy, but was down": func(c founders) {
+		"the third node was down": func(c founders) {
 			c.Stop(3)
-			c.Send(1, "kept")
-			c.Stop(2)
-			c.start(2)
-			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2)
+			c.loseMessages(func() {}, 1, 2)
 			c.start(3)
-			if got := sendToFirstPartition(c.Fleet, 3, "s", "new"); got < afterGap {
-				c.T.Errorf("the new message has offset %d", got)
-			}
+			c.wantNextOffset(3, afterGap)
 		},
 		"a majority loses its disks": func(c founders) {
 			c.Stop(3)
@@ -191,21 +196,31 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 			c.wantNextOffset(3, afterGap)
 		},
 		"an older node runs": func(c founders) {
-			c.loseWrites(func() { c.Send(1, "lost") }, 1, 2, 3)
+			c.loseMessages(func() {}, 1, 2, 3)
 			c.Settle()
 			winner := c.leader(1)
 			c.Kill(winner)
 			c.wantNextOffset(winner%3+1, afterGap)
 		},
 		"a minority loses power": func(c founders) {
-			c.loseWrites(func() {
-				c.Send(1, "kept")
+			c.loseMessages(func() {
 				c.Kill(2)
 				c.Kill(3)
 			}, 1)
 			c.start(2, 3)
 			c.Settle()
-			c.wantNextOffset(1, 2)
+			c.wantNextOffset(1, 6)
+		},
+		"the leader outlasts a power failure of its followers": func(c founders) {
+			c.Await("a transfer", func() bool { return c.Running[1].Lead(c.T.Context(), "s.t", 0) == nil })
+			c.loseMessages(func() {
+				c.Await("the leader to step down", func() bool {
+					p, err := c.Running[1].Partition(c.T.Context(), "s.t", 0)
+					return err != nil || p.Leader != 0
+				})
+			}, 2, 3)
+			c.Settle()
+			c.wantNextOffset(1, 6)
 		},
 		"all processes are killed": func(c founders) {
 			c.Send(1, "kept")
@@ -235,11 +250,7 @@ func TestKafkaConsumerWaitsForTheGap(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		c := startFounders(f)
-		c.loseWrites(func() {
-			for range 5 {
-				c.Send(1, "lost")
-			}
-		}, 1, 2, 3)
+		c.loseMessages(func() {}, 1, 2, 3)
 		c.Settle()
 		k := fleet.NewRawKafka(f, 1)
 		if idle := k.FetchFrom("s.t", 0, 1); idle.HighWatermark != 1 {

@@ -4,6 +4,7 @@ The arguments are the kind of consumer, which is also its group, the brokers, th
 """
 
 import asyncio
+import contextlib
 import json
 import pathlib
 import sys
@@ -89,12 +90,14 @@ def aiokafka() -> None:
 
 def kafka_python() -> None:
     from kafka import KafkaConsumer
+    from kafka.errors import KafkaConnectionError
 
     consumer = KafkaConsumer(TOPIC, bootstrap_servers=BROKERS.split(","), group_id=KIND)
     while not stopped.is_set():
-        for records in consumer.poll(200).values():
-            for record in records:
-                show(record.partition, record.offset, record.value)
+        with contextlib.suppress(KafkaConnectionError):  # poll raises it while no broker listens
+            for records in consumer.poll(200).values():
+                for record in records:
+                    show(record.partition, record.offset, record.value)
     consumer.close()
 
 
