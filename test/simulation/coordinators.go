@@ -96,26 +96,24 @@ func (w *world) recoverCoordinators() (found bool) {
 		return false
 	}
 	stopped := map[uint32]bool{}
-	_ = w.operate("check the health", func(ctx context.Context, c *client.Client) error { // the next round repeats it
-		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		if err != nil {
-			return err
+	for _, f := range w.healthFindings() {
+		var id uint32
+		_, err := fmt.Sscanf(f.Problem, "coordinator %d of Kafka groups and transactions has stopped", &id)
+		if err == nil {
+			stopped[id] = true
 		}
-		for _, f := range info.Health.Findings {
-			var id uint32
-			if _, err := fmt.Sscanf(f.Problem, "coordinator %d of Kafka groups and transactions has stopped", &id); err == nil {
-				stopped[id] = true
-			}
-		}
-		return nil
-	})
+	}
 	for id := range stopped {
-		w.history.AcceptCoordinatorLoss()
-		err := w.operate(fmt.Sprint("recover coordinator ", id), func(ctx context.Context, c *client.Client) error {
-			_, err := c.RecoverPartition(ctx, "kafka", wire.CoordinatorTopic, id, client.RecoverOptions{Force: true})
-			return err
-		})
-		found = found || err == nil
+		found = w.recoverCoordinator(id) || found
 	}
 	return found
+}
+
+func (w *world) recoverCoordinator(id uint32) bool {
+	w.history.AcceptCoordinatorLoss()
+	err := w.operate(fmt.Sprint("recover coordinator ", id), func(ctx context.Context, c *client.Client) error {
+		_, err := c.RecoverPartition(ctx, "kafka", wire.CoordinatorTopic, id, client.RecoverOptions{Force: true})
+		return err
+	})
+	return err == nil
 }

@@ -2,12 +2,14 @@ package simulation
 
 import (
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/storage/journal"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/test/simulation/model"
 )
@@ -59,6 +61,7 @@ func (n *node) watchDisposal(op vfs.Op) {
 			how = model.SetAside
 		} else if op.Name == dir {
 			how = model.Deleted
+			n.w.history.Verified(n.name, p, n.verifiedSince(p))
 		}
 		offsets := slices.Sorted(maps.Keys(taken))
 		n.w.log(n.name, "%s offsets %d to %d, which have no other copy: %s", how, offsets[0], offsets[len(offsets)-1], op.Name)
@@ -92,11 +95,48 @@ func (w *world) dropCopied(offsets map[uint64]bool, p model.Partition, owner *no
 				continue
 			}
 			w.rec.saw(copyFound)
+			drop := func(_ string, _ int64, offset uint64) { delete(offsets, offset) }
+			err := n.visitOffsets(dir, drop)
 			inJournal := w.topic(p.Topic).Persisted && !n.running() // until a start has replayed it
-			if inJournal || n.visitOffsets(dir, func(_ string, _ int64, offset uint64) { delete(offsets, offset) }) != nil {
-				clear(offsets)
+			if len(offsets) > 0 && (err != nil || inJournal) {
+				_ = visitOffsets(n.salvagedDisk(dir, inJournal), dir, drop) // what is unreadable even there is no copy
 			}
 		}
+	}
+}
+
+// salvagedDisk returns a copy of the node's disk on which no file changes, and on which a replica's bad sectors are merely corrupt.
+func (n *node) salvagedDisk(replica string, replayJournal bool) (disk *vfs.Mem) {
+	n.withDisk(func(d *vfs.Mem) { disk = d.KillClone() })
+	disk.SetCapacity(0)
+	for _, file := range listFiles(disk, replica) {
+		zeroBadSectors(disk, file)
+	}
+	if replayJournal {
+		found, _ := journal.Read(disk, dataDir) // a missing or unreadable journal has no records
+		_ = journal.Replay(disk, dataDir, found.Records, 1)
+	}
+	return disk
+}
+
+func zeroBadSectors(disk *vfs.Mem, name string) {
+	const step = 512
+	info, err := disk.Stat(name)
+	if err != nil {
+		return
+	}
+	file, err := disk.OpenFile(name, os.O_RDONLY)
+	if err != nil {
+		return
+	}
+	defer file.Close()
+	content, damaged := make([]byte, info.Size), false
+	for at := int64(0); at < info.Size; at += step {
+		_, err := file.ReadAt(content[at:min(at+step, info.Size)], at)
+		damaged = damaged || err != nil
+	}
+	if damaged {
+		_ = vfs.ReplaceFile(disk, name, content) // it does not fail in memory
 	}
 }
 
@@ -105,6 +145,10 @@ func (w *world) dropCopied(offsets map[uint64]bool, p model.Partition, owner *no
 func (n *node) visitOffsets(replica string, visit func(file string, end int64, offset uint64)) error {
 	var disk *vfs.Mem
 	n.withDisk(func(d *vfs.Mem) { disk = d })
+	return visitOffsets(disk, replica, visit)
+}
+
+func visitOffsets(disk *vfs.Mem, replica string, visit func(file string, end int64, offset uint64)) error {
 	for _, dir := range []string{replica + committedSnapshot, replica} { // in the direction in which files move
 		if _, err := disk.Stat(dir); vfs.IsNotExist(err) {
 			continue

@@ -104,7 +104,7 @@ func (l *nodeLog) Handle(_ context.Context, r slog.Record) error {
 	n.w.logLines.Add(1)
 	n.checkDiskVerdict(text)
 	if r.Message == "changing membership" {
-		n.w.noteDemotion(text)
+		n.w.moveSteps.note(text, n.w.now())
 	}
 	if r.Message == stoppingMessage {
 		close(l.p.stopping)

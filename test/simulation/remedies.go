@@ -43,6 +43,9 @@ func (w *world) applyRemedies() {
 	if !w.hasMetadataLeader() {
 		return
 	}
+	if w.recoverLastCopies() {
+		return
+	}
 	if w.checkObstacles(); w.ctx.Err() != nil || w.recoverCoordinators() || w.replaceLostPartitions() || w.replaceLostCoordinators() {
 		return
 	}
@@ -51,6 +54,47 @@ func (w *world) applyRemedies() {
 			w.abandonRemoval(name)
 		}
 	}
+}
+
+// recoverLastCopies follows the advice of the health check for the groups whose election has stopped for a replica without a vote. It
+// reports whether it has recovered any.
+func (w *world) recoverLastCopies() (recovered bool) {
+	var stopped []wire.NamedPartition
+	for _, f := range w.healthFindings() {
+		if f.Partition != nil && strings.Contains(f.Problem, "may have the last copy") && !slices.Contains(stopped, *f.Partition) {
+			stopped = append(stopped, *f.Partition)
+		}
+	}
+	for _, named := range stopped {
+		recovered = w.recoverLastCopy(named) || recovered
+	}
+	return recovered
+}
+
+func (w *world) recoverLastCopy(named wire.NamedPartition) bool {
+	if named.Topic == wire.CoordinatorTopic {
+		return !w.history.Intact(model.Coordinators.Topic) && w.recoverCoordinator(named.Partition)
+	}
+	for p := range w.view.Load().placements {
+		t := w.topic(p.Topic)
+		if t != nil && t.kafkaName() == named.Topic && p.ID == named.Partition && !w.history.Intact(p.Topic) {
+			_, recovered := w.recoverFromLog(p)
+			return recovered
+		}
+	}
+	return false
+}
+
+// healthFindings returns nothing if the health check fails.
+func (w *world) healthFindings() (findings []wire.HealthFinding) {
+	_ = w.operate("check the health", func(ctx context.Context, c *client.Client) error { // the next round repeats it
+		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		if err == nil {
+			findings = info.Health.Findings
+		}
+		return err
+	})
+	return findings
 }
 
 // learnerMayBeAhead reports whether a recovery election of the metadata can find entries that only a node without a vote has. With two

@@ -2,9 +2,7 @@ package simulation
 
 import (
 	"errors"
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -40,34 +38,29 @@ func (n *node) inflict(damage func()) {
 	}
 	damage()
 	for p, had := range before {
-		placed := w.view.Load().placements[p]
-		demoting := w.isDemoting(p)
-		voters := slices.DeleteFunc(w.members(), func(n *node) bool { return n.leaving.Load() || !countsAsVoter(placed, demoting, n.name) })
-		left := survivingOffsets(had, storedMessages(p, voters))
+		left := survivingOffsets(had, storedMessages(p, w.holdersOfCopies(p, now)))
 		w.log("model", "%v is beyond the guarantees: %d messages were on its disks, and %d offsets are demanded", p, len(had), len(left))
 		w.history.Survived(p, now, left)
 	}
 }
 
-// demotionLine matches the logs of a move's first step, and of its demotions.
-var demotionLine = regexp.MustCompile(`step=(record|demote) .*(stream=\d+ topic=\d+ partition=\d+)`)
-
-// noteDemotion must see each line that a node logs about a step of a move.
-func (w *world) noteDemotion(logged string) {
-	match := demotionLine.FindStringSubmatch(logged)
-	if match != nil {
-		w.demoting.Store(match[2], match[1] == "demote")
+// holdersOfCopies returns the nodes whose logs a partition must not give up after a fault. If a disk was lost, those are all its replicas.
+// A power failure may take whatever no voter has flushed, so there the replicas that are being added or removed do not count.
+func (w *world) holdersOfCopies(p model.Partition, fault model.Time) []*node {
+	placed := w.view.Load().placements[p]
+	replicas := slices.DeleteFunc(w.members(), func(n *node) bool { return !slices.Contains(placed.Replicas, n.name) })
+	lostDisk := func(n *node) bool {
+		stillEmpty := w.history.LostSince(n.name, p, 0) && len(storedMessages(p, []*node{n})) == 0
+		return stillEmpty || w.history.LostSince(n.name, p, fault)
 	}
+	if slices.ContainsFunc(replicas, lostDisk) {
+		return replicas
+	}
+	demoting := w.moveOf(p).demoting
+	return slices.DeleteFunc(replicas, func(n *node) bool { return n.leaving.Load() || !countsAsVoter(placed, demoting, n.name) })
 }
 
-// isDemoting reports whether a partition's latest move has begun to demote voters.
-func (w *world) isDemoting(p model.Partition) bool {
-	t := w.topic(p.Topic)
-	demoting, _ := w.demoting.Load(fmt.Sprintf("stream=%d topic=%d partition=%d", t.streamID, t.id, p.ID))
-	return demoting == true
-}
-
-// countsAsVoter reports whether a node's log must count in a recovery election. That of a demoted replica does not.
+// countsAsVoter reports whether a replica is certain to vote.
 func countsAsVoter(placed wire.PartitionPlacement, demoting bool, node string) bool {
 	demoted := demoting && len(placed.Adding) == 0 && slices.Contains(placed.Removing, node)
 	return slices.Contains(placed.Replicas, node) && !slices.Contains(placed.Adding, node) && !demoted

@@ -6,7 +6,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-func TestOnlyAShrinkExcusesTheMessagesOfARemovedReplica(t *testing.T) {
+func TestOnlyAShrinkTakesTheVoteOfARemovedReplica(t *testing.T) {
 	replicas := []string{"n1", "n2", "n3"}
 	for name, c := range map[string]struct {
 		placed wire.PartitionPlacement

@@ -46,12 +46,12 @@ type world struct {
 	// Goroutines, by what ends them.
 	steps, lastingSteps, clients, processes sync.WaitGroup
 
-	view     atomic.Pointer[view]     // the observer's latest
-	steady   atomic.Bool              // the outage of the second phase is so old that all clients must have adapted
-	waiting  atomic.Bool              // the run only waits for the cluster, so clients slow down to save CPU time
-	demoting sync.Map                 // see isDemoting
-	logLines atomic.Int64             // of all nodes
-	advice   atomic.Pointer[[]string] // the latest match of copyMetadataAdvice in their logs
+	view      atomic.Pointer[view] // the observer's latest
+	steady    atomic.Bool          // the outage of the second phase is so old that all clients must have adapted
+	waiting   atomic.Bool          // the run only waits for the cluster, so clients slow down to save CPU time
+	moveSteps moveSteps
+	logLines  atomic.Int64             // of all nodes
+	advice    atomic.Pointer[[]string] // the latest match of copyMetadataAdvice in their logs
 	// recreating is set while an action changes which topics and partitions exist.
 	recreating  atomic.Bool
 	recovered   atomic.Int64  // the time at which the cluster recovered; 0 = not yet

@@ -26,7 +26,7 @@ func (h *History) Discard(node string, how Disposal, p Partition, offsets []uint
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	corrupt := h.damage[p][node] == Corrupt
-	verified := how == Deleted && h.corruptAtRest[p] && h.faults[p] == 1
+	verified := how == Deleted && (h.corruptAtRest[p] && h.faults[p] == 1 || h.damagedBeforeVerification(node, p))
 	for other, d := range h.damage[p] {
 		// Corruption may be unnoticed. A replica that was replaced need not know what became of its successor, and one with a corrupt tail
 		// leaves it to the recovery election to find the longest log.
@@ -40,6 +40,21 @@ func (h *History) Discard(node string, how Disposal, p Partition, offsets []uint
 		return
 	}
 	h.discards = append(h.discards, discard{node, how, p, offsets, h.now()})
+}
+
+// Verified records that a node's replica was demoted by a move that began at a time, and has therefore verified the other copies since.
+// The time is 0 if there was no such move.
+func (h *History) Verified(node string, p Partition, since Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.verified[replica{node, p}] = since
+}
+
+// damagedBeforeVerification reports whether all damage to a partition is older than the verification that allowed the removal of a
+// node's replica. A lost replica may have been declared dead, and then nothing was verified.
+func (h *History) damagedBeforeVerification(node string, p Partition) bool {
+	since := h.verified[replica{node, p}]
+	return since != 0 && h.lastDamage[p] < since && h.damage[p][node] != Lost
 }
 
 // forfeit adds offsets to what the damage to a partition has destroyed.

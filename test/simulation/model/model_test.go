@@ -161,6 +161,18 @@ func TestVerdicts(t *testing.T) {
 			s.damage(Unflushed, "a")
 			s.discard(Truncated)
 		}, ""},
+		{"successor lost before the move", KeepAll, func(s *script) {
+			s.settled()
+			s.damage(Lost, "b")
+			s.Verified("a", only, s.now())
+			s.discard(Deleted)
+		}, LastCopy},
+		{"successor lost after its verification", KeepAll, func(s *script) {
+			s.settled()
+			s.Verified("a", only, s.now())
+			s.damage(Lost, "b")
+			s.discard(Deleted)
+		}, ""},
 		{"successor lost", KeepAll, func(s *script) { s.settled(); s.damage(Lost, "b"); s.discard(Deleted) }, ""},
 
 		{"revoked token accepted", KeepAll, func(s *script) { s.Login(s.token(0, Acknowledged), true) }, Access},

@@ -50,6 +50,9 @@ type promise struct {
 	forfeited    map[Partition]map[uint64]bool // offsets whose last copy a node could not know to be the last
 	damagedNodes map[string]Damage             // see PermitNodeDamage
 	damagedAt    map[string]Time               // by node, until it is repaired
+	lastDamage   map[Partition]Time
+	lostAt       map[replica]Time // when a fault last took the copy
+	verified     map[replica]Time // see History.Verified
 
 	coordinatorStopped   bool // see StopCoordinator
 	guaranteed, exceeded bool // see StayWithinGuarantees and Tally
@@ -73,6 +76,7 @@ func newPromise() promise {
 		damage: map[Partition]map[string]Damage{}, mayFail: map[Partition]bool{}, tornWrites: map[string]bool{},
 		faults: map[Partition]int{}, corruptAtRest: map[Partition]bool{}, onlySetAside: map[replica]bool{},
 		forfeited: map[Partition]map[uint64]bool{}, damagedNodes: map[string]Damage{}, damagedAt: map[string]Time{},
+		lastDamage: map[Partition]Time{}, lostAt: map[replica]Time{}, verified: map[replica]Time{},
 	}
 }
 
@@ -111,6 +115,9 @@ func (h *History) addDamage(node string, d Damage, p Partition) {
 		h.excuseCoordinators()
 	}
 	delete(h.onlySetAside, replica{node, p})
+	if d == Lost {
+		h.lostAt[replica{node, p}] = h.now()
+	}
 	h.markCopy(node, d, p)
 	h.assess(p, true)
 }
@@ -132,6 +139,7 @@ func (h *History) markCopy(node string, d Damage, p Partition) {
 		h.damage[p] = map[string]Damage{}
 	}
 	h.faults[p]++
+	h.lastDamage[p] = h.now()
 	h.damage[p][node], h.damagedAt[node] = max(h.damage[p][node], d), h.now()
 }
 
@@ -274,6 +282,14 @@ func (h *History) Damaged(node string, p Partition) Damage {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.damage[p][node]
+}
+
+// LostSince reports whether a fault has taken a node's copy of a partition at or after a time, and it may not have been repaired.
+func (h *History) LostSince(node string, p Partition, since Time) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	at, lost := h.lostAt[replica{node, p}]
+	return lost && at >= since && h.damage[p][node] >= Lost
 }
 
 // Intact reports whether no fault has taken a partition of the topic beyond the promise.
