@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -94,5 +95,30 @@ func TestStandInWinsAfterMissedDemotions(t *testing.T) {
 			d.boot(n)
 		}
 		waitFor(t, "the election of the longest log", func() bool { return emptied.g.Status().Leader == longest.id })
+	})
+}
+
+// The table of node 3 might name a voter that the others do not know, so its report alone does not end the election.
+func TestRecoveryElectionWaitsForEveryTable(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T) {
+		var exchanged atomic.Bool
+		d := newDoubtCluster(t, 3, func(gc *GroupConfig) {
+			gc.KnowsTableOf = func(node uint64) bool { return node != 3 || exchanged.Load() }
+		})
+		f := &filler{t: t, c: d.cluster}
+		f.send(5, 10)
+		d.waitEqual(upTo(f.next))
+		for _, n := range d.nodes {
+			d.powerOff(n, 0)
+		}
+		for _, n := range d.nodes {
+			d.boot(n)
+		}
+		d.waitCensus(d.nodes[0], 10)
+		if len(d.suspects()) != 3 || d.nodes[0].g.Status().Leader != 0 {
+			t.Fatal("the election has not waited for the table")
+		}
+		exchanged.Store(true)
+		d.leader()
 	})
 }

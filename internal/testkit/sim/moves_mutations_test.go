@@ -9,8 +9,9 @@ import (
 
 // packageOfTest has the scripted tests that are not in the package of their mutation's finder.
 var packageOfTest = map[string]string{
-	"TestEnumeration":                     "../../replica/recovery",
-	"TestStandInWinsAfterMissedDemotions": "../../replica",
+	"TestEnumeration":                        "../../replica/recovery",
+	"TestStandInWinsAfterMissedDemotions":    "../../replica",
+	"TestRecoveryElectionWaitsForEveryTable": "../../replica",
 }
 
 // looksHealthy is the source of a condition: the healthy replicas are a quorum of the voters that the local replica knows.
@@ -70,6 +71,8 @@ var moveMutations = []struct {
 		"best.index > 0 && c.surplusIsDispensable(st)", "best.index > 0"}},
 	{"TestEnumeration", mutation{"keep a corrupt log from winning in any state", "replica/recovery/election.go",
 		"	if winner == 0 || waits {\n", "	if winner == 0 || waits || best.flags&flagDamaged != 0 && " + looksHealthy + " {\n"}},
+	{"TestRecoveryElectionWaitsForEveryTable", mutation{"decide before the node tables are exchanged", "replica/guard.go",
+		", g.isPremature(s):", ":"}},
 	{"TestMoveKeepsLastCopyOnLearner", mutation{"set aside a learner's log after two lost disks", "replica/recovery/learners.go",
 		"failed <= 1 && ", "failed <= 2 && "}},
 	{"TestShrinkKeepsLastCopyOnDemotedVoter", mutation{"trust the assignment of a canceled shrink", "replica/recovery/election.go",
@@ -128,8 +131,6 @@ var moveMutations = []struct {
 	// The tests below run whole nodes, in test/integration/cluster.
 	{"TestNodesThatWereAway", mutation{"take a removed node for the new occupant of its ID", "node/cluster/membership.go",
 		"(n == nil || n.Joined != joined)", "(n == nil || false && n.Joined != joined)"}},
-	{"TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed", mutation{"decide before the node tables are exchanged", "node/cluster/gossip.go",
-		"return exchanged || !m.Seeded()", "return exchanged || true"}},
 	{"TestStandaloneGrowsAndShrinks", mutation{"start from a directory that is marked as removed", "../server/join.go",
 		"s.requiredClusterName(); {\n	case record.Removed:", "s.requiredClusterName(); {\n	case false && record.Removed:"}},
 	{"TestNodesThatWereAway", mutation{"ask no seed when all known nodes are gone", "node/cluster/gossip.go",

@@ -45,6 +45,10 @@ var knownBugs = []bug{
 	{"shrink-beside-bit-rot", []edit{
 		{"internal/replica/verification.go", "enabled == nil || !enabled()", "planted || enabled == nil || !enabled()"},
 	}},
+	// A recovery election has a demoted voter set aside the last copy.
+	{"last-copy-on-demoted-voter", []edit{
+		{"internal/replica/recovery/learners.go", "&& c.surplusIsDispensable(st)", "&& (planted || c.surplusIsDispensable(st))"},
+	}},
 	// A sole replica with corrupt files is set aside as soon as a second, empty one is assigned.
 	{"corrupt-sole-replica", []edit{
 		{"internal/replica/files.go", "case !shared:", "case !shared && (!planted || unreadable):"},
