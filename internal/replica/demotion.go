@@ -22,8 +22,6 @@ type demotion struct {
 	deadline time.Duration
 }
 
-func (d *demotion) holds() bool { return d.replica != 0 }
-
 // observe reports whether the remaining voters, which have the log up to match, store committed entries within maxLag.
 func (d *demotion) observe(match, commit uint64, now, maxLag time.Duration) bool {
 	if late := now >= d.deadline; late || match >= d.goal {
@@ -49,10 +47,14 @@ func (m *Mover) advanceDemotion(rn *raft.RawNode) {
 	}
 }
 
-// releaseRequests ends the hold of a demotion.
+// holdsRequests reports whether requests wait for a change of the voters.
+func (m *Mover) holdsRequests() bool { return m.demotion.replica != 0 || m.addsSecondVoter }
+
+// releaseRequests ends the hold.
 func (m *Mover) releaseRequests() {
-	if m.demotion.holds() {
+	if m.holdsRequests() {
 		m.demotion.replica = 0
+		m.addsSecondVoter = false
 		m.g.shard.touch(m.g)
 	}
 }

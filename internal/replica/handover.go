@@ -77,8 +77,8 @@ func (g *Group) holds() bool {
 	case g.closing() || g.halted:
 		return false
 	case g.admits:
-		// On a full disk the demotion cannot be applied, and propose rejects every request.
-		return g.transfer.begun || g.mover.demotion.holds() && !g.full.Load()
+		// On a full disk the change cannot be applied, and propose rejects every request.
+		return g.transfer.begun || g.mover.holdsRequests() && !g.full.Load()
 	case g.state == raft.StateLeader:
 		return true // until its first entry is applied, or it steps down
 	}

@@ -43,6 +43,13 @@ type Mover struct {
 	progressAt time.Duration      // 0 = the clock for MoveStatus.Stalled is not running
 	leastLeft  int64
 	demotion   demotion
+	// addsSecondVoter holds requests until the only voter has applied a promotion. A recovery election relies on that when it takes a
+	// learner's surplus for unacknowledged:
+	//
+	//  1. A promotes B. Until that is applied, it is a quorum by itself, and commits a further entry.
+	//  2. That entry reaches the learner C, but B gets only the promotion.
+	//  3. A loses its disk. B seems to have everything that two voters have acknowledged, so C would set the last copy aside.
+	addsSecondVoter bool
 
 	verification *verification // nil until it is needed
 
@@ -156,6 +163,9 @@ func (m *Mover) execute(rn *raft.RawNode, step membership.Step, a *membership.As
 	if step.Action == membership.Transfer {
 		m.g.planTransfer(step.Replica, make(chan error, 1)) // if this fails, the next tick retries it
 	} else if change := m.Members().Change(step, a); change != nil && rn.ProposeConfChange(change) == nil {
+		if step.Action == membership.Promote && len(m.Members().Voters()) == 1 {
+			m.addsSecondVoter = true
+		}
 		about := []any{"epoch", max(a.Epoch, m.Members().Epoch()), "step", step.Action.String()}
 		if step.Replica != 0 {
 			about = append(about, "node", membership.Node(step.Replica))

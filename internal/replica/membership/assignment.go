@@ -79,7 +79,7 @@ func (a *Assignment) OlderThan(b *Assignment) bool {
 func (a *Assignment) Others(self uint64) []uint64 { return without(a.Replicas, self) }
 
 // Redundant reports whether the group has several voters after this move, and had several replicas before it. Otherwise a single voter
-// may have committed entries during the move.
+// may have committed entries during the move, which releases before 0.7.0 do even after they have promoted a second.
 func (a *Assignment) Redundant() bool {
 	earlier := 0
 	for _, id := range a.Replicas {

@@ -257,12 +257,18 @@ func (s *state) commitIndex() (commit uint64) {
 			break
 		}
 		// A promotion takes effect when it is applied, so the former voters may commit the next record without the new one.
-		duringPromotion := s.log[index-1].step.Action == membership.Promote && s.quorumHas(index-2, index)
+		duringPromotion := s.log[index-1].step.Action == membership.Promote && s.quorumHas(index-2, index) && !s.holdsRequestsAt(index-1)
 		if duringPromotion || s.quorumHas(index-1, index) {
 			commit = index
 		}
 	}
 	return commit
+}
+
+// holdsRequestsAt reports whether a leader proposes nothing until it has applied the promotion at an index. A sole voter does that. Older
+// releases did not, which the election makes up for unless the move was canceled, so the other histories assume such a leader.
+func (h *history) holdsRequestsAt(promotion uint64) bool {
+	return h.previous.Epoch != 0 && len(h.configAt(observer, promotion-1).Voters()) == 1
 }
 
 // reachable reports whether raft and the rules of a move allow the lengths of the logs.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -20,6 +21,36 @@ func TestGrowthWaitsForNewVoter(t *testing.T) {
 		s.expect(!leader.group.Mover().Finished(epoch), "the move is finished")
 		s.refuseFiles(0, "")
 		s.settle()
+	})
+}
+
+// A slow disk makes the sole voter store the promotion and the next write together.
+func TestGrowthAcknowledgesNothingAloneAfterThePromotion(t *testing.T) {
+	play(t, partitionGroup, nodes(1), true, func(s *scene) {
+		s.move(nodes(1), 2)
+		s.assign(s.g, nodes(1, 2))
+		s.until("the new target", func() bool { return s.on(1).group.Mover().Members().Epoch() == s.index })
+		n := s.node(1)
+		stallWriters := func(stalled bool) {
+			for i, w := range n.host.Workers() {
+				if strings.HasPrefix(w.Name, "log writer") {
+					s.until("the writer's turn", func() bool { return n.due[i] != stalled })
+					n.due[i] = stalled
+				}
+			}
+		}
+		stallWriters(true)
+		s.until("the promotion", func() bool { return s.traced("step=promote") > 0 })
+		s.node(2).pause(true)
+		before := s.g.acked
+		s.writes(1)
+		stallWriters(false)
+		n.stir()
+		s.pass(200 * time.Millisecond)
+		s.expect(len(s.on(1).group.Mover().Members().Voters()) == 2, "the promotion is not committed")
+		s.expect(s.g.acked == before, "a write was acknowledged without the new voter")
+		s.node(2).pause(false)
+		s.until("the held write", func() bool { return s.g.acked > before })
 	})
 }
 
