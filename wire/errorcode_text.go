@@ -184,7 +184,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidMessagesCount:
 		return "a batch must hold at least one message"
 	case ErrCannotAppendMessage:
-		return "the messages could not be written; the disk may be full"
+		return "the messages could not be written; the disk may be full, or out of inodes"
 	case ErrCannotReadMessage:
 		return "the messages could not be read: the partition's log may be corrupt or lost, or its object store down; see the server log, " +
 			`and "whippet partition recover"`
@@ -253,7 +253,7 @@ func errorText(c ErrorCode) string {
 	case ErrSnapshotFileCompletionFailed:
 		return "the snapshot could not be created or is too large for one response"
 	case ErrCannotWriteToFile:
-		return "the server could not write to its disk; it may be full"
+		return "the server could not write to its disk; it may be full, or out of inodes"
 	case ErrTimestampOutOfRange:
 		return "the timestamp is out of range"
 	case ErrTaskTimeout:

@@ -35,6 +35,9 @@ func (h *Host) Condition(node uint64) health.Condition {
 // SpaceLevel returns the lowest class of writes that this node's disk takes. It does not use the disk. Any goroutine.
 func (h *Host) SpaceLevel() nodedir.Class { return h.dir.Space.Level() }
 
+// OutOfInodes reports whether this node's disk is full for lack of inodes. It does not use the disk. Any goroutine.
+func (h *Host) OutOfInodes() bool { return h.dir.Space.OutOfInodes() }
+
 // SetFault adds faults to this node's condition, or removes them. Any goroutine.
 func (h *Host) SetFault(faults health.Condition, present bool) {
 	if own := &h.conditions.byNode[h.cfg.NodeID]; present {

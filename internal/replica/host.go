@@ -43,6 +43,7 @@ type Host struct {
 	suspicions *backlog[suspicionNote]
 
 	truncations *loglimit.Limit // a power failure affects all groups
+	stalls      *loglimit.Limit // and so does a full disk
 	keeper      *keeper
 	reaper      *keeper
 
@@ -125,6 +126,7 @@ func Open(ctx context.Context, cfg Config) (h *Host, err error) {
 	h.journal = newHostJournal(h)
 	h.votes = newVotesWriter(h.dir.Votes)
 	h.suspicions = newBacklog[suspicionNote]()
+	h.stalls = loglimit.New(5, time.Minute)
 	h.truncations = loglimit.New(5, time.Minute)
 	h.keeper, h.reaper = newKeeper(h), newKeeper(h)
 	for i := range h.cfg.Shards + 1 {

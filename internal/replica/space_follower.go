@@ -115,7 +115,7 @@ func (g *Group) setRefused(r *refusedAppend) {
 		return
 	}
 	if g.space.refusing.Store(r != nil); r != nil {
-		g.logger().Warn("replication is waiting for free disk space")
+		g.host.stalls.Log(g.logger().Warn, "replication is waiting for free disk space")
 	}
 	g.changes.notify()
 }

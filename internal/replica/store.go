@@ -263,7 +263,7 @@ func (g *Group) stall() {
 	g.stalled = true
 	g.shard.stalled = append(g.shard.stalled, g)
 	if !g.full.Swap(true) { // else it was tried again
-		g.logger().Warn("write is waiting for free disk space")
+		g.host.stalls.Log(g.logger().Warn, "write is waiting for free disk space")
 		g.changes.notify()
 	}
 }

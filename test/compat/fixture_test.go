@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -115,10 +116,11 @@ func killForRecording(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-// removeRecreatedFiles removes what a node creates when it starts: files with paths of this machine, and 64 MiB of zeros.
+// removeRecreatedFiles removes what a node creates when it starts: files with paths of this machine, and its emergency space.
 func removeRecreatedFiles(t *testing.T, n *harness.Node) {
 	must(t, os.RemoveAll(filepath.Join(n.Dir, "runtime")))
 	must(t, os.Remove(filepath.Join(n.Dir, "ballast")))
+	must(t, os.RemoveAll(filepath.Join(n.Dir, nodedir.SpareInodesName)))
 }
 
 // grow turns a standalone node into a cluster with the spares, and waits until replicas have moved to them.

@@ -74,6 +74,7 @@ func Generate(seed uint64) Plan {
 	addShutdownWait(&p)
 	addRedeployment(&p)
 	addReclaimedMachine(&p)
+	addInodeShortage(&p)
 	addTopicRestore(&p)
 	slices.SortStableFunc(p.Steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
 	useReassignments(&p)

@@ -180,6 +180,7 @@ func (p *process) supervise(ctx context.Context, cfg *server.Config, m machine.M
 	close(p.exited)
 	if failed {
 		n.w.log(n.name, "exits: %v", err)
+		n.checkSpareInodes(err)
 		n.mu.Lock()
 		n.exitErr = err
 		n.mu.Unlock()

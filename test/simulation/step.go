@@ -38,7 +38,8 @@ func encryption(c Cluster) bool   { return c.Encrypted }
 func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
 		maintenanceRows, networkRows, pressureRows, guardRows,
-		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow, reclaimedMachineRow})
+		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow, reclaimedMachineRow},
+		[]row{inodeShortageRow})
 }
 
 func findRow(name string) *row {

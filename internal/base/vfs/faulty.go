@@ -210,6 +210,8 @@ func (f *faultyFS) Free(dir string) (free, total uint64, err error) {
 	return f.fs.Free(dir)
 }
 
+func (f *faultyFS) Inodes(dir string) (free, total uint64, err error) { return f.fs.Inodes(dir) }
+
 type faultyFile struct {
 	f    File
 	fs   *faultyFS

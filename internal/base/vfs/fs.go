@@ -17,6 +17,8 @@ const ReadUncached = os.O_RDONLY | 1<<30
 // MaxDiskBytes is the largest size that FS.Free reports: 8 PiB. Sums over all nodes, and percentages, then fit into an int64.
 const MaxDiskBytes = 1 << 53
 
+var errNoInodeCount = errors.New("the file system reports no count of inodes")
+
 // FS is a file system. Names are paths in the form of path/filepath; all
 // methods may be called from any goroutine.
 type FS interface {
@@ -47,6 +49,8 @@ type FS interface {
 	Lock(name string) (io.Closer, error)
 	// Free returns the free and the total bytes of the file system of dir, up to MaxDiskBytes. It fails if that has no size.
 	Free(dir string) (free, total uint64, err error)
+	// Inodes returns the free and the total inodes of the file system of dir. It fails if that has no count of them.
+	Inodes(dir string) (free, total uint64, err error)
 	// OpenVolume returns the whole file system of dir, or errors.ErrUnsupported if that cannot provide the guarantees of Volume.
 	OpenVolume(dir string) (Volume, error)
 	// MountID identifies the page cache of the file system of dir within one

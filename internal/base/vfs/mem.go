@@ -32,6 +32,7 @@ type Mem struct {
 	mounts   int   // how often it was mounted again without a reboot
 	capacity int64 // 0 = unlimited
 	used     int64
+	inodes   uint64 // 0 = unlimited
 	locks    map[string]bool
 }
 
@@ -70,7 +71,7 @@ func (m *Mem) CrashClone(seed uint64) *Mem {
 	// something between: all three find different mistakes.
 	c := crash{rng: rng, renames: map[*rename]bool{}, keep: [...]float64{0, 1, rng.Float64(), rng.Float64()}[rng.IntN(4)]}
 	root := c.dir(m.root, map[*node]*node{})
-	out := &Mem{root: root, seed: m.seed, mounts: m.mounts, capacity: m.capacity, locks: map[string]bool{}}
+	out := &Mem{root: root, seed: m.seed, mounts: m.mounts, capacity: m.capacity, inodes: m.inodes, locks: map[string]bool{}}
 	out.used = root.bytes()
 	return out
 }
@@ -93,7 +94,7 @@ func (m *Mem) KillClone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	root := (&cloner{map[*node]*node{}, map[*rename]*rename{}}).clone(m.root)
-	return &Mem{root: root, seed: m.seed, mounts: m.mounts, capacity: m.capacity, used: m.used, locks: map[string]bool{}}
+	return &Mem{root: root, seed: m.seed, mounts: m.mounts, capacity: m.capacity, inodes: m.inodes, used: m.used, locks: map[string]bool{}}
 }
 
 // node is a file or a directory.
@@ -351,6 +352,8 @@ func (m *Mem) OpenFile(name string, flag int) (File, error) {
 	switch {
 	case n == nil && flag&os.O_CREATE == 0:
 		return nil, pathErr("open", name, syscall.ENOENT)
+	case n == nil && m.lacksInode():
+		return nil, pathErr("open", name, syscall.ENOSPC)
 	case n == nil:
 		n = &node{}
 		dir.set(base, n)
@@ -376,6 +379,9 @@ func (m *Mem) MkdirAll(dir string) error {
 	n := m.root
 	for _, e := range split(dir) {
 		next := n.children[e]
+		if next == nil && m.lacksInode() {
+			return pathErr("mkdir", dir, syscall.ENOSPC)
+		}
 		if next == nil {
 			next = newDir()
 			n.set(e, next)

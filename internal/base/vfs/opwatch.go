@@ -63,6 +63,12 @@ func (w *OpWatch) Free(dir string) (free, total uint64, err error) {
 	return w.FS.Free(dir)
 }
 
+// Inodes implements FS.
+func (w *OpWatch) Inodes(dir string) (free, total uint64, err error) {
+	defer w.Other.Begin(0).End()
+	return w.FS.Inodes(dir)
+}
+
 func (w *OpWatch) countFile(f File, err error) (File, error) {
 	if err != nil {
 		return nil, err

@@ -16,4 +16,6 @@ func (osFS) Free(dir string) (free, total uint64, err error) {
 	return 0, 0, &os.PathError{Op: "free space", Path: dir, Err: errors.ErrUnsupported}
 }
 
+func (osFS) Inodes(string) (free, total uint64, err error) { return 0, 0, errNoInodeCount }
+
 func unallocated(os.FileInfo) int64 { return 0 }

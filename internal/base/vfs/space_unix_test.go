@@ -37,3 +37,21 @@ func TestStatReportsHoles(t *testing.T) {
 		t.Errorf("%+v, error %v", st, err)
 	}
 }
+
+func TestImplausibleInodeCounts(t *testing.T) {
+	for name, tt := range map[string]struct {
+		free, total uint64
+		known       bool
+	}{
+		"ordinary":             {1, 2, true},
+		"none free":            {0, 2, true},
+		"no count":             {0, 0, false},
+		"-1 free":              {math.MaxUint64, 1000, false},
+		"more free than total": {1_000_000, 999, false},
+	} {
+		free, total, err := inodeCounts(tt.free, tt.total)
+		if (err == nil) != tt.known || tt.known && (free != tt.free || total != tt.total) {
+			t.Errorf("%s: %d of %d, error %v", name, free, total, err)
+		}
+	}
+}

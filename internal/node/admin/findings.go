@@ -100,12 +100,17 @@ func partitionNames(a *broker.Access) map[group.ID]*wire.NamedPartition {
 
 // faultFindings explains this node's condition.
 func (s *Service) faultFindings(context.Context) (found []finding) {
+	diskFull := "the disk is full: free space as docs/operations/troubleshoot.md#full-disk describes"
+	if s.cfg.OutOfInodes != nil && s.cfg.OutOfInodes() {
+		diskFull = "the disk is full: its file system is out of inodes; delete topics or enlarge it, as " +
+			"docs/operations/troubleshoot.md#full-disk describes"
+	}
 	for _, f := range []struct {
 		faults  health.Condition
 		problem string
 	}{
 		{health.DiskHung | health.DiskSlow, "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"},
-		{health.DiskFull, "the disk is full: free space as docs/operations/troubleshoot.md#full-disk describes"},
+		{health.DiskFull, diskFull},
 		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
 			"is here: check the kafka settings and the log, and restart the node"},
 	} {

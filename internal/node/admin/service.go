@@ -56,7 +56,9 @@ type Config struct {
 	Certificates func() []Certificate
 	// DiskSpace measures the file system of the data directory. It may block.
 	DiskSpace func() (free, total uint64, err error)
-	Events    *cluster.Events
+	// OutOfInodes reports whether that file system is full for lack of inodes. It does not block.
+	OutOfInodes func() bool
+	Events      *cluster.Events
 }
 
 // Service has the operations. Its methods may be called from any goroutine.

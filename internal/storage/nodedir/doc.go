@@ -8,6 +8,7 @@
 //	peers.meta     the newest directory that was seen of every other node (peers.go)
 //	members.meta   the nodes of the cluster (members.go)
 //	ballast        disk space that is released when the disk is full (space.go)
+//	spare-inodes/  empty files that are deleted when no inode is free (inodes.go)
 //
 // The directories of groups lie beside them and belong to others.
 //

@@ -37,12 +37,14 @@ const (
 // Some file systems cannot preallocate. The part of the ballast that has no blocks is deducted from the free space, so all limits hold
 // there too, although other programs can take that space.
 type Space struct {
-	fs       vfs.FS
-	dir      string
-	log      *slog.Logger
-	levelLog *loglimit.Limit
-	reserve  int64
-	ballast  int64
+	fs      vfs.FS
+	dir     string
+	log     *slog.Logger
+	reserve int64
+	ballast int64
+
+	// A cause that the free space does not show, such as a quota, makes all of these recur with each check.
+	levelLog, ballastLog, fullLog, freedLog *loglimit.Limit
 
 	budget atomic.Int64 // bytes that may be admitted before the next look
 	full   atomic.Bool
@@ -50,15 +52,19 @@ type Space struct {
 	next   atomic.Int64  // monotonic time of the next look
 	hole   atomic.Int64  // the part of have that takes no disk space; written under mu
 
+	outOfInodes atomic.Bool // written under mu
+
 	mu        sync.Mutex
 	have      int64 // bytes of the ballast that are there
 	inherited bool  // an earlier run created the ballast; a copy of the directory may have made it sparse, compressed or shared
+	hasSpares bool  // see createSpares
 	refused   int64 // see NoteRefused
 	refusedAt time.Duration
 }
 
 func openSpace(cfg *Config) *Space {
-	s := &Space{fs: cfg.FS, dir: cfg.Path, log: cfg.Logger, levelLog: loglimit.New(5, time.Minute)}
+	limit := func() *loglimit.Limit { return loglimit.New(5, time.Minute) }
+	s := &Space{fs: cfg.FS, dir: cfg.Path, log: cfg.Logger, levelLog: limit(), ballastLog: limit(), fullLog: limit(), freedLog: limit()}
 	// The sizes depend on the disk's total size, not on its free space, so that a restart on a full disk does not shrink them.
 	_, total, err := cfg.FS.Free(cfg.Path)
 	if err != nil {
@@ -199,7 +205,7 @@ func (s *Space) checkFreeSpace() int64 {
 	}
 	if s.needsBallast(free - s.reserve) {
 		if err := s.createBallast(); err != nil {
-			s.log.Warn("failed to create the ballast file", "error", err)
+			s.ballastLog.Log(s.log.Warn, "failed to create the ballast file", "error", err)
 		}
 		s.inherited = false
 		s.measureBallast()
@@ -209,14 +215,19 @@ func (s *Space) checkFreeSpace() int64 {
 	}
 	left := free - s.reserve
 	s.updateLevel(left + s.reserve)
-	full := left <= s.refused || s.have < s.ballast/2
-	if full != s.full.Swap(full) {
-		if full {
-			s.log.Warn("disk is full; rejecting writes: add capacity or reduce topic retention",
-				"dir", s.dir, "free", free+s.hole.Load(), "reserve", s.Threshold())
-		} else {
-			s.log.Info("disk space is available again", "dir", s.dir, "free", free+s.hole.Load())
-		}
+	// Where inodes are allocated on demand, they run out with the bytes, which are then the cause.
+	outOfInodes := s.checkInodes() && left > 0
+	wasOutOfInodes := s.outOfInodes.Swap(outOfInodes)
+	full := left <= s.refused || s.have < s.ballast/2 || outOfInodes
+	wasFull := s.full.Swap(full)
+	switch {
+	case outOfInodes && !wasOutOfInodes:
+		s.fullLog.Log(s.log.Warn, "disk is full: the file system is out of inodes; rejecting writes: delete topics or enlarge it", "dir", s.dir)
+	case full && !wasFull:
+		s.fullLog.Log(s.log.Warn, "disk is full; rejecting writes: add capacity or reduce topic retention",
+			"dir", s.dir, "free", free+s.hole.Load(), "reserve", s.Threshold())
+	case wasFull && !full:
+		s.freedLog.Log(s.log.Info, "disk space is available again", "dir", s.dir, "free", free+s.hole.Load())
 	}
 	s.budget.Store(min(left, spaceStep))
 	return left
@@ -259,6 +270,10 @@ func (s *Space) createBallast() error {
 func (s *Space) ReleaseBallast() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	free, err := s.free()
+	if err == nil && free > s.reserve && s.checkInodes() {
+		return false // bytes would not help, and the next check reports the cause
+	}
 	return s.releaseBallast()
 }
 
@@ -267,7 +282,7 @@ func (s *Space) releaseBallast() bool {
 	if s.have <= 0 {
 		return false
 	}
-	s.log.Warn("disk is full; releasing the ballast file", "dir", s.dir, "bytes", s.have)
+	s.ballastLog.Log(s.log.Warn, "disk is full; releasing the ballast file", "dir", s.dir, "bytes", s.have)
 	s.have = 0
 	s.hole.Store(0)
 	return s.fs.Remove(filepath.Join(s.dir, ballastName)) == nil

@@ -272,19 +272,6 @@ func (s *Suspects) Save() error {
 	return nil
 }
 
-// saveRaised is Save if a suspicion has been raised since the last successful write.
-func (s *Suspects) saveRaised() error {
-	s.saving.Lock()
-	s.mu.Lock()
-	stored := s.raised == s.stored
-	s.mu.Unlock()
-	s.saving.Unlock()
-	if stored {
-		return nil
-	}
-	return s.Save()
-}
-
 // Recovered is a group whose replica has regained everything for which it was known to be suspect.
 type Recovered struct {
 	Group group.ID

@@ -56,6 +56,7 @@ const (
 	TieringProgress  Invariant = "L6 tiering progress"
 	QueuesDrain      Invariant = "L7 queues drain"
 	DisksAreFreed    Invariant = "L8 disks are freed"
+	SpareInodes      Invariant = "L8 spare inodes"
 	WritableTables   Invariant = "L9 writable tables"
 	ShutdownsEnd     Invariant = "L10 shutdowns end"
 	OverloadProgress Invariant = "L11 overload"

@@ -28,6 +28,10 @@ var deploymentMistakes = []bug{
 	{"shutdown-flush-unrecorded", []edit{
 		before("internal/replica/shutdown_flush.go", "return h.dir.MarkFlushed()", "if planted { return nil }"),
 	}},
+	// A node keeps its spare files although its metadata needs an inode.
+	{"spare-inodes-kept", []edit{
+		after("internal/storage/nodedir/inodes.go", "func (g *InodeGuard) releaseSpare() bool {", "if planted { return false }"),
+	}},
 	// A new node.instance empties the directory of a node that was never removed.
 	{"member-wiped", []edit{
 		{"server/wipe.go", "|| !record.Removed {", "|| !record.Removed && !planted {"},

@@ -117,6 +117,7 @@ var ordinaryTests = map[string]map[string]string{
 		"vote-hides-casualties":         "TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost",
 		"object-forgets-aborts":         "TestRebuildHidesAnAbortThatATrimHasDropped",
 		"quarantine-not-served":         "TestRepairFromAQuarantinedLog",
+		"spare-inodes-kept":             "TestNodesWithoutInodesRestartAndDeleteATopic",
 		"stale-follower":                "TestCutOffReplicaServesNoCompactedMessages",
 		"shutdown-stops-flushing":       "TestPowerCutDuringAShutdown",
 	},
