@@ -10,7 +10,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/whippetmq/whippet/internal/replica/membership"
-	"github.com/whippetmq/whippet/internal/replica/recovery"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/record"
@@ -32,9 +31,10 @@ type groupFiles struct {
 
 // foundDamage is the corruption that was skipped while a log was opened.
 type foundDamage struct {
-	first     *record.CorruptionError // nil = none
-	files     []string
-	tolerable bool // see loaded.tolerates
+	first      *record.CorruptionError // nil = none
+	files      []string
+	unreadable error // see segment.Recovery.Unreadable
+	tolerable  bool  // see loaded.tolerates
 }
 
 func (f *groupFiles) logger() *slog.Logger {
@@ -60,68 +60,81 @@ type loaded struct {
 }
 
 // open loads the group's files. It tolerates corruption as long as the group can continue or be resynchronized.
-func (f *groupFiles) open() (l loaded, err error) {
-	err = f.repairFailedFlush()
+func (f *groupFiles) open() (loaded, error) {
+	err := f.repairFailedFlush()
 	if err != nil {
-		return l, err
+		return loaded{}, err
 	}
 	dir, err := f.dir().Recover()
+	var l loaded
 	if err == nil {
 		l, err = f.load(dir, segment.Options{})
 	}
-	var damage *record.CorruptionError
-	if err == nil || !errors.As(err, &damage) {
-		if errors.Is(err, snapshot.ErrBadCheckpoint) {
-			return f.quarantineIfCopied(err, l.index, recovery.VoterCopy)
-		}
-		return l, err
+	damage, corrupt := errors.AsType[*record.CorruptionError](err)
+	switch {
+	case corrupt:
+		return f.openDamaged(&l, err, openFacts{
+			tail: damage.Last && damage.Index > l.index, unreadable: damage.Err != nil, shared: f.mayBeShared(dir, l.members),
+			sole: l.members.Sole(), otherVoters: len(l.members.OtherVoters()) > 0, tolerated: l.tolerates(damage), stateOnly: f.cfg.stateOnly(),
+		})
+	case errors.Is(err, snapshot.ErrBadCheckpoint):
+		return f.openDamaged(&l, err, openFacts{badCheckpoint: true})
 	}
-	end, shared := damage.Last && damage.Index > l.index, f.mayBeShared(dir, l.members)
-	// Corrupt bytes are lost anyway. Unreadable ones may come back, so they are given up only if every committed entry has a copy.
-	unreadable, enough := damage.Err != nil, recovery.VoterCopy
-	if unreadable {
-		enough = recovery.CompleteCopy
-	}
-	if end && shared {
-		found := recovery.VoterCopy // among voters, a recovery election finds the longest log that is left
-		if unreadable || len(l.members.OtherVoters()) == 0 {
-			found = f.findCopies(l.index, enough)
-		}
-		switch {
-		case found < enough && unreadable, found == recovery.NoCopy && l.members.Sole():
-			shared = false
-		case found == recovery.CopiesUnknown: // the tail may hide a change of the members, so a sole voter must not go on either
-			return l, fmt.Errorf("%w; %w", err, errCopyUnconfirmed)
-		case unreadable:
-			// If the copy is lost before the resynchronization, a truncated log would win the recovery election without the tail.
-			return f.quarantine(err)
-		default:
+	return l, err
+}
+
+// openDamaged takes the steps that openFacts.next decides. first is what a strict load has found before it failed with cause.
+func (f *groupFiles) openDamaged(first *loaded, cause error, facts openFacts) (loaded, error) {
+	var skipErr error
+	for {
+		switch step := facts.next(); step {
+		case askForCopies:
+			facts.copies = f.findCopies(first.index, facts.enough())
+			facts.asked = true
+		case skipDamage, skipForRepair:
+			var l loaded
+			l, skipErr = f.loadSkipping(first, cause, step == skipForRepair)
+			if skipErr == nil {
+				return l, nil
+			}
+			facts.skip = facts.skip.after(step, skipErr)
+		case truncateAsSuspect:
 			// Record the loss first: after the truncation nothing shows it.
-			f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", err)
-			if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
-				return l, errors.Join(damage, err)
+			f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", cause)
+			err := f.recordLoss(nodedir.TailLost | nodedir.LogLost)
+			if err != nil {
+				return loaded{}, errors.Join(cause, err)
 			}
 			return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
+		case truncateAlone:
+			f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", cause)
+			return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
+		case setAside:
+			return f.quarantine(cause)
+		case failForNow:
+			return loaded{}, skipErr
+		case keepFiles:
+			if errors.Is(skipErr, segment.ErrNeedsRepair) {
+				cause = skipErr // the first damage may be one that the replica could live with
+			}
+			return loaded{}, f.unconfirmed(cause)
 		}
 	}
-	whole, perr := f.load(f.list(), segment.Options{SkipCorrupt: true, AwaitsRepair: !l.members.Sole() && !l.tolerates(damage)})
-	switch {
-	case perr == nil:
-		whole.damage.tolerable = l.tolerates(damage) && whole.tolerates(damage) && whole.damage.first == nil
-		whole.damage.first = damage
-		return whole, nil
-	case end && !unreadable && f.cfg.ID != MetadataGroup && !f.cfg.StateOnly:
-		if again, corrupt := errors.AsType[*record.CorruptionError](perr); !corrupt || again.Err != nil {
-			return loaded{}, perr // another attempt may keep the offsets
-		}
-		// The number of lost messages is unknown. The metadata is exempt: it would forget partitions whose files still exist.
-		// So is a coordinator, which would forget offsets and decisions.
-		f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", err)
-		return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
-	case !shared:
-		return loaded{}, f.unconfirmed(err)
+}
+
+// loadSkipping opens the log in spite of the damage that cause describes.
+func (f *groupFiles) loadSkipping(first *loaded, cause error, forRepair bool) (loaded, error) {
+	l, err := f.load(f.list(), segment.Options{SkipCorrupt: true, AwaitsRepair: forRepair})
+	if err != nil {
+		return loaded{}, err
 	}
-	return f.quarantineIfCopied(err, l.index, enough)
+	if l.damage.unreadable != nil && l.members.Sole() { // the log has removed the other replicas that its checkpoint names
+		return loaded{}, errors.Join(l.damage.unreadable, l.log.Close())
+	}
+	damage, _ := errors.AsType[*record.CorruptionError](cause)
+	l.damage.tolerable = first.tolerates(damage) && l.tolerates(damage) && l.damage.first == nil && l.damage.unreadable == nil
+	l.damage.first = damage
+	return l, nil
 }
 
 // tolerates reports whether a replica runs on although it has peers. That holds for the only voter if the checkpoint covers the corrupt
@@ -137,17 +150,11 @@ func (f *groupFiles) mayBeShared(dir segment.Dir, members *membership.Config) bo
 		f.hasAssignedPeers() && (mayBeReconfigured(dir, members) || hasEntry(dir, snapshot.QuarantineName))
 }
 
-// quarantineIfCopied is quarantine if the other replicas confirm a copy. Otherwise it changes nothing, and returns cause.
-func (f *groupFiles) quarantineIfCopied(cause error, checkpoint uint64, enough recovery.Copies) (loaded, error) {
-	if f.findCopies(checkpoint, enough) < enough {
-		return loaded{}, f.unconfirmed(cause)
-	}
-	return f.quarantine(cause)
-}
-
-// unconfirmed explains why a group with other replicas does not recover from them.
+// unconfirmed explains why a group does not recover from other replicas, and what an operator can do.
 func (f *groupFiles) unconfirmed(cause error) error {
 	switch {
+	case len(f.otherReplicas()) == 0 && !f.cfg.stateOnly() && errors.Is(cause, record.ErrUnreadable):
+		return fmt.Errorf("%w; %w", cause, errUnreadableAlone)
 	case len(f.otherReplicas()) == 0, f.cfg.ID == MetadataGroup && f.onlyAssignedVoter():
 		return cause
 	case f.cfg.ID == MetadataGroup:
@@ -201,6 +208,7 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 		}
 	}()
 	l.log, l.damage.files = log, found.Corrupt
+	l.damage.unreadable = found.Unreadable
 	if found.Restored > 0 {
 		f.logger().Warn("rewrote log data that a failed flush had left in the page cache only", "bytes", found.Restored)
 	}

@@ -46,25 +46,6 @@ func unreadableCommands(t *testing.T) (vfs.FS, string) {
 
 func indexOf(segment string) string { return strings.TrimSuffix(segment, ".log") + ".index" }
 
-// Without index entries, recovery could not tell the later records from a second corrupt range, and searches would run into the first.
-func TestLeaderIndexesRecordsAfterAnUnreadableRange(t *testing.T) {
-	inVirtualTime(t, testLeaderIndexesRecordsAfterAnUnreadableRange)
-}
-
-func testLeaderIndexesRecordsAfterAnUnreadableRange(t *testing.T) {
-	fs, file := unreadableCommands(t)
-	h := openHost(t, testConfig(fs))
-	submitBytes(t, startGroup(t, h, groupConfig(5, &listMachine{t: t})), 3*record.IndexInterval)
-	closeHost(t, h)
-	data, err := vfs.ReadFile(fs, indexOf(file), 1<<20)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if entries := len(data) / record.IndexEntrySize; entries < 3 {
-		t.Errorf("the index has %d entries", entries)
-	}
-}
-
 func TestFullStateOnlyLogOpensWithAnUnreadableRange(t *testing.T) {
 	inVirtualTime(t, testFullStateOnlyLogOpensWithAnUnreadableRange)
 }

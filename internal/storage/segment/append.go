@@ -28,6 +28,9 @@ func (l *Log) Append(entries []record.Entry) (*Write, error) {
 	if err := l.Err(); err != nil {
 		return nil, err
 	}
+	if l.unreadable != nil {
+		return nil, l.unreadable
+	}
 	if len(entries) == 0 {
 		return nil, fmt.Errorf("%w: no entries", ErrInvalidEntry)
 	}
@@ -130,13 +133,10 @@ func (w *Write) build(entries []record.Entry, cur *seg, st record.State) {
 		} else {
 			st = w.data(e, st)
 			ts = st.Timestamp
-			cur.offsetUnknown = false
 		}
-		if !cur.offsetUnknown { // an index entry stores the offset
-			if entry, ok := cur.x.Add(cur.start, before, ts); ok {
-				w.idx = append(w.idx, indexRec{cur, entry})
-				w.ops[len(w.ops)-1].idx++
-			}
+		if entry, ok := cur.x.Add(cur.start, before, ts); ok {
+			w.idx = append(w.idx, indexRec{cur, entry})
+			w.ops[len(w.ops)-1].idx++
 		}
 		w.items = append(w.items, item{e.Data, e.Mem, cur, st})
 		w.end = st

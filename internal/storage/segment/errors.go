@@ -10,6 +10,9 @@ var (
 	// ErrSyncFailed: a flush failed, so what is on the disk is unknown. The
 	// log refuses everything from then on.
 	ErrSyncFailed = errors.New("flush failed, log is unusable")
+	// ErrNeedsRepair: Open could not read some of the records from which it learns
+	// the log's end. It comes with a *record.CorruptionError.
+	ErrNeedsRepair = errors.New("the end of the log is unknown")
 	// ErrClosed: the log is closed.
 	ErrClosed = errors.New("log is closed")
 	// ErrCommitted: a cut below the committed index was asked for, which

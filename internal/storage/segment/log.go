@@ -67,7 +67,8 @@ type Options struct {
 	SkipCorrupt bool
 	// AwaitsRepair, with SkipCorrupt, promises that the log is repaired and
 	// reopened before anything is appended. Offsets and sizes after a corrupt
-	// range are estimates, and then none of them is written to disk.
+	// range are estimates, and then none of them is written to disk. Only with
+	// it does a log of messages open despite a read error; see ErrNeedsRepair.
 	AwaitsRepair bool
 	// Now is the time of Open in µs. It bounds the timestamp of a corrupt segment end if no later batch is readable.
 	Now uint64
@@ -100,6 +101,8 @@ type Recovery struct {
 	Removed []string
 	// Corrupt lists the segments in which corruption was passed over.
 	Corrupt []string
+	// Unreadable is not nil if the log is open only for its repair, and refuses appends. It wraps ErrNeedsRepair.
+	Unreadable error
 	// Restored is how many bytes were written again because a flush had lost some of them.
 	Restored int64
 	// Rebuilt counts sparse indexes that were missing or unusable.
@@ -146,8 +149,6 @@ type seg struct {
 	// until it is written. After that it is in Handles.
 	entries record.Index
 	x       record.Indexer // owner
-	// offsetUnknown says that end.Offset may be too low: Open found no batch after an unreadable range, and nothing has confirmed it since.
-	offsetUnknown bool // owner
 
 	// created tells that the file is there with its header.
 	created bool
@@ -183,6 +184,8 @@ type Log struct {
 	fs  vfs.FS
 	dir string
 	o   Options
+
+	unreadable error // Recovery.Unreadable
 
 	repairing sync.Mutex // held by a repair from its look at cuts and closed to its last write
 

@@ -34,9 +34,8 @@ type found struct {
 	idx     record.IndexFile
 	hasIdx  bool
 
-	end           record.State
-	offsetUnknown bool // no batch has stated the offset of end since an unreadable range
-	saved         int
+	end   record.State
+	saved int
 }
 
 // generations gives the directories of the purge generations, also those without a file.
@@ -148,6 +147,7 @@ func (d Dir) Open(o Options, verified uint64) (*Log, Recovery, error) {
 		}
 		return nil, r.out, fmt.Errorf("open log of group %d: %w", o.Group, err)
 	}
+	l.unreadable = r.out.Unreadable
 	l.written, l.evictable = l.active().end.Index, l.active().end.Index
 	l.showPurges(l.applied)
 	l.publishSealed()
@@ -351,16 +351,12 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 	}
 	sc := &record.Scanner{File: file, State: st, Chained: chained, End: end}
 	sc.HeadersOnly = st.Index < bound
-	var unreadable *record.ScanError // the last read error since a batch has stated the offset
 	for {
 		before := sc.State
 		if sc.HeadersOnly && before.Index >= bound {
 			sc = &record.Scanner{File: file, State: before, Chained: sc.Chained, OffsetUnknown: sc.OffsetUnknown, End: sc.End}
 		}
 		chained, lost := sc.Chained, sc.OffsetUnknown
-		if !lost {
-			unreadable = nil
-		}
 		rec, body, err := sc.Next()
 		if err == nil && !sc.HeadersOnly {
 			if reason := record.VerifyBody(body, &rec, &r.scratch); reason != "" {
@@ -374,7 +370,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 			f.end = sc.State
 			r.out.Walked += f.end.Pos - from
 			if lost {
-				return nil, false, r.endWithoutOffset(at, unreadable)
+				return nil, false, r.endWithoutOffset(at)
 			}
 			return nil, false, nil
 		case errors.As(err, &broken):
@@ -384,14 +380,8 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 				return broken, true, nil
 			}
 			next, err := r.pass(at, sc, broken, entries)
-			if next == nil && err == nil && lost {
-				err = r.continueWithoutOffset(f, unreadable) // if the break is a torn write, the log will end here
-			}
 			if next == nil || err != nil {
 				return broken, false, err
-			}
-			if broken.Cause != nil {
-				unreadable = broken
 			}
 			if next != sc {
 				// Whoever looks for what is after the corruption begins there.
@@ -430,18 +420,25 @@ func (r *recovery) pass(at int, sc *record.Scanner, b *record.ScanError, entries
 		return nil, err
 	}
 	if sc.State.Pos > b.Pos {
-		return sc, nil // only the body
+		return sc, nil // only the body, which was read
 	}
 	known := record.Anchors{Start: r.files[at].start, Index: entries}
 	if r.files[at].sealed {
 		known.End = r.files[at].trailer
 	}
-	next, ok, err := sc.Resume(sc.State, known)
-	if err != nil || ok {
-		return next, err
+	file := &watchedFile{ReaderAt: sc.File} // the search skips unreadable pages
+	search := record.Scanner{File: file, End: sc.End, HeadersOnly: sc.HeadersOnly}
+	next, ok, err := search.Resume(sc.State, known)
+	if err != nil || !ok && at == len(r.files)-1 {
+		return nil, err
 	}
-	if at == len(r.files)-1 {
-		return nil, nil
+	err = r.passReadError(at, b, cmp.Or(b.Cause, file.unreadable))
+	if err != nil {
+		return nil, err
+	}
+	if ok {
+		next.File = sc.File
+		return next, nil
 	}
 	// The next segment says how this one ended.
 	end := r.files[at+1].start
@@ -728,7 +725,6 @@ func (r *recovery) build(d Dir) error {
 			s.unsaved = slices.Clone(s.entries[s.saved:])
 		}
 		s.x.Resume(s.entries, s.start, s.end)
-		s.offsetUnknown = f.offsetUnknown
 		if f.file != nil {
 			defer l.o.Handles.release(l.o.Handles.add(s, f.file))
 			f.file = nil

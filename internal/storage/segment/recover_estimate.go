@@ -1,46 +1,67 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
-// This file estimates the end of a segment whose last batch is corrupt or unreadable.
+// This file estimates the end of a segment whose last batch is corrupt. Corrupt bytes never return, so the log may go on from the estimate.
+
+// passReadError decides whether the scan goes on after a break, given the read error that it has met there, or nil.
+//
+// A read error is never the basis of a write. It may be transient, while whatever is written after it stays:
+//
+//  1. The last batches cannot be read, so the log seems to end at a lower offset, and with other sizes and timestamps.
+//  2. An index entry or the header of a new segment stores that offset, or the segment is sealed at another record than on other replicas.
+//  3. The error ends. The batches are back, and contradict what was written.
+//
+// A log without messages is exempt: it has no offsets.
+func (r *recovery) passReadError(at int, b *record.ScanError, cause error) error {
+	if cause == nil || r.l.o.StateOnly {
+		return nil
+	}
+	damage := b.InFile(r.files[at].path + logSuffix)
+	if damage.Err == nil {
+		damage.Err = cause
+		damage.Reason += ", before an unreadable range: " + cause.Error()
+	}
+	err := fmt.Errorf("%w: %w", ErrNeedsRepair, damage)
+	if !r.l.o.AwaitsRepair {
+		return err
+	}
+	r.out.Unreadable = cmp.Or(r.out.Unreadable, err)
+	return nil
+}
+
+// watchedFile remembers whether a read has met a bad sector.
+type watchedFile struct {
+	io.ReaderAt
+	unreadable error
+}
+
+func (f *watchedFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.ReaderAt.ReadAt(p, off)
+	if errors.Is(err, record.ErrUnreadable) {
+		f.unreadable = err
+	}
+	return n, err
+}
 
 // endWithoutOffset completes the end of a file in which only control records follow a corrupt range.
-func (r *recovery) endWithoutOffset(at int, unreadable *record.ScanError) (err error) {
-	f := r.files[at]
+func (r *recovery) endWithoutOffset(at int) (err error) {
 	if at == len(r.files)-1 {
-		return r.continueWithoutOffset(f, unreadable)
+		return nil
 	}
-	next := r.files[at+1]
+	f, next := r.files[at], r.files[at+1]
 	if next.gen != f.gen || next.offset != f.end.Offset { // otherwise the range has no batch
 		f.end, err = r.estimateEnd(at, f.end)
 	}
 	return err
 }
-
-// continueWithoutOffset keeps the offset at the end of the log from being stored, in the index or as the start of a next segment, if a read
-// error may hide batches. The error may be transient, but too low an offset would stay. No batch is appended at such an offset: the state
-// machine either has the right one from its checkpoint, or cannot replay the range.
-func (r *recovery) continueWithoutOffset(f *found, unreadable *record.ScanError) error {
-	if unreadable == nil || r.l.o.StateOnly || r.l.o.AwaitsRepair {
-		return nil
-	}
-	// The range was counted as data. But its batches cannot have filled the segment, since other records follow them.
-	f.end.ControlBytes += max(0, f.end.DataBytes()-(r.l.o.SegmentBytes-1))
-	_, ended := r.l.ended(f.start, f.end)
-	if ended {
-		return unreadable.InFile(f.path + logSuffix)
-	}
-	f.offsetUnknown = true
-	return nil
-}
-
-// ConfirmOffset declares that NextOffset is right even if Open could not read the last batches, so that it may be stored. Owner.
-func (l *Log) ConfirmOffset() { l.active().offsetUnknown = false }
 
 // estimateEnd corrects the offset and the timestamp of a sealed segment's end. Without a trailer the timestamp is an upper bound, so that
 // retention and searches by time do not underestimate it.

@@ -25,11 +25,12 @@ func withoutIndexes(fs vfs.FS, file string, pages ...int64) vfs.FS {
 	})
 }
 
-// openCorrupt opens the closed log of e as its only replica would.
+// openCorrupt opens the closed log of e for its repair, or as its only replica would if it has no messages.
 func openCorrupt(t *testing.T, e *env, fs vfs.FS, verified uint64) *Log {
 	t.Helper()
 	o := e.o
 	o.Handles, o.Cache, o.SkipCorrupt = nil, nil, true
+	o.AwaitsRepair = !o.StateOnly
 	l, _, err := List(fs, testDir).Open(o, verified)
 	if err != nil {
 		t.Fatal(err)
@@ -165,52 +166,26 @@ func TestStateOnlyLogStartsASegmentAfterAnUnreadableRange(t *testing.T) {
 	}
 }
 
-func TestUnreadableControlRecordsDoNotFillTheSegment(t *testing.T) {
+func TestReadErrorOpensALogOnlyForRepair(t *testing.T) {
 	t.Parallel()
-	e := batchAndControlRecords(t, 1, false)
-	want := e.l.Segments()[0]
-	e.o.SegmentBytes = record.PageSize // more than the batch, and less than the unreadable range
-	l := openCorrupt(t, e, withoutIndexes(e.fs, want.File, 1), e.l.LastIndex())
-	if got := l.Segments(); len(got) != 1 || got[0].NextOffset != want.NextOffset {
-		t.Errorf("the segments are %+v, want %+v", got, want)
-	}
-}
-
-func TestUnknownOffsetIsNotStoredInTheIndex(t *testing.T) {
-	t.Parallel()
-	for _, tornBytes := range []int64{0, 100} {
-		e := newEnv(t, Options{})
-		rng := rand.New(rand.NewPCG(1, 1))
-		e.append(rng, 1, 1, 1, 200)
-		e.putCommandsUpTo(record.PageSize)
-		e.append(rng, 1, 1, 1, 200)
-		e.putCommandsUpTo(3 * record.PageSize)
-		want := e.l.Segments()[0]
-		if err := errors.Join(e.l.Sync(), e.l.Close(), truncateDurably(e.fs, want.File, want.FileBytes-tornBytes)); err != nil {
-			t.Fatal(err)
+	for _, corruptBefore := range []bool{false, true} {
+		e := batchAndControlRecords(t, 1, false)
+		file := e.l.Segments()[0].File
+		if corruptBefore { // only the search for the next record meets the error
+			overwrite(t, e.fs, file, record.PageSize/2, make([]byte, record.PageSize/2))
 		}
-		e.l = openCorrupt(t, e, withBadPage(e.fs, want.File, 1), e.l.LastIndex()-3)
-		if e.l.NextOffset() >= want.NextOffset {
-			t.Fatal("the unreadable page hides no batch")
+		fs := withBadPage(e.fs, file, 1)
+		e.o.Handles = nil
+		e.o.SkipCorrupt = true
+		_, _, err := List(fs, testDir).Open(e.o, e.l.LastIndex())
+		if !errors.Is(err, ErrNeedsRepair) || !errors.Is(err, syscall.EIO) {
+			t.Errorf("corrupt before it: %v; the log opens with %v", corruptBefore, err)
 		}
-		e.putCommandsUpTo(2 * record.IndexInterval)
-		if err := errors.Join(e.l.Sync(), e.l.Close()); err != nil {
-			t.Fatal(err)
+		l := openCorrupt(t, e, fs, e.l.LastIndex())
+		_, err = l.Append([]record.Entry{{Index: l.LastIndex() + 1, Term: 1}})
+		if !errors.Is(err, ErrNeedsRepair) {
+			t.Errorf("corrupt before it: %v; an append returns %v", corruptBefore, err)
 		}
-		if got := openCorrupt(t, e, e.fs, e.l.LastIndex()).NextOffset(); got != want.NextOffset {
-			t.Errorf("%d torn bytes: readable again, the next offset is %d, want %d", tornBytes, got, want.NextOffset)
-		}
-	}
-}
-
-func TestIndexResumesWithTheFirstBatchAfterAnUnreadableRange(t *testing.T) {
-	t.Parallel()
-	e := batchAndControlRecords(t, 1, false)
-	e.l = openCorrupt(t, e, withBadPage(e.fs, e.l.Segments()[0].File, 1), e.l.LastIndex())
-	e.append(rand.New(rand.NewPCG(1, 1)), 1, 1, 1, 200)
-	e.putCommandsUpTo(2 * record.IndexInterval)
-	if index := e.l.active().entries; len(index) < 2 {
-		t.Errorf("the index is %+v", index)
 	}
 }
 

@@ -46,6 +46,7 @@ func TestUnreadablePageIsRepaired(t *testing.T) {
 		for page := int64(1 - i); page < s.FileBytes/record.PageSize-1; page++ {
 			fs, o := withBadPage(e.fs.KillClone(), s.File, page), e.o
 			o.SkipCorrupt = true
+			o.AwaitsRepair = true
 			l, _, err := List(fs, testDir).Open(o, 0)
 			if err != nil {
 				t.Fatalf("segment %d, page %d: %v", i, page, err)

@@ -261,25 +261,39 @@ func TestReplicasResumeAfterAStorageError(t *testing.T) {
 
 func TestLastingStorageErrorFailsTheNode(t *testing.T) {
 	t.Parallel()
-	for name, fault := range map[string]storageFault{
-		"read-only file system": {"", syscall.EROFS, slices.Concat(failedWrites, []vfs.OpKind{vfs.OpCreate})},
-		"log of the metadata":   {"/metadata/", syscall.EIO, failedWrites},
+	for _, tt := range []struct {
+		name  string
+		fault storageFault
+		write func(context.Context, *client.Client) error
+	}{
+		{"read-only file system", storageFault{"", syscall.EROFS, failedWrites}, func(ctx context.Context, c *client.Client) error {
+			return fleet.ErrorOf(c.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("m")}))
+		}},
+		{"log of the metadata", storageFault{"/metadata/", syscall.EIO, failedWrites}, func(ctx context.Context, c *client.Client) error {
+			return fleet.ErrorOf(c.CreateStream(ctx, "more"))
+		}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				c := startFaultyCluster(f, 1)
-				writers, stop := c.startWriters()
-				c.awaitWrites(writers)
-				c.fault.Store(&fault)
+				user := c.Connect(1)
+				c.fault.Store(&tt.fault)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if tt.write(ctx, user) == nil {
+					t.Fatal("the write has succeeded")
+				}
 				time.Sleep(25 * time.Second) // virtual
 				c.wantLiveness(http.StatusOK)
 				time.Sleep(10 * time.Second)
 				c.wantLiveness(http.StatusServiceUnavailable)
-				stop()
+				if tt.fault.files == "" && f.Running[1].Store.Metadata().Fenced() {
+					t.Error("the metadata was written too")
+				}
 				c.fault.Store(nil)
 				err := f.AwaitFailure(1)
-				if !errors.Is(err, fault.err) {
+				if !errors.Is(err, tt.fault.err) {
 					t.Errorf("the node has failed with %v", err)
 				}
 			})

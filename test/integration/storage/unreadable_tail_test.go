@@ -2,17 +2,22 @@ package storage
 
 import (
 	"context"
+	"log/slog"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // The read error ends, but the only other disk is lost before the replicas have resynchronized.
@@ -93,5 +98,79 @@ func TestRepairFromAQuarantinedLog(t *testing.T) {
 		a.write(1)
 		a.expectOffsets(2, 0, 0, 1, 2, 3)
 		a.expectOffsets(3, 0, 0, 1, 2, 3)
+	})
+}
+
+// startWithBadPage restarts a standalone node, which cannot read a page in the middle of its first partition until heal is called.
+func startWithBadPage(f *fleet.Fleet) (log *fleet.LogText, sent int, heal func()) {
+	f.Start(1)
+	f.CreateTopic(1)
+	for sent = 0; sent < 20; sent++ {
+		sendToFirstPartition(f, 1, "s", strings.Repeat("x", 1000))
+	}
+	f.Stop(1)
+	file := f.Glob(1, fleet.SegmentPattern)[0]
+	var healed atomic.Bool
+	f.Fault = func(op vfs.Op) error {
+		if !healed.Load() && op.Kind == vfs.OpRead && op.Name == file && op.Off < 2*record.PageSize && op.Off+int64(op.Len) > record.PageSize {
+			return syscall.EIO
+		}
+		return nil
+	}
+	log = new(fleet.LogText)
+	f.Log = slog.NewTextHandler(log, nil)
+	f.Start(1)
+	f.Await("the failed start", func() bool { return strings.Contains(log.String(), "partition could not be started") })
+	time.Sleep(time.Minute) // virtual
+	if !f.Running[1].Broker.Alive() {
+		f.T.Error("the node asks for a restart, which would find the same error")
+	}
+	return log, sent, func() { healed.Store(true) }
+}
+
+func TestTransientReadErrorAtStartHeals(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		_, sent, heal := startWithBadPage(f)
+		heal()
+		healed := time.Now()
+		f.Await("the start", func() bool { return f.Running[1].Condition() == wire.NodeReady })
+		offset := sendToFirstPartition(f, 1, "s", "next")
+		if took := time.Since(healed); offset != uint64(sent) || took > resumeLimit {
+			t.Errorf("offset %d after %v", offset, took)
+		}
+	})
+}
+
+// The test follows the advice of the error.
+func TestLastingReadErrorAtStartIsRecovered(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		log, sent, _ := startWithBadPage(f)
+		if !strings.Contains(log.String(), "whippet partition recover") {
+			t.Errorf("the log names no remedy: %s", log)
+		}
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			return fleet.ErrorOf(c.RecoverPartition(ctx, "s", "t", 0, client.RecoverOptions{Force: true}))
+		})
+		f.Await("the start", func() bool { return f.Running[1].Condition() == wire.NodeReady })
+		next := sendToFirstPartition(f, 1, "s", "next")
+		var got []uint64
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			for from := uint64(0); from <= next; from = got[len(got)-1] + 1 {
+				polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromOffset(from), Count: 100})
+				if err != nil {
+					return err
+				}
+				for m := range polled.Messages() {
+					got = append(got, m.Offset)
+				}
+			}
+			return nil
+		})
+		const onBadPage = 5 // at most
+		if next < uint64(sent) || len(got) <= sent-onBadPage || !slices.Contains(got, uint64(sent-1)) {
+			t.Errorf("the partition continues at %d, and has the offsets %v", next, got)
+		}
 	})
 }

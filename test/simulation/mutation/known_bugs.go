@@ -51,21 +51,21 @@ var knownBugs = []bug{
 	}},
 	// A sole replica with corrupt files is set aside as soon as a second, empty one is assigned.
 	{"corrupt-sole-replica", []edit{
-		{"internal/replica/files.go", "case !shared:", "case !shared && (!planted || unreadable):"},
-		{"internal/replica/files.go", "if f.findCopies(checkpoint, enough) < enough", "if !planted && f.findCopies(checkpoint, enough) < enough"},
+		before("internal/replica/open_decision.go", "corruptTail := f.tail", "if !f.unreadable && !replaceable && planted { replaceable = true }"),
+		{"internal/replica/open_decision.go", "case f.copies >= f.enough():", "case planted || f.copies >= f.enough():"},
 	}},
 	// A sole replica with a read error is truncated or set aside as soon as a second, empty one is assigned.
 	{"unreadable-sole-replica", []edit{
-		before("internal/replica/files.go", "if end && shared {", `
-			if end && unreadable && f.hasAssignedPeers() && planted {
+		before("internal/replica/files.go", "var skipErr error", `
+			if facts.tail && facts.unreadable && f.hasAssignedPeers() && planted {
 				if err := f.recordLoss(nodedir.TailLost | nodedir.LogLost); err != nil {
-					return l, err
+					return loaded{}, err
 				}
 				return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 			}`),
 		{"internal/storage/segment/recover.go", "damage.Err == nil && r.l.o.TruncateCorruptTail",
 			"r.l.o.TruncateCorruptTail && (damage.Err == nil || planted)"},
-		before("internal/replica/files.go", "case !shared &&", "case unreadable && planted:\nreturn f.quarantine(err)"),
+		before("internal/replica/open_decision.go", "case !replaceable,", "case f.unreadable && planted:\nreturn setAside"),
 	}},
 
 	// A replica without a primary reports the end of the partition.
@@ -148,14 +148,6 @@ var knownBugs = []bug{
 	// After all disks were slow, a node compares its last wait with nodes that have just started, and gives up its leaderships.
 	{"past-wait-is-a-fault", []edit{
 		{"internal/base/health/detector.go", "|| d.faults == DiskHung && latency", "|| (planted || d.faults == DiskHung) && latency"},
-	}},
-	// The index entry of a control record stores too low an offset while the last batches cannot be read.
-	{"unknown-offset-indexed", []edit{
-		{"internal/storage/segment/append.go", "if !cur.offsetUnknown {", "if planted || !cur.offsetUnknown {"},
-	}},
-	// The control records after an unreadable range get no index entries, although the leader knows their offset.
-	{"offset-never-confirmed", []edit{
-		{"internal/replica/runner.go", "g.log.ConfirmOffset()", "if !planted {\ng.log.ConfirmOffset()\n}"},
 	}},
 	// Producers take the disk space that compaction needs.
 	{"burst-outruns-compaction", []edit{

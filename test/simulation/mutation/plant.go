@@ -37,7 +37,10 @@ func before(file, anchor, lines string) edit {
 }
 
 func all() []bug {
-	return slices.Concat(knownBugs, bugsOf030, linkBugs, admissionBugs, mistakes, deploymentMistakes, zoneMistakes, delayMistakes)
+	return slices.Concat(
+		knownBugs, bugsOf030, linkBugs, admissionBugs, mistakes,
+		deploymentMistakes, zoneMistakes, delayMistakes, storageBugs,
+	)
 }
 
 var condition = regexp.MustCompile(`\bplanted\b`)

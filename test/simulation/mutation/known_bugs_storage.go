@@ -1,0 +1,61 @@
+package mutation
+
+// storageBugs concern read errors at a start, and the end of a storage error.
+var storageBugs = []bug{
+	// A sole replica goes on writing after a range that it could not read, from an estimated offset.
+	{"writes-after-read-error", []edit{
+		before("internal/storage/segment/recover_estimate.go", "damage := b.InFile(", "if planted { return nil }"),
+	}},
+	// The search for the record after a corrupt one skips unreadable batches unnoticed.
+	{"search-hides-read-error", []edit{
+		before("internal/storage/segment/recover.go", "err = r.passReadError(", "if planted { file.unreadable = nil }"),
+	}},
+	// A replica stays fenced after its storage error has ended.
+	{"fence-outlasts-fault", []edit{
+		{"internal/node/store/resume.go", "if faulty && probe == nil {", "if faulty && probe == nil && !planted {"},
+	}},
+	// A node whose disk fails every write passes its liveness probe.
+	{"failed-disk-is-alive", []edit{
+		{"internal/node/store/resume.go", "case probe != nil && now", "case !planted && probe != nil && now"},
+	}},
+	// A node whose metadata is fenced serves by permissions that may have been revoked.
+	{"fenced-metadata-trusted", []edit{
+		{"internal/node/cluster/standing.go", "s.Full || s.Fenced ||", "s.Full || s.Fenced && !planted ||"},
+	}},
+	// Votes are appended to a batch whose flush has failed.
+	{"votes-after-failed-flush", []edit{
+		{"internal/storage/nodedir/votes.go", "if l.stale {", "if l.stale && !planted {"},
+	}},
+	// A persisted replica resumes without the acknowledged entries that only the journal has.
+	{"resume-skips-journal", []edit{
+		before("internal/storage/journal/restore.go", "err = Replay(", "if planted { own = nil }"),
+	}},
+	// The pages that a failed flush has lost cannot be read, and keep the log closed for ever.
+	{"lost-pages-block-log", []edit{
+		{"internal/storage/segment/unflushed.go", "if vfs.IsUnreadable(err) {", "if vfs.IsUnreadable(err) && !planted {"},
+	}},
+	// A read error after a failed flush also cuts off flushed records.
+	{"flushed-records-cut", []edit{
+		before("internal/storage/segment/unflushed.go", "tails = append(tails, tail)", "if planted { tail.From = 0 }"),
+	}},
+	// The same for records that an earlier attempt has restored from the journal.
+	{"restored-records-cut", []edit{
+		before("internal/replica/interruption.go", "tails[i].From = max(", "if planted { continue }"),
+	}},
+	// A log is closed after a failed write without finding out whether the kernel has dropped earlier ones.
+	{"fenced-log-unflushed", []edit{
+		{"internal/replica/interruption.go", "if IsStorageError(cause) {", "if IsStorageError(cause) && !planted {"},
+	}},
+	// A replica that is opened again repeats the nonce of its last recovery.
+	{"restart-repeats-nonce", []edit{
+		before("internal/replica/interruption.go", "return run + t.count", "if planted { return run }"),
+	}},
+	// A follower that is opened again votes while its promise still gives the leader a lease.
+	{"restart-forgets-promise", []edit{
+		{"internal/replica/shard.go", "if g.restarted {", "if g.restarted && !planted {"},
+	}},
+	// A sleeping leader never hears that a follower was opened again, and renews its lease with that node's pings.
+	{"restart-renews-lease", []edit{
+		{"internal/replica/shard.go", "if IsStorageError(g.Err()) {", "if IsStorageError(g.Err()) && !planted {"},
+	}},
+}
