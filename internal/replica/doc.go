@@ -51,7 +51,7 @@
 //   - groupFiles opens and replaces the files, and repairer fixes corrupt ranges with data from other replicas (suspend.go).
 //
 // recovery.go and snapshot.go connect those packages to raft. guard.go rejects the peer messages that raft must not see.
-// space.go has the rules for full disks.
+// space.go has the rules for full disks, interruption.go those for other storage errors, and open_decision.go those for damaged files.
 //
 // # Membership changes
 //
@@ -89,7 +89,7 @@
 //     full disk is retried, never skipped, so the log on disk is always a prefix of raft's. Only a snapshot can replace such writes, and
 //     raft restarts from it.
 //   - After a failed flush nothing is known of the file: the group is fenced, other groups go on. A flush of the whole
-//     volume is one of all groups that depend on it.
+//     volume is one of all groups that depend on it. A fenced group resumes only from its files, and as a suspect if a flush has failed.
 //   - Terms and votes are flushed before anything that depends on them leaves the node.
 //   - While a replica is bound by a promise to its leader it grants no vote to another replica, and asks for none, unless the leader tells
 //     it to. A leader that may have told it to has no lease.
@@ -104,7 +104,8 @@
 //     chosen. Suspicion ends only durably. Files are replaced by a copy only as a whole, and raft hears of a snapshot only
 //     when its files are in place.
 //   - A partition's log or an unreadable metadata log is set aside only if another replica has confirmed a copy (copies.go), or
-//     if it is a learner's whose surplus is dispensable (recovery/learners.go). An unreadable tail is never truncated: its log is set aside
-//     whole.
+//     if it is a learner's whose surplus is dispensable (recovery/learners.go). An unreadable tail is set aside with its log, and is
+//     truncated only if its flush has failed.
+//   - Nothing is appended to a partition's log whose end had to be estimated because of a read error.
 //   - A corrupt range is repaired only with data that matches the chain on both sides of it.
 package replica

@@ -48,8 +48,8 @@ groups:
           description: |
             A replica is corrupt, its disk has failed, or it could not be started. In a cluster the other nodes serve the partition with one replica
             fewer, so do not restart another node until this one is repaired. The log line "a group is fenced" or "partition could not be started"
-            gives the cause. Fix it (a failed disk, file permissions, free space) and restart the node. If no replica of a partition starts, it is
-            lost. See docs/operations/lost-quorum.md#lost-partitions.
+            gives the cause. Fix it (a failed disk, file permissions, free space): the replica then starts by itself. If no replica of a
+            partition starts, it is lost. See docs/operations/lost-quorum.md#lost-partitions.
       - alert: WhippetReplicaBehind
         expr: whippet_replicas{condition=~"lagging|suspect|starting"} > 0
         for: 15m

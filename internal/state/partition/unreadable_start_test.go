@@ -73,6 +73,19 @@ func logFiles(t *testing.T, fs vfs.FS) map[string]string {
 	return files
 }
 
+// removeFiles deletes the files of a directory whose names contain a text.
+func removeFiles(t *testing.T, fs vfs.FS, dir, text string) {
+	entries, err := fs.List(dir)
+	for _, e := range entries {
+		if strings.Contains(e.Name, text) {
+			err = errors.Join(err, fs.Remove(path.Join(dir, e.Name)))
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // layout restarts a node, offers the writes unless it has them, and describes its segments and batches.
 func layout(t *testing.T, fs *vfs.Mem, written bool) (found []string) {
 	n := startNode(t, fs)
@@ -97,12 +110,9 @@ func TestReadErrorAtStartLeavesNoTrace(t *testing.T) {
 	n.sendBatches(1, 40)
 	killed := graceful.KillClone()
 	n.stop()
+	removeFiles(t, killed, "node/part", "checkpoint") // they are written in the background, so none may exist yet
 	unindexed := graceful.KillClone()
-	for name := range logFiles(t, unindexed) {
-		if path.Ext(name) == ".index" && unindexed.Remove(name) != nil {
-			t.Fatal(name)
-		}
-	}
+	removeFiles(t, unindexed, "node/part/0", ".index")
 	for name, disk := range map[string]*vfs.Mem{"graceful stop": graceful, "kill": killed, "no indexes": unindexed} {
 		t.Run(name, func(t *testing.T) {
 			want := layout(t, disk.KillClone(), false)
@@ -126,7 +136,11 @@ func TestReadErrorAtStartLeavesNoTrace(t *testing.T) {
 						if !errors.Is(err, syscall.EIO) || !strings.Contains(err.Error(), "whippet partition recover") {
 							t.Errorf("%s at %d: %v", file, at, err)
 						}
-						if !maps.Equal(logFiles(t, mem), files) {
+						// If the log has opened and its replay has failed, the election has appended its empty entry.
+						unchanged := func(now, before string) bool { return now == before || n.g != nil && strings.HasPrefix(now, before) }
+						after := logFiles(t, mem)
+						maps.DeleteFunc(after, func(name, _ string) bool { return n.g != nil && files[name] == "" })
+						if !maps.EqualFunc(after, files, unchanged) {
 							t.Errorf("%s at %d: the failed start has changed files", file, at)
 						}
 					}

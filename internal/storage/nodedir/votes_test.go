@@ -214,6 +214,9 @@ func TestVotesLogResumesAfterAnError(t *testing.T) {
 			l.compactAt = 1 // so that the steps of a rewrite fail too
 			broken = true
 			for term := uint64(1); err == nil; term++ {
+				if term > 100 {
+					t.Fatal("no error is reported")
+				}
 				err = l.save([]VoteChange{{1, Vote{term, 1}}})
 			}
 			broken = false
