@@ -110,7 +110,7 @@ func TestReadErrorAtStartLeavesNoTrace(t *testing.T) {
 	n.sendBatches(1, 40)
 	killed := graceful.KillClone()
 	n.stop()
-	removeFiles(t, killed, "node/part", "checkpoint") // they are written in the background, so none may exist yet
+	removeFiles(t, killed, "node/part", "state-") // checkpoints are written in the background, so none may exist yet
 	unindexed := graceful.KillClone()
 	removeFiles(t, unindexed, "node/part/0", ".index")
 	for name, disk := range map[string]*vfs.Mem{"graceful stop": graceful, "kill": killed, "no indexes": unindexed} {

@@ -51,7 +51,7 @@ var knownBugs = []bug{
 	}},
 	// A sole replica with corrupt files is set aside as soon as a second, empty one is assigned.
 	{"corrupt-sole-replica", []edit{
-		before("internal/replica/open_decision.go", "corruptTail := f.tail", "if !f.unreadable && !replaceable && planted { replaceable = true }"),
+		before("internal/replica/open_decision.go", "corruptTail := f.tail", "if !f.unreadable && planted { replaceable = true }"),
 		{"internal/replica/open_decision.go", "case f.copies >= f.enough():", "case planted || f.copies >= f.enough():"},
 	}},
 	// A sole replica with a read error is truncated or set aside as soon as a second, empty one is assigned.
