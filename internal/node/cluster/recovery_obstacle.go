@@ -18,15 +18,22 @@ func (m *Membership) RecoveryObstacle() string {
 	if !g.Suspect() || g.Status().Leader != 0 {
 		return ""
 	}
-	var missing []string
+	var missing, unexchanged []string
 	for _, n := range m.mesh.roster.Load().all {
-		if !n.Dead && !m.mesh.Node(NodeID(n.ReplicaID)).Responds() {
+		switch node := NodeID(n.ReplicaID); {
+		case n.Dead:
+		case !m.mesh.Node(node).Responds():
 			missing = append(missing, n.Name)
+		case node != m.mesh.self && !m.knowsTableOf(node): // another node may relay its messages, but not an exchange
+			unexchanged = append(unexchanged, n.Name)
 		}
 	}
 	if len(missing) > 0 {
 		return fmt.Sprintf("the recovery needs an answer from every node: start %s, with an empty data directory if its own is lost",
 			strings.Join(missing, " and "))
+	}
+	if len(unexchanged) > 0 {
+		return "the recovery needs a direct connection to every node: check the network to " + strings.Join(unexchanged, " and ")
 	}
 	if g.Mover().AllEmpty() {
 		return `no node has a copy of the metadata: put back the files of a node's "metadata/damaged" directory, or restore a backup ` +

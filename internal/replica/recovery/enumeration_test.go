@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/testkit/testrace"
 )
 
 // sampleRate says, by the number of replicas, which fraction of the states runs without WHIPPET_SLOW=1.
@@ -81,6 +82,7 @@ var properties = []struct {
 //
 // It runs a fixed sample of them, and all with WHIPPET_SLOW=1.
 func TestEnumeration(t *testing.T) {
+	testrace.SkipSequential(t)
 	for _, h := range histories() {
 		t.Run(h.name, func(t *testing.T) {
 			t.Parallel()

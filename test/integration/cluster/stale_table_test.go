@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,5 +49,25 @@ func TestEmptiedNodeWaitsForVoterThatItsFirstPeerMissed(t *testing.T) {
 		time.Sleep(time.Minute) // virtual: n2 campaigns, and must not be elected
 		f.Start(4, fleet.Joining(2))
 		f.Await("the last change on n2", func() bool { return f.Running[2].Catalog().Stream(wire.Name("last")) != nil })
+	})
+}
+
+// The two emptied nodes cannot reach each other, so neither knows whether the other has met a node with a newer table.
+func TestRecoveryOfMetadataWaitsForEveryTable(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Grow(3)
+		f.Wipe(2, 3)
+		f.CutLinks(true, 2, 3)
+		f.Start(2, fleet.Joining(1))
+		f.Start(3, fleet.Joining(1))
+		time.Sleep(time.Minute) // virtual: n1 campaigns, and relays
+		obstacle := f.Running[2].RecoveryObstacle()
+		if !strings.Contains(obstacle, "check the network to n3") {
+			t.Fatalf("the obstacle is %q", obstacle)
+		}
+		f.CutLinks(false, 2, 3)
+		f.Settle()
+		f.Expect(1, "a")
 	})
 }
