@@ -22,7 +22,7 @@ const (
 	maxCrashesFile = 4 << 10
 )
 
-// recordCrash loads the node's recent crashes, and adds one if the previous run did not shut down gracefully. It precedes the rest of the
+// recordCrash loads the node's recent crashes, and adds one if the previous run ended before a graceful shutdown. It precedes the rest of the
 // start, which may crash too. Only warnings depend on the file, so its errors never stop the node.
 func (s *Server) recordCrash() {
 	path := filepath.Join(s.cfg.Path, crashesFile)
@@ -35,7 +35,7 @@ func (s *Server) recordCrash() {
 	switch {
 	case strings.HasSuffix(string(content), stoppedLine):
 		s.saveCrashes("")
-	case s.host.Identity().Unflushed:
+	case s.host.Identity().Unflushed && !s.host.Identity().Stopping:
 		s.crashes = append(s.crashes[max(0, len(s.crashes)+1-maxCrashes):], now)
 		s.saveCrashes("")
 	}

@@ -32,6 +32,8 @@ type Identity struct {
 	Unclean bool
 	// Unflushed means that the last run recorded no graceful shutdown, so its writes may be only in the page cache.
 	Unflushed bool
+	// Stopping means that the last run had begun a graceful shutdown, and had flushed for it, but recorded no end of it.
+	Stopping bool
 	// torn is set in place of Unclean if the last run had flushed everything that it acknowledged.
 	torn bool
 }
@@ -92,7 +94,7 @@ func recordStart(cfg *Config) (nodeMeta, Identity, error) {
 		unflushed = m.state != runClosed
 		cacheLost = unflushed && (m.boot != boot || boot == "")
 	}
-	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted}
+	id := Identity{Directory: m.directory, Unflushed: unflushed || distrusted, Stopping: m.state == runFlushed}
 	switch {
 	case distrusted, cacheLost && m.state != runFlushed:
 		id.Unclean = true

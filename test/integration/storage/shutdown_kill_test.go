@@ -116,6 +116,9 @@ func (c shutdownCase) recover(t *testing.T, f *fleet.Fleet, cut *powerCut, load 
 	if cut.flushed && unclean {
 		t.Fatal("the node counts the kill as a power failure")
 	}
+	if cut.flushed && len(f.Glob(1, "crashes")) > 0 {
+		t.Error("the node counts the kill as a crash")
+	}
 	if c.wait > 0 {
 		f.Start(3, c.configure(3))
 	}
