@@ -245,6 +245,37 @@ func TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost(t *testing.T) {
 	}
 }
 
+func TestSoleReplicaOnAnOldVolumeSkipsOffsets(t *testing.T) {
+	for _, persisted := range []bool{false, true} {
+		t.Run(fmt.Sprint("persisted=", persisted), func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				c := founders{f}
+				c.start(1, 2, 3)
+				f.Settle()
+				f.With(1, func(ctx context.Context, admin *client.Client) error {
+					return fleet.ErrorOf(admin.EnsureTopic(ctx, "s", "t", client.TopicConfig{ReplicationFactor: 1, Persisted: persisted}))
+				})
+				sendToFirstPartition(f, 1, "s", "kept")
+				holder := c.leader(1)
+				other := holder%3 + 1
+				f.Stop(holder)
+				old := f.Disks[holder].KillClone()
+				c.start(holder)
+				f.AwaitReady()
+				sendToFirstPartition(f, other, "s", "lost")
+				f.Stop(holder)
+				f.Disks[holder] = old
+				c.start(holder)
+				f.AwaitReady()
+				if got := sendToFirstPartition(f, other, "s", "new"); got < partition.MinGap {
+					t.Errorf("the new message has offset %d", got)
+				}
+			})
+		})
+	}
+}
+
 // A consumer that has read lost records gets neither an error, which would reset its position, nor an end before that position.
 func TestKafkaConsumerWaitsForTheGap(t *testing.T) {
 	t.Parallel()
