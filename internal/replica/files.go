@@ -108,6 +108,10 @@ func (f *groupFiles) openDamaged(first *loaded, cause error, facts openFacts) (l
 			return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 		case truncateAlone:
 			f.logger().Error("log tail is corrupt and no other replica exists; truncating it", "error", cause)
+			err := f.recordTruncation()
+			if err != nil {
+				return loaded{}, errors.Join(cause, err)
+			}
 			return f.load(f.list(), segment.Options{TruncateCorruptTail: true})
 		case setAside:
 			return f.quarantine(cause)

@@ -59,6 +59,12 @@ func (g *Group) dismissSuspicion() {
 	}
 }
 
+// recordTruncation must precede the truncation of a sole replica's log, after which nothing else shows the loss.
+func (f *groupFiles) recordTruncation() error {
+	f.host.dir.Suspects.SetTruncated(f.cfg.ID, true)
+	return f.host.dir.Suspects.Save()
+}
+
 // clearTruncatedFlag does not block, so a crash may undo it.
 func (g *Group) clearTruncatedFlag() {
 	if g.host.dir.Suspects.SetTruncated(g.cfg.ID, false) {

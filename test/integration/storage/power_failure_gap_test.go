@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -274,6 +275,26 @@ func TestSoleReplicaOnAnOldVolumeSkipsOffsets(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSoleReplicaSkipsTheOffsetsOfACorruptTail(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1)
+		createPersistedTopic(f)
+		sendToFirstPartition(f, 1, "s", "kept")
+		file := f.PartitionFiles(1, ".log")[0] // of the first partition
+		end := int64(len(f.ReadFile(1, file)))
+		sendToFirstPartition(f, 1, "s", "destroyed")
+		f.Kill(1)
+		for at := range int64(record.HeaderSize) {
+			f.FlipBits(1, file, end+at, 0x55)
+		}
+		f.Start(1)
+		if got := sendToFirstPartition(f, 1, "s", "new"); got != 1+partition.MinGap {
+			t.Errorf("the new message has offset %d", got)
+		}
+	})
 }
 
 // A consumer that has read lost records gets neither an error, which would reset its position, nor an end before that position.

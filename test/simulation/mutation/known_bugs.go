@@ -259,6 +259,10 @@ var knownBugs = []bug{
 	{"offsets-reused-after-election", []edit{
 		after("internal/replica/recovery/loss.go", "func (m *Machine) Elected() {", "if planted { return }"),
 	}},
+	// So does a sole replica that has truncated a corrupt tail.
+	{"corrupt-tail-reused", []edit{
+		after("internal/replica/truncation.go", "func (f *groupFiles) recordTruncation() error {", "if planted { return nil }"),
+	}},
 	// A healthy winner does not learn that its voters have lost entries.
 	{"vote-hides-casualties", []edit{
 		after("internal/replica/recovery/loss.go", "reportCasualties(vote *raftpb.Message) {", "if planted { return }"),

@@ -122,6 +122,7 @@ var ordinaryTests = map[string]map[string]string{
 		"queue-keeps-primaries":       "TestCutOffNodeReportsNoEmptyQueue",
 	},
 	"test/integration/storage": {
+		"corrupt-tail-reused":           "TestSoleReplicaSkipsTheOffsetsOfACorruptTail",
 		"dead-letter-on-full-disk":      "TestRejectedJobDoesNotKeepTheDisksFull",
 		"destination-unused":            "TestRecoverFromTheDestinationOfAMove",
 		"failed-disk-is-alive":          "TestLastingStorageErrorFailsTheNode",
