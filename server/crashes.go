@@ -22,7 +22,7 @@ const (
 	maxCrashesFile = 4 << 10
 )
 
-// recordCrash loads the node's recent crashes, and adds one if the previous run ended before a graceful shutdown. It precedes the rest of the
+// recordCrash loads the node's recent crashes, and adds one if the previous run had begun no graceful shutdown. It precedes the rest of the
 // start, which may crash too. Only warnings depend on the file, so its errors never stop the node.
 func (s *Server) recordCrash() {
 	path := filepath.Join(s.cfg.Path, crashesFile)
