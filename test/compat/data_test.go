@@ -33,14 +33,13 @@ func TestDataDirectories(t *testing.T) {
 				files := unpack(t, filepath.Join(dir, name+".zip"))
 				options := l.options(files)
 				options.Set, options.ClockFile = encryption(), recordedClock(t, files)
-				switch {
-				case l.joined > 0:
-					checkFixture(t, openGrown(t, options), files, 0)
-				case l.founders == 1:
-					assumeLostPageCache(t, options.Data[0])
+				for _, data := range options.Data {
+					assumeLostPageCache(t, data)
+				}
+				if l.joined > 0 {
+					checkFixture(t, openGrown(t, options), files, partition.MinGap)
+				} else {
 					checkFixture(t, harness.New(t, options), files, partition.MinGap)
-				default:
-					checkFixture(t, harness.New(t, options), files, 0)
 				}
 			})
 		}
@@ -181,7 +180,7 @@ func checkFixture(t *testing.T, c *harness.Cluster, files string, gap uint64) {
 	checkCredentials(t, c, files)
 	var kafka string
 	if exists(t, filepath.Join(files, kafkaContentsFile)) {
-		kafka = checkKafka(t, c.Node(0).KafkaAddr(), files)
+		kafka = checkKafka(t, c.Node(0).KafkaAddr(), files, gap)
 	}
 
 	for _, next := range []struct {

@@ -89,7 +89,7 @@ func TestPendingImport(t *testing.T) {
 }
 
 // checkImport checks that the import is still pending, and completes it with messages that the source has received since.
-// The target's first own message skips gap offsets.
+// The target's first own message is at least gap offsets beyond the recorded end of its log.
 func checkImport(t *testing.T, target *site, gap uint64) {
 	ctx := bounded(t)
 	awaitContents(t, target.client, string(readFile(t, filepath.Join(target.files, contentsFile))))
@@ -107,7 +107,7 @@ func checkImport(t *testing.T, target *site, gap uint64) {
 		if !errors.Is(err, kerr.PolicyViolation) {
 			t.Errorf("produce to %s: got %v, want %v", topic, err, kerr.PolicyViolation)
 		}
-		next[topic] = send(t, source.client, topic, 0, "of the final pass") + 1 + gap
+		next[topic] = send(t, source.client, topic, 0, "of the final pass") + max(1, gap)
 	}
 
 	supplement := filepath.Join(t.TempDir(), "supplement.toml")

@@ -238,8 +238,8 @@ func awaitKafka(t *testing.T, address string, describe kafkaDescription, want st
 	awaitText(t, want, func(ctx context.Context) (string, error) { return describe(ctx, t, address) })
 }
 
-// checkKafka reads back what Kafka clients have written, writes more, and returns the new contents.
-func checkKafka(t *testing.T, address, files string) string {
+// checkKafka reads back what Kafka clients have written, writes more, and returns the new contents. That skips gap offsets.
+func checkKafka(t *testing.T, address, files string, gap uint64) string {
 	recorded := string(readFile(t, filepath.Join(files, kafkaContentsFile)))
 	awaitKafka(t, address, kafkaContents, recorded)
 	if identity := filepath.Join(files, kafkaIdentityFile); exists(t, identity) {
@@ -248,7 +248,8 @@ func checkKafka(t *testing.T, address, files string) string {
 	}
 	added := &kgo.Record{Topic: batchesTopic, Value: []byte("new record")}
 	producer := produce(t, address, kgo.NoCompression(), added)
-	if want := int64(strings.Count(recorded, "record "+batchesTopic)); added.Offset != want {
+	want := int64(strings.Count(recorded, "record "+batchesTopic)) + int64(gap)
+	if added.Offset != want {
 		t.Errorf("appended at offset %d, want %d", added.Offset, want)
 	}
 	if strings.Contains(recorded, fmt.Sprintf(" producer=%d\n", producer)) {

@@ -53,7 +53,7 @@ func checkRenamed(t *testing.T, s *site, name string) {
 	must(t, s.client.UpdateTopic(bounded(t), "kafka", topic, former, nil))
 	checkAs(former)
 	s.produce(t, former, "new")
-	s.awaitValues(t, former, "[0=before 1=after 2=new]")
+	s.awaitValues(t, former, fmt.Sprintf("[0=before 1=after %d=new]", s.afterGap(2)))
 }
 
 func (s *site) topicID(t *testing.T, topic string) [16]byte {
@@ -89,7 +89,7 @@ func checkRecovered(t *testing.T, s *site, name string) {
 	topic := "recovered-" + name
 	s.awaitOffset(t, topic, topic, 3)
 	s.produce(t, topic, "new")
-	s.awaitValues(t, topic, "[0=first 2=third 1000000000=resumed 1000000001=new]")
+	s.awaitValues(t, topic, fmt.Sprintf("[0=first 2=third 1000000000=resumed %d=new]", s.afterGap(1000000001)))
 }
 
 // writeHalfPromoted leaves a mirror of two topics with a group each. One topic is promoted, and has advanced since.
@@ -123,8 +123,8 @@ func checkHalfPromoted(t *testing.T, s *site, name string) {
 	}
 	s.produce(t, promoted, "new")
 	s.produce(t, following, "new")
-	s.awaitValues(t, promoted, "[0=copied 1=local 2=new]")
-	s.awaitValues(t, following, "[0=copied 1=new]")
+	s.awaitValues(t, promoted, fmt.Sprintf("[0=copied 1=local %d=new]", s.afterGap(2)))
+	s.awaitValues(t, following, fmt.Sprintf("[0=copied %d=new]", s.afterGap(1)))
 	s.awaitOffset(t, promoted, promoted, 2)
 	s.awaitOffset(t, following, following, 1)
 	if s.restored() {
@@ -138,9 +138,9 @@ func checkHalfPromoted(t *testing.T, s *site, name string) {
 	}
 	s.awaitMirrorStates(t, mirror, following+"=promoted", promoted+"=promoted")
 	s.produce(t, following, "local")
-	s.awaitValues(t, following, "[0=copied 1=new 2=local]")
+	s.awaitValues(t, following, fmt.Sprintf("[0=copied %d=new %d=local]", s.afterGap(1), s.afterGap(2)))
 	s.source.awaitValues(t, promoted, "[0=copied]")
-	s.source.awaitValues(t, following, "[0=copied 1=new]")
+	s.source.awaitValues(t, following, fmt.Sprintf("[0=copied %d=new]", s.afterGap(1)))
 }
 
 // awaitMirrorStates takes a sorted list of TOPIC=STATE.

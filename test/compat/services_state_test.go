@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -140,7 +139,6 @@ func writeQueue(t *testing.T, s *site, name string) {
 func checkQueue(t *testing.T, s *site, name string) {
 	queue := s.client.Queue("kafka", "jobs-"+name, name)
 	var locked wire.Receipt
-	var gap int
 	switch {
 	case s.restored() && s.release == thirdRelease: // its backups have only the lowest unfinished offset
 		locked = receive(t, queue, "b1", "c1", "d1")[0]
@@ -149,11 +147,10 @@ func checkQueue(t *testing.T, s *site, name string) {
 	default:
 		receive(t, queue, "d1")
 		s.load(t, "receipt-"+name, &locked)
-		gap = partition.MinGap // see assumeLostPageCache
 	}
 	acknowledge(t, queue, wire.AckRenew, locked)
 	acknowledge(t, queue, wire.AckReject, locked)
-	s.awaitValues(t, "dead-"+name, fmt.Sprintf("[%d=b1]", gap))
+	s.awaitValues(t, "dead-"+name, fmt.Sprintf("[%d=b1]", s.afterGap(0)))
 	receive(t, queue, "b2")
 }
 
@@ -198,9 +195,9 @@ func checkMirror(t *testing.T, s *site, name string) {
 	s.awaitValues(t, topic, "[0=first 4=last]")
 	s.awaitOffset(t, topic, topic, 1)
 	s.produce(t, topic, "new") // a restored topic is an ordinary one
-	s.awaitValues(t, topic, "[0=first 4=last 6=new]")
+	s.awaitValues(t, topic, fmt.Sprintf("[0=first 4=last %d=new]", s.afterGap(6)))
 	if !s.restored() {
-		s.source.awaitValues(t, topic, "[0=first 4=last 6=new]")
+		s.source.awaitValues(t, topic, fmt.Sprintf("[0=first 4=last %d=new]", s.afterGap(6)))
 		runCommand(t, s.cluster, "mirror", "verify", name)
 	}
 }
@@ -238,7 +235,7 @@ func checkTiered(t *testing.T, s *site, name string) {
 		t.Errorf("status: %+v", status)
 	}
 	s.produce(t, topic, "new")
-	s.awaitValues(t, topic, "[0=oldest 1=old 2=new]")
+	s.awaitValues(t, topic, fmt.Sprintf("[0=oldest 1=old %d=new]", s.afterGap(2)))
 	runCommand(t, s.cluster, "tier", "verify", "--deep", topic)
 }
 

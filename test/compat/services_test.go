@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/test/e2e/harness"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -66,6 +67,14 @@ type site struct {
 
 func (s *site) restored() bool  { return s.source == nil }
 func (s *site) address() string { return s.cluster.Node(0).KafkaAddr() }
+
+// afterGap returns the offset of a new record that would have had the given one without a power failure; see assumeLostPageCache.
+func (s *site) afterGap(offset uint64) uint64 {
+	if s.restored() {
+		return offset
+	}
+	return offset + partition.MinGap
+}
 
 // startSite starts a node in a subdirectory of a fixture.
 func startSite(t *testing.T, files, name string, settings map[string]string, source *site) *site {
@@ -140,6 +149,7 @@ func TestServices(t *testing.T) {
 			t.Parallel()
 			files := unpack(t, filepath.Join(dir, servicesArchive))
 			assumeLostPageCache(t, filepath.Join(files, "node"))
+			assumeLostPageCache(t, filepath.Join(files, "source"))
 			s := startSite(t, files, "node", encryption(), startSite(t, files, "source", map[string]string{}, nil))
 			for _, name := range []string{inCheckpoint, inLog} {
 				runCommand(t, s.cluster, "mirror", "update", name, "--bootstrap", s.source.address())
