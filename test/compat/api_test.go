@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -48,6 +49,9 @@ func TestGoAPI(t *testing.T) {
 		if len(old) < len(firstPackages) {
 			t.Fatalf("the baseline has only %d packages", len(old))
 		}
+		// A recording may have more than programs can reach: see visible.
+		public := slices.DeleteFunc(slices.Clone(publicPackages), func(path string) bool { return old[path] == "" })
+		old = declarations(t, &sourceImporter{sources: old, others: current, checked: map[string]*types.Package{}}, public...)
 		for _, change := range incompatibleChanges(t, old, current) {
 			t.Error(change)
 		}

@@ -99,7 +99,11 @@ func (e exposure) addType(t types.Type) {
 }
 
 // visible reports whether a field is part of the API. An unexported embedded type can contribute exported fields and methods.
-func visible(field *types.Var) bool { return field.Exported() || field.Embedded() }
+func visible(field *types.Var) bool {
+	// server.Option's unexported parameter embeds the hooks of tests, which lead to all internals. No program can name that parameter.
+	isTestHook := field.Type().String() == module+"internal/node/machine.Machine"
+	return (field.Exported() || field.Embedded()) && !isTestHook
+}
 
 // declarationFile collects the declarations of one package.
 type declarationFile struct {
