@@ -94,9 +94,9 @@ func (m *Machine) Elected() {
 //
 // That is less than the quorum if the log ends in the term of a promotion to an even number of voters:
 //
-//  1. The sole voter A promotes B, and commits further entries by itself until it has applied the promotion.
-//  2. A loses its disk. B has the promotion, but not those entries.
-//  3. B wins, and counts one casualty in a group whose quorum is two.
+//  1. A, B and C promote D. A and B commit further entries until the leader has applied the promotion.
+//  2. A and B lose their disks. C has the promotion, but not those entries.
+//  3. C wins, and counts two casualties in a group whose quorum is three.
 func (m *Machine) smallestQuorum(st Status) int {
 	members := st.Members
 	if members.Index() == 0 || len(members.Voters())%2 == 1 {
