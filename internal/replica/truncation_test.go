@@ -24,7 +24,8 @@ func TestEntriesThatLimitLostOffsets(t *testing.T) {
 		"end of a mirror":       {record.AppendControl(nil, record.KindEndMirror, nil), true},
 		"trim":                  {record.AppendControl(nil, record.KindTrim, nil), false},
 	} {
-		if got := limitsLostOffsets(tt.entry); got != tt.want {
+		got := limitsLostOffsets(tt.entry)
+		if got != tt.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}

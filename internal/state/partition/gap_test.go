@@ -22,7 +22,8 @@ func (s *shelf) leadTruncated(announces bool) (done *bool) {
 
 func (s *shelf) leadAgain() {
 	s.t.Helper()
-	if err := s.p.Lead(1, true); err != nil {
+	err := s.p.Lead(1, true)
+	if err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -32,10 +33,12 @@ func (s *shelf) failOver() {
 	s.t.Helper()
 	checkpoint := s.p.Checkpoint(nil)
 	s.p = New(s.p.cfg)
-	if err := s.p.Restore(s.log, checkpoint, s.index); err != nil {
+	err := s.p.Restore(s.log, checkpoint, s.index)
+	if err != nil {
 		s.t.Fatal(err)
 	}
-	if again := s.p.Checkpoint(nil); !bytes.Equal(again, checkpoint) {
+	again := s.p.Checkpoint(nil)
+	if !bytes.Equal(again, checkpoint) {
 		s.t.Fatalf("the checkpoint % x was read as % x", checkpoint, again)
 	}
 	s.leadAgain()
@@ -64,11 +67,13 @@ func TestGapPrecedesTheNextSendOfEitherProtocol(t *testing.T) {
 			}
 			s.wantOffset(send, 5+MinGap)
 			s.wantOffset(iggySend(), 6+MinGap)
-			if messages := s.p.Stats().Messages; !*done || messages != 7 {
+			messages := s.p.Stats().Messages
+			if !*done || messages != 7 {
 				t.Errorf("done %t, %d messages", *done, messages)
 			}
 			s.failOver()
-			if messages := s.p.Stats().Messages; messages != 7 {
+			messages = s.p.Stats().Messages
+			if messages != 7 {
 				t.Errorf("%d messages after a failover", messages)
 			}
 		})
@@ -113,7 +118,8 @@ func TestGapIsWrittenAtOnceForOlderNodes(t *testing.T) {
 	s := newShelf(t, 1<<20)
 	done := s.leadTruncated(false)
 	s.run(s.p.AnnounceTruncation())
-	if format := le.Uint32(s.p.Checkpoint(nil)); !*done || s.p.NextOffset() != MinGap || format != checkpointTransactional {
+	format := le.Uint32(s.p.Checkpoint(nil))
+	if !*done || s.p.NextOffset() != MinGap || format != checkpointTransactional {
 		t.Errorf("done %t, end %d, checkpoint format %d", *done, s.p.NextOffset(), format)
 	}
 }
@@ -138,11 +144,13 @@ func TestPurgeEndsADueGap(t *testing.T) {
 func TestGapInterruptsNeitherAMirrorNorARestore(t *testing.T) {
 	s := newShelf(t, 1<<20)
 	s.leadTruncated(true)
-	if data, _ := s.p.Preface(&Send{Batch: offsetBatch(0, 1, 10), Restored: true}); data != nil {
+	data, _ := s.p.Preface(&Send{Batch: offsetBatch(0, 1, 10), Restored: true})
+	if data != nil {
 		t.Error("a gap interrupts a restore")
 	}
 	s.p.mirror = new(mirror)
-	if data, _ := s.p.Preface(iggySend()); data != nil {
+	data, _ = s.p.Preface(iggySend())
+	if data != nil {
 		t.Error("a gap interrupts a mirror")
 	}
 }

@@ -114,13 +114,15 @@ func (l *load) runProgram(ctx context.Context, name string, command []string, go
 	input, inputErr := cmd.StdinPipe()
 	output, outputErr := cmd.StdoutPipe()
 	cmd.Cancel = func() error { return input.Close() }
-	if err := errors.Join(inputErr, outputErr, cmd.Start()); err != nil {
+	err = errors.Join(inputErr, outputErr, cmd.Start())
+	if err != nil {
 		return err
 	}
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		var at position
 		var record string
-		if _, err := fmt.Sscan(lines.Text(), &at.partition, &at.offset, &record); err == nil {
+		_, err := fmt.Sscan(lines.Text(), &at.partition, &at.offset, &record)
+		if err == nil {
 			got(record, at)
 		}
 	}

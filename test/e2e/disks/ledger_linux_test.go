@@ -57,7 +57,8 @@ func newLedger(t *testing.T, of topic) *ledger {
 
 // locate requires l.mu.
 func (l *ledger) locate(name string, at position) {
-	if other, used := l.names[at]; used && other != name && !l.reused {
+	other, used := l.names[at]
+	if used && other != name && !l.reused {
 		l.reused = true
 		l.t.Errorf("%s/%d: offset %d has named both %s and %s", l.topic.name, at.partition, at.offset, other, name)
 	}
@@ -111,7 +112,8 @@ func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
 	first := map[int32]int64{}
 	for _, r := range slices.Backward(stored) {
 		l.locate(r.name, r.position)
-		if other, twice := found[r.name]; twice && !l.topic.duplicates {
+		other, twice := found[r.name]
+		if twice && !l.topic.duplicates {
 			l.t.Errorf("%s: %s is stored at %v and at %v", l.topic.name, r.name, r.position, other)
 		}
 		if l.aborted[r.name] {

@@ -102,7 +102,8 @@ func (l *load) awaitGroups() {
 	for _, c := range groupsOf(l.readers) {
 		harness.Eventually(l.t, 3*harness.Patience, c.name+" to join", func(ctx context.Context) error {
 			groups, err := l.admin.DescribeGroups(ctx, c.name)
-			if state := groups[c.name].State; err == nil && state != "Stable" {
+			state := groups[c.name].State
+			if err == nil && state != "Stable" {
 				return errors.New(state)
 			}
 			return err
@@ -118,7 +119,8 @@ func (l *load) awaitRecords(more int) {
 	}
 	for book, goal := range goals {
 		harness.Eventually(l.t, 3*harness.Patience, "new records in "+book.topic.name, func(context.Context) error {
-			if missing := goal - book.acknowledgements(); missing > 0 {
+			missing := goal - book.acknowledgements()
+			if missing > 0 {
 				return fmt.Errorf("%d are missing", missing)
 			}
 			return nil
@@ -146,7 +148,8 @@ func (l *load) check() {
 // logLosses shows what the faults have taken within the guarantees. A run in which no consumer has read a lost record proves little.
 func (l *load) logLosses() {
 	for _, name := range slices.Sorted(maps.Keys(l.ledgers)) {
-		if lost, read := l.ledgers[name].losses(); lost > 0 {
+		lost, read := l.ledgers[name].losses()
+		if lost > 0 {
 			l.t.Logf("%s has lost %d acknowledged records, of which all its consumers had read %d", name, lost, read)
 		}
 	}

@@ -149,13 +149,16 @@ func transact(ctx context.Context, c *kgo.Client, book *ledger, number int) erro
 			book.abort(name)
 		}
 	}
-	if err := c.BeginTransaction(); err != nil {
+	err := c.BeginTransaction()
+	if err != nil {
 		return err
 	}
-	if err := c.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	err = c.ProduceSync(ctx, records...).FirstErr()
+	if err != nil {
 		return err
 	}
-	if err := c.EndTransaction(ctx, kgo.TransactionEndTry(commit)); err != nil || !commit {
+	err = c.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+	if err != nil || !commit {
 		return err
 	}
 	for _, r := range records {

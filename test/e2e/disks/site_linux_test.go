@@ -58,7 +58,8 @@ func startSite(t *testing.T, rng *rand.Rand, format string, nodes int) *site {
 	must(t, err)
 	s.Cluster = cluster
 	t.Cleanup(func() {
-		if err := cluster.Close(context.Background()); err != nil {
+		err := cluster.Close(context.Background())
+		if err != nil {
 			t.Error(err)
 		}
 	})
@@ -104,7 +105,8 @@ func (s *site) pick(count int) (picked []*machine) {
 // commits reach the disks, so that they outlive the records.
 func (s *site) cutPower(machines []*machine) {
 	for _, m := range machines {
-		if err := m.Pause(); err != nil && m.Running() { // a node that was told to stop may have ended
+		err := m.Pause()
+		if err != nil && m.Running() { // a node that was told to stop may have ended
 			s.t.Log(err)
 		}
 	}

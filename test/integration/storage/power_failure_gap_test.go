@@ -137,7 +137,8 @@ func (c founders) loseMessages(meanwhile func(), nodes ...int) {
 	for _, i := range nodes {
 		c.Disks[i] = c.Disks[i].RemountClone(1)
 		partitions := filepath.Join(fleet.DataDir, store.StreamsDir)
-		if err := c.Disks[i].RemoveAll(partitions); err != nil {
+		err := c.Disks[i].RemoveAll(partitions)
+		if err != nil {
 			c.T.Fatal(err)
 		}
 		c.CopyDirBetweenDisks(copies+i, i, partitions)
@@ -157,7 +158,8 @@ func (c founders) leader(via int) (machine int) {
 
 func (c founders) wantNextOffset(via int, want uint64) {
 	c.T.Helper()
-	if got := sendToFirstPartition(c.Fleet, via, "s", "new"); got != want {
+	got := sendToFirstPartition(c.Fleet, via, "s", "new")
+	if got != want {
 		c.T.Errorf("the new message has offset %d, want %d", got, want)
 	}
 }
@@ -269,7 +271,8 @@ func TestSoleReplicaOnAnOldVolumeSkipsOffsets(t *testing.T) {
 				f.Disks[holder] = old
 				c.start(holder)
 				f.AwaitReady()
-				if got := sendToFirstPartition(f, other, "s", "new"); got < partition.MinGap {
+				got := sendToFirstPartition(f, other, "s", "new")
+				if got < partition.MinGap {
 					t.Errorf("the new message has offset %d", got)
 				}
 			})
@@ -291,7 +294,8 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptTail(t *testing.T) {
 			f.FlipBits(1, file, end+at, 0x55)
 		}
 		f.Start(1)
-		if got := sendToFirstPartition(f, 1, "s", "new"); got != 1+partition.MinGap {
+		got := sendToFirstPartition(f, 1, "s", "new")
+		if got != 1+partition.MinGap {
 			t.Errorf("the new message has offset %d", got)
 		}
 	})
@@ -305,14 +309,17 @@ func TestKafkaConsumerWaitsForTheGap(t *testing.T) {
 		c.loseMessages(func() {}, 1, 2, 3)
 		c.Settle()
 		k := fleet.NewRawKafka(f, 1)
-		if idle := k.FetchFrom("s.t", 0, 1); idle.HighWatermark != 1 {
+		idle := k.FetchFrom("s.t", 0, 1)
+		if idle.HighWatermark != 1 {
 			t.Errorf("an idle partition ends at %d, so its consumers have lag", idle.HighWatermark)
 		}
-		if waiting := k.FetchFrom("s.t", 0, 6); waiting.HighWatermark != 6 || waiting.LastStableOffset != 6 || len(waiting.RecordBatches) > 0 {
+		waiting := k.FetchFrom("s.t", 0, 6)
+		if waiting.HighWatermark != 6 || waiting.LastStableOffset != 6 || len(waiting.RecordBatches) > 0 {
 			t.Errorf("a consumer at offset 6 got %+v", waiting)
 		}
 		c.Send(1, "new")
-		if values, next := k.CommittedValues(k.FetchFrom("s.t", 0, 6)); !slices.Equal(values, []string{"new"}) || next != 2+partition.MinGap {
+		values, next := k.CommittedValues(k.FetchFrom("s.t", 0, 6))
+		if !slices.Equal(values, []string{"new"}) || next != 2+partition.MinGap {
 			t.Errorf("it then got %q, up to offset %d", values, next)
 		}
 	})
@@ -328,7 +335,8 @@ func TestPurgeSurvivesAPowerFailure(t *testing.T) {
 			f.With(1, func(ctx context.Context, c *client.Client) error { return c.PurgeTopic(ctx, "s", "t") })
 			sendToFirstPartition(f, 1, "s", "unflushed")
 			losePower(f, 1, seed)
-			if got := sendToFirstPartition(f, 1, "s", "new"); got < partition.MinGap {
+			got := sendToFirstPartition(f, 1, "s", "new")
+			if got < partition.MinGap {
 				t.Fatalf("seed %d: the new message has offset %d", seed, got)
 			}
 		}
