@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3"
 
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
@@ -104,6 +105,12 @@ func (f *groupFiles) closeFenced(log *segment.Log, cause error) {
 // repairFailedFlush precedes the opening of a log. It does nothing unless this process has closed that after a failed flush.
 func (f *groupFiles) repairFailedFlush() error {
 	tails := f.host.interrupted.tails(f.cfg.ID)
+	if len(tails) > 0 { // the suspicion must be durable before anything is cut off, after which nothing else shows the loss
+		err := f.recordLoss(nodedir.TailLost)
+		if err != nil {
+			return err
+		}
+	}
 	for _, tail := range tails {
 		removed, err := tail.CutUnreadable(f.host.cfg.FS)
 		if err != nil {

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -26,8 +28,17 @@ const (
 	resumeDelay = 2 * time.Second
 )
 
-// interrupted reports whether a storage error has fenced the running replica.
-func (r *Replica) interrupted() bool { return r.Running() && replica.IsStorageError(r.raft.Err()) }
+// interrupted reports whether a storage error has fenced the running replica. An unreadable record does not count for a coordinator: its
+// start succeeds before the replay meets that record, so it would be restarted for ever.
+func (r *Replica) interrupted() bool {
+	if !r.Running() {
+		return false
+	}
+	err := r.raft.Err()
+	_, unreadable := errors.AsType[*record.CorruptionError](err)
+	isCoordinator := !r.incarnation.IsPartition() && r.id != group.Metadata
+	return replica.IsStorageError(err) && !(unreadable && isCoordinator)
+}
 
 // storageFault returns the error that has stopped the replica or its start, if it may end without a change to the replica's files.
 func (r *Replica) storageFault() error {
@@ -116,7 +127,7 @@ func (w *faultWatch) observe(now time.Time, limit time.Duration, probe, metadata
 	case metadata != nil && (!replica.IsStorageError(metadata) || now.Sub(w.metadataSince) >= limit):
 		return metadata
 	case probe != nil && now.Sub(w.diskSince) >= limit:
-		return fmt.Errorf("the data directory has failed every write for %v: %w", limit, probe)
+		return fmt.Errorf("the data directory has been unusable for %v: %w", limit, probe)
 	}
 	return nil
 }
@@ -161,11 +172,32 @@ func (s *Store) checkFaults(watch *faultWatch) (faulty bool) {
 
 // probeDisk writes and flushes a block. A full disk passes: it is freed by running replicas, and not by a restart.
 func (s *Store) probeDisk() error {
-	err := nodedir.Probe(s.cfg.FS, s.cfg.Dir)
+	err := s.checkVolume()
+	if err != nil {
+		return err
+	}
+	err = nodedir.Probe(s.cfg.FS, s.cfg.Dir)
 	if vfs.IsDiskFull(err) {
 		return nil
 	}
 	return err
+}
+
+// checkVolume fails if the data directory is not the one that the node has started on. Only a start can tell what that has lost:
+//
+//  1. The device fails, and its volume is unmounted. The empty mount point takes writes.
+//  2. The replicas resume without their files, vote, and acknowledge new records.
+//  3. The volume is mounted again, and hides those votes and records.
+func (s *Store) checkVolume() error {
+	_, err := s.cfg.FS.Stat(filepath.Join(s.cfg.Dir, nodedir.MetaName))
+	if vfs.IsNotExist(err) {
+		return fmt.Errorf("the data directory has been emptied or unmounted: %w", err)
+	}
+	mount := s.cfg.FS.MountID(s.cfg.Dir)
+	if mount != "" && s.mount != "" && mount != s.mount {
+		return errors.New("the volume of the data directory has been mounted again")
+	}
+	return nil
 }
 
 func (s *Store) resumeInterrupted() {

@@ -62,6 +62,8 @@ type Config struct {
 
 // Store holds the local replicas. Its methods may be called from any goroutine.
 type Store struct {
+	mount string // vfs.FS.MountID of the data directory at the start
+
 	cfg       Config
 	meta      Replica
 	observers []Observer
@@ -119,6 +121,7 @@ func New(cfg Config) *Store {
 		current:  make(chan struct{}), moveStarted: make(chan struct{}, 1), superseded: make(chan struct{}, 1),
 		tierTrimmed: make(chan struct{}, 1), startFailed: make(chan struct{}, 1), failed: make(chan struct{}),
 	}
+	s.mount = cfg.FS.MountID(cfg.Dir)
 	s.readCache = reader.NewCache(cfg.Memory[memory.Unpacked].Size, unpack)
 	cfg.Memory[memory.Unpacked].Counted(s.readCache.Bytes)
 	s.tierCache = s.newTierCache()

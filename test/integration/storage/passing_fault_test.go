@@ -301,6 +301,29 @@ func TestLastingStorageErrorFailsTheNode(t *testing.T) {
 	}
 }
 
+func TestReplicasDoNotResumeOnAnEmptyMountPoint(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		c := startFaultyCluster(f, 1)
+		writers, stop := c.startWriters()
+		c.awaitWrites(writers)
+		c.fault.Store(&storageFault{"", syscall.EIO, failedWrites})
+		c.Await("the fence", f.Running[1].Store.Metadata().Fenced)
+		stop()
+		err := errors.Join(f.Disks[1].RemoveAll(fleet.DataDir), f.Disks[1].MkdirAll(fleet.DataDir))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.fault.Store(nil)
+		c.Await("the failure of the node", func() bool { return f.Running[1].Store.Failure() != nil })
+		files, err := f.Disks[1].List(fleet.DataDir)
+		if err != nil || slices.ContainsFunc(files, func(e vfs.DirEntry) bool { return e.Name == fleet.MetadataDir }) {
+			t.Errorf("the mount point has %v; %v", files, err)
+		}
+		f.Kill(1)
+	})
+}
+
 // A restart would find the same files. The test follows the advice of the health check.
 func TestLastingErrorOfOnePartitionNeedsNoRestart(t *testing.T) {
 	t.Parallel()

@@ -66,6 +66,33 @@ func recoverCoordinator(f *fleet.Fleet, name string, force bool) {
 	})
 }
 
+func TestCoordinatorWithABadSectorIsNotRestartedAgainAndAgain(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		log := new(fleet.LogText)
+		f.Log = slog.NewTextHandler(log, nil)
+		start := func() {
+			f.StartStandalone(fleet.WithKafka, func(c *server.Config) { c.Kafka.Address = fleet.KafkaAddressOf(1) })
+		}
+		start()
+		k := fleet.NewRawKafka(f, 1)
+		for range 200 {
+			k.Producer("billing")
+		}
+		f.Kill(1)
+		file := f.Only(1, fmt.Sprintf("coordinators/%d-*/*/*.log", metadata.CoordinatorOf("billing")))
+		if !f.Disks[1].BreakSector(file, int64(len(f.ReadFile(1, file))/2)) {
+			t.Fatal("no sector was broken")
+		}
+		start()
+		wantStoppedCoordinator(f, k, log, "billing")
+		restarts := strings.Count(log.String(), "restarting a replica")
+		if restarts > 0 {
+			t.Errorf("%d restarts", restarts)
+		}
+	})
+}
+
 func TestCoordinatorStopsAtCorruption(t *testing.T) {
 	t.Parallel()
 	for name, corrupt := range map[string]func(f *fleet.Fleet, file string, data []byte){
