@@ -49,9 +49,9 @@ func (g *Group) dismissSuspicion() {
 	lostTail := dismissed == nodedir.TailLost && !g.cfg.Persisted
 	lostFlushed := dismissed&^nodedir.TailLost != 0 && g.log.LastIndex() > 0 // a suspicion of all groups includes new ones
 	switch {
-	case !truncatable || !g.members.Load().Sole():
+	case !truncatable:
 		g.clearTruncatedFlag()
-	case lostTail || lostFlushed:
+	case g.members.Load().Sole() && (lostTail || lostFlushed):
 		g.host.dir.Suspects.SetTruncated(g.cfg.ID, true)
 	}
 	if dismissed != 0 {

@@ -84,7 +84,16 @@ func (m *Machine) Elected() {
 	// A healthy leader that succeeds itself has every entry, whatever its followers have lost. No other replica can have led in between,
 	// unless its voters have forgotten that.
 	succeedsItself := m.Suspicion() == 0 && m.loss.completeIn != 0 && st.Term == m.loss.completeIn+1 && c.votesLost == 0
-	m.loss.truncated = c.count > 0 && !succeedsItself && int(c.count) >= m.smallestQuorum(st)
+	quorum := m.smallestQuorum(st)
+	// The last change of the members may have been committed, although no replica knows that:
+	//
+	//  1. B demotes A, and commits further entries alone.
+	//  2. B loses power. It has the demotion, but neither its commit nor those entries.
+	//  3. B wins, and counts one casualty among two voters.
+	if st.Logged != nil {
+		quorum = min(quorum, st.Logged.Quorum())
+	}
+	m.loss.truncated = c.count > 0 && !succeedsItself && int(c.count) >= quorum
 	if !m.loss.truncated {
 		m.loss.completeIn = st.Term
 	}

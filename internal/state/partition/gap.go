@@ -96,14 +96,21 @@ func (p *Replica) admitGap(g *gap) []byte {
 type announcement struct {
 	gap
 
-	of *truncation
+	of    *truncation
+	isGap bool // its record is the gap itself
 }
 
 // Fail permits another announcement.
 func (a *announcement) Fail(error) { a.of.announcing = false }
 
-// Class is that of a remedy, because suspect replicas and moves wait for the announcement.
-func (*announcement) Class() nodedir.Class { return nodedir.Remedy }
+// Class is that of a remedy, because suspect replicas and moves wait for the announcement. Followers take a gap only with the
+// space of a rewrite, and one that they refuse would block the remedies after it.
+func (a *announcement) Class() nodedir.Class {
+	if a.isGap {
+		return nodedir.Rewrite
+	}
+	return nodedir.Remedy
+}
 
 // AnnounceTruncation implements [replica.Truncatable].
 func (p *Replica) AnnounceTruncation() replica.Request {
@@ -125,6 +132,7 @@ func (p *Replica) admitAnnouncement(a *announcement) []byte {
 	case p.mirroring():
 		p.endTruncation()
 	default:
+		a.isGap = true
 		return p.admitGap(&a.gap)
 	}
 	a.Fail(replica.ErrNotAdmitted)

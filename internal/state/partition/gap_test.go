@@ -2,9 +2,11 @@ package partition
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
 	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
@@ -167,5 +169,29 @@ func TestGapIsProposedOnceUnlessItIsDropped(t *testing.T) {
 		}
 		s.p.Rejected([]replica.Request{send, own})
 		own.Fail(replica.ErrNotAdmitted)
+	}
+}
+
+func TestSendWithoutItsGapIsRefused(t *testing.T) {
+	s := newShelf(t, 1<<20)
+	s.leadTruncated(true)
+	send := iggySend()
+	send.DeadLetter = true
+	if s.p.Admit(send) != nil || !errors.Is(send.Err, replica.ErrDiskFull) {
+		t.Errorf("the send is at offset %d, with the error %v", send.BaseOffset, send.Err)
+	}
+	s.wantOffset(iggySend(), MinGap)
+}
+
+func TestOnlyAnAnnouncementWithoutOffsetsIsARemedy(t *testing.T) {
+	for announces, want := range map[bool]nodedir.Class{true: nodedir.Remedy, false: nodedir.Rewrite} {
+		s := newShelf(t, 1<<20)
+		s.leadTruncated(announces)
+		r := s.p.AnnounceTruncation()
+		s.p.Admit(r)
+		got := r.(replica.Vital).Class()
+		if got != want {
+			t.Errorf("announces %t: class %d, want %d", announces, got, want)
+		}
 	}
 }

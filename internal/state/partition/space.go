@@ -20,9 +20,10 @@ func (s *Send) Class() nodedir.Class {
 // admitWithinBudget asks Config.AdmitBytes last, so that the retry of a stored batch is never refused. Markers and dead letters are exempt
 // because they let space be freed, and a restore because it does not retry.
 func (p *Replica) admitWithinBudget(s *Send) []byte {
+	lacksGap := p.needsGap() && !s.Restored && s.Mirrored == nil // the disk had no space for its preface
 	data := p.admitSend(s)
-	exempt := len(data) == 0 || s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || record.IsMarker(data)
-	if exempt || p.cfg.AdmitBytes(len(data), s.Reserved) {
+	exempt := s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || len(data) > 0 && record.IsMarker(data)
+	if len(data) == 0 || !lacksGap && (exempt || p.cfg.AdmitBytes(len(data), s.Reserved)) {
 		return data
 	}
 	p.Rejected([]replica.Request{s})
