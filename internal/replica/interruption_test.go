@@ -197,7 +197,8 @@ func TestFailedFlushLeavesUnreadablePages(t *testing.T) {
 		disk.unreadable = ""
 		_, err = g.host.StartGroup(t.Context(), g.cfg)
 		turns(g.host)
-		if got := g.machine.(*listMachine).list(); err != nil || !slices.Equal(got, upTo(2)) {
+		got := g.machine.(*listMachine).list()
+		if err != nil || !slices.Equal(got, upTo(2)) {
 			t.Errorf("values %v, error %v", got, err)
 		}
 	}
@@ -229,7 +230,8 @@ func TestReadErrorCutsNothingThatTheJournalHasRestored(t *testing.T) {
 	disk.err = nil
 	_, err = h.StartGroup(t.Context(), g.cfg)
 	h.turns()
-	if got := h.machines[0].list(); err != nil || !slices.Equal(got, upTo(22)) {
+	got := h.machines[0].list()
+	if err != nil || !slices.Equal(got, upTo(22)) {
 		t.Errorf("values %v, error %v", got, err)
 	}
 }
@@ -247,17 +249,20 @@ func TestRestartRestoresFromTheJournal(t *testing.T) {
 	disk.evict(t, g.Log())
 	disk.err = nil
 	h.groups[0], h.machines[0] = restartGroup(t, g)
-	if got := h.machines[0].list(); !slices.Equal(got, upTo(22)) {
+	got := h.machines[0].list()
+	if !slices.Equal(got, upTo(22)) {
 		t.Fatalf("acknowledged values are lost: %v", got)
 	}
 	h.write(22)
-	if stats := h.journal.Stats(); !stats.Active || stats.Failed {
+	stats := h.journal.Stats()
+	if !stats.Active || stats.Failed {
 		t.Errorf("the journal has not resumed: %+v", stats)
 	}
 	h = openJournalHost(t, disk.CrashClone(1), "the next", true)
 	h.startGroups()
 	for i, m := range h.machines {
-		if got := m.list(); !slices.Equal(got, slices.Concat(upTo(22), upTo(22))) {
+		got := m.list()
+		if !slices.Equal(got, slices.Concat(upTo(22), upTo(22))) {
 			t.Errorf("after a power failure, group %d has %v", i, got)
 		}
 	}
@@ -298,7 +303,8 @@ func TestReopenInPlace(t *testing.T) {
 	c := submit(t, g, 2)
 	turns(g.host)
 	err := c.wait(t)
-	if got := g.machine.(*listMachine).list(); err != nil || !slices.Equal(got, upTo(2)) || g.host.Unflushed() {
+	got := g.machine.(*listMachine).list()
+	if err != nil || !slices.Equal(got, upTo(2)) || g.host.Unflushed() {
 		t.Errorf("values %v, unflushed %v, error %v", got, g.host.Unflushed(), err)
 	}
 	g.fence(errors.New("a broken invariant"))

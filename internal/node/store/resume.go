@@ -93,7 +93,8 @@ func (s *Store) faulted() (found []*Replica) {
 // Failure returns why the node needs a restart, or nil: its metadata is fenced for good, or its disk has failed for Config.FaultLimit.
 // The files of a partition or a coordinator are never the cause, since a restart would find them unchanged.
 func (s *Store) Failure() error {
-	if err := s.failure.Load(); err != nil {
+	err := s.failure.Load()
+	if err != nil {
 		return *err
 	}
 	return nil

@@ -298,7 +298,8 @@ func TestJournalFails(t *testing.T) {
 				n.checkPowerCuts("after a round")
 				n.journal.Maintain()
 			}
-			if _, err := n.mem.Stat(journalDir + "/" + journal.FileName); failures == 0 || n.marked || !vfs.IsNotExist(err) {
+			_, err := n.mem.Stat(journalDir + "/" + journal.FileName)
+			if failures == 0 || n.marked || !vfs.IsNotExist(err) {
 				t.Errorf("%d failures, marked %v, file: %v; want a failure and no journal", failures, n.marked, err)
 			}
 			if !n.journal.Stats().Failed {
@@ -310,7 +311,8 @@ func TestJournalFails(t *testing.T) {
 				n.checkPowerCuts("after the fault")
 				n.journal.Maintain()
 			}
-			if stats := n.journal.Stats(); stats.Failed || !stats.Active {
+			stats := n.journal.Stats()
+			if stats.Failed || !stats.Active {
 				t.Errorf("the journal has not resumed: %+v", stats)
 			}
 		})

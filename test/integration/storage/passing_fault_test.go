@@ -243,7 +243,8 @@ func TestReplicasResumeAfterAStorageError(t *testing.T) {
 					stop()
 					c.wantLiveness(http.StatusOK)
 					skipped := c.wantRecords("t", writers["t"].acked)
-					if mayHaveLost := slices.Equal(fault.kinds, failedFlushes); skipped != mayHaveLost {
+					mayHaveLost := slices.Equal(fault.kinds, failedFlushes)
+					if skipped != mayHaveLost {
 						t.Errorf("offsets were skipped: %v", skipped)
 					}
 
@@ -346,7 +347,8 @@ func TestLastingErrorOfOnePartitionNeedsNoRestart(t *testing.T) {
 				c.fault.Store(nil)
 				ended := time.Now()
 				c.awaitWrites(writers)
-				if took := time.Since(ended); took > resumeLimit {
+				took := time.Since(ended)
+				if took > resumeLimit {
 					t.Errorf("resumed after %v", took)
 				}
 			})

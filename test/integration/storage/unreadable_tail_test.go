@@ -136,7 +136,8 @@ func TestTransientReadErrorAtStartHeals(t *testing.T) {
 		healed := time.Now()
 		f.Await("the start", func() bool { return f.Running[1].Condition() == wire.NodeReady })
 		offset := sendToFirstPartition(f, 1, "s", "next")
-		if took := time.Since(healed); offset != uint64(sent) || took > resumeLimit {
+		took := time.Since(healed)
+		if offset != uint64(sent) || took > resumeLimit {
 			t.Errorf("offset %d after %v", offset, took)
 		}
 	})

@@ -263,6 +263,22 @@ var knownBugs = []bug{
 	{"corrupt-tail-reused", []edit{
 		after("internal/replica/truncation.go", "func (f *groupFiles) recordTruncation() error {", "if planted { return nil }"),
 	}},
+	// A winner counts its casualties against the quorum from before a demotion.
+	{"logged-demotion-ignored", []edit{
+		{"internal/replica/recovery/loss.go", "if st.Logged != nil {", "if st.Logged != nil && !planted {"},
+	}},
+	// A dead letter whose gap did not fit on the disk gets a lost offset.
+	{"send-without-gap", []edit{
+		{"internal/state/partition/space.go", "lacksGap := p.needsGap()", "lacksGap := !planted && p.needsGap()"},
+	}},
+	// Replicas resume on the empty mount point of a volume that has failed.
+	{"resume-on-mount-point", []edit{
+		after("internal/node/store/resume.go", "func (s *Store) checkVolume() error {", "if planted { return nil }"),
+	}},
+	// A coordinator with a bad sector is restarted for ever.
+	{"coordinator-restart-loop", []edit{
+		{"internal/node/store/resume.go", "!(unreadable && isCoordinator)", "(planted || !(unreadable && isCoordinator))"},
+	}},
 	// A healthy winner does not learn that its voters have lost entries.
 	{"vote-hides-casualties", []edit{
 		after("internal/replica/recovery/loss.go", "reportCasualties(vote *raftpb.Message) {", "if planted { return }"),

@@ -45,6 +45,7 @@ var ordinaryTests = map[string]map[string]string{
 		"no-node-window":           "TestPartitionsTakeTurnsByBytes",
 		"slow-follower-delays-all": "TestPartitionWithFastCommitsPassesAFullWindow",
 	},
+	"internal/replica/recovery": {"logged-demotion-ignored": "TestLoggedDemotionLowersTheQuorumOfCasualties"},
 	"internal/replica/transport": {
 		"one-queue-per-peer": "TestBacklogDelaysOnlyItsGroup",
 		"overflow-drops-all": "TestBurstThatOverflowsStillAdvances",
@@ -61,6 +62,7 @@ var ordinaryTests = map[string]map[string]string{
 	},
 	"internal/state/partition": {
 		"corrupt-marker-unreported": "TestLostMarkerIsReported",
+		"send-without-gap":          "TestSendWithoutItsGapIsRefused",
 		"writes-after-read-error":   "TestReadErrorAtStartLeavesNoTrace",
 	},
 	"internal/storage/nodedir": {
@@ -122,6 +124,8 @@ var ordinaryTests = map[string]map[string]string{
 		"queue-keeps-primaries":       "TestCutOffNodeReportsNoEmptyQueue",
 	},
 	"test/integration/storage": {
+		"coordinator-restart-loop":      "TestCoordinatorWithABadSectorIsNotRestartedAgainAndAgain",
+		"resume-on-mount-point":         "TestReplicasDoNotResumeOnAnEmptyMountPoint",
 		"corrupt-tail-reused":           "TestSoleReplicaSkipsTheOffsetsOfACorruptTail",
 		"dead-letter-on-full-disk":      "TestRejectedJobDoesNotKeepTheDisksFull",
 		"destination-unused":            "TestRecoverFromTheDestinationOfAMove",
