@@ -155,14 +155,25 @@ func TestDeleteSegments(t *testing.T) {
 	for range 20 { // four to a segment
 		r.Send(stream, topic, wire.PartitionID(0), text)
 	}
-	left := func() uint64 {
-		var td wire.TopicDetails
+	describe := func() (td wire.TopicDetails, consistent bool) {
 		r.Must(&wire.GetTopic{Stream: stream, Topic: topic}, &td)
-		if p := td.Partitions[0]; p.MessagesCount != td.MessagesCount || p.SizeBytes < p.MessagesCount*300_000 ||
-			p.SizeBytes > p.MessagesCount*301_000 {
+		p := td.Partitions[0]
+		return td, p.MessagesCount == td.MessagesCount && p.SizeBytes >= p.MessagesCount*300_000 && p.SizeBytes <= p.MessagesCount*301_000
+	}
+	left := func() uint64 {
+		td, consistent := describe()
+		if !consistent {
 			t.Errorf("figures do not add up: %+v", td)
 		}
 		return td.MessagesCount
+	}
+	// The count and the size are read one after the other, so they may disagree during a trim in the background.
+	awaitLeft := func(want uint64) {
+		t.Helper()
+		fleet.Eventually(t, func() bool {
+			td, consistent := describe()
+			return consistent && td.MessagesCount == want
+		})
 	}
 	remove := func(n uint32) {
 		t.Helper()
@@ -203,7 +214,7 @@ func TestDeleteSegments(t *testing.T) {
 		t.Fatalf("%d messages left after a restart", got)
 	}
 	commit(15)
-	fleet.Eventually(t, func() bool { return left() == 4 })
+	awaitLeft(4)
 	remove(100)
 	if got := left(); got != 4 {
 		t.Errorf("%d messages left", got)

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -34,6 +35,7 @@ type shutdownCase struct {
 // Once a stopping node has flushed, a power cut costs it no record, no offset and no vote. Before that, it must notice the cut.
 func TestPowerCutDuringAShutdown(t *testing.T) {
 	t.Parallel()
+	virtualtime.Require(t)
 	const moments = 12
 	for _, c := range []shutdownCase{{"one node", 1, 0}, {"handover", 3, 0}, {"waiting", 3, 300 * time.Millisecond}} {
 		t.Run(c.name, func(t *testing.T) {
