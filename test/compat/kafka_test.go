@@ -144,9 +144,10 @@ func commitManually(t *testing.T, address, topic string, offset int64) {
 	})
 }
 
-// readKafkaTopics returns all records of topics with one partition, ordered by topic and offset.
+// readKafkaTopics returns all records of topics with one partition, ordered by topic and offset. A partition can end with a gap, which
+// is a control record.
 func readKafkaTopics(ctx context.Context, t *testing.T, address string, topics ...string) ([]*kgo.Record, error) {
-	cl := kafkaClient(t, address, kgo.ConsumeTopics(topics...))
+	cl := kafkaClient(t, address, kgo.ConsumeTopics(topics...), kgo.KeepControlRecords())
 	defer cl.Close()
 	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, topics...)
 	if err = errors.Join(err, ends.Error()); err != nil {
@@ -164,7 +165,7 @@ func readKafkaTopics(ctx context.Context, t *testing.T, address string, topics .
 		}
 		all = append(all, read[topic]...)
 	}
-	return all, nil
+	return slices.DeleteFunc(all, func(r *kgo.Record) bool { return r.Attrs.IsControl() }), nil
 }
 
 // kafkaContents describes the records and the committed offsets, which a backup preserves too.
