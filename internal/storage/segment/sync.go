@@ -278,6 +278,7 @@ func Flush(ws []*Write, parallel int) error {
 			i += n
 		} else {
 			i++
+			w.flushed = true
 			if w.Do() != nil {
 				continue
 			}

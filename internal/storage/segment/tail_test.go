@@ -95,6 +95,39 @@ func TestCorruptEndIsNotTorn(t *testing.T) {
 	}
 }
 
+// Without a flush between the two, a crash could mix the sectors of replaced and new records, which looks like corruption.
+func TestInterruptedOverwriteLooksTorn(t *testing.T) {
+	t.Parallel()
+	mem := vfs.NewMem(1)
+	o := Options{Group: testGroup, CheckTornEnd: true}
+	var overwriting bool
+	var crashes []*vfs.Mem
+	l, _ := openOn(t, vfs.NewFaulty(mem, func(op vfs.Op) error {
+		for seed := uint64(0); overwriting && op.Kind == vfs.OpSync && seed < 50; seed++ {
+			crashes = append(crashes, mem.CrashClone(seed))
+		}
+		return nil
+	}), o, 0)
+	appendDurably(t, l, 3, 600)
+	replacement := nextBatches(l, rand.New(rand.NewPCG(2, 2)), 2, 1, 2, 3000)
+	appendDurably(t, l, 1, 3000)
+	w, err := l.Append(replacement)
+	if err != nil {
+		t.Fatal(err)
+	}
+	overwriting = true
+	err = Flush([]*Write{w}, 1)
+	if err != nil || len(crashes) == 0 {
+		t.Fatalf("%d crashes; %v", len(crashes), err)
+	}
+	for i, fs := range crashes {
+		_, found := openOn(t, fs, o, 0)
+		if found.LastIndex < 3 {
+			t.Errorf("crash %d: %+v", i, found)
+		}
+	}
+}
+
 // TestAncestorWithoutFsync: the data directory is mounted below a directory of a squashfs.
 func TestAncestorWithoutFsync(t *testing.T) {
 	t.Parallel()

@@ -53,6 +53,8 @@ type Write struct {
 	active      *seg
 	end         record.State
 
+	flushed bool // a flush follows, so an interruption must leave a torn end (Options.CheckTornEnd)
+
 	next    int // first operation not done
 	nextIdx int // its index entries
 	err     error
@@ -157,6 +159,9 @@ func (w *Write) do() error {
 		case opCut:
 			l.awaitRepair()
 			err = l.cutFiles(o.cut)
+			if err == nil && w.flushed { // otherwise a crash could mix the sectors of old and new records, which looks like corruption
+				err = l.Sync()
+			}
 		}
 		if err != nil {
 			if vfs.IsDiskFull(err) {

@@ -111,6 +111,11 @@ func (c shutdownCase) recover(t *testing.T, f *fleet.Fleet, cut *powerCut, load 
 	}
 	var log fleet.LogText
 	f.Log = slog.NewTextHandler(&log, nil)
+	defer func() {
+		if t.Failed() {
+			t.Logf("before the cut:\n%s\nafter it:\n%s", cut.log.String(), log.String())
+		}
+	}()
 	f.Start(1, c.configure(1))
 	f.Option = nil
 	f.Log = nil
