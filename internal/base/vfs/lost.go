@@ -76,3 +76,9 @@ func HasBlankSector(b []byte, pos int64) bool {
 	}
 	return false
 }
+
+// BeginsBlank reports whether the part of b in its first sector is all zeros, however short it is. b is at position pos of its file.
+func BeginsBlank(b []byte, pos int64) bool {
+	share := b[:min(int(sectorSize-pos%sectorSize), len(b))]
+	return len(share) > 0 && slices.Max(share) == 0
+}

@@ -76,8 +76,11 @@ func (f *found) looksTorn(fs vfs.FS, b *record.ScanError) (bool, error) {
 	}
 	raw, err := read(record.HeaderSize)
 	if err == nil {
-		if rec, reason := record.ParseHeader(raw); reason == "" {
+		rec, reason := record.ParseHeader(raw)
+		if reason == "" {
 			raw, err = read(rec.Length)
+		} else if vfs.BeginsBlank(raw, b.Pos) { // a few zeros prove little by themselves, but these explain the invalid header
+			return true, nil
 		}
 	}
 	switch {

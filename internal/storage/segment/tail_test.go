@@ -128,6 +128,30 @@ func TestInterruptedOverwriteLooksTorn(t *testing.T) {
 	}
 }
 
+// A record may begin a few bytes before the end of a sector, which a crash loses while it keeps the next.
+func TestRecordWithoutItsFirstBytesLooksTorn(t *testing.T) {
+	t.Parallel()
+	o := Options{Group: testGroup, CheckTornEnd: true}
+	tested := 0
+	for size := range 512 {
+		mem := vfs.NewMem(1)
+		l, _ := openOn(t, mem, o, 0)
+		appendDurably(t, l, 1, 600+size)
+		file := l.Segments()[0]
+		if 512-file.FileBytes%512 > 40 {
+			continue
+		}
+		tested++
+		putIn(t, l, nextBatches(l, rand.New(rand.NewPCG(2, 2)), 1, 1, 2, 100)...)
+		for seed := range uint64(20) {
+			openOn(t, mem.CrashClone(seed), o, 0)
+		}
+	}
+	if tested < 10 {
+		t.Errorf("only %d records began near the end of a sector", tested)
+	}
+}
+
 // TestAncestorWithoutFsync: the data directory is mounted below a directory of a squashfs.
 func TestAncestorWithoutFsync(t *testing.T) {
 	t.Parallel()
