@@ -61,7 +61,7 @@ func (r *Replica) Fenced() bool {
 }
 
 // Deleted reports whether the replica has been stopped, because its group was deleted or has moved to other nodes, or because a new
-// Replica has taken its place after a storage error.
+// Replica has replaced it after a storage error.
 func (r *Replica) Deleted() bool { return r.deleted.Load() }
 
 // Sole reports whether this is the group's only replica: it is never stale, and no other node can serve in its place.

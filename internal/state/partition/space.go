@@ -22,8 +22,11 @@ func (s *Send) Class() nodedir.Class {
 func (p *Replica) admitWithinBudget(s *Send) []byte {
 	lacksGap := p.needsGap() && !s.Restored && s.Mirrored == nil // the disk had no space for its preface
 	data := p.admitSend(s)
-	exempt := s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || len(data) > 0 && record.IsMarker(data)
-	if len(data) == 0 || !lacksGap && (exempt || p.cfg.AdmitBytes(len(data), s.Reserved)) {
+	if len(data) == 0 {
+		return nil
+	}
+	exempt := s.Restored || s.DeadLetter || p.cfg.AdmitBytes == nil || record.IsMarker(data)
+	if !lacksGap && (exempt || p.cfg.AdmitBytes(len(data), s.Reserved)) {
 		return data
 	}
 	p.Rejected([]replica.Request{s})
