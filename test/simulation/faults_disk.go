@@ -237,7 +237,10 @@ func failOperations(s *step) bool {
 	limit, failed := pick(s.rng, 1, 3, math.MaxInt, math.MaxInt), 0
 	s.log(n.name, "fails %q on %s files (repeatedly: %t)", kind, files, limit > 1)
 	if kind == vfs.OpSync {
-		n.damageAll(model.Unflushed)
+		n.flushFaults.Add(1)
+		defer n.flushFaults.Add(-1)
+		defer s.history.Lasted(s.now())
+		s.distrustPageCache()
 	}
 	remove := n.addDiskFault(func(op vfs.Op) (time.Duration, error) {
 		if op.Kind != kind || failed == limit || !files.includes(op.Name) {
@@ -258,9 +261,15 @@ func failOperations(s *step) bool {
 		s.saw("read")
 	case kind == vfs.OpSync:
 		s.saw("flush")
-		n.damageAll(model.Unflushed)
+		s.distrustPageCache()
 	}
 	return true
+}
+
+// distrustPageCache tells the model that failing flushes may take whatever the step's node has not flushed by now.
+func (s *step) distrustPageCache() {
+	s.node.damageAll(model.Unflushed)
+	s.inflict(func() {})
 }
 
 // failReads makes the logs of all partitions unreadable from some position on, for a while. Or one old segment also rejects its repair.

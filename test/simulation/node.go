@@ -51,7 +51,9 @@ type node struct {
 	hadSlowDisk atomic.Bool // slower than the others, at some time
 
 	unreadable sync.Map // the names of the logs whose reads a fault is failing
-	superseded sync.Map // the directories that it reports to keep from before a recovery; they are no replicas
+
+	flushFaults atomic.Int32 // how many faults may fail its flushes
+	superseded  sync.Map     // the directories that it reports to keep from before a recovery; they are no replicas
 
 	mu           sync.Mutex // not held while waiting
 	rng          *rand.Rand

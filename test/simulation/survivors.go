@@ -3,7 +3,10 @@ package simulation
 import (
 	"errors"
 	"maps"
+	"math"
+	"os"
 	"slices"
+	"syscall"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/storage/segment"
@@ -12,7 +15,13 @@ import (
 )
 
 // storedMessage identifies a message on a disk. A deposed leader may have another one at the same offset.
-type storedMessage struct{ offset, term, timestamp uint64 }
+type storedMessage struct {
+	offset, term, timestamp uint64
+	transaction             storedTransaction // zero = none
+	marker                  bool
+}
+
+type storedTransaction struct{ producer, number uint64 }
 
 var errTornWrite = errors.New("the log ends at a torn write")
 
@@ -27,20 +36,20 @@ func (s *step) inflict(damage func()) {
 func (n *node) inflict(damage func()) {
 	w, now := n.w, n.w.now()
 	before := map[model.Partition]map[storedMessage]bool{}
-	for _, p := range w.partitions() {
+	for _, p := range append(w.partitions(), w.mirrorPartitions()...) {
 		switch {
 		case !w.history.Endangered(p, now):
 		case w.history.Resetting(p) && w.history.HasRecovery(p): // the logs of former replicas would pass for copies
 			before[p] = nil
 		default:
-			before[p] = storedMessages(p, append(without(w.members(), n), n))
+			before[p] = storedMessages(p, append(without(w.members(), n), n), (*node).currentDisk)
 		}
 	}
 	damage()
 	for p, had := range before {
-		left := survivingOffsets(had, storedMessages(p, w.holdersOfCopies(p, now)))
+		left := survivingOffsets(had, storedMessages(p, w.holdersOfCopies(p, now), (*node).reliableDisk))
 		w.log("model", "%v is beyond the guarantees: %d messages were on its disks, and %d offsets are demanded", p, len(had), len(left))
-		w.history.Survived(p, now, left)
+		w.history.Survived(p, now, model.Survivors{Offsets: left, Stable: stableOffset(had, left)})
 	}
 }
 
@@ -50,7 +59,7 @@ func (w *world) holdersOfCopies(p model.Partition, fault model.Time) []*node {
 	placed := w.view.Load().placements[p]
 	replicas := slices.DeleteFunc(w.members(), func(n *node) bool { return !slices.Contains(placed.Replicas, n.name) })
 	lostDisk := func(n *node) bool {
-		stillEmpty := w.history.LostSince(n.name, p, 0) && len(storedMessages(p, []*node{n})) == 0
+		stillEmpty := w.history.LostSince(n.name, p, 0) && len(storedMessages(p, []*node{n}, (*node).currentDisk)) == 0
 		return stillEmpty || w.history.LostSince(n.name, p, fault)
 	}
 	if slices.ContainsFunc(replicas, lostDisk) {
@@ -84,13 +93,61 @@ func survivingOffsets(before, after map[storedMessage]bool) map[uint64]bool {
 	return left
 }
 
+// stableOffset returns the first offset of a transaction that had no marker, or has lost one. It is 0 if that offset is not known.
+func stableOffset(before map[storedMessage]bool, left map[uint64]bool) uint64 {
+	first := map[storedTransaction]uint64{}
+	ended := map[storedTransaction]bool{}
+	for m := range before {
+		earlier, known := first[m.transaction]
+		if m.marker {
+			ended[m.transaction] = true
+		} else if !known || m.offset < earlier {
+			first[m.transaction] = m.offset
+		}
+	}
+	stable := uint64(math.MaxUint64)
+	for m := range before {
+		if m.marker && !left[m.offset] || m.transaction != (storedTransaction{}) && !ended[m.transaction] {
+			stable = min(stable, first[m.transaction])
+		}
+	}
+	return stable
+}
+
+func (n *node) currentDisk() (disk *vfs.Mem) {
+	n.withDisk(func(d *vfs.Mem) { disk = d })
+	return disk
+}
+
+// reliableDisk returns a copy of the node's disk whose logs lack what a failed flush has taken, or what a failing one may take.
+func (n *node) reliableDisk() *vfs.Mem {
+	disk := n.currentDisk().KillClone()
+	failing := vfs.NewFaulty(disk, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync && n.flushFaults.Load() > 0 {
+			return syscall.EIO
+		}
+		return nil
+	})
+	for _, name := range listFiles(disk, dataDir+"/streams") {
+		file, err := failing.OpenFile(name, os.O_RDWR)
+		if err != nil {
+			continue
+		}
+		size, _ := file.Size() // only the flush can fail in memory, and that is intended
+		_ = file.Sync()
+		_ = file.DropCache(0, size)
+		_ = file.Close()
+	}
+	return disk
+}
+
 // storedMessages returns the intact messages of a partition on some nodes.
-func storedMessages(p model.Partition, nodes []*node) map[storedMessage]bool {
+func storedMessages(p model.Partition, nodes []*node, diskOf func(*node) *vfs.Mem) map[storedMessage]bool {
 	all := map[storedMessage]bool{}
 	for _, n := range nodes {
 		for dir, of := range n.replicaDirs() {
 			if of == p {
-				maps.Copy(all, n.messagesIn(dir, n.w.history.Damaged(n.name, p) == model.Corrupt))
+				maps.Copy(all, messagesIn(diskOf(n), dir, n.w.history.Damaged(n.name, p) == model.Corrupt))
 			}
 		}
 	}
@@ -98,9 +155,7 @@ func storedMessages(p model.Partition, nodes []*node) map[storedMessage]bool {
 }
 
 // messagesIn returns the intact messages of a replica since its last purge. Unless it is corrupt, its first invalid record is its end.
-func (n *node) messagesIn(dir string, corrupt bool) map[storedMessage]bool {
-	var disk *vfs.Mem
-	n.withDisk(func(d *vfs.Mem) { disk = d })
+func messagesIn(disk *vfs.Mem, dir string, corrupt bool) map[storedMessage]bool {
 	messages := map[storedMessage]bool{}
 	_ = segment.Dump(disk, dir, func(item segment.DumpItem) error { // what it cannot read is no copy
 		switch r, isRecord := item.(*segment.DumpRecord); {
@@ -111,10 +166,17 @@ func (n *node) messagesIn(dir string, corrupt bool) map[storedMessage]bool {
 			clear(messages)
 		case r.DumpData != nil && r.Marker != "gap":
 			for i := range uint64(min(r.Count, mostMessages)) {
-				messages[storedMessage{r.Offset + i, r.Term, r.Timestamp}] = true
+				messages[storedMessage{r.Offset + i, r.Term, r.Timestamp, transactionOf(r.DumpData), r.Marker != ""}] = true
 			}
 		}
 		return nil
 	})
 	return messages
+}
+
+func transactionOf(r *segment.DumpData) storedTransaction {
+	if r.Transaction == 0 || r.Producer == nil {
+		return storedTransaction{}
+	}
+	return storedTransaction{r.Producer.ID, r.Transaction}
 }

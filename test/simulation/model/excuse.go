@@ -39,10 +39,19 @@ type excuse struct {
 	harmless bool
 	// kept are the offsets that a recovery must not lose.
 	kept map[uint64]bool
-	// survivors has, for the partitions whose disks were examined right after a fault, the offsets of which a copy was left.
-	survivors map[Partition]map[uint64]bool
+	// survivors has what was left of the partitions whose disks were examined right after a fault.
+	survivors map[Partition]Survivors
+	// faultEnd is when a fault that takes time has ended; 0 = it took none.
+	faultEnd Time
 	// done is when an operator was told that the command had taken effect; 0 = never.
 	done Time
+}
+
+// Survivors is what a fault has left of a partition.
+type Survivors struct {
+	Offsets map[uint64]bool // of which a copy is left
+	// Stable is the first offset of a transaction whose marker is not left, or math.MaxUint64.
+	Stable uint64
 }
 
 func (e excuse) covers(p Partition) bool {
@@ -127,18 +136,31 @@ func (h *History) Endangered(p Partition, since Time) bool {
 	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.endangers(p, since) })
 }
 
-// Survived records the offsets of which the damage from a time on has left a copy. It excuses neither them nor any later message.
-func (h *History) Survived(p Partition, since Time, offsets map[uint64]bool) {
+// Survived records what the damage from a time on has left. It excuses neither that nor any later message.
+func (h *History) Survived(p Partition, since Time, left Survivors) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, e := range h.excuses {
 		if !e.endangers(p, since) {
 			continue
 		}
-		if earlier, examined := e.survivors[p]; examined {
-			maps.DeleteFunc(earlier, func(offset uint64, _ bool) bool { return !offsets[offset] })
-		} else {
-			e.survivors[p] = maps.Clone(offsets)
+		combined := Survivors{maps.Clone(left.Offsets), left.Stable}
+		earlier, examined := e.survivors[p]
+		if examined {
+			maps.DeleteFunc(combined.Offsets, func(offset uint64, _ bool) bool { return !earlier.Offsets[offset] })
+			combined.Stable = min(combined.Stable, earlier.Stable)
+		}
+		e.survivors[p] = combined
+	}
+}
+
+// Lasted records that the damage which began at a time has continued until now, so it may also have taken the messages in between.
+func (h *History) Lasted(since Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for i, e := range h.excuses {
+		if !e.deliberate && e.span.From == since {
+			h.excuses[i].faultEnd = h.now()
 		}
 	}
 }
@@ -172,12 +194,18 @@ func (c *checker) follows(e *entry, excuse int) bool {
 		return x.done != 0 && e.span.From > x.done
 	}
 	_, examined := x.survivors[e.Partition]
-	return examined && e.span.From > x.span.From && !c.forfeited[e.Partition][e.at]
+	return examined && e.span.From > max(x.span.From, x.faultEnd) && !c.forfeited[e.Partition][e.at]
 }
 
 // survived reports whether a fault has left a copy of a message.
 func (h *History) survived(e *entry, x excuse) bool {
-	return e.stored.To < x.span.From && x.survivors[e.Partition][e.at] && !h.forfeited[e.Partition][e.at]
+	return e.stored.To < x.span.From && x.survivors[e.Partition].Offsets[e.at] && !h.forfeited[e.Partition][e.at]
+}
+
+// survivedWithMarkers reports whether a fault has also left the markers that had made a message readable by a time.
+func (h *History) survivedWithMarkers(e *entry, x excuse, readable Time) bool {
+	markerMayBeForfeited := len(h.forfeited[e.Partition]) > 0
+	return h.survived(e, x) && readable < x.span.From && e.at < x.survivors[e.Partition].Stable && !markerMayBeForfeited
 }
 
 // excusesForConflict returns the excuses under which two messages may belong to different histories of their partition.
@@ -202,7 +230,8 @@ func (c *checker) lossOf(e *entry, r Read, committed Time, within Span, needsMar
 		current := r.Checks == NoLoss && (!x.deliberate || !x.span.overlaps(r.Span))
 		// A transaction may share the fate of an earlier one of its producer, whose marker is lost.
 		marked := !needsMarker || x.cause == Purged || e.Transaction != nil && e.Transaction.initialized > cmp.Or(x.done, x.span.From)
-		spared := x.kept[e.at] || !needsMarker && c.survived(e, x) || current && marked && c.follows(e, i)
+		survived := !needsMarker && c.survived(e, x) || c.survivedWithMarkers(e, x, committed)
+		spared := x.kept[e.at] || survived || current && marked && c.follows(e, i)
 		if !spared && x.applies(e.Partition, committed, within) {
 			return &c.excuses[i]
 		}

@@ -7,13 +7,36 @@ import (
 )
 
 // destroy damages two of the three copies, and finds these offsets on the disks afterwards.
-func (s *script) destroy(d Damage, left ...uint64) {
+func (s *script) destroy(d Damage, left ...uint64) { s.destroyMarkers(d, 0, left...) }
+
+// destroyMarkers is destroy that leaves the markers of the transactions before an offset.
+func (s *script) destroyMarkers(d Damage, stable uint64, left ...uint64) {
 	since, offsets := s.now(), map[uint64]bool{}
 	for _, offset := range left {
 		offsets[offset] = true
 	}
 	s.damage(d, "a", "b")
-	s.Survived(only, since, offsets)
+	s.Survived(only, since, Survivors{offsets, stable})
+}
+
+// readAndLost has a committed message read, and then lost after damage that leaves it and the markers before an offset.
+func readAndLost(stable uint64) func(*script) {
+	return func(s *script) {
+		t := s.begin()
+		m := s.write(t, 0)
+		s.commit(t, Acknowledged)
+		s.readAll(m)
+		s.destroyMarkers(Lost, stable, 0)
+		s.readFinally()
+	}
+}
+
+// failFlushes runs some events while a fault lasts that has left these offsets.
+func (s *script) failFlushes(meanwhile func(), left ...uint64) {
+	s.destroy(Unflushed, left...)
+	began := s.excuses[len(s.excuses)-1].span.From
+	meanwhile()
+	s.Lasted(began)
 }
 
 // leaveUnread has a client poll a topic with so many bytes, on a node with a budget of 1000.
@@ -81,6 +104,13 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"settled decision":   {committedAndLost(func(s *script) { s.Settle(s.now()); s.damageCoordinators(Lost) }), NoLoss},
 		"corrupt decision":   {committedAndLost(func(s *script) { s.Settle(s.now()); s.damageCoordinators(Corrupt) }), ""},
 		"marker destroyed":   {committedAndLost(func(s *script) { s.destroy(Lost, 0) }), ""},
+
+		"marker of a read message destroyed": {readAndLost(0), ""},
+		"marker left":                        {readAndLost(2), NoLoss},
+
+		"sent while flushes fail":    {func(s *script) { s.failFlushes(func() { s.ack(0) }); s.readAll() }, ""},
+		"sent after failed flushes":  {func(s *script) { s.failFlushes(func() {}); s.ack(0); s.readAll() }, NoLoss},
+		"flushed before the failure": {func(s *script) { s.ack(0); s.failFlushes(func() {}, 0); s.readAll() }, NoLoss},
 
 		"set aside":            {func(s *script) { s.ack(0); s.SetAside("a", only); s.damage(Lost, "b"); s.readAll() }, NoLoss},
 		"set aside, then lost": {func(s *script) { s.ack(0); s.SetAside("a", only); s.damage(Lost, "a", "b"); s.readAll() }, ""},

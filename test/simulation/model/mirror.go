@@ -63,7 +63,7 @@ type MirrorPartition struct {
 const quickScan = time.Second
 
 // CheckMirror returns a violation unless the partition is a prefix of one history of its source, followed by the cluster's own writes.
-// One that may have lost data must still have no record that was never written at its offset.
+// One that may have lost data must still have no record that was never written at its offset, and keep those of which a copy was left.
 func (h *History) CheckMirror(p Partition, m *MirrorPartition) *Violation {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,13 +71,17 @@ func (h *History) CheckMirror(p Partition, m *MirrorPartition) *Violation {
 	// A remedy may delete the whole topic of a damaged partition, which the mirror may then copy again.
 	damagedTopic := slices.ContainsFunc(h.excuses, func(e excuse) bool { return !e.deliberate && e.partition.Topic == p.Topic })
 	excused := slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.covers(p) && (!e.deliberate || damagedTopic) })
-	if v := cmp.Or(c.checkOrigins(), h.checkMirrorDiscards(&c)); v != nil || excused {
+	v := cmp.Or(c.checkOrigins(), h.checkMirrorDiscards(&c))
+	if v != nil {
 		return v
+	}
+	if excused {
+		return h.checkMirrorSurvivors(&c)
 	}
 	if m.End < m.Promised && len(m.Abandoned) == 0 {
 		return c.violation(MirrorWrites, "it was promoted at offset %d, and the source had reached %d before", m.End, m.Promised)
 	}
-	v := c.checkAgainst(m.Source)
+	v = c.checkAgainst(m.Source)
 	for i := 0; v != nil && !m.Followed && i < len(m.Abandoned); i++ {
 		if other := c.checkAgainst(m.Abandoned[i]); other == nil || v.Invariant == EqualOffsets {
 			v = other

@@ -45,3 +45,27 @@ func TestVerdictsOnMirrors(t *testing.T) {
 		})
 	}
 }
+
+func TestDamagedMirrorKeepsWhatIsLeft(t *testing.T) {
+	first := Content{"a", "1"}
+	second := Content{"b", "2"}
+	for name, test := range map[string]struct {
+		left   []uint64
+		stable uint64
+		want   Invariant
+	}{
+		"destroyed":        {[]uint64{0}, 2, ""},
+		"marker destroyed": {[]uint64{0, 1}, 1, ""},
+		"left":             {[]uint64{0, 1}, 2, NoLoss},
+	} {
+		s := newScript(KeepAll)
+		m := &MirrorPartition{Source: Log{0: first, 1: second}, End: 2}
+		m.Scans = append(m.Scans, MirrorScan{"before", Span{s.now(), s.now()}, m.Source, NoLoss})
+		s.destroyMarkers(Lost, test.stable, test.left...)
+		m.Scans = append(m.Scans, MirrorScan{"after", Span{s.now(), s.now()}, Log{0: first}, NoLoss})
+		got := cmp.Or(s.CheckMirror(only, m), new(Violation))
+		if got.Invariant != test.want {
+			t.Errorf("%s: got %v, want %q", name, got, test.want)
+		}
+	}
+}

@@ -186,7 +186,7 @@ func (h *History) assess(p Partition, destructive bool) {
 	destroyed := maps.Clone(copies)
 	maps.DeleteFunc(destroyed, func(node string, _ Damage) bool { return h.onlySetAside[replica{node, p}] })
 	e := excuse{
-		partition: p, span: Span{h.now(), forever}, cause: LostMajority, settled: h.settled, survivors: map[Partition]map[uint64]bool{},
+		partition: p, span: Span{h.now(), forever}, cause: LostMajority, settled: h.settled, survivors: map[Partition]Survivors{},
 		harmless: !destructive || len(destroyed) <= factor/2, onlyUnflushed: len(destroyed)-count(destroyed, Unflushed) <= factor/2,
 	}
 	if h.guaranteed {
