@@ -3,6 +3,8 @@ package replica
 import (
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
@@ -21,4 +23,28 @@ func TestContradictedLogIsDiscardedOnceNodeWasDeclaredDead(t *testing.T) {
 			t.Errorf("node %d is dead: the log of node 1 ends at %d, want %d", tt.dead, last, tt.last)
 		}
 	}
+}
+
+func TestSnapshotDoesNotReplaceAContradictedLog(t *testing.T) {
+	later := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: ptr(uint64(3)), Term: ptr(uint64(4)), Snapshot: &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{Index: ptr(uint64(10)), Term: ptr(uint64(4))},
+	}}
+	r := newRig(t, vfs.NewMem(1))
+	expect := func(when string, want bool) {
+		t.Helper()
+		refused := make(chan bool, 1)
+		r.g.shard.inbox.post(item{ctl: controlFunc(func(*shard) { refused <- r.g.mover.diverged(later) })})
+		r.tick(1)
+		got := <-refused
+		listed := len(r.g.host.Diverged()) > 0
+		if got != want || listed != want {
+			t.Errorf("%s: the snapshot is refused: %t; the replica is listed: %t", when, got, listed)
+		}
+	}
+	r.step(appendOf(2, 3, 0, 0, 3, 1, 2, 3))
+	expect("at first", false)
+	r.step(appendOf(3, 4, 1, 1, 0, 4, 4))
+	expect("after the conflict", true)
+	r.step(appendOf(2, 4, 3, 3, 4, 4))
+	expect("under a leader with the same history", false)
 }

@@ -36,6 +36,8 @@ type Mover struct {
 	// unconfirmed is set from a change of the configuration until a quorum of its voters is known to have all committed entries. The
 	// former voters commit a promotion, and the entries around it, without the new one.
 	unconfirmed atomic.Bool
+	// contradictedAt is the applied index at which a leader has contradicted the log, or 0.
+	contradictedAt atomic.Uint64
 
 	// The rest belongs to the shard.
 	logged     *membership.Config // of the newest configuration entry, until that is applied or overwritten; else nil
@@ -277,34 +279,6 @@ func (m *Mover) discardLog(index uint64, reason string) {
 	}
 	g.suspend(&record.CorruptionError{File: g.cfg.Dir, Index: index, Reason: reason})
 	g.damaged.quarantine = true
-}
-
-// diverged reports whether a leader's append or snapshot contradicts an applied entry. Raft would acknowledge the message without a
-// comparison. The log is discarded if a recovery election may not have waited for this replica. Otherwise nothing explains the conflict,
-// and the log may be the only copy of acknowledged writes.
-func (m *Mover) diverged(msg *raftpb.Message) bool {
-	g, index, term := m.g, msg.GetIndex(), msg.GetLogTerm()
-	if meta := msg.GetSnapshot().GetMetadata(); meta != nil {
-		index, term = meta.GetIndex(), meta.GetTerm()
-	}
-	applied := g.applied.Load()
-	if index > applied || msg.GetTerm() < g.term.Load() {
-		return false
-	}
-	if n := min(applied-index, uint64(len(msg.Entries))); n > 0 {
-		index, term = index+n, msg.Entries[n-1].GetTerm()
-	}
-	if own, err := g.store.Term(applied); err != nil || term <= own {
-		return false
-	}
-	if m.moved() || slices.Contains(m.assignment.Load().Dead, m.Members().Self()) {
-		m.discardLog(index, "the replica has applied entries that a recovery election has dropped")
-	} else if !m.reportedAhead {
-		m.reportedAhead = true
-		g.logger().Error("the leader contradicts committed entries, so this replica keeps its log and does not follow: "+
-			"save the node's data directory, then replace the node", "index", index, "leader", membership.Node(msg.GetFrom()))
-	}
-	return true
 }
 
 // accepts reports whether a side message may come from its sender. During a move, two replicas may not know each other yet.

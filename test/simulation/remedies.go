@@ -43,7 +43,7 @@ func (w *world) applyRemedies() {
 	if !w.hasMetadataLeader() {
 		return
 	}
-	if w.recoverLastCopies() {
+	if w.recoverLastCopies() || w.replaceDivergedNode() {
 		return
 	}
 	if w.checkObstacles(); w.ctx.Err() != nil || w.recoverCoordinators() || w.replaceLostPartitions() || w.replaceLostCoordinators() {
@@ -83,6 +83,36 @@ func (w *world) recoverLastCopy(named wire.NamedPartition) bool {
 		}
 	}
 	return false
+}
+
+// replaceDivergedNode follows the advice of the health check for a replica that has records which its leader has lost. It reports whether
+// it has replaced a node.
+func (w *world) replaceDivergedNode() bool {
+	for _, f := range w.healthFindings() {
+		n := w.member(f.Node)
+		if n == nil || !strings.Contains(f.Problem, "records that its leader has lost") || !w.mayHaveLostFlushed(f.Partition) {
+			continue
+		}
+		w.rec.saw(nodeReplaced)
+		release := n.stop()
+		n.wipe()
+		release()
+		return true
+	}
+	return false
+}
+
+// mayHaveLostFlushed asks the model about a group that the health check names. nil is the metadata.
+func (w *world) mayHaveLostFlushed(named *wire.NamedPartition) bool {
+	if named == nil {
+		return w.history.MayHaveLostFlushed(model.Metadata, 0)
+	}
+	if named.Topic == wire.CoordinatorTopic {
+		return w.history.MayHaveLostFlushed(model.Coordinators, 0)
+	}
+	return slices.ContainsFunc(w.allTopics(), func(t *topic) bool {
+		return t.kafkaName() == named.Topic && w.history.MayHaveLostFlushed(t.partition(named.Partition), 0)
+	})
 }
 
 // healthFindings returns nothing if the health check fails.

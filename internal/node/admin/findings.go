@@ -43,6 +43,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 	for _, check := range []func(context.Context) []finding{
 		s.certificateFindings,
 		s.recoveryFindings,
+		s.divergenceFindings,
 		s.segmentFindings,
 		s.coordinatorFindings,
 		s.faultFindings,

@@ -44,6 +44,16 @@ func (s *Service) recoveryFindings(context.Context) []finding {
 	return append(found, stopped...)
 }
 
+// divergenceFindings reports the replicas of this node that keep their logs instead of following.
+func (s *Service) divergenceFindings(context.Context) (found []finding) {
+	const problem = "the replica has acknowledged records that its leader has lost, so it does not follow: stop the node, copy its data " +
+		"directory if you need them, and replace the node as docs/operations/scale.md describes"
+	for _, id := range s.cfg.Store.Diverged() {
+		found = append(found, finding{Group: id, Problem: problem})
+	}
+	return found
+}
+
 // missingHolders returns the nodes of a group that do not respond, and were not declared dead.
 func (s *Service) missingHolders(cat *metadata.Catalog, mp metadata.Partition) (nodes []uint64) {
 	for _, id := range mp.Holders() {

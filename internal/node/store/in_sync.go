@@ -11,6 +11,9 @@ func (s *Store) OutOfSync() *replica.OutOfSync { return s.cfg.Host.OutOfSync() }
 // RecoveryElections lists the recovery elections that this node holds.
 func (s *Store) RecoveryElections() []replica.RecoveryElection { return s.cfg.Host.RecoveryElections() }
 
+// Diverged is [replica.Host.Diverged].
+func (s *Store) Diverged() []replica.GroupID { return s.cfg.Host.Diverged() }
+
 // KeepsUpWith is [replica.Host.KeepsUpWith].
 func (s *Store) KeepsUpWith(follower, leader uint64) bool {
 	return s.cfg.Host.KeepsUpWith(follower, leader)

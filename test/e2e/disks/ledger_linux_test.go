@@ -44,6 +44,7 @@ type ledger struct {
 	aborted      map[string]bool
 	names        map[position]string
 	reused       bool                       // only the first reuse of an offset is reported
+	rewound      bool                       // offsets may be used again, so consumers may skip records
 	received     map[string]map[string]bool // by consumer
 	lost         []string                   // within the guarantees
 }
@@ -58,7 +59,7 @@ func newLedger(t *testing.T, of topic) *ledger {
 // locate requires l.mu.
 func (l *ledger) locate(name string, at position) {
 	other, used := l.names[at]
-	if used && other != name && !l.reused {
+	if used && other != name && !l.reused && !l.rewound {
 		l.reused = true
 		l.t.Errorf("%s/%d: offset %d has named both %s and %s", l.topic.name, at.partition, at.offset, other, name)
 	}
@@ -73,6 +74,12 @@ func (l *ledger) acknowledge(name string, at position) {
 	l.locate(name, at)
 	l.acknowledged[name] = acknowledgement{at, time.Now()}
 	l.total++
+}
+
+func (l *ledger) rewind() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rewound = true
 }
 
 func (l *ledger) abort(name string) {
@@ -170,7 +177,7 @@ func (l *ledger) missedBy(consumer string, stored []storedRecord) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	missed := slices.DeleteFunc(slices.Clone(stored), func(r storedRecord) bool { return l.received[consumer][r.name] })
-	if len(missed) == 0 {
+	if len(missed) == 0 || l.rewound {
 		return nil
 	}
 	return fmt.Errorf("%s has missed %d of the %d records of %s, such as %v", consumer, len(missed), len(stored), l.topic.name, missed[0])

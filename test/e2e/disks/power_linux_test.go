@@ -80,7 +80,8 @@ func cutDuringShutdown(l *load) []*machine {
 	return l.cutPower(l.site.machines)
 }
 
-// restoreSnapshots copies the disks seconds apart, and restores those copies.
+// restoreSnapshots copies the disks seconds apart, and restores those copies. The nodes cannot tell that from a power failure, which takes
+// nothing from a persisted topic, so such a topic uses its lost offsets again.
 func restoreSnapshots(l *load) []*machine {
 	began := time.Now()
 	for _, m := range l.site.machines {
@@ -93,6 +94,11 @@ func restoreSnapshots(l *load) []*machine {
 		m.disk.unmount()
 		must(l.t, os.Rename(m.disk.image+".snapshot", m.disk.image))
 		m.disk.mount()
+	}
+	for _, book := range l.ledgers {
+		if book.topic.persisted {
+			book.rewind()
+		}
 	}
 	return down
 }
