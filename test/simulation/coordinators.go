@@ -89,6 +89,20 @@ func replayedCoordinatorRecords(disk *vfs.Mem) (records []coordinatorRecord) {
 	return records
 }
 
+// recoverOfflineCoordinators follows the advice for coordinators that stay offline, if the model allows them to fail. A replica whose log
+// is unreadable may have the last copy, so the recovery election of the others waits for it. It reports whether it has recovered any.
+func (w *world) recoverOfflineCoordinators() (recovered bool) {
+	if !w.history.MayFail(model.Coordinators) || w.history.Intact(model.Coordinators.Topic) {
+		return false
+	}
+	for _, p := range w.health().Offline {
+		if p.Topic == wire.CoordinatorTopic && w.recoverCoordinator(p.Partition) {
+			recovered = true
+		}
+	}
+	return recovered
+}
+
 // recoverCoordinators applies the remedy to the coordinators that the cluster reports as stopped, if the model allows them to fail. It
 // reports whether there were any.
 func (w *world) recoverCoordinators() (found bool) {
@@ -96,7 +110,7 @@ func (w *world) recoverCoordinators() (found bool) {
 		return false
 	}
 	stopped := map[uint32]bool{}
-	for _, f := range w.healthFindings() {
+	for _, f := range w.health().Findings {
 		var id uint32
 		_, err := fmt.Sscanf(f.Problem, "coordinator %d of Kafka groups and transactions has stopped", &id)
 		if err == nil {

@@ -49,6 +49,9 @@ func (w *world) applyRemedies() {
 	if w.checkObstacles(); w.ctx.Err() != nil || w.recoverCoordinators() || w.replaceLostPartitions() || w.replaceLostCoordinators() {
 		return
 	}
+	if w.recoverOfflineCoordinators() {
+		return
+	}
 	for name, placed := range w.view.Load().nodes {
 		if placed.Obstacle != "" {
 			w.abandonRemoval(name)
@@ -60,7 +63,7 @@ func (w *world) applyRemedies() {
 // reports whether it has recovered any.
 func (w *world) recoverLastCopies() (recovered bool) {
 	var stopped []wire.NamedPartition
-	for _, f := range w.healthFindings() {
+	for _, f := range w.health().Findings {
 		if f.Partition != nil && strings.Contains(f.Problem, "may have the last copy") && !slices.Contains(stopped, *f.Partition) {
 			stopped = append(stopped, *f.Partition)
 		}
@@ -88,7 +91,7 @@ func (w *world) recoverLastCopy(named wire.NamedPartition) bool {
 // replaceDivergedNode follows the advice of the health check for a replica that has records which its leader has lost. It reports whether
 // it has replaced a node.
 func (w *world) replaceDivergedNode() bool {
-	for _, f := range w.healthFindings() {
+	for _, f := range w.health().Findings {
 		n := w.member(f.Node)
 		if n == nil || !strings.Contains(f.Problem, "records that its leader has lost") || !w.mayHaveLostFlushed(f.Partition) {
 			continue
@@ -115,16 +118,16 @@ func (w *world) mayHaveLostFlushed(named *wire.NamedPartition) bool {
 	})
 }
 
-// healthFindings returns nothing if the health check fails.
-func (w *world) healthFindings() (findings []wire.HealthFinding) {
+// health returns an empty report if the health check fails.
+func (w *world) health() (report wire.ClusterHealth) {
 	_ = w.operate("check the health", func(ctx context.Context, c *client.Client) error { // the next round repeats it
 		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
 		if err == nil {
-			findings = info.Health.Findings
+			report = *info.Health
 		}
 		return err
 	})
-	return findings
+	return report
 }
 
 // learnerMayBeAhead reports whether a recovery election of the metadata can find entries that only a node without a vote has. With two
