@@ -196,7 +196,9 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	torn := h.dir.Suspects.Torn(cfg.ID)
 	o.SameBoot = o.SameBoot && !torn
 	o.Unflushed = h.dir.Identity().Unflushed || !o.SameBoot || h.interrupted.has(cfg.ID)
-	o.CheckTornEnd = (cfg.Persisted || torn) && len(l.members.OtherVoters()) > 0 // see recovery.Machine.Dismiss
+	// These logs are not suspect (recovery.Machine.Dismiss), so nothing else would notice the loss of acknowledged entries. The only copy
+	// of the metadata or a coordinator is exempt, because it could not start after a torn write that was taken for corruption.
+	o.CheckTornEnd = (cfg.Persisted || torn) && (len(l.members.OtherVoters()) > 0 || !cfg.stateOnly())
 	o.SyncOnOpen = cfg.Persisted || cfg.PersistControl || cfg.PersistSome || h.flushesAll.Load()
 	if cfg.Persisted && cfg.ID != MetadataGroup { // which is alone in its shard's rounds
 		o.Journal, o.OnJournalFlushError = h.journal.Journal, f.onFlushError

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -296,6 +297,28 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptTail(t *testing.T) {
 		f.Start(1)
 		got := sendToFirstPartition(f, 1, "s", "new")
 		if got != 1+partition.MinGap {
+			t.Errorf("the new message has offset %d", got)
+		}
+	})
+}
+
+// The record was flushed, and has no blank sector, so the power failure does not explain the damage.
+func TestFlippedBitInAPersistedLogIsNotATornWrite(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1)
+		createPersistedTopic(f)
+		sendToFirstPartition(f, 1, "s", "kept")
+		sendToFirstPartition(f, 1, "s", strings.Repeat("x", 1<<20)) // too large for the journal, which would restore it
+		file := f.PartitionFiles(1, ".log")[0]                      // of the first partition
+		end := int64(len(f.ReadFile(1, file)))
+		sendToFirstPartition(f, 1, "s", "intact")
+		f.Kill(1)
+		f.Disks[1] = f.Disks[1].RemountClone(1)
+		f.FlipBits(1, file, end-100, 1)
+		f.Start(1)
+		got := sendToFirstPartition(f, 1, "s", "new")
+		if got != 3 {
 			t.Errorf("the new message has offset %d", got)
 		}
 	})
