@@ -2940,6 +2940,7 @@ components:
         behind: {type: integer, minimum: 0, description: Lag in messages}
         waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
         lag_unknown: {type: boolean, description: "Present if a Kafka group has no committed offset. behind and waiting are then 0"}
+        left: {type: boolean, description: "Present if a Kafka group has members, and none subscribes to the topic. behind and waiting are then 0"}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
     TransactionList:
       type: object
@@ -3089,6 +3090,7 @@ components:
               end_offset: {type: integer, minimum: 0, nullable: true}
               lag: {type: integer, minimum: 0, nullable: true, description: "Null without a committed offset, and while the partition is unavailable"}
               blocked: {type: integer, minimum: 1, description: The part of the lag that waits for an open transaction; absent if there is none}
+              left: {type: boolean, description: "Present if the group has members, and none subscribes to the topic. The lag then counts in no total"}
               waiting: {type: integer, minimum: 0, description: Age of the oldest unprocessed message in microseconds}
               member_id: {type: string, nullable: true}
     KafkaPartitions:
@@ -3168,6 +3170,7 @@ components:
         behind: {type: integer, minimum: 0}
         waiting: {type: integer, minimum: 0}
         lag_unknown: {type: boolean, description: "Present if a Kafka group has no committed offset. behind and waiting are then 0"}
+        left: {type: boolean, description: "Present if a Kafka group has members, and none subscribes to the topic. behind and waiting are then 0"}
         partitions: {type: array, items: {$ref: "#/components/schemas/PartitionLag"}}
         state: {type: string, nullable: true, description: "Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Stable; null, with no members, if the caller may not use the group"}
         members:

@@ -478,6 +478,9 @@ type Lag struct {
 	// Members and Metadata are set only for a Kafka group. The metadata of its offset is reported only to users who may create backups.
 	Members  uint32
 	Metadata string
+	// Left means that a Kafka group has members, none of which subscribes to the topic. The lag then counts in no total. Servers before
+	// 0.7.0 do not report it.
+	Left bool
 }
 
 // Known is false for a Kafka group without a committed offset, whose consumers may have started anywhere.
@@ -496,7 +499,7 @@ func (l *Lag) Messages() uint64 {
 // partition: those of every group, and of each standalone consumer with a committed offset in the partition. The known names of standalone
 // consumers follow: count u32, then (id u32, name str32) each. The committed offsets, if any, follow: count u32, then (index of the lag
 // u32, offset u64) each. Older servers omit the offsets, or both names and offsets. Last, for each lag of a Kafka group: name str32,
-// members u32, metadata str32.
+// members u32, metadata str32; and then, if any group has left the topic, left u8 for each lag.
 type Lags struct {
 	More uint32
 	Lags []Lag
@@ -525,6 +528,11 @@ func (l *Lags) Append(dst []byte) []byte {
 	for i := range l.Lags {
 		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
 			dst = appendStr32(le.AppendUint32(appendStr32(dst, c.Name), c.Members), c.Metadata)
+		}
+	}
+	if slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Left }) {
+		for i := range l.Lags {
+			dst = appendBool(dst, l.Lags[i].Left)
 		}
 	}
 	return dst
@@ -587,6 +595,11 @@ func (l *Lags) Decode(src []byte) error {
 	for i := range l.Lags {
 		if c := &l.Lags[i]; c.Kind == ConsumerKafkaGroup {
 			c.Name, c.Members, c.Metadata = r.str32("group name"), r.u32(), r.str32("offset metadata")
+		}
+	}
+	if r.left() >= len(l.Lags) && slices.ContainsFunc(l.Lags, func(c Lag) bool { return c.Kind == ConsumerKafkaGroup }) {
+		for i := range l.Lags {
+			l.Lags[i].Left = r.bool()
 		}
 	}
 	return r.err()

@@ -28,7 +28,8 @@ func (d *DescribeKafkaGroups) Decode(src []byte) error {
 
 // KafkaGroups is the reply to DescribeKafkaGroups.
 //
-//	incomplete u8, count u32 and the groups, sorted by name; if any offset is blocked, blocked u64 for each offset
+//	incomplete u8, count u32 and the groups, sorted by name; if any offset is blocked or left, blocked u64 for each offset;
+//	if any is left, left u8 for each offset
 type KafkaGroups struct {
 	// Incomplete means that a coordinator could not be reached, and its groups are missing.
 	Incomplete bool
@@ -88,6 +89,9 @@ type KafkaGroupOffset struct {
 	// Blocked is the part of the lag that a read_committed consumer cannot read until an open transaction ends. Servers before 0.6.0
 	// report none, and leave it out of End.
 	Blocked uint64
+	// Left means that the group has members, none of which subscribes to the topic. The lag then counts in no total. Servers before 0.7.0
+	// do not report it.
+	Left bool
 }
 
 // Lag returns the number of retained messages that the group has not committed. It is UnknownOffset if the partition is unavailable, or
@@ -112,7 +116,8 @@ func (g *KafkaGroups) Append(dst []byte) []byte {
 			return appendStr32(le.AppendUint64(appendI64(appendI64(appendI64(dst, o.Committed), o.Start), o.End), o.Waiting), o.MemberID)
 		})
 	})
-	if !slices.ContainsFunc(g.Groups, hasBlockedOffset) {
+	anyLeft := slices.ContainsFunc(g.Groups, hasLeftOffset)
+	if !anyLeft && !slices.ContainsFunc(g.Groups, hasBlockedOffset) {
 		return dst
 	}
 	for _, group := range g.Groups {
@@ -120,7 +125,19 @@ func (g *KafkaGroups) Append(dst []byte) []byte {
 			dst = le.AppendUint64(dst, o.Blocked)
 		}
 	}
+	if !anyLeft {
+		return dst
+	}
+	for _, group := range g.Groups {
+		for _, o := range group.Offsets {
+			dst = appendBool(dst, o.Left)
+		}
+	}
 	return dst
+}
+
+func hasLeftOffset(g KafkaGroupDetails) bool {
+	return slices.ContainsFunc(g.Offsets, func(o KafkaGroupOffset) bool { return o.Left })
 }
 
 func hasBlockedOffset(g KafkaGroupDetails) bool {
@@ -137,7 +154,8 @@ func (g *KafkaGroups) Decode(src []byte) error {
 	}
 	offset := func() KafkaGroupOffset {
 		return KafkaGroupOffset{
-			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"), 0,
+			r.str32("topic name"), r.u32(), r.u32(), r.u32(), int64(r.u64()), int64(r.u64()), int64(r.u64()), r.u64(), r.str32("member id"),
+			0, false,
 		}
 	}
 	*g = KafkaGroups{r.bool(), readEach(&r, "groups", 48, func() KafkaGroupDetails {
@@ -153,6 +171,14 @@ func (g *KafkaGroups) Decode(src []byte) error {
 	for _, group := range g.Groups {
 		for i := range group.Offsets {
 			group.Offsets[i].Blocked = r.u64()
+		}
+	}
+	if r.left() == 0 {
+		return r.err()
+	}
+	for _, group := range g.Groups {
+		for i := range group.Offsets {
+			group.Offsets[i].Left = r.bool()
 		}
 	}
 	return r.err()

@@ -36,11 +36,16 @@ func TestKafkaGroupLayouts(t *testing.T) {
 			"01000000 6d": &KafkaGroups{true, []KafkaGroupDetails{{
 			"g", "T", "S", "p", "a", "n", 1, UnknownOffset, []string{"t"},
 			[]KafkaGroupMember{{"m", "M", "", "c", "h", []KafkaPartitions{{"t", []uint32{7}}}}},
-			[]KafkaGroupOffset{{"t", 1, 2, 7, UnknownOffset, 3, 4, 5, "m", 0}},
+			[]KafkaGroupOffset{{"t", 1, 2, 7, UnknownOffset, 3, 4, 5, "m", 0, false}},
 		}}},
 		"00 01000000" + strings.Repeat("00", 44) + "01000000" + strings.Repeat("00", 52) + "0600000000000000": &KafkaGroups{
 			Groups: []KafkaGroupDetails{{Offsets: []KafkaGroupOffset{{Blocked: 6}}}},
 		},
+		"00 01000000" + strings.Repeat("00", 44) + "01000000" + strings.Repeat("00", 52) + "0000000000000000 01": &KafkaGroups{
+			Groups: []KafkaGroupDetails{{Offsets: []KafkaGroupOffset{{Left: true}}}},
+		},
+		"00000000 01000000 00000000" + hex.EncodeToString([]byte{byte(ConsumerKafkaGroup)}) + strings.Repeat("00", 36) +
+			"01000000 67 02000000 00000000 01": &Lags{Lags: []Lag{{Kind: ConsumerKafkaGroup, Name: "g", Members: 2, Left: true}}},
 		"01000000 67 01 05 feffffffffffffff 01000000 73 01000000 01000000 74 00000000" +
 			"01000000 01000000 74 02000000 0300000000000000": &SeekKafkaGroup{
 			"g", true, SeekShift, -2, "s", []KafkaPartitions{{Topic: "t"}}, []KafkaPosition{{"t", 2, 3}},

@@ -209,7 +209,7 @@ groups:
           description: |
             Kafka producers wait long for their acknowledgements. The causes are those of `WhippetSlowSends`.
       - alert: WhippetGroupBehind
-        expr: max by (job, stream, topic, group) (whippet_partition_lag_seconds) > 600
+        expr: max by (job, stream, topic, group) (whippet_group_lag_seconds or whippet_partition_lag_seconds) > 600
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -219,6 +219,8 @@ groups:
             the member of each partition. `whippet cluster connections` shows the address, user, `client.id` and groups of each client.
 
             * If the group has no members, start its consumers.
+            * If it no longer reads the topic, delete its offsets there: `whippet group offset-delete GROUP --topic TOPIC`. They count only while
+              the group has no members, or one that subscribes to the topic.
             * If part of the lag is blocked, see `WhippetTransactionBlocksConsumers`.
             * If one partition lags, a record may be blocking its consumer. Consider a dead-letter topic.
             * If all partitions lag, add consumers, up to one per partition.
@@ -261,7 +263,7 @@ groups:
             Records were deleted before a queue had finished them. Unless that was intended, turn on `--hold-retention` for the queue, or raise the
             topic's retention.
       - alert: WhippetTransactionBlocksConsumers
-        expr: max by (job, stream, topic) (whippet_partition_blocked_seconds) > 300
+        expr: max by (job, stream, topic) (whippet_topic_blocked_seconds or whippet_partition_blocked_seconds) > 300
         for: 1m
         labels: {severity: warning}
         annotations:

@@ -36,6 +36,9 @@ type reader struct {
 // behind is the reader's lag in all partitions: their messages, and the time of the one that waits longest.
 func (r *reader) behind() (messages, waiting uint64) {
 	for i := range r.lags {
+		if r.lags[i].Left {
+			continue
+		}
 		messages += r.lags[i].Messages()
 		waiting = max(waiting, r.lags[i].Waiting)
 	}

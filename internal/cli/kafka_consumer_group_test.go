@@ -69,3 +69,34 @@ func TestGroupWithTheConsumerProtocol(t *testing.T) {
 	mustRun(t, connect, "group delete g")
 	prints(exitError, "group describe g", "not found")
 }
+
+func TestLagOfALeftTopicCountsInNoTotal(t *testing.T) {
+	testrace.SkipSequential(t)
+	t.Parallel()
+	node := whippettest.Start(t)
+	connect := node.ConnectionString()
+	mustRun(t, connect, "stream create a", "topic create a old 1", "topic create a new 1", "message send a old -p 0 m0 m1 m2",
+		"message send a new -p 0 m0", "group seek g --topic a.old --topic a.new --to start")
+	member, err := kgo.NewClient(kgo.SeedBrokers(node.KafkaAddr()), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("a.new"),
+		kgo.DisableAutoCommit())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer member.Close()
+	err = member.PollRecords(t.Context(), 1).Err()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ line, want string }{
+		{"--json group list", `"topics":["a.new","a.old"],"lag":1`},
+		{"--json group describe g", `"lag":1,"members"`},
+		{"--json group describe g", `"member_id":null,"left":true`},
+		{"--json consumer lag a old", `"lag_messages":0,"lag_seconds":0,"left":true`},
+		{"--json consumer lag a new", `"lag_messages":1,`},
+	} {
+		out := mustRun(t, connect, c.line)
+		if !strings.Contains(out, c.want) {
+			t.Errorf("%s lacks %s:\n%s", c.line, c.want, out)
+		}
+	}
+}

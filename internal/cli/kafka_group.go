@@ -152,7 +152,9 @@ func kafkaLagTimes(
 		if details, err := describe(ctx, g.Name); err == nil && details.Lag != wire.UnknownOffset {
 			var longest uint64
 			for _, o := range details.Offsets {
-				longest = max(longest, o.Waiting)
+				if !o.Left {
+					longest = max(longest, o.Waiting)
+				}
 			}
 			times[g.Name] = waited(longest)
 		}
@@ -262,7 +264,7 @@ func (inv *invocation) showWholeGroup(g *wire.KafkaGroupDetails) {
 	}
 	var skipped int64
 	for _, o := range g.Offsets {
-		if o.Committed != wire.UnknownOffset {
+		if o.Committed != wire.UnknownOffset && !o.Left {
 			skipped += max(0, o.Start-o.Committed)
 		}
 		lag, lagTime := inv.lagCells(&o)
@@ -290,6 +292,8 @@ func (inv *invocation) lagCells(o *wire.KafkaGroupOffset) (lag, lagTime string) 
 	switch {
 	case o.Committed == wire.UnknownOffset:
 		return "-", "-"
+	case o.Left && inv.showsExtraColumns():
+		return offsetText(o.Lag(), "unknown") + " (not subscribed)", waited(o.Waiting)
 	case o.Blocked > 0 && inv.showsExtraColumns():
 		return fmt.Sprintf("%d (%d blocked)", o.Lag(), o.Blocked), waited(o.Waiting)
 	}

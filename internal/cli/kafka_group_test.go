@@ -77,7 +77,7 @@ func TestWholeKafkaGroups(t *testing.T) {
 	if records := member.PollRecords(t.Context(), 1).Records(); len(records) != 1 || string(records[0].Value) != "m3" {
 		t.Fatalf("read %v", records)
 	}
-	prints(exitOK, "group list --states stable --list-mode list", "007|classic|Stable|consumer|1|3|a.t, a.u")
+	prints(exitOK, "group list --states stable --list-mode list", "007|classic|Stable|consumer|1|1|a.t, a.u") // it has left a.u
 	prints(exitOK, "group describe 007", "worker at 127.0.0.1")
 	prints(exitOK, "--json client list", `"group_names":["007"]`)
 	prints(exitOK, "--json consumer-group list a t", `"id":null,"name":"007","partitions_count":1,"members_count":1,"kind":"kafka-group"`)

@@ -150,6 +150,8 @@ type readerView struct {
 	Seconds  float64 `json:"lag_seconds"`
 	// LagUnknown means that a Kafka group has no committed offset. Messages and Seconds are then 0.
 	LagUnknown bool `json:"lag_unknown,omitempty"`
+	// Left means that a Kafka group has members, none of which subscribes to the topic. Messages and Seconds are then 0.
+	Left bool `json:"left,omitempty"`
 
 	waiting uint64 // the same in microseconds
 }
@@ -159,6 +161,7 @@ func viewReader(r *reader) readerView {
 	v.Messages, v.waiting = r.behind()
 	v.Seconds = float64(v.waiting) / 1e6
 	v.LagUnknown = len(r.lags) > 0 && !slices.ContainsFunc(r.lags, func(l wire.Lag) bool { return l.Known() })
+	v.Left = slices.ContainsFunc(r.lags, func(l wire.Lag) bool { return l.Left })
 	return v
 }
 

@@ -21,6 +21,8 @@ type reader struct {
 	Partitions []lag  `json:"partitions"`
 	// LagUnknown means that a Kafka group has no committed offset. Behind and Waiting are then 0.
 	LagUnknown bool `json:"lag_unknown,omitempty"`
+	// Left means that a Kafka group has members, none of which subscribes to the topic. Behind and Waiting are then 0.
+	Left bool `json:"left,omitempty"`
 }
 
 type lag struct {
@@ -91,8 +93,12 @@ func listKafkaGroups(lags []wire.Lag) (all []reader) {
 // add includes the reader's lag in one partition.
 func (r *reader) add(l wire.Lag) {
 	r.Name = cmp.Or(r.Name, l.Name)
-	r.Behind += l.Messages()
-	r.Waiting = max(r.Waiting, l.Waiting)
+	if l.Left {
+		r.Left = true
+	} else {
+		r.Behind += l.Messages()
+		r.Waiting = max(r.Waiting, l.Waiting)
+	}
 	r.LagUnknown = r.LagUnknown && !l.Known()
 	p := lag{Partition: l.PartitionID, Next: l.Next, End: l.End, Waiting: l.Waiting, LagUnknown: !l.Known()}
 	if l.Stored {

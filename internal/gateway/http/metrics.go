@@ -5,7 +5,6 @@ import (
 	"crypto/subtle"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -17,7 +16,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/metrics"
-	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -192,29 +190,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
 	out.placement(c.g.cfg.Admin.PlacementMetrics(), f.LeadsMetadata)
-
-	partitions, groups := c.g.cfg.Admin.GroupLags()
-	for _, l := range groups {
-		out.gauge("whippet_group_lag_messages",
-			"Consumer group lag in records, summed over the partitions that this node leads.", float64(l.Messages),
-			lagLabels(l)...)
-	}
-	for _, l := range partitions {
-		of := lagLabels(l, "partition", strconv.Itoa(int(l.Partition)))
-		out.gauge("whippet_partition_lag_messages", "Consumer group lag in records, for the partitions with the largest lag.",
-			float64(l.Messages), of...)
-		out.gauge("whippet_partition_lag_seconds", "Age of a consumer group's oldest unread record, for the partitions with the largest lag.",
-			l.Waiting.Seconds(), of...)
-	}
-}
-
-// lagLabels gives only Kafka groups a protocol, so that the series of other groups stay as they were.
-func lagLabels(l admin.Lag, partition ...string) []string {
-	labels := append(append([]string{"stream", l.Stream, "topic", l.Topic}, partition...), "group", l.Group)
-	if l.Kafka {
-		labels = append(labels, "protocol", "kafka")
-	}
-	return labels
+	out.lags(c.g.cfg.Admin)
 }
 
 func number(b bool) float64 {

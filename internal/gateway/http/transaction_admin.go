@@ -65,6 +65,11 @@ func (s series) transactions(from *admin.Service) {
 		"Transactions aborted in a participant because the log entries with their outcome were lost.", m.LostAborts)
 	s.gauge("whippet_blocked_offsets",
 		"Offsets after the last stable offset, summed over the partitions that this node leads.", float64(m.BlockedOffsets))
+	for _, p := range m.BlockedTopics {
+		s.gauge("whippet_topic_blocked_seconds", "Age of the oldest transaction that blocks a topic, in the partitions that this node leads.",
+			p.Age.Seconds(), "stream", p.Stream, "topic", p.Topic)
+	}
+	s.gauge("whippet_partition_blocked_omitted", "Blocked partitions that have no series of their own.", float64(m.OmittedBlocked))
 	for _, p := range m.Blocked {
 		of := []string{"stream", p.Stream, "topic", p.Topic, "partition", strconv.Itoa(int(p.Partition))}
 		s.gauge("whippet_partition_blocked_offsets", "Offsets after the last stable offset, for the partitions that have been blocked longest.",

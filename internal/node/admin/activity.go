@@ -131,7 +131,9 @@ func (s *Service) activity(t *metadata.Topic, readable bool, order cluster.Order
 		if i == 0 || o.Lag.Name != kafka[i-1].Lag.Name {
 			a.Groups = append(a.Groups, wire.GroupActivity{Name: o.Lag.Name})
 		}
-		a.Groups[len(a.Groups)-1].Behind += store.KafkaGroupLag(o.Lag, stats[o.Partition])
+		if !o.Lag.Left {
+			a.Groups[len(a.Groups)-1].Behind += store.KafkaGroupLag(o.Lag, stats[o.Partition])
+		}
 	}
 	return a
 }

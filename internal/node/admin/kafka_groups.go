@@ -114,8 +114,10 @@ func (s *Service) describeKafkaGroups(ctx context.Context, a *broker.Access, q *
 	return &wire.KafkaGroups{Groups: []wire.KafkaGroupDetails{g}}, nil
 }
 
-// totalLag adds up the partitions with a committed offset. It is unknown if one of them is unavailable, or if there are only others.
+// totalLag adds up the partitions with a committed offset, in the topics that the group has not left. It is unknown if one of them is
+// unavailable, or if there are only partitions without an offset.
 func totalLag(offsets []wire.KafkaGroupOffset) (total int64) {
+	offsets = slices.DeleteFunc(slices.Clone(offsets), func(o wire.KafkaGroupOffset) bool { return o.Left })
 	committed := 0
 	for i := range offsets {
 		if offsets[i].Committed == wire.UnknownOffset {

@@ -1,17 +1,12 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"slices"
 
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
-
-// maxReportedQueues bounds the series of queues. Those with the largest backlog are reported.
-const maxReportedQueues = 4096
 
 // QueueMetrics describes a queue in those partitions of a topic that this node leads.
 type QueueMetrics struct {
@@ -21,7 +16,7 @@ type QueueMetrics struct {
 	FullPartitions int
 }
 
-// QueueMetrics returns the state of the queues on this node, and the totals of their events since its start.
+// QueueMetrics returns the state of every queue on this node, and the totals of their events since its start.
 func (s *Service) QueueMetrics() (queues []QueueMetrics, events share.Counters) {
 	ctx, cancel := context.WithTimeout(context.Background(), store.SyncWait)
 	defer cancel()
@@ -41,6 +36,5 @@ func (s *Service) QueueMetrics() (queues []QueueMetrics, events share.Counters) 
 			m.FullPartitions++
 		}
 	}
-	slices.SortFunc(queues, func(x, y QueueMetrics) int { return cmp.Compare(y.Backlog, x.Backlog) })
-	return queues[:min(len(queues), maxReportedQueues)], s.cfg.Queues.Counters()
+	return queues, s.cfg.Queues.Counters()
 }

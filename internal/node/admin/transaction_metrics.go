@@ -16,6 +16,8 @@ type TransactionMetrics struct {
 	LostAborts     uint64
 	BlockedOffsets uint64             // between the stable offset and the end, in all partitions
 	Blocked        []BlockedPartition // those that have been blocked longest
+	OmittedBlocked int                // the other blocked partitions
+	BlockedTopics  []BlockedPartition // of every topic, the partition that has been blocked longest
 
 	OfflineCoordinators int // those without a leader of which this node has a replica
 }
@@ -60,6 +62,20 @@ func (s *Service) TransactionMetrics() TransactionMetrics {
 		return cmp.Or(cmp.Compare(y.Age, x.Age), cmp.Compare(x.Stream, y.Stream), cmp.Compare(x.Topic, y.Topic),
 			cmp.Compare(x.Partition, y.Partition))
 	})
-	m.Blocked = m.Blocked[:min(len(m.Blocked), lagPartitions)]
+	m.BlockedTopics = firstOfEachTopic(m.Blocked)
+	m.OmittedBlocked = max(0, len(m.Blocked)-detailedPartitions)
+	m.Blocked = m.Blocked[:len(m.Blocked)-m.OmittedBlocked]
 	return m
+}
+
+func firstOfEachTopic(partitions []BlockedPartition) (first []BlockedPartition) {
+	seen := map[[2]string]bool{}
+	for _, p := range partitions {
+		topic := [2]string{p.Stream, p.Topic}
+		if !seen[topic] {
+			seen[topic] = true
+			first = append(first, p)
+		}
+	}
+	return first
 }

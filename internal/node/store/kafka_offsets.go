@@ -41,7 +41,7 @@ func (c *Coordinator) KafkaOffsets(ctx context.Context, q OffsetQuery) (offsets 
 	}
 	for _, o := range committed {
 		if t := OffsetTopic(cat, o.Key); t != nil && o.Offset.Offset >= 0 {
-			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(o)})
+			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(o, t)})
 		}
 	}
 	return appendUncommitted(offsets, cat, t, assigned), nil
@@ -124,10 +124,10 @@ func (c *Coordinator) awaitApplied(ctx context.Context) bool {
 	return !c.Suspect() && (c.synced.Load() || st.Applied == st.LastIndex)
 }
 
-func kafkaLag(o coordinator.Committed) wire.Lag {
+func kafkaLag(o coordinator.Committed, t *metadata.Topic) wire.Lag {
 	return wire.Lag{
 		PartitionID: o.ID, Kind: wire.ConsumerKafkaGroup, Name: o.Group, Stored: true, Offset: uint64(o.Offset.Offset),
-		Members: uint32(o.Members), Metadata: strings.ToValidUTF8(o.Metadata, "\uFFFD"),
+		Members: uint32(o.Members), Metadata: strings.ToValidUTF8(o.Metadata, "\uFFFD"), Left: o.Subscription.HasLeft(t.Kafka.Name),
 	}
 }
 

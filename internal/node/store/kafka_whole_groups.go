@@ -142,7 +142,8 @@ func (c *Coordinator) pinGroup(ctx context.Context, g wholeGroups, group string)
 type groupSnapshot struct {
 	coordinator.Description
 
-	offsets []coordinator.Offset
+	offsets      []coordinator.Offset
+	subscription *coordinator.GroupSubscription
 }
 
 // snapshot copies one group, or all that the caller may use.
@@ -160,7 +161,7 @@ func (g wholeGroups) snapshot(name string, reply func(error)) (groups []groupSna
 		if slices.ContainsFunc(offsets, func(o coordinator.Offset) bool { return o.Incarnation > g.cat.Index() }) {
 			err = coordinator.ErrUnavailable
 		}
-		groups = append(groups, groupSnapshot{d, offsets})
+		groups = append(groups, groupSnapshot{d, offsets, g.leader.Subscription(d.ID)})
 	}
 	reply(err)
 	return groups
@@ -190,7 +191,9 @@ func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 	}
 	for _, o := range s.offsets {
 		if t := OffsetTopic(g.cat, o.Key); g.mayReadOffsets(t) && o.Offset >= 0 {
-			row(t, o.ID).Committed = o.Offset
+			r := row(t, o.ID)
+			r.Committed = o.Offset
+			r.Left = s.subscription.HasLeft(t.Kafka.Name)
 		}
 	}
 	if s.HasAssignment() {

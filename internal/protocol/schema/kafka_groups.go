@@ -59,6 +59,7 @@ type KafkaOffset struct {
 	Waiting     uint64  `json:"waiting"` // microseconds
 	MemberID    *string `json:"member_id"`
 	Blocked     uint64  `json:"blocked,omitempty"` // the part of the lag that waits for an open transaction
+	Left        bool    `json:"left,omitempty"`    // no member subscribes to the topic, so the lag counts in no total
 }
 
 // KafkaGroupDetailsOf returns the JSON form of a group.
@@ -69,7 +70,7 @@ func KafkaGroupDetailsOf(g *wire.KafkaGroupDetails) KafkaGroupDetails {
 	}), each(g.Offsets, func(o *wire.KafkaGroupOffset) KafkaOffset {
 		return KafkaOffset{
 			o.Topic, o.StreamID, o.TopicID, o.PartitionID, known(o.Committed), known(o.Start), known(o.End), known(o.Lag()), o.Waiting,
-			NullIfEmpty(o.MemberID), o.Blocked,
+			NullIfEmpty(o.MemberID), o.Blocked, o.Left,
 		}
 	})}
 }

@@ -19,6 +19,8 @@ type Activity struct {
 	HasEpoch   bool     // Generation is the epoch of a consumer group
 	Assigned   []Member // empty during a rebalance
 	Offsets    []ActiveOffset
+
+	Subscription *GroupSubscription
 }
 
 // ActiveOffset is a committed offset. Recent means that the group has committed in its topic recently, or shortly before it stopped.
@@ -74,7 +76,7 @@ func (l *Leader) Activity(within, lasting time.Duration, wanted func(id string) 
 func (g *storedGroup) activity(id string, recent time.Duration) Activity {
 	a := Activity{
 		ID: id, Members: g.memberIDs(), Generation: g.generation.Number, HasEpoch: g.consumers != nil,
-		Assigned: slices.Clone(g.assignedMembers()), Offsets: make([]ActiveOffset, 0, len(g.offsets)),
+		Assigned: slices.Clone(g.assignedMembers()), Offsets: make([]ActiveOffset, 0, len(g.offsets)), Subscription: g.subscription(),
 	}
 	for _, o := range g.offsets {
 		a.Offsets = append(a.Offsets, ActiveOffset{o.Key, o.Offset, g.topics[o.topic()].committed > recent})

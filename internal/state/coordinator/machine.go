@@ -90,8 +90,9 @@ func (m *Machine) Writes() (writes []*Write) {
 // Committed is an offset with its group.
 type Committed struct {
 	Offset
-	Group   string
-	Members int
+	Group        string
+	Members      int
+	Subscription *GroupSubscription // shared by the group's offsets
 }
 
 // Committed returns the offsets that this replica has applied, in no particular order. It may be called on any replica.
@@ -99,8 +100,9 @@ func (m *Machine) Committed() (offsets []Committed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for id, g := range m.state.groups {
+		subscription := g.subscription()
 		for _, o := range g.offsets {
-			offsets = append(offsets, Committed{o, id, g.memberCount()})
+			offsets = append(offsets, Committed{o, id, g.memberCount(), subscription})
 		}
 	}
 	return offsets
@@ -110,9 +112,13 @@ func (m *Machine) Committed() (offsets []Committed) {
 func (m *Machine) CommittedInTopic(stream, topic uint32) (offsets []Committed) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, ref := range m.state.offsetsIn(topicID{stream, topic}) {
+	var subscription *GroupSubscription
+	for i, ref := range m.state.offsetsIn(topicID{stream, topic}) {
 		g := m.state.groups[ref.group]
-		offsets = append(offsets, Committed{g.offsets[Partition{stream, topic, ref.partition}], ref.group, g.memberCount()})
+		if i == 0 || offsets[i-1].Group != ref.group { // a group's offsets are adjacent
+			subscription = g.subscription()
+		}
+		offsets = append(offsets, Committed{g.offsets[Partition{stream, topic, ref.partition}], ref.group, g.memberCount(), subscription})
 	}
 	return offsets
 }

@@ -70,18 +70,33 @@ func MatchTopics(ctx context.Context, all iter.Seq[string], pattern string) (nam
 	if pattern == "" {
 		return nil
 	}
-	re, err := regexp.Compile(pattern)
-	if err != nil {
-		return nil // CheckPattern has kept it out
-	}
-	re.Longest() // anchors around the text would not survive an open \Q
+	re := compilePattern(pattern)
 	for name := range all {
 		if ctx.Err() != nil {
 			break
 		}
-		if at := re.FindStringIndex(name); at != nil && at[1]-at[0] == len(name) {
+		if matchesWhole(re, name) {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// compilePattern returns nil for a pattern that CheckPattern refuses.
+func compilePattern(pattern string) *regexp.Regexp {
+	re, err := regexp.Compile(pattern)
+	if err != nil {
+		return nil
+	}
+	re.Longest() // anchors around the text would not survive an open \Q
+	return re
+}
+
+// matchesWhole takes a result of compilePattern.
+func matchesWhole(re *regexp.Regexp, name string) bool {
+	if re == nil {
+		return false
+	}
+	at := re.FindStringIndex(name)
+	return at != nil && at[1]-at[0] == len(name)
 }

@@ -99,6 +99,34 @@ func (u *kafkaUser) expectOffsets(group string, want ...int64) {
 	}
 }
 
+func TestGroupThatHasLeftATopic(t *testing.T) {
+	t.Parallel()
+	b := launch(t)
+	u := &kafkaUser{node: whippettest.Start(t, whippettest.WithConfig(func(c *server.Config) { c.HTTP.WebUI = true }))}
+	u.page = b.open(t, u.node.URL()+"/ui", 1280, 900)
+	producer := u.kafkaClient(kgo.AllowAutoTopicCreation())
+	var offsets kadm.Offsets
+	for _, topic := range []string{"old", "new"} {
+		u.check(producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr())
+		offsets.AddOffset(topic, 0, 0, -1)
+	}
+	u.check(kadm.NewClient(producer).CommitAllOffsets(t.Context(), "billing", offsets))
+	member := u.kafkaClient(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("new"), kgo.DisableAutoCommit())
+	u.check(member.CommitRecords(t.Context(), member.PollRecords(t.Context(), 1).Records()...))
+
+	u.logIn(whippettest.Username, whippettest.Password)
+	u.click("Consumer groups")
+	u.cells("billing", "new, old", "Stable", "1", "0")
+	u.click("billing")
+	u.says("Total lag\n0")
+	u.says("Time lag\n–")
+	u.says("Not subscribed")
+	u.shots("left topic")
+	u.visit("#/topics/old/consumers")
+	u.cells("billing", "Kafka group", "1", "not subscribed")
+	u.sound()
+}
+
 func TestNewTopicOnANodeWithDefaults(t *testing.T) {
 	t.Parallel()
 	b := launch(t)

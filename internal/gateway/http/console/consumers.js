@@ -22,6 +22,8 @@ const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group
 export const groupState = (members, found) => (members > 0 ? badge(found.length > 0 ? 'plain' : 'good', 'Active')
   : badge('plain', 'Empty', 'The group has no members'));
 
+export const leftBadge = () => badge('plain', 'Not subscribed', 'No member subscribes to this topic, so its lag counts in no total or alert');
+
 const resetActions = { consumer: 'reset_consumer', consumer_group: 'reset_group', kafka_group: 'reset_kafka_group' };
 
 // resetButton names no standalone consumer in its check, because resetOffsets addresses one by its number.
@@ -36,7 +38,7 @@ export const lagAgeColumn = {
 };
 
 // totalLag formats the lag of one of a topic's consumers.
-export const totalLag = (consumer) => (consumer.lag_unknown ? null : number(consumer.behind));
+export const totalLag = (consumer) => (consumer.lag_unknown ? null : consumer.left ? 'not subscribed' : number(consumer.behind));
 
 // consumers is the tab with a topic's consumer groups, standalone consumers and Kafka groups.
 export function consumers(path, find) {

@@ -1,6 +1,6 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
-import { lagAge } from './consumers.js';
+import { lagAge, leftBadge } from './consumers.js';
 import { findingCards } from './diagnosis.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { dialog, field } from './form.js';
@@ -37,7 +37,9 @@ const memberTitle = (member) => member.client_id || member.id;
 const timeLag = (offset) => (offset.lag === null ? 1 : offset.waiting);
 
 // Without a committed offset, the lag is unknown and counts in no total. A total of only such partitions is unknown too.
-function counted(offsets) {
+// The lag in a topic that the group has left counts in no total either.
+function counted(all) {
+  const offsets = all.filter((offset) => !offset.left);
   const withCommit = offsets.filter((offset) => offset.committed_offset !== null);
   return withCommit.length > 0 ? withCommit : offsets;
 }
@@ -82,7 +84,7 @@ export function kafkaGroupPage({ query }) {
     actions.hidden = state.hidden = false;
     const byID = new Map(group.members.map((member) => [member.id, member]));
     const assigned = Map.groupBy(group.offsets, (offset) => offset.member_id);
-    const highest = group.offsets.reduce((most, offset) => Math.max(most, offset.lag), 100); // a small lag gets a small bar
+    const highest = counted(group.offsets).reduce((most, offset) => Math.max(most, offset.lag), 100); // a small lag gets a small bar
     const consumes = group.protocol_type === '' || group.protocol_type === 'consumer';
     totals.update([
       ['Members', number(group.members_count)], ['Topics', number(group.topics.length)], ['Partitions', number(group.offsets.length)],
@@ -191,6 +193,12 @@ function committed({ committed_offset: offset, start_offset: start, topic, parti
   return [link || number(offset), offset < start && h('div', null, badge('warn', `${number(start - offset)} deleted unread`, 'The committed offset is below the log start'))];
 }
 
+function lagCell(row) {
+  if (row.lag === null) return muted('unknown');
+  if (row.left) return [muted(number(row.lag)), h('div', null, leftBadge())];
+  return [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' }), blockedMark(row.blockedLag)];
+}
+
 function offsetTable() {
   const client = (row) => (row.member ? memberTitle(row.member) : '');
   return table({
@@ -202,8 +210,8 @@ function offsetTable() {
       },
       { title: 'Partition', number: true, text: (row) => String(row.partition_id) },
       {
-        title: 'Client ID', class: 'topic', minor: true, by: client, signature: (row) => row.member?.id ?? null,
-        render: (row) => (row.member ? h('div', { class: 'path' }, name(client(row), { title: row.member.id })) : muted('unassigned')),
+        title: 'Client ID', class: 'topic', minor: true, by: client, signature: (row) => [row.member?.id ?? null, row.left ?? false],
+        render: (row) => (row.member ? h('div', { class: 'path' }, name(client(row), { title: row.member.id })) : muted(row.left ? 'none' : 'unassigned')),
       },
       { title: 'Log start', number: true, minor: true, help: 'Offset of the oldest retained record', text: (row) => known(row.start_offset) },
       {
@@ -212,9 +220,8 @@ function offsetTable() {
       },
       { title: 'End offset', number: true, minor: true, help: 'Offset that the next record will get', text: (row) => known(row.end_offset) },
       {
-        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest, row.blockedLag],
-        render: (row) => (row.lag === null ? muted('unknown')
-          : [number(row.lag), h('meter', { value: row.lag, max: row.highest, 'aria-hidden': 'true' }), blockedMark(row.blockedLag)]),
+        title: 'Lag', number: true, by: (row) => row.lag ?? -1, signature: (row) => [row.lag, row.highest, row.blockedLag, row.left ?? false],
+        render: lagCell,
       },
       {
         title: 'Time lag', number: true, minor: true, help: 'Age of the oldest record that has not been consumed',
