@@ -49,6 +49,7 @@ var metricSections = []struct{ name, pattern string }{
 	{"Fetching from followers", "_rack_"},
 	{"Transactions", "_transaction|_blocked_"},
 	{"Consumer lag", "_lag_"},
+	{"Topics", "_topic_"},
 	{"Memory", "_memory_"},
 	{"Disk", "_(disk|flush|journal|scrub|segments?)_"},
 	{"Security", "_(certificate|sign_ins|audit|authorization|quota)_"},

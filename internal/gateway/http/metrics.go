@@ -190,6 +190,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.gauge("whippet_metadata_leader", "1 if this node is the controller, which leads the metadata.", number(f.LeadsMetadata))
 	out.count("whippet_moved_bytes_total", "Bytes that this node has downloaded for replica moves.", uint64(f.MovedBytes))
 	out.placement(c.g.cfg.Admin.PlacementMetrics(), f.LeadsMetadata)
+	out.topics(c.g.cfg.Admin)
 	out.lags(c.g.cfg.Admin)
 }
 

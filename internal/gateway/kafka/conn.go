@@ -117,6 +117,7 @@ type conn struct {
 	out           *socket.Writer
 	unsent        *gateway.Buffer // responses that leave with the next one
 	records       heldRecords     // of the current Fetch response
+	fetchedCounts []fetchedCount  // of its current round
 	racks         rackHistory     // of fetches with a rack
 	changeArrived time.Time       // of the current request, if it administers
 	lastCommit    time.Time       // when a wait for a batch last ended in success

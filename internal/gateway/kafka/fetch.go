@@ -56,6 +56,7 @@ type fetchRound struct {
 }
 
 func (c *conn) newFetchRound(access *broker.Access, req *kmsg.FetchRequest) fetchRound {
+	c.fetchedCounts = c.fetchedCounts[:0]
 	return fetchRound{
 		resp: req.ResponseKind().(*kmsg.FetchResponse), level: isolationOf(req.IsolationLevel), limit: int(min(req.MaxBytes, maxFetchBytes)),
 		wrapped: wraps(req), rack: c.viewRack(access, req),
@@ -176,7 +177,7 @@ func (c *conn) fetch(access *broker.Access, req *kmsg.FetchRequest) (kmsg.Respon
 			if shortened != nil {
 				shortened.Stop()
 			}
-			c.client.CountDelivered(round.count, round.size)
+			c.countDelivered(&round)
 			if req.Rack != "" {
 				c.finishRackFetch(&round)
 			}
@@ -384,6 +385,7 @@ func (c *conn) readPartition(
 	}
 	round.read += len(fetched.Aborts) * abortEntrySize
 	round.count += fetched.Count
+	c.fetchedCounts = append(c.fetchedCounts, fetchedCount{p.Delivered(), fetched.Count, fetched.Size})
 	round.ready = round.ready || fetched.Next < readable
 	fetched = c.records.take(out, fetched)
 	return nil

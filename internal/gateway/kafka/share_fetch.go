@@ -149,6 +149,7 @@ func (r *shareRequest) acquire(ctx context.Context, p sharePartition, index int,
 	}
 	held.takeAcquired(got)
 	r.c.client.CountDelivered(got.Count, len(got.Records))
+	r.c.client.DeliveredFrom(q.Key()).Add(got.Count, len(got.Records))
 	result := r.result(p)
 	result.Records = got.Records
 	for _, run := range got.Ranges {

@@ -67,6 +67,7 @@ type Service struct {
 	started time.Time
 	intent  atomic.Uint32 // a shutdownIntent
 	lagging lagging
+	traffic topicTotals
 	groups  groupWatch
 	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
 

@@ -160,7 +160,7 @@ func (p KafkaPartition) Produce(rec store.RecordBuffer, summary recordbatch.Summ
 		return wire.ErrTransientNotAccepted
 	}
 	batch := recordbatch.Batch(rec.Bytes()[store.RecordHeadroom:])
-	counted := &countedProduce{to, p.c, uint32(batch.Count()), received}
+	counted := &countedProduce{to, p.c, p.part, uint32(batch.Count()), received}
 	// A Kafka producer pipelines its requests. With followers, the reader continues with the next ones, and the shard replicates together
 	// whatever has arrived. Without them there is nothing to share.
 	how.Inline = local.Sole()
@@ -176,13 +176,14 @@ func (p KafkaPartition) Forward(batch recordbatch.Batch, how store.Submit, to An
 	if local == nil {
 		return wire.ErrTransientNotAccepted
 	}
-	return p.c.b.cfg.Mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, uint32(batch.Count()), len(batch)})
+	return p.c.b.cfg.Mirrors.Forward(p.Topic, local, batch, how.Resumes, &countedProduce{to, p.c, p.part, uint32(batch.Count()), len(batch)})
 }
 
 // countedProduce adds an appended batch to the node's metrics.
 type countedProduce struct {
 	to       Answer
 	c        *Conn
+	part     *route.Partition
 	messages uint32
 	bytes    int
 }
@@ -190,7 +191,7 @@ type countedProduce struct {
 // Done implements Answer.
 func (p *countedProduce) Done(o Outcome) {
 	if o.Err == nil {
-		p.c.b.meters.received.add(p.c.id, p.messages, p.bytes)
+		p.c.countReceived(p.part, p.messages, p.bytes)
 	}
 	p.to.Done(o)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/metrics"
+	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/wire"
@@ -40,6 +41,12 @@ func (m *meters) init() {
 		m.codes = append(m.codes, info.Code)
 	}
 	m.took = make([]metrics.Histogram, len(m.codes))
+}
+
+// countReceived counts a batch that has been stored.
+func (c *Conn) countReceived(part *route.Partition, messages uint32, bytes int) {
+	c.b.meters.received.add(c.id, messages, bytes)
+	part.Received.Add(messages, bytes)
 }
 
 // ObserveLatency records the latency of an answered request; began is what BeginRequest returned for it. Any goroutine may call it.
@@ -135,4 +142,12 @@ func (b *Broker) CountFetchSessions(n int64) { b.meters.fetchSessions.Add(n) }
 // CountDelivered adds the records of a Fetch response to the node's metrics.
 func (k *KafkaConn) CountDelivered(records uint32, bytes int) {
 	k.c.b.meters.delivered.add(k.c.id, records, bytes)
+}
+
+// Delivered returns the counter of the records that this node's consumers get from the partition.
+func (p KafkaPartition) Delivered() *metrics.Traffic { return &p.part.Delivered }
+
+// DeliveredFrom is [KafkaPartition.Delivered] for a partition's key.
+func (k *KafkaConn) DeliveredFrom(key store.Key) *metrics.Traffic {
+	return &k.c.b.cfg.Router.Partition(key).Delivered
 }

@@ -142,7 +142,7 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 		source.Return(got)
 		return err
 	}
-	r.setMessages(got)
+	r.setMessages(s.Topic, got)
 	return nil
 }
 
@@ -158,12 +158,18 @@ func (r *Receive) reauthorize(s queue.Subscribed) error {
 }
 
 // setMessages charges messages to the quota and the memory budget.
-func (r *Receive) setMessages(got []wire.DeliveredPartition) {
+func (r *Receive) setMessages(t *metadata.Topic, got []wire.DeliveredPartition) {
 	count, size := uint32(0), 0
 	for _, p := range got {
-		size += len(p.Records)
+		var messages uint32
 		for _, span := range p.Ranges {
-			count += span.Count
+			messages += span.Count
+		}
+		count += messages
+		size += len(p.Records)
+		mp, exists := t.Partition(p.ID)
+		if exists {
+			r.access.c.b.cfg.Router.Partition(store.KeyOf(t, mp)).Delivered.Add(messages, len(p.Records))
 		}
 	}
 	r.access.c.countDelivered(count, size)

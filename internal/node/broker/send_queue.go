@@ -496,7 +496,7 @@ func (q *sendQueue) flush() {
 			q.c.b.cfg.Router.Release(len(first.batch))
 		}
 		if first.code == 0 {
-			q.c.b.meters.received.add(q.c.id, first.count, first.received)
+			q.c.countReceived(q.part, first.count, first.received)
 		}
 		to, outcome := first.to, q.outcome(first)
 		q.c.b.putSend(first)

@@ -164,7 +164,7 @@ func (a *Access) commitTransaction(t transaction.Transactor, q *wire.CommitTrans
 		return b.endTransaction(t, refusal)
 	}
 	for _, s := range plan.received {
-		b.meters.received.add(c.id, s.count, s.bytes)
+		c.countReceived(s.part, s.count, s.bytes)
 	}
 	return b.endTransaction(t, nil)
 }

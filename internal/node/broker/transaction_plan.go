@@ -34,6 +34,7 @@ type plannedPartition struct {
 
 // receivedBatch is the size of a batch as the client sent it.
 type receivedBatch struct {
+	part  *route.Partition
 	count uint32
 	bytes int
 }
@@ -85,7 +86,7 @@ func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wir
 			return wire.StatusOf(err)
 		}
 	}
-	plan.received = append(plan.received, receivedBatch{batch.Count(), len(batch)})
+	plan.received = append(plan.received, receivedBatch{part, batch.Count(), len(batch)})
 	code := c.b.checkMessages(c.ctx, batch, cat.Compacts(topic))
 	if code == 0 {
 		batch, code = compressSend(c, batch, cat.Compression(topic))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/health"
+	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -23,6 +24,8 @@ type Partition struct {
 	RoundRobin atomic.Uint32
 	// ElectionOverdue is set if a request has waited for a leader in vain, and none has seen one since.
 	ElectionOverdue atomic.Bool
+	// Received and Delivered count the messages of this node's clients, wherever they are stored.
+	Received, Delivered metrics.Traffic
 
 	r       *Router
 	running atomic.Pointer[store.Partition] // the last result of Local that was running
@@ -133,7 +136,9 @@ func (p *Partition) PrioritizeElection() {
 
 // Consumer resolves a consumer as [store.Partition.Consumer] does.
 func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) store.Consumer {
-	return store.NewConsumer(p.Key, p.Local(), t, who, client)
+	c := store.NewConsumer(p.Key, p.Local(), t, who, client)
+	c.Delivered = &p.Delivered
+	return c
 }
 
 // Leader returns the primary and its term as one value. It is zero if nothing is known.

@@ -132,7 +132,7 @@ func (r *Router) forwardPoll(ctx context.Context, q *store.Poll, out *store.Poll
 		return err == nil, err
 	}
 	err, out.Recycle = out.DecodeRemote(reply.Payload), reply.Recycle
-	res.Charge(out, !q.Browse)
+	q.Charge(&res, out)
 	if q.Part == nil && reply.Commit != 0 {
 		out.End = q.EndAt(reply.Op)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/metrics"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/wire"
@@ -16,6 +17,8 @@ type Consumer struct {
 	Kind wire.ConsumerKind
 	// Owns means that the partition is assigned to the member. Polls is false while it is being revoked.
 	Owns, Polls bool
+	// Delivered, if set, counts the results of polls.
+	Delivered *metrics.Traffic
 
 	topic      *metadata.Topic
 	key        uint32 // of the committed offset

@@ -229,7 +229,7 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 	if tooLarge {
 		out.PollResult.Release()
 	}
-	res.Charge(out, !q.Browse)
+	q.Charge(&res, out)
 	if out.Count > 0 {
 		turn.End(out.Last + 1)
 	} else {
@@ -250,6 +250,14 @@ func (q *Poll) readMessages(ctx context.Context, state currency, out *Polled) er
 		return &ReadError{p, err}
 	}
 	return p.ReadStatus(err)
+}
+
+// Charge is [Reservation.Charge] for the poll's result. It counts what is delivered to a client of this node.
+func (q *Poll) Charge(res *Reservation, out *Polled) {
+	res.Charge(out, !q.Browse)
+	if !q.Browse && q.Budget.delivered != nil && q.Delivered != nil {
+		q.Delivered.Add(out.Count, out.Bytes)
+	}
 }
 
 // unavailable returns the result of a poll that has no log to read. A partition that failed to start or has moved must never look empty.

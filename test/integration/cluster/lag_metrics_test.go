@@ -149,14 +149,8 @@ func testLeftTopic(t *testing.T, f *fleet.Fleet, options []kgo.Opt) {
 	}
 	s.wantTotalLag("before the first member", 103)
 
-	join := func() *kgo.Client {
-		member, err := kgo.NewClient(f.KafkaOptions(1, append(options, kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit())...)...)
-		noError(t, err)
-		t.Cleanup(member.Close)
-		noError(t, member.PollRecords(t.Context(), 1).Err())
-		return member
-	}
-	member := join()
+	member := kafkaClient(f, append(options, kgo.ConsumerGroup("billing"), kgo.DisableAutoCommit())...)
+	noError(t, member.PollRecords(t.Context(), 1).Err())
 	s.wantTotalLag("with a member", 3)
 	g, err := s.c.DescribeKafkaGroup(t.Context(), "billing")
 	noError(t, err)

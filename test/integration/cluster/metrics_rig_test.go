@@ -28,7 +28,7 @@ func foundWithMetrics(f *fleet.Fleet) {
 	f.Settle()
 }
 
-func noError(t *testing.T, err error) {
+func noError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
