@@ -178,6 +178,11 @@ test-containers: docker-image test-containers-install # the image, compose.yaml 
 test-containers-install: # download the libraries of test-containers, which then needs no network
 	./test/deploy/containers/install
 
+.PHONY: test-prometheus
+test-prometheus: # the alerts and the dashboard's queries in Debian's Prometheus, on three nodes (minutes; ARGS=-full waits 20 more for the shipped alert)
+	./test/deploy/prometheus/install
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 45m -v ./test/deploy/prometheus -prometheus $(CURDIR)/bin/prometheus/usr/bin/prometheus $(ARGS)
+
 .PHONY: test-disks
 test-disks: # power failures of real ext4 and XFS file systems (needs root; half an hour; RUN=/ext4/all for one, ROUNDS=3)
 	./test/interop/kafka/install kafka
