@@ -48,7 +48,8 @@ func TestMonitoringOfKafkaClients(t *testing.T) {
 	t.Log("the rules and the dashboard work")
 	p.checkRules(t)
 	p.checkDashboard(t)
-	p.await(t, "the largest topic", `topk(1, sum by (topic) (whippet_topic_disk_bytes)) and on (topic) whippet_topic_disk_bytes{topic="clicks"}`)
+	p.await(t, "the busy topic is the largest",
+		`topk(1, sum by (topic) (whippet_topic_disk_bytes)) and on (topic) whippet_topic_disk_bytes{topic="clicks"}`)
 
 	t.Log("the stuck group continues, and the one that has left a topic stops")
 	must(t, s.ledger.CommitRecords(t.Context(), s.unread))
