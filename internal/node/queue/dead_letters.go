@@ -13,6 +13,11 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
+// catalogError is a reason against sending dead letters that follows from the catalog alone, and ends with the next change of it.
+type catalogError struct{ error }
+
+func (e catalogError) Unwrap() error { return e.error }
+
 // sendDeadLetters appends messages to the dead-letter topic of a subscription's queue. It returns their number, or 0 if the queue no
 // longer has such a topic. The letters of one partition go to the same partition, which keeps their order.
 func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscription uint64, letters []DeadLetter) (int, error) {
@@ -26,7 +31,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 	case len(letters) == 0:
 		return 0, nil
 	case err != nil:
-		return 0, err
+		return 0, catalogError{err}
 	case target == nil:
 		return 0, s.confirmNoDeadLetterTopic(ctx, from, subscription)
 	}
@@ -51,7 +56,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 		return fmt.Errorf("partition %d of the dead-letter topic %q: %w", part.ID, queue.Settings.DeadLetterTopic, err)
 	}
 	for _, batch := range batches {
-		send := route.Send{User: queue.DeadLetterSender.User, Batch: batch, DeadLetter: true}
+		send := route.Send{User: queue.DeadLetterUser(), Batch: batch, DeadLetter: true}
 		if code := s.cfg.Router.SendAndWait(ctx, part, send); code != 0 {
 			return 0, failure(code)
 		}

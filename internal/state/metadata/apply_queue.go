@@ -321,6 +321,9 @@ func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 			}
 		}
 	}
+	if c.catalog.Queue(next.Name) == nil { // a grant covers the topics of the backup
+		next.DeadLetterSender = o.Queue.DeadLetterSender
+	}
 	return wire.StatusOf(c.putQueue(&next))
 }
 
@@ -332,6 +335,7 @@ func (c *change) subscribe(q *Queue, t *Topic, from uint64) error {
 	at, _ := t.searchSubscription(q.Name)
 	c.putSubscriptions(t, slices.Insert(slices.Clone(t.subscriptions), at, Subscription{c.index, q.Name, from}))
 	c.forgetOrphans(q.Name, t)
+	q.endGrant()
 	q.topics = append(slices.Clip(q.topics), topicRef{t.Stream, t.ID})
 	return nil
 }

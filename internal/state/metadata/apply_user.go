@@ -214,6 +214,7 @@ func (o *deleteUser) apply(c *change) wire.ErrorCode {
 	if u.ID == RootUser {
 		return wire.ErrCannotDeleteUser
 	}
+	c.grantDeadLetters(u)
 	for _, t := range u.tokens {
 		c.catalog.tokens = c.catalog.tokens.remove(t.Hash)
 	}

@@ -26,7 +26,8 @@ type Queue struct {
 	// Configs has the configs that were set, and Settings the effective values of all.
 	Configs  map[string]string
 	Settings QueueSettings
-	// DeadLetterSender set the dead-letter topic. Dead letters are sent with this user's permissions.
+	// DeadLetterSender set the dead-letter topic. Dead letters are sent with this user's permissions. After the user's deletion it may
+	// be a grant: see queue_sender.go.
 	DeadLetterSender Actor
 
 	topics []topicRef // those with a Subscription of the queue, oldest subscription first

@@ -11,6 +11,9 @@ import (
 // KafkaAcceptsDeadLetters is the setting with which a topic accepts dead letters from the topics of users who may not send to it.
 const KafkaAcceptsDeadLetters = "errors.deadletterqueue.group.enable"
 
+// DeadLetterProblem begins the [wire.QueuePartition.Problem] of a queue that cannot send dead letters. The CLI looks for it.
+const DeadLetterProblem = "cannot send dead letters: "
+
 // DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
 // the queue has no dead-letter topic.
 func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
@@ -18,15 +21,8 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 	if name == "" {
 		return nil, nil
 	}
-	switch u := c.UserOf(q.DeadLetterSender); {
-	case q.DeadLetterSender == Actor{}:
-		return nil, command.Refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster: set it again", name)
-	case u == nil:
-		return nil, command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
-	case !c.Authorize(AtAnyHost(u.ID), ActionPoll, TopicResource(source)).Allowed():
-		return nil, command.Refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
-	case !c.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
-		return nil, command.Refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
+	if err := c.checkDeadLetterSender(q, source); err != nil {
+		return nil, err
 	}
 	if err := c.checkDeadLetterReaders(q, source); err != nil {
 		return nil, err
@@ -39,6 +35,36 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 		return nil, command.Refusef(wire.ErrInvalidQueue, "the dead-letter topic %q takes no records: %v", name, err)
 	}
 	return target, nil
+}
+
+// DeadLetterFault says what has to change before a queue can send dead letters.
+type DeadLetterFault uint8
+
+// The faults, in the order in which they have to be corrected.
+const (
+	NoDeadLetterFault DeadLetterFault = iota
+	DeadLetterTopicMissing
+	DeadLetterTopicUnusable
+	DeadLetterReaderDenied // a reader of the dead-letter topic is denied the source
+	DeadLetterSenderDenied // the permissions with which the topic was set no longer suffice
+)
+
+// FindDeadLetterFault classifies the error of [Catalog.DeadLetterTarget], which it also returns.
+func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic) (DeadLetterFault, error) {
+	_, cause := c.DeadLetterTarget(q, source)
+	if cause == nil {
+		return NoDeadLetterFault, nil
+	}
+	target, err := c.usableDeadLetterTopic(q)
+	switch {
+	case c.deadLetterTopic(q.Settings.DeadLetterTopic) == nil:
+		return DeadLetterTopicMissing, cause
+	case err != nil || target.Check(AppendRecords) != nil:
+		return DeadLetterTopicUnusable, cause
+	case c.checkDeadLetterReaders(q, source) != nil:
+		return DeadLetterReaderDenied, cause
+	}
+	return DeadLetterSenderDenied, cause
 }
 
 func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {

@@ -235,6 +235,63 @@ func TestDeadLetterTopic(t *testing.T) {
 	wantProblem("")
 }
 
+func TestQueueOutlivesItsUser(t *testing.T) {
+	remove := func(r queueRig) { r.root.must(&wire.DeleteUser{User: wire.Name("ann")}) }
+	deactivate := func(r queueRig) {
+		r.root.must(&wire.UpdateUser{User: wire.Name("ann"), Status: new(wire.UserInactive)})
+	}
+	denyRead := func(r queueRig) { r.addACLs("deny ann read topic shop.orders") }
+	denyWrite := func(r queueRig) { r.addACLs("deny ann write topic shop.dead") }
+	addTopic := func(r queueRig) { r.want(0, r.ensure("manager", "q", "other.jobs")) }
+	setAgain := func(r queueRig) {
+		r.want(0, r.ensure("manager", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop/dead"))
+	}
+	rename := func(r queueRig) { r.root.must(&wire.UpdateStream{Stream: shopStream, Name: "store"}) }
+	recreate := func(r queueRig) {
+		r.root.must(&wire.DeleteTopic{Stream: shopStream, Topic: wire.Name("dead")})
+		r.root.must(&wire.CreateTopic{Stream: shopStream, Name: "dead", PartitionsCount: 1})
+	}
+	restore := func(r queueRig) {
+		saved := &RestoreQueue{*r.m.Catalog().Queue("q")}
+		r.want(0, &DeleteQueue{QueueTarget: r.target("manager", "q", "")})
+		checkCode(t, r.server(OpRestoreQueue, saved), 0)
+	}
+	type steps []func(queueRig)
+	for name, c := range map[string]struct {
+		steps steps
+		sends bool
+	}{
+		"deleted":                             {steps{remove}, true},
+		"deactivated":                         {steps{deactivate}, true},
+		"deactivated and deleted":             {steps{deactivate, remove}, true},
+		"deleted, and a rename":               {steps{remove, rename}, true},
+		"deleted, and a restore":              {steps{remove, restore}, true},
+		"deactivated and denied":              {steps{deactivate, denyRead}, false},
+		"denied the source, and deleted":      {steps{denyRead, remove}, false},
+		"denied the target, and deleted":      {steps{denyWrite, remove}, false},
+		"a topic that it may not read":        {steps{addTopic, remove}, false},
+		"deleted, and another topic":          {steps{remove, addTopic}, false},
+		"deleted, and another target":         {steps{remove, recreate}, false},
+		"another topic, and set again":        {steps{remove, addTopic, setAgain}, true},
+		"another topic, and then its restore": {steps{remove, addTopic, restore}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newQueueRig(t)
+			r.want(0, r.ensure("ann", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop/dead"))
+			for _, step := range c.steps {
+				step(r)
+			}
+			cat := r.checkRestorable().Catalog()
+			for source := range cat.QueueTopics(cat.Queue("q")) {
+				target, err := cat.DeadLetterTarget(cat.Queue("q"), source)
+				if (target != nil) != c.sends {
+					t.Errorf("%s: got %v, want sends = %t", source.Name, err, c.sends)
+				}
+			}
+		})
+	}
+}
+
 func TestRestoreQueue(t *testing.T) {
 	source, r := newQueueRig(t), newQueueRig(t)
 	source.want(0, source.ensure("ann", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead", wire.QueueStart, "latest"))

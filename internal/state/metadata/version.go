@@ -314,6 +314,10 @@ const (
 
 	// A partition logs that a gap is due, and its checkpoint lists its wide gaps. An older node knows neither the record nor the format.
 	AnnouncedGaps Feature = 15
+
+	// A queue keeps sending dead letters after the user who set their topic is deleted or deactivated. An older node would apply the
+	// deletion without changing the queue.
+	LastingQueues Feature = 15
 )
 
 // Version returns the cluster version that introduces f.
