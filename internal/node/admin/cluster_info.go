@@ -22,6 +22,7 @@ func (s *Service) registerClusterInfo() {
 	detailsCall.Handle(s.cfg.Router, report(s.cfg.Broker.LocalDetails))
 	findingsCall.Handle(s.cfg.Router, s.ownFindings)
 	trendCall.Handle(s.cfg.Router, s.serveTrend)
+	nextRecordCall.Handle(s.cfg.Router, s.serveNextRecord)
 	s.cfg.Broker.Register(broker.Command{Run: broker.Handle(s.getClusterInfo), Authorize: broker.ByHandler})
 }
 

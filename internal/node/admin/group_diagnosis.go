@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"maps"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -64,7 +65,12 @@ func (s *Service) groupWarnings(ctx context.Context, v viewer) (found []diagnosi
 			readers = append(readers, r)
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
+	defer cancel()
+	var probes sync.WaitGroup
+	probes.Go(func() { s.locateStuckRecords(ctx, v.cat, readers) })
 	s.probeReaders(ctx, readers)
+	probes.Wait()
 	for _, r := range readers {
 		found = append(found, r.Findings()...)
 	}
@@ -81,8 +87,6 @@ func (s *Service) probeReaders(ctx context.Context, readers []*diagnosis.Reader)
 			offsets, probed = append(offsets, o), append(probed, r)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, store.SyncWait)
-	defer cancel()
 	s.measureKafkaOffsets(ctx, offsets)
 	for i, o := range offsets {
 		if o.End == wire.UnknownOffset {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -84,6 +85,7 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 	queues := make([]wire.QueueStatus, len(selected))
 	for i, partitions := range s.cfg.Queues.Progress(ctx, selected...) {
 		t, queue := selected[i].Topic, a.Catalog.Queue(selected[i].Queue)
+		addDeadLetterProblem(a.Catalog, queue, t, partitions)
 		queues[i] = wire.QueueStatus{
 			Name: queue.Name, StreamID: t.Stream, TopicID: t.ID, Stream: a.Catalog.StreamByID(t.Stream).Name, Topic: t.Name,
 			Configs: queue.EffectiveConfigs(), Partitions: partitions, HolderID: uint32(selected[i].ID),
@@ -94,6 +96,25 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 		}
 	}
 	return &wire.Queues{Queues: queues}, nil
+}
+
+// addDeadLetterProblem reports that a queue could send no dead letter, even if none waits yet. The queues of a mirror topic are
+// left to the checks of its promotion.
+func addDeadLetterProblem(cat *metadata.Catalog, q *metadata.Queue, t *metadata.Topic, partitions []wire.QueuePartition) {
+	_, err := cat.DeadLetterTarget(q, t)
+	if err == nil || t.ReadOnly() {
+		return
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		switch {
+		case p.Unavailable, strings.HasPrefix(p.Problem, metadata.DeadLetterProblem):
+		case p.Problem == "":
+			p.Problem = metadata.DeadLetterProblem + err.Error()
+		default:
+			p.Problem = metadata.DeadLetterProblem + err.Error() + "; " + p.Problem
+		}
+	}
 }
 
 // selectQueues returns subscriptions of a.Catalog.

@@ -133,6 +133,7 @@ func (s *Service) diagnose(a *broker.Access, info *wire.ClusterInfo, reported no
 	for _, q := range diagnosis.MergeQueues(reported.Queues) {
 		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {
 			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings.DeadLetterTopic != "")...)
+			found = append(found, q.DeadLetterFindings(now, cat, queue, t)...)
 		}
 	}
 	if voters := s.cfg.Store.Metadata().Voters(); len(voters) == 2 {

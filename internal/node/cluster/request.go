@@ -49,6 +49,8 @@ const (
 	CodeGroupTrend wire.Code = 9112
 	// CodeShutdownState asks how long a node has been running, and whether it is about to stop. It exists from cluster version 14.
 	CodeShutdownState wire.Code = 9113
+	// CodeNextRecord asks a primary which record a consumer at an offset receives next. It exists from release 0.7.0.
+	CodeNextRecord wire.Code = 9117
 	// CodeRestoreOffset has a coordinator's leader commit an offset from a backup; the body is a wire.RestoreMessages with that one offset.
 	CodeRestoreOffset wire.Code = 9120
 	// CodeKafkaGroup has a coordinator's leader run a client's command on a Kafka group. Body: the command's code u32 and its body.

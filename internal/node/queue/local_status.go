@@ -2,10 +2,12 @@ package queue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -65,11 +67,12 @@ func (q *Local) waitingSince(ctx context.Context, start uint64, allowDelays bool
 }
 
 func (q *Local) describeProblem(s share.Status) string {
+	sendError := q.deadLetterFailure()
 	switch {
 	case q.overdue.pending():
 		return "messages wait: the partition cannot commit writes, for example because a disk is full"
-	case s.Dead > 0 && q.deadLetterError != nil:
-		return "cannot send dead letters: " + q.deadLetterError.Error()
+	case s.Dead > 0 && sendError != nil:
+		return metadata.DeadLetterProblem + sendError.Error()
 	case s.Backlog > 0 && q.readError != nil:
 		return "cannot read messages: " + q.readError.Error()
 	case s.WindowFull && q.config.Window < share.MaxWindow:
@@ -85,6 +88,20 @@ func (q *Local) describeProblem(s share.Status) string {
 	return ""
 }
 
+// deadLetterFailure returns the error of the last send, unless the catalog has removed its cause since. It requires q.mu.
+func (q *Local) deadLetterFailure() error {
+	if !errors.As(q.deadLetterError, new(catalogError)) {
+		return q.deadLetterError
+	}
+	cat := q.s.cfg.Store.Catalog()
+	source, queue := findQueue(q.part.Key, cat, q.lease.Queue)
+	if queue == nil {
+		return nil
+	}
+	_, err := cat.DeadLetterTarget(queue, source)
+	return err
+}
+
 // observe updates the history. It requires q.mu.
 func (q *Local) observe() {
 	d := q.dispatcher
@@ -96,6 +113,7 @@ func (q *Local) observe() {
 	q.history.Observe(time.Duration(q.now)*time.Microsecond, diagnosis.QueueSample{
 		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
 		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow,
+		HasDead: d.HasDead(), DeadLettered: d.Counters.DeadLettered,
 	})
 }
 
@@ -103,7 +121,11 @@ func (q *Local) observe() {
 func (q *Local) Diagnose() (state diagnosis.Queue, open bool) {
 	err := q.update(func(d *share.Dispatcher) {
 		q.observe()
-		state = q.history.State(time.Duration(q.now)*time.Microsecond, d.Status().Backlog)
+		s := d.Status()
+		state = q.history.State(time.Duration(q.now)*time.Microsecond, s.Backlog, s.Dead)
+		if s.Dead > 0 && q.deadLetterError != nil {
+			state.DeadLetterError = q.deadLetterError.Error()
+		}
 	})
 	return state, err == nil
 }

@@ -27,7 +27,7 @@ func replay(lag func(second int) int, keep Retention) (kinds []Kind, trend Trend
 		end, unread := uint64(1e6+100*s), uint64(lag(s))
 		gs.Observe(second(s), []GroupSample{sampleAt(Position{Offset: end - unread, End: end, Lag: unread, UnreadBytes: unread})})
 		for _, g := range gs.Candidates(second(s)) {
-			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}}
+			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}, nil}
 			for _, f := range r.Findings() {
 				kinds = append(kinds, f.Kind)
 			}
@@ -120,7 +120,7 @@ func TestStoppedGroupIsWarnedOfRetentionAfterDays(t *testing.T) {
 			continue
 		}
 		next := &NextRecord{Age: time.Duration(s) * time.Second}
-		r := Reader{billing, gs.Group(second(s), billing).Topics[7], Topic{Name: "t"}, Retention{Age: 7 * day * time.Second}, next}
+		r := Reader{billing, gs.Group(second(s), billing).Topics[7], Topic{Name: "t"}, Retention{Age: 7 * day * time.Second}, next, nil}
 		var kinds []Kind
 		for _, f := range r.Findings() {
 			kinds = append(kinds, f.Kind)
@@ -207,7 +207,7 @@ func TestDropsAreForgotten(t *testing.T) {
 		want  Jobs
 	}{{0, 2, Jobs{2, 0}}, {time.Minute, 3, Jobs{3, time.Minute}}, {16 * time.Minute, 3, Jobs{}}, {time.Hour, 4, Jobs{1, 0}}} {
 		h.Observe(step.now, QueueSample{Trimmed: step.total})
-		if q := h.State(step.now, 0); q.Trimmed != step.want || len(q.Findings(epoch, 1, true)) != int(min(1, step.want.Count)) {
+		if q := h.State(step.now, 0, 0); q.Trimmed != step.want || len(q.Findings(epoch, 1, true)) != int(min(1, step.want.Count)) {
 			t.Errorf("at %v: %+v", step.now, q)
 		}
 	}
@@ -255,8 +255,30 @@ func TestFullWindowIsReportedAcrossShortGaps(t *testing.T) {
 		{2*time.Hour + time.Minute, 0, Jobs{}}, {3 * time.Hour, 9, Jobs{9, 0}},
 	} {
 		h.Observe(step.now, QueueSample{FullWindow: step.window})
-		if got := h.State(step.now, 0).FullWindow; got != step.want {
+		if got := h.State(step.now, 0, 0).FullWindow; got != step.want {
 			t.Errorf("at %v: %+v, want %+v", step.now, got, step.want)
+		}
+	}
+}
+
+func TestDeadLettersStallOnlyWithoutProgress(t *testing.T) {
+	var h QueueHistory
+	for _, step := range []struct {
+		now    time.Duration
+		sample QueueSample
+		want   Jobs
+	}{
+		{0, QueueSample{}, Jobs{}},
+		{time.Hour, QueueSample{HasDead: true}, Jobs{}},
+		{time.Hour + time.Minute, QueueSample{HasDead: true}, Jobs{3, time.Minute}},
+		{2 * time.Hour, QueueSample{HasDead: true, DeadLettered: 1}, Jobs{}},
+		{3 * time.Hour, QueueSample{HasDead: true, DeadLettered: 1}, Jobs{3, time.Hour}},
+		{4 * time.Hour, QueueSample{DeadLettered: 1}, Jobs{}},
+	} {
+		h.Observe(step.now, step.sample)
+		got := h.State(step.now, 3, 3).Dead
+		if got != step.want {
+			t.Errorf("at %v: got %v, want %v", step.now, got, step.want)
 		}
 	}
 }

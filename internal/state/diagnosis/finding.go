@@ -28,6 +28,7 @@ const (
 	TenantThrottled     Kind = "tenant_throttled"
 	GroupStuck          Kind = "group_stuck"
 	GroupFallingBehind  Kind = "group_falling_behind"
+	DeadLettersBlocked  Kind = "dead_letters_blocked"
 	QueueFull           Kind = "queue_full"
 	QueueWithoutWorker  Kind = "queue_without_worker"
 	MirrorStopped       Kind = "mirror_stopped"
@@ -57,6 +58,7 @@ var kinds = []struct {
 	{DiskFilling, false, "Disks that will be full within a day"},
 	{GroupLosingRecords, false, "Groups losing unread records"},
 	{QueueDropping, false, "Queues that drop jobs"},
+	{DeadLettersBlocked, false, "Queues that cannot send dead letters"},
 	{TransactionBlocking, false, "Topics blocked by an open transaction"},
 	{GroupRebalancing, false, "Groups that keep rebalancing"},
 	{TenantThrottled, false, "Throttled users"},

@@ -97,7 +97,13 @@ type Reader struct {
 	Retention Retention
 	// Next describes the record at the position that Probe has returned. It is nil if that is unknown.
 	Next *NextRecord
+	// Stuck locates the record at the position that StuckAt has returned. It is nil if that is unknown.
+	Stuck *RecordOffsets
 }
+
+// RecordOffsets has the offset of the record that a consumer at some position receives next, for each isolation level. The position itself
+// may hold a transaction's marker, an aborted record, or nothing. Nodes exchange it in binary.
+type RecordOffsets struct{ Committed, Uncommitted uint64 }
 
 // NextRecord is the first unread record of a partition.
 type NextRecord struct {
@@ -109,6 +115,12 @@ type NextRecord struct {
 func (r *Reader) Probe() (_ Position, ok bool) {
 	s := r.slowest()
 	return s.Position, s.overdue && (r.isStuck(s) || r.keepsRestarting() || r.Retention != Retention{})
+}
+
+// StuckAt returns the position whose record a finding would name, if any.
+func (r *Reader) StuckAt() (_ Position, ok bool) {
+	s := r.slowest()
+	return s.Position, s.overdue && (r.keepsRestarting() || r.phase == running && r.isStuck(s))
 }
 
 // Findings judges the group's progress in the topic.
@@ -159,16 +171,38 @@ func (r *Reader) stuckFinding(s stall) Finding {
 
 // recordFinding names the record that the group does not get past, in one of some partitions.
 func (r *Reader) recordFinding(s stall, since time.Time, what string, partitions int) Finding {
-	seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to-offset %d", s.Partition, s.Offset+1)
-	if r.IggyTopic != 0 {
-		seek += " --kind iggy"
+	offset := s.Offset
+	if r.Stuck != nil {
+		offset = r.Stuck.Committed
 	}
 	f := r.finding(GroupStuck, r.Topic, since,
-		fmt.Sprintf("%s at offset %d of %s/%d, with a lag of %d.%s", what, s.Offset, r.Topic.Name, s.Partition, s.Lag+s.Blocked,
+		fmt.Sprintf("%s at offset %d of %s/%d, with a lag of %d.%s", what, offset, r.Topic.Name, s.Partition, s.Lag+s.Blocked,
 			alsoIn(partitions)),
-		"Check that record and the consumer's log. To skip the record, stop the consumers and run "+command(seek, r.Name, r.Topic.Name)+".")
-	f.Partition, f.Offset = &s.Partition, &s.Offset
+		r.skipAdvice(s.Partition))
+	f.Partition = &s.Partition
+	f.Offset = &offset
 	return f
+}
+
+// skipAdvice has a command for each isolation level if they differ, because a node does not know that of a Kafka group.
+func (r *Reader) skipAdvice(partition uint32) string {
+	if r.Stuck == nil {
+		return "Check the consumer's log. This is the committed offset: the record could not be read, and may have a later one."
+	}
+	skip := func(offset uint64) string {
+		seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to-offset %d", partition, offset+1)
+		if r.IggyTopic != 0 {
+			seek += " --kind iggy"
+		}
+		return command(seek, r.Name, r.Topic.Name)
+	}
+	const check = "Check that record and the consumer's log. "
+	if r.IggyTopic != 0 || r.Stuck.Uncommitted == r.Stuck.Committed {
+		return check + "To skip the record, stop the consumers and run " + skip(r.Stuck.Committed) + "."
+	}
+	return check + fmt.Sprintf("To skip the record with isolation.level=read_committed, stop the consumers and run %s. "+
+		"With read_uncommitted, which is Java's default, they get the aborted record at offset %d first; to skip that, run %s instead.",
+		skip(r.Stuck.Committed), r.Stuck.Uncommitted, skip(r.Stuck.Uncommitted))
 }
 
 // lossFindings reports the committed offsets that are before the log start. It names the partition with the largest loss.

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -21,6 +22,7 @@ type QueueHistory struct {
 	attended, emptyAt  time.Duration
 	discarded, trimmed dropHistory
 	full               fullHistory
+	dead               deadHistory
 }
 
 // QueueSample is the state of a queue after a change.
@@ -30,6 +32,9 @@ type QueueSample struct {
 	Discarded, Trimmed uint64 // totals
 	// FullWindow is the limit of tracked jobs, if newer jobs wait because delayed ones have reached it. Otherwise it is 0.
 	FullWindow uint64
+	// HasDead means that rejected jobs have yet to reach the dead-letter topic. DeadLettered is the total of those that have.
+	HasDead      bool
+	DeadLettered uint64
 }
 
 // fullHistory is the latest period in which the window was full, with gaps of less than fullReportPeriod.
@@ -96,12 +101,14 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 	h.discarded.observe(now, s.Discarded)
 	h.trimmed.observe(now, s.Trimmed)
 	h.full.observe(now, s.FullWindow)
+	h.dead.observe(now, s.HasDead, s.DeadLettered+s.Discarded)
 }
 
 // State returns the partition's part of a queue's state, without the names.
-func (h *QueueHistory) State(now time.Duration, backlog uint64) Queue {
+func (h *QueueHistory) State(now time.Duration, backlog, dead uint64) Queue {
 	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
 	q.FullWindow = h.full.recent(now)
+	q.Dead = h.dead.stalled(now, dead)
 	if h.waiting {
 		q.Waiting = Jobs{backlog, now - h.emptyAt}
 	}
@@ -125,6 +132,9 @@ type Queue struct {
 	Waiting, Discarded, Trimmed Jobs
 	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it.
 	FullWindow Jobs `json:",omitzero"`
+	// Dead has the rejected jobs of the partitions that have not sent a dead letter for a while, and DeadLetterError one of their errors.
+	Dead            Jobs   `json:",omitzero"`
+	DeadLetterError string `json:",omitzero"`
 }
 
 // MergeQueues adds up the parts of each queue.
@@ -141,6 +151,8 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q.Partitions, q.Unattended = q.Partitions+p.Partitions, min(q.Unattended, p.Unattended)
 		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
 		q.FullWindow = Jobs{max(q.FullWindow.Count, p.FullWindow.Count), max(q.FullWindow.Age, p.FullWindow.Age)}
+		q.Dead = q.Dead.plus(p.Dead)
+		q.DeadLetterError = cmp.Or(q.DeadLetterError, p.DeadLetterError)
 	}
 	return merged
 }

@@ -75,6 +75,7 @@ func (r *tour) visitAllCalls() {
 	r.visitFeatures()
 	r.visitApplications()
 	r.visitDiagnosis()
+	r.visitNextRecord()
 	r.visitStoreFaults()
 	r.visitSizeLimit()
 	r.visitCompaction()
@@ -340,4 +341,18 @@ func (r *tour) visitDiagnosis() {
 	reply, err := r.Running[int(old.to%3+1)].Mesh.Ask(ctx, old.to, &old.Request)
 	r.Must(err)
 	r.capture.add("call 9110 large metadata position wait '{}' -> " + describeReply(reply))
+}
+
+// visitNextRecord makes the call that follows once a group has been stuck for minutes. Its header is that of CodeLogBounds.
+func (r *tour) visitNextRecord() {
+	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	defer cancel()
+	call := r.capture.successes()[cluster.CodeLogBounds]
+	call.Code = cluster.CodeNextRecord
+	call.Group = r.groupOf("t").Group()
+	call.Position = r.Running[1].Catalog().Index()
+	call.Body = make([]byte, 8)
+	reply, err := r.Running[int(call.to%3+1)].Mesh.Ask(ctx, call.to, &call.Request)
+	r.Must(err)
+	r.capture.add("call 9117 group position wait [0000000000000000] -> " + describeReply(reply))
 }

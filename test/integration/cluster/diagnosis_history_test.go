@@ -64,6 +64,22 @@ func (in incident) restart(node int) {
 
 const noLimit = 1 << 62
 
+func TestDiagnosisNamesTheRecordAfterAGap(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.sendRecords(1)
+		in.runOnce(in.ctx, "g", noLimit, 10*time.Second)
+		in.Stop(1)
+		in.restart(1)
+		in.Kill(1)
+		in.Disks[1] = in.Disks[1].RemountClone(1)
+		in.restart(1)
+		in.Admin = in.Connect(1)
+		in.sendRecords(3)
+		in.T.Cleanup(in.newMember("g").Close)
+		in.expectWarning(7*time.Minute, "group_stuck", "offset 100000001 of s.t/1", "`whippet group seek g --topic s.t:1 --to-offset 100000002`")
+	})
+}
+
 func TestDiagnosisOfCrashingConsumer(t *testing.T) {
 	stageForBothProtocols(t, func(in incident, options []kgo.Opt) {
 		in.sendRecords(100)

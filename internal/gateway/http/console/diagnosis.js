@@ -15,7 +15,7 @@ const labels = {
   partition_offline: 'Partition offline', transaction_blocking: 'Topic blocked', group_stuck: 'Stuck', group_falling_behind: 'Falling behind',
   group_rebalancing: 'Keeps rebalancing', group_losing_records: 'Records at risk', queue_without_worker: 'No worker',
   queue_dropping: 'Dropping jobs', tenant_throttled: 'User throttled', tiering: 'Uploads stalled', disk_filling: 'Filling a disk',
-  queue_full: 'Full of delayed jobs',
+  queue_full: 'Full of delayed jobs', dead_letters_blocked: 'Dead letters blocked',
 };
 
 const withCode = (words) => words.split('`').map((part, i) => (i % 2 === 1 ? h('code', null, part) : part));
