@@ -135,6 +135,7 @@ func (inv *invocation) createACLs(req wire.CreateACLs) (int, error) {
 	if err != nil {
 		return 0, err
 	}
+	defer inv.watchDenies(req)()
 	created, err := conn.CreateACLs(inv.ctx, req)
 	if err != nil {
 		return 0, accessFailed(err, "add the ACLs")
@@ -192,9 +193,11 @@ func (c *aclRemoveCmd) Run(inv *invocation) error {
 		if err := c.confirm(inv, "Remove %s?", plural(uint32(len(list)), "ACL")); err != nil {
 			return err
 		}
+		reportQueues := inv.watchDeadLetters()
 		if deleted, err = inv.conn.DeleteACLs(inv.ctx, list...); err != nil {
 			return accessFailed(err, "remove the ACLs")
 		}
+		reportQueues()
 		verb = "Removed"
 	}
 	inv.out.Done(struct {

@@ -30,7 +30,9 @@ func (c *aclImportCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
-	change, err := conn.ImportACLs(inv.ctx, wire.CreateACLs{ACLs: p.acls, DryRun: c.DryRun})
+	req := wire.CreateACLs{ACLs: p.acls, DryRun: c.DryRun}
+	defer inv.watchDenies(req)()
+	change, err := conn.ImportACLs(inv.ctx, req)
 	if err != nil {
 		return accessFailed(err, "add the ACLs")
 	}

@@ -70,6 +70,7 @@ type applyView struct {
 	Conflicts []string   `json:"conflicts,omitempty"`
 	Unlisted  []string   `json:"unlisted,omitempty"`
 	Warnings  []string   `json:"warnings,omitempty"`
+	Problems  []string   `json:"problems,omitempty"`
 }
 
 type stepView struct {
@@ -96,7 +97,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	if err != nil {
 		return nothingChanged(err)
 	}
-	view := &applyView{c.DryRun, steps, plan.Conflicts, plan.Unlisted, plan.Warnings}
+	view := &applyView{c.DryRun, steps, plan.Conflicts, plan.Unlisted, plan.Warnings, plan.Problems}
 	defer inv.out.Document(view)
 	deletes := a.printPlan(view)
 	changes := plural(uint64(plan.Changes()), "change")
@@ -105,6 +106,10 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 		return inv.out.Err()
 	case len(plan.Conflicts) > 0:
 		return errors.New("the file conflicts with the cluster, so nothing was changed:\n  " + strings.Join(plan.Conflicts, "\n  "))
+	case len(steps) == 0 && len(plan.Problems) > 0:
+		inv.out.Line(`The file has no changes, but the cluster has %s: see "whippet cluster health".`,
+			plural(uint64(len(plan.Problems)), "problem"))
+		return inv.out.Err()
 	case len(steps) == 0:
 		inv.out.Line("The cluster matches the file.")
 		return nil
@@ -120,6 +125,10 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	}
 	if err := a.executeSteps(steps, plan.Changes()); err != nil {
 		return err
+	}
+	if len(file.Queues)+len(file.Users) > 0 { // a repair may have failed, or an ACL may have stopped a queue
+		problems, _ := inv.deadLetterProblems()
+		inv.warnOfDeadLetters(problems)
 	}
 	inv.out.Line("Applied %s.", changes)
 	return nil
@@ -145,6 +154,9 @@ func (a *applier) printPlan(v *applyView) (deletes bool) {
 	}
 	for _, text := range v.Warnings {
 		a.warn("%s", text)
+	}
+	for _, text := range v.Problems {
+		a.warnAlways("%s", text)
 	}
 	return deletes
 }

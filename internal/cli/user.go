@@ -137,9 +137,12 @@ func (c *userDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	notices := inv.outlivingUser(c.User)
+	reportQueues := inv.watchDeadLetters()
 	if err := conn.DeleteUser(inv.ctx, c.User.name()); err != nil {
 		return failed(err, "delete user %s", c.User)
 	}
+	inv.unpin()
+	reportQueues()
 	for _, notice := range notices {
 		inv.warn("%s", notice)
 	}
@@ -231,9 +234,11 @@ func (c *userNameCmd) Run(inv *invocation) error {
 		return err
 	}
 	notices := inv.outlivingName(c.User, c.Name)
+	reportQueues := inv.watchDeadLetters()
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), &c.Name, nil); err != nil {
 		return failed(explainRename(err), "rename user %s", c.User)
 	}
+	reportQueues()
 	for _, notice := range notices {
 		inv.warn("%s", notice)
 	}
@@ -256,12 +261,14 @@ func (c *userStatusCmd) Run(inv *invocation) error {
 		return err
 	}
 	status := parseStatus(c.Status)
+	reportQueues := inv.watchDeadLetters()
 	if err := conn.UpdateUser(inv.ctx, c.User.name(), nil, &status); err != nil {
 		if status == wire.UserInactive {
 			err = adviseOn(err, wire.ErrResourceNotFound, revokeUnknownHint)
 		}
 		return failed(err, "change the status of user %s", c.User)
 	}
+	reportQueues()
 	inv.out.Result(updated{Updated: true, User: c.User.String(), Status: c.Status},
 		fmt.Sprintf("User %s is now %s", c.User, c.Status),
 		"User with ID: %s updated with status: %s", c.User, c.Status)
@@ -344,9 +351,11 @@ func (c *userPermissionsCmd) Run(inv *invocation) error {
 			return err
 		}
 	}
+	reportQueues := inv.watchDeadLetters()
 	if err := conn.UpdatePermissions(inv.ctx, c.User.name(), p); err != nil {
 		return failed(err, "update the permissions of user %s", c.User)
 	}
+	reportQueues()
 	inv.out.Result(updated{Updated: true, User: c.User.String()},
 		"Updated the permissions of user "+c.User.String(),
 		"Permissions for user with ID: %s updated", c.User)

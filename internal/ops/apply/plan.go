@@ -34,6 +34,8 @@ type Plan struct {
 	// Unlisted names the configs and ACLs that the file's objects have and keep, although the file does not list them.
 	Unlisted []string
 	Warnings []string
+	// Problems say which of the file's objects do not work. While there are any, the cluster does not match the file.
+	Problems []string
 }
 
 // Changes is the sum of [Step.Changes].
@@ -50,6 +52,8 @@ type planner struct {
 	state *State
 	// streams and topics are those that the file lists.
 	streams, topics map[string]bool
+	// deadLetterProblems is by queue.
+	deadLetterProblems map[string]string
 }
 
 // NewPlan returns the steps that make a cluster match a file. pruneACLs also removes the unlisted allow ACLs of the file's users.

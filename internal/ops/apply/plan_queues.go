@@ -10,6 +10,7 @@ import (
 )
 
 func (p *planner) planQueues(queues []Queue) {
+	p.deadLetterProblems = DeadLetterProblems(p.state.Queues)
 	byName := map[string][]wire.QueueStatus{}
 	for _, s := range p.state.Queues {
 		byName[s.Name] = append(byName[s.Name], s)
@@ -82,6 +83,7 @@ func (p *planner) planQueue(q Queue, existing []wire.QueueStatus) {
 	if len(existing) > 0 {
 		step := p.compareSettings(q, existing[0].Configs, len(missing) > 0)
 		step.Topics = present
+		p.planDeadLetterRepair(q, &step, len(unlisted) == 0)
 		switch {
 		case len(step.Set) == 0:
 		case len(unlisted) > 0:
@@ -93,6 +95,32 @@ func (p *planner) planQueue(q Queue, existing []wire.QueueStatus) {
 	}
 	for _, name := range missing {
 		p.add(Step{Action: CreateQueue, Name: q.Name, Topics: []string{name}, Set: q.Configs})
+	}
+}
+
+// DeadLetterProblems says why queues cannot send dead letters, by their name.
+func DeadLetterProblems(queues []wire.QueueStatus) map[string]string {
+	problems := map[string]string{}
+	for _, q := range queues {
+		for _, partition := range q.Partitions {
+			if strings.HasPrefix(partition.Problem, metadata.DeadLetterProblem) {
+				problems[q.Name] = partition.Problem
+			}
+		}
+	}
+	return problems
+}
+
+// planDeadLetterRepair has a queue's update set the dead-letter topic again if the queue cannot write to it. It is then written with the
+// permissions of the user who applies the file, so the file must list it, and all topics of the queue.
+func (p *planner) planDeadLetterRepair(q Queue, update *Step, listsAllTopics bool) {
+	problem := p.deadLetterProblems[q.Name]
+	if problem == "" {
+		return
+	}
+	p.Problems = append(p.Problems, "queue "+q.Name+" "+problem)
+	if q.DeadLetter() != "" && listsAllTopics && update.Set != nil {
+		update.Set[wire.QueueDeadLetterTopic] = q.DeadLetter()
 	}
 }
 

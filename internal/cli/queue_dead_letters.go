@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/ops/apply"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// deadLetterProblems describes each queue that cannot send dead letters, among those that the user may see.
+func (inv *invocation) deadLetterProblems() (byQueue map[string]string, ok bool) {
+	ctx, cancel := context.WithTimeout(inv.ctx, queueWarningWait)
+	defer cancel()
+	queues, err := inv.conn.AllQueues(ctx)
+	return apply.DeadLetterProblems(queues), err == nil
+}
+
+// watchDeadLetters precedes a change of users or ACLs. Its result follows the change, and names the queues whose dead letters it has
+// stopped.
+func (inv *invocation) watchDeadLetters() (report func()) {
+	if inv.Name == referenceName {
+		return func() {}
+	}
+	before, ok := inv.deadLetterProblems()
+	if !ok {
+		return func() {}
+	}
+	return func() {
+		after, _ := inv.deadLetterProblems()
+		maps.DeleteFunc(after, func(queue, problem string) bool { return before[queue] == problem })
+		inv.warnOfDeadLetters(after)
+	}
+}
+
+// watchDenies is watchDeadLetters for new ACLs, of which only a deny is worth the requests.
+func (inv *invocation) watchDenies(req wire.CreateACLs) (report func()) {
+	if req.DryRun || !slices.ContainsFunc(req.ACLs, func(a wire.ACL) bool { return a.Permission == acl.Deny.String() }) {
+		return func() {}
+	}
+	return inv.watchDeadLetters()
+}
+
+func (inv *invocation) warnOfDeadLetters(byQueue map[string]string) {
+	for _, queue := range slices.Sorted(maps.Keys(byQueue)) {
+		inv.warnAlways(`queue %s %s. Its rejected records wait; "whippet cluster health" has the remedy`, queue, byQueue[queue])
+	}
+}
