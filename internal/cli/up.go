@@ -34,7 +34,7 @@ type upCmd struct {
 	Advertise     []string `name:"advertise" xor:"advertise" placeholder:"[NAME://]HOST:PORT" help:"Address that each Kafka listener tells its clients, such as localhost:29092 for a mapped port."`
 	AdvertiseFile string   `name:"advertise-file" xor:"advertise" placeholder:"F" help:"Wait until F contains the value of --advertise, for a port that is known only after the container has started."`
 
-	WithRegistry bool `name:"with-schema-registry" help:"Start the built-in schema registry, on port 8081 and one more port for each further node. With another --base-port, it takes free ports."`
+	WithRegistry bool `name:"with-schema-registry" help:"Start the built-in schema registry, on port 8081, and for further nodes on the next ports except Kafka Connect's 8083. With another --base-port, it takes free ports."`
 
 	Apply string `name:"apply" placeholder:"FILE" help:"Run \"whippet apply FILE\" before reporting that the nodes are ready."`
 

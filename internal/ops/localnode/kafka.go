@@ -14,6 +14,7 @@ const (
 	DefaultKafkaPort = 9092
 	// DefaultRegistryPort is where serializers look for a schema registry.
 	DefaultRegistryPort = 8081
+	kafkaConnectPort    = 8083
 
 	// Other Kafka ports lie outside both the guarded range and the kernel's, so that a node that was down finds its port free again.
 	kafkaFrom, kafkaTo = 9_300, freeFrom
@@ -28,17 +29,32 @@ func KafkaPorts(basePort uint16, nodes int) (ports []int, release func(), err er
 
 // RegistryPorts is [KafkaPorts] for the schema registry. The first node gets the usual port even if the following ones are taken.
 func RegistryPorts(basePort uint16, nodes int) (ports []int, release func(), err error) {
-	usual := basePort == DefaultBasePort
-	first, releaseFirst, err := reserveRun(DefaultRegistryPort, usual, 1)
-	if err != nil {
-		return nil, nil, err
+	var releases []func()
+	release = func() {
+		for _, f := range releases {
+			f()
+		}
 	}
-	others, releaseOthers, err := reserveRun(DefaultRegistryPort+1, usual && DefaultRegistryPort+nodes <= DefaultBasePort, nodes-1)
-	if err != nil {
-		releaseFirst()
-		return nil, nil, err
+	for node := range nodes {
+		usual := usualRegistryPort(node)
+		port, releasePort, err := reserveRun(usual, basePort == DefaultBasePort && usual < DefaultBasePort, 1)
+		if err != nil {
+			release()
+			return nil, nil, err
+		}
+		ports = append(ports, port...)
+		releases = append(releases, releasePort)
 	}
-	return append(first, others...), func() { releaseFirst(); releaseOthers() }, nil
+	return ports, release, nil
+}
+
+// usualRegistryPort counts up from DefaultRegistryPort, and leaves out that of Kafka Connect, which often runs beside a registry.
+func usualRegistryPort(node int) int {
+	port := DefaultRegistryPort + node
+	if port >= kafkaConnectPort {
+		port++
+	}
+	return port
 }
 
 // reserveRun reserves consecutive ports, one for each node.

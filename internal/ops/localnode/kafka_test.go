@@ -22,3 +22,13 @@ func TestKafkaPortsAreReserved(t *testing.T) {
 		all = append(all, ports...)
 	}
 }
+
+func TestRegistryPortsLeaveOutThatOfKafkaConnect(t *testing.T) {
+	var got []int
+	for node := range 4 {
+		got = append(got, usualRegistryPort(node))
+	}
+	if !slices.Equal(got, []int{8081, 8082, 8084, 8085}) {
+		t.Errorf("got %v", got)
+	}
+}
