@@ -98,6 +98,7 @@ func TestKafkaHabits(t *testing.T) {
 	run(1, "is a Kafka listener", "me --tcp-reconnection-max-retries 0 --connect iggy://a:b@"+plain.KafkaAddr()+"?tls=true")
 	run(0, "", "ping --bootstrap-server "+plain.KafkaAddr())
 	run(1, "missing credentials", "me --bootstrap-server "+plain.Addr())
+	run(1, "Error: "+plain.Addr()+" is Whippet's TCP listener, not a Kafka listener", "topic list --brokers "+plain.Addr())
 	run(1, "tcp.tls is separate", "me --tcp-reconnection-max-retries 0 --connect iggy://a:b@"+plain.Addr()+"?tls=true")
 	run(2, "Use --command-config.", "me --consumer.config f")
 

@@ -14,7 +14,7 @@ func (p *Plan) Dial(ctx context.Context) (*client.Client, error) {
 	o, expected := p.Options, p.expectedPort()
 	if o.Token == "" && o.Username == "" && expected != portKafka {
 		if o.Transport != client.TCP || o.Addresses[0] == client.DefaultAddress {
-			return nil, ErrMissingCredentials
+			return nil, p.explainMissingLogin()
 		}
 		switch found := identifyPorts(ctx, &o, portKafka); found.kind {
 		case portKafka:
@@ -22,15 +22,30 @@ func (p *Plan) Dial(ctx context.Context) (*client.Client, error) {
 		case portHTTP, portForeign:
 			return nil, &wrongPortError{found}
 		default:
-			return nil, ErrMissingCredentials
+			return nil, p.explainMissingLogin()
 		}
 	}
 	return p.dialEither(ctx, expected, func(ctx context.Context, o client.Options) (*client.Client, error) {
 		if o.Token == "" && o.Username == "" {
-			return nil, ErrMissingCredentials
+			return nil, p.explainMissingLogin()
 		}
 		return Open(ctx, o)
 	})
+}
+
+// explainMissingLogin begins with the likely mistake. Its error still has the text of [ErrMissingCredentials], which scripts look for.
+func (p *Plan) explainMissingLogin() error {
+	address := p.Options.Addresses[0]
+	switch {
+	case p.in.AsIggy:
+	case p.expectedPort() == portKafka:
+		text := fmt.Sprintf("%s is Whippet's TCP listener, not a Kafka listener (%v)", address, ErrMissingCredentials)
+		advice := "Name the Kafka listener, usually on port 9092, or log in here with --connect whippet://user:password@" + address + "."
+		return &missingLoginError{advisedError{text, advice}}
+	case address == client.DefaultAddress && !p.in.Given.SelectServer() && !p.in.Inherited.SelectServer():
+		return fmt.Errorf(`no server is named, and "whippet up" is not running (%w for %s)`, ErrMissingCredentials, address)
+	}
+	return ErrMissingCredentials
 }
 
 // DialAnonymous connects without a session, which needs no quorum. Only a Kafka listener gets the credentials.

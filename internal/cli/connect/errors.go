@@ -24,3 +24,8 @@ type advisedError struct{ text, advice string }
 
 func (e *advisedError) Error() string  { return e.text }
 func (e *advisedError) Advice() string { return e.advice }
+
+// missingLoginError is [ErrMissingCredentials] with its own remedy.
+type missingLoginError struct{ advisedError }
+
+func (*missingLoginError) Unwrap() error { return ErrMissingCredentials }
