@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/base/textfile"
@@ -17,7 +18,7 @@ type applyCmd struct {
 	File          string `arg:"" name:"file" help:"TOML file, or - for standard input."`
 	DryRun        bool   `name:"dry-run" help:"Show the plan, and change nothing."`
 	PruneACLs     bool   `name:"prune-acls" help:"Remove the allow ACLs of the file's users that it does not list."`
-	AllowDeletion bool   `name:"allow-deletion" help:"Allow changes that delete records, such as a shorter retention. Without it, a terminal asks and a script fails."`
+	AllowDeletion bool   `name:"allow-deletion" help:"Allow changes that delete records, such as a shorter retention. Without it, a terminal asks and a script fails. With it, nothing is asked."`
 }
 
 // Help gives the guarantees and the exit codes.
@@ -79,7 +80,9 @@ type stepView struct {
 	ACLs []schema.ACL `json:"acls,omitempty"`
 	// Deletes says, by topic, which records the step would delete.
 	Deletes map[string]string `json:"deletes,omitempty"`
-	Done    bool              `json:"done"`
+	// Effects say which records the step would repeat, skip or release.
+	Effects []string `json:"effects,omitempty"`
+	Done    bool     `json:"done"`
 }
 
 // apply changes nothing until the whole plan has been checked and accepted.
@@ -92,12 +95,14 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	if err != nil {
 		return nothingChanged(err)
 	}
+	a.readOthers(file, state, c.PruneACLs)
 	plan := apply.NewPlan(file, state, c.PruneACLs)
 	steps, err := a.checkSteps(plan.Steps)
 	if err != nil {
 		return nothingChanged(err)
 	}
-	view := &applyView{c.DryRun, steps, plan.Conflicts, plan.Unlisted, plan.Warnings, plan.Problems}
+	a.addEffects(steps, file, state)
+	view := &applyView{c.DryRun, steps, plan.Conflicts, slices.Concat(plan.Unlisted, plan.Others), plan.Warnings, plan.Problems}
 	defer inv.out.Document(view)
 	deletes := a.printPlan(view)
 	changes := plural(uint64(plan.Changes()), "change")
@@ -122,6 +127,11 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 		if err := (confirmFlag{Yes: c.AllowDeletion}).confirm(inv, "Apply the plan, and delete these records?"); err != nil {
 			return err
 		}
+	case slices.ContainsFunc(steps, func(s stepView) bool { return len(s.Effects) > 0 }):
+		err = confirmFlag{Yes: c.AllowDeletion}.confirmChange(inv, "Apply the plan?")
+		if err != nil {
+			return err
+		}
 	}
 	if err := a.executeSteps(steps, plan.Changes()); err != nil {
 		return err
@@ -144,6 +154,7 @@ func (a *applier) printPlan(v *applyView) (deletes bool) {
 			a.warnAlways("topic %s: %s", loss.Name, loss.Value)
 			deletes = true
 		}
+		a.warnOfEffects(s.Effects)
 		for _, config := range setAll(s.Set) {
 			a.warnOfTinyRetention(config.Name + "=" + config.Value)
 		}

@@ -298,6 +298,8 @@ type consumerResetCmd struct {
 	Time       *moment `name:"time" xor:"to" required:"" placeholder:"TIME" help:"Reset to the first message at or after TIME: \"2026-01-31 08:00\", or 2h for two hours ago."`
 	Partition  *uint32 `name:"partition" placeholder:"ID" help:"Reset only this partition."`
 
+	confirmFlag `embed:""`
+
 	offset uint64 // the value of Offset
 }
 
@@ -351,6 +353,10 @@ func (c *consumerResetCmd) Run(inv *invocation) error {
 		if err := c.positionAsKafka(inv, conn, v.Partitions); err != nil {
 			return err
 		}
+	}
+	err = c.reviewPositions(inv, c.topicArgs, r, c.Consumer, v.Partitions)
+	if err != nil {
+		return err
 	}
 	if err := setPositions(inv.ctx, conn, c.topicArgs, r.Consumer, c.Consumer, v.Partitions); err != nil {
 		return err

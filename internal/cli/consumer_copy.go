@@ -12,6 +12,8 @@ type consumerCopyCmd struct {
 	readerArgs `embed:""`
 	To         ident  `arg:"" name:"to" help:"ID or name of the consumer or group that gets the positions. It is created if necessary."`
 	ToKind     string `name:"to-kind" required:"" enum:"consumer,c,consumer-group,cg,kafka-group,kg" placeholder:"KIND" help:"Its kind: consumer (c), consumer-group (cg) or kafka-group (kg)."`
+
+	confirmFlag `embed:""`
 }
 
 // Run copies the position in each partition in which the source has committed an offset.
@@ -35,6 +37,10 @@ func (c *consumerCopyCmd) Run(inv *invocation) error {
 	}
 	if len(v.Partitions) == 0 {
 		return fmt.Errorf("%s %s has no committed offsets on %s", kindText(from.Kind), c.Consumer, c.topicArgs)
+	}
+	err = c.reviewOverwrite(inv, readerArgs{topicArgs: c.topicArgs, Consumer: c.To, Kind: c.ToKind}, v.Partitions)
+	if err != nil {
+		return err
 	}
 	to := wire.Consumer{Kind: consumerKinds[c.ToKind], ID: c.To.Identifier}
 	if name, named := c.To.Text(); named && to.Kind == wire.ConsumerGroup {

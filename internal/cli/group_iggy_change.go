@@ -91,7 +91,7 @@ func (inv *invocation) checkIdle(parts ...groupPart) error {
 }
 
 // seekIggyGroup determines all new offsets before it stores any. Unlike a Kafka group's, they are stored one by one.
-func (inv *invocation) seekIggyGroup(kind string, q wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
+func (inv *invocation) seekIggyGroup(kind string, q wire.SeekKafkaGroup, review func(*movement) error) (*wire.KafkaGroupChange, error) {
 	switch {
 	case q.To == wire.SeekGroup || q.To == wire.SeekOffsets:
 		return nil, badUsage(`--to-group and --to-file move only Kafka groups; "whippet consumer copy" copies between kinds`)
@@ -114,10 +114,18 @@ func (inv *invocation) seekIggyGroup(kind string, q wire.SeekKafkaGroup) (*wire.
 			change.Offsets, positions[i] = append(change.Offsets, o), append(positions[i], nextView{o.PartitionID, uint64(o.Offset)})
 		}
 	}
+	var moved movement
+	for i, p := range parts {
+		moved.addReader(inv, p.topic, p.lags, positions[i])
+	}
 	if q.DryRun {
-		return change, nil
+		return change, review(&moved)
 	}
 	if err := inv.checkIdle(parts...); err != nil {
+		return nil, err
+	}
+	err = review(&moved)
+	if err != nil {
 		return nil, err
 	}
 	for i, p := range parts {

@@ -51,7 +51,7 @@ func TestAdviceSkipsExactlyOneRecord(t *testing.T) {
 	compacted := func(r adviceRig) {
 		r.must("topic alter-config t --set cleanup.policy=compact --set segment.ms=1")
 		r.expect("topic produce t --key a", "first\n", exitOK)
-		r.expect("topic produce t --key b", "old\nolder\npoison\n", exitOK)
+		r.expect("topic produce t --key b", "old\nold\nold\nold\npoison\n", exitOK)
 		r.expect("topic produce t --key c", "old\nnext\n", exitOK)
 		r.await("compaction", func() bool {
 			topic, err := r.admin.Topic(r.ctx, "kafka", "t")
@@ -66,7 +66,7 @@ func TestAdviceSkipsExactlyOneRecord(t *testing.T) {
 		before, after string
 	}{
 		"plain":                     {plain, kgo.ReadCommitted(), 1, 0, "poison", "next"},
-		"compacted":                 {compacted, kgo.ReadCommitted(), 3, 0, "poison", "next"},
+		"compacted":                 {compacted, kgo.ReadCommitted(), 5, 0, "poison", "next"},
 		"markers":                   {markers, kgo.ReadUncommitted(), 2, 0, "poison", "next"},
 		"aborted, read_committed":   {aborted, kgo.ReadCommitted(), 6, 0, "poison", "next"},
 		"aborted, read_uncommitted": {aborted, kgo.ReadUncommitted(), 6, 1, "aborted 1", "aborted 2"},
@@ -84,7 +84,10 @@ func TestAdviceSkipsExactlyOneRecord(t *testing.T) {
 				t.Cleanup(stuck.Close)
 				found := r.awaitFinding("group_stuck", fmt.Sprintf("at offset %d of t/0", c.offset))
 				stuck.Close()
-				r.must(r.commandsOf(found)[c.command])
+				output := r.must(r.commandsOf(found)[c.command])
+				if name == "compacted" && !strings.Contains(output, "skips up to 1 record") {
+					t.Errorf("the count includes offsets without a record:\n%s", output)
+				}
 				got = r.nextRecord(c.level)
 				if got != c.after {
 					t.Errorf("after %q, the consumer gets %q", found.NextStep, got)

@@ -55,6 +55,7 @@ type kafkaGroupSeekCmd struct {
 	Topics        []string `name:"topic" short:"t" aliases:"topics" sep:"none" placeholder:"TOPIC[:0,1]" help:"Move only on this topic, or on these of its partitions. Repeat it, or separate topics with commas. Default: all of the group's topics."`
 	DryRun        bool     `name:"dry-run" help:"Show the new offsets without committing them."`
 	groupKindFlag `embed:""`
+	confirmFlag   `embed:""`
 }
 
 // Run moves the group, and prints the old and new offsets.
@@ -102,16 +103,16 @@ func (c *kafkaGroupSeekCmd) Run(inv *invocation) error {
 }
 
 func (c *kafkaGroupSeekCmd) apply(inv *invocation, seek wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
-	conn, err := inv.connect()
+	_, err := inv.connect()
 	if err != nil {
 		return nil, err
 	}
 	if c.Kind != kindKafka {
-		return inv.seekIggyGroup(c.Kind, seek)
+		return inv.seekIggyGroup(c.Kind, seek, func(m *movement) error { return c.review(inv, m) })
 	}
-	change, err := conn.SeekKafkaGroup(inv.ctx, seek)
+	change, err := c.seekKafkaGroup(inv, seek)
 	if err != nil {
-		return nil, inv.groupFailed(err, "seek", c.Name)
+		return nil, err
 	}
 	if len(seek.Topics) > 0 { // which creates a missing group
 		if advice := inv.namesakeAdvice(c.Name, seek.Topics); advice != "" {
@@ -119,6 +120,36 @@ func (c *kafkaGroupSeekCmd) apply(inv *invocation, seek wire.SeekKafkaGroup) (*w
 		}
 	}
 	return change, nil
+}
+
+func (c *kafkaGroupSeekCmd) review(inv *invocation, m *movement) error {
+	flag := confirmFlag{Yes: c.Yes || c.DryRun}
+	return flag.acceptEffects(inv, "Change the offsets?", m.effects("group "+c.Name)...)
+}
+
+// seekKafkaGroup commits the offsets that it has reviewed, even if the log has grown since.
+func (c *kafkaGroupSeekCmd) seekKafkaGroup(inv *invocation, seek wire.SeekKafkaGroup) (*wire.KafkaGroupChange, error) {
+	seek.DryRun = true
+	plan, err := inv.conn.SeekKafkaGroup(inv.ctx, seek)
+	if err != nil {
+		return nil, inv.groupFailed(err, "seek", c.Name)
+	}
+	commit := wire.SeekKafkaGroup{Name: seek.Name, To: wire.SeekOffsets}
+	for _, o := range plan.Offsets {
+		commit.Offsets = append(commit.Offsets, o.KafkaPosition)
+	}
+	if plan.MembersCount == 0 || c.DryRun { // otherwise the server refuses the commit
+		err = c.review(inv, inv.kafkaMovement(plan))
+	}
+	if err != nil || c.DryRun {
+		return plan, err
+	}
+	done, err := inv.conn.SeekKafkaGroup(inv.ctx, commit)
+	if err != nil {
+		return nil, inv.groupFailed(err, "seek", c.Name)
+	}
+	plan.MembersCount = done.MembersCount
+	return plan, nil
 }
 
 func (c *kafkaGroupSeekCmd) request() (q wire.SeekKafkaGroup, err error) {

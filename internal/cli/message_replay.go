@@ -29,6 +29,7 @@ type messageReplayCmd struct {
 	Partitioner string `name:"partitioner" placeholder:"HASH" help:"How a stored key selects a partition: murmur2, crc32, fnv1a, iggy, original to keep it, or auto (the default) to detect it."`
 
 	compressionFlag `embed:""`
+	confirmFlag     `embed:""`
 }
 
 // Help is the long description of the command.
@@ -84,7 +85,11 @@ func (c *messageReplayCmd) Run(inv *invocation) error {
 		sources: map[deadletter.TopicID]destination{}, warned: map[string]bool{},
 		result: replayView{DryRun: c.DryRun, Topics: map[string]uint64{}},
 	}
-	if err := r.replayTopic(); err != nil {
+	err = r.replayTopic()
+	if errors.Is(err, errUnchanged) {
+		return err
+	}
+	if err != nil {
 		if r.result.Messages > 0 && !c.DryRun {
 			_, _ = fmt.Fprintf(inv.Stderr, "Replayed %s; run the command again to continue.\n", plural(r.result.Messages, "message"))
 		}
@@ -112,6 +117,10 @@ func (r *replayer) replayTopic() error {
 			return err
 		}
 	}
+	err = r.review(topic.Partitions, ends)
+	if err != nil {
+		return err
+	}
 	for i, p := range topic.Partitions {
 		if err := r.replayPartition(p.ID, ends[i]); err != nil {
 			return err
@@ -120,12 +129,16 @@ func (r *replayer) replayTopic() error {
 	return nil
 }
 
-// replayPartition replays the messages between the committed offset and end.
-func (r *replayer) replayPartition(partition uint32, end uint64) error {
-	req := client.PollRequest{
+func (r *replayer) firstPoll(partition uint32) client.PollRequest {
+	return client.PollRequest{
 		Stream: r.Stream.name(), Topic: r.Topic.name(), Partition: partition, Consumer: wire.SingleConsumer(wire.Name(string(r.Consumer))),
 		Strategy: wire.FromNext(), Count: replayPoll,
 	}
+}
+
+// replayPartition replays the messages between the committed offset and end.
+func (r *replayer) replayPartition(partition uint32, end uint64) error {
+	req := r.firstPoll(partition)
 	for {
 		polled, err := r.conn.Poll(r.inv.ctx, req)
 		if err != nil || polled.Count == 0 {

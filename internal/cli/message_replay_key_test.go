@@ -31,7 +31,7 @@ func TestReplaySendsKeysToTheirPartitions(t *testing.T) {
 		if topic == "named" {
 			line += " --partitioner murmur2"
 		}
-		if out := mustRun(t, connect, line); (strings.Count(out, "Warning") == 1) != (topic == "empty") {
+		if out := mustRun(t, connect, line); (strings.Count(out, "Warning") == 2) != (topic == "empty") {
 			t.Errorf("%s: %s", topic, out)
 		}
 		want := map[string]string{}

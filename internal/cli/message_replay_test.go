@@ -77,8 +77,8 @@ func TestReplayRestoresDeadLetters(t *testing.T) {
 	}
 	for _, step := range [][2]string{
 		{"--dry-run", "Would replay 3 messages from s/dead\n  3 to s/7\n"},
-		{"-m 1", "Replayed 1 message from s/dead\n  1 to s/7\n"},
-		{"--json", `{"messages":2,"dry_run":false,"topics":{"s/7":2}}` + "\n"},
+		{"-m 1", "Warning: this sends 1 record of s/dead again\nReplayed 1 message from s/dead\n  1 to s/7\n"},
+		{"--json", "Warning: this sends 2 records of s/dead again\n" + `{"messages":2,"dry_run":false,"topics":{"s/7":2}}` + "\n"},
 		{"", "Replayed 0 messages from s/dead\n"},
 	} {
 		if got := mustRun(t, connect, "message replay s dead "+step[0]); got != step[1] {
@@ -134,7 +134,7 @@ func TestReplayStopsAtWhatItCannotSend(t *testing.T) {
 
 	// Messages that arrive during a replay are left for the next one.
 	mustRun(t, connect, "message send s dead again")
-	if got := mustRun(t, connect, "message replay s dead --to-topic dead"); !strings.HasPrefix(got, "Replayed 1 message ") {
+	if got := mustRun(t, connect, "message replay s dead --to-topic dead"); !strings.Contains(got, "\nReplayed 1 message ") {
 		t.Error(got)
 	}
 }

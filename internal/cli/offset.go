@@ -112,6 +112,8 @@ type storedOffsetView struct {
 type offsetSetCmd struct {
 	offsetArgs `embed:""`
 	Offset     uint64 `arg:"" name:"offset" help:"Offset of the last processed message; for a Kafka group, of the next message to read."`
+
+	confirmFlag `embed:""`
 }
 
 // Run stores an offset.
@@ -123,6 +125,14 @@ func (c *offsetSetCmd) Run(inv *invocation) error {
 		return err
 	}
 	if err := c.checkDefaultKind(inv); err != nil {
+		return err
+	}
+	next := nextView{c.Partition, c.Offset}
+	if !c.kafka() {
+		next.Next++
+	}
+	err = c.reviewOverwrite(inv, readerArgs{topicArgs: c.topicArgs, Consumer: c.Consumer, Kind: c.Kind}, []nextView{next})
+	if err != nil {
 		return err
 	}
 	if err := c.write(inv.ctx, conn, func() error {

@@ -75,6 +75,7 @@ func (c *queueResetCmd) Run(inv *invocation) error {
 		return err
 	}
 	return c.withClient(inv, "reset", func(conn *client.Client, stream, topic string) error {
+		inv.warnOfEffects(c.resetEffects(inv, position))
 		if err := c.confirm(inv, "Reset %s, and forget which records are finished?", c.title()); err != nil {
 			return err
 		}
@@ -120,6 +121,7 @@ type queueDeleteCmd struct {
 // Run deletes the queue.
 func (c *queueDeleteCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "delete", func(conn *client.Client, stream, topic string) error {
+		inv.warnOfEffects(c.deletionEffects(inv))
 		if err := c.confirm(inv, "Delete %s, and forget which records are finished?", c.title()); err != nil {
 			return err
 		}

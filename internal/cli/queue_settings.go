@@ -96,6 +96,10 @@ func (c *queueUpdateCmd) Run(inv *invocation) error {
 	if err := c.reviewLimits(inv, configs); err != nil {
 		return err
 	}
+	err = c.reviewSettings(inv, configs)
+	if err != nil {
+		return err
+	}
 	err = c.withClient(inv, "update", func(conn *client.Client, stream, topic string) error {
 		return conn.UpdateQueue(inv.ctx, stream, topic, c.Name, client.QueueConfig{Configs: configs})
 	})

@@ -68,7 +68,8 @@ func TestTerminalOutput(t *testing.T) {
 		{"topic update demo orders --retention 90days", "Updated topic demo/orders: message expiry is 90days now, was 7days"},
 		{"message send demo orders -p 1 a b", "Sent 2 records to demo/orders: partition 1 at offsets 0 to 1"},
 		{"consumer-group create demo orders billing", "Created consumer group billing on demo/orders"},
-		{"consumer reset demo orders billing --last", "Reset group billing on demo/orders (3 partitions)"},
+		{"consumer reset demo orders billing --last", "Warning: with this change, group billing skips up to 2 records\n" +
+			"Reset group billing on demo/orders (3 partitions)"},
 		{"message send demo nope a", "Error: topic demo/nope not found\n" +
 			`Run "whippet topic list demo" to see what exists, or "whippet topic create demo nope 1" to create it.`},
 		{"--json topic purge demo orders", `{"purged":true,"stream":"demo","topic":"orders"}`},
@@ -110,6 +111,8 @@ func TestTerminalConfirmation(t *testing.T) {
 		{"exec whippet apply " + compact, "n\n", "update topic s.t: cleanup.policy=compact (was delete)\n" +
 			"Warning: topic s.t: Compaction deletes tombstones and all but the newest record of each key; how many is unknown.\n" +
 			"Apply the plan, and delete these records?" + declined},
+		{"exec whippet group seek g --kind iggy --to end", "n\n", "Warning: with this change, group g skips up to 2 records\n" +
+			"Change the offsets? [y/N] Error: canceled; nothing was changed\n"},
 		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 records)?" + declined},
 		{"exec whippet stream delete s", "\x04", "Delete stream s (1 topic, 2 records)? [y/N] \nError: canceled; nothing was deleted\n"},
 		{"exec sh " + goRun + " topic purge s t", "n\n", "Purge topic s/t (2 records)?" + declined},

@@ -21,6 +21,8 @@ type State struct {
 	Users  []wire.User
 	ACLs   []wire.ACL
 	Quotas []wire.Quota
+	// HasPermissions has the file's users that have Iggy's permissions, which a file cannot list.
+	HasPermissions map[string]bool
 	// ACLMirrors names the mirrors that copy ACLs, unless MirrorsUnknown is set.
 	ACLMirrors     []string
 	MirrorsUnknown bool
@@ -33,6 +35,8 @@ type Plan struct {
 	Conflicts []string
 	// Unlisted names the configs and ACLs that the file's objects have and keep, although the file does not list them.
 	Unlisted []string
+	// Others names the queues, users and states of users that stay, although the file lacks them.
+	Others   []string
 	Warnings []string
 	// Problems say which of the file's objects do not work. While there are any, the cluster does not match the file.
 	Problems []string
@@ -74,6 +78,9 @@ func NewPlan(f *File, state *State, pruneACLs bool) *Plan {
 	p.planQuotas(f.Users)
 	p.planQueues(f.Queues)
 	p.planUnlistedACLs(f.Users, pruneACLs)
+	p.noteOtherQueues(f)
+	p.noteOtherUsers(f.Users)
+	p.noteUserState(f.Users)
 	return &p.Plan
 }
 

@@ -66,7 +66,6 @@ func (p *planner) kafkaName(name string) string {
 
 // planQueue changes the settings first, because a topic can join a queue only with the settings that its other topics have.
 func (p *planner) planQueue(q Queue, existing []wire.QueueStatus) {
-	type topicID struct{ stream, topic uint32 }
 	unlisted := map[topicID]string{}
 	for _, s := range existing {
 		unlisted[topicID{s.StreamID, s.TopicID}] = s.Stream + "/" + s.Topic

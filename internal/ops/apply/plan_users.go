@@ -148,8 +148,9 @@ func (c claim) String() string {
 	return kind + " " + c.name
 }
 
-func (p *planner) planQuotas(users []User) {
-	current := map[string]map[string]string{} // by user and key
+// currentQuotas returns a new map of the users' own quotas, by user and key.
+func (p *planner) currentQuotas() map[string]map[string]string {
+	current := map[string]map[string]string{}
 	for _, q := range p.state.Quotas {
 		if len(q.Entity) != 1 || q.Entity[0].Type != quota.TypeUser || q.Entity[0].Default {
 			continue
@@ -160,6 +161,11 @@ func (p *planner) planQuotas(users []User) {
 		}
 		current[q.Entity[0].Name] = values
 	}
+	return current
+}
+
+func (p *planner) planQuotas(users []User) {
+	current := p.currentQuotas()
 	for _, u := range users {
 		wanted := map[string]string{}
 		for _, c := range u.Quotas {

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"context"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/ops/apply"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// readOthers adds what the plan only names. It cannot fail, because a file needs permissions only for the kinds of objects that it has.
+func (a *applier) readOthers(f *apply.File, s *apply.State, pruneACLs bool) {
+	ctx, cancel := context.WithTimeout(a.ctx, statusLimit)
+	defer cancel()
+	if len(f.Users) == 0 && pruneACLs {
+		s.ACLs, _ = a.conn.ACLs(ctx, wire.ACL{})
+	}
+	if len(f.Users) > 0 && s.Quotas == nil {
+		s.Quotas, _ = a.conn.Quotas(ctx)
+	}
+	s.HasPermissions = map[string]bool{}
+	for _, u := range s.Users {
+		if slices.ContainsFunc(f.Users, func(listed apply.User) bool { return listed.Name == u.Username }) {
+			s.HasPermissions[u.Username] = a.hasPermissions(ctx, u)
+		}
+	}
+	if len(f.Queues) == 0 && len(s.Topics) > 0 {
+		ctx, cancel := context.WithTimeout(ctx, queueWarningWait)
+		defer cancel()
+		s.Queues, _ = a.conn.AllQueues(ctx)
+	}
+}
+
+func (a *applier) hasPermissions(ctx context.Context, u wire.User) bool {
+	details, err := a.conn.User(ctx, clientName(wire.ID(u.ID)))
+	if err != nil || details.Permissions == nil {
+		return false
+	}
+	return details.Permissions.Global != wire.GlobalPermissions{} || len(details.Permissions.Streams) > 0
+}

@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"fmt"
+
+	"github.com/whippetmq/whippet/internal/protocol/deadletter"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// replayCount counts the records of a replay, and those of them that lose their delivery time.
+type replayCount struct{ records, released uint64 }
+
+// review reads the dead letters once to count them. A dry run prints their number as its result.
+func (r *replayer) review(partitions []wire.Partition, ends []uint64) error {
+	var n replayCount
+	for i, p := range partitions {
+		err := r.countPartition(p.ID, ends[i], &n)
+		if err != nil {
+			return err
+		}
+	}
+	var effects []string
+	if n.records > 0 && !r.DryRun {
+		effects = append(effects, fmt.Sprintf("this sends %s of %s again", plural(n.records, "record"), r.path()))
+	}
+	if n.released > 0 {
+		effects = append(effects, fmt.Sprintf("the replay removes the invalid or too distant deliver-at of %s, for delivery at once",
+			plural(n.released, "record")))
+	}
+	flag := confirmFlag{Yes: r.Yes || r.DryRun}
+	return flag.acceptEffects(r.inv, "Replay them?", effects...)
+}
+
+func (r *replayer) countPartition(partition uint32, end uint64, n *replayCount) error {
+	req := r.firstPoll(partition)
+	for {
+		polled, err := r.conn.Poll(r.inv.ctx, req)
+		if err != nil || polled.Count == 0 {
+			return err
+		}
+		for m := range polled.Messages() {
+			if m.Offset >= end || r.Count != nil && n.records == *r.Count {
+				return nil
+			}
+			n.records++
+			headers, err := m.Headers()
+			if err == nil && deadletter.NeverDelivered(headers) {
+				n.released++
+			}
+			req.Strategy = wire.FromOffset(m.Offset + 1)
+		}
+		polled.Release()
+	}
+}

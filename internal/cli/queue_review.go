@@ -1,0 +1,182 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// What the commands for queues do to records: see move_review.go.
+
+const unknownQueueEffect = "this may skip or repeat records of %s, and their number is unknown: %v"
+
+// statusForReview returns the queue's status, or else nil and the effect to report, if any.
+func (a *queueArgs) statusForReview(inv *invocation) (_ *wire.QueueStatus, effects []string) {
+	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)
+	defer cancel()
+	q, err := inv.conn.QueueStatus(ctx, a.Stream.name(), a.Topic.name(), a.Name)
+	switch {
+	case ignoreNotFound(err) != nil:
+		return nil, []string{fmt.Sprintf(unknownQueueEffect, a.title(), err)}
+	case err != nil: // the command itself reports that
+		return nil, nil
+	}
+	return q, nil
+}
+
+// resetEffects counts the unfinished records that a reset skips, and the finished or locked ones that it repeats.
+func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []string {
+	q, effects := a.statusForReview(inv)
+	if q == nil {
+		return effects
+	}
+	counter := inv.newRecordCounter(a.topicArgs)
+	byRecordTime := counter.offsetsAtRecordTime(a.Name, to)
+	var m movement
+	var delayed, dead uint64
+	for _, p := range q.Partitions {
+		if to.Partition.Given && to.Partition.ID != p.ID {
+			continue
+		}
+		target, err := a.resetTarget(inv, p, to)
+		if err != nil {
+			effects = append(effects, fmt.Sprintf(unknownQueueEffect, a.title(), err))
+			continue
+		}
+		if to.To == wire.QueueToOffset && target > p.End { // which the server refuses
+			return nil
+		}
+		other, known := byRecordTime[p.ID]
+		if !known {
+			other = target
+		}
+		moved := resetMovement(counter, p, min(target, other), max(target, other))
+		m.skipped += moved.skipped
+		m.repeated += moved.repeated
+		delayed += min(p.Delayed, moved.skipped)
+		dead += min(p.Dead, moved.skipped)
+	}
+	effects = append(slices.Compact(effects), m.effects(a.title())...)
+	if delayed > 0 {
+		effects = append(effects, fmt.Sprintf("the skipped records may include %s, which would never be delivered", plural(delayed, "delayed one")))
+	}
+	if dead > 0 {
+		effects = append(effects, fmt.Sprintf("the skipped records may include %s, which would get no dead letter", plural(dead, "rejected one")))
+	}
+	return effects
+}
+
+// resetMovement takes the lowest and the highest offset at which a partition may restart.
+func resetMovement(counter *recordCounter, p wire.QueuePartition, lowest, highest uint64) movement {
+	// The queue reports how many offsets are unfinished, but not which.
+	unfinished := p.Backlog - min(p.Backlog, lowest-min(lowest, p.Start))
+	from := max(lowest, counter.extent(p.ID).start)
+	offsets := p.End - min(p.End, from)
+	finished := offsets - min(offsets, unfinished)
+	return movement{
+		skipped:  min(p.Backlog, counter.between(p.ID, p.Start, highest)),
+		repeated: min(finished+p.Locked, counter.between(p.ID, lowest, p.End)),
+	}
+}
+
+// resetTarget returns the offset at which a partition restarts. It takes a time for one of an append.
+func (a *queueArgs) resetTarget(inv *invocation, p wire.QueuePartition, to wire.QueuePosition) (uint64, error) {
+	switch {
+	case p.Unavailable:
+		return 0, fmt.Errorf("partition %d is unavailable", p.ID)
+	case to.To == wire.QueueToLatest:
+		return p.End, nil
+	case to.To == wire.QueueToTime:
+		return position(inv.ctx, inv.conn, a.topicArgs, p.ID, wire.FromTimestamp(to.Value), 1)
+	}
+	return to.Value, nil
+}
+
+// offsetsAtRecordTime returns the targets, by partition, if the queue is one that a Kafka client has created. Such a queue seeks by the
+// records' own timestamps, and its status does not tell it from others.
+func (c *recordCounter) offsetsAtRecordTime(queue string, to wire.QueuePosition) map[uint32]uint64 {
+	if to.To != wire.QueueToTime || c.name == "" {
+		return nil
+	}
+	plan, err := c.inv.conn.SeekKafkaGroup(c.inv.ctx, wire.SeekKafkaGroup{
+		Name: queue, DryRun: true, To: wire.SeekTime, Value: int64(to.Value), Topics: []wire.KafkaPartitions{{Topic: c.name}},
+	})
+	if err != nil {
+		return nil
+	}
+	offsets := map[uint32]uint64{}
+	for _, o := range plan.Offsets {
+		offsets[o.PartitionID] = uint64(o.Offset)
+	}
+	return offsets
+}
+
+// deletionEffects counts the records that a queue has not finished.
+func (a *queueArgs) deletionEffects(inv *invocation) []string {
+	q, effects := a.statusForReview(inv)
+	if q == nil {
+		return effects
+	}
+	total, complete := q.Total()
+	if !complete {
+		return []string{fmt.Sprintf(unknownQueueEffect, a.title(), "a partition is unavailable")}
+	}
+	if total.Backlog == 0 {
+		return nil
+	}
+	counter := inv.newRecordCounter(a.topicArgs)
+	var unfinished uint64
+	for _, p := range q.Partitions {
+		unfinished += min(p.Backlog, counter.between(p.ID, p.Start, p.End))
+	}
+	return []string{fmt.Sprintf("%s has up to %s", a.title(), plural(unfinished, "unfinished record"))}
+}
+
+// reviewSettings covers all topics of a queue that loses its dead-letter topic or its delays.
+func (c *queueUpdateCmd) reviewSettings(inv *invocation, configs map[string]string) error {
+	deadLetter, redirects := configs[wire.QueueDeadLetterTopic]
+	delays, changesDelays := configs[wire.QueueAllowDelays]
+	if (!redirects || deadLetter != "") && (!changesDelays || delays == "true") {
+		return nil
+	}
+	conn, err := inv.connect()
+	if err != nil {
+		return err
+	}
+	all, err := conn.AllQueues(inv.ctx)
+	if err != nil {
+		return c.acceptEffects(inv, "Apply the change?", fmt.Sprintf(unknownQueueEffect, c.title(), err))
+	}
+	return c.acceptEffects(inv, "Apply the change?", settingEffects(all, c.Name, configs)...)
+}
+
+// settingEffects counts the records that new configs of a queue discard or release.
+func settingEffects(all []wire.QueueStatus, name string, configs map[string]string) (effects []string) {
+	for _, q := range all {
+		if q.Name != name {
+			continue
+		}
+		after, err := (&metadata.Queue{Native: true, Configs: q.Configs}).WithConfigs(configs)
+		if err != nil { // which the server refuses too
+			return nil
+		}
+		title := fmt.Sprintf("queue %s on %s/%s", q.Name, q.Stream, q.Topic)
+		discards := q.Configs[wire.QueueDeadLetterTopic] != "" && after.Settings.DeadLetterTopic == ""
+		releases := q.Configs[wire.QueueAllowDelays] == "true" && !after.Settings.AllowDelays
+		total, complete := q.Total()
+		if !complete && (discards || releases) {
+			effects = append(effects, fmt.Sprintf(unknownQueueEffect, title, "a partition is unavailable"))
+		}
+		if discards && total.Dead > 0 {
+			effects = append(effects, fmt.Sprintf("with this change, %s discards %s", title, plural(total.Dead, "rejected record")))
+		}
+		if releases && total.Backlog > 0 {
+			effects = append(effects, fmt.Sprintf("with this change, %s may deliver up to %s early, of which it knows %d to be delayed",
+				title, plural(total.Backlog, "unfinished record"), total.Delayed))
+		}
+	}
+	return effects
+}
