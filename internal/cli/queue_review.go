@@ -61,10 +61,10 @@ func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []strin
 	}
 	effects = append(slices.Compact(effects), m.effects(a.title())...)
 	if delayed > 0 {
-		effects = append(effects, fmt.Sprintf("the skipped records may include %s, which would never be delivered", plural(delayed, "delayed one")))
+		effects = append(effects, "the skipped records may include "+plural(delayed, "delayed one")+", which would never be delivered")
 	}
 	if dead > 0 {
-		effects = append(effects, fmt.Sprintf("the skipped records may include %s, which would get no dead letter", plural(dead, "rejected one")))
+		effects = append(effects, "the skipped records may include "+plural(dead, "rejected one")+", which would get no dead letter")
 	}
 	return effects
 }
