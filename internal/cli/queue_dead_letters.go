@@ -35,6 +35,19 @@ func (inv *invocation) watchDeadLetters() (report func()) {
 	}
 }
 
+// watchDeletion is watchDeadLetters for the deletion of a user. It sends nothing after one's own, since a new login would create an
+// external user again.
+func (inv *invocation) watchDeletion(user ident) (report func()) {
+	ctx, cancel := context.WithTimeout(inv.ctx, queueWarningWait)
+	defer cancel()
+	me, meErr := inv.conn.Me(ctx)
+	u, err := inv.conn.User(ctx, user.name())
+	if meErr != nil || err != nil || u.ID == me.UserID {
+		return func() {}
+	}
+	return inv.watchDeadLetters()
+}
+
 // watchDenies is watchDeadLetters for new ACLs, of which only a deny is worth the requests.
 func (inv *invocation) watchDenies(req wire.CreateACLs) (report func()) {
 	if req.DryRun || !slices.ContainsFunc(req.ACLs, func(a wire.ACL) bool { return a.Permission == acl.Deny.String() }) {

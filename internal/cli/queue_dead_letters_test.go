@@ -46,6 +46,16 @@ func TestQueueOutlivesItsAdministrator(t *testing.T) {
 	}
 }
 
+// The queue gets no grant, because ann could not send the dead letters of all its topics.
+func TestDeletingAUserNamesTheQueueThatItStops(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.setUpOrderedQueue()
+		r.must("topic create more", "queue create more mailers",
+			"acl add --deny-principal User:ann --operation read --topic more --topic dead")
+		r.expect("user delete ann", "", exitOK, "queue mailers cannot send dead letters", "has been deleted")
+	})
+}
+
 func TestAdviceEndsBlockedDeadLetters(t *testing.T) {
 	for name, c := range map[string]struct {
 		changes []string

@@ -137,7 +137,7 @@ func (c *userDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	notices := inv.outlivingUser(c.User)
-	reportQueues := inv.watchDeadLetters()
+	reportQueues := inv.watchDeletion(c.User)
 	if err := conn.DeleteUser(inv.ctx, c.User.name()); err != nil {
 		return failed(err, "delete user %s", c.User)
 	}
