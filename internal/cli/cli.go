@@ -42,6 +42,12 @@ type Process struct {
 	listPods func() ([]string, error) // replaces the DNS of Kubernetes in tests
 }
 
+// WithDialer returns a process whose commands reach their servers through d, so that a test of another package can run in virtual time.
+func (p Process) WithDialer(d client.Dialer) Process {
+	p.dialer = d
+	return p
+}
+
 // Run parses the arguments, runs the command and returns the exit code. The context ends a command early (Ctrl-C);
 // commands that run until then, such as up, treat its end as the normal way to stop.
 func Run(ctx context.Context, p Process) int {

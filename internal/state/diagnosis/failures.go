@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -43,28 +44,67 @@ func Failures(cat *metadata.Catalog, c *wire.ClusterInfo, lost func(node string)
 		}
 		found = append(found, f)
 	}
-	offline := "If this lasts, start the nodes that are down. If they cannot bring the partition back, run `whippet partition recover`."
-	if len(h.Findings) > 0 { // one of them may be the cause, and have a remedy that loses less
-		offline = "Solve the problems on the nodes first, and start those that are down. " +
-			"Only if the partition stays offline, run `whippet partition recover`."
+	offline := func(p wire.NamedPartition) string { return offlineAdvice(cat, c, p) }
+	lagging := func(wire.NamedPartition) string {
+		return "Start the nodes that are down, and let them catch up. `whippet cluster status` shows the lagging replicas."
 	}
 	return slices.Concat(found,
 		partitionFailures(cat, PartitionOffline, h.OfflineCount, h.Offline, "no leader", offline),
-		partitionFailures(cat, UnderReplicated, h.UnderReplicatedCount, h.UnderReplicated, "too few replicas in sync",
-			"Start the nodes that are down, and let them catch up. `whippet cluster status` shows the lagging replicas."))
+		partitionFailures(cat, UnderReplicated, h.UnderReplicatedCount, h.UnderReplicated, "too few replicas in sync", lagging))
+}
+
+// offlineAdvice recommends a recovery, which can lose records, only once all nodes of the partition run.
+func offlineAdvice(cat *metadata.Catalog, c *wire.ClusterInfo, p wire.NamedPartition) string {
+	mp, named := findPartition(cat, p)
+	if !named {
+		return "Start the nodes that are down. If the partition stays offline, see docs/operations/lost-quorum.md."
+	}
+	var down []string
+	for _, n := range c.Nodes {
+		if !n.Reachable && mp.Holds(uint8(n.BrokerID)) {
+			down = append(down, n.Name)
+		}
+	}
+	if len(down) > 0 {
+		return fmt.Sprintf("Start %s. If a node has lost its data, see docs/operations/lost-quorum.md.", strings.Join(down, " and "))
+	}
+	topic := "%s"
+	if p.Topic == wire.CoordinatorTopic { // it is no topic, so its Kafka name is not enough
+		topic = metadata.KafkaStream + " %s"
+	}
+	recovery := "run " + command(fmt.Sprintf("partition recover %s %d", topic, p.Partition), p.Topic) + ", which shows what would be lost."
+	if len(c.Health.Findings) > 0 { // one of them may be the cause, and have a remedy that loses less
+		return "Solve the problems on the nodes first. Only if the partition stays offline, " + recovery
+	}
+	return "If this lasts, " + recovery
+}
+
+// findPartition also finds a coordinator.
+func findPartition(cat *metadata.Catalog, p wire.NamedPartition) (_ metadata.Partition, found bool) {
+	coordinators := cat.Coordinators()
+	if p.Topic == wire.CoordinatorTopic && int(p.Partition) < len(coordinators) {
+		return coordinators[p.Partition], true
+	}
+	t := cat.KafkaTopic(p.Topic)
+	if t == nil {
+		return metadata.Partition{}, false
+	}
+	return t.Partition(p.Partition)
 }
 
 // partitionFailures only counts the partitions that are hidden or not listed.
-func partitionFailures(cat *metadata.Catalog, kind Kind, count uint32, listed []wire.NamedPartition, has, next string) (found []Finding) {
+func partitionFailures(
+	cat *metadata.Catalog, kind Kind, count uint32, listed []wire.NamedPartition, has string, advise func(wire.NamedPartition) string,
+) (found []Finding) {
 	for _, p := range listed {
 		if p.Topic != "" && len(found) < maxAffected {
-			found = append(found, partitionFinding(cat, kind, p, "has "+has+".", next))
+			found = append(found, partitionFinding(cat, kind, p, "has "+has+".", advise(p)))
 		}
 	}
 	if count == 0 {
 		return nil
 	} else if len(found) == 0 {
-		found = append(found, Topic{}.finding(kind, time.Time{}, "A partition of a hidden topic has "+has+".", next))
+		found = append(found, Topic{}.finding(kind, time.Time{}, "A partition of a hidden topic has "+has+".", advise(wire.NamedPartition{})))
 	}
 	found[0].More = count - uint32(len(found))
 	return found

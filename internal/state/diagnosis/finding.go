@@ -77,6 +77,14 @@ var kinds = []struct {
 	{OneReplica, false, "Topics with one replica"},
 }
 
+// Kinds returns all kinds, in the order of a report.
+func Kinds() (all []Kind) {
+	for _, k := range kinds {
+		all = append(all, k.kind)
+	}
+	return all
+}
+
 // maxAffected is how many cases of a kind a report lists.
 const maxAffected = 20
 

@@ -178,7 +178,7 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 			"Add workers, raise the topic's retention, or run "+command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)+".")
 	}
 	if q.FullWindow.Count > 0 {
-		remedy := "Add partitions, or use a topic for each length of delay."
+		remedy := "They start as the delayed ones are finished. To keep new jobs from waiting, use a topic for each length of delay."
 		if q.FullWindow.Count < share.MaxWindow {
 			remedy = "The node's memory for queues has lowered that limit. Give the nodes more memory, or add nodes."
 		}

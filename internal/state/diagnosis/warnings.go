@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -39,20 +40,36 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 		if t.RestorePending() {
 			found = append(found, TopicOf(t).finding(UnfinishedRestore, time.UnixMicro(int64(t.CreatedAt)),
 				fmt.Sprintf("Topic %s refuses producers and may lack records, because its restore has not finished.", t.Kafka.Name),
-				"If `whippet backup restore` is no longer running, run the same command again, or delete the topic."))
+				"If the restore is no longer running, repeat its command. To give it up, run "+command("topic delete %s", t.Kafka.Name)+"."))
 		}
 		if m := mirrorOf(cat, t); m != nil && m.Paused {
 			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", "Run "+command("mirror resume %s", m.Name)+"."))
 		} else if m != nil && t.Mirror.State == wire.MirrorStopped {
 			found = append(found, mirrorFinding(m, t, time.UnixMicro(int64(t.Mirror.Synced)),
-				fmt.Sprintf("has stopped copying %s: %s", t.Kafka.Name, t.Mirror.Reason),
-				"Remove the cause, and run "+command("mirror resume %s", m.Name)+". See docs/operations/move-from-kafka.md#when-a-mirror-stops."))
+				fmt.Sprintf("has stopped copying %s: %s.", t.Kafka.Name, t.Mirror.Reason), stoppedMirrorAdvice(m, t)))
 		}
 	}
 	if len(pairs) > 0 {
 		found = append(found, Topic{}.finding(TwoReplicas, time.Time{}, topicconfig.FactorWarning(pairs...), ""))
 	}
 	return found
+}
+
+// lostSource matches the reasons for which a mirror would stop again, because its source no longer has the history that it has copied. The
+// metadata stores a reason only as text.
+var lostSource = regexp.MustCompile(`was (truncated|recreated|deleted)`)
+
+func stoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) string {
+	const manual = " See docs/operations/move-from-kafka.md#when-a-mirror-stops."
+	copyAgain := "To copy it again, run " + command("topic delete %s", t.Kafka.Name) + ", which also deletes its groups' offsets."
+	switch {
+	case lostSource.MatchString(t.Mirror.Reason):
+		return "To keep this copy and make it writable, run " + command("mirror failover %s %s", m.Name, t.Kafka.Name) + ". " + copyAgain + manual
+	case strings.Contains(t.Mirror.Reason, "--accept-gaps"):
+		return copyAgain + " To continue although deleted keys may remain, run " +
+			command("mirror resume %s %s --accept-gaps", m.Name, t.Kafka.Name) + "." + manual
+	}
+	return "Remove the cause, and run " + command("mirror resume %s", m.Name) + "." + manual
 }
 
 // mirrorOf returns the mirror that should be copying a topic, or nil.
@@ -119,7 +136,8 @@ func OfThrottle(now time.Time, t quota.Throttle) []Finding {
 		return nil
 	}
 	f := Topic{}.finding(TenantThrottled, now.Add(-t.Age), fmt.Sprintf("User %q is throttled by the quota %v.", t.User, t.Key),
-		"Reduce its load, or find the quota with `whippet quota list` and raise it with `whippet quota set`.")
+		"Reduce its load, or raise its limit with "+command(fmt.Sprintf("quota set --user %%s %v=LIMIT", t.Key), t.User)+
+			". Add the client id if `whippet quota list` has a quota for this user with one.")
 	f.User = t.User
 	return []Finding{f}
 }

@@ -337,7 +337,7 @@ func TestDiagnosisOfQueueFullOfDelayedJobs(t *testing.T) {
 		in.ExpectDiagnosis(70 * time.Second)
 		began := time.Now()
 		send(1)
-		in.expectSince(in.expectWarning(70*time.Second, "queue_full", "limit of 32768 jobs", "Add partitions", "a topic for each"), began)
+		in.expectSince(in.expectWarning(70*time.Second, "queue_full", "limit of 32768 jobs", "a topic for each"), began)
 		in.Must(in.Admin.ResetQueue(in.ctx, "s", "t", "q", wire.QueuePosition{To: wire.QueueToLatest}))
 		in.ExpectDiagnosis(5 * time.Second)
 	})

@@ -1,0 +1,160 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// groupAdvice has the problems of consumer groups and producers.
+func groupAdvice() []adviceCase {
+	keepUp := func(o *operator) { o.consumeAs("g", 1000, 5*time.Second) }
+	speedUp := func(o *operator) {
+		o.stopClients()
+		keepUp(o)
+	}
+	deleteGroup := func(o *operator) { o.whippet("group delete g") }
+	return []adviceCase{
+		{diagnosis.GroupStuck, "is stuck at offset 3", 1, func(o *operator) {
+			o.sendRecords(10)
+			o.stopClients = o.consumeAs("g", 3, time.Hour)
+		}, remedies{"To skip the record": func(o *operator) {
+			o.stopClients()
+			o.run("group seek")
+			o.expectNextOffset(4)
+			keepUp(o)
+		}}},
+		{diagnosis.GroupStuck, "has stopped reading", 1, func(o *operator) {
+			o.load(o.Admin, 1)
+			o.runOnce(o.ctx, "g", noLimit, 5*time.Minute)
+		}, remedies{"have crashed or hang": keepUp, "no longer needed": deleteGroup}},
+		{diagnosis.GroupFallingBehind, "is falling behind", 1, readSlowly, remedies{"Speed up its consumers": speedUp}},
+		{diagnosis.GroupLosingRecords, "the oldest has waited", 1, func(o *operator) {
+			o.setConfig("retention.ms", "200000")
+			readSlowly(o)
+		}, remedies{"Raise the limit": func(o *operator) {
+			o.run("topic alter-config", "TIME", "1d")
+			speedUp(o)
+		}}},
+		{diagnosis.GroupLosingRecords, "has lost unread records of s.t/1", 1, func(o *operator) {
+			o.sendRecords(100)
+			o.runOnce(o.ctx, "g", 5, 5*time.Minute)
+			o.setConfig("segment.ms", "5000")
+			o.setConfig("retention.ms", "30000")
+		}, remedies{
+			"To continue at the oldest record": func(o *operator) {
+				o.run("group seek")
+				o.sendRecords(1)
+				o.expectNextOffset(100)
+			},
+			"no longer needed": deleteGroup,
+		}},
+		{diagnosis.GroupRebalancing, "has rebalanced", 1, func(o *operator) {
+			keepUp(o)
+			o.stopClients = o.repeat(15*time.Second, func(ctx context.Context) { o.runOnce(ctx, "g", noLimit, 20*time.Second) })
+		}, remedies{"one that keeps restarting": func(o *operator) { o.stopClients() }}},
+		{diagnosis.TransactionBlocking, "An open transaction", 1, leaveTransactionOpen, remedies{
+			"Let its producer finish": func(o *operator) { o.stopClients() },
+			"transaction abort": func(o *operator) {
+				o.inspect("transaction blocked", "billing")
+				o.run("transaction abort", "ID", "billing")
+			},
+		}},
+		{diagnosis.TenantThrottled, "producer_byte_rate", 1, func(o *operator) {
+			bob := o.newUser("bob", wire.GlobalPermissions{SendMessages: true, ReadStreams: true})
+			o.whippet("quota set --user-defaults producer_byte_rate=1024")
+			o.stopClients = o.load(bob, 800)
+		}, remedies{
+			"Reduce its load": func(o *operator) { o.stopClients() },
+			"raise": func(o *operator) {
+				o.inspect("quota list", "producer_byte_rate")
+				o.run("quota set", "LIMIT", "1MiB")
+			},
+		}},
+	}
+}
+
+func readSlowly(o *operator) {
+	o.load(o.Admin, 1)
+	o.stopClients = o.consumeAs("g", 2, 5*time.Second)
+}
+
+// leaveTransactionOpen commits the transaction in stopClients.
+func leaveTransactionOpen(o *operator) {
+	p := o.Producer(1, kgo.TransactionalID("billing"), kgo.TransactionTimeout(15*time.Minute))
+	o.Must(p.BeginTransaction())
+	o.Must(p.ProduceSync(o.ctx, &kgo.Record{Topic: "s.t"}).FirstErr())
+	o.stopClients = func() { o.Must(p.EndTransaction(o.ctx, kgo.TryCommit)) }
+}
+
+// expectNextOffset checks which record a new consumer of the group g gets first.
+func (o *operator) expectNextOffset(want int64) {
+	o.T.Helper()
+	c := o.newMember("g")
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
+	defer cancel()
+	fetched := c.PollRecords(ctx, 1)
+	o.Must(fetched.Err())
+	got := fetched.Records()[0].Offset
+	if got != want {
+		o.T.Errorf("the consumer continues at offset %d, not %d", got, want)
+	}
+}
+
+// queueAdvice has the problems of the queue q.
+func queueAdvice() []adviceCase {
+	startWorker := func(o *operator) { o.workOnQueue() }
+	return []adviceCase{
+		{diagnosis.QueueWithoutWorker, "and no worker", 1, func(o *operator) {
+			o.whippet("queue create s.t q")
+			o.sendRecords(1)
+		}, remedies{"Start a worker": startWorker, "no longer needed": func(o *operator) { o.run("queue delete") }}},
+		{diagnosis.QueueDropping, "has no dead-letter topic", 1, func(o *operator) {
+			o.whippet("queue create s.t q")
+			o.rejectNewJob()
+		}, remedies{"To keep such jobs": func(o *operator) {
+			o.whippet("topic create dead")
+			o.run("queue update", "TOPIC", "dead")
+			o.rejectNewJob()
+			o.whippet("topic consume dead --num 1")
+		}}},
+		{diagnosis.QueueDropping, "that the topic deleted", 1, func(o *operator) {
+			o.whippet("queue create s.t q --hold-retention=false")
+			o.setConfig("segment.ms", "5000")
+			o.setConfig("retention.ms", "30000")
+			o.load(o.Admin, 1)
+		}, remedies{
+			"Add workers":                 startWorker,
+			"raise the topic's retention": func(o *operator) { o.setConfig("retention.ms", "86400000") },
+			"--hold-retention":            func(o *operator) { o.run("queue update") },
+		}},
+		{diagnosis.QueueFull, "limit of 32768 jobs", 1, fillWindow, remedies{"as the delayed ones are finished": func(o *operator) {
+			o.inspect("queue get", "32768")
+			o.workOnQueue()
+		}}},
+	}
+}
+
+func (o *operator) rejectNewJob() {
+	o.sendRecords(1)
+	q := o.Admin.Queue("s", "t", "q")
+	jobs, err := q.Receive(o.ctx, 1, 10*time.Second)
+	o.Must(err)
+	o.Must(q.Acknowledge(o.ctx, jobs[0].Reject(nil)))
+}
+
+func fillWindow(o *operator) {
+	o.whippet("topic create dead")
+	o.Must(o.Admin.CreateQueue(o.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "kafka/dead"}))
+	job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(5 * time.Minute)}
+	o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, 32768)...))
+	o.sendRecords(1)
+	o.MustReply(o.Admin.Queue("s", "t", "q").Receive(o.ctx, 1, time.Second))
+}

@@ -1,0 +1,182 @@
+package cluster
+
+import (
+	"crypto/x509/pkix"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/server"
+)
+
+// nodeAdvice has the failures of nodes and disks.
+func nodeAdvice() []adviceCase {
+	stopThird := func(o *operator) { o.Stop(3) }
+	startThird := func(o *operator) { o.Restart(3) }
+	replaceThird := func(o *operator) {
+		delete(o.Disks, 3)
+		o.Restart(3)
+	}
+	return []adviceCase{
+		{diagnosis.NoController, "no controller", 3, func(o *operator) {
+			o.Stop(2)
+			o.Stop(3)
+		}, remedies{"Start a majority": func(o *operator) {
+			o.Restart(2)
+			o.await("a controller", func() bool { return len(o.findings(diagnosis.NoController)) == 0 })
+			o.Restart(3)
+		}}},
+		{diagnosis.NodeDown, "n3 is unreachable", 3, stopThird, remedies{"Start the node": startThird, "To replace it": replaceThird}},
+		{diagnosis.UnderReplicated, "s.t/0", 3, stopThird, remedies{"Start the nodes that are down": func(o *operator) {
+			o.inspect("cluster status", `n3 .*\| no `)
+			o.Restart(3)
+		}}},
+		{diagnosis.NodeProblem, "wait for n3", 3, cutPowerAndLoseThird, remedies{
+			"start n3": startThird,
+			"if it is gone for good": func(o *operator) {
+				o.Start(4, fleet.Joining(1), fleet.WithKafka) // without a third node, the partitions stay under-replicated
+				o.run("cluster remove-node")
+			},
+		}},
+		{diagnosis.NodeProblem, "the disk is full", 1, fillDisk, remedies{"free space": func(o *operator) { o.whippet("topic delete large") }}},
+		{diagnosis.PartitionOffline, "s.t/", 3, func(o *operator) {
+			o.setFactor(1)
+			o.Stop(3)
+		}, remedies{"Start n3": startThird}},
+		{diagnosis.PartitionOffline, "s.t/1", 1, func(o *operator) { o.breakLogOfSecondPartition(1) }, remedies{
+			"partition recover": func(o *operator) { o.run("partition recover") },
+		}},
+		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterPowerFailure, remedies{
+			"partition recover": func(o *operator) {
+				o.inspect("partition recover", "(?s)n3 may have a better copy.*use --force")
+				o.whippet(o.printedWith("partition recover") + " --force")
+				o.runOnce(o.ctx, "g", noLimit, 10*time.Second)
+			},
+		}},
+		{diagnosis.NodeNotReady, "n3", 3, func(o *operator) {
+			o.sendRecords(1)
+			o.Stop(3)
+			o.ReplaceWithFile(3, path.Dir(path.Dir(o.logOfSecondPartition(3))))
+			o.Restart(3)
+		}, remedies{"and the node's log": func(o *operator) {
+			o.inspect("cluster status", "n3.*fenced")
+			o.Stop(3)
+			replaceThird(o)
+		}}},
+		{diagnosis.NodeCrashing, "3 times", 1, func(o *operator) {
+			for range 3 {
+				o.Kill(1)
+				o.restart(1)
+			}
+		}, remedies{"check its memory limit": func(o *operator) {
+			o.Stop(1) // a changed limit needs a restart
+			o.restart(1)
+		}}},
+		{diagnosis.DiskFilling, "Growing most: s.t", 1, func(o *operator) {
+			o.Disks[1].SetCapacity(1 << 30)
+			o.load(o.Admin, 10_000)
+		}, remedies{
+			"Enlarge the disk":     func(o *operator) { o.Disks[1].SetCapacity(1 << 40) },
+			"limit each partition": func(o *operator) { o.run("topic alter-config", "SIZE", "50MB") },
+		}},
+	}
+}
+
+// layoutAdvice has the warnings about a cluster's configuration.
+func layoutAdvice() []adviceCase {
+	onMachine := func(name string) func(*server.Config) { return func(c *server.Config) { c.Machine = name } }
+	raise := remedies{"To raise the factor": func(o *operator) { o.run("topic alter-config") }}
+	return []adviceCase{
+		{diagnosis.Certificate, "is valid only until", 1, func(o *operator) { o.useCertificate(24 * time.Hour) }, remedies{
+			"renew": func(o *operator) { o.useCertificate(365 * 24 * time.Hour) },
+		}},
+		{diagnosis.SharedMachine, "runs n2 and n3", 3, func(o *operator) {
+			for node := 2; node <= 3; node++ {
+				o.restartWith(node, onMachine("a"))
+				o.AwaitReady()
+			}
+		}, remedies{"its own machine": func(o *operator) { o.restartWith(3, onMachine("b")) }}},
+		{diagnosis.TwoVoters, "both n1 and n2", 1, func(o *operator) {
+			o.restartWith(1, fleet.First)
+			o.Start(2, fleet.Joining(1), fleet.WithKafka)
+		}, remedies{"Add a node": func(o *operator) { o.Start(3, fleet.Joining(1), fleet.WithKafka) }}},
+		{diagnosis.TwoReplicas, "s.t", 3, func(o *operator) { o.setFactor(2) }, raise},
+		{diagnosis.OneReplica, "s.t", 3, func(o *operator) { o.setFactor(1) }, raise},
+	}
+}
+
+func (o *operator) setFactor(replicas int) {
+	setFactor(o.MirrorFixture.Fleet, 1, fmt.Sprint(replicas), nil)
+	o.Await("the new factor", func() bool {
+		for _, p := range o.Running[1].Catalog().KafkaTopic("s.t").Partitions {
+			if p.Moving() || len(p.Members) != replicas {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func cutPowerAndLoseThird(o *operator) {
+	o.sendRecords(1)
+	for node := 1; node <= 3; node++ {
+		o.Kill(node)
+		o.Disks[node] = o.Disks[node].RemountClone(1)
+	}
+	o.Restart(1)
+	o.Restart(2)
+}
+
+// breakCoordinatorAfterPowerFailure leaves two suspect replicas. They wait for the third, whose log is unreadable.
+func breakCoordinatorAfterPowerFailure(o *operator) {
+	o.sendRecords(1)
+	o.runOnce(o.ctx, "g", noLimit, time.Minute)
+	for node := 1; node <= 3; node++ {
+		o.Kill(node)
+		o.Disks[node] = o.Disks[node].RemountClone(1)
+	}
+	o.Disks[3].BreakSector(o.Only(3, "coordinators/2-*/*/*.log"), 0)
+	for node := 1; node <= 3; node++ {
+		o.Restart(node)
+	}
+	o.await("one offline coordinator", func() bool { return len(o.findings(diagnosis.PartitionOffline)) == 1 && o.health().OfflineCount == 1 })
+}
+
+func fillDisk(o *operator) {
+	o.Disks[1].SetCapacity(o.Disks[1].Used() + 40<<20)
+	o.whippet("topic create large")
+	o.Await("a refused record", func() bool {
+		return o.sendLarge("kafka", "large") != nil
+	})
+}
+
+func (o *operator) logOfSecondPartition(node int) string {
+	return o.Only(node, "streams/*/topics/*/partitions/1-*/*/*.log")
+}
+
+// breakLogOfSecondPartition gives a log a bad sector that a start must read.
+func (o *operator) breakLogOfSecondPartition(node int) {
+	for range 100 {
+		o.sendRecords(1)
+	}
+	o.Kill(node)
+	log := o.logOfSecondPartition(node)
+	o.Disks[node].BreakSector(log, int64(len(o.ReadFile(node, log)))-1)
+	o.Restart(node)
+}
+
+// useCertificate restarts node 1 as a cluster of one, with a certificate for its peers.
+func (o *operator) useCertificate(validFor time.Duration) {
+	ca := testca.New(o.T, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, testca.ValidBetween(-time.Hour, 400*24*time.Hour))
+	cert := ca.Issue(pkix.Name{CommonName: "node"}, testca.ValidBetween(-300*24*time.Hour, validFor))
+	o.restartWith(1, func(c *server.Config) {
+		c.Cluster.Enabled = true
+		c.Cluster.Secret = strings.Repeat("s", 32)
+		c.Cluster.TLS = config.ClusterTLS{Enabled: true, CertFile: cert.CertFile, KeyFile: cert.KeyFile, CAFile: ca.CertFile}
+	})
+}
