@@ -87,11 +87,11 @@ func (w *world) run() {
 	if w.plan.TableBurst != nil {
 		w.phase("4: table burst", w.rewriteTable)
 	}
-	if w.plan.CreationBurst {
-		w.phase("4: creation burst", w.overfillSmallNode)
-	}
 	if w.plan.Queue != nil && w.plan.Queue.Month {
 		w.phase("4: month", w.passMonth)
+	}
+	if w.plan.CreationBurst { // it may leave no memory for further topics
+		w.phase("4: creation burst", w.overfillSmallNode)
 	}
 	w.phase("4: deletion", w.deleteEverything)
 	if w.bucket != nil {
