@@ -53,7 +53,7 @@ var metricSections = []struct{ name, pattern string }{
 	{"Memory", "_memory_"},
 	{"Disk", "_(disk|flush|journal|scrub|segments?)_"},
 	{"Security", "_(certificate|sign_ins|audit|authorization|quota)_"},
-	{"Health", "_(ready|replicas|under_replicated|offline|unreachable|fault|metadata_leader|elections|clock|build|recent_crashes)"},
+	{"Health", "_(health|ready|replicas|under_replicated|offline|unreachable|fault|metadata_leader|elections|clock|build|recent_crashes)"},
 	{"Placement", "_(move|nodes|primaries|copy)"},
 	{"Traffic", "_(received|delivered|request|compression|polls|sends|sessions|reads)|^[a-z]+$"},
 }

@@ -39,7 +39,7 @@ func (g *Gateway) scrapes(r *http.Request) bool {
 }
 
 // scrape answers in the text format of Prometheus. The metrics token gets all series. An active user gets a series that names a stream
-// only if it may monitor the topic, and one that names a mirror only if it may read mirrors.
+// only if it may monitor the topic, and one that names a mirror or counts findings only if it may read the servers.
 func scrape(c *call) error {
 	b, all := c.g.cfg.Broker, c.g.scrapes(c.r)
 	if !all && !b.Active(c.who) {
@@ -51,7 +51,7 @@ func scrape(c *call) error {
 	}
 	access := c.client.broker.StaleAccessOf(c.who)
 	hidden := func(m *dto.Metric) bool {
-		if label(m, "mirror") != "" {
+		if label(m, "mirror") != "" || label(m, "finding") != "" {
 			return !all && !access.May(metadata.ActionReadServers, metadata.ClusterResource())
 		}
 		stream := label(m, "stream")
@@ -174,6 +174,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	out.queues(c.g.cfg.Admin)
 	out.clock(f.Clock)
 	out.faults(b)
+	out.findings(c.g.cfg.Admin)
 
 	r := b.Readiness()
 	out.gauge("whippet_ready", "1 if the node is ready, as reported by /readyz.", number(r.Ready))

@@ -41,10 +41,7 @@ func (s *Service) getClusterInfo(ctx context.Context, a *broker.Access, q *wire.
 	out := a.DescribeNodes()
 	out.ID, out.SchemaRegistry = kafkaUUID(a.Catalog.KafkaClusterID()), s.cfg.SchemaRegistry
 	if q.Health {
-		var warnings nodeWarnings
-		out.Health = s.health(ctx, a)
-		out.Health.Findings, warnings = s.collectFindings(ctx, a)
-		out.Health.Diagnosis = s.diagnose(a, out, warnings)
+		s.checkHealth(ctx, inspectorOf(a), out)
 	}
 	if q.Node != "" {
 		i := slices.IndexFunc(out.Nodes, func(n wire.NodeInfo) bool { return n.Name == q.Node })
@@ -58,9 +55,30 @@ func (s *Service) getClusterInfo(ctx context.Context, a *broker.Access, q *wire.
 	return out, nil
 }
 
+// inspector is for whom a health check runs.
+type inspector struct {
+	asker
+
+	cat     *metadata.Catalog
+	mayName func(*metadata.Topic) bool
+}
+
+func inspectorOf(a *broker.Access) inspector {
+	return inspector{*askerOf(a), a.Catalog, func(t *metadata.Topic) bool { return a.MayTopic(metadata.ActionRoute, t) }}
+}
+
+// checkHealth adds the health to a description of the nodes.
+func (s *Service) checkHealth(ctx context.Context, by inspector, info *wire.ClusterInfo) {
+	var warnings nodeWarnings
+	info.Health = s.health(ctx, by)
+	info.Health.Findings, warnings = s.collectFindings(ctx, by)
+	info.Health.Diagnosis = s.diagnose(by, info, warnings)
+}
+
 // health checks every partition and coordinator by what this node knows, and asks the nodes whether they are ready.
-func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHealth {
-	h, cat := new(wire.ClusterHealth), a.Catalog
+func (s *Service) health(ctx context.Context, by inspector) *wire.ClusterHealth {
+	h := new(wire.ClusterHealth)
+	cat := by.cat
 	order := cluster.Positions(s.cfg.Peers)
 	for i, condition := range s.conditions(ctx, order) {
 		if s.cfg.Broker.Node(uint8(order[i]-1)).Serving() && condition != wire.NodeReady {
@@ -72,7 +90,7 @@ func (s *Service) health(ctx context.Context, a *broker.Access) *wire.ClusterHea
 	}
 	for t, mp := range cat.Partitions() {
 		name := ""
-		if a.MayTopic(metadata.ActionRoute, t) {
+		if by.mayName(t) {
 			name = t.Kafka.Name
 		}
 		count(name, mp, s.partition(t, mp).Leader().Leader, cat.ReplicationFactor(t))

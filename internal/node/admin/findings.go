@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/task"
-	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -58,12 +57,13 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 }
 
 // collectFindings asks the live nodes for their findings and warnings.
-func (s *Service) collectFindings(ctx context.Context, a *broker.Access) (all []wire.HealthFinding, warnings nodeWarnings) {
-	nodes, request := cluster.Positions(s.cfg.Peers), findingsRequest{askerOf(a)}
+func (s *Service) collectFindings(ctx context.Context, by inspector) (all []wire.HealthFinding, warnings nodeWarnings) {
+	nodes := cluster.Positions(s.cfg.Peers)
+	request := findingsRequest{&by.asker}
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
 	defer cancel()
 	byNode := task.Map(nodes, func(node uint64) []finding {
-		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Node(node).Responds() || !a.Catalog.Supports(metadata.ReplicaHealth)) {
+		if node != s.cfg.Peers.Self() && (!s.cfg.Peers.Node(node).Responds() || !by.cat.Supports(metadata.ReplicaHealth)) {
 			return nil
 		}
 		found, err := findingsCall.Call(ctx, s.cfg.Router, node, request)
@@ -72,7 +72,7 @@ func (s *Service) collectFindings(ctx context.Context, a *broker.Access) (all []
 		}
 		return found
 	})
-	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(a) })
+	names := sync.OnceValue(func() map[group.ID]*wire.NamedPartition { return partitionNames(by) })
 	for i, found := range byNode {
 		if len(found) > 0 && found[0].Warnings != nil {
 			warnings.add(found[0].Warnings)
@@ -86,14 +86,15 @@ func (s *Service) collectFindings(ctx context.Context, a *broker.Access) (all []
 }
 
 // partitionNames names all partitions and coordinators, without the topics that the caller may not see.
-func partitionNames(a *broker.Access) map[group.ID]*wire.NamedPartition {
+func partitionNames(by inspector) map[group.ID]*wire.NamedPartition {
 	names := map[group.ID]*wire.NamedPartition{}
-	for t, mp := range a.Catalog.Partitions() {
-		if names[mp.Group()] = (&wire.NamedPartition{Partition: mp.ID}); a.MayTopic(metadata.ActionRoute, t) {
+	for t, mp := range by.cat.Partitions() {
+		names[mp.Group()] = &wire.NamedPartition{Partition: mp.ID}
+		if by.mayName(t) {
 			names[mp.Group()].Topic = t.Kafka.Name
 		}
 	}
-	for _, mp := range a.Catalog.Coordinators() {
+	for _, mp := range by.cat.Coordinators() {
 		names[mp.Group()] = &wire.NamedPartition{Topic: wire.CoordinatorTopic, Partition: mp.ID}
 	}
 	return names

@@ -69,6 +69,7 @@ type Service struct {
 	lagging lagging
 	traffic topicTotals
 	groups  groupWatch
+	checks  healthWatch
 	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
 
 	registry atomic.Pointer[func() diagnosis.Registry] // nil without a schema registry

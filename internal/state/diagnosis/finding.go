@@ -77,10 +77,23 @@ var kinds = []struct {
 	{OneReplica, false, "Topics with one replica"},
 }
 
-// Kinds returns all kinds, in the order of a report.
-func Kinds() (all []Kind) {
+// Count is the number of cases of a kind.
+type Count struct {
+	Kind    Kind
+	Failure bool
+	Cases   uint32
+}
+
+// Counts returns a count for every kind, also for those that a report lacks.
+func Counts(report []wire.Diagnosis) (all []Count) {
 	for _, k := range kinds {
-		all = append(all, k.kind)
+		count := Count{Kind: k.kind, Failure: k.failure}
+		for _, d := range report {
+			if d.Kind == string(k.kind) {
+				count.Cases = d.Count
+			}
+		}
+		all = append(all, count)
 	}
 	return all
 }

@@ -51,6 +51,10 @@ func TestMonitoringOfKafkaClients(t *testing.T) {
 	p.await(t, "the busy topic is the largest",
 		`topk(1, sum by (topic) (whippet_topic_disk_bytes)) and on (topic) whippet_topic_disk_bytes{topic="clicks"}`)
 
+	t.Log("a finding of the health check raises an alert")
+	s.runCLI("topic create fragile --replication-factor 1")
+	p.await(t, "the alert", `ALERTS{alertname="WhippetHealthWarning",alertstate="firing",finding="one_replica"}`)
+
 	t.Log("the stuck group continues, and the one that has left a topic stops")
 	must(t, s.ledger.CommitRecords(t.Context(), s.unread))
 	s.billing.Close()

@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -37,9 +38,9 @@ func adviceCases() []adviceCase {
 }
 
 func TestEveryKindOfFindingHasACase(t *testing.T) {
-	for _, kind := range diagnosis.Kinds() {
-		if !slices.ContainsFunc(adviceCases(), func(c adviceCase) bool { return c.kind == kind }) {
-			t.Errorf("no case follows the advice for %s", kind)
+	for _, count := range diagnosis.Counts(nil) {
+		if !slices.ContainsFunc(adviceCases(), func(c adviceCase) bool { return c.kind == count.Kind }) {
+			t.Errorf("no case follows the advice for %s", count.Kind)
 		}
 	}
 }
@@ -73,6 +74,7 @@ func (c adviceCase) follow(f *fleet.Fleet, words string, ran map[string]bool) {
 	o.await("a quiet cluster", func() bool { return len(o.findings(c.kind)) == 0 })
 	c.cause(o)
 	o.awaitFinding(c.kind, c.text)
+	o.expectMetric(c.kind, true)
 	time.Sleep(reactionTime)
 	advice := o.awaitFinding(c.kind, c.text)
 	if !strings.Contains(advice, words) {
@@ -87,6 +89,7 @@ func (c adviceCase) follow(f *fleet.Fleet, words string, ran map[string]bool) {
 	}
 	c.remedies[words](o)
 	o.await("the end of the finding", func() bool { return len(o.findings(c.kind)) == 0 })
+	o.expectMetric(c.kind, false)
 	o.await("a healthy cluster", func() bool { return o.health().Healthy })
 	o.expectService()
 }
@@ -190,6 +193,25 @@ func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (advice string
 		return false
 	})
 	return advice
+}
+
+// expectMetric expects that the nodes' metrics agree with the health check in time for a scrape within a minute.
+func (o *operator) expectMetric(kind diagnosis.Kind, present bool) {
+	o.T.Helper()
+	agrees := func() bool {
+		var cases []uint32
+		for _, node := range o.Running {
+			for _, count := range node.Admin.FindingCounts() {
+				if count.Kind == kind {
+					cases = append(cases, count.Cases)
+				}
+			}
+		}
+		return len(cases) > 0 && slices.Max(cases) > 0 == present
+	}
+	if !(testwait.Poller{MinPause: time.Second, MaxPause: time.Second}).Holds(30*time.Second, agrees) {
+		o.T.Fatalf("health reports %s: %t; the metric does not agree", kind, present)
+	}
 }
 
 // await polls less and less often, for longer than any warning is remembered.

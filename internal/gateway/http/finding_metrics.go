@@ -1,0 +1,15 @@
+package http
+
+import "github.com/whippetmq/whippet/internal/node/admin"
+
+// findings adds the result of the health check.
+func (s series) findings(from *admin.Service) {
+	const help = "Cases that `whippet cluster health` reports, checked every 15 seconds. Only the controller has it, or each node that knows none."
+	for _, c := range from.FindingCounts() {
+		level := "warning"
+		if c.Failure {
+			level = "failure"
+		}
+		s.gauge("whippet_health_findings", help, float64(c.Cases), "finding", string(c.Kind), "level", level)
+	}
+}

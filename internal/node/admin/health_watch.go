@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const (
+	// healthInterval is the pause between two health checks for the metrics.
+	healthInterval = 15 * time.Second
+	// watchedFor is how long they continue after a scrape. It exceeds any usual interval between scrapes.
+	watchedFor = 10 * time.Minute
+)
+
+// healthWatch runs the health check for the metrics. A scrape does not wait for it, because a node that hangs delays it for seconds.
+type healthWatch struct {
+	scraped atomic.Pointer[time.Time]
+	counts  atomic.Pointer[[]diagnosis.Count] // nil while this node does not check
+}
+
+// FindingCounts returns the number of cases of each kind in the last health check, or nothing if that is another node's job.
+func (s *Service) FindingCounts() []diagnosis.Count {
+	s.checks.scraped.Store(new(time.Now()))
+	counts := s.checks.counts.Load()
+	if counts == nil || !s.watchesHealth() {
+		return nil
+	}
+	return *counts
+}
+
+// watchesHealth holds for the controller, and for each node that knows none.
+func (s *Service) watchesHealth() bool {
+	leader := s.cfg.Store.Metadata().Leadership().Leader
+	return leader == 0 || leader == s.cfg.Peers.Self()
+}
+
+// WatchHealth keeps FindingCounts up to date for as long as that is called, until ctx ends.
+func (s *Service) WatchHealth(ctx context.Context) {
+	for clock.Sleep(ctx, healthInterval) {
+		scraped := s.checks.scraped.Load()
+		if scraped == nil || time.Since(*scraped) > watchedFor || !s.watchesHealth() {
+			s.checks.counts.Store(nil)
+			continue
+		}
+		cat := s.cfg.Metadata.Catalog()
+		info := &wire.ClusterInfo{Nodes: s.nodeStates(cat)}
+		s.checkHealth(ctx, inspector{asker{User: metadata.RootUser}, cat, func(*metadata.Topic) bool { return true }}, info)
+		s.checks.counts.Store(new(diagnosis.Counts(info.Health.Diagnosis)))
+	}
+}
+
+// nodeStates describes the nodes without their addresses.
+func (s *Service) nodeStates(cat *metadata.Catalog) (nodes []wire.NodeInfo) {
+	leader := s.cfg.Store.Metadata().Leadership().Leader
+	for _, n := range broker.Members(cat, s.cfg.Peers) {
+		reachable := s.cfg.Broker.Node(n.ID).Serving()
+		controller := reachable && cluster.NodeID(n.ID) == leader
+		nodes = append(nodes, wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Reachable: reachable, Controller: controller})
+	}
+	return nodes
+}
