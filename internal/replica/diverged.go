@@ -20,7 +20,8 @@ func (m *Mover) diverged(msg *raftpb.Message) bool {
 	if !conflicts {
 		return false
 	}
-	if m.moved() || slices.Contains(m.assignment.Load().Dead, m.Members().Self()) {
+	explained := m.moved() || slices.Contains(m.assignment.Load().Dead, m.Members().Self())
+	if explained && g.cfg.ID != MetadataGroup { // whose log is never discarded
 		m.contradictedAt.Store(0)
 		m.discardLog(index, "the replica has applied entries that a recovery election has dropped")
 	} else if !m.contradicted() {

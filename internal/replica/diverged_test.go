@@ -26,10 +26,22 @@ func TestContradictedLogIsDiscardedOnceNodeWasDeclaredDead(t *testing.T) {
 }
 
 func TestSnapshotDoesNotReplaceAContradictedLog(t *testing.T) {
+	t.Run("partition", func(t *testing.T) { contradictAndSendSnapshot(t, newRig(t, vfs.NewMem(1))) })
+	t.Run("metadata after a move", func(t *testing.T) {
+		r := newRigOf(t, vfs.NewMem(1), MetadataGroup)
+		all := []uint64{1, 2, 3}
+		err := r.g.Mover().Assign(membership.Assignment{Epoch: 1, Replicas: all, Voters: all})
+		if err != nil {
+			t.Fatal(err)
+		}
+		contradictAndSendSnapshot(t, r)
+	})
+}
+
+func contradictAndSendSnapshot(t *testing.T, r *rig) {
 	later := &raftpb.Message{Type: raftpb.MsgSnap.Enum(), From: ptr(uint64(3)), Term: ptr(uint64(4)), Snapshot: &raftpb.Snapshot{
 		Metadata: &raftpb.SnapshotMetadata{Index: ptr(uint64(10)), Term: ptr(uint64(4))},
 	}}
-	r := newRig(t, vfs.NewMem(1))
 	expect := func(when string, want bool) {
 		t.Helper()
 		refused := make(chan bool, 1)

@@ -34,12 +34,17 @@ type rig struct {
 
 func newRig(t *testing.T, fs vfs.FS) *rig {
 	t.Helper()
+	return newRigOf(t, fs, 5)
+}
+
+func newRigOf(t *testing.T, fs vfs.FS, id GroupID) *rig {
+	t.Helper()
 	seedElections(t)
 	r := &rig{t: t, clock: clock.NewManual(1), m: &listMachine{t: t}}
 	cfg := testConfig(fs)
 	cfg.Manual, cfg.Clock, cfg.Transport, cfg.Tick = true, r.clock, discard{}, 100*time.Millisecond
 	r.h = openHost(t, cfg)
-	gc := groupConfig(5, r.m)
+	gc := groupConfig(id, r.m)
 	gc.Voters = []uint64{1, 2, 3}
 	var err error
 	if r.g, err = r.h.StartGroup(t.Context(), gc); err != nil {
@@ -52,7 +57,7 @@ func newRig(t *testing.T, fs vfs.FS) *rig {
 func (r *rig) step(m *raftpb.Message) {
 	self := uint64(1)
 	m.To = &self
-	r.h.Step(m.GetFrom(), []Message{{5, m}})
+	r.h.Step(m.GetFrom(), []Message{{r.g.cfg.ID, m}})
 	turns(r.h)
 }
 

@@ -108,7 +108,7 @@ func (w *world) replaceDivergedNode() bool {
 // mayHaveLostFlushed asks the model about a group that the health check names. nil is the metadata.
 func (w *world) mayHaveLostFlushed(named *wire.NamedPartition) bool {
 	if named == nil {
-		return w.history.MayHaveLostFlushed(model.Metadata, 0)
+		return w.learnerMayBeAhead()
 	}
 	if named.Topic == wire.CoordinatorTopic {
 		return w.history.MayHaveLostFlushed(model.Coordinators, 0)
