@@ -268,8 +268,8 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} cannot send {{ $value }} messages to its dead-letter topic."
           description: |
-            Rejected records cannot be sent to the dead-letter topic. `whippet queue get` shows the cause. Restore the topic or the permission, and
-            set it again with `whippet queue update --dead-letter`. The records wait in the queue until then.
+            Rejected records cannot be sent to the dead-letter topic. `whippet cluster health` shows the cause, and the commands that end it.
+            The records wait in the queue until then.
       - alert: WhippetQueueMessagesTrimmed
         expr: increase(whippet_queue_messages_total{event="trimmed"}[1h]) > 0
         labels: {severity: warning}

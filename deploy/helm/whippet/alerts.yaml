@@ -11,6 +11,22 @@ groups:
           description: |
             The node does not respond, or rejects the metrics token (Prometheus then shows 401). The cluster stays available while a majority of each
             partition's replicas, and of the metadata's voters, is up. Check the end of the node's log, and restart it.
+      - alert: WhippetHealthFailure
+        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="failure"}[1m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} is unhealthy: {{ $labels.finding }}."
+          description: |
+            Run `whippet cluster health`, or open the console. Both name each case, and its next step.
+      - alert: WhippetHealthWarning
+        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="warning"}[1m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has a warning: {{ $labels.finding }}."
+          description: |
+            Run `whippet cluster health`, or open the console. Both name each case, and its next step. If a warning is your choice, such as
+            `one_replica`, silence the alert for that value of the label `finding`.
       - alert: WhippetCrashLoop
         expr: max_over_time(whippet_recent_crashes[6m]) >= 3
         labels: {severity: warning}
@@ -252,8 +268,8 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} cannot send {{ $value }} messages to its dead-letter topic."
           description: |
-            Rejected records cannot be sent to the dead-letter topic. `whippet queue get` shows the cause. Restore the topic or the permission, and
-            set it again with `whippet queue update --dead-letter`. The records wait in the queue until then.
+            Rejected records cannot be sent to the dead-letter topic. `whippet cluster health` shows the cause, and the commands that end it.
+            The records wait in the queue until then.
       - alert: WhippetQueueMessagesTrimmed
         expr: increase(whippet_queue_messages_total{event="trimmed"}[1h]) > 0
         labels: {severity: warning}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -108,7 +109,12 @@ func TestMonitoringNamesWhatThereIs(t *testing.T) {
 		t.Skip("slow under the race detector, and sequential")
 	}
 	t.Parallel()
-	text := "\n" + string(inUse(t, useKafka(t), useMirror(t), useTiering(t), useQueue(t)).want(200, "GET /metrics", "").body)
+	scraper := inUse(t, useKafka(t), useMirror(t), useTiering(t), useQueue(t))
+	var text string
+	testwait.For(t, "the health check that the first scrape starts", func() bool {
+		text = "\n" + string(scraper.want(200, "GET /metrics", "").body)
+		return strings.Contains(text, "whippet_health_findings")
+	})
 	has := func(name, label, value string) bool {
 		for line := range strings.Lines(text) {
 			if (strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")) && (label == "" || strings.Contains(line, label+`="`+value+`"`)) {

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// healthInterval is the pause between two health checks for the metrics.
+	// healthInterval is the time between two health checks for the metrics.
 	healthInterval = 15 * time.Second
 	// watchedFor is how long they continue after a scrape. It exceeds any usual interval between scrapes.
 	watchedFor = 10 * time.Minute
@@ -24,16 +23,25 @@ const (
 type healthWatch struct {
 	scraped atomic.Pointer[time.Time]
 	counts  atomic.Pointer[[]diagnosis.Count] // nil while this node does not check
+	wake    chan struct{}                     // has room for one request to check now
 }
 
-// FindingCounts returns the number of cases of each kind in the last health check, or nothing if that is another node's job.
+// FindingCounts returns the number of cases of each kind in the last health check, or nothing if that is another node's job or the first
+// check has not ended.
 func (s *Service) FindingCounts() []diagnosis.Count {
 	s.checks.scraped.Store(new(time.Now()))
-	counts := s.checks.counts.Load()
-	if counts == nil || !s.watchesHealth() {
+	if !s.watchesHealth() {
 		return nil
 	}
-	return *counts
+	counts := s.checks.counts.Load()
+	if counts != nil {
+		return *counts
+	}
+	select {
+	case s.checks.wake <- struct{}{}:
+	default:
+	}
+	return nil
 }
 
 // watchesHealth holds for the controller, and for each node that knows none.
@@ -44,7 +52,15 @@ func (s *Service) watchesHealth() bool {
 
 // WatchHealth keeps FindingCounts up to date for as long as that is called, until ctx ends.
 func (s *Service) WatchHealth(ctx context.Context) {
-	for clock.Sleep(ctx, healthInterval) {
+	ticker := time.NewTicker(healthInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-s.checks.wake:
+		}
 		scraped := s.checks.scraped.Load()
 		if scraped == nil || time.Since(*scraped) > watchedFor || !s.watchesHealth() {
 			s.checks.counts.Store(nil)

@@ -83,6 +83,7 @@ var (
 // New registers the commands with the broker, and their calls with the router. Neither must have started.
 func New(cfg Config) *Service {
 	s := &Service{cfg: cfg, started: time.Now()}
+	s.checks.wake = make(chan struct{}, 1)
 	s.registerACLs()
 	s.registerQuotas()
 	s.registerTokens()

@@ -135,6 +135,16 @@ func queueAdvice() []adviceCase {
 			"raise the topic's retention": func(o *operator) { o.setConfig("retention.ms", "86400000") },
 			"--hold-retention":            func(o *operator) { o.run("queue update") },
 		}},
+		{diagnosis.DeadLettersBlocked, "holds 1 rejected job", 1, func(o *operator) { // the CLI's tests have the other causes
+			o.whippet("topic create dead")
+			o.whippet("queue create s.t q --dead-letter dead")
+			o.whippet("topic delete dead")
+			o.rejectNewJob()
+		}, remedies{"and then": func(o *operator) {
+			o.run("topic create")
+			o.run("queue update")
+			o.whippet("topic consume dead --num 1")
+		}}},
 		{diagnosis.QueueFull, "limit of 32768 jobs", 1, fillWindow, remedies{"as the delayed ones are finished": func(o *operator) {
 			o.inspect("queue get", "32768")
 			o.workOnQueue()
