@@ -283,18 +283,26 @@ func (o *DeleteQueue) execute(c *change) error {
 // earliest message. A queue of the same owner that exists already keeps its configs, so it must allow delays if the backup's does.
 type RestoreQueue struct{ Queue Queue }
 
-// CheckRestoredQueue refuses the body of an [OpRestoreQueue] that some node could not decode. It leaves a malformed one to the commit.
+// CheckRestoredQueue refuses the body of an [OpRestoreQueue] that some node could not decode, or would not honor. It leaves a malformed
+// one to the commit.
 func (c *Catalog) CheckRestoredQueue(body []byte) error {
 	var o RestoreQueue
 	if decodeBody(body, o.decode) != nil {
 		return nil
+	}
+	return o.checkVersion(c)
+}
+
+func (o *RestoreQueue) checkVersion(c *Catalog) error {
+	if o.Queue.hasGrant() && !c.Supports(LastingQueues) {
+		return command.Refusef(wire.ErrFeatureUnavailable, "a queue whose dead-letter topic was set by a deleted user %s", NeedsUpgrade)
 	}
 	return c.checkQueueConfigs(o.Queue.Configs)
 }
 
 // precheck repeats [Catalog.CheckRestoredQueue], because an older node forwards the body without it.
 func (o *RestoreQueue) precheck(m *Machine, _ *Command) error {
-	if m.current.checkQueueConfigs(o.Queue.Configs) != nil {
+	if o.checkVersion(m.current) != nil {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
 	return nil
@@ -321,7 +329,7 @@ func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 			}
 		}
 	}
-	if c.catalog.Queue(next.Name) == nil { // a grant covers the topics of the backup
+	if c.catalog.Queue(next.Name) == nil { // a grant or an inactive sender covers the topics of the backup
 		next.DeadLetterSender = o.Queue.DeadLetterSender
 	}
 	return wire.StatusOf(c.putQueue(&next))
@@ -335,7 +343,9 @@ func (c *change) subscribe(q *Queue, t *Topic, from uint64) error {
 	at, _ := t.searchSubscription(q.Name)
 	c.putSubscriptions(t, slices.Insert(slices.Clone(t.subscriptions), at, Subscription{c.index, q.Name, from}))
 	c.forgetOrphans(q.Name, t)
-	q.endGrant()
+	if c.catalog.outlivesSender(q) {
+		q.DeadLetterSender = endedSender
+	}
 	q.topics = append(slices.Clip(q.topics), topicRef{t.Stream, t.ID})
 	return nil
 }

@@ -256,6 +256,7 @@ func (c *change) forgetTopic(t *Topic) {
 		c.preferred[t.Partitions[i].Preferred]--
 	}
 	c.retirePartitions(t, t.Partitions)
+	c.endSendersTo(t)
 	c.releaseKafkaName(t)
 	c.releaseFormerNames(t)
 	c.forgetSubscriptions(t)

@@ -192,6 +192,7 @@ func (o *updateUser) apply(c *change) wire.ErrorCode {
 	c.leaveForbiddenGroups(u.ID)
 	if !next.Active {
 		c.endLeases(u.ID, anySession)
+		c.endSendersWithoutTopic(u)
 	}
 	return 0
 }

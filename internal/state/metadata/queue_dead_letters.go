@@ -14,6 +14,10 @@ const KafkaAcceptsDeadLetters = "errors.deadletterqueue.group.enable"
 // DeadLetterProblem begins the [wire.QueuePartition.Problem] of a queue that cannot send dead letters. The CLI looks for it.
 const DeadLetterProblem = "cannot send dead letters: "
 
+// DeadLetterRemedy follows the cause of a [DeadLetterProblem] that ends when a user with sufficient permissions sets the topic again,
+// after creating it if it is missing. The CLI looks for it.
+const DeadLetterRemedy = ": set the dead-letter topic again"
+
 // DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
 // the queue has no dead-letter topic.
 func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
@@ -21,9 +25,20 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 	if name == "" {
 		return nil, nil
 	}
-	if err := c.checkDeadLetterSender(q, source); err != nil {
-		return nil, err
+	denied := c.checkDeadLetterSender(q, source)
+	target, err := c.writableDeadLetterTopic(q, source)
+	switch {
+	case denied == nil:
+		return target, err
+	case err == nil || c.deadLetterTopic(name) == nil:
+		return nil, command.Refusef(wire.ErrUnauthorized, "%v%s", denied, DeadLetterRemedy)
 	}
+	return nil, denied
+}
+
+// writableDeadLetterTopic is [Catalog.DeadLetterTarget] without the sender's permissions.
+func (c *Catalog) writableDeadLetterTopic(q *Queue, source *Topic) (*Topic, error) {
+	name := q.Settings.DeadLetterTopic
 	if err := c.checkDeadLetterReaders(q, source); err != nil {
 		return nil, err
 	}

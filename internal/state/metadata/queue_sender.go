@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -11,12 +12,21 @@ import (
 // still read or write through the queue. The end of the account does not:
 //
 //   - The permissions of an inactive user continue to apply.
-//   - The deletion of the user leaves the queue a grant for what it was allowed at that moment: its present topics, and that very
-//     dead-letter topic. So no record reaches a topic that it could not reach before.
+//   - The deletion of the user leaves the queue a grant for what it was allowed at that moment. A deny for all users overrides it. An
+//     external user leaves none, because its next login recreates it, and its ACLs must still stop the dead letters.
+//
+// Both cover only the queue's present topics, and that very dead-letter topic. So no record reaches a topic that it could not reach before.
 
-// grantFor returns the [Queue.DeadLetterSender] that stands for a grant. It identifies the dead-letter topic by its creation time, which
-// survives a rename and a restore.
+// grantFor returns the [Queue.DeadLetterSender] that stands for a grant. It has the dead-letter topic's creation time, which survives a
+// rename and a restore. That time is not unique, so the deletion of the topic ends the grant.
 func grantFor(target *Topic) Actor { return Actor{User: NoUser, CreatedAt: target.CreatedAt} }
+
+// endedSender replaces a grant or an inactive user that no longer covers a queue's topics.
+var endedSender = Actor{User: NoUser}
+
+func (q *Queue) hasGrant() bool {
+	return q.DeadLetterSender.User == NoUser && q.DeadLetterSender != endedSender
+}
 
 // DeadLetterUser returns the id under which a queue's dead letters are appended.
 func (q *Queue) DeadLetterUser() uint32 {
@@ -33,11 +43,14 @@ func (c *Catalog) checkDeadLetterSender(q *Queue, source *Topic) error {
 	u := c.UserOf(q.DeadLetterSender)
 	switch {
 	case q.DeadLetterSender == Actor{}:
-		return command.Refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster: set it again", name)
+		return command.Refusef(wire.ErrUnauthorized, "the dead-letter topic %q was set in another cluster", name)
+	case q.DeadLetterSender == endedSender:
+		return command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted or deactivated, "+
+			"and its permissions do not extend to new or recreated topics", name)
 	case target != nil && q.DeadLetterSender == grantFor(target):
-		return nil
+		return c.checkGrant(source, target)
 	case u == nil:
-		return command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted: set it again", name)
+		return command.Refusef(wire.ErrUnauthorized, "the user who set the dead-letter topic %q has been deleted", name)
 	case !u.Active && !c.Supports(LastingQueues):
 		return command.Refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic %q, is inactive", u.Name, name)
 	}
@@ -49,6 +62,22 @@ func (c *Catalog) checkDeadLetterSender(q *Queue, source *Topic) error {
 		return command.Refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
 	}
 	return nil
+}
+
+func (c *Catalog) checkGrant(source, target *Topic) error {
+	switch {
+	case c.deniesAllUsers(acl.Read, source):
+		return command.Refusef(wire.ErrUnauthorized, "an ACL denies all users reading topic %q", source.Name)
+	case c.deniesAllUsers(acl.Write, target):
+		return command.Refusef(wire.ErrUnauthorized, "an ACL denies all users sending to the dead-letter topic %q", target.Name)
+	}
+	return nil
+}
+
+// deniesAllUsers reports whether an ACL denies an operation to User:* at all hosts.
+func (c *Catalog) deniesAllUsers(op acl.Operation, t *Topic) bool {
+	deciding := c.acls.Decide(acl.Client{User: acl.Wildcard, AnyHost: true}, op, TopicResource(t).Resource)
+	return deciding != nil && deciding.Permission == acl.Deny
 }
 
 // withActiveUser returns a catalog in which u is active. It must not be published.
@@ -66,7 +95,7 @@ func (c *Catalog) withActiveUser(u *User) *Catalog {
 // grantDeadLetters gives a grant to the queues that can send dead letters as a user who is about to be deleted.
 func (c *change) grantDeadLetters(u *User) {
 	cat := &c.catalog
-	if !cat.Supports(LastingQueues) {
+	if !cat.Supports(LastingQueues) || u.External() {
 		return
 	}
 	queues := slices.Clone(cat.queues)
@@ -85,9 +114,41 @@ func (c *change) grantDeadLetters(u *User) {
 	cat.queues = queues
 }
 
-// endGrant is for an unpublished queue that gets another topic, which a grant does not cover.
-func (q *Queue) endGrant() {
-	if q.DeadLetterSender.User == NoUser {
-		q.DeadLetterSender.CreatedAt = 0
+// outlivesSender reports whether a queue sends dead letters with a grant, or with the permissions of an inactive user.
+func (c *Catalog) outlivesSender(q *Queue) bool {
+	if !c.Supports(LastingQueues) {
+		return false
 	}
+	u := c.UserOf(q.DeadLetterSender)
+	return q.hasGrant() || u != nil && !u.Active
+}
+
+// endSenders ends the authorization of the selected queues that outlive their sender.
+func (c *change) endSenders(selected func(*Queue) bool) {
+	for i, q := range c.catalog.queues {
+		if !c.catalog.outlivesSender(q) || !selected(q) {
+			continue
+		}
+		next := *q
+		next.DeadLetterSender = endedSender
+		c.catalog.queues = slices.Clone(c.catalog.queues)
+		c.catalog.queues[i] = &next
+	}
+}
+
+// endSendersTo precedes the deletion of a topic, so that its successor inherits no authorization.
+func (c *change) endSendersTo(t *Topic) {
+	c.endSenders(func(q *Queue) bool {
+		name := q.Settings.DeadLetterTopic
+		return name != "" && name == t.Kafka.Name || slices.ContainsFunc(c.catalog.topicsAtPath(name), func(named *Topic) bool {
+			return named.Stream == t.Stream && named.ID == t.ID
+		})
+	})
+}
+
+// endSendersWithoutTopic follows the deactivation of a user, whose permissions must not apply to a dead-letter topic that is created later.
+func (c *change) endSendersWithoutTopic(u *User) {
+	c.endSenders(func(q *Queue) bool {
+		return q.DeadLetterSender.User == u.ID && c.catalog.deadLetterTopic(q.Settings.DeadLetterTopic) == nil
+	})
 }

@@ -247,10 +247,18 @@ func TestQueueOutlivesItsUser(t *testing.T) {
 		r.want(0, r.ensure("manager", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop/dead"))
 	}
 	rename := func(r queueRig) { r.root.must(&wire.UpdateStream{Stream: shopStream, Name: "store"}) }
+	deleteTarget := func(r queueRig) { r.root.must(&wire.DeleteTopic{Stream: shopStream, Topic: wire.Name("dead")}) }
+	createTarget := func(r queueRig) { r.root.must(&wire.CreateTopic{Stream: shopStream, Name: "dead", PartitionsCount: 1}) }
 	recreate := func(r queueRig) {
-		r.root.must(&wire.DeleteTopic{Stream: shopStream, Topic: wire.Name("dead")})
-		r.root.must(&wire.CreateTopic{Stream: shopStream, Name: "dead", PartitionsCount: 1})
+		deleteTarget(r)
+		createTarget(r)
 	}
+	deleteOther := func(r queueRig) { r.root.must(&wire.DeleteStream{Stream: wire.Name("other")}) }
+	addReadableTopic := func(r queueRig) {
+		r.root.must(&wire.CreateTopic{Stream: shopStream, Name: "more", PartitionsCount: 1})
+		r.want(0, r.ensure("manager", "q", "shop.more"))
+	}
+	add := func(binding string) func(queueRig) { return func(r queueRig) { r.addACLs(binding) } }
 	restore := func(r queueRig) {
 		saved := &RestoreQueue{*r.m.Catalog().Queue("q")}
 		r.want(0, &DeleteQueue{QueueTarget: r.target("manager", "q", "")})
@@ -274,6 +282,20 @@ func TestQueueOutlivesItsUser(t *testing.T) {
 		"deleted, and another target":         {steps{remove, recreate}, false},
 		"another topic, and set again":        {steps{remove, addTopic, setAgain}, true},
 		"another topic, and then its restore": {steps{remove, addTopic, restore}, false},
+
+		"deleted, and the source denied to all":    {steps{remove, add("deny * read topic shop.orders")}, false},
+		"deleted, and the target denied to all":    {steps{remove, add("deny * all topic shop.d...")}, false},
+		"deleted, and a deny for one host":         {steps{remove, add("deny * read topic shop.orders 192.0.2.1")}, true},
+		"deleted, and a deny of another operation": {steps{remove, add("deny * write topic shop.orders")}, true},
+		"deleted, and another stream deleted":      {steps{remove, deleteOther}, true},
+
+		"active, and another topic":               {steps{addReadableTopic}, true},
+		"deactivated, and another topic":          {steps{deactivate, addReadableTopic}, false},
+		"deactivated, and another target":         {steps{deactivate, recreate}, false},
+		"deactivated without a target":            {steps{deleteTarget, deactivate, createTarget}, false},
+		"deactivated, and a restore":              {steps{deactivate, restore}, true},
+		"deactivated, and another stream deleted": {steps{deactivate, deleteOther}, true},
+		"deactivated, and set again":              {steps{deactivate, recreate, setAgain}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newQueueRig(t)
