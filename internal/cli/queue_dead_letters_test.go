@@ -3,6 +3,12 @@ package cli
 import (
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/whippettest"
 )
 
 const (
@@ -54,6 +60,30 @@ func TestDeletingAUserNamesTheQueueThatItStops(t *testing.T) {
 			"acl add --deny-principal User:ann --operation read --topic more --topic dead")
 		r.expect("user delete ann", "", exitOK, "queue mailers cannot send dead letters", "has been deleted")
 	})
+}
+
+func TestDeletingAnExternalUserNamesItsQueue(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.setUpOrderedQueue()
+		r.replacePasswordByScram("ann")
+		r.expect("user delete ann", "", exitOK, "queue mailers cannot send dead letters", "has been deleted")
+		r.rejectJob("jobs", "mailers")
+		r.must(r.commandsOf(r.awaitFinding(blockedKind, "holds 1 rejected job"))...)
+		r.expectFlow()
+	}, whippettest.WithConfig(func(c *server.Config) { c.Kafka.Scram = true }))
+}
+
+// replacePasswordByScram makes a user external.
+func (r adviceRig) replacePasswordByScram(user string) {
+	r.t.Helper()
+	c := r.kafkaClient()
+	defer c.Close()
+	request := kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		{Name: user, Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},
+	}}
+	response, err := request.RequestWith(r.ctx, c)
+	r.check(err)
+	r.check(kerr.ErrorForCode(response.Results[0].ErrorCode))
 }
 
 func TestAdviceEndsBlockedDeadLetters(t *testing.T) {
@@ -113,6 +143,7 @@ func TestAdviceEndsRefusedDeadLetters(t *testing.T) {
 		r.rejectJob("jobs", "mailers")
 		found := r.awaitFinding(blockedKind, "is compacted")
 		r.expect("apply -", "queues.mailers.topics = 'jobs'", exitOK, "is compacted", "has 1 problem")
+		r.expect("apply -", "queues.mailers = {topics = 'jobs', dead_letter = 'jobs-dead'}", exitOK, "is compacted", "has no changes")
 		r.must(r.commandsOf(found)...)
 		r.await("the end of the finding", func() bool { return len(r.findings(blockedKind)) == 0 })
 		r.expect("topic consume jobs-dead-2 --num 1", "", exitOK, "no key")
@@ -128,6 +159,16 @@ func TestApplyRepairsDeadLetters(t *testing.T) {
 		r.expect("apply - --dry-run", orderedQueue, exitError, "update queue mailers", "cannot send dead letters")
 		r.expect("apply -", orderedQueue, exitOK, "Applied 1 change")
 		r.expect("apply -", orderedQueue, exitOK, "matches")
+		r.expectFlow()
+	})
+}
+
+func TestApplyRepairsADeletedUserAndTopicAtOnce(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.setUpOrderedQueue()
+		r.must("user delete ann", "topic delete dead")
+		r.rejectJob("jobs", "mailers")
+		r.expect("apply -", orderedQueue, exitOK, "Applied 2 changes")
 		r.expectFlow()
 	})
 }

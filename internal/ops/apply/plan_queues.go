@@ -110,15 +110,16 @@ func DeadLetterProblems(queues []wire.QueueStatus) map[string]string {
 	return problems
 }
 
-// planDeadLetterRepair has a queue's update set the dead-letter topic again if the queue cannot write to it. It is then written with the
-// permissions of the user who applies the file, so the file must list it, and all topics of the queue.
+// planDeadLetterRepair has a queue's update set the dead-letter topic again if the queue lacks the permissions for it. It is then written
+// with those of the user who applies the file, so the file must list it, and all topics of the queue.
 func (p *planner) planDeadLetterRepair(q Queue, update *Step, listsAllTopics bool) {
 	problem := p.deadLetterProblems[q.Name]
 	if problem == "" {
 		return
 	}
 	p.Problems = append(p.Problems, "queue "+q.Name+" "+problem)
-	if q.DeadLetter() != "" && listsAllTopics && update.Set != nil {
+	repairable := strings.Contains(problem, metadata.DeadLetterRemedy)
+	if repairable && q.DeadLetter() != "" && listsAllTopics && update.Set != nil {
 		update.Set[wire.QueueDeadLetterTopic] = q.DeadLetter()
 	}
 }
