@@ -19,6 +19,7 @@ type applyCmd struct {
 	DryRun        bool   `name:"dry-run" help:"Show the plan, and change nothing."`
 	PruneACLs     bool   `name:"prune-acls" help:"Remove the allow ACLs of the file's users that it does not list."`
 	AllowDeletion bool   `name:"allow-deletion" help:"Allow changes that delete records, such as a shorter retention. Without it, a terminal asks and a script fails. With it, nothing is asked."`
+	Yes           bool   `name:"yes" short:"y" help:"Do not ask for confirmation, unless the plan deletes records."`
 }
 
 // Help gives the guarantees and the exit codes.
@@ -70,6 +71,7 @@ type applyView struct {
 	Steps     []stepView `json:"steps"`
 	Conflicts []string   `json:"conflicts,omitempty"`
 	Unlisted  []string   `json:"unlisted,omitempty"`
+	Others    []string   `json:"unlisted_others,omitempty"`
 	Warnings  []string   `json:"warnings,omitempty"`
 	Problems  []string   `json:"problems,omitempty"`
 }
@@ -102,7 +104,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 		return nothingChanged(err)
 	}
 	a.addEffects(steps, file, state)
-	view := &applyView{c.DryRun, steps, plan.Conflicts, slices.Concat(plan.Unlisted, plan.Others), plan.Warnings, plan.Problems}
+	view := &applyView{c.DryRun, steps, plan.Conflicts, plan.Unlisted, plan.Others, plan.Warnings, plan.Problems}
 	defer inv.out.Document(view)
 	deletes := a.printPlan(view)
 	changes := plural(uint64(plan.Changes()), "change")
@@ -128,7 +130,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 			return err
 		}
 	case slices.ContainsFunc(steps, func(s stepView) bool { return len(s.Effects) > 0 }):
-		err = confirmFlag{Yes: c.AllowDeletion}.confirmChange(inv, "Apply the plan?")
+		err = confirmFlag{Yes: c.Yes || c.AllowDeletion}.confirmChange(inv, "Apply the plan?")
 		if err != nil {
 			return err
 		}
@@ -160,7 +162,7 @@ func (a *applier) printPlan(v *applyView) (deletes bool) {
 		}
 		a.warnOfLowQuotas(s.Quotas)
 	}
-	for _, text := range v.Unlisted {
+	for _, text := range slices.Concat(v.Unlisted, v.Others) {
 		a.out.Line("keep unlisted %s", text)
 	}
 	for _, text := range v.Warnings {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/whippetmq/whippet/internal/testkit/testrace"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -104,13 +106,22 @@ func TestTerminalConfirmation(t *testing.T) {
 	if err := os.WriteFile(compact, []byte(`topics."s.t".configs."cleanup.policy" = "compact"`), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	queue := filepath.Join(home, "queue.toml")
+	err := os.WriteFile(queue, []byte(`queues.q.topics = "s.t"`), 0o600)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const queuePlan = "create queue q on s.t\nWarning: queue q starts with a backlog of up to 2 records of s.t\n"
+	const compactPlan = "update topic s.t: cleanup.policy=compact (was delete)\n" +
+		"Warning: topic s.t: Compaction deletes tombstones and all but the newest record of each key; how many is unknown.\n"
 	path := searchPath(t) // it may build the binary, which must not count against a terminal's deadline
 	const declined = " [y/N] Error: canceled; nothing was deleted\n"
 	for _, c := range []struct{ command, answer, want string }{
 		{"exec whippet topic delete s 0", "\n", "Delete topic s/t (2 records)?" + declined},
-		{"exec whippet apply " + compact, "n\n", "update topic s.t: cleanup.policy=compact (was delete)\n" +
-			"Warning: topic s.t: Compaction deletes tombstones and all but the newest record of each key; how many is unknown.\n" +
-			"Apply the plan, and delete these records?" + declined},
+		{"exec whippet apply " + compact, "n\n", compactPlan + "Apply the plan, and delete these records?" + declined},
+		{"exec whippet apply --yes " + compact, "n\n", compactPlan + "Apply the plan, and delete these records?" + declined},
+		{"exec whippet apply " + queue, "n\n", queuePlan + "Apply the plan? [y/N] Error: canceled; nothing was changed\n"},
+		{"exec whippet apply --yes " + queue, "", queuePlan + "Applied 1 change.\n"},
 		{"exec whippet group seek g --kind iggy --to end", "n\n", "Warning: with this change, group g skips up to 2 records\n" +
 			"Change the offsets? [y/N] Error: canceled; nothing was changed\n"},
 		{"exec whippet stream purge s", "no\n", "Purge stream s (1 topic, 2 records)?" + declined},
@@ -141,4 +152,53 @@ func TestTerminalConfirmation(t *testing.T) {
 			t.Errorf("%s: %v\n%s\nwant\n%s", c.command, err, got, c.want)
 		}
 	}
+}
+
+// upOnTerminal runs "up --apply" as a typed command, and calls use with the connection string of the node once that is ready.
+func upOnTerminal(t *testing.T, dir, file string, use func(connect string)) {
+	t.Helper()
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ready := filepath.Join(t.TempDir(), "ready.json")
+	check(os.WriteFile(filepath.Join(dir, "apply.toml"), []byte(file), 0o600))
+	cmd := exec.CommandContext(t.Context(), "sh", "-c", "exec whippet up --base-port 0 --apply apply.toml --ready-file "+ready)
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + searchPath(t), "WHIPPET_HOME=" + filepath.Join(dir, "contexts")}
+	user, program := openTerminal(t)
+	cmd.Stdin = program
+	cmd.Stdout = program
+	cmd.Stderr = program
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	check(cmd.Start())
+	_ = program.Close()
+	printed := make(chan string, 1)
+	go func() { printed <- readTerminal(user) }()
+	defer func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		_ = cmd.Wait() // the test is about its start
+		t.Log(<-printed)
+	}()
+	_, err := user.WriteString("n\n") // ends the command if it asks
+	check(err)
+	var started struct{ Nodes []nodeInfo }
+	testwait.For(t, "the ready file", func() bool {
+		if len(printed) > 0 {
+			t.Fatal("the command has ended")
+		}
+		text, err := os.ReadFile(ready)
+		return err == nil && json.Unmarshal(text, &started) == nil
+	})
+	use("iggy://iggy:iggy@" + started.Nodes[0].TCP)
+}
+
+func TestUpDoesNotAskBeforeItAppliesAFile(t *testing.T) {
+	testrace.SkipSequential(t)
+	t.Parallel()
+	dir := t.TempDir()
+	upOnTerminal(t, dir, "[topics.t]", func(connect string) { mustRun(t, connect, "message send kafka t job") })
+	upOnTerminal(t, dir, "queues.q.topics = 't'", func(connect string) { mustRun(t, connect, "queue get t q") })
 }

@@ -38,7 +38,8 @@ func (c *upCmd) applyFile(inv *invocation, nodes ...nodeInfo) error {
 	}
 	defer local.close()
 	local.trace = nil // inv closes it
-	if err := (&applyCmd{File: c.Apply}).apply(&local, c.file); err != nil {
+	err := (&applyCmd{File: c.Apply, Yes: true}).apply(&local, c.file)
+	if err != nil {
 		return fmt.Errorf("--apply: %w\nTo run other commands on the existing data, start without --apply first", err)
 	}
 	return nil
