@@ -134,13 +134,15 @@ func (c *kafkaGroupSeekCmd) seekKafkaGroup(inv *invocation, seek wire.SeekKafkaG
 	if err != nil {
 		return nil, inv.groupFailed(err, "seek", c.Name)
 	}
+	if plan.MembersCount > 0 && !c.DryRun { // they may commit and leave before the server would refuse the change
+		reason := fmt.Sprintf("group %q has active members (%d): stop them first", c.Name, plan.MembersCount)
+		return nil, inv.groupFailed(&wire.Refusal{Code: wire.ErrConsumerGroupPartitionNotOwned, Reason: reason}, "seek", c.Name)
+	}
 	commit := wire.SeekKafkaGroup{Name: seek.Name, To: wire.SeekOffsets}
 	for _, o := range plan.Offsets {
 		commit.Offsets = append(commit.Offsets, o.KafkaPosition)
 	}
-	if plan.MembersCount == 0 || c.DryRun { // otherwise the server refuses the commit
-		err = c.review(inv, inv.kafkaMovement(plan))
-	}
+	err = c.review(inv, inv.kafkaMovement(plan))
 	if err != nil || c.DryRun {
 		return plan, err
 	}
