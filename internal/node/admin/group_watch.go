@@ -189,7 +189,7 @@ func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity, lastRead []uint
 	byTopic := map[*metadata.Topic][]coordinator.ActiveOffset{}
 	for _, o := range g.Offsets {
 		t := store.OffsetTopic(cat, o.Key)
-		if t == nil || o.Offset < 0 || g.Subscription.HasLeft(t.Kafka.Name) {
+		if t == nil || o.Offset < 0 || store.HasLeftTopic(cat, g.Subscription, t) {
 			continue
 		}
 		read := o.Recent

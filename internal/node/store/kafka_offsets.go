@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -41,7 +42,7 @@ func (c *Coordinator) KafkaOffsets(ctx context.Context, q OffsetQuery) (offsets 
 	}
 	for _, o := range committed {
 		if t := OffsetTopic(cat, o.Key); t != nil && o.Offset.Offset >= 0 {
-			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(o, t)})
+			offsets = append(offsets, KafkaOffset{KeyOf(t, t.Partitions[o.ID]), kafkaLag(cat, o, t)})
 		}
 	}
 	return appendUncommitted(offsets, cat, t, assigned), nil
@@ -124,10 +125,15 @@ func (c *Coordinator) awaitApplied(ctx context.Context) bool {
 	return !c.Suspect() && (c.synced.Load() || st.Applied == st.LastIndex)
 }
 
-func kafkaLag(o coordinator.Committed, t *metadata.Topic) wire.Lag {
+// HasLeftTopic reports whether a group reads a topic under none of its names. After a rename, its members still subscribe to a former one.
+func HasLeftTopic(cat *metadata.Catalog, s *coordinator.GroupSubscription, t *metadata.Topic) bool {
+	return s.HasLeft(t.Kafka.Name) && !slices.ContainsFunc(cat.FormerKafkaNames(t), func(name string) bool { return !s.HasLeft(name) })
+}
+
+func kafkaLag(cat *metadata.Catalog, o coordinator.Committed, t *metadata.Topic) wire.Lag {
 	return wire.Lag{
 		PartitionID: o.ID, Kind: wire.ConsumerKafkaGroup, Name: o.Group, Stored: true, Offset: uint64(o.Offset.Offset),
-		Members: uint32(o.Members), Metadata: strings.ToValidUTF8(o.Metadata, "\uFFFD"), Left: o.Subscription.HasLeft(t.Kafka.Name),
+		Members: uint32(o.Members), Metadata: strings.ToValidUTF8(o.Metadata, "\uFFFD"), Left: HasLeftTopic(cat, o.Subscription, t),
 	}
 }
 

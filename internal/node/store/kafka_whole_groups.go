@@ -193,7 +193,7 @@ func (g wholeGroups) describe(s groupSnapshot) wire.KafkaGroupDetails {
 		if t := OffsetTopic(g.cat, o.Key); g.mayReadOffsets(t) && o.Offset >= 0 {
 			r := row(t, o.ID)
 			r.Committed = o.Offset
-			r.Left = s.subscription.HasLeft(t.Kafka.Name)
+			r.Left = HasLeftTopic(g.cat, s.subscription, t)
 		}
 	}
 	if s.HasAssignment() {
