@@ -30,10 +30,20 @@ type lagAges struct {
 type lagAge struct {
 	turn time.Time // the last attempt to read it, or the last update at which it had no lag
 
-	next     uint64
-	age      time.Duration // 0 = there is no message, or it has never been read
-	measured time.Time
-	blocked  bool
+	next       uint64
+	age        time.Duration // 0 = there is no message, or it has never been read
+	measured   time.Time
+	blocked    bool
+	unreadable bool // age is an estimate, and each update repeats the read
+}
+
+// afterFailedRead lets the age grow from the first failure at an offset. It begins at the last known age, so that no alert is resolved.
+func (a lagAge) afterFailedRead(now time.Time, p *lagPosition) lagAge {
+	if !a.describes(p) {
+		a = lagAge{next: p.next, age: max(a.age, unreadableAge), measured: now, unreadable: true}
+	}
+	a.turn = time.Now()
+	return a
 }
 
 // describes reports whether the measurement is that of the position's next message.
@@ -68,7 +78,7 @@ func (l *lagAges) update(positions []lagPosition, read ageReader) (unmeasured in
 		if !found {
 			last.turn = l.updated
 		}
-		if last.describes(p) && !last.blocked && now.Sub(last.measured) < ageLifetime {
+		if last.describes(p) && !last.blocked && !last.unreadable && now.Sub(last.measured) < ageLifetime {
 			known[p.lagKey] = last
 			p.age = last.at(now, p)
 		} else {
@@ -85,7 +95,7 @@ func (l *lagAges) update(positions []lagPosition, read ageReader) (unmeasured in
 			unmeasured++
 		case age == unreadableAge:
 			unmeasured++
-			d.last.turn = time.Now()
+			d.last = d.last.afterFailedRead(now, p)
 		default:
 			d.last = lagAge{turn: time.Now(), next: p.next, age: age, measured: now, blocked: p.blocked}
 		}

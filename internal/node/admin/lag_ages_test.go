@@ -79,3 +79,29 @@ func TestAgeIsReadAgainOnlyIfItMayHaveChanged(t *testing.T) {
 		})
 	}
 }
+
+func TestAgeOfAnUnreadableRecordGrows(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		var ages lagAges
+		for i, c := range []struct {
+			next       uint64
+			read, want time.Duration
+		}{
+			{7, unreadableAge, 0},
+			{7, unreadableAge, 15 * time.Second},
+			{7, unreadableAge, 30 * time.Second},
+			{8, unreadableAge, 0},
+			{8, time.Hour, time.Hour},     // a failed read is repeated at once
+			{9, unreadableAge, time.Hour}, // the age of the previous record stands in
+			{9, unreadableAge, time.Hour + 15*time.Second},
+		} {
+			positions := []lagPosition{positionIn(0, "g", c.next)}
+			unmeasured := ages.update(positions, func(*lagPosition) (time.Duration, bool) { return c.read, true })
+			got := positions[0].age.Truncate(time.Second)
+			if got != c.want || (unmeasured == 1) != (c.read == unreadableAge) {
+				t.Errorf("scrape %d: the age is %v with %d unmeasured, want %v", i, got, unmeasured, c.want)
+			}
+			time.Sleep(15 * time.Second)
+		}
+	})
+}
