@@ -74,6 +74,26 @@ func TestCommitIntervalIsNoFinding(t *testing.T) {
 	}
 }
 
+// A Kafka group has this lag when it is idle and commits the offset of its last record. For an Iggy group, that commit leaves no lag.
+func TestLagOfOneRecord(t *testing.T) {
+	for _, c := range []struct {
+		id    GroupID
+		stuck bool
+	}{{GroupID{Name: "kafka"}, false}, {GroupID{Name: "iggy", IggyTopic: 1}, true}} {
+		sample := GroupSample{GroupID: c.id, Members: []string{"m"}, Topics: map[uint64][]Position{1: {{Offset: 9, End: 10, Lag: 1}}}}
+		var groups Groups
+		for s := 0; s <= 600; s += 15 {
+			groups.Observe(second(s), []GroupSample{sample})
+		}
+		r := Reader{GroupID: c.id, Progress: groups.Group(second(600), c.id).Topics[1]}
+		found := r.Findings()
+		stuck := len(found) == 1 && found[0].Kind == GroupStuck
+		if stuck != c.stuck {
+			t.Errorf("%s: got %+v", c.id.Name, found)
+		}
+	}
+}
+
 func TestHistoriesAreBounded(t *testing.T) {
 	var gs Groups
 	for s := 0; s < 3600; s += 15 {

@@ -34,6 +34,15 @@ type GroupID struct {
 	IggyTopic uint64
 }
 
+// lagSlack is the lag that a group may have after it has processed all records. An Iggy group is meant to commit the offset of its last
+// record, which leaves none.
+func (g GroupID) lagSlack() uint64 {
+	if g.IggyTopic != 0 {
+		return 0
+	}
+	return commitSlack
+}
+
 // GroupSample is the state of a group.
 type GroupSample struct {
 	GroupID
@@ -123,6 +132,7 @@ func (g *groupHistory) observePhase(now time.Time, s GroupSample) phase {
 type Progress struct {
 	seen        time.Time
 	phase       phase
+	lagSlack    uint64
 	awake       time.Time // of the last sample in which the group was not dormant
 	partitions  int
 	points      []point          // only changes, oldest first; each holds until the next
@@ -183,6 +193,7 @@ func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 			}
 			if p := g.topics[id]; p != nil {
 				p.phase = phase
+				p.lagSlack = s.lagSlack()
 				p.observe(now, positions, restarted)
 			}
 		}
@@ -271,7 +282,7 @@ func (p *Progress) observe(now time.Time, positions []Position, restarted bool) 
 
 func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[uint32]stall) {
 	for _, at := range positions {
-		if at.Lag <= commitSlack {
+		if at.Lag <= p.lagSlack {
 			continue
 		}
 		old, lagged := p.lagging[at.Partition]
