@@ -12,15 +12,17 @@ groups:
             The node does not respond, or rejects the metrics token (Prometheus then shows 401). The cluster stays available while a majority of each
             partition's replicas, and of the metadata's voters, is up. Check the end of the node's log, and restart it.
       - alert: WhippetHealthFailure
-        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="failure"}[1m])) > 0
+        expr: max by (job, finding) (whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"}) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job }} is unhealthy: {{ $labels.finding }}."
           description: |
-            Run `whippet cluster health`, or open the console. Both name each case, and its next step.
+            Run `whippet cluster health`, or open the console. Both name each case, and its next step. The three other failures raise
+            `WhippetNoMetadataLeader`, `WhippetNotReady` and `WhippetUnderReplicated`.
       - alert: WhippetHealthWarning
-        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="warning"}[1m])) > 0
+        expr: max by (job, finding) (whippet_health_findings{level="warning"}) > 0
+        for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.job }} has a warning: {{ $labels.finding }}."

@@ -4,7 +4,7 @@ import "github.com/whippetmq/whippet/internal/node/admin"
 
 // findings adds the result of the health check.
 func (s series) findings(from *admin.Service) {
-	const help = "Cases that `whippet cluster health` reports, as of up to 15 seconds ago. Only on the controller, or while none is known."
+	const help = "Cases that `whippet cluster health` reports, as of up to 15 seconds ago. Only the controller has all kinds."
 	for _, c := range from.FindingCounts() {
 		level := "warning"
 		if c.Failure {

@@ -26,11 +26,14 @@ type healthWatch struct {
 	wake    chan struct{}                     // has room for one request to check now
 }
 
-// FindingCounts returns the number of cases of each kind in the last health check, or nothing if that is another node's job or the first
-// check has not ended.
+// FindingCounts returns, on the controller, the number of cases of each kind in the last health check, once there has been one. A node that
+// knows no controller reports only that, since it may be the one that is cut off.
 func (s *Service) FindingCounts() []diagnosis.Count {
 	s.checks.scraped.Store(new(time.Now()))
-	if !s.watchesHealth() {
+	if s.cfg.Store.Metadata().Leadership().Leader == 0 {
+		return []diagnosis.Count{{Kind: diagnosis.NoController, Failure: true, Cases: 1}}
+	}
+	if !s.leadsMetadata() {
 		return nil
 	}
 	counts := s.checks.counts.Load()
@@ -42,12 +45,6 @@ func (s *Service) FindingCounts() []diagnosis.Count {
 	default:
 	}
 	return nil
-}
-
-// watchesHealth holds for the controller, and for each node that knows none.
-func (s *Service) watchesHealth() bool {
-	leader := s.cfg.Store.Metadata().Leadership().Leader
-	return leader == 0 || leader == s.cfg.Peers.Self()
 }
 
 // WatchHealth keeps FindingCounts up to date for as long as that is called, until ctx ends.
@@ -62,7 +59,7 @@ func (s *Service) WatchHealth(ctx context.Context) {
 		case <-s.checks.wake:
 		}
 		scraped := s.checks.scraped.Load()
-		if scraped == nil || time.Since(*scraped) > watchedFor || !s.watchesHealth() {
+		if scraped == nil || time.Since(*scraped) > watchedFor || !s.leadsMetadata() {
 			s.checks.counts.Store(nil)
 			continue
 		}

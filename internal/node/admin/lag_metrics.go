@@ -165,7 +165,8 @@ func (s *Service) sampleKafkaLags(cat *metadata.Catalog, sample *lagSample) erro
 			continue
 		}
 		key := groupInTopic{o.Lag.Name, t}
-		if _, known := totals[key]; !known {
+		_, known := totals[key]
+		if !known {
 			totals[key] = len(sample.totals)
 			sample.totals = append(sample.totals, Lag{Stream: cat.StreamByID(t.Stream).Name, Topic: t.Name, Group: o.Lag.Name, Kafka: true})
 		}

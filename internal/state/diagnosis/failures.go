@@ -72,7 +72,8 @@ func offlineAdvice(cat *metadata.Catalog, c *wire.ClusterInfo, p wire.NamedParti
 	if p.Topic == wire.CoordinatorTopic { // it is no topic, so its Kafka name is not enough
 		topic = metadata.KafkaStream + " %s"
 	}
-	recovery := "run " + command(fmt.Sprintf("partition recover %s %d", topic, p.Partition), p.Topic) + ", which shows what would be lost."
+	recovery := "run " + command(fmt.Sprintf("partition recover %s %d --dry-run", topic, p.Partition), p.Topic) +
+		" to see what a recovery would lose, and repeat it without --dry-run."
 	if len(c.Health.Findings) > 0 { // one of them may be the cause, and have a remedy that loses less
 		return "Solve the problems on the nodes first. Only if the partition stays offline, " + recovery
 	}

@@ -3,7 +3,6 @@ package diagnosis
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -40,7 +39,7 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 		if t.RestorePending() {
 			found = append(found, TopicOf(t).finding(UnfinishedRestore, time.UnixMicro(int64(t.CreatedAt)),
 				fmt.Sprintf("Topic %s refuses producers and may lack records, because its restore has not finished.", t.Kafka.Name),
-				"If the restore is no longer running, repeat its command. To give it up, run "+command("topic delete %s", t.Kafka.Name)+"."))
+				"If the restore is no longer running, repeat its command, or give it up with "+command("topic delete %s", t.Kafka.Name)+"."))
 		}
 		if m := mirrorOf(cat, t); m != nil && m.Paused {
 			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", "Run "+command("mirror resume %s", m.Name)+"."))
@@ -55,16 +54,17 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 	return found
 }
 
-// lostSource matches the reasons for which a mirror would stop again, because its source no longer has the history that it has copied. The
-// metadata stores a reason only as text.
-var lostSource = regexp.MustCompile(`was (truncated|recreated|deleted)`)
-
+// stoppedMirrorAdvice depends on the words of the reason, because the metadata stores it only as text.
 func stoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) string {
 	const manual = " See docs/operations/move-from-kafka.md#when-a-mirror-stops."
-	copyAgain := "To copy it again, run " + command("topic delete %s", t.Kafka.Name) + ", which also deletes its groups' offsets."
+	keep := "To keep this copy and make it writable, run " + command("mirror failover %s %s", m.Name, t.Kafka.Name) + "."
+	copyAgain := "To copy it again, run " + command("topic delete %s", t.Kafka.Name) +
+		", which loses its groups' offsets and the records that the source no longer has."
 	switch {
-	case lostSource.MatchString(t.Mirror.Reason):
-		return "To keep this copy and make it writable, run " + command("mirror failover %s %s", m.Name, t.Kafka.Name) + ". " + copyAgain + manual
+	case strings.Contains(t.Mirror.Reason, "was deleted"):
+		return keep + manual
+	case strings.Contains(t.Mirror.Reason, "was truncated"), strings.Contains(t.Mirror.Reason, "was recreated"):
+		return keep + " " + copyAgain + manual
 	case strings.Contains(t.Mirror.Reason, "--accept-gaps"):
 		return copyAgain + " To continue although deleted keys may remain, run " +
 			command("mirror resume %s %s --accept-gaps", m.Name, t.Kafka.Name) + "." + manual

@@ -53,7 +53,7 @@ func TestMonitoringOfKafkaClients(t *testing.T) {
 
 	t.Log("a finding of the health check raises an alert")
 	s.runCLI("topic create fragile --replication-factor 1")
-	p.await(t, "the alert", `ALERTS{alertname="WhippetHealthWarning",alertstate="firing",finding="one_replica"}`)
+	p.await(t, "the pending alert", `ALERTS{alertname="WhippetHealthWarning",finding="one_replica"}`)
 
 	t.Log("the stuck group continues, and the one that has left a topic stops")
 	must(t, s.ledger.CommitRecords(t.Context(), s.unread))

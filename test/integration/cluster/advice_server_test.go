@@ -62,12 +62,19 @@ func nodeAdvice() []adviceCase {
 			o.Stop(3)
 		}, remedies{"Start n3": startThird}},
 		{diagnosis.PartitionOffline, "s.t/1", 1, func(o *operator) { o.breakLogOfSecondPartition(1) }, remedies{
-			"partition recover": func(o *operator) { o.run("partition recover") },
+			"without --dry-run": func(o *operator) {
+				o.inspect("partition recover", "Lost: ")
+				o.run("partition recover", "--dry-run", "")
+			},
 		}},
 		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterPowerFailure, remedies{
 			"partition recover": func(o *operator) {
-				o.inspect("partition recover", "(?s)n3 may have a better copy.*use --force")
-				o.whippet(o.printedWith("partition recover") + " --force")
+				o.inspect("partition recover", "n3 may have a better copy")
+				_, _, refusal := o.try(o.printedWith("partition recover", "--dry-run", ""))
+				if !strings.Contains(refusal, "use --force") {
+					o.T.Errorf("the recovery says: %s", refusal)
+				}
+				o.run("partition recover", "--dry-run", "--force")
 				o.runOnce(o.ctx, "g", noLimit, 10*time.Second)
 			},
 		}},
@@ -217,6 +224,13 @@ func serviceAdvice() []adviceCase {
 				o.Must(o.sendLarge("kafka", "t"))
 			},
 		}},
+		{diagnosis.MirrorStopped, "deleted", 1, func(o *operator) {
+			o.startMirror()
+			o.source.Source.DeleteTopic("t")
+		}, remedies{"To keep this copy": func(o *operator) {
+			o.run("mirror failover")
+			o.whippet("topic consume t --num 2")
+		}}},
 		{diagnosis.MirrorStopped, "a tombstone may have been missed", 1, missTombstone, remedies{
 			"To copy it again": func(o *operator) {
 				o.run("topic delete")

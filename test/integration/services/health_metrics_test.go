@@ -23,6 +23,6 @@ func TestMetricsCountTheFindings(t *testing.T) {
 		await(1, []int{2, 3}, `finding="node_down"`)
 		f.Kill(2)
 		await(1, []int{3}, `finding="no_controller"`)
-		await(2, []int{3}, `finding="node_down"`)
+		await(1, []int{3}, `level="failure"`) // its view of the other nodes may be wrong
 	})
 }
