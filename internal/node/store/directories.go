@@ -6,6 +6,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -163,7 +164,8 @@ func (s *Store) deleteLeftovers(cat *metadata.Catalog, current bool) {
 			continue
 		}
 		if err := s.removeDir(s.dirOf(i)); err != nil {
-			s.cfg.Logger.Warn("leftover of a deleted partition could not be removed", "dir", s.dirOf(i), "error", err)
+			s.removalLog.Log(s.cfg.Logger.Warn, "leftover of a deleted partition could not be removed", "dir", s.dirOf(i), "error", err)
+			s.sweepAgain()
 		} else {
 			s.cfg.Logger.Info("leftover of a deleted partition removed", "dir", s.dirOf(i))
 		}
@@ -181,10 +183,32 @@ func (s *Store) deleteLeftovers(cat *metadata.Catalog, current bool) {
 	}
 }
 
+// sweepAgain repeats deleteLeftovers after a pause, because a storage error has left files behind.
+func (s *Store) sweepAgain() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.sweepDue {
+		return
+	}
+	s.sweepDue = s.spawn(func() {
+		if !clock.Sleep(s.ctx, sweepDelay) {
+			return
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.sweepDue = false
+		s.swept = false
+		task.Signal(s.wake)
+	})
+}
+
 // scanDirs returns the replicas that have a directory, and prunes empty parents. It ignores directories that dirOf would not name.
 func (s *Store) scanDirs() (found []Incarnation) {
 	list := func(dir string) (paths []string) {
-		entries, _ := s.cfg.FS.List(path.Join(s.cfg.Dir, dir)) // what cannot be listed is left for the next start
+		entries, err := s.cfg.FS.List(path.Join(s.cfg.Dir, dir))
+		if err != nil && !vfs.IsNotExist(err) {
+			s.sweepAgain()
+		}
 		for _, e := range entries {
 			if e.Dir {
 				paths = append(paths, path.Join(dir, e.Name))

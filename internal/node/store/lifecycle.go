@@ -21,6 +21,9 @@ import (
 // restartDelay is the pause before a failed start is retried.
 const restartDelay = 5 * time.Second
 
+// sweepDelay is the pause before the removal of files is retried.
+const sweepDelay = 10 * time.Second
+
 // minRetryPause lets the retries of many replicas share a reconciliation, which visits all of them.
 const minRetryPause = 500 * time.Millisecond
 
@@ -342,7 +345,7 @@ func (s *Store) unregister(r *Replica, stop func(*Replica)) {
 	})
 }
 
-// deleteReplica stops a replica and removes its files and votes. What it cannot remove is deleted when the node next starts.
+// deleteReplica stops a replica and removes its files and votes. What it cannot remove becomes a leftover.
 func (s *Store) deleteReplica(r *Replica) {
 	if !s.await(r.started) { // before taking a worker: the start may need one
 		return
@@ -363,5 +366,6 @@ func (s *Store) deleteReplica(r *Replica) {
 		s.forget(r.id)
 	} else if s.ctx.Err() == nil {
 		s.cfg.Logger.Warn("files of a deleted replica could not be removed", "dir", dir, "error", err)
+		s.sweepAgain()
 	}
 }

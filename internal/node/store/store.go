@@ -91,7 +91,7 @@ type Store struct {
 	lostMarkers            atomic.Uint64
 	failure                atomic.Pointer[error]
 
-	startLog, crowdedLog, keyLog, skippedLog *loglimit.Limit
+	startLog, crowdedLog, keyLog, skippedLog, removalLog *loglimit.Limit
 
 	mu           sync.RWMutex
 	parts        map[group.ID]*Partition
@@ -101,6 +101,7 @@ type Store struct {
 	moving       map[group.ID]*Replica // running replicas of groups with an unfinished move
 	reconciled   *metadata.Catalog     // nil before the first reconciliation
 	swept        bool                  // leftovers of earlier runs have been deleted
+	sweepDue     bool                  // see sweepAgain
 	keptDirs     map[Incarnation]bool  // see keepSuperseded
 	// A partition that a request waits for is in both queues, and is started by whichever reaches it first.
 	background, urgent startQueue
@@ -112,7 +113,7 @@ func New(cfg Config) *Store {
 	cfg.FaultLimit = cmp.Or(cfg.FaultLimit, 30*time.Second)
 	limit := func() *loglimit.Limit { return loglimit.New(10, time.Minute) } // one failure can repeat for thousands of partitions
 	s := &Store{
-		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(),
+		cfg: cfg, startLog: limit(), crowdedLog: limit(), keyLog: limit(), removalLog: limit(),
 		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
 		wake:       make(chan struct{}, 1), workers: make(chan struct{}, cfg.Workers), urgentWorkers: make(chan struct{}, cfg.Workers),
 		parts: map[group.ID]*Partition{}, unreconciled: map[*Replica]struct{}{},

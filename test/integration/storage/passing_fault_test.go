@@ -384,3 +384,44 @@ func TestNodeWithFencedMetadataIsCutOff(t *testing.T) {
 		f.Expect(3, "a")
 	})
 }
+
+func TestFilesOfADeletedTopicAreRemovedAfterAStorageError(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		failing vfs.OpKind
+		restart bool
+	}{"removal": {vfs.OpRemove, false}, "removal at a start": {vfs.OpRemove, true}, "listing at a start": {vfs.OpList, true}} {
+		t.Run(name, func(t *testing.T) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				var failing atomic.Value
+				var failed atomic.Bool
+				f.Fault = func(op vfs.Op) error {
+					if failing.Load() != op.Kind || !strings.Contains(op.Name, "/partitions") {
+						return nil
+					}
+					failed.Store(true)
+					return syscall.EIO
+				}
+				f.Start(1)
+				f.CreateTopic(1)
+				f.Send(1, "a")
+				failing.Store(vfs.OpRemove)
+				f.With(1, func(ctx context.Context, c *client.Client) error { return c.DeleteTopic(ctx, "s", "t") })
+				f.Await("the error", failed.Load)
+				if c.restart {
+					f.Stop(1)
+					failed.Store(false)
+					failing.Store(c.failing)
+					f.Start(1)
+					f.Await("the error of the start", failed.Load)
+				}
+				time.Sleep(time.Minute) // the fault lasts, in virtual time
+				if len(f.Glob(1, fleet.SegmentPattern)) == 0 {
+					t.Fatal("the fault had no effect")
+				}
+				failing.Store(vfs.OpKind(255))
+				f.Await("the removal", func() bool { return len(f.Glob(1, fleet.SegmentPattern)) == 0 })
+			})
+		})
+	}
+}
