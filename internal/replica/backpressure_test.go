@@ -57,6 +57,7 @@ func TestSlowFollowerShedsAppends(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	r.g = g
 	r.step(appendOf(2, 1, 0, 0, 0, 1))
 	offer := func() {
 		m := appendOf(2, 1, g.Log().LastIndex(), 1, g.Log().LastIndex(), 1)
