@@ -100,18 +100,3 @@ func TestLagOfALeftTopicCountsInNoTotal(t *testing.T) {
 		}
 	}
 }
-
-func TestGroupHasNotLeftARenamedTopic(t *testing.T) {
-	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
-		r.createWithRecords("old", 3)
-		r.must("group seek g --topic old --to start")
-		member := r.joinGroup("g", "old")
-		defer member.Close()
-		r.must("topic update kafka old new")
-		r.expect("--json group list", "", exitOK, `"topics":["new"],"lag":3`)
-		output := r.expect("--json consumer lag kafka new", "", exitOK, `"lag_messages":3,`)
-		if strings.Contains(output, `"left"`) {
-			r.t.Error(output)
-		}
-	})
-}

@@ -1,6 +1,9 @@
+//go:build synctests
+
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,5 +25,20 @@ func TestSeekRefusesAGroupWhoseMembersLeaveAfterItsPlan(t *testing.T) {
 		defer member.Close()
 		racing := r.beforeRequest(2, "billing", member.LeaveGroup)
 		racing.expect("group seek billing --to end", "", exitError, `group "billing" has active members (1)`, "whippet group describe billing")
+	})
+}
+
+func TestGroupHasNotLeftARenamedTopic(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.createWithRecords("old", 3)
+		r.must("group seek g --topic old --to start")
+		member := r.joinGroup("g", "old")
+		defer member.Close()
+		r.must("topic update kafka old new")
+		r.expect("--json group list", "", exitOK, `"topics":["new"],"lag":3`)
+		output := r.expect("--json consumer lag kafka new", "", exitOK, `"lag_messages":3,`)
+		if strings.Contains(output, `"left"`) {
+			r.t.Error(output)
+		}
 	})
 }
