@@ -3,15 +3,19 @@ package disks
 import (
 	"context"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/internal/testkit/testseed"
 	"github.com/whippetmq/whippet/test/e2e/harness"
+	"github.com/whippetmq/whippet/wire"
 )
 
 var (
@@ -103,6 +107,30 @@ func restoreSnapshots(l *load) []*machine {
 	return down
 }
 
+// replaceDivergedNodes follows the health check until it is satisfied. The two oldest snapshots may continue without the newest one, whose
+// node then keeps its records instead of following.
+func (l *load) replaceDivergedNodes() {
+	harness.Eventually(l.t, 3*harness.Patience, "a healthy cluster", func(ctx context.Context) error {
+		info, err := l.client.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		if err != nil || schema.ClusterHealthOf(info).Healthy {
+			return err
+		}
+		for _, m := range l.site.machines {
+			diverged := func(f wire.HealthFinding) bool {
+				return f.Node == m.Name && strings.Contains(f.Problem, "records that its leader has lost")
+			}
+			if slices.ContainsFunc(info.Health.Findings, diverged) {
+				l.t.Logf("%s has diverged, and is replaced", m.Name)
+				must(l.t, m.Stop(l.t.Context()))
+				must(l.t, os.RemoveAll(m.Dir))
+				l.site.start([]*machine{m})
+				break
+			}
+		}
+		return fmt.Errorf("%+v", info.Health.Diagnosis)
+	})
+}
+
 // schedule says what the consumers do around a power failure. fail returns when the nodes are ready again.
 type schedule struct {
 	name        string
@@ -155,6 +183,9 @@ func (l *load) runRound(f fault, s schedule) {
 		down := f.inject(l)
 		began := time.Now()
 		l.site.start(down)
+		if slices.ContainsFunc(l.risks, func(r risk) bool { return r.flushed }) {
+			l.replaceDivergedNodes()
+		}
 		l.site.awaitReady()
 		l.t.Logf("%s: the nodes were ready after %.1f s", s.name, time.Since(began).Seconds())
 	})
