@@ -5,8 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/whippetmq/whippet/internal/node/broker"
-	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -40,10 +39,7 @@ func (s *Service) FindingCounts() []diagnosis.Count {
 	if counts != nil {
 		return *counts
 	}
-	select {
-	case s.checks.wake <- struct{}{}:
-	default:
-	}
+	task.Signal(s.checks.wake)
 	return nil
 }
 
@@ -64,19 +60,8 @@ func (s *Service) WatchHealth(ctx context.Context) {
 			continue
 		}
 		cat := s.cfg.Metadata.Catalog()
-		info := &wire.ClusterInfo{Nodes: s.nodeStates(cat)}
+		info := &wire.ClusterInfo{Nodes: s.cfg.Broker.NodeInfos(cat)}
 		s.checkHealth(ctx, inspector{asker{User: metadata.RootUser}, cat, func(*metadata.Topic) bool { return true }}, info)
 		s.checks.counts.Store(new(diagnosis.Counts(info.Health.Diagnosis)))
 	}
-}
-
-// nodeStates describes the nodes without their addresses.
-func (s *Service) nodeStates(cat *metadata.Catalog) (nodes []wire.NodeInfo) {
-	leader := s.cfg.Store.Metadata().Leadership().Leader
-	for _, n := range broker.Members(cat, s.cfg.Peers) {
-		reachable := s.cfg.Broker.Node(n.ID).Serving()
-		controller := reachable && cluster.NodeID(n.ID) == leader
-		nodes = append(nodes, wire.NodeInfo{Name: n.Name, BrokerID: uint32(n.ID), Reachable: reachable, Controller: controller})
-	}
-	return nodes
 }
