@@ -21,7 +21,7 @@ var (
 	inTest = []string{
 		"README.md", "architecture", "compare", "compat", "conformance", "deploy", "e2e", "gate.txt", "integration", "interop", "simulation",
 	}
-	suites = []string{"access", "cluster", "protocol", "services", "storage"}
+	suites = []string{"access", "advice", "cluster", "protocol", "services", "storage"}
 )
 
 // entriesOf returns the sorted names of the tracked files and directories in a directory.

@@ -1,4 +1,4 @@
-// Package cluster tests membership, moves of replicas, failover and health on whole nodes.
+// Package cluster tests membership, moves of replicas and failover on whole nodes.
 package cluster
 
 import (

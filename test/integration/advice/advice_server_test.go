@@ -1,9 +1,8 @@
-package cluster
+package advice
 
 import (
 	"context"
 	"crypto/x509/pkix"
-	"fmt"
 	"io/fs"
 	"net"
 	"net/http"
@@ -131,7 +130,7 @@ func layoutAdvice() []adviceCase {
 }
 
 func (o *operator) setFactor(replicas int) {
-	setFactor(o.MirrorFixture.Fleet, 1, fmt.Sprint(replicas), nil)
+	o.requestFactor(replicas)
 	o.Await("the new factor", func() bool {
 		for _, p := range o.Running[1].Catalog().KafkaTopic("s.t").Partitions {
 			if p.Moving() || len(p.Members) != replicas {

@@ -1,4 +1,4 @@
-package cluster
+package advice
 
 import (
 	"context"
@@ -20,6 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
@@ -82,6 +83,11 @@ func (in incident) setConfig(name, value string) {
 	in.MustReply(in.Admin.ConfigureKafkaTopic(in.ctx, wire.ConfigureKafkaTopic{
 		Name: "s.t", Configs: []wire.ConfigChange{{Op: wire.ConfigSet, Name: name, Value: value}},
 	}))
+}
+
+func (in incident) requestFactor(replicas int) {
+	factor := wire.Options{{Key: metadata.OptReplicationFactor, Value: wire.StringValue(fmt.Sprint(replicas))}}
+	in.Must(in.Admin.UpdateTopic(in.ctx, "s", "t", "t", factor))
 }
 
 func (in incident) newUser(name string, may wire.GlobalPermissions) *client.Client {
@@ -373,10 +379,10 @@ func TestDiagnosisOfFillingDisk(t *testing.T) {
 func TestDiagnosisOfFewReplicas(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		for i, kind := range []string{"one_replica", "two_replicas"} {
-			setFactor(in.MirrorFixture.Fleet, 1, fmt.Sprint(i+1), nil)
+			in.requestFactor(i + 1)
 			in.expectWarning(30*time.Second, kind, "s.t", fmt.Sprint("--from-factor ", i+1))
 		}
-		setFactor(in.MirrorFixture.Fleet, 1, "3", nil)
+		in.requestFactor(3)
 		in.ExpectDiagnosis(30 * time.Second)
 	})
 }
