@@ -2650,6 +2650,16 @@ components:
         queue: {type: string}
         mirror: {type: string}
         user: {type: string}
+        commands:
+          type: array
+          description: "The commands in the text and the next step. Some may be alternatives"
+          items:
+            type: object
+            additionalProperties: false
+            required: [args, can_lose_records]
+            properties:
+              args: {type: array, items: {type: string}, description: "The CLI's arguments. A word in capitals is a placeholder"}
+              can_lose_records: {type: boolean}
     ClusterEvents:
       type: object
       additionalProperties: false

@@ -17,7 +17,8 @@ type Diagnosis struct {
 // Affected is one case of a Diagnosis. Names that do not apply are empty.
 //
 //	text str32, next step str32, since u64, node str32, topic str32, group str32, Iggy group str32, queue str32, mirror str32,
-//	user str32, stream id u32, topic id u32, at most one record of (partition u32), at most one record of (offset u64)
+//	user str32, stream id u32, topic id u32, at most one record of (partition u32), at most one record of (offset u64),
+//	records of commands, absent if there are none
 type Affected struct {
 	// NextStep is empty if Text includes the remedy.
 	Text, NextStep string
@@ -29,6 +30,28 @@ type Affected struct {
 	StreamID, TopicID uint32
 	Partition         *uint32
 	Offset            *uint64
+	// Advice is nil unless Text or NextStep has a command.
+	Advice *Advice
+}
+
+// Advice has the commands that a finding recommends, in the order of its text. Some may be alternatives.
+type Advice struct{ Commands []AdvisedCommand }
+
+// AdvisedCommand is a command of the CLI.
+//
+//	can lose records u8, count u32, each argument as str32
+type AdvisedCommand struct {
+	// Args follow the program's name. A word in capitals, such as SIZE, stands for a value that the operator supplies.
+	Args           []string
+	CanLoseRecords bool
+}
+
+// Commands returns the commands of the Advice, if there is any.
+func (a *Affected) Commands() []AdvisedCommand {
+	if a.Advice == nil {
+		return nil
+	}
+	return a.Advice.Commands
 }
 
 func (a *Affected) names() []*string {
@@ -44,7 +67,13 @@ func appendDiagnosis(dst []byte, d *Diagnosis) []byte {
 		}
 		dst = le.AppendUint32(le.AppendUint32(dst, a.StreamID), a.TopicID)
 		dst = appendOptionalRecord(dst, a.Partition, func(dst []byte, id *uint32) []byte { return le.AppendUint32(dst, *id) })
-		return appendOptionalRecord(dst, a.Offset, func(dst []byte, offset *uint64) []byte { return le.AppendUint64(dst, *offset) })
+		dst = appendOptionalRecord(dst, a.Offset, func(dst []byte, offset *uint64) []byte { return le.AppendUint64(dst, *offset) })
+		if len(a.Commands()) == 0 {
+			return dst
+		}
+		return appendRecords(dst, a.Commands(), func(dst []byte, c *AdvisedCommand) []byte {
+			return appendEach(appendBool(dst, c.CanLoseRecords), c.Args, appendStr32)
+		})
 	})
 }
 
@@ -59,5 +88,12 @@ func readAffected(r *reader) Affected {
 	}
 	a.StreamID, a.TopicID = r.u32(), r.u32()
 	a.Partition, a.Offset = readOptionalRecord(r, "partition", (*reader).u32), readOptionalRecord(r, "offset", (*reader).u64)
+	if r.left() > 0 {
+		a.Advice = &Advice{readRecords(r, "commands", readAdvisedCommand)}
+	}
 	return a
+}
+
+func readAdvisedCommand(r *reader) AdvisedCommand {
+	return AdvisedCommand{CanLoseRecords: r.bool(), Args: r.texts("arguments")}
 }

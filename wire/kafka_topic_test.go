@@ -44,7 +44,7 @@ func TestKafkaTopicLayouts(t *testing.T) {
 			"00000000 01000000 70000000 01000000 6b 01 01000000 73 02000000 01000000 59000000 01000000 61 01000000 62 0300000000000000" +
 			"01000000 63 01000000 64 01000000 65 01000000 66 01000000 67 01000000 68 01000000 69 04000000 05000000" +
 			"01000000 04000000 06000000 01000000 08000000 0700000000000000 00000000": &ClusterInfo{Health: &ClusterHealth{Diagnosis: []Diagnosis{
-			{"k", true, "s", 2, []Affected{{"a", "b", 3, "c", "d", "e", "f", "g", "h", "i", 4, 5, new(uint32(6)), new(uint64(7))}}},
+			{"k", true, "s", 2, []Affected{{"a", "b", 3, "c", "d", "e", "f", "g", "h", "i", 4, 5, new(uint32(6)), new(uint64(7)), nil}}},
 		}}},
 	} {
 		data, _ := hex.DecodeString(strings.ReplaceAll(text, " ", ""))

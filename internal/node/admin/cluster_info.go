@@ -69,10 +69,12 @@ func inspectorOf(a *broker.Access) inspector {
 
 // checkHealth adds the health to a description of the nodes.
 func (s *Service) checkHealth(ctx context.Context, by inspector, info *wire.ClusterInfo) {
-	var warnings nodeWarnings
 	info.Health = s.health(ctx, by)
-	info.Health.Findings, warnings = s.collectFindings(ctx, by)
-	info.Health.Diagnosis = s.diagnose(by, info, warnings)
+	problems, warnings := s.collectFindings(ctx, by)
+	for _, p := range problems {
+		info.Health.Findings = append(info.Health.Findings, p.HealthFinding)
+	}
+	info.Health.Diagnosis = s.diagnose(by, info, problems, warnings)
 }
 
 // health checks every partition and coordinator by what this node knows, and asks the nodes whether they are ready.

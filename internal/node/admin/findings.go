@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -25,12 +26,19 @@ type findingsRequest struct {
 
 // finding is a problem that makes the cluster unhealthy. It is sent between nodes as JSON.
 type finding struct {
+	diagnosis.Remedy
+
 	// Group is the affected partition or coordinator. It is zero for the metadata, and for the node as a whole.
 	Group group.ID
 	// Problem names the cause and the remedy. It must not name a topic, which the caller may not be allowed to see.
 	Problem string
 	// Warnings is set in an extra first element, which is not a problem, if they were requested.
 	Warnings *nodeWarnings `json:",omitempty"`
+}
+
+// findingOf returns a finding whose problem is described with commands.
+func findingOf(id group.ID, problem diagnosis.Step) finding {
+	return finding{Group: id, Problem: problem.Text, Remedy: diagnosis.Remedy{Commands: problem.Commands}}
 }
 
 // ownFindings runs this node's health checks, each of which must return when ctx ends. A check of the whole cluster reports only on
@@ -57,7 +65,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 }
 
 // collectFindings asks the live nodes for their findings and warnings.
-func (s *Service) collectFindings(ctx context.Context, by inspector) (all []wire.HealthFinding, warnings nodeWarnings) {
+func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diagnosis.Problem, warnings nodeWarnings) {
 	nodes := cluster.Positions(s.cfg.Peers)
 	request := findingsRequest{&by.asker}
 	ctx, cancel := context.WithTimeout(ctx, conditionWait)
@@ -79,7 +87,8 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []wire
 			found = found[1:]
 		}
 		for _, f := range found[:min(len(found), wire.MaxListedPartitions-len(all))] {
-			all = append(all, wire.HealthFinding{Node: s.cfg.Peers.Name(nodes[i]), Partition: names()[f.Group], Problem: f.Problem})
+			named := wire.HealthFinding{Node: s.cfg.Peers.Name(nodes[i]), Partition: names()[f.Group], Problem: f.Problem}
+			all = append(all, diagnosis.Problem{HealthFinding: named, Remedy: f.Remedy})
 		}
 	}
 	return all, warnings
@@ -137,8 +146,9 @@ func (s *Service) storageFindings(context.Context) []finding {
 // coordinatorFindings reports the coordinators that have stopped on this node, and that no other replica can restore.
 func (s *Service) coordinatorFindings(ctx context.Context) (found []finding) {
 	for _, mp := range s.cfg.Metadata.Catalog().Coordinators() {
-		if problem := s.cfg.Broker.CoordinatorProblem(mp); problem != "" && !s.mayHaveCoordinatorLog(ctx, mp) {
-			found = append(found, finding{Group: mp.Group(), Problem: problem})
+		problem := s.cfg.Broker.CoordinatorProblem(mp)
+		if problem.Text != "" && !s.mayHaveCoordinatorLog(ctx, mp) {
+			found = append(found, findingOf(mp.Group(), problem))
 		}
 	}
 	return found

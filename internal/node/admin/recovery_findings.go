@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
@@ -34,12 +35,12 @@ func (s *Service) recoveryFindings(context.Context) []finding {
 			waits[node] = waits[node].with(e)
 		}
 		if len(missing) == 0 && e.LearnerAhead != 0 {
-			stopped = append(stopped, finding{Group: e.Group, Problem: lastCopyProblem(s.cfg.Peers.Name(e.LearnerAhead))})
+			stopped = append(stopped, lastCopyFinding(e.Group, s.cfg.Peers.Name(e.LearnerAhead)))
 		}
 	}
 	var found []finding
 	for _, node := range slices.Sorted(maps.Keys(waits)) {
-		found = append(found, finding{Problem: waits[node].problem(s.cfg.Peers.Name(node))})
+		found = append(found, findingOf(0, diagnosis.RecoveryWait(waits[node].groups, waits[node].lostData, s.cfg.Peers.Name(node))))
 	}
 	return append(found, stopped...)
 }
@@ -65,9 +66,10 @@ func (s *Service) missingHolders(cat *metadata.Catalog, mp metadata.Partition) (
 	return nodes
 }
 
-func lastCopyProblem(node string) string {
-	return fmt.Sprintf("the replica on %s may have the last copy of acknowledged records, but cannot be elected because of an unfinished "+
-		"move: keep that node's data, and run `whippet partition recover`", node)
+func lastCopyFinding(id group.ID, node string) finding {
+	problem := fmt.Sprintf("the replica on %s may have the last copy of acknowledged records, but cannot be elected because of an unfinished "+
+		"move: keep that node's data, and recover the partition", node)
+	return finding{Group: id, Problem: problem, Remedy: diagnosis.Remedy{Recover: true}}
 }
 
 // recoveryWait summarizes the recovery elections that wait for one node.
@@ -78,14 +80,4 @@ type recoveryWait struct {
 
 func (w recoveryWait) with(e replica.RecoveryElection) recoveryWait {
 	return recoveryWait{groups: w.groups + 1, lostData: w.lostData || !e.TailOnly}
-}
-
-func (w recoveryWait) problem(node string) string {
-	cause := "a power failure or another unclean shutdown"
-	if w.lostData {
-		cause = "a loss of data"
-	}
-	return fmt.Sprintf("after %s, %d of its partitions and coordinators wait for %s, which may have records that the other nodes have lost: "+
-		"start %[3]s; if it is gone for good, `whippet cluster remove-node %[3]s --dead` ends the wait and gives up those records",
-		cause, w.groups, node)
 }

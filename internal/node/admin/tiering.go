@@ -12,6 +12,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/keeper"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/node/upkeep"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/wire"
@@ -148,8 +149,7 @@ func (s *Service) tierFindings(context.Context) (found []finding) {
 	}
 	lost := s.cfg.Keeper.LostObjects()
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
-		problem := fmt.Sprintf("missing, corrupt or archived objects (%d): run `whippet tier verify --deep`", lost[id])
-		found = append(found, finding{Group: id, Problem: problem})
+		found = append(found, findingOf(id, diagnosis.LostObjects(lost[id])))
 	}
 	return found
 }

@@ -126,11 +126,11 @@ func (s *Service) ledQueues(v viewer) (queues []diagnosis.Queue) {
 }
 
 // diagnose combines the failures in info, the warnings of all nodes, and those that follow from the metadata.
-func (s *Service) diagnose(by inspector, info *wire.ClusterInfo, reported nodeWarnings) []wire.Diagnosis {
+func (s *Service) diagnose(by inspector, info *wire.ClusterInfo, problems []diagnosis.Problem, reported nodeWarnings) []wire.Diagnosis {
 	cat := by.cat
 	now := time.Now()
-	found := slices.Concat(diagnosis.Failures(cat, info, s.cfg.Events.Lost), reported.Findings, diagnosis.OfMachines(reported.Machines),
-		diagnosis.OfCatalog(cat, by.mayName))
+	found := slices.Concat(diagnosis.Failures(cat, info, problems, s.cfg.Events.Lost), reported.Findings,
+		diagnosis.OfMachines(reported.Machines), diagnosis.OfCatalog(cat, by.mayName))
 	for _, q := range diagnosis.MergeQueues(reported.Queues) {
 		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {
 			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings.DeadLetterTopic != "")...)

@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -28,7 +29,7 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 		if leader := c.Leader().Leader; leader != 0 && b.cfg.Peers.Node(leader).Callable() {
 			return int32(leader - 1), nil
 		}
-		if c.Sole() && b.CoordinatorProblem(mp) != "" || !clock.Sleep(ctx, store.RetryInterval) {
+		if c.Sole() && b.CoordinatorProblem(mp).Text != "" || !clock.Sleep(ctx, store.RetryInterval) {
 			return -1, b.coordinatorRefusal(mp)
 		}
 	}
@@ -115,24 +116,23 @@ func (b *Broker) awaitLeader(ctx context.Context, c *route.Coordinator) uint64 {
 	}
 }
 
-// CoordinatorProblem returns the cause and the remedy if a coordinator has no leader and this node's replica has stopped, and otherwise "".
-func (b *Broker) CoordinatorProblem(mp metadata.Partition) string {
+// CoordinatorProblem returns the cause and the remedy if a coordinator has no leader and this node's replica has stopped, or nothing.
+func (b *Broker) CoordinatorProblem(mp metadata.Partition) diagnosis.Step {
 	local := b.cfg.Store.Coordinator(mp)
 	if local == nil || b.cfg.Router.Coordinator(mp).Leader().Leader != 0 {
-		return ""
+		return diagnosis.Step{}
 	}
 	cause := local.StopCause()
 	if cause == "" {
-		return ""
+		return diagnosis.Step{}
 	}
-	return fmt.Sprintf("coordinator %d of Kafka groups and transactions has stopped because %s: %s",
-		mp.ID, cause, store.CoordinatorRemedy(mp.ID))
+	return diagnosis.StoppedCoordinator(mp.ID, cause)
 }
 
 // coordinatorRefusal is the error of a request whose coordinator has no leader. It is transient, so clients wait for the remedy instead of
 // resetting their offsets.
 func (b *Broker) coordinatorRefusal(mp metadata.Partition) error {
-	reason := b.CoordinatorProblem(mp)
+	reason := b.CoordinatorProblem(mp).Text
 	if reason == "" || !b.cfg.Router.Coordinator(mp).Sole() { // another replica may have the log
 		reason = fmt.Sprintf("coordinator %d has no leader: retry, or see whippet cluster health", mp.ID)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -72,7 +73,7 @@ func (s *Store) addCoordinator(cat *metadata.Catalog, ref metadata.GroupRef) *Co
 		})
 		withRemedy := []any{"coordinator", ref.Partition}
 		if !isPassingFault(err) {
-			withRemedy = append(withRemedy, "remedy", CoordinatorRemedy(ref.Partition))
+			withRemedy = append(withRemedy, "remedy", diagnosis.CoordinatorRemedy(ref.Partition).Text)
 		}
 		if s.completeStart(&c.Replica, err, "coordinator could not be started", withRemedy); err == nil {
 			c.run()

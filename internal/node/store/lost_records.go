@@ -3,9 +3,8 @@ package store
 import (
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/partition"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // LostMarkers counts the transactions that a replica has aborted because their marker was corrupt.
@@ -36,12 +35,6 @@ func (c *Coordinator) StopCause() string {
 	return ""
 }
 
-// CoordinatorRemedy tells an operator how to bring back a coordinator whose state is damaged or missing.
-func CoordinatorRemedy(index uint32) string {
-	return fmt.Sprintf(`if no other node has its files, restore them and restart, or run "whippet partition recover %s %s %d"`,
-		metadata.KafkaStream, wire.CoordinatorTopic, index)
-}
-
 // reportLostRecord runs when the machine stops at a corrupt entry.
 func (c *Coordinator) reportLostRecord(index uint64) {
 	c.logStop(fmt.Sprintf("entry %d is corrupt", index))
@@ -56,5 +49,5 @@ func (c *Coordinator) reportStop() {
 
 func (c *Coordinator) logStop(cause string) {
 	c.store.cfg.Logger.Error("coordinator has stopped: its Kafka groups and transactional ids are unavailable",
-		"coordinator", c.incarnation.Partition, "cause", cause, "remedy", CoordinatorRemedy(c.incarnation.Partition))
+		"coordinator", c.incarnation.Partition, "cause", cause, "remedy", diagnosis.CoordinatorRemedy(c.incarnation.Partition).Text)
 }

@@ -27,6 +27,14 @@ type Affected struct {
 	Queue     string  `json:"queue,omitempty"`
 	Mirror    string  `json:"mirror,omitempty"`
 	User      string  `json:"user,omitempty"`
+
+	Commands []AdvisedCommand `json:"commands,omitempty"`
+}
+
+// AdvisedCommand is a command in the text or the next step of an Affected.
+type AdvisedCommand struct {
+	Args           []string `json:"args"`
+	CanLoseRecords bool     `json:"can_lose_records"`
 }
 
 func diagnosisOf(d *wire.Diagnosis) Diagnosis {
@@ -41,6 +49,9 @@ func affectedOf(a *wire.Affected) Affected {
 	v := Affected{
 		Text: a.Text, NextStep: a.NextStep, Node: a.Node, Topic: a.Topic, Partition: a.Partition, Offset: a.Offset,
 		Group: a.Group, IggyGroup: a.IggyGroup, Queue: a.Queue, Mirror: a.Mirror, User: a.User,
+	}
+	for _, c := range a.Commands() {
+		v.Commands = append(v.Commands, AdvisedCommand(c))
 	}
 	if a.Since != 0 {
 		v.Since = &a.Since

@@ -28,5 +28,5 @@ func (c Crashes) Findings(now time.Time, node string) []Finding {
 	}
 	return []Finding{nodeFinding(NodeCrashing, node, recent[0],
 		fmt.Sprintf("%s has crashed or been killed %d times in the last %s.", node, len(recent), roughly(crashWindow)),
-		"Look for a panic in the node's output. Without one, check its memory limit, its liveness probe and its time to shut down.")}
+		advise("Look for a panic in the node's output. Without one, check its memory limit, its liveness probe and its time to shut down."))}
 }

@@ -61,38 +61,38 @@ func (q Queue) DeadLetterFindings(now time.Time, cat *metadata.Catalog, queue *m
 }
 
 // deadLetterStep always sets the dead-letter topic, which makes the operator the user with whose permissions it is written.
-func deadLetterStep(cat *metadata.Catalog, q *metadata.Queue, source *metadata.Topic, fault metadata.DeadLetterFault) string {
-	set := func(topic, flags string) string {
+func deadLetterStep(cat *metadata.Catalog, q *metadata.Queue, source *metadata.Topic, fault metadata.DeadLetterFault) Step {
+	set := func(topic, flags string) Step {
 		return command("queue update %s %s --dead-letter "+pathArgument(topic)+flags, source.Kafka.Name, q.Name)
 	}
 	name := q.Settings.DeadLetterTopic
 	switch fault {
 	case metadata.DeadLetterTopicMissing:
-		return "Run " + creationOf(cat, name) + ", and then " + set(name, "") + "."
+		return advise("Run %s, and then %s.", creationOf(cat, name), set(name, ""))
 	case metadata.DeadLetterSenderDenied:
-		return "If the dead letters belong in that topic, run " + set(name, "") +
-			" as a user who may write to it, and read all topics of the queue."
+		return advise("If the dead letters belong in that topic, run %s as a user who may write to it, and read all topics of the queue.",
+			set(name, ""))
 	case metadata.DeadLetterReaderDenied:
-		return "Deny that user the dead-letter topic too. Or, to send dead letters without the records' contents, run " +
-			set(name, " --set "+wire.QueueDeadLetterCopy+"=false") + "."
+		return advise("Deny that user the dead-letter topic too. Or, to send dead letters without the records' contents, run %s.",
+			set(name, " --set "+wire.QueueDeadLetterCopy+"=false"))
 	case metadata.NoDeadLetterFault, metadata.DeadLetterTopicUnusable:
 	}
 	const repair = "Correct that, beginning with any failed node or full disk, and the queue continues by itself."
 	if name == "" {
-		return repair
+		return advise(repair)
 	}
 	unused := unusedTopicName(cat, source.Kafka.Name+"-dead")
-	return repair + " To use a new dead-letter topic instead, run " + creationOf(cat, unused) + ", and then " + set(unused, "") + "."
+	return advise(repair+" To use a new dead-letter topic instead, run %s, and then %s.", creationOf(cat, unused), set(unused, ""))
 }
 
 // creationOf returns the commands that create a topic with a Kafka name or STREAM/TOPIC.
-func creationOf(cat *metadata.Catalog, name string) string {
+func creationOf(cat *metadata.Catalog, name string) Step {
 	stream, topic, isPath := strings.Cut(name, "/")
 	switch {
 	case !isPath:
 		return command("topic create %s", name)
 	case cat.Stream(wire.Name(stream)) == nil:
-		return command("stream create %s", stream) + ", " + command("topic create %s %s 1", stream, topic)
+		return advise("%s, %s", command("stream create %s", stream), command("topic create %s %s 1", stream, topic))
 	}
 	return command("topic create %s %s 1", stream, topic)
 }

@@ -248,7 +248,7 @@ func TestReportGroupsAndCounts(t *testing.T) {
 
 func TestCommandsAreSafeToPaste(t *testing.T) {
 	for _, name := range []string{"$(x)", "a b", "a`b", "--all", "a\nb", "a;b", "%s"} {
-		if got := command("queue delete %s %s", "shop.orders-1", name); got != "`whippet queue delete shop.orders-1 NAME`" {
+		if got := command("queue delete %s %s", "shop.orders-1", name).Text; got != "`whippet queue delete shop.orders-1 NAME`" {
 			t.Errorf("%q: %s", name, got)
 		}
 	}

@@ -103,15 +103,14 @@ func (d Disk) Findings(node string, topics func() map[uint64]StoredTopic) []Find
 		node, units.Size(last.free), roughly(time.Duration(timeLeft(first, last))*time.Second))
 	if otherGrowth > needed {
 		return []Finding{nodeFinding(DiskFilling, node, d.since, text+" Most of the growth is not in topics.",
-			"Find what else writes to that file system, or enlarge it.")}
+			advise("Find what else writes to that file system, or enlarge it."))}
 	}
 	top, sentence := describeGrowth(growing)
-	limit := "retention.bytes"
+	limit := lossy("topic alter-config %s --set retention.bytes=SIZE", cmp.Or(top.Name, "TOPIC"))
 	if top.Uploads {
-		limit = "local.retention.bytes"
+		limit = command("topic alter-config %s --set local.retention.bytes=SIZE", top.Name)
 	}
-	f := top.finding(DiskFilling, d.since, text+sentence, "Enlarge the disk, or limit each partition with "+
-		command("topic alter-config %s --set "+limit+"=SIZE", cmp.Or(top.Name, "TOPIC"))+".")
+	f := top.finding(DiskFilling, d.since, text+sentence, advise("Enlarge the disk, or limit each partition with %s.", limit))
 	f.Node = node
 	return []Finding{f}
 }

@@ -20,33 +20,28 @@ func TopicOf(t *metadata.Topic) Topic {
 }
 
 // Failures explains why a cluster is unhealthy, and returns nothing if it is healthy. lost returns when a node became unreachable, or zero.
-func Failures(cat *metadata.Catalog, c *wire.ClusterInfo, lost func(node string) time.Time) (found []Finding) {
+func Failures(cat *metadata.Catalog, c *wire.ClusterInfo, problems []Problem, lost func(node string) time.Time) (found []Finding) {
 	h := c.Health
 	if !slices.ContainsFunc(c.Nodes, func(n wire.NodeInfo) bool { return n.Controller }) {
 		found = append(found, Topic{}.finding(NoController, time.Time{}, "This node knows no controller, so logins and changes fail.",
-			"Start a majority of the nodes, or see docs/operations/lost-quorum.md."))
+			advise("Start a majority of the nodes, or see docs/operations/lost-quorum.md.")))
 	}
 	for _, n := range c.Nodes {
 		if !n.Reachable {
 			found = append(found, nodeFinding(NodeDown, n.Name, lost(n.Name), n.Name+" is unreachable.",
-				"Start the node, or check its log and the network. To replace it, see docs/operations/scale.md."))
+				advise("Start the node, or check its log and the network. To replace it, see docs/operations/scale.md.")))
 		}
 	}
 	for _, n := range h.NotReady {
 		found = append(found, nodeFinding(NodeNotReady, n.Node, time.Time{}, fmt.Sprintf("%s is not ready: %s.", n.Node, n.Reason),
-			"Stop no other node yet. If this lasts, see `whippet cluster status` and the node's log."))
+			advise("Stop no other node yet. If this lasts, see %s and the node's log.", command("cluster status"))))
 	}
-	for _, p := range h.Findings {
-		f := nodeFinding(NodeProblem, p.Node, time.Time{}, p.Node+": "+p.Problem, "")
-		if p.Partition != nil {
-			f = partitionFinding(cat, NodeProblem, *p.Partition, "on "+f.Text, "")
-			f.Node = p.Node
-		}
-		found = append(found, f)
+	for _, p := range problems {
+		found = append(found, p.finding(cat))
 	}
-	offline := func(p wire.NamedPartition) string { return offlineAdvice(cat, c, p) }
-	lagging := func(wire.NamedPartition) string {
-		return "Start the nodes that are down, and let them catch up. `whippet cluster status` shows the lagging replicas."
+	offline := func(p wire.NamedPartition) Step { return offlineAdvice(cat, c, p) }
+	lagging := func(wire.NamedPartition) Step {
+		return advise("Start the nodes that are down, and let them catch up. %s shows the lagging replicas.", command("cluster status"))
 	}
 	return slices.Concat(found,
 		partitionFailures(cat, PartitionOffline, h.OfflineCount, h.Offline, "no leader", offline),
@@ -54,10 +49,10 @@ func Failures(cat *metadata.Catalog, c *wire.ClusterInfo, lost func(node string)
 }
 
 // offlineAdvice recommends a recovery, which can lose records, only once all nodes of the partition run.
-func offlineAdvice(cat *metadata.Catalog, c *wire.ClusterInfo, p wire.NamedPartition) string {
+func offlineAdvice(cat *metadata.Catalog, c *wire.ClusterInfo, p wire.NamedPartition) Step {
 	mp, named := findPartition(cat, p)
 	if !named {
-		return "Start the nodes that are down. If the partition stays offline, see docs/operations/lost-quorum.md."
+		return advise("Start the nodes that are down. If the partition stays offline, see docs/operations/lost-quorum.md.")
 	}
 	var down []string
 	for _, n := range c.Nodes {
@@ -66,18 +61,23 @@ func offlineAdvice(cat *metadata.Catalog, c *wire.ClusterInfo, p wire.NamedParti
 		}
 	}
 	if len(down) > 0 {
-		return fmt.Sprintf("Start %s. If a node has lost its data, see docs/operations/lost-quorum.md.", strings.Join(down, " and "))
+		return advise("Start %s. If a node has lost its data, see docs/operations/lost-quorum.md.", strings.Join(down, " and "))
 	}
-	topic := "%s"
-	if p.Topic == wire.CoordinatorTopic { // it is no topic, so its Kafka name is not enough
-		topic = metadata.KafkaStream + " %s"
-	}
-	recovery := "run " + command(fmt.Sprintf("partition recover %s %d --dry-run", topic, p.Partition), p.Topic) +
-		" to see what a recovery would lose, and repeat it without --dry-run."
 	if len(c.Health.Findings) > 0 { // one of them may be the cause, and have a remedy that loses less
-		return "Solve the problems on the nodes first. Only if the partition stays offline, " + recovery
+		return advise("Solve the problems on the nodes first. Only if the partition stays offline, run %s.", recovery(p))
 	}
-	return "If this lasts, " + recovery
+	return advise("If this lasts, run %s.", recovery(p))
+}
+
+// recovery has the commands that recover a partition or a coordinator.
+func recovery(p wire.NamedPartition) Step {
+	line := "partition recover %s %d"
+	if p.Topic == wire.CoordinatorTopic { // it is no topic, so its Kafka name is not enough
+		line = "partition recover " + metadata.KafkaStream + " %s %d"
+	}
+	topic := cmp.Or(p.Topic, "TOPIC")
+	return advise("%s to see what a recovery would lose, and then %s",
+		command(line+" --dry-run", topic, p.Partition), lossy(line, topic, p.Partition))
 }
 
 // findPartition also finds a coordinator.
@@ -95,25 +95,25 @@ func findPartition(cat *metadata.Catalog, p wire.NamedPartition) (_ metadata.Par
 
 // partitionFailures only counts the partitions that are hidden or not listed.
 func partitionFailures(
-	cat *metadata.Catalog, kind Kind, count uint32, listed []wire.NamedPartition, has string, advise func(wire.NamedPartition) string,
+	cat *metadata.Catalog, kind Kind, count uint32, listed []wire.NamedPartition, has string, stepFor func(wire.NamedPartition) Step,
 ) (found []Finding) {
 	for _, p := range listed {
 		if p.Topic != "" && len(found) < maxAffected {
-			found = append(found, partitionFinding(cat, kind, p, "has "+has+".", advise(p)))
+			found = append(found, partitionFinding(cat, kind, p, "has "+has+".", stepFor(p)))
 		}
 	}
 	if count == 0 {
 		return nil
 	} else if len(found) == 0 {
-		found = append(found, Topic{}.finding(kind, time.Time{}, "A partition of a hidden topic has "+has+".", advise(wire.NamedPartition{})))
+		found = append(found, Topic{}.finding(kind, time.Time{}, "A partition of a hidden topic has "+has+".", stepFor(wire.NamedPartition{})))
 	}
 	found[0].More = count - uint32(len(found))
 	return found
 }
 
-func partitionFinding(cat *metadata.Catalog, kind Kind, p wire.NamedPartition, text, nextStep string) Finding {
+func partitionFinding(cat *metadata.Catalog, kind Kind, p wire.NamedPartition, text string, next Step) Finding {
 	text = fmt.Sprintf("%s/%d %s", cmp.Or(p.Topic, "(hidden topic)"), p.Partition, text)
-	f := TopicOf(cat.KafkaTopic(p.Topic)).finding(kind, time.Time{}, text, nextStep)
+	f := TopicOf(cat.KafkaTopic(p.Topic)).finding(kind, time.Time{}, text, next)
 	f.Partition = &p.Partition
 	return f
 }

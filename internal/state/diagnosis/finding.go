@@ -117,16 +117,18 @@ type Topic struct {
 }
 
 // finding returns a finding about the topic, or about none if t is zero.
-func (t Topic) finding(kind Kind, since time.Time, text, nextStep string) Finding {
-	f := Finding{Kind: kind, Affected: wire.Affected{Text: text, NextStep: nextStep, Topic: t.Name, StreamID: t.Stream, TopicID: t.ID}}
+func (t Topic) finding(kind Kind, since time.Time, text string, next Step) Finding {
+	f := Finding{Kind: kind, Affected: wire.Affected{
+		Text: text, NextStep: next.Text, Advice: advice(next.Commands), Topic: t.Name, StreamID: t.Stream, TopicID: t.ID,
+	}}
 	if !since.IsZero() {
 		f.Since = uint64(max(0, since.Truncate(time.Second).UnixMicro()))
 	}
 	return f
 }
 
-func nodeFinding(kind Kind, node string, since time.Time, text, nextStep string) Finding {
-	f := Topic{}.finding(kind, since, text, nextStep)
+func nodeFinding(kind Kind, node string, since time.Time, text string, next Step) Finding {
+	f := Topic{}.finding(kind, since, text, next)
 	f.Node = node
 	return f
 }

@@ -44,8 +44,8 @@ func (p *Progress) fallsBehind() bool {
 		(len(latest) == 1 || latest[0] > lowest[0].lag) // otherwise the growth has ended
 }
 
-func (g GroupID) finding(kind Kind, t Topic, since time.Time, text, nextStep string) Finding {
-	f := t.finding(kind, since, fmt.Sprintf("Group %q %s", g.Name, text), nextStep)
+func (g GroupID) finding(kind Kind, t Topic, since time.Time, text string, next Step) Finding {
+	f := t.finding(kind, since, fmt.Sprintf("Group %q %s", g.Name, text), next)
 	if g.IggyTopic == 0 {
 		f.Group = g.Name
 	} else {
@@ -60,7 +60,7 @@ func (g Group) Rebalancing(now time.Time, t Topic) []Finding {
 		return nil
 	}
 	return []Finding{g.finding(GroupRebalancing, t, g.rebalances.first, fmt.Sprintf("has rebalanced at least %d times.", g.rebalances.count),
-		"Look in the consumers' logs for one that keeps restarting, or that exceeds max.poll.interval.ms or its session timeout.")}
+		advise("Look in the consumers' logs for one that keeps restarting, or that exceeds max.poll.interval.ms or its session timeout."))}
 }
 
 // slowest returns the overdue position that has not moved for longest, and among those the one with most lag.
@@ -133,7 +133,7 @@ func (r *Reader) Findings() (found []Finding) {
 	risk, raise := r.retentionRisk()
 	if risk != "" && found == nil {
 		found = append(found, r.finding(GroupLosingRecords, r.Topic, time.Time{}, risk,
-			"Raise the limit with "+command(raise, r.Topic.Name)+", and let the group catch up."+r.deletionAdvice()))
+			advise("Raise the limit with %s, and let the group catch up.%s", command(raise, r.Topic.Name), r.deletionAdvice())))
 	}
 	switch {
 	case r.keepsRestarting():
@@ -149,7 +149,7 @@ func (r *Reader) Findings() (found []Finding) {
 		found = append(found, r.finding(GroupFallingBehind, r.Topic, r.behindSince,
 			fmt.Sprintf("is falling behind in %s: it reads %.1f of %.1f records per second, and its lag is %d.",
 				r.Topic.Name, consumed, produced, r.at(r.seen).totalLag()),
-			"Speed up its consumers, or add more, up to one for each partition."))
+			advise("Speed up its consumers, or add more, up to one for each partition.")))
 	}
 	return found
 }
@@ -158,7 +158,7 @@ func (r *Reader) stuckFinding(s stall) Finding {
 	if r.phase == stopped {
 		return r.finding(GroupStuck, r.Topic, s.since,
 			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).totalLag()),
-			"Check whether its consumers have crashed or hang. If it is no longer needed, delete the group.")
+			advise("Check whether its consumers have crashed or hang. If it is no longer needed, delete the group."))
 	}
 	partitions := 0
 	for _, other := range r.lagging {
@@ -185,22 +185,22 @@ func (r *Reader) recordFinding(s stall, since time.Time, what string, partitions
 }
 
 // skipAdvice has a command for each isolation level if they differ, because a node does not know that of a Kafka group.
-func (r *Reader) skipAdvice(partition uint32) string {
+func (r *Reader) skipAdvice(partition uint32) Step {
 	if r.Stuck == nil {
-		return "Check the consumer's log. This is the committed offset: the record could not be read, and may have a later one."
+		return advise("Check the consumer's log. This is the committed offset: the record could not be read, and may have a later one.")
 	}
-	skip := func(offset uint64) string {
-		seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to-offset %d", partition, offset+1)
+	skip := func(offset uint64) Step {
+		seek := "group seek %s --topic %s:%d --to-offset %d"
 		if r.IggyTopic != 0 {
 			seek += " --kind iggy"
 		}
-		return command(seek, r.Name, r.Topic.Name)
+		return lossy(seek, r.Name, r.Topic.Name, partition, offset+1)
 	}
 	const check = "Check that record and the consumer's log. "
 	if r.IggyTopic != 0 || r.Stuck.Uncommitted == r.Stuck.Committed {
-		return check + "To skip the record, stop the consumers and run " + skip(r.Stuck.Committed) + "."
+		return advise(check+"To skip the record, stop the consumers and run %s.", skip(r.Stuck.Committed))
 	}
-	return check + fmt.Sprintf("To skip the record with isolation.level=read_committed, stop the consumers and run %s. "+
+	return advise(check+"To skip the record with isolation.level=read_committed, stop the consumers and run %s. "+
 		"With read_uncommitted, which is Java's default, they get the aborted record at offset %d first; to skip that, run %s instead.",
 		skip(r.Stuck.Committed), r.Stuck.Uncommitted, skip(r.Stuck.Uncommitted))
 }
@@ -221,12 +221,11 @@ func (r *Reader) lossFindings() []Finding {
 	if partitions == 0 {
 		return nil
 	}
-	seek := fmt.Sprintf("group seek %%s --topic %%s:%d --to start", worst.Partition)
 	f := r.finding(GroupLosingRecords, r.Topic, time.Time{},
 		fmt.Sprintf("has lost unread records of %s/%d: %d from its committed offset %d on have been deleted.%s",
 			r.Topic.Name, worst.Partition, worst.Lost, worst.Offset, alsoIn(partitions)),
-		"Check the topic's retention. To continue at the oldest record, stop the consumers and run "+
-			command(seek, r.Name, r.Topic.Name)+"."+r.deletionAdvice())
+		advise("Check the topic's retention. To continue at the oldest record, stop the consumers and run %s.%s",
+			command("group seek %s --topic %s:%d --to start", r.Name, r.Topic.Name, worst.Partition), r.deletionAdvice()))
 	f.Partition = &worst.Partition
 	return []Finding{f}
 }

@@ -159,23 +159,24 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 
 // Findings judges a queue, given the number of its topic's partitions. A worker may be busy in any that has not been reported.
 func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) (found []Finding) {
-	add := func(kind Kind, j Jobs, text, nextStep string) {
+	add := func(kind Kind, j Jobs, text string, next Step) {
 		text = fmt.Sprintf("Queue %q of %s "+text, q.Name, q.Topic.Name, plural(j.Count, "job"))
-		f := q.Topic.finding(kind, now.Add(-j.Age), text, nextStep)
+		f := q.Topic.finding(kind, now.Add(-j.Age), text, next)
 		f.Queue = q.Name
 		found = append(found, f)
 	}
 	if age := min(q.Waiting.Age, q.Unattended); age >= unattendedAfter && q.Waiting.Count > 0 && q.Partitions >= partitions {
 		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, "has a backlog of %s, and no worker.",
-			"Start a worker. If the queue is no longer needed, run "+command("queue delete %s %s", q.Topic.Name, q.Name)+".")
+			advise("Start a worker. If the queue is no longer needed, run %s.", lossy("queue delete %s %s", q.Topic.Name, q.Name)))
 	}
 	if q.Discarded.Count > 0 && !hasDeadLetterTopic {
 		add(QueueDropping, q.Discarded, "has dropped %s that failed, because it has no dead-letter topic.",
-			"The nodes' logs have the offsets. To keep such jobs, run "+command("queue update %s %s --dead-letter TOPIC", q.Topic.Name, q.Name)+".")
+			advise("The nodes' logs have the offsets. To keep such jobs, run %s.",
+				command("queue update %s %s --dead-letter TOPIC", q.Topic.Name, q.Name)))
 	}
 	if q.Trimmed.Count > 0 {
 		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.",
-			"Add workers, raise the topic's retention, or run "+command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)+".")
+			advise("Add workers, raise the topic's retention, or run %s.", command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)))
 	}
 	if q.FullWindow.Count > 0 {
 		remedy := "They start as the delayed ones are finished. To keep new jobs from waiting, use a topic for each length of delay."
@@ -183,7 +184,7 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 			remedy = "The node's memory for queues has lowered that limit. Give the nodes more memory, or add nodes."
 		}
 		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+
-			"they are due.", remedy+" For details, run "+command("queue get %s %s", q.Topic.Name, q.Name)+".")
+			"they are due.", advise("%s For details, run %s.", remedy, command("queue get %s %s", q.Topic.Name, q.Name)))
 	}
 	return found
 }

@@ -16,12 +16,12 @@ type Registry struct {
 // Findings returns the warnings about a registry with a topic. They are the same on all nodes, so that a report has each once.
 func (r Registry) Findings(t Topic) (found []Finding) {
 	if r.Refusal != nil {
-		found = append(found, t.finding(SchemaRegistry, time.Time{}, fmt.Sprintf("New schemas are refused, because %v.", r.Refusal), ""))
+		found = append(found, t.finding(SchemaRegistry, time.Time{}, fmt.Sprintf("New schemas are refused, because %v.", r.Refusal), Step{}))
 	}
 	if r.Trimmed {
 		found = append(found, t.finding(SchemaRegistry, time.Time{},
 			fmt.Sprintf("The first records of %s have been deleted, so schemas may be missing.", t.Name),
-			"Restore a backup into another cluster, and import its schemas with `whippet schema copy`."))
+			advise("Restore a backup into another cluster, and import its schemas with %s.", command("schema copy"))))
 	}
 	return found
 }

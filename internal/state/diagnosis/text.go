@@ -2,31 +2,8 @@ package diagnosis
 
 import (
 	"fmt"
-	"strings"
 	"time"
-	"unicode"
 )
-
-// argument returns a name as a word of a command. Clients choose names, and operators paste commands into any shell, so a name that
-// would need quoting is replaced by a placeholder.
-func argument(name string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("._-", r)
-	}
-	if strings.HasPrefix(name, "-") || strings.ContainsFunc(name, special) {
-		return "NAME"
-	}
-	return name
-}
-
-// command formats a command of the CLI with names as its arguments.
-func command(format string, names ...string) string {
-	words := make([]any, len(names))
-	for i, name := range names {
-		words[i] = argument(name)
-	}
-	return "`whippet " + fmt.Sprintf(format, words...) + "`"
-}
 
 func plural[N ~int | ~int64 | ~uint32 | ~uint64](n N, noun string) string {
 	if n != 1 {

@@ -34,42 +34,48 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 		} else if threeNodes && cat.ReplicationFactor(t) == 1 {
 			found = append(found, TopicOf(t).finding(OneReplica, time.Time{},
 				fmt.Sprintf("Topic %s has replication factor 1, so each partition stops with its node.", t.Kafka.Name),
-				"To raise the factor of all such topics, run `whippet topic alter-config --from-factor 1 --replication-factor 3`."))
+				raiseFactors(1)))
 		}
 		if t.RestorePending() {
 			found = append(found, TopicOf(t).finding(UnfinishedRestore, time.UnixMicro(int64(t.CreatedAt)),
 				fmt.Sprintf("Topic %s refuses producers and may lack records, because its restore has not finished.", t.Kafka.Name),
-				"If the restore is no longer running, repeat its command, or give it up with "+command("topic delete %s", t.Kafka.Name)+"."))
+				advise("If the restore is no longer running, repeat its command, or give it up with %s.",
+					lossy("topic delete %s", t.Kafka.Name))))
 		}
 		if m := mirrorOf(cat, t); m != nil && m.Paused {
-			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", "Run "+command("mirror resume %s", m.Name)+"."))
+			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", advise("Run %s.", command("mirror resume %s", m.Name))))
 		} else if m != nil && t.Mirror.State == wire.MirrorStopped {
 			found = append(found, mirrorFinding(m, t, time.UnixMicro(int64(t.Mirror.Synced)),
 				fmt.Sprintf("has stopped copying %s: %s.", t.Kafka.Name, t.Mirror.Reason), stoppedMirrorAdvice(m, t)))
 		}
 	}
 	if len(pairs) > 0 {
-		found = append(found, Topic{}.finding(TwoReplicas, time.Time{}, topicconfig.FactorWarning(pairs...), ""))
+		found = append(found, Topic{}.finding(TwoReplicas, time.Time{}, topicconfig.FactorProblem(pairs...), raiseFactors(2)))
 	}
 	return found
 }
 
+func raiseFactors(from int) Step {
+	return advise("To raise the factor of all such topics, run %s.",
+		command("topic alter-config --from-factor %d --replication-factor 3", from))
+}
+
 // stoppedMirrorAdvice depends on the words of the reason, because the metadata stores it only as text.
-func stoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) string {
+func stoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) Step {
 	const manual = " See docs/operations/move-from-kafka.md#when-a-mirror-stops."
-	keep := "To keep this copy and make it writable, run " + command("mirror failover %s %s", m.Name, t.Kafka.Name) + "."
-	copyAgain := "To copy it again, run " + command("topic delete %s", t.Kafka.Name) +
-		", which loses its groups' offsets and the records that the source no longer has."
+	keep := advise("To keep this copy and make it writable, run %s.", command("mirror failover %s %s", m.Name, t.Kafka.Name))
+	copyAgain := advise("To copy it again, run %s: its groups' offsets and the records that the source no longer has do not return.",
+		lossy("topic delete %s", t.Kafka.Name))
 	switch {
 	case strings.Contains(t.Mirror.Reason, "was deleted"):
-		return keep + manual
+		return advise("%s"+manual, keep)
 	case strings.Contains(t.Mirror.Reason, "was truncated"), strings.Contains(t.Mirror.Reason, "was recreated"):
-		return keep + " " + copyAgain + manual
+		return advise("%s %s"+manual, keep, copyAgain)
 	case strings.Contains(t.Mirror.Reason, "--accept-gaps"):
-		return copyAgain + " To continue although deleted keys may remain, run " +
-			command("mirror resume %s %s --accept-gaps", m.Name, t.Kafka.Name) + "." + manual
+		return advise("%s To continue although deleted keys may remain, run %s."+manual,
+			copyAgain, lossy("mirror resume %s %s --accept-gaps", m.Name, t.Kafka.Name))
 	}
-	return "Remove the cause, and run " + command("mirror resume %s", m.Name) + "." + manual
+	return advise("Remove the cause, and run %s."+manual, command("mirror resume %s", m.Name))
 }
 
 // mirrorOf returns the mirror that should be copying a topic, or nil.
@@ -80,8 +86,8 @@ func mirrorOf(cat *metadata.Catalog, t *metadata.Topic) *metadata.Mirror {
 	return cat.MirrorByID(t.Mirror.Mirror)
 }
 
-func mirrorFinding(m *metadata.Mirror, t *metadata.Topic, since time.Time, text, nextStep string) Finding {
-	f := TopicOf(t).finding(MirrorStopped, since, fmt.Sprintf("Mirror %q %s", m.Name, text), nextStep)
+func mirrorFinding(m *metadata.Mirror, t *metadata.Topic, since time.Time, text string, next Step) Finding {
+	f := TopicOf(t).finding(MirrorStopped, since, fmt.Sprintf("Mirror %q %s", m.Name, text), next)
 	f.Mirror = m.Name
 	return f
 }
@@ -93,14 +99,14 @@ func OfMirrorLag(now time.Time, cat *metadata.Catalog, t *metadata.Topic, lag ti
 		return nil
 	}
 	return []Finding{mirrorFinding(m, t, now.Add(-lag), fmt.Sprintf("is not in sync with the source of %s.", t.Kafka.Name),
-		command("mirror status %s", m.Name)+" shows the cause, such as an unreachable source or a refused login.")}
+		advise("%s shows the cause, such as an unreachable source or a refused login.", command("mirror status %s", m.Name)))}
 }
 
 // OfTwoVoters is the warning for metadata that has only these voters.
 func OfTwoVoters(a, b string) Finding {
 	return Topic{}.finding(TwoVoters, time.Time{},
 		fmt.Sprintf("The metadata has two voters, so both %s and %s are needed for its quorum.", a, b),
-		"Add a node: three tolerate one failure.")
+		advise("Add a node: three tolerate one failure."))
 }
 
 // NodeMachine says on which machine a node runs. Nodes exchange it as JSON.
@@ -120,14 +126,14 @@ func OfMachines(nodes []NodeMachine) (found []Finding) {
 		slices.Sort(names)
 		found = append(found, Topic{}.finding(SharedMachine, time.Time{},
 			fmt.Sprintf("Machine %q runs %s, so its failure can cost partitions their majority.", machine, strings.Join(names, " and ")),
-			"Give each node its own machine. See docs/operations/kubernetes.md#machines-and-zones."))
+			advise("Give each node its own machine. See docs/operations/kubernetes.md#machines-and-zones.")))
 	}
 	return found
 }
 
 // OfCertificate is the finding for a node's warning about its certificate, which includes the remedy.
 func OfCertificate(node, warning string) Finding {
-	return nodeFinding(Certificate, node, time.Time{}, node+": "+warning, "")
+	return nodeFinding(Certificate, node, time.Time{}, node+": "+warning, Step{})
 }
 
 // OfThrottle warns of a user that a quota holds back for longer than a burst.
@@ -136,8 +142,8 @@ func OfThrottle(now time.Time, t quota.Throttle) []Finding {
 		return nil
 	}
 	f := Topic{}.finding(TenantThrottled, now.Add(-t.Age), fmt.Sprintf("User %q is throttled by the quota %v.", t.User, t.Key),
-		"Reduce its load, or raise its limit with "+command(fmt.Sprintf("quota set --user %%s %v=LIMIT", t.Key), t.User)+
-			". Add the client id if `whippet quota list` has a quota for this user with one.")
+		advise("Reduce its load, or raise its limit with %s. Add the client id if %s has a quota for this user with one.",
+			command("quota set --user %s %v=LIMIT", t.User, t.Key), command("quota list")))
 	f.User = t.User
 	return []Finding{f}
 }
@@ -147,7 +153,7 @@ func OfThrottle(now time.Time, t quota.Throttle) []Finding {
 func OfBlockage(t Topic, partition uint32, offset uint64, since time.Time) Finding {
 	f := t.finding(TransactionBlocking, since,
 		fmt.Sprintf("An open transaction keeps consumers of %s from reading the records after its start.", t.Name),
-		"Find it with "+command("transaction blocked %s", t.Name)+". Let its producer finish, or run `whippet transaction abort ID`.")
+		advise("Find it with %s. Let its producer finish, or run %s.", command("transaction blocked %s", t.Name), lossy("transaction abort ID")))
 	f.Partition, f.Offset = &partition, &offset
 	return f
 }
@@ -156,11 +162,12 @@ func OfBlockage(t Topic, partition uint32, offset uint64, since time.Time) Findi
 func OfObjectStore(claimedByCopy bool, problem string) (found []Finding) {
 	if claimedByCopy {
 		found = append(found, Topic{}.finding(Tiering, time.Time{},
-			"A copy of this cluster has claimed the object store, so no object is deleted.", "Stop the copy, then run `whippet tier claim`."))
+			"A copy of this cluster has claimed the object store, so no object is deleted.",
+			advise("Stop the copy, then run %s.", command("tier claim"))))
 	}
 	if problem != "" {
 		found = append(found, Topic{}.finding(Tiering, time.Time{}, "Maintenance of the object store is failing: "+problem,
-			"Check the store, and the nodes' access to it."))
+			advise("Check the store, and the nodes' access to it.")))
 	}
 	return found
 }
@@ -175,5 +182,5 @@ func OfUploads(now time.Time, t Topic, pending time.Duration, failing bool) []Fi
 		since = now.Add(-pending)
 	}
 	return []Finding{t.finding(Tiering, since, fmt.Sprintf("Uploads of %s to the object store are stalled.", t.Name),
-		command("tier status %s", t.Name)+" shows the cause.")}
+		advise("%s shows the cause.", command("tier status %s", t.Name)))}
 }

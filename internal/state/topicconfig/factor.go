@@ -25,6 +25,11 @@ func FactorWarning(topics ...string) string {
 	if len(topics) == 0 {
 		return ""
 	}
+	return FactorProblem(topics...) + " To raise the factor of all such topics, run: " + RaiseFactors
+}
+
+// FactorProblem is FactorWarning without the remedy.
+func FactorProblem(topics ...string) string {
 	subject := fmt.Sprintf("%d topics have", len(topics))
 	if len(topics) == 1 {
 		subject = "1 topic has"
@@ -37,6 +42,6 @@ func FactorWarning(topics ...string) string {
 		}
 		list = " (" + list + ")"
 	}
-	return fmt.Sprintf("%s replication factor 2%s. Unlike in Kafka, one stopped node stops reads and writes in the partitions that it holds. "+
-		"To raise the factor of all such topics, run: %s", subject, list, RaiseFactors)
+	return fmt.Sprintf("%s replication factor 2%s. Unlike in Kafka, one stopped node stops reads and writes in the partitions that it holds.",
+		subject, list)
 }

@@ -61,9 +61,9 @@ func nodeAdvice() []adviceCase {
 			o.Stop(3)
 		}, remedies{"Start n3": startThird}},
 		{diagnosis.PartitionOffline, "s.t/1", 1, func(o *operator) { o.breakLogOfSecondPartition(1) }, remedies{
-			"without --dry-run": func(o *operator) {
+			"to see what a recovery would lose": func(o *operator) {
 				o.inspect("partition recover", "Lost: ")
-				o.run("partition recover", "--dry-run", "")
+				o.runRecovery()
 			},
 		}},
 		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterPowerFailure, remedies{
@@ -73,7 +73,7 @@ func nodeAdvice() []adviceCase {
 				if !strings.Contains(refusal, "use --force") {
 					o.T.Errorf("the recovery says: %s", refusal)
 				}
-				o.run("partition recover", "--dry-run", "--force")
+				o.runRecovery("--force")
 				o.runOnce(o.ctx, "g", noLimit, 10*time.Second)
 			},
 		}},
@@ -127,6 +127,14 @@ func layoutAdvice() []adviceCase {
 		{diagnosis.TwoReplicas, "s.t", 3, func(o *operator) { o.setFactor(2) }, raise},
 		{diagnosis.OneReplica, "s.t", 3, func(o *operator) { o.setFactor(1) }, raise},
 	}
+}
+
+// runRecovery runs the command that follows the dry run.
+func (o *operator) runRecovery(flags ...string) {
+	o.T.Helper()
+	line := o.printed[len(o.printed)-1]
+	o.ran[line] = true
+	o.whippet(line + " " + strings.Join(flags, " "))
 }
 
 func (o *operator) setFactor(replicas int) {

@@ -84,9 +84,13 @@ func TestHealthNamesTheLastCopyOnALearner(t *testing.T) {
 		a.Disks[2] = old
 		start(2)
 
-		problem := awaitProblem(a.Fleet, "the replica on n3 may have the last copy", "`whippet partition recover`")
+		problem := awaitProblem(a.Fleet, "the replica on n3 may have the last copy", "recover the partition")
 		if problem.Partition == nil || *problem.Partition != (wire.NamedPartition{Topic: "archive"}) {
 			t.Errorf("the problem is about %+v", problem.Partition)
+		}
+		advised := fleet.CaseOf(a.VerdictOn(1), "node_problem")
+		if !strings.Contains(advised.NextStep, "`whippet partition recover archive 0` (can lose records)") {
+			t.Errorf("the next step is %q", advised.NextStep)
 		}
 		a.recoverAndSend(client.RecoverOptions{}, "n3", 2, resumed)
 		a.expectOffsets(1, 0, 0, 1, resumed)
