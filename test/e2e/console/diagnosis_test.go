@@ -30,8 +30,7 @@ func (u *kafkaUser) followFinding() {
 	u.click("Consumer groups")
 	u.wait(`/\d (ms|s|min)$/.test(row('parcel-7').cells[5].textContent)`)
 
-	u.check(u.eval(`(window.direct = fetch, window.canned = {}, window.fetch = async (url, o) => (
-		canned[url.pathname] ? Response.json(...canned[url.pathname]) : direct(url, o)))`, nil))
+	u.interceptResponses()
 	showHealth := func(response, tone, words string) {
 		u.respond("/cluster/health", response)
 		u.visit("#/?" + tone)
@@ -61,6 +60,13 @@ func (u *kafkaUser) followFinding() {
 	u.check(u.eval(`window.fetch = direct`, nil))
 }
 
+// interceptResponses must precede respond.
+func (u *kafkaUser) interceptResponses() {
+	u.t.Helper()
+	u.check(u.eval(`(window.direct = fetch, window.canned = {}, window.fetch = async (url, o) => (
+		canned[url.pathname] ? Response.json(...canned[url.pathname]) : direct(url, o)))`, nil))
+}
+
 // respond replaces the responses for a path. It takes the arguments of Response.json.
 func (u *kafkaUser) respond(path, arguments string) {
 	u.t.Helper()
@@ -70,8 +76,14 @@ func (u *kafkaUser) respond(path, arguments string) {
 // diagnose makes the health check report one case for each argument, which has its kind and its names.
 func (u *kafkaUser) diagnose(cases ...string) {
 	u.t.Helper()
-	u.respond("/cluster/health", `{healthy: true, diagnosis: [`+strings.Join(cases, ",")+`].map(({kind, count = 1, ...names}) => (
+	u.reportHealth(`{healthy: true, diagnosis: [` + strings.Join(cases, ",") + `].map(({kind, count = 1, ...names}) => (
 		{kind, count, severity: 'warning', summary: 'Cases', affected: [{text: 'A case of ' + kind, next_step: '', ...names}]}))}`)
+}
+
+// reportHealth replaces the response of the health check, and has the page fetch it.
+func (u *kafkaUser) reportHealth(arguments string) {
+	u.t.Helper()
+	u.respond("/cluster/health", arguments)
 	u.check(u.eval(`import('./health.js').then((health) => health.expireHealth())`, nil))
 	u.refresh()
 }

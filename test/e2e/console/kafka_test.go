@@ -120,7 +120,7 @@ func TestGroupThatHasLeftATopic(t *testing.T) {
 	u.click("billing")
 	u.says("Total lag\n0")
 	u.says("Time lag\n–")
-	u.says("Not subscribed")
+	u.cells("old", "0", "none", "0", "0", "1", "1Not subscribed", "–")
 	u.shots("left topic")
 	u.visit("#/topics/old/consumers")
 	u.cells("billing", "Kafka group", "1", "not subscribed")

@@ -4,7 +4,7 @@ import { kindsOf, marks } from './diagnosis.js';
 import { badge, h, name, unseen } from './dom.js';
 import { dialog, field } from './form.js';
 import { duration, number } from './format.js';
-import { aboutConsumer } from './health.js';
+import { aboutConsumer, toneOf } from './health.js';
 import { poll } from './live.js';
 import { groupQuery } from './names.js';
 import { addressOf, button, nameLink } from './page.js';
@@ -19,7 +19,7 @@ export const isKafka = (consumer) => consumer.kind === 'kafka_group';
 // pageOf is the address of a consumer's page, relative to that of its topic.
 export const pageOf = (consumer) => (consumer.kind === 'consumer' ? `consumers/${consumer.id}` : `${isKafka(consumer) ? 'kafka-group' : 'groups'}${groupQuery(consumer.name)}`);
 const types = { consumer: 'Standalone consumer', consumer_group: 'Consumer group', kafka_group: 'Kafka group' };
-export const groupState = (members, found) => (members > 0 ? badge(found.length > 0 ? 'plain' : 'good', 'Active')
+export const groupState = (members, found) => (members > 0 ? badge(toneOf('group', found), 'Active')
   : badge('plain', 'Empty', 'The group has no members'));
 
 export const leftBadge = () => badge('plain', 'Not subscribed', 'No member subscribes to this topic, so its lag counts in no total or alert');

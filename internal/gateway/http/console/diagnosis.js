@@ -2,7 +2,7 @@
 
 import { badge, h, keyed, name, redraw, text } from './dom.js';
 import { duration, number, plural } from './format.js';
-import { expireHealth, findings, health, stopsReaders } from './health.js';
+import { expireHealth, findings, health, incompleteFindings } from './health.js';
 import { findTopic, live } from './live.js';
 import { groupQuery } from './names.js';
 import { button, groupLink, kafkaTopicLink, nodeLink, recordLink, section, topicLink } from './page.js';
@@ -15,7 +15,8 @@ const labels = {
   partition_offline: 'Partition offline', transaction_blocking: 'Topic blocked', group_stuck: 'Stuck', group_falling_behind: 'Falling behind',
   group_rebalancing: 'Keeps rebalancing', group_losing_records: 'Records at risk', queue_without_worker: 'No worker',
   queue_dropping: 'Dropping jobs', tenant_throttled: 'User throttled', tiering: 'Uploads stalled', disk_filling: 'Filling a disk',
-  queue_full: 'Full of delayed jobs', dead_letters_blocked: 'Dead letters blocked',
+  queue_full: 'Full of delayed jobs', dead_letters_blocked: 'Dead letters blocked', mirror_stopped: 'Not copying',
+  node_not_ready: 'Not ready', node_problem: 'Problem', node_crashing: 'Keeps crashing', certificate: 'Certificate',
 };
 
 const withCode = (words) => words.split('`').map((part, i) => (i % 2 === 1 ? h('code', null, part) : part));
@@ -61,6 +62,18 @@ function affectedRow(kind) {
 
 const truncation = (reported, count) => `The health check names only ${number(reported)} of the cluster’s ${number(count)} cases.`;
 
+const coordinatorTopic = '__consumer_offsets';
+const partitionLists = { partition_offline: 'offline', under_replicated: 'under_replicated' };
+
+// countOf names the coordinators among the partitions of a finding, since all other counts of partitions leave them out.
+function countOf({ kind, count }) {
+  const partitions = health()?.[partitionLists[kind]] ?? [];
+  if (partitions.length > 0 && partitions.length < count) return `${number(count)}, including any of Kafka’s coordinators`;
+  const coordinators = partitions.filter(({ topic }) => topic === coordinatorTopic).length;
+  if (coordinators > 0) return `${number(count - coordinators)} of topics, and ${number(coordinators)} of Kafka’s coordinators`;
+  return count > 1 ? number(count) : '';
+}
+
 function findingCard({ kind, severity, summary }, withCount) {
   const [count, rows, omitted] = [h('small'), h('ul'), h('small')];
   const expand = button('', () => {
@@ -74,7 +87,7 @@ function findingCard({ kind, severity, summary }, withCount) {
     latest = finding;
     // A step may name its object, so only an identical one is shared with the next row.
     const shown = finding.affected.slice(0, limit).map((item, i, all) => (item.next_step === all[i + 1]?.next_step ? { ...item, next_step: '' } : item));
-    text(count, withCount && finding.count > 1 ? number(finding.count) : '');
+    text(count, withCount ? countOf(finding) : '');
     keyed(rows, shown, (item) => shown.indexOf(item), () => affectedRow(kind));
     expand.hidden = shown.length === finding.affected.length;
     text(expand, `Show ${number(finding.affected.length - shown.length)} more`);
@@ -98,15 +111,36 @@ export function findingCards({ withCounts = false } = {}) {
   };
 }
 
+/**
+ * objectFindings shows the findings on the page of an object, and says if it may have others.
+ * @param {import('./health.js').Subject} subject
+ */
+export function objectFindings(subject) {
+  const cards = findingCards();
+  const notice = h('p', { class: 'warning', role: 'status' });
+  function describeGap(found) {
+    const error = health()?.error;
+    if (error) return `Health unknown: ${error.message}`;
+    const cut = incompleteFindings(subject).find(({ kind }) => !kindsOf(found).includes(kind));
+    return cut ? `${cut.summary}: this ${subject} may be affected. ${truncation(cut.reported, cut.count)}` : '';
+  }
+  function update(found) {
+    const gap = live.silent ? '' : describeGap(found);
+    cards.update(found);
+    redraw(notice, gap, () => gap && [gap, ' ', h('a', { href: '#/' }, 'See the overview')]);
+  }
+  return { element: [cards.element, notice], update };
+}
+
 // marks shows findings as badges, and kindsOf is their signature.
 export const marks = (found) => found.map(({ kind, severity, summary }) => badge(severity === 'failure' ? 'bad' : 'warn', labels[kind] ?? summary, summary));
 export const kindsOf = (found) => found.map((finding) => finding.kind);
 
-// unmarkedNotice warns above a list that rows may lack a mark. The list's own kinds of findings start with prefix.
-export function unmarkedNotice(prefix) {
+// unmarkedNotice warns above a list that rows may lack a mark.
+export function unmarkedNotice(subject) {
   const element = h('p', { class: 'warning', role: 'status' });
   function update() {
-    const cut = findings((_, kind) => kind.startsWith(prefix) || stopsReaders.includes(kind)).find(({ count, reported }) => count > reported);
+    const [cut] = incompleteFindings(subject);
     text(element, cut ? `${cut.summary}: some rows may not be marked. ${truncation(cut.reported, cut.count)}` : '');
   }
   return { element, update };

@@ -1,11 +1,11 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
 import { consumerName, groupState, isGroup, lagAgeColumn, resetButton, resetOffsets, totalLag } from './consumers.js';
-import { findingCards } from './diagnosis.js';
+import { objectFindings } from './diagnosis.js';
 import { h, muted, name, redraw } from './dom.js';
 import { dialog } from './form.js';
 import { number, ranges, sum } from './format.js';
-import { aboutConsumer } from './health.js';
+import { aboutConsumer, toneOf } from './health.js';
 import { poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, groupLink, recordLink, section, streamLink, summary } from './page.js';
@@ -36,7 +36,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice(`${path}/`);
-  const cards = findingCards();
+  const cards = objectFindings('group');
   const trend = groupTrend();
   const members = memberTable();
   if (kafka) members.setEmpty('Only users who may consume in this group can see its members.');
@@ -93,7 +93,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
     if (!consumer) return;
     const byPartition = new Map(blocked.partitions().map((row) => [row.partition_id, row]));
     trend.explain(found, byPartition.size > 0);
-    redraw(state, [memberCount() > 0, found.length], () => group && groupState(memberCount(), found));
+    redraw(state, [memberCount() > 0, toneOf('group', found)], () => group && groupState(memberCount(), found));
     offsets.update(rows.map((row) => ({ ...row, blocked: Math.min(lagOf(row), byPartition.get(row.partition_id)?.blocked_offsets ?? 0) })));
   }
 

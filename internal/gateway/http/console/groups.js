@@ -5,7 +5,7 @@ import { kindsOf, marks, unmarkedNotice } from './diagnosis.js';
 import { h, muted, name, text } from './dom.js';
 import { sentence } from './form.js';
 import { known, measuredRate, number } from './format.js';
-import { aboutConsumer, aboutKafkaGroup } from './health.js';
+import { aboutConsumer, aboutKafkaGroup, toneOf } from './health.js';
 import { kafkaGroupState } from './kafka_group.js';
 import { findTopic, live, poll, topics } from './live.js';
 import { groupQuery } from './names.js';
@@ -72,7 +72,7 @@ export function groups() {
       },
       { title: 'Topics', class: 'topic', minor: true, by: (group) => group.topics[0] ?? '', signature: (group) => [group.topics.slice(0, listedTopics), group.topics.length], render: topicsOf },
       {
-        title: 'State', minor: true, by: (group) => group.state, signature: (group) => [group.state, about(group).length],
+        title: 'State', minor: true, by: (group) => group.state, signature: (group) => [group.state, toneOf('group', about(group))],
         render: (group) => (group.state === 'Active' ? groupState(group.members_count, about(group)) : kafkaGroupState(group.state, about(group))),
       },
       counted('Members', 'members_count'),
@@ -83,7 +83,7 @@ export function groups() {
   });
   const count = h('small');
   const warning = h('p', { class: 'warning', role: 'status' });
-  const unmarked = unmarkedNotice('group_');
+  const unmarked = unmarkedNotice('group');
   const filter = filterInput('Filter groups', show, { hint: 'Filter by group or topic' });
   const source = resource({
     what: 'consumer groups', content: [warning, unmarked.element, list.element], fetch: fetchGroups,

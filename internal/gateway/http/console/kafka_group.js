@@ -1,11 +1,11 @@
 import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { lagAge, leftBadge } from './consumers.js';
-import { findingCards } from './diagnosis.js';
+import { objectFindings } from './diagnosis.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { dialog, field } from './form.js';
 import { known, number, plural, ranges, sum } from './format.js';
-import { aboutKafkaGroup } from './health.js';
+import { aboutKafkaGroup, aboutUnavailableGroup, toneOf } from './health.js';
 import { kafkaPins, live, poll } from './live.js';
 import { groupQuery } from './names.js';
 import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, recordLink, section, summary } from './page.js';
@@ -28,13 +28,13 @@ const listedTopics = 5; // per member
 // kafkaGroupState is never green for a group with findings.
 export function kafkaGroupState(state, found) {
   const [tone, ...words] = states[state] ?? ['plain', state];
-  return badge(tone === 'good' && found.length > 0 ? 'plain' : tone, ...words);
+  return badge(tone === 'good' ? toneOf('group', found) : tone, ...words);
 }
 
 const memberTitle = (member) => member.client_id || member.id;
 
 // timeLag is the age of the oldest unconsumed record in microseconds, in the form that lagAge takes: 1 means unknown.
-const timeLag = (offset) => (offset.lag === null ? 1 : offset.waiting);
+const timeLag = (offset) => (offset.left ? 0 : offset.lag === null ? 1 : offset.waiting);
 
 // Without a committed offset, the lag is unknown and counts in no total. A total of only such partitions is unknown too.
 // The lag in a topic that the group has left counts in no total either.
@@ -55,11 +55,12 @@ export function kafkaGroupPage({ query }) {
   const path = `kafka/group${groupQuery(groupName)}`;
   let group = null;
   let rows = [];
+  let unavailable = false;
   const crumbs = breadcrumbs();
   const state = h('span');
   const totals = summary();
   const blocked = blockedNotice('', (row) => group.topics.includes(row.kafka_name));
-  const cards = findingCards();
+  const cards = objectFindings('group');
   const trend = groupTrend();
   const members = memberTable();
   const offsets = offsetTable();
@@ -70,15 +71,20 @@ export function kafkaGroupPage({ query }) {
     ifAllowed('delete_kafka_group', button('Delete group', remove, { class: 'risky' }), { name: groupName }));
   const source = resource({
     what: 'this group', permission: 'Consume', scope: 'on all of the group’s topics', missing: 'Consumer group not found', interval: 3000, show,
-    content: [cards.element, totals.element, blocked.element, trend.element, section('Members', members.element), section('Offsets', offsets.element, filter)],
+    content: [
+      totals.element, blocked.element, trend.element, section('Members', members.element), section('Offsets', offsets.element, filter),
+    ],
     fetch: () => api.get(path).catch((error) => {
       actions.hidden = state.hidden = true;
-      throw error instanceof api.Silence && !live.silent ? new Error('the group’s coordinator is unavailable') : error;
+      unavailable = error instanceof api.Silence && !live.silent;
+      showCauses();
+      throw unavailable ? new Error('the group’s coordinator is unavailable') : error;
     }),
   });
 
   function show(loaded) {
     group = loaded;
+    unavailable = false;
     blocked.update().then(showCauses);
     trend.update(`kafka/group/trend${groupQuery(groupName)}`);
     actions.hidden = state.hidden = false;
@@ -99,15 +105,16 @@ export function kafkaGroupPage({ query }) {
   }
 
   function showCauses() {
-    const found = aboutKafkaGroup(group);
+    const found = unavailable ? aboutUnavailableGroup(groupName) : aboutKafkaGroup(group ?? { name: groupName, topics: [] });
+    cards.update(found);
+    if (!group) return;
     const notable = new Set(blocked.partitions().map((row) => `${row.kafka_name}/${row.partition_id}`));
     for (const row of rows) {
       // Only a transaction that has been open for a while is worth a mark.
       row.blockedLag = notable.has(`${row.topic}/${row.partition_id}`) ? row.blocked : 0;
     }
-    cards.update(found);
     trend.explain(found, rows.some((row) => row.blockedLag > 0));
-    redraw(state, [group.state, found.length], () => kafkaGroupState(group.state, found));
+    redraw(state, [group.state, toneOf('group', found)], () => kafkaGroupState(group.state, found));
     showOffsets();
   }
 
@@ -150,11 +157,12 @@ export function kafkaGroupPage({ query }) {
   return {
     title: 'Consumer group',
     update() {
-      if (group) showCauses();
+      showCauses();
       source.update();
     },
     element: h('div', { class: 'stack' },
-      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(groupName, { title: null }), state), actions), source.element),
+      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(groupName, { title: null }), state), actions),
+      cards.element, source.element),
   };
 }
 

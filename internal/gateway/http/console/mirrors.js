@@ -1,9 +1,11 @@
 // The list of mirrors, and the status of one.
 
 import * as api from './api.js';
+import { kindsOf, marks, objectFindings } from './diagnosis.js';
 import { badge, h, muted, name, redraw } from './dom.js';
 import { sentence } from './form.js';
 import { bytes, duration, known, number, plural, sum } from './format.js';
+import { aboutMirror, toneOf } from './health.js';
 import { mirrorActions, unpromoted } from './mirror_actions.js';
 import { breadcrumbs, facts, filterInput, groupLink, nameLink, section, summary } from './page.js';
 import { resource } from './resource.js';
@@ -13,7 +15,7 @@ const permission = 'Read servers';
 const interval = 3000; // milliseconds; each request reaches every node
 const listed = 10; // problems, blockers or topics in one place
 const states = {
-  mirroring: ['good', 'Mirroring'], stopped: ['bad', 'Stopped'], promoting: ['warn', 'Promoting'], promoted: ['plain', 'Promoted'],
+  stopped: ['bad', 'Stopped'], promoting: ['warn', 'Promoting'], promoted: ['plain', 'Promoted'],
 };
 
 const mirrorLink = (mirror) => `#/mirrors/${encodeURIComponent(mirror)}`;
@@ -31,10 +33,14 @@ function lagTime(topics) {
   return times.includes(null) ? null : millis(Math.max(...times));
 }
 
-// topicState and mirrorState return the tone and the words of a badge.
-function topicState(topic, paused) {
+const about = (mirror) => aboutMirror(mirror.settings.name, unpromoted(mirror).map((topic) => topic.name));
+
+// topicState and mirrorState return the tone and the words of a badge. found has the findings about the topic's mirror.
+function topicState(topic, paused, found) {
   if (topic.state === 'mirroring' && paused) return ['warn', 'Paused'];
   if (topic.state === 'mirroring' && topic.synced === null) return ['warn', 'First copy'];
+  const own = found.filter(({ affected }) => affected.some((item) => item.topic === topic.name));
+  if (topic.state === 'mirroring') return [toneOf('mirror', own), 'Mirroring'];
   return states[topic.state] ?? ['plain', topic.state];
 }
 
@@ -44,7 +50,7 @@ function mirrorState(mirror) {
   if (mirror.paused) return ['warn', 'Paused'];
   if (problems(mirror).length > 0) return ['warn', plural(problems(mirror).length, 'problem')];
   if (mirror.topics.length === 0) return ['plain', 'No topics'];
-  return mirror.topics.every(promoted) ? states.promoted : states.mirroring;
+  return mirror.topics.every(promoted) ? states.promoted : [toneOf('mirror', about(mirror)), 'Mirroring'];
 }
 
 // problems omits the reasons of stopped topics, which are among their blockers.
@@ -73,7 +79,10 @@ export function mirrorsPage() {
     caption: 'Mirrors', key: (one) => one.settings.name,
     empty: 'No mirrors. “whippet mirror create” copies topics from Kafka or another Whippet cluster.',
     columns: [
-      { title: 'Mirror', class: 'topic', signature: () => 0, render: ({ settings }) => nameLink(mirrorLink(settings.name), settings.name) },
+      {
+        title: 'Mirror', class: 'topic', signature: (one) => kindsOf(about(one)),
+        render: (one) => nameLink(mirrorLink(one.settings.name), one.settings.name, marks(about(one))),
+      },
       { title: 'State', signature: mirrorState, render: (one) => badge(...mirrorState(one)) },
       { title: 'Source', minor: true, signature: (one) => one.settings.bootstrap, render: (one) => lines(one.settings.bootstrap) },
       { title: 'Topics', number: true, minor: true, text: (one) => number(one.topics.length) },
@@ -98,8 +107,7 @@ function lagColumns(topicsOf) {
   ];
 }
 
-function topicTable(paused) {
-  const state = (topic) => topicState(topic, paused());
+function topicTable(state) {
   return table({
     caption: 'Topics', key: (topic) => topic.name, empty: 'No topics match.',
     columns: [
@@ -145,15 +153,21 @@ const settingsOf = ({ settings, source_cluster: cluster }) => [
 // mirrorPage shows the topics and groups of a mirror.
 export function mirrorPage({ name: wanted }) {
   let shown = null;
+  let found = [];
   const actions = mirrorActions(wanted, () => source.reload());
   const crumbs = breadcrumbs();
   const state = h('span');
   const warning = h('div', { class: 'warning', role: 'status' });
-  const [totals, settings, topics, groups] = [summary(), facts(), topicTable(() => shown.paused), groupTable()];
+  const cards = objectFindings('mirror');
+  const topics = topicTable((topic) => topicState(topic, shown.paused, found));
+  const [totals, settings, groups] = [summary(), facts(), groupTable()];
   const filter = filterInput('Filter topics and groups', () => shown && show(shown));
   const source = resource({
     what: 'this mirror', permission, interval, missing: 'Mirror not found', show,
-    content: [warning, totals.element, section('Topics', topics.element), section('Consumer groups', groups.element), section('Settings', settings.element)],
+    content: [
+      cards.element, warning, totals.element,
+      section('Topics', topics.element), section('Consumer groups', groups.element), section('Settings', settings.element),
+    ],
     async fetch() {
       const pin = await api.pinOf({ kind: 'mirror', name: wanted }); // no newer than what is shown
       return api.get(`mirrors/${encodeURIComponent(wanted)}`).then((mirror) => ({ ...mirror, pin }), (error) => {
@@ -165,6 +179,8 @@ export function mirrorPage({ name: wanted }) {
 
   function show(mirror) {
     shown = mirror;
+    found = about(mirror);
+    cards.update(found);
     actions.update(mirror);
     const pending = unpromoted(mirror);
     redraw(state, mirrorState(mirror), () => badge(...mirrorState(mirror)));

@@ -1,8 +1,8 @@
 import * as api from './api.js';
-import { findingCards } from './diagnosis.js';
+import { objectFindings } from './diagnosis.js';
 import { badge, h, muted, name, redraw, text } from './dom.js';
 import { bytes, known, number, sum } from './format.js';
-import { aboutNode } from './health.js';
+import { aboutNode, toneOf } from './health.js';
 import { findNode } from './live.js';
 import { breadcrumbs, facts, filterInput, nameLink, placeholder, section, summary, topicLink } from './page.js';
 import { resource } from './resource.js';
@@ -16,7 +16,7 @@ export function nodePage({ node: nodeName }) {
   let details = null;
   const crumbs = breadcrumbs();
   const status = h('span');
-  const cards = findingCards();
+  const cards = objectFindings('node');
   const totals = summary();
   const addresses = facts();
   const silent = placeholder();
@@ -36,10 +36,6 @@ export function nodePage({ node: nodeName }) {
   function show(loaded) {
     node = loaded;
     details = node.details;
-    redraw(status, [node.reachable, node.controller], () => [
-      node.reachable ? badge('good', 'Up') : badge('bad', 'Unreachable'),
-      node.controller && badge('plain', 'Controller', 'Leader of the cluster metadata'),
-    ]);
     addresses.update([
       ['Kafka address', node.kafka_address || (node.reachable ? 'none' : null)],
       ...node.kafka_listeners.map((listener) => [`Kafka listener ${listener.name}`, listener.address]),
@@ -57,7 +53,13 @@ export function nodePage({ node: nodeName }) {
     const activity = findNode(nodeName);
     const followerFetch = details?.config.some((setting) => setting.key === 'kafka.follower_fetch' && setting.value === 'true');
     const rack = followerFetch && node.rack ? `${node.rack} (follower fetch)` : node.rack;
-    cards.update(aboutNode(node));
+    const found = aboutNode(node);
+    const tone = toneOf('node', found);
+    cards.update(found);
+    redraw(status, [node.reachable, node.controller, tone], () => [
+      node.reachable ? badge(tone, 'Up') : badge('bad', 'Unreachable'),
+      node.controller && badge('plain', 'Controller', 'Leader of the cluster metadata'),
+    ]);
     totals.update([
       ['Broker ID', String(node.broker_id)], ['Rack', rack || '–'], ['Version', details?.version || null],
       ['Replicas', known(activity?.placement?.replicas)], ['Leaders', known(activity?.figures?.primaries)],

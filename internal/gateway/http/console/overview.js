@@ -1,9 +1,10 @@
 import * as api from './api.js';
 import { chart } from './chart.js';
-import { diagnosis } from './diagnosis.js';
+import { diagnosis, kindsOf, marks } from './diagnosis.js';
 import { badge, h, name, redraw } from './dom.js';
 import { events } from './events.js';
 import { bytes, duration, known, measuredRate, rate } from './format.js';
+import { aboutNode, toneOf } from './health.js';
 import { live } from './live.js';
 import { moves } from './moves.js';
 import { nodeLink, placeholder, section } from './page.js';
@@ -89,7 +90,11 @@ function clusterIdentity() {
 function nodeTable() {
   const gauge = (key, format) => (node) => known(node.figures?.[key], format);
   const perSecond = (key, format) => (node) => measuredRate(node.rates && node.rates[key], format);
-  const status = (node) => (!node.reachable ? ['bad', 'Unreachable'] : node.figures?.disk_full ? ['bad', 'Disk full'] : ['good', 'Up']);
+  const about = (node) => (node.reachable ? aboutNode(node) : []);
+  function status(node) {
+    if (!node.reachable) return ['bad', 'Unreachable'];
+    return node.figures?.disk_full ? ['bad', 'Disk full'] : [toneOf('node', about(node)), 'Up'];
+  }
   return table({
     caption: 'Nodes', key: (node) => node.name, empty: '',
     columns: [
@@ -99,8 +104,10 @@ function nodeTable() {
           node.placement?.zone && ' ', node.placement?.zone && badge('plain', name(node.placement.zone), 'Zone')],
       },
       {
-        title: 'Status', class: 'badges', signature: (node) => [status(node), node.role, node.placement?.state, node.placement?.obstacle],
-        render: (node) => [badge(...status(node)), node.role === 'leader' && badge('plain', 'Controller', 'Leader of the cluster metadata'),
+        title: 'Status', class: 'badges',
+        signature: (node) => [status(node), kindsOf(about(node)), node.role, node.placement?.state, node.placement?.obstacle],
+        render: (node) => [badge(...status(node)), ...marks(about(node)),
+          node.role === 'leader' && badge('plain', 'Controller', 'Leader of the cluster metadata'),
           node.placement?.state === 'draining' && badge('warn', 'Draining', node.placement.obstacle || 'Its replicas are moving to other nodes')],
       },
       { title: 'Replicas', number: true, help: 'Partitions that the node stores', text: (node) => known(node.placement?.replicas) },

@@ -2,7 +2,7 @@
 
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
-import { findingCards, kindsOf, marks, unmarkedNotice } from './diagnosis.js';
+import { kindsOf, marks, objectFindings, unmarkedNotice } from './diagnosis.js';
 import { badge, h, muted, name, redraw, unseen } from './dom.js';
 import { duration, known } from './format.js';
 import { aboutQueue } from './health.js';
@@ -70,7 +70,7 @@ export function queuesPage() {
     render: (queue) => (queue.stream === kafkaStream ? nameLink(namedTopicLink({ name: queue.stream }, { name: queue.topic }), queue.topic)
       : topicPath({ name: queue.stream }, { name: queue.topic })),
   });
-  const unmarked = unmarkedNotice('queue_');
+  const unmarked = unmarkedNotice('queue');
   const filter = filterInput('Filter queues', () => show(shown));
   const source = resource({ what: 'queues', permission, interval, content: [unmarked.element, list.element], fetch: () => api.get('queues'), show });
 
@@ -90,7 +90,7 @@ export function queuesPage() {
 export function queuePage({ stream, topic, query, find }) {
   const wanted = new URLSearchParams(query).get('name') ?? '';
   let shown = null;
-  const [crumbs, totals, cards] = [breadcrumbs(), summary(), findingCards()];
+  const [crumbs, totals, cards] = [breadcrumbs(), summary(), objectFindings('queue')];
   const offer = (action, ...control) => addressable(wanted) && ifAllowed(action, button(...control), onTopic(find(), wanted));
   const actions = h('div', { class: 'actions', hidden: true },
     offer('reset_queue', 'Reset queue', () => resetQueue(shown, source.reload)),
@@ -119,7 +119,7 @@ export function queuePage({ stream, topic, query, find }) {
   });
   const source = resource({
     what: 'this queue', permission, interval, missing: 'Queue not found', show,
-    content: [cards.element, warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
+    content: [warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
     async fetch() {
       const pin = await api.pinOf({ kind: 'queue', stream_id: stream, topic_id: topic, name: wanted }); // no newer than what is shown
       const found = (await api.get(`streams/${stream}/topics/${topic}/queues`)).find((queue) => queue.name === wanted);
@@ -150,6 +150,7 @@ export function queuePage({ stream, topic, query, find }) {
       source.update();
     },
     element: h('div', { class: 'stack' },
-      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null })), actions), source.element),
+      h('header', { class: 'title' }, crumbs.element, h('h1', { tabindex: -1 }, name(wanted, { title: null })), actions),
+      cards.element, source.element),
   };
 }

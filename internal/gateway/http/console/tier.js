@@ -3,14 +3,13 @@
 import * as api from './api.js';
 import { badge, h, text } from './dom.js';
 import { bytes, duration, known, number } from './format.js';
+import { aboutTopic, toneOf } from './health.js';
 import { kafkaTopicPath } from './names.js';
 import { addressOf, summary } from './page.js';
 import { resource } from './resource.js';
 import { readable, tieringKeyword } from './settings.js';
 import { table } from './table.js';
 
-// stalledAge is the threshold of the alert WhippetTieredUploadsStalled, in microseconds.
-const stalledAge = 15 * 60e6;
 const sameAsTotal = '-2';
 const limits = { 'local.retention.ms': 'Local retention time', 'local.retention.bytes': 'Local retention size per partition' };
 
@@ -21,12 +20,12 @@ function describeLimits(configs) {
     || 'No local retention is set, so uploaded segments also stay on local disks.';
 }
 
-function uploadState(partition, paused) {
+function uploadState(partition, paused, tone) {
   if (partition.end_offset === undefined) return ['bad', 'No leader'];
   if (paused) return ['warn', 'Paused', 'remote.log.copy.disable is set'];
   if (partition.error) return ['bad', 'Failing', partition.error];
-  if (partition.pending_age > stalledAge) return ['bad', 'Stalled', `No upload for ${duration(partition.pending_age)}`];
-  return partition.pending_bytes > 0 ? ['plain', 'Uploading'] : ['good', 'Up to date'];
+  if (partition.pending_bytes > 0) return ['plain', 'Pending', `No upload for ${duration(partition.pending_age ?? 0)}`];
+  return [tone, 'Up to date'];
 }
 
 function partitionTable() {
@@ -71,7 +70,8 @@ export function tiering(path, find) {
         ['Local size', total('local_bytes', bytes)], ['Remote size', total('remote_bytes', bytes)],
         ['Objects', total('objects', number)], ['Pending upload', total('pending_bytes', bytes)],
       ]);
-      list.update((topic.partitions ?? []).map((partition) => ({ ...partition, state: uploadState(partition, topic.paused) })));
+      const tone = toneOf('topic', aboutTopic(find()).filter(({ kind }) => kind === 'tiering'));
+      list.update((topic.partitions ?? []).map((partition) => ({ ...partition, state: uploadState(partition, topic.paused, tone) })));
     },
   });
 

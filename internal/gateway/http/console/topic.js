@@ -1,7 +1,7 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import { configs } from './configs.js';
 import { consumers } from './consumers.js';
-import { findingCards } from './diagnosis.js';
+import { objectFindings } from './diagnosis.js';
 import { h, name, redraw } from './dom.js';
 import { bytes, known, measuredRate, number } from './format.js';
 import { aboutTopic } from './health.js';
@@ -31,7 +31,7 @@ export function topic({ stream, topic: id, tab, find }) {
   const send = ifAllowed('produce', button('Produce record', () => sendMessage(path, find()), { class: 'main' }), onTopic(find()));
   const totals = summary('inline');
   const blocked = blockedNotice(`${path}/`);
-  const cards = findingCards();
+  const cards = objectFindings('topic');
   const nav = h('nav', { class: 'tabs', 'aria-label': 'Topic' });
 
   function update() {

@@ -5,7 +5,7 @@ import { ifAllowed } from './allowed.js';
 import { kindsOf, marks, unmarkedNotice } from './diagnosis.js';
 import { h, muted, name, text } from './dom.js';
 import { bytes, duration, known, measuredRate, number, plural } from './format.js';
-import { aboutTopic } from './health.js';
+import { aboutListedTopic } from './health.js';
 import { live, topics } from './live.js';
 import { mirrorBadge } from './mirrors.js';
 import { inKafkaStream, kafkaName, kafkaStream } from './names.js';
@@ -37,7 +37,7 @@ export function topicsPage() {
   const filter = filterInput('Filter topics', update);
   const list = topicList((rows) => filter.apply(rows, (topic) => [kafkaName(topic), inKafkaStream(topic) ? '' : `${topic.stream.name}/${topic.name}`]));
   const count = h('small');
-  const unmarked = unmarkedNotice('tiering');
+  const unmarked = unmarkedNotice('topic');
   const another = ifAllowed('create_stream', button('New stream', newStream));
   const first = ifAllowed('create_stream', h('small', null, 'Iggy’s clients keep their topics in streams.', button('New stream', newStream, { class: 'quiet' })));
 
@@ -110,9 +110,10 @@ export function topicTable({ withStream, empty }) {
   const ofTopic = (format) => (topic) => (topic.primaries ? format(topic) : '');
   const stat = (key, format) => ({ number: true, by: (topic) => topic.stats?.[key] ?? -1, text: ofTopic((topic) => known(topic.stats?.[key], format)) });
   const setting = (format, rank = format) => ({ by: (topic) => known(topic.policy, rank) ?? '', text: ofTopic((topic) => known(topic.policy, format)) });
-  const names = (topic) => [topic.stream.name, topic.name, topic.kafka_name, topic.mirror, topic.policy, kindsOf(aboutTopic(topic))];
+  const names = (topic) => [topic.stream.name, topic.name, topic.kafka_name, topic.mirror, topic.policy, kindsOf(aboutListedTopic(topic))];
   const link = (topic, title) => [
-    nameLink(topicLink(topic.stream.id, topic.id), title, [mirrorBadge(topic), marks(aboutTopic(topic))]), topic.policy && policyLine(topic.policy),
+    nameLink(topicLink(topic.stream.id, topic.id), title, [mirrorBadge(topic), marks(aboutListedTopic(topic))]),
+    topic.policy && policyLine(topic.policy),
   ];
   const naming = withStream ? [
     {

@@ -5,6 +5,7 @@ import { chart } from './chart.js';
 import { kindsOf, marks } from './diagnosis.js';
 import { badge, h, redraw } from './dom.js';
 import { duration, known, number, rate } from './format.js';
+import { toneOf } from './health.js';
 import { summary } from './page.js';
 
 const states = {
@@ -15,6 +16,7 @@ const states = {
   stalled: ['warn', 'Stalled', 'Records are waiting, and the committed offsets do not move. Select an offset below to see the next record.'],
 };
 const waiting = ['warn', 'Waiting', 'The group has consumed the records before the open transaction.'];
+const unconfirmed = 'Without a complete health check, which needs the permission “Read servers”, only the rates are known.';
 
 export const lagFormat = (n) => (n < 1e6 ? number(n) : rate(n));
 
@@ -41,7 +43,11 @@ export function groupTrend() {
     absent.hidden = !content.hidden || found.length > 0;
     if (content.hidden) return;
     const [tone, title, words] = blocked && trend.state === 'caught_up' ? waiting : states[trend.state];
-    redraw(verdict, [title, kindsOf(found)], () => (found.length > 0 ? [...marks(found), ' See the diagnosis above.'] : [badge(tone, title), ' ', words]));
+    const withheld = tone === 'good' && toneOf('group', found) !== 'good';
+    redraw(verdict, [title, withheld, kindsOf(found)], () => {
+      if (found.length > 0) return [...marks(found), ' See the diagnosis above.'];
+      return withheld ? unconfirmed : [badge(tone, title), ' ', words];
+    });
     rates.update([
       ['Consumed/s', known(trend.consume_rate, rate)],
       [blocked ? 'Became readable/s' : 'Produced/s', known(trend.produce_rate, rate)], // the rate excludes blocked records
