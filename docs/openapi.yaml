@@ -44,8 +44,9 @@ paths:
   /readyz:
     get:
       summary: |
-        Readiness check for rolling restarts. Succeeds if this node's metadata is current and its replicas have all committed data. A
-        standalone node is ready even if a partition has failed. The result is cached for one second. No authentication required.
+        Readiness check for rolling restarts. Succeeds if this node's metadata is current and its replicas have all committed data, unless
+        its disk is full. A standalone node is ready even if a partition has failed. The result is cached for one second. No authentication
+        required.
       security: []
       parameters:
         - {name: exclude, in: query, description: Ignore partitions that have no primary on any node., schema: {type: string, enum: [leaderless]}}
@@ -1313,6 +1314,7 @@ components:
         metadata: {$ref: "#/components/schemas/Condition"}
         coordinators: {$ref: "#/components/schemas/Condition"} # only while a coordinator of Kafka groups is unfit
         object_store: {$ref: "#/components/schemas/Condition"} # only while the node has started without access that other nodes have
+        disk_full: {type: boolean} # only while it is
         partitions: {type: integer, minimum: 0}
         unfit: {type: integer, minimum: 0}
         first_unfit:

@@ -2,13 +2,18 @@ package server_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // withHTTP gives every start of a node an HTTP port.
@@ -59,4 +64,53 @@ func TestProbesWithLeaderlessPartition(t *testing.T) {
 		n.Halt(1)
 		fleet.Eventually(t, func() bool { return probe(t, n.S[0], "/servingz") == 503 && probe(t, n.S[0], "/healthz") == 200 })
 	})
+}
+
+// A node that can store nothing is not ready. A restart would not help, and its clients still read and delete, so no other probe fails.
+func TestProbesWhileAllDisksAreFull(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+			for node := 1; node <= nodes; node++ {
+				f.Start(node, fleet.Founder(node, nodes), func(c *server.Config) { c.HTTP.Enabled = true })
+			}
+			f.Settle()
+			admin := f.Connect(1)
+			_, err := admin.EnsureTopic(t.Context(), "s", "t", client.TopicConfig{Partitions: 1})
+			if err != nil {
+				t.Fatal(err)
+			}
+			expect := func(readyz int) {
+				for node := 1; node <= nodes; node++ {
+					for path, want := range map[string]int{"/readyz": readyz, "/readyz?exclude=leaderless": 200, "/healthz": 200, "/servingz": 200} {
+						f.Await(fmt.Sprintf("status %d for %s on %d nodes", want, path, nodes), func() bool {
+							got, _ := f.CallHTTP(node, "GET", path, "", "")
+							return got == want
+						})
+					}
+				}
+			}
+			expect(200)
+			for _, disk := range f.Disks {
+				disk.SetCapacity(disk.Used() + 40<<20)
+			}
+			f.Await("a refused record", func() bool {
+				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+				defer cancel()
+				_, err := admin.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, 1<<20)})
+				return err != nil
+			})
+			for _, disk := range f.Disks { // the records stop once a majority is full
+				disk.SetCapacity(disk.Used())
+			}
+			expect(503)
+			if got := f.Running[1].Condition(); !strings.Contains(got, "disk full") {
+				t.Errorf("the condition is %q", got)
+			}
+			for _, disk := range f.Disks {
+				disk.SetCapacity(1 << 40)
+			}
+			expect(200)
+		})
+	}
 }

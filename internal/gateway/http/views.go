@@ -22,6 +22,7 @@ type readiness struct {
 
 	Coordinators broker.Condition `json:"coordinators,omitempty"`
 	ObjectStore  broker.Condition `json:"object_store,omitempty"`
+	DiskFull     bool             `json:"disk_full,omitempty"`
 }
 
 type unfit struct {
@@ -32,7 +33,7 @@ type unfit struct {
 }
 
 func viewReadiness(r broker.Readiness) any {
-	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unhealthy, make([]unfit, 0, len(r.First)), r.Coordinators, r.ObjectStore}
+	v := readiness{r.Ready, r.Metadata, r.Partitions, r.Unhealthy, make([]unfit, 0, len(r.First)), r.Coordinators, r.ObjectStore, r.DiskFull}
 	for _, u := range r.First {
 		v.First = append(v.First, unfit(u))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/group"
+	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -42,6 +43,8 @@ type Readiness struct {
 	// committed entries of the voters, so that neither a full disk nor a move keeps a restarted node from its clients.
 	CaughtUp bool
 	Metadata Condition
+	// DiskFull means that the node stores no records. It may still be in sync, if its leaders are full too.
+	DiskFull bool
 	// Coordinators is the condition of the first coordinator that is not Healthy; empty if there is none.
 	Coordinators Condition
 	// ObjectStore is Starting or Failed if only other nodes may have had access to it since this one started; otherwise it is empty.
@@ -56,6 +59,9 @@ type Readiness struct {
 // String is wire.NodeReady, or what keeps the node from that: "2 suspect, 1 lagging".
 func (r Readiness) String() string {
 	var why []string
+	if r.DiskFull {
+		why = append(why, "disk full")
+	}
 	if r.Metadata != Healthy {
 		why = append(why, "metadata "+string(r.Metadata))
 	}
@@ -158,6 +164,8 @@ func (b *Broker) ComputeReadiness() Readiness {
 	}
 	b.addCoordinators(&r)
 	b.addObjectStore(&r)
+	r.DiskFull = b.cfg.Peers.Node(b.cfg.Peers.Self()).Faults().Has(health.DiskFull)
+	r.Ready = r.Ready && !r.DiskFull
 	return r
 }
 
