@@ -65,6 +65,11 @@ func (c *groupDeleteCmd) Run(inv *invocation) error {
 	} else {
 		inv.warnOfKafkaNamesake(c.topicArgs, c.Group)
 	}
+	target := readerArgs{topicArgs: c.topicArgs, Consumer: c.Group, Kind: "consumer-group"}
+	if c.Kafka {
+		target.Kind = "kafka-group"
+	}
+	inv.warnOfRestart(target)
 	if err := c.confirm(inv, "Delete consumer group %s on %s and its offsets?", c.Group, c.path()); err != nil {
 		return err
 	}

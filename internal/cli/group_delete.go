@@ -51,7 +51,8 @@ func (c *kafkaGroupDeleteCmd) kafkaDeletions(inv *invocation) (list []deletion, 
 				return nil, err
 			}
 		}
-		list = append(list, deletion{title: "group " + name, doc: deleted{Group: name}, run: func() error {
+		effects := inv.kafkaRestartEffects(name, nil)
+		list = append(list, deletion{title: "group " + name, effects: effects, doc: deleted{Group: name}, run: func() error {
 			if err := inv.conn.RemoveKafkaGroup(ctx, name); err != nil {
 				return inv.groupFailed(err, "delete", name)
 			}
@@ -82,9 +83,10 @@ func (c *kafkaGroupDeleteCmd) iggyDeletions(inv *invocation) (list []deletion, _
 				return nil, err
 			}
 			list = append(list, deletion{
-				title: fmt.Sprintf("%s group %s on %s", g.kind, g.name, r.topic.path()),
-				doc:   deleted{Group: g.name, Stream: r.topic.Stream.String(), Topic: r.topic.Topic.String()},
-				run:   func() error { return inv.deletePart(p) },
+				title:   fmt.Sprintf("%s group %s on %s", g.kind, g.name, r.topic.path()),
+				effects: inv.iggyRestartEffects(g.name, p),
+				doc:     deleted{Group: g.name, Stream: r.topic.Stream.String(), Topic: r.topic.Topic.String()},
+				run:     func() error { return inv.deletePart(p) },
 			})
 		}
 	}
@@ -126,7 +128,8 @@ func (c *kafkaOffsetDeleteCmd) Run(inv *invocation) error {
 	return nil
 }
 
-func (c *kafkaOffsetDeleteCmd) confirmOffsets(inv *invocation) error {
+func (c *kafkaOffsetDeleteCmd) confirmOffsets(inv *invocation, effects []string) error {
+	inv.warnOfEffects(effects)
 	return c.confirm(inv, "Delete the offsets of group %s on %s?", c.Name, strings.Join(c.Topics, ", "))
 }
 
@@ -139,7 +142,7 @@ func (c *kafkaOffsetDeleteCmd) deleteKafkaOffsets(inv *invocation, topics []wire
 	if err := c.pinKafkaGroups(inv, c.Name); err != nil {
 		return nil, err
 	}
-	if err := c.confirmOffsets(inv); err != nil {
+	if err := c.confirmOffsets(inv, inv.kafkaRestartEffects(c.Name, topics)); err != nil {
 		return nil, err
 	}
 	change, err := inv.conn.RemoveKafkaOffsets(inv.ctx, c.Name, topics...)
@@ -157,7 +160,7 @@ func (c *kafkaOffsetDeleteCmd) deleteIggyOffsets(inv *invocation, topics []wire.
 	if err := inv.checkIdle(parts...); err != nil {
 		return nil, err
 	}
-	if err := c.confirmOffsets(inv); err != nil {
+	if err := c.confirmOffsets(inv, inv.iggyRestartEffects(c.Name, parts...)); err != nil {
 		return nil, err
 	}
 	change := &wire.KafkaGroupChange{}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -68,6 +69,24 @@ func TestSeeksCountTheirRecords(t *testing.T) {
 		r.must("topic trim-prefix t --offset 5")
 		r.expectEffect("consumer reset t i --first", "i repeats up to 2 records")
 		r.expectEffect("group seek old --to start", "")
+	})
+}
+
+func TestDeletionsOfOffsetsCountTheirRecords(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.createWithRecords("t", 10)
+		r.createWithRecords("u", 5)
+		r.must("consumer-group create kafka t i", "group seek g --topic t --topic u --to-offset 2", "group seek i --kind iggy --to-offset 4")
+		const effect = "without its offsets, %q skips up to %d records if it starts at the end, and repeats up to %d otherwise"
+		r.expectEffect("group delete g --dry-run", fmt.Sprintf(effect, "g", 11, 4))
+		r.must("group seek k --topic t --to-offset 3", "consumer-offset set c t 0 4")
+		r.expectEffect("consumer-group delete kafka t k --kafka", fmt.Sprintf(effect, "k", 7, 3))
+		r.expectEffect("consumer-offset delete c t 0", fmt.Sprintf(effect, "c", 5, 5))
+		r.expectEffect("group offset-delete g --topic u", fmt.Sprintf(effect, "g", 3, 2))
+		r.expectEffect("group delete g", fmt.Sprintf(effect, "g", 8, 2))
+		r.expectEffect("group delete i --kind iggy --dry-run", fmt.Sprintf(effect, "i", 6, 4))
+		r.expectEffect("group offset-delete i --kind iggy --topic t", fmt.Sprintf(effect, "i", 6, 4))
+		r.expectEffect("group delete i --kind iggy", "")
 	})
 }
 

@@ -171,6 +171,7 @@ func (c *offsetDeleteCmd) Run(inv *invocation) error {
 			return err
 		}
 	}
+	inv.warnOfRestart(readerArgs{topicArgs: c.topicArgs, Consumer: c.Consumer, Kind: c.Kind}, c.Partition)
 	if err := c.confirm(inv, "Delete the offset of %s?", c.subject()); err != nil {
 		return err
 	}

@@ -152,8 +152,9 @@ func forEach[T any](ctx context.Context, items []T, act func(T) error) error {
 
 // deletion is one of several objects that a command deletes.
 type deletion struct {
-	title    string // such as "topic orders"
-	contents string // shown before the question
+	title    string   // such as "topic orders"
+	contents string   // shown before the question
+	effects  []string // on records; see move_review.go
 	doc      deleted
 	run      func() error
 }
@@ -166,6 +167,7 @@ type bulkDeleteFlags struct {
 // deleteAll shows the objects, asks once, and deletes each that it can.
 func (f bulkDeleteFlags) deleteAll(inv *invocation, list []deletion, question string) error {
 	for _, d := range list {
+		inv.warnOfEffects(d.effects)
 		if f.DryRun {
 			inv.out.Done(d.doc, "Would delete %s%s", d.title, d.contents)
 		} else if f.asks(inv) {
