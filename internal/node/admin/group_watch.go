@@ -157,6 +157,10 @@ func (s *Service) sampleKafkaGroups(ctx context.Context, known diagnosis.Establi
 			if positions := s.kafkaPositions(t, offsets); positions != nil {
 				sample.Topics[t.Created] = positions
 			}
+			former := store.SubscribedFormerName(cat, g.Subscription, t)
+			if former != "" {
+				sample.FormerNames[t.Created] = former
+			}
 		}
 		samples = append(samples, sample)
 	}
@@ -175,7 +179,9 @@ func generationOf(g coordinator.Activity) uint64 {
 }
 
 func newSample(id diagnosis.GroupID, members []string, generation uint64) diagnosis.GroupSample {
-	return diagnosis.GroupSample{GroupID: id, Members: members, Generation: generation, Topics: map[uint64][]diagnosis.Position{}}
+	return diagnosis.GroupSample{
+		GroupID: id, Members: members, Generation: generation, Topics: map[uint64][]diagnosis.Position{}, FormerNames: map[uint64]string{},
+	}
 }
 
 // offsetsInUse omits the topics that a group no longer reads, and those in which only a mirror commits for it.
@@ -196,7 +202,7 @@ func offsetsInUse(cat *metadata.Catalog, g coordinator.Activity, lastRead []uint
 		if g.Stopped && len(lastRead) > 0 {
 			read = slices.Contains(lastRead, t.Created)
 		}
-		if assigned[t.Kafka.Name] || !t.ReadOnly() && read {
+		if assigned[t.Kafka.Name] || !t.ReadOnly() && read || store.SubscribedFormerName(cat, g.Subscription, t) != "" {
 			byTopic[t] = append(byTopic[t], o)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/state/coordinator"
@@ -127,7 +126,17 @@ func (c *Coordinator) awaitApplied(ctx context.Context) bool {
 
 // HasLeftTopic reports whether a group reads a topic under none of its names. After a rename, its members still subscribe to a former one.
 func HasLeftTopic(cat *metadata.Catalog, s *coordinator.GroupSubscription, t *metadata.Topic) bool {
-	return s.HasLeft(t.Kafka.Name) && !slices.ContainsFunc(cat.FormerKafkaNames(t), func(name string) bool { return !s.HasLeft(name) })
+	return s.HasLeft(t.Kafka.Name) && SubscribedFormerName(cat, s, t) == ""
+}
+
+// SubscribedFormerName returns a former name of a topic to which a group subscribes instead of the current one, or "".
+func SubscribedFormerName(cat *metadata.Catalog, s *coordinator.GroupSubscription, t *metadata.Topic) string {
+	for _, name := range cat.FormerKafkaNames(t) {
+		if !s.HasLeft(name) && s.HasLeft(t.Kafka.Name) {
+			return name
+		}
+	}
+	return ""
 }
 
 func kafkaLag(cat *metadata.Catalog, o coordinator.Committed, t *metadata.Topic) wire.Lag {

@@ -25,6 +25,8 @@ const (
 	maxHistories = 20_000
 	// commitSlack is no lag or loss, because many applications commit the offset of their last record instead of the next one.
 	commitSlack = 1
+	// A group that has advanced to the very end of a topic exactCommits times is not one of those. A seek can do so once.
+	exactCommits = 3
 )
 
 // GroupID identifies a consumer group.
@@ -51,6 +53,8 @@ type GroupSample struct {
 	Generation uint64   // rises with each rebalance, and when the last member leaves
 	// Topics are those that it reads, by metadata.Topic.Created. One with an unavailable partition is left out.
 	Topics map[uint64][]Position
+	// FormerNames has those of the Topics to which the members subscribe only under a name from before a rename.
+	FormerNames map[uint64]string
 	// Stopped means that it has neither members nor a recent commit.
 	Stopped bool
 	// Dormant means that it stopped long ago. Only retention is judged, which needs no further sample until something is written.
@@ -133,6 +137,8 @@ type Progress struct {
 	seen        time.Time
 	phase       phase
 	lagSlack    uint64
+	reachedEnd  int // how often a commit has left no lag
+	formerName  string
 	awake       time.Time // of the last sample in which the group was not dormant
 	partitions  int
 	points      []point          // only changes, oldest first; each holds until the next
@@ -194,6 +200,7 @@ func (gs *Groups) Observe(now time.Time, samples []GroupSample) {
 			if p := g.topics[id]; p != nil {
 				p.phase = phase
 				p.lagSlack = s.lagSlack()
+				p.formerName = s.FormerNames[id]
 				p.observe(now, positions, restarted)
 			}
 		}
@@ -255,6 +262,9 @@ func (p *Progress) observe(now time.Time, positions []Position, restarted bool) 
 		sum.blocked += at.Blocked
 	}
 	last := p.at(now)
+	if len(p.points) > 0 && sum.offset > last.offset && sum.totalLag() == 0 {
+		p.reachedEnd++
+	}
 	switch {
 	case len(p.points) == 0 || len(positions) != p.partitions || sum.offset < last.offset: // earlier sums are not comparable
 		p.points = []point{sum}
@@ -282,7 +292,7 @@ func (p *Progress) observe(now time.Time, positions []Position, restarted bool) 
 
 func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[uint32]stall) {
 	for _, at := range positions {
-		if at.Lag <= p.lagSlack {
+		if at.Lag == 0 || at.Lag <= p.lagSlack && p.reachedEnd < exactCommits {
 			continue
 		}
 		old, lagged := p.lagging[at.Partition]

@@ -160,6 +160,13 @@ func (r *Reader) stuckFinding(s stall) Finding {
 			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).totalLag()),
 			advise("Check whether its consumers have crashed or hang. If it is no longer needed, delete the group."))
 	}
+	if r.formerName != "" {
+		return r.finding(GroupStuck, r.Topic, s.since,
+			fmt.Sprintf("subscribes to %s, which has been renamed to %s, so it receives nothing. Its lag is %d.",
+				r.formerName, r.Topic.Name, r.at(r.seen).totalLag()),
+			advise("Subscribe its consumers to the new name. Or, if no client uses that, restore the old one with %s.",
+				command("topic update %s --set kafka_name=%s", r.Topic.Name, r.formerName)))
+	}
 	partitions := 0
 	for _, other := range r.lagging {
 		if r.isStuck(other) {

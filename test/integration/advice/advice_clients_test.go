@@ -34,6 +34,21 @@ func groupAdvice() []adviceCase {
 			o.load(o.Admin, 1)
 			o.runOnce(o.ctx, "g", noLimit, 5*time.Minute)
 		}, remedies{"have crashed or hang": keepUp, "no longer needed": deleteGroup}},
+		{diagnosis.GroupStuck, "subscribes to s.t, which has been renamed to parcels", 1, renameUnderGroup, remedies{
+			"restore the old one": func(o *operator) { o.run("topic update") },
+			"Subscribe its consumers to the new name": func(o *operator) {
+				o.stopClients()
+				c := o.KafkaClient(1, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("parcels"), kgo.DisableAutoCommit())
+				defer c.Close()
+				records := c.PollFetches(o.ctx).Records()
+				if records[0].Offset != 3 {
+					o.T.Errorf("the consumer continues at offset %d", records[0].Offset)
+				}
+				o.Must(c.CommitRecords(o.ctx, records...))
+				o.await("a group that has caught up", func() bool { return len(o.findings(diagnosis.GroupStuck)) == 0 })
+				o.whippet("topic update parcels --set kafka_name=s.t") // which the final check reads
+			},
+		}},
 		{diagnosis.GroupFallingBehind, "is falling behind", 1, readSlowly, remedies{"Speed up its consumers": speedUp}},
 		{diagnosis.GroupLosingRecords, "the oldest has waited", 1, func(o *operator) {
 			o.setConfig("retention.ms", "200000")
@@ -78,6 +93,17 @@ func groupAdvice() []adviceCase {
 			},
 		}},
 	}
+}
+
+func renameUnderGroup(o *operator) {
+	o.sendRecords(3)
+	o.stopClients = o.consumeAs("g", 1000, 5*time.Second)
+	o.await("a commit", func() bool {
+		g, err := o.Admin.DescribeKafkaGroup(o.ctx, "g")
+		return err == nil && slices.ContainsFunc(g.Offsets, func(o wire.KafkaGroupOffset) bool { return o.Committed == 3 })
+	})
+	o.whippet("topic update s.t --set kafka_name=parcels")
+	o.sendRecords(10)
 }
 
 func readSlowly(o *operator) {

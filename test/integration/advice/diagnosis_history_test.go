@@ -80,6 +80,20 @@ func TestDiagnosisNamesTheRecordAfterAGap(t *testing.T) {
 	})
 }
 
+// A lag of one is normal for an application that commits the offset of its last record, but not for one that has often left none.
+func TestDiagnosisOfGroupStuckAtTheLastRecord(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		const poison = 6
+		in.repeat(0, func(ctx context.Context) { in.runOnce(ctx, "g", poison, time.Hour) })
+		for range poison {
+			in.sendRecords(1)
+			in.ExpectDiagnosis(30 * time.Second)
+		}
+		in.sendRecords(1)
+		in.expectWarning(6*time.Minute, "group_stuck", "is stuck at offset 6 of s.t/1, with a lag of 1")
+	})
+}
+
 func TestDiagnosisOfCrashingConsumer(t *testing.T) {
 	stageForBothProtocols(t, func(in incident, options []kgo.Opt) {
 		in.sendRecords(100)
