@@ -40,6 +40,8 @@ type Fleet struct {
 	Fault  func(vfs.Op) error           // decides the outcome of each disk operation
 	Log    slog.Handler                 // takes the logs, with the machine in the attribute "on"
 	Option func(i int) Option
+	// Configure changes a node's configuration after the arguments of Start.
+	Configure func(i int, c *server.Config)
 
 	Mu        sync.Mutex
 	Disks     map[int]*vfs.Mem
@@ -97,6 +99,9 @@ func (f *Fleet) Try(i int, changes ...func(*server.Config)) error {
 	cfg.Cluster.AuthEnabled, cfg.Cluster.Secret = true, joinSecret
 	for _, change := range changes {
 		change(cfg)
+	}
+	if f.Configure != nil {
+		f.Configure(i, cfg)
 	}
 	log := slog.DiscardHandler
 	if f.Log != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/x509/pkix"
 	"io/fs"
-	"net"
 	"net/http"
 	"os"
 	"path"
@@ -368,14 +367,10 @@ func (o *operator) renameLargestFile(rename func(string) string) {
 
 func (o *operator) callRegistry(method, path, body string) {
 	o.T.Helper()
-	web := &http.Client{Transport: &http.Transport{
-		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return o.Dialer()(ctx, to) },
-	}}
 	request, err := http.NewRequestWithContext(o.ctx, method, "http://iggy:iggy@"+fleet.HostOf(1)+":8081"+path, strings.NewReader(body))
 	o.Must(err)
 	request.Header.Set("Content-Type", "application/json")
-	response, err := web.Do(request)
+	response, err := webClient(o.MirrorFixture.Fleet).Do(request)
 	o.Must(err)
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {

@@ -1,0 +1,100 @@
+package advice
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+)
+
+// repeats has the findings that an alert repeats. While it fires, health must report one of them.
+var repeats = map[string][]diagnosis.Kind{
+	"WhippetDown":                       {diagnosis.NodeDown},
+	"WhippetCrashLoop":                  {diagnosis.NodeCrashing},
+	"WhippetNoMetadataLeader":           {diagnosis.NoController},
+	"WhippetPartitionsWithoutPrimary":   {diagnosis.NoController, diagnosis.PartitionOffline},
+	"WhippetReplicaBroken":              {diagnosis.NodeProblem, diagnosis.NodeNotReady, diagnosis.PartitionOffline},
+	"WhippetReplicaBehind":              {diagnosis.UnderReplicated, diagnosis.PartitionOffline},
+	"WhippetUnderReplicated":            {diagnosis.UnderReplicated},
+	"WhippetNotReady":                   {diagnosis.NodeNotReady},
+	"WhippetDiskStalled":                {diagnosis.NodeProblem},
+	"WhippetDiskFull":                   {diagnosis.NodeProblem},
+	"WhippetCompactionFailing":          {diagnosis.NodeProblem},
+	"WhippetDiskFillsUp":                {diagnosis.DiskFilling, diagnosis.NodeProblem},
+	"WhippetGroupBehind":                {diagnosis.GroupStuck, diagnosis.GroupFallingBehind, diagnosis.TransactionBlocking},
+	"WhippetQueueFull":                  {diagnosis.QueueFull},
+	"WhippetQueueDeadLettersStuck":      {diagnosis.DeadLettersBlocked},
+	"WhippetQueueMessagesTrimmed":       {diagnosis.QueueDropping},
+	"WhippetTransactionBlocksConsumers": {diagnosis.TransactionBlocking},
+	"WhippetCoordinatorOffline":         {diagnosis.PartitionOffline},
+	"WhippetSegmentsDamaged":            {diagnosis.NodeProblem},
+	"WhippetTieredUploadsStalled":       {diagnosis.Tiering},
+	"WhippetTieredObjectsMissing":       {diagnosis.NodeProblem},
+	"WhippetTieredForeignClaim":         {diagnosis.Tiering},
+	"WhippetTieredCollectionFailing":    {diagnosis.Tiering},
+	"WhippetMirrorLag":                  {diagnosis.MirrorStopped},
+	"WhippetMirrorStopped":              {diagnosis.MirrorStopped},
+	"WhippetCertificateExpiring":        {diagnosis.Certificate},
+}
+
+// unmatched has the alerts that can fire while health reports nothing.
+var unmatched = []string{
+	// Clients are served, and nothing is lost.
+	"WhippetMoveStalled", "WhippetNodeInTransition", "WhippetLeaderMovesOften", "WhippetClockDisagrees", "WhippetExpiryDelayed",
+	"WhippetGroupMemoryLow", "WhippetSegmentsRepaired", "WhippetMirrorOffsetsStale", "WhippetMirrorIncomplete", "WhippetSignInsRefused",
+	// Only the operator knows how slow is too slow.
+	"WhippetBusy", "WhippetSlowFlushes", "WhippetSlowSends", "WhippetSlowKafkaProduce", "WhippetQueueBehind",
+	// Losses that only the metrics and the log report.
+	"WhippetTransactionLost", "WhippetMirrorSkippedOffsets", "WhippetMirrorStrandedRecords", "WhippetAuditEventsDropped",
+}
+
+func TestEveryAlertIsComparedWithHealth(t *testing.T) {
+	for name, r := range readRules(t) {
+		ofFindings := slices.Contains(r.query.Metrics, "whippet_health_findings")
+		if !ofFindings && repeats[name] == nil && !slices.Contains(unmatched, name) {
+			t.Errorf("say which finding %s repeats, or why it has none", name)
+		}
+	}
+}
+
+// runbook waits until an alert fires, and returns its description, which must have the words.
+func (o *operator) runbook(alert string, words ...string) *guide {
+	o.T.Helper()
+	o.await(alert, func() bool { return o.monitor.fires(alert) })
+	if repeats[alert] != nil && !o.reportsAny(repeats[alert]) {
+		o.T.Fatalf("%s fires, but health reports none of %s: %+v", alert, repeats[alert], o.health().Diagnosis)
+	}
+	o.paged = append(o.paged, alert)
+	return o.newGuide(alert, o.library.rules[alert].Annotations.Description, &o.library.steps).saying(words...)
+}
+
+func (o *operator) reportsAny(kinds []diagnosis.Kind) bool {
+	h := o.health()
+	for _, d := range h.Diagnosis {
+		if slices.Contains(kinds, diagnosis.Kind(d.Kind)) {
+			return true
+		}
+	}
+	return false
+}
+
+// expectAlertsEnd waits for the end of the alerts whose runbooks were followed, and of the findings that they repeat.
+func (o *operator) expectAlertsEnd() {
+	o.T.Helper()
+	for _, alert := range o.paged {
+		o.await("the end of "+alert, func() bool { return !o.monitor.isActive(alert) })
+		o.await("the end of the findings of "+alert, func() bool { return !o.reportsAny(repeats[alert]) })
+	}
+}
+
+// expectLog expects that a node has logged a line with all the texts.
+func (o *operator) expectLog(texts ...string) {
+	o.T.Helper()
+	for line := range strings.Lines(o.machines.log.String()) {
+		if !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(line, text) }) {
+			return
+		}
+	}
+	o.T.Fatalf("no node has logged %q:\n%s", texts, o.machines.log.String())
+}

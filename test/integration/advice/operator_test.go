@@ -1,0 +1,174 @@
+package advice
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
+	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// operator knows of a cluster what the CLI prints, and which alerts fire.
+type operator struct {
+	incident
+	*guide // the one that the remedy follows
+
+	finding  *guide
+	library  *library
+	machines *machines
+	monitor  *monitor
+	paged    []string // the alerts whose runbooks have been read
+	objects  *fleet.StoreFixture
+	source   fleet.ScriptedMirror
+	// stopClients ends the clients that the cause has started, if a remedy needs that.
+	stopClients func()
+	// undo removes a fault outside Whippet.
+	undo func()
+	dir  string // for files outside the cluster
+}
+
+func newOperator(f *fleet.Fleet, nodes int, l *library) *operator {
+	o := &operator{library: l, objects: fleet.NewStoreFixture(f)}
+	o.machines = newMachines(f)
+	o.incident = incident{fleet.StartMirrorTarget(f, nodes), f.T.Context()}
+	o.monitor = startMonitor(f, l.rules)
+	o.MustReply(o.Admin.EnsureTopic(o.ctx, "s", "t", client.TopicConfig{Partitions: 3}))
+	return o
+}
+
+// try runs a command as root on node 1.
+func (o *operator) try(line string) (code int, stdout, stderr string) {
+	var out, errors strings.Builder
+	process := cli.Process{
+		Name: "whippet", Args: append(strings.Fields(line), "--connect", "iggy://iggy:iggy@"+fleet.HostOf(1)+":8090"),
+		Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errors, Getenv: func(string) string { return "" },
+	}
+	code = cli.Run(o.ctx, process.WithDialer(o.Dialer()))
+	return code, out.String(), errors.String()
+}
+
+func (o *operator) whippet(line string) (output string) {
+	o.T.Helper()
+	code, stdout, stderr := o.try(line)
+	if code != 0 {
+		o.T.Fatalf("whippet %s: exit code %d:\n%s%s", line, code, stdout, stderr)
+	}
+	return stdout + stderr
+}
+
+// health returns an unhealthy verdict without a diagnosis if the command prints none.
+func (o *operator) health() (h schema.ClusterHealth) {
+	_, stdout, _ := o.try("cluster health --json")
+	_ = json.Unmarshal([]byte(stdout), &h)
+	return h
+}
+
+// findings returns the text and the next step of each case of a kind.
+func (o *operator) findings(kind diagnosis.Kind) (found []string) {
+	h := o.health()
+	if !h.Healthy && len(h.Diagnosis) == 0 {
+		return []string{"the health check has failed"}
+	}
+	for _, d := range h.Diagnosis {
+		for _, a := range d.Affected {
+			if d.Kind == string(kind) {
+				found = append(found, a.Text+" "+a.NextStep)
+			}
+		}
+	}
+	return found
+}
+
+func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (advice string) {
+	o.T.Helper()
+	o.await(fmt.Sprintf("%s with %q", kind, text), func() bool {
+		for _, advice = range o.findings(kind) {
+			if strings.Contains(advice, text) {
+				return true
+			}
+		}
+		return false
+	})
+	return advice
+}
+
+// expectMetric expects that the nodes' metrics agree with the health check in time for a scrape within a minute.
+func (o *operator) expectMetric(kind diagnosis.Kind, present bool) {
+	o.T.Helper()
+	agrees := func() bool {
+		var cases []uint32
+		for _, node := range o.Running {
+			for _, count := range node.Admin.FindingCounts() {
+				if count.Kind == kind {
+					cases = append(cases, count.Cases)
+				}
+			}
+		}
+		return len(cases) > 0 && slices.Max(cases) > 0 == present
+	}
+	if !(testwait.Poller{MinPause: time.Second, MaxPause: time.Second}).Holds(30*time.Second, agrees) {
+		o.T.Fatalf("health reports %s: %t; the metric does not agree", kind, present)
+	}
+}
+
+// await polls less and less often, for longer than any alert waits or lasts.
+func (o *operator) await(what string, done func() bool) {
+	o.T.Helper()
+	began := time.Now()
+	for !done() {
+		if time.Since(began) > 80*time.Minute {
+			_, stdout, stderr := o.try("cluster health")
+			o.T.Fatalf("timed out waiting for %s:\n%s%sAlerts: %s", what, stdout, stderr, o.monitor)
+		}
+		time.Sleep(time.Second + min(time.Since(began)/5, time.Minute))
+	}
+}
+
+// expectService expects that a new client can write to each partition of s.t, and read that back.
+func (o *operator) expectService() {
+	o.T.Helper()
+	o.With(1, func(ctx context.Context, c *client.Client) error {
+		for partition := range uint32(3) {
+			sent, err := c.Send(ctx, "s", "t", wire.PartitionID(partition), client.Message{Payload: []byte("recovered")})
+			if err != nil {
+				return err
+			}
+			got := o.whippet(fmt.Sprintf("topic consume s.t --partitions %d --offset %d --num 1", partition, sent.Offset))
+			if !strings.Contains(got, "recovered") {
+				return fmt.Errorf("partition %d has %q", partition, got)
+			}
+		}
+		return nil
+	})
+}
+
+// restartWith restarts a node with another configuration.
+func (o *operator) restartWith(node int, change func(*server.Config)) {
+	role := fleet.Standalone
+	if o.Size > 1 {
+		role = fleet.Founder(node, o.Size)
+	}
+	o.Stop(node)
+	o.Start(node, role, fleet.WithKafka, change)
+}
+
+// passTime stops the only node for a while, which costs nothing in virtual time.
+func (o *operator) passTime(d time.Duration) {
+	o.monitor.stop()
+	o.Must(o.Admin.Close())
+	o.Stop(1)
+	time.Sleep(d)
+	o.restart(1)
+	o.Admin = o.Connect(1)
+	o.monitor = startMonitor(o.MirrorFixture.Fleet, o.library.rules)
+}
