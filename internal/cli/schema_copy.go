@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"context"
+	"net"
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/config"
@@ -66,9 +68,18 @@ func (inv *invocation) namedRegistry(role, name string) (*schemaregistry.Registr
 	case name != "" && sameRegistry(name, inv.registryConfig().URL):
 		return inv.configuredRegistry(schemaTimeout)
 	}
-	registry, err := schemaregistry.New(config.SchemaRegistry{URL: name, Timeout: inv.registryWait(schemaTimeout)})
+	registry, err := inv.newRegistry(config.SchemaRegistry{URL: name, Timeout: inv.registryWait(schemaTimeout)})
 	if err != nil {
 		return nil, badUsage("the %s must be builtin or a URL such as http://localhost:8081; percent-encode a password in it", role)
 	}
 	return registry, nil
+}
+
+func (inv *invocation) newRegistry(cfg config.SchemaRegistry) (*schemaregistry.Registry, error) {
+	if inv.dialer == nil {
+		return schemaregistry.New(cfg)
+	}
+	return schemaregistry.NewWithDialer(cfg, func(ctx context.Context, _, address string) (net.Conn, error) {
+		return inv.dialer.Dial(ctx, address)
+	})
 }

@@ -117,10 +117,20 @@ func probe(ctx context.Context, address string, kind portKind, secure *client.TL
 	return portForeign
 }
 
+// isSimulated reports whether a test has replaced the network.
+func isSimulated(d client.Dialer) bool {
+	kafka, isKafka := d.(*kafkaDialer)
+	if isKafka {
+		d = kafka.tcp
+	}
+	_, isTCP := d.(*client.TCPDialer)
+	return d != nil && !isTCP
+}
+
 // identifyPorts returns an address that serves what is expected, or else the one with the best evidence. The expected protocol comes first,
 // so that the right port logs no malformed request.
 func identifyPorts(ctx context.Context, o *client.Options, expected portKind) port {
-	if _, kafka := o.Dialer.(*kafkaDialer); o.Dialer != nil && !kafka { // a test's addresses do not exist in the real network
+	if isSimulated(o.Dialer) { // a test's addresses do not exist in the real network
 		return port{}
 	}
 	secure := *cmp.Or(o.TLS, &client.TLSOptions{})

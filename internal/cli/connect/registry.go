@@ -41,7 +41,7 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 	dial := func(ctx context.Context, _, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return dialer.Dial(ctx, address)
+		return cmp.Or[client.Dialer](p.Options.Dialer, &dialer).Dial(ctx, address)
 	}
 	probe := &http.Transport{DialContext: dial, DialTLSContext: dial, DisableKeepAlives: true, ResponseHeaderTimeout: timeout}
 	var problems []string

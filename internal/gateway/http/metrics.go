@@ -160,8 +160,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		f.Journal.Overflows)
 	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.Cached, "from", "cache")
 	out.count("whippet_message_reads_total", "Record reads, by source: memory or disk.", f.FromDisk, "from", "disk")
-	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(st.FreeDiskSpace))
-	out.gauge("whippet_disk_size_bytes", "Size of the data volume in bytes.", float64(st.TotalDiskSpace))
+	free, size, _ := c.g.cfg.Admin.DiskSpace() // zero if it is unknown
+	out.gauge("whippet_disk_free_bytes", "Free space on the data volume in bytes.", float64(free))
+	out.gauge("whippet_disk_size_bytes", "Size of the data volume in bytes.", float64(size))
 	out.gauge("whippet_disk_reserve_bytes", "Free space below which sends are rejected, in bytes.", float64(max(f.Reserve, 0)))
 	out.gauge("whippet_disk_full", "1 while sends are rejected because the disk is full.", number(f.DiskFull))
 

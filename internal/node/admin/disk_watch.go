@@ -66,3 +66,6 @@ func (s *Service) storedTopic(v viewer, t *metadata.Topic) diagnosis.StoredTopic
 	}
 	return stored
 }
+
+// DiskSpace measures the file system of the data directory, as the warning about a filling disk does. It may block.
+func (s *Service) DiskSpace() (free, total uint64, err error) { return s.cfg.DiskSpace() }
