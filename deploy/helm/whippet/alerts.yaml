@@ -21,7 +21,7 @@ groups:
             Run `whippet cluster health`, or open the console. Both name each case, and its next step. The three other failures raise
             `WhippetNoMetadataLeader`, `WhippetNotReady` and `WhippetUnderReplicated`.
       - alert: WhippetHealthWarning
-        expr: max by (job, finding) (whippet_health_findings{level="warning"}) > 0
+        expr: max by (job, finding) (whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -29,6 +29,22 @@ groups:
           description: |
             Run `whippet cluster health`, or open the console. Both name each case, and its next step. If a warning is your choice, such as
             `one_replica`, silence the alert for that value of the label `finding`.
+      - alert: WhippetGroupLosingRecords
+        expr: max by (job) (whippet_health_findings{finding="group_losing_records"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A consumer group of {{ $labels.job }} has lost unread records to retention, or is about to."
+          description: |
+            Retention does not wait for Kafka groups. `whippet cluster health` names the group and the topic, and prints the command that raises
+            the limit, or that moves the group past what it has lost.
+      - alert: WhippetQueueDropping
+        expr: max by (job) (whippet_health_findings{finding="queue_dropping"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A queue of {{ $labels.job }} drops jobs."
+          description: |
+            A queue has no dead-letter topic for its failed jobs, or its topic has deleted unfinished ones. `whippet cluster health` names the
+            queue, and prints the command that keeps such jobs. The alert ends 15 minutes after the last drop.
       - alert: WhippetCrashLoop
         expr: max_over_time(whippet_recent_crashes[6m]) >= 3
         labels: {severity: warning}
@@ -75,9 +91,9 @@ groups:
         annotations:
           summary: "{{ $value }} replicas on {{ $labels.instance }} have been {{ $labels.condition }} for 15 minutes."
           description: |
-            A replica has been lagging for a long time. This is expected after a restart with a lot of data to copy, and resolves itself. Otherwise
-            check the network between the nodes and this node's disk (`WhippetSlowFlushes`). While it lags, the record counts and sizes that the node
-            reports can be too low.
+            Run `whippet cluster health`. After a power failure, `suspect` replicas wait for a node that is down, and their partitions are offline
+            until you act. A `lagging` replica catches up by itself, unless its node's disk is full or slow (`WhippetSlowFlushes`), or the network
+            is. Meanwhile the record counts and sizes that the node reports can be too low.
       - alert: WhippetUnderReplicated
         expr: sum by (job) (whippet_under_replicated_partitions) > 0
         for: 15m
@@ -199,7 +215,8 @@ groups:
           summary: "Groups, queues and transactional ids use {{ $value | humanizePercentage }} of their memory on {{ $labels.instance }}."
           description: |
             The memory account `groups` is 40 % full, and one user can take at most half of it. At that limit, new Kafka groups and offsets are refused.
-            Delete unused groups (`whippet group list`, `whippet group delete`), or give the process more memory. See docs/groups.md#limits.
+            Find unused groups with `whippet group list` and run `whippet group delete GROUP`, or give the process more memory. See
+            docs/groups.md#limits.
       - alert: WhippetSlowFlushes
         expr: histogram_quantile(0.99, sum by (instance, le) (rate(whippet_flush_duration_seconds_bucket[5m]))) > 0.5
         for: 10m
@@ -240,7 +257,7 @@ groups:
             * If it no longer reads the topic, delete its offsets there: `whippet group offset-delete GROUP --topic TOPIC`. They count only while
               the group has no members, or one that subscribes to the topic.
             * If part of the lag is blocked, see `WhippetTransactionBlocksConsumers`.
-            * If one partition lags, a record may be blocking its consumer. Consider a dead-letter topic.
+            * If one partition lags, a record may be blocking its consumer. `whippet cluster health` prints the command that skips it.
             * If all partitions lag, add consumers, up to one per partition.
       - alert: WhippetQueueBehind
         expr: max by (job, stream, topic, queue) (whippet_queue_oldest_message_age_seconds) > 900
@@ -250,9 +267,9 @@ groups:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old."
           description: |
             A queue's oldest unfinished record is more than 15 minutes old. Run `whippet queue list`. If nothing is locked or delayed, no worker is
-            running. If the backlog grows, add workers. If one record stays locked, its handler hangs; `whippet queue get` shows its offset as the
-            partition's start. Raise the threshold for queues with long jobs or backoffs. With `--allow-delays`, the age counts from
-            `deliver-at`.
+            running. If the backlog grows, add workers. If one record stays locked, its handler hangs: restart that worker. `whippet queue get
+            TOPIC QUEUE` shows the record's offset as the partition's start. Raise the threshold for queues with long jobs or backoffs. With
+            `--allow-delays`, the age counts from `deliver-at`.
       - alert: WhippetQueueFull
         expr: sum by (job, stream, topic, queue) (whippet_queue_full_partitions) > 0
         for: 10m
@@ -261,8 +278,8 @@ groups:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} delivers no new messages in {{ $value }} partitions."
           description: |
             A partition has too many records that are delayed, dead or waiting for their key, so newer ones are not delivered. Fix what makes the
-            handlers fail. In an ordered queue, look for one key with a long backlog. With `--allow-delays`, add partitions, or use a
-            topic for each length of delay.
+            handlers fail. In an ordered queue, look for one key with a long backlog. With `--allow-delays`, the newer records wait until the
+            delayed ones are finished; to prevent that, use a topic for each length of delay.
       - alert: WhippetQueueDeadLettersStuck
         expr: sum by (job, stream, topic, queue) (whippet_queue_dead_messages) > 0
         for: 10m
@@ -292,8 +309,8 @@ groups:
 
             * `Ongoing`: the producer is slow or dead. Restart it, which ends the transaction, or wait for the timeout. `whippet transaction abort ID`
               ends it now, but can lose a Flink job's output.
-            * `PrepareCommit` or `PrepareAbort`, or the coordinator is unavailable: a partition or the coordinator has no leader. Run `whippet cluster
-              status`. The transaction completes once the quorum is back.
+            * `PrepareCommit` or `PrepareAbort`, or the coordinator is unavailable: a partition or the coordinator has no leader, and `whippet cluster
+              health` has the next step. The transaction can end only after that.
 
             Raise the threshold if your producers keep transactions open this long, as Flink does with a long checkpoint interval. See
             docs/transactions.md#find-and-abort-a-transaction.

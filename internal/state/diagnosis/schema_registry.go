@@ -21,7 +21,9 @@ func (r Registry) Findings(t Topic) (found []Finding) {
 	if r.Trimmed {
 		found = append(found, t.finding(SchemaRegistry, time.Time{},
 			fmt.Sprintf("The first records of %s have been deleted, so schemas may be missing.", t.Name),
-			advise("Restore a backup into another cluster, and import its schemas with %s.", command("schema copy"))))
+			advise("Restore a backup into another cluster, and import the schemas from its registry with %s. "+
+				`If none is missing, or to accept the loss, send {"mode":"IMPORT"} and then {"mode":"READWRITE"} to PUT /mode?force=true.`,
+				command("schema copy URL builtin"))))
 	}
 	return found
 }

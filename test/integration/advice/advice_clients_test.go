@@ -2,6 +2,7 @@ package advice
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -25,6 +27,10 @@ func groupAdvice() []adviceCase {
 			o.sendRecords(10)
 			o.stopClients = o.consumeAs("g", 3, time.Hour)
 		}, remedies{"To skip the record": func(o *operator) {
+			runbook := o.runbook("WhippetGroupBehind", "a record may be blocking its consumer")
+			runbook.inspect("group describe", `s.t +\| 1 +\| 3 .*kgo`, "GROUP", "g")
+			runbook.inspect("cluster health", "To skip the record")
+			runbook.inspect("cluster connections", `kgo.*\bg\b`)
 			o.stopClients()
 			o.run("group seek")
 			o.expectNextOffset(4)
@@ -33,7 +39,15 @@ func groupAdvice() []adviceCase {
 		{diagnosis.GroupStuck, "has stopped reading", 1, func(o *operator) {
 			o.load(o.Admin, 1)
 			o.runOnce(o.ctx, "g", noLimit, 5*time.Minute)
-		}, remedies{"have crashed or hang": keepUp, "no longer needed": deleteGroup}},
+		}, remedies{
+			"have crashed or hang": func(o *operator) {
+				o.runbook("WhippetGroupBehind", "If the group has no members, start its consumers")
+				o.section("#a-consumer-receives-nothing").inspect("group describe", "Empty", "NAME", "g")
+				keepUp(o)
+			},
+			"no longer needed": deleteGroup,
+			"WhippetGroupBehind: If it no longer reads the topic": func(o *operator) { o.run("group offset-delete", "GROUP", "g", "TOPIC", "s.t") },
+		}},
 		{diagnosis.GroupStuck, "subscribes to s.t, which has been renamed to parcels", 1, renameUnderGroup, remedies{
 			"restore the old one": func(o *operator) { o.run("topic update") },
 			"Subscribe its consumers to the new name": func(o *operator) {
@@ -54,7 +68,24 @@ func groupAdvice() []adviceCase {
 			o.setConfig("retention.ms", "200000")
 			readSlowly(o)
 		}, remedies{"Raise the limit": func(o *operator) {
+			o.runbook("WhippetGroupLosingRecords").inspect("cluster health", "Raise the limit")
 			o.run("topic alter-config", "TIME", "1d")
+			speedUp(o)
+		}}},
+		{diagnosis.GroupLosingRecords, "a partition's size limit", 1, func(o *operator) {
+			o.setConfig("retention.bytes", "3000000")
+			readLargeRecordsSlowly(o)
+		}, remedies{"Raise the limit": func(o *operator) {
+			o.run("topic alter-config", "SIZE", "1GB")
+			o.await("the effect of the limit", func() bool { return len(o.findings(diagnosis.GroupLosingRecords)) == 0 })
+			speedUp(o)
+		}}},
+		{diagnosis.GroupLosingRecords, "the topic's size limit", 1, func(o *operator) {
+			o.whippet("topic update s.t --max-topic-size 3MB --set segment.bytes=1048576")
+			readLargeRecordsSlowly(o)
+		}, remedies{"Raise the limit": func(o *operator) {
+			o.run("topic update", "SIZE", "1GB")
+			o.await("the effect of the limit", func() bool { return len(o.findings(diagnosis.GroupLosingRecords)) == 0 })
 			speedUp(o)
 		}}},
 		{diagnosis.GroupLosingRecords, "has lost unread records of s.t/1", 1, func(o *operator) {
@@ -79,6 +110,38 @@ func groupAdvice() []adviceCase {
 			"transaction abort": func(o *operator) {
 				o.inspect("transaction blocked", "billing")
 				o.run("transaction abort", "ID", "billing")
+			},
+			"WhippetTransactionBlocksConsumers: Restart it, which ends the transaction": func(o *operator) {
+				o.inspect("transaction blocked", "billing", "TOPIC", "s.t")
+				o.inspect("transaction get", "(?s)Ongoing", "ID", "billing")
+				_, _, err := o.Producer(1, kgo.TransactionalID("billing")).ProducerID(o.ctx)
+				o.Must(err)
+				o.expectOutput("transaction get billing", "Empty")
+			},
+			"WhippetTransactionBlocksConsumers: ends it now": func(o *operator) {
+				o.run("transaction abort", "ID", "billing")
+				o.expectOutput("transaction get billing", "CompleteAbort")
+			},
+		}},
+		{diagnosis.NodeProblem, "of Kafka groups and transactions has stopped", 1, loseFilesOfCoordinator, remedies{
+			"restore them and restart": func(o *operator) {
+				runbook := o.runbook("WhippetTransactionBlocksConsumers", "the coordinator is unavailable")
+				runbook.inspect("transaction blocked", "unavailable", "TOPIC", "s.t")
+				runbook.inspect("cluster health", "restore them")
+				o.Stop(1)
+				o.undo()
+				o.restart(1)
+				o.stopClients()
+			},
+			"partition recover": func(o *operator) {
+				o.forceRecovery("it would restart empty")
+				o.await("the end of the transaction", func() bool { return len(o.findings(diagnosis.TransactionBlocking)) == 0 })
+			},
+		}},
+		{noFinding, "a transaction that its coordinator has lost", 1, loseCoordinatorOfTransaction, remedies{
+			"WhippetTransactionLost: with the partition and the producer id": func(o *operator) {
+				o.guide.saying(lostTransaction)
+				o.expectLog(lostTransaction, "partition=", "producer")
 			},
 		}},
 		{diagnosis.TenantThrottled, "producer_byte_rate", 1, func(o *operator) {
@@ -111,6 +174,11 @@ func readSlowly(o *operator) {
 	o.stopClients = o.consumeAs("g", 2, 5*time.Second)
 }
 
+func readLargeRecordsSlowly(o *operator) {
+	o.load(o.Admin, 8000)
+	o.stopClients = o.consumeAs("g", 2, 5*time.Second)
+}
+
 // leaveTransactionOpen commits the transaction in stopClients.
 func leaveTransactionOpen(o *operator) {
 	p := o.Producer(1, kgo.TransactionalID("billing"), kgo.TransactionTimeout(15*time.Minute))
@@ -119,10 +187,33 @@ func leaveTransactionOpen(o *operator) {
 	o.stopClients = func() { o.Must(p.EndTransaction(o.ctx, kgo.TryCommit)) }
 }
 
+const lostTransaction = "aborted a transaction that its coordinator no longer knows"
+
+// removeCoordinator stops the node during a transaction, and moves the files of its coordinator away until undo.
+func (o *operator) removeCoordinator() (dir string) {
+	leaveTransactionOpen(o)
+	o.Stop(1)
+	dir = o.Only(1, fmt.Sprintf("coordinators/%d-*", metadata.CoordinatorOf("billing")))
+	o.Must(o.Disks[1].Rename(dir, "/moved"))
+	o.undo = func() { o.Must(o.Disks[1].Rename("/moved", dir)) }
+	return dir
+}
+
+func loseFilesOfCoordinator(o *operator) {
+	o.removeCoordinator()
+	o.Restart(1)
+}
+
+func loseCoordinatorOfTransaction(o *operator) {
+	dir := o.removeCoordinator()
+	o.Must(o.Disks[1].MkdirAll(dir)) // an empty directory accepts the loss
+	o.restart(1)
+}
+
 // expectNextOffset checks which record a new consumer of the group g gets first.
-func (o *operator) expectNextOffset(want int64) {
+func (o *operator) expectNextOffset(want int64, options ...kgo.Opt) {
 	o.T.Helper()
-	c := o.newMember("g")
+	c := o.newMember("g", options...)
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(o.ctx, time.Minute)
 	defer cancel()
@@ -141,11 +232,24 @@ func queueAdvice() []adviceCase {
 		{diagnosis.QueueWithoutWorker, "and no worker", 1, func(o *operator) {
 			o.whippet("queue create s.t q")
 			o.sendRecords(1)
-		}, remedies{"Start a worker": startWorker, "no longer needed": func(o *operator) { o.run("queue delete") }}},
+		}, remedies{
+			"Start a worker": func(o *operator) {
+				o.runbook("WhippetQueueBehind", "If nothing is locked or delayed, no worker is running").inspect("queue list", `\| 1 +\| 0 +\| 0 `)
+				startWorker(o)
+			},
+			"no longer needed": func(o *operator) { o.run("queue delete") },
+		}},
+		{noFinding, "a handler that hangs", 1, hangInHandler, remedies{"WhippetQueueBehind: restart that worker": func(o *operator) {
+			o.inspect("queue list", `\| 1 +\| 1 +\| 0 `)
+			o.inspect("queue get", ` 1 +\| 2 +\| 3 `, "TOPIC", "s.t", "QUEUE", "q")
+			o.stopClients()
+			startWorker(o)
+		}}},
 		{diagnosis.QueueDropping, "has no dead-letter topic", 1, func(o *operator) {
 			o.whippet("queue create s.t q")
 			o.rejectNewJob()
 		}, remedies{"To keep such jobs": func(o *operator) {
+			o.runbook("WhippetQueueDropping").inspect("cluster health", "--dead-letter")
 			o.whippet("topic create dead")
 			o.run("queue update", "TOPIC", "dead")
 			o.rejectNewJob()
@@ -159,7 +263,10 @@ func queueAdvice() []adviceCase {
 		}, remedies{
 			"Add workers":                 startWorker,
 			"raise the topic's retention": func(o *operator) { o.setConfig("retention.ms", "86400000") },
-			"--hold-retention":            func(o *operator) { o.run("queue update") },
+			"--hold-retention": func(o *operator) {
+				o.runbook("WhippetQueueMessagesTrimmed", "turn on `--hold-retention`")
+				o.run("queue update")
+			},
 		}},
 		{diagnosis.DeadLettersBlocked, "holds 1 rejected job", 1, func(o *operator) { // the CLI's tests have the other causes
 			o.whippet("topic create dead")
@@ -167,13 +274,15 @@ func queueAdvice() []adviceCase {
 			o.whippet("topic delete dead")
 			o.rejectNewJob()
 		}, remedies{"and then": func(o *operator) {
+			o.runbook("WhippetQueueDeadLettersStuck").inspect("cluster health", "whippet topic create")
 			o.run("topic create")
 			o.run("queue update")
 			o.whippet("topic consume dead --num 1")
 		}}},
 		{diagnosis.QueueFull, "limit of 32768 jobs", 1, fillWindow, remedies{"as the delayed ones are finished": func(o *operator) {
+			o.runbook("WhippetQueueFull", "wait until the delayed ones are finished")
 			o.inspect("queue get", "32768")
-			o.workOnQueue()
+			o.workInBatches("s", "t")
 		}}},
 	}
 }
@@ -189,8 +298,35 @@ func (o *operator) rejectNewJob() {
 func fillWindow(o *operator) {
 	o.whippet("topic create dead")
 	o.Must(o.Admin.CreateQueue(o.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "kafka/dead"}))
-	job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(5 * time.Minute)}
+	job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(15 * time.Minute)}
 	o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, 32768)...))
 	o.sendRecords(1)
 	o.MustReply(o.Admin.Queue("s", "t", "q").Receive(o.ctx, 1, time.Second))
+}
+
+// hangInHandler starts a worker that never finishes the third job.
+func hangInHandler(o *operator) {
+	o.whippet("queue create s.t q")
+	o.sendRecords(3)
+	o.stopClients = o.repeat(time.Second, func(ctx context.Context) {
+		_ = o.Admin.Queue("s", "t", "q").Work(ctx, func(_ context.Context, job client.Delivery) error {
+			if job.Offset == 2 {
+				<-ctx.Done()
+			}
+			return ctx.Err()
+		})
+	})
+}
+
+// workInBatches is far cheaper than workOnQueue, which takes one job at a time.
+func (o *operator) workInBatches(stream, topic string) {
+	q := o.Admin.Queue(stream, topic, "q")
+	o.repeat(time.Second, func(ctx context.Context) {
+		jobs, _ := q.Receive(ctx, 1000, 10*time.Second)
+		var acks []wire.Acknowledgement
+		for _, job := range jobs {
+			acks = append(acks, job.Accept())
+		}
+		_ = q.Acknowledge(ctx, acks...)
+	})
 }

@@ -1,28 +1,22 @@
 package advice
 
 import (
-	"context"
+	"crypto/x509"
 	"crypto/x509/pkix"
-	"io/fs"
+	"fmt"
 	"net/http"
-	"os"
 	"path"
-	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
-	"github.com/whippetmq/whippet/internal/testkit/simstore"
-	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
 	"github.com/whippetmq/whippet/server"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // nodeAdvice has the failures of nodes and disks.
@@ -38,41 +32,91 @@ func nodeAdvice() []adviceCase {
 			o.Stop(2)
 			o.Stop(3)
 		}, remedies{"Start a majority": func(o *operator) {
+			o.runbook("WhippetNoMetadataLeader", "Restart them with their data directories")
+			o.runbook("WhippetPartitionsWithoutPrimary", "lost quorum")
+			o.Stop(1)
+			o.Restart(1)
+			o.await("the reason in the log", func() bool { return strings.Contains(o.machines.log.String(), "waiting for quorum") })
+			o.section("#a-node-does-not-start", "`waiting for quorum` | Start the other nodes")
 			o.Restart(2)
 			o.await("a controller", func() bool { return len(o.findings(diagnosis.NoController)) == 0 })
 			o.Restart(3)
 		}}},
-		{diagnosis.NodeDown, "n3 is unreachable", 3, stopThird, remedies{"Start the node": startThird, "To replace it": replaceThird}},
-		{diagnosis.UnderReplicated, "s.t/0", 3, stopThird, remedies{"Start the nodes that are down": func(o *operator) {
-			o.inspect("cluster status", `n3 .*\| no `)
-			o.Restart(3)
-		}}},
+		{diagnosis.NodeDown, "n3 is unreachable", 3, stopThird, remedies{
+			"Start the node": func(o *operator) {
+				o.section("#troubleshoot").inspect("cluster health", "n3 is unreachable")
+				o.runbook("WhippetDown", "restart it")
+				o.runbook("WhippetHealthFailure").inspect("cluster health", "Start the node")
+				startThird(o)
+			},
+			"To replace it": replaceThird,
+		}},
+		{diagnosis.UnderReplicated, "s.t/0", 3, stopThird, remedies{
+			"Start the nodes that are down": func(o *operator) {
+				o.inspect("cluster status", `n3 .*\| no `)
+				o.Restart(3)
+			},
+			"WhippetUnderReplicated: remove it with `--dead`": func(o *operator) {
+				o.inspect("cluster status", `n3 .*\| no `)
+				o.whippet("cluster remove-node n3 --dead")
+				o.monitor.forget(3)
+				o.run("cluster moves")
+			},
+		}},
 		{diagnosis.NodeProblem, "wait for n3", 3, cutPowerAndLoseThird, remedies{
-			"start n3": startThird,
+			"start n3": func(o *operator) {
+				o.runbook("WhippetReplicaBehind", "`suspect` replicas wait for a node").inspect("cluster health", "start n3")
+				startThird(o)
+			},
 			"if it is gone for good": func(o *operator) {
-				o.Start(4, fleet.Joining(1), fleet.WithKafka) // without a third node, the partitions stay under-replicated
 				o.run("cluster remove-node")
 			},
 		}},
-		{diagnosis.NodeProblem, "the disk is full", 1, fillDisk, remedies{"free space": func(o *operator) { o.whippet("topic delete large") }}},
+		{diagnosis.NodeProblem, "a Kafka listener of the other nodes is missing", 3, func(o *operator) {
+			o.restartWith(3, func(c *server.Config) { c.Kafka.Enabled = false })
+		}, remedies{"check the kafka settings and the log, and restart the node": func(o *operator) {
+			o.expectLog("lacks a Kafka listener", "listener=main")
+			o.Stop(3)
+			startThird(o)
+		}}},
+		{diagnosis.NodeProblem, "on n3: the replica has acknowledged records that its leader has lost", 3, func(o *operator) {
+			o.rollBackAllButThird("streams", func(value string) { o.produce("s.t --partition 1", value) })
+		}, remedies{"replace the node": func(o *operator) {
+			o.Stop(3)
+			replaceThird(o)
+		}}},
+		{diagnosis.NodeProblem, "n3: the node did not answer", 3, func(o *operator) {
+			o.rollBackAllButThird(fleet.MetadataDir, func(name string) { o.whippet("stream create " + name) })
+		}, remedies{"see its log": func(o *operator) {
+			o.expectLog("on=3", "group=metadata", "replace the node")
+			o.Stop(3)
+			replaceThird(o)
+		}}},
+		{diagnosis.NodeProblem, "the replica on n3 may have the last copy", 3, loseSourceOfMove, remedies{
+			"recover the partition": func(o *operator) {
+				o.inspect("partition recover orders 0 --dry-run", "Kept: the copy on n3")
+				o.run("partition recover")
+				o.produce("orders", "third")
+				o.expectOutput("topic consume orders --offset :end --format %o=%v,", "^0=first,1=second,1000000000=third,$")
+			},
+		}},
 		{diagnosis.PartitionOffline, "s.t/", 3, func(o *operator) {
 			o.setFactor(1)
 			o.Stop(3)
 		}, remedies{"Start n3": startThird}},
 		{diagnosis.PartitionOffline, "s.t/1", 1, func(o *operator) { o.breakLogOfSecondPartition(1) }, remedies{
 			"to see what a recovery would lose": func(o *operator) {
-				o.inspect("partition recover", "Lost: ")
-				o.runRecovery()
+				o.section("#storage-errors", "Is a bad sector | [Recover the partition]")
+				o.runbook("WhippetReplicaBroken", "If no replica of a partition starts")
+				o.inspect("partition recover s.t 1 --dry-run", "Lost: ")
+				o.run("partition recover")
 			},
 		}},
 		{diagnosis.PartitionOffline, "__consumer_offsets/2", 3, breakCoordinatorAfterPowerFailure, remedies{
 			"partition recover": func(o *operator) {
-				o.inspect("partition recover", "n3 may have a better copy")
-				_, _, refusal := o.try(o.printedWith("partition recover", "--dry-run", ""))
-				if !strings.Contains(refusal, "use --force") {
-					o.T.Errorf("the recovery says: %s", refusal)
-				}
-				o.runRecovery("--force")
+				o.runbook("WhippetCoordinatorOffline", "recover it").inspect("cluster health", "__consumer_offsets/2")
+				o.inspect("partition recover kafka __consumer_offsets 2 --dry-run", "n3 may have a better copy")
+				o.forceRecovery("n3 may have a better copy")
 				o.runOnce(o.ctx, "g", noLimit, 10*time.Second)
 			},
 		}},
@@ -82,6 +126,8 @@ func nodeAdvice() []adviceCase {
 			o.ReplaceWithFile(3, path.Dir(path.Dir(o.logOfSecondPartition(3))))
 			o.Restart(3)
 		}, remedies{"and the node's log": func(o *operator) {
+			o.runbook("WhippetNotReady", "`/readyz` response gives the reason")
+			o.expectReadiness(3, "fenced")
 			o.inspect("cluster status", "n3.*fenced")
 			o.Stop(3)
 			replaceThird(o)
@@ -92,26 +138,28 @@ func nodeAdvice() []adviceCase {
 				o.restart(1)
 			}
 		}, remedies{"check its memory limit": func(o *operator) {
+			o.runbook("WhippetCrashLoop", "check its memory limit")
 			o.Stop(1) // a changed limit needs a restart
 			o.restart(1)
 		}}},
-		{diagnosis.DiskFilling, "Growing most: s.t", 1, func(o *operator) {
-			o.Disks[1].SetCapacity(1 << 30)
-			o.load(o.Admin, 10_000)
-		}, remedies{
-			"Enlarge the disk":     func(o *operator) { o.Disks[1].SetCapacity(1 << 40) },
-			"limit each partition": func(o *operator) { o.run("topic alter-config", "SIZE", "50MB") },
-		}},
 	}
 }
 
 // layoutAdvice has the warnings about a cluster's configuration.
 func layoutAdvice() []adviceCase {
 	onMachine := func(name string) func(*server.Config) { return func(c *server.Config) { c.Machine = name } }
-	raise := remedies{"To raise the factor": func(o *operator) { o.run("topic alter-config") }}
 	return []adviceCase{
 		{diagnosis.Certificate, "is valid only until", 1, func(o *operator) { o.useCertificate(24 * time.Hour) }, remedies{
-			"renew": func(o *operator) { o.useCertificate(365 * 24 * time.Hour) },
+			"renew": func(o *operator) {
+				runbook := o.runbook("WhippetCertificateExpiring", "Replace the files; no restart is needed")
+				o.renewCertificate(testca.OnlyUsage(x509.ExtKeyUsageServerAuth))
+				o.awaitFinding(diagnosis.NodeProblem, "replace it before the node restarts")
+				runbook.inspect("cluster health", "the new certificate of cluster.tls is refused")
+				o.renewCertificate()
+			},
+		}},
+		{diagnosis.NodeProblem, "has not been valid since", 1, func(o *operator) { o.useCertificate(time.Minute) }, remedies{
+			"renew it": func(o *operator) { o.renewCertificate() },
 		}},
 		{diagnosis.SharedMachine, "runs n2 and n3", 3, func(o *operator) {
 			for node := 2; node <= 3; node++ {
@@ -123,17 +171,21 @@ func layoutAdvice() []adviceCase {
 			o.restartWith(1, fleet.First)
 			o.Start(2, fleet.Joining(1), fleet.WithKafka)
 		}, remedies{"Add a node": func(o *operator) { o.Start(3, fleet.Joining(1), fleet.WithKafka) }}},
-		{diagnosis.TwoReplicas, "s.t", 3, func(o *operator) { o.setFactor(2) }, raise},
-		{diagnosis.OneReplica, "s.t", 3, func(o *operator) { o.setFactor(1) }, raise},
+		{diagnosis.TwoReplicas, "s.t", 3, func(o *operator) { o.setFactor(2) }, remedies{
+			"To raise the factor": func(o *operator) { o.run("topic alter-config") },
+		}},
+		{diagnosis.OneReplica, "s.t", 3, func(o *operator) { o.setFactor(1) }, remedies{"To raise the factor": func(o *operator) {
+			o.runbook("WhippetHealthWarning").inspect("cluster health", "--from-factor 1")
+			o.run("topic alter-config")
+		}}},
 	}
 }
 
-// runRecovery runs the command that follows the dry run.
-func (o *operator) runRecovery(flags ...string) {
+// forceRecovery runs the finding's recovery, which gives a reason to hesitate and asks for a flag.
+func (o *operator) forceRecovery(reason string) {
 	o.T.Helper()
-	line := o.printed[len(o.printed)-1]
-	o.ran[line] = true
-	o.whippet(line + " " + strings.Join(flags, " "))
+	o.inspect("partition recover", "(?s)"+reason+".*use --force")
+	o.whippet(o.printedWith("partition recover") + " --force")
 }
 
 func (o *operator) setFactor(replicas int) {
@@ -173,14 +225,6 @@ func breakCoordinatorAfterPowerFailure(o *operator) {
 	o.await("one offline coordinator", func() bool { return len(o.findings(diagnosis.PartitionOffline)) == 1 && o.health().OfflineCount == 1 })
 }
 
-func fillDisk(o *operator) {
-	o.Disks[1].SetCapacity(o.Disks[1].Used() + 40<<20)
-	o.whippet("topic create large")
-	o.Await("a refused record", func() bool {
-		return o.sendLarge("kafka", "large") != nil
-	})
-}
-
 func (o *operator) logOfSecondPartition(node int) string {
 	return o.Only(node, "streams/*/topics/*/partitions/1-*/*/*.log")
 }
@@ -200,6 +244,10 @@ func (o *operator) breakLogOfSecondPartition(node int) {
 func (o *operator) useCertificate(validFor time.Duration) {
 	ca := testca.New(o.T, "root").Issue(pkix.Name{CommonName: "ca"}, testca.AsCA, testca.ValidBetween(-time.Hour, 400*24*time.Hour))
 	cert := ca.Issue(pkix.Name{CommonName: "node"}, testca.ValidBetween(-300*24*time.Hour, validFor))
+	o.renewCertificate = func(options ...func(*x509.Certificate)) {
+		options = append(options, testca.ValidBetween(-time.Hour, 365*24*time.Hour))
+		testca.RenewFiles(o.T, cert, ca.Issue(pkix.Name{CommonName: "node"}, options...))
+	}
 	o.restartWith(1, func(c *server.Config) {
 		c.Cluster.Enabled = true
 		c.Cluster.Secret = strings.Repeat("s", 32)
@@ -207,173 +255,74 @@ func (o *operator) useCertificate(validFor time.Duration) {
 	})
 }
 
-// serviceAdvice has the problems of mirrors, restores, the schema registry and tiered storage.
-func serviceAdvice() []adviceCase {
-	return []adviceCase{
-		{diagnosis.MirrorStopped, "is paused", 1, func(o *operator) {
-			o.startMirror()
-			o.whippet("mirror pause m")
-		}, remedies{"mirror resume": func(o *operator) {
-			o.run("mirror resume")
-			o.expectMirroring()
-		}}},
-		{diagnosis.MirrorStopped, "truncated", 1, func(o *operator) {
-			o.startMirror()
-			o.source.Log.LoseTail(1)
-		}, remedies{
-			"To copy it again": func(o *operator) {
-				o.run("topic delete")
-				o.expectMirroring()
-			},
-			"To keep this copy": func(o *operator) {
-				o.run("mirror failover")
-				o.Must(o.sendLarge("kafka", "t"))
-			},
-		}},
-		{diagnosis.MirrorStopped, "deleted", 1, func(o *operator) {
-			o.startMirror()
-			o.source.Source.DeleteTopic("t")
-		}, remedies{"To keep this copy": func(o *operator) {
-			o.run("mirror failover")
-			o.whippet("topic consume t --num 2")
-		}}},
-		{diagnosis.MirrorStopped, "a tombstone may have been missed", 1, missTombstone, remedies{
-			"To copy it again": func(o *operator) {
-				o.run("topic delete")
-				o.expectMirroring()
-			},
-			"To continue": func(o *operator) {
-				o.run("mirror resume")
-				o.expectMirroring()
-			},
-		}},
-		{diagnosis.MirrorStopped, "not in sync", 1, func(o *operator) {
-			o.startMirror()
-			o.source.Source.Intercept(failFetches)
-		}, remedies{"shows the cause": func(o *operator) {
-			o.inspect("mirror status", kerr.UnknownServerError.Message)
-			o.source.Source.Intercept(nil)
-			o.expectMirroring()
-		}}},
-		{diagnosis.UnfinishedRestore, "Topic orders", 1, interruptRestore, remedies{
-			"repeat its command": func(o *operator) {
-				o.renameLargestFile(func(name string) string { return strings.TrimSuffix(name, ".moved") })
-				o.whippet("backup restore --topic orders " + o.dir)
-				o.Must(o.sendLarge("kafka", "orders"))
-			},
-			"topic delete": func(o *operator) { o.run("topic delete") },
-		}},
-		{diagnosis.SchemaRegistry, "IMPORT mode", 1, func(o *operator) {
-			o.restartWith(1, func(c *server.Config) { c.SchemaRegistry.Address = fleet.HostOf(1) + ":8081" })
-			o.callRegistry(http.MethodPut, "/mode", `{"mode":"IMPORT"}`)
-		}, remedies{`send {"mode":"READWRITE"} to PUT /mode`: func(o *operator) {
-			o.callRegistry(http.MethodPut, "/mode", `{"mode":"READWRITE"}`)
-			o.callRegistry(http.MethodPost, "/subjects/s/versions", `{"schema":"\"int\""}`)
-		}}},
-		{diagnosis.Tiering, "Uploads of archive", 1, func(o *operator) {
-			o.Must(o.objects.CreateTiered(o.Admin, "archive"))
-			o.objects.Upload(o.Admin, "archive")
-			o.objects.Shared.SetFaults(simstore.Faults{Down: true})
-			for range 2 {
-				o.Must(o.sendLarge("kafka", "archive"))
-			}
-		}, remedies{"shows the cause": func(o *operator) {
-			o.inspect("tier status", "simulated store failure")
-			o.objects.Shared.SetFaults(simstore.Faults{})
-		}}},
-		{diagnosis.Tiering, "has claimed the object store", 1, func(o *operator) {
-			o.Must(o.objects.CreateTiered(o.Admin, "archive"))
-			o.objects.Upload(o.Admin, "archive")
-			o.Disks[2] = o.Disks[1].KillClone()
-			o.Start(2)
-		}, remedies{"Stop the copy": func(o *operator) {
-			o.Stop(2)
-			o.run("tier claim")
-		}}},
+// rollBackAllButThird lets two nodes return with an old copy of a directory, and continue without n3, which alone has some changes.
+func (o *operator) rollBackAllButThird(dir string, change func(name string)) {
+	change("kept")
+	old := map[int]*vfs.Mem{1: o.Disks[1].KillClone(), 2: o.Disks[2].KillClone()}
+	for i := range 5 {
+		change(fmt.Sprint("lost-", i))
+	}
+	o.Settle()
+	o.Stop(3) // its checkpoint records that the entries are committed
+	o.Kill(1)
+	o.Kill(2)
+	for node := 1; node <= 2; node++ {
+		o.Disks[copyMachine] = old[node]
+		o.CopyDirBetweenDisks(copyMachine, node, path.Join(fleet.DataDir, dir))
+		o.Restart(node)
+	}
+	o.await("a controller", func() bool { return len(o.findings(diagnosis.NoController)) == 0 })
+	for i := range 20 {
+		change(fmt.Sprint("new-", i))
+	}
+	o.Restart(3)
+	change("newer")
+}
+
+// createOn creates the topic orders, with one partition and one replica.
+func (o *operator) createOn(node int) {
+	o.whippet("topic create orders --partitions 1 --replication-factor 1")
+	holder := int(o.Running[1].Catalog().KafkaTopic("orders").Partitions[0].Members[0]) + 1
+	if holder != node {
+		o.whippet(fmt.Sprintf("partition move orders 0 n%d n%d", holder, node))
 	}
 }
 
-func (o *operator) sendLarge(stream, topic string) error {
-	ctx, cancel := context.WithTimeout(o.ctx, 30*time.Second)
-	defer cancel()
-	_, err := o.Admin.Send(ctx, stream, topic, wire.PartitionID(0), client.Message{Payload: make([]byte, 1<<20)})
-	return err
-}
-
-// startMirror copies the topic t.
-func (o *operator) startMirror(configs ...string) {
-	o.source = fleet.ScriptedMirror{MirrorFixture: o.MirrorFixture, Source: sourcetest.Start(o.Listen(fleet.SourceMachine, 9092))}
-	o.T.Cleanup(o.source.Source.Close)
-	o.source.Source.CreateTopic("t", 1, configs...)
-	o.source.Log = o.source.Source.Partition("t", 0)
-	o.source.Append("a", "b")
-	o.source.CopyAll()
-}
-
-func (o *operator) expectMirroring() {
-	o.source.Append("copied")
-	o.await("the new record", func() bool {
-		_, stdout, _ := o.try("topic consume t --offset :end")
-		return strings.Contains(stdout, "copied")
-	})
-}
-
-func missTombstone(o *operator) {
-	o.startMirror("cleanup.policy=compact", "delete.retention.ms=10000")
-	o.source.Unobserved(func() {
-		o.source.Log.Append(sourcetest.Record{Key: "a"})
-		o.source.Append("c")
-		for range 2 {
-			o.source.Log.Compact(10 * time.Second)
-			time.Sleep(time.Minute) // the tombstone expires
-		}
-	})
-}
-
-func failFetches(req kmsg.Request) kmsg.Response {
-	fetch, isFetch := req.(*kmsg.FetchRequest)
-	if !isFetch {
+// loseSourceOfMove lets the source of a move return with an old disk. It is the only voter, and lacks the second record.
+func loseSourceOfMove(o *operator) {
+	o.createOn(2)
+	o.produce("orders", "first")
+	o.Stop(2)
+	old := o.Disks[2].KillClone()
+	o.Restart(2)
+	o.AwaitReady()
+	o.produce("orders", "second")
+	source := o.dirOfOrders(2)
+	var copied, refused atomic.Bool
+	o.machines.breakDisk(3, func(op vfs.Op) error {
+		copied.CompareAndSwap(false, strings.Contains(op.Name, "incoming-complete"))
 		return nil
-	}
-	return &kmsg.FetchResponse{Version: fetch.Version, ErrorCode: kerr.UnknownServerError.Code}
-}
-
-// interruptRestore restores a topic from a backup whose records are out of reach.
-func interruptRestore(o *operator) {
-	o.dir = o.T.TempDir()
-	o.whippet("topic create orders")
-	o.Must(o.sendLarge("kafka", "orders"))
-	o.whippet("backup create " + o.dir)
-	o.whippet("topic delete orders")
-	o.renameLargestFile(func(name string) string { return name + ".moved" })
-	code, stdout, _ := o.try("backup restore --topic orders " + o.dir)
-	if code == 0 {
-		o.T.Fatalf("the restore has succeeded: %s", stdout)
-	}
-}
-
-func (o *operator) renameLargestFile(rename func(string) string) {
-	var largest string
-	var size int64
-	o.Must(filepath.Walk(o.dir, func(name string, info fs.FileInfo, err error) error {
-		if err == nil && !info.IsDir() && info.Size() > size {
-			largest = name
-			size = info.Size()
+	})
+	o.machines.breakDisk(2, func(op vfs.Op) error { // the source cannot log the promotion
+		if !copied.Load() || op.Kind != vfs.OpWrite || !strings.HasPrefix(op.Name, source+"/") {
+			return nil
 		}
-		return err
-	}))
-	o.Must(os.Rename(largest, rename(largest)))
+		refused.Store(true)
+		return syscall.EIO
+	})
+	o.whippet("partition move orders 0 n2 n3 --no-wait")
+	o.Await("the failure", refused.Load)
+	o.Kill(2)
+	o.machines.repairDisk(2)
+	o.Disks[2] = old
+	o.Restart(2)
 }
 
-func (o *operator) callRegistry(method, path, body string) {
+// expectReadiness expects a reason in the response of a node's readiness probe.
+func (o *operator) expectReadiness(node int, reason string) {
 	o.T.Helper()
-	request, err := http.NewRequestWithContext(o.ctx, method, "http://iggy:iggy@"+fleet.HostOf(1)+":8081"+path, strings.NewReader(body))
-	o.Must(err)
-	request.Header.Set("Content-Type", "application/json")
-	response, err := webClient(o.MirrorFixture.Fleet).Do(request)
-	o.Must(err)
-	defer response.Body.Close()
-	if response.StatusCode != http.StatusOK {
-		o.T.Fatalf("%s %s: %s", method, path, response.Status)
+	status, body := o.call(http.MethodGet, "http://"+fleet.HostOf(node)+":3000/readyz", "")
+	if status == http.StatusOK || !strings.Contains(body, reason) {
+		o.T.Fatalf("/readyz of n%d: %d %s", node, status, body)
 	}
 }

@@ -35,7 +35,8 @@ const noFinding diagnosis.Kind = ""
 type remedies map[string]func(*operator)
 
 func adviceCases() []adviceCase {
-	return slices.Concat(nodeAdvice(), layoutAdvice(), groupAdvice(), queueAdvice(), serviceAdvice())
+	return slices.Concat(nodeAdvice(), layoutAdvice(), placementAdvice(), machineAdvice(), spaceAdvice(), diskAdvice(), tierAdvice(),
+		groupAdvice(), queueAdvice(), accessAdvice(), serviceAdvice())
 }
 
 func TestEveryKindOfFindingHasACase(t *testing.T) {
@@ -87,7 +88,7 @@ func (c adviceCase) follow(o *operator, key string, printed *checklist) {
 		o.awaitFinding(c.kind, c.text)
 		o.expectMetric(c.kind, true)
 		time.Sleep(reactionTime)
-		o.finding = o.newGuide("the finding", o.awaitFinding(c.kind, c.text), printed)
+		o.finding = o.readFinding(o.awaitFinding(c.kind, c.text), printed)
 	}
 	source, words, _ := strings.Cut(key, ": ")
 	switch {

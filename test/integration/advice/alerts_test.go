@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
 // repeats has the findings that an alert repeats. While it fires, health must report one of them.
@@ -62,11 +63,20 @@ func TestEveryAlertIsComparedWithHealth(t *testing.T) {
 func (o *operator) runbook(alert string, words ...string) *guide {
 	o.T.Helper()
 	o.await(alert, func() bool { return o.monitor.fires(alert) })
-	if repeats[alert] != nil && !o.reportsAny(repeats[alert]) {
-		o.T.Fatalf("%s fires, but health reports none of %s: %+v", alert, repeats[alert], o.health().Diagnosis)
-	}
+	o.expectAgreement()
 	o.paged = append(o.paged, alert)
 	return o.newGuide(alert, o.library.rules[alert].Annotations.Description, &o.library.steps).saying(words...)
+}
+
+// expectAgreement expects a finding for each firing alert that repeats one, unless the next scrapes end the alert.
+func (o *operator) expectAgreement() {
+	o.T.Helper()
+	for alert, kinds := range repeats {
+		agrees := func() bool { return !o.monitor.fires(alert) || o.reportsAny(kinds) }
+		if !(testwait.Poller{MinPause: scrapeInterval, MaxPause: scrapeInterval}).Holds(2*scrapeInterval, agrees) {
+			o.T.Fatalf("%s fires, but health reports none of %s: %+v", alert, kinds, o.health().Diagnosis)
+		}
+	}
 }
 
 func (o *operator) reportsAny(kinds []diagnosis.Kind) bool {

@@ -32,9 +32,9 @@ func (in incident) sendRecords(count int) {
 
 // newMember returns a consumer that the caller must close.
 func (in incident) newMember(group string, options ...kgo.Opt) *kgo.Client {
-	return in.KafkaClient(1, slices.Concat(options, []kgo.Opt{
+	return in.KafkaClient(1, slices.Concat([]kgo.Opt{
 		kgo.ConsumerGroup(group), kgo.ConsumeTopics("s.t"), kgo.DisableAutoCommit(), kgo.FetchMaxWait(500 * time.Millisecond),
-	})...)
+	}, options)...)
 }
 
 // runOnce joins a group, commits the records before an offset for some time, and leaves.

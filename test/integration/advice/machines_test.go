@@ -11,13 +11,17 @@ import (
 	"github.com/whippetmq/whippet/server"
 )
 
-const maxNodes = 4
+const (
+	maxNodes = 4
+	// copyMachine runs another cluster, which is not monitored.
+	copyMachine = maxNodes + 1
+)
 
 // machines has what surrounds the nodes, and what an operator can repair.
 type machines struct {
 	log    fleet.LogText // of all nodes
-	disks  [maxNodes + 1]atomic.Pointer[func(vfs.Op) error]
-	skews  [maxNodes + 1]atomic.Int64
+	disks  [copyMachine + 1]atomic.Pointer[func(vfs.Op) error]
+	skews  [copyMachine + 1]atomic.Int64
 	memory int64 // of the nodes that start next; 0 = the default
 	audit  auditVolume
 }

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -22,6 +23,8 @@ const (
 	scrapeInterval = time.Minute
 )
 
+var wholeWaits = flag.Bool("whole-waits", false, "honor each rule's \"for\" also in clusters, where a minute costs ten times more")
+
 // rule is an entry of alerts.yaml.
 type rule struct {
 	Alert, Expr string
@@ -37,7 +40,9 @@ type monitor struct {
 	rules   map[string]rule
 	metrics map[string]bool // those that the rules read
 	stop    func()
-	history promql.History // belongs to the goroutine that scrapes
+	// longestWait shortens the rules' durations "for".
+	longestWait time.Duration
+	history     promql.History // belongs to the goroutine that scrapes
 
 	mu      sync.Mutex
 	targets map[int]bool
@@ -45,9 +50,13 @@ type monitor struct {
 	firing  map[string]bool
 }
 
-func startMonitor(f *fleet.Fleet, rules map[string]rule) *monitor {
+func startMonitor(f *fleet.Fleet, rules map[string]rule, nodes int) *monitor {
 	g := task.NewGroup()
 	m := &monitor{fleet: f, rules: rules, metrics: map[string]bool{}, stop: g.Close, targets: map[int]bool{}}
+	m.longestWait = time.Hour
+	if nodes > 1 && !*wholeWaits {
+		m.longestWait = 2 * time.Minute
+	}
 	for _, r := range rules {
 		for _, name := range r.query.Metrics {
 			m.metrics[name] = true
@@ -139,7 +148,7 @@ func (m *monitor) evaluate(now time.Time) {
 				m.since[name] = map[string]time.Time{}
 			}
 			m.since[name][labels] = since
-			if now.Sub(since) >= r.For {
+			if now.Sub(since) >= min(r.For, m.longestWait) {
 				m.firing[name] = true
 			}
 		}

@@ -2,8 +2,11 @@ package advice
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -33,28 +36,34 @@ type operator struct {
 	// stopClients ends the clients that the cause has started, if a remedy needs that.
 	stopClients func()
 	// undo removes a fault outside Whippet.
-	undo func()
-	dir  string // for files outside the cluster
+	undo             func()
+	renewCertificate func(...func(*x509.Certificate))
+	dir              string // for files outside the cluster
 }
 
 func newOperator(f *fleet.Fleet, nodes int, l *library) *operator {
 	o := &operator{library: l, objects: fleet.NewStoreFixture(f)}
 	o.machines = newMachines(f)
 	o.incident = incident{fleet.StartMirrorTarget(f, nodes), f.T.Context()}
-	o.monitor = startMonitor(f, l.rules)
+	o.monitor = startMonitor(f, l.rules, nodes)
 	o.MustReply(o.Admin.EnsureTopic(o.ctx, "s", "t", client.TopicConfig{Partitions: 3}))
 	return o
 }
 
-// try runs a command as root on node 1.
-func (o *operator) try(line string) (code int, stdout, stderr string) {
-	var out, errors strings.Builder
+var environment = map[string]string{"WHIPPET_CONNECT": "iggy://iggy:iggy@" + fleet.HostOf(1) + ":8090"}
+
+// try runs a command, by default as root on node 1.
+func (o *operator) try(line string) (code int, stdout, stderr string) { return o.pipe("", line) }
+
+// pipe is try with an input.
+func (o *operator) pipe(input, line string) (code int, stdout, stderr string) {
+	var out, problems strings.Builder
 	process := cli.Process{
-		Name: "whippet", Args: append(strings.Fields(line), "--connect", "iggy://iggy:iggy@"+fleet.HostOf(1)+":8090"),
-		Stdin: strings.NewReader(""), Stdout: &out, Stderr: &errors, Getenv: func(string) string { return "" },
+		Name: "whippet", Args: strings.Fields(line),
+		Stdin: strings.NewReader(input), Stdout: &out, Stderr: &problems, Getenv: func(name string) string { return environment[name] },
 	}
 	code = cli.Run(o.ctx, process.WithDialer(o.Dialer()))
-	return code, out.String(), errors.String()
+	return code, out.String(), problems.String()
 }
 
 func (o *operator) whippet(line string) (output string) {
@@ -73,33 +82,50 @@ func (o *operator) health() (h schema.ClusterHealth) {
 	return h
 }
 
-// findings returns the text and the next step of each case of a kind.
-func (o *operator) findings(kind diagnosis.Kind) (found []string) {
+// findings returns the cases of a kind.
+func (o *operator) findings(kind diagnosis.Kind) (found []schema.Affected) {
 	h := o.health()
 	if !h.Healthy && len(h.Diagnosis) == 0 {
-		return []string{"the health check has failed"}
+		return []schema.Affected{{Text: "the health check has failed"}}
 	}
 	for _, d := range h.Diagnosis {
-		for _, a := range d.Affected {
-			if d.Kind == string(kind) {
-				found = append(found, a.Text+" "+a.NextStep)
-			}
+		if d.Kind == string(kind) {
+			found = d.Affected
 		}
 	}
 	return found
 }
 
-func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (advice string) {
+func (o *operator) awaitFinding(kind diagnosis.Kind, text string) (found schema.Affected) {
 	o.T.Helper()
 	o.await(fmt.Sprintf("%s with %q", kind, text), func() bool {
-		for _, advice = range o.findings(kind) {
-			if strings.Contains(advice, text) {
+		for _, found = range o.findings(kind) {
+			if strings.Contains(found.Text+" "+found.NextStep, text) {
 				return true
 			}
 		}
 		return false
 	})
-	return advice
+	return found
+}
+
+// readFinding expects that the printed commands are those in the finding's data, with the same warnings.
+func (o *operator) readFinding(a schema.Affected, steps *checklist) *guide {
+	o.T.Helper()
+	text := a.Text + " " + a.NextStep
+	var listed []string
+	for _, c := range a.Commands {
+		line := strings.Join(c.Args, " ")
+		listed = append(listed, line)
+		if strings.Contains(text, "`whippet "+line+"` (can lose records)") != c.CanLoseRecords {
+			o.T.Errorf("the text disagrees with %+v: %s", c, text)
+		}
+	}
+	slices.Sort(listed)
+	if !slices.Equal(slices.Compact(listed), commandsOf(text)) {
+		o.T.Errorf("the finding lists the commands %q, but says: %s", listed, text)
+	}
+	return o.newGuide("the finding", text, steps)
 }
 
 // expectMetric expects that the nodes' metrics agree with the health check in time for a scrape within a minute.
@@ -121,12 +147,20 @@ func (o *operator) expectMetric(kind diagnosis.Kind, present bool) {
 	}
 }
 
-// await polls less and less often, for longer than any alert waits or lasts.
+// patience is longer than any alert waits or lasts. Only a single node is used for those of an hour.
+func (o *operator) patience() time.Duration {
+	if o.Size > 1 {
+		return 40 * time.Minute
+	}
+	return 80 * time.Minute
+}
+
+// await polls less and less often.
 func (o *operator) await(what string, done func() bool) {
 	o.T.Helper()
 	began := time.Now()
 	for !done() {
-		if time.Since(began) > 80*time.Minute {
+		if time.Since(began) > o.patience() {
 			_, stdout, stderr := o.try("cluster health")
 			o.T.Fatalf("timed out waiting for %s:\n%s%sAlerts: %s", what, stdout, stderr, o.monitor)
 		}
@@ -170,5 +204,34 @@ func (o *operator) passTime(d time.Duration) {
 	time.Sleep(d)
 	o.restart(1)
 	o.Admin = o.Connect(1)
-	o.monitor = startMonitor(o.MirrorFixture.Fleet, o.library.rules)
+	o.monitor = startMonitor(o.Fleet, o.library.rules, o.Size)
+}
+
+func (o *operator) produce(topic, value string) {
+	o.T.Helper()
+	code, _, stderr := o.pipe(value+"\n", "topic produce "+topic)
+	if code != 0 {
+		o.T.Fatalf("cannot write to %s: %s", topic, stderr)
+	}
+}
+
+func (o *operator) sendLarge(topic string) error {
+	ctx, cancel := context.WithTimeout(o.ctx, 30*time.Second)
+	defer cancel()
+	_, err := o.Admin.Send(ctx, "kafka", topic, wire.PartitionID(0), client.Message{Payload: make([]byte, 1<<20)})
+	return err
+}
+
+// call sends an HTTP request.
+func (o *operator) call(method, url, body string) (status int, reply string) {
+	o.T.Helper()
+	request, err := http.NewRequestWithContext(o.ctx, method, url, strings.NewReader(body))
+	o.Must(err)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := webClient(o.Fleet).Do(request)
+	o.Must(err)
+	defer response.Body.Close()
+	text, err := io.ReadAll(response.Body)
+	o.Must(err)
+	return response.StatusCode, string(text)
 }

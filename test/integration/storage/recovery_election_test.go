@@ -2,17 +2,12 @@ package storage
 
 import (
 	"context"
-	"path"
 	"strings"
-	"sync/atomic"
-	"syscall"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/whippetmq/whippet/client"
-	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -50,52 +45,6 @@ func healthOf(f *fleet.Fleet) (health *wire.ClusterHealth) {
 		return err
 	})
 	return health
-}
-
-// The source of a move returns with an old volume. It is the only voter, and the destination has the only copy of the second record.
-func TestHealthNamesTheLastCopyOnALearner(t *testing.T) {
-	withArchive(t, func(t *testing.T, a *archive) {
-		var source atomic.Value
-		var copied, refused atomic.Bool
-		a.Fault = func(op vfs.Op) error { // the source cannot log the promotion
-			dir, _ := source.Load().(string)
-			switch {
-			case dir == "":
-			case strings.Contains(op.Name, "incoming-complete"):
-				copied.Store(true)
-			case copied.Load() && op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, dir+"/"):
-				refused.Store(true)
-				return syscall.EIO
-			}
-			return nil
-		}
-		start := a.foundWithReplicasOn(3, "", 2)
-		a.write(1)
-		a.Stop(2)
-		old := a.Disks[2].KillClone()
-		start(2)
-		a.AwaitReady()
-		a.write(1)
-		source.Store(path.Dir(a.Glob(2, fleet.SegmentPattern)[0]))
-		a.must(a.c.MoveReplica(t.Context(), metadata.KafkaStream, "archive", 0, "n2", "n3"))
-		a.Await("the failure", refused.Load)
-		a.Kill(2)
-		source.Store("")
-		a.Disks[2] = old
-		start(2)
-
-		problem := awaitProblem(a.Fleet, "the replica on n3 may have the last copy", "recover the partition")
-		if problem.Partition == nil || *problem.Partition != (wire.NamedPartition{Topic: "archive"}) {
-			t.Errorf("the problem is about %+v", problem.Partition)
-		}
-		advised := fleet.CaseOf(a.VerdictOn(1), "node_problem")
-		if !strings.Contains(advised.NextStep, "`whippet partition recover archive 0` (can lose records)") {
-			t.Errorf("the next step is %q", advised.NextStep)
-		}
-		a.recoverAndSend(client.RecoverOptions{}, "n3", 2, resumed)
-		a.expectOffsets(1, 0, 0, 1, resumed)
-		a.Await("a healthy cluster", func() bool { return len(healthOf(a.Fleet).Findings) == 0 })
-	})
 }
 
 // All nodes lose power, and n3 does not return by itself. The test follows each remedy of health and of lost-quorum.md.

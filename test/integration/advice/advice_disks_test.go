@@ -1,0 +1,151 @@
+package advice
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/wire"
+)
+
+const corruptData = "#corrupt-data"
+
+// diskAdvice has the disks that fail, hang or corrupt data.
+func diskAdvice() []adviceCase {
+	return []adviceCase{
+		{diagnosis.NodeProblem, "a storage error has stopped", 3, failWritesOfThird, remedies{
+			"fix the disk or the limit on open files": func(o *operator) {
+				const logged = "a group is fenced"
+				o.runbook("WhippetReplicaBroken", logged, "the replica then starts by itself")
+				o.section("#storage-errors", logged, "Fix the disk").inspect("cluster health", "input/output error")
+				o.expectLog(logged, "input/output error")
+				o.machines.repairDisk(3)
+			},
+		}},
+		{diagnosis.NodeProblem, "the disk hangs", 3, func(o *operator) {
+			o.delayDisk(3, time.Hour)
+			o.load(o.Admin, 1)
+		}, remedies{
+			"check it": func(o *operator) {
+				o.runbook("WhippetDiskStalled", "Check the disk")
+				o.section("#slow-or-hung-disk", "If the disk recovers, the node catches up by itself")
+				o.undo()
+			},
+			"replace the node": func(o *operator) {
+				o.Kill(3)
+				o.undo()
+				delete(o.Disks, 3)
+				o.Restart(3)
+			},
+		}},
+		{noFinding, "slow flushes", 1, writeToSlowDisk, remedies{"WhippetSlowFlushes: Another process is using the disk": func(o *operator) {
+			o.runbook("WhippetSlowSends", "Check `WhippetSlowFlushes`")
+			o.runbook("WhippetSlowKafkaProduce", "The causes are those of `WhippetSlowSends`")
+			o.undo()
+		}}},
+		{noFinding, "corruption with an intact copy", 1, func(o *operator) {
+			o.Must(o.objects.CreateTiered(o.Admin, "orders"))
+			o.objects.Upload(o.Admin, "orders")
+			o.FlipBits(1, o.segmentsOfOrders(1)[0], 500_000, 1)
+		}, remedies{"#corrupt-data: To check a suspect disk sooner": func(o *operator) {
+			o.run("cluster scrub")
+			o.runbook("WhippetSegmentsRepaired", "its log names the files")
+			o.expectLog("repaired", path.Base(o.segmentsOfOrders(1)[0]))
+			o.run("cluster scrub --rate")
+			o.run("cluster scrub --status")
+			o.whippet("topic consume orders --num 2")
+		}}},
+		{diagnosis.NodeProblem, "its repair is being retried", 3, corruptTwoCopiesWithoutThird, remedies{
+			"see the node's log": func(o *operator) {
+				o.section(corruptData, "Fix the cause in the node's log, such as a stopped replica")
+				o.expectLog("level=ERROR", "repair")
+				o.Restart(3)
+			},
+		}},
+		{diagnosis.NodeProblem, "at offsets 1 to 1, and has no intact copy", 1, corruptOnlyCopy, remedies{
+			"#corrupt-data: past the range, and let retention delete it": func(o *operator) {
+				o.inspect("cluster health", "orders/0 on n1.*offsets 1 to 1")
+				o.runbook("WhippetSegmentsDamaged").inspect("cluster health", "is corrupt")
+				o.whippet("group seek g --topic orders:0 --to-offset 2")
+				o.expectNextOffset(2, kgo.ConsumeTopics("orders"))
+				o.whippet("topic alter-config orders --set retention.ms=60000")
+			},
+			"#corrupt-data: With one replica or no leader, [recover the partition]": func(o *operator) {
+				o.whippet("partition recover orders 0")
+				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,2,")
+			},
+		}},
+	}
+}
+
+func failWritesOfThird(o *operator) {
+	dir := path.Dir(o.logOfSecondPartition(3))
+	o.machines.breakDisk(3, func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, dir) {
+			return syscall.EIO
+		}
+		return nil
+	})
+	o.load(o.Admin, 1)
+}
+
+// delayDisk delays the flushes of logs and of the probe until undo. Other files are used under mutexes, which stop the virtual time.
+func (o *operator) delayDisk(node int, delay time.Duration) {
+	faulty, repair := context.WithCancel(o.ctx)
+	o.undo = repair
+	o.machines.breakDisk(node, func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync && (path.Ext(op.Name) == ".log" || slices.Contains([]string{nodedir.ProbeName, "journal"}, path.Base(op.Name))) {
+			clock.Sleep(faulty, delay)
+		}
+		return nil
+	})
+}
+
+func writeToSlowDisk(o *operator) {
+	o.MustReply(o.Admin.CreateTopic(o.ctx, "s", "persisted", client.TopicConfig{Persisted: true}))
+	o.delayDisk(1, 2*time.Second)
+	p := o.Producer(1)
+	o.repeat(30*time.Second, func(ctx context.Context) {
+		_, _ = o.Admin.Send(ctx, "s", "persisted", wire.PartitionID(0), client.Message{Payload: []byte("a")})
+		p.ProduceSync(ctx, &kgo.Record{Topic: "s.persisted"})
+	})
+}
+
+// corruptSecondRecord lets a scrub find that the second record of orders is corrupt on some nodes.
+func (o *operator) corruptSecondRecord(nodes ...int) {
+	for _, node := range nodes {
+		o.FlipBits(node, o.segmentsOfOrders(node)[1], 500_000, 1)
+	}
+	o.try("cluster scrub")
+}
+
+func (o *operator) writeThreeSegments() {
+	o.createOrders(smallSegments)
+	for range 3 {
+		o.Must(o.sendLarge("orders"))
+	}
+	for node := range o.Running {
+		o.Await("the segments", func() bool { return len(o.segmentsOfOrders(node)) >= 3 })
+	}
+}
+
+func corruptOnlyCopy(o *operator) {
+	o.writeThreeSegments()
+	o.corruptSecondRecord(1)
+}
+
+func corruptTwoCopiesWithoutThird(o *operator) {
+	o.writeThreeSegments()
+	o.Stop(3)
+	o.corruptSecondRecord(1, 2)
+}
