@@ -54,6 +54,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 		s.segmentFindings,
 		s.coordinatorFindings,
 		s.faultFindings,
+		s.stalledDiskFindings,
 		s.storageFindings,
 		s.tierFindings,
 		s.compactionFindings,
@@ -130,6 +131,16 @@ func (s *Service) faultFindings(context.Context) (found []finding) {
 		}
 	}
 	return found
+}
+
+// stalledDiskFindings reports a hung disk that is no fault by comparison, because the node is alone or most other disks hang too. Its
+// replicas may be the only current ones, so the remedy is not a replacement.
+func (s *Service) stalledDiskFindings(context.Context) []finding {
+	if !s.cfg.Broker.DiskStalled() || s.cfg.Peers.Node(s.cfg.Peers.Self()).Faults().Stalled() {
+		return nil
+	}
+	return []finding{{Problem: "the disk hangs, and a flush has not returned: check the disk and any storage that the nodes share; " +
+		"the node resumes by itself"}}
 }
 
 // storageFindings reports the replicas of this node that wait for the end of a storage error.
