@@ -97,8 +97,19 @@ func (s *Service) segmentFindings(context.Context) (found []finding) {
 		}
 		if f.Problem = what + ", and its repair is being retried: see the node's log"; d.NoCopy {
 			f.Problem = what + ", and has no intact copy: see docs/operations/troubleshoot.md#corrupt-data"
+			f.Recover = s.isSoleReplica(d.Group)
 		}
 		found = append(found, f)
 	}
 	return found
+}
+
+// isSoleReplica reports whether a group is a partition with one replica. Any other refuses a recovery while it has a leader.
+func (s *Service) isSoleReplica(id group.ID) bool {
+	for _, mp := range s.cfg.Metadata.Catalog().Partitions() {
+		if mp.Group() == id {
+			return len(mp.Members) == 1
+		}
+	}
+	return false
 }
