@@ -33,13 +33,13 @@ func recoverPartition(s *step) bool {
 	if !s.sleepUntil(s.troubleOver, 2*time.Second) {
 		return false
 	}
-	_, recovered := s.recoverFromLog(p)
+	recovered := s.recoverFromLog(p)
 	s.last()
 	return recovered
 }
 
-// recoverFromLog recovers a partition if a node has some of its messages, and returns the offsets of those.
-func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recovered bool) {
+// recoverFromLog recovers a partition if a node has some of its messages.
+func (w *world) recoverFromLog(p model.Partition) (recovered bool) {
 	o := client.RecoverOptions{Force: true, DryRun: true}
 	var plan *wire.PartitionRecovery
 	run := func(ctx context.Context, c *client.Client) (err error) {
@@ -49,10 +49,10 @@ func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recover
 	hasMessages := func(c wire.PartitionCopy) bool { return c.Source == plan.Source && c.Kept() > 0 }
 	if w.operate(fmt.Sprint("plan to recover ", p), run) != nil || w.member(plan.Source) == nil ||
 		!slices.ContainsFunc(plan.Copies, hasMessages) {
-		return nil, false
+		return false
 	}
 	source := w.member(plan.Source)
-	held = source.intactOffsets(p)
+	held := source.intactOffsets(p)
 	command := w.history.Recover(p, held)
 	w.history.LimitFactor(p.Topic, 1)
 	source.inflict(func() {})
@@ -63,7 +63,7 @@ func (w *world) recoverFromLog(p model.Partition) (held map[uint64]bool, recover
 	} else if errors.Is(err, client.ErrRefused) {
 		command.Refused()
 	}
-	return held, err == nil
+	return err == nil
 }
 
 // intactOffsets returns those of the plain messages in the node's newest log of a partition, which may be one that it has set aside.
@@ -96,24 +96,4 @@ func (n *node) intactOffsets(p model.Partition) (newest map[uint64]bool) {
 		}
 	}
 	return newest
-}
-
-// salvage is the remedy for a lost partition. The faults are over, so no damage excuses the absence of a message that the copy had.
-func (w *world) salvage(c *client.Client, p model.Partition) bool {
-	if w.topic(p.Topic).mirrored() || p == model.SchemaLog || slices.Contains(w.deadLetterTopics, w.topic(p.Topic)) {
-		return false
-	}
-	held, recovered := w.recoverFromLog(p)
-	for from, more := uint64(0), recovered; more; {
-		r, err := w.poll(w.ctx, c, "the operator", p, from, 1000)
-		if err != nil {
-			return false
-		}
-		if from, more = next(r); !more {
-			r.EndAsOf = r.Span.From
-		}
-		r.Checks, r.Demanded = model.NoLoss, held
-		w.history.Read(r)
-	}
-	return recovered
 }

@@ -68,7 +68,7 @@ func conditions() []string {
 		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
 		invalidTimeRejected, longDelayEnded, monthPassed,
-		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked,
+		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked, waitExplained,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {
 		for _, c := range sometimes {
@@ -81,6 +81,9 @@ func conditions() []string {
 	}
 	for _, r := range allRows() {
 		declare(r.name, append([]string{tookEffect}, r.sometimes...))
+	}
+	for _, in := range incidents {
+		all = append(all, in.diagnosed())
 	}
 	for _, w := range allWorkloads() {
 		declare(w.name, append([]string{tookEffect}, w.sometimes...))

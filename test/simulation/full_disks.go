@@ -159,7 +159,7 @@ func (w *world) createFiller(factor int) (holders []*node) {
 	})
 	sleep(w.ctx, 3*time.Second)
 	w.insist("locate the filler", func(ctx context.Context, c *client.Client) (err error) {
-		holders, err = w.locateFiller(ctx, c)
+		holders, err = w.locate(ctx, c, fillerName)
 		return err
 	})
 	return holders
@@ -177,16 +177,17 @@ func writeFiller(ctx context.Context, c *client.Client) (err error) {
 	return err
 }
 
-var errFillerMoves = errors.New("the filler is being moved")
+var errTopicMoves = errors.New("the topic is being moved")
 
-func (w *world) locateFiller(ctx context.Context, c *client.Client) ([]*node, error) {
-	placed, err := c.TopicPlacement(ctx, fillerName, fillerName)
+// locate returns the nodes of the first partition of a topic that is named like its stream.
+func (w *world) locate(ctx context.Context, c *client.Client, name string) ([]*node, error) {
+	placed, err := c.TopicPlacement(ctx, name, name)
 	if err != nil {
 		return nil, err
 	}
 	p := placed.Partitions[0]
 	if len(p.Adding)+len(p.Removing) > 0 {
-		return nil, errFillerMoves
+		return nil, errTopicMoves
 	}
 	return slices.DeleteFunc(w.members(), func(n *node) bool { return !slices.Contains(p.Replicas, n.name) }), nil
 }

@@ -89,6 +89,7 @@ func Generate(seed uint64) Plan {
 	addBackfill(&p)
 	addFollowerFetch(&p)
 	addDelays(&p)
+	addIncident(&p)
 	return p
 }
 

@@ -90,9 +90,9 @@ func addNetwork(p *Plan) {
 
 func (w *world) usesTLS() bool { return w.plan.Network.TLS && replayable }
 
-// configureListeners enables HTTP, the schema registry and TLS if the plan uses them.
+// configureListeners enables HTTP for the probes, and the schema registry and TLS if the plan uses them.
 func (n *node) configureListeners(c *server.Config) {
-	c.HTTP.Enabled, c.HTTP.Address, c.HTTP.WebUI = n.w.usesHTTP(), address(n.host, httpPort), false
+	c.HTTP.Enabled, c.HTTP.Address, c.HTTP.WebUI = true, address(n.host, httpPort), false
 	if n.w.registry != nil {
 		c.SchemaRegistry.Address = address(n.host, registryPort)
 	}

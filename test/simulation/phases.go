@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -29,6 +30,7 @@ func (w *world) run() {
 	defer stopClients()
 	w.view.Store(&view{})
 	w.clients.Go(func() { w.observe(clients) })
+	w.clients.Go(func() { w.watchSilence(clients) })
 
 	if w.mirror != nil {
 		w.startSource()
@@ -78,6 +80,10 @@ func (w *world) run() {
 	if w.bucket != nil && w.bucket.objectLoss.Load() != nil {
 		w.phase("4: lost object", w.bucket.objectLoss.Load().giveUpLostObject)
 	}
+	w.phase("4: quiet", w.awaitQuiet)
+	if w.plan.Incident != "" {
+		w.phase("4: incident", w.runIncident)
+	}
 	if w.plan.Backfill != nil {
 		w.phase("4: backfill", w.overloadLinks)
 	}
@@ -108,6 +114,7 @@ func (w *world) endClients(stop context.CancelFunc) {
 	w.lastingSteps.Wait()
 	stop()
 	w.within(time.Minute, model.ClientsRecover, "closing the clients", w.clients.Wait)
+	w.unmet.clear()
 	for _, check := range w.finally {
 		check()
 	}
@@ -252,17 +259,22 @@ func (w *world) calm(v *view) (lasting int, why string) {
 	return len(active), ""
 }
 
-// recoverCluster waits for the healed cluster, and applies the documented remedies if it does not recover by itself. Then every client
+// recoverCluster waits for the healed cluster, and follows its advice if it does not recover by itself. Then every client
 // must continue.
 func (w *world) recoverCluster() {
 	w.waiting.Store(true)
 	for deadline := w.now() + recoveryLimit; ; {
 		why := w.awaitRecovery(remedyAfter)
-		if why == "" && !w.replaceLostPartitions() || w.ctx.Err() != nil {
+		unreadable := ""
+		if w.hasMetadataLeader() {
+			unreadable = w.findUnreadable()
+		}
+		why = cmp.Or(why, unreadable)
+		if why == "" || w.ctx.Err() != nil {
 			break
 		}
 		if w.log("phase", "not recovered: %s", why); w.now() > deadline {
-			w.fail(model.ActionsEnd, "the cluster does not recover: %s", why)
+			w.fail(model.ActionsEnd, "the cluster does not recover, and no advice has helped: %s; %v", why, w.health())
 			return
 		}
 		w.applyRemedies()

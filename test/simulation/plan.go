@@ -29,6 +29,8 @@ type Plan struct {
 	Outage *Step `json:",omitzero"`
 	// WithinGuarantees makes steps leave out damage that the cluster need not survive. No fault then excuses a loss or a stall.
 	WithinGuarantees bool `json:",omitzero"`
+	// Incident, if set, is a row of the table incidents, which runs after the final reads.
+	Incident string `json:",omitzero"`
 	// DiskRemedy, if set, must free the disks that fill up after the final reads: delete, purge, trim or retention.
 	DiskRemedy string `json:",omitzero"`
 	// TableBurst, if set, runs after the final reads.
@@ -194,6 +196,9 @@ func (p Plan) validate() error {
 	}
 	if b := p.TableBurst; b != nil && min(b.Partitions, b.Writers, b.Rewrites) < 1 {
 		return errors.New("a TableBurst needs partitions, writers and rewrites")
+	}
+	if p.Incident != "" && findIncident(p.Incident) == nil {
+		return fmt.Errorf("unknown incident %q", p.Incident)
 	}
 	for _, w := range p.Workloads {
 		if findWorkload(w.Row) == nil {

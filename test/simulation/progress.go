@@ -23,9 +23,24 @@ const (
 // wasServed records a success of the workload in one partition.
 func (a *actor) wasServed(p model.Partition, kind serviceKind) {
 	a.succeeded()
+	if a.row.name == probeName {
+		a.noteProbe(p, kind)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.served[service{a.row.name, p, kind}] = a.now()
+}
+
+// noteProbe ends a wait of the probe. Its consumer waits for each acknowledged message, unless the topic may have lost its history.
+func (a *actor) noteProbe(p model.Partition, kind serviceKind) {
+	if kind == acknowledgement {
+		a.unmet.remove(a.needOf(needsSend, p))
+	}
+	if kind == acknowledgement && a.history.Untouched(p.Topic) {
+		a.expectOf(needsDelivery, p)
+	} else {
+		a.unmet.remove(a.needOf(needsDelivery, p))
+	}
 }
 
 func (a *actor) succeeded() {

@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path"
@@ -10,46 +9,41 @@ import (
 	"strings"
 	"time"
 
-	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
-	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
 )
 
 // copyMetadataAdvice matches the log line that asks for the metadata of a node without a vote to be copied to a voter.
 var copyMetadataAdvice = regexp.MustCompile(`replace the directory "metadata" of (\w+) by a copy of (\w+)'s`)
 
-// applyRemedies does what the manual tells the operator of a cluster that does not recover. Each remedy needs a cause that the model
-// confirms, or an obstacle that the cluster names, so that it hides no bug.
+// Parts of the errors with which a node exits, and of a finding, that recommend an empty data directory.
+const (
+	replacementAdvice   = "replace the node"
+	secondClusterAdvice = "belongs to an earlier cluster"
+	divergedProblem     = "records that its leader has lost"
+)
+
+// applyRemedies is one round of the operator of a cluster that does not recover. The operator chooses by what a person sees: the health
+// check, the nodes' logs, and the output of commands. The model only judges each choice, in the functions of justification.go.
 func (w *world) applyRemedies() {
-	if advice := w.advice.Swap(nil); advice != nil && w.learnerMayBeAhead() && !w.hasMetadataLeader() {
+	report := w.health()
+	advice := w.advice.Swap(nil)
+	if advice != nil && !report.knowsController() {
+		w.justifyMetadataCopy((*advice)[0])
 		w.copyMetadata(w.member((*advice)[2]), w.member((*advice)[1]))
 		return
 	}
 	if slices.ContainsFunc(w.members(), (*node).lacksKey) && w.restoreKeys() {
 		return
 	}
-	for _, n := range w.members() {
-		unfit := n.failure() != nil || w.view.Load().conditions[n.name] == "metadata fenced"
-		secondCluster := strings.Contains(fmt.Sprint(n.failure()), "belongs to an earlier cluster")
-		if damage := w.history.Damaged(n.name, model.Metadata); unfit && damage == model.Corrupt || secondCluster && damage == model.Lost {
-			w.rec.saw(nodeReplaced)
-			release := n.kill()
-			n.wipe()
-			release()
-			return
-		}
-	}
-	if !w.hasMetadataLeader() {
+	if w.replaceFailingNode() || !report.knowsController() {
 		return
 	}
-	if w.recoverLastCopies() || w.replaceDivergedNode() {
+	if w.recoverLastCopies(report) || w.replaceDivergedNode(report) {
 		return
 	}
-	if w.checkObstacles(); w.ctx.Err() != nil || w.recoverCoordinators() || w.replaceLostPartitions() || w.replaceLostCoordinators() {
-		return
-	}
-	if w.recoverOfflineCoordinators() {
+	w.checkObstacles()
+	if w.ctx.Err() != nil || w.recoverStoppedCoordinators() || w.recoverLostPartitions() {
 		return
 	}
 	for name, placed := range w.view.Load().nodes {
@@ -59,45 +53,16 @@ func (w *world) applyRemedies() {
 	}
 }
 
-// recoverLastCopies follows the advice of the health check for the groups whose election has stopped for a replica without a vote. It
-// reports whether it has recovered any.
-func (w *world) recoverLastCopies() (recovered bool) {
-	var stopped []wire.NamedPartition
-	for _, f := range w.health().Findings {
-		if f.Partition != nil && strings.Contains(f.Problem, "may have the last copy") && !slices.Contains(stopped, *f.Partition) {
-			stopped = append(stopped, *f.Partition)
-		}
-	}
-	for _, named := range stopped {
-		recovered = w.recoverLastCopy(named) || recovered
-	}
-	return recovered
-}
-
-func (w *world) recoverLastCopy(named wire.NamedPartition) bool {
-	if named.Topic == wire.CoordinatorTopic {
-		return !w.history.Intact(model.Coordinators.Topic) && w.recoverCoordinator(named.Partition)
-	}
-	for p := range w.view.Load().placements {
-		t := w.topic(p.Topic)
-		if t != nil && t.kafkaName() == named.Topic && p.ID == named.Partition && !w.history.Intact(p.Topic) {
-			_, recovered := w.recoverFromLog(p)
-			return recovered
-		}
-	}
-	return false
-}
-
-// replaceDivergedNode follows the advice of the health check for a replica that has records which its leader has lost. It reports whether
-// it has replaced a node.
-func (w *world) replaceDivergedNode() bool {
-	for _, f := range w.health().Findings {
-		n := w.member(f.Node)
-		if n == nil || !strings.Contains(f.Problem, "records that its leader has lost") || !w.mayHaveLostFlushed(f.Partition) {
+// replaceFailingNode empties the disk of a node whose last exit has recommended that. It reports whether there was one.
+func (w *world) replaceFailingNode() bool {
+	for _, n := range w.members() {
+		exit := fmt.Sprint(n.failure())
+		if !strings.Contains(exit, replacementAdvice) && !strings.Contains(exit, secondClusterAdvice) {
 			continue
 		}
+		w.justifyReplacement(n, exit)
 		w.rec.saw(nodeReplaced)
-		release := n.stop()
+		release := n.kill()
 		n.wipe()
 		release()
 		return true
@@ -105,36 +70,21 @@ func (w *world) replaceDivergedNode() bool {
 	return false
 }
 
-// mayHaveLostFlushed asks the model about a group that the health check names. nil is the metadata.
-func (w *world) mayHaveLostFlushed(named *wire.NamedPartition) bool {
-	if named == nil {
-		return w.learnerMayBeAhead()
-	}
-	if named.Topic == wire.CoordinatorTopic {
-		return w.history.MayHaveLostFlushed(model.Coordinators, 0)
-	}
-	return slices.ContainsFunc(w.allTopics(), func(t *topic) bool {
-		return t.kafkaName() == named.Topic && w.history.MayHaveLostFlushed(t.partition(named.Partition), 0)
-	})
-}
-
-// health returns an empty report if the health check fails.
-func (w *world) health() (report wire.ClusterHealth) {
-	_ = w.operate("check the health", func(ctx context.Context, c *client.Client) error { // the next round repeats it
-		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
-		if err == nil {
-			report = *info.Health
+// replaceDivergedNode follows the advice for a replica that has records which its leader has lost. It reports whether there was one.
+func (w *world) replaceDivergedNode(report healthReport) bool {
+	for _, f := range report.findings {
+		n := w.member(f.Node)
+		if n == nil || !f.isProblem(divergedProblem) {
+			continue
 		}
-		return err
-	})
-	return report
-}
-
-// learnerMayBeAhead reports whether a recovery election of the metadata can find entries that only a node without a vote has. With two
-// voters, one damaged copy is enough: the leader may have sent the learner entries that the other voter never got.
-func (w *world) learnerMayBeAhead() bool {
-	damaged := func(n *node) bool { return w.history.Damaged(n.name, model.Metadata) != 0 }
-	return !w.history.Intact(model.Metadata.Topic) || w.history.Factor(model.Metadata.Topic) == 2 && slices.ContainsFunc(w.members(), damaged)
+		w.justifyDivergence(f)
+		w.rec.saw(nodeReplaced)
+		release := n.stop()
+		n.wipe()
+		release()
+		return true
+	}
+	return false
 }
 
 func (w *world) hasMetadataLeader() bool {
@@ -162,75 +112,6 @@ func (w *world) copyMetadata(from, to *node) {
 			}
 		})
 	})
-}
-
-// replaceLostPartitions replaces the partitions that the model allows to fail, and that do. It reports whether there were any.
-func (w *world) replaceLostPartitions() (found bool) {
-	c := w.newClient(w.reachable()...)
-	defer w.closeClient(c)
-	v := w.view.Load()
-	for p, placed := range v.placements {
-		if !w.history.MayFail(p) {
-			continue
-		}
-		if w.readToEnd(c, "the operator", p) == nil && v.primaries[p] != "" && len(placed.Adding)+len(placed.Removing) == 0 {
-			continue
-		}
-		found = true
-		w.rec.saw(partitionLost)
-		if w.salvage(c, p) {
-			continue
-		}
-		// A partition that has a primary cannot be discarded, even if some of its messages are unreadable.
-		if overlooked, err := w.overlookedCopy(p, placed.Replicas), w.discard(p); err == nil && overlooked != "" {
-			w.fail(model.NoLoss, "%v had to be discarded, because a recovery does not offer the intact messages on %s", p, overlooked)
-		} else if err != nil && !w.recreating.Swap(true) {
-			t := w.topic(p.Topic)
-			for id := range t.partitions.Load() {
-				_ = w.readToEnd(c, "the operator", t.partition(id)) // the last chance to check them
-			}
-			w.recreate(t)
-			w.recreating.Store(false)
-			return true
-		}
-	}
-	return found
-}
-
-// overlookedCopy returns a replica with intact messages that the plan of a recovery lacks, or "".
-func (w *world) overlookedCopy(p model.Partition, replicas []string) string {
-	holders := slices.DeleteFunc(w.reachable(), func(n *node) bool {
-		return !slices.Contains(replicas, n.name) || len(n.intactOffsets(p)) == 0
-	})
-	if len(holders) == 0 || w.history.Resetting(p) {
-		return ""
-	}
-	var plan *wire.PartitionRecovery
-	_ = w.operate(fmt.Sprint("list the copies of ", p), func(ctx context.Context, c *client.Client) (err error) { // a refusal has them too
-		plan, err = c.RecoverPartition(ctx, w.topic(p.Topic).stream, p.Topic, p.ID, client.RecoverOptions{Force: true, DryRun: true})
-		return err
-	})
-	for _, n := range holders {
-		if plan == nil || !slices.ContainsFunc(plan.Copies, func(c wire.PartitionCopy) bool { return c.Source == n.name && c.Next > 0 }) {
-			return n.name
-		}
-	}
-	return ""
-}
-
-// replaceLostCoordinators discards the coordinators whose moves find no leader, if most copies may be lost. It reports whether it has.
-func (w *world) replaceLostCoordinators() (replaced bool) {
-	for _, m := range w.view.Load().moves {
-		if m.Kind != "coordinator" || !m.Stalled || m.Step != "await leader" || w.history.Intact(model.Coordinators.Topic) {
-			continue
-		}
-		w.history.Reset(model.Coordinators)
-		err := w.operate(fmt.Sprint("discard coordinator ", m.Partition), func(ctx context.Context, c *client.Client) error {
-			return c.ForceDiscardPartition(ctx, "kafka", "__consumer_offsets", m.Partition)
-		})
-		replaced = replaced || err == nil
-	}
-	return replaced
 }
 
 // abandonRemoval undoes a removal that is blocked. A node that was declared dead is replaced by an empty one.

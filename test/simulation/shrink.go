@@ -27,6 +27,7 @@ func simplifications(p Plan) []func(*Plan) {
 			}
 		},
 		func(p *Plan) { p.TableBurst = nil },
+		func(p *Plan) { p.Incident = "" },
 		func(p *Plan) { p.CreationBurst = false },
 		func(p *Plan) { p.Network = Network{} },
 	}

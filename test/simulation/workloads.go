@@ -110,7 +110,9 @@ var workloads = []workload{
 var endings = []string{"timed out", "zombie", "second client", "old checkpoint"}
 
 // probes run in every plan. They write to and read from every partition, and measure the stalls.
-var probes = workload{name: "probe", run: probe}
+var probes = workload{name: probeName, run: probe}
+
+const probeName = "probe"
 
 // leaveUnread tells the model of a poll for up to limit bytes whose response nobody reads. Call closed when its connection ends.
 func (a *actor) leaveUnread(n *node, limit int) (closed func()) {

@@ -33,6 +33,7 @@ func probe(a *actor) {
 			if !started[p] {
 				a.fork(p.String(), func(a *actor) {
 					for a.pause(600 * time.Millisecond) {
+						a.expectOf(needsSend, p)
 						_ = a.send(c, p, true) // the history has the outcome
 					}
 				})

@@ -20,10 +20,6 @@ const (
 	httpPort     = 3000
 )
 
-func (w *world) usesHTTP() bool {
-	return slices.ContainsFunc(w.plan.Workloads, func(plan Workload) bool { return plan.Row == httpWorkload })
-}
-
 // connectOverHTTP returns a Go client behind a proxy that loses some replies. The HTTP API does not deduplicate requests.
 func (a *actor) connectOverHTTP() *client.Client {
 	proxy := &replyProxy{

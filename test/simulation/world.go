@@ -50,6 +50,7 @@ type world struct {
 	steady    atomic.Bool          // the outage of the second phase is so old that all clients must have adapted
 	waiting   atomic.Bool          // the run only waits for the cluster, so clients slow down to save CPU time
 	moveSteps moveSteps
+	unmet     waitList
 	logLines  atomic.Int64             // of all nodes
 	advice    atomic.Pointer[[]string] // the latest match of copyMetadataAdvice in their logs
 	// recreating is set while an action changes which topics and partitions exist.
@@ -83,7 +84,7 @@ func newWorld(plan Plan, rec *recorder) *world {
 	w := &world{
 		plan: plan, rec: rec, began: time.Now(), net: simnet.New(plan.Seed), settings: newClusterSettings(plan),
 		troubleOver: make(chan struct{}), livenessOver: make(chan struct{}), cuts: map[[2]string]int{}, progress: map[*actor]model.Time{},
-		served: map[service]model.Time{},
+		served: map[service]model.Time{}, unmet: waitList{waits: map[need]wait{}},
 	}
 	w.history = model.New(w.now)
 	w.resetLinks()

@@ -41,7 +41,11 @@ const (
 	NotEarly   Invariant = "S13 not early"
 	EqualState Invariant = "S13 equal state"
 
-	Diagnosis Invariant = "S15 diagnosis"
+	Diagnosis     Invariant = "S15 diagnosis"
+	NothingSilent Invariant = "S15 nothing fails silently"
+	NoFalseAlarm  Invariant = "S15 no false alarm"
+	AdviceWorks   Invariant = "S15 advice"
+
 	SchemaIDs Invariant = "S16 schema ids"
 
 	OrderedShutdowns Invariant = "S17 ordered shutdowns"
