@@ -158,7 +158,7 @@ func errorText(c ErrorCode) string {
 	case ErrInvalidTopicName:
 		return "a topic name must have 1 to 255 bytes"
 	case ErrTooManyPartitions:
-		return "the partitions count must be between 1 and 1000"
+		return "the partitions count must be between 1 and 1000, and fit the cluster's limit and its nodes' memory"
 	case ErrInvalidTopicId:
 		return "the topic id is invalid"
 	case ErrInvalidReplicationFactor:
