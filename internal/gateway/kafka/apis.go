@@ -202,6 +202,8 @@ func (c *conn) apiVersions(req *kmsg.ApiVersionsRequest) finisher {
 	if req.ClientSoftwareName != "" {
 		c.client.SetSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
 		c.workarounds.Store(uint32(workaroundsFor(req.ClientSoftwareName, req.ClientSoftwareVersion)))
+	} else if req.Version != kafkaJSAPIVersions {
+		c.workarounds.CompareAndSwap(uint32(kafkaJSWorkarounds), 0)
 	}
 	resp := c.g.apis.versions(req.Version)
 	if c.needs(addressByName) {

@@ -141,6 +141,7 @@ func (g *Gateway) serve(aborted context.Context, nc net.Conn, ln Listener, order
 		c.remote = a.AddrPort()
 	}
 	c.nodes = func() []Node { return ln.Nodes(c.remote.Addr()) }
+	c.workarounds.Store(uint32(kafkaJSWorkarounds))
 	c.authDeadline = time.Now().Add(g.cfg.HandshakeTimeout)
 	c.client = g.cfg.Broker.ConnectKafka(c.remote)
 	c.client.SetListener(ln.Name)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/auth/principal"
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -101,6 +102,26 @@ func (c *conn) saslAuthenticate(req *kmsg.SASLAuthenticateRequest) finisher {
 	}
 	resp.ErrorCode, resp.ErrorMessage = describeError(err)
 	return completed(resp, nil)
+}
+
+const (
+	// loginPatience is how long repeatLogin begins attempts. The last one ends within KafkaJS's request timeout of 30 s.
+	loginPatience = 24 * time.Second
+	loginPause    = 250 * time.Millisecond
+)
+
+// attemptLogin runs a step that may be repeated after a transient failure. The repetitions do not use up the client's time to authenticate.
+func (c *conn) attemptLogin(step func() error) error {
+	began := time.Now()
+	err := step()
+	for c.needs(repeatLogin) && errors.Is(err, wire.ErrTransientNotAccepted) && time.Since(began) < loginPatience {
+		if !clock.Sleep(c.closing, loginPause) {
+			break
+		}
+		err = step()
+		c.authDeadline = time.Now().Add(c.g.cfg.HandshakeTimeout)
+	}
+	return err
 }
 
 // readBareToken reads a token that is framed only by its length, and answers in the same way.

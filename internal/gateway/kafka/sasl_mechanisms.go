@@ -53,7 +53,7 @@ func (c *conn) loginPlain(message []byte) (reply []byte, done bool, err error) {
 	if !ok {
 		return nil, true, errMalformedSASL
 	}
-	return nil, true, c.client.Login(user, secret)
+	return nil, true, c.attemptLogin(func() error { return c.client.Login(user, secret) })
 }
 
 // parseBearer reads an OAUTHBEARER message (RFC 7628): a GS2 header with an optional user name, and key-value pairs that each end with
@@ -76,17 +76,21 @@ func (c *conn) loginBearer(message []byte) (reply []byte, done bool, err error) 
 	if !ok {
 		return nil, true, errMalformedSASL
 	}
+	return nil, true, c.attemptLogin(func() error { return c.verifyBearer(user, token) })
+}
+
+func (c *conn) verifyBearer(user, token string) error {
 	transient := false
-	err = c.client.LoginVerified(user, func() (broker.Identity, error) {
+	err := c.client.LoginVerified(user, func() (broker.Identity, error) {
 		grant, err := c.g.cfg.Issuers.Verify(c.g.ctx, token)
 		c.sessionEnd = time.Now().Add(min(time.Until(grant.Expires), maxSessionLifetime))
 		transient = errors.Is(err, issuer.ErrKeysUnavailable) || errors.Is(err, wire.ErrTransientNotAccepted)
 		return grant.Identity, err
 	})
 	if transient {
-		err = wire.ErrTransientNotAccepted
+		return wire.ErrTransientNotAccepted
 	}
-	return nil, true, err
+	return err
 }
 
 // newScramExchange returns a step that keeps the state of one SCRAM conversation. An unknown user gets a fake credential, and so fails at
@@ -95,7 +99,11 @@ func (c *conn) newScramExchange(m credential.ScramMechanism) saslStep {
 	var login *broker.ScramLogin
 	var unavailable error
 	server, _ := scram.HashGeneratorFcn(m.Hash).NewServer(func(user string) (scram.StoredCredentials, error) { // it has no error
-		if login, unavailable = c.client.BeginScram(m, user); unavailable != nil {
+		unavailable = c.attemptLogin(func() (err error) {
+			login, err = c.client.BeginScram(m, user)
+			return err
+		})
+		if unavailable != nil {
 			return scram.StoredCredentials{}, unavailable
 		}
 		return scram.StoredCredentials{

@@ -24,10 +24,21 @@ const (
 	assumeDeepPipeline
 	// stayOnLeader never sends a consumer to a follower.
 	stayOnLeader
+	// repeatLogin repeats a login that has failed for a transient reason, instead of closing the connection.
+	repeatLogin
+)
+
+// kafkaJSWorkarounds is the rule for KafkaJS 2.2.4, which has no name. It sends version 2 of ApiVersions on its first connection, and none
+// on the others, so a connection has this rule until another ApiVersions arrives. aiokafka has no name either, but sends version 0.
+//   - It stays on a follower that refuses it for five minutes, and rejoins its group after each refusal. TestFollowerFetch.
+//   - It takes a connection that closes during a login for a wrong password. TestKafkaJSWaitsForItsLogin.
+const (
+	kafkaJSWorkarounds = stayOnLeader | repeatLogin
+	kafkaJSAPIVersions = 2
 )
 
 // workaroundsFor is the table of rules by the software name and version in ApiVersions. Such a rule is a last resort. Each states the
-// affected versions, the fault, and the test in test/interop/kafka that runs the client. A client without a name gets none.
+// affected versions, the fault, and the test in test/interop/kafka that runs the client. Only KafkaJS gets any without a name.
 func workaroundsFor(name, version string) workarounds {
 	switch {
 	// Seen in 4.4.0. A consumer with a regular expression asks for metadata by id. After a null name it throws, and never updates its

@@ -131,6 +131,13 @@ type rackConsumer struct {
 }
 
 func (r *zoneRig) consumerAt(node int, session bool) *rackConsumer {
+	c := r.silentConsumerAt(node, session)
+	c.Call(&kmsg.ApiVersionsRequest{})
+	return c
+}
+
+// silentConsumerAt sends no ApiVersions.
+func (r *zoneRig) silentConsumerAt(node int, session bool) *rackConsumer {
 	return &rackConsumer{&fleet.RawSession{KafkaConn: r.kafka.Connect(fleet.KafkaAddressOf(node))}, consumerRack, session}
 }
 
@@ -233,6 +240,13 @@ func TestLeaderKeepsConsumers(t *testing.T) {
 			want(software, result, func(c *rackConsumer) {
 				c.Call(&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: name, ClientSoftwareVersion: version})
 			})
+		}
+		for _, greeting := range []*kmsg.ApiVersionsRequest{nil, {Version: 2}} {
+			c := r.silentConsumerAt(1, false)
+			if greeting != nil {
+				c.Call(greeting)
+			}
+			c.want("KafkaJS", c.request(0, inT(0, 0)), "0:0-1*")
 		}
 		unchanged := func(*rackConsumer) {}
 		r.Fleet.Kill(3)

@@ -64,6 +64,7 @@ func TestFollowerFetch(t *testing.T) {
 	c := startInZones(t)
 	c.createTopic(t, topic, 1)
 	want := numbered("%d", 0, count)
+	c.client = c.open(t, kgo.ProducerBatchCompression(kgo.NoCompression())) // KafkaJS lacks snappy
 	c.produce(t, topic, want...)
 	eventually(t, "all replicas in sync", func(ctx context.Context) error {
 		p, err := c.firstPartition(ctx, topic)
@@ -101,6 +102,10 @@ func TestFollowerFetch(t *testing.T) {
 		}},
 		{"librdkafka", "same", inPython("librdkafka")},
 		{"kafka-python", "other", inPython("kafka-python")},
+		{"aiokafka", "same", inPython("aiokafka")},
+		{"KafkaJS", "other", func(t *testing.T) []string {
+			return strings.Fields(run(t, "", append(nodeJS("rack_consumer.cjs")(t), c.brokers, topic, rack, fmt.Sprint(count))...))
+		}},
 		{"sarama", "same", func(t *testing.T) []string { return readWithSarama(t, c.brokers, topic, rack, count) }},
 		{"franz-go", "same", franzGo(current)},
 		{"franz-go without sessions", "same", franzGo(current, kgo.DisableFetchSessions())},

@@ -1,9 +1,11 @@
 """Prints the first records of a partition, as a consumer in a rack: LIBRARY BROKERS TOPIC RACK COUNT."""
 
+import asyncio
 import sys
 from collections.abc import Iterator
 from itertools import islice
 
+import aiokafka
 import confluent_kafka
 import kafka
 
@@ -26,9 +28,30 @@ def read_with_kafka_python(brokers: str, topic: str, rack: str) -> Iterator[byte
         yield record.value
 
 
+def read_with_aiokafka(brokers: str, topic: str, rack: str) -> Iterator[bytes]:
+    async def start() -> aiokafka.AIOKafkaConsumer:
+        consumer = aiokafka.AIOKafkaConsumer(
+            topic, bootstrap_servers=brokers, client_rack=rack, auto_offset_reset="earliest"
+        )
+        await consumer.start()
+        return consumer
+
+    with asyncio.Runner() as runner:
+        consumer = runner.run(start())
+        try:
+            while True:
+                yield runner.run(consumer.getone()).value
+        finally:
+            runner.run(consumer.stop())
+
+
 def main() -> None:
     library, brokers, topic, rack, count = sys.argv[1:]
-    read = read_with_librdkafka if library == "librdkafka" else read_with_kafka_python
+    read = {
+        "librdkafka": read_with_librdkafka,
+        "kafka-python": read_with_kafka_python,
+        "aiokafka": read_with_aiokafka,
+    }[library]
     for value in islice(read(brokers, topic, rack), int(count)):
         print(value.decode())
 
