@@ -12,8 +12,8 @@ import (
 // The log has the sizes of the accounts of memory, and each time which of them were full since the last.
 func TestAccountsAreLogged(t *testing.T) {
 	var log bytes.Buffer
-	s := &Server{memory: memory.New(512<<20, 3, 0), log: slog.New(slog.NewTextHandler(&log, nil))}
-	s.logMemory(512 << 20)
+	s := &Server{processMemory: 512 << 20, memory: memory.New(512<<20, 3, 0), log: slog.New(slog.NewTextHandler(&log, nil))}
+	s.logMemory()
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, `process="512 MiB"`) ||
 		!strings.Contains(text, `polls="51 MiB"`) {
 		t.Error(text)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"sync"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/http"
 )
@@ -17,12 +18,11 @@ func (s *Server) serveWeb(limits *gateway.Limits, release string) error {
 		return nil
 	}
 	secure, err := s.tlsOf("http.tls", s.cfg.HTTP.TLS)
-	secure = s.hasher.Queue().LimitHandshakes(secure)
 	if err == nil && s.ports.http != nil {
-		err = s.serveHTTP(s.ports.http, secure.Clone(), release)
+		err = s.serveHTTP(s.ports.http, secure, release)
 	}
 	if err == nil && s.ports.registry != nil {
-		s.serveRegistry(limits, secure)
+		s.serveRegistry(limits, s.hasher.Queue().LimitHandshakes(secure))
 	}
 	return err
 }
@@ -33,11 +33,13 @@ func (s *Server) serveHTTP(ln net.Listener, secure *tls.Config, release string) 
 	if j := c.HTTP.JWT; j.EncodingSecret != "" && j.DecodingSecret != "" && j.EncodingSecret != j.DecodingSecret {
 		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will reject its own tokens")
 	}
+	probers := new(loginqueue.Probers)
+	secure = s.hasher.Queue().LimitHandshakesFavoring(secure, probers)
 	s.http, err = http.Serve(ln, http.Config{
 		HTTP: c.HTTP, Broker: s.broker, Admin: s.admin,
 		Logger: s.log, Memory: s.memory, TLS: secure, NodeName: s.mesh.Name(s.self), Release: release,
 		Roster: s.roster, Issuers: s.issuers, SchemaRegistry: c.SchemaRegistry, BuiltInRegistry: s.registryReader(),
-		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace,
+		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace, Probers: probers,
 	})
 	if err == nil && s.logs != nil && s.logs.telemetry != nil {
 		s.figures = s.logs.telemetry.Gather(s.http.Metrics())

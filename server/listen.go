@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"github.com/whippetmq/whippet/internal/base/socket"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/tcp"
 	"github.com/whippetmq/whippet/internal/protocol/carrier"
@@ -43,7 +44,7 @@ func (s *Server) listen(o options) (p ports, err error) {
 		}
 	}()
 	c, usual := s.cfg, defaults()
-	stream := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	stream := s.listenForClients
 	p.tcp = o.Clients
 	if p.tcp == nil && c.TCP.Enabled {
 		if p.tcp, err = stream(c.TCP.Address); err != nil {
@@ -86,6 +87,12 @@ func (s *Server) listen(o options) (p ports, err error) {
 		p.peers, err = s.listenPeers(o)
 	}
 	return p, err
+}
+
+// listenForClients opens a TCP port. Its connections' buffers count against a cgroup's limit, of which TuneRuntime leaves them a fifth.
+// That holds at least 400 stalled clients, since the kernel doubles the size.
+func (s *Server) listenForClients(address string) (net.Listener, error) {
+	return socket.Listen(address, int(min(max(s.processMemory/4096, 64<<10), 4<<20)))
 }
 
 func (s *Server) listenPeers(o options) (net.Listener, error) {

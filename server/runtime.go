@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/cgroup"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 )
 
 // TuneRuntime configures the garbage collector for a process that only runs a node. It sets a memory limit, so that the collector works
@@ -49,12 +50,27 @@ func processMemory() int64 {
 	return limit
 }
 
+// watchMemoryLimit returns a function that compares the limit of the process with the one at this time, or nil if none is read.
+func (s *Server) watchMemoryLimit(o options) func() diagnosis.MemoryLimits {
+	read := o.MemoryLimit
+	if o.Memory == 0 {
+		read = func() int64 { return memory.Limit(os.DirFS("/")) }
+	}
+	if read == nil {
+		return nil
+	}
+	atStart := read()
+	return func() diagnosis.MemoryLimits {
+		return diagnosis.MemoryLimits{Planned: s.processMemory, AtStart: atStart, Current: read()}
+	}
+}
+
 // processCores returns how much CPU the process may use, which under a quota can be a fraction of a core.
 func processCores() float64 { return min(cgroup.Cores(os.DirFS("/")), float64(runtime.GOMAXPROCS(0))) }
 
 // logMemory logs the process's memory, the replicas that it allows, and the size of each account.
-func (s *Server) logMemory(process int64) {
-	line := []any{"process", config.ByteSize(process >> 20 << 20), "max_replicas", s.maxReplicas}
+func (s *Server) logMemory() {
+	line := []any{"process", config.ByteSize(s.processMemory >> 20 << 20), "max_replicas", s.maxReplicas}
 	for i := range s.memory {
 		line = append(line, s.memory[i].Name(), config.ByteSize(s.memory[i].Size))
 	}

@@ -28,7 +28,7 @@ func (s *Server) listenRegistry(o options) (net.Listener, error) {
 	if o.SchemaRegistry != nil || address == "" {
 		return o.SchemaRegistry, nil
 	}
-	ln, err := net.Listen("tcp", address)
+	ln, err := s.listenForClients(address)
 	if err != nil {
 		return nil, fmt.Errorf("schema_registry.address: %w", err)
 	}

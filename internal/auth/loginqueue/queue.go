@@ -43,6 +43,7 @@ type Queue struct {
 	sources map[netip.Addr]*source // those with waiting jobs
 	turns   []*source              // the same; the first is next
 	// continued has the second jobs of handshakes, in order. They run before all others, so that the work of the first is not wasted.
+	// The handshakes of Probers wait here for both jobs.
 	continued []*job
 }
 
@@ -83,7 +84,7 @@ func (q *Queue) Run(ctx context.Context, from netip.Addr, work func()) error {
 // ticket says where a job waits, and what it is charged.
 type ticket struct {
 	from      netip.Addr
-	continues bool          // the client has had its turn: see Queue.continued
+	continues bool          // the client has had its turn, or needs none: see Queue.continued
 	extra     time.Duration // CPU time that follows outside of the queue
 }
 

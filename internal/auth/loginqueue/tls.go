@@ -17,13 +17,19 @@ const handshakeCost = time.Millisecond
 //
 // The configuration has GetCertificate or one certificate, or GetConfigForClient returns one that does. A nil configuration stays nil.
 func (q *Queue) LimitHandshakes(base *tls.Config) *tls.Config {
+	return q.LimitHandshakesFavoring(base, nil)
+}
+
+// LimitHandshakesFavoring is LimitHandshakes for a listener that serves health probes.
+func (q *Queue) LimitHandshakesFavoring(base *tls.Config, probers *Probers) *tls.Config {
 	if base == nil {
 		return nil
 	}
 	limited := q.limitSignatures(base)
 	limited.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		client, _ := netip.ParseAddrPort(hello.Conn.RemoteAddr().String()) // clients without an IP address share a turn
-		err := q.runInHandshake(hello, ticket{from: NetworkOf(client.Addr()), extra: handshakeCost}, func() {})
+		first := ticket{from: NetworkOf(client.Addr()), continues: probers.takePass(client.Addr()), extra: handshakeCost}
+		err := q.runInHandshake(hello, first, func() {})
 		if err != nil || base.GetConfigForClient == nil {
 			return nil, err
 		}

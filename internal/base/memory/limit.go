@@ -44,6 +44,14 @@ func Limit(root fs.FS) int64 {
 			lower(string(text), 1)
 		}
 	}
+	for dir := range cgroup.Dirs(root, "memory") { // this also has the limits of ancestors that a container cannot see
+		for line := range lines(root, path.Join(dir, "memory.stat")) {
+			inherited, found := strings.CutPrefix(line, "hierarchical_memory_limit ")
+			if found {
+				lower(inherited, 1)
+			}
+		}
+	}
 	return limit
 }
 

@@ -31,6 +31,9 @@ func TestLimit(t *testing.T) {
 		"version 1, a container that is told its path outside": {map[string]string{
 			"proc/self/cgroup": "8:memory:/docker/4711\n", "sys/fs/cgroup/memory/memory.limit_in_bytes": "536870912\n",
 		}, 512 << 20},
+		"version 1, a hidden parent": {map[string]string{
+			"sys/fs/cgroup/memory/memory.stat": "cache 4096\nhierarchical_memory_limit 536870912\nhierarchical_memsw_limit 1024\n",
+		}, 512 << 20},
 		"more than the machine has": {map[string]string{"sys/fs/cgroup/memory.max": "1099511627776\n"}, machine},
 	} {
 		t.Run(name, func(t *testing.T) {

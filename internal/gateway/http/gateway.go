@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/gateway/httpauth"
@@ -58,6 +59,8 @@ type Config struct {
 	MaxConnections int
 	// FirstRequestTimeout is how long a new connection may take to send a request.
 	FirstRequestTimeout time.Duration
+	// Probers, if not nil, learns who sends health probes.
+	Probers *loginqueue.Probers
 }
 
 // Gateway is a running listener with its connections.

@@ -71,6 +71,10 @@ func (l *listener) applyLimit(c *client) (evicted *client) {
 func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) bool {
 	c := r.Context().Value(clientKey{}).(*client)
 	c.firstRequest.Stop()
+	if g.cfg.Probers != nil && isProbe(r.URL.Path) {
+		from, _ := netip.ParseAddrPort(r.RemoteAddr) // as in a handshake, clients without an IP address count as one
+		g.cfg.Probers.Add(from.Addr())
+	}
 	if !c.probesOnly && !isProbe(r.URL.Path) && r.URL.Path != "/ping" { // probes are never refused, so Accept cannot apply the quotas
 		if err := c.auth.AdmitAddress(); err != nil {
 			(&call{g: g, w: w, r: r, client: c}).fail(err)

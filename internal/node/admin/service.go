@@ -50,6 +50,8 @@ type Config struct {
 	Machine string
 	// Crashes are those of this node before its start, by Clock.
 	Crashes diagnosis.Crashes
+	// MemoryLimits returns those of this node; nil = they are unknown.
+	MemoryLimits func() diagnosis.MemoryLimits
 	// SchemaRegistry is the URL of this node's registry listener, or "".
 	SchemaRegistry string
 	// Certificates returns the state of this node's certificates without blocking; nil = it has none.

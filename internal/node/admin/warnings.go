@@ -56,6 +56,9 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	now, node := time.Now(), s.cfg.Peers.Name(s.cfg.Peers.Self())
 	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v),
 		s.registryWarnings(v), s.cfg.Crashes.Findings(s.nodeTime(), node))
+	if s.cfg.MemoryLimits != nil {
+		found = append(found, s.cfg.MemoryLimits().Findings(node)...)
+	}
 	for _, c := range s.Certificates() {
 		if c.Warning != "" {
 			found = append(found, diagnosis.OfCertificate(node, c.Warning))

@@ -20,6 +20,7 @@ const (
 	NodeNotReady        Kind = "node_not_ready"
 	UnderReplicated     Kind = "under_replicated"
 	NodeCrashing        Kind = "node_crashing"
+	MemoryLimitChanged  Kind = "memory_limit_changed"
 	DiskFilling         Kind = "disk_filling"
 	GroupLosingRecords  Kind = "group_losing_records"
 	QueueDropping       Kind = "queue_dropping"
@@ -55,6 +56,7 @@ var kinds = []struct {
 	{NodeNotReady, true, "Nodes not ready"},
 	{UnderReplicated, true, "Under-replicated partitions"},
 	{NodeCrashing, false, "Nodes that keep crashing"},
+	{MemoryLimitChanged, false, "Nodes whose memory limit has changed"},
 	{DiskFilling, false, "Disks that will be full within a day"},
 	{GroupLosingRecords, false, "Groups losing unread records"},
 	{QueueDropping, false, "Queues that drop jobs"},

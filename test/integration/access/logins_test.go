@@ -5,13 +5,17 @@ import (
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"net"
+	"net/http"
 	"net/netip"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/quic-go/quic-go"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
@@ -121,6 +125,86 @@ func TestEveryListenersHandshakesWaitInTheLoginQueue(t *testing.T) {
 	expect(false)
 	release()
 	expect(true)
+}
+
+func TestProbesPassTheLoginQueue(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		ca := testca.New(t, "ca")
+		own := ca.Issue(pkix.Name{CommonName: "node"})
+		node := f.StartStandalone(func(c *server.Config) {
+			c.HTTP.Enabled = true
+			c.HTTP.TLS = config.TLS{Enabled: true, CertFile: own.CertFile, KeyFile: own.KeyFile}
+		})
+		dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return f.Dialer()(ctx, fleet.HostOf(1)+":3000")
+		}
+		transport := &http.Transport{DialContext: dial, TLSClientConfig: ca.Client(nil), DisableKeepAlives: true}
+		answers := func(path string) bool {
+			reply, err := (&http.Client{Transport: transport, Timeout: time.Second}).Get("https://localhost" + path)
+			return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
+		}
+		flood := func() (stop func()) {
+			g := task.NewGroup()
+			for i := range 200 * node.Logins.Limits().Workers {
+				from := netip.AddrFrom4([4]byte{10, 9, byte(i >> 8), byte(i)})
+				g.Run(func(ctx context.Context) {
+					for ctx.Err() == nil {
+						_ = node.Logins.Run(ctx, from, func() { time.Sleep(20 * time.Millisecond) })
+					}
+				})
+			}
+			synctest.Wait()
+			return g.Close
+		}
+		for _, path := range []string{"/ping", "/healthz"} {
+			if !answers(path) {
+				t.Fatalf("%s fails on an idle node", path)
+			}
+			stop := flood()
+			for range 3 {
+				got := answers(path)
+				if got != (path == "/healthz") {
+					t.Errorf("during a backlog of 4 s, %s is answered in time: %t", path, got)
+				}
+			}
+			stop()
+		}
+	})
+}
+
+func TestKafkaLoginDuringABacklog(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		greeting *kmsg.ApiVersionsRequest
+		waits    bool
+	}{
+		"KafkaJS's first connection": {&kmsg.ApiVersionsRequest{Version: 2}, true},
+		"KafkaJS's later ones":       {nil, true},
+		"aiokafka":                   {&kmsg.ApiVersionsRequest{}, false},
+		"a named client":             {&kmsg.ApiVersionsRequest{Version: 3, ClientSoftwareName: "kgo", ClientSoftwareVersion: "1"}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				node := f.StartStandalone(fleet.WithKafka)
+				fleet.Login(t, node).Must(&wire.CreateUser{Username: "app", Password: "secret", Status: wire.UserActive}, nil)
+				conn := fleet.NewRawKafka(f, 1).Connect(fleet.KafkaAddressOf(1))
+				if c.greeting != nil {
+					conn.Call(c.greeting)
+				}
+				conn.Call(&kmsg.SASLHandshakeRequest{Version: 1, Mechanism: "PLAIN"})
+				release := occupyLoginQueue(t, node)
+				defer release()
+				time.AfterFunc(20*time.Second, release)
+				login := &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte("\x00app\x00secret")}
+				conn.Send(login)
+				reply, err := conn.Receive(login)
+				if (err == nil) != c.waits || err == nil && reply.(*kmsg.SASLAuthenticateResponse).ErrorCode != 0 {
+					t.Errorf("got %+v, %v", reply, err)
+				}
+			})
+		})
+	}
 }
 
 // deafConn is a client that sends its ClientHello, and then does not continue.

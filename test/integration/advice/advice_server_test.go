@@ -142,6 +142,8 @@ func nodeAdvice() []adviceCase {
 			o.Stop(1) // a changed limit needs a restart
 			o.restart(1)
 		}}},
+		memoryAdvice(512<<20, "may be killed"),
+		memoryAdvice(2<<30, "does not use the rest"),
 	}
 }
 

@@ -1,0 +1,33 @@
+package diagnosis
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/base/units"
+)
+
+// MemoryLimits are the sizes that decide whether a node's budgets still fit its process.
+type MemoryLimits struct {
+	// Planned is the base of the budgets. It is less than AtStart if GOMEMLIMIT has lowered it.
+	Planned int64
+	// AtStart and Current are the limits of the process.
+	AtStart, Current int64
+}
+
+// Findings warns of a limit that has changed by over a tenth, since the memory of a virtual machine varies a little.
+func (m MemoryLimits) Findings(node string) []Finding {
+	tolerance := m.Planned / 10
+	var effect string
+	switch {
+	case m.Current < m.Planned-tolerance:
+		effect = "so it may be killed"
+	case m.Planned == m.AtStart && m.Current-tolerance > m.Planned:
+		effect = "so it does not use the rest"
+	default:
+		return nil
+	}
+	return []Finding{nodeFinding(MemoryLimitChanged, node, time.Time{},
+		fmt.Sprintf("%s now has %s of memory, but plans with %s, %s.", node, units.Size(uint64(m.Current)), units.Size(uint64(m.Planned)), effect),
+		advise("Restart the node, or restore its former limit."))}
+}
