@@ -9,7 +9,8 @@
 //     before or after any other frame, but not after the next link has come up.
 //   - The other has the calls that may be large ([Transport.CallLarge]). Small calls and answers overtake large ones (large_frames.go).
 //
-// If a peer's machine does not answer, the connections to it go through a third node that reaches both (relay.go).
+// If a peer's machine does not answer, the connections to it go through a third node that reaches both (relay.go). If its name
+// fails, they go to the IP address from which it has connected (origin.go).
 //
 // # Hello
 //

@@ -71,7 +71,9 @@ func (p *peer) connect(ctx context.Context, purpose Purpose) (net.Conn, error) {
 	case r := <-direct:
 		if !noAnswer(r.err) {
 			p.unanswered.Store(false)
-			if mayRelay && errors.Is(r.err, syscall.ECONNREFUSED) { // only a third node can tell a firewall from a stopped peer
+			// Only a third node can tell a firewall from a stopped peer, and it may know the origin of a peer whose name fails.
+			_, unresolved := errors.AsType[*net.DNSError](r.err)
+			if mayRelay && (unresolved || errors.Is(r.err, syscall.ECONNREFUSED)) {
 				if relayed := p.connectRelayed(ctx, purpose); relayed != nil {
 					return relayed, nil
 				}
