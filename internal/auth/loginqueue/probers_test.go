@@ -3,12 +3,13 @@ package loginqueue
 import (
 	"net/netip"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 func TestProbersTakeABoundedShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		var p Probers
 		address := func(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}) }
 		for i := range maxProbers + 1 {

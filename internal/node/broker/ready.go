@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/group"
-	"github.com/whippetmq/whippet/internal/base/health"
 	"github.com/whippetmq/whippet/internal/base/task"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -164,7 +163,7 @@ func (b *Broker) ComputeReadiness() Readiness {
 	}
 	b.addCoordinators(&r)
 	b.addObjectStore(&r)
-	r.DiskFull = b.cfg.Peers.Node(b.cfg.Peers.Self()).Faults().Has(health.DiskFull)
+	r.DiskFull = b.cfg.Peers.Node(b.cfg.Peers.Self()).Full()
 	r.Ready = r.Ready && !r.DiskFull
 	return r
 }

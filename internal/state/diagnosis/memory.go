@@ -27,7 +27,7 @@ func (m MemoryLimits) Findings(node string) []Finding {
 	default:
 		return nil
 	}
-	return []Finding{nodeFinding(MemoryLimitChanged, node, time.Time{},
-		fmt.Sprintf("%s now has %s of memory, but plans with %s, %s.", node, units.Size(uint64(m.Current)), units.Size(uint64(m.Planned)), effect),
-		advise("Restart the node, or restore its former limit."))}
+	text := fmt.Sprintf("%s now has %s of memory, but plans with %s, %s.",
+		node, units.Size(uint64(m.Current)), units.Size(uint64(m.Planned)), effect)
+	return []Finding{nodeFinding(MemoryLimitChanged, node, time.Time{}, text, advise("Restart the node, or restore its former limit."))}
 }
