@@ -48,7 +48,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Upkeep: s.upkeep, KafkaPartitions: int(c.Kafka.DefaultPartitions), KafkaTopicConfigs: c.Kafka.DefaultTopicConfigs,
 		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(), Machine: c.Machine,
 		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) }, OutOfInodes: s.host.OutOfInodes, Crashes: s.crashes,
-		MemoryLimits: s.watchMemoryLimit(o),
+		MemoryLimits: s.watchMemoryLimit(o), LinkRejection: s.mesh.Rejection,
 	})
 	if o.Extend != nil {
 		o.Extend(controls{s}.Parts())

@@ -11,6 +11,8 @@ type Limits struct {
 	Bodies BodyBudget
 	// MaxConnections is the number of connections; 0 = no limit.
 	MaxConnections int
+	// Refused, if not nil, is called for each connection beyond that.
+	Refused func()
 
 	connections atomic.Int64
 }
@@ -24,6 +26,9 @@ func NewLimits(accounts *memory.Accounts, maxConnections int) *Limits {
 func (l *Limits) AddConnection() bool {
 	if n := l.connections.Add(1); l.MaxConnections > 0 && n > int64(l.MaxConnections) {
 		l.RemoveConnection()
+		if l.Refused != nil {
+			l.Refused()
+		}
 		return false
 	}
 	return true

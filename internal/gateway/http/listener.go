@@ -11,6 +11,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -88,6 +89,7 @@ func (g *Gateway) admit(w http.ResponseWriter, r *http.Request) bool {
 	if isProbe(r.URL.Path) {
 		return true
 	}
+	g.cfg.Broker.ObserveRefusal(diagnosis.ConnectionLimit{})
 	(&call{g: g, w: w, r: r, client: c}).fail(errTooManyConnections)
 	return false
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 )
 
 // Config configures a Gateway. The fields from Scram on are optional.
@@ -147,6 +148,7 @@ func (g *Gateway) accept(aborted context.Context, ln Listener) {
 		case ln.MaxConnections > 0 && open.Load() >= ln.MaxConnections:
 			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: connections_max of the Kafka listener reached",
 				"listener", ln.Name, "limit", ln.MaxConnections)
+			g.cfg.Broker.ObserveRefusal(diagnosis.ConnectionLimit{Listener: ln.Name})
 			_ = nc.Close()
 		case !g.cfg.Limits.AddConnection():
 			g.warnings.Log(g.cfg.Logger.Warn, "connection refused: message_bus.connections_max reached", "limit", g.cfg.Limits.MaxConnections)

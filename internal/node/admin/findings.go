@@ -49,6 +49,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 	}
 	for _, check := range []func(context.Context) []finding{
 		s.certificateFindings,
+		s.linkFindings,
 		s.recoveryFindings,
 		s.divergenceFindings,
 		s.segmentFindings,
@@ -141,6 +142,22 @@ func (s *Service) stalledDiskFindings(context.Context) []finding {
 	}
 	return []finding{{Problem: "the disk hangs, and a flush has not returned: check the disk and any storage that the nodes share; " +
 		"the node resumes by itself"}}
+}
+
+// linkFindings reports the nodes that run, but with which this one cannot complete a handshake.
+func (s *Service) linkFindings(context.Context) (found []finding) {
+	if s.cfg.LinkRejection == nil {
+		return nil
+	}
+	const problem = "%s is running, but its link is rejected (%v): compare cluster.auth and cluster.tls, and restart the node whose " +
+		"settings differ"
+	for _, node := range s.cfg.Peers.Others() {
+		err := s.cfg.LinkRejection(node)
+		if err != nil {
+			found = append(found, finding{Problem: fmt.Sprintf(problem, s.cfg.Peers.Name(node), err)})
+		}
+	}
+	return found
 }
 
 // storageFindings reports the replicas of this node that wait for the end of a storage error.

@@ -50,6 +50,8 @@ type Config struct {
 	Machine string
 	// Crashes are those of this node before its start, by Clock.
 	Crashes diagnosis.Crashes
+	// LinkRejection is [cluster.Mesh.Rejection]; nil = no link is rejected.
+	LinkRejection func(node uint64) error
 	// MemoryLimits returns those of this node; nil = they are unknown.
 	MemoryLimits func() diagnosis.MemoryLimits
 	// SchemaRegistry is the URL of this node's registry listener, or "".

@@ -64,7 +64,9 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 			found = append(found, diagnosis.OfCertificate(node, c.Warning))
 		}
 	}
-	if v.cat.Authorize(v.who, metadata.ActionReadQuotas, metadata.ClusterResource()).Allowed() {
+	seesQuotas := v.cat.Authorize(v.who, metadata.ActionReadQuotas, metadata.ClusterResource()).Allowed()
+	found = append(found, s.cfg.Broker.RefusalFindings(seesQuotas)...)
+	if seesQuotas {
 		for _, t := range s.cfg.Broker.Throttles() {
 			found = append(found, diagnosis.OfThrottle(now, t)...)
 		}

@@ -136,16 +136,17 @@ type Broker struct {
 
 	commands map[wire.Code]*Command // immutable once there are connections
 
-	meta     *store.Replica // of the metadata group
-	pacer    pacer
-	logouts  *semaphore.Weighted // in flight to the metadata leader
-	parking  *parking
-	fetches  *Fetches
-	refusals *refusals
-	ready    readiness
-	meters   meters
-	leases   leases
-	quotas   nodeQuotas
+	meta               *store.Replica // of the metadata group
+	pacer              pacer
+	logouts            *semaphore.Weighted // in flight to the metadata leader
+	parking            *parking
+	fetches            *Fetches
+	refusals           *refusals
+	ready              readiness
+	meters             meters
+	leases             leases
+	refusedConnections refusalHistory
+	quotas             nodeQuotas
 
 	producerIDs producerIDs
 	kafkaOrder  coordinator.Connections

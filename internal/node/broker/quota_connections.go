@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/base/loglimit"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
@@ -52,12 +53,12 @@ func (c *Conn) AdmitAddress() error {
 		limits := quotas.ForAddress(address)
 		if rate := limits[quota.ConnectionCreationRate].Value; rate != 0 &&
 			!c.b.quotas.limiter.Address(address).Await(c.ctx, quota.ConnectionCreationRate, 1, connectionDelay, nil) {
-			return c.refuseConnection(quota.ConnectionCreationRate, rate)
+			return c.refuseConnection(diagnosis.ConnectionLimit{Address: address, Quota: quota.ConnectionCreationRate}, rate)
 		}
 		limit = limits[quota.ConnectionsMax].Value
 	}
 	if !c.b.quotas.connections.addAddress(&c.quotas.counted, address, limit) {
-		return c.refuseConnection(quota.ConnectionsMax, limit)
+		return c.refuseConnection(diagnosis.ConnectionLimit{Address: address, Quota: quota.ConnectionsMax}, limit)
 	}
 	return nil
 }
@@ -73,7 +74,8 @@ func (c *Conn) AdmitUser(who Identity) error {
 		limit = cat.Quotas().ForClient(u.Name, "")[quota.ConnectionsMax].Value
 	}
 	if !counts.addUser(&c.quotas.counted, user, limit) {
-		return c.refuseConnection(quota.ConnectionsMax, limit, "user", c.b.userName(who.User))
+		name := c.b.userName(who.User)
+		return c.refuseConnection(diagnosis.ConnectionLimit{User: name, Quota: quota.ConnectionsMax}, limit, "user", name)
 	}
 	return nil
 }
@@ -89,10 +91,11 @@ func (k *KafkaConn) AdmitUser() error {
 	return nil
 }
 
-func (c *Conn) refuseConnection(k quota.Key, limit float64, attrs ...any) error {
+func (c *Conn) refuseConnection(by diagnosis.ConnectionLimit, limit float64, attrs ...any) error {
+	c.b.ObserveRefusal(by)
 	c.b.quotas.connections.refusals.Log(c.b.cfg.Logger.Warn, "connection refused: quota exceeded",
-		append(attrs, "address", c.peer.Address.String(), "quota", k.String(), "limit", limit)...)
-	return &QuotaError{Key: k}
+		append(attrs, "address", c.peer.Address.String(), "quota", by.Quota.String(), "limit", limit)...)
+	return &QuotaError{Key: by.Quota}
 }
 
 // addAddress returns false if a limit other than 0 has been reached.

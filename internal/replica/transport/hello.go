@@ -266,6 +266,9 @@ func (t *Transport) welcome(conn net.Conn, own *Hello) (Hello, error) {
 	}
 	theirProof := make([]byte, sha256.Size)
 	if _, err := io.ReadFull(conn, theirProof); err != nil {
+		if peer.secret != 0 && peer.secret != own.secret { // the dialer has found that out first
+			return Hello{}, t.otherSecret(&peer)
+		}
 		return Hello{}, fmt.Errorf("transport: %s closed the connection, see its log for the reason: %w", t.name(peer.NodeID), err)
 	}
 	if !t.proven(theirProof, sideDialler, theirs, mine) {

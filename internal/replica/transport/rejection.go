@@ -38,11 +38,24 @@ func isRejection(err error) bool {
 		errors.As(err, new(tls.RecordHeaderError))
 }
 
+// Rejection returns why a node that answers has no link, if the two do not accept each other's certificate, secret or version.
+func (t *Transport) Rejection(node uint64) error {
+	p := t.peer(node)
+	if p == nil || p.up() || p.unanswered.Load() {
+		return nil
+	}
+	err := p.rejection.Load()
+	if err == nil {
+		return nil
+	}
+	return *err
+}
+
 // recordRejection takes the result of a link's dial. A broken connection changes nothing, because a reset can overtake a TLS alert.
 func (p *peer) recordRejection(err error) {
 	if isRejection(err) {
-		p.rejected.Store(true)
+		p.rejection.Store(&err)
 	} else if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
-		p.rejected.Store(false)
+		p.rejection.Store(nil)
 	}
 }

@@ -30,7 +30,7 @@ const (
 // holds for a node that answers, but whose handshakes end in a rejection, or whose own connections do not arrive.
 func (t *Transport) Unreachable(node uint64) bool {
 	p := t.peer(node)
-	return p != nil && ((p.unanswered.Load() || p.rejected.Load()) && !p.up() || p.oneWay())
+	return p != nil && ((p.unanswered.Load() || p.rejection.Load() != nil) && !p.up() || p.oneWay())
 }
 
 // Stopped reports whether there is no link to a node, and its machine refuses connections.

@@ -325,6 +325,16 @@ func testCallsOfALostLink(t *testing.T, nw *network) {
 	receive(t, "word of the loss", a.lost)
 }
 
+func TestAcceptorNamesAnotherSecret(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, nw *network) {
+		a, _ := nw.pair(t, func(c *Config) { c.Peers[0].Address = "" }, func(c *Config) { c.Secret = []byte(strings.Repeat("b", 32)) })
+		eventually(t, "a refusal", func() bool { return strings.Contains(a.log.String(), "peer link: refused") })
+		if !strings.Contains(a.log.String(), "node-2 uses a different secret") {
+			t.Errorf("the log lacks the cause: %s", a.log)
+		}
+	})
+}
+
 func TestRefusals(t *testing.T) {
 	cases := []struct {
 		name string

@@ -26,6 +26,7 @@ const (
 	QueueDropping       Kind = "queue_dropping"
 	TransactionBlocking Kind = "transaction_blocking"
 	GroupRebalancing    Kind = "group_rebalancing"
+	ConnectionsRefused  Kind = "connections_refused"
 	TenantThrottled     Kind = "tenant_throttled"
 	GroupStuck          Kind = "group_stuck"
 	GroupFallingBehind  Kind = "group_falling_behind"
@@ -63,6 +64,7 @@ var kinds = []struct {
 	{DeadLettersBlocked, false, "Queues that cannot send dead letters"},
 	{TransactionBlocking, false, "Topics blocked by an open transaction"},
 	{GroupRebalancing, false, "Groups that keep rebalancing"},
+	{ConnectionsRefused, false, "Limits that refuse connections"},
 	{TenantThrottled, false, "Throttled users"},
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},

@@ -36,7 +36,7 @@ type remedies map[string]func(*operator)
 
 func adviceCases() []adviceCase {
 	return slices.Concat(nodeAdvice(), layoutAdvice(), placementAdvice(), machineAdvice(), spaceAdvice(), diskAdvice(), tierAdvice(),
-		groupAdvice(), queueAdvice(), accessAdvice(), serviceAdvice())
+		groupAdvice(), queueAdvice(), accessAdvice(), connectionAdvice(), serviceAdvice())
 }
 
 func TestEveryKindOfFindingHasACase(t *testing.T) {
