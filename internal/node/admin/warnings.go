@@ -74,6 +74,8 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	for _, m := range s.cfg.Mirrors.Metrics().Topics {
 		if t := v.cat.KafkaTopic(m.Topic); v.mayTopic(metadata.ActionRoute, t) {
 			found = append(found, diagnosis.OfMirrorLag(now, v.cat, t, time.Duration(m.LagSeconds*float64(time.Second)), m.Failing)...)
+			loss := diagnosis.MirrorLoss{Skipped: m.SkippedOffsets, LastSkip: m.LastSkip, Stranded: m.StrandedOffsets}
+			found = append(found, loss.Findings(now, m.Mirror, t)...)
 		}
 	}
 	warnings := &nodeWarnings{Findings: diagnosis.Limit(found), Queues: s.ledQueues(v)}

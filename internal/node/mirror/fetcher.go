@@ -311,7 +311,11 @@ func (f *fetcher) appended(s *session, held int, skipped uint64, err error) {
 	f.c.mu.Lock()
 	defer f.c.mu.Unlock()
 	s.copy.appending, f.appending = s.copy.appending-held, f.appending-held
-	if s.copy.totals.skipped += skipped; err != nil {
+	if skipped > 0 {
+		s.copy.totals.skipped += skipped
+		s.copy.totals.lastSkip = time.Now()
+	}
+	if err != nil {
 		s.end(fmt.Errorf("append to the local log: %w", err))
 	} else if s.phase != ended {
 		s.copy.problem, s.copy.backoff = nil, 0

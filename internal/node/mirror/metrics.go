@@ -24,6 +24,7 @@ type TopicMetrics struct {
 	Failing       bool // the last attempt to copy some partition has failed
 
 	Bytes, ForwardedBytes, SkippedOffsets, StrandedOffsets uint64
+	LastSkip                                               time.Time
 }
 
 // Metrics does no I/O.
@@ -56,7 +57,7 @@ func (c *copier) metrics() map[uint64]TopicMetrics {
 	defer c.mu.Unlock()
 	topics, now := make(map[uint64]TopicMetrics, len(c.totals)), c.Clock.Now()
 	for created, t := range c.totals {
-		topics[created] = TopicMetrics{Bytes: t.bytes, ForwardedBytes: t.forwardedBytes, SkippedOffsets: t.skipped}
+		topics[created] = TopicMetrics{Bytes: t.bytes, ForwardedBytes: t.forwardedBytes, SkippedOffsets: t.skipped, LastSkip: t.lastSkip}
 	}
 	for _, pc := range c.copies {
 		if t := topics[pc.topic.Created]; pc.topic.ReadOnly() {

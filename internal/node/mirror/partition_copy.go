@@ -40,7 +40,10 @@ type partitionCopy struct {
 }
 
 // topicTotals count what a node has done for a topic since its start.
-type topicTotals struct{ bytes, forwardedBytes, skipped uint64 }
+type topicTotals struct {
+	bytes, forwardedBytes, skipped uint64
+	lastSkip                       time.Time
+}
 
 // setTopic adopts a newer version of the topic, and ends the session unless the topic is to be copied.
 func (c *partitionCopy) setTopic(t *metadata.Topic, paused bool) {

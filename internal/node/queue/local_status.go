@@ -106,13 +106,15 @@ func (q *Local) deadLetterFailure() error {
 func (q *Local) observe() {
 	d := q.dispatcher
 	attended := d.HasLocks() || q.waiters.Len()+q.standby.Len() > 0
-	var fullWindow uint64
+	var fullWindow, blockedWindow uint64
 	if q.allowDelays && d.DelaysFillWindow() {
 		fullWindow = q.config.Window
+	} else if d.LiveMessagesFillWindow() {
+		blockedWindow = q.config.Window
 	}
 	q.history.Observe(time.Duration(q.now)*time.Microsecond, diagnosis.QueueSample{
 		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
-		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow,
+		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow, BlockedWindow: blockedWindow,
 		HasDead: d.HasDead(), DeadLettered: d.Counters.DeadLettered,
 	})
 }

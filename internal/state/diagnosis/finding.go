@@ -32,8 +32,10 @@ const (
 	GroupFallingBehind  Kind = "group_falling_behind"
 	DeadLettersBlocked  Kind = "dead_letters_blocked"
 	QueueFull           Kind = "queue_full"
+	QueueBlocked        Kind = "queue_blocked"
 	QueueWithoutWorker  Kind = "queue_without_worker"
 	MirrorStopped       Kind = "mirror_stopped"
+	MirrorLosingRecords Kind = "mirror_losing_records"
 	UnfinishedRestore   Kind = "unfinished_restore"
 	SchemaRegistry      Kind = "schema_registry"
 	Tiering             Kind = "tiering"
@@ -69,8 +71,10 @@ var kinds = []struct {
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},
 	{QueueFull, false, "Queues full of delayed jobs"},
+	{QueueBlocked, false, "Queues blocked by unfinished jobs"},
 	{QueueWithoutWorker, false, "Queues without a worker"},
 	{MirrorStopped, false, "Stopped mirrors"},
+	{MirrorLosingRecords, false, "Mirrors that lack records of their source"},
 	{UnfinishedRestore, false, "Topics with an unfinished restore"},
 	{SchemaRegistry, false, "Problems of the schema registry"},
 	{Tiering, false, "Problems of tiered storage"},

@@ -14,6 +14,8 @@ const (
 	dropMemory = 15 * time.Minute
 	// fullReportPeriod is how long a full window is reported. It opens for a moment whenever a job is finished.
 	fullReportPeriod = time.Minute
+	// blockedWindowAfter exceeds fullReportPeriod, so that a burst goes unreported.
+	blockedWindowAfter = 2 * time.Minute
 )
 
 // QueueHistory is what a primary remembers of a queue in one partition. Times are those of a monotonic clock.
@@ -21,7 +23,7 @@ type QueueHistory struct {
 	begun, waiting     bool
 	attended, emptyAt  time.Duration
 	discarded, trimmed dropHistory
-	full               fullHistory
+	full, blocked      fullHistory
 	dead               deadHistory
 }
 
@@ -32,6 +34,8 @@ type QueueSample struct {
 	Discarded, Trimmed uint64 // totals
 	// FullWindow is the limit of tracked jobs, if newer jobs wait because delayed ones have reached it. Otherwise it is 0.
 	FullWindow uint64
+	// BlockedWindow is the same for jobs that await a retry or their key.
+	BlockedWindow uint64
 	// HasDead means that rejected jobs have yet to reach the dead-letter topic. DeadLettered is the total of those that have.
 	HasDead      bool
 	DeadLettered uint64
@@ -101,6 +105,7 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 	h.discarded.observe(now, s.Discarded)
 	h.trimmed.observe(now, s.Trimmed)
 	h.full.observe(now, s.FullWindow)
+	h.blocked.observe(now, s.BlockedWindow)
 	h.dead.observe(now, s.HasDead, s.DeadLettered+s.Discarded)
 }
 
@@ -108,6 +113,7 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 func (h *QueueHistory) State(now time.Duration, backlog, dead uint64) Queue {
 	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
 	q.FullWindow = h.full.recent(now)
+	q.BlockedWindow = h.blocked.recent(now)
 	q.Dead = h.dead.stalled(now, dead)
 	if h.waiting {
 		q.Waiting = Jobs{backlog, now - h.emptyAt}
@@ -123,6 +129,8 @@ type Jobs struct {
 
 func (j Jobs) plus(k Jobs) Jobs { return Jobs{j.Count + k.Count, max(j.Age, k.Age)} }
 
+func (j Jobs) atLeast(k Jobs) Jobs { return Jobs{max(j.Count, k.Count), max(j.Age, k.Age)} }
+
 // Queue is the state of a queue in some partitions of a topic. Nodes exchange it as JSON.
 type Queue struct {
 	Topic                       Topic
@@ -130,8 +138,8 @@ type Queue struct {
 	Partitions                  int
 	Unattended                  time.Duration // since a worker was last seen
 	Waiting, Discarded, Trimmed Jobs
-	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it.
-	FullWindow Jobs `json:",omitzero"`
+	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it, and BlockedWindow where others have.
+	FullWindow, BlockedWindow Jobs `json:",omitzero"`
 	// Dead has the rejected jobs of the partitions that have not sent a dead letter for a while, and DeadLetterError one of their errors.
 	Dead            Jobs   `json:",omitzero"`
 	DeadLetterError string `json:",omitzero"`
@@ -150,7 +158,8 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q := &merged[i]
 		q.Partitions, q.Unattended = q.Partitions+p.Partitions, min(q.Unattended, p.Unattended)
 		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
-		q.FullWindow = Jobs{max(q.FullWindow.Count, p.FullWindow.Count), max(q.FullWindow.Age, p.FullWindow.Age)}
+		q.FullWindow = q.FullWindow.atLeast(p.FullWindow)
+		q.BlockedWindow = q.BlockedWindow.atLeast(p.BlockedWindow)
 		q.Dead = q.Dead.plus(p.Dead)
 		q.DeadLetterError = cmp.Or(q.DeadLetterError, p.DeadLetterError)
 	}
@@ -179,12 +188,22 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 			advise("Add workers, raise the topic's retention, or run %s.", command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)))
 	}
 	if q.FullWindow.Count > 0 {
-		remedy := "They start as the delayed ones are finished. To keep new jobs from waiting, use a topic for each length of delay."
-		if q.FullWindow.Count < share.MaxWindow {
-			remedy = "The node's memory for queues has lowered that limit. Give the nodes more memory, or add nodes."
-		}
 		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+
-			"they are due.", advise("%s For details, run %s.", remedy, command("queue get %s %s", q.Topic.Name, q.Name)))
+			"they are due.", q.windowAdvice(q.FullWindow,
+			"They start as the delayed ones are finished. To keep new jobs from waiting, use a topic for each length of delay."))
+	}
+	if q.BlockedWindow.Age >= blockedWindowAfter {
+		add(QueueBlocked, q.BlockedWindow, "has reached its limit of %s that await a retry, their key or their worker in a partition, so "+
+			"newer ones wait.", q.windowAdvice(q.BlockedWindow,
+			"Fix what makes the handlers fail or hang. In an ordered queue, each such job also holds up the later ones of its key."))
 	}
 	return found
+}
+
+// windowAdvice replaces a remedy if a lack of memory has lowered the limit.
+func (q Queue) windowAdvice(limit Jobs, remedy string) Step {
+	if limit.Count < share.MaxWindow {
+		remedy = "The node's memory for queues has lowered that limit. Give the nodes more memory, or add nodes."
+	}
+	return advise("%s For details, run %s.", remedy, command("queue get %s %s", q.Topic.Name, q.Name))
 }

@@ -202,6 +202,11 @@ func (d *Dispatcher) windowFull() bool {
 // DelaysFillWindow reports whether newer messages wait for a full window that has more delayed ones than dead ones.
 func (d *Dispatcher) DelaysFillWindow() bool { return d.delayed > d.dead && d.windowFull() }
 
+// LiveMessagesFillWindow reports whether newer messages wait for a full window of which at most half is dead.
+func (d *Dispatcher) LiveMessagesFillWindow() bool {
+	return 2*d.dead <= d.cfg.Window && d.windowFull()
+}
+
 // Status counts the unfinished messages.
 func (d *Dispatcher) Status() Status {
 	start := d.ranges[0].From

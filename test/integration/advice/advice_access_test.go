@@ -88,6 +88,13 @@ func accessAdvice() []adviceCase {
 				o.setConfig("max.message.bytes", "3000")
 				o.Must(o.sendWithKafka("s.t", 2000))
 			},
+			"#refused-requests: usually a mirror topic that is not [promoted]": func(o *operator) {
+				o.startMirror()
+				o.whippet("mirror update m --no-forward")
+				o.expectListed(fmt.Sprint(o.sendWithKafka("t", 1)), refusedRequests, "NOT_ENOUGH_REPLICAS")
+				o.Promote("t")
+				o.Must(o.sendWithKafka("t", 1))
+			},
 			"#refused-requests: A compacted topic needs a key": func(o *operator) {
 				o.createOrders("--set cleanup.policy=compact")
 				_, _, refusal := o.pipe("a\n", "topic produce orders")

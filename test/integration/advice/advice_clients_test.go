@@ -228,6 +228,11 @@ func (o *operator) expectNextOffset(want int64, options ...kgo.Opt) {
 // queueAdvice has the problems of the queue q.
 func queueAdvice() []adviceCase {
 	startWorker := func(o *operator) { o.workOnQueue() }
+	fixHandlers := remedies{"Fix what makes the handlers fail": func(o *operator) {
+		o.runbook("WhippetQueueFull", "Fix what makes the handlers fail")
+		o.inspect("queue get", "new messages wait")
+		o.workInBatches("s", "t")
+	}}
 	return []adviceCase{
 		{diagnosis.QueueWithoutWorker, "and no worker", 1, func(o *operator) {
 			o.whippet("queue create s.t q")
@@ -284,6 +289,8 @@ func queueAdvice() []adviceCase {
 			o.inspect("queue get", "32768")
 			o.workInBatches("s", "t")
 		}}},
+		{diagnosis.QueueBlocked, "limit of 32768 jobs", 1, func(o *operator) { o.failJobs("") }, fixHandlers},
+		{diagnosis.QueueBlocked, "limit of 32768 jobs", 1, func(o *operator) { o.failJobs("--order-by-key") }, fixHandlers},
 	}
 }
 
@@ -329,4 +336,29 @@ func (o *operator) workInBatches(stream, topic string) {
 		}
 		_ = q.Acknowledge(ctx, acks...)
 	})
+}
+
+// failJobs sends more jobs of many keys than a partition tracks. Those that a worker gets are retried in a quarter of an hour.
+func (o *operator) failJobs(flags string) {
+	o.whippet("queue create s.t q " + flags)
+	var sent []client.Message
+	for i := range 32768 + 1 {
+		sent = append(sent, client.Message{Payload: []byte("job"), Headers: wire.KeyHeaders(fmt.Append(nil, i%4096), false)})
+	}
+	for batch := range slices.Chunk(sent, 1000) {
+		o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), batch...))
+	}
+	q := o.Admin.Queue("s", "t", "q")
+	for {
+		jobs, err := q.Receive(o.ctx, 1000, time.Second)
+		o.Must(err)
+		if len(jobs) == 0 {
+			return
+		}
+		var retries []wire.Acknowledgement
+		for _, job := range jobs {
+			retries = append(retries, job.Release(15*time.Minute, nil))
+		}
+		o.Must(q.Acknowledge(o.ctx, retries...))
+	}
 }

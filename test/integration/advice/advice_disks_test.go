@@ -48,6 +48,19 @@ func diskAdvice() []adviceCase {
 				o.Restart(3)
 			},
 		}},
+		{diagnosis.NodeProblem, "compaction is failing", 1, func(o *operator) {
+			o.createOrders("--set cleanup.policy=compact")
+			for key := range 6 {
+				o.Must(o.sendKeyed(key % 3))
+			}
+			o.Stop(1) // empties the cache
+			o.restart(1)
+			o.failOperations(1, vfs.OpRead, o.dirOfOrders(1))
+			o.whippet("topic alter-config orders --set segment.ms=1000")
+		}, remedies{`see "compaction failed" in the node's log`: func(o *operator) {
+			o.expectLog("compaction failed", "input/output error")
+			o.machines.repairDisk(1)
+		}}},
 		{noFinding, "slow flushes", 1, writeToSlowDisk, remedies{"WhippetSlowFlushes: Another process is using the disk": func(o *operator) {
 			o.runbook("WhippetSlowSends", "Check `WhippetSlowFlushes`")
 			o.runbook("WhippetSlowKafkaProduce", "The causes are those of `WhippetSlowSends`")
@@ -81,21 +94,26 @@ func diskAdvice() []adviceCase {
 				o.whippet("topic alter-config orders --set retention.ms=60000")
 			},
 			"#corrupt-data: With one replica or no leader, [recover the partition]": func(o *operator) {
-				o.whippet("partition recover orders 0")
+				o.finding.inspect("partition recover orders 0 --dry-run", "except 1")
+				o.finding.run("partition recover")
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,2,")
 			},
 		}},
 	}
 }
 
-func failWritesOfThird(o *operator) {
-	dir := path.Dir(o.logOfSecondPartition(3))
-	o.machines.breakDisk(3, func(op vfs.Op) error {
-		if op.Kind == vfs.OpWrite && strings.HasPrefix(op.Name, dir) {
+// failOperations fails a kind of operation below a directory.
+func (o *operator) failOperations(node int, kind vfs.OpKind, dir string) {
+	o.machines.breakDisk(node, func(op vfs.Op) error {
+		if op.Kind == kind && strings.HasPrefix(op.Name, dir) {
 			return syscall.EIO
 		}
 		return nil
 	})
+}
+
+func failWritesOfThird(o *operator) {
+	o.failOperations(3, vfs.OpWrite, path.Dir(o.logOfSecondPartition(3)))
 	o.load(o.Admin, 1)
 }
 

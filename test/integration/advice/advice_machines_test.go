@@ -26,7 +26,7 @@ func machineAdvice() []adviceCase {
 				o.CutLinks(false, controller, others...)
 			})
 		}, remedies{"WhippetLeaderMovesOften: the network drops packets": func(o *operator) { o.stopClients() }}},
-		{noFinding, "a clock that is wrong", 3, func(o *operator) { o.machines.setClockError(3, -time.Hour*2) }, remedies{
+		{noFinding, "a clock that is wrong", 3, func(o *operator) { o.machines.setClockError(3, -2*time.Hour) }, remedies{
 			"WhippetClockDisagrees: Repair its time synchronization": func(o *operator) {
 				o.expectListed(o.machines.log.String(), clocks, "the wall clock disagrees with most peers")
 				o.machines.setClockError(3, 0)
@@ -72,7 +72,7 @@ func (o *operator) restartWithMemory(bytes int64) {
 
 const littleMemory = 64 << 20
 
-// commitUnusedGroups commits offsets for new groups until that is refused, and then keeps trying until stopClients.
+// commitUnusedGroups commits offsets for new groups until that is refused, and then keeps trying.
 func commitUnusedGroups(o *operator) {
 	o.restartWithMemory(littleMemory)
 	admin := kadm.NewClient(o.Producer(1))
@@ -84,7 +84,7 @@ func commitUnusedGroups(o *operator) {
 	for admin.CommitAllOffsets(o.ctx, fmt.Sprint("unused-", groups), offsets) == nil {
 		groups++
 	}
-	o.stopClients = o.repeat(700*time.Millisecond, func(ctx context.Context) { _ = admin.CommitAllOffsets(ctx, "new", offsets) })
+	o.repeat(700*time.Millisecond, func(ctx context.Context) { _ = admin.CommitAllOffsets(ctx, "new", offsets) })
 }
 
 func (o *operator) listGroups() []string {

@@ -5,12 +5,11 @@ import ()
 // placementAdvice has the moves and drains that make no progress.
 func placementAdvice() []adviceCase {
 	return []adviceCase{
-		{noFinding, "a move to a node that is down", 3, func(o *operator) {
+		{noFinding, "a move to a node that cannot write", 3, func(o *operator) {
 			o.createOn(2)
 			o.Must(o.sendLarge("orders"))
-			o.Fill(3, "streams")
-			o.whippet("partition move orders 0 n2 n3 --no-wait")
 			o.undo = o.Fill(3, "streams")
+			o.whippet("partition move orders 0 n2 n3 --no-wait")
 		}, remedies{
 			"WhippetMoveStalled: `catch up`: the destination is down or its disk is full": func(o *operator) {
 				o.inspect("cluster moves", "catch up")

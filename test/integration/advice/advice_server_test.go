@@ -123,7 +123,9 @@ func nodeAdvice() []adviceCase {
 		{diagnosis.NodeNotReady, "n3", 3, func(o *operator) {
 			o.sendRecords(1)
 			o.Stop(3)
-			o.ReplaceWithFile(3, path.Dir(path.Dir(o.logOfSecondPartition(3))))
+			dir := path.Dir(path.Dir(o.logOfSecondPartition(3)))
+			o.ReplaceWithFile(3, dir)
+			o.undo = func() { o.Must(o.Disks[3].Remove(dir)) }
 			o.Restart(3)
 		}, remedies{"and the node's log": func(o *operator) {
 			o.runbook("WhippetNotReady", "`/readyz` response gives the reason")
@@ -131,6 +133,11 @@ func nodeAdvice() []adviceCase {
 			o.inspect("cluster status", "n3.*fenced")
 			o.Stop(3)
 			replaceThird(o)
+		}, "WhippetReplicaBroken: the replica then starts by itself": func(o *operator) {
+			const logged = "partition could not be started"
+			o.guide.saying(logged)
+			o.expectLog("on=3", logged)
+			o.undo()
 		}}},
 		{diagnosis.NodeCrashing, "3 times", 1, func(o *operator) {
 			for range 3 {

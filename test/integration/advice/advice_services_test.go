@@ -83,19 +83,25 @@ func serviceAdvice() []adviceCase {
 			o.inspect("mirror status", "taken: not copied.*delete that topic", "NAME", "m")
 			o.whippet("topic delete taken")
 		}}},
-		{noFinding, "records that the source deletes before their copy", 1, func(o *operator) {
+		{diagnosis.MirrorLosingRecords, "has skipped 1 offset of t", 1, func(o *operator) {
 			o.startMirror()
 			o.source.Unobserved(func() {
 				o.source.Append("c", "d")
 				o.source.Log.Trim(3)
 			})
-		}, remedies{"WhippetMirrorSkippedOffsets: the mirror has continued": func(o *operator) { o.expectMirroring() }}},
-		{noFinding, "a producer that stays at the source", 1, func(o *operator) {
+		}, remedies{"Raise the source's retention": func(o *operator) {
+			o.runbook("WhippetMirrorSkippedOffsets", "the mirror has continued", "`--rate`")
+			o.run("mirror update", "SIZE", "100MiB")
+			o.expectMirroring()
+		}}},
+		{diagnosis.MirrorLosingRecords, "1 offset of t that only its source has", 1, func(o *operator) {
 			o.startMirror()
 			o.whippet("mirror failover m")
 			o.source.Append("late")
-		}, remedies{"WhippetMirrorStrandedRecords: The alert ends when the mirror is deleted": func(o *operator) {
-			o.inspect("mirror status", `\| t +\| 0 +\| 2 `, "NAME", "m")
+		}, remedies{"until the mirror is deleted": func(o *operator) {
+			const endOffset = `\| t +\| 0 +\| 2 `
+			o.runbook("WhippetMirrorStrandedRecords", "ends when the mirror is deleted").inspect("mirror status", endOffset, "NAME", "m")
+			o.inspect("mirror status", endOffset)
 			o.produce("t", o.source.Log.Records()[2].Value)
 			o.whippet("mirror delete m")
 		}}},

@@ -16,7 +16,10 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-const fullDisk = "#full-disk"
+const (
+	fullDisk   = "#full-disk"
+	diskIsFull = "the disk is full: free space"
+)
 
 // spaceAdvice has the disks that are full, or soon will be. The topic orders fills them.
 func spaceAdvice() []adviceCase {
@@ -37,7 +40,7 @@ func spaceAdvice() []adviceCase {
 				o.Must(o.Disks[1].RemoveAll("/other"))
 			},
 		}},
-		{diagnosis.NodeProblem, "the disk is full: free space", 1, fillWithOldRecords, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, fillWithOldRecords, remedies{
 			"WhippetDiskFull: delete records or topics": func(o *operator) { o.whippet("topic delete orders") },
 			"#full-disk: Enlarging the disk": func(o *operator) {
 				o.section("#timeouts", "which prints the server's reason").inspect("cluster health", "the disk is full")
@@ -56,19 +59,20 @@ func spaceAdvice() []adviceCase {
 			"#full-disk: delete what is older than six hours": func(o *operator) { o.run("topic trim-prefix orders --offset @6h") },
 			"#full-disk: delete all records":                  trimAll,
 		}},
-		{diagnosis.NodeProblem, "n1: the disk is full", 1, func(o *operator) { o.fillWithOrders("") }, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, func(o *operator) { o.fillWithOrders("") }, remedies{
 			"#full-disk: Trim further": func(o *operator) {
 				o.whippet("topic trim-prefix orders --offset 5")
 				o.expectStillFull()
 				trimAll(o)
 			},
+			"#full-disk: frees everything or nothing": func(o *operator) { o.run("topic alter-config", "1d", "60000") },
 			"#full-disk: `retention.bytes` never deletes a partition's only segment, but `--max-topic-size` with `--force` does": func(o *operator) {
 				o.whippet("topic alter-config orders --set retention.bytes=1000000")
 				o.expectStillFull()
 				o.whippet("topic update orders --max-topic-size 3MB --force")
 			},
 		}},
-		{diagnosis.NodeProblem, "disk is full: free", 1, fillBeforeConsumer, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, fillBeforeConsumer, remedies{
 			"#full-disk: Let it catch up": func(o *operator) {
 				o.inspect("topic get", "reader")
 				o.Must(o.Admin.StoreConsumerOffset(o.ctx, wire.SingleConsumer(wire.Name("reader")), "kafka", "orders", 0, 5))
@@ -76,17 +80,17 @@ func spaceAdvice() []adviceCase {
 			"#full-disk: delete its offset":    func(o *operator) { o.whippet("consumer-offset delete reader kafka orders 0") },
 			"#full-disk: or use `trim-prefix`": trimAll,
 		}},
-		{diagnosis.NodeProblem, "is full: free space", 1, fillBeforeQueue, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, fillBeforeQueue, remedies{
 			"#full-disk: Let the workers finish": func(o *operator) { o.workInBatches("kafka", "orders") },
 			"#full-disk: or skip records":        func(o *operator) { o.run("queue reset", "QUEUE", "q") },
 		}},
-		{diagnosis.NodeProblem, "full: free space", 1, fillWhileStoreIsDown, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, fillWhileStoreIsDown, remedies{
 			"#full-disk: and lower `local.retention.bytes`": func(o *operator) {
 				o.objects.Shared.SetFaults(simstore.Faults{})
 				o.whippet("topic alter-config orders --set local.retention.bytes=1000000")
 			},
 		}},
-		{diagnosis.NodeProblem, "is full: free", 1, fillWithOneKey, remedies{
+		{diagnosis.NodeProblem, diskIsFull, 1, fillWithOneKey, remedies{
 			"#full-disk: Lower `min.cleanable.dirty.ratio` and `min.compaction.lag.ms`": func(o *operator) {
 				o.expectStillFull()
 				o.whippet("topic alter-config orders --set min.cleanable.dirty.ratio=0.1 --set min.compaction.lag.ms=0")
@@ -129,8 +133,8 @@ func spaceAdvice() []adviceCase {
 			o.Disks[1].BreakSector(log, int64(len(o.ReadFile(1, log)))-1)
 			o.Restart(1)
 		}, remedies{"#full-disk: Otherwise only": func(o *operator) {
-			o.finding.printedWith("partition recover orders 0 --dry-run")
-			o.finding.inspect("partition recover", "space")
+			o.finding.inspect("partition recover orders 0 --dry-run", "more free disk space")
+			o.finding.inspect("partition recover", "more free disk space")
 			o.run("topic delete")
 		}}},
 	}

@@ -44,6 +44,15 @@ func tierAdvice() []adviceCase {
 				o.objects.Shared.SetFaults(simstore.Faults{})
 			},
 		}},
+		{diagnosis.NodeProblem, "n3: cannot use the object store", 3, func(o *operator) {
+			o.uploadArchive()
+			link := simstore.NewLink(o.objects.Shared)
+			link.SetFaults(simstore.Faults{Down: true})
+			o.undo = func() { link.SetFaults(simstore.Faults{}) }
+			o.objects.Others[3] = link
+			o.Stop(3)
+			o.Restart(3)
+		}, remedies{"check its credentials, network and volume": func(o *operator) { o.undo() }}},
 		{diagnosis.NodeProblem, "missing, corrupt or archived objects (1)", 1, loseOffloadedObject, remedies{
 			"tier verify": func(o *operator) {
 				o.inspect("tier verify", "missing")

@@ -24,7 +24,7 @@ var repeats = map[string][]diagnosis.Kind{
 	"WhippetCompactionFailing":          {diagnosis.NodeProblem},
 	"WhippetDiskFillsUp":                {diagnosis.DiskFilling, diagnosis.NodeProblem},
 	"WhippetGroupBehind":                {diagnosis.GroupStuck, diagnosis.GroupFallingBehind, diagnosis.TransactionBlocking},
-	"WhippetQueueFull":                  {diagnosis.QueueFull},
+	"WhippetQueueFull":                  {diagnosis.QueueFull, diagnosis.QueueBlocked, diagnosis.DeadLettersBlocked},
 	"WhippetQueueDeadLettersStuck":      {diagnosis.DeadLettersBlocked},
 	"WhippetQueueMessagesTrimmed":       {diagnosis.QueueDropping},
 	"WhippetTransactionBlocksConsumers": {diagnosis.TransactionBlocking},
@@ -36,6 +36,8 @@ var repeats = map[string][]diagnosis.Kind{
 	"WhippetTieredCollectionFailing":    {diagnosis.Tiering},
 	"WhippetMirrorLag":                  {diagnosis.MirrorStopped},
 	"WhippetMirrorStopped":              {diagnosis.MirrorStopped},
+	"WhippetMirrorSkippedOffsets":       {diagnosis.MirrorLosingRecords},
+	"WhippetMirrorStrandedRecords":      {diagnosis.MirrorLosingRecords},
 	"WhippetCertificateExpiring":        {diagnosis.Certificate},
 }
 
@@ -47,7 +49,7 @@ var unmatched = []string{
 	// Only the operator knows how slow is too slow.
 	"WhippetBusy", "WhippetSlowFlushes", "WhippetSlowSends", "WhippetSlowKafkaProduce", "WhippetQueueBehind",
 	// Losses that only the metrics and the log report.
-	"WhippetTransactionLost", "WhippetMirrorSkippedOffsets", "WhippetMirrorStrandedRecords", "WhippetAuditEventsDropped",
+	"WhippetTransactionLost", "WhippetAuditEventsDropped",
 }
 
 func TestEveryAlertIsComparedWithHealth(t *testing.T) {
