@@ -301,7 +301,7 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		return
 	}
 	p.Sheet(output.Sheet{
-		Header: p.Header("Partition", "Primary", "Preferred", "Messages", "Term", "Followers behind"),
+		Header: p.Header("Partition", "Primary", "Preferred", p.StoredTitle("Messages"), "Term", "Followers behind"),
 		Rows:   groupRows(v), None: "No partitions.",
 	})
 	if len(v.Groups) > 0 {

@@ -58,3 +58,17 @@ func TestTerminalShowsNoCreationDateForRoot(t *testing.T) {
 		}
 	}
 }
+
+func TestTerminalSaysThatCountsIncludeMarkers(t *testing.T) {
+	t.Parallel()
+	n := startRecordsNode(t, "orders 1")
+	for _, line := range []string{"topic get orders", "topic list kafka", "stream get kafka", "stream list"} {
+		user, program := openTerminal(t)
+		n.run(program, "", line)
+		_ = program.Close()
+		onTerminal := readTerminal(user)
+		if !strings.Contains(onTerminal, "Records + markers") || strings.Contains(n.must("", line), "markers") {
+			t.Errorf("%s on a terminal: %s", line, onTerminal)
+		}
+	}
+}

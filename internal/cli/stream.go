@@ -120,7 +120,7 @@ func (c *streamGetCmd) Run(inv *invocation) error {
 		{"Created", inv.times.utc(s.CreatedAt)},
 		{"Stream name", s.Name},
 		{"Stream size", units.Size(s.SizeBytes)},
-		{"Stream message count", strconv.FormatUint(s.MessagesCount, 10)},
+		{inv.out.StoredTitle("Stream message count"), strconv.FormatUint(s.MessagesCount, 10)},
 		{"Stream topics count", strconv.FormatUint(uint64(s.TopicsCount), 10)},
 	}, viewStreamDetails(s))
 	return nil
@@ -152,7 +152,7 @@ func (c *streamListCmd) Run(inv *invocation) error {
 		})
 	}
 	inv.out.Sheet(output.Sheet{
-		Header: []string{"ID", "Created", "Name", "Size (B)", "Messages", "Topics"},
+		Header: []string{"ID", "Created", "Name", "Size (B)", inv.out.StoredTitle("Messages"), "Topics"},
 		Rows:   rows, Doc: views, List: c.list(), None: "No streams found!",
 	})
 	return nil

@@ -417,7 +417,7 @@ func (v *topView) lines(p *output.Printer, history []float64, height int) []stri
 		}
 		rows = append(rows, []string{amount(t.Appended), whole(t.Messages), size(t.Bytes), whole(t.Lag), name})
 	}
-	table([]string{"MESSAGES/S", "MESSAGES", "SIZE", "LAG", "TOPIC"}, rows, 0, 4)
+	table([]string{"MESSAGES/S", strings.ToUpper(p.StoredTitle("Messages")), "SIZE", "LAG", "TOPIC"}, rows, 0, 4)
 	if more := len(v.Topics) - len(rows); more > 0 {
 		out = append(out, fmt.Sprintf("%d more with less activity", more))
 	}

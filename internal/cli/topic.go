@@ -436,7 +436,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 		{hintLabel, t.Compression.String()},
 		{"Message expiry", inv.expiryText(t.MessageExpiry)},
 		{"Max topic size", units.SizeLimit(t.MaxTopicSize)},
-		{"Topic message count", strconv.FormatUint(t.MessagesCount, 10)},
+		{inv.out.StoredTitle("Topic message count"), strconv.FormatUint(t.MessagesCount, 10)},
 		{"Partitions count", strconv.FormatUint(uint64(t.PartitionsCount), 10)},
 	}
 	if inv.out.Terse { // scripts get the rows of Iggy's CLI, and the options with --json
@@ -579,7 +579,8 @@ func (c *topicListCmd) Run(inv *invocation) error {
 	}
 	inv.out.Sheet(output.Sheet{
 		Header: []string{
-			"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", codecLabel, "Message Expiry (s)", "Messages Count", "Partitions Count",
+			"ID", "Created", "Name", "Size (B)", "Max Topic Size (B)", codecLabel, "Message Expiry (s)",
+			inv.out.StoredTitle("Messages Count"), "Partitions Count",
 		},
 		Rows: rows, Doc: views, List: c.list(),
 	})

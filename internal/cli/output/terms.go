@@ -23,3 +23,11 @@ func (p *Printer) Header(titles ...string) []string {
 	}
 	return header
 }
+
+// StoredTitle is the title of the count of a topic's records, which includes transaction markers. Scripts get the title of Iggy's CLI.
+func (p *Printer) StoredTitle(forScripts string) string {
+	if p.KafkaTerms {
+		return "Records + markers"
+	}
+	return forScripts
+}
