@@ -8,7 +8,6 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
-	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -39,25 +38,4 @@ func deliverAtHeader(at time.Time) client.RecordHeader {
 
 func withoutDeliverAt(headers []client.RecordHeader) []client.RecordHeader {
 	return slices.DeleteFunc(headers, func(h client.RecordHeader) bool { return h.Name == wire.HeaderDeliverAt })
-}
-
-// removeDeliverAt makes a message due at once. It leaves headers unchanged that it cannot decode, as the server cannot either.
-func removeDeliverAt(m *client.Message) {
-	var stored client.Received
-	stored.MessageView = wire.MessageView{OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
-	headers, err := stored.Headers()
-	if _, found := stored.Header(wire.HeaderDeliverAt); err != nil || !found {
-		return
-	}
-	if kafkarecord.Decode(&stored.MessageView).Enveloped { // the payload holds the record's headers
-		record := stored.Record()
-		record.Headers = withoutDeliverAt(record.Headers)
-		encoded := record.Message()
-		m.Payload = encoded.Payload
-		m.HeadersBytes = encoded.HeadersBytes
-		return
-	}
-	m.HeadersBytes = slices.DeleteFunc(headers, func(h wire.KeyValue) bool {
-		return strings.TrimPrefix(string(h.Key.Data), kafkarecord.HeaderPrefix) == wire.HeaderDeliverAt
-	}).Append(nil)
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 	"testing"
+
+	"github.com/whippetmq/whippet/internal/gateway/replay"
 )
 
 func TestReplayContinuesWithoutACount(t *testing.T) {
@@ -23,7 +25,7 @@ func TestReplayContinuesWithoutACount(t *testing.T) {
 
 func TestReplayEndsIfItsCountIsCanceled(t *testing.T) {
 	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
-		r.createWithRecords("dead", 2*replayPoll)
+		r.createWithRecords("dead", 2*replay.PollCount)
 		r.must("topic create t")
 		ctx, cancel := context.WithCancel(r.ctx)
 		defer cancel()

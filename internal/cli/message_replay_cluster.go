@@ -1,0 +1,107 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/protocol/keyhash"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// replayCluster implements [replay.Cluster] with the client, whose --timeout bounds each request.
+type replayCluster struct {
+	inv  *invocation
+	conn *client.Client
+}
+
+func replayTopicOf(t topicArgs, details *wire.TopicDetails) replay.Topic {
+	return replay.Topic{Stream: t.Stream.Identifier, Topic: t.Topic.Identifier, Name: t.path(), Path: t.streamPath(), Details: details}
+}
+
+func argsOfReplayTopic(t replay.Topic) topicArgs {
+	return topicArgs{streamArg{ident{Identifier: t.Stream, text: t.Stream.String()}}, ident{Identifier: t.Topic, text: t.Topic.String()}}
+}
+
+// lookUp resolves a topic and checks that it exists.
+func (c replayCluster) lookUp(ctx context.Context, t topicArgs) (replay.Topic, error) {
+	err := c.inv.resolveTopic(c.conn, &t.Stream, &t.Topic)
+	if err != nil {
+		return replay.Topic{}, err
+	}
+	details, err := c.conn.Topic(ctx, t.Stream.name(), t.Topic.name())
+	if errors.Is(err, client.ErrNotFound) { // not wrapped: that would be reported as a missing dead-letter topic
+		return replay.Topic{}, fmt.Errorf("topic %s not found; create it, or choose a destination with --to-topic", t.path())
+	}
+	if err != nil {
+		return replay.Topic{}, failed(err, "get topic %s", t.path())
+	}
+	return replayTopicOf(t, details), nil
+}
+
+// Find implements [replay.Cluster].
+func (c replayCluster) Find(ctx context.Context, stream, topic string) (replay.Topic, error) {
+	var t topicArgs
+	err := errors.Join(t.Stream.parse(stream), t.Topic.parse(topic))
+	if err != nil {
+		return replay.Topic{}, err
+	}
+	return c.lookUp(ctx, t)
+}
+
+// FindByID implements [replay.Cluster].
+func (c replayCluster) FindByID(ctx context.Context, streamID, topicID uint32) (replay.Topic, error) {
+	details, err := c.conn.Topic(ctx, client.ID(streamID), client.ID(topicID))
+	if errors.Is(err, client.ErrNotFound) || errors.Is(err, client.ErrUnauthorized) {
+		return replay.Topic{}, nil
+	}
+	if err != nil {
+		return replay.Topic{}, err
+	}
+	stream := ident{Identifier: wire.ID(streamID), text: fmt.Sprint(streamID)}
+	s, err := c.conn.Stream(ctx, stream.name())
+	if err == nil { // the user may be allowed only the topic
+		stream = ident{Identifier: wire.Name(s.Name), text: s.Name}
+	}
+	return replayTopicOf(topicArgs{streamArg{stream}, ident{Identifier: wire.Name(details.Name), text: details.Name}}, details), nil
+}
+
+// Poll implements [replay.Cluster].
+func (c replayCluster) Poll(ctx context.Context, t replay.Topic, at replay.Cursor) (messages []wire.MessageView, _ error) {
+	polled, err := c.conn.Poll(ctx, client.PollRequest{
+		Stream: clientName(t.Stream), Topic: clientName(t.Topic), Partition: at.Partition, Consumer: at.Consumer, Strategy: at.Strategy,
+		Count: at.Count,
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer polled.Release()
+	messages = slices.Grow(messages, int(polled.Count))
+	for m := range polled.Messages() {
+		messages = append(messages, m.Clone().MessageView)
+	}
+	return messages, nil
+}
+
+// Send implements [replay.Cluster].
+func (c replayCluster) Send(ctx context.Context, t replay.Topic, to wire.Partitioning, m wire.Message) error {
+	message := client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
+	_, err := c.conn.Send(ctx, clientName(t.Stream), clientName(t.Topic), to, message)
+	return err
+}
+
+// Commit implements [replay.Cluster].
+func (c replayCluster) Commit(ctx context.Context, t replay.Topic, consumer wire.Consumer, partition uint32, next uint64) error {
+	if next == 0 {
+		return c.conn.RewindConsumerOffset(ctx, consumer, clientName(t.Stream), clientName(t.Topic), partition)
+	}
+	return c.conn.StoreConsumerOffset(ctx, consumer, clientName(t.Stream), clientName(t.Topic), partition, next-1)
+}
+
+// SampleKeys implements [replay.Cluster].
+func (c replayCluster) SampleKeys(ctx context.Context, t replay.Topic) (keyhash.Sample, error) {
+	return sampleKeys(ctx, c.conn, argsOfReplayTopic(t), t.Details, sampleTimeout)
+}
