@@ -1072,6 +1072,19 @@ paths:
       responses:
         "201": {description: Committed, content: {application/json: {schema: {$ref: "#/components/schemas/ProducedRecord"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/replay:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+    post:
+      summary: |
+        Send the records of this dead-letter topic back to their topics, as `whippet queue replay` does with its defaults.
+        A request ends after about five seconds; repeat it with the returned `end_offsets` until it is complete.
+        The status is 409 if the first record cannot be sent.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/Replay"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Replayed"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /queues:
     get:
       summary: List the queues on all topics that the user may see.
@@ -1485,6 +1498,38 @@ components:
         end_offset: {type: integer, minimum: 0, nullable: true}
         counts: {$ref: "#/components/schemas/QueueCounts"}
         problem: {type: string, nullable: true, description: Why messages are held up}
+        activity: {$ref: "#/components/schemas/QueueActivity"}
+    QueueActivity:
+      type: object
+      description: Absent if the partition is unavailable, and below cluster version 15
+      additionalProperties: false
+      required: [idle_ms, next_due_ms, due_later]
+      properties:
+        idle_ms: {type: integer, minimum: 0, description: For how long no worker has held or awaited a message. 0 if one does}
+        next_due_ms: {type: integer, minimum: 0, nullable: true, description: Time until the first of the messages in `delayed` is due}
+        due_later: {type: boolean, description: "`next_due_ms` is only a lower bound, because a long delay is logged in steps"}
+    Replay:
+      type: object
+      example: {dry_run: true}
+      additionalProperties: false
+      properties:
+        dry_run: {type: boolean, default: false, description: "Count the records, and change nothing"}
+        end_offsets:
+          type: array
+          items: {type: integer, minimum: 0}
+          description: By partition, the offset before which to stop. By default, the current ends
+    Replayed:
+      type: object
+      additionalProperties: false
+      required: [records, released, topics, end_offsets, warnings, complete]
+      properties:
+        records: {type: integer, minimum: 0}
+        released: {type: integer, minimum: 0, description: The records that lose an invalid deliver-at}
+        topics: {type: object, additionalProperties: {type: integer, minimum: 0}, description: Records by stream/topic}
+        end_offsets: {type: array, items: {type: integer, minimum: 0}}
+        warnings: {type: array, items: {type: string}}
+        complete: {type: boolean, description: False if the time has run out or there is a problem}
+        problem: {type: string, description: Why the next record could not be replayed}
     QueueCounts:
       type: object
       nullable: true
@@ -2891,6 +2936,7 @@ components:
         schema_id: {type: integer, minimum: 1}
         schema_guid: {type: string}
         error: {type: string, description: Why data with a schema id could not be decoded}
+        connect_payload: {type: string, description: "In a search, the beginning of the payload in Kafka Connect's JSON envelope"}
     Subjects:
       type: object
       additionalProperties: false

@@ -60,6 +60,20 @@ type QueuePartition struct {
 	QueueCounts
 	// Problem says why messages are held up, such as a limit that was reached or a dead-letter topic that cannot be written.
 	Problem string
+	// Activity needs cluster version 15.
+	Activity QueueActivity
+}
+
+// QueueActivity describes the workers and the delays of a queue in a partition.
+type QueueActivity struct {
+	// Known is false if the server has not reported the other fields.
+	Known bool
+	// IdleMillis is for how long no worker has held or awaited a message; 0 = one does. It counts at most from the primary's election.
+	IdleMillis uint64
+	// NextDueMillis is the time until the first Delayed message is due; 0 = there is none. With DueLater it is only a lower bound, because
+	// a long delay is logged in steps.
+	NextDueMillis uint64
+	DueLater      bool
 }
 
 // QueueCounts counts the unfinished messages of a queue.
@@ -107,7 +121,8 @@ func (s *QueueStatus) Total() (total QueueCounts, complete bool) {
 //
 //	name str32, stream id and topic id u32, stream, topic and owner str32, list of (config str32, value str32),
 //	partitions: records of (id u32, unavailable u8, start, end, backlog, locked, delayed, dead, oldest age, redelivered and
-//	dead-lettered u64, problem str32, skipped and trimmed u64 unless both are 0), holder id u32
+//	dead-lettered u64, problem str32, skipped and trimmed u64 unless both are 0 and nothing follows,
+//	and if they are known idle ms u64, next due ms u64, due later u8), holder id u32
 func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 	dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, s.Name), s.StreamID), s.TopicID)
 	dst = appendConfigMap(appendTexts(dst, s.Stream, s.Topic, s.Owner), s.Configs)
@@ -116,10 +131,15 @@ func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 		for _, n := range [...]uint64{p.Start, p.End, p.Backlog, p.Locked, p.Delayed, p.Dead, p.OldestAgeMillis, p.Redelivered, p.DeadLettered} {
 			dst = le.AppendUint64(dst, n)
 		}
-		if dst = appendStr32(dst, p.Problem); p.Skipped == 0 && p.Trimmed == 0 {
-			return dst
+		dst = appendStr32(dst, p.Problem)
+		a := p.Activity
+		if p.Skipped != 0 || p.Trimmed != 0 || a.Known {
+			dst = le.AppendUint64(le.AppendUint64(dst, p.Skipped), p.Trimmed)
 		}
-		return le.AppendUint64(le.AppendUint64(dst, p.Skipped), p.Trimmed)
+		if a.Known {
+			dst = appendBool(le.AppendUint64(le.AppendUint64(dst, a.IdleMillis), a.NextDueMillis), a.DueLater)
+		}
+		return dst
 	})
 	return le.AppendUint32(dst, s.HolderID)
 }
@@ -135,6 +155,9 @@ func readQueueStatus(r *reader) QueueStatus {
 			}
 			if r.left() > 0 {
 				p.Skipped, p.Trimmed = r.u64(), r.u64()
+			}
+			if r.left() > 0 {
+				p.Activity = QueueActivity{true, r.u64(), r.u64(), r.bool()}
 			}
 			return p
 		}),

@@ -31,8 +31,16 @@ func TestQueueLayouts(t *testing.T) {
 		{queue + "04000000 74696d65 0500000000000000 01 06000000", &ResetQueue{q, QueuePosition{QueueToTime, 5, SomePartition(6)}}},
 		{queue, &DeleteQueue{q}},
 		{refusal + "01000000" + status, &Queues{r, []QueueStatus{
-			{"q", 1, 2, "s", "t", "o", c, []QueuePartition{{10, true, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p"}}, 11},
+			{"q", 1, 2, "s", "t", "o", c, []QueuePartition{{10, true, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p", QueueActivity{}}}, 11},
 		}}},
+		{
+			refusal + "01000000 a9000000 01000000 71 01000000 02000000 01000000 73 01000000 74 01000000 6f" + configs +
+				"01000000 73000000 0a000000 00 0100000000000000 0200000000000000" + counts + "01000000 70" +
+				"0000000000000000 0000000000000000 0c00000000000000 0d00000000000000 01 0b000000",
+			&Queues{r, []QueueStatus{{"q", 1, 2, "s", "t", "o", c, []QueuePartition{
+				{10, false, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p", QueueActivity{true, 12, 13, true}},
+			}, 11}}},
+		},
 		{
 			refusal + "01000000 01000000 02000000" + refusal +
 				"01000000 03000000 0400000000000000 0500000000000000 01000000 0600000000000000 07000000 08000000 00000000",

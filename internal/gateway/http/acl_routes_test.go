@@ -96,6 +96,7 @@ var aclRoutes = map[string][]string{
 	},
 	"topic read": {
 		"GET" + aclTopic + "/messages?consumer_id=g", "GET" + aclTopic + "/messages/deferred", "GET" + aclTopic + "/messages/search",
+		"POST" + aclTopic + `/replay {"end_offsets":[0]}`,
 	},
 	"topic read, group read": {
 		"POST" + aclTopic + `/queues {"name":"g"}`, "PUT" + aclQueue, "POST" + aclQueue + `/reset {"to":"earliest"}`,

@@ -309,7 +309,8 @@ func (b *browser) examine(m *wire.MessageView) (_ browsed, ok bool) {
 	}
 	return browsed{
 		m.Offset, m.Timestamp, m.OriginTimestamp, m.ID.String(), len(m.Payload), slices.Clone(m.Payload[:min(len(m.Payload), b.preview)]),
-		schema.AppendHeaders(nil, m.HeadersBytes), slices.Clone(r.Key[:min(len(r.Key), max(b.preview, 255))]), r.Tombstone(), r.View(b.preview),
+		schema.AppendHeaders(nil, m.HeadersBytes), slices.Clone(r.Key[:min(len(r.Key), max(b.preview, 255))]), r.Tombstone(),
+		r.ListView(b.preview),
 		b.columns.Of(&r),
 	}, true
 }

@@ -157,6 +157,7 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"DELETE /cluster/nodes/{node}/removal", "", "", 403},
 		{"POST" + topic + "/messages", "", produce(0, "eA=="), 403},
 		{"POST" + topic + "/messages", "?ack=none", produce(0, "eA=="), 403},
+		{"POST" + topic + "/replay", "", `{}`, 403},
 		{"POST" + topic + "/records", "", `{"value":""}`, 403},
 		{"POST" + topic + "/records", "", `{"key":"aw==","value":null}`, 403},
 		{"GET" + topic + "/messages", "?consumer_id=1", "", 403},

@@ -1,6 +1,7 @@
 package http
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -78,17 +79,7 @@ func produceRecord(c *call) error {
 		}
 	}
 
-	m.OriginTimestamp = uint64(c.g.cfg.Broker.Now().UnixMicro())
-	memory := gateway.GetBuffer(wire.BatchHeaderSize + wire.MessageSize(&m))
-	done := make(answer, 1)
-	if q.Batch, err = wire.BuildBatch(memory.B[:0], []wire.Message{m}); err == nil {
-		err = c.within(nil, func(b *broker.Conn) error { return b.Send(&q, memory, 0, done) })
-	}
-	if err != nil {
-		memory.Release()
-		return err
-	}
-	o, err := done.wait(errProduceTimeout)
+	o, err := c.sendOne(&q, m)
 	if err != nil {
 		return err
 	}
@@ -101,6 +92,22 @@ func produceRecord(c *call) error {
 		return err
 	}
 	return c.raw(http.StatusCreated, reply)
+}
+
+// sendOne sends a message, and waits for its acknowledgement. A message without a timestamp gets the current time.
+func (c *call) sendOne(q *wire.SendMessages, m wire.Message) (_ broker.Outcome, err error) {
+	m.OriginTimestamp = cmp.Or(m.OriginTimestamp, uint64(c.g.cfg.Broker.Now().UnixMicro()))
+	memory := gateway.GetBuffer(wire.BatchHeaderSize + wire.MessageSize(&m))
+	done := make(answer, 1)
+	q.Batch, err = wire.BuildBatch(memory.B[:0], []wire.Message{m})
+	if err == nil {
+		err = c.within(nil, func(b *broker.Conn) error { return b.Send(q, memory, 0, done) })
+	}
+	if err != nil {
+		memory.Release()
+		return broker.Outcome{}, err
+	}
+	return done.wait(errProduceTimeout)
 }
 
 // partitionRecord sets the partition of a record with a key. The warning says if that is a guess.

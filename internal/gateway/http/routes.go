@@ -172,6 +172,7 @@ var routes = []route{
 	{"POST /transactions/resolve", resolveTransaction, false},
 	{"POST " + ofTopic + "/messages", produce, false},
 	{"POST " + ofTopic + "/records", produceRecord, false},
+	{"POST " + ofTopic + "/replay", replayDeadLetters, false},
 	{"GET " + ofTopic + "/messages", poll, false},
 	{"GET " + ofTopic + "/messages/deferred", deferredPoll, false},
 	{"POST " + ofTopic + "/messages/deferred", deferredPoll, false},

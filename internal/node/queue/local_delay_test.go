@@ -243,3 +243,29 @@ func TestQueueWithoutTheSettingIgnoresTheHeader(t *testing.T) {
 		k.expect(9, "0 1")
 	})
 }
+
+func TestActivityHasWorkersAndTheNextDueTime(t *testing.T) {
+	delayTest(t, func(k *queueRig) {
+		expect := func(idle, due time.Duration, later bool) {
+			k.T.Helper()
+			got := k.queue().activity()
+			near := func(millis uint64, want time.Duration) bool {
+				return (millis == 0) == (want == 0) && (time.Duration(millis)*time.Millisecond-want).Abs() < time.Second
+			}
+			if !got.Known || !near(got.IdleMillis, idle) || !near(got.NextDueMillis, due) || got.DueLater != later {
+				k.T.Errorf("got %+v, want idle for %v, due in %v, later: %v", got, idle, due, later)
+			}
+		}
+		k.send(job("a"))
+		held := k.acquire(Acquire{Count: 9})
+		expect(0, 0, false)
+		k.send(job("b", after(30*24*time.Hour)))
+		k.acquire(Acquire{Count: 9})
+		expect(0, 30*time.Minute, true) // half of the rig's KeepUnread
+		k.send(job("c", after(time.Minute)))
+		k.acquire(Acquire{Count: 9})
+		k.ack(held, 0, wire.AckAccept, 0)
+		k.pass(10 * time.Second)
+		expect(10*time.Second, 50*time.Second, false)
+	})
+}

@@ -42,6 +42,11 @@ func (q *Local) Status(ctx context.Context) Status {
 	return out
 }
 
+// attended reports whether a worker holds or awaits a message. It requires q.mu.
+func (q *Local) attended() bool {
+	return q.dispatcher.HasLocks() || q.waiters.Len()+q.standby.Len() > 0
+}
+
 // waitingSince returns the time from which the age of the oldest message counts, or 0 if there is none.
 func (q *Local) waitingSince(ctx context.Context, start uint64, allowDelays bool) uint64 {
 	if allowDelays {
@@ -105,7 +110,7 @@ func (q *Local) deadLetterFailure() error {
 // observe updates the history. It requires q.mu.
 func (q *Local) observe() {
 	d := q.dispatcher
-	attended := d.HasLocks() || q.waiters.Len()+q.standby.Len() > 0
+	attended := q.attended()
 	var fullWindow, blockedWindow uint64
 	if q.allowDelays && d.DelaysFillWindow() {
 		fullWindow = q.config.Window

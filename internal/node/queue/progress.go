@@ -52,6 +52,7 @@ func (s *Service) Progress(ctx context.Context, queues ...Subscribed) [][]wire.Q
 			all[i], items = append(all[i], p), items[1:]
 		}
 	}
+	s.addActivity(ctx, queues, all)
 	return all
 }
 

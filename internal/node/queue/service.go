@@ -68,6 +68,7 @@ func New(cfg Config) *Service {
 	acknowledgeCall.Handle(cfg.Router, s.serveAcknowledge)
 	holdsIsolatedCall.Handle(cfg.Router, s.serveHoldsIsolated)
 	progressQuery.Handle(cfg.Router, s.runProgress)
+	activityQuery.Handle(cfg.Router, s.runActivity)
 	resetQuery.Handle(cfg.Router, s.runReset)
 	exportQuery.Handle(cfg.Router, s.runExport)
 	importQuery.Handle(cfg.Router, s.runImport)

@@ -35,6 +35,7 @@ const (
 	QueryTierPosition  // from cluster version 12
 	QueryFileBytes     // from release 0.5.0
 	QueryOutlook       // from release 0.5.0
+	QueryQueueActivity // from cluster version 15
 )
 
 // Query is an operation on many partitions, which takes one call per node. It runs on the local replica of each partition, or else on

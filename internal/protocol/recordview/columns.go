@@ -34,11 +34,14 @@ func (c *Columns) Add(spec string) error {
 // Of returns the JSON of each selected field, or "" if the record lacks it. A long one is cut off, and ends with an ellipsis.
 func (c *Columns) Of(r *Record) (cells []string) {
 	for _, path := range c.paths {
-		if value := r.ValueField.at(path); len(value) > maxColumnSize {
-			cells = append(cells, strings.ToValidUTF8(string(value[:maxColumnSize]), "")+"…")
-		} else {
-			cells = append(cells, string(value))
-		}
+		cells = append(cells, abbreviate(r.ValueField.at(path)))
 	}
 	return cells
+}
+
+func abbreviate(value []byte) string {
+	if len(value) > maxColumnSize {
+		return strings.ToValidUTF8(string(value[:maxColumnSize]), "") + "…"
+	}
+	return string(value)
 }

@@ -38,6 +38,9 @@ type FieldView struct {
 	SchemaID   int32   `json:"schema_id,omitempty"`
 	SchemaGUID string  `json:"schema_guid,omitempty"`
 	Error      string  `json:"error,omitempty"`
+
+	// ConnectPayload is set only by [Record.ListView].
+	ConnectPayload string `json:"connect_payload,omitempty"`
 }
 
 const (

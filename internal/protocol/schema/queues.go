@@ -78,6 +78,29 @@ type QueuePartition struct {
 	End     *uint64      `json:"end_offset"`
 	Counts  *QueueCounts `json:"counts"`
 	Problem *string      `json:"problem"`
+
+	Activity *QueueActivity `json:"activity,omitempty"`
+}
+
+// QueueActivity is a [wire.QueueActivity] that is known.
+type QueueActivity struct {
+	IdleMillis    uint64  `json:"idle_ms"`
+	NextDueMillis *uint64 `json:"next_due_ms"`
+	DueLater      bool    `json:"due_later"`
+}
+
+func queueActivityOf(a wire.QueueActivity) *QueueActivity {
+	if !a.Known {
+		return nil
+	}
+	return &QueueActivity{a.IdleMillis, unless(a.NextDueMillis, 0), a.DueLater}
+}
+
+func (a *QueueActivity) wire() wire.QueueActivity {
+	if a == nil {
+		return wire.QueueActivity{}
+	}
+	return wire.QueueActivity{Known: true, IdleMillis: a.IdleMillis, NextDueMillis: or(a.NextDueMillis, 0), DueLater: a.DueLater}
 }
 
 // QueueCounts is [wire.QueueCounts].
@@ -98,7 +121,7 @@ func QueueOf(s *wire.QueueStatus) Queue {
 	q := Queue{
 		Name: s.Name, StreamID: s.StreamID, TopicID: s.TopicID, Stream: s.Stream, Topic: s.Topic, Owner: unless(s.Owner, ""), Configs: s.Configs,
 		Partitions: each(s.Partitions, func(p *wire.QueuePartition) QueuePartition {
-			v := QueuePartition{ID: p.ID, Problem: unless(p.Problem, "")}
+			v := QueuePartition{ID: p.ID, Problem: unless(p.Problem, ""), Activity: queueActivityOf(p.Activity)}
 			if !p.Unavailable {
 				v.Start, v.End, v.Counts = &p.Start, &p.End, new(QueueCounts(p.QueueCounts))
 			}
@@ -128,7 +151,7 @@ func (list Queues) Reply() wire.Reply {
 			Partitions: each(q.Partitions, func(p *QueuePartition) wire.QueuePartition {
 				return wire.QueuePartition{
 					ID: p.ID, Unavailable: p.Counts == nil, Start: or(p.Start, 0), End: or(p.End, 0),
-					QueueCounts: wire.QueueCounts(or(p.Counts, QueueCounts{})), Problem: or(p.Problem, ""),
+					QueueCounts: wire.QueueCounts(or(p.Counts, QueueCounts{})), Problem: or(p.Problem, ""), Activity: p.Activity.wire(),
 				}
 			}),
 		}

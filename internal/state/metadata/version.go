@@ -318,6 +318,9 @@ const (
 	// A queue keeps sending dead letters after the user who set their topic is deleted or deactivated. An older node would apply the
 	// deletion without changing the queue.
 	LastingQueues Feature = 15
+
+	// Primaries report a queue's workers and its next due time. An older node does not know that query.
+	QueueActivity Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

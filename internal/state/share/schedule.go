@@ -66,6 +66,22 @@ func (d *Dispatcher) withhold(v *Delivery, t DeliveryTime, state State) {
 // scheduled reports whether a message waits for its delivery time.
 func (s State) scheduled() bool { return s.Deliveries == 0 && s.DelayMillis != 0 }
 
+// FirstDelayEnd returns the time until the first delay ends. stepped means that maxStep has cut it short, so its message may be due later.
+func (d *Dispatcher) FirstDelayEnd(maxStep uint64) (in uint64, stepped, ok bool) {
+	if d.delayed == 0 {
+		return 0, false, false
+	}
+	var first State
+	for _, r := range d.ranges {
+		delayed := r.value.Due != 0 && r.value.Token == 0
+		if delayed && (first.Due == 0 || r.value.Due < first.Due) {
+			first = r.value
+		}
+	}
+	stepped = first.scheduled() && uint64(first.DelayMillis)*1000 >= maxStep
+	return first.Due - min(first.Due, d.now), stepped, first.Due != 0
+}
+
 // RecheckSchedule ends the delays of all scheduled messages at the next Advance, so that their times are checked again.
 func (d *Dispatcher) RecheckSchedule() {
 	d.ranges.rewrite(func(r run[State]) State {

@@ -230,7 +230,7 @@ var refusalReason = regexp.MustCompile(`(?:"Refusal"|"(?:Code|Status|Aborted|Del
 
 // byChance matches the fields that differ between equal clusters: ages, random IDs, and what depends on the elections in a log.
 const byChance = "Waiting|Age|PendingAge|OldestAgeMillis|OffsetSyncAgeMillis|LagMillis|LastCollection|SourceCluster|HolderID|ProducerID|" +
-	"Number|Term|Entries|RemoteBytes"
+	"Number|Term|Entries|RemoteBytes|IdleMillis|NextDueMillis"
 
 // virtualTimestamp matches the first hours of virtual time.
 var virtualTimestamp = regexp.MustCompile(`\b9466\d{8,}`)

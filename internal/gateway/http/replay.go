@@ -1,0 +1,73 @@
+package http
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/gateway/replay"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// replayTime is the time after which a request begins no further record.
+const replayTime = 5 * time.Second
+
+type replayView struct {
+	Records  uint64            `json:"records"`
+	Released uint64            `json:"released"`
+	Topics   map[string]uint64 `json:"topics"`
+	Ends     []uint64          `json:"end_offsets"`
+	Warnings []string          `json:"warnings"`
+	Complete bool              `json:"complete"`
+	Problem  string            `json:"problem,omitempty"`
+}
+
+// replayDeadLetters does what "whippet queue replay" does with its defaults, for a limited time.
+func replayDeadLetters(c *call) error {
+	var b struct {
+		DryRun bool     `json:"dry_run"`
+		Ends   []uint64 `json:"end_offsets"`
+	}
+	c.refuseUnknown()
+	c.body(&b)
+	cluster := replayCluster{c}
+	letters, err := cluster.describe(c.stream(), c.topic())
+	if err != nil {
+		return err
+	}
+	v := replayView{Warnings: []string{}}
+	v.Ends, err = cluster.findEnds(letters, b.Ends)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.r.Context(), replayTime)
+	defer cancel()
+	result, err := replay.Run(ctx, cluster, replay.Config{
+		Letters: letters, Ends: v.Ends, Consumer: replay.DefaultConsumer, DryRun: b.DryRun,
+		Warn: func(text string) { v.Warnings = append(v.Warnings, text) },
+	})
+	v.Records = result.Records
+	v.Released = result.Released
+	v.Topics = result.Topics
+	v.Complete = err == nil
+	if err != nil && !errors.Is(err, ctx.Err()) {
+		if result.Records == 0 {
+			return replayProblem(err)
+		}
+		v.Problem = err.Error()
+	}
+	return c.json(v)
+}
+
+// replayProblem keeps the text of an error, which names the record and says whether it was sent.
+func replayProblem(err error) error {
+	switch {
+	case errors.As(err, new(*broker.QuotaError)), errors.Is(err, wire.ErrStalePin):
+		return err
+	case errors.Is(err, wire.ErrUnauthorized), errors.As(err, new(replay.CommitDeniedError)):
+		return &problem{http.StatusForbidden, "unauthorized", err.Error()}
+	}
+	return &problem{http.StatusConflict, "replay_stopped", err.Error()}
+}

@@ -1,0 +1,69 @@
+package queue
+
+import (
+	"context"
+	"time"
+
+	"github.com/whippetmq/whippet/internal/node/route"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// activityQuery takes the id of a subscription.
+var activityQuery = route.Query[uint64, wire.QueueActivity]{
+	Kind: route.QueryQueueActivity, Effect: command.Read, Primary: true,
+	Request: func(c *route.Coder, subscription *uint64) { c.Fixed(subscription) },
+	Reply: func(c *route.Coder, a *wire.QueueActivity) {
+		c.Fixed(&a.Known, &a.IdleMillis, &a.NextDueMillis, &a.DueLater)
+	},
+}
+
+// addActivity asks only for the partitions that have just reported their progress, so that an outage is not waited for twice.
+func (s *Service) addActivity(ctx context.Context, queues []Subscribed, progress [][]wire.QueuePartition) {
+	if !s.cfg.Store.Catalog().Supports(metadata.QueueActivity) {
+		return
+	}
+	var items []route.Item[uint64, wire.QueueActivity]
+	var asked []*wire.QueuePartition
+	for i, sub := range queues {
+		for j, item := range activityQuery.Items(store.KeysOf(sub.Topic), sub.ID) {
+			if !progress[i][j].Unavailable {
+				items = append(items, item)
+				asked = append(asked, &progress[i][j])
+			}
+		}
+	}
+	activityQuery.Report(ctx, s.cfg.Router, items)
+	for i, item := range items {
+		asked[i].Activity = item.Out
+	}
+}
+
+func (s *Service) runActivity(ctx context.Context, j *route.Job, subscription uint64) (wire.QueueActivity, error) {
+	q, err := s.openQueue(ctx, j, subscription)
+	if err != nil {
+		return wire.QueueActivity{}, err
+	}
+	return q.activity(), nil
+}
+
+// activity is unknown for a closed queue.
+func (q *Local) activity() (a wire.QueueActivity) {
+	_ = q.update(func(d *share.Dispatcher) {
+		a.Known = true
+		if !q.attended() {
+			q.observe()
+			idle := q.history.State(time.Duration(q.now)*time.Microsecond, 0, 0).Unattended
+			a.IdleMillis = max(1, uint64(idle.Milliseconds()))
+		}
+		in, stepped, delayed := d.FirstDelayEnd(q.s.cfg.delayStep())
+		if delayed {
+			a.NextDueMillis = max(1, in/1000)
+			a.DueLater = stepped
+		}
+	})
+	return a
+}
