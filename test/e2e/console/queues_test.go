@@ -46,11 +46,11 @@ func (u *kafkaUser) viewQueue() {
 	u.cells(name, "4", "2", "1", "0")
 	u.click(name)
 	u.click("Reset queue")
-	u.says("has 4 unfinished records")
+	u.says("has up to 4 unfinished records")
 	u.choose("Reset to", "Offset")
 	u.fill("Next offset to deliver", "3")
 	u.shot("reset queue")
-	u.click("Reset queue")
+	u.confirmEffect("Reset queue", "This skips up to 3 records", "Reset anyway")
 	u.cells("0", "3", "4", "1", "0", "0", "0")
 
 	u.openDialog("Delete queue")

@@ -8,7 +8,9 @@ import { aboutConsumer, toneOf } from './health.js';
 import { poll } from './live.js';
 import { groupQuery } from './names.js';
 import { addressOf, button, nameLink } from './page.js';
+import { describeMovements, fetchLogs, movementOf, offsetAtTime, resetReview, unknownMovement } from './record_count.js';
 import { resource } from './resource.js';
+import { forEachPartition } from './search.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
 import { parseTime, zone } from './zone.js';
@@ -88,6 +90,22 @@ export function consumers(path, find) {
   return source;
 }
 
+// describeReset says how many records the body of a reset skips and repeats.
+async function describeReset(path, { kind, id, to, value, partition_id: only }) {
+  const all = await api.get(`${path}/consumers?include=kafka_group`);
+  const { partitions } = all.find((one) => one.kind === kind && (isKafka(one) ? one.name : one.id) === id);
+  const logs = await fetchLogs(path);
+  const ids = [...new Set([...logs.map((log) => log.id), ...partitions.map((one) => one.partition_id)])];
+  const movements = [];
+  await forEachPartition(ids.filter((one) => only === null || one === only), [], async (partition) => {
+    const now = partitions.find((one) => one.partition_id === partition);
+    const fixed = { first: 0, last: now?.end_offset, offset: value };
+    const target = to === 'timestamp' ? await offsetAtTime(path, partition, value) : fixed[to];
+    movements.push(!now || now.lag_unknown || target === null ? unknownMovement : movementOf(logs[partition], now.next_offset, target));
+  });
+  return describeMovements(movements);
+}
+
 // resetOffsets asks for a new position of a consumer or group, commits it and calls reload. pin is the topic's, in which no
 // group id is reused.
 export function resetOffsets(path, pin, consumer, reload) {
@@ -97,6 +115,7 @@ export function resetOffsets(path, pin, consumer, reload) {
     offset.hidden = to !== 'offset';
     time.hidden = to !== 'timestamp';
   };
+  const review = resetReview((body) => describeReset(path, body));
   arrange('first');
   dialog({
     title: 'Reset offsets', action: 'Reset offsets',
@@ -106,11 +125,12 @@ export function resetOffsets(path, pin, consumer, reload) {
         name: 'to', title: 'Reset to', onchange: (event) => arrange(event.target.value),
         options: [['first', 'Earliest'], ['last', 'Latest'], ['timestamp', 'Timestamp'], ['offset', 'Offset']],
       }), offset, time,
-      field({ name: 'partition', title: 'Partition', type: 'number', min: 0, placeholder: 'All partitions' }),
+      field({ name: 'partition', title: 'Partition', type: 'number', min: 0, placeholder: 'All partitions' }), review.element,
     ],
     async act({ to, partition, ...values }) {
       const value = to === 'timestamp' ? parseTime(values.time) : to === 'offset' ? Number(values.offset) : 0;
       const body = { kind: consumer.kind, id: isKafka(consumer) ? consumer.name : consumer.id, to, value, partition_id: partition === '' ? null : Number(partition) };
+      if (!await review.accepted(body)) return false;
       await api.change('POST', `${path}/consumers/reset`, body, [pin]);
       await Promise.all([reload(), poll()]);
       return 'Offsets reset.';

@@ -15,13 +15,12 @@ const belongsToKafka = (target) => (target.stream ?? target).name === kafkaStrea
 
 // describeContents counts the records.
 async function describeContents(path, find) {
-  const { id, topics } = find();
+  const { topics } = find();
   const blocked = await api.get(topics ? 'blocked-partitions' : `${path}/blocked-partitions`).catch(() => null);
   await poll();
   const stored = sum(topicsOf(find()).map((topic) => topic.stats?.messages ?? null));
   if (stored === null || !blocked || blocked.unavailable_partitions > 0 || blocked.total > blocked.partitions.length) return 'all records';
-  const open = blocked.partitions.some((row) => !topics || row.stream_id === id);
-  return `${open ? 'up to ' : ''}${plural(stored, 'record')}`; // some blocked offsets may be markers
+  return `${stored > 0 ? 'up to ' : ''}${plural(stored, 'record')}`; // some may be transaction markers
 }
 
 // ask opens the dialog that prepare describes, unless the user has left or opened another meanwhile.

@@ -9,6 +9,7 @@ import { aboutConsumer, toneOf } from './health.js';
 import { poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, groupLink, recordLink, section, streamLink, summary } from './page.js';
+import { describeUnread } from './record_count.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 import { blockedMark, blockedNotice } from './transactions.js';
@@ -105,6 +106,7 @@ export function consumerPage({ stream, topic, kind, id, query, find }) {
       words: kafka
         ? ['This deletes the committed offsets of ', name(consumer.name), ' on this topic, and the group unless it has others. The records are kept.']
         : ['This deletes ', name(consumer.name), ' and its committed offsets. The records are kept.'],
+      fields: [h('p', { class: 'warning' }, describeUnread(consumer.partitions.map((one) => (one.lag_unknown ? null : lagOf(one)))))],
       async act() {
         await api.change('DELETE', shown, undefined, [find().pin, pin]);
         location.hash = '#/groups';

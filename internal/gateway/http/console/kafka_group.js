@@ -2,13 +2,14 @@ import { ifAllowed } from './allowed.js';
 import * as api from './api.js';
 import { lagAge, leftBadge } from './consumers.js';
 import { objectFindings } from './diagnosis.js';
-import { badge, h, muted, name, redraw } from './dom.js';
+import { badge, h, muted, name, redraw, text } from './dom.js';
 import { dialog, field } from './form.js';
 import { known, number, plural, ranges, sum } from './format.js';
 import { aboutKafkaGroup, aboutUnavailableGroup, toneOf } from './health.js';
 import { kafkaPins, live, poll } from './live.js';
 import { groupQuery } from './names.js';
 import { breadcrumbs, button, filterInput, kafkaTopicLink, nameLink, recordLink, section, summary } from './page.js';
+import { describeUnread } from './record_count.js';
 import { resource } from './resource.js';
 import { seekGroup } from './seek.js';
 import { table } from './table.js';
@@ -127,10 +128,19 @@ export function kafkaGroupPage({ query }) {
   function deleteOffsets() {
     const pin = api.pinOf({ kind: 'kafka_group', name: groupName });
     const pins = kafkaPins();
+    const unread = h('p', { class: 'warning' });
+    const count = (topic) => text(unread, describeUnread(group.offsets.filter((row) => row.topic === topic).map((row) => row.lag)));
+    count(group.topics[0]);
     dialog({
       title: 'Delete the offsets on a topic?', danger: true, action: 'Delete offsets',
       words: [name(groupName), ' keeps its other offsets. No member may be subscribed to the topic.'],
-      fields: [field({ name: 'topic', title: 'Topic', required: true, options: group.topics.map((topic) => [topic, topic]) })],
+      fields: [
+        field({
+          name: 'topic', title: 'Topic', required: true, options: group.topics.map((topic) => [topic, topic]),
+          onchange: (event) => count(event.target.value),
+        }),
+        unread,
+      ],
       async act({ topic }) {
         await api.change('DELETE', `kafka/group/offsets${groupQuery(groupName)}&topic=${encodeURIComponent(topic)}`, undefined, [pin, pins.get(topic)]);
         await Promise.all([source.reload(), poll()]);
@@ -144,6 +154,7 @@ export function kafkaGroupPage({ query }) {
     dialog({
       title: 'Delete this consumer group?', danger: true, action: 'Delete group',
       words: ['This deletes ', name(groupName), ` and its committed offsets on ${plural(group.topics.length, 'topic')}. The records are kept.`],
+      fields: [h('p', { class: 'warning' }, describeUnread(group.offsets.map((row) => row.lag)))],
       async act() {
         await api.change('DELETE', path, undefined, [pin]);
         location.hash = '#/groups';

@@ -33,6 +33,10 @@ function fieldLine(field, missing, numeric) {
   if (field === null) return h('bdi', null, missing);
   if (field.size === 0) return h('bdi', null, marker('empty'));
   if (field.size === numeric?.size) return h('bdi', { class: 'json-number', dir: 'ltr' }, numeric.read(decode(field.bytes)));
+  if (field.connect_payload) {
+    const mark = h('span', { class: 'badge', title: 'The payload of a Kafka Connect record. Open the record for its schema' }, 'payload');
+    return h('bdi', { dir: 'ltr' }, mark, highlight(field.connect_payload));
+  }
   const binary = field.format === 'bytes';
   return h('bdi', { dir: (binary || isJSON(field)) && 'ltr' },
     schemaID(field) !== undefined && h('span', { class: field.error ? 'badge warn' : 'badge', title: field.error }, schemaLabel(field)),

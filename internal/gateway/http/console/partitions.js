@@ -6,8 +6,11 @@ import { bytes, known, number, plural } from './format.js';
 import { findNode, live, nodeName, poll } from './live.js';
 import { kafkaTopicPath } from './names.js';
 import { button } from './page.js';
+import { recordsBetween } from './record_count.js';
 import { resource } from './resource.js';
+import { lossReview } from './retention.js';
 import { table } from './table.js';
+import { storedColumn } from './topics.js';
 
 // replicaLag is the lag of the slowest follower, in log entries.
 function replicaLag({ replicas }) {
@@ -48,7 +51,7 @@ export function partitions(path, find) {
       { title: 'Partition', by: (partition) => partition.id, text: (partition) => String(partition.id) },
       { title: 'Log start', number: true, help: 'Offset of the oldest retained record', text: offset('start_offset') },
       { title: 'End offset', number: true, help: 'Offset that the next record will get', text: offset('end_offset') },
-      { title: 'Records', number: true, minor: true, by: (partition) => partition.messages ?? -1, text: (partition) => known(partition.messages) },
+      { ...storedColumn, number: true, by: (partition) => partition.messages ?? -1, text: (partition) => known(partition.messages) },
       { title: 'Size', number: true, minor: true, by: (partition) => partition.bytes ?? -1, text: (partition) => known(partition.bytes, bytes) },
       { title: 'Segments', number: true, minor: true, text: (partition) => known(partition.segments) },
       {
@@ -126,7 +129,14 @@ export function partitions(path, find) {
     });
   }
 
+  function describeDeletion({ partition, before }) {
+    const log = all[partition];
+    if (log.end_offset === null) return 'This deletes an unknown number of records.';
+    return before > log.start_offset ? `This deletes up to ${plural(recordsBetween(log, 0, before), 'record')}.` : '';
+  }
+
   function deleteRecords() {
+    const review = lossReview(describeDeletion, { pending: 'Not deleted yet.' });
     const bounds = ({ id, start_offset: start, end_offset: end }) => (end === null ? `${id}` : `${id} (log start ${number(start)}, end offset ${number(end)})`);
     dialog({
       title: 'Delete records', danger: true, action: 'Delete records',
@@ -137,8 +147,10 @@ export function partitions(path, find) {
           name: 'before', title: 'Before offset', type: 'number', min: 0, max: Number.MAX_SAFE_INTEGER, required: true,
           help: 'The record at this offset is kept. The end offset deletes all records.',
         }),
+        review.element,
       ],
       async act({ partition, before }) {
+        if (!await review.accepted({ partition, before: Number(before) })) return false;
         const log = await api.change('DELETE', `${kafkaTopicPath(find().kafka_name)}/partitions/${partition}/records?before=${Number(before)}`, undefined, [find().kafka_pin]);
         await refresh();
         return `Partition ${partition} now starts at offset ${number(log.start_offset)}.`;

@@ -1,17 +1,19 @@
 // The dialog that sends a message.
 
 import * as api from './api.js';
-import { h } from './dom.js';
+import { h, text } from './dom.js';
 import { draftOf } from './draft.js';
 import { dialog, field, sentence } from './form.js';
 import { number } from './format.js';
 import { poll } from './live.js';
 import { decode, encode, encodeText } from './payload.js';
+import { partsWithSchema, schemaWarning } from './schema_warning.js';
 
 const partitioners = [
   ['auto', 'Detect from the newest keys'], ['murmur2', 'murmur2 (Java, franz-go)'], ['crc32', 'crc32 (librdkafka)'], ['fnv1a', 'fnv1a (sarama)'],
   ['iggy', 'iggy (Iggy clients)'],
 ];
+const schemaWait = 1000; // milliseconds, after which the dialog opens and gets its warning later
 const encodings = [['text', 'Text'], ['hex', 'Hex'], ['base64', 'Base64']];
 
 // toBase64 converts the input of the key or the value.
@@ -58,11 +60,14 @@ async function sendUnstored(path, { value, headers }, partitioning, pins) {
 // sendMessage asks for a message and sends it. topic is the topic's live data, and original an optional message to start from.
 export async function sendMessage(path, topic, original) {
   const draft = draftOf(original);
+  const schemas = partsWithSchema(path, topic);
   const details = await api.get(path).catch(() => null); // the user may be allowed to send only
+  let withSchema = [];
+  const unencoded = h('p', { class: 'warning', role: 'status' });
   const compacted = Boolean(details?.options['cleanup.policy']?.value.includes('compact'));
   const alwaysStored = compacted || topic.stream.name === 'kafka';
   const pair = (kind, ...fields) => h('div', { class: `pair ${kind}` }, fields);
-  const fields = h('div', { class: 'produce', oninput: arrange, onchange: arrange },
+  const fields = h('div', { class: 'produce', oninput: arrange, onchange: arrange }, unencoded,
     pair('encoded', field({ name: 'key', title: 'Key', value: draft.key.text, placeholder: draft.emptyKey ? 'Empty' : !compacted && 'None', oninput: releasePartition }),
       field({ name: 'key_encoding', title: 'Key format', options: encodings, value: draft.key.encoding, onchange: releasePartition })),
     !alwaysStored && h('div', null, field({ name: 'store', title: 'Store the key', type: 'checkbox', value: details !== null || Boolean(original) }),
@@ -93,6 +98,8 @@ export async function sendMessage(path, topic, original) {
     control('key').required = !draft.emptyKey && (compacted || (tombstone && !draft.tombstone));
     control('value').disabled = control('value_encoding').disabled = tombstone;
     control('partitioner').disabled = !stored() || control('to').value !== 'any';
+    const entered = { key: control('key').value !== '', value: !tombstone };
+    text(unencoded, schemaWarning(withSchema.filter((part) => entered[part] && control(`${part}_encoding`).value === 'text')));
   }
 
   async function send(values) {
@@ -118,6 +125,11 @@ export async function sendMessage(path, topic, original) {
     }
   }
 
+  const warned = schemas.then((parts) => {
+    withSchema = parts;
+    arrange();
+  });
+  await Promise.race([warned, new Promise((resolve) => { setTimeout(resolve, schemaWait); })]);
   arrange();
   dialog({
     title: original ? 'Produce again' : 'Produce record', action: 'Produce', fields,

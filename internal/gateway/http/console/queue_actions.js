@@ -3,8 +3,9 @@
 import * as api from './api.js';
 import { name } from './dom.js';
 import { dialog, field } from './form.js';
-import { plural } from './format.js';
 import { findTopic } from './live.js';
+import { backlogOf, describeReset, describeSetting } from './queue_effects.js';
+import { resetReview } from './record_count.js';
 import { lossReview, previewLoss } from './retention.js';
 import { parseTime, zone } from './zone.js';
 
@@ -12,7 +13,6 @@ import { parseTime, zone } from './zone.js';
 export const addressable = (queueName) => queueName !== '.' && queueName !== '..';
 
 const pathOf = (queue) => `streams/${queue.stream_id}/topics/${queue.topic_id}/queues/${encodeURIComponent(queue.name)}`;
-const backlog = (queue) => (queue.counts ? plural(queue.counts.backlog, 'unfinished record') : 'an unknown backlog');
 
 export function newQueue(path, topic, reload) {
   dialog({
@@ -41,14 +41,14 @@ async function previewRelease(change) {
 }
 
 export function configureQueue(queue, key, reload) {
-  const review = lossReview(previewRelease);
+  const review = key === 'whippet.hold.retention' ? lossReview(previewRelease) : lossReview(describeSetting, { consent: 'Save anyway' });
   const units = key.endsWith('.ms') ? 'Milliseconds, or for example 30s or 5min. ' : '';
   dialog({
     title: `Edit ${key}`, action: 'Save', words: ['This applies to ', name(queue.name), ' on all of its topics.'],
     fields: [field({ name: 'value', title: 'Value', value: queue.configs[key], help: `${units}Leave empty for the default.` }), review.element],
     async act({ value }) {
       const configs = { [key]: value.trim() };
-      if (key === 'whippet.hold.retention' && !await review.accepted({ queue: queue.name, set: configs })) return false;
+      if (!await review.accepted({ queue: queue.name, set: configs })) return false;
       await api.change('PUT', `${pathOf(queue)}?create=false`, { configs }, queue.pins);
       await reload();
       return `${key} saved.`;
@@ -64,10 +64,11 @@ export function resetQueue(queue, reload) {
   function arrange(chosen) {
     for (const [to, input] of Object.entries(inputs)) input.hidden = input.control.disabled = to !== chosen;
   }
+  const review = resetReview((body) => describeReset(pathOf(queue), body));
   arrange('earliest');
   dialog({
     title: 'Reset this queue?', action: 'Reset queue', danger: true,
-    words: [name(queue.name), ` has ${backlog(queue)}. Records before the new position are skipped, and all later ones are delivered, `,
+    words: [name(queue.name), ` has ${backlogOf(queue)}. Records before the new position are skipped, and all later ones are delivered, `,
       'even if they were finished. This cannot be undone.'],
     fields: [
       field({
@@ -75,10 +76,13 @@ export function resetQueue(queue, reload) {
         options: [['earliest', 'Earliest'], ['latest', 'Latest'], ['time', 'Timestamp'], ['offset', 'Offset']],
       }),
       Object.values(inputs), field({ name: 'partition', title: 'Partition', type: 'number', min: 0, placeholder: 'All partitions' }),
+      review.element,
     ],
     async act({ to, offset, time, partition }) {
       const value = to === 'time' ? parseTime(time) : to === 'offset' ? Number(offset) : undefined;
-      await api.change('POST', `${pathOf(queue)}/reset`, { to, value, partition_id: partition === '' ? undefined : Number(partition) }, queue.pins);
+      const body = { to, value, partition_id: partition === '' ? undefined : Number(partition) };
+      if (!await review.accepted(body)) return false;
+      await api.change('POST', `${pathOf(queue)}/reset`, body, queue.pins);
       await reload();
       return 'Queue reset.';
     },
@@ -88,7 +92,7 @@ export function resetQueue(queue, reload) {
 export function deleteQueue(queue) {
   dialog({
     title: 'Delete this queue?', action: 'Delete queue', danger: true,
-    words: ['This deletes ', name(queue.name), ' from ', name(queue.topic), `, where it has ${backlog(queue)}, and cannot be undone. `,
+    words: ['This deletes ', name(queue.name), ' from ', name(queue.topic), `, where it has ${backlogOf(queue)}, and cannot be undone. `,
       'The records stay in the topic until retention deletes them.'],
     async act() {
       await api.change('DELETE', pathOf(queue), undefined, queue.pins);

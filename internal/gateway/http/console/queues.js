@@ -6,16 +6,20 @@ import { kindsOf, marks, objectFindings, unmarkedNotice } from './diagnosis.js';
 import { badge, h, muted, name, redraw, unseen } from './dom.js';
 import { duration, known } from './format.js';
 import { aboutQueue } from './health.js';
-import { findTopic } from './live.js';
+import { findTopic, topics } from './live.js';
 import { kafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, filterInput, nameLink, namedTopicLink, section, summary, topicPath } from './page.js';
 import { addressable, configureQueue, deleteQueue, newQueue, resetQueue } from './queue_actions.js';
+import { describeNextDue, describeWorkers } from './queue_activity.js';
+import { deadLetterConfig } from './queue_effects.js';
+import { replayDeadLetters } from './replay.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
 const permission = 'Read topic';
 const interval = 3000; // milliseconds; each request reaches every primary
 const listed = 5; // problems
+const replayConsumer = 'dead-letter-replay';
 
 // A queue's name can be anything, including "..", which a path cannot hold.
 const queueLink = (queue) => `${namedTopicLink({ name: queue.stream }, { name: queue.topic })}/queue?name=${encodeURIComponent(queue.name)}`;
@@ -37,6 +41,12 @@ const problems = (queue) => queue.partitions.filter((one) => one.problem || !one
 const problemBadge = (queue) => (problems(queue).length > 0 ? badge('warn', queue.counts ? 'Held up' : 'Unavailable', problems(queue)[0]) : null);
 
 const about = (queue) => aboutQueue(findTopic(queue.stream_id, queue.topic_id), queue.name);
+
+// deadLetterTopic returns the live data of a queue's dead-letter topic, which its config names by the Kafka name or as stream/topic.
+function deadLetterTopic(queue) {
+  const wanted = queue.configs[deadLetterConfig];
+  return wanted ? topics().find((topic) => topic.kafka_name === wanted || `${topic.stream.name}/${topic.name}` === wanted) : undefined;
+}
 
 function queueTable(...columns) {
   return table({
@@ -92,6 +102,7 @@ export function queuePage({ stream, topic, query, find }) {
   let shown = null;
   const [crumbs, totals, cards] = [breadcrumbs(), summary(), objectFindings('queue')];
   const offer = (action, ...control) => addressable(wanted) && ifAllowed(action, button(...control), onTopic(find(), wanted));
+  const deadLetters = h('div', { class: 'toolbar' });
   const actions = h('div', { class: 'actions', hidden: true },
     offer('reset_queue', 'Reset queue', () => resetQueue(shown, source.reload)),
     offer('delete_queue', 'Delete queue', () => deleteQueue(shown), { class: 'risky' }),
@@ -119,7 +130,7 @@ export function queuePage({ stream, topic, query, find }) {
   });
   const source = resource({
     what: 'this queue', permission, interval, missing: 'Queue not found', show,
-    content: [warning, totals.element, section('Partitions', partitions.element), section('Configuration', settings.element)],
+    content: [warning, totals.element, deadLetters, section('Partitions', partitions.element), section('Configuration', settings.element)],
     async fetch() {
       const pin = await api.pinOf({ kind: 'queue', stream_id: stream, topic_id: topic, name: wanted }); // no newer than what is shown
       const found = (await api.get(`streams/${stream}/topics/${topic}/queues`)).find((queue) => queue.name === wanted);
@@ -134,12 +145,28 @@ export function queuePage({ stream, topic, query, find }) {
     crumbs.update([['#/queues', 'Queues'], [`${addressOf(find())}/queues`, queue.stream === kafkaStream ? queue.topic : `${queue.stream}/${queue.topic}`]]);
     redraw(warning, problems(queue), () => problems(queue).slice(0, listed).map((problem) => h('div', null, problem)));
     totals.update([
-      ...counts.map((column) => [column.title, column.text(queue)]),
+      ['Workers', describeWorkers(queue)], ...counts.map((column) => [column.title, column.text(queue)]),
+      ['Next due', describeNextDue(queue)],
       ['Redelivered', known(queue.counts?.redelivered)], ['Dead-lettered', known(queue.counts?.dead_lettered)],
       ['Skipped', known(queue.counts?.skipped)], ['Owner', queue.owner],
     ]);
+    showDeadLetters(queue);
     partitions.update(queue.partitions);
     settings.update(Object.entries(queue.configs));
+  }
+
+  function showDeadLetters(queue) {
+    const configured = queue.configs[deadLetterConfig];
+    const target = deadLetterTopic(queue);
+    redraw(deadLetters, [configured, target && addressOf(target), target?.pin], () => {
+      if (!configured) return muted('No dead-letter topic: rejected records are dropped.');
+      if (!target) return h('span', null, 'Dead-letter topic: ', name(configured), muted(' (missing, or hidden from you)'));
+      const replay = button('Replay dead letters', () => replayDeadLetters(target, source.reload));
+      return [
+        h('span', null, 'Dead-letter topic: ', h('a', { href: addressOf(target) }, name(configured))),
+        ifAllowed('reset_consumer', replay, onTopic(target, replayConsumer)),
+      ];
+    });
   }
 
   crumbs.update([['#/queues', 'Queues']]);

@@ -27,7 +27,7 @@ export async function previewLoss(kafkaName, change) {
 }
 
 // lossReview is the part of a form that shows what a change deletes. describe returns the text for a change, like previewLoss.
-export function lossReview(describe) {
+export function lossReview(describe, { pending = 'Not saved yet.', consent = 'Delete these records' } = {}) {
   const element = h('div', { class: 'stack tight', hidden: true });
   let reviewed = null;
   return {
@@ -38,8 +38,8 @@ export function lossReview(describe) {
       const loss = await describe(change);
       reviewed = JSON.stringify(change);
       element.hidden = loss === '';
-      element.replaceChildren(h('p', { class: 'warning', role: 'alert' }, `Not saved yet. ${loss}`),
-        field({ title: 'Delete these records', type: 'checkbox' }));
+      element.replaceChildren(h('p', { class: 'warning', role: 'alert' }, `${pending} ${loss}`),
+        field({ title: consent, type: 'checkbox' }));
       element.querySelector('input').focus();
       return element.hidden;
     },

@@ -4,8 +4,9 @@ import * as api from './api.js';
 import { badge, h, muted, name, text } from './dom.js';
 import { dialog, field } from './form.js';
 import { number, plural } from './format.js';
-import { kafkaPins, poll } from './live.js';
+import { kafkaPins, poll, topics as liveTopics } from './live.js';
 import { groupQuery } from './names.js';
+import { describeMovements, fetchLogs, movementOf, unknownMovement } from './record_count.js';
 import { table } from './table.js';
 import { parseTime, zone } from './zone.js';
 
@@ -31,7 +32,9 @@ export function seekGroup({ group, topics, topic = '', done }) {
   const partitions = field({ name: 'partitions', title: 'Partitions', placeholder: 'All partitions', help: 'For example 0, 2.' });
   const changes = changeTable();
   const warning = h('p', { class: 'warning' });
-  const preview = h('div', { class: 'stack tight preview-offsets', role: 'region', 'aria-label': 'Preview', tabindex: -1, hidden: true }, warning, changes.element);
+  const effect = h('p');
+  const preview = h('div', { class: 'stack tight preview-offsets', role: 'region', 'aria-label': 'Preview', tabindex: -1, hidden: true },
+    warning, effect, changes.element);
   const element = dialog({
     title: group ? 'Reset offsets' : 'New Kafka group', action: 'Preview', act,
     words: group ? [name(group), ' will resume from the new offsets. The group must have no members.']
@@ -75,8 +78,10 @@ export function seekGroup({ group, topics, topic = '', done }) {
     await poll();
     pins = kafkaPins();
     const plan = await seek({ ...request(values), dry_run: true });
+    const counted = await withMovements(plan.offsets);
     if (before !== edits) return false;
-    planned = plan.offsets;
+    planned = counted;
+    text(effect, group ? describeMovements(planned.map((row) => row.movement)) || 'This skips and repeats no records.' : '');
     changes.update(planned);
     text(warning, plan.members_count > 0 ? `The group has ${plural(plan.members_count, 'member')}. Stop all members before you reset its offsets.` : '');
     preview.hidden = false;
@@ -102,9 +107,23 @@ function request({ to, topic, partitions = '', ...values }) {
   return body;
 }
 
-function difference({ previous_offset: previous, offset }) {
-  if (previous === null) return '–';
-  return offset === previous ? 'none' : `${offset < previous ? 'replays' : 'skips'} ${number(Math.abs(offset - previous))}`;
+// withMovements adds to each planned offset how many records it skips or repeats. Without a committed offset, that is unknown.
+async function withMovements(offsets) {
+  const names = new Set(offsets.map((row) => row.topic));
+  const logs = new Map();
+  for (const topic of liveTopics().filter((one) => names.has(one.kafka_name))) {
+    logs.set(topic.kafka_name, await fetchLogs(`streams/${topic.stream.id}/topics/${topic.id}`));
+  }
+  return offsets.map((row) => {
+    const log = logs.get(row.topic)?.[row.partition_id];
+    return { ...row, movement: row.previous_offset === null ? unknownMovement : movementOf(log, row.previous_offset, row.offset) };
+  });
+}
+
+function difference({ movement: { skipped, repeated } }) {
+  if (skipped === null) return '–';
+  if (skipped > 0) return `skips ${number(skipped)}`;
+  return repeated > 0 ? `replays ${number(repeated)}` : 'none';
 }
 
 function changeTable() {

@@ -12,7 +12,7 @@ import { addressOf, breadcrumbs, button, streamLink, summary } from './page.js';
 import { partitions } from './partitions.js';
 import { topicQueues } from './queues.js';
 import { tiering } from './tier.js';
-import { topicLag } from './topics.js';
+import { storedColumn, topicLag } from './topics.js';
 import { blockedNotice } from './transactions.js';
 
 // Each tab has a constructor, and the action that it needs. Configuration has none, since it also deletes the topic.
@@ -46,7 +46,8 @@ export function topic({ stream, topic: id, tab, find }) {
     crumbs.update([['#/topics', 'Topics'], ...(inStream ? [[streamLink(found.stream), found.stream.name]] : [])]);
     totals.update([
       ...(inStream && found.kafka_name ? [['Kafka name', found.kafka_name]] : []),
-      ['Partitions', number(found.primaries.length)], ['Records', known(found.stats?.messages)], ['Size', known(found.stats?.bytes, bytes)],
+      ['Partitions', number(found.primaries.length)], [storedColumn.title, known(found.stats?.messages)],
+      ['Size', known(found.stats?.bytes, bytes)],
       ['Records/s', measuredRate(found.rate)], ['Consumer lag', topicLag(found)],
     ]);
     if (found.stats) blocked.update();

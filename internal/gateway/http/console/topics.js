@@ -14,6 +14,11 @@ import { table } from './table.js';
 
 export const topicLag = (topic) => (topic.lag === 0 && topic.figures.groups.length === 0 ? '–' : known(topic.lag));
 
+// The count of a topic's or partition's records, which the server takes from their offsets.
+export const storedColumn = {
+  title: 'Records + markers', minor: true, help: 'Stored records, including aborted ones and the marker that ends each transaction',
+};
+
 const busiest = 5; // topics on the overview
 
 function retention({ cleanup, max_age: age, max_partition_size: partition, max_topic_size: total }) {
@@ -137,7 +142,7 @@ export function topicTable({ withStream, empty }) {
       ...naming,
       { title: 'Partitions', number: true, minor: true, by: (topic) => topic.primaries?.length ?? -1, text: ofTopic((topic) => number(topic.primaries.length)) },
       { title: 'In/s', number: true, help: 'Records received per second', by: (topic) => topic.rate ?? -1, text: ofTopic((topic) => measuredRate(topic.rate)) },
-      { title: 'Records', minor: true, ...stat('messages') },
+      { ...storedColumn, ...stat('messages') },
       { title: 'Size', ...stat('bytes', bytes) },
       { title: 'Lag', number: true, help: 'Total lag of all consumer groups, in records', by: (topic) => topic.lag ?? -1, text: ofTopic(topicLag) },
       { title: 'Retention', class: 'nowrap', minor: true, help: 'The age or size at which records are deleted', ...setting(retention, retentionRank) },

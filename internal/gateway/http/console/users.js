@@ -5,6 +5,7 @@ import { dialog, field, sentence, tell } from './form.js';
 import { live, poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { button, filterInput } from './page.js';
+import { describeOwned, fetchQueues, newlyBlocked } from './queue_effects.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -80,15 +81,23 @@ export function users() {
     location.hash = `#/acls?search=${encodeURIComponent(`User:${user.username}`)}`;
   }
 
-  function remove(user) {
+  async function remove(user) {
+    const queues = await fetchQueues();
+    const effects = [
+      describeOwned(queues, user.username),
+      isExternal(user) && 'A queue whose dead-letter topic this user has set holds its rejected records until another user sets it.',
+    ];
+    if (!list.element.isConnected || document.querySelector('dialog[open]')) return;
     dialog({
       title: 'Delete this user?', danger: true, action: 'Delete user',
       words: [name(user.username), ' will be deleted, and all sessions of this user will end. ACLs and quotas that name the user are kept.',
         isExternal(user) && ' A valid certificate or token creates an external user again: deactivate the user to lock it out.'],
+      fields: [h('p', { class: 'warning' }, effects.filter(Boolean).join(' ') || null)],
       async act() {
         await api.change('DELETE', `users/${user.id}`, undefined, [user.pin]);
         await load();
-        return 'User deleted.';
+        const blocked = user.id === api.user()?.id ? [] : newlyBlocked(queues, await fetchQueues());
+        return `User deleted.${blocked.length > 0 ? ` These queues can no longer send dead letters: ${blocked.join(', ')}.` : ''}`;
       },
     });
   }
