@@ -207,9 +207,9 @@ func (c *checker) mayHaveAged(e *entry, by Time) bool {
 // heldByTransaction reports whether a transaction that was open at a time has this message or an earlier one.
 func (c *checker) heldByTransaction(e *entry, at Time) bool {
 	return slices.ContainsFunc(c.begun, func(t *Transaction) bool {
-		return t.outcome == Acknowledged && t.committing > at && !c.mayBeTorn(t, forever) && slices.ContainsFunc(t.sends, func(s *Send) bool {
+		return t.outcome == Acknowledged && t.committing > at && slices.ContainsFunc(t.sends, func(s *Send) bool {
 			return s.Partition == e.Partition && s.outcome == Acknowledged && s.offset <= e.at && s.span.To <= at
-		})
+		}) && !c.mayBeTorn(t, forever) // last, because it is slow
 	})
 }
 
