@@ -131,9 +131,10 @@ apply:
   allowDeletion: false # set it only for the upgrade that needs it
   timeoutSeconds: 1800
 
-# Scheduled backups, enabled by setting a backup location in "place". See docs/operations/backup.md.
+# Scheduled backups, enabled by setting either place or claimName. See docs/operations/backup.md.
 backup:
   place: "" # s3://BUCKET/PREFIX
+  claimName: "" # an existing volume claim, instead of a bucket; the backups are in its directory "whippet"
   secretName: "" # a secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL
   serviceAccountName: "" # an existing service account whose cloud role gives access to the bucket, instead of keys
   caSecretName: "" # a secret whose ca.crt verifies the S3 endpoint

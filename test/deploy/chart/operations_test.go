@@ -75,6 +75,18 @@ func TestBackupOptions(t *testing.T) {
 	}
 }
 
+func TestBackupToAClaim(t *testing.T) {
+	pod := render(t, map[string]any{"backup": map[string]any{"claimName": "010", "keep": 7}}).backup.Spec.JobTemplate.Spec.Template.Spec
+	if len(pod.Volumes) != 1 || pod.Volumes[0].PersistentVolumeClaim.ClaimName != "010" || pod.SecurityContext.FSGroup == nil {
+		t.Fatalf("the job cannot write to a new volume: %+v", pod)
+	}
+	for _, c := range slices.Concat(pod.InitContainers, pod.Containers) {
+		if len(c.VolumeMounts) != 1 || path.Dir(c.Args[2]) != c.VolumeMounts[0].MountPath {
+			t.Errorf("%s does not use the volume: %+v", c.Name, c)
+		}
+	}
+}
+
 func TestBackupJobPrunesOnlyAfterABackup(t *testing.T) {
 	pod := func(keep any) core.PodSpec {
 		values := map[string]any{"backup": map[string]any{"place": "s3://b/p", "secretName": "s3", "caSecretName": "s3-ca", "keep": keep}}

@@ -41,6 +41,7 @@ func TestValuesWithoutEffectAreRefused(t *testing.T) {
 		"persistence: {size: 1Ti}":                                         "persistence",
 		"resources: {memory: 1Gi}":                                         "memory",
 		"backup: {place: backups/whippet}":                                 "s3://",
+		"backup: {place: s3://b/p, claimName: backups}":                    "either backup.place or backup.claimName",
 		"jobs: {labels: {a: b}}":                                           "labels",
 		"drain: {timeoutSeconds: 6h}":                                      "timeoutSeconds",
 		"upgradeCheck: {enabled: 'false'}":                                 "enabled",

@@ -29,3 +29,18 @@ func TestBackupJobPrunes(t *testing.T) {
 		return containsAll(r.get("job/failing", "{.status.failed} {.status.conditions[0].reason}"), "1 PodFailurePolicy")
 	})
 }
+
+func TestBackupOutlivesItsJobOnAClaim(t *testing.T) {
+	t.Parallel()
+	r := newRelease(t)
+	const claim = `{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "backups"},
+		"spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}}`
+	r.must(r.tryKubectl(strings.NewReader(claim), "create", "--filename", "-"))
+	r.install(quick, "backup.claimName=backups", "backup.keep=1")
+	r.checkRecords()
+	for _, run := range [][2]string{{"first", "Nothing to prune"}, {"second", "Deleted 1 backup"}} {
+		r.kubectl("create", "job", run[0], "--from", "cronjob/whippet-backup")
+		r.awaitLog("job/"+run[0], run[1])
+		expectAll(t, r.kubectl("logs", "job/"+run[0], "--container", "backup"), "is complete: 100 messages")
+	}
+}

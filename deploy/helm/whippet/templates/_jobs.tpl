@@ -18,7 +18,7 @@ Jobs do not inherit pod anti-affinity: a rule that keeps the nodes apart could l
 {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" dict "values" (include "whippet.jobValues" .root | fromJson)) }}
 {{- end }}
 
-{{- /* What the pods of jobs have in common. Only a job that reads the nodes' files has their fsGroup, and sets .fsGroup. */}}
+{{- /* What the pods of jobs have in common. Only a job that reads the nodes' files or writes to a volume has their fsGroup, and sets .fsGroup. */}}
 {{- define "whippet.jobPod" -}}
 restartPolicy: Never
 automountServiceAccountToken: false

@@ -1,6 +1,8 @@
-{{- if .Values.backup.place }}
+{{- if or .Values.backup.place .Values.backup.claimName }}
 {{- $backup := .Values.backup }}
-{{- if not (hasPrefix "s3://" (toString $backup.place)) }}{{ fail "backup.place must be s3://BUCKET/PREFIX: a directory would be deleted with the job's pod" }}{{ end }}
+{{- $place := $backup.place | default "/backups/whippet" }}
+{{- if and $backup.place $backup.claimName }}{{ fail "set either backup.place or backup.claimName" }}{{ end }}
+{{- if and $backup.place (not (hasPrefix "s3://" (toString $backup.place))) }}{{ fail "backup.place must be s3://BUCKET/PREFIX: a directory would be deleted with the job's pod. For a volume, set backup.claimName" }}{{ end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -23,21 +25,25 @@ spec:
       template:
         metadata: {{- include "whippet.jobMetadata" (dict "job" "backup" "root" .) | nindent 10 }}
         spec:
-          {{- include "whippet.jobPod" . | nindent 10 }}
+          {{- include "whippet.jobPod" (merge (dict "fsGroup" $backup.claimName) .) | nindent 10 }}
           {{- with $backup.serviceAccountName }}
           serviceAccountName: {{ . | quote }}
           {{- end }}
-          {{- $create := dict "root" . "name" "backup" "args" (list "backup" "create" $backup.place) }}
+          {{- $create := dict "root" . "name" "backup" "args" (list "backup" "create" $place) }}
           {{- if int64 $backup.keep }}
           # As an init container, the backup must succeed before anything is pruned.
           initContainers: {{- include "whippet.backupContainer" $create | nindent 12 }}
-          {{- $arguments := list "backup" "prune" $backup.place "--keep" (int64 $backup.keep) }}
+          {{- $arguments := list "backup" "prune" $place "--keep" (int64 $backup.keep) }}
           containers: {{- include "whippet.backupContainer" (dict "root" . "name" "prune" "args" $arguments) | nindent 12 }}
           {{- else }}
           containers: {{- include "whippet.backupContainer" $create | nindent 12 }}
           {{- end }}
-          {{- if or .Values.tls.secretName $backup.caSecretName }}
+          {{- if or .Values.tls.secretName $backup.caSecretName $backup.claimName }}
           volumes:
+            {{- with $backup.claimName }}
+            - name: backups
+              persistentVolumeClaim: {claimName: {{ . | quote }}}
+            {{- end }}
             {{- include "whippet.tlsVolume" . | indent 12 }}
             {{- with $backup.caSecretName }}
             - name: backup-ca
@@ -59,8 +65,11 @@ spec:
   envFrom:
     - secretRef: {name: {{ . | quote }}}
   {{- end }}
-  {{- if or .root.Values.tls.secretName $backup.caSecretName }}
+  {{- if or .root.Values.tls.secretName $backup.caSecretName $backup.claimName }}
   volumeMounts:
+    {{- if $backup.claimName }}
+    - {name: backups, mountPath: /backups}
+    {{- end }}
     {{- if .root.Values.tls.secretName }}
     {{- include "whippet.caMount" .root | nindent 4 }}
     {{- end }}
