@@ -471,7 +471,7 @@ func (c *topicGetCmd) Run(inv *invocation) error {
 	}
 	inv.out.Details("Property", "Value", rows, view)
 	if len(held) > 0 {
-		inv.out.Line("Messages that Iggy consumers have not read are kept beyond the retention limits; see the server setting %s.",
+		inv.out.Line("Messages that Iggy consumers or queues have not finished are kept beyond the retention limits; see the server setting %s.",
 			"data_maintenance.messages.keep_unread_for")
 	}
 	return heldErr

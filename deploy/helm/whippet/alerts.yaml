@@ -178,8 +178,8 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full."
           description: |
             The node hands its leaders to the others. A partition rejects writes once a majority of its replicas is full; reads, logins and deletions continue.
-            Lower the retention of the largest topic, delete records
-            or topics, or enlarge the disk. Writes resume automatically. See docs/operations/troubleshoot.md#full-disk.
+            Lower the retention of the largest topic, delete records or topics, or enlarge the disk. Retention frees nothing that a queue or an Iggy
+            consumer holds back. Writes resume automatically. See docs/operations/troubleshoot.md#full-disk.
       - alert: WhippetCompactionFailing
         expr: whippet_compaction_failing_partitions > 0
         for: 5m
@@ -267,7 +267,7 @@ groups:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} has a message that is {{ $value | humanizeDuration }} old."
           description: |
             A queue's oldest unfinished record is more than 15 minutes old. Run `whippet queue list`. If nothing is locked or delayed, no worker is
-            running. If the backlog grows, add workers. If one record stays locked, its handler hangs: restart that worker. `whippet queue get
+            running. If the backlog grows, add workers. If one record stays locked, its handler hangs: give it a timeout, and restart that worker. `whippet queue get
             TOPIC QUEUE` shows the record's offset as the partition's start. Raise the threshold for queues with long jobs or backoffs. With
             `--allow-delays`, the age counts from `deliver-at`.
       - alert: WhippetQueueFull

@@ -36,6 +36,10 @@ func (s *Service) locateStuckRecords(ctx context.Context, cat *metadata.Catalog,
 		if !exists {
 			continue
 		}
+		leader := s.partition(t, mp).Leader().Leader
+		if leader != 0 {
+			r.Leader = s.cfg.Peers.Name(leader)
+		}
 		calls.Go(func() error {
 			found, err := nextRecordCall.Call(ctx, s.partition(t, mp), at.Offset)
 			if err == nil {

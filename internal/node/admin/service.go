@@ -73,6 +73,7 @@ type Service struct {
 	lagging lagging
 	traffic topicTotals
 	groups  groupWatch
+	lost    lostTransactions
 	checks  healthWatch
 	disk    atomic.Pointer[diagnosis.Disk] // nil until the first sample
 

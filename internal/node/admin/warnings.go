@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -55,7 +56,7 @@ func (w *nodeWarnings) add(other *nodeWarnings) {
 func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	now, node := time.Now(), s.cfg.Peers.Name(s.cfg.Peers.Self())
 	found := slices.Concat(s.groupWarnings(ctx, v), s.diskWarnings(v, node), s.transactionWarnings(v), s.tierWarnings(v),
-		s.registryWarnings(v), s.cfg.Crashes.Findings(s.nodeTime(), node))
+		s.registryWarnings(v), s.cfg.Crashes.Findings(s.nodeTime(), node), s.lostTransactionWarnings(node))
 	if s.cfg.MemoryLimits != nil {
 		found = append(found, s.cfg.MemoryLimits().Findings(node)...)
 	}
@@ -101,6 +102,18 @@ func (s *Service) transactionWarnings(v viewer) (found []diagnosis.Finding) {
 	return found
 }
 
+// lostTransactions is the history of this node's lost transactions.
+type lostTransactions struct {
+	mu      sync.Mutex
+	history diagnosis.LostTransactions
+}
+
+func (s *Service) lostTransactionWarnings(node string) []diagnosis.Finding {
+	s.lost.mu.Lock()
+	defer s.lost.mu.Unlock()
+	return s.lost.history.Findings(time.Since(s.started), node, s.cfg.Transactions.LostAborts()+s.cfg.Store.LostMarkers())
+}
+
 func (s *Service) tierWarnings(v viewer) []diagnosis.Finding {
 	objects := s.cfg.Keeper.LocalStatus()
 	found := diagnosis.OfObjectStore(objects.ForeignClaims > 0, objects.Error)
@@ -140,7 +153,7 @@ func (s *Service) diagnose(by inspector, info *wire.ClusterInfo, problems []diag
 		diagnosis.OfMachines(reported.Machines), diagnosis.OfCatalog(cat, by.mayName))
 	for _, q := range diagnosis.MergeQueues(reported.Queues) {
 		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {
-			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings.DeadLetterTopic != "")...)
+			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings)...)
 			found = append(found, q.DeadLetterFindings(now, cat, queue, t)...)
 		}
 	}

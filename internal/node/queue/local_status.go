@@ -121,6 +121,7 @@ func (q *Local) observe() {
 		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
 		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow, BlockedWindow: blockedWindow,
 		HasDead: d.HasDead(), DeadLettered: d.Counters.DeadLettered,
+		Steps: d.Counters.Delivered + d.Counters.Accepted + d.Counters.Released + d.Counters.Rejected,
 	})
 }
 
@@ -130,6 +131,8 @@ func (q *Local) Diagnose() (state diagnosis.Queue, open bool) {
 		q.observe()
 		s := d.Status()
 		state = q.history.State(time.Duration(q.now)*time.Microsecond, s.Backlog, s.Dead)
+		state.Locked = s.Locked
+		state.Ready = s.Backlog - min(s.Backlog, s.Locked+s.Delayed+s.Dead)
 		if s.Dead > 0 && q.deadLetterError != nil {
 			state.DeadLetterError = q.deadLetterError.Error()
 		}

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
 )
 
 var (
-	epoch   = time.Unix(1_800_000_000, 0)
-	billing = GroupID{Name: "billing"}
+	plainQueue metadata.QueueSettings
+	epoch      = time.Unix(1_800_000_000, 0)
+	billing    = GroupID{Name: "billing"}
 )
 
 func second(s int) time.Time { return epoch.Add(time.Duration(s) * time.Second) }
@@ -27,7 +30,7 @@ func replay(lag func(second int) int, keep Retention) (kinds []Kind, trend Trend
 		end, unread := uint64(1e6+100*s), uint64(lag(s))
 		gs.Observe(second(s), []GroupSample{sampleAt(Position{Offset: end - unread, End: end, Lag: unread, UnreadBytes: unread})})
 		for _, g := range gs.Candidates(second(s)) {
-			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}, nil}
+			r := Reader{g.GroupID, g.Topics[7], Topic{Name: "t"}, keep, &NextRecord{Age: time.Duration(unread) * time.Second / 100}, nil, ""}
 			for _, f := range r.Findings() {
 				kinds = append(kinds, f.Kind)
 			}
@@ -140,7 +143,7 @@ func TestStoppedGroupIsWarnedOfRetentionAfterDays(t *testing.T) {
 			continue
 		}
 		next := &NextRecord{Age: time.Duration(s) * time.Second}
-		r := Reader{billing, gs.Group(second(s), billing).Topics[7], Topic{Name: "t"}, Retention{Age: 7 * day * time.Second}, next, nil}
+		r := Reader{billing, gs.Group(second(s), billing).Topics[7], Topic{Name: "t"}, Retention{Age: 7 * day * time.Second}, next, nil, ""}
 		var kinds []Kind
 		for _, f := range r.Findings() {
 			kinds = append(kinds, f.Kind)
@@ -213,7 +216,7 @@ func TestWorkerInAnotherPartitionCounts(t *testing.T) {
 	for name, parts := range map[string][]Queue{
 		"busy": {waiting, {Partitions: 1}}, "unknown": {waiting}, "absent": {waiting, {Partitions: 1, Unattended: time.Minute}},
 	} {
-		if found := MergeQueues(parts)[0].Findings(epoch, 2, false); (found != nil) != (name == "absent") {
+		if found := MergeQueues(parts)[0].Findings(epoch, 2, plainQueue); (found != nil) != (name == "absent") {
 			t.Errorf("%s: %v", name, found)
 		}
 	}
@@ -227,7 +230,7 @@ func TestDropsAreForgotten(t *testing.T) {
 		want  Jobs
 	}{{0, 2, Jobs{2, 0}}, {time.Minute, 3, Jobs{3, time.Minute}}, {16 * time.Minute, 3, Jobs{}}, {time.Hour, 4, Jobs{1, 0}}} {
 		h.Observe(step.now, QueueSample{Trimmed: step.total})
-		if q := h.State(step.now, 0, 0); q.Trimmed != step.want || len(q.Findings(epoch, 1, true)) != int(min(1, step.want.Count)) {
+		if q := h.State(step.now, 0, 0); q.Trimmed != step.want || len(q.Findings(epoch, 1, plainQueue)) != int(min(1, step.want.Count)) {
 			t.Errorf("at %v: %+v", step.now, q)
 		}
 	}
@@ -256,7 +259,7 @@ func TestCommandsAreSafeToPaste(t *testing.T) {
 
 func TestFullWindowNamesTheRemedyForItsLimit(t *testing.T) {
 	for limit, want := range map[uint64]string{32768: "a topic for each", 20256: "more memory"} {
-		found := Queue{FullWindow: Jobs{Count: limit}}.Findings(time.Time{}, 1, true)
+		found := Queue{FullWindow: Jobs{Count: limit}}.Findings(time.Time{}, 1, plainQueue)
 		if len(found) != 1 || !strings.Contains(found[0].NextStep, want) {
 			t.Errorf("with a limit of %d: %+v", limit, found)
 		}

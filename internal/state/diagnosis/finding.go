@@ -24,6 +24,8 @@ const (
 	DiskFilling         Kind = "disk_filling"
 	GroupLosingRecords  Kind = "group_losing_records"
 	QueueDropping       Kind = "queue_dropping"
+	TransactionLost     Kind = "transaction_lost"
+	QueueStuck          Kind = "queue_stuck"
 	TransactionBlocking Kind = "transaction_blocking"
 	GroupRebalancing    Kind = "group_rebalancing"
 	ConnectionsRefused  Kind = "connections_refused"
@@ -64,12 +66,14 @@ var kinds = []struct {
 	{GroupLosingRecords, false, "Groups losing unread records"},
 	{QueueDropping, false, "Queues that drop jobs"},
 	{DeadLettersBlocked, false, "Queues that cannot send dead letters"},
+	{TransactionLost, false, "Transactions that may be incomplete"},
 	{TransactionBlocking, false, "Topics blocked by an open transaction"},
 	{GroupRebalancing, false, "Groups that keep rebalancing"},
 	{ConnectionsRefused, false, "Limits that refuse connections"},
 	{TenantThrottled, false, "Throttled users"},
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},
+	{QueueStuck, false, "Queues whose workers finish nothing"},
 	{QueueFull, false, "Queues full of delayed jobs"},
 	{QueueBlocked, false, "Queues blocked by unfinished jobs"},
 	{QueueWithoutWorker, false, "Queues without a worker"},

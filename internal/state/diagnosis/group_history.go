@@ -139,6 +139,7 @@ type Progress struct {
 	lagSlack    uint64
 	reachedEnd  int // how often a commit has left no lag
 	formerName  string
+	stuckAt     time.Time // of the last sample with a stuck position
 	awake       time.Time // of the last sample in which the group was not dormant
 	partitions  int
 	points      []point          // only changes, oldest first; each holds until the next
@@ -170,6 +171,7 @@ type stall struct {
 
 	since   time.Time // the first of the samples at this offset
 	samples int
+	again   bool // the partition was stuck at an earlier offset a short while ago
 	overdue bool // records of the previous sample are still unread
 }
 
@@ -283,7 +285,10 @@ func (p *Progress) observe(now time.Time, positions []Position, restarted bool) 
 		p.restarts.extend(now, RestartGap)
 		p.restarts.count++
 	}
-	if p.fallsBehind() {
+	if p.phase != dormant && p.isStuck(p.slowest()) {
+		p.stuckAt = now
+	}
+	if !p.wasStuck() && p.fallsBehind() {
 		p.behindSince = cmp.Or(p.behindSince, now.Add(-behindWindow))
 	} else {
 		p.behindSince = time.Time{}
@@ -296,9 +301,11 @@ func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[u
 			continue
 		}
 		old, lagged := p.lagging[at.Partition]
-		s := stall{at, now, 1, lagged && at.Offset < old.End}
+		s := stall{Position: at, since: now, samples: 1, overdue: lagged && at.Offset < old.End}
+		s.again = lagged && (p.isStuck(old) || old.again && p.wasStuck())
 		if lagged && at.Offset == old.Offset && now.Sub(p.awake) <= forgetAfter {
 			s.since, s.samples = old.since, old.samples
+			s.again = old.again
 			if p.phase != dormant {
 				s.samples++
 			}

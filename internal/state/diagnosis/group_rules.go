@@ -10,7 +10,9 @@ const (
 	// stuckAfter is the time that Kafka's clients allow for processing one poll by default.
 	stuckAfter   = 5 * time.Minute
 	stuckSamples = 10
-	behindWindow = 5 * time.Minute
+	// stuckAgainSamples is the shorter patience after a skip, since bad records come in series.
+	stuckAgainSamples = 4
+	behindWindow      = 5 * time.Minute
 	// retentionShare is the part of a retention limit that unread records may use.
 	retentionShare = 0.8
 )
@@ -75,8 +77,14 @@ func (p *Progress) slowest() (worst stall) {
 }
 
 func (p *Progress) isStuck(s stall) bool {
+	if s.again && s.samples > stuckAgainSamples {
+		return true
+	}
 	return s.samples >= stuckSamples && p.seen.Sub(s.since) >= stuckAfter
 }
+
+// wasStuck reports whether a stall explains the recent growth of the lag.
+func (p *Progress) wasStuck() bool { return p.seen.Sub(p.stuckAt) < behindWindow }
 
 func (p *Progress) keepsRestarting() bool {
 	return p.restarts.persists(p.seen, minRestarts, restartingAfter, RestartGap)
@@ -99,6 +107,8 @@ type Reader struct {
 	Next *NextRecord
 	// Stuck locates the record at the position that StuckAt has returned. It is nil if that is unknown.
 	Stuck *RecordOffsets
+	// Leader is the node that leads the partition of that position, or "".
+	Leader string
 }
 
 // RecordOffsets has the offset of the record that a consumer at some position receives next, for each isolation level. The position itself
@@ -158,7 +168,7 @@ func (r *Reader) stuckFinding(s stall) Finding {
 	if r.phase == stopped {
 		return r.finding(GroupStuck, r.Topic, s.since,
 			fmt.Sprintf("has stopped reading %s: it has no members, and a lag of %d.", r.Topic.Name, r.at(r.seen).totalLag()),
-			advise("Check whether its consumers have crashed or hang. If it is no longer needed, delete the group."))
+			advise("Check whether its consumers have crashed, hang, or cannot reach a node. If it is no longer needed, delete the group."))
 	}
 	if r.formerName != "" {
 		return r.finding(GroupStuck, r.Topic, s.since,
@@ -203,13 +213,14 @@ func (r *Reader) skipAdvice(partition uint32) Step {
 		}
 		return lossy(seek, r.Name, r.Topic.Name, partition, offset+1)
 	}
-	const check = "Check that record and the consumer's log. "
+	check := fmt.Sprintf("Check the consumer's log: it may fail on that record, or not reach %s, which leads the partition. ",
+		cmp.Or(r.Leader, "the node"))
 	if r.IggyTopic != 0 || r.Stuck.Uncommitted == r.Stuck.Committed {
-		return advise(check+"To skip the record, stop the consumers and run %s.", skip(r.Stuck.Committed))
+		return advise("%sTo skip the record, stop the consumers and run %s.", check, skip(r.Stuck.Committed))
 	}
-	return advise(check+"To skip the record with isolation.level=read_committed, stop the consumers and run %s. "+
+	return advise("%sTo skip the record with isolation.level=read_committed, stop the consumers and run %s. "+
 		"With read_uncommitted, which is Java's default, they get the aborted record at offset %d first; to skip that, run %s instead.",
-		skip(r.Stuck.Committed), r.Stuck.Uncommitted, skip(r.Stuck.Uncommitted))
+		check, skip(r.Stuck.Committed), r.Stuck.Uncommitted, skip(r.Stuck.Uncommitted))
 }
 
 // lossFindings reports the committed offsets that are before the log start. It names the partition with the largest loss.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
 )
 
@@ -22,6 +23,8 @@ const (
 type QueueHistory struct {
 	begun, waiting     bool
 	attended, emptyAt  time.Duration
+	steps              uint64
+	steppedAt          time.Duration
 	discarded, trimmed dropHistory
 	full, blocked      fullHistory
 	dead               deadHistory
@@ -32,6 +35,8 @@ type QueueSample struct {
 	// Attended means that a worker holds or awaits a job. Otherwise Waiting says whether one could be delivered.
 	Attended, Waiting  bool
 	Discarded, Trimmed uint64 // totals
+	// Steps is the total of the deliveries and of the workers' answers.
+	Steps uint64
 	// FullWindow is the limit of tracked jobs, if newer jobs wait because delayed ones have reached it. Otherwise it is 0.
 	FullWindow uint64
 	// BlockedWindow is the same for jobs that await a retry or their key.
@@ -98,6 +103,10 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 	if s.Attended || !h.begun {
 		h.attended = now
 	}
+	if s.Steps != h.steps || !h.begun {
+		h.steps = s.Steps
+		h.steppedAt = now
+	}
 	if !h.waiting {
 		h.emptyAt = now
 	}
@@ -112,6 +121,7 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 // State returns the partition's part of a queue's state, without the names.
 func (h *QueueHistory) State(now time.Duration, backlog, dead uint64) Queue {
 	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
+	q.Motionless = now - h.steppedAt
 	q.FullWindow = h.full.recent(now)
 	q.BlockedWindow = h.blocked.recent(now)
 	q.Dead = h.dead.stalled(now, dead)
@@ -138,6 +148,9 @@ type Queue struct {
 	Partitions                  int
 	Unattended                  time.Duration // since a worker was last seen
 	Waiting, Discarded, Trimmed Jobs
+	// Motionless is the time since a job was delivered or answered. Workers hold the Locked jobs, and the Ready ones are due.
+	Motionless    time.Duration `json:",omitzero"`
+	Locked, Ready uint64        `json:",omitzero"`
 	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it, and BlockedWindow where others have.
 	FullWindow, BlockedWindow Jobs `json:",omitzero"`
 	// Dead has the rejected jobs of the partitions that have not sent a dead letter for a while, and DeadLetterError one of their errors.
@@ -160,6 +173,9 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
 		q.FullWindow = q.FullWindow.atLeast(p.FullWindow)
 		q.BlockedWindow = q.BlockedWindow.atLeast(p.BlockedWindow)
+		q.Motionless = min(q.Motionless, p.Motionless)
+		q.Locked += p.Locked
+		q.Ready += p.Ready
 		q.Dead = q.Dead.plus(p.Dead)
 		q.DeadLetterError = cmp.Or(q.DeadLetterError, p.DeadLetterError)
 	}
@@ -167,7 +183,7 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 }
 
 // Findings judges a queue, given the number of its topic's partitions. A worker may be busy in any that has not been reported.
-func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) (found []Finding) {
+func (q Queue) Findings(now time.Time, partitions int, settings metadata.QueueSettings) (found []Finding) {
 	add := func(kind Kind, j Jobs, text string, next Step) {
 		text = fmt.Sprintf("Queue %q of %s "+text, q.Name, q.Topic.Name, plural(j.Count, "job"))
 		f := q.Topic.finding(kind, now.Add(-j.Age), text, next)
@@ -175,17 +191,27 @@ func (q Queue) Findings(now time.Time, partitions int, hasDeadLetterTopic bool) 
 		found = append(found, f)
 	}
 	if age := min(q.Waiting.Age, q.Unattended); age >= unattendedAfter && q.Waiting.Count > 0 && q.Partitions >= partitions {
-		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, "has a backlog of %s, and no worker.",
+		text := "has a backlog of %s, and no worker."
+		if settings.HoldRetention {
+			text += " It holds back the topic's retention, which can fill the disks."
+		}
+		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, text,
 			advise("Start a worker. If the queue is no longer needed, run %s.", lossy("queue delete %s %s", q.Topic.Name, q.Name)))
 	}
-	if q.Discarded.Count > 0 && !hasDeadLetterTopic {
+	if q.Motionless >= stuckAfter && q.Locked > 0 && q.Ready > 0 && q.Partitions >= partitions {
+		add(QueueStuck, Jobs{q.Locked, q.Motionless}, "starts no further job, because its workers hold %s without finishing any.",
+			advise("If the handlers hang, give them a timeout, such as the CLI's --command-timeout, and restart the workers. "+
+				"If the jobs are just long, add workers. The start in %s is the oldest one.", command("queue get %s %s", q.Topic.Name, q.Name)))
+	}
+	if q.Discarded.Count > 0 && settings.DeadLetterTopic == "" {
 		add(QueueDropping, q.Discarded, "has dropped %s that failed, because it has no dead-letter topic.",
 			advise("The nodes' logs have the offsets. To keep such jobs, run %s.",
 				command("queue update %s %s --dead-letter TOPIC", q.Topic.Name, q.Name)))
 	}
 	if q.Trimmed.Count > 0 {
 		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.",
-			advise("Add workers, raise the topic's retention, or run %s.", command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)))
+			advise("Add workers, or raise the topic's retention. If the disks have room for the whole backlog, you can also run %s.",
+				command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)))
 	}
 	if q.FullWindow.Count > 0 {
 		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+

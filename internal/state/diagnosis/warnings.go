@@ -153,7 +153,8 @@ func OfThrottle(now time.Time, t quota.Throttle) []Finding {
 func OfBlockage(t Topic, partition uint32, offset uint64, since time.Time) Finding {
 	f := t.finding(TransactionBlocking, since,
 		fmt.Sprintf("An open transaction keeps consumers of %s from reading the records after its start.", t.Name),
-		advise("Find it with %s. Let its producer finish, or run %s.", command("transaction blocked %s", t.Name), lossy("transaction abort ID")))
+		advise("Find it with %s. Let its producer finish, or restart it. If you cannot, run %s.",
+			command("transaction blocked %s", t.Name), lossy("transaction abort ID")))
 	f.Partition, f.Offset = &partition, &offset
 	return f
 }

@@ -3,7 +3,9 @@ package advice
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -36,11 +39,27 @@ func groupAdvice() []adviceCase {
 			o.expectNextOffset(4)
 			keepUp(o)
 		}}},
+		{diagnosis.GroupStuck, "is stuck at offset 1 of s.t/1", 3, cutConsumerFromLeader, remedies{
+			"or not reach": func(o *operator) { o.undo() },
+			"To skip the record": func(o *operator) {
+				o.undo()
+				o.stopClients()
+				o.run("group seek")
+				keepUp(o)
+			},
+		}},
+		{noFinding, "two applications in one group", 1, func(o *operator) {
+			o.sendRecords(10)
+			o.runOnce(o.ctx, "g", noLimit, 10*time.Second)
+		}, remedies{"#a-consumer-receives-nothing: Rename that one's group": func(o *operator) {
+			o.whippet("group seek g --to 1h")
+			o.expectNextOffset(0)
+		}}},
 		{diagnosis.GroupStuck, "has stopped reading", 1, func(o *operator) {
 			o.load(o.Admin, 1)
 			o.runOnce(o.ctx, "g", noLimit, 5*time.Minute)
 		}, remedies{
-			"have crashed or hang": func(o *operator) {
+			"have crashed, hang": func(o *operator) {
 				o.runbook("WhippetGroupBehind", "If the group has no members, start its consumers")
 				o.section("#a-consumer-receives-nothing").inspect("group describe", "Empty", "NAME", "g")
 				keepUp(o)
@@ -107,6 +126,10 @@ func groupAdvice() []adviceCase {
 		}, remedies{"one that keeps restarting": func(o *operator) { o.stopClients() }}},
 		{diagnosis.TransactionBlocking, "An open transaction", 1, leaveTransactionOpen, remedies{
 			"Let its producer finish": func(o *operator) { o.stopClients() },
+			"or restart it": func(o *operator) {
+				_, _, err := o.Producer(1, kgo.TransactionalID("billing")).ProducerID(o.ctx)
+				o.Must(err)
+			},
 			"transaction abort": func(o *operator) {
 				o.inspect("transaction blocked", "billing")
 				o.run("transaction abort", "ID", "billing")
@@ -138,7 +161,8 @@ func groupAdvice() []adviceCase {
 				o.await("the end of the transaction", func() bool { return len(o.findings(diagnosis.TransactionBlocking)) == 0 })
 			},
 		}},
-		{noFinding, "a transaction that its coordinator has lost", 1, loseCoordinatorOfTransaction, remedies{
+		{diagnosis.TransactionLost, "has aborted 1 transaction", 1, loseCoordinatorOfTransaction, remedies{
+			"Its log has the partitions": func(o *operator) { o.expectLog("aborted a transaction", "partition=") },
 			"WhippetTransactionLost: with the partition and the producer id": func(o *operator) {
 				o.guide.saying(lostTransaction)
 				o.expectLog(lostTransaction, "partition=", "producer")
@@ -155,6 +179,41 @@ func groupAdvice() []adviceCase {
 				o.run("quota set", "LIMIT", "1MiB")
 			},
 		}},
+	}
+}
+
+// cutConsumerFromLeader leaves the consumer its coordinator. It checks that the finding names the node.
+func cutConsumerFromLeader(o *operator) {
+	const host = "10.8.8.8"
+	o.sendRecords(1)
+	c := o.KafkaClient(1, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("s.t"), kgo.DisableAutoCommit(), kgo.Dialer(
+		func(ctx context.Context, _, address string) (net.Conn, error) {
+			return o.Net.Dialer(host)(ctx, address)
+		}))
+	o.T.Cleanup(c.Close)
+	o.Must(c.CommitRecords(o.ctx, c.PollRecords(o.ctx, 1).Records()...))
+	group, err := o.Admin.DescribeKafkaGroup(o.ctx, "g")
+	o.Must(err)
+	leader := 2
+	if group.Coordinator == "n2" {
+		leader = 3
+	}
+	o.whippet(fmt.Sprintf("partition move-primary s t 1 n%d", leader))
+	o.Net.Cut(host, fleet.HostOf(leader), true)
+	o.Net.Cut(fleet.HostOf(leader), host, true)
+	o.undo = func() {
+		o.Net.Cut(host, fleet.HostOf(leader), false)
+		o.Net.Cut(fleet.HostOf(leader), host, false)
+	}
+	stop := o.repeat(5*time.Second, func(ctx context.Context) { _ = c.CommitRecords(ctx, c.PollRecords(ctx, 100).Records()...) })
+	o.stopClients = func() {
+		stop()
+		c.Close()
+	}
+	o.sendRecords(5)
+	found := o.awaitFinding(diagnosis.GroupStuck, "s.t/1")
+	if !strings.Contains(found.NextStep, fmt.Sprintf("not reach n%d,", leader)) {
+		o.T.Errorf("n%d is cut off, but the next step is: %s", leader, found.NextStep)
 	}
 }
 
@@ -243,6 +302,17 @@ func queueAdvice() []adviceCase {
 				startWorker(o)
 			},
 			"no longer needed": func(o *operator) { o.run("queue delete") },
+		}},
+		{diagnosis.QueueStuck, "hold 1 job without finishing", 1, func(o *operator) {
+			hangInHandler(o)
+			o.sendRecords(2)
+		}, remedies{
+			"give them a timeout": func(o *operator) {
+				o.inspect("queue get", ` 1 +\| 2 +\| 5 `)
+				o.stopClients()
+				startWorker(o)
+			},
+			"add workers": func(o *operator) { startWorker(o) },
 		}},
 		{noFinding, "a handler that hangs", 1, hangInHandler, remedies{"WhippetQueueBehind: restart that worker": func(o *operator) {
 			o.inspect("queue list", `\| 1 +\| 1 +\| 0 `)

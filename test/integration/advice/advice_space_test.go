@@ -82,7 +82,11 @@ func spaceAdvice() []adviceCase {
 		}},
 		{diagnosis.NodeProblem, diskIsFull, 1, fillBeforeQueue, remedies{
 			"#full-disk: Let the workers finish": func(o *operator) { o.workInBatches("kafka", "orders") },
-			"#full-disk: or skip records":        func(o *operator) { o.run("queue reset", "QUEUE", "q") },
+			"#full-disk: To let retention delete them": func(o *operator) {
+				o.awaitFinding(diagnosis.QueueWithoutWorker, "holds back the topic's retention")
+				o.run("queue update", "QUEUE", "q")
+			},
+			"#full-disk: or skip records": func(o *operator) { o.run("queue reset", "QUEUE", "q") },
 		}},
 		{diagnosis.NodeProblem, diskIsFull, 1, fillWhileStoreIsDown, remedies{
 			"#full-disk: and lower `local.retention.bytes`": func(o *operator) {

@@ -48,8 +48,10 @@ var unmatched = []string{
 	"WhippetGroupMemoryLow", "WhippetSegmentsRepaired", "WhippetMirrorOffsetsStale", "WhippetMirrorIncomplete", "WhippetSignInsRefused",
 	// Only the operator knows how slow is too slow.
 	"WhippetBusy", "WhippetSlowFlushes", "WhippetSlowSends", "WhippetSlowKafkaProduce", "WhippetQueueBehind",
-	// Losses that only the metrics and the log report.
-	"WhippetTransactionLost", "WhippetAuditEventsDropped",
+	// Its finding ends sooner.
+	"WhippetTransactionLost",
+	// A loss that only the metrics and the log report.
+	"WhippetAuditEventsDropped",
 }
 
 func TestEveryAlertIsComparedWithHealth(t *testing.T) {

@@ -94,6 +94,24 @@ func TestDiagnosisOfGroupStuckAtTheLastRecord(t *testing.T) {
 	})
 }
 
+// The lag has grown while the group was stuck, which must not pass for a slow consumer.
+func TestDiagnosisOfTheNextBadRecord(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.load(in.Admin, 1)
+		failAt := func(offset int64) (stop func()) {
+			return in.repeat(0, func(ctx context.Context) { in.runOnce(ctx, "g", offset, time.Hour) })
+		}
+		stop := failAt(3)
+		in.expectWarning(6*time.Minute, "group_stuck", "offset 3 of")
+		stop()
+		failAt(8)
+		got := fleet.CaseOf(in.ExpectDiagnosis(100*time.Second, "group_stuck"), "group_stuck")
+		if !strings.Contains(got.Text, "offset 8 of") {
+			in.T.Errorf("got %+v", got)
+		}
+	})
+}
+
 func TestDiagnosisOfCrashingConsumer(t *testing.T) {
 	stageForBothProtocols(t, func(in incident, options []kgo.Opt) {
 		in.sendRecords(100)
