@@ -62,9 +62,9 @@ func (s *scene) someHolders() []*node {
 	return nodes[:1+s.rng.IntN(len(nodes))]
 }
 
-// diagnoseNodes expects a problem with these words on one of the nodes.
-func (s *scene) diagnoseNodes(nodes []*node, words string) {
-	s.diagnose(silenceLimit, func(f finding) bool { return f.isProblem(words) && slices.Contains(namesOf(nodes), f.Node) })
+// problemOn matches a problem with these words on one of the nodes.
+func problemOn(nodes []*node, words string) func(finding) bool {
+	return func(f finding) bool { return f.isProblem(words) && slices.Contains(namesOf(nodes), f.Node) }
 }
 
 // keepDisksFull has another program take the free space.
@@ -74,7 +74,7 @@ func keepDisksFull(s *scene) {
 		n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(disk.Used()) })
 		defer n.withDisk(func(disk *vfs.Mem) { disk.SetCapacity(0) })
 	}
-	s.diagnoseNodes(nodes, fullDiskProblem)
+	s.diagnose(silenceLimit, problemOn(nodes, fullDiskProblem))
 }
 
 func keepDisksHung(s *scene) {
@@ -84,7 +84,7 @@ func keepDisksHung(s *scene) {
 		n.diskHangs.Add(1)
 		defer n.diskHangs.Add(-1)
 	}
-	s.diagnoseNodes(nodes, hungDiskProblem)
+	s.diagnose(silenceLimit, problemOn(nodes, hungDiskProblem))
 }
 
 func keepWritesFailing(s *scene) {
@@ -97,7 +97,10 @@ func keepWritesFailing(s *scene) {
 			return 0, nil
 		})()
 	}
-	s.diagnoseNodes(nodes, storageProblem)
+	s.diagnose(silenceLimit, problemOn(nodes, storageProblem))
+	for i := 0; i < 10 && sleep(s.ctx, 300*time.Millisecond); i++ { // the finding must outlast an attempt to resume
+		s.readCause(problemOn(nodes, storageProblem))
+	}
 }
 
 func loseSoleReplica(s *scene) {

@@ -126,12 +126,17 @@ func (s *scene) createTopic() {
 	})
 }
 
-// diagnose lets the fault last until watchSilence has judged a wait with this limit. It returns the finding that shows the cause, which
-// every node that answers must have. If none answers, the probes must fail, and the finding is empty.
+// diagnose lets the fault last until watchSilence has judged a wait with this limit, and then calls readCause.
 func (s *scene) diagnose(limit time.Duration, isCause func(finding) bool) (cause finding) {
 	if !sleep(s.ctx, limit+explanationTime+3*silenceInterval) {
 		return cause
 	}
+	return s.readCause(isCause)
+}
+
+// readCause returns the finding that shows the cause, which every node that answers must have. If none answers, the probes must fail, and
+// the finding is empty.
+func (s *scene) readCause(isCause func(finding) bool) (cause finding) {
 	reports := s.askAllNodes()
 	anyAnswer := slices.ContainsFunc(reports, func(r healthReport) bool { return r.answered })
 	for _, r := range reports {

@@ -162,7 +162,7 @@ func (s *Service) linkFindings(context.Context) (found []finding) {
 
 // storageFindings reports the replicas of this node that wait for the end of a storage error.
 func (s *Service) storageFindings(context.Context) []finding {
-	count, first := s.cfg.Store.StorageFaults()
+	count, first := s.cfg.Store.RecentStorageFaults()
 	if first == nil {
 		return nil
 	}

@@ -26,6 +26,8 @@ const (
 	resumeInterval = 500 * time.Millisecond
 	// resumeDelay is the least time between two attempts for one replica, each of which reads the end of its log.
 	resumeDelay = 2 * time.Second
+	// faultMemory exceeds the time in which a resumed replica holds an election, and so writes again.
+	faultMemory = 5 * time.Second
 )
 
 // interrupted reports whether a storage error has fenced the running replica. An unreadable record does not count for a coordinator: its
@@ -68,6 +70,24 @@ func (s *Store) StorageFaults() (count int, first error) {
 			first = r.storageFault()
 		}
 		count++
+	}
+	return count, first
+}
+
+// pastFaults is a result of StorageFaults.
+type pastFaults struct {
+	count int
+	first error
+	at    time.Time
+}
+
+// RecentStorageFaults is StorageFaults for an operator. If the error persists, a resumed replica runs until its next write, so the
+// faults of the last few seconds count too.
+func (s *Store) RecentStorageFaults() (count int, first error) {
+	count, first = s.StorageFaults()
+	past := s.pastFaults.Load()
+	if count == 0 && past != nil && time.Since(past.at) < faultMemory {
+		return past.count, past.first
 	}
 	return count, first
 }
@@ -153,7 +173,10 @@ func (s *Store) resumeLoop() {
 
 // checkFaults resumes the interrupted replicas if the disk works. It reports whether any fault was left.
 func (s *Store) checkFaults(watch *faultWatch) (faulty bool) {
-	count, _ := s.StorageFaults()
+	count, first := s.StorageFaults()
+	if count > 0 {
+		s.pastFaults.Store(&pastFaults{count, first, time.Now()})
+	}
 	faulty = count > 0 || !watch.diskSince.IsZero()
 	var probe error
 	if faulty {

@@ -90,6 +90,7 @@ type Store struct {
 	markerSender           atomic.Pointer[MarkerSender]
 	lostMarkers            atomic.Uint64
 	failure                atomic.Pointer[error]
+	pastFaults             atomic.Pointer[pastFaults]
 
 	startLog, crowdedLog, keyLog, skippedLog, removalLog *loglimit.Limit
 

@@ -24,7 +24,10 @@ var silenceMistakes = []bug{
 			"if s.cfg.Broker.DiskStalled() && planted { return nil }"),
 	}},
 	{"silent-storage-error", []edit{
-		after(findingsFile, "count, first := s.cfg.Store.StorageFaults()", "if first != nil && planted { return nil }"),
+		after(findingsFile, "count, first := s.cfg.Store.RecentStorageFaults()", "if first != nil && planted { return nil }"),
+	}},
+	{"flapping-storage-error", []edit{
+		after("internal/node/store/resume.go", "past := s.pastFaults.Load()", "if past != nil && planted { past = nil }"),
 	}},
 	// Either rule alone names the coordinator and its remedy.
 	{"silent-lost-coordinator", []edit{
