@@ -28,7 +28,6 @@ func (w *world) run() {
 	defer stopClock()
 	clients, stopClients := context.WithCancel(w.ctx)
 	defer stopClients()
-	w.view.Store(&view{})
 	w.clients.Go(func() { w.observe(clients) })
 	w.clients.Go(func() { w.watchSilence(clients) })
 

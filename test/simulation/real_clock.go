@@ -65,7 +65,6 @@ func onRealClock(plan Plan, verbose bool, phases func(w *world, clients context.
 	defer w.cancel()
 	clients, stopClients := context.WithCancel(w.ctx)
 	defer stopClients()
-	w.view.Store(&view{})
 	w.clients.Go(func() { w.observe(clients) })
 	phases(w, clients, stopClients)
 	w.stopNodes()

@@ -86,6 +86,7 @@ func newWorld(plan Plan, rec *recorder) *world {
 		troubleOver: make(chan struct{}), livenessOver: make(chan struct{}), cuts: map[[2]string]int{}, progress: map[*actor]model.Time{},
 		served: map[service]model.Time{}, unmet: waitList{waits: map[need]wait{}},
 	}
+	w.view.Store(&view{})
 	w.history = model.New(w.now)
 	w.resetLinks()
 	if plan.WithinGuarantees {
