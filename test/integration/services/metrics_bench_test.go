@@ -52,7 +52,12 @@ func BenchmarkScrape(b *testing.B) {
 		before := processCPU(b)
 		b.StartTimer()
 		body := getMetrics(b, node.URL())
+		b.StopTimer()
+		// The controller runs one health check per scrape interval in the background, which delays no scrape.
+		_, err := c.ClusterInfo(b.Context(), wire.GetClusterInfo{Health: true})
+		noError(b, err)
 		cpu += processCPU(b) - before
+		b.StartTimer()
 		metrics = strings.Split(body, "\n")
 	}
 	ages := len(metrics.values("whippet_group_lag_seconds"))
