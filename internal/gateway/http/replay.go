@@ -3,6 +3,7 @@ package http
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -52,6 +53,9 @@ func replayDeadLetters(c *call) error {
 	v.Released = result.Released
 	v.Topics = result.Topics
 	v.Complete = err == nil
+	if err != nil && result.Records == 0 && errors.Is(err, ctx.Err()) { // the next request would get no further
+		return replayProblem(fmt.Errorf("the topic could not be read within %v; use the CLI's queue replay", replayTime))
+	}
 	if err != nil && !errors.Is(err, ctx.Err()) {
 		if result.Records == 0 {
 			return replayProblem(err)

@@ -75,6 +75,14 @@ func (r replayCluster) FindByID(_ context.Context, streamID, topicID uint32) (re
 
 // Poll implements [replay.Cluster].
 func (r replayCluster) Poll(_ context.Context, t replay.Topic, at replay.Cursor) ([]wire.MessageView, error) {
+	if at.Strategy == wire.FromNext() { // a follower's poll may use an offset that is a second old, but this read catches up
+		_, err := r.c.get(&wire.GetConsumerOffset{
+			Consumer: at.Consumer, Stream: t.Stream, Topic: t.Topic, Partition: wire.SomePartition(at.Partition),
+		})
+		if err != nil && !errors.Is(err, errAbsent) {
+			return nil, err
+		}
+	}
 	q := &wire.PollMessages{
 		Consumer: cmp.Or(at.Consumer, wire.SingleConsumer(wire.ID(0))), Stream: t.Stream, Topic: t.Topic,
 		Partition: wire.SomePartition(at.Partition), Strategy: at.Strategy, Count: at.Count,

@@ -115,7 +115,7 @@ func (c *conn) attemptLogin(step func() error) error {
 	began := time.Now()
 	err := step()
 	for c.needs(repeatLogin) && errors.Is(err, wire.ErrTransientNotAccepted) && time.Since(began) < loginPatience {
-		if !clock.Sleep(c.closing, loginPause) {
+		if !clock.Sleep(c.closing, loginPause) || c.clientLeft() {
 			break
 		}
 		err = step()

@@ -149,8 +149,8 @@ func (s *Service) linkFindings(context.Context) (found []finding) {
 	if s.cfg.LinkRejection == nil {
 		return nil
 	}
-	const problem = "%s is running, but its link is rejected (%v): compare cluster.auth and cluster.tls, and restart the node whose " +
-		"settings differ"
+	const problem = "%s is running, but its link is rejected (%v): compare their releases, certificates, cluster.auth and cluster.tls, " +
+		"then correct and restart the node that differs"
 	for _, node := range s.cfg.Peers.Others() {
 		err := s.cfg.LinkRejection(node)
 		if err != nil {

@@ -43,7 +43,7 @@ func (s *Service) FindingCounts() []diagnosis.Count {
 	return nil
 }
 
-// WatchHealth keeps FindingCounts up to date for as long as that is called, until ctx ends.
+// WatchHealth keeps FindingCounts up to date for as long as that is called, and dates the lost transactions, until ctx ends.
 func (s *Service) WatchHealth(ctx context.Context) {
 	ticker := time.NewTicker(healthInterval)
 	defer ticker.Stop()
@@ -54,6 +54,7 @@ func (s *Service) WatchHealth(ctx context.Context) {
 		case <-ticker.C:
 		case <-s.checks.wake:
 		}
+		s.sampleLostTransactions()
 		scraped := s.checks.scraped.Load()
 		if scraped == nil || time.Since(*scraped) > watchedFor || !s.leadsMetadata() {
 			s.checks.counts.Store(nil)

@@ -108,10 +108,16 @@ type lostTransactions struct {
 	history diagnosis.LostTransactions
 }
 
+func (s *Service) sampleLostTransactions() {
+	s.lost.mu.Lock()
+	defer s.lost.mu.Unlock()
+	s.lost.history.Observe(time.Since(s.started), s.cfg.Transactions.LostAborts()+s.cfg.Store.LostMarkers())
+}
+
 func (s *Service) lostTransactionWarnings(node string) []diagnosis.Finding {
 	s.lost.mu.Lock()
 	defer s.lost.mu.Unlock()
-	return s.lost.history.Findings(time.Since(s.started), node, s.cfg.Transactions.LostAborts()+s.cfg.Store.LostMarkers())
+	return s.lost.history.Findings(time.Since(s.started), node)
 }
 
 func (s *Service) tierWarnings(v viewer) []diagnosis.Finding {

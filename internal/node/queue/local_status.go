@@ -132,7 +132,7 @@ func (q *Local) Diagnose() (state diagnosis.Queue, open bool) {
 		s := d.Status()
 		state = q.history.State(time.Duration(q.now)*time.Microsecond, s.Backlog, s.Dead)
 		state.Locked = s.Locked
-		state.Ready = s.Backlog - min(s.Backlog, s.Locked+s.Delayed+s.Dead)
+		state.Ready = q.available()
 		if s.Dead > 0 && q.deadLetterError != nil {
 			state.DeadLetterError = q.deadLetterError.Error()
 		}

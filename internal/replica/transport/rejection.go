@@ -55,7 +55,7 @@ func (t *Transport) Rejection(node uint64) error {
 func (p *peer) recordRejection(err error) {
 	if isRejection(err) {
 		p.rejection.Store(&err)
-	} else if err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+	} else if err == nil || errors.Is(err, syscall.ECONNREFUSED) || errors.As(err, new(*net.DNSError)) {
 		p.rejection.Store(nil)
 	}
 }

@@ -171,7 +171,7 @@ type stall struct {
 
 	since   time.Time // the first of the samples at this offset
 	samples int
-	again   bool // the partition was stuck at an earlier offset a short while ago
+	again   bool // the partition was stuck a few records earlier, a short while ago
 	overdue bool // records of the previous sample are still unread
 }
 
@@ -302,7 +302,7 @@ func (p *Progress) nextStalls(now time.Time, positions []Position) (stalls map[u
 		}
 		old, lagged := p.lagging[at.Partition]
 		s := stall{Position: at, since: now, samples: 1, overdue: lagged && at.Offset < old.End}
-		s.again = lagged && (p.isStuck(old) || old.again && p.wasStuck())
+		s.again = s.overdue && at.Offset-old.Offset <= maxSkip && (p.isStuck(old) || old.again && p.wasStuck())
 		if lagged && at.Offset == old.Offset && now.Sub(p.awake) <= forgetAfter {
 			s.since, s.samples = old.since, old.samples
 			s.again = old.again

@@ -12,7 +12,9 @@ const (
 	stuckSamples = 10
 	// stuckAgainSamples is the shorter patience after a skip, since bad records come in series.
 	stuckAgainSamples = 4
-	behindWindow      = 5 * time.Minute
+	// maxSkip is the longest advance that counts as a skip. A group that commits rarely moves further once it resumes.
+	maxSkip      = 100
+	behindWindow = 5 * time.Minute
 	// retentionShare is the part of a retention limit that unread records may use.
 	retentionShare = 0.8
 )

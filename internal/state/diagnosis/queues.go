@@ -148,9 +148,10 @@ type Queue struct {
 	Partitions                  int
 	Unattended                  time.Duration // since a worker was last seen
 	Waiting, Discarded, Trimmed Jobs
-	// Motionless is the time since a job was delivered or answered. Workers hold the Locked jobs, and the Ready ones are due.
-	Motionless    time.Duration `json:",omitzero"`
-	Locked, Ready uint64        `json:",omitzero"`
+	// Motionless is the time since a job was delivered or answered. Workers hold the Locked jobs. Ready means that a free one would get a job.
+	Motionless time.Duration `json:",omitzero"`
+	Locked     uint64        `json:",omitzero"`
+	Ready      bool          `json:",omitzero"`
 	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it, and BlockedWindow where others have.
 	FullWindow, BlockedWindow Jobs `json:",omitzero"`
 	// Dead has the rejected jobs of the partitions that have not sent a dead letter for a while, and DeadLetterError one of their errors.
@@ -175,7 +176,7 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q.BlockedWindow = q.BlockedWindow.atLeast(p.BlockedWindow)
 		q.Motionless = min(q.Motionless, p.Motionless)
 		q.Locked += p.Locked
-		q.Ready += p.Ready
+		q.Ready = q.Ready || p.Ready
 		q.Dead = q.Dead.plus(p.Dead)
 		q.DeadLetterError = cmp.Or(q.DeadLetterError, p.DeadLetterError)
 	}
@@ -198,7 +199,7 @@ func (q Queue) Findings(now time.Time, partitions int, settings metadata.QueueSe
 		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, text,
 			advise("Start a worker. If the queue is no longer needed, run %s.", lossy("queue delete %s %s", q.Topic.Name, q.Name)))
 	}
-	if q.Motionless >= stuckAfter && q.Locked > 0 && q.Ready > 0 && q.Partitions >= partitions {
+	if q.Motionless >= stuckAfter && q.Locked > 0 && q.Ready && q.Partitions >= partitions {
 		add(QueueStuck, Jobs{q.Locked, q.Motionless}, "starts no further job, because its workers hold %s without finishing any.",
 			advise("If the handlers hang, give them a timeout, such as the CLI's --command-timeout, and restart the workers. "+
 				"If the jobs are just long, add workers. The start in %s is the oldest one.", command("queue get %s %s", q.Topic.Name, q.Name)))

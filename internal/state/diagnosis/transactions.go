@@ -8,9 +8,13 @@ import (
 // LostTransactions is a node's history of the transactions that it has aborted because log entries were lost. The zero value is empty.
 type LostTransactions struct{ aborts dropHistory }
 
-// Findings takes the total since the node's start, and warns for dropMemory after it has seen that grow.
-func (l *LostTransactions) Findings(uptime time.Duration, node string, total uint64) []Finding {
+// Observe takes the total since the node's start.
+func (l *LostTransactions) Observe(uptime time.Duration, total uint64) {
 	l.aborts.observe(uptime, total)
+}
+
+// Findings warns for dropMemory after the total has grown.
+func (l *LostTransactions) Findings(uptime time.Duration, node string) []Finding {
 	count := l.aborts.recent(uptime).Count
 	if count == 0 {
 		return nil

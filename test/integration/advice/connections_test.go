@@ -56,7 +56,7 @@ func connectionAdvice() []adviceCase {
 			useSecret(o, 1, "a")
 			useSecret(o, 2, "a")
 			useSecret(o, 3, "b")
-		}, remedies{"restart the node whose settings differ": func(o *operator) { useSecret(o, 3, "a") }}},
+		}, remedies{"restart the node that differs": func(o *operator) { useSecret(o, 3, "a") }}},
 	}
 }
 

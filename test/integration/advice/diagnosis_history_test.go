@@ -112,6 +112,34 @@ func TestDiagnosisOfTheNextBadRecord(t *testing.T) {
 	})
 }
 
+func TestDiagnosisIsQuietAboutRareCommitsAfterAStall(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.load(in.Admin, 1)
+		stop := in.repeat(0, func(ctx context.Context) { in.runOnce(ctx, "g", 3, time.Hour) })
+		in.expectWarning(6*time.Minute, "group_stuck", "offset 3 of")
+		stop()
+		in.consumeAs("g", 10_000, 2*time.Minute)
+		in.ExpectDiagnosis(30 * time.Second)
+		in.expectThroughout(6 * time.Minute)
+	})
+}
+
+func TestDiagnosisIsQuietAboutAJobThatAwaitsItsKey(t *testing.T) {
+	stageIncident(t, 1, func(in incident) {
+		in.Must(in.Admin.EnsureQueue(in.ctx, "s", "t", "q", client.QueueConfig{OrderByKey: true}))
+		for range 2 {
+			in.Must(in.Producer(1).ProduceSync(in.ctx, &kgo.Record{Topic: "s.t", Key: []byte("k"), Value: []byte("long")}).FirstErr())
+			in.repeat(time.Second, func(ctx context.Context) {
+				_ = in.Admin.Queue("s", "t", "q").Work(ctx, func(ctx context.Context, _ client.Delivery) error {
+					<-ctx.Done()
+					return ctx.Err()
+				})
+			})
+		}
+		in.ExpectDiagnosis(6 * time.Minute)
+	})
+}
+
 func TestDiagnosisOfCrashingConsumer(t *testing.T) {
 	stageForBothProtocols(t, func(in incident, options []kgo.Opt) {
 		in.sendRecords(100)

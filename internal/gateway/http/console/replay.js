@@ -62,7 +62,7 @@ export async function replayDeadLetters(topic, reload) {
       if (result.problem) throw new Error(`${sentence(result.problem)} ${cliHint}`);
     } while (!result.complete && element.open);
     await reload();
-    return `Replayed ${plural(replayed, 'record')}.`;
+    return `Replayed ${plural(replayed, 'record')}${result.complete ? '' : ', and stopped before the rest'}.`;
   }
 
   const element = dialog({
