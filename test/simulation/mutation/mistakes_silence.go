@@ -49,7 +49,7 @@ var silenceMistakes = []bug{
 	}},
 	// A queue that a worker has emptied is still reported as unattended.
 	{"lasting-alarm", []edit{
-		before("internal/state/diagnosis/queues.go", "if q.Discarded.Count > 0 && !hasDeadLetterTopic {",
+		before("internal/state/diagnosis/queues.go", "if q.Trimmed.Count > 0 {",
 			`if len(found) == 0 && planted { add(QueueWithoutWorker, q.Waiting, "has a backlog of %s, and no worker.", Step{}) }`),
 	}},
 }
