@@ -79,7 +79,7 @@ func (r replayCluster) Poll(_ context.Context, t replay.Topic, at replay.Cursor)
 		_, err := r.c.get(&wire.GetConsumerOffset{
 			Consumer: at.Consumer, Stream: t.Stream, Topic: t.Topic, Partition: wire.SomePartition(at.Partition),
 		})
-		if err != nil && !errors.Is(err, errAbsent) {
+		if err != nil && !errors.Is(err, errAbsent) && !errors.Is(err, wire.ErrUnauthorized) { // such a user can only count
 			return nil, err
 		}
 	}
