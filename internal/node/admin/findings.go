@@ -78,7 +78,7 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diag
 		}
 		found, err := findingsCall.Call(ctx, s.cfg.Router, node, request)
 		if err != nil {
-			return []finding{{Problem: "the node did not answer the health check: see its log"}}
+			return []finding{{Problem: s.explainSilence(node)}}
 		}
 		return found
 	})
@@ -94,6 +94,16 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diag
 		}
 	}
 	return all, warnings
+}
+
+const stalledDiskProblem = "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"
+
+// explainSilence uses the condition in a node's heartbeats, because a hung disk can keep it from answering.
+func (s *Service) explainSilence(node uint64) string {
+	if s.cfg.Peers.Node(node).Stalled() {
+		return stalledDiskProblem
+	}
+	return "the node did not answer the health check: see its log"
 }
 
 // partitionNames names all partitions and coordinators, without the topics that the caller may not see.
@@ -122,7 +132,7 @@ func (s *Service) faultFindings(context.Context) (found []finding) {
 		faults  health.Condition
 		problem string
 	}{
-		{health.DiskHung | health.DiskSlow, "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"},
+		{health.DiskHung | health.DiskSlow, stalledDiskProblem},
 		{health.DiskFull, diskFull},
 		{health.NoKafkaListener, "a Kafka listener of the other nodes is missing, so its clients cannot reach partitions whose only replica " +
 			"is here: check the kafka settings and the log, and restart the node"},
