@@ -18,6 +18,15 @@ func (m *movement) addRestart(counter *recordCounter, partition uint32, next, en
 	m.repeated += counter.between(partition, 0, next)
 }
 
+// addRestarts is addRestart for the selected partitions in which a reader has an offset.
+func (m *movement) addRestarts(counter *recordCounter, lags []wire.Lag, selected func(partition uint32) bool) {
+	for _, l := range lags {
+		if l.Stored && selected(l.PartitionID) {
+			m.addRestart(counter, l.PartitionID, l.Next, l.End)
+		}
+	}
+}
+
 func (m *movement) restartEffects(group string) []string {
 	if *m == (movement{}) {
 		return nil
@@ -75,12 +84,9 @@ func (inv *invocation) warnOfRestart(target readerArgs, partitions ...uint32) {
 		return
 	}
 	var m movement
-	counter := inv.newRecordCounter(target.topicArgs)
-	for _, l := range r.lags {
-		if l.Stored && (len(partitions) == 0 || slices.Contains(partitions, l.PartitionID)) {
-			m.addRestart(counter, l.PartitionID, l.Next, l.End)
-		}
-	}
+	m.addRestarts(inv.newRecordCounter(target.topicArgs), r.lags, func(partition uint32) bool {
+		return len(partitions) == 0 || slices.Contains(partitions, partition)
+	})
 	inv.warnOfEffects(m.restartEffects(target.Consumer.String()))
 }
 
@@ -88,13 +94,9 @@ func (inv *invocation) warnOfRestart(target readerArgs, partitions ...uint32) {
 func (inv *invocation) iggyRestartEffects(group string, parts ...groupPart) []string {
 	var m movement
 	for _, p := range parts {
-		counter := inv.newRecordCounter(p.topic)
-		for _, l := range p.lags {
-			selected := slices.ContainsFunc(p.offsets, func(o wire.KafkaOffsetChange) bool { return o.PartitionID == l.PartitionID })
-			if l.Stored && selected {
-				m.addRestart(counter, l.PartitionID, l.Next, l.End)
-			}
-		}
+		m.addRestarts(inv.newRecordCounter(p.topic), p.lags, func(partition uint32) bool {
+			return slices.ContainsFunc(p.offsets, func(o wire.KafkaOffsetChange) bool { return o.PartitionID == partition })
+		})
 	}
 	return m.restartEffects(group)
 }

@@ -88,7 +88,8 @@ func (o *overflow) place(ctx context.Context, c *client.Client) error {
 	}
 	o.dir = fmt.Sprintf("%s/streams/%d/topics/%d", dataDir, stream.ID, topic.ID)
 	for ; err == nil; sleep(ctx, 200*time.Millisecond) {
-		switch o.holders, err = o.locate(ctx, c, fillerName); {
+		o.holders, err = o.locate(ctx, c, fillerName)
+		switch {
 		case errors.Is(err, errTopicMoves):
 			err = nil
 		case slices.Contains(o.holders, o.node):
