@@ -25,13 +25,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/aws/smithy-go"
-	smithyhttp "github.com/aws/smithy-go/transport/http"
 
 	"github.com/whippetmq/whippet/objstore"
 )
-
-// maxDeletes is S3's limit of keys in one request.
-const maxDeletes = 1000
 
 // Store is a prefix in a bucket.
 type Store struct {
@@ -80,7 +76,7 @@ func (s *Store) isDirectoryBucket() bool {
 	return strings.HasSuffix(s.bucket, "--x-s3") || strings.HasSuffix(s.bucket, "--xa-s3")
 }
 
-// Put implements [objstore.Store] with one request, which S3 limits to 5 GiB.
+// Put implements [objstore.Store] with one request, which S3 limits to 5 GiB. Replacing a locked object fails with a [LockedError].
 func (s *Store) Put(ctx context.Context, name string, content io.ReaderAt, size int64, sum [md5.Size]byte) error {
 	request := &s3.PutObjectInput{Bucket: &s.bucket, Key: s.key(name), ContentLength: &size}
 	if s.isDirectoryBucket() || s.client.Options().RequestChecksumCalculation == aws.RequestChecksumCalculationWhenSupported {
@@ -92,6 +88,9 @@ func (s *Store) Put(ctx context.Context, name string, content io.ReaderAt, size 
 	}
 	request.Body = io.NewSectionReader(content, 0, size)
 	_, err := s.client.PutObject(ctx, request, s3.WithAPIOptions(v4.SwapComputePayloadSHA256ForUnsignedPayloadMiddleware))
+	if isLockCode(errorCode(err)) {
+		err = &LockedError{Names: []string{name}}
+	}
 	return s.describe(name, err)
 }
 
@@ -188,53 +187,13 @@ func (s *Store) listPages(ctx context.Context, prefix string) iter.Seq2[objstore
 			for _, o := range page.Contents {
 				name := strings.TrimPrefix(aws.ToString(o.Key), s.prefix)
 				isFolder := name == "" || strings.HasSuffix(name, "/") // web consoles and some services create such keys
-				archived := o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive
+				archived := isArchiveClass(string(o.StorageClass))
 				if !isFolder && !yield(objstore.Object{Name: name, Size: aws.ToInt64(o.Size), Archived: archived}, nil) {
 					return
 				}
 			}
 		}
 	}
-}
-
-// Delete implements [objstore.Store].
-func (s *Store) Delete(ctx context.Context, names []string) error {
-	for batch := range slices.Chunk(names, maxDeletes) {
-		if err := s.deleteBatch(ctx, batch); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (s *Store) deleteBatch(ctx context.Context, names []string) error {
-	request := &s3.DeleteObjectsInput{Bucket: &s.bucket, Delete: &types.Delete{Quiet: aws.Bool(true)}}
-	for _, name := range names {
-		request.Delete.Objects = append(request.Delete.Objects, types.ObjectIdentifier{Key: s.key(name)})
-	}
-	// Older services require Content-MD5, which the SDK does not send by itself.
-	result, err := s.client.DeleteObjects(ctx, request, s3.WithAPIOptions(smithyhttp.AddContentChecksumMiddleware))
-	if code := errorCode(err); code == "NotImplemented" || code == "InvalidRequest" { // the latter may refuse two checksums
-		return s.deleteEach(ctx, names)
-	} else if err != nil {
-		return s.describe(names[0], err)
-	}
-	for _, e := range result.Errors { // the status is 200 even if all have failed
-		if code := aws.ToString(e.Code); code != "NoSuchKey" {
-			return fmt.Errorf("s3://%s/%s: DeleteObjects: %s: %s", s.bucket, aws.ToString(e.Key), code, aws.ToString(e.Message))
-		}
-	}
-	return nil
-}
-
-func (s *Store) deleteEach(ctx context.Context, names []string) error {
-	for _, name := range names {
-		_, err := s.client.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &s.bucket, Key: s.key(name)})
-		if err != nil && errorCode(err) != "NoSuchKey" {
-			return s.describe(name, err)
-		}
-	}
-	return nil
 }
 
 // errorCode returns the code of an error response, or "".
