@@ -146,14 +146,20 @@ type backupView struct {
 	Error      string `json:"error,omitempty"`
 
 	ConcurrentTransactions bool `json:"concurrent_transactions,omitempty"`
+	// ExpiresAt is when a lifecycle rule deletes the first of its files. Only create and verify report it.
+	ExpiresAt int64 `json:"expires_at,omitempty"`
 }
 
 func viewBackup(m *backup.Manifest) backupView {
-	return backupView{
+	view := backupView{
 		ID: m.ID, CreatedAt: m.Began.UnixMicro(), Took: m.Ended.Sub(m.Began).Microseconds(), Messages: m.Messages, Partitions: len(m.Partitions),
 		Size: uint64(m.Bytes), Copied: uint64(m.Copied), Encrypted: m.Encrypted, Missing: m.Missing,
 		ConcurrentTransactions: m.ConcurrentTransactions,
 	}
+	if !m.Expires.IsZero() {
+		view.ExpiresAt = m.Expires.UnixMicro()
+	}
+	return view
 }
 
 // Run lists the backups. Of one that cannot be read it says why.
@@ -220,6 +226,13 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 	}
 	if err != nil {
 		return failed(err, "verify backup %s", m.ID)
+	}
+	m.Expires, err = v.Expiry(inv.ctx, m)
+	if err != nil {
+		return failed(err, "verify backup %s", m.ID)
+	}
+	if !m.Expires.IsZero() {
+		inv.warn("%s", v.ExpiryWarning(m))
 	}
 	inv.out.Result(viewBackup(m),
 		fmt.Sprintf("Verified backup %s (%s)", m.ID, plural(m.Messages, "record")),

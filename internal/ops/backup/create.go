@@ -47,8 +47,8 @@ var errOtherCluster = errors.New("a different cluster has begun to answer during
 type Options struct {
 	Release string
 	Rate    uint64 // bytes per second that are read from the cluster, for the sake of its users; 0 = as fast as it goes
-	// Warn is told of each partition whose messages are omitted because of an open transaction, a deletion or a purge, and of archived
-	// files. It may be nil.
+	// Warn is told of each partition whose messages are omitted because of an open transaction, a deletion or a purge, and of files
+	// that cannot be read or will expire. It may be nil.
 	Warn func(message string)
 
 	full   int                                                                // tests have smaller segments
@@ -67,6 +67,8 @@ type copying struct {
 	manifest *Manifest // its catalog does not change while partitions are copied
 	// infix makes the names of segments unique, while a prune may delete the usual ones.
 	infix string
+	// reusable has the segments of the previous backup that need no new copy, with their expiry times.
+	reusable map[string]time.Time
 	// latest is the newest catalog that was exported.
 	latest *metadata.Catalog
 	// transactions says that the cluster supports them, and so reports the bounds of partitions.
@@ -128,6 +130,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	if err != nil {
 		return nil, err
 	}
+	r.checkExpiry(ctx)
 	return m, incomplete(m, cat)
 }
 
@@ -154,13 +157,11 @@ func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 		if err != nil {
 			continue // encrypted with another key, or corrupt
 		}
-		sizes, err := r.vault.Store.List(ctx, r.cluster)
-		if err != nil {
+		if err := r.findReusable(ctx, last); err != nil {
 			return err
 		}
-		r.warnOfArchived(last, sizes)
 		for _, p := range last.Partitions {
-			p.Segments = slices.DeleteFunc(p.Segments, func(s Segment) bool { return sizes[s.Name] != s.Size })
+			p.Segments = slices.DeleteFunc(p.Segments, func(s Segment) bool { return !r.isReusable(s.Name) })
 			p.Offsets, p.SealedOffsets = nil, nil // format 1 has them in plain text, which note must not repeat
 			r.stored[p.Group] = p
 		}
@@ -171,16 +172,6 @@ func (r *copying) survey(ctx context.Context, now *metadata.Catalog) error {
 		return nil
 	}
 	return nil
-}
-
-func (r *copying) warnOfArchived(last *Manifest, sizes map[string]int64) {
-	for _, p := range last.Partitions {
-		if slices.ContainsFunc(p.Segments, func(s Segment) bool { return sizes[s.Name] == archivedSize }) {
-			r.warn("files of the previous backup are archived, so their records are copied again; backups share files, so exclude " +
-				r.vault.Store.String() + " from the bucket's lifecycle rules")
-			return
-		}
-	}
 }
 
 // forgetUnsound reads the segments of a backup in format 1, which may hold a batch in slices, and has each partition with a bad
@@ -229,7 +220,9 @@ func (r *copying) note(ctx context.Context) error {
 		return err
 	}
 	r.noteAt = copied + noteEvery*int64(len(b))
-	return r.vault.Store.Put(ctx, path.Join(r.cluster, unfinished), b)
+	// The backup does not depend on this manifest, and a locked bucket refuses to replace it.
+	_ = r.vault.Store.Put(ctx, path.Join(r.cluster, unfinished), b)
+	return nil
 }
 
 // export reads what a cluster has of streams, topics and users.
@@ -477,8 +470,8 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)
 	}
-	prefix := path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-%s", first, r.infix))
-	s.Object, err = r.vault.put(ctx, prefix, content)
+	prefix := path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-", first))
+	s.Object, err = r.putSegment(ctx, prefix, content)
 	if err != nil {
 		return p.Segments, err
 	}
@@ -490,6 +483,17 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 	}
 	r.mu.Unlock()
 	return p.Segments, r.note(ctx)
+}
+
+// putSegment stores a segment. If a locked object has its name, it uses a name with the backup's ID, since that object may be about to
+// expire.
+func (r *copying) putSegment(ctx context.Context, prefix string, content []byte) (Object, error) {
+	o, sealed := r.vault.seal(prefix+r.infix, content)
+	err := r.vault.Store.Put(ctx, o.Name, sealed)
+	if isLocked(err) {
+		return r.vault.put(ctx, prefix+r.manifest.ID+"-", content)
+	}
+	return o, err
 }
 
 // summarize sets the manifest's format, totals and end time.

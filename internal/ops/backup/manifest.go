@@ -52,6 +52,9 @@ type Manifest struct {
 	// ConcurrentTransactions says that transactional producers wrote during the backup, which may have only a part of a transaction.
 	ConcurrentTransactions bool `json:"concurrent_transactions,omitempty"`
 
+	// Expires is set by [Create] and is not stored, since rules change. See [Vault.Expiry].
+	Expires time.Time `json:"-"`
+
 	skipTiering bool // see SkipTiering
 }
 
@@ -284,7 +287,7 @@ func (v *Vault) putManifest(ctx context.Context, name string, m *Manifest) error
 	if err != nil {
 		return err
 	}
-	if err := v.Store.Put(ctx, name, b); err != nil {
+	if err := putOnce(ctx, v.Store, name, b); err != nil {
 		return err
 	}
 	stored, err := v.Store.Get(ctx, name)
@@ -305,14 +308,19 @@ type Vault struct {
 	Open func(sealed []byte) ([]byte, error)
 }
 
-// put stores an object under a name that ends with its checksum, so that it never overwrites a different object.
-func (v *Vault) put(ctx context.Context, name string, content []byte) (Object, error) {
+// seal prepares an object for the store. Its name ends with its checksum, so that it never overwrites a different object.
+func (v *Vault) seal(prefix string, content []byte) (Object, []byte) {
 	if v.Seal != nil {
 		content = v.Seal(content)
 	}
-	o := Object{Size: int64(len(content)), Sum: sumOf(content)}
-	o.Name = name + o.Sum
-	return o, v.Store.Put(ctx, o.Name, content)
+	sum := sumOf(content)
+	return Object{Name: prefix + sum, Size: int64(len(content)), Sum: sum}, content
+}
+
+// put stores an object whose prefix has the ID of its backup.
+func (v *Vault) put(ctx context.Context, prefix string, content []byte) (Object, error) {
+	o, sealed := v.seal(prefix, content)
+	return o, putOnce(ctx, v.Store, o.Name, sealed)
 }
 
 // get reads and verifies an object. If it is corrupt, get also returns the bytes that it has read.

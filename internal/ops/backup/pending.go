@@ -42,7 +42,7 @@ func (r *copying) copyAndCommit(ctx context.Context) (*metadata.Catalog, error) 
 			return nil, err
 		}
 		r.summarize()
-		lost, err := r.vault.commitIfWhole(ctx, r.manifest)
+		lost, err := r.vault.commitIfWhole(ctx, r.manifest, attempt)
 		if err != nil || len(lost) == 0 {
 			return cat, err
 		}
@@ -70,11 +70,14 @@ func (r *copying) abandon(ctx context.Context, names map[string]bool, attempt in
 		r.stored[group] = p
 	}
 	tombstone := &Manifest{
-		Format: format, ID: fmt.Sprintf("%s-attempt-%d", m.ID, attempt), Release: m.Release, Began: m.Began, Ended: m.Ended, Cluster: m.Cluster,
+		Format: format, ID: attemptID(m.ID, attempt), Release: m.Release, Began: m.Began, Ended: m.Ended, Cluster: m.Cluster,
 		Partitions: []Partition{abandoned},
 	}
 	return r.vault.putManifest(ctx, manifestName(tombstone.ID, prunedExtension), tombstone)
 }
+
+// attemptID names the manifests of one attempt to commit a backup. A locked bucket lets no attempt replace those of another.
+func attemptID(id string, attempt int) string { return fmt.Sprintf("%s-attempt-%d", id, attempt) }
 
 // owns reports whether an object has the backup's ID in its name. No other manifest may name it until the backup is listed.
 func (m *Manifest) owns(o Object) bool { return strings.Contains(o.Name, m.ID) }
@@ -88,10 +91,10 @@ func (m *Manifest) withoutOwned(partitions []Partition) []Partition {
 }
 
 // commitIfWhole lists a backup, unless it returns objects that are missing or may be deleted.
-func (v *Vault) commitIfWhole(ctx context.Context, m *Manifest) (lost map[string]bool, err error) {
+func (v *Vault) commitIfWhole(ctx context.Context, m *Manifest, attempt int) (lost map[string]bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	pending := manifestName(m.ID, pendingExtension)
+	pending := manifestName(attemptID(m.ID, attempt), pendingExtension)
 	if err := v.putManifest(ctx, pending, m); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,13 +26,13 @@ const archivedSize = -1
 
 // Store keeps objects under names with slashes. Its methods may be called from any goroutine.
 type Store interface {
-	// Put stores an object, durably, and as a whole or not at all.
+	// Put stores an object, durably, and as a whole or not at all. See isLocked for a bucket that refuses to replace it.
 	Put(ctx context.Context, name string, content []byte) error
 	// Get reads an object. The error of one that is not there is fs.ErrNotExist.
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the size, or archivedSize, of all objects under a name, which may be none. A directory store must exist.
 	List(ctx context.Context, below string) (map[string]int64, error)
-	// Stat describes an object. A directory store reports only the time.
+	// Stat describes an object. A directory store reports only the time. The error of an unreadable object is fs.ErrPermission.
 	Stat(ctx context.Context, name string) (s3.ObjectInfo, error)
 	// Rename durably moves an object within its directory. If it is interrupted, the object may have both names.
 	Rename(ctx context.Context, from, to string) error
@@ -162,9 +163,15 @@ func (d *directory) list(below string, sizes map[string]int64) error {
 }
 
 func (d *directory) Stat(_ context.Context, name string) (s3.ObjectInfo, error) {
-	info, err := os.Stat(d.path(name)) // package vfs has no times
+	f, err := d.files.OpenFile(d.path(name), os.O_RDONLY)
 	if err != nil {
 		return s3.ObjectInfo{}, err
+	}
+	_ = f.Close() // it was only opened
+	// Package vfs has no times, so that of a simulated file is unknown.
+	info, err := os.Stat(d.path(name))
+	if err != nil {
+		return s3.ObjectInfo{}, ignoreMissing(err)
 	}
 	return s3.ObjectInfo{Modified: info.ModTime()}, nil
 }
@@ -195,6 +202,23 @@ func (d *directory) Delete(ctx context.Context, names []string) error {
 		}
 	}
 	return nil
+}
+
+// isLocked reports whether a bucket has refused to replace or delete an object before the end of its lock.
+func isLocked(err error) bool { return errors.As(err, new(*s3.LockedError)) }
+
+// putOnce stores an object whose name never has another content. It accepts a locked object with that content, which a repeated
+// request meets if the reply to the first was lost.
+func putOnce(ctx context.Context, s Store, name string, content []byte) error {
+	err := s.Put(ctx, name, content)
+	if !isLocked(err) {
+		return err
+	}
+	stored, readErr := s.Get(ctx, name)
+	if readErr == nil && bytes.Equal(stored, content) {
+		return nil
+	}
+	return err
 }
 
 func ignoreMissing(err error) error {
