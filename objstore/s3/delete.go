@@ -21,7 +21,9 @@ type LockedError struct {
 	Names []string
 }
 
-func (e *LockedError) Error() string { return "the bucket's lock or retention policy protects the object" }
+func (e *LockedError) Error() string {
+	return "the bucket's lock or retention policy protects the object"
+}
 
 // isLockCode recognizes the error codes of Cloudflare R2 and Google Cloud Storage.
 func isLockCode(code string) bool {

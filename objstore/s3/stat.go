@@ -18,6 +18,8 @@ import (
 // ObjectInfo describes an object.
 type ObjectInfo struct {
 	Modified time.Time
+	// Age is the time since Modified by the service's clock, which may differ from the local one. It is 0 if that time is unknown.
+	Age time.Duration
 	// Versioned means that a deletion only hides the object, and frees no space.
 	Versioned bool
 	// Locked means that a retention period or a legal hold protects it. S3 reports that only with the permissions s3:GetObjectRetention
@@ -46,11 +48,20 @@ func (s *Store) Stat(ctx context.Context, name string) (ObjectInfo, error) {
 	retained := aws.ToTime(head.ObjectLockRetainUntilDate).After(time.Now())
 	return ObjectInfo{
 		Modified:  aws.ToTime(head.LastModified),
+		Age:       ageOf(head),
 		Versioned: version != "" && version != "null",
 		Locked:    retained || head.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn,
 		Archived:  head.ArchiveStatus != "" || isArchiveClass(string(head.StorageClass)),
 		Expires:   expiryOf(head),
 	}, nil
+}
+
+func ageOf(head *s3.HeadObjectOutput) time.Duration {
+	now, ok := awsmiddleware.GetServerTime(head.ResultMetadata)
+	if !ok || head.LastModified == nil {
+		return 0
+	}
+	return now.Sub(*head.LastModified)
 }
 
 func isArchiveClass(class string) bool {

@@ -2,14 +2,18 @@ package objstore_test
 
 import (
 	"encoding/pem"
+	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/objstore/s3"
 	"github.com/whippetmq/whippet/test/interop/objstore/s3server"
 )
 
@@ -55,6 +59,44 @@ func TestBadResponsesToARangedRead(t *testing.T) {
 func TestDeleteChecksEachResult(t *testing.T) {
 	s := serve(t, respond(200, "<DeleteResult><Error><Key>b</Key><Code>AccessDenied</Code></Error></DeleteResult>"))
 	wantFailure(t, s.Delete(t.Context(), []string{"a", "b"}), "s3://bucket/b: DeleteObjects: AccessDenied")
+}
+
+func TestDeleteRetriesKeysAndContinuesPastLockedOnes(t *testing.T) {
+	retried := make(chan string, 4)
+	s := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete {
+			retried <- r.URL.Path
+			return
+		}
+		respond(200, "<DeleteResult><Error><Key>a</Key><Code>RetentionPolicyNotMet</Code></Error>"+
+			"<Error><Key>b</Key><Code>InternalError</Code></Error>"+
+			"<Error><Key>c</Key><Code>ObjectLockedByBucketPolicy</Code></Error></DeleteResult>")(w, r)
+	})
+	err := s.Delete(t.Context(), []string{"a", "b", "c", "d"})
+	if locked, ok := errors.AsType[*s3.LockedError](err); !ok || !slices.Equal(locked.Names, []string{"a", "c"}) {
+		t.Errorf("got %#v", err)
+	}
+	if len(retried) != 1 || <-retried != "/bucket/b" {
+		t.Error("b was not the one key to be retried")
+	}
+}
+
+func TestStatReportsTheExpiry(t *testing.T) {
+	const date = "Sun, 23 Dec 2012 00:00:00 GMT"
+	expires := time.Date(2012, 12, 23, 0, 0, 0, 0, time.UTC)
+	for _, c := range []struct {
+		header, value string
+		want          time.Time
+	}{
+		{"X-Amz-Expiration", `expiry-date="` + date + `", rule-id="old"`, expires},
+		{"X-Goog-Expiration", date, expires},
+		{"X-Amz-Expiration", "NotImplemented", time.Time{}}, // a directory bucket
+	} {
+		info, err := serve(t, respond(200, "", c.header, c.value)).(*s3.Store).Stat(t.Context(), "a")
+		if err != nil || !info.Expires.Equal(c.want) {
+			t.Errorf("%s: %s: %v, %v", c.header, c.value, info.Expires, err)
+		}
+	}
 }
 
 func TestDeleteWithoutBatches(t *testing.T) {
