@@ -102,7 +102,7 @@ func (c *backupCreateCmd) Run(inv *invocation) error {
 		return err
 	}
 	m, err := backup.Create(inv.ctx, conn, v, backup.Options{
-		Release: inv.Version, Rate: rate, Warn: func(message string) { inv.warn("%s", message) },
+		Release: inv.Version, Rate: rate, Warn: func(message string) { inv.warnAlways("%s", message) },
 	})
 	warnOfPartialTransactions(inv, m)
 	if errors.As(err, new(*backup.IncompleteError)) {
@@ -232,7 +232,7 @@ func (c *backupVerifyCmd) Run(inv *invocation) error {
 		return failed(err, "verify backup %s", m.ID)
 	}
 	if !m.Expires.IsZero() {
-		inv.warn("%s", v.ExpiryWarning(m))
+		inv.warnAlways("%s", v.ExpiryWarning(m))
 	}
 	inv.out.Result(viewBackup(m),
 		fmt.Sprintf("Verified backup %s (%s)", m.ID, plural(m.Messages, "record")),

@@ -112,6 +112,7 @@ var examples = []string{
 	"backup restore s3://backups/prod",
 	"backup restore s3://backups/prod --topic orders",
 	"backup prune s3://backups/prod --keep 14",
+	"backup prune s3://backups/prod --keep-daily 7 --keep-weekly 4 --keep-monthly 12",
 
 	"mirror create old --profile old --bootstrap kafka:9092 --topics '.*'",
 	"mirror list",

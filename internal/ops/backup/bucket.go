@@ -62,32 +62,35 @@ func (b bucket) Get(ctx context.Context, name string) ([]byte, error) {
 }
 
 func (b bucket) List(ctx context.Context, below string) (map[string]int64, error) {
-	sizes := map[string]int64{}
+	return listSizes(ctx, b, below)
+}
+
+func (b bucket) Walk(ctx context.Context, below string, visit func(objstore.Object) error) error {
 	for object, err := range b.objects.List(ctx, below+"/") {
-		if err != nil {
-			return nil, err
+		if err == nil {
+			err = visit(object)
 		}
-		sizes[object.Name] = object.Size
-		if object.Archived {
-			sizes[object.Name] = archivedSize
+		if err != nil {
+			return err
 		}
 	}
-	return sizes, nil
+	return nil
 }
 
 func (b bucket) Stat(ctx context.Context, name string) (s3.ObjectInfo, error) {
 	return b.objects.Stat(ctx, name)
 }
 
+// Rename deletes first, so that it changes nothing if the object is locked.
 func (b bucket) Rename(ctx context.Context, from, to string) error {
 	content, err := b.Get(ctx, from)
 	if err != nil {
 		return err
 	}
-	if err := b.Put(ctx, to, content); err != nil {
+	if err := b.Delete(ctx, []string{from}); err != nil {
 		return err
 	}
-	return b.Delete(ctx, []string{from})
+	return putOnce(ctx, b, to, content)
 }
 
 func (b bucket) Delete(ctx context.Context, names []string) error {

@@ -53,6 +53,8 @@ type Options struct {
 
 	full   int                                                                // tests have smaller segments
 	export func(context.Context, wire.ExportMessages) (*client.Polled, error) // tests slice and corrupt what is read
+
+	heartbeatEvery time.Duration // tests have a shorter interval
 }
 
 // copying is one run of Create.
@@ -65,6 +67,8 @@ type copying struct {
 	pace     pace
 	copied   atomic.Int64
 	manifest *Manifest // its catalog does not change while partitions are copied
+	// heartbeat is nil if the store's lock excludes prunes.
+	heartbeat *heartbeat
 	// infix makes the names of segments unique, while a prune may delete the usual ones.
 	infix string
 	// reusable has the segments of the previous backup that need no new copy, with their expiry times.
@@ -120,6 +124,9 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	}
 	r := &copying{Options: o, client: c, vault: v, cluster: path.Join(objects, m.Cluster), pace: pace{rate: o.Rate},
 		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}, urgent: map[replica.GroupID]bool{}}
+	if lock == noLock {
+		r.heartbeat = &heartbeat{store: v.Store, backup: m.ID, every: cmp.Or(o.heartbeatEvery, heartbeatEvery), last: began}
+	}
 	if r.latest, _, err = export(ctx, c); err != nil {
 		return nil, err
 	}
@@ -469,6 +476,9 @@ func (r *copying) store(ctx context.Context, p Partition, first uint64, content 
 	}
 	if _, err := s.check(content); err != nil {
 		return p.Segments, fmt.Errorf("offsets %d to %d: %w", s.First, s.Next-1, err)
+	}
+	if err := r.heartbeat.beat(ctx); err != nil {
+		return p.Segments, err
 	}
 	prefix := path.Join(r.cluster, strconv.FormatUint(uint64(p.Group), 10), fmt.Sprintf("%020d-", first))
 	s.Object, err = r.putSegment(ctx, prefix, content)

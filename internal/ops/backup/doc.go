@@ -4,9 +4,10 @@
 // A store has these objects. Readers take the names in data/ from a manifest, and never derive them.
 //
 //	backups/ID.json                   a manifest: what a backup consists of
-//	backups/ID.pending                the manifest of a backup that is about to be listed
+//	backups/ID-attempt-N.pending      the manifest of a backup that is about to be listed
 //	backups/ID.pruned                 a tombstone: the manifest of a backup whose objects are being deleted
 //	backups/ID.pruning                an empty marker of a prune that may be running
+//	backups/ID.TIME.running           an empty heartbeat of a backup that has run for hours
 //	data/CLUSTER/GROUP/OFFSET-SUM     a segment: whole batches of one partition, from an offset on
 //	data/CLUSTER/catalog/ID-SUM       streams, topics, consumer groups and users
 //	data/CLUSTER/unfinished           a manifest of what the last backup has copied so far, for the next one if it is interrupted

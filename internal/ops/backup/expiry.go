@@ -42,8 +42,8 @@ func (v *Vault) statEach(ctx context.Context, names []string, visit func(name st
 }
 
 // expiresSoon reports whether half of an object's lifetime has passed. Copying it again then gives each backup at least the other half.
-func expiresSoon(info s3.ObjectInfo, now time.Time) bool {
-	return !info.Expires.IsZero() && info.Expires.Sub(now) < now.Sub(info.Modified)
+func expiresSoon(info s3.ObjectInfo) bool {
+	return !info.Expires.IsZero() && info.Age > info.Expires.Sub(info.Modified)/2
 }
 
 // findReusable sets r.reusable to the objects of a backup that have their size, are readable, and do not expire soon.
@@ -69,7 +69,7 @@ func (r *copying) findReusable(ctx context.Context, last *Manifest) error {
 			return ignoreMissing(err)
 		case info.Archived:
 			archived = true
-		case !expiresSoon(info, time.Now()):
+		case !expiresSoon(info):
 			r.reusable[name] = info.Expires
 		}
 		return nil

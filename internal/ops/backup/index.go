@@ -17,6 +17,8 @@ const (
 	prunedExtension  = ".pruned"
 	// markerExtension is that of an empty object, which announces a prune in a store without a lock.
 	markerExtension = ".pruning"
+	// heartbeatExtension is that of an empty object, which shows that a long backup is still running.
+	heartbeatExtension = ".running"
 )
 
 // staleAfter is the age from which the traces of a backup or a prune no longer mean that it may be running.
@@ -42,6 +44,8 @@ type index struct {
 	pending []string
 	pruned  []string
 	markers []string
+	// heartbeats have the form BACKUP.TIME, where both parts are IDs.
+	heartbeats []string
 }
 
 func (v *Vault) index(ctx context.Context) (index, error) {
@@ -59,6 +63,7 @@ func (v *Vault) index(ctx context.Context) (index, error) {
 		return ids
 	}
 	x := index{pending: withExtension(pendingExtension), pruned: withExtension(prunedExtension), markers: withExtension(markerExtension)}
+	x.heartbeats = withExtension(heartbeatExtension)
 	x.listed = slices.DeleteFunc(withExtension(extension), x.isPruned)
 	return x, nil
 }

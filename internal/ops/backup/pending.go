@@ -41,6 +41,9 @@ func (r *copying) copyAndCommit(ctx context.Context) (*metadata.Catalog, error) 
 		if err != nil {
 			return nil, err
 		}
+		if err := r.heartbeat.beat(ctx); err != nil {
+			return nil, err
+		}
 		r.summarize()
 		lost, err := r.vault.commitIfWhole(ctx, r.manifest, attempt)
 		if err != nil || len(lost) == 0 {

@@ -25,7 +25,7 @@ func isOlderCatalog(name string) bool { return name != "" && !strings.Contains(p
 
 // respectOlderReleases refuses if one of their backups is running, and sets p.olderBases.
 func (p *Prune) respectOlderReleases(ctx context.Context) error {
-	for _, cluster := range p.clusterNames() {
+	for _, cluster := range p.clusters {
 		if err := p.checkOlderCatalogs(ctx, cluster); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"path"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/objstore"
+	"github.com/whippetmq/whippet/objstore/s3"
 	"github.com/whippetmq/whippet/whippettest"
 )
 
@@ -87,12 +90,50 @@ func (p *process) Delete(ctx context.Context, names []string) error {
 func (p *process) Rename(ctx context.Context, from, to string) error {
 	content, err := p.Get(ctx, from)
 	if err == nil {
-		err = p.Put(ctx, to, content)
+		err = p.Delete(ctx, []string{from})
 	}
 	if err != nil {
 		return err
 	}
-	return p.Delete(ctx, []string{from})
+	return p.Put(ctx, to, content)
+}
+
+func (p *process) Walk(ctx context.Context, below string, visit func(objstore.Object) error) error {
+	sizes, err := p.List(ctx, below)
+	for _, name := range slices.Sorted(maps.Keys(sizes)) {
+		if err := visit(objstore.Object{Name: name, Size: sizes[name]}); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// aging is a store whose objects are new until a test makes them old.
+type aging struct {
+	Store
+
+	old sync.Map
+}
+
+func (s *aging) ageAll(t *testing.T) {
+	sizes, err := s.List(t.Context(), "")
+	must(t, err)
+	for name := range sizes {
+		s.old.Store(name, true)
+	}
+}
+
+func (s *aging) Put(ctx context.Context, name string, content []byte) error {
+	s.old.Delete(name)
+	return s.Store.Put(ctx, name, content)
+}
+
+func (s *aging) Stat(ctx context.Context, name string) (s3.ObjectInfo, error) {
+	info, err := s.Store.Stat(ctx, name)
+	if _, old := s.old.Load(name); old {
+		info.Age = 30 * day
+	}
+	return info, err
 }
 
 // pruneRace runs backups and prunes on one store, and decides the order of their operations.
@@ -103,14 +144,13 @@ type pruneRace struct {
 	vault   *Vault
 	running []*process           // each waits for its turn
 	listed  map[string]*Manifest // all backups that have ever been listed
-	// rewritten has the names that were written again after a deletion. An interrupted backup may have left those.
-	deleted, rewritten map[string]bool
+	store   *aging
 }
 
 func newPruneRace(t *testing.T, c *client.Client, seed uint64) *pruneRace {
+	store := &aging{Store: inLocklessStore(t).Store}
 	return &pruneRace{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: c, vault: inLocklessStore(t),
-		listed: map[string]*Manifest{}, deleted: map[string]bool{}, rewritten: map[string]bool{},
+		t: t, rng: rand.New(rand.NewPCG(seed, 0)), client: c, vault: &Vault{Store: store}, listed: map[string]*Manifest{}, store: store,
 	}
 }
 
@@ -148,7 +188,6 @@ func (r *pruneRace) backUp(v *Vault) error {
 
 func (r *pruneRace) startPrune() {
 	options := keeping(1)
-	options.batch = 1 + r.rng.IntN(8)
 	if newest, err := r.vault.Find(r.t.Context(), ""); err == nil && r.rng.IntN(2) == 0 {
 		options = deleting(newest.ID) // the next backup writes the same names again
 	}
@@ -188,15 +227,6 @@ func (r *pruneRace) checkListed() {
 	must(r.t, err)
 	sizes, err := r.vault.Store.List(r.t.Context(), objects)
 	must(r.t, err)
-	for _, m := range r.listed {
-		for o := range m.objects() {
-			if _, stored := sizes[o.Name]; !stored {
-				r.deleted[o.Name] = true
-			} else if r.deleted[o.Name] {
-				r.rewritten[o.Name] = true
-			}
-		}
-	}
 	for _, id := range index.listed {
 		if r.listed[id] == nil {
 			r.listed[id], err = r.vault.Find(r.t.Context(), id)
@@ -210,33 +240,20 @@ func (r *pruneRace) checkListed() {
 	}
 }
 
-// checkEnd finishes all prunes. A new backup must first replace the draft of an interrupted one, which holds objects.
+// checkEnd prunes after all interrupted backups have become stale. Only the files of the last backup may remain.
 func (r *pruneRace) checkEnd() {
-	t, ctx := r.t, r.t.Context()
+	t := r.t
 	send(t, r.client, "orders", 0, 1)
 	last := create(t, r.client, r.vault)
-	index, err := r.vault.index(ctx)
-	must(t, err)
-	for _, id := range index.pending { // as if they were stale
-		must(t, r.vault.Store.Delete(ctx, []string{manifestName(id, pendingExtension)}))
-	}
-	_, err = prune(t, r.vault, keeping(1))
+	r.store.ageAll(t)
+	_, err := prune(t, r.vault, keeping(1))
 	must(t, err)
 	wantListed(t, r.vault, last)
-	sizes, err := r.vault.Store.List(ctx, "")
+	wantOnlyFilesOf(t, r.vault, last)
+	index, err := r.vault.index(t.Context())
 	must(t, err)
-	for o := range last.objects() {
-		delete(sizes, o.Name)
-	}
-	for id, m := range r.listed {
-		for o := range m.objects() {
-			if _, left := sizes[o.Name]; left && !r.rewritten[o.Name] {
-				t.Errorf("%s of the pruned backup %s is left", o.Name, id)
-			}
-		}
-		if _, left := sizes[manifestName(id, prunedExtension)]; left {
-			t.Errorf("the tombstone of %s is left", id)
-		}
+	if len(index.pruned) > 0 {
+		t.Errorf("tombstones are left: %v", index.pruned)
 	}
 }
 
@@ -250,7 +267,7 @@ func TestPruneBesideBackupsAndKills(t *testing.T) {
 	if testing.Short() {
 		seeds = 5
 	}
-	for seed := 85 - seeds; seed < 85; seed++ { // in the last, two prunes meet an object that a killed backup holds
+	for seed := range seeds {
 		must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
 		send(t, c, "orders", 0, 3)
 		r := newPruneRace(t, c, seed)
@@ -261,6 +278,9 @@ func TestPruneBesideBackupsAndKills(t *testing.T) {
 				continue
 			}
 			commands++
+			if len(r.running) == 0 && r.rng.IntN(2) == 0 {
+				r.store.ageAll(t) // later backups may write the orphans again while they are deleted
+			}
 			switch r.rng.IntN(5) {
 			case 0:
 				send(t, c, "orders", 0, 1)

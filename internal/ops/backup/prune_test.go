@@ -5,17 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path"
 	"path/filepath"
-	"runtime"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -58,6 +60,26 @@ func storedBytes(t *testing.T, v *Vault) (sum int64) {
 	return sum
 }
 
+// wantOnlyFilesOf checks that data/ has nothing but the files of some backups, and drafts.
+func wantOnlyFilesOf(t *testing.T, v *Vault, backups ...*Manifest) {
+	t.Helper()
+	if others := otherFiles(t, v, backups...); len(others) > 0 {
+		t.Errorf("files are left: %v", others)
+	}
+}
+
+func otherFiles(t *testing.T, v *Vault, backups ...*Manifest) []string {
+	t.Helper()
+	sizes, err := v.Store.List(t.Context(), objects)
+	must(t, err)
+	for _, m := range backups {
+		for o := range m.objects() {
+			delete(sizes, o.Name)
+		}
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(sizes)), func(name string) bool { return path.Base(name) == unfinished })
+}
+
 func TestPolicy(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
@@ -78,6 +100,9 @@ func TestPolicy(t *testing.T) {
 		{"a?a?", Policy{Keep: 1}, "a?.?"},
 		{"a?a", Policy{IDs: []string{"0", "1"}}, "..a"},
 		{"aaa", Policy{Keep: 1, IDs: []string{"0"}}, ".a."},
+		{"abababab", Policy{Daily: 2}, "abab...."},
+		{"aaaa", Policy{Daily: 2, IDs: []string{"0"}}, ".aa."},
+		{"AAAa", Policy{Daily: 2}, "AA.a"},
 	} {
 		var backups []candidate
 		for i, letter := range tt.backups {
@@ -100,6 +125,92 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
+// The expected results are those of restic 0.18.1 for snapshots with these times. The week of 2027-01-03 began in 2026.
+func TestPolicyKeepsWhatResticKeeps(t *testing.T) {
+	t.Parallel()
+	var backups []candidate
+	for _, hour := range []string{
+		"2027-01-04 03", "2027-01-04 01", "2027-01-03 03", "2026-12-31 03", "2026-12-27 03", "2026-12-21 03", "2026-12-20 03",
+		"2026-11-30 03", "2026-11-15 03", "2025-12-30 03", "2025-12-29 03",
+	} {
+		began, err := time.Parse("2006-01-02 15", hour)
+		must(t, err)
+		backups = append(backups, candidate{Manifest: &Manifest{ID: hour, Began: began.In(time.FixedZone("west", -5*3600))}})
+	}
+	for _, tt := range []struct {
+		policy Policy
+		want   string // . = pruned
+	}{
+		{Policy{Hourly: 2}, "kk........."},
+		{Policy{Daily: 3}, "k.kk......."},
+		{Policy{Weekly: 3}, "k.k.k......"},
+		{Policy{Weekly: 7}, "k.k.k.kkkk."},
+		{Policy{Weekly: 8}, "k.k.k.kkkkk"},
+		{Policy{Monthly: 3}, "k..k...k..."},
+		{Policy{Monthly: math.MaxInt}, "k..k...k.kk"},
+		{Policy{Yearly: 3}, "k..k.....k."},
+		{Policy{Keep: 2, Weekly: 2}, "kkk........"},
+		{Policy{Daily: 2, Weekly: 3, Monthly: 3}, "k.kkk..k..."},
+	} {
+		kept, _, _ := tt.policy.apply(backups, time.Now())
+		got := []byte(strings.Repeat(".", len(backups)))
+		for _, b := range kept {
+			got[slices.Index(backups, b)] = 'k'
+		}
+		if string(got) != tt.want {
+			t.Errorf("%+v: %s, want %s", tt.policy, got, tt.want)
+		}
+	}
+}
+
+func TestPruneNamesDeletedTopics(t *testing.T) {
+	t.Parallel()
+	c, ctx := connect(t, whippettest.Start(t)), t.Context()
+	shop(t, c)
+	v := inDirectory(t)
+	create(t, c, v)
+	last := create(t, c, v)
+	must(t, c.DeleteTopic(ctx, "shop", "orders"))
+	_, err := c.EnsureTopic(ctx, "shop", "orders", client.TopicConfig{Partitions: 2})
+	must(t, err)
+	create(t, c, v)
+	newest := create(t, c, v)
+	create(t, connect(t, whippettest.Start(t)), v) // another cluster, which lacks all topics
+	orders := []DeletedTopics{{last.ID, []string{"shop.orders"}}}
+	for _, tt := range []struct {
+		options PruneOptions
+		want    []DeletedTopics
+	}{{keeping(3), nil}, {keeping(2), orders}, {keeping(1), orders}, {deleting(last.ID), orders}, {deleting(newest.ID), nil}} {
+		plan, err := PlanPrune(ctx, v, tt.options)
+		must(t, err)
+		if !reflect.DeepEqual(plan.DeletedTopics, tt.want) {
+			t.Errorf("%+v: %v, want %v", tt.options.Policy, plan.DeletedTopics, tt.want)
+		}
+	}
+}
+
+func TestPruneOfArchivedBackups(t *testing.T) {
+	v, server := inFakeBucket(t)
+	c := connect(t, whippettest.Start(t))
+	shop(t, c)
+	send(t, c, "orders", 0, 1)
+	first, second := create(t, c, v), create(t, c, v)
+	server.age(40 * day)
+	server.change(func() {
+		for key := range server.objects {
+			server.classes[key] = "GLACIER"
+		}
+	})
+	must(t, c.PurgeTopic(t.Context(), "shop", "orders"))
+	newest := create(t, c, v)
+	_, err := prune(t, v, keeping(1))
+	wantError(t, err, "by adding their IDs: "+first.ID+" "+second.ID)
+	_, err = prune(t, v, deleting(first.ID, second.ID))
+	must(t, err)
+	wantListed(t, v, newest)
+	wantOnlyFilesOf(t, v, newest)
+}
+
 func TestPrune(t *testing.T) {
 	t.Parallel()
 	c := connect(t, whippettest.Start(t))
@@ -116,9 +227,7 @@ func TestPrune(t *testing.T) {
 	empty := []*Manifest{create(t, replacement, v), create(t, replacement, v)}
 
 	before := storedBytes(t, v)
-	options := keeping(1)
-	options.batch = 1
-	plan, err := PlanPrune(t.Context(), v, options)
+	plan, err := PlanPrune(t.Context(), v, keeping(1))
 	must(t, err)
 	wantListed(t, v, slices.Concat(all, empty)...)
 	result, err := plan.Run(t.Context())
@@ -207,8 +316,13 @@ func TestPruneInABucket(t *testing.T) {
 	wantError(t, err, "s3:DeleteObject")
 
 	set(http.Header{"X-Amz-Object-Lock-Retain-Until-Date": {time.Now().Add(time.Hour).UTC().Format(time.RFC3339)}}, false)
-	_, err = prune(t, v, keeping(1))
+	_, err = prune(t, v, deleting(first.ID))
 	wantError(t, err, "object lock")
+	plan, err := prune(t, v, keeping(1))
+	must(t, err)
+	if plan.Kept != 2 || len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "object lock") {
+		t.Errorf("kept %d, notes: %v", plan.Kept, plan.Notes)
+	}
 
 	// An older release has written its catalog, and is copying.
 	must(t, v.Store.Put(t.Context(), path.Join(objects, first.Cluster, catalogs, sumOf(nil)), nil))
@@ -222,7 +336,7 @@ func TestPruneInABucket(t *testing.T) {
 	wantListed(t, v, first, second)
 
 	set(modified(staleAfter+time.Hour), false)
-	plan, err := prune(t, v, keeping(1))
+	plan, err = prune(t, v, keeping(1))
 	must(t, err)
 	if len(plan.Notes) != 1 || !strings.Contains(plan.Notes[0], "lifecycle rule") {
 		t.Errorf("notes: %v", plan.Notes)
@@ -309,46 +423,5 @@ func TestPruneBesideAnOlderRelease(t *testing.T) {
 	wantListed(t, v, newer)
 	if left := storedBytes(t, v); left != newer.Bytes {
 		t.Errorf("%d bytes are left, want %d", left, newer.Bytes)
-	}
-}
-
-// BenchmarkPruneMemory reports the peak of the live heap while 99 backups that share no object are pruned.
-func BenchmarkPruneMemory(b *testing.B) {
-	for _, backups := range []int{10, 100} {
-		b.Run(fmt.Sprintf("%dx10000", backups), func(b *testing.B) {
-			var peak uint64
-			for b.Loop() {
-				v := &Vault{Store: Directory(vfs.OS(), b.TempDir())}
-				var options PruneOptions
-				for i := range backups {
-					m := &Manifest{Format: format, ID: fmt.Sprintf("%03d", i), Partitions: make([]Partition, 1)}
-					for j := range 10_000 {
-						name := fmt.Sprintf("data/%032d/%d/%020d-%016x", 0, i, j, j)
-						m.Partitions[0].Segments = append(m.Partitions[0].Segments, Segment{Object: Object{Name: name, Size: 1}})
-					}
-					if err := v.putManifest(b.Context(), manifestName(m.ID, extension), m); err != nil {
-						b.Fatal(err)
-					}
-					options.IDs = append(options.IDs, m.ID)
-				}
-				options.IDs = options.IDs[:backups-1]
-				options.Progress = func(_ string, done, _ int) {
-					if done%10_000 < 1000 {
-						var stats runtime.MemStats
-						runtime.GC()
-						runtime.ReadMemStats(&stats)
-						peak = max(peak, stats.HeapAlloc)
-					}
-				}
-				plan, err := PlanPrune(b.Context(), v, options)
-				if err == nil {
-					_, err = plan.Run(b.Context())
-				}
-				if err != nil {
-					b.Fatal(err)
-				}
-			}
-			b.ReportMetric(float64(peak)/1e6, "peak-MB")
-		})
 	}
 }

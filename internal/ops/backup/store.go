@@ -16,8 +16,10 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/objstore/s3"
 )
 
@@ -32,9 +34,11 @@ type Store interface {
 	Get(ctx context.Context, name string) ([]byte, error)
 	// List returns the size, or archivedSize, of all objects under a name, which may be none. A directory store must exist.
 	List(ctx context.Context, below string) (map[string]int64, error)
-	// Stat describes an object. A directory store reports only the time. The error of an unreadable object is fs.ErrPermission.
+	// Walk visits the objects that List would return, without holding them in memory, until visit fails. That may delete visited objects.
+	Walk(ctx context.Context, below string, visit func(objstore.Object) error) error
+	// Stat describes an object. A directory store reports only the time and age. The error of an unreadable object is fs.ErrPermission.
 	Stat(ctx context.Context, name string) (s3.ObjectInfo, error)
-	// Rename durably moves an object within its directory. If it is interrupted, the object may have both names.
+	// Rename durably moves an object within its directory. If it is interrupted, the object may have neither name.
 	Rename(ctx context.Context, from, to string) error
 	// Delete durably deletes objects, and ignores those that do not exist.
 	Delete(ctx context.Context, names []string) error
@@ -130,15 +134,31 @@ func (d *directory) Get(_ context.Context, name string) ([]byte, error) {
 	return vfs.ReadFile(d.files, d.path(name), math.MaxInt64)
 }
 
-func (d *directory) List(_ context.Context, below string) (map[string]int64, error) {
-	if _, err := d.files.Stat(d.root); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("directory %s does not exist", d.root)
-	}
-	sizes := map[string]int64{}
-	return sizes, d.list(below, sizes)
+func (d *directory) List(ctx context.Context, below string) (map[string]int64, error) {
+	return listSizes(ctx, d, below)
 }
 
-func (d *directory) list(below string, sizes map[string]int64) error {
+// listSizes implements [Store.List] with [Store.Walk].
+func listSizes(ctx context.Context, s Store, below string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	err := s.Walk(ctx, below, func(o objstore.Object) error {
+		sizes[o.Name] = o.Size
+		if o.Archived {
+			sizes[o.Name] = archivedSize
+		}
+		return nil
+	})
+	return sizes, err
+}
+
+func (d *directory) Walk(_ context.Context, below string, visit func(objstore.Object) error) error {
+	if _, err := d.files.Stat(d.root); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("directory %s does not exist", d.root)
+	}
+	return d.walk(below, visit)
+}
+
+func (d *directory) walk(below string, visit func(objstore.Object) error) error {
 	entries, err := d.files.List(d.path(below))
 	if err != nil {
 		return ignoreMissing(err)
@@ -146,20 +166,23 @@ func (d *directory) list(below string, sizes map[string]int64) error {
 	for _, e := range entries {
 		name := path.Join(below, e.Name)
 		if e.Dir {
-			err = d.list(name, sizes)
+			err = d.walk(name, visit)
 		} else {
-			var info vfs.FileInfo
-			info, err = d.files.Stat(d.path(name))
-			if err == nil {
-				sizes[name] = info.Size
-			}
-			err = ignoreMissing(err) // it was on its way, and has its name now
+			err = d.visitFile(name, visit)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (d *directory) visitFile(name string, visit func(objstore.Object) error) error {
+	info, err := d.files.Stat(d.path(name))
+	if err != nil {
+		return ignoreMissing(err) // it was a temporary file, and has been renamed
+	}
+	return visit(objstore.Object{Name: name, Size: info.Size})
 }
 
 func (d *directory) Stat(_ context.Context, name string) (s3.ObjectInfo, error) {
@@ -173,7 +196,7 @@ func (d *directory) Stat(_ context.Context, name string) (s3.ObjectInfo, error) 
 	if err != nil {
 		return s3.ObjectInfo{}, ignoreMissing(err)
 	}
-	return s3.ObjectInfo{Modified: info.ModTime()}, nil
+	return s3.ObjectInfo{Modified: info.ModTime(), Age: time.Since(info.ModTime())}, nil
 }
 
 // Rename needs no free space, so that a full disk can be pruned.
