@@ -139,7 +139,13 @@ backup:
   serviceAccountName: "" # an existing service account whose cloud role gives access to the bucket, instead of keys
   caSecretName: "" # a secret whose ca.crt verifies the S3 endpoint
   schedule: "0 3 * * *"
-  keep: 0 # the number of backups to keep after each successful one; 0 = all. Pruning needs s3:DeleteObject
+  # After each successful backup, the job deletes those that none of these keeps; all 0 = keep every backup. Pruning needs s3:DeleteObject.
+  keep: 0 # the newest N backups
+  keepHourly: 0 # the newest backup of each of the last N hours that have one, in UTC
+  keepDaily: 0 # likewise for days, weeks, months and years
+  keepWeekly: 0
+  keepMonthly: 0
+  keepYearly: 0
   activeDeadlineSeconds: 72000 # a job is terminated after this long; the next one resumes its work
 
 # These apply to every pod, including those of jobs. Of affinity, jobs take only nodeAffinity.

@@ -104,6 +104,20 @@ func TestBackupJobPrunesOnlyAfterABackup(t *testing.T) {
 	}
 }
 
+func TestBackupJobKeepsPeriodicBackups(t *testing.T) {
+	for values, want := range map[string]string{
+		"keepWeekly: 4": "--keep-weekly 4",
+		"keep: 1, keepHourly: 2, keepDaily: 3, keepWeekly: null, keepMonthly: 12, keepYearly: 5": "--keep 1 --keep-hourly 2 --keep-daily 3 " +
+			"--keep-monthly 12 --keep-yearly 5",
+	} {
+		job := render(t, parse(t, "backup: {place: s3://b/p, "+values+"}")).backup.Spec.JobTemplate.Spec
+		got := strings.Join(job.Template.Spec.Containers[0].Args, " ")
+		if got != "backup prune s3://b/p "+want || len(job.Template.Spec.InitContainers) != 1 || job.PodFailurePolicy == nil {
+			t.Errorf("%s: %s", values, got)
+		}
+	}
+}
+
 // secretAt names the secret that supplies a file of the pod's container, and no other file; "" = none does.
 func secretAt(pod core.PodSpec, file string) string {
 	for _, mount := range pod.Containers[0].VolumeMounts {

@@ -3,6 +3,10 @@
 {{- $place := $backup.place | default "/backups/whippet" }}
 {{- if and $backup.place $backup.claimName }}{{ fail "set either backup.place or backup.claimName" }}{{ end }}
 {{- if and $backup.place (not (hasPrefix "s3://" (toString $backup.place))) }}{{ fail "backup.place must be s3://BUCKET/PREFIX: a directory would be deleted with the job's pod. For a volume, set backup.claimName" }}{{ end }}
+{{- $keep := list }}
+{{- range $name := list "keep" "keepHourly" "keepDaily" "keepWeekly" "keepMonthly" "keepYearly" }}
+{{- with int64 (index $backup $name) }}{{ $keep = concat $keep (list (printf "--%s" (kebabcase $name)) .) }}{{ end }}
+{{- end }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -15,7 +19,7 @@ spec:
     spec:
       # A job that hangs would prevent all later ones. Each attempt keeps its log and continues with what the last one copied.
       activeDeadlineSeconds: {{ $backup.activeDeadlineSeconds | default 72000 | int64 }}
-      {{- if int64 $backup.keep }}
+      {{- if $keep }}
       # A retry would create another backup, which would count towards backup.keep.
       podFailurePolicy:
         rules:
@@ -30,10 +34,10 @@ spec:
           serviceAccountName: {{ . | quote }}
           {{- end }}
           {{- $create := dict "root" . "name" "backup" "args" (list "backup" "create" $place) }}
-          {{- if int64 $backup.keep }}
+          {{- if $keep }}
           # As an init container, the backup must succeed before anything is pruned.
           initContainers: {{- include "whippet.backupContainer" $create | nindent 12 }}
-          {{- $arguments := list "backup" "prune" $place "--keep" (int64 $backup.keep) }}
+          {{- $arguments := concat (list "backup" "prune" $place) $keep }}
           containers: {{- include "whippet.backupContainer" (dict "root" . "name" "prune" "args" $arguments) | nindent 12 }}
           {{- else }}
           containers: {{- include "whippet.backupContainer" $create | nindent 12 }}
