@@ -14,7 +14,7 @@ import (
 // maxDeletes is S3's limit of keys in one request.
 const maxDeletes = 1000
 
-// LockedError means that a bucket lock or a hold forbids replacing or deleting objects, as on Cloudflare R2 and Google Cloud Storage.
+// LockedError means that a bucket lock or a hold forbids replacing or deleting objects, as in the stores of Cloudflare and Google.
 // S3's Object Lock refuses neither request, but keeps the former version; see [ObjectInfo].
 type LockedError struct {
 	// Names are the locked objects. [Store.Delete] has deleted all others.
@@ -25,7 +25,7 @@ func (e *LockedError) Error() string {
 	return "the bucket's lock or retention policy protects the object"
 }
 
-// isLockCode recognizes the error codes of Cloudflare R2 and Google Cloud Storage.
+// isLockCode recognizes the error codes of Cloudflare and Google.
 func isLockCode(code string) bool {
 	return code == "ObjectLockedByBucketPolicy" || code == "RetentionPolicyNotMet" || code == "ObjectUnderActiveHold"
 }
