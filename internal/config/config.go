@@ -357,6 +357,8 @@ type Cluster struct {
 	Secret           string
 	PreviousSecret   string
 	TLS              ClusterTLS
+	// ForwardedNetworks has the clients that may be unable to reach the advertised addresses.
+	ForwardedNetworks Networks
 	// Join has addresses of nodes, by which a node with an empty directory joins their cluster.
 	Join []string
 	// Address is the peer address of a node that is not in Nodes; empty = that of TCP, with the port plus 10000.

@@ -301,6 +301,7 @@ func table() []key {
 		str("cluster.name", "", func(c *Config) *string { return &c.Cluster.Name }, notEmpty()),
 		dur("cluster.heartbeat_timeout", func(c *Config) *time.Duration { return &c.Cluster.HeartbeatTimeout }, atLeast(100*time.Millisecond)),
 		flag("cluster.forwarding", func(c *Config) *bool { return &c.Cluster.Forwarding }),
+		networks("cluster.forwarded_networks", func(c *Config) *Networks { return &c.Cluster.ForwardedNetworks }),
 		str("cluster.placement", "", func(c *Config) *string { return &c.Cluster.Placement }, oneOf("spread", "leader")),
 		flag("cluster.rebalance", func(c *Config) *bool { return &c.Cluster.Rebalance }),
 		str("cluster.default_replication_factor", "", func(c *Config) *string { return &c.Cluster.ReplicationFactor }, replicationFactor()),

@@ -54,6 +54,7 @@ func (c *conn) dispatch012(h *Header, body *Buffer, r *Reply) (later bool, err e
 func (c *conn) read012(h *Header, body []byte, r *Reply) (later bool, err error) {
 	switch h.Code {
 	case wire.CodePing:
+		c.client.CheckLinks()
 		return false, nil
 	case wire.CodePollMessages, v012.CodePollMessagesDeferred, v012.CodeFetchMessages:
 		if v012.External(body) { // such a group only stores offsets

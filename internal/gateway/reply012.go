@@ -18,7 +18,7 @@ func (r *Reply) appendPayload012(payload wire.Reply) {
 		count, limit := r.c.f.Broker.OpenFiles()
 		r.frame = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(p.Append(r.frame), count), limit)
 	case *wire.Roster:
-		r.frame = v012.AppendRoster(r.frame, p, r.c.f.Broker.ReplicaID)
+		r.frame = v012.AppendRoster(r.frame, p, r.c.client.ReplicaID)
 	case *wire.Streams:
 		for i := range p.Streams {
 			r.frame = v012.AppendStream(r.frame, &p.Streams[i], options.Stream())

@@ -67,6 +67,7 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	}
 	seesQuotas := v.cat.Authorize(v.who, metadata.ActionReadQuotas, metadata.ClusterResource()).Allowed()
 	found = append(found, s.cfg.Broker.RefusalFindings(seesQuotas)...)
+	found = append(found, s.cfg.Broker.UnreachableFindings()...)
 	if seesQuotas {
 		for _, t := range s.cfg.Broker.Throttles() {
 			found = append(found, diagnosis.OfThrottle(now, t)...)

@@ -86,6 +86,8 @@ type Config struct {
 	// Forwarding enables forwarding the writes of clients that cannot route to the leader (cluster.forwarding). Logins and logouts are
 	// always forwarded.
 	Forwarding bool
+	// Forwarded reports whether a client may be unable to reach the advertised addresses (cluster.forwarded_networks). May be nil.
+	Forwarded func(client netip.Addr) bool
 	// Heartbeat is the interval at which clients must send a request; 0 = silent clients are never evicted.
 	Heartbeat time.Duration
 	// SessionLease is how long a leased session lives while no node hears from it; 0 = 36 s.
@@ -146,6 +148,7 @@ type Broker struct {
 	meters             meters
 	leases             leases
 	refusedConnections refusalHistory
+	unreachable        unreachableHistory
 	quotas             nodeQuotas
 
 	producerIDs producerIDs
@@ -254,6 +257,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
 	c.ctx, c.cancel = context.WithCancel(command.WithClient(b.ctx, p.Left))
 	c.Routes.c, c.Detached.c = c, c
+	c.forwarded = b.cfg.Forwarded != nil && p.Transport != wire.TransportHTTP && b.cfg.Forwarded(p.Address.Addr())
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit.c, c.auth.audit = c, &c.audit
 	c.inline = store.Submit{Inline: true, Cork: p.Cork, Age: p.Age}

@@ -81,6 +81,8 @@ type Conn struct {
 	audit  auditor
 	budget *store.Budget
 	inline store.Submit // for requests that are submitted on the connection's goroutine
+	// forwarded is set if the client may reach no other address than the one that it has dialed. It never changes.
+	forwarded bool
 
 	bound      atomic.Pointer[binding] // nil = not logged in; also cleared by the watch
 	rosterRead atomic.Pointer[binding] // the login under which the roster was last read
@@ -105,6 +107,7 @@ type Conn struct {
 	queues       map[group.ID]*sendQueue
 	numbers      *numbers // of the binding's client
 	quiet        quiet
+	linkChecks   linkChecks
 }
 
 // ID of the connection, as the client list has it.
@@ -194,6 +197,7 @@ func (c *Conn) bind(n *binding) {
 	c.routing.Store(false)
 	c.pipelined = false
 	c.queues = nil
+	c.linkChecks = linkChecks{}
 	c.Routes.expected = expectation{}
 	if c.numbers.client != n.client { // a client that logs in again may repeat numbers that it has used here
 		c.numbers = &numbers{client: n.client}

@@ -29,6 +29,12 @@ func clientText(s string) string {
 	return strings.Clone(strings.ToValidUTF8(s[:min(len(s), maxClientText)], "\uFFFD"))
 }
 
+func (i *clientInfo) isSoftware(name string) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.software == name
+}
+
 func (i *clientInfo) setSoftware(name, version string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()

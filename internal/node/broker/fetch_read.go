@@ -135,7 +135,7 @@ func (r *fetchReader) readTarget(ctx context.Context, t *fetchTarget, count uint
 		q.To = done
 	}
 	out := polledPool.Get().(*Polled)
-	later, err := c.b.cfg.Router.Poll(ctx, &q, c.b.cfg.Forwarding || q.ReadOnly(), out)
+	later, err := c.b.cfg.Router.Poll(ctx, &q, c.forwarding() || q.ReadOnly(), out)
 	switch {
 	case err == wire.ErrInvalidSizeBytes && q.MaxFirst < int(t.MaxBytes): // it may fit into the next reply
 	case err != nil:

@@ -80,7 +80,7 @@ func (l *leases) link(c *Conn, client wire.U128) {
 	}
 }
 
-// HasLink reports whether a connection to this node has joined the leased session of a client id.
+// HasLink reports whether a connection to this node has joined the leased session of a client id, or attached its session.
 func (b *Broker) HasLink(client wire.U128) bool {
 	b.leases.mu.Lock()
 	defer b.leases.mu.Unlock()

@@ -60,25 +60,6 @@ func (b *Broker) registerCommands() {
 	)
 }
 
-func getRoster(_ context.Context, a *Access, _ *wire.GetClusterMetadata) (wire.Reply, error) {
-	c, roster := a.c, a.c.roster()
-	// The first request after a login is the client's leader check, which it skips if there is only one node. Naming this node as the
-	// leader would still move a client from a load balancer to the advertised address.
-	if bound := c.bound.Load(); c.rosterRead.Swap(bound) != bound && c.mustKeepAddress() {
-		self := c.b.cfg.Peers.Name(c.b.cfg.Peers.Self())
-		if i := slices.IndexFunc(roster.Nodes, func(n wire.Node) bool { return n.Name == self }); i >= 0 {
-			roster.Nodes = roster.Nodes[i : i+1]
-		}
-	}
-	return &roster, nil
-}
-
-// mustKeepAddress reports whether the client should stay at its configured address instead of moving to the metadata leader. Over QUIC and
-// WebSocket, Iggy 0.9's clients redial only their current address, so one that has moved waits for as long as that node is down.
-func (c *Conn) mustKeepAddress() bool {
-	return (c.peer.Transport == wire.TransportQUIC || c.peer.Transport == wire.TransportWebSocket) && !c.extended.Load() && c.forwarding()
-}
-
 func describeOptions(_ context.Context, _ *Access, m *wire.DescribeOptions) (wire.Reply, error) {
 	var catalog wire.OptionCatalog
 	if m.Scope == wire.ScopeTopic {

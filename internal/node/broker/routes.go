@@ -143,7 +143,9 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 		l.Leader = self
 	}
 	found.View = uint32(2*l.Term + 1) // each term has two views, so that its primary supersedes its proxies
-	switch proxies := r.proxies.Load() && c.forwards(); {
+	switch proxies := r.proxies.Load() && c.forwards() && !c.forwarded; {
+	case c.forwarded && l.Leader != 0:
+		found.Replica = soleReplica
 	case l.Leader == self, l.Leader != 0 && !proxies, r.reaches(l.Leader, client):
 		found.Replica = uint8(l.Leader - 1)
 	case !proxies, l.Leader == 0 && b.meta.Leadership().Leader == 0: // without any leader, this node may be cut off
@@ -195,7 +197,7 @@ func (r *Routes) redirects(part *route.Partition, client wire.U128) bool {
 func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	b := r.c.b
 	switch {
-	case node == 0 || node == b.cfg.Peers.Self():
+	case node == 0 || node == b.cfg.Peers.Self() || r.c.forwarded:
 		return false
 	case !r.c.forwards():
 		return true
@@ -204,7 +206,7 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	state := r.links[node]
 	r.mu.Unlock()
 	if state.client != client || b.since() >= state.until {
-		linked := b.cfg.Peers.Node(node).Responds() && r.askForLink(node, client)
+		linked := b.cfg.Peers.Node(node).Responds() && r.askForLink(node, client) == nil
 		state = linkState{client, linked, b.since() + linkStateAge}
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -216,14 +218,14 @@ func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	return state.linked
 }
 
-func (r *Routes) askForLink(node uint64, client wire.U128) bool {
+func (r *Routes) askForLink(node uint64, client wire.U128) error {
 	ctx, cancel := context.WithTimeout(r.c.ctx, linkQueryWait)
 	defer cancel()
 	_, err := hasLinkCall.Call(ctx, r.c.b.cfg.Router, node, client)
-	return err == nil
+	return err
 }
 
-// hasLinkCall fails with [wire.ErrResourceNotFound] if no connection to a node has joined the leased session of a client id.
+// hasLinkCall fails with [wire.ErrResourceNotFound] if a node has no link of a client id; see [Broker.HasLink].
 var hasLinkCall = route.NodeCall[wire.U128, route.None]{
 	Code: cluster.CodeHasLink, Effect: command.Read, Bare: true, Reply: route.Empty,
 	Request: func(c *route.Coder, client *wire.U128) { route.InHeader(c, &c.Header.Client, client) },

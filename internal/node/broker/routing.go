@@ -22,6 +22,7 @@ func attach(_ context.Context, a *Access, m *wire.AttachConsumerSession) (wire.R
 	}
 	c.attached = &attachment
 	c.routing.Store(true)
+	c.b.leases.link(c, attachment.ClientID)
 	return nil, nil
 }
 
@@ -87,6 +88,10 @@ func (c *Conn) describeRoute(bound *binding, part *route.Partition, wait time.Du
 	at := slices.IndexFunc(nodes, func(n wire.Node) bool { return n.Name == leader })
 	if at < 0 {
 		return nil, wire.ErrTransientNotAccepted
+	}
+	// Such a lookup is never detached. The importer reads at the primary without attaching a session.
+	if !c.extended.Load() && !c.info.isSoftware("whippet-import") {
+		c.checkLink(bound.client, server)
 	}
 	return &wire.Route{
 		Session: wire.Attachment{ClientID: bound.client, Session: bound.session, Watermark: max(c.watermark.Load(), c.b.position())},

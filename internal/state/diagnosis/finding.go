@@ -29,6 +29,7 @@ const (
 	TransactionBlocking Kind = "transaction_blocking"
 	GroupRebalancing    Kind = "group_rebalancing"
 	ConnectionsRefused  Kind = "connections_refused"
+	UnreachableAddress  Kind = "unreachable_address"
 	TenantThrottled     Kind = "tenant_throttled"
 	GroupStuck          Kind = "group_stuck"
 	GroupFallingBehind  Kind = "group_falling_behind"
@@ -70,6 +71,7 @@ var kinds = []struct {
 	{TransactionBlocking, false, "Topics blocked by an open transaction"},
 	{GroupRebalancing, false, "Groups that keep rebalancing"},
 	{ConnectionsRefused, false, "Limits that refuse connections"},
+	{UnreachableAddress, false, "Clients that cannot reach an advertised address"},
 	{TenantThrottled, false, "Throttled users"},
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},

@@ -321,6 +321,9 @@ const (
 
 	// Primaries report a queue's workers and its next due time. An older node does not know that query.
 	QueueActivity Feature = 15
+
+	// A node counts the links that have attached a session, when it is asked for a client's links. An older node would deny them.
+	AttachedLinks Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

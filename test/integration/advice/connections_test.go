@@ -9,6 +9,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // connectionAdvice has the connections and the links that a node refuses.
@@ -52,12 +53,39 @@ func connectionAdvice() []adviceCase {
 			"Stop or correct a client": stopLeak,
 			"raise that setting":       func(o *operator) { o.restartWith(1, func(c *server.Config) { c.Kafka.ConnectionsMax = 1000 }) },
 		}},
+		{diagnosis.UnreachableAddress, "at 127.0.1.2 is blocked, because it cannot connect to", 3, startOutsideWorker, remedies{
+			"to cluster.forwarded_networks": func(o *operator) {
+				o.stopClients()
+				for node := 1; node <= 3; node++ {
+					o.restartWith(node, func(c *server.Config) { c.Cluster.ForwardedNetworks = []string{"127.0.1.2/32"} })
+					o.Settle()
+				}
+				startOutsideWorker(o)
+				time.Sleep(10 * time.Second) // long enough for a new finding
+			},
+		}},
 		{diagnosis.NodeProblem, "n3 uses a different secret", 3, func(o *operator) {
 			useSecret(o, 1, "a")
 			useSecret(o, 2, "a")
 			useSecret(o, 3, "b")
 		}, remedies{"restart the node that differs": func(o *operator) { useSecret(o, 3, "a") }}},
 	}
+}
+
+// startOutsideWorker polls with auto-commit as Iggy 0.9's client does, and reaches only n1.
+func startOutsideWorker(o *operator) {
+	o.await("a controller", func() bool { return o.health().Healthy })
+	c := o.LoginFrames011(1)
+	var roster wire.Roster
+	o.Must(roster.Decode(c.Do(&wire.GetClusterMetadata{}).Body))
+	poll := fleet.FramePoll(0, true)
+	if len(roster.Nodes) == 1 {
+		if c.Do(poll).Status != 0 {
+			o.T.Fatal("the poll is not forwarded")
+		}
+		return
+	}
+	o.stopClients = o.repeat(time.Second, func(context.Context) { c.Do(&wire.GetPollRouting{PollMessages: *poll}) })
 }
 
 const leakingHost = "10.7.7.7"

@@ -18,7 +18,7 @@ const labels = {
   queue_full: 'Full of delayed jobs', dead_letters_blocked: 'Dead letters blocked', mirror_stopped: 'Not copying',
   node_not_ready: 'Not ready', node_problem: 'Problem', node_crashing: 'Keeps crashing', certificate: 'Certificate',
   queue_stuck: 'Stuck', queue_blocked: 'Blocked', mirror_losing_records: 'Losing records', transaction_lost: 'Lost a transaction',
-  connections_refused: 'Refusing connections', memory_limit_changed: 'Memory limit changed',
+  connections_refused: 'Refusing connections', memory_limit_changed: 'Memory limit changed', unreachable_address: 'Unreachable address',
 };
 
 const withCode = (words) => words.split('`').map((part, i) => (i % 2 === 1 ? h('code', null, part) : part));
