@@ -44,7 +44,9 @@ tls:
   # encrypted. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc, where NAME is the StatefulSet's name.
   secretName: ""
 
-# The Service of all clients.
+# The Service of all clients. With the type NodePort or LoadBalancer, Iggy's clients work through its outside address, because each node then
+# forwards their requests. To keep those in the cluster on direct connections, exclude the pods' network in the settings:
+# cluster.forwarded_networks: [0.0.0.0/0, "!10.244.0.0/16"]. Changing the type restarts the pods.
 service:
   type: ClusterIP
   annotations: {}

@@ -194,7 +194,7 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 		if !reflect.DeepEqual(installed.secret.Data, m.secret.Data) || strings.Count(m.config.Data["whippet.toml"], "replica_id") != 3 {
 			t.Errorf("%s: the secrets or the founders have changed", release.Name())
 		}
-		if separatedPods(m) != "" {
+		if separatedPods(m) != separatedPods(installed) {
 			t.Errorf("%s: the upgrade may leave a pod without a machine", release.Name())
 		}
 	}

@@ -266,6 +266,43 @@ func TestMonitoring(t *testing.T) {
 	wantAll(t, fmt.Sprint(m.others["PrometheusRule"]), "release:prometheus", "alert:WhippetDown", "{{ $labels.instance }}")
 }
 
+func TestForwardedNetworks(t *testing.T) {
+	for values, want := range map[string]string{
+		"":                              "127.0.0.1/32,::1/128",
+		"service: {type: NodePort}":     "0.0.0.0/0,::/0",
+		"service: {type: LoadBalancer}": "0.0.0.0/0,::/0",
+		"{service: {type: NodePort}, settings: {cluster.forwarding: false}}": "",
+		`settings: {cluster.forwarded_networks: [0.0.0.0/0, "!10.0.0.0/8"]}`: "0.0.0.0/0,!10.0.0.0/8",
+	} {
+		m := render(t, parse(t, values))
+		got := valueOf(m, m.nodes.Spec.Template.Spec.Containers[0].Env, "IGGY_CLUSTER_FORWARDED_NETWORKS")
+		if got != want {
+			t.Errorf("%s: got %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestNotesNameMissingKafkaAddresses(t *testing.T) {
+	for values, want := range map[string]bool{
+		"":                          false,
+		"service: {type: NodePort}": true,
+		"{service: {type: NodePort}, kafka: {advertised: ['a:1', 'b:1', 'c:1']}}": false,
+	} {
+		if strings.Contains(notes(t, manifests{}, values), "until you set kafka.advertised") != want {
+			t.Errorf("%s: want %v", values, want)
+		}
+	}
+}
+
+func notes(t *testing.T, installed manifests, values string) string {
+	t.Helper()
+	files, err := renderFiles(dir, "whippet", parse(t, values), installed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files["whippet/templates/NOTES.txt"]
+}
+
 func TestConsoleIsOn(t *testing.T) {
 	wantAll(t, render(t, nil).config.Data["whippet.toml"], "\nhttp.web_ui = true\n")
 }

@@ -76,6 +76,25 @@ tables are numbered; other lists are written as JSON if they are empty, since an
 {{- if not (or (include "whippet.oldImage" .) (hasKey (include "whippet.settingsByName" . | fromYaml) "IGGY_ROOT_PASSWORD")) }}/etc/whippet/root/password{{ end }}
 {{- end }}
 
+{{- /* "true" if the client Service can be reached from outside Kubernetes. */}}
+{{- define "whippet.exposed" -}}
+{{- if has (.Values.service).type (list "NodePort" "LoadBalancer") }}true{{ end }}
+{{- end }}
+
+{{- /*
+The clients that may not reach the pods' names. "kubectl port-forward" connects from loopback. Behind an exposed Service, any source address
+may be that of an outside client, and the chart does not know the pods' network.
+*/}}
+{{- define "whippet.forwardedNetworks" -}}
+{{- $forwarding := include "whippet.settingsByName" . | fromYaml | dig "IGGY_CLUSTER_FORWARDING" "" | default "true" }}
+{{- if include "whippet.isTrue" $forwarding }}{{ include "whippet.exposed" . | empty | ternary "127.0.0.1/32,::1/128" "0.0.0.0/0,::/0" }}{{ end }}
+{{- end }}
+
+{{- /* "true" if a node takes this text for true. */}}
+{{- define "whippet.isTrue" -}}
+{{- if has (toString . | trim | lower) (list "true" "yes" "on" "1") }}true{{ end }}
+{{- end }}
+
 {{- /* The chart's own variables for a node. With .placeholders, they are those of the first node, for a check outside its pod. */}}
 {{- define "whippet.nodeEnv" -}}
 {{- $name := include "whippet.name" . }}
@@ -101,6 +120,9 @@ tables are numbered; other lists are written as JSON if they are empty, since an
 {{- $shutdown := include "whippet.shutdown" . | fromYaml }}
 - {name: IGGY_CLUSTER_SHUTDOWN_WAIT, value: {{ int $shutdown.waitSeconds }}s}
 - {name: IGGY_CLUSTER_ADDRESS_CACHE_TIME, value: {{ int $shutdown.addressCacheSeconds }}s}
+{{- with include "whippet.forwardedNetworks" . }}
+- {name: IGGY_CLUSTER_FORWARDED_NETWORKS, value: {{ quote . }}}
+{{- end }}
 - name: IGGY_NODE_MACHINE
   valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
 - name: IGGY_NODE_INSTANCE
