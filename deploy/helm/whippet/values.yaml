@@ -43,6 +43,10 @@ tls:
   # A Secret with tls.crt, tls.key and optionally ca.crt. If set, clients must use TLS, and replication traffic is
   # encrypted. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc, where NAME is the StatefulSet's name.
   secretName: ""
+  # Encrypt the links between nodes, which needs no certificate. If empty, a new installation does so, and an existing one keeps what it has.
+  # Without cluster access (Argo CD), the chart cannot tell these apart and changes nothing, so set it to true for a new installation.
+  # Neither value can be switched on or off while the cluster runs: see docs/operations/kubernetes.md#tls.
+  betweenNodes: ""
 
 # The Service of all clients. With the type NodePort or LoadBalancer, Iggy's clients work through its outside address, because each node then
 # forwards their requests. To keep those in the cluster on direct connections, exclude the pods' network in the settings:

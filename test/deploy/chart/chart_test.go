@@ -50,6 +50,7 @@ type manifests struct {
 	rollback batch.Job
 	apply    batch.Job
 	file     core.ConfigMap // of apply
+	peers    core.ConfigMap
 	test     core.Pod
 	claims   []core.PersistentVolumeClaim          // hooks, which delete the claims with their names
 	others   map[string]*unstructured.Unstructured // by kind
@@ -57,6 +58,7 @@ type manifests struct {
 	// These describe the installation that a rendering sees.
 	offline bool   // it has no access to the cluster
 	helm    string // the version; empty = that of the library
+	kube    string // the version of Kubernetes, likewise
 	upgrade bool   // Helm says that the release exists
 	volumes int    // the pods with a claim, if there is no StatefulSet
 }
@@ -81,7 +83,7 @@ func renderUpgrade(t *testing.T, installed manifests, values map[string]any) man
 // GetClientFor serves the chart's lookups from the objects of a release.
 func (m manifests) GetClientFor(_, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
 	objects := map[string][]meta.Object{
-		"ConfigMap": {&m.config, &core.ConfigMap{ObjectMeta: meta.ObjectMeta{Name: "kube-root-ca.crt"}}},
+		"ConfigMap": {&m.config, &m.peers, &core.ConfigMap{ObjectMeta: meta.ObjectMeta{Name: "kube-root-ca.crt"}}},
 		"Secret":    {&m.secret}, "StatefulSet": {&m.nodes},
 	}
 	if m.nodes.Spec.Replicas != nil {
@@ -123,6 +125,7 @@ func renderFiles(chartDir, releaseName string, values map[string]any, installed 
 	}
 	capabilities := chartutil.DefaultCapabilities.Copy()
 	capabilities.HelmVersion.Version = cmp.Or(installed.helm, capabilities.HelmVersion.Version)
+	capabilities.KubeVersion.Version = cmp.Or(installed.kube, capabilities.KubeVersion.Version)
 	v, err := chartutil.ToRenderValues(c, values, release, capabilities)
 	if err != nil {
 		return nil, err
@@ -155,10 +158,8 @@ func renderChart(t *testing.T, chartDir, releaseName string, values map[string]a
 			case "": // nothing but comments
 				continue
 			case "ConfigMap":
-				into = &m.config
-				if kind.Metadata.Labels["app.kubernetes.io/component"] == "apply" {
-					into = &m.file
-				}
+				byComponent := map[string]*core.ConfigMap{"": &m.config, "apply": &m.file, "peers": &m.peers}
+				into = byComponent[kind.Metadata.Labels["app.kubernetes.io/component"]]
 			case "Secret":
 				into = new(core.Secret)
 			case "Service":

@@ -56,6 +56,25 @@ func TestRollingUpdateIsGuarded(t *testing.T) {
 	}
 }
 
+func TestVersionsOfKubernetes(t *testing.T) {
+	for version, want := range map[string]struct{ resize, stuck bool }{
+		"v1.28.0":            {},
+		"v1.32.9-eks-1":      {},
+		"v1.33.0-gke.1":      {resize: true},
+		"v1.35.3-eks-ac2d5a": {resize: true, stuck: true},
+		"v1.35.4":            {resize: true},
+	} {
+		installed := manifests{kube: version, upgrade: true}
+		policy := renderUpgrade(t, installed, nil).nodes.Spec.Template.Spec.Containers[0].ResizePolicy
+		if slices.Contains(policy, core.ContainerResizePolicy{ResourceName: "memory", RestartPolicy: core.RestartContainer}) != want.resize {
+			t.Errorf("%s: resize policy %v", version, policy)
+		}
+		if strings.Contains(notes(t, installed, ""), "delete that pod") != want.stuck {
+			t.Errorf("%s: the notes must name a stuck rollout exactly if it can happen", version)
+		}
+	}
+}
+
 func TestBackupOptions(t *testing.T) {
 	for _, tls := range []string{"", "certificate"} {
 		job := render(t, map[string]any{"tls": map[string]any{"secretName": tls}, "backup": map[string]any{

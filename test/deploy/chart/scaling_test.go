@@ -61,7 +61,8 @@ func TestScalingKeepsThePodTemplate(t *testing.T) {
 	if undrained.drain.Name+undrained.rollback.Name != "" || len(undrained.claims) > 0 {
 		t.Errorf("without a drain, the claims %v are deleted", undrained.claims)
 	}
-	secure := renderUpgrade(t, installed, map[string]any{"tls": map[string]any{"secretName": "certificate"}})
+	const withTLS = "tls: {secretName: certificate}\n"
+	secure := renderUpgrade(t, render(t, parse(t, withTLS+"nodes: 4")), parse(t, withTLS))
 	if secretAt(secure.drain.Spec.Template.Spec, "/etc/whippet/tls/ca.crt") != "certificate" {
 		t.Errorf("the drain with TLS: %+v", secure.drain)
 	}
@@ -193,6 +194,9 @@ func TestUpgradeFromEachRelease(t *testing.T) {
 		}
 		if !reflect.DeepEqual(installed.secret.Data, m.secret.Data) || strings.Count(m.config.Data["whippet.toml"], "replica_id") != 3 {
 			t.Errorf("%s: the secrets or the founders have changed", release.Name())
+		}
+		if encryptsLinks(m) {
+			t.Errorf("%s: the upgrade splits the cluster, by enabling TLS between its nodes", release.Name())
 		}
 		if separatedPods(m) != separatedPods(installed) {
 			t.Errorf("%s: the upgrade may leave a pod without a machine", release.Name())

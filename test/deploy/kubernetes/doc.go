@@ -3,5 +3,5 @@
 // Nothing runs without the name of a context of KUBECONFIG. Each test creates a namespace, works only in it, and deletes it. The cluster
 // needs three machines, a default storage class, and the images of this release and of the previous one.
 //
-// The clients of TestRestartsStallNoClient run on this machine, which must resolve the cluster's names and reach its pods.
+// The tests run clients on this machine, which must resolve the cluster's names and reach its pods.
 package kubernetes

@@ -151,6 +151,10 @@ may be that of an outside client, and the chart does not know the pods' network.
 - name: IGGY_HTTP_METRICS_TOKEN
   valueFrom: {secretKeyRef: {name: {{ $monitoring.secretName | default (print $name "-metrics") | quote }}, key: token}}
 {{- end }}
+{{- range list "ENABLED" "SELF_SIGNED" }}{{/* the nodes know each other by the cluster's secret */}}
+- name: IGGY_CLUSTER_TLS_{{ . }}
+  valueFrom: {configMapKeyRef: {name: {{ $name }}-peers, key: tls, optional: true}}
+{{- end }}
 - name: IGGY_CLUSTER_AUTH_SHARED_SECRET
   {{- if and .placeholders (not .Values.existingSecret) }}
   value: {{ repeat 4 "placeholder" }}

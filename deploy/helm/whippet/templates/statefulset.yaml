@@ -45,6 +45,7 @@ spec:
       {{- /* Only the founders' addresses need a restart, but without cluster access their number follows the size. */}}
       {{- if or .Values.founders (include "whippet.online" .) }}{{ $advertised = slice $advertised 0 (min $founders (len $advertised)) }}{{ end }}
       {{- $config := include "whippet.commonConfig" (merge (dict "advertised" $advertised) .) }}
+      {{- if eq (include "whippet.peerTLS" .) "true" }}{{ $config = print $config "peer TLS" }}{{ end }}
       {{- $labels := include "whippet.labels" . | fromYaml }}
       {{- include "whippet.podMetadata" (dict "labels" $labels "annotations" (dict "checksum/config" (sha256sum (print $config (include "whippet.secretSettings" .)))) "values" .Values) | nindent 6 }}
     spec:
@@ -139,6 +140,13 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
           resources: {{- toYaml .Values.resources | nindent 12 }}
+          {{- /* Earlier versions drop the field by default, and Argo CD would report that as a difference. */}}
+          {{- if semverCompare ">=1.33.0-0" .Capabilities.KubeVersion.Version }}
+          # A node derives its budgets from the memory limit when it starts.
+          resizePolicy:
+            - {resourceName: cpu, restartPolicy: NotRequired}
+            - {resourceName: memory, restartPolicy: RestartContainer}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /data}
             {{- include "whippet.fileMounts" . | nindent 12 }}
