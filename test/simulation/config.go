@@ -82,6 +82,9 @@ func (n *node) config(settings clusterSettings) *server.Config {
 	}
 	c.Cluster.Enabled, c.Cluster.AuthEnabled, c.Cluster.Secret = true, true, "a secret of at least thirty-two bytes"
 	c.Cluster.Forwarding = !plan.NoForwarding
+	if plan.Forwarded {
+		c.Cluster.ForwardedNetworks = []string{"0.0.0.0/0"}
+	}
 	c.Cluster.ShutdownWait = plan.ShutdownWait.duration()
 	c.Cluster.AddressCacheTime = plan.AddressCache.duration()
 	c.Cluster.TLS.Enabled, c.Cluster.TLS.SelfSigned = n.w.usesTLS(), true

@@ -128,6 +128,7 @@ func generateCluster(rng *rand.Rand) Cluster {
 		Nodes: pick(rng, 1, 1, 2, 2, 3, 3, 3, 3, 4, 4, 5, 6), Zones: pick(rng, 0, 0, 2, 3),
 		Encrypted: oneIn(rng, 4), SmallMemory: oneIn(rng, 3), NoForwarding: oneIn(rng, 8),
 	}
+	c.Forwarded = c.Zones == 3 && !c.NoForwarding // a draw of its own would change the plan of every seed
 	if oneIn(rng, 6) {
 		c.Skew = Millis(wrongClock(rng).Milliseconds())
 	}

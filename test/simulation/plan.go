@@ -58,6 +58,8 @@ type Cluster struct {
 
 	// FollowerFetch sets kafka.follower_fetch, and gives Kafka's consumers a rack. It needs Zones.
 	FollowerFetch bool `json:",omitzero"`
+	// Forwarded puts all clients into cluster.forwarded_networks.
+	Forwarded bool `json:",omitzero"`
 }
 
 // Mirror makes the cluster copy mirrorTopics from a scripted Kafka cluster.
