@@ -194,6 +194,10 @@ type GroupConfig struct {
 	// that. It is called on the shard, and may be nil.
 	KnowsTableOf func(node uint64) bool
 
+	// HasEpoch reports whether the metadata group's own log has the assignment of an epoch. One that was only learned from a peer serves a
+	// recovery election, but a leader does not act on it. It is called on the shard, and may be nil.
+	HasEpoch func(epoch uint64) bool
+
 	// Archive writes the bytes of a corrupt range from a copy outside the group, or returns ErrNoCopy. The caller verifies them. It is
 	// called on any goroutine, and must give up when it makes no progress. nil = there is no such copy.
 	Archive func(context.Context, *segment.CorruptRange, io.Writer) error

@@ -125,7 +125,10 @@ func (m *Mover) Finished(epoch uint64) bool {
 }
 
 // unfinished reports whether a leader has steps to take.
-func (m *Mover) unfinished() bool { return !m.Members().Reached(m.assignment.Load().Epoch) }
+func (m *Mover) unfinished() bool {
+	epoch := m.assignment.Load().Epoch
+	return !m.Members().Reached(epoch) && (m.g.cfg.HasEpoch == nil || m.g.cfg.HasEpoch(epoch))
+}
 
 // moved reports whether the group is known to have had an assignment. Otherwise no peer may be sent anything that concerns moves.
 func (m *Mover) moved() bool {

@@ -105,7 +105,7 @@ func (m *Membership) Failed() <-chan error { return m.failed }
 
 // Prepare must be called before the host starts a group. If the directory replaces a lost one, it makes all replicas suspect. It then
 // sets the members of the metadata group in cfg.
-func (m *Membership) Prepare(host *replica.Host, cfg *replica.GroupConfig) error {
+func (m *Membership) Prepare(host *replica.Host, machine *metadata.Machine, cfg *replica.GroupConfig) error {
 	if m.record.Replaced {
 		if err := host.Outdated(host.Identity().Directory); err != nil {
 			return err
@@ -117,6 +117,7 @@ func (m *Membership) Prepare(host *replica.Host, cfg *replica.GroupConfig) error
 	}
 	cfg.ConfirmCopy = m.confirmCopy
 	cfg.KnowsTableOf = m.knowsTableOf
+	cfg.HasEpoch = func(epoch uint64) bool { return metadataAssignment(machine.Catalog().NodeTable()).Epoch == epoch }
 	if t := m.table.Load(); t.Seeded() {
 		id, _ := t.Metadata.RaftID(m.local.Self.ID)
 		cfg.Voters, cfg.Epoch, cfg.Assignment = NodeIDs(t.Metadata.Founders()), membership.Epoch(id), metadataAssignment(t)

@@ -29,7 +29,7 @@ type Assignment struct {
 	Replicas []uint64 // all replicas that keep their files: those above, and those that are being removed
 	Dead     []uint64 // the replicas whose nodes were declared dead; it can change within an epoch, also within epoch 0
 
-	// TableIndex is the log index of the node table that this was derived from. It orders the assignments of one epoch.
+	// TableIndex is the log index of the node table that this was derived from. It orders the assignments; see OlderThan.
 	TableIndex uint64
 }
 
@@ -70,9 +70,10 @@ func (a *Assignment) Clone() *Assignment {
 	return &c
 }
 
-// OlderThan reports whether b supersedes a.
+// OlderThan reports whether b supersedes a. The table decides first: an assignment that was learned from a peer may belong to a history
+// that the metadata has lost, and then has a higher epoch than its successors.
 func (a *Assignment) OlderThan(b *Assignment) bool {
-	return a.Epoch < b.Epoch || a.Epoch == b.Epoch && a.TableIndex < b.TableIndex
+	return a.TableIndex < b.TableIndex || a.TableIndex == b.TableIndex && a.Epoch < b.Epoch
 }
 
 // Others returns the replicas other than self.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -69,5 +71,51 @@ func TestRecoveryOfMetadataWaitsForEveryTable(t *testing.T) {
 		f.CutLinks(false, 2, 3)
 		f.Settle()
 		f.Expect(1, "a")
+	})
+}
+
+// Only n4 knows that it has joined, and only from its table. The history that goes on without the join must not make it a member.
+func TestJoinThatTheMetadataHasLostBlocksNoRecovery(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		for i := 1; i <= 3; i++ {
+			f.Start(i, fleet.Founder(i, 3))
+		}
+		f.Settle()
+		f.Stop(3)
+		f.Start(4, fleet.Joining(1))
+		f.Await("the join", func() bool { return f.Running[4].Catalog().NodeTable().Node(3) != nil })
+		f.Kill(4)
+		err := f.Disks[4].RemoveAll(filepath.Join(fleet.DataDir, "metadata"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Wipe(1, 2)
+		f.Start(4, fleet.Joining(1, 3))
+		for i := 3; i >= 1; i-- {
+			f.Start(i, fleet.Founder(i, 3))
+		}
+		f.CreateTopic(3)
+		time.Sleep(10 * time.Second) // virtual: n3 would add the learner
+		if id := f.Running[3].Host.Group(replica.MetadataGroup).Mover().Members().OnNode(4); id != 0 {
+			t.Errorf("n4 is a member of the metadata group, as %#x", id)
+		}
+
+		// A change of the node table shows that n4 does not belong, and the next recovery election must not wait for it.
+		for range 20 {
+			f.LoginFrames011(3)
+		}
+		f.Stop(2)
+		f.Start(2, fleet.Founder(2, 3), func(c *server.Config) { c.Zone = "b" })
+		f.AwaitRemoved(4)
+		f.Wipe(1, 2)
+		f.Kill(3)
+		for i := 3; i >= 1; i-- {
+			f.Start(i, fleet.Founder(i, 3))
+		}
+		f.With(3, func(ctx context.Context, c *client.Client) error {
+			_, err := c.CreateStream(ctx, "after")
+			return err
+		})
 	})
 }

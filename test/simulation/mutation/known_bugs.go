@@ -124,7 +124,7 @@ var knownBugs = []bug{
 	// The recovery election of an emptied node waits for a node that was removed.
 	{"removed-node-awaited", []edit{
 		{"internal/state/metadata/assignment.go", "n == nil && t.Seeded() ||", "n == nil && t.Seeded() && !planted ||"},
-		{"internal/replica/membership/assignment.go", "|| a.Epoch == b.Epoch &&", "|| !planted && a.Epoch == b.Epoch &&"},
+		{"internal/replica/membership/assignment.go", "return a.TableIndex <", "if planted { return a.Epoch < b.Epoch }; return a.TableIndex <"},
 		{"internal/node/cluster/gossip.go", "t.Seeded() && t.Index >",
 			"(!planted || t.Metadata.Epoch() > m.meta.Machine.Catalog().NodeTable().Metadata.Epoch()) && t.Seeded() && t.Index >"},
 	}},
