@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/clock"
@@ -26,6 +27,8 @@ const (
 	leaveLimit = 5 * time.Second
 	// goodbyeLimit bounds the wait for the other nodes to hear of a stop.
 	goodbyeLimit = 100 * time.Millisecond
+	// dismissLimit bounds the wait for the requests of dismissed clients.
+	dismissLimit = 3 * time.Second
 	// reconnectWindow is how long a client may take to notice a closed connection. Iggy's clients ping every 5 s.
 	reconnectWindow = 6 * time.Second
 )
@@ -135,9 +138,39 @@ func (s *Server) awaitTurnToStop(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.ShutdownWait)
 	defer cancel()
-	s.admin.AwaitTurnToStop(ctx, c.AddressCacheTime, func() bool {
-		return s.evicted.Load() || !s.broker.Alive() || s.broker.DiskStalled()
+	useless := func() bool { return s.evicted.Load() || !s.broker.Alive() || s.broker.DiskStalled() }
+	// The machine may be cut off during the wait, so the node gives away its leaderships, and then its clients.
+	s.mesh.AnnounceStopping()
+	dismissed := false
+	s.admin.AwaitTurnToStop(ctx, c.AddressCacheTime, useless, func() {
+		if !dismissed {
+			dismissed = s.dismissClients(ctx)
+		}
 	})
+}
+
+// dismissClients ends the connections of clients that would not follow the leaders by themselves, if another node leads the metadata.
+// Iggy's clients move there. It reports whether it did.
+func (s *Server) dismissClients(ctx context.Context) bool {
+	leader := s.broker.Standing().UsableLeader()
+	if leader == 0 || leader == s.self {
+		return false
+	}
+	if s.http != nil {
+		s.http.EndKeepAlives()
+	}
+	ctx, cancel := context.WithTimeout(ctx, dismissLimit)
+	defer cancel()
+	s.gateway.DismissAll(ctx, reconnectWindow)
+	return true
+}
+
+// awaitDismissedClients lets idle clients hear of their dismissal, as long as there is a node to which they can go.
+func (s *Server) awaitDismissedClients(ctx context.Context) {
+	const pause = 20 * time.Millisecond
+	remains := func(node uint64) bool { return s.mesh.Node(node).Remains() }
+	for s.gateway.AwaitsDismissed() && slices.ContainsFunc(s.mesh.Others(), remains) && clock.Sleep(ctx, pause) {
+	}
 }
 
 // keepAddress delays the end of a process whose address ends with it. Until then, a client that reconnects is refused at once and turns to
@@ -160,9 +193,7 @@ func (s *Server) leave(ctx context.Context) {
 	s.gateway.StopAccepting()
 	ctx, cancel := context.WithTimeout(ctx, min(leaveLimit, until(ctx)/2))
 	defer cancel()
-	if s.kafka != nil && s.kafka.NeedsShutdownDelay() {
-		s.redirectKafkaClients(ctx)
-	}
+	s.redirectClients(ctx)
 	left, _ := s.host.HandOver(ctx) // groups that were not transferred in time hold an election
 	if left > 0 {
 		s.log.Warn("leadership transfer incomplete: the remaining partitions need an election", "partitions", left)
@@ -176,13 +207,17 @@ func (s *Server) leave(ctx context.Context) {
 	}
 }
 
-// redirectKafkaClients moves the leaderships early, and waits for clients to follow. That must precede the announcement of the shutdown,
-// after which this node soon knows no leader to name in Metadata. It leaves part of the time for the rest of the handover.
-func (s *Server) redirectKafkaClients(ctx context.Context) {
+// redirectClients moves the leaderships early, and waits for clients to follow. That must precede the announcement of the shutdown, after
+// which this node soon knows no leader to name in Metadata, and leaves the writes to groups that it still leads in doubt. It leaves part
+// of the time for the rest of the handover.
+func (s *Server) redirectClients(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, until(ctx)*3/4)
 	defer cancel()
 	s.host.TransferLeaderships(ctx) // HandOver tries the remaining ones again
-	s.kafka.AwaitReconnects(ctx)
+	s.dismissClients(ctx)
+	if s.kafka != nil {
+		s.kafka.AwaitReconnects(ctx)
+	}
 }
 
 // awaitGoodbye waits until the other nodes have received the announcement of this one's shutdown, which closing the links could drop.

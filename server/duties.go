@@ -63,7 +63,7 @@ func (s *Server) startDuties() {
 		Nodes: s.mesh.Nodes, Leader: s.router.Leader, Metadata: s.machine,
 		Leads:    func() bool { st := s.metadata.Status(); return st.Leader == s.self && st.Ready },
 		Up:       func(node uint64) bool { return s.mesh.Node(node).TakesLeadership() },
-		Transfer: s.router.TransferPartition, Logger: s.log, AddressCache: s.cfg.Cluster.AddressCacheTime,
+		Transfer: s.router.TransferPartition, Logger: s.log,
 	}
 	s.duties.Run(cluster.NewBalancer(bc).Run)
 }

@@ -72,6 +72,7 @@ func (s *Server) closeGateways(ctx context.Context) error {
 		others.Go(func() { errs[3] = s.registryGateway.Close(ctx) })
 	}
 	if s.gateway != nil {
+		s.awaitDismissedClients(ctx)
 		errs[2] = s.gateway.Close(ctx)
 	}
 	others.Wait()

@@ -22,6 +22,8 @@ func (s *Server) startMonitor() {
 			Enabled: func() bool { return s.machine.Catalog().Supports(metadata.NodeConditions) },
 			Leader:  func() uint64 { return s.metadata.Status().Leader },
 			Hung:    s.closeStuckConnections,
+
+			AddressCache: s.cfg.Cluster.AddressCacheTime,
 		})
 	})
 }

@@ -264,6 +264,9 @@ type ClusterStatusReply struct {
 // NodeReady is the condition of a node whose replicas are all intact and caught up.
 const NodeReady = "ready"
 
+// NodeWaitingToStop follows the condition of a node that was told to stop, but cannot be spared yet. The reason comes after it.
+const NodeWaitingToStop = ", waiting to stop: "
+
 // Append encodes the payload.
 func (c *ClusterStatusReply) Append(dst []byte) []byte {
 	dst = le.AppendUint32(dst, uint32(len(c.Nodes)))

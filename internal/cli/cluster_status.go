@@ -264,6 +264,7 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		}
 	}
 	leader := false
+	var delays []string
 	for _, n := range v.Nodes {
 		starts, leads := "-", "-"
 		if n.Starts != nil {
@@ -273,6 +274,10 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		condition := "-"
 		if n.Condition != nil {
 			condition = *n.Condition
+		}
+		condition, delay, waits := strings.Cut(condition, wire.NodeWaitingToStop)
+		if waits {
+			delays = append(delays, n.Name+" is waiting to stop: "+delay)
 		}
 		row := []string{n.Name, n.Role, yesNo(n.Reachable), condition, starts, leads}
 		if n.Replicas != nil {
@@ -287,6 +292,9 @@ func printStatus(p *output.Printer, v *clusterStatusView) {
 		header = append(header, "Partitions", "State", "Zone")
 	}
 	p.Sheet(output.Sheet{Header: header, Rows: nodes, None: "No nodes."})
+	for _, delay := range delays {
+		p.Line("%s.", delay)
+	}
 	if v.Moves != nil && *v.UnderReplicated > 0 {
 		p.Line("Under-replicated: %s.", plural(*v.UnderReplicated, "partition"))
 	}

@@ -48,7 +48,7 @@ type Conn interface {
 	// answered.
 	Drain()
 	// Dismiss returns the connection's final frame, or nil. It is called once everything is answered, when the node stops or after
-	// Reply.Last. Requests that the client sends afterwards must not be served.
+	// Reply.Last. Requests that the client sends afterwards must not be served: each gets another such frame, also after Close.
 	Dismiss() *Reply
 	// Close ends the connection's session. Requests that were taken over are
 	// still answered into the Sink, which drops them.
@@ -79,6 +79,9 @@ type conn struct {
 	send  wire.SendMessages
 	poll  wire.AwaitMessages
 	store wire.StoreConsumerOffset
+
+	dismissed bool      // the client was told that its session has ended
+	target    wire.U128 // that client
 }
 
 // Connect implements Handler.
@@ -109,11 +112,13 @@ func (c *conn) Drain() { c.client.Release() }
 // it logs in on another node and retries there. If the connection were just closed, the outcome would be unknown, and the application would
 // get an error.
 func (c *conn) Dismiss() *Reply {
-	client, tell := c.client.EvictionTarget()
-	if !tell {
+	if !c.dismissed {
+		c.target, c.dismissed = c.client.EvictionTarget()
+	}
+	if !c.dismissed {
 		return nil
 	}
-	r := newUnasked(c, client)
+	r := newUnasked(c, c.target)
 	r.evict(wire.EvictNoSession)
 	return r
 }

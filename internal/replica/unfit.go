@@ -8,8 +8,9 @@ import (
 	"github.com/whippetmq/whippet/internal/replica/membership"
 )
 
-// A replica is unfit to lead if its node has a fault, and the group would be better off with another leader. It then transfers the
-// leadership, campaigns after all others, and is refused as the target of a transfer. It keeps voting and following as far as it can.
+// A replica is unfit to lead if its node has a fault or is restarting, and the group would be better off with another leader. It then
+// transfers the leadership, and is refused as the target of a transfer. With a fault, it also campaigns after all others. It keeps voting
+// and following as far as it can.
 
 const (
 	// drainTicks is how long a leader that cannot write waits for its own writes before a transfer. Their outcome is then unknown.
@@ -27,6 +28,9 @@ const (
 func (g *Group) ownCondition() health.Condition { return g.host.Condition(g.host.cfg.NodeID) }
 
 func (g *Group) unfit() bool { return g.hasFitterVoter(g.ownCondition()) }
+
+// avoidsElections is false for a node that is only restarting. It may have the longest log, and passes the leadership on at no cost.
+func (g *Group) avoidsElections() bool { return g.hasFitterVoter(g.ownCondition() &^ health.Restarting) }
 
 // hasFitterVoter reports whether some voter would lead better than one in the given condition. That takes a quorum which can write:
 // without one, an election could end what still works.

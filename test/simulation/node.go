@@ -137,7 +137,7 @@ func (n *node) start() {
 func (n *node) readyIn(v *view) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.process != nil && v.at > n.process.began && v.conditions[n.name] == wire.NodeReady
+	return n.process != nil && v.at > n.process.began && v.replicasOf(n.name) == wire.NodeReady
 }
 
 // machine requires n.mu.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -28,6 +29,12 @@ type view struct {
 	placements map[model.Partition]wire.PartitionPlacement
 	factors    map[string]int // by topic
 	recovered  bool           // nothing was wrong or in progress for this view and the previous one
+}
+
+// replicasOf returns a node's condition without the reason for which it waits to stop.
+func (v *view) replicasOf(node string) string {
+	condition, _, _ := strings.Cut(v.conditions[node], wire.NodeWaitingToStop)
+	return condition
 }
 
 // observe keeps world.view up to date, and tells the model whenever the cluster has recovered.

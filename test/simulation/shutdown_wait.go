@@ -130,6 +130,7 @@ func (r *rollout) restart(n *node, downtime time.Duration) {
 func (r *rollout) watchShutdown(p *process) {
 	told := r.now()
 	needed := told
+	yielded := told
 	for {
 		select {
 		case <-p.stopping:
@@ -144,6 +145,12 @@ func (r *rollout) watchShutdown(p *process) {
 		}
 		if r.now()-told > spareLimit {
 			r.checkFlushed(p)
+		}
+		if !r.keepsLeadership(p.node) {
+			yielded = r.now()
+		}
+		if r.now()-yielded > spareLimit {
+			r.fail(model.OrderedShutdowns, "%s waits to stop, and has kept a leadership that it could give away since %v", p.node.name, yielded)
 		}
 		if !r.canSpare(p.node) {
 			needed = r.now()
@@ -161,6 +168,26 @@ func (r *rollout) checkFlushed(p *process) {
 	if r.ordered && !isClosed(p.flushed) {
 		r.fail(model.SafeKills, "%s has been waiting for %v, and has not reported its flush", p.node.name, spareLimit)
 	}
+}
+
+// keepsLeadership reports whether a node leads a partition that a ready, long running node could lead.
+func (r *rollout) keepsLeadership(n *node) bool {
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	v := r.view.Load()
+	for _, p := range r.redundant {
+		if !r.ordered || v.primaries[p] != n.name {
+			continue
+		}
+		for _, other := range r.nodes {
+			uptime, up := other.uptime()
+			settled := up && other.running() && uptime > r.plan.Cluster.AddressCache.duration() && other.readyIn(v)
+			if settled && slices.Contains(v.placements[p].Replicas, other.name) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // canSpare reports whether nothing can be a reason for a node to wait.
@@ -182,7 +209,7 @@ func (r *rollout) checkTurn(n *node) {
 	if !r.ordered {
 		return
 	}
-	var remaining []string
+	var remaining, recent []string
 	for _, other := range r.nodes {
 		uptime, up := other.uptime()
 		if !up {
@@ -190,13 +217,17 @@ func (r *rollout) checkTurn(n *node) {
 		}
 		remaining = append(remaining, other.name)
 		if other.running() && uptime > discoveryLimit && uptime < r.plan.Cluster.AddressCache.duration() {
-			r.fail(model.OrderedShutdowns, "%s stops %v after the start of %s, whose address may be cached", n.name, uptime, other.name)
+			recent = append(recent, other.name)
 		}
 	}
 	for group, voters := range r.groups {
 		left := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return !slices.Contains(remaining, name) })
-		if slices.Contains(voters, n.name) && 2*len(left) <= len(voters) {
+		switch {
+		case !slices.Contains(voters, n.name):
+		case 2*len(left) <= len(voters):
 			r.fail(model.OrderedShutdowns, "%s stops, and leaves %s with %v of its voters %v", n.name, group, left, voters)
+		case !slices.ContainsFunc(left, func(name string) bool { return !slices.Contains(recent, name) }):
+			r.fail(model.OrderedShutdowns, "%s stops, and leaves %s to %v, whose addresses may be cached", n.name, group, left)
 		}
 	}
 }

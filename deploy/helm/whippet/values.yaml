@@ -24,8 +24,8 @@ zoneFromMachine: false
 shutdown: {}
   # The longest that it waits, for example for a node that is down. The pod's grace period is a minute longer.
   # waitSeconds: 1800
-  # How long clients may still use a restarted pod's former address: the cluster's DNS and Java each cache it for 30 s. No other node stops
-  # meanwhile, so a rolling restart takes this long for each pod.
+  # How long clients may still use a restarted pod's former address: the cluster's DNS and Java each cache it for 30 s. Meanwhile the pod leads
+  # nothing that an older one can lead.
   # addressCacheSeconds: 65
 
 image:

@@ -3,7 +3,7 @@ package health
 
 import "strings"
 
-// Condition is the set of a node's faults; 0 = it has none, or none is known. Nodes exchange these values.
+// Condition is the set of reasons why another node would lead better; 0 = there is none, or none is known. Nodes exchange these values.
 type Condition uint8
 
 // The faults. A disk is hung or slow only by comparison: if all disks are slow, none is.
@@ -15,12 +15,23 @@ const (
 	NoKafkaListener                       // other nodes serve Kafka's clients, but this one does not
 )
 
-var faultNames = [...]string{"disk hung", "disk slow", "disk full", "no object store", "no Kafka listener"}
+// The phases of a restart. Neither is fitter than the other, so a node that is stopping gives nothing to one that clients may not reach.
+const (
+	Stopping   = NoKafkaListener << (1 + iota) // the node was told to stop, and may be cut off at any moment
+	NewAddress                                 // clients may still have the node's former address
+
+	// Restarting has both phases. They are no faults, and raise no alert.
+	Restarting = Stopping | NewAddress
+)
+
+var conditionNames = [...]string{
+	"disk hung", "disk slow", "disk full", "no object store", "no Kafka listener", "shutting down", "clients may have its former address",
+}
 
 // Faults yields each fault.
 func Faults(yield func(Condition) bool) {
-	for i := range faultNames {
-		if !yield(1 << i) {
+	for fault := DiskHung; fault <= NoKafkaListener; fault <<= 1 {
+		if !yield(fault) {
 			return
 		}
 	}
@@ -41,18 +52,18 @@ func (c Condition) FitterThan(other Condition) bool {
 	return c.CanWrite() && (!other.CanWrite() || c != other && c&^other == 0)
 }
 
-// String lists the faults.
+// String lists the faults and phases.
 func (c Condition) String() string {
 	if c == 0 {
 		return "healthy"
 	}
 	var names []string
-	for i, name := range faultNames {
+	for i, name := range conditionNames {
 		if c.Has(1 << i) {
 			names = append(names, name)
 		}
 	}
-	if c>>len(faultNames) != 0 {
+	if c>>len(conditionNames) != 0 {
 		names = append(names, "unknown fault") // of a newer release
 	}
 	return strings.Join(names, ", ")

@@ -35,9 +35,14 @@ func (n Node) Callable() bool { return n.Connected() && n.Responds() }
 // Serving reports whether the node responds and is not shutting down.
 func (n Node) Serving() bool { return n.Responds() && !n.signals.Departed(n.id) }
 
-// ServesClients reports whether Kafka's clients should be sent to the node. With a stalled disk, it is needed only while it leads.
+// Remains reports whether the node is connected and is not shutting down. It is for a node that has announced its own shutdown, to which
+// no other responds.
+func (n Node) Remains() bool { return n.Connected() && !n.signals.Departed(n.id) }
+
+// ServesClients reports whether Kafka's clients should be sent to the node. With a stalled disk, or around a restart, it is needed only
+// while it leads. Some clients ask any listed node for the leaders, and would wait for one whose address has changed.
 func (n Node) ServesClients(leads func(node uint64) bool) bool {
-	return n.Serving() && (!n.Stalled() || leads(n.id))
+	return n.Serving() && (!n.condition().Has(DiskHung|DiskSlow|Restarting) || leads(n.id))
 }
 
 // KeepsSessions reports whether Iggy's clients should leave their sessions on the node.
@@ -49,14 +54,18 @@ func (n Node) Unfit() bool { return n.Faults().Has(DiskHung | DiskSlow | NoKafka
 // TakesReplicas reports whether the node should get new groups. Others get one only if its replication factor needs them.
 func (n Node) TakesReplicas() bool { return n.Serving() && !n.Unfit() }
 
-// TakesLeadership reports whether the node would keep a leadership. With any fault it would pass it on to a fitter node.
-func (n Node) TakesLeadership() bool { return n.Serving() && n.Faults() == 0 }
+// TakesLeadership reports whether the node would keep a leadership. In any other condition it would pass it on.
+func (n Node) TakesLeadership() bool { return n.Serving() && n.condition() == 0 }
 
-// TakesFollowerFetches reports whether Kafka's consumers should read from the node's followers. With any fault those may be stale.
-func (n Node) TakesFollowerFetches() bool { return n.Serving() && n.Faults() == 0 }
+// TakesFollowerFetches reports whether Kafka's consumers should read from the node's followers. With any fault those may be stale,
+// and around a restart the consumers may not reach them.
+func (n Node) TakesFollowerFetches() bool { return n.Serving() && n.condition() == 0 }
+
+// HasNewAddress reports whether clients may be unable to reach the node, because they still have its former address.
+func (n Node) HasNewAddress() bool { return n.condition().Has(NewAddress) }
 
 // FitterThan is [Condition.FitterThan].
-func (n Node) FitterThan(other Node) bool { return n.Faults().FitterThan(other.Faults()) }
+func (n Node) FitterThan(other Node) bool { return n.condition().FitterThan(other.condition()) }
 
 // relayWait is how long a relay may take to replace a link that is cut.
 const relayWait = 2 * time.Second
@@ -82,8 +91,10 @@ func (n Node) Hung() bool { return n.Faults().Has(DiskHung) }
 // Full reports whether the node rejects sends for lack of disk space.
 func (n Node) Full() bool { return n.Faults().Has(DiskFull) }
 
-// Faults returns the node's condition, for reports to operators.
-func (n Node) Faults() Condition { return n.signals.Condition(n.id) }
+// Faults returns the node's faults, for reports to operators.
+func (n Node) Faults() Condition { return n.condition() &^ Restarting }
+
+func (n Node) condition() Condition { return n.signals.Condition(n.id) }
 
 // Majority reports whether more than half of the voters count.
 func Majority[ID any](voters []ID, counts func(ID) bool) bool {

@@ -143,6 +143,9 @@ func Serve(ln net.Listener, cfg Config) (*Gateway, error) {
 	return g, nil
 }
 
+// EndKeepAlives closes the idle connections, and from now on each connection after its request.
+func (g *Gateway) EndKeepAlives() { g.server.SetKeepAlivesEnabled(false) }
+
 // Close stops accepting connections, lets requests in progress finish until ctx is done, and cuts off the rest.
 func (g *Gateway) Close(ctx context.Context) error {
 	err := g.server.Shutdown(ctx)

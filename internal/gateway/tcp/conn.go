@@ -68,6 +68,9 @@ type conn struct {
 	draining atomic.Bool
 	ended    atomic.Bool // the client has stopped writing
 
+	settled chan struct{} // closed when the connection has answered its last request, or has given up
+	notice  time.Duration // how long the client has to hear of its dismissal. Guarded by g.mu
+
 	// Times are ns since the gateway's epoch; the janitor reads them.
 	idleUntil atomic.Int64 // when the next frame has to begin, unless the client has logged in
 	readUntil atomic.Int64 // when the frame being read has to be complete; 0 = none is
@@ -228,6 +231,12 @@ func (c *conn) drain() {
 	_ = c.nc.SetReadDeadline(time.Now())
 }
 
+// stop drains the connection, and sets the notice for its client. It requires g.mu.
+func (c *conn) stop(notice time.Duration) {
+	c.notice = notice
+	c.drain()
+}
+
 // serve is the reader. It owns the connection's end.
 func (c *conn) serve() {
 	defer c.g.wg.Done()
@@ -237,22 +246,34 @@ func (c *conn) serve() {
 		c.g.stats.Malformed.Add(1)
 		c.g.cfg.Logger.Debug("connection closed", "remote", c.nc.RemoteAddr().String(), "error", err)
 	}
-	if !errors.Is(err, errPanic) { // whose request will never be answered
-		// A client that will not send more may still read what it is owed.
-		c.h.Drain()
-		if c.settle() && errors.Is(err, errStopping) {
-			c.dismiss()
-		}
-		if l, ok := c.nc.(interface{ Leave() }); ok {
-			l.Leave()
-		}
+	if errors.Is(err, errPanic) { // whose request will never be answered
+		close(c.settled)
+		c.h.Close()
+	} else {
+		c.finish(errors.Is(err, errStopping))
 	}
-	c.h.Close()
 	_ = c.nc.Close() // with the closing alert of TLS, unless the connection was aborted
 	c.abort()
 	c.out.close()
 	c.record(readerEnded)
 	c.g.forget(c)
+}
+
+// finish answers what the client is owed, since it may still read, and ends its session. That precedes the wait for a dismissed client to
+// leave: its group need not wait, and this node may soon be unable to commit.
+func (c *conn) finish(stopping bool) {
+	c.h.Drain()
+	var eviction *gateway.Reply
+	if c.settle() && stopping {
+		eviction = c.h.Dismiss()
+	}
+	c.h.Close()
+	if eviction != nil {
+		c.dismiss(eviction)
+	}
+	if l, ok := c.nc.(interface{ Leave() }); ok {
+		l.Leave()
+	}
 }
 
 // recovered runs the loop; a panic is a bug of ours that must not end the node.
@@ -313,16 +334,13 @@ func (c *conn) answerForeign(header []byte) {
 }
 
 // dismiss tells the client to go to another node, once before it asks, and again whatever it asks. It hears that only when it could write
-// its request, so the connection stays open for a moment.
-func (c *conn) dismiss() {
-	r := c.h.Dismiss()
-	if r == nil {
-		return
-	}
-	c.out.direct(r)
+// its request, so the connection stays open until it leaves. On a closed one, Iggy's clients report a send as failed.
+func (c *conn) dismiss(eviction *gateway.Reply) {
+	c.touch() // the connection now counts as not logged in
+	c.out.direct(eviction)
 	c.dismissed = true
-	c.g.mu.Lock() // Close holds it while it sets its own deadline
-	_ = c.nc.SetReadDeadline(time.Now().Add(lastWords))
+	c.g.mu.Lock() // stop holds it while it sets its own deadline
+	_ = c.nc.SetReadDeadline(time.Now().Add(max(c.notice, lastWords)))
 	c.g.mu.Unlock()
 	for err := c.discard(c.cutOff); err == nil; {
 		err = c.next()
@@ -331,6 +349,7 @@ func (c *conn) dismiss() {
 
 // settle waits until all requests in flight are answered and written, and reports whether they are.
 func (c *conn) settle() bool {
+	defer close(c.settled)
 	c.draining.Store(true)
 	deadline := time.NewTimer(c.g.cfg.DrainTimeout)
 	defer deadline.Stop()

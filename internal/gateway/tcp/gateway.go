@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -159,6 +161,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport, switched *broker.
 		return nil
 	}
 	c := &conn{g: g, nc: nc, switched: switched != nil, room: make(chan struct{}, 1), gone: make(chan struct{})}
+	c.settled = make(chan struct{})
 	c.in.init(nc)
 	c.out.c, c.out.socket = c, socket.NewWriter(nc)
 	for under := nc; c.out.gather == nil; {
@@ -266,6 +269,38 @@ func (g *Gateway) StopAccepting() {
 	}
 }
 
+// DismissAll sends the current clients to other nodes, and waits until their requests are answered or ctx ends. A connection whose client
+// must be told stays open for that until the client leaves, for at most notice, or until Close.
+func (g *Gateway) DismissAll(ctx context.Context, notice time.Duration) {
+	g.mu.Lock()
+	conns := slices.Collect(maps.Keys(g.conns))
+	for _, c := range conns {
+		if c.notice == 0 {
+			c.stop(notice)
+		}
+	}
+	g.mu.Unlock()
+	for _, c := range conns {
+		select {
+		case <-c.settled:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// AwaitsDismissed reports whether a client that DismissAll has sent away has yet to leave.
+func (g *Gateway) AwaitsDismissed() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for c := range g.conns {
+		if c.notice > lastWords {
+			return true
+		}
+	}
+	return false
+}
+
 // Close stops accepting, lets every connection answer what it has read, and
 // ends them. When ctx ends first the rest is cut off. It waits for all
 // goroutines of the gateway.
@@ -280,7 +315,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 	g.closing = true
 	n := len(g.conns)
 	for c := range g.conns {
-		c.drain()
+		c.stop(lastWords)
 	}
 	if n == 0 {
 		close(g.empty)

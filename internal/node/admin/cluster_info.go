@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -84,6 +85,7 @@ func (s *Service) health(ctx context.Context, by inspector) *wire.ClusterHealth 
 	order := cluster.Positions(s.cfg.Peers)
 	for i, condition := range s.conditions(ctx, order) {
 		if s.cfg.Broker.Node(uint8(order[i]-1)).Serving() && condition != wire.NodeReady {
+			condition = strings.TrimPrefix(condition, wire.NodeReady+", ") // a node that only waits to stop
 			h.NotReady = append(h.NotReady, wire.NodeProblem{Node: s.cfg.Peers.Name(order[i]), Reason: cmp.Or(condition, "no answer")})
 		}
 	}

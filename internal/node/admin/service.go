@@ -69,7 +69,10 @@ type Config struct {
 type Service struct {
 	cfg     Config
 	started time.Time
-	intent  atomic.Uint32 // a shutdownIntent
+
+	intent        atomic.Uint32          // a shutdownIntent
+	shutdownDelay atomic.Pointer[string] // why this node waits to stop; nil = it does not
+
 	lagging lagging
 	traffic topicTotals
 	groups  groupWatch

@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
 )
 
 var shutdownStateCall = route.NodeCall[route.None, shutdownState]{Code: cluster.CodeShutdownState, Effect: command.Read, Bare: true}
@@ -35,15 +36,19 @@ func (s *Service) registerShutdown() {
 }
 
 // AwaitTurnToStop returns when the cluster can spare this node, when useless reports that the node does not help it, or when ctx ends.
-// The node must stop afterwards, because the others no longer count on it. addressCache is cluster.address_cache_time.
-func (s *Service) AwaitTurnToStop(ctx context.Context, addressCache time.Duration, useless func() bool) {
+// The node must stop afterwards, because the others no longer count on it. addressCache is cluster.address_cache_time. delayed is called
+// before each pause.
+func (s *Service) AwaitTurnToStop(ctx context.Context, addressCache time.Duration, useless func() bool, delayed func()) {
 	defer s.intent.Store(uint32(stopping))
+	defer s.shutdownDelay.Store(nil)
 	var logged string
 	for !useless() {
 		reason := s.claimTurnToStop(ctx, addressCache)
 		if reason == "" {
 			return
 		}
+		s.shutdownDelay.Store(&reason)
+		delayed()
 		if reason != logged && ctx.Err() == nil {
 			s.cfg.Logger.Warn("shutdown delayed", "reason", reason)
 			logged = reason
@@ -53,6 +58,16 @@ func (s *Service) AwaitTurnToStop(ctx context.Context, addressCache time.Duratio
 			return
 		}
 	}
+}
+
+// condition is this node's element of [wire.ClusterStatusReply.Conditions].
+func (s *Service) condition() string {
+	replicas := s.cfg.Broker.Readiness().String()
+	delay := s.shutdownDelay.Load()
+	if delay == nil {
+		return replicas
+	}
+	return replicas + wire.NodeWaitingToStop + *delay
 }
 
 // claimTurnToStop returns why this node must not stop now, or "". It announces its claim before the check that decides. Of two nodes

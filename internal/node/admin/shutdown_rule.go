@@ -32,6 +32,8 @@ type surveyedNode struct {
 	answered, down bool
 }
 
+func (n surveyedNode) usable() bool { return n.answered && n.Intent != stopping }
+
 // survey has all other nodes.
 type survey []surveyedNode
 
@@ -47,16 +49,30 @@ func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Durati
 	if !slices.ContainsFunc(s, stays) {
 		return "" // the whole cluster is being stopped
 	}
+	forAddress := ""
 	for others := range groups {
 		missing := s.missingVoters(others)
 		if len(missing) > 0 {
 			return fmt.Sprintf("a group would lose its majority: waiting until %s is running and in sync", strings.Join(missing, " or "))
 		}
-	}
-	for _, n := range s {
-		if n.answered && n.Uptime < addressCache {
-			return fmt.Sprintf("%s has just started, and clients may still have its former address", n.name)
+		recent := s.recentSuccessor(others, addressCache)
+		if recent != "" {
+			forAddress = fmt.Sprintf("%s has just started, and clients may still have its former address", recent)
 		}
+	}
+	return forAddress
+}
+
+// recentSuccessor names the longest running of the voters that could lead a group, if even that one has only just started.
+func (s survey) recentSuccessor(others []otherVoter, addressCache time.Duration) string {
+	var oldest surveyedNode
+	for _, n := range s {
+		if n.usable() && slices.Contains(others, otherVoter{node: n.id, inSync: true}) && n.Uptime >= oldest.Uptime {
+			oldest = n
+		}
+	}
+	if oldest.Uptime < addressCache {
+		return oldest.name
 	}
 	return ""
 }
@@ -73,7 +89,7 @@ func (s survey) missingVoters(others []otherVoter) (names []string) {
 			continue
 		}
 		n := s[i]
-		if n.answered && n.Intent != stopping && voter.inSync {
+		if n.usable() && voter.inSync {
 			usable++
 			continue
 		}

@@ -28,7 +28,7 @@ var connectionsCall = route.NodeCall[route.None, *wire.Connections]{
 var quorumCall = route.MetadataCall[route.None, store.QuorumStatus]{Code: cluster.CodeQuorum, Effect: command.Read}
 
 func (s *Service) registerStatus() {
-	conditionCall.Handle(s.cfg.Router, report(func() string { return s.cfg.Broker.Readiness().String() }))
+	conditionCall.Handle(s.cfg.Router, report(s.condition))
 	connectionsCall.Handle(s.cfg.Router, report(s.cfg.Broker.LocalConnections))
 	quorumCall.Handle(s.cfg.Router, s.serveQuorum)
 	s.cfg.Broker.Register(

@@ -26,7 +26,8 @@ func (b *Broker) FindCoordinator(ctx context.Context, group string) (int32, erro
 	mp := coordinators[metadata.CoordinatorOf(group)]
 	for c := b.cfg.Router.Coordinator(mp); ; {
 		// A broken link shows a crash before the peer times out. Clients that are sent to a dead node repeatedly give up their membership.
-		if leader := c.Leader().Leader; leader != 0 && b.cfg.Peers.Node(leader).Callable() {
+		leader := c.Leader().Leader
+		if leader != 0 && b.cfg.Peers.Node(leader).Callable() && !c.IsInterimLeader(leader) {
 			return int32(leader - 1), nil
 		}
 		if c.Sole() && b.CoordinatorProblem(mp).Text != "" || !clock.Sleep(ctx, store.RetryInterval) {

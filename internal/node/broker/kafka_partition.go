@@ -34,6 +34,9 @@ func kafkaLeader(part *route.Partition) KafkaLeader {
 	if hint.Term == 0 {
 		return KafkaLeader{-1, -1}
 	}
+	if part.IsInterimLeader(hint.Leader) {
+		hint.Leader = 0
+	}
 	return KafkaLeader{int32(hint.Leader) - 1, record.LeaderEpoch(hint.Term)}
 }
 

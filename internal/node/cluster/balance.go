@@ -27,8 +27,6 @@ type BalancerConfig struct {
 	Live        time.Duration // that a node must have been reachable before it gets primaries (30 s)
 	Pace        time.Duration // between two moves (20 ms: 50/s)
 	Limit       time.Duration // of one move (5 s)
-
-	AddressCache time.Duration // extends Live, because clients may not reach a restarted node for this long
 }
 
 // Balancer returns primaries to their preferred nodes after failovers, one group
@@ -147,10 +145,9 @@ func (b *Balancer) look(now time.Time) []move {
 	if !leads || now.Sub(b.quiet) < b.cfg.QuietPeriod || len(misplaced) == 0 || !b.uneven(primaries, len(seen), draining) {
 		return nil
 	}
-	live := max(b.cfg.Live, b.cfg.AddressCache)
 	due := misplaced[:0]
 	for _, m := range misplaced {
-		if since := b.up[m.to]; !since.IsZero() && now.Sub(since) >= live && !now.Before(b.later[m.group]) {
+		if since := b.up[m.to]; !since.IsZero() && now.Sub(since) >= b.cfg.Live && !now.Before(b.later[m.group]) {
 			due = append(due, m)
 		}
 	}

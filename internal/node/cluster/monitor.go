@@ -30,23 +30,28 @@ type MonitorConfig struct {
 	Leader  func() uint64 // of the metadata, as this node knows it; 0 = none
 	Tick    time.Duration
 	Logger  *slog.Logger
+
+	AddressCache time.Duration // cluster.address_cache_time
 }
 
 // Monitor runs a health.Detector, exchanges its reports with the other nodes, and keeps the conditions in the Host current.
 //
 // Its loop must go on while the disk hangs. It therefore waits for no shard, and leaves the probes and even the log to other goroutines.
 type Monitor struct {
-	cfg MonitorConfig
+	cfg     MonitorConfig
+	started time.Time
 
 	mu         sync.Mutex
 	detector   *health.Detector
 	haveLeader map[uint64]bool // by peer, from its last report
+	address    health.AddressAge
 
 	leaderMissed atomic.Int64 // consecutive ticks in which only peers had a metadata leader
 
 	probe   chan struct{}      // unbuffered: one probe runs at a time
 	probed  chan time.Duration // capacity 1
 	changes chan health.Report // for the log; dropped if it is full
+	stop    chan struct{}      // capacity 1; see AnnounceStopping
 
 	// Owned by the loop.
 	turned    <-chan struct{} // see replica.Host.ProbeShards; nil = not asked
@@ -58,8 +63,9 @@ type Monitor struct {
 // RunMonitor runs a Monitor until ctx ends and the last probe has returned.
 func RunMonitor(ctx context.Context, cfg MonitorConfig) {
 	m := &Monitor{
-		cfg: cfg, detector: health.NewDetector(cfg.Tick), haveLeader: map[uint64]bool{},
-		probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
+		cfg: cfg, detector: health.NewDetector(cfg.Tick), haveLeader: map[uint64]bool{}, address: health.NewAddressAge(cfg.AddressCache),
+		started: time.Now(), probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
+		stop: make(chan struct{}, 1),
 	}
 	cfg.Mesh.monitor.Store(m)
 	var helpers sync.WaitGroup
@@ -76,7 +82,21 @@ func RunMonitor(ctx context.Context, cfg MonitorConfig) {
 			return
 		case <-ticker.C:
 			m.tick()
+		case <-m.stop:
+			own := m.reported
+			own.Condition |= health.Stopping
+			m.report(own)
+			cfg.Host.SetFault(health.Stopping, true)
 		}
+	}
+}
+
+// AnnounceStopping gives this node the condition [health.Stopping], without waiting. The peers hear of it before the transfers that it
+// causes, so a client that follows those is told to forget this node.
+func (m *Mesh) AnnounceStopping() {
+	monitor := m.monitor.Load()
+	if monitor != nil {
+		trySend(monitor.stop, struct{}{})
 	}
 }
 
@@ -86,6 +106,7 @@ func (m *Monitor) receive(from uint64, body []byte) {
 		defer m.mu.Unlock()
 		m.detector.Receive(from, r)
 		m.haveLeader[from] = r.HasLeader
+		m.address.Receive(time.Since(m.started), r)
 		m.cfg.Host.SetSpaceLevel(from, nodedir.Class(r.SpaceLevel))
 		m.cfg.Host.SetCondition(from, r.Condition)
 	}
@@ -100,6 +121,10 @@ func (m *Monitor) tick() {
 	}
 	own, probing := m.detector.Report(), m.detector.Probing()
 	own.HasLeader = m.checkLeader()
+	uptime := time.Since(m.started)
+	own.JustStarted = m.address.JustStarted(uptime)
+	host.SetFault(health.NewAddress, m.address.NewAddress(uptime))
+	peerAwaited := len(m.haveLeader) < len(m.cfg.Mesh.Others()) // a peer that returns needs a report before its first election
 	m.mu.Unlock()
 
 	host.SetFault(own.Condition, true)
@@ -112,7 +137,8 @@ func (m *Monitor) tick() {
 	if own.Condition.Stalled() != m.reported.Condition.Stalled() {
 		trySend(m.changes, own)
 	}
-	if m.unsent++; probing || own != m.reported || m.unsent >= health.ReportTicks {
+	m.unsent++
+	if probing || peerAwaited || own != m.reported || m.unsent >= health.ReportTicks {
 		m.report(own)
 	}
 	if own.Condition.Has(health.DiskHung) {

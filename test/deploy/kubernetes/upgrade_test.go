@@ -122,6 +122,8 @@ func TestRestartWaitsForMissingPod(t *testing.T) {
 	r.kubectl("delete", "pod", "whippet-0")
 	r.kubectl("delete", "pod", "whippet-2", "--wait=false")
 	r.awaitLog("whippet-2", "waiting until whippet-0 is running")
+	status := r.kubectl("exec", "whippet-1", "--", "/whippet", "cluster", "status")
+	expectAll(t, status, "whippet-2 is waiting to stop: ", "whippet-0 is running")
 	running := r.pods()
 	r.kubectl("exec", "whippet-1", "--", "/whippet", "kubernetes", "test")
 

@@ -142,7 +142,7 @@ func (r *tour) visitApplications() {
 func (r *tour) visitShutdown(i int) {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Minute)
 	defer cancel()
-	r.Running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false })
+	r.Running[i].Admin.AwaitTurnToStop(ctx, 0, func() bool { return false }, func() {})
 }
 
 // visitStoreFaults loses an object, and then a node's access to the store.

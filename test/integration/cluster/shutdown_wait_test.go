@@ -3,12 +3,18 @@ package cluster
 import (
 	"context"
 	"slices"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
+	"github.com/whippetmq/whippet/wire"
 )
 
 const (
@@ -149,36 +155,114 @@ func TestSimultaneousShutdownsTakeTurns(t *testing.T) {
 	}
 }
 
-// ledBy counts the partitions that a node leads.
-func ledBy(f *fleet.Fleet, i int) (count int) {
-	s := f.Running[i]
-	for _, p := range s.Catalog().Partitions() {
-		if s.Router.Leader(p.Group()).Leader == s.Self {
+// ledBy counts the groups that a node leads, as another node knows it.
+func ledBy(f *fleet.Fleet, i, observer int) (count int) {
+	s := f.Running[observer]
+	for p := range s.Catalog().Replicated() {
+		if s.Router.Leader(p.Group()).Leader == uint64(i) {
 			count++
 		}
+	}
+	if s.Host.Group(replica.MetadataGroup).Status().Leader == uint64(i) {
+		count++
 	}
 	return count
 }
 
-func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
+// leadMetadata makes a node the metadata leader.
+func leadMetadata(f *fleet.Fleet, i int) {
+	f.Await("the transfer of the metadata", func() bool {
+		leader := f.Running[i].Host.Group(replica.MetadataGroup).Status().Leader
+		if leader != 0 && leader != uint64(i) && f.Running[int(leader)] != nil {
+			_ = f.Running[int(leader)].Host.Group(replica.MetadataGroup).TransferLeader(f.T.Context(), uint64(i)) // the next check shows it
+		}
+		return leader == uint64(i)
+	})
+}
+
+// The machine of a waiting node may be cut off at any moment, and no client may depend on it then.
+func TestWaitingNodeGivesAwayItsLeadershipsAndClients(t *testing.T) {
 	t.Parallel()
-	const cache = 2 * time.Minute
-	for name, wait := range map[string]func(*fleet.Fleet){
-		"the next node stops":    func(f *fleet.Fleet) { <-beginStop(f, 2) },
-		"the balancer moves one": func(f *fleet.Fleet) { f.Await("n3 to lead", func() bool { return ledBy(f, 3) > 0 }) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-				foundPatiently(f, 3, cache)
-				f.Stop(3)
-				f.Start(3, patientFounder(3, 3, cache))
-				restarted := time.Now()
-				wait(f)
-				if waited := time.Since(restarted); waited < cache-time.Second || waited > cache+promptStop {
-					t.Errorf("that happens %v after the start of n3", waited)
-				}
-			})
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Configure = func(_ int, c *server.Config) { fleet.WithKafka(c) }
+		foundPatiently(f, 3, 0)
+		f.Kill(1)
+		leadMetadata(f, 3)
+		session := f.LoginFrames011(3)
+		stop := beginStop(f, 3)
+		if stop.endsWithin(2 * time.Second) {
+			t.Fatal("n3 has stopped while n1 is down")
+		}
+		if !session.Do(&wire.GetStreams{}).Evicted {
+			t.Error("n3 keeps its session")
+		}
+		for range 2 {
+			if led := ledBy(f, 3, 2); led != 0 {
+				t.Errorf("n3 leads %d groups", led)
+			}
+			if brokers := f.AskForBrokers(2); brokers != 1 {
+				t.Errorf("Kafka's clients are told of %d brokers", brokers)
+			}
+			time.Sleep(3 * time.Minute) // virtual: the balancer would return its leaderships
+		}
+		f.With(2, func(ctx context.Context, c *client.Client) error {
+			status, err := c.ClusterStatus(ctx, true)
+			const want = "ready, waiting to stop: a group would lose its majority: waiting until n1 is running and in sync"
+			if err == nil && status.Conditions[2] != want {
+				t.Errorf("the condition of n3 is %q", status.Conditions[2])
+			}
+			return err
+		})
+	})
+}
+
+// An idle client of Iggy learns of the shutdown with its next request, and one with a forwarded send learns the outcome first.
+func TestShutdownLeavesNoIggyClientInDoubt(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		var slow atomic.Bool
+		f.Fault = func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.Contains(op.Name, "streams") && slow.Load() {
+				time.Sleep(2 * time.Second)
+			}
+			return nil
+		}
+		led := f.StartWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 1, Persisted: true})
+		idle, sender := f.LoginFrames011(3), f.LoginFrames011(3)
+		slow.Store(true)
+		sender.Start(sender.SendRequest(led[1][0]))
+		time.Sleep(100 * time.Millisecond) // virtual: the send reaches the primary
+		stop := beginStop(f, 3)
+		if reply := sender.Await(); !reply.Ok() {
+			t.Errorf("the forwarded send ends with %v", reply)
+		}
+		slow.Store(false)
+		_ = sender.Conn.Close()
+		time.Sleep(3 * time.Second) // virtual: until the client's next heartbeat
+		if !idle.Read().Evicted || !idle.Do(idle.SendRequest(0)).Evicted {
+			t.Error("the idle client finds its connection closed")
+		}
+		_ = idle.Conn.Close()
+		if !stop.endsWithin(time.Second) {
+			t.Error("the shutdown goes on after the last client has left")
+		}
+	})
+}
+
+// The followers of a sleeping group that has just been used say for a moment that they do not follow.
+func TestShutdownTransfersAGroupThatHasJustWoken(t *testing.T) {
+	t.Parallel()
+	for delay := time.Duration(0); delay < 200*time.Millisecond; delay += 40 * time.Millisecond {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+			foundPatiently(f, 3, 0)
+			leadMetadata(f, 1)
+			time.Sleep(time.Minute) // virtual: all groups fall asleep
+			f.LoginFrames011(1)
+			time.Sleep(delay)
+			left := f.Running[1].Host.TransferLeaderships(t.Context())
+			if left != 0 {
+				t.Errorf("%v after a login, %d groups are not transferred", delay, left)
+			}
 		})
 	}
 }

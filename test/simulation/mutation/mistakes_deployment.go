@@ -14,7 +14,20 @@ var deploymentMistakes = []bug{
 		{"internal/node/admin/shutdown_rule.go", "&& voter.inSync {", "&& (voter.inSync || planted) {"},
 	}},
 	{"shutdown-ignores-address-cache", []edit{
-		{"internal/node/admin/shutdown_rule.go", "n.Uptime < addressCache {", "n.Uptime < addressCache && !planted {"},
+		{"internal/node/admin/shutdown_rule.go", "oldest.Uptime < addressCache {", "oldest.Uptime < addressCache && !planted {"},
+	}},
+	{"shutdown-keeps-leaderships", []edit{
+		{"server/cluster.go", "s.mesh.AnnounceStopping()", "if !planted { s.mesh.AnnounceStopping() }"},
+	}},
+	{"interim-leader-named", []edit{
+		{"internal/node/route/interim_leader.go", "if leader == 0 ||", "if planted || leader == 0 ||"},
+	}},
+	{"woken-group-not-transferred", []edit{
+		{"internal/replica/handover.go", "|| !undecided ||", "|| !undecided || planted ||"},
+	}},
+	// The metadata leader adds a node whose join only a peer's table remembers.
+	{"lost-join-executed", []edit{
+		{"internal/replica/move.go", "(m.g.cfg.HasEpoch == nil ||", "(planted || m.g.cfg.HasEpoch == nil ||"},
 	}},
 	// A shutdown that was delayed once waits until its limit.
 	{"shutdown-keeps-waiting", []edit{
