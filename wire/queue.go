@@ -29,8 +29,9 @@ const (
 	QueueAllowDelays = "whippet.allow.delays"
 )
 
-// HeaderDeliverAt names the header with a message's delivery time, as RFC 3339 text. If it repeats, the last one applies. A queue with
-// [QueueAllowDelays] rejects a message whose time is invalid, or more than [MaxDeliveryDelay] after its append.
+// HeaderDeliverAt names the header with a message's delivery time, as ISO 8601 text with an offset. The name's case and separator do not
+// matter, and if it repeats, the last one applies. A queue with [QueueAllowDelays] rejects a message whose time is invalid, or more than
+// [MaxDeliveryDelay] after its append.
 const HeaderDeliverAt = "deliver-at"
 
 // MaxDeliveryDelay limits [HeaderDeliverAt].

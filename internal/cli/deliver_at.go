@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/units"
+	"github.com/whippetmq/whippet/internal/protocol/deliverat"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -37,5 +38,5 @@ func deliverAtHeader(at time.Time) client.RecordHeader {
 }
 
 func withoutDeliverAt(headers []client.RecordHeader) []client.RecordHeader {
-	return slices.DeleteFunc(headers, func(h client.RecordHeader) bool { return h.Name == wire.HeaderDeliverAt })
+	return slices.DeleteFunc(headers, func(h client.RecordHeader) bool { return deliverat.IsName([]byte(h.Name)) })
 }

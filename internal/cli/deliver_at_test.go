@@ -82,6 +82,36 @@ func TestReplayRemovesTheDeliveryTime(t *testing.T) {
 	}
 }
 
+func TestReplayDeliversNothingEarly(t *testing.T) {
+	testrace.SkipSequential(t)
+	r := newReplayRig(t, 1)
+	r.run("queue update s jobs q --allow-delays")
+	distant := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(wire.MaxDeliveryDelay + time.Hour)}
+	_, err := r.c.Send(r.Context(), "s", "jobs", wire.Balanced(), distant)
+	r.must(err)
+	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
+	r.expect("topic consume s.dead --num 1 --json", 0, "more than 30 days")
+	r.expect("queue replay s dead", 0, "become dead letters again")
+	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
+	r.expect("topic consume s.dead --num 2 --json", 0, "(more than 30 days.*){2}")
+}
+
+func TestEverySpellingOfTheHeaderDelays(t *testing.T) {
+	testrace.SkipSequential(t)
+	r := newReplayRig(t, 1)
+	r.run("queue update s jobs q --allow-delays")
+	producer, err := kgo.NewClient(kgo.SeedBrokers(r.node.KafkaAddr()))
+	r.must(err)
+	defer producer.Close()
+	tomorrow := time.Now().Add(24 * time.Hour).Format("2006-01-02T15:04Z07:00")
+	for _, name := range []string{"Deliver-At", "deliver_at", "deliverAt"} {
+		header := kgo.RecordHeader{Key: name, Value: []byte(tomorrow)}
+		r.must(producer.ProduceSync(r.Context(), &kgo.Record{Topic: "s.jobs", Headers: []kgo.RecordHeader{header}}).FirstErr())
+	}
+	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
+	r.expect("queue get s jobs q --json", 0, `"delayed": ?3`)
+}
+
 func TestReplayKeepsAValidDeliveryTime(t *testing.T) {
 	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)

@@ -27,7 +27,7 @@ func (c *messageReplayCmd) describeEffects(n replay.Counts) (effects []string) {
 		effects = append(effects, fmt.Sprintf("this sends %s of %s again", plural(n.Records, "record"), c.path()))
 	}
 	if n.Released > 0 {
-		effects = append(effects, fmt.Sprintf("the replay removes the invalid or too distant deliver-at of %s, for delivery at once",
+		effects = append(effects, fmt.Sprintf("the replay removes the invalid deliver-at of %s, for delivery at once",
 			plural(n.Released, "record")))
 	}
 	return effects

@@ -117,6 +117,12 @@ func TestQueueCommandsCountDelayedAndRejectedRecords(t *testing.T) {
 		}
 		r.rejectJob("t", "q")
 		r.must("topic consume dead --num 2")
+		invalid := client.Message{Payload: []byte("job"), Headers: wire.Headers{wire.Header("deliver-at", wire.StringValue("soon"))}}
+		_, err := r.admin.Send(r.ctx, "kafka", "t", wire.PartitionID(0), invalid)
+		r.check(err)
+		send(0)
+		r.rejectJob("t", "q")
+		r.must("topic consume dead --num 4")
 		r.expectEffect("queue replay dead --dry-run", "deliver-at of 1 record")
 		r.expectEffect("queue replay dead --to-topic dead --message-count 1", "sends 1 record of dead again")
 		r.expectEffect("queue reset t q --last", "may include 2 delayed ones")

@@ -42,7 +42,11 @@ type Counts struct{ Records, Released uint64 }
 func (n *Counts) add(m *wire.MessageView) {
 	n.Records++
 	headers, err := m.Headers()
-	if err == nil && deadletter.NeverDelivered(headers) {
+	if err != nil || !deadletter.NeverDelivered(headers) {
+		return
+	}
+	_, readable := deliveryTime(m)
+	if !readable {
 		n.Released++
 	}
 }
@@ -65,6 +69,8 @@ type replayer struct {
 	mayCommit bool                         // see checkCommit
 	warned    map[string]bool
 	result    Result
+
+	warnedOfDistance bool
 }
 
 // Count reads the dead letters that Run would send. It does not check that they can be sent.

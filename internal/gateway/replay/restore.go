@@ -4,12 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/protocol/deadletter"
-	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/keyhash"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -35,7 +32,7 @@ func (r *replayer) restore(ctx context.Context, m *wire.MessageView) (message wi
 		message.HeadersBytes = deadletter.Strip(headers).Append(nil) // Headers would be sorted
 	}
 	if invalidTime {
-		removeDeliverAt(&message) // it would be rejected again
+		r.reviseDeliveryTime(&message)
 	}
 	switch {
 	case r.Destination != nil:
@@ -66,26 +63,4 @@ func (r *replayer) restore(ctx context.Context, m *wire.MessageView) (message wi
 		partition, err = r.partitionOfKey(ctx, to, key, stored.IsTombstone())
 	}
 	return message, to, wire.PartitionID(partition), err
-}
-
-// removeDeliverAt makes a message due at once. It leaves headers unchanged that it cannot decode, as the server cannot either.
-func removeDeliverAt(m *wire.Message) {
-	var stored client.Received
-	stored.MessageView = wire.MessageView{OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
-	headers, err := stored.Headers()
-	_, found := stored.Header(wire.HeaderDeliverAt)
-	if err != nil || !found {
-		return
-	}
-	if kafkarecord.Decode(&stored.MessageView).Enveloped { // the payload holds the record's headers
-		record := stored.Record()
-		record.Headers = slices.DeleteFunc(record.Headers, func(h client.RecordHeader) bool { return h.Name == wire.HeaderDeliverAt })
-		encoded := record.Message()
-		m.Payload = encoded.Payload
-		m.HeadersBytes = encoded.HeadersBytes
-		return
-	}
-	m.HeadersBytes = slices.DeleteFunc(headers, func(h wire.KeyValue) bool {
-		return strings.TrimPrefix(string(h.Key.Data), kafkarecord.HeaderPrefix) == wire.HeaderDeliverAt
-	}).Append(nil)
 }

@@ -2,24 +2,18 @@ package queue
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/deadletter"
-	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
+	"github.com/whippetmq/whippet/internal/protocol/deliverat"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// maxTimeBytes exceeds the length of any time with nanoseconds and a zone.
-const maxTimeBytes = 64
-
 // parseDeliveryTime returns the value of [wire.HeaderDeliverAt] in µs since 1970. appended is the append time of its message.
 func parseDeliveryTime(value []byte, appended uint64) (at uint64, _ error) {
-	// RFC 3339 allows lower case, and a space in place of the T.
-	text := strings.Replace(strings.ToUpper(string(value[:min(len(value), maxTimeBytes)])), " ", "T", 1)
-	t, err := time.Parse(time.RFC3339, text)
-	if err != nil || len(value) > maxTimeBytes {
-		return 0, fmt.Errorf("invalid header %s: expected an RFC 3339 time with a zone, such as 2030-01-31T08:00:00Z, got %.40q",
+	t, ok := deliverat.Parse(value)
+	if !ok {
+		return 0, fmt.Errorf("invalid header %s: expected an ISO 8601 time with an offset, such as 2030-01-31T08:00:00Z, got %.40q",
 			wire.HeaderDeliverAt, value)
 	}
 	at = uint64(max(0, t.Add(time.Microsecond-1).UnixMicro())) // rounded up
@@ -33,13 +27,7 @@ func parseDeliveryTime(value []byte, appended uint64) (at uint64, _ error) {
 // deliveryHeader returns the last value of [wire.HeaderDeliverAt]. It ignores that of a dead letter which was rejected for it, so that
 // a queue on the dead-letter topic delivers that.
 func deliveryHeader(m *wire.MessageView) (value []byte, found bool) {
-	record := kafkarecord.Decode(m)
-	for h := range record.Headers {
-		if string(h.Name) == wire.HeaderDeliverAt {
-			value = h.Value
-			found = true
-		}
-	}
+	value, found = deliverat.Find(m)
 	if !found {
 		return nil, false
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/protocol/deliverat"
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/reader"
@@ -43,7 +44,7 @@ func (a *localAcquisition) readSchedule() error {
 			}
 		}
 		if a.form == reader.AsStored && record.IsPacked(b.Data) {
-			if err := recordbatch.EachHeader(b.Data[record.HeaderSize:], wire.HeaderDeliverAt, add); err != nil {
+			if err := recordbatch.EachHeader(b.Data[record.HeaderSize:], deliverat.IsName, add); err != nil {
 				return fmt.Errorf("decode the batch at offset %d: %w", b.From, err)
 			}
 			continue

@@ -10,7 +10,8 @@ func TestEachHeader(t *testing.T) {
 		t.Helper()
 		b.Stamp(10, 0)
 		got := ""
-		err := EachHeader(b, name, func(offset uint64, value []byte) { got += fmt.Sprintf("%d=%q null=%t;", offset, value, value == nil) })
+		matches := func(n []byte) bool { return string(n) == name }
+		err := EachHeader(b, matches, func(offset uint64, value []byte) { got += fmt.Sprintf("%d=%q null=%t;", offset, value, value == nil) })
 		if got != want || err != nil {
 			t.Errorf("%s, header %s: got %s, %v; want %s", what, name, got, err, want)
 		}

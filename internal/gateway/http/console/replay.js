@@ -34,7 +34,7 @@ function describePlan({ records, released, topics, warnings, complete, problem }
   return [
     `This repeats ${cutOff ? 'at least ' : ''}${plural(records, 'record')}: ${destinations}.`,
     cutOff && 'The total and any other destinations are unknown, because the count took too long.',
-    released > 0 && `It removes the invalid or too distant deliver-at of ${plural(released, 'record')}, for delivery at once.`,
+    released > 0 && `It removes the invalid deliver-at of ${plural(released, 'record')}, for delivery at once.`,
     ...warnings.map(sentence), problem && `It then stops at ${sentence(problem).replace(/^P/, 'p')}`,
     (problem || warnings.length > 0) && cliHint,
   ].filter(Boolean).join(' ');
