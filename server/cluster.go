@@ -133,14 +133,20 @@ func (s *Server) warnOfAddresses(n config.Node) {
 // awaitTurnToStop waits for at most cluster.shutdown_wait. A node that is of no use to its cluster does not wait.
 func (s *Server) awaitTurnToStop(ctx context.Context) {
 	c := s.cfg.Cluster
-	if !c.Enabled || c.ShutdownWait == 0 {
+	if !c.Enabled {
+		return
+	}
+	// The machine may be cut off during the wait, so the node gives away its leaderships, and then its clients. A node with a new address
+	// must know too, or it would hand them back.
+	if c.ShutdownWait > 0 || c.AddressCacheTime > 0 {
+		s.mesh.AnnounceStopping()
+	}
+	if c.ShutdownWait == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.ShutdownWait)
 	defer cancel()
 	useless := func() bool { return s.evicted.Load() || !s.broker.Alive() || s.broker.DiskStalled() }
-	// The machine may be cut off during the wait, so the node gives away its leaderships, and then its clients.
-	s.mesh.AnnounceStopping()
 	dismissed := false
 	s.admin.AwaitTurnToStop(ctx, c.AddressCacheTime, useless, func() {
 		if !dismissed {
@@ -165,9 +171,12 @@ func (s *Server) dismissClients(ctx context.Context) bool {
 	return true
 }
 
-// awaitDismissedClients lets idle clients hear of their dismissal, as long as there is a node to which they can go.
+// awaitDismissedClients lets idle clients hear of their dismissal, as long as there is a node to which they can go. It leaves time for
+// the checkpoints.
 func (s *Server) awaitDismissedClients(ctx context.Context) {
-	const pause = 20 * time.Millisecond
+	const pause, reserve = 20 * time.Millisecond, 3 * time.Second
+	ctx, cancel := context.WithTimeout(ctx, until(ctx)-reserve)
+	defer cancel()
 	remains := func(node uint64) bool { return s.mesh.Node(node).Remains() }
 	for s.gateway.AwaitsDismissed() && slices.ContainsFunc(s.mesh.Others(), remains) && clock.Sleep(ctx, pause) {
 	}

@@ -197,6 +197,7 @@ func (g *Group) awaitLeader(ctx context.Context) error {
 }
 
 // bestTransferee is the fittest voter with the most of the log among those that would take over at once, 0 = there is none.
+// Among equally fit ones, it avoids a voter that a move removes.
 func (g *Group) bestTransferee() uint64 {
 	if g.phase != phaseReplicating || g.leadTerm == 0 {
 		return 0
@@ -218,6 +219,13 @@ func (g *Group) bestTransferee() uint64 {
 		}
 		condition, rival := g.host.Condition(node), g.host.Condition(membership.Node(best))
 		if condition.Has(health.DiskHung) || best != 0 && rival.FitterThan(condition) {
+			return
+		}
+		if best != 0 && condition == rival && g.staysVoter(id) != g.staysVoter(best) {
+			if g.staysVoter(id) {
+				best = id
+				most = pr
+			}
 			return
 		}
 		if best == 0 || condition.FitterThan(rival) ||

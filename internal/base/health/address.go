@@ -3,7 +3,7 @@ package health
 import "time"
 
 // AddressAge decides whether a node has the condition [NewAddress]. That takes a peer which clients are certain to reach. Nodes that have
-// started at about the same time are equals: otherwise the earliest of them would briefly be the fittest, and get every leadership.
+// started within half the cache time are equals: otherwise the earliest of them would briefly be the fittest, and get every leadership.
 type AddressAge struct {
 	cacheTime time.Duration
 	olderPeer bool
@@ -14,7 +14,7 @@ func NewAddressAge(cacheTime time.Duration) AddressAge { return AddressAge{cache
 
 // Receive takes a peer's report.
 func (a *AddressAge) Receive(uptime time.Duration, r Report) {
-	a.olderPeer = a.olderPeer || !r.JustStarted && uptime < a.cacheTime*3/4
+	a.olderPeer = a.olderPeer || !r.JustStarted && uptime < a.cacheTime/2
 }
 
 // JustStarted is the value for the node's own reports.

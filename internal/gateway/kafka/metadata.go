@@ -33,10 +33,10 @@ func (c *conn) liveNodes() []Node {
 	return slices.DeleteFunc(slices.Clone(c.nodes()), func(n Node) bool { return !c.g.cfg.Broker.ServesClients(uint8(n.ID)) })
 }
 
-// listedNodes returns the brokers of a response: the live nodes, or all if this node may be the one that has failed. A client forgets
-// the others, and must keep some to ask.
+// listedNodes returns the brokers of a response: the live nodes, or all if there is none or this node may be the one that has failed.
+// A client forgets the others, and must keep some to ask.
 func (c *conn) listedNodes(live []Node) []Node {
-	if c.g.cfg.Broker.Standing().SeesQuorum() {
+	if len(live) > 0 && c.g.cfg.Broker.Standing().SeesQuorum() {
 		return live
 	}
 	return c.nodes()
@@ -342,7 +342,8 @@ func (c *conn) describePartition(t *metadata.Topic, p metadata.Partition, live [
 		out.Replicas = append(out.Replicas, out.Leader)
 	}
 	for _, id := range out.Replicas {
-		if _, ok := findNode(live, id); !ok {
+		_, listed := findNode(live, id)
+		if !listed && !c.g.cfg.Broker.Node(uint8(id)).OnlyRestarts() {
 			out.OfflineReplicas = append(out.OfflineReplicas, id)
 		} else if c.g.cfg.Broker.ReplicaInSync(p.Group(), leader.Replica, uint8(id)) {
 			out.ISR = append(out.ISR, id)

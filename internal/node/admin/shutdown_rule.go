@@ -32,8 +32,6 @@ type surveyedNode struct {
 	answered, down bool
 }
 
-func (n surveyedNode) usable() bool { return n.answered && n.Intent != stopping }
-
 // survey has all other nodes.
 type survey []surveyedNode
 
@@ -63,11 +61,11 @@ func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Durati
 	return forAddress
 }
 
-// recentSuccessor names the longest running of the voters that could lead a group, if even that one has only just started.
+// recentSuccessor names the longest running of the voters that would keep leading a group, if even that one has only just started.
 func (s survey) recentSuccessor(others []otherVoter, addressCache time.Duration) string {
 	var oldest surveyedNode
 	for _, n := range s {
-		if n.usable() && slices.Contains(others, otherVoter{node: n.id, inSync: true}) && n.Uptime >= oldest.Uptime {
+		if n.answered && n.Intent == running && slices.Contains(others, otherVoter{node: n.id, inSync: true}) && n.Uptime >= oldest.Uptime {
 			oldest = n
 		}
 	}
@@ -89,7 +87,7 @@ func (s survey) missingVoters(others []otherVoter) (names []string) {
 			continue
 		}
 		n := s[i]
-		if n.usable() && voter.inSync {
+		if n.answered && n.Intent != stopping && voter.inSync {
 			usable++
 			continue
 		}

@@ -30,6 +30,13 @@ func TestRestartedNodeLeadsNothingWhileItsAddressMayBeCached(t *testing.T) {
 		if brokers := f.AskForBrokers(1); brokers != 2 {
 			t.Errorf("Kafka's clients are told of %d brokers", brokers)
 		}
+		kafka := fleet.NewRawKafka(f, 1)
+		f.Await("n3 to be in sync for Kafka's clients", func() bool {
+			return len(kafka.Metadata("s.t").Topics[0].Partitions[0].ISR) == 3
+		})
+		if time.Since(restarted) > promptStop {
+			t.Error("Kafka's tools take n3 for offline")
+		}
 		if !beginStop(f, 2).endsWithin(promptStop) {
 			t.Fatal("n2 waits, although n1 can take its leaderships")
 		}
@@ -64,6 +71,21 @@ func TestLastLongRunningNodeKeepsItsLeadershipsUntilAnotherCanBeReached(t *testi
 	})
 }
 
+func TestTwoStoppingNodesDoNotCountOnEachOther(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		foundLongAgo(f)
+		f.Stop(3)
+		restartPatiently(f, 3)
+		f.Settle()
+		time.Sleep(10 * time.Second) // virtual: n3 counts as in sync
+		first, second := beginStop(f, 1), beginStop(f, 2)
+		if first.endsWithin(30*time.Second) || second.endsWithin(time.Second) || ledBy(f, 3, 3) > 0 {
+			t.Error("a node has left its groups to n3, which clients may not reach")
+		}
+	})
+}
+
 // Two nodes that return together win elections, whose results must not reach Kafka's clients.
 func TestReturnedNodesPassTheirLeadershipsOn(t *testing.T) {
 	t.Parallel()
@@ -94,7 +116,7 @@ func TestNodesThatStartTogetherShareTheLeaderships(t *testing.T) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 		for i := 1; i <= 3; i++ {
 			restartPatiently(f, i)
-			time.Sleep(5 * time.Second) // virtual: pods never start at the same moment
+			time.Sleep(20 * time.Second) // virtual: pods never start at the same moment
 		}
 		f.Settle()
 		f.CreateTopic(1)
