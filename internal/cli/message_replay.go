@@ -30,7 +30,8 @@ type messageReplayCmd struct {
 // Help is the long description of the command.
 func (*messageReplayCmd) Help() string {
 	return "Each record is sent to its original topic and partition, without the dead-letter headers and an invalid deliver-at. " +
-		"Its offset is committed after the send is acknowledged, and the next run continues there. The dead-letter topic keeps its records. " +
+		"Offsets are committed after each batch, and the next run continues there, so a crash can duplicate up to 2,000 records. " +
+		"The dead-letter topic keeps its records. " +
 		"Every queue and group of the original topic receives the records again, not only the one that rejected them."
 }
 

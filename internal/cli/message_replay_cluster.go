@@ -87,9 +87,12 @@ func (c replayCluster) Poll(ctx context.Context, t replay.Topic, at replay.Curso
 }
 
 // Send implements [replay.Cluster].
-func (c replayCluster) Send(ctx context.Context, t replay.Topic, to wire.Partitioning, m wire.Message) error {
-	message := client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
-	_, err := c.conn.Send(ctx, clientName(t.Stream), clientName(t.Topic), to, message)
+func (c replayCluster) Send(ctx context.Context, t replay.Topic, to wire.Partitioning, messages []wire.Message) error {
+	batch := make([]client.Message, len(messages))
+	for i, m := range messages {
+		batch[i] = client.Message{ID: m.ID, OriginTimestamp: m.OriginTimestamp, Payload: m.Payload, HeadersBytes: m.HeadersBytes}
+	}
+	_, err := c.conn.Send(ctx, clientName(t.Stream), clientName(t.Topic), to, batch...)
 	return err
 }
 

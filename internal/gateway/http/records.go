@@ -79,7 +79,7 @@ func produceRecord(c *call) error {
 		}
 	}
 
-	o, err := c.sendOne(&q, m)
+	o, err := c.sendBatch(&q, m)
 	if err != nil {
 		return err
 	}
@@ -94,12 +94,22 @@ func produceRecord(c *call) error {
 	return c.raw(http.StatusCreated, reply)
 }
 
-// sendOne sends a message, and waits for its acknowledgement. A message without a timestamp gets the current time.
-func (c *call) sendOne(q *wire.SendMessages, m wire.Message) (_ broker.Outcome, err error) {
-	m.OriginTimestamp = cmp.Or(m.OriginTimestamp, uint64(c.g.cfg.Broker.Now().UnixMicro()))
-	memory := gateway.GetBuffer(wire.BatchHeaderSize + wire.MessageSize(&m))
+func sizeOfMessages(messages []wire.Message) (size int) {
+	for i := range messages {
+		size += wire.MessageSize(&messages[i])
+	}
+	return size
+}
+
+// sendBatch sends messages, and waits for their acknowledgement. A message without a timestamp gets the current time.
+func (c *call) sendBatch(q *wire.SendMessages, messages ...wire.Message) (_ broker.Outcome, err error) {
+	now := uint64(c.g.cfg.Broker.Now().UnixMicro())
+	for i := range messages {
+		messages[i].OriginTimestamp = cmp.Or(messages[i].OriginTimestamp, now)
+	}
+	memory := gateway.GetBuffer(wire.BatchHeaderSize + sizeOfMessages(messages))
 	done := make(answer, 1)
-	q.Batch, err = wire.BuildBatch(memory.B[:0], []wire.Message{m})
+	q.Batch, err = wire.BuildBatch(memory.B[:0], messages)
 	if err == nil {
 		err = c.within(nil, func(b *broker.Conn) error { return b.Send(q, memory, 0, done) })
 	}

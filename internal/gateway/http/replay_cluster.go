@@ -107,16 +107,16 @@ func (r replayCluster) Poll(_ context.Context, t replay.Topic, at replay.Cursor)
 }
 
 // Send implements [replay.Cluster].
-func (r replayCluster) Send(_ context.Context, t replay.Topic, to wire.Partitioning, m wire.Message) error {
+func (r replayCluster) Send(_ context.Context, t replay.Topic, to wire.Partitioning, messages []wire.Message) error {
 	c := r.c
 	buckets := c.consumerQuota // which are all those of the user
 	if buckets != nil {
-		err := c.client.broker.AwaitQuota(c.r.Context(), buckets, quota.ProducerByteRate, wire.MessageSize(&m))
+		err := c.client.broker.AwaitQuota(c.r.Context(), buckets, quota.ProducerByteRate, sizeOfMessages(messages))
 		if err != nil {
 			return err
 		}
 	}
-	_, err := c.sendOne(&wire.SendMessages{Stream: t.Stream, Topic: t.Topic, Partitioning: to}, m)
+	_, err := c.sendBatch(&wire.SendMessages{Stream: t.Stream, Topic: t.Topic, Partitioning: to}, messages...)
 	return err
 }
 

@@ -31,8 +31,8 @@ type Cluster interface {
 	FindByID(ctx context.Context, stream, topic uint32) (Topic, error)
 	// Poll returns records that the caller may keep.
 	Poll(ctx context.Context, t Topic, at Cursor) ([]wire.MessageView, error)
-	// Send returns once the record is acknowledged.
-	Send(ctx context.Context, t Topic, to wire.Partitioning, m wire.Message) error
+	// Send returns once the records, which form one batch, are acknowledged.
+	Send(ctx context.Context, t Topic, to wire.Partitioning, messages []wire.Message) error
 	// Commit makes a consumer continue at the offset next.
 	Commit(ctx context.Context, t Topic, consumer wire.Consumer, partition uint32, next uint64) error
 	// SampleKeys reads the newest keys. unread is the error of a partition that is missing from the sample.

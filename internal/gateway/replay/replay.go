@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +14,7 @@ const (
 	// DefaultConsumer records the progress unless the user names another.
 	DefaultConsumer = "dead-letter-replay"
 	// PollCount is the number of dead letters that one poll asks for.
-	PollCount = 100
+	PollCount = 1000
 )
 
 // Config describes a replay. Its functions are optional.
@@ -39,16 +40,20 @@ type Config struct {
 // Counts has the number of records, and of those among them that lose their delivery time.
 type Counts struct{ Records, Released uint64 }
 
-func (n *Counts) add(m *wire.MessageView) {
+func (n *Counts) add(released bool) {
 	n.Records++
-	headers, err := m.Headers()
-	if err != nil || !deadletter.NeverDelivered(headers) {
-		return
-	}
-	_, readable := deliveryTime(m)
-	if !readable {
+	if released {
 		n.Released++
 	}
+}
+
+func isReleased(m *wire.MessageView) bool {
+	headers, err := m.Headers()
+	if err != nil || !deadletter.NeverDelivered(headers) {
+		return false
+	}
+	_, readable := deliveryTime(m)
+	return !readable
 }
 
 // Result is what a replay has sent, or would send.
@@ -56,6 +61,11 @@ type Result struct {
 	Counts
 
 	Topics map[string]uint64 // records by the path of their destination
+}
+
+func (r *Result) count(l *letter) {
+	r.add(l.released)
+	r.Topics[l.to.Path]++
 }
 
 // replayer is the state of one replay.
@@ -68,6 +78,8 @@ type replayer struct {
 	samples   map[string]keySample         // by the path of the destination
 	mayCommit bool                         // see checkCommit
 	warned    map[string]bool
+	announced map[string]bool // the paths that OnDestination has got
+	batch     batch
 	result    Result
 
 	warnedOfDistance bool
@@ -76,26 +88,22 @@ type replayer struct {
 // Count reads the dead letters that Run would send. It does not check that they can be sent.
 func Count(ctx context.Context, cluster Cluster, cfg Config) (n Counts, _ error) {
 	err := cfg.eachLetter(ctx, cluster, func(_ uint32, m *wire.MessageView) error {
-		n.add(m)
+		n.add(isReleased(m))
 		return nil
 	})
 	return n, err
 }
 
 // Run replays the dead letters, and stops at the first that it cannot send. The result is valid after an error too. When ctx ends, Run
-// finishes the current record, so the cluster must bound the time of a send and of a commit.
+// finishes the current batch, so the cluster must bound the time of a send and of a commit.
 func Run(ctx context.Context, cluster Cluster, cfg Config) (Result, error) {
 	r := &replayer{
 		Config: cfg, cluster: cluster, named: map[[2]string]Topic{}, sources: map[deadletter.TopicID]Topic{},
 		samples: map[string]keySample{}, warned: map[string]bool{}, result: Result{Topics: map[string]uint64{}},
+		announced: map[string]bool{}, batch: batch{limit: 1},
 	}
-	err := cfg.eachLetter(ctx, cluster, func(partition uint32, m *wire.MessageView) error {
-		err := r.replayLetter(ctx, partition, m)
-		if err != nil {
-			return fmt.Errorf("partition %d, offset %d: %w", partition, m.Offset, err)
-		}
-		return nil
-	})
+	err := cfg.eachLetter(ctx, cluster, func(partition uint32, m *wire.MessageView) error { return r.add(ctx, partition, m) })
+	err = cmp.Or(r.flush(ctx), err) // the batch precedes the letter that has failed
 	return r.result, err
 }
 
@@ -132,32 +140,40 @@ func (c *Config) eachLetter(ctx context.Context, cluster Cluster, visit func(par
 	return nil
 }
 
-func (r *replayer) replayLetter(ctx context.Context, partition uint32, letter *wire.MessageView) error {
-	message, to, partitioning, err := r.restore(ctx, letter)
-	if err != nil {
-		return err
-	}
-	if r.result.Topics[to.Path] == 0 && r.OnDestination != nil {
-		r.OnDestination(to)
-	}
-	if !r.DryRun {
-		err = r.checkCommit(ctx, partition, letter.Offset)
+// add puts a dead letter into the batch, and sends that if it is full.
+func (r *replayer) add(ctx context.Context, partition uint32, m *wire.MessageView) error {
+	if partition != r.batch.partition {
+		err := r.flush(ctx)
 		if err != nil {
 			return err
 		}
-		ctx := context.WithoutCancel(ctx) // nothing may separate the send from the commit
-		err = r.cluster.Send(ctx, to, partitioning, message)
-		if err != nil {
-			return fmt.Errorf("send to %s: %w", to.Name, err)
-		}
-		err = r.cluster.Commit(ctx, r.Letters, r.consumer(), partition, letter.Offset+1)
-		if err != nil {
-			return fmt.Errorf("the message was sent, but committing its offset failed, so the next run sends it again: %w", err)
-		}
+		r.batch.partition = partition
 	}
-	r.result.add(letter)
-	r.result.Topics[to.Path]++
+	l, err := r.prepare(ctx, partition, m)
+	switch {
+	case err != nil:
+		return fmt.Errorf("partition %d, offset %d: %w", partition, m.Offset, err)
+	case r.DryRun:
+		r.result.count(l)
+	case r.batch.add(l):
+		return r.flush(ctx)
+	}
 	return nil
+}
+
+func (r *replayer) prepare(ctx context.Context, partition uint32, m *wire.MessageView) (*letter, error) {
+	message, to, partitioning, err := r.restore(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	if !r.announced[to.Path] && r.OnDestination != nil {
+		r.OnDestination(to)
+	}
+	r.announced[to.Path] = true
+	if !r.DryRun {
+		err = r.checkCommit(ctx, partition, m.Offset)
+	}
+	return &letter{offset: m.Offset, released: isReleased(m), message: message, to: to, partitioning: partitioning}, err
 }
 
 // checkCommit commits the position before the first message. A replay that cannot commit would send that message again in each run.

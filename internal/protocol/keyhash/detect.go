@@ -9,9 +9,10 @@ import (
 
 // Detection maps keys to partitions as a sample suggests. It is immutable.
 type Detection struct {
-	hashes []Hash // that may be in use
-	count  uint32
-	live   map[string][]uint32 // the partitions, in ascending order, in which a key has a value
+	hashes   []Hash // that may be in use
+	count    uint32
+	fallback Hash
+	live     map[string][]uint32 // the partitions, in ascending order, in which a key has a value
 
 	// Guess says why the sample is too little evidence for the hash, or is empty.
 	Guess string
@@ -40,7 +41,14 @@ func Fallback(inKafkaStream bool) Hash {
 // that explains all other keys, starting with fallback. A key in the sample thus stays in its partition, whichever fallback it was
 // written with.
 func (s *Sample) Detect(count uint32, fallback Hash) *Detection {
-	d := &Detection{count: count, hashes: []Hash{fallback}, live: map[string][]uint32{}}
+	if s.detected == nil || s.detected.count != count || s.detected.fallback != fallback {
+		s.detected = s.detect(count, fallback)
+	}
+	return s.detected
+}
+
+func (s *Sample) detect(count uint32, fallback Hash) *Detection {
+	d := &Detection{count: count, fallback: fallback, hashes: []Hash{fallback}, live: map[string][]uint32{}}
 	for at, live := range s.live {
 		if live {
 			d.live[at.key] = append(d.live[at.key], at.partition)
@@ -88,12 +96,12 @@ func (d *Detection) Partition(key []byte, tombstone bool) (uint32, error) {
 // Partition is like [Detection.Partition] for a topic of Iggy's clients. Their keys are mostly not stored, so a few keys that fit another
 // hash are taken for chance.
 func (s *Sample) Partition(key []byte, tombstone bool, count uint32) (uint32, error) {
-	d := s.Detect(count, Iggy)
+	d := *s.Detect(count, Iggy)
 	if !s.HasKafkaKeys() && d.hashes[0] != Iggy {
 		partition := d.hashes[0].Partition(key, count)
 		disagrees := func(h Hash) bool { return h.Partition(key, count) != partition }
 		if len(s.other) < minKeys || slices.ContainsFunc(matching(kafkaHashes, s.other, count), disagrees) {
-			d.hashes[0] = Iggy
+			d.hashes = []Hash{Iggy}
 		}
 	}
 	return d.Partition(key, tombstone)

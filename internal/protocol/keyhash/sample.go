@@ -35,6 +35,7 @@ func SamplePartitions(topic *wire.TopicDetails) (ids []uint32) {
 type Sample struct {
 	kafka, other []location
 	live         map[location]bool // the newest message is not a tombstone
+	detected     *Detection        // the last result of Detect, which a replay asks for with each record
 }
 
 type location struct {
@@ -59,6 +60,7 @@ func (s *Sample) Add(partition uint32, m *wire.MessageView) {
 		s.live = map[location]bool{}
 	}
 	s.live[at] = !record.Tombstone()
+	s.detected = nil
 }
 
 // HasKafkaKeys reports whether a Kafka producer has written one of the keys.
