@@ -34,7 +34,8 @@ type Local struct {
 	catalog     *metadata.Catalog // that config is from
 	config      share.Config
 	allowDelays bool
-	wallOffset  int64 // the minimum offset of the wall clock from now with which a current delay was computed, in µs
+	heldUntil   uint64 // wall time; see metadata.Catalog.DeliveriesHeldUntil
+	wallOffset  int64  // the minimum offset of the wall clock from now with which a current delay was computed, in µs
 	dispatcher  *share.Dispatcher
 	now         uint64 // monotonic µs, at enter
 	charged     int64  // to the memory account
@@ -82,12 +83,13 @@ func (q *Local) enter() error {
 func (q *Local) refresh() error {
 	s := q.s
 	if cat := s.cfg.Store.Catalog(); cat != q.catalog {
-		_, queue := findQueue(q.part.Key, cat, q.lease.Queue)
+		topic, queue := findQueue(q.part.Key, cat, q.lease.Queue)
 		if queue == nil {
 			return missingQueue(q.part.Key, cat, q.lease.Queue)
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 		q.allowDelays = queue.Settings.AllowDelays
+		q.heldUntil = cat.DeliveriesHeldUntil(topic)
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)
 	if !ok || q.part.Deleted() || s.tasks.Context().Err() != nil {
@@ -125,6 +127,9 @@ func (q *Local) leave() {
 	if q.now < q.pausedUntil {
 		q.schedule(q.pausedUntil)
 	}
+	if q.heldUntil != wire.Never && q.held() { // no entry marks the end of a lease
+		q.schedule(q.now + microseconds(time.Second))
+	}
 	if at, ok := q.dispatcher.NextDue(); ok {
 		q.schedule(at)
 	}
@@ -150,6 +155,9 @@ func (q *Local) recheck() {
 		q.leave()
 	}
 }
+
+// held reports whether a restore or a recovery of the topic holds the deliveries.
+func (q *Local) held() bool { return q.heldUntil != 0 && q.heldUntil > q.s.cfg.Clock.Now() }
 
 func (q *Local) available() bool {
 	paused := q.now < q.pausedUntil || q.loading != nil && !q.loading.Ended() || q.overdue.pending() || q.suspended()

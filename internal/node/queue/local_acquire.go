@@ -156,7 +156,7 @@ func (a *localAcquisition) run(ctx context.Context, budget *store.Budget) (err e
 		if scan {
 			err = a.indexKeys(ctx, next.Head(keysPerRead))
 			a.scans++
-			a.full = a.Count > 0 && a.scans >= maxIdleScans || a.q.suspended()
+			a.full = a.full || a.Count > 0 && a.scans >= maxIdleScans
 		} else {
 			a.scans, err = 0, a.lockMessages(ctx, next)
 		}
@@ -207,7 +207,10 @@ func (a *localAcquisition) indexKeys(ctx context.Context, s share.Span) error {
 			keys = append(keys, share.Key{Offset: m.Offset, Hash: xxh3.Hash(key), Present: key != nil})
 		}
 	}
-	return a.applyRead(func(d *share.Dispatcher) { d.Index(share.Span{From: s.From, To: a.reader.result.Next}, keys) })
+	return a.applyRead(func(d *share.Dispatcher) {
+		d.Index(share.Span{From: s.From, To: a.reader.result.Next}, keys)
+		a.full = a.q.suspended()
+	})
 }
 
 func (a *localAcquisition) lockMessages(ctx context.Context, s share.Span) error {

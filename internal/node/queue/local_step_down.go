@@ -14,9 +14,10 @@ const logLocksWait = time.Second
 // slowDiskLocksWait replaces logLocksWait on a slow disk, whose detection has already taken half of the stall bound.
 const slowDiskLocksWait = 200 * time.Millisecond
 
-// suspended reports whether the term is about to end. The queue then takes acknowledgements, but starts no delivery.
+// suspended reports whether the term is about to end, or a restore holds the queue. It then takes acknowledgements, but starts no delivery.
+// It requires q.mu.
 func (q *Local) suspended() bool {
-	return q.part.SteppingDown() || q.s.stopping.Load()
+	return q.held() || q.part.SteppingDown() || q.s.stopping.Load()
 }
 
 // Suspend ends all deliveries and logs the locks, so that workers keep their messages across a restart of this node.

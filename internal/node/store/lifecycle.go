@@ -258,6 +258,11 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
 }
 
+func (p *Partition) paused() bool {
+	t, _, exists := p.find(p.store.Catalog())
+	return exists && t.PausedUntil() != 0 && t.PausedUntil() > p.store.cfg.Clock.Now()
+}
+
 func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {
 	part.machine = partition.New(partition.Config{
 		Stream: part.Stream, Topic: part.Topic, Partition: part.ID, Clock: s.cfg.Clock, FirstOffset: mp.First, Mirrored: mp.Mirrored,
@@ -275,6 +280,7 @@ func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metada
 		},
 		OnRetentionDue: part.Recheck, OnProgress: part.notifyWatcher, Shares: shareHost{part},
 		OnRecordLost: part.reportLostRecord, OnMarkerLost: part.reportLostMarker, AdmitBytes: part.admitBytes,
+		Paused:       part.paused,
 		OnSuperseded: func() { task.Signal(s.superseded) },
 		Supports:     func(f partition.Feature) bool { return s.Catalog().Supports(partitionFeatures[f]) },
 	})

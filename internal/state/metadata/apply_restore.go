@@ -107,7 +107,7 @@ func (t *Topic) WithSuspendedLimits() *Topic {
 type RestoreTopic struct {
 	// Stream of the topic; it is made when it is missing. Its topics do not count.
 	Stream Stream
-	// Topic is nil for a stream without any. One that is there gets these options.
+	// Topic is nil for a stream without any. One that is there gets these options. See also [OptPaused] and [OptReplaces].
 	Topic *Topic
 	// AfterTerm is a term that the original partitions had reached. The new ones begin in a later one. It needs [ImportedObjects]; 0 = none.
 	AfterTerm uint32
@@ -239,19 +239,29 @@ func (o *RestoreTopic) apply(c *change) wire.ErrorCode {
 		c.catalog.topicCount++
 		c.catalog.partitionCount += len(next.Partitions)
 		c.catalog.groupCount += len(next.groups)
+	case o.exchanges(c, t, other):
+		return o.exchange(c, s, t, other)
 	case t != other, t.CreatedAt != o.Topic.CreatedAt, len(t.Partitions) != len(o.Topic.Partitions):
 		return wire.ErrTopicNameAlreadyExists
 	case t.ReadOnly():
 		return command.ErrMirrorTopic
+	case o.Topic.PauseID() != "" && c.catalog.Supports(ExchangedTopics):
+		return o.pause(c, s, t)
 	case t.Tiered() && !o.Topic.Tiered(): // that would delete the offloaded messages
 		return wire.ErrInvalidOptionValue
 	default:
-		next = *t
-		next.Explicit, next.Derived, next.Config = o.Topic.Explicit, o.Topic.Derived, o.Topic.Config
-		next.Kafka.Settings = o.Topic.Kafka.Settings
+		next = o.withOptions(t)
 	}
 	c.putStream(s.with(&next))
 	return 0
+}
+
+// withOptions returns an existing topic with the entry's options.
+func (o *RestoreTopic) withOptions(t *Topic) Topic {
+	next := *t
+	next.Explicit, next.Derived, next.Config = o.Topic.Explicit, o.Topic.Derived, o.Topic.Config
+	next.Kafka.Settings = o.Topic.Kafka.Settings
+	return next
 }
 
 // RestoreAction returns what the body of an [OpRestoreTopic] does to its topic; named is false if it has none or is malformed.

@@ -30,6 +30,13 @@ func (t *Topic) WithOptions(explicit, derived wire.Options) *Topic {
 	return &next
 }
 
+// OnTopic returns the queue with t as its only topic.
+func (q *Queue) OnTopic(t *Topic) Queue {
+	next := *q
+	next.topics = []topicRef{{t.Stream, t.ID}}
+	return next
+}
+
 // WithAccess returns the user with these permissions and tokens.
 func (u *User) WithAccess(p *wire.Permissions, tokens []*Token) *User {
 	next := *u

@@ -324,6 +324,9 @@ const (
 
 	// A node counts the links that have attached a session, when it is asked for a client's links. An older node would deny them.
 	AttachedLinks Feature = 15
+
+	// A topic can be paused, and exchange its names with a restored one. An older node would accept sends, and refuse the exchange.
+	ExchangedTopics Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

@@ -57,6 +57,9 @@ type Config struct {
 	// Supports reports whether all replicas understand a feature. On the shard's goroutine; it must not block. Nil = none.
 	Supports func(Feature) bool
 
+	// Paused reports whether producers must retry later. On the shard's goroutine; it must not block. Nil = never.
+	Paused func() bool
+
 	// Keys encrypt what is admitted. Nil = none.
 	Keys *record.Keys
 
@@ -414,6 +417,10 @@ func (p *Replica) admitSend(s *Send) []byte {
 			return nil
 		}
 	}
+	if p.pauses(s) {
+		s.Fail(replica.ErrNotAdmitted)
+		return nil
+	}
 	if !p.admitProducer(s) {
 		return nil
 	}
@@ -437,6 +444,12 @@ func (p *Replica) admitSend(s *Send) []byte {
 	p.admitNext += uint64(s.count)
 	p.admitTime = now
 	return s.Batch
+}
+
+// pauses reports whether a send must wait for the end of a pause. An open transaction may continue, so that it can end. The check is
+// part of the admission, so once a later entry is committed and no transaction is open, the partition's end is final.
+func (p *Replica) pauses(s *Send) bool {
+	return p.cfg.Paused != nil && p.cfg.Paused() && !p.continuesTransaction(s)
 }
 
 // completeDuplicate answers a send that was committed before.

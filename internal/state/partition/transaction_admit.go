@@ -57,6 +57,12 @@ func (p *Replica) admittedStanding(id int64) (s standing, forgotten uint64) {
 	return s, forgotten
 }
 
+// continuesTransaction reports whether a send belongs to a transaction that is open in this partition.
+func (p *Replica) continuesTransaction(s *Send) bool {
+	standing, _ := p.admittedStanding(s.Grant.Producer.ID)
+	return s.Grant.Number != 0 && standing.open == s.Grant.Number
+}
+
 // admitGrant decides whether a grant permits a write, and returns the producer's standing after that write.
 func (p *Replica) admitGrant(g txn.Grant) (standing, wire.ErrorCode) {
 	if g.Producer.ID < 0 || g.Producer.Epoch < 0 {

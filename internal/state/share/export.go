@@ -37,6 +37,17 @@ func (p *Progress) Merge(other Progress, from uint64) {
 	p.ranges = merged
 }
 
+// Followed returns the progress in a log that has the offsets of p below end, and then those of later, raised by end.
+func (p *Progress) Followed(end uint64, later Progress) (out Progress) {
+	for s, state := range p.ranges.within(Span{0, end}) {
+		out.ranges.set(s, state)
+	}
+	for _, r := range later.ranges {
+		out.ranges.set(Span{r.From + end, min(r.To, noEnd-end) + end}, r.value)
+	}
+	return out
+}
+
 // Frontier returns the offset from which no message has been delivered or finished.
 func (p *Progress) Frontier() uint64 { return p.ranges[len(p.ranges)-1].From }
 
