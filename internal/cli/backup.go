@@ -18,6 +18,7 @@ type backupCmd struct {
 	List    backupListCmd    `cmd:"" name:"list" help:"List the backups in a directory or S3 bucket, or the topics of one."`
 	Verify  backupVerifyCmd  `cmd:"" name:"verify" help:"Read a backup and verify its checksums."`
 	Restore backupRestoreCmd `cmd:"" name:"restore" help:"Restore a backup into an empty cluster of any size, or one topic into a running cluster."`
+	Recover backupRecoverCmd `cmd:"" name:"recover" help:"Recover a deleted topic and merge it with the recreated one, while its applications run."`
 	Prune   backupPruneCmd   `cmd:"" name:"prune" help:"Delete old backups, and the files that no other backup needs."`
 }
 

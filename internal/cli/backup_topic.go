@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/cli/output"
 	"github.com/whippetmq/whippet/internal/ops/backup"
+	"github.com/whippetmq/whippet/wire"
 )
 
 type backupTopicView struct {
@@ -48,7 +49,7 @@ func (c *backupListCmd) listTopics(inv *invocation, v *backup.Vault) error {
 // topicRestoreFlags are the flags of "backup restore" that restore one topic.
 type topicRestoreFlags struct {
 	Topic         *string     `name:"topic" placeholder:"NAME" help:"Restore only this topic, into any running cluster, from the newest backup that has it."`
-	As            *string     `name:"as" placeholder:"NAME" help:"Give that topic a new name. Groups then get no offsets."`
+	As            *string     `name:"as" placeholder:"NAME" help:"Give that topic a new name. It then has no queues, and groups get no offsets."`
 	Configs       optionPairs `name:"topic-config" short:"c" aliases:"config" sep:"none" placeholder:"KEY=VALUE" help:"Override a config of that topic, such as retention.ms=-1. Repeatable."`
 	Rate          *string     `name:"rate" placeholder:"SIZE" help:"Maximum bytes per second to write to that topic, or unlimited. Default: 64MiB."`
 	AllowDeletion bool        `name:"allow-deletion" help:"Restore that topic although its retention deletes records at once."`
@@ -72,15 +73,19 @@ func (c *backupRestoreCmd) topicOptions() (o backup.TopicOptions, err error) {
 		Topic: *c.Topic, As: *cmp.Or(c.As, new("")), Backup: c.Backup,
 		SkipTiering: c.NoTiering, SkipCorruption: c.BehindDamage, AllowDeletion: c.AllowDeletion, AllowLoss: c.AllowLoss, Force: c.Force,
 	}
-	if at := slices.IndexFunc(c.Configs, func(pair string) bool { return !strings.Contains(pair, "=") }); at >= 0 {
-		return o, badUsage("--config %q is not KEY=VALUE", c.Configs[at])
-	}
-	o.Configs, err = c.Configs.options()
+	o.Configs, err = parseTopicConfigs(c.Configs)
 	if err != nil {
 		return o, err
 	}
 	o.Rate, err = parseBackupRate(*cmp.Or(c.Rate, new("64MiB")))
 	return o, err
+}
+
+func parseTopicConfigs(pairs optionPairs) (wire.Options, error) {
+	if at := slices.IndexFunc(pairs, func(pair string) bool { return !strings.Contains(pair, "=") }); at >= 0 {
+		return nil, badUsage("--config %q is not KEY=VALUE", pairs[at])
+	}
+	return pairs.options()
 }
 
 type restoredTopicView struct {
@@ -123,7 +128,9 @@ func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
 	for _, warning := range plan.Warnings {
 		inv.warn("%s", warning)
 	}
+	shown := len(plan.Warnings)
 	err = plan.Run(inv.ctx)
+	inv.warnOfEffects(plan.Warnings[shown:])
 	if len(plan.KeptOffsets) > 0 {
 		inv.warn("these groups keep the offsets that they have committed in the new topic: %s", strings.Join(plan.KeptOffsets, ", "))
 	}
@@ -135,6 +142,9 @@ func (c *backupRestoreCmd) restoreTopic(inv *invocation) error {
 	}
 	view := restoredTopicView{m.ID, m.Began.UnixMicro(), plan.Name, plan.Source.Partitions, plan.Source.Messages}
 	inv.out.Done(view, "Restored topic %s (%s, %s)", plan.Name, plural(uint64(view.Partitions), "partition"), plural(view.Messages, "record"))
+	if len(plan.Queues) > 0 {
+		inv.out.Line("Restored its queues with their progress: %s", strings.Join(plan.Queues, ", "))
+	}
 	return nil
 }
 
@@ -150,12 +160,24 @@ func (c *backupRestoreCmd) adviseAfterTopicLoss() string {
 func (c *backupRestoreCmd) explainTopicFailure(err error, advice string) error {
 	switch {
 	case errors.Is(err, backup.ErrAmbiguous):
-		advice = "Choose one by adding its ID after the location."
+		advice = "Choose one by adding its ID after the location.\n" +
+			`To merge a deleted topic with the recreated one, run "whippet backup recover LOCATION --topic TOPIC".`
 	case errors.Is(err, backup.ErrTopicExists):
-		advice = "Restore it under another name with --as NAME. To get the old name back, stop the applications,\n" +
-			`and first rename the existing topic with "whippet topic update TOPIC --name NEW".`
+		advice = "Restore it under another name with --as NAME.\n" +
+			`If it was deleted and recreated, "whippet backup recover LOCATION --topic TOPIC" merges the two.`
 	case errors.Is(err, backup.ErrWiderAccess):
 		advice = "Add the same denies for the new name, choose another name, or add --force."
+	default:
+		advice = adviseOnTopicPlan(err, advice)
+	}
+	return &advisedError{failed(needsRights(err), "restore topic %s", *c.Topic).Error(), advice}
+}
+
+// adviseOnTopicPlan has the remedies that a restore and a recovery share.
+func adviseOnTopicPlan(err error, advice string) string {
+	switch {
+	case errors.Is(err, backup.ErrLosesDelays):
+		advice = `Allow them with "whippet queue update TOPIC QUEUE --allow-delays", and repeat the command.`
 	case errors.Is(err, backup.ErrRetention):
 		advice = "To keep them, add --config retention.ms=-1; for a size limit, retention.bytes=-1 or max_topic_size=unlimited.\n" +
 			"To allow their deletion, add --allow-deletion."
@@ -166,5 +188,5 @@ func (c *backupRestoreCmd) explainTopicFailure(err error, advice string) error {
 	case errors.Is(err, backup.ErrNoTopic):
 		advice = `"whippet backup list LOCATION ID" shows the topics of a backup.`
 	}
-	return &advisedError{failed(needsRights(err), "restore topic %s", *c.Topic).Error(), advice}
+	return advice
 }

@@ -111,6 +111,7 @@ var examples = []string{
 	"backup verify s3://backups/prod",
 	"backup restore s3://backups/prod",
 	"backup restore s3://backups/prod --topic orders",
+	"backup recover s3://backups/prod --topic orders",
 	"backup prune s3://backups/prod --keep 14",
 	"backup prune s3://backups/prod --keep-daily 7 --keep-weekly 4 --keep-monthly 12",
 

@@ -147,6 +147,10 @@ func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.Kafka
 		return refusal
 	}
 	if t, err := inv.conn.Topic(inv.ctx, client.ID(topics[at].StreamID), client.ID(topics[at].TopicID)); err == nil {
+		if backup.IsStaging(t.Derived) {
+			return &advisedError{fmt.Sprintf("topic %s is the read-only copy of an unfinished recovery", topics[at].Name),
+				`If "whippet backup recover" was interrupted, repeat it, or add --cancel.`}
+		}
 		if id, pending := backup.PendingRestore(t.Derived); pending {
 			return &advisedError{fmt.Sprintf("topic %s is read-only until it is restored from backup %s", topics[at].Name, id),
 				`If "whippet backup restore --topic" was interrupted, repeat it, or delete the topic.`}

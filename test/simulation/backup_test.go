@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -24,6 +25,23 @@ func TestSimulatedBackupOfASecondCluster(t *testing.T) {
 		}
 	}
 	t.Error("no run took a backup of the second cluster")
+}
+
+// A recreated topic is recovered beside its producer, while a node is killed at some point.
+func TestSimulatedTopicRecoveries(t *testing.T) {
+	if seedsChosen() || *planFlag != "" || testing.Short() {
+		t.Skip("-seed, -seeds, -plan or -short is set")
+	}
+	for seed := range uint32(3) {
+		plan := Plan{
+			Cluster: Cluster{Nodes: 3, Founders: 3}, Topics: []Topic{{Partitions: 1}},
+			Steps: []Step{{Row: topicRecoveryRow.name, At: 2000, Target: MetadataLeader, Seed: seed}},
+		}
+		trace := check(t, fmt.Sprint("topic-recovery-", seed), plan).Trace
+		if !slices.ContainsFunc(trace, func(line string) bool { return strings.Contains(line, "read the recovered topic: done") }) {
+			t.Errorf("seed %d: the recovered topic was not read", seed)
+		}
+	}
 }
 
 // Each kind of topic is deleted beside its workloads, and comes back through a failover.

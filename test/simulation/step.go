@@ -39,7 +39,7 @@ func allRows() []row {
 	return slices.Concat(actions, faults, idleClientRows, slowClientRows, mirrorRows, tieringRows, queueRows, badDiskRows, lastingDiskRows,
 		maintenanceRows, networkRows, pressureRows, guardRows,
 		[]row{reassignmentRow, lateRetryRow, corruptMarkerRow, diagnosisRow, standbyRow, redeploymentRow, topicRestoreRow, reclaimedMachineRow},
-		[]row{inodeShortageRow})
+		[]row{inodeShortageRow, topicRecoveryRow})
 }
 
 func findRow(name string) *row {

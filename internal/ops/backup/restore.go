@@ -183,7 +183,7 @@ func (r *restoring) topics(ctx context.Context, cat *metadata.Catalog, as func(*
 			if r.m.skipTiering {
 				t = t.WithoutTiering()
 			}
-			t := *as(t)
+			t := *as(t).WithoutPause() // the backup may have run during a recovery
 			t.Partitions = slices.Clone(t.Partitions)
 			op := metadata.RestoreTopic{Stream: *s, Topic: &t, FormerNames: cat.FormerKafkaNames(&t)}
 			for i := range t.Partitions {

@@ -26,9 +26,8 @@ func (r *TopicRestore) checkOwnAccess(ctx context.Context) error {
 
 // warnOfRevocations names the users whose permission ended with the deleted topic. A group is closed to a user who may not read all
 // topics in which it has offsets.
-func (r *TopicRestore) warnOfRevocations() {
+func (r *TopicRestore) warnOfRevocations(name string, future metadata.Resource) {
 	backup := r.source.catalog
-	future := r.futureResource(r.Name, r.stream)
 	var names []string
 	for u := range r.there.Users() {
 		was := backup.UserByName(u.Name)
@@ -38,7 +37,7 @@ func (r *TopicRestore) warnOfRevocations() {
 	}
 	if len(names) > 0 {
 		r.warn("these users may no longer read %s, nor share a Kafka group that gets offsets in it, until you grant that again: %s",
-			r.Name, strings.Join(names, ", "))
+			name, strings.Join(names, ", "))
 	}
 }
 
@@ -51,7 +50,7 @@ func (r *TopicRestore) checkAccess(context.Context) error {
 	oldName := r.Source.Name
 	acls := r.there.ACLs()
 	if oldName == r.Name {
-		r.warnOfRevocations()
+		r.warnOfRevocations(r.Name, r.futureResource(r.Name, r.stream))
 		return nil
 	}
 	var reasons []string

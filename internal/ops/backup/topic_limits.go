@@ -149,6 +149,7 @@ func (r *TopicRestore) remainingBytes(ctx context.Context) ([]int64, error) {
 			}
 			sizes[i] = p.bytesFrom(next)
 		}
+		sizes[i] += r.moreBytes[p.ID]
 		if r.topic.Tiering().Offloads() {
 			sizes[i] = min(sizes[i], metadata.MaxUploadBacklog)
 		}

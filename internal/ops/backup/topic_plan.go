@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/whippetmq/whippet/client"
@@ -54,7 +53,9 @@ type TopicRestore struct {
 	Name string
 	// Resumes means that an interrupted restore has created the topic.
 	Resumes bool
-	// Warnings are for the operator.
+	// Queues are the names of the queues that it gets.
+	Queues []string
+	// Warnings are for the operator. Run may add some.
 	Warnings []string
 	// KeptOffsets are the sorted names of the consumers that had committed in the new topic before Run restored their offsets.
 	KeptOffsets []string
@@ -66,8 +67,11 @@ type TopicRestore struct {
 	there   *metadata.Catalog // the cluster's, as last read
 	stream  string            // of the new topic
 	topic   *metadata.Topic   // as it is to be in the end, except for its ids
-	// offsets are those to restore, by partition.
+	mark    string            // its [metadata.OptImportPending]
+	// offsets are those of the backup, by partition.
 	offsets map[uint32][]wire.RestoredOffset
+	// moreBytes is what each partition gets besides the backup.
+	moreBytes map[uint32]int64
 }
 
 // PlanTopicRestore chooses the backup, and checks all that can be known in advance. It changes nothing.
@@ -80,7 +84,7 @@ func PlanTopicRestore(ctx context.Context, c *client.Client, v *Vault, o TopicOp
 	r := &TopicRestore{options: o, client: c, vault: v}
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.chooseSource, r.buildTopic, r.overrideConfigs, r.selectPartitions,
-		r.checkName, r.checkOwnAccess, r.checkAccess, r.checkRetention, r.checkSpace,
+		r.checkName, r.planConsumers, r.checkOwnAccess, r.checkAccess, r.checkRetention, r.checkSpace,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, err
@@ -162,8 +166,9 @@ func (r *TopicRestore) buildTopic(context.Context) error {
 	case !metadata.ValidKafkaName(r.Name), metadata.ReservedKafkaName(r.Name):
 		return fmt.Errorf("%s cannot be the Kafka name of a new topic", r.Name)
 	}
-	t := *old
+	t := *old.WithoutPause()
 	t.Kafka.Name = r.Name
+	t.Derived = t.Derived.Delete(metadata.OptReplaces)
 	r.stream = cat.StreamByID(old.Stream).Name
 	if r.Name != oldName {
 		r.stream, t.Name = locate(r.there, r.Name)
@@ -176,14 +181,7 @@ func (r *TopicRestore) buildTopic(context.Context) error {
 	if !r.there.SameCluster(cat) {
 		r.warn("backup %s is from another cluster, whose ACLs are not restored", r.source.manifest.ID)
 	}
-	if queues := old.Subscriptions(); len(queues) > 0 {
-		names := make([]string, len(queues))
-		for i, s := range queues {
-			names[i] = s.Queue
-		}
-		r.warn("the topic's queues are not restored: %s. A new queue does not know which jobs were finished, so choose where it starts "+
-			`with "whippet queue reset"`, strings.Join(names, ", "))
-	}
+	r.mark = r.source.mark()
 	r.topic = &t
 	return nil
 }
@@ -246,9 +244,7 @@ func (r *TopicRestore) selectPartitions(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.Name == r.Source.Name {
-			r.offsets[p.ID] = slices.DeleteFunc(offsets, func(o wire.RestoredOffset) bool { return o.Kind == wire.ConsumerQueue })
-		}
+		r.offsets[p.ID] = offsets
 		p.Offsets = nil
 		p.SealedOffsets = nil
 	}
@@ -259,6 +255,18 @@ func (r *TopicRestore) selectPartitions(ctx context.Context) error {
 	}
 	if r.options.SkipCorruption {
 		return SkipCorruption(ctx, r.vault, &m)
+	}
+	return nil
+}
+
+// planConsumers leaves a copy under another name without offsets and queues: their workers would do the jobs of both topics.
+func (r *TopicRestore) planConsumers(ctx context.Context) error {
+	if r.Name == r.Source.Name {
+		return r.planQueues(ctx)
+	}
+	r.offsets = nil
+	if len(r.source.topic.Subscriptions()) > 0 {
+		r.warn("the topic's queues are restored only under its own name")
 	}
 	return nil
 }
@@ -279,7 +287,7 @@ func (r *TopicRestore) checkName(context.Context) error {
 	switch id, pending := PendingRestore(t.Derived); {
 	case !pending:
 		return fmt.Errorf("%w: topic %s exists", ErrTopicExists, t.Kafka.Name)
-	case markOfTopic(t.Derived) != r.source.mark(), len(t.Partitions) != len(r.Backup.Partitions):
+	case markOfTopic(t.Derived) != r.mark, len(t.Partitions) != len(r.Backup.Partitions):
 		return fmt.Errorf("topic %s is another unfinished restore, from backup %s: repeat that one, or delete the topic", t.Kafka.Name, id)
 	}
 	for i, mp := range t.Partitions {

@@ -77,7 +77,7 @@ func (r *TopicRestore) checkCreated(sent *metadata.Topic) error {
 // pendingTopic returns the entry that creates the topic with free ids.
 func (r *TopicRestore) pendingTopic() *metadata.RestoreTopic {
 	s := r.streamNamed(r.stream)
-	mark := wire.Options{{Key: metadata.OptImportPending, Value: wire.StringValue(r.source.mark())}}
+	mark := wire.Options{{Key: metadata.OptImportPending, Value: wire.StringValue(r.mark)}}
 	t := r.topic.WithSuspendedLimits().WithOptions(nil, mark)
 	t.Stream = s.ID
 	t.ID = freeTopicID(s)
@@ -93,14 +93,14 @@ func (r *TopicRestore) pendingTopic() *metadata.RestoreTopic {
 // fill pins the topic for all of its requests: if it is deleted, the next new topic gets its id.
 func (r *TopicRestore) fill(ctx context.Context) error {
 	created := r.existing()
-	ctx, err := r.client.Pin(ctx, wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(created.Stream), Topic: wire.ID(created.ID)})
+	ctx, err := pinTopic(ctx, r.client, created)
 	if err != nil {
 		return err
 	}
 	if _, _, err := r.reread(ctx, created); err != nil {
 		return err
 	}
-	w, err := r.newWriter(ctx, created)
+	w, err := r.newWriter(ctx, created, (*restoring).findEnd)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,9 @@ func (r *TopicRestore) reread(ctx context.Context, was *metadata.Topic) (*metada
 }
 
 // newWriter points the backup's partitions at the new topic, and finds where an earlier run has stopped.
-func (r *TopicRestore) newWriter(ctx context.Context, t *metadata.Topic) (*restoring, error) {
+func (r *TopicRestore) newWriter(
+	ctx context.Context, t *metadata.Topic, findEnd func(*restoring, context.Context, *Partition) error,
+) (*restoring, error) {
 	for i := range r.Backup.Partitions {
 		r.Backup.Partitions[i].Stream = t.Stream
 		r.Backup.Partitions[i].Topic = t.ID
@@ -151,7 +153,7 @@ func (r *TopicRestore) newWriter(ctx context.Context, t *metadata.Topic) (*resto
 	for i := range r.Backup.Partitions {
 		p := &r.Backup.Partitions[i]
 		if r.Resumes {
-			if err := w.findEnd(ctx, p); err != nil {
+			if err := findEnd(w, ctx, p); err != nil {
 				return nil, fmt.Errorf("partition %d: %w", p.ID, err)
 			}
 		}
@@ -170,22 +172,33 @@ func (r *TopicRestore) newWriter(ctx context.Context, t *metadata.Topic) (*resto
 
 // checkEnds reads the ends back: a partition that was finished early may have lost messages since, with its replicas.
 func (r *TopicRestore) checkEnds(ctx context.Context, w *restoring) error {
+	return r.eachPartition(ctx, atOnce, func(ctx context.Context, p *Partition) error {
+		next, err := w.append(ctx, p, wire.RestoreMessages{})
+		if err == nil && next != p.Next {
+			return errForeignMessages
+		}
+		return err
+	})
+}
+
+// eachPartition visits the partitions of the backup, up to limit at a time.
+func (r *TopicRestore) eachPartition(ctx context.Context, limit int, visit func(context.Context, *Partition) error) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(atOnce)
+	g.SetLimit(limit)
 	for i := range r.Backup.Partitions {
 		g.Go(func() error {
 			p := &r.Backup.Partitions[i]
-			next, err := w.append(ctx, p, wire.RestoreMessages{})
-			if err == nil && next != p.Next {
-				return errForeignMessages
+			err := visit(ctx, p)
+			if err != nil {
+				return fmt.Errorf("partition %d: %w", p.ID, err)
 			}
-			return err
+			return nil
 		})
 	}
 	return g.Wait()
 }
 
-// finish restores the offsets, and then the limits: what a consumer has not read may be kept for it.
+// finish restores the offsets and the queues, and then the limits: what a consumer has not read may be kept for it.
 func (r *TopicRestore) finish(ctx context.Context, w *restoring, created *metadata.Topic) error {
 	s, t, err := r.reread(ctx, created)
 	if err != nil || !t.ImportPending() {
@@ -194,14 +207,29 @@ func (r *TopicRestore) finish(ctx context.Context, w *restoring, created *metada
 	if err := r.restoreMissingOffsets(ctx, w, t); err != nil {
 		return fmt.Errorf("offsets: %w", err)
 	}
-	final := *t
+	if err := r.restoreQueues(ctx, t); err != nil {
+		return err
+	}
+	if err := r.client.RestoreTopic(ctx, (&metadata.RestoreTopic{Stream: *s, Topic: r.withFinalOptions(t)}).Append(nil)); err != nil {
+		return fmt.Errorf("apply the topic's configs: %w", err)
+	}
+	if len(r.Queues) == 0 {
+		return nil
+	}
+	_, t, err = r.reread(ctx, created)
+	if err == nil { // the restore has succeeded in any case
+		r.warnOfDeadLetters(t)
+	}
+	return nil
+}
+
+// withFinalOptions returns the pending topic with its own limits, and open for producers.
+func (r *TopicRestore) withFinalOptions(pending *metadata.Topic) *metadata.Topic {
+	final := *pending
 	final.Explicit = r.topic.Explicit
 	final.Derived = r.topic.Derived
 	final.Kafka.Settings = r.topic.Kafka.Settings
-	if err := r.client.RestoreTopic(ctx, (&metadata.RestoreTopic{Stream: *s, Topic: &final}).Append(nil)); err != nil {
-		return fmt.Errorf("apply the topic's configs: %w", err)
-	}
-	return nil
+	return &final
 }
 
 // restoreMissingOffsets keeps the offsets of consumers that have already committed one in the new topic.
@@ -219,7 +247,10 @@ func (r *TopicRestore) restoreMissingOffsets(ctx context.Context, w *restoring, 
 	g.SetLimit(atOnce)
 	for i := range r.Backup.Partitions {
 		p := r.Backup.Partitions[i]
-		p.Offsets = slices.DeleteFunc(r.offsets[p.ID], func(o wire.RestoredOffset) bool {
+		p.Offsets = slices.DeleteFunc(slices.Clone(r.offsets[p.ID]), func(o wire.RestoredOffset) bool {
+			if o.Kind == wire.ConsumerQueue {
+				return true
+			}
 			if committed[ownerOf(p.ID, o.Kind, o.ID, o.Name)] {
 				kept[cmp.Or(o.Name, fmt.Sprint(o.ID))] = true
 				return true

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
@@ -54,5 +55,49 @@ func TestDeletedTopicReturnsWithItsKafkaGroups(t *testing.T) {
 		}
 		l.writer("w").write("d").commit()
 		l.want("0:a 1:b 5:c 7:d")
+	})
+}
+
+func (l *ledger) recoverTopic(v *backup.Vault) error {
+	plan, err := backup.PlanRecovery(l.T.Context(), l.iggy, v, backup.RecoveryOptions{TopicOptions: backup.TopicOptions{Topic: ledgerTopic}})
+	if err != nil {
+		return err
+	}
+	return plan.Run(l.T.Context())
+}
+
+func TestRecoveryWaitsForTransactions(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		l := startLedger(f)
+		commit := func(offset int64) {
+			var offsets kadm.Offsets
+			offsets.AddOffset(ledgerTopic, 0, offset, -1)
+			l.must(l.admin.CommitAllOffsets(t.Context(), "readers", offsets))
+		}
+		l.writer("old").write("a", "b").commit()
+		commit(3)
+		v := fleet.LedgerVault()
+		l.backUp(v)
+		l.must(l.iggy.DeleteTopic(t.Context(), "kafka", ledgerTopic))
+		l = openLedger(f, 1).create()
+		w := l.writer("new", kgo.TransactionTimeout(10*time.Minute))
+		w.write("aborted").abort()
+		w.write("c").commit()
+		commit(4)
+		w.write("d")
+
+		if err := l.recoverTopic(v); !errors.Is(err, backup.ErrOpenTransaction) {
+			t.Fatalf("with an open transaction: %v", err)
+		}
+		w.write("e").commit()
+		l.must(l.recoverTopic(v))
+		l = openLedger(f, 1)
+		l.want("0:a 1:b 5:c 7:d 8:e")
+		fetched, err := l.admin.FetchOffsets(t.Context(), "readers")
+		l.must(err)
+		if o, _ := fetched.Lookup(ledgerTopic, 0); o.At != 7 {
+			t.Errorf("the group's offset is %+v", o)
+		}
 	})
 }

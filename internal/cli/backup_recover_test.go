@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// recreateOrders backs up the topic orders with three records, and recreates it with two. It returns the command that recovers it.
+func (r adviceRig) recreateOrders(beforeBackup ...string) (recover string) {
+	dir := r.t.TempDir()
+	r.createWithRecords("orders", 3)
+	r.must(beforeBackup...)
+	r.must("backup create "+dir, "topic delete orders")
+	r.createWithRecords("orders", 2)
+	return "backup recover " + dir + " --topic orders"
+}
+
+func (r adviceRig) expectOrders(count int) {
+	r.t.Helper()
+	polled, err := r.admin.Poll(r.ctx, client.PollRequest{Stream: "kafka", Topic: "orders", Strategy: wire.FromFirst()})
+	r.check(err)
+	if topics := r.must("topic list"); int(polled.Count) != count || strings.Contains(topics, "recovering") {
+		r.t.Fatalf("orders has %d records, want %d; the topics are:\n%s", polled.Count, count, topics)
+	}
+}
+
+// interruptAt runs a command until it prints a text.
+func (r adviceRig) interruptAt(line, text string) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	defer cancel()
+	r.ctx = ctx
+	r.printed = func(printed string) {
+		if strings.Contains(printed, text) {
+			cancel()
+		}
+	}
+	if code, output := r.try(line, ""); code == exitOK {
+		r.t.Fatalf("%s has succeeded: %s", line, output)
+	}
+}
+
+func TestRecoverFollowsItsAdvice(t *testing.T) {
+	onAdviceRig(t, 3, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders("topic create dead", "queue create orders q --allow-delays --dead-letter dead")
+		r.expect(strings.Replace(recover, "recover", "restore", 1), "", exitError, "whippet backup recover")
+		r.must("queue create orders q --dead-letter dead")
+		r.expect(recover, "", exitError, "queue update TOPIC QUEUE --allow-delays")
+		r.must("queue update orders q --allow-delays")
+		r.expect(recover+" --dry-run", "", exitOK, "Restore 3 records", "Append the 2 records", "delayed jobs: q", "nothing was changed")
+		r.expectOrders(2)
+		r.interruptAt(recover, "Pausing")
+		r.expect("topic produce orders-recovering", "x\n", exitError, "--cancel")
+		r.must(recover + " --cancel")
+		r.expectOrders(2)
+		r.expect(recover+" --json", "", exitOK, `"restored_count":3,"newer_count":2,"queues":["q"]`)
+		r.expect(recover, "", exitOK, "recovered already")
+		r.expectOrders(5)
+	})
+}
+
+func TestRecoveredTopicGetsTheDeadLetters(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.createWithRecords("jobs", 1)
+		r.must(r.recreateOrders("queue create jobs q --dead-letter orders"))
+		q := r.admin.Queue("kafka", "jobs", "q")
+		jobs, err := q.Receive(r.ctx, 1, time.Minute)
+		r.check(err)
+		r.check(q.Acknowledge(r.ctx, jobs[0].Reject(nil)))
+		time.Sleep(time.Second) // of virtual time
+		r.expectOrders(6)
+	})
+}
+
+func TestRecoverSaysHowToAppendLateRecords(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		r.interruptAt(recover, "Deleting")
+		replaced, err := r.admin.Topic(r.ctx, "kafka", "orders-recovering")
+		r.check(err)
+		late, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte(strings.Repeat("late", 100))}})
+		r.check(err)
+		wire.Batch(late).Stamp(0, 2, uint64(time.Now().UnixMicro()))
+		late, _ = compressed.Compress(nil, late, compressed.Zstd)
+		_, err = r.admin.RestoreMessages(r.ctx, wire.RestoreMessages{TopicID: replaced.ID, Records: late})
+		r.check(err)
+		const advice = "message replay orders-recovering --to-topic orders --consumer backup-recover"
+		r.expect(recover, "", exitError, advice)
+		r.must(advice, recover)
+		r.expectOrders(6)
+	})
+}
+
+// A command that hangs during the pause is like one that was killed, except that it may still try to exchange the names.
+func TestPauseOfARecoveryExpires(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		recover := r.recreateOrders("queue create orders q") + " --timeout 5m"
+		r.must("queue create orders q")
+		hung := r.beforeRequest(1, metadata.OptReplaces, func() {
+			began := time.Now()
+			jobs, err := r.admin.Queue("kafka", "orders", "q").Receive(r.ctx, 1, 0)
+			if err != nil || len(jobs) > 0 {
+				t.Errorf("the paused topic has delivered %d jobs: %v", len(jobs), err)
+			}
+			_, err = r.admin.Send(r.ctx, "kafka", "orders", wire.PartitionID(0), client.Message{Payload: []byte("x")})
+			if took := time.Since(began); err != nil || took < metadata.PauseLease-time.Second {
+				t.Errorf("a send has taken %v: %v", took, err)
+			}
+			jobs, err = r.admin.Queue("kafka", "orders", "q").Receive(r.ctx, 1, 0)
+			if err != nil || len(jobs) != 1 {
+				t.Errorf("after the pause, the topic has delivered %d jobs: %v", len(jobs), err)
+			}
+		})
+		hung.expect(recover, "", exitError, "has expired", "repeat the command")
+		r.expect(recover, "", exitOK, "1 jobs were still running")
+		r.expectOrders(6)
+	})
+}

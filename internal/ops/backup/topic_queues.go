@@ -1,0 +1,116 @@
+package backup
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"maps"
+
+	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/share"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// ErrLosesDelays means that a queue of the backup exists again, and would deliver its delayed messages at once. Nothing has been changed.
+var ErrLosesDelays = errors.New("delayed records would be delivered at once")
+
+// planQueues lists the topic's queues. One that exists keeps its settings, which its other topics share.
+func (r *TopicRestore) planQueues(context.Context) error {
+	for _, s := range r.source.topic.Subscriptions() {
+		r.Queues = append(r.Queues, s.Queue)
+		was := r.source.catalog.Queue(s.Queue)
+		switch now := r.there.Queue(s.Queue); {
+		case now == nil:
+		case was.Settings.AllowDelays && !now.Settings.AllowDelays:
+			return fmt.Errorf("%w: queue %s allowed delays in the backup, but does not now", ErrLosesDelays, s.Queue)
+		case !maps.Equal(was.Configs, now.Configs):
+			r.warn("queue %s keeps its present settings, which differ from those in the backup", s.Queue)
+		}
+	}
+	return nil
+}
+
+// subscribe adds a topic to those of the queues that lack it. A missing queue is created as it was in the backup.
+func (r *TopicRestore) subscribe(ctx context.Context, t *metadata.Topic, queues []string) error {
+	for _, name := range queues {
+		if _, subscribed := t.Subscription(name); subscribed {
+			continue
+		}
+		q := r.there.Queue(name)
+		if q == nil {
+			q = r.source.catalog.Queue(name)
+		}
+		entry := metadata.RestoreQueue{Queue: q.OnTopic(t)}
+		err := r.client.RestoreQueue(ctx, entry.Append(nil))
+		if err != nil {
+			return fmt.Errorf("queue %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// savedProgress returns what the backup has of a queue in a partition. A queue that it lacks has no unfinished messages there.
+func (r *TopicRestore) savedProgress(queue string, p *Partition) (share.Progress, error) {
+	s, subscribed := r.source.topic.Subscription(queue)
+	if !subscribed {
+		return share.StartAt(p.Next), nil
+	}
+	for _, o := range r.offsets[p.ID] {
+		if o.Kind != wire.ConsumerQueue || o.Name != queue || o.ID != uint32(s.ID) {
+			continue
+		}
+		if o.Metadata == "" {
+			return share.StartAt(o.Offset), nil
+		}
+		encoded, err := base64.StdEncoding.DecodeString(o.Metadata)
+		if err != nil {
+			return share.Progress{}, err
+		}
+		return share.ParseProgress(encoded)
+	}
+	return share.StartAt(p.First), nil
+}
+
+// restoreProgress replaces a queue's progress with that of the backup, followed by newer. The offsets of newer count from the backup's end.
+// The server limits the result to the messages that the partition has.
+func (r *TopicRestore) restoreProgress(ctx context.Context, queue string, p *Partition, newer share.Progress) error {
+	saved, err := r.savedProgress(queue, p)
+	if err == nil {
+		progress := saved.Followed(p.Next, newer)
+		err = r.client.RestoreQueueProgress(ctx, wire.RestoreQueueProgress{
+			StreamID: p.Stream, TopicID: p.Topic, PartitionID: p.ID, Queue: queue, Progress: progress.Append(nil),
+		})
+	}
+	if err != nil {
+		return fmt.Errorf("queue %s: %w", queue, err)
+	}
+	return nil
+}
+
+// restoreQueues also overwrites the progress of a queue that workers have created meanwhile. It has delivered nothing to them.
+func (r *TopicRestore) restoreQueues(ctx context.Context, t *metadata.Topic) error {
+	err := r.subscribe(ctx, t, r.Queues)
+	if err != nil {
+		return err
+	}
+	return r.eachPartition(ctx, atOnce, func(ctx context.Context, p *Partition) error {
+		for _, queue := range r.Queues {
+			err := r.restoreProgress(ctx, queue, p, share.StartAt(0))
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// warnOfDeadLetters names the queues of a topic whose dead-letter topic, or the user who set it, is gone.
+func (r *TopicRestore) warnOfDeadLetters(t *metadata.Topic) {
+	for _, s := range t.Subscriptions() {
+		_, err := r.there.DeadLetterTarget(r.there.Queue(s.Queue), t)
+		if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
+			r.warn("queue %s %s%s", s.Queue, metadata.DeadLetterProblem, refusal.Reason)
+		}
+	}
+}
