@@ -114,7 +114,7 @@ func (c *command) absorb(later command) bool {
 // admitWrite answers an offset write or keeps it for Fold.
 func (p *Replica) admitWrite(w *OffsetWrite) {
 	switch {
-	case !p.leading, w.Turn.forgotten(w.Key), len(p.folder().kept) >= p.cfg.Folded:
+	case !p.leading, w.Turn.forgotten(w.Key), len(p.folder().kept) >= cmp.Or(int(p.cfg.Folded), DefaultFolded):
 		w.Fail(replica.ErrNotAdmitted)
 		return
 	case !validKind(w.Kind), w.Op > CopyOffset, len(w.Name) > math.MaxUint8:

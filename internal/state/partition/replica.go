@@ -37,6 +37,7 @@ const maxOffset = math.MaxInt64
 type Config struct {
 	Stream, Topic, Partition uint32 // numeric ids; Partition is stamped into batches
 	Mirrored                 bool   // it begins as the copy of another cluster's partition; equal on all replicas
+	Folded                   uint8  // offset writes per turn; DefaultFolded except in tests
 	window                   int16  // ids a dedup row remembers; RememberedIDs except in tests
 	Clock                    clock.Clock
 	FirstOffset              uint64         // of a new partition; as in replica.GroupConfig
@@ -45,7 +46,6 @@ type Config struct {
 	Clients     int           // remembered (client, user) pairs; DefaultClients
 	OffsetKeys  int           // stored offsets per kind while this node leads; DefaultOffsetKeys
 	ForgetAfter time.Duration // DefaultForgetAfter
-	Folded      int           // offset writes per turn; DefaultFolded
 
 	// Position is how far this node has applied the metadata, whose log indexes Drained is given. Nil = nowhere.
 	Position func() uint64
@@ -199,9 +199,6 @@ func New(cfg Config) *Replica {
 	}
 	if cfg.ForgetAfter <= 0 {
 		cfg.ForgetAfter = scale.IdleClient.Or(DefaultForgetAfter)
-	}
-	if cfg.Folded <= 0 {
-		cfg.Folded = DefaultFolded
 	}
 	if cfg.Position == nil {
 		cfg.Position = func() uint64 { return 0 }
