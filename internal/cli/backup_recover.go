@@ -231,6 +231,8 @@ func (c *backupRecoverCmd) explain(err error, advice string) error {
 		advice = "To start again, run the command with --cancel, and then without."
 	case errors.Is(err, backup.ErrOpenTransaction):
 		advice = "Stop the transactional producers of the topic, and repeat the command. \"whippet transaction list\" shows them."
+	case errors.Is(err, backup.ErrRunningGroups):
+		advice = "Stop their consumers, repeat the command, and start them again. It continues where it has stopped."
 	case errors.Is(err, backup.ErrOutpaced):
 		advice = "Repeat the command with --rate unlimited, or slow the producers down."
 	case errors.Is(err, backup.ErrWiderAccess):

@@ -105,7 +105,7 @@ func (r *Recovery) complete(ctx context.Context) error {
 	}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return r.copyNewer(ctx, bounds, 0) },
-		r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
+		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
 	} {
 		err := step(ctx)
 		if err != nil {
