@@ -61,13 +61,12 @@ type Options struct {
 type copying struct {
 	Options
 
-	client   *client.Client
-	vault    *Vault
-	cluster  string
-	pace     pace
-	copied   atomic.Int64
-	manifest *Manifest // its catalog does not change while partitions are copied
-	// heartbeat is nil if the store's lock excludes prunes.
+	client    *client.Client
+	vault     *Vault
+	cluster   string
+	pace      pace
+	copied    atomic.Int64
+	manifest  *Manifest // its catalog does not change while partitions are copied
 	heartbeat *heartbeat
 	// infix makes the names of segments unique, while a prune may delete the usual ones.
 	infix string
@@ -124,9 +123,7 @@ func Create(ctx context.Context, c *client.Client, v *Vault, o Options) (*Manife
 	}
 	r := &copying{Options: o, client: c, vault: v, cluster: path.Join(objects, m.Cluster), pace: pace{rate: o.Rate},
 		manifest: m, stored: map[replica.GroupID]Partition{}, absent: map[replica.GroupID]error{}, urgent: map[replica.GroupID]bool{}}
-	if lock == noLock {
-		r.heartbeat = &heartbeat{store: v.Store, backup: m.ID, every: cmp.Or(o.heartbeatEvery, heartbeatEvery), last: began}
-	}
+	r.heartbeat = &heartbeat{store: v.Store, backup: m.ID, every: cmp.Or(o.heartbeatEvery, heartbeatEvery), last: began}
 	if r.latest, _, err = export(ctx, c); err != nil {
 		return nil, err
 	}

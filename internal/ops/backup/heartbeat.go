@@ -14,7 +14,6 @@ const heartbeatEvery = staleAfter / 8
 var errSuspended = errors.New("the backup made no progress for over a day, so a prune may delete its files: repeat the command")
 
 // heartbeat keeps a prune from taking the objects of a long backup for orphans. Each beat has a new name, which a locked bucket requires.
-// A nil heartbeat does nothing.
 type heartbeat struct {
 	store  Store
 	backup string
@@ -26,9 +25,6 @@ type heartbeat struct {
 
 // beat writes a heartbeat if one is due. It fails if the last one may be stale before the backup can commit.
 func (h *heartbeat) beat(ctx context.Context) error {
-	if h == nil {
-		return nil
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := time.Now().Round(0)

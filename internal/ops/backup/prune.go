@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/objstore/s3"
 )
@@ -45,11 +46,7 @@ func (p *Prune) Run(ctx context.Context) (result PruneResult, err error) {
 	defer lock.Close()
 	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
 	defer cancel()
-	p.exclusive = lock != noLock
-	if p.exclusive {
-		return p.delete(ctx)
-	}
-	if !p.options.Force {
+	if lock == noLock && !p.options.Force {
 		if err := p.respectOlderReleases(ctx); err != nil {
 			return result, err
 		}
@@ -59,7 +56,8 @@ func (p *Prune) Run(ctx context.Context) (result PruneResult, err error) {
 	if err := p.deleteUnlocked(ctx, []string{marker}); err != nil {
 		return result, err
 	}
-	if err := putOnce(ctx, store, marker, nil); err != nil {
+	err = putOnce(ctx, store, marker, nil)
+	if err != nil && (lock == noLock || !vfs.IsDiskFull(err)) { // only a prune can free a full disk, so its lock must suffice
 		return result, err
 	}
 	result, err = p.delete(ctx)

@@ -11,9 +11,9 @@ import (
 	"github.com/whippetmq/whippet/objstore/s3"
 )
 
-// An orphan is an object that no manifest names: a killed backup has left it, or a running one has just written it. With a store's lock,
-// no backup is running. Without one, an orphan must be staleAfter older than the start of every backup that may be running. Those are the
-// backups that began recently, or have a draft or a recent heartbeat.
+// An orphan is an object that no manifest names: a killed backup has left it, or a running one has just written it. To be deleted, it
+// must be staleAfter older than the start of every backup that may be running. Those are the backups that began recently, or have a draft
+// or a recent heartbeat.
 
 // backupObject matches the names of catalogs and segments, and of a directory's temporary files for them. Other files are never orphans.
 var backupObject = regexp.MustCompile(`^data/[0-9a-f]{32}/(catalog/|\d+/\d{20}-)(\d{8}-\d{9}-[0-9a-f]{4}-)?[0-9a-f]{16}(\.tmp)?$`)
@@ -46,9 +46,6 @@ func (p *Prune) planOrphans(ctx context.Context, u *usage, index index, unnamed 
 // abandoned returns the candidates that no backup names, and no running one can have written.
 func (p *Prune) abandoned(ctx context.Context, u *usage, candidates map[string]int64) ([]string, error) {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(candidates)), func(name string) bool { return u.of(name) != 0 })
-	if p.exclusive {
-		return names, nil
-	}
 	var old []string
 	err := p.vault.statEach(ctx, names, func(name string, info s3.ObjectInfo, err error) error {
 		if err == nil && !info.Locked && info.Age-staleAfter > time.Since(u.runningSince) {

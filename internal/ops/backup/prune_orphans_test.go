@@ -3,9 +3,14 @@ package backup
 import (
 	"context"
 	"errors"
+	"io"
+	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -60,6 +65,12 @@ func TestOrphansInADirectory(t *testing.T) {
 		must(t, v.Store.Put(ctx, name, []byte("x")))
 	}
 
+	wantOrphansDeleted(t, v, 0) // a backup on another host may have written them
+	old := time.Now().Add(-3 * day)
+	must(t, filepath.WalkDir(v.Store.String(), func(name string, _ fs.DirEntry, err error) error {
+		return errors.Join(err, os.Chtimes(name, old, old))
+	}))
+
 	// The plan is made while no backup runs, and the next one writes an orphan again.
 	plan, err := PlanPrune(ctx, v, keeping(9))
 	must(t, err)
@@ -73,9 +84,14 @@ func TestOrphansInADirectory(t *testing.T) {
 	}
 	must(t, v.Store.Delete(ctx, []string{manifestName(adopted.ID, extension)}))
 
+	plan, err = PlanPrune(ctx, v, keeping(9))
+	must(t, err)
 	lock, err := v.Store.Lock()
 	must(t, err)
-	wantOrphansDeleted(t, v, 0)
+	_, err = plan.Run(ctx)
+	if err == nil {
+		t.Error("a prune runs while the directory is locked")
+	}
 	must(t, lock.Close())
 	wantOrphansDeleted(t, v, 1)
 	wantListed(t, v, first, second)
@@ -85,6 +101,72 @@ func TestOrphansInADirectory(t *testing.T) {
 
 	must(t, v.Store.Delete(ctx, []string{manifestName(first.ID, extension), manifestName(second.ID, extension)}))
 	wantOrphansDeleted(t, v, 0) // without any manifest, the location is probably incomplete
+}
+
+// localLock is a directory whose lock excludes no other host, as on NFS with nolock. Put first calls a function, which may fail it.
+type localLock struct {
+	Store
+
+	beforePut func(name string) error
+}
+
+func (localLock) Lock() (io.Closer, error) { return io.NopCloser(strings.NewReader("")), nil }
+
+func (s localLock) Put(ctx context.Context, name string, content []byte) error {
+	err := s.beforePut(name)
+	if err != nil {
+		return err
+	}
+	return s.Store.Put(ctx, name, content)
+}
+
+func TestPruneSparesABackupThatTheLockDoesNotExclude(t *testing.T) {
+	t.Parallel()
+	c, ctx := connect(t, whippettest.Start(t)), t.Context()
+	shop(t, c)
+	v := inDirectory(t)
+	create(t, c, v)
+	send(t, c, "orders", 0, 1)
+	send(t, c, "orders", 1, 1) // the draft names only the first new segment
+	awaitNextID()
+	pruneBeforeListing := func(name string) error {
+		if strings.HasSuffix(name, extension) {
+			wantOrphansDeleted(t, v, 0)
+		}
+		return nil
+	}
+	m, err := Create(ctx, c, &Vault{Store: localLock{v.Store, pruneBeforeListing}}, Options{heartbeatEvery: time.Nanosecond})
+	must(t, err)
+	for o := range m.objects() {
+		_, err := v.Store.Stat(ctx, o.Name)
+		must(t, err)
+	}
+	index, err := v.index(ctx)
+	if err != nil || len(index.heartbeats) == 0 {
+		t.Errorf("a long backup writes no heartbeat: %v", err)
+	}
+}
+
+func TestPruneOfADirectoryWritesAMarkerUnlessItIsFull(t *testing.T) {
+	t.Parallel()
+	c := connect(t, whippettest.Start(t))
+	shop(t, c)
+	v := inDirectory(t)
+	create(t, c, v)
+	awaitNextID()
+	last := create(t, c, v)
+	marked := false
+	plan, err := PlanPrune(t.Context(), &Vault{Store: localLock{v.Store, func(name string) error {
+		marked = strings.HasSuffix(name, markerExtension)
+		return syscall.ENOSPC
+	}}}, keeping(1))
+	must(t, err)
+	_, err = plan.Run(t.Context())
+	must(t, err)
+	wantListed(t, v, last)
+	if !marked {
+		t.Error("a backup on another host cannot notice the prune")
+	}
 }
 
 func TestOrphansInABucket(t *testing.T) {

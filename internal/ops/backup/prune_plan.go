@@ -42,10 +42,8 @@ type Prune struct {
 
 	options PruneOptions
 	vault   *Vault
-	// exclusive means that the store's lock was free, so that no backup is running.
-	exclusive bool
-	listed    []candidate // newest first
-	kept      []candidate
+	listed  []candidate // newest first
+	kept    []candidate
 	// spent are the IDs of tombstones whose objects are all deleted. A locked bucket keeps them for a while.
 	spent []string
 	// clusters are the directories of data/.
@@ -71,7 +69,6 @@ func PlanPrune(ctx context.Context, v *Vault, o PruneOptions) (*Prune, error) {
 			return nil, fmt.Errorf("%s: %s: %w", v.Store, id, ErrNone)
 		}
 	}
-	p.exclusive = isIdle(v.Store)
 	if err := p.readManifests(ctx, index); err != nil {
 		return nil, err
 	}
@@ -93,16 +90,6 @@ func PlanPrune(ctx context.Context, v *Vault, o PruneOptions) (*Prune, error) {
 		}
 	}
 	return p, p.planObjects(ctx, index)
-}
-
-// isIdle reports whether a store has a lock that nobody holds.
-func isIdle(s Store) bool {
-	lock, err := s.Lock()
-	if err != nil {
-		return false
-	}
-	_ = lock.Close() // nothing was written
-	return lock != noLock
 }
 
 // planObjects measures what the pruned backups free, and finds the orphans and the spent tombstones.

@@ -164,7 +164,7 @@ func (p *Prune) readDraft(ctx context.Context, name string, index index) (m *Man
 	if resumable {
 		obsolete = info.Age > resumeWithin
 	} else {
-		obsolete = p.exclusive || info.Age > staleAfter
+		obsolete = info.Age > staleAfter
 	}
 	if obsolete {
 		return nil, true, nil

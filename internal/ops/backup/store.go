@@ -42,8 +42,8 @@ type Store interface {
 	Rename(ctx context.Context, from, to string) error
 	// Delete durably deletes objects, and ignores those that do not exist.
 	Delete(ctx context.Context, names []string) error
-	// Lock excludes other backups and prunes until the result is closed. The result is noLock if the store cannot do that. Backups do not
-	// interfere even then: objects are written atomically, and a name always has the same content.
+	// Lock excludes other backups and prunes until the result is closed. The result is noLock if the store cannot do that. On some
+	// network file systems it excludes no other host, so backups and prunes must be safe without it.
 	Lock() (io.Closer, error)
 	// String says where the store is.
 	String() string
