@@ -44,7 +44,7 @@ tls:
   # encrypted. The certificate must cover NAME.NAMESPACE.svc and *.NAME-nodes.NAMESPACE.svc, where NAME is the StatefulSet's name.
   secretName: ""
   # Encrypt the links between nodes, which needs no certificate. If empty, a new installation does so, and an existing one keeps what it has.
-  # Without cluster access (Argo CD), the chart cannot tell these apart and changes nothing, so set it to true for a new installation.
+  # Without cluster access (Argo CD), the chart cannot tell these apart and changes nothing, so set it to true for a new installation, and keep it.
   # Neither value can be switched on or off while the cluster runs: see docs/operations/kubernetes.md#tls.
   betweenNodes: ""
 

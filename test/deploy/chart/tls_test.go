@@ -6,7 +6,52 @@ import (
 	"testing"
 )
 
-func encryptsLinks(m manifests) bool { return m.peers.Data["tls"] == "true" }
+// encryptsLinks reports whether the pods get the variable that enables TLS, directly or from the record.
+func encryptsLinks(m manifests) bool {
+	for _, v := range m.nodes.Spec.Template.Spec.Containers[0].Env {
+		if v.Name == "IGGY_CLUSTER_TLS_ENABLED" {
+			return v.Value == "true" || v.ValueFrom != nil && m.peers.Data["tls"] == "true"
+		}
+	}
+	return false
+}
+
+// withKeptRecord adds what remains of the installed record, which no tool deletes, unless the rendering overwrites it.
+func withKeptRecord(m, installed manifests) manifests {
+	if m.peers.Data == nil {
+		m.peers = installed.peers
+	}
+	return m
+}
+
+func TestRevertWithoutClusterAccessRestoresTheLinks(t *testing.T) {
+	const plain = "tls: {betweenNodes: false}"
+	for _, c := range []struct{ installed, mistake string }{
+		{plain, "tls: {betweenNodes: true}"},
+		{plain, "tls: {secretName: a}"},
+		{"", plain},
+	} {
+		installed := render(t, parse(t, c.installed))
+		split := withKeptRecord(renderUpgrade(t, manifests{offline: true}, parse(t, c.mistake)), installed)
+		reverted := withKeptRecord(renderUpgrade(t, manifests{offline: true}, nil), split)
+		if encryptsLinks(reverted) != encryptsLinks(installed) {
+			t.Errorf("%q outlasts its revert", c.mistake)
+		}
+	}
+}
+
+func TestRecordOfAnotherInstallationIsIgnored(t *testing.T) {
+	earlier := render(t, nil) // its record remains, and the pods are those of a chart that reads none
+	earlier.nodes.Spec.Template.Spec.Containers[0].Env = nil
+	upgraded := withKeptRecord(renderUpgrade(t, earlier, nil), earlier)
+	if encryptsLinks(upgraded) || encryptsLinks(withKeptRecord(renderUpgrade(t, upgraded, nil), upgraded)) {
+		t.Error("an upgrade enables TLS")
+	}
+	_, err := renderFiles(dir, "whippet", parse(t, "tls: {betweenNodes: true}"), earlier)
+	if err == nil || !strings.Contains(err.Error(), "would split the running cluster") {
+		t.Errorf("a switch: %v", err)
+	}
+}
 
 func TestLinksBetweenNodes(t *testing.T) {
 	encrypted := render(t, nil)

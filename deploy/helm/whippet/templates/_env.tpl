@@ -151,9 +151,15 @@ may be that of an outside client, and the chart does not know the pods' network.
 - name: IGGY_HTTP_METRICS_TOKEN
   valueFrom: {secretKeyRef: {name: {{ $monitoring.secretName | default (print $name "-metrics") | quote }}, key: token}}
 {{- end }}
+{{- /* Without cluster access, a given value bypasses the record: see peer-tls.yaml. */}}
+{{- $peerTLS := include "whippet.online" . | empty | ternary (toString .Values.tls.betweenNodes) "" }}
 {{- range list "ENABLED" "SELF_SIGNED" }}{{/* the nodes know each other by the cluster's secret */}}
+{{- if eq $peerTLS "true" }}
+- {name: IGGY_CLUSTER_TLS_{{ . }}, value: "true"}
+{{- else if ne $peerTLS "false" }}
 - name: IGGY_CLUSTER_TLS_{{ . }}
   valueFrom: {configMapKeyRef: {name: {{ $name }}-peers, key: tls, optional: true}}
+{{- end }}
 {{- end }}
 - name: IGGY_CLUSTER_AUTH_SHARED_SECRET
   {{- if and .placeholders (not .Values.existingSecret) }}

@@ -1,7 +1,20 @@
-{{- /* "true" if the chart has had the nodes encrypt their links so far. Earlier charts did so only with tls.secretName. */}}
+{{- /* "true" if the ConfigMap NAME-peers says that the links are encrypted. */}}
+{{- define "whippet.recordedPeerTLS" -}}
+{{- lookup "v1" "ConfigMap" .Release.Namespace (print (include "whippet.name" .) "-peers") | dig "data" "tls" "" }}
+{{- end }}
+
+{{- /*
+"true" if the chart has had the nodes encrypt their links so far. Earlier charts did so only with tls.secretName. If the installed pods do
+not read the record, another installation has left it.
+*/}}
 {{- define "whippet.installedPeerTLS" -}}
 {{- $name := include "whippet.name" . }}
-{{- $recorded := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-peers") | dig "data" "tls" "" }}
+{{- $nodes := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $applies := empty $nodes }}
+{{- range dig "spec" "template" "spec" "containers" list $nodes }}
+{{- range .env }}{{ if eq (dig "valueFrom" "configMapKeyRef" "name" "" .) (print $name "-peers") }}{{ $applies = true }}{{ end }}{{ end }}
+{{- end }}
+{{- $recorded := and $applies (include "whippet.recordedPeerTLS" .) }}
 {{- $config := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "whippet.toml" "" }}
 {{- if or $recorded (contains "cluster.tls = " $config) }}true{{ end }}
 {{- end }}

@@ -1,5 +1,6 @@
 {{- include "whippet.checkTLSSwitch" . }}
-{{- with include "whippet.peerTLS" . }}
+{{- /* Without cluster access a switch cannot be refused, so the record is not written: it would outlast the revert. */}}
+{{- with and (include "whippet.online" .) (include "whippet.peerTLS" .) }}
 # Whether the links between nodes are encrypted. The pods read it from here, so that it outlives an uninstallation, as the volumes do, and
 # a rendering that cannot know it.
 apiVersion: v1
@@ -11,10 +12,10 @@ metadata:
   annotations:
     helm.sh/resource-policy: keep
     argocd.argoproj.io/sync-options: Prune=false
-{{- /* Even an empty value hides a variable from envFrom, so it is written only on request. Helm 3 removes no key from a kept object. */}}
+{{- /* Even an empty value hides a variable from envFrom, so it is written only where needed. Helm 3 removes no key from a kept object. */}}
 {{- if eq . "true" }}
 data: {tls: "true"}
-{{- else if eq (toString $.Values.tls.betweenNodes) "false" }}
+{{- else if or (eq (toString $.Values.tls.betweenNodes) "false") (include "whippet.recordedPeerTLS" $) }}
 data: {tls: ""}
 {{- end }}
 {{- end }}
