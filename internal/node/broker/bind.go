@@ -30,6 +30,10 @@ func (c *Conn) LoginLeased(
 		return nil, err
 	}
 	lease := metadata.NewLease(secret, who.Token, who.Revision)
+	forwarded := c.inForwardedNetwork() && cat.Supports(metadata.ForwardedSessions)
+	if forwarded {
+		lease.MarkForwarded()
+	}
 	res, err := c.commit(&metadata.Command{
 		Client: client, User: who.User, Operation: wire.OpRegister, Secret: metadata.Secret{Revision: who.Revision}, Body: lease.Append(nil),
 	})
@@ -39,6 +43,7 @@ func (c *Conn) LoginLeased(
 	}
 	c.raise(res.Index)
 	c.auth.recordSuccess(c.auth.mechanismOf(pw, token, who), who)
+	c.forwarded.Store(forwarded)
 	return c.b.leases.join(c, client, res.Session, who), nil
 }
 
@@ -91,6 +96,7 @@ func (c *Conn) Bind(q command.Bind) (*wire.LoginReply, error) {
 	}
 	c.raise(q.MetadataPosition)
 	c.auth.recordSuccess(mechanismBindSecret, who)
+	c.forwarded.Store(s.Lease.Forwarded(q.Secret))
 	return c.b.leases.join(c, q.Client, s.ID, who), nil
 }
 

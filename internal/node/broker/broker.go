@@ -257,7 +257,7 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c := &Conn{b: b, peer: p, id: b.nextID.Add(1), numbers: new(numbers)}
 	c.ctx, c.cancel = context.WithCancel(command.WithClient(b.ctx, p.Left))
 	c.Routes.c, c.Detached.c = c, c
-	c.forwarded = b.cfg.Forwarded != nil && p.Transport != wire.TransportHTTP && b.cfg.Forwarded(p.Address.Addr())
+	c.forwarded.Store(c.inForwardedNetwork())
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit.c, c.auth.audit = c, &c.audit
 	c.inline = store.Submit{Inline: true, Cork: p.Cork, Age: p.Age}

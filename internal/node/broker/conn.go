@@ -81,8 +81,9 @@ type Conn struct {
 	audit  auditor
 	budget *store.Budget
 	inline store.Submit // for requests that are submitted on the connection's goroutine
-	// forwarded is set if the client may reach no other address than the one that it has dialed. It never changes.
-	forwarded bool
+	// forwarded is set if the client may reach no other address than the one that it has dialed. A leased session keeps the value of its
+	// login on all connections, because its client keeps the replica IDs of its first roster.
+	forwarded atomic.Bool
 
 	bound      atomic.Pointer[binding] // nil = not logged in; also cleared by the watch
 	rosterRead atomic.Pointer[binding] // the login under which the roster was last read

@@ -16,16 +16,25 @@ func getRoster(_ context.Context, a *Access, _ *wire.GetClusterMetadata) (wire.R
 	self := slices.IndexFunc(roster.Nodes, func(n wire.Node) bool { return n.Name == name })
 	switch {
 	case self < 0: // this node has been removed
-	case c.forwarded && a.bound.leased:
+	case c.forwarded.Load() && a.bound.leased:
 		roster.Nodes = []wire.Node{soleNode(roster.Nodes[self])}
-	case c.forwarded && !c.extended.Load() && len(roster.Nodes) > 1:
+	case c.forwarded.Load() && !c.extended.Load() && len(roster.Nodes) > 1:
 		roster.Nodes = []wire.Node{standby(roster.Nodes, self)}
 	case leaderCheck && c.mustKeepAddress():
 		// The client skips its leader check if there is only one node. Naming this node as the leader would still move a client from a
 		// load balancer to the advertised address.
 		roster.Nodes = roster.Nodes[self : self+1]
 	}
+	if a.bound != nil && a.bound.leased {
+		c.linkChecks.roster = roster.Nodes
+	}
 	return &roster, nil
+}
+
+// inForwardedNetwork reports whether the client is in this node's cluster.forwarded_networks.
+func (c *Conn) inForwardedNetwork() bool {
+	contains := c.b.cfg.Forwarded
+	return contains != nil && c.peer.Transport != wire.TransportHTTP && contains(c.peer.Address.Addr())
 }
 
 // soleReplica is the replica ID under which a forwarded client of Iggy 0.10 knows whichever node it is connected to. That client dials its
@@ -34,7 +43,7 @@ const soleReplica = 0
 
 // ReplicaID returns the replica ID of a node of the connection's roster, or 255 if there is none with that name.
 func (c *Conn) ReplicaID(name string) uint8 {
-	if c.forwarded {
+	if c.forwarded.Load() {
 		return soleReplica
 	}
 	return c.b.ReplicaID(name)

@@ -143,8 +143,8 @@ func (r *Routes) complete(found command.Route, part *route.Partition, client wir
 		l.Leader = self
 	}
 	found.View = uint32(2*l.Term + 1) // each term has two views, so that its primary supersedes its proxies
-	switch proxies := r.proxies.Load() && c.forwards() && !c.forwarded; {
-	case c.forwarded && l.Leader != 0:
+	switch proxies := r.proxies.Load() && c.forwards() && !c.forwarded.Load(); {
+	case c.forwarded.Load() && l.Leader != 0:
 		found.Replica = soleReplica
 	case l.Leader == self, l.Leader != 0 && !proxies, r.reaches(l.Leader, client):
 		found.Replica = uint8(l.Leader - 1)
@@ -197,7 +197,7 @@ func (r *Routes) redirects(part *route.Partition, client wire.U128) bool {
 func (r *Routes) reaches(node uint64, client wire.U128) bool {
 	b := r.c.b
 	switch {
-	case node == 0 || node == b.cfg.Peers.Self() || r.c.forwarded:
+	case node == 0 || node == b.cfg.Peers.Self() || r.c.forwarded.Load():
 		return false
 	case !r.c.forwards():
 		return true

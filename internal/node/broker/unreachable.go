@@ -20,7 +20,8 @@ const linkCheckInterval = time.Second
 // linkChecks is what is known about a client's links to the nodes. It belongs to the connection's goroutine.
 type linkChecks struct {
 	byNode map[uint64]*linkCheck
-	found  bool // at least one link
+	found  bool        // at least one link
+	roster []wire.Node // as a leased session has last read it on this connection
 }
 
 type linkCheck struct {
@@ -34,17 +35,20 @@ type unreachableHistory struct {
 	history diagnosis.UnreachableNodes
 }
 
-// CheckLinks is called for each ping of protocol 0.12. The SDK that uses proxy routes dials all nodes after its login, and sends no lookup
-// until it has reached one.
+// CheckLinks is called for each ping of protocol 0.12. The SDK that uses proxy routes dials the nodes of the roster that it reads after its
+// login, and sends no lookup until it has reached one. It does not learn of later nodes.
 func (c *Conn) CheckLinks() {
 	bound := c.bound.Load()
-	if bound == nil || c.forwarded || c.linkChecks.found || !c.Routes.proxies.Load() {
+	if bound == nil || c.linkChecks.found || !c.Routes.proxies.Load() {
 		return
 	}
-	others := c.b.cfg.Peers.Others()
-	at := slices.IndexFunc(others, func(node uint64) bool { return c.b.cfg.Peers.Node(node).Responds() })
-	if at >= 0 {
-		c.checkLink(bound.client, others[at])
+	peers := c.b.cfg.Peers
+	for _, node := range peers.Others() {
+		known := slices.ContainsFunc(c.linkChecks.roster, func(n wire.Node) bool { return n.Name == peers.Name(node) })
+		if known && peers.Node(node).Responds() {
+			c.checkLink(bound.client, node)
+			return
+		}
 	}
 }
 

@@ -52,7 +52,8 @@ func (u *UnreachableNodes) Findings(now time.Time, node string) []Finding {
 	client := u.latest.Client.Unmap().WithZone("")
 	text := fmt.Sprintf("An Iggy client of %s at %v is blocked, because it cannot connect to %s at the advertised address %s.",
 		node, client, u.latest.Name, u.latest.Host)
-	next := advise("Add its network, or %v, to cluster.forwarded_networks and restart each node. Or let it connect to that address.",
+	next := advise("Add its network, or %v, to cluster.forwarded_networks and restart each node, then the client. "+
+		"Or let it connect to that address.",
 		netip.PrefixFrom(client, client.BitLen()))
 	return []Finding{nodeFinding(UnreachableAddress, node, u.seen.first, text, next)}
 }

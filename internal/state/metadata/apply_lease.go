@@ -12,7 +12,8 @@ import (
 //
 // A Lease is the body of the Register that opens such a session. The zero value stands for a session that ends with its connection.
 type Lease struct {
-	// Verifier is the hash of the bind secret. The secret never leaves the node that received it.
+	// Verifier is the hash of the bind secret, or its complement if the session is forwarded. The secret never leaves the node that
+	// received it.
 	Verifier [sha256.Size]byte
 	// Token is the hash of the personal access token of the login; empty for a password.
 	Token string
@@ -35,8 +36,26 @@ func verifierOf(secret BindSecret) [sha256.Size]byte {
 // Verify reports whether secret is the lease's bind secret, in constant time. No secret matches the zero Lease.
 func (l *Lease) Verify(secret BindSecret) bool { return l.matches(verifierOf(secret)) }
 
+// MarkForwarded records in a new lease that its client is given a roster of one node. It requires [ForwardedSessions].
+func (l *Lease) MarkForwarded() { l.Verifier = complement(l.Verifier) }
+
+// Forwarded reports whether the lease is marked, given its bind secret.
+func (l *Lease) Forwarded(secret BindSecret) bool { return l.equals(complement(verifierOf(secret))) }
+
+// matches ignores the mark, since a client may repeat its login at a node with other settings.
 func (l *Lease) matches(verifier [sha256.Size]byte) bool {
+	return l.equals(verifier) || l.equals(complement(verifier))
+}
+
+func (l *Lease) equals(verifier [sha256.Size]byte) bool {
 	return subtle.ConstantTimeCompare(l.Verifier[:], verifier[:]) == 1
+}
+
+func complement(verifier [sha256.Size]byte) [sha256.Size]byte {
+	for i := range verifier {
+		verifier[i] = ^verifier[i]
+	}
+	return verifier
 }
 
 // Append encodes the body of the command.

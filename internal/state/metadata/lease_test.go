@@ -88,6 +88,22 @@ func TestRepeatedLeasedLogin(t *testing.T) {
 	}
 }
 
+func TestForwardedLeaseHasTheSameSecret(t *testing.T) {
+	secret := BindSecret{1}
+	direct := NewLease(secret, "", 1)
+	forwarded := direct
+	forwarded.MarkForwarded()
+	if direct.Forwarded(secret) || !forwarded.Forwarded(secret) {
+		t.Error("the mark is not read back")
+	}
+	if !forwarded.Verify(secret) || forwarded.Verify(BindSecret{2}) {
+		t.Error("the verifier accepts the wrong secrets")
+	}
+	if !direct.matches(forwarded.Verifier) || !forwarded.matches(direct.Verifier) {
+		t.Error("a login cannot be repeated at a node with other settings")
+	}
+}
+
 func TestWhatEndsALeasedSession(t *testing.T) {
 	inactive, renamed := wire.UserInactive, "robert"
 	expire := func(r *rig, term uint64, leases []LeaseState) Result {

@@ -327,6 +327,9 @@ const (
 
 	// A topic can be paused, and exchange its names with a restored one. An older node would accept sends, and refuse the exchange.
 	ExchangedTopics Feature = 15
+
+	// A [Lease] can be marked as forwarded. An older node would reject its bind secret, and give the client routes that it cannot use.
+	ForwardedSessions Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

@@ -61,14 +61,37 @@ func (f *Fleet) LoginFrames012As(i int, sdk string) *FrameClient {
 	f.T.Helper()
 	c := f.DialFrames(i)
 	const credentials = "\x04iggy\x04iggy\x00\x00\x00\x00"
-	version := fmt.Sprintf("\x02\x30\x00\x00%c%s\x011", len(sdk), sdk) // 0.12.2, the SDK's name and version
-	c.WriteBody(wire.OpRegister, 0, slices.Concat([]byte(version), slices.Repeat([]byte{7}, 32), []byte(credentials)))
+	c.WriteBody(wire.OpRegister, 0, slices.Concat(version012(sdk), bindSecret(), []byte(credentials)))
 	c.ReadLogin()
 	if t := f.Running[i].Catalog().KafkaTopic("s.t"); t != nil {
 		c.Incarnation = t.Partitions[0].Created
 	}
 	return c
 }
+
+// BindFrames012 joins the session of another link on a new connection to a node.
+func (f *Fleet) BindFrames012(i int, sdk string, other *FrameClient) *FrameClient {
+	f.T.Helper()
+	c := f.DialFrames(i)
+	c.ID = other.ID
+	identity := make([]byte, 32) // the client, the session, and a metadata position
+	wire.PutU128(identity, c.ID)
+	binary.LittleEndian.PutUint64(identity[16:], other.Session)
+	c.WriteBody(wire.OpNonReplicated, 15, slices.Concat(version012(sdk), identity, bindSecret()))
+	reply := c.Read()
+	if reply.Status != 0 || reply.Closed || reply.Evicted {
+		f.T.Fatalf("bind: %+v", reply)
+	}
+	c.Session = other.Session
+	return c
+}
+
+// version012 encodes 0.12.2, and the SDK's name and version.
+func version012(sdk string) []byte {
+	return fmt.Appendf(nil, "\x02\x30\x00\x00%c%s\x011", len(sdk), sdk)
+}
+
+func bindSecret() []byte { return slices.Repeat([]byte{7}, 32) }
 
 func (c *FrameClient) ReadLogin() {
 	c.t.Helper()

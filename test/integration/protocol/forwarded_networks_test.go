@@ -27,6 +27,18 @@ func readRoster011(t *testing.T, c *fleet.FrameClient) []wire.Node {
 	return roster.Nodes
 }
 
+func readRoster012(c *fleet.FrameClient) []byte {
+	c.Incarnation = 0
+	c.WriteBody(wire.OpNonReplicated, wire.CodeGetClusterMetadata, nil)
+	return c.Await().Body
+}
+
+func readRoute012(c *fleet.FrameClient, partition uint32) []byte {
+	c.Incarnation = 0
+	c.WriteBody(wire.OpNonReplicated, 105, binary.LittleEndian.AppendUint32(wire.Name("t").Append(wire.Name("s").Append(nil)), partition))
+	return c.Await().Body
+}
+
 // expectSendAndCommit uses the connection for each partition of a topic that has three.
 func expectSendAndCommit(t *testing.T, c *fleet.FrameClient, incarnation func(partition uint32) uint64) {
 	t.Helper()
@@ -85,17 +97,13 @@ func TestForwardedClientOfIggy010SeesOneReplica(t *testing.T) {
 		views := map[uint32]uint32{}
 		for node, sdk := range map[int]string{1: "go-sdk", 2: "rust-sdk", 3: "java-sdk"} {
 			c := f.LoginFrames012As(node, sdk)
-			c.Incarnation = 0
-			c.WriteBody(wire.OpNonReplicated, wire.CodeGetClusterMetadata, nil)
-			roster := c.Await().Body
+			roster := readRoster012(c)
 			nodes := roster[4+le.Uint32(roster):] // the count, then for each node the replica ID first, and the role and status last
 			if le.Uint32(nodes) != 1 || nodes[4] != 0 || !slices.Equal(nodes[len(nodes)-2:], []byte{0, 0}) {
 				t.Fatalf("n%d: roster %x, want only replica 0, a healthy leader", node, roster)
 			}
 			expectSendAndCommit(t, c, func(partition uint32) uint64 {
-				c.Incarnation = 0
-				c.WriteBody(wire.OpNonReplicated, 105, le.AppendUint32(wire.Name("t").Append(wire.Name("s").Append(nil)), partition))
-				route := c.Await().Body
+				route := readRoute012(c, partition)
 				if len(route) != 25 || route[24] != 0 || le.Uint64(route[8:]) < c.Session {
 					t.Fatalf("n%d: route %x, want replica 0 at a current position", node, route)
 				}
@@ -107,6 +115,55 @@ func TestForwardedClientOfIggy010SeesOneReplica(t *testing.T) {
 				return le.Uint64(route)
 			})
 		}
+	})
+}
+
+// Iggy 0.10's Rust SDK keeps the replica IDs of its first roster, also when it binds its session again.
+func TestSessionKeepsItsRoutesWhenForwardedNetworksChange(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		before, after []string
+		replica       byte
+	}{
+		"to forwarded": {nil, []string{"127.0.0.0/8"}, 1},
+		"to direct":    {[]string{"127.0.0.0/8"}, nil, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				f.StartWithTopic(client.TopicConfig{Partitions: 3}, forwarding(tt.before...))
+				first := f.LoginFrames012As(1, "rust-sdk")
+				f.Stop(2)
+				f.Start(2, fleet.Founder(2, 3), forwarding(tt.after...))
+				f.Settle()
+				c := f.BindFrames012(2, "rust-sdk", first)
+				f.Stop(1)
+				f.AwaitFailureDetection()
+				expectSendAndCommit(t, c, func(partition uint32) uint64 {
+					route := readRoute012(c, partition)
+					if len(route) != 25 || route[24] != tt.replica {
+						t.Fatalf("route %x, want replica %d, the client's only link", route, tt.replica)
+					}
+					return binary.LittleEndian.Uint64(route)
+				})
+			})
+		})
+	}
+}
+
+func TestHealthIgnoresNodesThatAClientDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(_ *testing.T, f *fleet.Fleet) {
+		f.Grow(1)
+		c := f.LoginFrames012As(1, "rust-sdk")
+		readRoster012(c)
+		f.Start(2, fleet.Joining(1))
+		f.Start(3, fleet.Joining(1))
+		for range 15 {
+			c.Do(&wire.Ping{})
+			time.Sleep(time.Second)
+		}
+		f.ExpectDiagnosis(0)
 	})
 }
 
@@ -134,10 +191,12 @@ func TestHealthNamesOnlyClientsWithoutALink(t *testing.T) {
 		}, nil},
 		"Iggy 0.10 without a link": {func(f *fleet.Fleet, _ uint32) func() {
 			c := f.LoginFrames012As(1, "rust-sdk")
+			readRoster012(c)
 			return func() { c.Do(&wire.Ping{}) }
 		}, []string{"unreachable_address"}},
 		"Iggy 0.10 that dials on demand": {func(f *fleet.Fleet, _ uint32) func() {
 			c := f.LoginFrames012As(1, "go-sdk")
+			readRoster012(c)
 			return func() { c.Do(&wire.Ping{}) }
 		}, nil},
 	} {
