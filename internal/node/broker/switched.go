@@ -106,7 +106,9 @@ func (c *Conn) probeHealthSwitched() (wire.Reply, error) {
 
 // forwarding is cluster.forwarding for the connection. The CLI stays on the Kafka address that it was given, which may be the only one that
 // it can reach.
-func (c *Conn) forwarding() bool { return c.b.cfg.Forwarding || c.forwarded.Load() || c.peer.Switched != nil }
+func (c *Conn) forwarding() bool {
+	return c.b.cfg.Forwarding || c.forwarded.Load() || c.peer.Switched != nil
+}
 
 // roster returns the nodes with the addresses that the client may learn.
 func (c *Conn) roster() wire.Roster {
