@@ -258,9 +258,11 @@ func (s *Store) completeStart(r *Replica, err error, failure string, labels []an
 	s.assign(s.Catalog(), r) // reconcile has skipped the changes during the start
 }
 
+// paused is also true between the partition's deletion and the stop of its replica. Otherwise the deletion of a paused topic would admit
+// the sends that have waited, and their acknowledged records would be lost.
 func (p *Partition) paused() bool {
 	t, _, exists := p.find(p.store.Catalog())
-	return exists && t.PausedUntil() != 0 && t.PausedUntil() > p.store.cfg.Clock.Now()
+	return !exists || t.PausedUntil() != 0 && t.PausedUntil() > p.store.cfg.Clock.Now()
 }
 
 func (s *Store) startPartition(part *Partition, cfg wire.TopicOptions, mp metadata.Partition) {

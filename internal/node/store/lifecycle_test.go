@@ -15,6 +15,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -163,6 +164,32 @@ func TestStartsOnASlowDisk(t *testing.T) {
 	}
 	for i := range 10 {
 		p.startsSoon(fmt.Sprint("t", i))
+	}
+}
+
+// A send that a recovery's pause has held is repeated when the topic is deleted. Its acknowledgement would be for a lost record.
+func TestDeletedPartitionAdmitsNoSend(t *testing.T) {
+	r := newRig(t)
+	p := r.connect()
+	p.login()
+	p.mustDo(&wire.CreateStream{Name: "s"})
+	p.startsSoon("t")
+	_, topic := r.machine.Catalog().Topic(wire.Name("s"), wire.Name("t"))
+	part := r.parts.Partition(topic, topic.Partitions[0])
+	send := func() wire.ErrorCode {
+		batch, err := wire.BuildBatch(nil, []wire.Message{{Payload: []byte("x")}})
+		s := &partition.Send{Batch: batch}
+		if err != nil || s.Verify() != nil {
+			t.Fatal("invalid batch: ", err)
+		}
+		return part.SendAndWait(t.Context(), s)
+	}
+	until(t, "a send succeeds", func() bool { return send() == 0 })
+	r.parts.mu.RLock() // the replica cannot be stopped meanwhile
+	defer r.parts.mu.RUnlock()
+	p.mustDo(&wire.DeleteTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
+	if code := send(); code != wire.ErrTransientNotAccepted {
+		t.Errorf("got status %d", code)
 	}
 }
 
