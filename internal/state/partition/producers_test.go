@@ -347,3 +347,16 @@ func TestSequencedSendDoesNotAllocate(t *testing.T) {
 		}
 	})
 }
+
+func TestPauseAnswersACommittedRepeat(t *testing.T) {
+	eachProtocol(t, func(t *testing.T, r *rig, protocol record.Protocol) {
+		r.commit(sequencedSend(protocol, 7, 0, 0, 3))
+		r.p.cfg.Paused = func() bool { return true }
+		if s := r.commit(sequencedSend(protocol, 7, 0, 0, 3)); s.Err != nil || !s.Duplicate {
+			t.Errorf("the repeat: duplicate %t, %v", s.Duplicate, s.Err)
+		}
+		if s := r.commit(sequencedSend(protocol, 7, 0, 3, 1)); !errors.Is(s.Err, replica.ErrNotAdmitted) {
+			t.Errorf("the next batch: %v", s.Err)
+		}
+	})
+}

@@ -443,10 +443,23 @@ func (p *Replica) admitSend(s *Send) []byte {
 	return s.Batch
 }
 
-// pauses reports whether a send must wait for the end of a pause. An open transaction may continue, so that it can end. The check is
-// part of the admission, so once a later entry is committed and no transaction is open, the partition's end is final.
+// pauses reports whether a send must wait for the end of a pause. An open transaction may continue, so that it can end, and a
+// committed batch gets its answer, or its producer would repeat it in the replacement. The check is part of the admission, so once a later
+// entry is committed and no transaction is open, the partition's end is final.
 func (p *Replica) pauses(s *Send) bool {
-	return p.cfg.Paused != nil && p.cfg.Paused() && !p.continuesTransaction(s)
+	return p.cfg.Paused != nil && p.cfg.Paused() && !p.continuesTransaction(s) && !p.repeatsBatch(s)
+}
+
+// repeatsBatch reports whether an idempotent producer has committed a send before, outside a transaction.
+func (p *Replica) repeatsBatch(s *Send) bool {
+	b, sequenced := sequencedOf(s.Batch)
+	if !sequenced || s.Grant.Number != 0 {
+		return false
+	}
+	b.naming = s.Naming
+	b.mayRestart = s.MayRestart
+	_, repeated, _ := p.state.table(b.protocol).check(b, s.Resumes, s.Follows)
+	return repeated
 }
 
 // completeDuplicate answers a send that was committed before.
