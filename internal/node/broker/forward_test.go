@@ -126,7 +126,7 @@ func (p *peer) leads(node, term uint64) *sendQueue {
 	c := p.conn
 	cat := c.b.cfg.Metadata.Catalog()
 	_, top := cat.Topic(wire.ID(0), wire.ID(0))
-	l := c.sendQueue(c.b.partition(top, top.Partitions[0]))
+	l := c.sendQueue(top, c.b.partition(top, top.Partitions[0]))
 	l.mu.Lock()
 	l.cursor.Hint, l.refused = cluster.Hint{Leader: node, Term: term}, 0
 	l.mu.Unlock()

@@ -132,6 +132,9 @@ func (r *Receive) deliver(ctx context.Context, s queue.Subscribed) error {
 	if want.Routing == wire.ReceiveDiscover {
 		r.Primaries = source.Primaries(want.PrimariesID)
 	}
+	if errors.Is(err, wire.ErrQueueNotFound) && c.b.cfg.Metadata.Catalog().NameReassigned(s.Topic) {
+		return nil // that error would stop the worker, whose next request reaches the replacement
+	}
 	if len(got) == 0 {
 		return err
 	}

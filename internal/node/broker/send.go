@@ -64,7 +64,8 @@ func (c *Conn) Send(m *wire.SendMessages, memory record.Memory, number uint64, t
 	if code == 0 {
 		op.throttle = c.throttleSend(bound.user, op.received)
 	}
-	c.sendQueue(part).enter(op)
+	op.topic = topic
+	c.sendQueue(topic, part).enter(op)
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -76,6 +77,7 @@ type sendOp struct {
 
 	queue     *sendQueue
 	local     *store.Partition // the replica that it was last submitted to
+	topic     *metadata.Topic  // at its arrival
 	next      *sendOp
 	to        Answer
 	number    uint64        // that the client gave it
@@ -139,13 +141,14 @@ func (op *sendOp) notAdmitted() bool {
 func (b *Broker) putSend(op *sendOp) {
 	op.Reset()
 	op.queue, op.local, op.next, op.to, op.memory, op.batch = nil, nil, nil, nil, nil, nil
+	op.topic = nil
 	op.code, op.place = 0, waiting
 	op.pipelined, op.forwards, op.used, op.held, op.until = false, false, false, false, 0
 	b.sends.Put(op)
 }
 
 // sendQueue of a connection to a partition.
-func (c *Conn) sendQueue(part *route.Partition) *sendQueue {
+func (c *Conn) sendQueue(t *metadata.Topic, part *route.Partition) *sendQueue {
 	if q := c.queues[part.GroupID()]; q != nil {
 		return q
 	}
@@ -160,8 +163,28 @@ func (c *Conn) sendQueue(part *route.Partition) *sendQueue {
 		}
 	}
 	q := &sendQueue{c: c, part: part, numbers: c.numbers}
+	q.barrier.Store(c.awaitsReplaced(t, part))
 	c.queues[part.GroupID()] = q
 	return q
+}
+
+// awaitsReplaced reports whether the connection may have unanswered or refused sends to the partition that a recovery has replaced with
+// part. The client repeats those in part, so its later sends must meet a barrier there. A false positive costs one retry.
+func (c *Conn) awaitsReplaced(t *metadata.Topic, part *route.Partition) bool {
+	if _, replacement := t.Derived.Get(metadata.OptReplaces); !replacement || !c.pipelined {
+		return false
+	}
+	cat := c.b.cfg.Metadata.Catalog()
+	for _, q := range c.queues {
+		if q.part.Stream != part.Stream || q.part.ID != part.ID || q.idle() {
+			continue
+		}
+		old, _, exists := q.part.Find(cat)
+		if !exists || t.Replaces(old) {
+			return true
+		}
+	}
+	return false
 }
 
 // maxSendQueues is where send queues without work begin to be forgotten.
@@ -539,6 +562,9 @@ func (q *sendQueue) tick(now time.Duration, stranded bool) bool {
 func (q *sendQueue) outcome(op *sendOp) Outcome {
 	if op.memory != nil { // it never reached the log
 		op.memory.Release()
+	}
+	if op.code == wire.ErrResourceNotFound && q.c.b.cfg.Metadata.Catalog().NameReassigned(op.topic) {
+		op.code = wire.ErrTransientNotAccepted // the retry reaches the replacement
 	}
 	if code := q.numbers.tell(op.number, op.code, q.c.routing.Load()); code != 0 {
 		return Outcome{Err: code}

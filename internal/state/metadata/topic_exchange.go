@@ -68,6 +68,12 @@ func (t *Topic) Replaces(other *Topic) bool {
 	return other.PauseID() != "" && other.PauseID() == string(replaced.Data)
 }
 
+// NameReassigned reports whether another topic has the name that t had in an earlier catalog.
+func (c *Catalog) NameReassigned(t *Topic) bool {
+	_, now := c.Topic(wire.ID(t.Stream), wire.Name(t.Name))
+	return now != nil && now.Created != t.Created
+}
+
 // staysPaused reports whether no node can have seen the end of a topic's pause yet.
 func (c *change) staysPaused(t *Topic) bool {
 	return t.PausedUntil() > c.time+uint64(pauseMargin.Microseconds())
