@@ -25,7 +25,7 @@ type backupRecoverCmd struct {
 	AllowDeletion bool        `name:"allow-deletion" help:"Recover the topic although its retention deletes records at once."`
 	AllowLoss     bool        `name:"allow-loss" help:"Finish although the backup is corrupt and records are missing."`
 	NoTiering     bool        `name:"no-tiering" help:"Recover a tiered topic as an ordinary one, with all its records on local disks."`
-	Force         bool        `name:"force" help:"Recover the topic although its temporary name widens access, or it may not fit."`
+	Force         bool        `name:"force" help:"Recover the topic although more users could read its records, or it may not fit."`
 
 	confirmFlag `embed:""`
 }
@@ -233,10 +233,12 @@ func (c *backupRecoverCmd) explain(err error, advice string) error {
 		advice = "Stop the transactional producers of the topic, and repeat the command. \"whippet transaction list\" shows them."
 	case errors.Is(err, backup.ErrRunningGroups):
 		advice = "Stop their consumers, repeat the command, and start them again. It continues where it has stopped."
+	case errors.Is(err, backup.ErrPauseMissed):
+		advice = "Nothing is lost. Synchronize the clocks of the nodes, and repeat the command."
 	case errors.Is(err, backup.ErrOutpaced):
 		advice = "Repeat the command with --rate unlimited, or slow the producers down."
 	case errors.Is(err, backup.ErrWiderAccess):
-		advice = "The topic has that name only during the recovery. Add the same denies for it, or add --force."
+		advice = "Revoke that access, or add --force. The name that ends in -recovering exists only during the recovery."
 	default:
 		advice = adviseOnTopicPlan(err, advice)
 	}

@@ -15,13 +15,15 @@ import (
 
 var errChanged = errors.New("partitions or consumed messages were deleted during the pass")
 
+var errOpened = errors.New("restores, imports or recoveries of topics kept finishing during the backup; repeat it")
+
 // copyCluster fills the manifest, and returns the catalog that it describes. A pass is repeated if partitions were deleted or purged
 // meanwhile. Later passes record those as empty, so that short-lived topics cannot prevent the backup of all others. It is also repeated
-// if consumed messages were deleted before they were copied, of which the last one warns.
+// if consumed messages were deleted before they were copied, of which the last one warns, or if a pending topic was opened.
 func (r *copying) copyCluster(ctx context.Context) (*metadata.Catalog, error) {
 	for n := 1; ; n++ {
 		cat, warnings, err := r.copyOnce(ctx, n)
-		if errors.Is(err, errChanged) {
+		if errors.Is(err, errChanged) || errors.Is(err, errOpened) && n < passes {
 			continue
 		}
 		if err != nil {
@@ -45,13 +47,17 @@ func (r *copying) copyOnce(ctx context.Context, pass int) (_ *metadata.Catalog, 
 		return nil, nil, err
 	}
 	starts := r.starts
-	offsets, err := r.allOffsets(ctx, r.latest)
+	before := r.latest
+	offsets, err := r.allOffsets(ctx, before)
 	if err != nil {
 		return nil, nil, err
 	}
 	encoded, lost, err := r.refreshCatalog(ctx, last)
 	if err != nil {
 		return nil, nil, err
+	}
+	if opensTopic(before, r.latest) { // its offsets are stored last, so those that were read may be incomplete
+		return nil, nil, errOpened
 	}
 	maps.DeleteFunc(offsets, func(g replica.GroupID, _ []wire.Lag) bool { return lost[g] })
 	cat, m := r.latest, r.manifest
@@ -67,6 +73,9 @@ func (r *copying) copyOnce(ctx context.Context, pass int) (_ *metadata.Catalog, 
 	}
 	if _, lost, err = r.refreshCatalog(ctx, pass >= deletionPasses); err != nil {
 		return nil, nil, err
+	}
+	if len(lost) > 0 && opensTopic(cat, r.latest) { // a recovery deletes a topic whose records live on
+		return nil, nil, errOpened
 	}
 	for i, p := range m.Partitions {
 		if lost[p.Group] { // its copy may mix messages from before and after
@@ -103,6 +112,17 @@ func (r *copying) refreshCatalog(ctx context.Context, allowLost bool) (encoded [
 		}
 	}
 	return encoded, lost, nil
+}
+
+// opensTopic reports whether a restore, import or recovery has finished between two catalogs.
+func opensTopic(was, now *metadata.Catalog) bool {
+	for t := range was.Topics() {
+		_, later := now.Topic(wire.ID(t.Stream), wire.ID(t.ID))
+		if t.ImportPending() && later != nil && !later.ImportPending() {
+			return true
+		}
+	}
+	return false
 }
 
 // forgetLost returns the partitions that were deleted or purged between two catalogs, and discards what was copied of them.

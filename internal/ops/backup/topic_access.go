@@ -65,9 +65,14 @@ func (r *TopicRestore) checkAccess(context.Context) error {
 			r.warn("%s", difference)
 		}
 	}
-	if readers := r.newReaders(); len(readers) > 0 {
+	if readers := r.newReaders(r.futureResource(r.Name, r.stream)); len(readers) > 0 {
 		reasons = append(reasons, fmt.Sprintf("these users could read %s, but not %s: %s", r.Name, oldName, strings.Join(readers, ", ")))
 	}
+	return r.refuseWiderAccess(reasons...)
+}
+
+// refuseWiderAccess fails if there are reasons. With Force they become warnings.
+func (r *TopicRestore) refuseWiderAccess(reasons ...string) error {
 	if len(reasons) > 0 && !r.options.Force {
 		return fmt.Errorf("%w:\n%s", ErrWiderAccess, strings.Join(reasons, "\n"))
 	}
@@ -85,19 +90,30 @@ func hasCounterpart(acls *acl.Set, b acl.Binding, name string) bool {
 	return false
 }
 
-// newReaders returns the users who may read the topic only under its new name.
-func (r *TopicRestore) newReaders() (names []string) {
-	before := r.futureResource(r.Source.Name, r.Source.Stream)
-	if t := r.there.KafkaTopic(r.Source.Name); t != nil {
-		before = metadata.TopicResource(t)
-	}
-	after := r.futureResource(r.Name, r.stream)
+// newReaders returns the users who may read the backup's records only in their new topic.
+func (r *TopicRestore) newReaders(after metadata.Resource) (names []string) {
 	for u := range r.there.Users() {
-		if mayRead(r.there, u, after) && !mayRead(r.there, u, before) {
+		if mayRead(r.there, u, after) && !r.mayReadSource(u) {
 			names = append(names, u.Name)
 		}
 	}
 	return names
+}
+
+// mayReadSource reports whether a user may read the backup's topic under its old names. A successor may be in another stream and have other
+// permissions, so access to it counts only for a user who could read the original too.
+func (r *TopicRestore) mayReadSource(u *metadata.User) bool {
+	t := r.there.KafkaTopic(r.Source.Name)
+	if t != nil && t.CreatedAt == r.source.topic.CreatedAt {
+		return mayRead(r.there, u, metadata.TopicResource(t))
+	}
+	if mayRead(r.there, u, r.futureResource(r.Source.Name, r.Source.Stream)) {
+		return true
+	}
+	backup := r.source.catalog
+	was := backup.UserByName(u.Name)
+	return t != nil && was != nil && mayRead(r.there, u, metadata.TopicResource(t)) &&
+		mayRead(backup, was, metadata.TopicResource(r.source.topic))
 }
 
 // futureResource returns a topic as it would be if it were created now.

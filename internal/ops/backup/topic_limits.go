@@ -28,8 +28,10 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	limits := r.topic.Retention()
 	partitions := r.Backup.Partitions
 	sizes := make([]int64, len(partitions))
+	messages := r.Source.Messages
 	for i := range partitions {
-		sizes[i] = partitions[i].bytesFrom(0)
+		sizes[i] = partitions[i].bytesFrom(0) + r.newer[i].bytes
+		messages += r.newer[i].count
 	}
 	now := nowMicros()
 	expired := now - min(now, limits.Expiry)
@@ -41,13 +43,16 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 		g.Go(func() error {
 			n, err := r.countBeyond(ctx, &partitions[i], expired, sizes[i]-maxBytes)
 			total.Add(n)
+			if r.newer[i].bytes > maxBytes || r.newer[i].oldest < expired {
+				total.Add(r.newer[i].count)
+			}
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil || total.Load() == 0 {
 		return err
 	}
-	return fmt.Errorf("%w: up to %d of %d, which are beyond its limits on age or size", ErrRetention, total.Load(), r.Source.Messages)
+	return fmt.Errorf("%w: up to %d of %d, which are beyond its limits on age or size", ErrRetention, total.Load(), messages)
 }
 
 // fairShare returns the size to which a topic's limit cuts its partitions: the largest ones lose messages first.
@@ -141,7 +146,7 @@ func (r *TopicRestore) remainingBytes(ctx context.Context) ([]int64, error) {
 	t := r.existing()
 	for i := range sizes {
 		p := &r.Backup.Partitions[i]
-		sizes[i] = p.bytesFrom(0)
+		sizes[i] = p.bytesFrom(0) + r.newer[i].bytes
 		if t != nil {
 			next, err := r.client.RestoreMessages(ctx, wire.RestoreMessages{StreamID: t.Stream, TopicID: t.ID, PartitionID: p.ID})
 			if err != nil {
@@ -149,7 +154,6 @@ func (r *TopicRestore) remainingBytes(ctx context.Context) ([]int64, error) {
 			}
 			sizes[i] = p.bytesFrom(next)
 		}
-		sizes[i] += r.moreBytes[p.ID]
 		if r.topic.Tiering().Offloads() {
 			sizes[i] = min(sizes[i], metadata.MaxUploadBacklog)
 		}

@@ -70,8 +70,15 @@ type TopicRestore struct {
 	mark    string            // its [metadata.OptImportPending]
 	// offsets are those of the backup, by partition.
 	offsets map[uint32][]wire.RestoredOffset
-	// moreBytes is what each partition gets besides the backup.
-	moreBytes map[uint32]int64
+	// newer is what a recovery appends to the backup, for each of its partitions.
+	newer []newerRecords
+}
+
+// newerRecords describes a partition of a recreated topic.
+type newerRecords struct {
+	count  uint64
+	bytes  int64
+	oldest uint64 // the append time of the first one
 }
 
 // PlanTopicRestore chooses the backup, and checks all that can be known in advance. It changes nothing.
@@ -236,6 +243,7 @@ func (r *TopicRestore) selectPartitions(ctx context.Context) error {
 		return fmt.Errorf("backup %s has %d of the topic's %d partitions", m.ID, len(m.Partitions), len(source.topic.Partitions))
 	}
 	r.Backup = &m
+	r.newer = make([]newerRecords, len(m.Partitions))
 	r.Source = summarizeTopic(source.catalog, source.topic, m.Partitions)
 	r.offsets = map[uint32][]wire.RestoredOffset{}
 	for i := range m.Partitions {

@@ -31,6 +31,7 @@ const (
 var (
 	ErrOutpaced        = errors.New("the producers write faster than their records are copied")
 	ErrOpenTransaction = errors.New("a transaction stays open")
+	ErrPauseMissed     = errors.New("a primary has accepted records during the pause")
 )
 
 // Run performs the recovery. After a [LossError] it has stopped before the exchange, unless the loss is allowed.
@@ -95,15 +96,14 @@ func pinTopic(ctx context.Context, c *client.Client, t *metadata.Topic) (context
 	return c.Pin(ctx, wire.Object{Kind: wire.ObjectTopic, Stream: wire.ID(t.Stream), Topic: wire.ID(t.ID)})
 }
 
-// createLive creates an empty topic with the names and settings of the deleted one.
+// createLive creates an empty topic with the names and settings of the deleted one. Its limits apply, since a canceled recovery keeps it.
 func (r *Recovery) createLive(ctx context.Context) error {
 	r.step("Creating an empty topic %s for its producers", r.Topic)
 	entry := r.pendingTopic()
-	t := withPinOf(r.source.topic, entry.Topic)
+	t := withPinOf(r.source.topic, r.withFinalOptions(entry.Topic))
 	entry.Topic = t
 	t.Name = r.source.topic.Name
 	t.Kafka.Name = r.Topic
-	t.Derived = t.Derived.Clone().Delete(metadata.OptImportPending)
 	for i := range t.Partitions {
 		t.Partitions[i].First = 0
 	}
@@ -280,7 +280,7 @@ func (r *Recovery) copyNewer(ctx context.Context, bounds []wire.PartitionBounds,
 		uploads := r.writer.newUploadWait(r.there, p, frees)
 		for r.copied[p.ID] < bounds[p.ID].Stable {
 			from := r.copied[p.ID]
-			bytes, err := r.copySome(ctx, p, uploads)
+			bytes, err := r.copySome(ctx, p, bounds[p.ID].Start, uploads)
 			if err != nil {
 				return fmt.Errorf("copy offset %d of %s: %w", from, r.Topic, err)
 			}
@@ -296,11 +296,12 @@ func (r *Recovery) copyNewer(ctx context.Context, bounds []wire.PartitionBounds,
 	})
 }
 
-// copySome copies one reply's worth of records, and returns their size.
-func (r *Recovery) copySome(ctx context.Context, p *Partition, uploads *uploadWait) (int, error) {
+// copySome copies one reply's worth of records, and returns their size. It omits those before the log start, which may be inside a batch.
+func (r *Recovery) copySome(ctx context.Context, p *Partition, start uint64, uploads *uploadWait) (int, error) {
 	from := r.copied[p.ID]
 	s := shifter{partition: p.ID, by: p.Next, next: from}
-	got, err := r.exportLive(ctx, p, wire.ExportMessages{Offset: from, MaxBytes: step})
+	s.skipTo(start, r.live.CreatedAt)
+	got, err := r.exportLive(ctx, p, wire.ExportMessages{Offset: s.next, MaxBytes: step})
 	if err != nil {
 		return 0, err
 	}

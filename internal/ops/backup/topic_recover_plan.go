@@ -63,8 +63,8 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 	r := &Recovery{TopicRestore: &TopicRestore{options: o.TopicOptions, client: c, vault: v}, recovery: o}
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.findLive, r.chooseDeleted, r.buildStaging, r.overrideConfigs, r.selectPartitions, r.addPartitions, r.checkStaging,
-		r.checkLive, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkStagingAccess, r.checkRetention, r.checkSpace,
-		r.warnOfRunningGroups,
+		r.checkLive, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
+		r.checkRetention, r.checkSpace, r.warnOfRunningGroups,
 	} {
 		err := step(ctx)
 		if err != nil {
@@ -183,6 +183,7 @@ func (r *Recovery) addPartitions(context.Context) error {
 	for _, p := range r.live.Partitions[min(saved, len(r.live.Partitions)):] {
 		r.topic.Partitions = append(slices.Clip(r.topic.Partitions), p)
 		r.Backup.Partitions = append(r.Backup.Partitions, Partition{ID: p.ID})
+		r.newer = append(r.newer, newerRecords{})
 	}
 	return nil
 }
@@ -216,11 +217,15 @@ func (r *Recovery) checkLive(ctx context.Context) error {
 		return fmt.Errorf("topic %s: %w", r.Topic, err)
 	}
 	r.Newer = details.MessagesCount
-	r.moreBytes = map[uint32]int64{}
+	if len(details.Partitions) != len(r.live.Partitions) {
+		return fmt.Errorf("topic %s has just been resized", r.Topic)
+	}
 	for _, p := range details.Partitions {
-		if !r.Resumes {
-			r.moreBytes[p.ID] = int64(p.SizeBytes)
-		}
+		r.newer[p.ID] = newerRecords{count: p.MessagesCount, bytes: int64(p.SizeBytes)}
+	}
+	if r.topic.Kafka.Compacted() && !r.live.Kafka.Compacted() {
+		r.warn("the deleted topic was compacted, so the result keeps only the last record of each key, also of the newer records; " +
+			"--config cleanup.policy=delete keeps all")
 	}
 	limit := min(r.live.CreatedAt, uint64(r.Backup.Began.UnixMicro()))
 	return r.eachLivePartition(ctx, func(ctx context.Context, p *Partition) error {
@@ -229,7 +234,11 @@ func (r *Recovery) checkLive(ctx context.Context) error {
 			return err
 		}
 		defer first.Release()
-		if first.Count > 0 && wire.Batch(first.Records).BaseTimestamp() < limit {
+		if first.Count == 0 {
+			return nil
+		}
+		r.newer[p.ID].oldest = wire.Batch(first.Records).BaseTimestamp()
+		if r.newer[p.ID].oldest < limit {
 			return fmt.Errorf("topic %s has records from before backup %s, so it has been restored already", r.Topic, r.Backup.ID)
 		}
 		return nil
@@ -288,15 +297,25 @@ func (r *Recovery) readPositions(ctx context.Context) (*positionMerge, error) {
 	return m, nil
 }
 
-// checkStagingAccess refuses a staging name that more users could read. It does not matter that fewer can.
-func (r *Recovery) checkStagingAccess(ctx context.Context) error {
-	warnings := len(r.Warnings)
-	err := r.checkAccess(ctx)
-	r.Warnings = r.Warnings[:warnings]
+// checkResultAccess refuses a result whose old records more users could read. It has the live topic's stream, name and permissions.
+func (r *Recovery) checkResultAccess(context.Context) error {
 	result := r.futureResource(r.Topic, r.stream)
 	if r.live != nil {
 		result = metadata.TopicResource(r.live)
 	}
 	r.warnOfRevocations(r.Topic, result)
+	readers := r.newReaders(result)
+	if len(readers) == 0 {
+		return nil
+	}
+	return r.refuseWiderAccess(fmt.Sprintf("these users could read the recovered %s, but not the deleted one: %s",
+		r.Topic, strings.Join(readers, ", ")))
+}
+
+// checkStagingAccess refuses a staging name that more users could read. It does not matter that fewer can.
+func (r *Recovery) checkStagingAccess(ctx context.Context) error {
+	warnings := len(r.Warnings)
+	err := r.checkAccess(ctx)
+	r.Warnings = r.Warnings[:warnings]
 	return err
 }

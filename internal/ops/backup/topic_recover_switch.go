@@ -105,7 +105,7 @@ func (r *Recovery) complete(ctx context.Context) error {
 	}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return r.copyNewer(ctx, bounds, 0) },
-		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
+		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress, r.checkPaused,
 	} {
 		err := step(ctx)
 		if err != nil {
@@ -182,6 +182,20 @@ func (r *Recovery) checkCopied(ctx context.Context) error {
 		return err
 	}
 	return r.eachLivePartition(ctx, r.commitCopied)
+}
+
+// checkPaused fails if the live topic has grown since it was copied. A primary whose clock is ahead takes the pause for expired.
+func (r *Recovery) checkPaused(ctx context.Context) error {
+	bounds, err := r.liveBounds(ctx)
+	if err != nil {
+		return err
+	}
+	for i, b := range bounds {
+		if b.Next > r.copied[i] {
+			return fmt.Errorf("partition %d: %w", i, ErrPauseMissed)
+		}
+	}
+	return nil
 }
 
 // staging returns the staging topic as last read. Once it is no longer pending, another run has finished the recovery.

@@ -2,9 +2,12 @@ package backup
 
 import (
 	"fmt"
+	"iter"
 	"math"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
+	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
@@ -45,9 +48,19 @@ func (s *shifter) add(b partition.Exported) error {
 	case b.Gap():
 		s.skipTo(b.End(), appended)
 	case b.Kept(), b.Sparse():
-		return s.addSurvivors(b)
-	case base < s.next, b.Plain() && wire.Batch(b).FirstDelta() != 0:
+		runs, err := decodeRuns(b)
+		if err != nil {
+			return err
+		}
+		s.addSurvivors(b, runs.All())
+	case b.Plain() && wire.Batch(b).FirstDelta() != 0:
 		return fmt.Errorf("the server returned only a part of the batch at offset %d", base)
+	case base < s.next: // the log starts inside it
+		run, err := s.runOf(b)
+		if err != nil {
+			return err
+		}
+		s.addSurvivors(b, slices.Values([]record.Run{run}))
 	default:
 		s.skipTo(base, appended)
 		s.addBatch(b)
@@ -80,17 +93,14 @@ func (s *shifter) addBatch(b partition.Exported) {
 	}
 }
 
-// addSurvivors adds the messages that compaction has kept as a sparse record. A kept record could only begin a partition.
-func (s *shifter) addSurvivors(b partition.Exported) error {
-	runs, err := decodeRuns(b)
-	if err != nil {
-		return err
-	}
+// addSurvivors adds the messages that compaction or a deletion has left of b as a sparse record. A kept record could only begin a
+// partition.
+func (s *shifter) addSurvivors(b partition.Exported, runs iter.Seq[record.Run]) {
 	var builder record.KeptBuilder
 	var count uint32
 	var first, end, newest uint64
 	oldest := uint64(math.MaxUint64)
-	for run := range runs.All() {
+	for run := range runs {
 		moved := record.Run{Base: run.Base + s.by, Time: run.Time, Origin: run.Origin, AppendTime: run.AppendTime}
 		for m, frame := range run.Messages() {
 			if m.Offset < s.next {
@@ -114,7 +124,28 @@ func (s *shifter) addSurvivors(b partition.Exported) error {
 		s.next = end
 	}
 	s.skipTo(b.End(), wire.Batch(b).BaseTimestamp())
-	return nil
+}
+
+// runOf returns the messages of a plain, compressed or packed batch.
+func (s *shifter) runOf(b partition.Exported) (run record.Run, err error) {
+	plain := wire.Batch(b)
+	switch {
+	case b.Packed():
+		packed := recordbatch.Batch(b[record.HeaderSize:])
+		run.AppendTime = packed.HasAppendTime()
+		plain, err = recordbatch.AppendMessages(nil, packed, s.partition, plain.BaseTimestamp())
+	case !b.Plain():
+		plain, err = compressed.Decompress(nil, plain, int(compressed.PlainLength(b)))
+	}
+	if err != nil {
+		return run, err
+	}
+	run.Base = plain.BaseOffset()
+	run.Time = plain.BaseTimestamp()
+	run.Origin = plain.OriginTimestamp()
+	run.Count = plain.Count()
+	run.Frames = plain.Frames()
+	return run, nil
 }
 
 func decodeRuns(b partition.Exported) (record.Runs, error) {

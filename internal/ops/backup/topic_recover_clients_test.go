@@ -1,0 +1,194 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
+	"github.com/whippetmq/whippet/whippettest"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// duringPause returns options with which a recovery calls f in its pause, which a running job prolongs until f has returned.
+func (r *recreation) duringPause(f func()) RecoveryOptions {
+	q := r.c.Queue("shop", "jobs", "q")
+	jobs, err := q.Receive(r.Context(), 1, time.Minute)
+	must(r.T, err)
+	return RecoveryOptions{OnStep: func(step string) {
+		if !strings.HasPrefix(step, "Pausing") {
+			return
+		}
+		time.AfterFunc(time.Second, func() {
+			f()
+			err := q.Acknowledge(r.Context(), jobs[0].Accept())
+			if err != nil {
+				r.Error(err)
+			}
+		})
+	}}
+}
+
+func (r *recreation) connect(address string, options ...client.Option) *client.Client {
+	c, err := client.Connect(r.Context(), address, append([]client.Option{client.WithDialer(r.server)}, options...)...)
+	must(r.T, err)
+	r.Cleanup(func() { _ = c.Close() })
+	return c
+}
+
+func TestRecoveryKeepsWaitingWorkers(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		q := r.c.Queue("shop", "jobs", "q")
+		_, err := q.Receive(t.Context(), 10, time.Minute)
+		must(t, err)
+		received := make(chan string, 1)
+		go func() {
+			jobs, err := q.Receive(t.Context(), 1, time.Minute)
+			if len(jobs) == 0 {
+				received <- fmt.Sprint(err)
+				return
+			}
+			received <- string(jobs[0].Payload)
+		}()
+		r.recover(RecoveryOptions{})
+		r.wantEqual("the worker's job", "old waiting", <-received)
+	})
+}
+
+// The first send of each producer is held in the pause. Its second arrives after the exchange, while the first is still unanswered.
+func TestRecoveryKeepsForwardedSendsInOrder(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		server := whippettest.StartCluster(t, 3)
+		r := newRecreation(t, server)
+		var producers []*client.Producer
+		for _, n := range server.Nodes() {
+			producers = append(producers, r.connect(n.ConnectionString(), client.WithRouting(false)).Producer("shop", "jobs"))
+		}
+		enqueue := func(name string) {
+			for i, p := range producers {
+				report := func(_ client.Confirmation, err error) {
+					if err != nil {
+						t.Errorf("%s send of producer %d: %v", name, i, err)
+					}
+				}
+				report(client.Confirmation{}, p.Enqueue(t.Context(), client.Message{Payload: fmt.Appendf(nil, "<%d %s", i, name)}, report))
+			}
+			time.Sleep(200 * time.Millisecond) // beyond the linger
+		}
+		enqueue("early")
+		o := r.duringPause(func() { enqueue("first") })
+		pause := o.OnStep
+		o.OnStep = func(step string) {
+			pause(step)
+			if strings.HasPrefix(step, "Deleting") {
+				enqueue("second")
+			}
+		}
+		r.recover(o)
+		for i, p := range producers {
+			must(t, p.Close(t.Context()))
+			var got []string
+			for _, m := range r.list() {
+				_, name, found := strings.Cut(m, fmt.Sprintf("<%d ", i))
+				if found {
+					got = append(got, name)
+				}
+			}
+			r.wantEqual(fmt.Sprint("records of producer ", i), []string{"early", "first", "second"}, got)
+		}
+	})
+}
+
+func TestRecoveryStopsIfThePauseIsMissed(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		live, err := r.c.Topic(t.Context(), "shop", "jobs")
+		must(t, err)
+		late := wire.RestoreMessages{TopicID: live.ID, Records: compressedAt(t, 4, "late")} // no pause applies to this request
+		_, err = recoverTopic(t.Context(), r.c, r.v, r.duringPause(func() {
+			_, err := r.c.RestoreMessages(t.Context(), late)
+			if err != nil {
+				t.Error(err)
+			}
+		}))
+		if !errors.Is(err, ErrPauseMissed) {
+			t.Fatalf("got %v", err)
+		}
+		r.send("after the failure")
+		want := slices.Concat(r.sent[:4], r.list())
+		r.recover(RecoveryOptions{})
+		r.wantEqual("records", want, r.list())
+	})
+}
+
+// interrupter is a dialer that runs a function before a certain write.
+type interrupter struct {
+	client.Dialer
+
+	writesLeft atomic.Int64
+	interrupt  func()
+}
+
+type interruptedConn struct {
+	net.Conn
+
+	i *interrupter
+}
+
+func (i *interrupter) Dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := i.Dialer.Dial(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return interruptedConn{conn, i}, nil
+}
+
+func (c interruptedConn) Write(p []byte) (int, error) {
+	if c.i.writesLeft.Add(-1) == 0 {
+		c.i.interrupt()
+	}
+	return c.Conn.Write(p)
+}
+
+// The exchange comes one request of the backup later each time. The backup must have the topic as it was before or after it.
+func TestBackupAcrossTheExchange(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		for requests, exchanged := int64(1), true; exchanged; requests++ {
+			r := newRecreation(t, server)
+			r.stopAt("Pausing")
+			exchanged = false
+			i := &interrupter{Dialer: server, interrupt: func() {
+				r.stopAt("Deleting")
+				exchanged = true
+			}}
+			c := r.connect(server.ConnectionString(), client.WithDialer(i))
+			i.writesLeft.Store(requests)
+			m := create(t, c, r.v)
+			i.writesLeft.Store(0)
+			must(t, c.Close())
+			must(t, r.c.DeleteStream(t.Context(), "shop"))
+			plan, err := PlanTopicRestore(t.Context(), r.c, r.v, TopicOptions{Topic: "shop.jobs", Backup: m.ID})
+			must(t, err)
+			must(t, plan.Run(t.Context()))
+			got := r.list()
+			if len(got) == len(r.sent) {
+				r.wantOffsets(map[string]uint64{"mail": 5, "audit": 0})
+				r.wantJobs(4, "old waiting", "new waiting")
+			} else {
+				r.wantEqual("records", r.sent[4:], got)
+				r.wantJobs(2, "new waiting")
+			}
+			must(t, r.c.DeleteStream(t.Context(), "shop"))
+			must(t, r.c.Close())
+		}
+	})
+}
