@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -34,12 +33,14 @@ func TestUpgradeFromPreviousRelease(t *testing.T) {
 	r.chart = previousChart(t)
 	r.install("settings.http.metrics.token=a-token-from-the-settings")
 	r.checkRecords()
+	const spread = "{.spec.template.spec.topologySpreadConstraints}"
+	installed := r.get("statefulset/whippet", spread)
 	r.chart = *chart
 	r.upgrade(quick)
 	r.checkRecords()
-	rules := r.get("statefulset/whippet", "{.spec.template.spec.topologySpreadConstraints}")
-	if strings.Contains(rules, "DoNotSchedule") {
-		t.Errorf("the upgrade has tightened the pods' spread: %s", rules)
+	upgraded := r.get("statefulset/whippet", spread)
+	if upgraded != installed {
+		t.Errorf("the upgrade has changed the pods' spread from %s to %s", installed, upgraded)
 	}
 	r.upgrade("nodes=4")
 	r.upgrade("nodes=3")
