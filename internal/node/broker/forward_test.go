@@ -159,6 +159,28 @@ func (p *peer) wantAnswer(request uint64, code wire.ErrorCode) {
 	}
 }
 
+// Iggy's SDKs do not retry after "not found".
+func TestForwardToAReplacedTopicIsRetriable(t *testing.T) {
+	t.Parallel()
+	r, o, p := forwardRig(t, time.Minute)
+	p.leads(2, 3)
+	p.post("x")
+	call := o.next(t)
+	admin := r.connect()
+	t.Cleanup(admin.conn.Close)
+	admin.login()
+	for _, req := range []wire.Request{
+		&wire.DeleteTopic{Stream: wire.ID(0), Topic: wire.ID(0)}, &wire.CreateTopic{Stream: wire.ID(0), Name: "t", PartitionsCount: 1},
+	} {
+		_, err := admin.do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	call.done(&cluster.Reply{Status: wire.ErrResourceNotFound}, nil)
+	p.wantAnswer(p.request, wire.ErrTransientNotAccepted)
+}
+
 // How a call ends decides what the client is told.
 func TestForwardOutcomes(t *testing.T) {
 	t.Parallel()
