@@ -21,7 +21,8 @@ import (
 )
 
 func withConfig(key, value string) RecoveryOptions {
-	return RecoveryOptions{TopicOptions: TopicOptions{Topic: "shop.jobs", Configs: wire.Options{{Key: key, Value: wire.StringValue(value)}}}}
+	configs := wire.Options{{Key: key, Value: wire.StringValue(value)}}
+	return RecoveryOptions{TopicOptions: TopicOptions{Topic: "shop.jobs", Configs: configs}}
 }
 
 func (r *recreation) wantRefusal(o RecoveryOptions, want error) error {
@@ -93,7 +94,8 @@ func TestRecoveryMustNotWidenAccess(t *testing.T) {
 			"topic-reader":  {StreamID: live.Stream, Topics: []wire.TopicPermissions{{TopicID: live.ID, PollMessages: true}}},
 		} {
 			permissions := &wire.Permissions{Streams: []wire.StreamPermissions{granted}}
-			_, err = r.c.CreateUser(ctx, wire.CreateUser{Username: name, Password: "secret", Status: wire.UserActive, Permissions: permissions})
+			user := wire.CreateUser{Username: name, Password: "secret", Status: wire.UserActive, Permissions: permissions}
+			_, err = r.c.CreateUser(ctx, user)
 			must(t, err)
 			wantError(t, r.wantRefusal(o, ErrWiderAccess), name)
 		}

@@ -117,9 +117,13 @@ func (r *Recovery) complete(ctx context.Context) error {
 
 // commitCopied commits the offset of [CopyConsumer]. The commit follows all sends that the primary has admitted.
 func (r *Recovery) commitCopied(ctx context.Context, p *Partition) error {
-	offset := copyConsumerKey.offsetIn(r.live, position{next: r.copied[p.ID], name: CopyConsumer})
+	return r.commitCopiedIn(ctx, r.live, p.ID, r.copied[p.ID])
+}
+
+func (r *Recovery) commitCopiedIn(ctx context.Context, t *metadata.Topic, partition uint32, next uint64) error {
+	offset := copyConsumerKey.offsetIn(t, position{next: next, name: CopyConsumer})
 	_, err := r.client.RestoreMessages(ctx, wire.RestoreMessages{
-		StreamID: r.live.Stream, TopicID: r.live.ID, PartitionID: p.ID, Offsets: []wire.RestoredOffset{offset},
+		StreamID: t.Stream, TopicID: t.ID, PartitionID: partition, Offsets: []wire.RestoredOffset{offset},
 	})
 	return err
 }
@@ -368,7 +372,11 @@ func (r *Recovery) deleteIfCopied(ctx context.Context, t *metadata.Topic) error 
 	}
 	late := &LateRecordsError{From: t.Kafka.Name, To: r.Topic}
 	for _, p := range t.Partitions {
-		b, err := readBounds(ctx, r.client, t, p.ID)
+		var b wire.PartitionBounds
+		err := r.commitCopiedIn(ctx, t, p.ID, copied[p.ID]) // a primary that missed the pause may have a send in flight
+		if err == nil {
+			b, err = readBounds(ctx, r.client, t, p.ID)
+		}
 		if err != nil {
 			return fmt.Errorf("partition %d of topic %s: %w", p.ID, t.Kafka.Name, err)
 		}
