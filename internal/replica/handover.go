@@ -158,7 +158,9 @@ func (g *Group) handOver(ctx context.Context) error {
 // awaitTransferee returns bestTransferee. If a running voter says that it does not follow, it gets a few ticks to take that back: a
 // follower that has just been woken says so until the leader's next heartbeat, and it may be the best choice.
 func (g *Group) awaitTransferee(ctx context.Context) (uint64, error) {
-	refuses := func(id uint64) bool { return g.presence.Refuses(membership.Node(id)) && g.presence.Up(membership.Node(id)) }
+	refuses := func(id uint64) bool {
+		return g.presence.Refuses(membership.Node(id)) && g.presence.Up(membership.Node(id))
+	}
 	for range behindTicks {
 		undecided, err := query(ctx, g, "transfer leadership", func() bool {
 			return g.phase == phaseReplicating && g.leadTerm != 0 && slices.ContainsFunc(g.members.Load().OtherVoters(), refuses) &&
@@ -171,7 +173,9 @@ func (g *Group) awaitTransferee(ctx context.Context) (uint64, error) {
 	return query(ctx, g, "transfer leadership", g.bestTransferee)
 }
 
-func (g *Group) isIdealTransferee(id uint64) bool { return id != 0 && g.host.Condition(membership.Node(id)) == 0 }
+func (g *Group) isIdealTransferee(id uint64) bool {
+	return id != 0 && g.host.Condition(membership.Node(id)) == 0
+}
 
 // awaitLeader waits until the other node leads, so that it has this one's vote. When all nodes stop at the same time it may have left
 // before it did: no replica campaigns then, and there is nothing to wait for.

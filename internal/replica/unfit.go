@@ -30,7 +30,9 @@ func (g *Group) ownCondition() health.Condition { return g.host.Condition(g.host
 func (g *Group) unfit() bool { return g.hasFitterVoter(g.ownCondition()) }
 
 // avoidsElections is false for a node that is only restarting. It may have the longest log, and passes the leadership on at no cost.
-func (g *Group) avoidsElections() bool { return g.hasFitterVoter(g.ownCondition() &^ health.Restarting) }
+func (g *Group) avoidsElections() bool {
+	return g.hasFitterVoter(g.ownCondition() &^ health.Restarting)
+}
 
 // hasFitterVoter reports whether some voter would lead better than one in the given condition. That takes a quorum which can write:
 // without one, an election could end what still works.

@@ -62,7 +62,9 @@ func (n Node) TakesLeadership() bool { return n.Serving() && n.condition() == 0 
 func (n Node) TakesFollowerFetches() bool { return n.Serving() && n.condition() == 0 }
 
 // OnlyRestarts reports whether the node serves and keeps up, but is about to stop or has a new address.
-func (n Node) OnlyRestarts() bool { return n.Serving() && n.condition().Has(Restarting) && !n.Stalled() }
+func (n Node) OnlyRestarts() bool {
+	return n.Serving() && n.condition().Has(Restarting) && !n.Stalled()
+}
 
 // HasNewAddress reports whether clients may be unable to reach the node, because they still have its former address.
 func (n Node) HasNewAddress() bool { return n.condition().Has(NewAddress) }
