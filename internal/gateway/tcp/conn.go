@@ -267,6 +267,11 @@ func (c *conn) finish(stopping bool) {
 	if c.settle() && stopping {
 		eviction = c.h.Dismiss()
 	}
+	if c.h.Multiplexed() { // its session outlives the connection, so it can repeat any request
+		c.g.mu.Lock()
+		c.notice = lastWords
+		c.g.mu.Unlock()
+	}
 	c.h.Close()
 	if eviction != nil {
 		c.dismiss(eviction)
