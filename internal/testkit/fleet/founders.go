@@ -19,6 +19,8 @@ type Nodes struct {
 	Roster []config.Node
 	Change func(*server.Config) // applies to every start; nil = none
 	S      []*Node              // nil = not running
+
+	firstLogins []*Raw // by node, of StartNodes
 }
 
 // StartNodes starts the founders, and waits until they know each other and accept logins.
@@ -34,7 +36,7 @@ func StartNodes(f *Fleet, change func(*server.Config)) *Nodes {
 		n.Restart(i)
 	}
 	for i := range n.S {
-		n.Login(i)
+		n.firstLogins = append(n.firstLogins, n.Login(i))
 	}
 	// The partitions of a node that nobody has heard of yet would be led elsewhere.
 	Eventually(f.T, func() bool {
@@ -79,6 +81,9 @@ func (n *Nodes) Restart(i int) {
 
 // Halt shuts a node down gracefully.
 func (n *Nodes) Halt(i int) {
+	if i < len(n.firstLogins) {
+		_ = n.firstLogins[i].Conn.Close() // it sends no heartbeat, so the node would wait for it
+	}
 	n.Stop(i)
 	n.S[i] = nil
 }
