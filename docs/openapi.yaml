@@ -1503,11 +1503,13 @@ components:
       type: object
       description: Absent if the partition is unavailable, and below cluster version 15
       additionalProperties: false
-      required: [idle_ms, next_due_ms, due_later]
+      required: [idle_ms, next_due_ms, scheduled, blocked, blocked_ms]
       properties:
         idle_ms: {type: integer, minimum: 0, description: For how long no worker has held or awaited a message. 0 if one does}
         next_due_ms: {type: integer, minimum: 0, nullable: true, description: Time until the first of the messages in `delayed` is due}
-        due_later: {type: boolean, description: "`next_due_ms` is only a lower bound, because a long delay is logged in steps"}
+        scheduled: {type: integer, minimum: 0, description: The messages in `delayed` that wait for their `deliver-at` time}
+        blocked: {type: integer, minimum: 0, description: Due messages of an ordered queue that wait for a scheduled one with their key}
+        blocked_ms: {type: integer, minimum: 0, nullable: true, description: Time until the last scheduled message that blocks one is due}
     Replay:
       type: object
       example: {dry_run: true}

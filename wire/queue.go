@@ -31,10 +31,15 @@ const (
 
 // HeaderDeliverAt names the header with a message's delivery time, as ISO 8601 text with an offset. The name's case and separator do not
 // matter, and if it repeats, the last one applies. A queue with [QueueAllowDelays] rejects a message whose time is invalid, or more than
-// [MaxDeliveryDelay] after its append.
+// [MaxScheduleDelay] after its append.
 const HeaderDeliverAt = "deliver-at"
 
-// MaxDeliveryDelay limits [HeaderDeliverAt].
+// MaxScheduleDelay limits [HeaderDeliverAt].
+const MaxScheduleDelay = 400 * 24 * time.Hour
+
+// MaxDeliveryDelay limits [HeaderDeliverAt] on a server before release 0.7.0.
+//
+// Deprecated: Use [MaxScheduleDelay].
 const MaxDeliveryDelay = 30 * 24 * time.Hour
 
 // QueueStatus describes a queue on one topic. A queue's name and configs are cluster-wide: it can subscribe to several topics.
@@ -71,10 +76,13 @@ type QueueActivity struct {
 	Known bool
 	// IdleMillis is for how long no worker has held or awaited a message; 0 = one does. It counts at most from the primary's election.
 	IdleMillis uint64
-	// NextDueMillis is the time until the first Delayed message is due; 0 = there is none. With DueLater it is only a lower bound, because
-	// a long delay is logged in steps.
+	// NextDueMillis is the time until the first Delayed message is due; 0 = there is none.
 	NextDueMillis uint64
-	DueLater      bool
+	// Scheduled counts those of the Delayed messages that wait for their [HeaderDeliverAt].
+	Scheduled uint64
+	// Blocked counts the due messages of an ordered queue that wait for a scheduled one with their key. BlockedMillis is the time until the
+	// last of those scheduled ones is due.
+	Blocked, BlockedMillis uint64
 }
 
 // QueueCounts counts the unfinished messages of a queue.
@@ -123,7 +131,7 @@ func (s *QueueStatus) Total() (total QueueCounts, complete bool) {
 //	name str32, stream id and topic id u32, stream, topic and owner str32, list of (config str32, value str32),
 //	partitions: records of (id u32, unavailable u8, start, end, backlog, locked, delayed, dead, oldest age, redelivered and
 //	dead-lettered u64, problem str32, skipped and trimmed u64 unless both are 0 and nothing follows,
-//	and if they are known idle ms u64, next due ms u64, due later u8), holder id u32
+//	and if they are known idle ms, next due ms, scheduled, blocked and blocked ms u64), holder id u32
 func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 	dst = le.AppendUint32(le.AppendUint32(appendStr32(dst, s.Name), s.StreamID), s.TopicID)
 	dst = appendConfigMap(appendTexts(dst, s.Stream, s.Topic, s.Owner), s.Configs)
@@ -138,7 +146,9 @@ func appendQueueStatus(dst []byte, s *QueueStatus) []byte {
 			dst = le.AppendUint64(le.AppendUint64(dst, p.Skipped), p.Trimmed)
 		}
 		if a.Known {
-			dst = appendBool(le.AppendUint64(le.AppendUint64(dst, a.IdleMillis), a.NextDueMillis), a.DueLater)
+			for _, n := range [...]uint64{a.IdleMillis, a.NextDueMillis, a.Scheduled, a.Blocked, a.BlockedMillis} {
+				dst = le.AppendUint64(dst, n)
+			}
 		}
 		return dst
 	})
@@ -158,7 +168,7 @@ func readQueueStatus(r *reader) QueueStatus {
 				p.Skipped, p.Trimmed = r.u64(), r.u64()
 			}
 			if r.left() > 0 {
-				p.Activity = QueueActivity{true, r.u64(), r.u64(), r.bool()}
+				p.Activity = QueueActivity{true, r.u64(), r.u64(), r.u64(), r.u64(), r.u64()}
 			}
 			return p
 		}),

@@ -38,7 +38,7 @@ func TestQueueLayouts(t *testing.T) {
 				"01000000 73000000 0a000000 00 0100000000000000 0200000000000000" + counts + "01000000 70" +
 				"0000000000000000 0000000000000000 0c00000000000000 0d00000000000000 01 0b000000",
 			&Queues{r, []QueueStatus{{"q", 1, 2, "s", "t", "o", c, []QueuePartition{
-				{10, false, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p", QueueActivity{true, 12, 13, true}},
+				{10, false, 1, 2, QueueCounts{3, 4, 5, 6, 7, 8, 9, 0, 0}, "p", QueueActivity{true, 12, 13, 14, 15, 16}},
 			}, 11}}},
 		},
 		{

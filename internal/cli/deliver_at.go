@@ -19,8 +19,8 @@ func parseDeliverAt(text string, now time.Time) (due func() time.Time, _ error) 
 	if !ok {
 		return nil, fmt.Errorf("%q is neither a duration such as 30m, nor a time such as \"2030-01-31 08:00\" or 2030-01-31T08:00:00Z", text)
 	}
-	if time.Until(due()) > wire.MaxDeliveryDelay {
-		return nil, fmt.Errorf("%s is more than %d days from now", text, wire.MaxDeliveryDelay/(24*time.Hour))
+	if time.Until(due()) > wire.MaxScheduleDelay {
+		return nil, fmt.Errorf("%s is more than %d days from now", text, wire.MaxScheduleDelay/(24*time.Hour))
 	}
 	return due, nil
 }

@@ -21,7 +21,7 @@ func TestParseDeliverAt(t *testing.T) {
 			"30m": "2000-01-01T00:30:00Z", "30d": "2000-01-31T00:00:00Z", "0": "2000-01-01T00:00:00Z",
 			"2000-01-02 08:00": "2000-01-02T07:00:00Z", "2000-01-02T08:00:00.5-02:00": "2000-01-02T10:00:00.5Z",
 			"": "neither", "30": "neither", "1700000000": "neither", "-5m": "neither", "10m ago": "neither", "08:00": "neither",
-			"31d": "more than 30 days", "2000-03-01": "more than 30 days",
+			"401d": "more than 400 days", "2000-03-01": "more than 400 days",
 		} {
 			due, err := parseDeliverAt(text, now)
 			got := fmt.Sprint(err)
@@ -86,14 +86,14 @@ func TestReplayDeliversNothingEarly(t *testing.T) {
 	testrace.SkipSequential(t)
 	r := newReplayRig(t, 1)
 	r.run("queue update s jobs q --allow-delays")
-	distant := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(wire.MaxDeliveryDelay + time.Hour)}
+	distant := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(wire.MaxScheduleDelay + time.Hour)}
 	_, err := r.c.Send(r.Context(), "s", "jobs", wire.Balanced(), distant)
 	r.must(err)
 	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
-	r.expect("topic consume s.dead --num 1 --json", 0, "more than 30 days")
+	r.expect("topic consume s.dead --num 1 --json", 0, "more than 400 days")
 	r.expect("queue replay s dead", 0, "become dead letters again")
 	r.expect("queue receive s jobs q --wait 0s", 0, `^[^{]*$`)
-	r.expect("topic consume s.dead --num 2 --json", 0, "(more than 30 days.*){2}")
+	r.expect("topic consume s.dead --num 2 --json", 0, "(more than 400 days.*){2}")
 }
 
 func TestEverySpellingOfTheHeaderDelays(t *testing.T) {

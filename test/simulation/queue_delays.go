@@ -51,7 +51,7 @@ func (w *world) deliverAt(s *model.Send) string {
 		w.history.ScheduleInvalid(s)
 		return pick(rng, "1700000000", "2030-01-01T00:00:00")
 	case choice <= 2 && s.Key == "" && s.ID < longDelaysBelow:
-		delay = pick(rng, time.Hour, 9*day, wire.MaxDeliveryDelay-time.Second)
+		delay = pick(rng, time.Hour, 9*day, wire.MaxScheduleDelay-time.Second)
 	case choice > 12:
 		return ""
 	}
@@ -75,7 +75,7 @@ func (w *world) drainDelays(c *client.Client) (restore func()) {
 		}
 		return waits
 	})
-	const skew = wire.MaxDeliveryDelay + day
+	const skew = wire.MaxScheduleDelay + day
 	w.log("operator", "steps all clocks by %v", skew)
 	corrected := w.history.ClockWrong(skew)
 	w.clockLead.Add(int64(skew))
@@ -118,7 +118,7 @@ func (w *world) scheduleReminder() (due time.Time) {
 		config := client.QueueConfig{AllowDelays: true, DeadLetterTopic: monthName + "/dead", LockDuration: queueLock}
 		return errors.Join(topicErr, deadErr, rollErr, c.EnsureQueue(ctx, monthName, monthName, monthName, config))
 	})
-	due = w.nodeTime().Add(wire.MaxDeliveryDelay)
+	due = w.nodeTime().Add(wire.MaxScheduleDelay)
 	w.insist("schedule the reminder", func(ctx context.Context, c *client.Client) error {
 		_, err := c.Send(ctx, monthName, monthName, wire.PartitionID(0), client.Message{Payload: []byte("reminder"), DeliverAt: due})
 		return err

@@ -28,10 +28,10 @@ func (r *replayer) reviseDeliveryTime(m *wire.Message) {
 		removeDeliverAt(m, stored)
 		return
 	}
-	if time.Until(at) > wire.MaxDeliveryDelay && !r.warnedOfDistance {
+	if time.Until(at) > wire.MaxScheduleDelay && !r.warnedOfDistance {
 		r.warnedOfDistance = true
 		r.Warn(fmt.Sprintf("records that are due in more than %d days become dead letters again; replay them after %s",
-			wire.MaxDeliveryDelay/(24*time.Hour), at.Add(-wire.MaxDeliveryDelay).UTC().Format(time.RFC3339)))
+			wire.MaxScheduleDelay/(24*time.Hour), at.Add(-wire.MaxScheduleDelay).UTC().Format(time.RFC3339)))
 	}
 }
 

@@ -17,7 +17,7 @@ var activityQuery = route.Query[uint64, wire.QueueActivity]{
 	Kind: route.QueryQueueActivity, Effect: command.Read, Primary: true,
 	Request: func(c *route.Coder, subscription *uint64) { c.Fixed(subscription) },
 	Reply: func(c *route.Coder, a *wire.QueueActivity) {
-		c.Fixed(&a.Known, &a.IdleMillis, &a.NextDueMillis, &a.DueLater)
+		c.Fixed(&a.Known, &a.IdleMillis, &a.NextDueMillis, &a.Scheduled, &a.Blocked, &a.BlockedMillis)
 	},
 }
 
@@ -59,10 +59,9 @@ func (q *Local) activity() (a wire.QueueActivity) {
 			idle := q.history.State(time.Duration(q.now)*time.Microsecond, 0, 0).Unattended
 			a.IdleMillis = max(1, uint64(idle.Milliseconds()))
 		}
-		in, stepped, delayed := d.FirstDelayEnd(q.s.cfg.delayStep())
+		in, _, delayed := d.FirstDelayEnd(q.s.cfg.delayStep())
 		if delayed {
 			a.NextDueMillis = max(1, in/1000)
-			a.DueLater = stepped
 		}
 	})
 	return a

@@ -17,9 +17,9 @@ func parseDeliveryTime(value []byte, appended uint64) (at uint64, _ error) {
 			wire.HeaderDeliverAt, value)
 	}
 	at = uint64(max(0, t.Add(time.Microsecond-1).UnixMicro())) // rounded up
-	if at > appended+microseconds(wire.MaxDeliveryDelay) {
+	if at > appended+microseconds(wire.MaxScheduleDelay) {
 		return 0, fmt.Errorf("invalid header %s: %s is more than %d days after the append",
-			wire.HeaderDeliverAt, value, wire.MaxDeliveryDelay/(24*time.Hour))
+			wire.HeaderDeliverAt, value, wire.MaxScheduleDelay/(24*time.Hour))
 	}
 	return at, nil
 }

@@ -132,7 +132,7 @@ func TestDelayFollowsTheWallClock(t *testing.T) {
 
 func TestLongDelayIsLoggedInSteps(t *testing.T) {
 	delayTest(t, func(k *queueRig) {
-		k.send(job("a", after(wire.MaxDeliveryDelay)))
+		k.send(job("a", after(wire.MaxScheduleDelay)))
 		k.expect(9, "")
 		k.pass(30 * time.Minute) // half of the time for which an inactive queue holds retention back
 		k.expectCounts(wire.QueueCounts{Backlog: 1})
@@ -159,7 +159,7 @@ func TestInvalidTimeIsRejectedWithItsReason(t *testing.T) {
 		k.queue()
 		k.pass(time.Second)
 		k.expectCounts(wire.QueueCounts{DeadLettered: 3})
-		for i, want := range []string{`got "1700000000"`, `got ""`, "more than 30 days"} {
+		for i, want := range []string{`got "1700000000"`, `got ""`, "more than 400 days"} {
 			if l := k.sink.letters[i]; l.Deliveries != 0 || !strings.Contains(l.Reason, want) {
 				t.Errorf("dead letter %d has %d deliveries and the reason %q", i, l.Deliveries, l.Reason)
 			}
@@ -246,26 +246,26 @@ func TestQueueWithoutTheSettingIgnoresTheHeader(t *testing.T) {
 
 func TestActivityHasWorkersAndTheNextDueTime(t *testing.T) {
 	delayTest(t, func(k *queueRig) {
-		expect := func(idle, due time.Duration, later bool) {
+		expect := func(idle, due time.Duration, scheduled uint64) {
 			k.T.Helper()
 			got := k.queue().activity()
 			near := func(millis uint64, want time.Duration) bool {
 				return (millis == 0) == (want == 0) && (time.Duration(millis)*time.Millisecond-want).Abs() < time.Second
 			}
-			if !got.Known || !near(got.IdleMillis, idle) || !near(got.NextDueMillis, due) || got.DueLater != later {
-				k.T.Errorf("got %+v, want idle for %v, due in %v, later: %v", got, idle, due, later)
+			if !got.Known || !near(got.IdleMillis, idle) || !near(got.NextDueMillis, due) || got.Scheduled != scheduled {
+				k.T.Errorf("got %+v, want idle for %v, due in %v, %d scheduled", got, idle, due, scheduled)
 			}
 		}
 		k.send(job("a"))
 		held := k.acquire(Acquire{Count: 9})
-		expect(0, 0, false)
+		expect(0, 0, 0)
 		k.send(job("b", after(30*24*time.Hour)))
 		k.acquire(Acquire{Count: 9})
-		expect(0, 30*time.Minute, true) // half of the rig's KeepUnread
+		expect(0, 30*24*time.Hour, 1)
 		k.send(job("c", after(time.Minute)))
 		k.acquire(Acquire{Count: 9})
 		k.ack(held, 0, wire.AckAccept, 0)
 		k.pass(10 * time.Second)
-		expect(10*time.Second, 50*time.Second, false)
+		expect(10*time.Second, 50*time.Second, 2)
 	})
 }

@@ -86,21 +86,26 @@ type QueuePartition struct {
 type QueueActivity struct {
 	IdleMillis    uint64  `json:"idle_ms"`
 	NextDueMillis *uint64 `json:"next_due_ms"`
-	DueLater      bool    `json:"due_later"`
+	Scheduled     uint64  `json:"scheduled"`
+	Blocked       uint64  `json:"blocked"`
+	BlockedMillis *uint64 `json:"blocked_ms"`
 }
 
 func queueActivityOf(a wire.QueueActivity) *QueueActivity {
 	if !a.Known {
 		return nil
 	}
-	return &QueueActivity{a.IdleMillis, unless(a.NextDueMillis, 0), a.DueLater}
+	return &QueueActivity{a.IdleMillis, unless(a.NextDueMillis, 0), a.Scheduled, a.Blocked, unless(a.BlockedMillis, 0)}
 }
 
 func (a *QueueActivity) wire() wire.QueueActivity {
 	if a == nil {
 		return wire.QueueActivity{}
 	}
-	return wire.QueueActivity{Known: true, IdleMillis: a.IdleMillis, NextDueMillis: or(a.NextDueMillis, 0), DueLater: a.DueLater}
+	return wire.QueueActivity{
+		Known: true, IdleMillis: a.IdleMillis, NextDueMillis: or(a.NextDueMillis, 0),
+		Scheduled: a.Scheduled, Blocked: a.Blocked, BlockedMillis: or(a.BlockedMillis, 0),
+	}
 }
 
 // QueueCounts is [wire.QueueCounts].

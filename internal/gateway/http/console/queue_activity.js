@@ -31,7 +31,7 @@ export function describeWorkers(queue) {
 export function describeNextDue(queue) {
   if (!allReported(queue)) return null;
   const [first] = activities(queue).filter((activity) => activity.next_due_ms !== null).toSorted((a, b) => a.next_due_ms - b.next_due_ms);
-  if (first) return `in ${duration(first.next_due_ms * 1000)}${first.due_later ? ' or more' : ''}`;
+  if (first) return `in ${duration(first.next_due_ms * 1000)}`;
   const { backlog, locked, dead } = queue.counts;
   return queue.configs[delaysConfig] === 'true' && backlog > locked + dead ? null : '–';
 }
