@@ -2,10 +2,13 @@ package wire
 
 // ExportQueueProgress reads the unfinished messages of a queue in a partition, for a backup (9057). Reply: QueueProgressExport.
 //
-//	stream u32, topic u32, partition u32, queue str32
+//	stream u32, topic u32, partition u32, queue str32, and optionally with timetable u8
 type ExportQueueProgress struct {
 	StreamID, TopicID, PartitionID uint32
 	Queue                          string
+	// WithTimetable asks for the format of release 0.7.0. The earlier one holds at most about 98,000 ranges of unfinished messages, so
+	// with more scheduled ones than that, a restored queue also repeats finished and canceled ones.
+	WithTimetable bool
 }
 
 // Code is CodeExportQueueProgress.
@@ -13,13 +16,17 @@ func (*ExportQueueProgress) Code() Code { return CodeExportQueueProgress }
 
 // Append encodes the body.
 func (q *ExportQueueProgress) Append(dst []byte) []byte {
-	return appendStr32(le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, q.StreamID), q.TopicID), q.PartitionID), q.Queue)
+	dst = appendStr32(le.AppendUint32(le.AppendUint32(le.AppendUint32(dst, q.StreamID), q.TopicID), q.PartitionID), q.Queue)
+	if q.WithTimetable {
+		dst = appendBool(dst, true)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (q *ExportQueueProgress) Decode(src []byte) error {
 	r := reader{b: src}
-	*q = ExportQueueProgress{r.u32(), r.u32(), r.u32(), r.str32("queue name")}
+	*q = ExportQueueProgress{r.u32(), r.u32(), r.u32(), r.str32("queue name"), r.left() > 0 && r.bool()}
 	return r.err()
 }
 
@@ -58,7 +65,7 @@ func (*RestoreQueueProgress) Code() Code { return CodeRestoreQueueProgress }
 
 // Append encodes the body.
 func (q *RestoreQueueProgress) Append(dst []byte) []byte {
-	return append((&ExportQueueProgress{q.StreamID, q.TopicID, q.PartitionID, q.Queue}).Append(dst), q.Progress...)
+	return append((&ExportQueueProgress{q.StreamID, q.TopicID, q.PartitionID, q.Queue, false}).Append(dst), q.Progress...)
 }
 
 // Decode reads the body.

@@ -280,7 +280,7 @@ func TestExtensionCommands(t *testing.T) {
 		&GetHolders{ID(1), Name("t")},
 		&GetLags{ID(1), Name("t"), 7, true, false, false},
 		&ExportCatalog{},
-		&ExportQueueProgress{1, 2, 3, "q"},
+		&ExportQueueProgress{1, 2, 3, "q", true},
 		&ExportMessages{1, 2, 3, 4, 5, true, true, true, false},
 		&GetNodeActivity{},
 		&GetTopicActivity{},

@@ -21,7 +21,7 @@ func TestParseDeliverAt(t *testing.T) {
 			"30m": "2000-01-01T00:30:00Z", "30d": "2000-01-31T00:00:00Z", "0": "2000-01-01T00:00:00Z",
 			"2000-01-02 08:00": "2000-01-02T07:00:00Z", "2000-01-02T08:00:00.5-02:00": "2000-01-02T10:00:00.5Z",
 			"": "neither", "30": "neither", "1700000000": "neither", "-5m": "neither", "10m ago": "neither", "08:00": "neither",
-			"401d": "more than 400 days", "2000-03-01": "more than 400 days",
+			"401d": "more than 400 days", "2001-03-01": "more than 400 days",
 		} {
 			due, err := parseDeliverAt(text, now)
 			got := fmt.Sprint(err)

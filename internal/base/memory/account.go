@@ -28,6 +28,7 @@ const (
 	Fetches
 	Mirror
 	Remote
+	Schedules
 
 	accounts
 )
@@ -57,10 +58,10 @@ func (p parts) String() string { return [...]string{"", " for each shard", " for
 var table = [accounts]row{
 	Bodies: {"bodies", 10, node, 512 << 20, "large requests being received",
 		"the node pauses reading them, and resumes in arrival order"},
-	Requests: {"requests", 8, node, 1 << 30, "requests awaiting a response",
+	Requests: {"requests", 7, node, 1 << 30, "requests awaiting a response",
 		"the node stops reading from connections, except small requests on connections with none pending"},
 	HTTP: {"http", 4, node, 512 << 20, "HTTP request bodies", "requests are rejected with 503"},
-	Polls: {"polls", 10, node, 512 << 20, "poll responses that clients have not read",
+	Polls: {"polls", 8, node, 512 << 20, "poll responses that clients have not read",
 		"polls are limited to 1 MiB once it is half full; when it is full they wait 3 s and are rejected with error 58"},
 	Forwards: {"forwards", 5, node, 256 << 20, "requests waiting for a primary or being forwarded to one",
 		"new requests are rejected with error 58"},
@@ -94,6 +95,9 @@ var table = [accounts]row{
 		"mirrors wait before their next fetch"},
 	Remote: {"remote", 4, node, 1 << 30, "data read from tiered storage; with an object store, bodies and polls each give up 2 % for it",
 		"data that has been read is evicted; further reads from the store wait"},
+	Schedules: {"schedules", 3, node, 1 << 30,
+		"the scheduled messages of the queues that the node leads; one user can use three quarters of what is free",
+		"further scheduled messages go to the dead-letter topic"},
 }
 
 // Account counts the bytes of one kind against a size. Its methods may be called from any goroutine.

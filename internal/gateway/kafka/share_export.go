@@ -32,10 +32,11 @@ type progressExporter struct {
 func (e *progressExporter) export(
 	ctx context.Context, asked *kmsg.DescribeShareGroupOffsetsRequestGroup, topics []describedShareTopic,
 ) error {
-	var wanted, knowsDelays bool
+	var wanted, knowsDelays, knowsTimetables bool
 	asked.UnknownTags.Each(func(tag uint32, _ []byte) {
 		wanted = wanted || tag == queue.ProgressTag
 		knowsDelays = knowsDelays || tag == queue.DelaysTag
+		knowsTimetables = knowsTimetables || tag == queue.TimetableTag
 	})
 	if !wanted || asked.Topics != nil || !e.access.Catalog.Supports(metadata.PortableQueues) {
 		return nil
@@ -49,7 +50,7 @@ func (e *progressExporter) export(
 			}
 			topics[i].UnknownTags.Set(queue.DelaysTag, nil)
 		}
-		err := e.exportTopic(ctx, asked.GroupID, &topics[i])
+		err := e.exportTopic(ctx, asked.GroupID, &topics[i], knowsTimetables)
 		if err != nil && !errors.Is(err, wire.ErrUnauthorized) { // which its partitions report
 			return wire.ErrTransientNotAccepted
 		}
@@ -65,7 +66,7 @@ func refuseOlderMirror(described *describedShareTopic) {
 	}
 }
 
-func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic) error {
+func (e *progressExporter) exportTopic(ctx context.Context, group string, described *describedShareTopic, withTimetable bool) error {
 	t, err := e.access.Topic(described.Topic, metadata.ActionReadOffsets)
 	if err != nil {
 		return err
@@ -88,6 +89,12 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 			return err
 		}
 		for i, export := range exports {
+			if !withTimetable {
+				export.Progress, err = export.WithoutTimetable()
+				if err != nil {
+					return err
+				}
+			}
 			e.bytes += len(export.Progress)
 			if partitions[i].UnknownTags.Set(queue.ProgressTag, export.Progress); export.HasWorkers {
 				partitions[i].UnknownTags.Set(queue.WorkersTag, nil)

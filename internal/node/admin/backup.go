@@ -108,8 +108,12 @@ func (s *Service) exportQueueProgress(ctx context.Context, a *broker.Access, q *
 	}
 	reply := new(wire.QueueProgressExport)
 	exports, err := s.ExportQueue(ctx, a, q.Queue, t, q.PartitionID)
-	if err == nil {
-		reply.Progress = exports[0].Progress
+	if err != nil {
+		return reply, err
+	}
+	reply.Progress = exports[0].Progress
+	if !q.WithTimetable {
+		reply.Progress, err = exports[0].WithoutTimetable()
 	}
 	return reply, err
 }

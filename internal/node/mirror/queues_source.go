@@ -100,6 +100,7 @@ func (groups sourceGroups) readProgress(ctx context.Context, from kmsg.Requestor
 			req.Groups[i].GroupID = name
 			req.Groups[i].UnknownTags.Set(queue.ProgressTag, nil)
 			req.Groups[i].UnknownTags.Set(queue.DelaysTag, nil)
+			req.Groups[i].UnknownTags.Set(queue.TimetableTag, nil)
 		}
 		resp, err := req.RequestWith(ctx, from)
 		for _, d := range cmp.Or(resp, new(kmsg.DescribeShareGroupOffsetsResponse)).Groups {

@@ -59,9 +59,20 @@ func (q *Local) activity() (a wire.QueueActivity) {
 			idle := q.history.State(time.Duration(q.now)*time.Microsecond, 0, 0).Unattended
 			a.IdleMillis = max(1, uint64(idle.Milliseconds()))
 		}
-		in, _, delayed := d.FirstDelayEnd(q.s.cfg.delayStep())
-		if delayed {
-			a.NextDueMillis = max(1, in/1000)
+		now := q.s.cfg.Clock.Now()
+		millisUntil := func(at uint64) uint64 { return max(1, (at-min(at, now))/1000) }
+		pending := d.Pending()
+		a.Scheduled = pending.Count
+		in, retrying := d.FirstRetry()
+		if retrying && (pending.Next == 0 || now+in < pending.Next) {
+			a.NextDueMillis = millisUntil(now + in)
+		} else if pending.Next != 0 {
+			a.NextDueMillis = millisUntil(pending.Next)
+		}
+		blocked, until := d.Blocked()
+		if blocked > 0 {
+			a.Blocked = blocked
+			a.BlockedMillis = millisUntil(until)
 		}
 	})
 	return a

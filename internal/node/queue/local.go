@@ -29,27 +29,29 @@ type Local struct {
 	reading chan struct{}
 
 	// mu is taken with enter and released with leave. It is never held during I/O, because the group's goroutine takes it too.
-	mu          sync.Mutex
-	closed      error
-	catalog     *metadata.Catalog // that config is from
-	config      share.Config
-	allowDelays bool
-	heldUntil   uint64 // wall time; see metadata.Catalog.DeliveriesHeldUntil
-	wallOffset  int64  // the minimum offset of the wall clock from now with which a current delay was computed, in µs
-	dispatcher  *share.Dispatcher
-	now         uint64 // monotonic µs, at enter
-	charged     int64  // to the memory account
-	timer       *time.Timer
-	timerAt     uint64
-	waiters     waitList
-	standby     standbyList
-	loading     *tier.Pending // of the next messages
-	rereadAt    uint64        // when the messages that were postponed for a load are due; 0 = there are none
-	pausedUntil uint64        // while the object store is unavailable
-	readError   error         // of the last read
-	oldest      datedOffset
-	dueSearch   dueSearch
-	history     diagnosis.QueueHistory
+	mu               sync.Mutex
+	closed           error
+	catalog          *metadata.Catalog // that config is from
+	config           share.Config
+	allowDelays      bool
+	heldUntil        uint64 // wall time; see metadata.Catalog.DeliveriesHeldUntil
+	wallOffset       int64  // the minimum offset of the wall clock from now with which a current delay was computed, in µs
+	dispatcher       *share.Dispatcher
+	now              uint64 // monotonic µs, at enter
+	charged          int64  // to the memory account groups
+	timetableCharged int64  // to the account schedules
+	timer            *time.Timer
+	timerAt          uint64
+	waiters          waitList
+	standby          standbyList
+	loading          *tier.Pending // of the next messages
+	rereadAt         uint64        // when the messages that were postponed for a load are due; 0 = there are none
+	pausedUntil      uint64        // while the object store is unavailable
+	readError        error         // of the last read
+	oldest           datedOffset
+	dueSearch        dueSearch
+	scanner          scanner
+	history          diagnosis.QueueHistory
 
 	affordableDelays uint64 // delayed messages when the queue was opened, or could last take more memory
 
@@ -89,6 +91,7 @@ func (q *Local) refresh() error {
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 		q.allowDelays = queue.Settings.AllowDelays
+		q.scanner.findsNew = !topic.ReadOnly()
 		q.heldUntil = cat.DeliveriesHeldUntil(topic)
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)
@@ -98,6 +101,10 @@ func (q *Local) refresh() error {
 	// In a cluster the catalog can be stale, so only discardDead may conclude that there is no dead-letter topic.
 	q.config.DeadLetters = q.config.DeadLetters || !s.cfg.Store.Metadata().Sole()
 	q.resizeWindow()
+	if q.config.Timetable {
+		q.config.TimetableFull = q.timetableFull()
+		q.dispatcher.SetWall(s.cfg.Clock.Now()) // before the monotonic clock, or timers would fire early
+	}
 	q.now = microseconds(s.cfg.Clock.Mono())
 	if q.rereadAt != 0 && q.now >= q.rereadAt { // the load of the next messages may be waiting for the memory of the postponed ones
 		q.loading, q.rereadAt = nil, 0
@@ -118,6 +125,7 @@ func (q *Local) leave() {
 	if q.dispatcher.HasDead() && !q.sendingDead {
 		q.sendingDead = q.s.tasks.Go(q.sendDeadLetters)
 	}
+	q.startScan()
 	if q.waiters.Len() > 0 && q.available() {
 		if q.waiters.wakeOne(q.now); q.waiters.Len() > 0 {
 			q.schedule(q.waiters.wokenUntil)
@@ -137,6 +145,7 @@ func (q *Local) leave() {
 		q.schedule(q.now + q.config.LockDuration/stallChecks)
 	}
 	q.charge(queueBytes + int64(q.dispatcher.Bytes()))
+	q.chargeTimetable(int64(q.dispatcher.TimetableBytes()))
 }
 
 // update runs f between enter and leave.
@@ -188,6 +197,7 @@ func (q *Local) close(cause error) {
 		q.nextWrite.complete(wire.ErrTransientNotAccepted)
 	}
 	q.charge(0)
+	q.chargeTimetable(0)
 	q.s.registry.remove(q)
 	wakeAll(&q.waiters.List)
 	wakeAll(&q.standby.List)

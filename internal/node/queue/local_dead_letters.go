@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -154,6 +155,7 @@ func rejectionReason(m *wire.MessageView, dead share.DeadRange) string {
 		if _, err := deliveryTime(m); err != nil {
 			return err.Error()
 		}
+		return cmp.Or(dead.Reason, share.ScheduleFull)
 	}
 	return dead.Reason
 }

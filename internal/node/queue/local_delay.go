@@ -25,7 +25,7 @@ const (
 	timesPerStatus = 4096
 )
 
-// delayStep returns the longest delay that is logged at once. The write that follows it must renew the hold on retention in time.
+// delayStep returns the longest delay within the window. Without a timetable, the write that follows it must renew the hold on retention.
 func (c *Config) delayStep() uint64 {
 	if c.KeepUnread == 0 {
 		return share.MaxDelayStep

@@ -130,12 +130,16 @@ func TestDelayFollowsTheWallClock(t *testing.T) {
 	})
 }
 
-func TestLongDelayIsLoggedInSteps(t *testing.T) {
+func TestLongDelayOfAnOrderedQueueIsLoggedInSteps(t *testing.T) {
 	delayTest(t, func(k *queueRig) {
+		k.configure(wire.QueueOrderByKey, "true")
 		k.send(job("a", after(wire.MaxScheduleDelay)))
 		k.expect(9, "")
 		k.pass(30 * time.Minute) // half of the time for which an inactive queue holds retention back
-		k.expectCounts(wire.QueueCounts{Backlog: 1})
+		k.expectCounts(wire.QueueCounts{Backlog: 1, Delayed: 1})
+		if !k.available() {
+			t.Error("the message is not read again")
+		}
 		k.expect(9, "")
 		k.configure(wire.QueueAllowDelays, "false")
 		k.pass(30 * time.Minute)
@@ -153,7 +157,7 @@ func TestLongDelayIsLoggedInSteps(t *testing.T) {
 func TestInvalidTimeIsRejectedWithItsReason(t *testing.T) {
 	delayTest(t, func(k *queueRig) {
 		k.sink.err = errors.New("unavailable")
-		k.produce(job("a", "1700000000"), job("b", ""), job("c", after(31*24*time.Hour)), job("d"))
+		k.produce(job("a", "1700000000"), job("b", ""), job("c", after(401*24*time.Hour)), job("d"))
 		k.ack(k.expect(9, "3"), 3, wire.AckAccept, 0)
 		k.restart()
 		k.queue()
@@ -186,9 +190,12 @@ func TestDelayedMessagesDoNotFillAReducedWindow(t *testing.T) {
 	for name, reopen := range map[string]bool{"in the same term": false, "in the next term": true} {
 		t.Run(name, func(t *testing.T) {
 			delayTest(t, func(k *queueRig) {
-				delayed := slices.Repeat([]wire.Message{job("a", after(time.Hour))}, 1000)
+				k.configure(wire.QueueOrderByKey, "true") // which keeps them in the window
+				due := wire.Header(wire.HeaderDeliverAt, wire.StringValue(after(time.Hour)))
+				keyless := wire.Message{Payload: []byte("job"), Headers: []wire.KeyValue{due}}
+				delayed := slices.Repeat([]wire.Message{keyless}, 1000)
 				k.produce(append(delayed, job("b"))...)
-				k.ack(k.expect(1, "1000"), 1000, wire.AckAccept, 0)
+				k.ack(k.expect(2000, "1000"), 1000, wire.AckAccept, 0)
 				k.account().Add(k.account().Size)
 				defer k.account().Give(k.account().Size)
 				if reopen {
@@ -229,10 +236,10 @@ func TestAgeCountsFromTheDeliveryTime(t *testing.T) {
 			k.pass(90 * time.Second)
 			expectAge(30 * time.Second)
 			k.pass(160 * time.Second)
-			expectAge(10 * time.Second) // of the lowest offset that is due
+			expectAge(190 * time.Second) // of the message that has been due longest
 			k.expect(1, "0")
 			k.pass(time.Second)
-			expectAge(11 * time.Second)
+			expectAge(191 * time.Second)
 		})
 	}
 }

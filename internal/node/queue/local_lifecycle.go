@@ -52,6 +52,7 @@ func dispatcherConfig(cat *metadata.Catalog, s *metadata.QueueSettings) share.Co
 		LockDuration: microseconds(s.LockDuration), Backoff: microseconds(s.Backoff), MaxBackoff: microseconds(s.MaxBackoff),
 		MaxLocks: uint64(s.MaxLocks), MaxDeliveries: s.MaxDeliveries, DeadLetters: s.DeadLetterTopic != "", Ordered: s.OrderByKey,
 		VolatileLocks: !cat.Supports(metadata.LoggedLocks), NoIsolation: !cat.Supports(metadata.IsolatedDeliveries),
+		Timetable: s.AllowDelays && cat.Supports(metadata.ScheduledMessages),
 	}
 }
 

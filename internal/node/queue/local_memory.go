@@ -59,6 +59,22 @@ func (q *Local) resizeWindow() {
 	q.config.Window = min(reducedWindow+min(delayed, q.affordableDelays), share.MaxWindow)
 }
 
+// timetableFull lets an owner's timetables take three quarters of what the others leave free. It requires q.mu.
+func (q *Local) timetableFull() bool {
+	account := &q.s.cfg.Memory[memory.Schedules]
+	return q.s.timetableUsage.of(q.owner) >= 3*(account.Size-account.Used())
+}
+
+// chargeTimetable sets the memory of the queue's timetable. It requires q.mu.
+func (q *Local) chargeTimetable(bytes int64) {
+	delta := bytes - q.timetableCharged
+	if delta != 0 {
+		q.s.cfg.Memory[memory.Schedules].Adjust(delta)
+		q.s.timetableUsage.add(q.owner, delta)
+		q.timetableCharged = bytes
+	}
+}
+
 // charge sets the queue's memory. It requires q.mu.
 func (q *Local) charge(bytes int64) {
 	if s, delta := q.s, bytes-q.charged; delta != 0 {

@@ -19,6 +19,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/upkeep"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/testkit/teststore"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -43,7 +44,9 @@ func queueTest(t *testing.T, test func(*queueRig)) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) {
 		k := newQueueRig(t)
-		if test(k); k.Memory[memory.Polls].Used() != 0 {
+		test(k)
+		synctest.Wait() // for the scans
+		if k.Memory[memory.Polls].Used() != 0 {
 			t.Errorf("reads hold %d bytes", k.Memory[memory.Polls].Used())
 		}
 	})
@@ -133,7 +136,7 @@ func (k *queueRig) expect(count uint32, want string) Acquired {
 		got = append(got, strings.TrimSuffix(fmt.Sprint(m.Offset, "#", deliveries), "#1"))
 	}
 	if strings.Join(got, " ") != want || len(got) != int(out.Count) {
-		k.T.Fatalf("got %v of %d locked messages, want [%s]", got, out.Count, want)
+		k.T.Fatalf("got %v of %d locked messages, want [%s]: %+v", got, out.Count, want, k.status())
 	}
 	return out
 }
@@ -144,6 +147,12 @@ func (k *queueRig) ack(from Acquired, offset uint64, kind wire.AckKind, want wir
 	if k.Require(commit.Wait(k.T.Context())); append(failed, wire.FailedAck{})[0].Refusal.Code != want {
 		k.T.Fatalf("%v of offset %d: %v, want status %d", kind, offset, failed, want)
 	}
+}
+
+func (k *queueRig) available() (available bool) {
+	q := k.queue()
+	k.Require(q.update(func(*share.Dispatcher) { available = q.available() }))
+	return available
 }
 
 func (k *queueRig) status() Status { return k.queue().Status(k.T.Context()) }

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,9 +51,11 @@ func (q *Local) attended() bool {
 // waitingSince returns the time from which the age of the oldest message counts, or 0 if there is none.
 func (q *Local) waitingSince(ctx context.Context, start uint64, allowDelays bool) uint64 {
 	if allowDelays {
+		var overdue uint64
+		_ = q.update(func(d *share.Dispatcher) { overdue = d.Overdue() })
 		due, err := q.oldestDue(ctx)
 		if err == nil {
-			return due.time
+			return min(cmp.Or(due.time, overdue), cmp.Or(overdue, due.time))
 		}
 		start = max(start, due.offset) // its header is unknown, and the time since its append is an upper bound
 	}
@@ -80,6 +83,8 @@ func (q *Local) describeProblem(s share.Status) string {
 		return metadata.DeadLetterProblem + sendError.Error()
 	case s.Backlog > 0 && q.readError != nil:
 		return "cannot read messages: " + q.readError.Error()
+	case s.Backlog > 0 && q.scanner.err != nil:
+		return "cannot read the delivery times of messages: " + q.scanner.err.Error()
 	case s.WindowFull && q.config.Window < share.MaxWindow:
 		return fmt.Sprintf("new messages wait: the queue's owner has used up its share of the memory account groups, "+
 			"which limits unfinished messages to %d", q.config.Window)

@@ -20,6 +20,8 @@ const (
 	// DelaysTag is empty. On a group of the request, it means that the mirror knows [wire.QueueAllowDelays]. On a topic of the response, it
 	// means that the queue has that setting.
 	DelaysTag = 0x574c
+	// TimetableTag on a group of the request is empty, and means that the mirror can read a progress with a timetable.
+	TimetableTag = 0x574d
 )
 
 // Export is the state of a queue in a partition, for a backup or a mirror.
@@ -28,6 +30,16 @@ type Export struct {
 	Progress []byte
 	// HasWorkers means that a worker holds a lock or waits for messages.
 	HasWorkers bool
+}
+
+// WithoutTimetable returns the progress for a program that predates metadata.ScheduledMessages.
+func (e Export) WithoutTimetable() ([]byte, error) {
+	progress, err := share.ParseProgress(e.Progress)
+	if err != nil {
+		return nil, err
+	}
+	progress = progress.WithoutTimetable()
+	return progress.Append(nil), nil
 }
 
 // Export returns the state of the queue.

@@ -40,13 +40,15 @@ type Service struct {
 	tasks         *task.Group
 	holdsIsolated atomic.Pointer[func(ShareMember) bool] // nil without a Kafka listener
 
-	registry    queueRegistry
-	usage       ownerUsage
-	due         *task.Pending[*store.Partition] // for checkQueues
-	reconciling sync.Map                        // has each *store.Partition whose queues are being opened or dropped
-	tokens      atomic.Uint64
-	rechecking  atomic.Bool // a recheck of all queues is about to begin
-	stopping    atomic.Bool // the node is shutting down
+	registry       queueRegistry
+	usage          ownerUsage                      // of the account groups
+	timetableUsage ownerUsage                      // of the account schedules
+	due            *task.Pending[*store.Partition] // for checkQueues
+	reconciling    sync.Map                        // has each *store.Partition whose queues are being opened or dropped
+	scans          chan struct{}                   // has a token for each of maxScans that is running
+	tokens         atomic.Uint64
+	rechecking     atomic.Bool // a recheck of all queues is about to begin
+	stopping       atomic.Bool // the node is shutting down
 
 	queueLog, skippedLog *loglimit.Limit
 	send                 func(context.Context, store.Key, uint64, []DeadLetter) (int, error) // sendDeadLetters, except in tests
@@ -59,6 +61,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	s := &Service{
 		cfg: cfg, tasks: task.NewGroup(), queues: map[queueKey]*Queue{}, due: task.NewPending[*store.Partition](),
+		scans:      make(chan struct{}, maxScans),
 		queueLog:   loglimit.New(10, time.Minute),
 		skippedLog: loglimit.New(1000, time.Minute), // its lines are the only record of those offsets
 	}

@@ -89,6 +89,9 @@ func (s *Service) Import(
 		var requests []importRequest
 		for size := 0; size < maxImportBytes && len(requests) < len(partitions); {
 			in := imports[partitions[len(requests)]]
+			if !s.cfg.Store.Catalog().Supports(metadata.ScheduledMessages) {
+				in.Progress = in.Progress.WithoutTimetable()
+			}
 			progress := in.Progress.Append(nil)
 			requests, size = append(requests, importRequest{sub.ID, mode, in.LogStart, progress}), size+len(progress)
 		}

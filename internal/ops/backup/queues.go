@@ -44,7 +44,7 @@ func (r *copying) queueOffsets(ctx context.Context, t *metadata.Topic) (offsets 
 }
 
 func (r *copying) addUnfinishedRanges(ctx context.Context, t *metadata.Topic, l *wire.Lag) error {
-	req := wire.ExportQueueProgress{StreamID: t.Stream, TopicID: t.ID, PartitionID: l.PartitionID, Queue: l.Name}
+	req := wire.ExportQueueProgress{StreamID: t.Stream, TopicID: t.ID, PartitionID: l.PartitionID, Queue: l.Name, WithTimetable: true}
 	encoded, err := r.client.ExportQueueProgress(ctx, req)
 	if err != nil {
 		return err

@@ -307,7 +307,7 @@ func (r *Recovery) liveProgress(ctx context.Context, queue string, p *Partition)
 		return share.StartAt(0), nil
 	}
 	encoded, err := r.client.ExportQueueProgress(ctx, wire.ExportQueueProgress{
-		StreamID: r.live.Stream, TopicID: r.live.ID, PartitionID: p.ID, Queue: queue,
+		StreamID: r.live.Stream, TopicID: r.live.ID, PartitionID: p.ID, Queue: queue, WithTimetable: true,
 	})
 	if err != nil {
 		return share.Progress{}, err

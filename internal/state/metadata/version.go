@@ -330,6 +330,10 @@ const (
 
 	// A [Lease] can be marked as forwarded. An older node would reject its bind secret, and give the client routes that it cannot use.
 	ForwardedSessions Feature = 15
+
+	// A queue's progress can have a timetable, and its scheduled messages can be listed and canceled. An older node knows neither the
+	// outcomes nor the queries.
+	ScheduledMessages Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

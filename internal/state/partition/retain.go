@@ -181,7 +181,7 @@ func (p *Replica) capAtStable(low uint64) uint64 {
 }
 
 // needs are the stored offsets that keep messages, by consumer. One does until it was written before a time and the first
-// message that its consumer has not passed is older too, or has gone.
+// message that its consumer has not passed is older too, or has gone. A scheduled message is kept until it was due before that time.
 func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]storedOffset {
 	ends := p.Ends()
 	out := map[offsetKey]storedOffset{}
@@ -196,7 +196,12 @@ func (p *Replica) needs(segs []segment.Info, abandoned uint64) map[offsetKey]sto
 	}
 	if p.cfg.Shares != nil {
 		for _, id := range p.cfg.Shares.RetainingQueues() {
-			add(offsetKey{wire.ConsumerQueue, uint32(id)}, p.shareOffset(id))
+			k := offsetKey{wire.ConsumerQueue, uint32(id)}
+			scheduled, ok := p.scheduledAfter(id, abandoned)
+			if ok {
+				out[k] = scheduled
+			}
+			add(k, p.shareOffset(id)) // which is no higher
 		}
 	}
 	p.offsets.mu.RLock()

@@ -21,7 +21,7 @@ type sharedQueue struct {
 	share.Progress
 
 	epoch   uint64 // the index of the entry that last started it: a start, a reset or a purge
-	touched uint64 // entry time of its last record
+	touched uint64 // entry time of its last record, apart from those that only schedule messages
 	copied  bool   // it equals the last copy from a mirror's source
 }
 
@@ -77,6 +77,22 @@ func (p *Replica) shareOffset(id uint64) storedOffset {
 		}
 	}
 	return storedOffset{offset: wire.OffsetBeforeFirst}
+}
+
+// scheduledAfter returns, as the committed offset of a consumer, what a queue needs for its messages that are due after a time.
+func (p *Replica) scheduledAfter(id, wall uint64) (_ storedOffset, ok bool) {
+	t := p.shares.Load()
+	if t == nil {
+		return storedOffset{}, false
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	q := t.queues[id]
+	if q == nil {
+		return storedOffset{}, false
+	}
+	offset, ok := q.FirstDueAfter(wall)
+	return storedOffset{offset: offset - 1}, ok
 }
 
 // leadShares sets the term of the leases; 0 ends them.

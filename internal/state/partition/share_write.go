@@ -47,7 +47,7 @@ const outcomeSize = 41
 // Size is what the request counts for (replica.Request).
 func (w *ShareWrite) Size() int { return cutSize + len(w.Outcomes)*outcomeSize + w.Progress.Bytes() }
 
-// Carries exempts the write from the limit on batches, since share.MaxWindow bounds it (replica.Carrier).
+// Carries exempts the write from the limit on batches, since share.MaxWindow and share.MaxScheduled bound it (replica.Carrier).
 func (w *ShareWrite) Carries() {}
 
 func (w *ShareWrite) imports() bool { return w.Op == RestoreShare || w.Op == CopyShare }
@@ -123,10 +123,13 @@ func (p *Replica) executeShareWrite(queues map[uint64]*sharedQueue, w *ShareWrit
 		delete(queues, w.Queue)
 	case w.Op == ShareOutcomes && q != nil && q.epoch == w.Epoch:
 		for _, o := range w.Outcomes {
+			if !q.OnlySchedules(o) { // or a queue without workers would hold retention back for as long as reminders arrive
+				q.touched = p.state.stamp
+			}
 			q.Apply(o)
-			q.copied = q.copied && o.To <= p.state.keep // a dispatcher without workers also logs what a trim has finished
+			// A dispatcher without workers also logs what a trim has finished, and the bounds that it has read.
+			q.copied = q.copied && (o.To <= p.state.keep || o.Timetable == share.SetBounds)
 		}
-		q.touched = p.state.stamp
 	case w.Op == ShareOutcomes, w.Generation != p.state.generation:
 		return wire.ErrTransientNotAccepted
 	case w.imports():

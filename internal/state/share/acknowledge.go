@@ -143,6 +143,7 @@ func (d *Dispatcher) reject(s Span, state State, reason string) {
 		return
 	}
 	d.update(s, state, State{Deliveries: state.Deliveries, Dead: true})
+	d.leaveSchedule(s)
 	if len(d.reasons) < maxReasons {
 		d.reasons.set(s, reason)
 	}

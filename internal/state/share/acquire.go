@@ -22,7 +22,8 @@ type Delivery struct {
 	Alone bool
 	// Isolate means that the message may have crashed a worker, or shared one with a message that did. It should run with no other.
 	Isolate bool
-	// NeedsCommit means that the outcomes must be logged before the reply: they have the lock, or the count of the previous delivery.
+	// NeedsCommit means that the outcomes must be logged before the reply: they have the lock, the count of the previous delivery, or
+	// the end of the time in which the message could be canceled.
 	NeedsCommit bool
 
 	from   uint64 // lower offsets have been passed
@@ -57,12 +58,13 @@ func (d *Dispatcher) trackable() Span {
 	if d.awaitsUnknownKey() {
 		return Span{}
 	}
-	return Span{d.firstUntracked(), d.end}.Head(d.windowSpace())
+	d.recall()
+	return Span{d.firstUntracked(), min(d.end, d.recalled)}.Head(d.windowSpace())
 }
 
 // Available reports whether a delivery may get a message. If one gets none, it has made progress towards false.
 func (d *Dispatcher) Available() bool {
-	return d.freeLocks() > 0 && (len(d.ready) > 0 || d.nextParked().Len() > 0 || d.trackable().Len() > 0)
+	return d.freeLocks() > 0 && (len(d.ready) > 0 || d.releasable() || d.nextParked().Len() > 0 || d.trackable().Len() > 0)
 }
 
 // Next returns the offsets to read for a delivery, or none if it is complete. With scan, their keys must be passed to Index, and
@@ -72,6 +74,9 @@ func (d *Dispatcher) Next(v *Delivery) (s Span, scan bool) {
 		return Span{}, false
 	}
 	want := min(uint64(v.Limit-v.Count), d.freeLocks())
+	if v.from == 0 && uint64(len(d.ready)) < want {
+		d.releaseDue(want)
+	}
 	if v.from == 0 && d.sweep.due && d.ranges[0].From < d.sweep.snoozedEnd {
 		v.sweeps, d.sweep.due = true, false // even if it cannot read its messages, the next delivery takes the lowest
 	}
@@ -100,7 +105,7 @@ func (d *Dispatcher) nextFrom(from, want uint64) (s Span, scan bool) {
 			if head, _ := d.ranges.first(r.Span); d.goesAlone(head.value) {
 				want = 1
 			}
-			return r.Head(want), false
+			return d.bridgeShed(r.Head(want), want), false
 		}
 		if s = d.nextParked(); s.Len() > 0 {
 			return s, true
@@ -110,6 +115,26 @@ func (d *Dispatcher) nextFrom(from, want uint64) (s Span, scan bool) {
 		}
 		d.track(d.end, min(want, d.windowSpace()))
 	}
+}
+
+// maxBridge is the widest gap between ready messages that one read spans.
+const maxBridge = 16
+
+// bridgeShed extends ready messages to up to want of them across small gaps, which shedding leaves between any two.
+func (d *Dispatcher) bridgeShed(s Span, want uint64) Span {
+	if d.timetable.size+uint64(len(d.released)) == 0 {
+		return s
+	}
+	want -= s.Len()
+	for next := range d.ready.within(Span{s.To, noEnd}) {
+		if want == 0 || next.From > s.To+maxBridge {
+			break
+		}
+		next = next.Head(want)
+		s.To = next.To
+		want -= next.Len()
+	}
+	return s
 }
 
 // Key is the key of a message in an ordered queue.
@@ -146,6 +171,9 @@ func (d *Dispatcher) Skip(absent Span) {
 		if state.Token == 0 && !state.Dead {
 			d.finish(s, state)
 		}
+	}
+	for s := range d.ranges.gaps(absent) {
+		d.unschedule(s)
 	}
 	d.tracked += d.parked.count(absent) // no scan would find the remaining ones
 	d.parked.remove(absent)
@@ -225,7 +253,8 @@ func (d *Dispatcher) lock(v *Delivery, s Span, state State) {
 	}
 	d.update(s, state, locked)
 	v.add(s, state.Deliveries+1)
-	v.NeedsCommit = v.NeedsCommit || d.cfg.Ordered || state.Deliveries > 0
+	wasScheduled := d.leaveSchedule(s)
+	v.NeedsCommit = v.NeedsCommit || wasScheduled || d.cfg.Ordered || state.Deliveries > 0
 	if d.Counters.Delivered += s.Len(); state.Deliveries > 0 {
 		d.Counters.Redelivered += s.Len()
 	}

@@ -19,6 +19,8 @@ type Config struct {
 	DeadLetters         bool // rejected messages become dead instead of finished
 	Ordered             bool // by key
 	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
+	Timetable           bool // the queue allows delays, and all nodes know timetables
+	TimetableFull       bool // the node has no memory for further scheduled messages
 	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
 }
 
@@ -29,6 +31,7 @@ type Counters struct {
 	DeadLettered, DeadLetterFailures       uint64
 	Trimmed                                uint64 // unfinished offsets that were deleted from the log
 	Discarded                              uint64 // rejected without a dead-letter topic
+	InvalidTimes, Unschedulable            uint64 // those of Rejected whose delivery time was invalid, or for which the timetable had no room
 }
 
 // Add adds other counters.
@@ -36,7 +39,7 @@ func (c *Counters) Add(o Counters) {
 	*c = Counters{
 		c.Delivered + o.Delivered, c.Redelivered + o.Redelivered, c.Accepted + o.Accepted, c.Released + o.Released, c.Rejected + o.Rejected,
 		c.TimedOut + o.TimedOut, c.DeadLettered + o.DeadLettered, c.DeadLetterFailures + o.DeadLetterFailures, c.Trimmed + o.Trimmed,
-		c.Discarded + o.Discarded,
+		c.Discarded + o.Discarded, c.InvalidTimes + o.InvalidTimes, c.Unschedulable + o.Unschedulable,
 	}
 }
 
@@ -46,6 +49,7 @@ type Dispatcher struct {
 	Counters Counters
 
 	window
+	scheduler
 
 	cfg      Config
 	now, end uint64
@@ -63,7 +67,8 @@ type Dispatcher struct {
 
 // NewDispatcher takes over a progress. It limits the remaining time of locks and delays, since another clock has dated them.
 func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
-	d := &Dispatcher{cfg: cfg, now: now}
+	d := &Dispatcher{cfg: cfg, now: now, scheduler: scheduler{timetable: p.timetable, wall: wall, stale: true}}
+	d.resetRecall(cfg)
 	for _, r := range p.ranges {
 		state, longest := r.value, uint64(r.value.DelayMillis)*1000
 		if state.Token != 0 {
@@ -83,8 +88,12 @@ func NewDispatcher(p Progress, cfg Config, now, wall uint64) *Dispatcher {
 
 // Configure changes the settings. Existing locks and delays keep their deadlines.
 func (d *Dispatcher) Configure(cfg Config) {
-	if cfg.Ordered != d.cfg.Ordered {
+	if cfg.Timetable != d.cfg.Timetable {
+		d.scanned = 0
+	}
+	if cfg.Ordered != d.cfg.Ordered || cfg.sheds() != d.cfg.sheds() {
 		d.untrack()
+		d.resetRecall(cfg)
 		for _, r := range d.ranges {
 			if r.value.Token != 0 && cfg.Ordered { // from now on the lock must survive a failover
 				d.dirty.set(r.Span, struct{}{})
@@ -100,6 +109,9 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 	for s, state := range d.ranges.within(Span{0, log.From}) {
 		d.Counters.Trimmed += s.Len()
 		d.finish(s, state)
+	}
+	if d.timetable.start() < log.From {
+		d.Counters.Trimmed += d.unschedule(Span{0, log.From})
 	}
 	if now < d.nextDue {
 		return
@@ -125,11 +137,23 @@ func (d *Dispatcher) Advance(now uint64, log Span) {
 // HasLocks reports whether any message is locked.
 func (d *Dispatcher) HasLocks() bool { return d.locked > 0 }
 
-// Delayed returns the number of delayed messages.
+// Delayed returns the number of delayed messages in the window.
 func (d *Dispatcher) Delayed() uint64 { return d.delayed }
 
 // NextDue returns when Advance should be called at the latest.
-func (d *Dispatcher) NextDue() (at uint64, ok bool) { return d.nextDue, d.locked+d.delayed > 0 }
+func (d *Dispatcher) NextDue() (at uint64, ok bool) {
+	at = noEnd
+	if d.locked+d.delayed > 0 {
+		at = d.nextDue
+	}
+	if d.timetable.size > 0 && d.cfg.sheds() {
+		d.refreshTimes()
+		if d.wall < d.releaseAt && d.releaseAt != noEnd {
+			at = min(at, d.now+d.releaseAt-d.wall)
+		}
+	}
+	return at, at != noEnd
+}
 
 // update changes the state of messages, and has the change logged if it must survive a failover.
 func (d *Dispatcher) update(s Span, from, to State) {
@@ -145,13 +169,14 @@ func (d *Dispatcher) update(s Span, from, to State) {
 func (d *Dispatcher) finish(s Span, state State) {
 	d.remove(s, state)
 	d.dirty.set(s, struct{}{})
+	d.leaveSchedule(s)
 	if state.Dead {
 		d.reasons.remove(s)
 	}
 }
 
 // Dirty reports whether there are outcomes to log.
-func (d *Dispatcher) Dirty() bool { return len(d.dirty) > 0 }
+func (d *Dispatcher) Dirty() bool { return len(d.dirty)+len(d.changedMembers)+len(d.changedBounds) > 0 }
 
 // TakeOutcomes appends the changes since its last call. They ascend, so no prefix has the lock of a message without the outcome that
 // unblocked it. wall is the wall clock at the last Advance.
@@ -161,6 +186,7 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 			dst = append(dst, Outcome{Span: s, Finished: true})
 		}
 	}
+	dst = d.takeNewMembers(dst)
 	for _, changed := range d.dirty {
 		at := changed.From
 		for s, state := range d.ranges.within(changed.Span) {
@@ -176,7 +202,7 @@ func (d *Dispatcher) TakeOutcomes(dst []Outcome, wall uint64) []Outcome {
 		finished(Span{at, changed.To})
 	}
 	d.dirty.remove(Span{0, noEnd})
-	return dst
+	return d.takeFormerMembers(dst)
 }
 
 // Status describes a queue in a partition.
@@ -209,17 +235,27 @@ func (d *Dispatcher) LiveMessagesFillWindow() bool {
 
 // Status counts the unfinished messages.
 func (d *Dispatcher) Status() Status {
-	start := d.ranges[0].From
+	start := min(d.ranges[0].From, d.timetable.start())
+	backlog := d.timetable.size
+	for s := range d.ranges.within(Span{0, d.end}) {
+		backlog += s.Len() - d.timetable.count(s)
+	}
+	_, scheduled := d.pending()
 	return Status{
-		Span: Span{start, max(start, d.end)}, Backlog: d.ranges.count(Span{0, d.end}), Locked: d.locked, Delayed: d.delayed, Dead: d.dead,
+		Span: Span{start, max(start, d.end)}, Backlog: backlog, Locked: d.locked, Delayed: d.delayed + scheduled, Dead: d.dead,
 		WindowFull: d.windowFull(), LocksFull: d.freeLocks() == 0 && (d.hasUntracked() || len(d.ready) > 0),
 		UnknownKey: d.awaitsUnknownKey(),
 	}
 }
 
-// Bytes returns the approximate memory in use.
+// TimetableBytes returns the memory of the timetable once all its entries have been read.
+func (d *Dispatcher) TimetableBytes() int {
+	return d.timetable.bytes() + int(d.timetable.size)*entryBytes
+}
+
+// Bytes returns the approximate memory in use, without the timetable.
 func (d *Dispatcher) Bytes() int {
 	const spanBytes, reasonBytes = 16, 32 + wire.MaxAckReason
-	spans := cap(d.ready) + cap(d.dirty) + cap(d.parked) + 2*cap(d.overtaken)
+	spans := cap(d.ready) + cap(d.dirty) + cap(d.parked) + cap(d.released) + 2*cap(d.overtaken)
 	return cap(d.ranges)*rangeBytes + spans*spanBytes + (d.keys.peak+len(d.keys.hot))*keyBytes + len(d.reasons)*reasonBytes
 }

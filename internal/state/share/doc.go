@@ -10,7 +10,8 @@
 //   - In an ordered queue a message is locked only if no earlier unfinished message has its key. Keys are not replicated: a new
 //     dispatcher reads them from the log, in ascending order, before it delivers the messages.
 //   - The dispatcher tracks at most Config.Window unfinished messages, however far apart. A run of parked messages counts as one, and
-//     each hot key can exceed the limit by one. That bounds all state.
+//     each hot key can exceed the limit by one. That bounds all state but the timetable, which has at most MaxScheduled members.
+//   - The bounds of each block of the timetable enclose the times of its members, also after any prefix of the outcomes.
 //
 // Times and durations are in microseconds.
 package share

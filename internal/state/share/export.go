@@ -19,6 +19,29 @@ func (p *Progress) Portable(log Span) (out Progress) {
 		out.ranges.set(s, state)
 	}
 	out.ranges.set(Span{max(log.From, log.To), noEnd}, State{})
+	out.timetable = p.timetable.part(log)
+	return out
+}
+
+// WithoutTimetable returns the progress for a reader that predates timetables. Members become ordinary unfinished messages, whose headers
+// that reader checks.
+func (p *Progress) WithoutTimetable() (out Progress) {
+	var at uint64
+	copyRanges := func(end uint64) {
+		for s, state := range p.ranges.within(Span{at, end}) {
+			out.ranges.set(s, state)
+		}
+		at = end
+	}
+	for members := range p.timetable.within(Span{0, noEnd}) {
+		if len(out.ranges) > maxImportedRanges {
+			break
+		}
+		copyRanges(members.From)
+		out.ranges.set(members, State{})
+	}
+	copyRanges(noEnd)
+	out.Bound()
 	return out
 }
 
@@ -34,7 +57,27 @@ func (p *Progress) Merge(other Progress, from uint64) {
 	for s := range other.ranges.within(Span{from, noEnd}) {
 		keep(s)
 	}
+	members := p.timetable.part(Span{0, from})
+	for s, bounds := range p.timetable.within(Span{from, noEnd}) {
+		for unfinished := range other.ranges.within(s) {
+			members.add(unfinished, bounds)
+		}
+		for unfinished := range other.timetable.within(s) {
+			members.add(unfinished, bounds)
+		}
+	}
+	for s, bounds := range other.timetable.within(Span{from, noEnd}) {
+		for unfinished, state := range p.ranges.within(s) {
+			// A local worker may hold a message of a short range, so its state stays. A long one would be cut into too many.
+			if p.ranges[p.ranges.search(unfinished.From)].Len() <= MaxWindow && len(merged) < maxRanges {
+				merged.set(unfinished, state)
+			} else {
+				members.add(unfinished, bounds)
+			}
+		}
+	}
 	p.ranges = merged
+	p.timetable = members
 }
 
 // Followed returns the progress in a log that has the offsets of p below end, and then those of later, raised by end.
@@ -45,6 +88,10 @@ func (p *Progress) Followed(end uint64, later Progress) (out Progress) {
 	for _, r := range later.ranges {
 		out.ranges.set(Span{r.From + end, min(r.To, noEnd-end) + end}, r.value)
 	}
+	out.timetable = p.timetable.part(Span{0, end})
+	for s, bounds := range later.timetable.within(Span{0, noEnd}) {
+		out.timetable.add(Span{s.From + end, s.To + end}, bounds)
+	}
 	return out
 }
 
@@ -52,10 +99,15 @@ func (p *Progress) Followed(end uint64, later Progress) (out Progress) {
 func (p *Progress) Frontier() uint64 { return p.ranges[len(p.ranges)-1].From }
 
 // Equal reports whether two progresses have the same unfinished messages in the same states.
-func (p *Progress) Equal(other Progress) bool { return slices.Equal(p.ranges, other.ranges) }
+func (p *Progress) Equal(other Progress) bool {
+	return slices.Equal(p.ranges, other.ranges) && p.timetable.equal(other.timetable)
+}
 
 // maxImportedRanges is the most that a dispatcher produces: maxRanges, one more for each tracked message, and the last one.
 const maxImportedRanges = maxRanges + MaxWindow + 1
+
+// maxImportedMembers is the most that Merge or Followed make of two timetables.
+const maxImportedMembers = 2 * MaxScheduled
 
 // Bound keeps a progress that no dispatcher has produced within the limit of one. The last range absorbs the excess.
 func (p *Progress) Bound() {
@@ -67,7 +119,7 @@ func (p *Progress) Bound() {
 // ParseProgress is [ReadProgress] for the whole of an input from another cluster.
 func ParseProgress(data []byte) (Progress, error) {
 	c := cursor.New(data, func(what string) error { return fmt.Errorf("invalid queue progress: %s", what) })
-	p := ReadProgress(&c)
+	p := readProgress(&c, maxImportedMembers)
 	if c.End(); !c.OK() {
 		return Progress{}, c.Err()
 	}

@@ -23,45 +23,97 @@ type State struct {
 // idle reports whether only the order of its key can keep the message from being delivered.
 func (s State) idle() bool { return s.Due == 0 && !s.Dead }
 
-// Outcome finishes messages, or sets the state of those that are unfinished.
+// Outcome removes messages from the ranges, sets the state of those that are unfinished, or changes the timetable.
 type Outcome struct {
 	Span
 	State
 
-	Finished bool
+	Finished  bool // unless they are members of the timetable
+	Timetable TimetableChange
+	Bounds    Bounds // with AddMembers and SetBounds
 }
 
-// Progress has the unfinished offsets of a queue in a partition. Its last range has no end: it includes all future messages.
-type Progress struct{ ranges runs[State] }
+// TimetableChange is what an outcome does to the timetable; 0 = nothing.
+type TimetableChange uint8
+
+// The changes of a timetable.
+const (
+	AddMembers    TimetableChange = iota + 1 // those of the span that are in the ranges
+	RemoveMembers                            // which finishes those that are not in the ranges
+	SetBounds                                // of the block that the span covers
+)
+
+// Progress has the unfinished offsets of a queue in a partition: those in its ranges, and the members of its timetable. An offset can be
+// in both. The last range has no end: it includes all future messages.
+type Progress struct {
+	ranges    runs[State]
+	timetable timetable
+}
 
 // rangeBytes is the memory of one range.
 const rangeBytes = 48
 
 // StartAt returns the progress of a queue that has finished everything below an offset.
-func StartAt(offset uint64) Progress { return Progress{runs[State]{{Span: Span{offset, noEnd}}}} }
+func StartAt(offset uint64) Progress {
+	return Progress{ranges: runs[State]{{Span: Span{offset, noEnd}}}}
+}
 
 // Start returns the lowest unfinished offset.
-func (p *Progress) Start() uint64 { return p.ranges[0].From }
+func (p *Progress) Start() uint64 { return min(p.ranges[0].From, p.timetable.start()) }
+
+// FirstDueAfter returns an offset below which no scheduled message is due after a time. ok is false if there is no such message.
+func (p *Progress) FirstDueAfter(wall uint64) (offset uint64, ok bool) {
+	for _, b := range p.timetable.blocks {
+		if b.Latest > wall {
+			return b.offset(0), true
+		}
+	}
+	return 0, false
+}
 
 // Clone returns an independent copy.
-func (p *Progress) Clone() Progress { return Progress{slices.Clone(p.ranges)} }
+func (p *Progress) Clone() Progress {
+	return Progress{slices.Clone(p.ranges), p.timetable.part(Span{0, noEnd})}
+}
 
 // Bytes returns the memory in use.
-func (p *Progress) Bytes() int { return cap(p.ranges) * rangeBytes }
+func (p *Progress) Bytes() int { return cap(p.ranges)*rangeBytes + p.timetable.bytes() }
 
 // Apply records an outcome.
 func (p *Progress) Apply(o Outcome) {
-	if o.Finished {
+	switch {
+	case o.Timetable == AddMembers:
+		for s := range p.ranges.within(o.Span) {
+			p.timetable.add(s, o.Bounds)
+		}
+	case o.Timetable == RemoveMembers:
+		p.timetable.remove(o.Span)
+	case o.Timetable == SetBounds:
+		for _, b := range p.timetable.blocksIn(o.Span) {
+			b.Bounds = o.Bounds
+		}
+	case o.Finished:
 		p.ranges.remove(o.Span)
-		return
-	}
-	for s := range p.ranges.within(o.Span) {
-		p.ranges.set(s, o.State)
+	default:
+		for s := range p.ranges.within(o.Span) {
+			p.ranges.set(s, o.State)
+		}
+		for s := range p.timetable.within(o.Span) {
+			p.ranges.set(s, o.State)
+		}
 	}
 }
 
+// OnlySchedules reports whether a queue can have an outcome without any worker, by scanning or by canceling a shed message.
+func (p *Progress) OnlySchedules(o Outcome) bool {
+	return o.Timetable != 0 || o.Finished && p.timetable.count(o.Span) == o.Len()
+}
+
 // Trim finishes everything below an offset.
-func (p *Progress) Trim(keep uint64) { p.ranges.remove(Span{0, keep}) }
+func (p *Progress) Trim(keep uint64) {
+	p.ranges.remove(Span{0, keep})
+	p.timetable.remove(Span{0, keep})
+}
 
 // The kinds of encoded outcomes.
 const (
@@ -69,15 +121,25 @@ const (
 	kindPending
 	kindDead
 	// A pending message with n abandoned deliveries has the kind kindDead+n.
-	lastKind = kindDead + isolateAfter
+	lastStateKind = kindDead + isolateAfter
+	// A TimetableChange c has the kind lastStateKind+c.
+	lastKind = lastStateKind + uint8(SetBounds)
 )
+
+// hasTimetable marks the number of ranges in an encoded progress.
+const hasTimetable = 1 << 31
 
 var le = binary.LittleEndian
 
-// Append encodes the outcome: [from:8][to:8][kind:1], and unless it is finished [deliveries:4][delay:4][due:8][token:8].
+// Append encodes the outcome: [from:8][to:8][kind:1], then for a state [deliveries:4][delay:4][due:8][token:8], and for
+// AddMembers and SetBounds [earliest:8][latest:8].
 func (o Outcome) Append(dst []byte) []byte {
 	dst = le.AppendUint64(le.AppendUint64(dst, o.From), o.To)
 	switch {
+	case o.Timetable == RemoveMembers:
+		return append(dst, lastStateKind+uint8(RemoveMembers))
+	case o.Timetable != 0:
+		return o.Bounds.append(append(dst, lastStateKind+uint8(o.Timetable)))
 	case o.Finished:
 		return append(dst, kindFinished)
 	case o.Dead:
@@ -94,7 +156,18 @@ func (o Outcome) Append(dst []byte) []byte {
 func ReadOutcome(c *cursor.Cursor) Outcome {
 	o := Outcome{Span: Span{c.U64(), c.U64()}}
 	kind := c.U8()
-	if o.Finished = kind == kindFinished; !o.Finished {
+	switch {
+	case kind == kindFinished:
+		o.Finished = true
+	case kind > lastStateKind:
+		o.Timetable = TimetableChange(kind - lastStateKind)
+		if o.Timetable != RemoveMembers {
+			o.Bounds = readBounds(c)
+		}
+		if o.Timetable != RemoveMembers && blockStart(o.From) != blockStart(o.To-1) {
+			c.Failf("the offsets from %d to %d are not of one block", o.From, o.To)
+		}
+	default:
 		o.State = State{Deliveries: c.U32(), DelayMillis: c.U32(), Due: c.U64(), Token: c.U64(), Dead: kind == kindDead}
 		o.abandoned = max(kind, kindDead) - kindDead
 	}
@@ -104,20 +177,31 @@ func ReadOutcome(c *cursor.Cursor) Outcome {
 	return o
 }
 
-// Append encodes the progress: [count:4], all ranges but the last as outcomes, [first offset of the last range:8].
+// Append encodes the progress: [count:4], all ranges but the last as outcomes, [first offset of the last range:8]. If the count has
+// the bit hasTimetable, that follows.
 func (p *Progress) Append(dst []byte) []byte {
 	last := len(p.ranges) - 1
-	dst = le.AppendUint32(dst, uint32(last))
+	count := uint32(last)
+	if p.timetable.size > 0 {
+		count |= hasTimetable
+	}
+	dst = le.AppendUint32(dst, count)
 	for _, r := range p.ranges[:last] {
 		dst = Outcome{Span: r.Span, State: r.value}.Append(dst)
 	}
-	return le.AppendUint64(dst, p.ranges[last].From)
+	dst = le.AppendUint64(dst, p.ranges[last].From)
+	if p.timetable.size > 0 {
+		dst = p.timetable.append(dst)
+	}
+	return dst
 }
 
 // ReadProgress is the inverse of [Progress.Append]. It accepts only the canonical encoding.
-func ReadProgress(c *cursor.Cursor) (p Progress) {
+func ReadProgress(c *cursor.Cursor) Progress { return readProgress(c, noEnd) }
+
+func readProgress(c *cursor.Cursor, maxMembers uint64) (p Progress) {
 	add := func(o Outcome) {
-		valid := !o.Finished && o.Len() > 0
+		valid := !o.Finished && o.Timetable == 0 && o.Len() > 0
 		if n := len(p.ranges); n > 0 {
 			previous := p.ranges[n-1]
 			valid = valid && (previous.To < o.From || previous.To == o.From && previous.value != o.State)
@@ -127,9 +211,13 @@ func ReadProgress(c *cursor.Cursor) (p Progress) {
 		}
 		p.ranges = append(p.ranges, run[State]{o.State, o.Span})
 	}
-	for n := c.U32(); n > 0 && c.OK(); n-- {
+	count := c.U32()
+	for n := count &^ hasTimetable; n > 0 && c.OK(); n-- {
 		add(ReadOutcome(c))
 	}
 	add(Outcome{Span: Span{c.U64(), noEnd}})
+	if count&hasTimetable != 0 {
+		p.timetable = readTimetable(c, maxMembers)
+	}
 	return p
 }

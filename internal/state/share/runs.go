@@ -56,6 +56,22 @@ func (r *runs[V]) within(s Span) iter.Seq2[Span, V] {
 	}
 }
 
+// gaps iterates over the parts of s that have no value. The loop may set them.
+func (r *runs[V]) gaps(s Span) iter.Seq[Span] {
+	return func(yield func(Span) bool) {
+		for s.Len() > 0 {
+			found, ok := r.first(s)
+			if !ok {
+				found.Span = Span{s.To, s.To}
+			}
+			if found.From > s.From && !yield(Span{s.From, found.From}) {
+				return
+			}
+			s.From = found.To
+		}
+	}
+}
+
 // count returns how many offsets of s have a value.
 func (r runs[V]) count(s Span) (n uint64) {
 	for i := r.search(s.From); i < len(r) && r[i].From < s.To; i++ {
