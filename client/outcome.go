@@ -53,6 +53,8 @@ func refusalIn(reply wire.Reply) error {
 	switch r := reply.(type) {
 	case *wire.AccessChange:
 		return r.Refusal.Err()
+	case *wire.CanceledMessages:
+		return r.Refusal.Err()
 	case *wire.ClaimedObjectStore:
 		return r.Refusal.Err()
 	case *wire.DeletedRecords:

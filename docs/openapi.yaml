@@ -785,7 +785,7 @@ paths:
                           create_stream, rename_stream, purge_stream, delete_stream, create_topic, describe_topic, describe_configs,
                           produce, consume, configure_topic, add_partitions, delete_records, delete_topic, create_group, reset_group,
                           delete_group, reset_consumer, create_kafka_group, reset_kafka_group, delete_kafka_offsets, delete_kafka_group,
-                          list_queues, create_queue, configure_queue, reset_queue, delete_queue, abort_transaction]
+                          list_queues, create_queue, configure_queue, reset_queue, delete_queue, cancel_scheduled, abort_transaction]
                       stream_id: {type: integer}
                       topic_id: {type: integer}
                       name: {type: string, description: "Of the group, consumer, queue, mirror or transactional id"}
@@ -1162,6 +1162,34 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Deliveries"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}/scheduled:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    get:
+      summary: List the messages that wait for their `deliver-at` time, in the order of that time. It fails if a partition does not answer.
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}}
+        - {name: after, in: query, description: The `next` of the previous page, schema: {type: string}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ScheduledPage"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /streams/{stream_id}/topics/{topic_id}/queues/{queue}/cancel:
+    parameters:
+      - {name: stream_id, in: path, required: true, schema: {type: string}}
+      - {name: topic_id, in: path, required: true, schema: {type: string}}
+      - {name: queue, in: path, required: true, schema: {type: string}}
+    post:
+      summary: Cancel the scheduled message at an offset, or all with a key.
+      description: >-
+        A message that is unfinished, but due or without a delivery time, gets 409 `not_scheduled`. An offset past the end gets 400.
+        A request with an offset is safe to repeat. One with a key also cancels the messages that have been sent since its first attempt;
+        if it fails with `transient_not_committed`, it may have canceled some, and the reason names the partitions that did not answer.
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/CancelScheduled"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Canceled"}}}}
+        default: {$ref: "#/components/responses/Error"}
   /streams/{stream_id}/topics/{topic_id}/consumers:
     parameters:
       - {name: stream_id, in: path, required: true, schema: {type: string}}
@@ -1510,6 +1538,39 @@ components:
         scheduled: {type: integer, minimum: 0, description: The messages in `delayed` that wait for their `deliver-at` time}
         blocked: {type: integer, minimum: 0, description: Due messages of an ordered queue that wait for a scheduled one with their key}
         blocked_ms: {type: integer, minimum: 0, nullable: true, description: Time until the last scheduled message that blocks one is due}
+    ScheduledPage:
+      type: object
+      additionalProperties: false
+      required: [messages, next]
+      properties:
+        messages: {type: array, items: {$ref: "#/components/schemas/ScheduledMessage"}}
+        next: {type: string, nullable: true, description: The `after` of the next page. Null on the last page}
+    ScheduledMessage:
+      type: object
+      additionalProperties: false
+      required: [partition_id, offset, due, key, value, value_size]
+      properties:
+        partition_id: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+        due: {type: integer, minimum: 0, description: "The delivery time in microseconds since 1970, rounded up to 100 ms"}
+        key: {type: string, format: byte, nullable: true, description: The first 1024 bytes of the stored key}
+        value: {type: string, format: byte, description: The first 256 bytes of the value}
+        value_size: {type: integer, minimum: 0}
+    CancelScheduled:
+      type: object
+      description: Either `partition_id` and `offset`, or `key`
+      example: {partition_id: 0, offset: 7}
+      additionalProperties: false
+      properties:
+        partition_id: {type: integer, minimum: 0}
+        offset: {type: integer, minimum: 0}
+        key: {type: string, format: byte, description: A stored key of 1 to 4096 bytes. All partitions are searched}
+    Canceled:
+      type: object
+      additionalProperties: false
+      required: [canceled]
+      properties:
+        canceled: {type: integer, minimum: 0, description: "0 if the message was finished already, or if no scheduled one has the key"}
     Replay:
       type: object
       example: {dry_run: true}

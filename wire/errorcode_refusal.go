@@ -18,4 +18,5 @@ var refusalCodes = map[ErrorCode]struct{ name, text string }{
 	ErrQueueConflict: {"QueueConflict", "the queue's state prevents the request"},
 	ErrLockLost:      {"LockLost", "the message is no longer locked under this receipt"},
 	ErrStaleReceipt:  {"StaleReceipt", "the receipt's message is unknown to the queue"},
+	ErrNotScheduled:  {"NotScheduled", "the message has no delivery time, or is due already"},
 }

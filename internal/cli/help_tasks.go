@@ -80,6 +80,8 @@ var examples = []string{
 	"queue work jobs workers -- ./handle.sh",
 	"queue receive jobs workers --count 10",
 	"queue ack jobs workers RECEIPT",
+	"queue scheduled jobs workers",
+	"queue cancel jobs workers --key order-7",
 	"queue reset jobs workers --first",
 	"queue replay failed-jobs --dry-run",
 	"queue delete jobs workers",

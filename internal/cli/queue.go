@@ -12,16 +12,18 @@ import (
 
 // queueCmd groups the commands for queues.
 type queueCmd struct {
-	Create  queueCreateCmd   `cmd:"" name:"create" help:"Create a queue on a topic."`
-	List    queueListCmd     `cmd:"" name:"list" aliases:"l,ls" help:"List queues with their backlog."`
-	Get     queueGetCmd      `cmd:"" name:"get" aliases:"describe,status" help:"Show a queue's settings, and its progress per partition."`
-	Update  queueUpdateCmd   `cmd:"" name:"update" help:"Change the given settings of a queue."`
-	Reset   queueResetCmd    `cmd:"" name:"reset" help:"Restart a queue at another position, to repeat or skip records."`
-	Replay  messageReplayCmd `cmd:"" name:"replay" help:"Send the records of a dead-letter topic back to their topics."`
-	Delete  queueDeleteCmd   `cmd:"" name:"delete" help:"Delete a queue. The topic keeps its records."`
-	Work    queueWorkCmd     `cmd:"" name:"work" help:"Run a command for each record."`
-	Receive queueReceiveCmd  `cmd:"" name:"receive" help:"Lock records, and print them with their receipts as JSON lines."`
-	Ack     queueAckCmd      `cmd:"" name:"ack" aliases:"acknowledge" help:"Accept, release or reject received records, or renew their locks."`
+	Create    queueCreateCmd    `cmd:"" name:"create" help:"Create a queue on a topic."`
+	List      queueListCmd      `cmd:"" name:"list" aliases:"l,ls" help:"List queues with their backlog."`
+	Get       queueGetCmd       `cmd:"" name:"get" aliases:"describe,status" help:"Show a queue's settings, and its progress per partition."`
+	Update    queueUpdateCmd    `cmd:"" name:"update" help:"Change the given settings of a queue."`
+	Scheduled queueScheduledCmd `cmd:"" name:"scheduled" help:"List the records that wait for their delivery time."`
+	Cancel    queueCancelCmd    `cmd:"" name:"cancel" help:"Cancel a scheduled record, or all with a key."`
+	Reset     queueResetCmd     `cmd:"" name:"reset" help:"Restart a queue at another position, to repeat or skip records."`
+	Replay    messageReplayCmd  `cmd:"" name:"replay" help:"Send the records of a dead-letter topic back to their topics."`
+	Delete    queueDeleteCmd    `cmd:"" name:"delete" help:"Delete a queue. The topic keeps its records."`
+	Work      queueWorkCmd      `cmd:"" name:"work" help:"Run a command for each record."`
+	Receive   queueReceiveCmd   `cmd:"" name:"receive" help:"Lock records, and print them with their receipts as JSON lines."`
+	Ack       queueAckCmd       `cmd:"" name:"ack" aliases:"acknowledge" help:"Accept, release or reject received records, or renew their locks."`
 }
 
 // queueArgs name a queue on a topic.

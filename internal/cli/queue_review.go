@@ -63,6 +63,9 @@ func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []strin
 	if delayed > 0 {
 		effects = append(effects, "the skipped records may include "+plural(delayed, "delayed one")+", which would never be delivered")
 	}
+	if m.repeated > 0 && q.Configs[wire.QueueAllowDelays] == "true" {
+		effects = append(effects, "any canceled records among the repeated ones are scheduled again, or delivered if their time has passed")
+	}
 	if dead > 0 {
 		effects = append(effects, "the skipped records may include "+plural(dead, "rejected one")+", which would get no dead letter")
 	}
@@ -132,7 +135,12 @@ func (a *queueArgs) deletionEffects(inv *invocation) []string {
 	for _, p := range q.Partitions {
 		unfinished += min(p.Backlog, counter.between(p.ID, p.Start, p.End))
 	}
-	return []string{fmt.Sprintf("%s has up to %s", a.title(), plural(unfinished, "unfinished record"))}
+	effect := fmt.Sprintf("%s has up to %s", a.title(), plural(unfinished, "unfinished record"))
+	scheduled := totalActivity(q).Scheduled
+	if scheduled > 0 {
+		effect += ", including " + plural(scheduled, "scheduled one")
+	}
+	return []string{effect}
 }
 
 // reviewSettings covers all topics of a queue that loses its dead-letter topic or its delays.

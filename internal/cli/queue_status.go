@@ -98,7 +98,7 @@ func (c *queueGetCmd) Run(inv *invocation) error {
 	return c.withClient(inv, "get", func(conn *client.Client, stream, topic string) error {
 		q, err := conn.QueueStatus(inv.ctx, stream, topic, c.Name)
 		if err == nil {
-			inv.out.Details("Property", "Value", queueDetails(q), schema.QueueOf(q))
+			inv.out.Details("Property", "Value", queueDetails(inv.times, q), schema.QueueOf(q))
 			inv.warnOfQueueProblems(q)
 			inv.warnOfBlocked(c.Stream, c.Topic, nil)
 		}
@@ -106,12 +106,13 @@ func (c *queueGetCmd) Run(inv *invocation) error {
 	})
 }
 
-func queueDetails(q *wire.QueueStatus) [][]string {
+func queueDetails(times timeFormats, q *wire.QueueStatus) [][]string {
 	rows := [][]string{{"Name", q.Name}, {"Topic", q.Stream + "/" + q.Topic}, {"Owner", cmp.Or(q.Owner, "-")}}
 	total, complete := q.Total()
 	for i, text := range queueCountsRow(total, complete) {
 		rows = append(rows, []string{queueCountsHeader[i], text})
 	}
+	rows = append(rows, scheduleDetails(times, q)...)
 	if complete {
 		rows = append(rows, []string{"Redelivered", fmt.Sprint(total.Redelivered)}, []string{"Dead-lettered", fmt.Sprint(total.DeadLettered)},
 			[]string{"Skipped", fmt.Sprint(total.Skipped)}, []string{"Skipped by retention or trim", fmt.Sprint(total.Trimmed)})

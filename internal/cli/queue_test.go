@@ -103,7 +103,7 @@ func TestAnUnavailablePartitionIsNotAnEmptyQueue(t *testing.T) {
 	if doc.Counts != nil || doc.Partitions[0].Counts == nil || doc.Partitions[1].Start != nil {
 		t.Errorf("%+v", doc)
 	}
-	if rows := queueDetails(&doc.Reply().(*wire.Queues).Queues[0]); !slices.Equal(rows[3], []string{"Backlog", "unknown"}) {
+	if rows := queueDetails(timeFormats{}, &doc.Reply().(*wire.Queues).Queues[0]); !slices.Equal(rows[3], []string{"Backlog", "unknown"}) {
 		t.Errorf("%q", rows)
 	}
 }

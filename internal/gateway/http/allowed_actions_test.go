@@ -50,9 +50,10 @@ var actionOfRequest = map[string][2]string{
 	"POST /kafka/group/seek?name=g":              {"reset_kafka_group", onTopic + onName},
 	"DELETE /kafka/group?name=g":                 {"delete_kafka_group", onName},
 
-	"GET" + testTopic + "/queues":          {"list_queues", onTopic},
-	"POST" + testTopic + "/queues/g/reset": {"reset_queue", onTopic + onName},
-	"DELETE" + testTopic + "/queues/g":     {"delete_queue", onTopic + onName},
+	"GET" + testTopic + "/queues":           {"list_queues", onTopic},
+	"POST" + testTopic + "/queues/g/reset":  {"reset_queue", onTopic + onName},
+	"DELETE" + testTopic + "/queues/g":      {"delete_queue", onTopic + onName},
+	"POST" + testTopic + "/queues/g/cancel": {"cancel_scheduled", onTopic + onName},
 }
 
 func (c *caller) mayPerform(action, object string) bool {

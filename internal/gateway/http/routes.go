@@ -166,6 +166,8 @@ var routes = []route{
 	{"POST " + ofQueue + "/reset", resetQueue, false},
 	{"POST " + ofQueue + "/receive", receiveMessages, false},
 	{"POST " + ofQueue + "/acknowledge", acknowledgeMessages, false},
+	{"GET " + ofQueue + "/scheduled", listScheduled, false},
+	{"POST " + ofQueue + "/cancel", cancelScheduled, false},
 
 	{"POST /transactions", commitTransaction, false},
 	{"POST /transactions/init", initTransactor, false},

@@ -106,9 +106,10 @@ var actionRules = map[string]actionRule{
 	"delete_kafka_offsets": coordinatedRule(acl.Group, acl.Delete, actionObject.usesGroup).onConsumedTopic(),
 	"delete_kafka_group":   coordinatedRule(acl.Group, acl.Delete, actionObject.deletesGroup),
 
-	"create_queue": forSomeGroup(queueRule(acl.Read)),
-	"reset_queue":  queueRule(metadata.ResetQueue),
-	"delete_queue": queueRule(acl.Delete),
+	"create_queue":     forSomeGroup(queueRule(acl.Read)),
+	"reset_queue":      queueRule(metadata.ResetQueue),
+	"delete_queue":     queueRule(acl.Delete),
+	"cancel_scheduled": queueRule(acl.Read),
 	"configure_queue": func(o actionObject) bool { // all topics of a queue share its configs
 		return queueRule(acl.AlterConfigs)(o) && o.Catalog.CheckQueue(o.who, acl.AlterConfigs, o.name, nil).Decision.Allowed()
 	},

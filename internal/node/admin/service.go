@@ -99,6 +99,7 @@ func New(cfg Config) *Service {
 	s.registerKafkaGroups()
 	s.registerTransactions()
 	s.registerQueues()
+	s.registerQueueSchedule()
 	s.registerMirrors()
 	s.registerTiering()
 	s.registerScrub()

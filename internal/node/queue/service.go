@@ -75,6 +75,9 @@ func New(cfg Config) *Service {
 	resetQuery.Handle(cfg.Router, s.runReset)
 	exportQuery.Handle(cfg.Router, s.runExport)
 	importQuery.Handle(cfg.Router, s.runImport)
+	listQuery.Handle(cfg.Router, s.runList)
+	cancelQuery.Handle(cfg.Router, s.runCancel)
+	cancelKeyQuery.Handle(cfg.Router, s.runCancelKey)
 	return s
 }
 

@@ -60,6 +60,8 @@ func EffectOf(q wire.Request) Effect {
 		return onceUnless(!q.Undo, Idempotent)
 	case *wire.PutQueue:
 		return onceUnless(q.Create && q.Update, Idempotent)
+	case *wire.CancelScheduledMessages:
+		return onceUnless(!q.ByKey, Idempotent) // newer messages may have the key
 	case *wire.ControlMirror:
 		return onceUnless(q.Action == wire.MirrorPromote || q.Action == wire.MirrorFailover, Idempotent)
 	}
@@ -106,7 +108,7 @@ func effectOfCode(code wire.Code) Effect {
 		wire.CodeGetKafkaGroup, wire.CodeDescribeKafkaGroups, wire.CodeGetQueues, wire.CodeExportCatalog, wire.CodeExportMessages,
 		wire.CodeClusterStatus, wire.CodeGetClusterInfo, wire.CodeGetNodeActivity, wire.CodeGetTopicActivity,
 		wire.CodeGetPlacement, wire.CodeGetTopicPlacement, wire.CodeGetMirrors, wire.CodeVerifyMirror, wire.CodeExportQueueProgress,
-		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeGetBlockedPartitions,
+		wire.CodeListTransactions, wire.CodeDescribeTransaction, wire.CodeGetBlockedPartitions, wire.CodeListScheduledMessages,
 		wire.CodeGetObjectStore, wire.CodeGetTieredTopics, wire.CodeGetTieredTopic, wire.CodeVerifyTier:
 		return Read
 	}

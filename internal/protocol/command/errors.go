@@ -103,7 +103,7 @@ func Coarse(code wire.ErrorCode) wire.ErrorCode {
 		return wire.ErrInvalidCommand
 	case wire.ErrQueueNotFound, wire.ErrStaleReceipt:
 		return wire.ErrResourceNotFound
-	case wire.ErrQueueExists, wire.ErrTooManyQueues, wire.ErrInvalidQueue, wire.ErrQueueConflict, wire.ErrLockLost:
+	case wire.ErrQueueExists, wire.ErrTooManyQueues, wire.ErrInvalidQueue, wire.ErrQueueConflict, wire.ErrLockLost, wire.ErrNotScheduled:
 		return wire.ErrInvalidCommand
 	case ErrOffsetConflict:
 		return wire.ErrInvalidOffset

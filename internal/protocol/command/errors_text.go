@@ -53,6 +53,7 @@ var errorTexts = map[wire.ErrorCode][2]string{
 	wire.ErrQueueConflict:          {"queue_conflict", wire.ErrQueueConflict.Text()},
 	wire.ErrLockLost:               {"lock_lost", wire.ErrLockLost.Text()},
 	wire.ErrStaleReceipt:           {"stale_receipt", wire.ErrStaleReceipt.Text()},
+	wire.ErrNotScheduled:           {"not_scheduled", wire.ErrNotScheduled.Text()},
 }
 
 // Describe returns the name of any error code in snake case, and its description.

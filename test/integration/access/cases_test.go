@@ -11,7 +11,7 @@ import (
 // commandCases is the table of the tests that walk all commands. Each feature has its own file. The tour visits them in this order, and
 // each builds on the state that the earlier ones leave.
 var commandCases = []featureCases{
-	sessionCommands, topicCommands, userCommands, groupCommands, clusterCommands, queueCommands,
+	sessionCommands, topicCommands, userCommands, groupCommands, clusterCommands, queueCommands, scheduleCommands,
 	transactionCommands, backupCommands, tierCommands, mirrorCommands,
 }
 

@@ -175,6 +175,9 @@ func (r *lossRig) state() string {
 	if q, err := c.QueueStatus(r.ctx, "s", "t", "q"); err == nil {
 		add([]any{q.Configs, q.Partitions[0].Start, q.Partitions[0].End}, nil)
 	}
+	for m, err := range c.Queue("s", "t", "delaying").Scheduled(r.ctx) {
+		add(m, err)
+	}
 	if m, err := c.Mirror(r.ctx, "m"); err == nil {
 		add([]any{m.Settings, m.Paused}, nil)
 	}

@@ -1,14 +1,16 @@
 package rest
 
 import (
+	"encoding/json"
 	"net/http"
 	"net/url"
+	"strconv"
 
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
 
-// translateQueue returns the HTTP request for one of the six queue commands.
+// translateQueue returns the HTTP request for a queue command.
 func translateQueue(q wire.Request) (e exchange, err error) {
 	pathOf := func(ref wire.QueueRef, below ...any) string {
 		if breaksPath(ref.Name) { // a queue has no id to use instead
@@ -25,6 +27,17 @@ func translateQueue(q wire.Request) (e exchange, err error) {
 		return e, err
 	case *wire.AcknowledgeMessages:
 		e = deliver(pathOf(q.QueueRef, "acknowledge"), schema.Acknowledge{Acks: schema.AcknowledgementsOf(q.Acks)})
+		return e, err
+	case *wire.ListScheduledMessages:
+		e = get(pathOf(q.QueueRef, "scheduled"), as[schema.ScheduledPage])
+		e.query = url.Values{"after": {schema.ScheduleCursor(q.After)}, "limit": {strconv.FormatUint(uint64(q.Limit), 10)}}
+		e.refused = func(r wire.Refusal) wire.Reply { return &wire.ScheduledMessages{Refusal: r} }
+		e.namesPartitions = true
+		return e, err
+	case *wire.CancelScheduledMessages:
+		e = create(pathOf(q.QueueRef, "cancel"), schema.CancelScheduledOf(q), as[schema.Canceled])
+		e.refused = func(r wire.Refusal) wire.Reply { return &wire.CanceledMessages{Refusal: r} }
+		e.namesPartitions = true
 		return e, err
 	case *wire.GetQueues:
 		switch {
@@ -55,4 +68,18 @@ func deliver(path string, body any) exchange {
 	e := create(path, body, schema.ParseDeliveries)
 	e.refused = func(r wire.Refusal) wire.Reply { return &wire.Deliveries{Refusal: r} }
 	return e
+}
+
+// explainedOutage returns the transient error of a response if the node has given it a reason of its own, and otherwise nil.
+func explainedOutage(answer []byte) *wire.Refusal {
+	code := codeOf(answer)
+	if code != wire.ErrTransientNotAccepted && code != wire.ErrTransientNotCommitted {
+		return nil
+	}
+	var b struct{ Reason string }
+	err := json.Unmarshal(answer, &b)
+	if err != nil || b.Reason == code.Text() {
+		return nil
+	}
+	return &wire.Refusal{Code: code, Reason: b.Reason}
 }

@@ -200,6 +200,8 @@ type exchange struct {
 	pins          wire.Pins
 	// refused is set for a command whose reply carries a refusal with its reason.
 	refused func(wire.Refusal) wire.Reply
+	// namesPartitions means that such a refusal may also be transient, with the partitions that did not answer as its reason.
+	namesPartitions bool
 }
 
 // errAbsent says that what was asked for does not exist.
@@ -276,6 +278,10 @@ func (s *speaker) send(ctx context.Context, e exchange) ([]byte, error) {
 	}
 	if refused := refusalWithReason(r.StatusCode, answer); refused != nil && e.refused != nil {
 		return nil, refused
+	}
+	outage := explainedOutage(answer)
+	if outage != nil && e.namesPartitions {
+		return nil, outage
 	}
 	return nil, refusal(r.StatusCode, answer)
 }

@@ -154,7 +154,8 @@ func translateMessages(q wire.Request) (exchange, error) {
 		e := remove(topicPath(q.Stream, q.Topic, "consumer-offsets", consumerID(q.Consumer)))
 		e.query = url.Values{"partition_id": {number(q.Partition.ID)}}
 		return single(e, q.Consumer)
-	case *wire.ReceiveMessages, *wire.AcknowledgeMessages, *wire.GetQueues, *wire.PutQueue, *wire.ResetQueue, *wire.DeleteQueue:
+	case *wire.ReceiveMessages, *wire.AcknowledgeMessages, *wire.GetQueues, *wire.PutQueue, *wire.ResetQueue, *wire.DeleteQueue,
+		*wire.ListScheduledMessages, *wire.CancelScheduledMessages:
 		return translateQueue(q)
 	case *wire.InitTransactor:
 		return transact("/transactions/init", schema.TransactorOf(q.ID, q.Current)), nil

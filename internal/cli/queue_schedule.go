@@ -1,0 +1,196 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/protocol/schema"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// previewRunes limits a key or a value in a table.
+const previewRunes = 48
+
+type queueScheduledCmd struct {
+	queueArgs `embed:""`
+	Limit     uint32 `name:"limit" short:"n" default:"100" placeholder:"N" help:"List at most N; 0 lists all. Default: ${default}."`
+	listMode  `embed:""`
+}
+
+// Help says how much of a record is shown.
+func (*queueScheduledCmd) Help() string {
+	return `Lists the records whose deliver-at time has not come, with the next one first. Long keys and values are cut. ` +
+		`With --json, it prints up to 1,024 bytes of each key and 256 of each value, in base64.`
+}
+
+// Run lists the scheduled records.
+func (c *queueScheduledCmd) Run(inv *invocation) error {
+	return c.withClient(inv, "list the scheduled records of", func(conn *client.Client, stream, topic string) error {
+		var listed []wire.ScheduledMessage
+		more := false
+		for m, err := range conn.Queue(stream, topic, c.Name).Scheduled(inv.ctx) {
+			if err != nil {
+				return explainScheduleError(err)
+			}
+			more = c.Limit > 0 && len(listed) == int(c.Limit)
+			if more {
+				break
+			}
+			listed = append(listed, m)
+		}
+		inv.out.Sheet(c.sheet(inv, listed))
+		if more {
+			inv.warnAlways("more records are scheduled: raise --limit to see them")
+		}
+		return nil
+	})
+}
+
+func (c *queueScheduledCmd) sheet(inv *invocation, listed []wire.ScheduledMessage) output.Sheet {
+	sheet := output.Sheet{
+		Header: []string{"Due" + inv.times.utcLabel, "Partition", "Offset", "Key", "Value", "Value size"},
+		Doc:    schema.ScheduledMessagesOf(listed), List: c.list(),
+	}
+	if !sheet.List {
+		sheet.None = "No records are scheduled."
+	}
+	for _, m := range listed {
+		key := "-"
+		if m.Key != nil {
+			key = quotedPreview(m.Key, len(m.Key))
+		}
+		sheet.Rows = append(sheet.Rows, []string{
+			inv.times.utc(m.DueMillis * 1000), fmt.Sprint(m.Partition), fmt.Sprint(m.Offset), key, quotedPreview(m.Value, int(m.ValueSize)),
+			fmt.Sprint(m.ValueSize),
+		})
+	}
+	return sheet
+}
+
+// quotedPreview returns the beginning of a field of some size as one printable line.
+func quotedPreview(start []byte, size int) string {
+	shown := fmt.Sprintf("%.*s", previewRunes, start)
+	if len(shown) < size {
+		return strconv.Quote(shown) + "..."
+	}
+	return strconv.Quote(shown)
+}
+
+// explainScheduleError explains the error of a server that does not know the commands.
+func explainScheduleError(err error) error {
+	_, refused := errors.AsType[*wire.Refusal](err)
+	if !refused && noExtension(err) {
+		return &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "this needs a cluster that runs Whippet 0.7.0 or later"}
+	}
+	return err
+}
+
+type queueCancelCmd struct {
+	queueArgs `embed:""`
+	Partition *uint32 `name:"partition" short:"p" placeholder:"ID" help:"Partition of the record."`
+	Offset    *uint64 `name:"offset" short:"o" placeholder:"N" help:"Offset of the record."`
+	Key       *string `name:"key" short:"k" placeholder:"KEY" help:"Cancel all scheduled records with this stored key, in all partitions."`
+}
+
+// Help says what success means.
+func (*queueCancelCmd) Help() string {
+	return `Specify --partition and --offset, or --key. The queue never delivers a canceled record, unless it is reset. ` +
+		`The topic and its other readers keep the record.
+
+If the record is finished already, or no scheduled record has the key, the command says that it canceled nothing, and succeeds. ` +
+		`It fails for a record that is due, or has no delivery time.`
+}
+
+// Run cancels the records.
+func (c *queueCancelCmd) Run(inv *invocation) error {
+	byKey := c.Key != nil
+	if (c.Partition != nil) == byKey || (c.Offset != nil) == byKey {
+		return badUsage("specify either --partition and --offset, or --key")
+	}
+	if byKey && *c.Key == "" {
+		return badUsage("--key is empty")
+	}
+	return c.withClient(inv, "cancel records of", func(conn *client.Client, stream, topic string) error {
+		q := conn.Queue(stream, topic, c.Name)
+		if byKey {
+			return c.cancelKey(inv, q)
+		}
+		return c.cancelOffset(inv, q)
+	})
+}
+
+func (c *queueCancelCmd) cancelOffset(inv *invocation, q *client.Queue) error {
+	canceled, err := q.Cancel(inv.ctx, *c.Partition, *c.Offset)
+	if err != nil {
+		return explainScheduleError(err)
+	}
+	record := fmt.Sprintf("the record at offset %d of partition %d", *c.Offset, *c.Partition)
+	if canceled {
+		inv.out.Done(schema.Canceled{Count: 1}, "Canceled %s in %s", record, c.title())
+	} else {
+		inv.out.Done(schema.Canceled{}, "Canceled nothing: %s has been canceled, processed or deleted already", record)
+	}
+	return nil
+}
+
+func (c *queueCancelCmd) cancelKey(inv *invocation, q *client.Queue) error {
+	count, err := q.CancelKey(inv.ctx, []byte(*c.Key))
+	if err != nil {
+		return explainScheduleError(err)
+	}
+	if count > 0 {
+		inv.out.Done(schema.Canceled{Count: count}, "Canceled %s with the key %q in %s", plural(count, "record"), *c.Key, c.title())
+	} else {
+		inv.out.Done(schema.Canceled{}, "Canceled nothing: %s has no scheduled record with the stored key %q", c.title(), *c.Key)
+	}
+	return nil
+}
+
+// scheduleDetails returns the rows of "queue get" for a queue that allows delays.
+func scheduleDetails(times timeFormats, q *wire.QueueStatus) [][]string {
+	if q.Configs[wire.QueueAllowDelays] != "true" {
+		return nil
+	}
+	total := totalActivity(q)
+	when := func(millis uint64) string {
+		at := uint64(time.Now().UnixMicro()) + millis*1000
+		return fmt.Sprintf("%s%s, in %s", times.utc(at), times.utcLabel, millisText(int64(millis)))
+	}
+	rows := [][]string{{"Scheduled", fmt.Sprint(total.Scheduled)}, {"Next due", "-"}}
+	if total.NextDueMillis > 0 {
+		rows[1][1] = when(total.NextDueMillis)
+	}
+	if q.Configs[wire.QueueOrderByKey] == "true" {
+		blocked := fmt.Sprint(total.Blocked)
+		if total.Blocked > 0 {
+			blocked += " until " + when(total.BlockedMillis)
+		}
+		rows = append(rows, []string{"Due, but behind a delay", blocked})
+	}
+	if !total.Known {
+		for _, row := range rows {
+			row[1] = "unknown"
+		}
+	}
+	return rows
+}
+
+// totalActivity combines the delays of all partitions. It is not Known unless each has reported them.
+func totalActivity(q *wire.QueueStatus) wire.QueueActivity {
+	total := wire.QueueActivity{Known: true}
+	for _, p := range q.Partitions {
+		a := p.Activity
+		total.Known = total.Known && a.Known
+		total.Scheduled += a.Scheduled
+		total.Blocked += a.Blocked
+		total.BlockedMillis = max(total.BlockedMillis, a.BlockedMillis)
+		if a.NextDueMillis > 0 && (total.NextDueMillis == 0 || a.NextDueMillis < total.NextDueMillis) {
+			total.NextDueMillis = a.NextDueMillis
+		}
+	}
+	return total
+}
