@@ -23,7 +23,7 @@ func (s *Server) startMonitor() {
 			Leader:  func() uint64 { return s.metadata.Status().Leader },
 			Hung:    s.closeStuckConnections,
 
-			AddressCache: s.cfg.Cluster.AddressCacheTime,
+			AddressCache: s.cfg.Cluster.AddressCacheTime, Started: s.began,
 		})
 	})
 }

@@ -32,14 +32,15 @@ type MonitorConfig struct {
 	Logger  *slog.Logger
 
 	AddressCache time.Duration // cluster.address_cache_time
+	// Started is when the node began to listen at its address, which can be long before it has joined its cluster.
+	Started time.Time
 }
 
 // Monitor runs a health.Detector, exchanges its reports with the other nodes, and keeps the conditions in the Host current.
 //
 // Its loop must go on while the disk hangs. It therefore waits for no shard, and leaves the probes and even the log to other goroutines.
 type Monitor struct {
-	cfg     MonitorConfig
-	started time.Time
+	cfg MonitorConfig
 
 	mu         sync.Mutex
 	detector   *health.Detector
@@ -64,7 +65,7 @@ type Monitor struct {
 func RunMonitor(ctx context.Context, cfg MonitorConfig) {
 	m := &Monitor{
 		cfg: cfg, detector: health.NewDetector(cfg.Tick), haveLeader: map[uint64]bool{}, address: health.NewAddressAge(cfg.AddressCache),
-		started: time.Now(), probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
+		probe: make(chan struct{}), probed: make(chan time.Duration, 1), changes: make(chan health.Report, 16),
 		stop: make(chan struct{}, 1),
 	}
 	cfg.Mesh.monitor.Store(m)
@@ -106,7 +107,7 @@ func (m *Monitor) receive(from uint64, body []byte) {
 		defer m.mu.Unlock()
 		m.detector.Receive(from, r)
 		m.haveLeader[from] = r.HasLeader
-		m.address.Receive(time.Since(m.started), r)
+		m.address.Receive(time.Since(m.cfg.Started), r)
 		m.cfg.Host.SetSpaceLevel(from, nodedir.Class(r.SpaceLevel))
 		m.cfg.Host.SetCondition(from, r.Condition)
 	}
@@ -121,7 +122,7 @@ func (m *Monitor) tick() {
 	}
 	own, probing := m.detector.Report(), m.detector.Probing()
 	own.HasLeader = m.checkLeader()
-	uptime := time.Since(m.started)
+	uptime := time.Since(m.cfg.Started)
 	own.JustStarted = m.address.JustStarted(uptime)
 	host.SetFault(health.NewAddress, m.address.NewAddress(uptime))
 	peerAwaited := len(m.haveLeader) < len(m.cfg.Mesh.Others()) // a peer that returns needs a report before its first election

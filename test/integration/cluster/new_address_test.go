@@ -128,3 +128,22 @@ func TestNodesThatStartTogetherShareTheLeaderships(t *testing.T) {
 		}
 	})
 }
+
+// On Kubernetes, the first pods wait for half a minute until the DNS has their names.
+func TestAddressAgesWhileANodeWaitsToJoin(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		const cache = 10 * time.Second
+		withCache := func(c *server.Config) { c.Cluster.AddressCacheTime = cache }
+		joined := make(chan error)
+		go func() { joined <- f.Try(2, fleet.Joining(1), withCache) }()
+		time.Sleep(cache) // virtual
+		f.Start(1, fleet.First, withCache)
+		err := <-joined
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Start(3, fleet.Joining(1), withCache)
+		f.Await("n3 to have a new address", func() bool { return f.Running[2].Broker.Node(2).HasNewAddress() })
+	})
+}
