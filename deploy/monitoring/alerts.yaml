@@ -278,8 +278,8 @@ groups:
           summary: "Queue {{ $labels.queue }} on {{ $labels.stream }}/{{ $labels.topic }} delivers no new messages in {{ $value }} partitions."
           description: |
             A partition has too many records that are delayed, dead or waiting for their key, so newer ones are not delivered. Fix what makes the
-            handlers fail or hang. In an ordered queue, it takes many blocked keys; a single one holds up no others. With `--allow-delays`, the
-            newer records wait until the delayed ones are finished; to prevent that, use a topic for each length of delay.
+            handlers fail or hang. In an ordered queue, it takes many blocked keys; a single one holds up no others. If it has scheduled records,
+            newer ones wait until those are finished or canceled; a queue without order by key has no such limit.
       - alert: WhippetQueueDeadLettersStuck
         expr: sum by (job, stream, topic, queue) (whippet_queue_dead_messages) > 0
         for: 10m

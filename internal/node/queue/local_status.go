@@ -117,7 +117,7 @@ func (q *Local) observe() {
 	d := q.dispatcher
 	attended := q.attended()
 	var fullWindow, blockedWindow uint64
-	if q.allowDelays && d.DelaysFillWindow() {
+	if q.allowDelays && (q.config.Ordered || !q.config.Timetable) && d.DelaysFillWindow() {
 		fullWindow = q.config.Window
 	} else if d.LiveMessagesFillWindow() {
 		blockedWindow = q.config.Window
@@ -125,6 +125,7 @@ func (q *Local) observe() {
 	q.history.Observe(time.Duration(q.now)*time.Microsecond, diagnosis.QueueSample{
 		Attended: attended, Waiting: !attended && q.readError == nil && q.available(),
 		Discarded: d.Counters.Discarded, Trimmed: d.Counters.Trimmed, FullWindow: fullWindow, BlockedWindow: blockedWindow,
+		InvalidTimes: d.Counters.InvalidTimes, Unschedulable: d.Counters.Unschedulable,
 		HasDead: d.HasDead(), DeadLettered: d.Counters.DeadLettered,
 		Steps: d.Counters.Delivered + d.Counters.Accepted + d.Counters.Released + d.Counters.Rejected,
 	})

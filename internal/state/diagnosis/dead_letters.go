@@ -97,6 +97,15 @@ func creationOf(cat *metadata.Catalog, name string) Step {
 	return command("topic create %s %s 1", stream, topic)
 }
 
+// replayOf returns the command that replays a topic with a Kafka name or STREAM/TOPIC.
+func replayOf(name string) Step {
+	stream, topic, isPath := strings.Cut(name, "/")
+	if isPath {
+		return command("queue replay %s %s", stream, topic)
+	}
+	return command("queue replay %s", name)
+}
+
 func unusedTopicName(cat *metadata.Catalog, base string) string {
 	name := base
 	for n := 2; cat.KafkaTopic(name) != nil; n++ {

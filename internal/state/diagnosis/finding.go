@@ -34,6 +34,7 @@ const (
 	GroupStuck          Kind = "group_stuck"
 	GroupFallingBehind  Kind = "group_falling_behind"
 	DeadLettersBlocked  Kind = "dead_letters_blocked"
+	QueueRejectingTimes Kind = "queue_rejecting_times"
 	QueueFull           Kind = "queue_full"
 	QueueBlocked        Kind = "queue_blocked"
 	QueueWithoutWorker  Kind = "queue_without_worker"
@@ -76,6 +77,7 @@ var kinds = []struct {
 	{GroupStuck, false, "Stuck groups"},
 	{GroupFallingBehind, false, "Groups falling behind"},
 	{QueueStuck, false, "Queues whose workers finish nothing"},
+	{QueueRejectingTimes, false, "Queues that reject scheduled jobs"},
 	{QueueFull, false, "Queues full of delayed jobs"},
 	{QueueBlocked, false, "Queues blocked by unfinished jobs"},
 	{QueueWithoutWorker, false, "Queues without a worker"},

@@ -26,6 +26,7 @@ type QueueHistory struct {
 	steps              uint64
 	steppedAt          time.Duration
 	discarded, trimmed dropHistory
+	invalid, refused   dropHistory
 	full, blocked      fullHistory
 	dead               deadHistory
 }
@@ -35,6 +36,8 @@ type QueueSample struct {
 	// Attended means that a worker holds or awaits a job. Otherwise Waiting says whether one could be delivered.
 	Attended, Waiting  bool
 	Discarded, Trimmed uint64 // totals
+	// InvalidTimes and Unschedulable are the totals of the jobs that were rejected for their delivery time, or at the limit of scheduled ones.
+	InvalidTimes, Unschedulable uint64
 	// Steps is the total of the deliveries and of the workers' answers.
 	Steps uint64
 	// FullWindow is the limit of tracked jobs, if newer jobs wait because delayed ones have reached it. Otherwise it is 0.
@@ -113,6 +116,8 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 	h.begun, h.waiting = true, s.Waiting
 	h.discarded.observe(now, s.Discarded)
 	h.trimmed.observe(now, s.Trimmed)
+	h.invalid.observe(now, s.InvalidTimes)
+	h.refused.observe(now, s.Unschedulable)
 	h.full.observe(now, s.FullWindow)
 	h.blocked.observe(now, s.BlockedWindow)
 	h.dead.observe(now, s.HasDead, s.DeadLettered+s.Discarded)
@@ -122,6 +127,8 @@ func (h *QueueHistory) Observe(now time.Duration, s QueueSample) {
 func (h *QueueHistory) State(now time.Duration, backlog, dead uint64) Queue {
 	q := Queue{Partitions: 1, Unattended: now - h.attended, Discarded: h.discarded.recent(now), Trimmed: h.trimmed.recent(now)}
 	q.Motionless = now - h.steppedAt
+	q.InvalidTimes = h.invalid.recent(now)
+	q.Unschedulable = h.refused.recent(now)
 	q.FullWindow = h.full.recent(now)
 	q.BlockedWindow = h.blocked.recent(now)
 	q.Dead = h.dead.stalled(now, dead)
@@ -152,6 +159,8 @@ type Queue struct {
 	Motionless time.Duration `json:",omitzero"`
 	Locked     uint64        `json:",omitzero"`
 	Ready      bool          `json:",omitzero"`
+	// InvalidTimes and Unschedulable were rejected recently: see [QueueSample].
+	InvalidTimes, Unschedulable Jobs `json:",omitzero"`
 	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it, and BlockedWindow where others have.
 	FullWindow, BlockedWindow Jobs `json:",omitzero"`
 	// Dead has the rejected jobs of the partitions that have not sent a dead letter for a while, and DeadLetterError one of their errors.
@@ -172,6 +181,8 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q := &merged[i]
 		q.Partitions, q.Unattended = q.Partitions+p.Partitions, min(q.Unattended, p.Unattended)
 		q.Waiting, q.Discarded, q.Trimmed = q.Waiting.plus(p.Waiting), q.Discarded.plus(p.Discarded), q.Trimmed.plus(p.Trimmed)
+		q.InvalidTimes = q.InvalidTimes.plus(p.InvalidTimes)
+		q.Unschedulable = q.Unschedulable.plus(p.Unschedulable)
 		q.FullWindow = q.FullWindow.atLeast(p.FullWindow)
 		q.BlockedWindow = q.BlockedWindow.atLeast(p.BlockedWindow)
 		q.Motionless = min(q.Motionless, p.Motionless)
@@ -210,14 +221,23 @@ func (q Queue) Findings(now time.Time, partitions int, settings metadata.QueueSe
 				command("queue update %s %s --dead-letter TOPIC", q.Topic.Name, q.Name)))
 	}
 	if q.Trimmed.Count > 0 {
-		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.",
-			advise("Add workers, or raise the topic's retention. If the disks have room for the whole backlog, you can also run %s.",
-				command("queue update %s %s --hold-retention", q.Topic.Name, q.Name)))
+		add(QueueDropping, q.Trimmed, "has lost %s that the topic deleted before a worker had finished.", q.trimAdvice(settings))
+	}
+	replay := replayOf(settings.DeadLetterTopic)
+	if q.InvalidTimes.Count > 0 && settings.DeadLetterTopic != "" {
+		add(QueueRejectingTimes, q.InvalidTimes, "has sent %s with an invalid header deliver-at to its dead-letter topic.",
+			advise("Correct the producer: the header needs an ISO 8601 time with an offset, at most 400 days ahead. "+
+				"The dead letters' headers have the reason. Jobs whose time is unreadable are due at once after %s.", replay))
+	}
+	if q.Unschedulable.Count > 0 && settings.DeadLetterTopic != "" {
+		add(QueueRejectingTimes, q.Unschedulable, "has reached its limit of scheduled jobs, and has sent %s to its dead-letter topic.",
+			advise("Give the nodes more memory. If a partition has 10 million scheduled jobs, add partitions instead. "+
+				"To schedule the rejected jobs again, then run %s.", replay))
 	}
 	if q.FullWindow.Count > 0 {
 		add(QueueFull, q.FullWindow, "has reached its limit of %s that are delayed or in progress in a partition, so newer ones wait even if "+
 			"they are due.", q.windowAdvice(q.FullWindow,
-			"They start as the delayed ones are finished. To keep new jobs from waiting, use a topic for each length of delay."))
+			"They start as the delayed ones are finished or canceled. If the jobs need no order by key, turn it off, which lifts the limit."))
 	}
 	if q.BlockedWindow.Age >= blockedWindowAfter {
 		add(QueueBlocked, q.BlockedWindow, "has reached its limit of %s that await a retry, their key or their worker in a partition, so "+
@@ -225,6 +245,15 @@ func (q Queue) Findings(now time.Time, partitions int, settings metadata.QueueSe
 			"Fix what makes the handlers fail or hang. In an ordered queue, each such job also holds up the later ones of its key."))
 	}
 	return found
+}
+
+func (q Queue) trimAdvice(settings metadata.QueueSettings) Step {
+	const remedy = "Add workers, or raise the topic's retention."
+	if settings.HoldRetention {
+		return advise(remedy + " The queue holds retention back only until it has been idle for data_maintenance.messages.keep_unread_for.")
+	}
+	return advise(remedy+" If the disks have room for the whole backlog, you can also run %s.",
+		command("queue update %s %s --hold-retention", q.Topic.Name, q.Name))
 }
 
 // windowAdvice replaces a remedy if a lack of memory has lowered the limit.

@@ -354,10 +354,34 @@ func queueAdvice() []adviceCase {
 			o.run("queue update")
 			o.whippet("topic consume dead --num 1")
 		}}},
-		{diagnosis.QueueFull, "limit of 32768 jobs", 1, fillWindow, remedies{"as the delayed ones are finished": func(o *operator) {
-			o.runbook("WhippetQueueFull", "wait until the delayed ones are finished")
-			o.inspect("queue get", "32768")
-			o.workInBatches("s", "t")
+		{diagnosis.QueueFull, "limit of 32768 jobs", 1, fillWindow, remedies{
+			"as the delayed ones are finished": func(o *operator) {
+				o.runbook("WhippetQueueFull", "wait until those are finished")
+				o.inspect("queue get", "32768")
+				o.workInBatches("s", "t")
+			},
+			"turn it off": func(o *operator) {
+				o.whippet("queue update s.t q --order-by-key=false")
+				o.expectOutput("queue receive s.t q --wait 5s --ack accept", `"offset"`)
+			},
+		}},
+		{diagnosis.QueueRejectingTimes, "1 job with an invalid header", 1, sendInvalidTime, remedies{"Correct the producer": func(o *operator) {
+			o.expectOutput("topic consume s.dead --num 1 --json", "ISO 8601")
+			o.run("queue replay")
+			o.expectOutput("queue receive s.t q --wait 5s --ack accept", `"offset"`)
+		}}},
+		{diagnosis.QueueRejectingTimes, "its limit of scheduled jobs", 1, fillSchedule, remedies{"more memory": func(o *operator) {
+			o.restartWithMemory(4 * littleMemory)
+			o.run("queue replay")
+			o.await("all jobs to be scheduled", func() bool {
+				q, err := o.Admin.QueueStatus(o.ctx, "s", "t", "q")
+				o.Must(err)
+				var scheduled uint64
+				for _, p := range q.Partitions {
+					scheduled += p.Activity.Scheduled
+				}
+				return scheduled == tooManyReminders
+			})
 		}}},
 		{diagnosis.QueueBlocked, "limit of 32768 jobs", 1, func(o *operator) { o.failJobs("") }, fixHandlers},
 		{diagnosis.QueueBlocked, "limit of 32768 jobs", 1, func(o *operator) { o.failJobs("--order-by-key") }, fixHandlers},
@@ -374,11 +398,37 @@ func (o *operator) rejectNewJob() {
 
 func fillWindow(o *operator) {
 	o.whippet("topic create dead")
-	o.Must(o.Admin.CreateQueue(o.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "kafka/dead"}))
+	o.Must(o.Admin.CreateQueue(o.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, OrderByKey: true, DeadLetterTopic: "kafka/dead"}))
 	job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(15 * time.Minute)}
 	o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, 32768)...))
 	o.sendRecords(1)
 	o.MustReply(o.Admin.Queue("s", "t", "q").Receive(o.ctx, 1, time.Second))
+}
+
+func (o *operator) createQueueWithDelays() {
+	o.whippet("topic create s.dead")
+	o.Must(o.Admin.CreateQueue(o.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "s/dead"}))
+}
+
+func sendInvalidTime(o *operator) {
+	o.createQueueWithDelays()
+	job := client.Message{Payload: []byte("job"), Headers: []wire.KeyValue{wire.Header(wire.HeaderDeliverAt, wire.StringValue("tomorrow"))}}
+	o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), job))
+	o.MustReply(o.Admin.Queue("s", "t", "q").Receive(o.ctx, 1, time.Second))
+}
+
+// tooManyReminders exceeds what a node with littleMemory holds.
+const tooManyReminders = 70_000
+
+func fillSchedule(o *operator) {
+	o.restartWithMemory(littleMemory)
+	o.createQueueWithDelays()
+	job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(24 * time.Hour)}
+	for range 10 {
+		o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, tooManyReminders/10)...))
+	}
+	o.MustReply(o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), client.Message{Payload: []byte("ordinary")}))
+	o.expectOutput("queue receive s.t q --wait 5s --ack accept", `"offset": ?70000`)
 }
 
 // hangInHandler starts a worker that never finishes the third job.

@@ -331,7 +331,7 @@ func TestDiagnosisOfQueue(t *testing.T) {
 func TestDiagnosisOfQueueFullOfDelayedJobs(t *testing.T) {
 	stageIncident(t, 3, func(in incident) {
 		in.MustReply(in.Admin.CreateTopic(in.ctx, "s", "dead", client.TopicConfig{}))
-		in.Must(in.Admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: "s/dead"}))
+		in.Must(in.Admin.CreateQueue(in.ctx, "s", "t", "q", client.QueueConfig{AllowDelays: true, OrderByKey: true, DeadLetterTopic: "s/dead"}))
 		send := func(count int) {
 			job := client.Message{Payload: []byte("job"), DeliverAt: time.Now().Add(time.Hour)}
 			in.MustReply(in.Admin.Send(in.ctx, "s", "t", wire.PartitionID(0), slices.Repeat([]client.Message{job}, count)...))
@@ -343,7 +343,7 @@ func TestDiagnosisOfQueueFullOfDelayedJobs(t *testing.T) {
 		in.ExpectDiagnosis(70 * time.Second)
 		began := time.Now()
 		send(1)
-		in.expectSince(in.expectWarning(70*time.Second, "queue_full", "limit of 32768 jobs", "a topic for each"), began)
+		in.expectSince(in.expectWarning(70*time.Second, "queue_full", "limit of 32768 jobs", "no order by key"), began)
 		in.Must(in.Admin.ResetQueue(in.ctx, "s", "t", "q", wire.QueuePosition{To: wire.QueueToLatest}))
 		in.ExpectDiagnosis(5 * time.Second)
 	})
