@@ -52,3 +52,54 @@ func TestForeignProgressIsCheckedAndBounded(t *testing.T) {
 		}
 	}
 }
+
+// scheduledProgress has finished all offsets below end, apart from the scheduled ones.
+func scheduledProgress(end uint64, scheduled ...uint64) Progress {
+	p := StartAt(0)
+	for _, offset := range scheduled {
+		p.Apply(Outcome{Span: Span{offset, offset + 1}, Timetable: AddMembers, Bounds: Bounds{7, 9}})
+	}
+	p.Apply(finishedSpan(0, end))
+	return p
+}
+
+func TestTimetableIsEncodedAsListsAndBitmaps(t *testing.T) {
+	for _, members := range []int{1, denseBlock - 1, denseBlock, blockSize / 2} {
+		scheduled := []uint64{5 * blockSize}
+		for i := range uint64(members) {
+			scheduled = append(scheduled, blockSize-1-2*i)
+		}
+		p := scheduledProgress(6*blockSize, scheduled...)
+		data := p.Append(nil)
+		got, err := ParseProgress(data)
+		if err != nil || !got.Equal(p) || len(data) > 70+blockSize/8 {
+			t.Errorf("%d members in %d bytes: %v", members, len(data), err)
+		}
+		for n := range data {
+			_, err = ParseProgress(data[:n])
+			if err == nil {
+				t.Fatalf("%d of %d bytes were accepted", n, len(data))
+			}
+		}
+	}
+}
+
+func TestOlderReaderGetsScheduledMessagesAsUnfinished(t *testing.T) {
+	p := scheduledProgress(10, 2, 3, 7)
+	got := p.WithoutTimetable()
+	if !got.Equal(progressWith(2, finishedSpan(4, 7), finishedSpan(8, 10))) {
+		t.Errorf("got %v", got)
+	}
+}
+
+func TestMergeKeepsWhatBothHaveScheduled(t *testing.T) {
+	p := scheduledProgress(10, 1, 4, 5)
+	p.Merge(scheduledProgress(20, 5, 6, 12), 3)
+	for offset := range uint64(22) {
+		one := Span{offset, offset + 1}
+		unfinished := p.timetable.has(offset) || p.ranges.count(one) > 0
+		if unfinished != (offset == 1 || offset == 5 || offset == 12 || offset >= 20) {
+			t.Errorf("offset %d is unfinished: %v", offset, unfinished)
+		}
+	}
+}

@@ -295,6 +295,10 @@ func FuzzReadProgress(f *testing.F) {
 	p := StartAt(3)
 	p.Apply(Outcome{Span: Span{5, 7}, State: State{Due: 9, Token: 1, Deliveries: 2}})
 	f.Add(p.Append(nil))
+	for _, members := range []uint64{2, denseBlock} {
+		p.Apply(Outcome{Span: Span{8, 8 + members}, Timetable: AddMembers, Bounds: Bounds{7, 9}})
+		f.Add(p.Append(nil))
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c := cursor.New(data, errors.New)
 		if p := ReadProgress(&c); c.OK() && !bytes.Equal(p.Append(nil), data[:c.Offset()]) {
