@@ -92,8 +92,8 @@ func (w *world) run() {
 	if w.plan.TableBurst != nil {
 		w.phase("4: table burst", w.rewriteTable)
 	}
-	if w.plan.Queue != nil && w.plan.Queue.Month {
-		w.phase("4: month", w.passMonth)
+	if w.plan.Queue != nil && w.plan.Queue.Year {
+		w.phase("4: year", w.passYear)
 	}
 	if w.plan.CreationBurst { // it may leave no memory for further topics
 		w.phase("4: creation burst", w.overfillSmallNode)

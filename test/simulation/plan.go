@@ -97,8 +97,8 @@ type Queue struct {
 	MaxLocks      int  `json:",omitzero"` // 0 = the default
 	// Delays gives some of the topic's messages a delivery time. It needs DeadLetters and HoldRetention.
 	Delays bool `json:",omitzero"`
-	// Month lets 30 days pass for a delayed message of another queue, after the final reads.
-	Month bool `json:",omitzero"`
+	// Year lets 400 days pass for the scheduled messages of another queue, after the final reads.
+	Year bool `json:",omitzero"`
 }
 
 // TableBurst fills a third of each disk with a compacted table, and rewrites that at full speed.

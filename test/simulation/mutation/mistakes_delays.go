@@ -19,9 +19,9 @@ var delayMistakes = []bug{
 	{"delay-ignores-clock-step", []edit{
 		{"internal/node/queue/local_delay.go", "\tif !q.allowDelays {\n", "\tif !q.allowDelays || planted {\n"},
 	}},
-	// A long delay is logged at once, so nothing renews the queue's hold on retention.
+	// The hold on retention ends although a scheduled message is not due yet.
 	{"delay-outlasts-hold", []edit{
-		before("internal/state/share/schedule.go", "delayed := state", "if planted { delay = rounded - v.Schedule.Wall }"),
+		{"internal/state/share/progress.go", "if b.Latest > wall {", "if b.Latest > wall && !planted {"},
 	}},
 	// Under memory pressure, delayed messages keep all newer ones from being delivered.
 	{"delays-fill-reduced-window", []edit{
