@@ -111,10 +111,10 @@ func TestQueueActionsCountRecords(t *testing.T) {
 	u.expectRefusal("Reset queue", "This repeats up to 3 records.")
 	u.openDialog("Reset queue")
 	u.choose("Reset to", "Latest")
-	u.expectRefusal("Reset queue", "This skips up to 2 records. The skipped records may include 1 delayed one")
+	u.expectRefusal("Reset queue", "This skips up to 2 records. It drops 1 scheduled record, which would never be delivered.")
 	u.click("Edit " + wire.QueueAllowDelays)
 	u.fill("Value", "false")
-	u.expectRefusal("Save", "may deliver up to 2 unfinished records early, of which the queue knows 1 to be delayed")
+	u.expectRefusal("Save", "In jobs, this releases 1 scheduled record for delivery at once.")
 	u.cells(wire.QueueAllowDelays, "true")
 	u.says("Backlog\n2")
 }
@@ -136,9 +136,9 @@ func TestQueueShowsWorkersAndReplays(t *testing.T) {
 	u.wait(`says('offset 2: the message has no dead-letter headers') && control('Replay').disabled`)
 	u.click("Cancel")
 
-	u.openDialog("Reset queue") // which ends the lock, and forgets the delay
+	u.openDialog("Reset queue") // which ends the lock, and keeps the scheduled job
 	u.confirmEffect("Reset queue", "This repeats", "Reset anyway")
-	u.wait(`says('Workers\nNone for') && says('Next due\nunknown')`)
+	u.wait(`says('Workers\nNone for') && /Next due\nin 3(\.0)? h\n/.test(document.body.innerText)`)
 	u.click("dead")
 	u.heading("dead")
 }

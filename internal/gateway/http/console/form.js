@@ -16,7 +16,7 @@ export function field({ name, title, value = '', type = 'text', options, help, .
 }
 
 // form runs act with what was filled in. A refusal is said in it, and what was filled in stays.
-export function form({ fields, action, danger, act, cancel }) {
+export function form({ fields, action, danger, act, cancel, dismiss = 'Cancel' }) {
   const refusal = h('p', { role: 'alert', class: 'refusal' });
   const submit = h('button', { class: danger ? 'danger' : 'main' }, action);
   const element = h('form', {
@@ -32,19 +32,19 @@ export function form({ fields, action, danger, act, cancel }) {
         submit.disabled = false;
       }
     },
-  }, fields, refusal, h('div', { class: 'buttons' }, cancel && h('button', { type: 'button', onclick: cancel }, 'Cancel'), submit));
+  }, fields, refusal, h('div', { class: 'buttons' }, cancel && h('button', { type: 'button', onclick: cancel }, dismiss), submit));
   return element;
 }
 
 export const sentence = (words) => words.charAt(0).toUpperCase() + words.slice(1) + (/[.?!…]$/.test(words) ? '' : '.');
 
 // dialog asks for something before it is done. What act gives is told afterwards; false keeps the dialog open.
-export function dialog({ title, words, fields = [], action, danger, act }) {
+export function dialog({ title, words, fields = [], action, dismiss, danger, act }) {
   const close = () => element.close();
   const element = h('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => element.remove() },
     h('h2', { id: 'dialog-title' }, title), words && h('p', null, words),
     form({
-      fields, action, danger, cancel: close,
+      fields, action, dismiss, danger, cancel: close,
       async act(values, it) {
         const told = await act(values, it);
         if (told === false) return;

@@ -14,10 +14,10 @@ const partitioners = [
   ['iggy', 'iggy (Iggy clients)'],
 ];
 const schemaWait = 1000; // milliseconds, after which the dialog opens and gets its warning later
-const encodings = [['text', 'Text'], ['hex', 'Hex'], ['base64', 'Base64']];
+export const encodings = [['text', 'Text'], ['hex', 'Hex'], ['base64', 'Base64']];
 
 // toBase64 converts the input of the key or the value.
-function toBase64(what, input, encoding) {
+export function toBase64(what, input, encoding) {
   if (encoding === 'text') return encodeText(input);
   if (encoding === 'hex') {
     const digits = input.replace(/^\s*(0x|hex:)|\s/gi, '');

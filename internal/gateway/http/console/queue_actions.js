@@ -4,7 +4,7 @@ import * as api from './api.js';
 import { name } from './dom.js';
 import { dialog, field } from './form.js';
 import { findTopic } from './live.js';
-import { backlogOf, describeReset, describeSetting } from './queue_effects.js';
+import { backlogOf, describeDropped, describeReset, describeSetting } from './queue_effects.js';
 import { resetReview } from './record_count.js';
 import { lossReview, previewLoss } from './retention.js';
 import { parseTime, zone } from './zone.js';
@@ -12,7 +12,7 @@ import { parseTime, zone } from './zone.js';
 // addressable is false for the names that a browser removes from a path, which would then be that of the topic.
 export const addressable = (queueName) => queueName !== '.' && queueName !== '..';
 
-const pathOf = (queue) => `streams/${queue.stream_id}/topics/${queue.topic_id}/queues/${encodeURIComponent(queue.name)}`;
+export const pathOf = (queue) => `streams/${queue.stream_id}/topics/${queue.topic_id}/queues/${encodeURIComponent(queue.name)}`;
 
 export function newQueue(path, topic, reload) {
   dialog({
@@ -93,7 +93,7 @@ export function deleteQueue(queue) {
   dialog({
     title: 'Delete this queue?', action: 'Delete queue', danger: true,
     words: ['This deletes ', name(queue.name), ' from ', name(queue.topic), `, where it has ${backlogOf(queue)}, and cannot be undone. `,
-      'The records stay in the topic until retention deletes them.'],
+      describeDropped(queue), 'The records stay in the topic until retention deletes them.'],
     async act() {
       await api.change('DELETE', pathOf(queue), undefined, queue.pins);
       location.hash = '#/queues';

@@ -1,9 +1,10 @@
 // What a reset of a queue, a change of its configs or the deletion of a user does to its records. The CLI counts in the same way.
 
 import * as api from './api.js';
-import { number, plural } from './format.js';
+import { plural } from './format.js';
 import { findTopic } from './live.js';
 import { groupQuery } from './names.js';
+import { scheduledOf } from './queue_activity.js';
 import { describeMovements, fetchLogs, offsetAtTime, recordsBetween, unknownMovement } from './record_count.js';
 import { forEachPartition } from './search.js';
 
@@ -17,6 +18,20 @@ export const backlogOf = (queue) => {
   if (!queue.counts) return 'an unknown number of unfinished records';
   return queue.counts.backlog > 0 ? `up to ${plural(queue.counts.backlog, 'unfinished record')}` : 'no unfinished records';
 };
+
+/** @param {object} queue */
+export const allowsDelays = (queue) => queue.configs[delaysConfig] === 'true';
+
+/**
+ * describeDropped says what the deletion of a queue does to its schedule.
+ * @param {object} queue
+ * @returns {string} empty, or a sentence with a space after it
+ */
+export function describeDropped(queue) {
+  const scheduled = scheduledOf(queue);
+  if (!allowsDelays(queue) || scheduled === 0) return '';
+  return `It drops ${scheduled === null ? 'an unknown number of scheduled records' : plural(scheduled, 'scheduled record')}. `;
+}
 
 /**
  * offsetsAtRecordTime returns the targets of a queue that a Kafka client has created. It seeks by the records' own timestamps, and its
@@ -61,10 +76,12 @@ export async function describeReset(queuePath, { to, value, partition_id: only }
   const logs = await fetchLogs(path);
   const byRecordTime = to === 'time' ? await offsetsAtRecordTime(queue, value) : new Map();
   const movements = [];
+  let scheduled = 0;
+  let isBound = false; // the queue reports how many records are scheduled, but not their offsets
   let delayed = 0;
   let dead = 0;
   await forEachPartition(queue.partitions.filter(({ id }) => only === undefined || id === only), [], async (partition) => {
-    const { id, counts, end_offset: end } = partition;
+    const { id, counts, activity, end_offset: end } = partition;
     const target = to === 'time' ? await offsetAtTime(path, id, value) : { earliest: 0, latest: end, offset: value }[to];
     if (!counts || target === null) {
       movements.push(unknownMovement);
@@ -73,14 +90,34 @@ export async function describeReset(queuePath, { to, value, partition_id: only }
     const other = byRecordTime.get(id) ?? target;
     const moved = resetMovement(logs[id], partition, Math.min(target, other), Math.max(target, other));
     movements.push(moved);
-    delayed += Math.min(counts.delayed, moved.skipped);
+    const dropped = Math.min(activity?.scheduled ?? 0, moved.skipped);
+    scheduled += dropped;
+    isBound ||= dropped > 0 && Math.min(target, other) < end;
+    delayed += Math.min(Math.max(0, counts.delayed - (activity?.scheduled ?? 0)), moved.skipped);
     dead += Math.min(counts.dead, moved.skipped);
   });
+  const repeats = movements.some(({ repeated }) => repeated !== 0);
   return [
     describeMovements(movements),
+    scheduled > 0 && `It drops ${isBound ? 'up to ' : ''}${plural(scheduled, 'scheduled record')}, which would never be delivered.`,
     delayed > 0 && `The skipped records may include ${plural(delayed, 'delayed one')}, which would never be delivered.`,
     dead > 0 && `The skipped records may include ${plural(dead, 'rejected one')}, which would get no dead letter.`,
+    repeats && allowsDelays(queue)
+      && 'Canceled records among the repeated ones are scheduled again, or delivered if their time has passed.',
   ].filter(Boolean).join(' ');
+}
+
+/**
+ * describeRelease says what a queue delivers early without its delays. Records that it has not read yet may be scheduled too.
+ * @param {object} queue
+ * @returns {string}
+ */
+function describeRelease(queue) {
+  const scheduled = scheduledOf(queue);
+  if (!scheduled || !queue.counts) return `In ${queue.topic}, this may deliver ${backlogOf(queue)} early.`;
+  const { backlog, locked, delayed, dead } = queue.counts;
+  const bound = backlog > locked + delayed + dead ? 'at least ' : '';
+  return `In ${queue.topic}, this releases ${bound}${plural(scheduled, 'scheduled record')} for delivery at once.`;
 }
 
 /**
@@ -94,14 +131,12 @@ export async function describeSetting({ queue: queueName, set }) {
   if (!endsDeadLetters && !endsDelays) return '';
   const queues = await api.get('queues').catch(() => null);
   if (!queues) return 'This may discard records or deliver them early, and their number is unknown.';
-  return queues.filter((queue) => queue.name === queueName).map(({ topic, configs, counts }) => {
+  return queues.filter((queue) => queue.name === queueName).map((queue) => {
+    const { topic, configs, counts } = queue;
     if (endsDeadLetters && configs[deadLetterConfig] && counts?.dead !== 0) {
       return `In ${topic}, this discards ${counts ? plural(counts.dead, 'rejected record') : 'an unknown number of rejected records'}.`;
     }
-    if (endsDelays && configs[delaysConfig] === 'true' && counts?.backlog !== 0) {
-      const delayed = counts ? `, of which the queue knows ${number(counts.delayed)} to be delayed` : '';
-      return `In ${topic}, this may deliver ${backlogOf({ counts })} early${delayed}.`;
-    }
+    if (endsDelays && allowsDelays(queue) && counts?.backlog !== 0) return describeRelease(queue);
     return '';
   }).filter(Boolean).join(' ');
 }

@@ -3,15 +3,16 @@
 import { ifAllowed, onTopic } from './allowed.js';
 import * as api from './api.js';
 import { kindsOf, marks, objectFindings, unmarkedNotice } from './diagnosis.js';
-import { badge, h, muted, name, redraw, unseen } from './dom.js';
+import { badge, h, muted, name, redraw, text, unseen } from './dom.js';
 import { duration, known } from './format.js';
 import { aboutQueue } from './health.js';
 import { findTopic, topics } from './live.js';
 import { kafkaStream } from './names.js';
 import { addressOf, breadcrumbs, button, filterInput, nameLink, namedTopicLink, section, summary, topicPath } from './page.js';
 import { addressable, configureQueue, deleteQueue, newQueue, resetQueue } from './queue_actions.js';
-import { describeNextDue, describeWorkers } from './queue_activity.js';
-import { deadLetterConfig } from './queue_effects.js';
+import { describeBlocked, describeNextDue, describeWorkers } from './queue_activity.js';
+import { allowsDelays, deadLetterConfig } from './queue_effects.js';
+import { scheduleSection } from './queue_schedule.js';
 import { replayDeadLetters } from './replay.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
@@ -96,7 +97,7 @@ export function queuesPage() {
   };
 }
 
-// queuePage shows the partitions and settings of a queue.
+// queuePage shows the schedule, partitions and settings of a queue.
 export function queuePage({ stream, topic, query, find }) {
   const wanted = new URLSearchParams(query).get('name') ?? '';
   let shown = null;
@@ -104,7 +105,7 @@ export function queuePage({ stream, topic, query, find }) {
   const offer = (action, ...control) => addressable(wanted) && ifAllowed(action, button(...control), onTopic(find(), wanted));
   const deadLetters = h('div', { class: 'toolbar' });
   const actions = h('div', { class: 'actions', hidden: true },
-    offer('reset_queue', 'Reset queue', () => resetQueue(shown, source.reload)),
+    offer('reset_queue', 'Reset queue', () => resetQueue(shown, reload)),
     offer('delete_queue', 'Delete queue', () => deleteQueue(shown), { class: 'risky' }),
     !addressable(wanted) && muted('Use “whippet queue” to change a queue with this name.'));
   const settings = table({
@@ -119,6 +120,9 @@ export function queuePage({ stream, topic, query, find }) {
     ],
   });
   const warning = h('div', { class: 'warning', role: 'status' });
+  const blocked = h('p', { class: 'warning' }); // no live region: its countdown would be announced again and again
+  const schedule = scheduleSection(wanted, find(), reload);
+  const scheduleSlot = h('div', { hidden: true });
   const partitions = table({
     caption: 'Partitions', key: (one) => one.id, empty: 'The topic has no partitions.',
     columns: [
@@ -130,7 +134,10 @@ export function queuePage({ stream, topic, query, find }) {
   });
   const source = resource({
     what: 'this queue', permission, interval, missing: 'Queue not found', show,
-    content: [warning, totals.element, deadLetters, section('Partitions', partitions.element), section('Configuration', settings.element)],
+    content: [
+      warning, blocked, totals.element, deadLetters, scheduleSlot,
+      section('Partitions', partitions.element), section('Configuration', settings.element),
+    ],
     async fetch() {
       const pin = await api.pinOf({ kind: 'queue', stream_id: stream, topic_id: topic, name: wanted }); // no newer than what is shown
       const found = (await api.get(`streams/${stream}/topics/${topic}/queues`)).find((queue) => queue.name === wanted);
@@ -139,6 +146,12 @@ export function queuePage({ stream, topic, query, find }) {
       return { ...found, pins: [find().pin, pin] };
     },
   });
+
+  // reload does not wait for the schedule, which a new primary may take seconds to list.
+  function reload() {
+    schedule.reload();
+    return source.reload();
+  }
 
   function show(queue) {
     shown = queue;
@@ -150,9 +163,18 @@ export function queuePage({ stream, topic, query, find }) {
       ['Redelivered', known(queue.counts?.redelivered)], ['Dead-lettered', known(queue.counts?.dead_lettered)],
       ['Skipped', known(queue.counts?.skipped)], ['Owner', queue.owner],
     ]);
+    text(blocked, describeBlocked(queue));
     showDeadLetters(queue);
+    showSchedule(queue);
     partitions.update(queue.partitions);
     settings.update(Object.entries(queue.configs));
+  }
+
+  function showSchedule(queue) {
+    const allowed = allowsDelays(queue);
+    scheduleSlot.hidden = !allowed;
+    redraw(scheduleSlot, allowed, () => allowed && schedule.element);
+    if (allowed) schedule.update(queue);
   }
 
   function showDeadLetters(queue) {
