@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"time"
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/state/share"
@@ -20,9 +22,13 @@ const (
 	listedValueBytes = 256
 )
 
+// transactionPoll is how often a cancellation checks whether an open transaction has ended.
+const transactionPoll = 20 * time.Millisecond
+
 var (
 	errNoDelays = command.Refusef(wire.ErrInvalidQueue, "the queue does not allow delays, so it has no scheduled messages")
 	errIndexing = command.Refusef(wire.ErrTransientNotAccepted, "the queue is still reading its scheduled messages")
+	errHidden   = command.Refusef(wire.ErrTransientNotAccepted, "an open transaction hides newer messages from the queue")
 	// errScattered is no transient status, which clients would repeat until their deadline.
 	errScattered = command.Refusef(wire.ErrInvalidQueue,
 		"too many messages behind the queue's backlog have been canceled: let a worker reduce the backlog, and then cancel again")
@@ -65,6 +71,21 @@ func (q *Local) scheduleEnd() (end uint64, refusal error) {
 		return 0, err
 	}
 	return end, refusal
+}
+
+// awaitTransactions waits until no open transaction hides the messages below an offset. Their sends may have been acknowledged, so a
+// cancellation must not pass over them.
+func (q *Local) awaitTransactions(ctx context.Context, end uint64) error {
+	for {
+		_, err := q.scheduleEnd()
+		ends := q.part.Machine().Ends()
+		if err != nil || ends.Stable >= min(end, ends.Next) {
+			return err
+		}
+		if !clock.Sleep(ctx, transactionPoll) {
+			return errHidden
+		}
+	}
 }
 
 // scanFor is scan for a request. It waits for the object store, and its error is a status.
@@ -171,6 +192,12 @@ func scheduledMessage(slot share.Slot, r kafkarecord.Record) ScheduledMessage {
 
 // Cancel finishes a scheduled message, which then has never been delivered. It returns after the commit.
 func (q *Local) Cancel(ctx context.Context, offset uint64) (CancelResult, error) {
+	if offset < q.part.Machine().Ends().Next {
+		err := q.awaitTransactions(ctx, offset+1)
+		if err != nil {
+			return NotScheduled, err
+		}
+	}
 	end, err := q.scheduleEnd()
 	if err != nil || offset >= end {
 		return NoSuchMessage, err
@@ -198,7 +225,11 @@ func (q *Local) Cancel(ctx context.Context, offset uint64) (CancelResult, error)
 
 // CancelKey is Cancel for all scheduled messages with a key.
 func (q *Local) CancelKey(ctx context.Context, key []byte) (canceled uint64, _ error) {
-	err := q.completeTimetable(ctx)
+	err := q.awaitTransactions(ctx, q.part.Machine().Ends().Next)
+	if err != nil {
+		return 0, err
+	}
+	err = q.completeTimetable(ctx)
 	if err != nil {
 		return 0, err
 	}

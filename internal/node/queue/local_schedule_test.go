@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -167,4 +169,36 @@ func TestTurningDelaysOffReleasesScheduledMessages(t *testing.T) {
 		k.pass(time.Second)
 		k.expect(9, "1")
 	})
+}
+
+func TestCancellationWaitsForAnEarlierTransaction(t *testing.T) {
+	for name, cancel := range map[string]func(context.Context, *Local) (bool, error){
+		"by offset": func(ctx context.Context, q *Local) (bool, error) {
+			result, err := q.Cancel(ctx, 1)
+			return result == Canceled, err
+		},
+		"by key": func(ctx context.Context, q *Local) (bool, error) {
+			count, err := q.CancelKey(ctx, []byte("a"))
+			return count == 1, err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			delayTest(t, func(k *queueRig) {
+				end := k.write(1, kafkaBatch, 1)
+				k.send(job("a", after(day)))
+				ctx, stop := context.WithTimeout(k.T.Context(), time.Second)
+				defer stop()
+				canceled, err := cancel(ctx, k.queue())
+				if canceled || !errors.Is(err, wire.ErrTransientNotAccepted) {
+					k.T.Fatalf("while the transaction is open: %t, %v", canceled, err)
+				}
+				time.AfterFunc(time.Second, func() { end(false) })
+				canceled, err = cancel(k.T.Context(), k.queue())
+				if !canceled || err != nil {
+					k.T.Fatalf("as the transaction ends: %t, %v", canceled, err)
+				}
+				k.expectListed(SchedulePosition{}, 9, "")
+			})
+		})
+	}
 }
