@@ -38,13 +38,21 @@ func explain(code wire.Code, body []byte, err error) error {
 	if !errors.Is(err, wire.ErrInvalidCommand) {
 		return err
 	}
-	if bytes.Contains(body, []byte(badName)) {
-		return fmt.Errorf("name must be 1-255 bytes of UTF-8: %w", err)
-	}
-	if req, known := wire.NewRequest(code); known {
-		if why := req.Decode(body); why != nil {
-			return fmt.Errorf("%w: %w", why, err)
-		}
+	why := requestDefect(code, body)
+	if why != nil {
+		return fmt.Errorf("%w: %w", why, err)
 	}
 	return err
+}
+
+// requestDefect returns why no server can read a request, or nil.
+func requestDefect(code wire.Code, body []byte) error {
+	if bytes.Contains(body, []byte(badName)) {
+		return errors.New("name must be 1-255 bytes of UTF-8")
+	}
+	req, known := wire.NewRequest(code)
+	if !known {
+		return nil
+	}
+	return req.Decode(body)
 }

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"iter"
 
 	"github.com/whippetmq/whippet/wire"
@@ -41,7 +42,7 @@ func (q *Queue) Scheduled(ctx context.Context) iter.Seq2[wire.ScheduledMessage, 
 func (q *Queue) scheduledPage(ctx context.Context, req *wire.ListScheduledMessages) (*wire.ScheduledMessages, error) {
 	page, err := get(ctx, q.c, req, new(wire.ScheduledMessages))
 	if err != nil {
-		return nil, err
+		return nil, explainOlderServer(req, err)
 	}
 	return page, page.Refusal.Err()
 }
@@ -67,7 +68,17 @@ func (q *Queue) CancelKey(ctx context.Context, key []byte) (canceled uint64, _ e
 func (q *Queue) cancelScheduled(ctx context.Context, req *wire.CancelScheduledMessages) (uint64, error) {
 	reply, err := get(ctx, q.c, req, new(wire.CanceledMessages))
 	if err != nil {
-		return 0, err
+		return 0, explainOlderServer(req, err)
 	}
 	return reply.Count, reply.Refusal.Err()
+}
+
+// explainOlderServer replaces the status of a server that lacks the commands, or over HTTP their routes. A missing stream, topic or queue
+// has a code of its own.
+func explainOlderServer(req wire.Request, err error) error {
+	unknown := errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrResourceNotFound)
+	if unknown && requestDefect(req.Code(), req.Append(nil)) == nil {
+		return &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "listing or canceling scheduled messages needs Whippet 0.7 or later"}
+	}
+	return err
 }

@@ -112,7 +112,7 @@ func TestQueueCommandsCountDelayedAndRejectedRecords(t *testing.T) {
 			r.check(err)
 		}
 		const day = 24 * time.Hour
-		for _, delay := range []time.Duration{day, day, 31 * day, 0} {
+		for _, delay := range []time.Duration{day, day, 401 * day, 0} {
 			send(delay)
 		}
 		r.rejectJob("t", "q")
@@ -125,7 +125,7 @@ func TestQueueCommandsCountDelayedAndRejectedRecords(t *testing.T) {
 		r.must("topic consume dead --num 4")
 		r.expectEffect("queue replay dead --dry-run", "deliver-at of 1 record")
 		r.expectEffect("queue replay dead --to-topic dead --message-count 1", "sends 1 record of dead again")
-		r.expectEffect("queue reset t q --last", "may include 2 delayed ones")
+		r.expectEffect("queue reset t q --last", "may include 2 scheduled ones")
 
 		r.must("topic delete dead")
 		send(day)

@@ -75,6 +75,7 @@ func (c *partitionDeleteCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.warnOfNewTopicID(c.Stream, c.Topic, "Deleting partitions gives it a new topic id")
+	inv.warnOfDroppedSchedules(c.Stream, c.Topic, lastPartitions(c.Count))
 	if err := c.confirm(inv, "Delete the last %s of %s, including the records?", n, c.path()); err != nil {
 		return err
 	}
@@ -101,6 +102,7 @@ func (c *partitionDiscardCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfDroppedSchedules(c.Stream, c.Topic, onePartition(c.Partition))
 	if err := c.confirm(inv, "Delete all records, tiered objects and committed offsets of %s/%d?", c.path(), c.Partition); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []strin
 	counter := inv.newRecordCounter(a.topicArgs)
 	byRecordTime := counter.offsetsAtRecordTime(a.Name, to)
 	var m movement
-	var delayed, dead uint64
+	var delayed, scheduled, dead uint64
 	for _, p := range q.Partitions {
 		if to.Partition.Given && to.Partition.ID != p.ID {
 			continue
@@ -57,11 +57,12 @@ func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []strin
 		m.skipped += moved.skipped
 		m.repeated += moved.repeated
 		delayed += min(p.Delayed, moved.skipped)
+		scheduled += min(p.Activity.Scheduled, moved.skipped)
 		dead += min(p.Dead, moved.skipped)
 	}
 	effects = append(slices.Compact(effects), m.effects(a.title())...)
 	if delayed > 0 {
-		effects = append(effects, "the skipped records may include "+plural(delayed, "delayed one")+", which would never be delivered")
+		effects = append(effects, "the skipped records may include "+delayedText(delayed, scheduled)+", which would never be delivered")
 	}
 	if m.repeated > 0 && q.Configs[wire.QueueAllowDelays] == "true" {
 		effects = append(effects, "any canceled records among the repeated ones are scheduled again, or delivered if their time has passed")
@@ -70,6 +71,17 @@ func (a *queueArgs) resetEffects(inv *invocation, to wire.QueuePosition) []strin
 		effects = append(effects, "the skipped records may include "+plural(dead, "rejected one")+", which would get no dead letter")
 	}
 	return effects
+}
+
+// delayedText takes the records that wait for a retry or their delivery time, and the latter alone.
+func delayedText(delayed, scheduled uint64) string {
+	switch {
+	case scheduled == 0:
+		return plural(delayed, "delayed one")
+	case scheduled >= delayed:
+		return plural(scheduled, "scheduled one")
+	}
+	return fmt.Sprintf("%s (%d scheduled)", plural(delayed, "delayed one"), scheduled)
 }
 
 // resetMovement takes the lowest and the highest offset at which a partition may restart.
@@ -171,7 +183,7 @@ func settingEffects(all []wire.QueueStatus, name string, configs map[string]stri
 		if err != nil { // which the server refuses too
 			return nil
 		}
-		title := fmt.Sprintf("queue %s on %s/%s", q.Name, q.Stream, q.Topic)
+		title := statusTitle(&q)
 		discards := q.Configs[wire.QueueDeadLetterTopic] != "" && after.Settings.DeadLetterTopic == ""
 		releases := q.Configs[wire.QueueAllowDelays] == "true" && !after.Settings.AllowDelays
 		total, complete := q.Total()
@@ -182,9 +194,19 @@ func settingEffects(all []wire.QueueStatus, name string, configs map[string]stri
 			effects = append(effects, fmt.Sprintf("with this change, %s discards %s", title, plural(total.Dead, "rejected record")))
 		}
 		if releases && total.Backlog > 0 {
-			effects = append(effects, fmt.Sprintf("with this change, %s may deliver up to %s early, of which it knows %d to be delayed",
-				title, plural(total.Backlog, "unfinished record"), total.Delayed))
+			effects = append(effects, releaseEffect(&q, total))
 		}
 	}
 	return effects
+}
+
+// releaseEffect gives the backlog as the upper bound, because the queue may not have read the times of its newest records yet.
+func releaseEffect(q *wire.QueueStatus, total wire.QueueCounts) string {
+	known := fmt.Sprint(total.Delayed, " to be delayed")
+	activity := totalActivity(q)
+	if activity.Known {
+		known = fmt.Sprint(activity.Scheduled, " to be scheduled")
+	}
+	return fmt.Sprintf("with this change, %s may deliver up to %s early, of which it knows %s",
+		statusTitle(q), plural(total.Backlog, "unfinished record"), known)
 }

@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -12,8 +12,12 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// previewRunes limits a key or a value in a table.
-const previewRunes = 48
+const (
+	// previewRunes limits a key or a value in a table.
+	previewRunes = 48
+	// dueResolution is what a queue rounds delivery times to.
+	dueResolution = 100 * time.Millisecond
+)
 
 type queueScheduledCmd struct {
 	queueArgs `embed:""`
@@ -34,7 +38,7 @@ func (c *queueScheduledCmd) Run(inv *invocation) error {
 		more := false
 		for m, err := range conn.Queue(stream, topic, c.Name).Scheduled(inv.ctx) {
 			if err != nil {
-				return explainScheduleError(err)
+				return err
 			}
 			more = c.Limit > 0 && len(listed) == int(c.Limit)
 			if more {
@@ -80,15 +84,6 @@ func quotedPreview(start []byte, size int) string {
 	return strconv.Quote(shown)
 }
 
-// explainScheduleError explains the error of a server that does not know the commands.
-func explainScheduleError(err error) error {
-	_, refused := errors.AsType[*wire.Refusal](err)
-	if !refused && noExtension(err) {
-		return &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "this needs a cluster that runs Whippet 0.7.0 or later"}
-	}
-	return err
-}
-
 type queueCancelCmd struct {
 	queueArgs `embed:""`
 	Partition *uint32 `name:"partition" short:"p" placeholder:"ID" help:"Partition of the record."`
@@ -126,7 +121,7 @@ func (c *queueCancelCmd) Run(inv *invocation) error {
 func (c *queueCancelCmd) cancelOffset(inv *invocation, q *client.Queue) error {
 	canceled, err := q.Cancel(inv.ctx, *c.Partition, *c.Offset)
 	if err != nil {
-		return explainScheduleError(err)
+		return err
 	}
 	record := fmt.Sprintf("the record at offset %d of partition %d", *c.Offset, *c.Partition)
 	if canceled {
@@ -140,7 +135,7 @@ func (c *queueCancelCmd) cancelOffset(inv *invocation, q *client.Queue) error {
 func (c *queueCancelCmd) cancelKey(inv *invocation, q *client.Queue) error {
 	count, err := q.CancelKey(inv.ctx, []byte(*c.Key))
 	if err != nil {
-		return explainScheduleError(err)
+		return err
 	}
 	if count > 0 {
 		inv.out.Done(schema.Canceled{Count: count}, "Canceled %s with the key %q in %s", plural(count, "record"), *c.Key, c.title())
@@ -157,8 +152,8 @@ func scheduleDetails(times timeFormats, q *wire.QueueStatus) [][]string {
 	}
 	total := totalActivity(q)
 	when := func(millis uint64) string {
-		at := uint64(time.Now().UnixMicro()) + millis*1000
-		return fmt.Sprintf("%s%s, in %s", times.utc(at), times.utcLabel, millisText(int64(millis)))
+		at := time.Now().Add(time.Duration(millis) * time.Millisecond).Round(dueResolution)
+		return fmt.Sprintf("%s%s, in %s", times.utc(uint64(at.UnixMicro())), times.utcLabel, millisText(int64(millis)))
 	}
 	rows := [][]string{{"Scheduled", fmt.Sprint(total.Scheduled)}, {"Next due", "-"}}
 	if total.NextDueMillis > 0 {
@@ -168,6 +163,8 @@ func scheduleDetails(times timeFormats, q *wire.QueueStatus) [][]string {
 		blocked := fmt.Sprint(total.Blocked)
 		if total.Blocked > 0 {
 			blocked += " until " + when(total.BlockedMillis)
+		} else if slices.ContainsFunc(q.Partitions, mayHideBlocked) {
+			blocked = "unknown without a worker"
 		}
 		rows = append(rows, []string{"Due, but behind a delay", blocked})
 	}
@@ -177,6 +174,11 @@ func scheduleDetails(times timeFormats, q *wire.QueueStatus) [][]string {
 		}
 	}
 	return rows
+}
+
+// mayHideBlocked reports whether a partition has due records whose keys may be unread: a queue reads them only for a delivery.
+func mayHideBlocked(p wire.QueuePartition) bool {
+	return p.Activity.IdleMillis > 0 && p.Activity.Scheduled > 0 && p.Backlog > p.Delayed+p.Dead
 }
 
 // totalActivity combines the delays of all partitions. It is not Known unless each has reported them.

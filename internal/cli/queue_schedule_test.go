@@ -17,6 +17,17 @@ func (r adviceRig) scheduleJobs(flags string) {
 	r.expect("topic produce t -p 1 -k ann --deliver-at 2000-01-02T00:00:00Z", "first\n", exitOK, "partition 1 at offset 0")
 	r.expect("topic produce t -p 0 -k ann --deliver-at 2000-01-04T00:00:00Z", "third\n", exitOK, "partition 0 at offset 0")
 	r.expect("topic produce t -p 0 -k bob --deliver-at 2000-01-03T00:00:00Z", "second\n", exitOK, "partition 0 at offset 1")
+	r.awaitScheduled(3)
+}
+
+// awaitScheduled waits until the queue q on t has read the delivery times.
+func (r adviceRig) awaitScheduled(count uint64) {
+	r.t.Helper()
+	r.await(fmt.Sprint(count, " scheduled records"), func() bool {
+		q, err := r.admin.QueueStatus(r.ctx, "kafka", "t", "q")
+		r.check(err)
+		return totalActivity(q).Scheduled == count
+	})
 }
 
 func TestListAndCancelScheduledRecords(t *testing.T) {
@@ -88,8 +99,10 @@ func TestQueueGetShowsJobsBehindADelay(t *testing.T) {
 	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
 		r.scheduleJobs("--order-by-key")
 		r.expect("topic produce t -p 0 -k bob", "a\nb\n", exitOK)
+		r.expect("queue get t q", "", exitOK, "| Due, but behind a delay      | unknown without a worker ")
 		r.expect("queue receive t q --wait 1s", "", exitOK)
-		r.expect("queue get t q", "", exitOK, "| Due, but behind a delay      | 2 until 2000-01-03 00:00:00 (UTC), in ")
+		r.expect("queue get t q", "", exitOK, "| Due, but behind a delay      | 2 until 2000-01-03 00:00:00 (UTC), in ",
+			"partition 0: messages wait for a scheduled one with their key: 2 of them are due")
 		r.must("queue cancel t q --key bob")
 		r.finishJobs("t", "q", 2)
 		r.expect("queue get t q", "", exitOK, "| Due, but behind a delay      | 0 ")
@@ -115,11 +128,13 @@ func TestQueueCommandsCountScheduledRecords(t *testing.T) {
 		r.expectEffect("queue reset t q --first", "canceled records among the repeated ones are scheduled again")
 		r.expect("queue scheduled t q", "", exitOK, "second")
 		r.expectEffect("queue reset t q --first", "")
-		r.expectEffect("queue reset t q --last", "may include 3 delayed ones")
+		r.expectEffect("queue reset t q --last", "may include 3 scheduled ones")
 		r.expect("queue scheduled t q", "", exitOK, "No records are scheduled")
 
 		r.must("queue reset t q --first", "queue cancel t q -p 0 -o 1")
-		r.expectEffect("queue update t q --no-allow-delays", "up to 2 unfinished records early, of which it knows 2")
+		r.awaitScheduled(2)
+		r.expect("apply - --dry-run", "queues.q = {topics = 't', allow_delays = false}", exitError, "of which it knows 2 to be scheduled")
+		r.expectEffect("queue update t q --no-allow-delays", "up to 2 unfinished records early, of which it knows 2 to be scheduled")
 		r.finishJobs("t", "q", 2)
 		jobs, err := r.admin.Queue("kafka", "t", "q").Receive(r.ctx, 1, time.Second)
 		if err != nil || len(jobs) > 0 {
@@ -129,6 +144,20 @@ func TestQueueCommandsCountScheduledRecords(t *testing.T) {
 		r.must("queue update t q --allow-delays")
 		_, err = r.admin.Send(r.ctx, "kafka", "t", wire.PartitionID(0), client.Message{Payload: []byte("x"), DeliverAt: time.Now().Add(time.Hour)})
 		r.check(err)
+		r.awaitScheduled(1)
 		r.expectEffect("queue delete t q", "has up to 1 unfinished record, including 1 scheduled one")
+	})
+}
+
+func TestResetTellsScheduledRecordsFromRetries(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.scheduleJobs("")
+		r.expect("topic produce t -p 1", "ordinary\n", exitOK)
+		job, q := r.nextJob("t", "q")
+		r.check(q.Acknowledge(r.ctx, job.Release(time.Hour, nil)))
+		r.expect("queue update t q --no-allow-delays --json", "", exitOK, "up to 4 unfinished records early, of which it knows 3 to be scheduled")
+		r.must("queue update t q --allow-delays")
+		r.awaitScheduled(3)
+		r.expectEffect("queue reset t q --last", "may include 4 delayed ones (3 scheduled)")
 	})
 }

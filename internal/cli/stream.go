@@ -55,6 +55,7 @@ func (c *streamDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfDroppedSchedules(c.Stream, ident{}, allRecords)
 	if err := c.confirmStream(inv, "Delete", c.Stream); err != nil {
 		return err
 	}
@@ -171,6 +172,7 @@ func (c *streamPurgeCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.warnOfNewTopicID(c.Stream, ident{}, "A purge restarts the offsets at 0")
+	inv.warnOfDroppedSchedules(c.Stream, ident{}, allRecords)
 	if err := c.confirmStream(inv, "Purge", c.Stream); err != nil {
 		return err
 	}

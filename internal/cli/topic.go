@@ -600,6 +600,7 @@ func (c *topicPurgeCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.warnOfNewTopicID(c.Stream, c.Topic, "A purge restarts the offsets at 0")
+	inv.warnOfDroppedSchedules(c.Stream, c.Topic, allRecords)
 	if err := c.confirmTopic(inv, "Purge", c.topicArgs); err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ func (c *topicDeleteCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	inv.warnOfDroppedSchedules(c.Stream, c.Topic, allRecords)
 	if err := c.confirmTopic(inv, "Delete", c.topicArgs); err != nil {
 		return err
 	}
@@ -62,6 +63,7 @@ func (c *topicDeleteCmd) prepare(inv *invocation, name string) (d deletion, _ er
 		return d, err
 	}
 	d.title, d.doc = t.String(), deleted{Stream: t.Stream.String(), Topic: t.Topic.String(), Name: name}
+	d.effects = inv.droppedSchedules(t.Stream, t.Topic, allRecords)
 	if c.DryRun || c.asks(inv) {
 		_, d.contents = inv.topicContents(t)
 	}

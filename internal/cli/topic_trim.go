@@ -107,6 +107,8 @@ func (c *topicTrimCmd) Run(inv *invocation) error {
 	if v.Partitions, err = c.plan(inv, conn, t, target); err != nil {
 		return failed(err, "trim topic %s", c.Name)
 	}
+	topic := argsOf(t)
+	inv.warnOfDroppedSchedules(topic.Stream, topic.Topic, trimmedRecords(v.Partitions))
 	if !c.DryRun {
 		if err := c.trim(inv, conn, v.Partitions); err != nil {
 			return err

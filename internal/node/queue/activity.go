@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/route"
@@ -38,7 +39,11 @@ func (s *Service) addActivity(ctx context.Context, queues []Subscribed, progress
 	}
 	activityQuery.Report(ctx, s.cfg.Router, items)
 	for i, item := range items {
-		asked[i].Activity = item.Out
+		p := asked[i]
+		p.Activity = item.Out
+		if p.Problem == "" && p.Activity.Blocked > 0 {
+			p.Problem = fmt.Sprintf("messages wait for a scheduled one with their key: %d of them are due", p.Activity.Blocked)
+		}
 	}
 }
 

@@ -28,7 +28,7 @@ type scheduleRig struct {
 	q *client.Queue
 }
 
-func startScheduleRig(f *fleet.Fleet, factor uint32) scheduleRig {
+func startScheduleRig(f *fleet.Fleet, factor uint32, config client.QueueConfig) scheduleRig {
 	for i := 1; i <= 3; i++ {
 		f.Start(i, fleet.Founder(i, 3), func(c *server.Config) { c.HTTP.Enabled = i == 1 })
 	}
@@ -38,7 +38,7 @@ func startScheduleRig(f *fleet.Fleet, factor uint32) scheduleRig {
 	r := scheduleRig{f, c, c.Queue(metadata.KafkaStream, "t", "q")}
 	r.must(fleet.ErrorOf(c.EnsureTopic(ctx, metadata.KafkaStream, "t", client.TopicConfig{Partitions: 3, ReplicationFactor: factor})))
 	r.must(fleet.ErrorOf(c.EnsureTopic(ctx, metadata.KafkaStream, "dead", client.TopicConfig{})))
-	r.must(c.CreateQueue(ctx, metadata.KafkaStream, "t", "q", delayingQueue))
+	r.must(c.CreateQueue(ctx, metadata.KafkaStream, "t", "q", config))
 	return r
 }
 
@@ -81,11 +81,37 @@ func (r scheduleRig) list() (positions []wire.SchedulePosition, _ error) {
 	return positions, nil
 }
 
+// drain accepts all jobs that are due, and returns their positions in the order of delivery.
+func (r scheduleRig) drain() (positions []string) {
+	r.T.Helper()
+	for {
+		jobs, err := r.q.Receive(r.T.Context(), 100, 5*time.Second)
+		r.must(err)
+		if len(jobs) == 0 {
+			return positions
+		}
+		for _, job := range jobs {
+			positions = append(positions, fmt.Sprint(job.Partition, "/", job.Offset))
+			r.must(r.q.Acknowledge(r.T.Context(), job.Accept()))
+		}
+	}
+}
+
+// failOverAll stops each node in turn, so that every partition gets a new primary.
+func (r scheduleRig) failOverAll() {
+	for i := 1; i <= 3; i++ {
+		r.Kill(i)
+		time.Sleep(10 * time.Second) // longer than an election
+		r.Start(i, fleet.Founder(i, 3))
+		r.Settle()
+	}
+}
+
 // The partitions have very different shares of each page, and many records have the same time.
 func TestScheduledRecordsAreListedInOrder(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		r := startScheduleRig(f, 3)
+		r := startScheduleRig(f, 3, delayingQueue)
 		base := time.Now().Add(time.Hour).Truncate(time.Second)
 		var want []wire.SchedulePosition
 		for partition, count := range []int{300, 3000, 7} {
@@ -108,7 +134,7 @@ func TestScheduledRecordsAreListedInOrder(t *testing.T) {
 func TestProducerCancelsByItsConfirmations(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		r := startScheduleRig(f, 3)
+		r := startScheduleRig(f, 3, delayingQueue)
 		ctx := t.Context()
 		producer := r.c.Producer(metadata.KafkaStream, "t")
 		sent := make([]client.Confirmation, 30)
@@ -156,6 +182,66 @@ func TestProducerCancelsByItsConfirmations(t *testing.T) {
 	})
 }
 
+func TestCancelByKeySurvivesFailovers(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		r := startScheduleRig(f, 3, delayingQueue)
+		due := time.Now().Add(5 * time.Minute)
+		for partition := range uint32(3) {
+			r.send(partition, "ann", due, time.Time{}, due)
+			r.send(partition, "anna", due)
+		}
+		canceled, err := r.q.CancelKey(t.Context(), []byte("ann"))
+		if canceled != 6 || err != nil {
+			t.Fatalf("canceled %d, %v", canceled, err)
+		}
+		r.send(0, "ann", due)
+		r.failOverAll()
+		listed, err := r.list()
+		if len(listed) != 4 || err != nil {
+			t.Errorf("listed %v, %v", listed, err)
+		}
+		time.Sleep(time.Until(due))
+		got := r.drain()
+		slices.Sort(got)
+		if !slices.Equal(got, []string{"0/1", "0/3", "0/4", "1/1", "1/3", "2/1", "2/3"}) {
+			t.Errorf("received %q", got)
+		}
+	})
+}
+
+func TestCancelFreesTheKeyOfAnOrderedQueue(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		ordered := delayingQueue
+		ordered.OrderByKey = true
+		r := startScheduleRig(f, 3, ordered)
+		ctx := t.Context()
+		due := time.Now().Add(5 * time.Minute)
+		r.send(1, "ann", due, time.Time{}, time.Time{})
+		r.send(1, "bob", due, time.Time{})
+		r.send(1, "eve", time.Time{})
+		expect := func(blocked uint64, want ...string) {
+			t.Helper()
+			got := r.drain()
+			status, err := r.c.QueueStatus(ctx, metadata.KafkaStream, "t", "q")
+			r.must(err)
+			p := status.Partitions[1]
+			if !slices.Equal(got, want) || p.Activity.Blocked != blocked || (p.Problem != "") != (blocked > 0) {
+				t.Errorf("received %q, want %q and %d blocked; the status is %+v", got, want, blocked, p)
+			}
+		}
+		expect(3, "1/5")
+		r.must(fleet.ErrorOf(r.q.Cancel(ctx, 1, 0)))
+		expect(1, "1/1", "1/2")
+		r.must(fleet.ErrorOf(r.q.CancelKey(ctx, []byte("bob"))))
+		r.failOverAll()
+		expect(0, "1/4")
+		time.Sleep(time.Until(due))
+		expect(0)
+	})
+}
+
 func TestScheduleNamesThePartitionsThatDoNotAnswer(t *testing.T) {
 	t.Parallel()
 	t.Run("tcp", func(t *testing.T) { checkSilentPartition(t, func(r scheduleRig) *client.Queue { return r.q }) })
@@ -164,7 +250,7 @@ func TestScheduleNamesThePartitionsThatDoNotAnswer(t *testing.T) {
 
 func checkSilentPartition(t *testing.T, open func(scheduleRig) *client.Queue) {
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		r := startScheduleRig(f, 1)
+		r := startScheduleRig(f, 1, delayingQueue)
 		r.q = open(r)
 		ctx := t.Context()
 		var down []uint32
@@ -205,7 +291,7 @@ func TestScheduleCommandsNeedTheClusterVersion(t *testing.T) {
 		f.Option = func(int) fleet.Option {
 			return func(o *fleet.Setup) { o.Version = metadata.ScheduledMessages.Version() - 1 }
 		}
-		r := startScheduleRig(f, 3)
+		r := startScheduleRig(f, 3, delayingQueue)
 		for _, err := range []error{
 			fleet.ErrorOf(r.list()), fleet.ErrorOf(r.q.Cancel(t.Context(), 0, 0)), fleet.ErrorOf(r.q.CancelKey(t.Context(), []byte("k"))),
 		} {

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestDeletionsCountScheduledRecords(t *testing.T) {
+	const all = "this drops 3 scheduled records of queue q on kafka/t"
+	for _, c := range []struct {
+		line, want string
+		left       uint64
+	}{
+		{"topic purge t", all, 0},
+		{"topic delete t", all, 0},
+		{"topic delete t --dry-run", all, 3},
+		{"topic delete --regex t", all, 0},
+		{"stream purge kafka", all, 0},
+		{"stream delete kafka", all, 0},
+		{"partition delete kafka t 1", "this drops 1 scheduled record of", 2},
+		{"topic trim t --offset end", all, 0},
+		{"topic trim t --offset end --dry-run", all, 3},
+		{"topic trim t --offset 1 --partitions 0", "this drops up to 1 scheduled record of", 2},
+		{"topic trim t --offset 0", "", 3},
+		{"topic delete dead", "", 3},
+	} {
+		t.Run(c.line, func(t *testing.T) {
+			onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+				r.scheduleJobs("")
+				r.must("queue create t plain")
+				output := r.expect(c.line, "", exitOK, c.want)
+				if strings.Count(output, "scheduled record") != min(1, len(c.want)) {
+					t.Errorf("want only %q in:\n%s", c.want, output)
+				}
+				var left uint64
+				for _, err := range r.admin.Queue("kafka", "t", "q").Scheduled(r.ctx) {
+					r.check(ignoreNotFound(err))
+					if err == nil {
+						left++
+					}
+				}
+				if left != c.left {
+					t.Errorf("%d records are still scheduled, want %d", left, c.left)
+				}
+			})
+		})
+	}
+}
+
+func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
+	q := &wire.QueueStatus{
+		Name: "q", Stream: "s", Topic: "t", Configs: map[string]string{wire.QueueAllowDelays: "true"},
+		Partitions: []wire.QueuePartition{
+			{ID: 0, QueueCounts: wire.QueueCounts{Backlog: 5}, Activity: wire.QueueActivity{Known: true, Scheduled: 2}},
+			{ID: 1, Unavailable: true},
+			{ID: 2, QueueCounts: wire.QueueCounts{Backlog: 1}}, // as before cluster version 15
+		},
+	}
+	const unknown = "[this may drop scheduled records of queue q on s/t, and their number is unknown: partition %d has not reported it]"
+	for partition, want := range []string{"[this drops 2 scheduled records of queue q on s/t]", fmt.Sprintf(unknown, 1), fmt.Sprintf(unknown, 2)} {
+		got := fmt.Sprint(droppedSchedule(q, onePartition(uint32(partition))))
+		if got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
