@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"iter"
 
 	"github.com/whippetmq/whippet/wire"
@@ -76,7 +75,8 @@ func (q *Queue) cancelScheduled(ctx context.Context, req *wire.CancelScheduledMe
 // explainOlderServer replaces the status of a server that lacks the commands, or over HTTP their routes. A missing stream, topic or queue
 // has a code of its own.
 func explainOlderServer(req wire.Request, err error) error {
-	unknown := errors.Is(err, wire.ErrInvalidCommand) || errors.Is(err, wire.ErrResourceNotFound)
+	code := codeOf(err)
+	unknown := code == wire.ErrFeatureUnavailable || code == wire.ErrInvalidCommand || code == wire.ErrResourceNotFound
 	if unknown && requestDefect(req.Code(), req.Append(nil)) == nil {
 		return &wire.Refusal{Code: wire.ErrFeatureUnavailable, Reason: "listing or canceling scheduled messages needs Whippet 0.7 or later"}
 	}

@@ -10,16 +10,21 @@ import (
 
 func TestScheduleCommandsOnAnOlderServer(t *testing.T) {
 	t.Parallel()
-	c := newFake(t, 1).connect(t) // which knows no queue commands
+	s := newFake(t, 1)
+	c := s.connect(t)
 	ctx := within(t, hangLimit)
 	for _, test := range []struct {
-		topic string
-		code  error
-		text  string
+		topic        string
+		status, code wire.ErrorCode
+		text         string
 	}{
-		{topic, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
-		{"", wire.ErrInvalidCommand, "name must be 1-255 bytes"},
+		{topic, wire.ErrFeatureUnavailable, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
+		{topic, wire.ErrInvalidCommand, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
+		{topic, wire.ErrResourceNotFound, wire.ErrFeatureUnavailable, "needs Whippet 0.7 or later"},
+		{topic, wire.ErrTopicIdNotFound, wire.ErrTopicIdNotFound, "topic"},
+		{"", wire.ErrInvalidCommand, wire.ErrInvalidCommand, "name must be 1-255 bytes"},
 	} {
+		s.on(func(*fakeRequest) verdict { return verdict{kind: refuse, code: test.status} })
 		q := c.Queue(stream, test.topic, "q")
 		var listErr error
 		for _, err := range q.Scheduled(ctx) {
@@ -29,7 +34,7 @@ func TestScheduleCommandsOnAnOlderServer(t *testing.T) {
 		_, keyErr := q.CancelKey(ctx, []byte("k"))
 		for i, err := range []error{listErr, cancelErr, keyErr} {
 			if !errors.Is(err, test.code) || !strings.Contains(err.Error(), test.text) {
-				t.Errorf("topic %q, call %d: got %v, want %q", test.topic, i, err, test.text)
+				t.Errorf("status %d, call %d: got %v, want %q", test.status, i, err, test.text)
 			}
 		}
 	}

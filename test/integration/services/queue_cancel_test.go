@@ -277,7 +277,7 @@ func checkSilentPartition(t *testing.T, open func(scheduleRig) *client.Queue) {
 		expect(fleet.ErrorOf(r.q.CancelKey(ctx, []byte("k"))), wire.ErrTransientNotAccepted, " did not answer: nothing was canceled")
 
 		f.Start(3, fleet.Founder(3, 3))
-		f.Settle()
+		f.Await("the return of node 3", func() bool { return fleet.ErrorOf(r.list()) == nil })
 		canceled, err := r.q.CancelKey(ctx, []byte("k"))
 		if canceled != 1 || err != nil {
 			t.Errorf("after the restart: canceled %d, %v", canceled, err)
