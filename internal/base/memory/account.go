@@ -96,7 +96,7 @@ var table = [accounts]row{
 	Remote: {"remote", 4, node, 1 << 30, "data read from tiered storage; with an object store, bodies and polls each give up 2 % for it",
 		"data that has been read is evicted; further reads from the store wait"},
 	Schedules: {"schedules", 3, node, 1 << 30,
-		"the scheduled messages of the queues that the node leads; one user can use three quarters of what is free",
+		"the scheduled messages of queues; one user can use three quarters of what is free",
 		"further scheduled messages go to the dead-letter topic"},
 }
 

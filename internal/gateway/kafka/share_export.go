@@ -25,7 +25,8 @@ const (
 type progressExporter struct {
 	admin  *admin.Service
 	access *broker.Access
-	bytes  int
+	// Queues with delays have a limit of their own, so that their timetables displace no other progress.
+	bytes, bytesWithDelays int
 }
 
 // export adds the tags to the description of all topics of a group.
@@ -71,13 +72,17 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 	if err != nil {
 		return err
 	}
+	bytes := &e.bytes
 	if q := e.access.Catalog.Queue(group); q != nil {
+		if q.Settings.AllowDelays {
+			bytes = &e.bytesWithDelays
+		}
 		if _, err := e.access.Catalog.DeadLetterTarget(q, t); err == nil {
 			described.UnknownTags.Set(queue.DeadLettersTag, nil)
 		}
 	}
 	for partitions := range slices.Chunk(described.Partitions, partitionsPerExport) {
-		if e.bytes >= maxExportedProgressBytes {
+		if *bytes >= maxExportedProgressBytes {
 			break
 		}
 		ids := make([]uint32, len(partitions))
@@ -95,7 +100,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 					return err
 				}
 			}
-			e.bytes += len(export.Progress)
+			*bytes += len(export.Progress)
 			if partitions[i].UnknownTags.Set(queue.ProgressTag, export.Progress); export.HasWorkers {
 				partitions[i].UnknownTags.Set(queue.WorkersTag, nil)
 			}

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,9 @@ import (
 
 // shareProtocol is the protocol type of a share group. A Whippet source lists each queue as one.
 const shareProtocol = "share"
+
+// errProgressOmitted keeps a queue with delays from being copied by its start offset, which is that of its oldest scheduled message.
+var errProgressOmitted = errors.New("the source's queues have more scheduled messages than one response can describe")
 
 // sourceQueue is what a share group has in place of offsets.
 type sourceQueue struct {
@@ -146,6 +150,9 @@ func (q *sourceQueue) setPartition(p source.Partition, d *kmsg.DescribeShareGrou
 		q.drained[p] = share.StartAt(uint64(d.StartOffset))
 	}
 	progress := share.StartAt(uint64(max(0, d.StartOffset)))
+	if q.allowsDelays {
+		err = errProgressOmitted
+	}
 	d.UnknownTags.Each(func(tag uint32, value []byte) {
 		switch tag {
 		case queue.ProgressTag:

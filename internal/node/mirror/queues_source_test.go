@@ -1,11 +1,13 @@
 package mirror
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
+	"github.com/whippetmq/whippet/internal/node/queue"
 )
 
 // After three acknowledgements of 20 records each, Kafka 4.4 reports the start offset 40.
@@ -36,5 +38,15 @@ func TestStartOfADrainedShareGroup(t *testing.T) {
 	}
 	if len(seen) != 1 {
 		t.Error("a change of the lag alone counts as a commit")
+	}
+}
+
+func TestQueueWithDelaysIsNotCopiedByItsStartOffset(t *testing.T) {
+	topic := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: "t"}
+	topic.Partitions = []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{StartOffset: 40, Lag: 7}}
+	topic.UnknownTags.Set(queue.DelaysTag, nil)
+	err := new(sourceQueue).setProgress([]kmsg.DescribeShareGroupOffsetsResponseGroupTopic{topic}, func(string) bool { return true })
+	if !errors.Is(err, errProgressOmitted) {
+		t.Errorf("got %v", err)
 	}
 }

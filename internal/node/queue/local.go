@@ -91,7 +91,7 @@ func (q *Local) refresh() error {
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 		q.allowDelays = queue.Settings.AllowDelays
-		q.scanner.findsNew = !topic.ReadOnly()
+		q.config.Mirrored = topic.ReadOnly()
 		q.heldUntil = cat.DeliveriesHeldUntil(topic)
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)

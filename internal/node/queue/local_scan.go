@@ -27,19 +27,17 @@ const (
 // scanner is the state of the scans that a queue with delays runs without a worker: see [share.Dispatcher.Scanned].
 type scanner struct {
 	running bool
-	// findsNew is false in a mirror's copy, whose progress follows the source's.
-	findsNew bool
-	nextAt   uint64 // of new messages
-	err      error  // of the last scan
+	nextAt  uint64 // of new messages
+	err     error  // of the last scan
 }
 
 // nextScan returns the offsets to scan now, or else when to ask again. It requires q.mu.
 func (q *Local) nextScan() (_ share.Span, entries bool, at uint64) {
 	s, at := q.dispatcher.NeededEntries()
-	if s.Len() > 0 || !q.scanner.findsNew {
+	if s.Len() > 0 {
 		return s, true, at
 	}
-	s = q.dispatcher.UnscannedMessages(math.MaxUint64)
+	s = q.dispatcher.NextScan(math.MaxUint64)
 	if s.Len() > 0 && q.now < q.scanner.nextAt {
 		return share.Span{}, false, min(at, q.scanner.nextAt)
 	}
@@ -90,7 +88,8 @@ func (q *Local) scanInTurn(s share.Span) error {
 	select {
 	case q.s.scans <- struct{}{}:
 		defer func() { <-q.s.scans }()
-		return q.scan(ctx, s, nil)
+		_, err := q.scan(ctx, s, nil)
+		return err
 	case <-ctx.Done():
 		return wire.ErrTransientNotAccepted
 	}
@@ -117,16 +116,17 @@ func (q *Local) noteScan(entries bool, s share.Span, err error) {
 	}
 }
 
-// scan passes the first messages of a span to the dispatcher, and before that to visit, which may be nil. Its error is that of Read.
-func (q *Local) scan(ctx context.Context, s share.Span, visit func(*wire.MessageView)) error {
+// scan passes the first messages of a span to the dispatcher, and before that to visit, which may be nil. It returns the offset at which to
+// continue. Its error is that of Read.
+func (q *Local) scan(ctx context.Context, s share.Span, visit func(*wire.MessageView)) (next uint64, _ error) {
 	r, err := q.part.newQueueReader(ctx, q.s.cfg.Store.NewBudget(nil), store.ShortPoll)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer r.close()
 	err = r.read(ctx, s, reader.AsMessages, store.ShortPoll)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	times := make([]share.DeliveryTime, 0, r.result.Count)
 	for _, b := range r.batches {
@@ -137,7 +137,7 @@ func (q *Local) scan(ctx context.Context, s share.Span, visit func(*wire.Message
 			}
 		}
 	}
-	return q.update(func(d *share.Dispatcher) { d.Scanned(share.Span{From: s.From, To: r.result.Next}, times) })
+	return r.result.Next, q.update(func(d *share.Dispatcher) { d.Scanned(share.Span{From: s.From, To: r.result.Next}, times) })
 }
 
 func scannedTime(m *wire.MessageView) share.DeliveryTime {

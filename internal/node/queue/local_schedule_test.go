@@ -100,12 +100,8 @@ func TestCancelingAKeySparesItsDueMessages(t *testing.T) {
 		k.send(job("a", after(day)), job("b", after(day)), job("a"), job("a", after(30*day)))
 		k.pass(time.Second)
 		k.restart() // which forgets the keys
-		for _, want := range []uint64{2, 0} {
-			canceled, err := k.queue().CancelKey(k.T.Context(), []byte("a"))
-			if canceled != want || err != nil {
-				k.T.Fatalf("canceled %d, %v; want %d", canceled, err, want)
-			}
-		}
+		k.cancelKey("a", 2)
+		k.cancelKey("a", 0)
 		k.expectListed(SchedulePosition{}, 9, "b1")
 		k.expect(9, "2")
 	})
@@ -168,6 +164,58 @@ func TestTurningDelaysOffReleasesScheduledMessages(t *testing.T) {
 		k.configure(wire.QueueAllowDelays, "false")
 		k.pass(time.Second)
 		k.expect(9, "1")
+	})
+}
+
+func (k *queueRig) cancelKey(key string, want uint64) {
+	k.T.Helper()
+	canceled, err := k.queue().CancelKey(k.T.Context(), []byte(key))
+	if canceled != want || err != nil {
+		k.T.Fatalf("canceled %d, %v; want %d", canceled, err, want)
+	}
+}
+
+func TestCancellationNeedsNoRoomInTheSchedule(t *testing.T) {
+	delayTest(t, func(k *queueRig) {
+		account := &k.Memory[memory.Schedules]
+		account.Add(account.Size)
+		k.send(job("a", after(time.Minute)), job("b", after(time.Minute)), job("a"), job("c", after(time.Minute)))
+		k.cancelKey("a", 1)
+		k.cancel(1, Canceled)
+		account.Give(account.Size)
+		k.pass(2 * time.Minute)
+		k.expect(1, "2")
+		k.expect(9, "3")
+	})
+}
+
+func TestCancelingAKeyTakesSeveralCommits(t *testing.T) {
+	delayTest(t, func(k *queueRig) {
+		const batches = 3 * cancelsPerCommit / 500
+		for range batches {
+			k.produce(slices.Repeat([]wire.Message{job("a", after(day)), job("b", after(day))}, 500)...)
+		}
+		k.cancelKey("a", batches*500)
+		k.restart()
+		k.expectListed(SchedulePosition{}, 2, "b1 b3")
+		k.cancelKey("b", batches*500)
+		k.expectCounts(wire.QueueCounts{})
+	})
+}
+
+func TestTimetableTakesNoMemoryOfTheGroups(t *testing.T) {
+	delayTest(t, func(k *queueRig) {
+		k.expect(1, "")
+		before := k.account().Used()
+		for range 20 {
+			k.produce(slices.Repeat([]wire.Message{job("a", after(day))}, 1000)...)
+		}
+		k.pass(time.Second)
+		groups := k.account().Used() - before
+		schedules := k.Memory[memory.Schedules].Used()
+		if groups > 4096 || schedules < 14*20_000 {
+			k.T.Errorf("%d bytes of groups, %d of schedules", groups, schedules)
+		}
 	})
 }
 

@@ -343,7 +343,7 @@ func (s *Store) unregister(r *Replica, stop func(*Replica)) {
 		}
 		stop(r)
 		if part != nil {
-			shareHost{part}.SetProgressBytes(0)
+			shareHost{part}.SetProgressBytes(0, 0)
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()

@@ -81,8 +81,10 @@ func (h shareHost) RetainingQueues() (ids []uint64) {
 	return ids
 }
 
-func (h shareHost) SetProgressBytes(n int) {
-	h.p.store.cfg.Memory[memory.Groups].Adjust(int64(n) - h.p.progressBytes.Swap(int64(n)))
+func (h shareHost) SetProgressBytes(ranges, timetables int) {
+	accounts := h.p.store.cfg.Memory
+	accounts[memory.Groups].Adjust(int64(ranges) - h.p.progressBytes.Swap(int64(ranges)))
+	accounts[memory.Schedules].Adjust(int64(timetables) - h.p.scheduleBytes.Swap(int64(timetables)))
 }
 
 func (h shareHost) PrepareStepDown(ready func()) (wait bool) {

@@ -39,6 +39,7 @@ type Partition struct {
 	statsComplete atomic.Bool // the statistics include everything that was committed before this node started
 	steppingDown  atomic.Bool
 	progressBytes atomic.Int64  // the memory of the queues' applied progress
+	scheduleBytes atomic.Int64  // and of its timetables
 	ownersTerm    atomic.Uint64 // the last term in which syncOwners succeeded
 	disbanded     uint64        // Catalog.LastGroupDeletion at the last DeleteOrphanedOffsets
 	sourceStart   atomic.Uint64 // see SetSourceStart

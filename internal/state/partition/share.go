@@ -115,15 +115,16 @@ func (p *Replica) changeShares(change func(queues map[uint64]*sharedQueue)) {
 	t.mu.Lock()
 	change(t.queues)
 	t.mu.Unlock()
-	bytes := 0
+	var bytes, scheduled int
 	for _, q := range t.queues {
 		bytes += sharedQueueBytes + q.Bytes()
+		scheduled += q.TimetableBytes()
 	}
 	if len(t.queues) == 0 {
 		t = nil
 	}
 	if p.shares.Store(t); p.cfg.Shares != nil {
-		p.cfg.Shares.SetProgressBytes(bytes)
+		p.cfg.Shares.SetProgressBytes(bytes-scheduled, scheduled)
 	}
 }
 
@@ -157,5 +158,5 @@ type ShareHost interface {
 	// RetainingQueues returns the ids of the queues whose unfinished messages retention must keep. It is called on any goroutine.
 	RetainingQueues() []uint64
 	// SetProgressBytes reports the memory of the applied progress.
-	SetProgressBytes(n int)
+	SetProgressBytes(ranges, timetables int)
 }

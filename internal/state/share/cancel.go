@@ -17,22 +17,10 @@ func (d *Dispatcher) Unfinished(offset uint64) bool {
 	return d.ranges.count(Span{offset, offset + 1}) > 0 || d.timetable.has(offset)
 }
 
-// CancelAll cancels those of some messages that are scheduled. It reports whether it had to stop at [TooScattered].
-func (d *Dispatcher) CancelAll(offsets []uint64) (canceled uint64, scattered bool) {
-	for _, offset := range offsets {
-		result := d.Cancel(offset)
-		if result == TooScattered {
-			return canceled, true
-		}
-		if result == Canceled {
-			canceled++
-		}
-	}
-	return canceled, false
-}
-
-// Cancel finishes a member. No worker has seen one: its removal from the timetable is committed before its first delivery.
-func (d *Dispatcher) Cancel(offset uint64) CancelResult {
+// Cancel finishes a member, or a message that would be one if the timetable had room. No worker has seen a member: its removal from the
+// timetable is committed before its first delivery.
+func (d *Dispatcher) Cancel(t DeliveryTime) CancelResult {
+	offset := t.Offset
 	one := Span{offset, offset + 1}
 	if offset >= d.end {
 		return NoSuchMessage
@@ -42,7 +30,7 @@ func (d *Dispatcher) Cancel(offset uint64) CancelResult {
 	switch {
 	case !member && !inRanges:
 		return AlreadyFinished
-	case !member || inRanges && !r.value.undelivered():
+	case !member && (t.Invalid || t.At <= d.wall), inRanges && !r.value.undelivered():
 		return NotScheduled
 	case !inRanges:
 		d.unschedule(one)

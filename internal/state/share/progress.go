@@ -77,7 +77,10 @@ func (p *Progress) Clone() Progress {
 }
 
 // Bytes returns the memory in use.
-func (p *Progress) Bytes() int { return cap(p.ranges)*rangeBytes + p.timetable.bytes() }
+func (p *Progress) Bytes() int { return cap(p.ranges)*rangeBytes + p.TimetableBytes() }
+
+// TimetableBytes returns the part of Bytes that the timetable takes.
+func (p *Progress) TimetableBytes() int { return p.timetable.bytes() }
 
 // Apply records an outcome.
 func (p *Progress) Apply(o Outcome) {

@@ -6,16 +6,21 @@ package share
 // readLead is how long before its earliest time a block's entries are read.
 const readLead = 60_000_000
 
-// UnscannedMessages returns the next offsets below end whose headers have not been read.
-func (d *Dispatcher) UnscannedMessages(end uint64) Span {
-	if !d.cfg.Timetable || d.timetableFull() {
+// NextScan returns the next offsets below end in which a scan may find messages to schedule.
+func (d *Dispatcher) NextScan(end uint64) Span {
+	if !d.cfg.Timetable || d.cfg.Mirrored || d.timetableFull() {
 		return Span{}
 	}
+	return d.Unscanned(end).Head(blockSize)
+}
+
+// Unscanned returns the offsets below end among which messages that are not due may be missing from the timetable.
+func (d *Dispatcher) Unscanned(end uint64) Span {
 	end = min(end, d.end)
 	for s, state := range d.ranges.within(Span{d.scanned, end}) {
 		if state.undelivered() {
 			d.scanned = s.From
-			return Span{s.From, end}.Head(blockSize)
+			return Span{s.From, end}
 		}
 	}
 	d.scanned = max(d.scanned, end)
@@ -101,14 +106,14 @@ func (d *Dispatcher) Scanned(read Span, times []DeliveryTime) {
 	d.outdate(read)
 }
 
-// scheduleUnread schedules a message that no delivery has read. It reports false if there is no room.
+// scheduleUnread schedules a message that no delivery has read. It reports false if it may not.
 func (d *Dispatcher) scheduleUnread(t DeliveryTime) bool {
 	one := Span{t.Offset, t.Offset + 1}
 	r, unfinished := d.ranges.first(one)
 	if !unfinished || !r.value.undelivered() {
 		return true
 	}
-	if !d.schedule(t) {
+	if d.cfg.Mirrored || !d.schedule(t) {
 		return false
 	}
 	splits := d.ranges[d.ranges.search(t.Offset)].From < t.Offset

@@ -152,12 +152,9 @@ func (d *Dispatcher) unschedule(s Span) (n uint64) {
 	if d.timetable.size == 0 {
 		return 0
 	}
-	for members := range d.timetable.within(s) {
-		d.changedMembers.set(members, struct{}{})
-		n += members.Len()
-	}
+	n = d.timetable.remove(s)
 	if n > 0 {
-		d.timetable.remove(s)
+		d.changedMembers.set(s, struct{}{})
 		d.outdate(s)
 	}
 	return n

@@ -37,3 +37,24 @@ func BenchmarkEndAllDelays(b *testing.B) {
 		d.Advance(2*second, Span{0, MaxWindow})
 	}
 }
+
+func TestTrimOfScatteredMembersIsOneOutcome(t *testing.T) {
+	d := NewDispatcher(scheduledProgress(10, 1, 3, 5, 7), Config{Timetable: true, Window: 9}, 1, 1)
+	d.Advance(1, Span{9, 10})
+	outcomes := d.TakeOutcomes(nil, 1)
+	if len(outcomes) != 1 || d.Counters.Trimmed != 4 {
+		t.Errorf("%+v, %+v", outcomes, d.Counters)
+	}
+}
+
+func TestScanOfAMirrorChangesNothingButBounds(t *testing.T) {
+	p := StartAt(0)
+	p.Apply(Outcome{Span: Span{0, 1}, Timetable: AddMembers, Bounds: Bounds{second, 9 * second}})
+	d := NewDispatcher(p, Config{Timetable: true, Mirrored: true, Window: 9}, 1, 1)
+	d.Advance(1, Span{0, 2})
+	d.Scanned(Span{0, 2}, []DeliveryTime{{Offset: 0, At: 5 * second}, {Offset: 1, At: 5 * second}})
+	outcomes := d.TakeOutcomes(nil, 1)
+	if len(outcomes) != 1 || outcomes[0].Timetable != SetBounds {
+		t.Errorf("%+v", outcomes)
+	}
+}

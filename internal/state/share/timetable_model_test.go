@@ -59,7 +59,7 @@ func (m *timetableModel) scan(s Span) {
 }
 
 func (m *timetableModel) scanAll() {
-	for s := m.d.UnscannedMessages(noEnd); s.Len() > 0; s = m.d.UnscannedMessages(noEnd) {
+	for s := m.d.NextScan(noEnd); s.Len() > 0; s = m.d.NextScan(noEnd) {
 		m.scan(s)
 	}
 	for m.cfg.Timetable && m.d.UnreadEntries(Span{0, noEnd}).Len() > 0 {
@@ -79,7 +79,7 @@ func (m *timetableModel) Send(t *rapid.T) {
 
 func (m *timetableModel) Scan(t *rapid.T) {
 	length := rapid.Uint64Range(1, 9).Draw(t, "length")
-	m.scan(m.d.UnscannedMessages(noEnd).Head(length))
+	m.scan(m.d.NextScan(noEnd).Head(length))
 	needed, _ := m.d.NeededEntries()
 	m.scan(needed.Head(length))
 }
@@ -157,10 +157,10 @@ func (m *timetableModel) Cancel(t *rapid.T) {
 	}
 	offset := rapid.Uint64Range(m.base, m.end()-1).Draw(t, "offset")
 	x := m.at(offset)
-	if m.d.Unfinished(offset) {
+	if m.d.Unfinished(offset) && rapid.Bool().Draw(t, "scanned") {
 		m.scan(Span{offset, offset + 1})
 	}
-	switch result := m.d.Cancel(offset); {
+	switch result := m.d.Cancel(DeliveryTime{Offset: offset, At: x.at}); {
 	case x.ended != (result == AlreadyFinished), !x.ended && !x.delivered && x.at > m.wall() && result != Canceled:
 		t.Fatalf("offset %d, %+v: result %d", offset, x, result)
 	case result == Canceled && (x.at == 0 || x.delivered && !m.deliveredEarly):
