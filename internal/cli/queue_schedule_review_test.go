@@ -50,6 +50,15 @@ func TestDeletionsCountScheduledRecords(t *testing.T) {
 	}
 }
 
+func TestDeletionDoesNotTakeAnOutageForAnEmptySchedule(t *testing.T) {
+	onAdviceRig(t, 3, func(_ *testing.T, r adviceRig) {
+		r.must("topic create t --partitions 3 --replication-factor 1", "topic create dead", "queue create t q --allow-delays --dead-letter dead")
+		r.cluster.Nodes()[2].Kill()
+		r.expect("queue scheduled t q", "", exitError, "did not answer")
+		r.expect("topic delete t", "", exitOK, "may drop scheduled records of queue q on kafka/t, and their number is unknown", "Deleted")
+	})
+}
+
 func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
 	q := &wire.QueueStatus{
 		Name: "q", Stream: "s", Topic: "t", Configs: map[string]string{wire.QueueAllowDelays: "true"},
@@ -60,7 +69,8 @@ func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
 		},
 	}
 	const unknown = "[this may drop scheduled records of queue q on s/t, and their number is unknown: partition %d has not reported it]"
-	for partition, want := range []string{"[this drops 2 scheduled records of queue q on s/t]", fmt.Sprintf(unknown, 1), fmt.Sprintf(unknown, 2)} {
+	const known = "[this drops 2 scheduled records of queue q on s/t]"
+	for partition, want := range []string{known, fmt.Sprintf(unknown, 1), fmt.Sprintf(unknown, 2)} {
 		got := fmt.Sprint(droppedSchedule(q, onePartition(uint32(partition))))
 		if got != want {
 			t.Errorf("got %s, want %s", got, want)

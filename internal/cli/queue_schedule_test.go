@@ -133,7 +133,8 @@ func TestQueueCommandsCountScheduledRecords(t *testing.T) {
 
 		r.must("queue reset t q --first", "queue cancel t q -p 0 -o 1")
 		r.awaitScheduled(2)
-		r.expect("apply - --dry-run", "queues.q = {topics = 't', allow_delays = false}", exitError, "of which it knows 2 to be scheduled")
+		const file = "queues.q = {topics = 't', allow_delays = false}"
+		r.expect("apply - --dry-run", file, exitError, "of which it knows 2 to be scheduled")
 		r.expectEffect("queue update t q --no-allow-delays", "up to 2 unfinished records early, of which it knows 2 to be scheduled")
 		r.finishJobs("t", "q", 2)
 		jobs, err := r.admin.Queue("kafka", "t", "q").Receive(r.ctx, 1, time.Second)
@@ -155,7 +156,7 @@ func TestResetTellsScheduledRecordsFromRetries(t *testing.T) {
 		r.expect("topic produce t -p 1", "ordinary\n", exitOK)
 		job, q := r.nextJob("t", "q")
 		r.check(q.Acknowledge(r.ctx, job.Release(time.Hour, nil)))
-		r.expect("queue update t q --no-allow-delays --json", "", exitOK, "up to 4 unfinished records early, of which it knows 3 to be scheduled")
+		r.expectEffect("queue update t q --no-allow-delays", "up to 4 unfinished records early, of which it knows 3 to be scheduled")
 		r.must("queue update t q --allow-delays")
 		r.awaitScheduled(3)
 		r.expectEffect("queue reset t q --last", "may include 4 delayed ones (3 scheduled)")

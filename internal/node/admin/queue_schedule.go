@@ -11,7 +11,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-var errScheduleNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable, "listing or canceling scheduled records %s", metadata.NeedsUpgrade)
+var errScheduleNeedsUpgrade = command.Refusef(wire.ErrFeatureUnavailable,
+	"listing or canceling scheduled records %s", metadata.NeedsUpgrade)
 
 func (s *Service) registerQueueSchedule() {
 	s.cfg.Broker.Register(broker.Command{

@@ -82,7 +82,9 @@ func (c CancelScheduled) Wire(queue wire.QueueRef) (*wire.CancelScheduledMessage
 	if (c.Partition != nil) == byKey || (c.Offset != nil) == byKey {
 		return nil, errors.New("specify either `partition_id` and `offset`, or `key`")
 	}
-	return &wire.CancelScheduledMessages{QueueRef: queue, ByKey: byKey, Partition: or(c.Partition, 0), Offset: or(c.Offset, 0), Key: c.Key}, nil
+	return &wire.CancelScheduledMessages{
+		QueueRef: queue, ByKey: byKey, Partition: or(c.Partition, 0), Offset: or(c.Offset, 0), Key: c.Key,
+	}, nil
 }
 
 // Canceled is the result of a cancellation.

@@ -3,6 +3,7 @@ package access
 import (
 	"context"
 	"errors"
+	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
@@ -75,4 +76,25 @@ func scheduleLosses() []lossCase {
 			},
 		},
 	}
+}
+
+func TestAuditHasCancellationsWithoutTheirKeys(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		file := fleet.NewAuditFile(t)
+		f.StartStandalone(file.Configure)
+		ctx := t.Context()
+		c := f.Connect(1)
+		q := c.Queue("s", "t", "delaying")
+		err := errors.Join(
+			createDelayingQueue(ctx, c, "t"), sendReminder(ctx, c, "t", time.Now().Add(time.Hour)),
+			fleet.ErrorOf(q.Cancel(ctx, 0, 0)), fleet.ErrorOf(q.CancelKey(ctx, []byte("private-key"))),
+		)
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Stop(1)
+		const event = `operation=CancelScheduledMessages resource=delaying result=success `
+		file.Want(t, []string{"private-key"}, event+`details="canceled":1,"offset":0`, event+`details="by_key":true,"canceled":0`)
+	})
 }
