@@ -143,7 +143,8 @@ func TestQueueCommandsCountScheduledRecords(t *testing.T) {
 		}
 
 		r.must("queue update t q --allow-delays")
-		_, err = r.admin.Send(r.ctx, "kafka", "t", wire.PartitionID(0), client.Message{Payload: []byte("x"), DeliverAt: time.Now().Add(time.Hour)})
+		job := client.Message{Payload: []byte("x"), DeliverAt: time.Now().Add(time.Hour)}
+		_, err = r.admin.Send(r.ctx, "kafka", "t", wire.PartitionID(0), job)
 		r.check(err)
 		r.awaitScheduled(1)
 		r.expectEffect("queue delete t q", "has up to 1 unfinished record, including 1 scheduled one")
