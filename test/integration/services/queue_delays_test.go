@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/node/queue"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/wire"
@@ -258,6 +259,8 @@ func TestMirrorWithoutTheConfigsCreatesNoQueueWithDelays(t *testing.T) {
 					Topic: "t", Partitions: []kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{{Lag: 1}},
 				}
 				topic.UnknownTags.Set(queue.DelaysTag, nil)
+				progress := share.StartAt(0)
+				topic.Partitions[0].UnknownTags.Set(queue.ProgressTag, progress.Append(nil))
 				return &kmsg.DescribeShareGroupOffsetsResponse{Version: asked.Version, Groups: []kmsg.DescribeShareGroupOffsetsResponseGroup{
 					{GroupID: "q", Topics: []kmsg.DescribeShareGroupOffsetsResponseGroupTopic{topic}},
 				}}
