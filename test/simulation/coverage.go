@@ -67,7 +67,7 @@ func conditions() []string {
 		deliveryLimitReached, checkpointsCompared, disksFreed, burstHeld, linksOverloaded, creationRefused, nodeRejoined,
 		obstacleConfirmed, repairAwaited, copyFound, moveTriggerFired, startedAlone, restoredPipeline, requestDelayed,
 		replyLost, replyLate, peerReplyLost,
-		invalidTimeRejected, longDelayEnded, yearPassed,
+		invalidTimeRejected, longDelayEnded, yearPassed, windowExceeded, restoredSchedule,
 		writeForwarded, offsetsSkipped, recordsStranded, segmentOffloaded, clusterRebuilt, schemasChecked, waitExplained,
 	}, maps.Keys(loggedConditions))
 	declare := func(row string, sometimes []string) {

@@ -209,6 +209,8 @@ func (p Plan) validate() error {
 			return fmt.Errorf("the workload %q needs a Mirror", w.Row)
 		} else if findWorkload(w.Row).queued && (p.Queue == nil || w.Topic != 0) {
 			return fmt.Errorf("the workload %q needs a Queue and the first topic", w.Row)
+		} else if w.Row == remindersWorkload && !p.Queue.Delays {
+			return fmt.Errorf("the workload %q needs a Queue with Delays", w.Row)
 		}
 	}
 	for _, s := range p.allSteps() {

@@ -31,13 +31,13 @@ var proportionWorkloads = []workload{
 	{name: "busy group", run: runBusyGroup, follows: true, sometimes: []string{"assignment replaced"}},
 	{name: "crowd", run: gatherCrowd},
 	{name: "long jobs", run: workSlowly, queued: true, follows: true, sometimes: []string{outlasted}},
-	{name: "queue probe", run: probeQueue, queued: true, follows: true},
+	{name: queueProbe, run: probeQueue, queued: true, follows: true},
 	{name: "mirror stall probe", run: probeMirrorStalls, mirrored: true, sometimes: []string{"copied", "written"}},
 	{name: loggingProducer, run: produceAndLog, sometimes: []string{resumed}},
 }
 
 func allWorkloads() []workload {
-	return slices.Concat(workloads, proportionWorkloads, []workload{registryWorkload, zoneWorkload})
+	return slices.Concat(workloads, proportionWorkloads, scheduleWorkloads, []workload{registryWorkload, zoneWorkload})
 }
 
 const outlasted, expired = "outlasted the expiry", "expired"
@@ -82,7 +82,7 @@ func addProportions(p *Plan) {
 	add("busy group", len(p.Topics) > 1 || p.Topics[0].Partitions > 2, 5)
 	add("crowd", p.Scale != scale.Full, 10)
 	add("long jobs", p.Queue != nil, 2)
-	add("queue probe", p.Queue != nil, 1)
+	add(queueProbe, p.Queue != nil, 1)
 	add("mirror stall probe", p.Mirror != nil, 1)
 	add(loggingProducer, true, 2)
 }

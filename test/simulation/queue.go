@@ -17,6 +17,8 @@ import (
 const (
 	queueName = "jobs"
 	queueLock = 4 * time.Second
+	// These workloads need the queue, but receive none of its jobs.
+	jobProducer, queueProbe, remindersWorkload = "job producer", "queue probe", "reminders"
 	// queueOwner creates the queue, so dead letters are sent with this user's permissions.
 	queueOwner = "dispatcher"
 	// queueAnchor is a second topic of the queue, without partitions, in the plans that delete the queue from the first. It keeps the
@@ -67,6 +69,11 @@ func addQueue(p *Plan) {
 	}
 }
 
+// isWorker reports whether a workload may receive jobs.
+func isWorker(w Workload) bool {
+	return findWorkload(w.Row).queued && !slices.Contains([]string{jobProducer, remindersWorkload, queueProbe}, w.Row)
+}
+
 func (q *Queue) maxDeliveries() int {
 	if q.DeadLetters {
 		return 3
@@ -77,6 +84,7 @@ func (q *Queue) maxDeliveries() int {
 // declareQueue tells the model about the queue. Its dead-letter topic suffers the same faults as the plan's topics.
 func (w *world) declareQueue() {
 	q := model.Queue{Lock: queueLock, MaxDeliveries: w.plan.Queue.maxDeliveries(), Ordered: w.plan.Queue.Ordered}
+	q.NoWorkers = !slices.ContainsFunc(w.plan.Workloads, isWorker)
 	if w.plan.Queue.DeadLetters {
 		t := newTopic(len(w.topics), Topic{Partitions: 1, Persisted: true})
 		w.history.AddTopic(t.name, t.Cleanup, t.Persisted)
@@ -177,5 +185,8 @@ func (w *world) verifyRestoredQueue(c *client.Client, taken model.Span) {
 	mayBeDeleted := !w.history.Untouched(w.topics[0].name) || !w.history.Untouched(model.QueueProgress.Topic)
 	if err != nil && (!mayBeDeleted || !errors.Is(err, client.ErrNotFound)) {
 		w.fail(model.Backups, "the queue of the backup of %v: %v", taken.From, err)
+	}
+	if err == nil && w.plan.Queue.Delays {
+		w.verifyRestoredSchedule(c, taken)
 	}
 }

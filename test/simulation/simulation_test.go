@@ -22,6 +22,7 @@ var (
 	seedsFlag    = flag.Int("seeds", 0, "run this many consecutive seeds")
 	firstFlag    = flag.Uint64("first", 1, "the first of the consecutive seeds")
 	queuesFlag   = flag.Bool("queues", false, "skip the seeds whose plans have no queue")
+	delaysFlag   = flag.Bool("delays", false, "skip the seeds whose plans have no queue with delays")
 	mirrorsFlag  = flag.Bool("mirrors", false, "skip the seeds whose plans have no mirror")
 	tieredFlag   = flag.Bool("tiered", false, "skip the seeds whose plans have no tiered storage")
 	schemasFlag  = flag.Bool("schemas", false, "skip the seeds whose plans have no schema registry")
@@ -70,6 +71,7 @@ func TestSimulatedSeeds(t *testing.T) {
 	seeds = slices.DeleteFunc(slices.Clone(seeds), func(seed uint64) bool {
 		plan := Generate(seed)
 		return *mirrorsFlag && plan.Mirror == nil || *tieredFlag && plan.Tiering == nil || *queuesFlag && plan.Queue == nil ||
+			*delaysFlag && (plan.Queue == nil || !plan.Queue.Delays) ||
 			*schemasFlag && !plan.usesRegistry() || *beyondFlag && plan.WithinGuarantees || *rowsFlag != "" && !hasRow(plan, *rowsFlag)
 	})
 	var mu sync.Mutex

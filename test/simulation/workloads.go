@@ -98,7 +98,7 @@ var workloads = []workload{
 	{name: "source pipeline", run: runSourcePipeline, mirrored: true},
 	{name: "source cleaner", run: cleanSource, mirrored: true},
 
-	{name: "job producer", run: produceJobs, queued: true},
+	{name: jobProducer, run: produceJobs, queued: true},
 	{
 		name: "queue workers", run: workWithReceipts, queued: true, restartable: true, follows: true,
 		sometimes: []string{"renewal", "lock lost", "stale receipt"},

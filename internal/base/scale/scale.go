@@ -35,6 +35,7 @@ const (
 	UnknownProducers   Size = 2
 	SendQueues         Size = 1
 	KeyDepth           Size = 2
+	QueueWindow        Size = 32 // of a queue whose scheduled messages are outside the window
 	MirrorGoals        Size = 4
 	ForwardedProducers Size = 2
 	OpenFiles          Size = 8

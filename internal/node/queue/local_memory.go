@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/whippetmq/whippet/internal/base/memory"
+	"github.com/whippetmq/whippet/internal/base/scale"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/share"
 )
@@ -54,6 +55,9 @@ func (q *Local) resizeWindow() {
 	if q.mayGrow() {
 		q.affordableDelays = delayed
 		q.config.Window = share.MaxWindow
+		if q.config.Timetable && !q.config.Ordered {
+			q.config.Window = uint64(scale.QueueWindow.Or(share.MaxWindow))
+		}
 		return
 	}
 	q.config.Window = min(reducedWindow+min(delayed, q.affordableDelays), share.MaxWindow)

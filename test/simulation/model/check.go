@@ -41,6 +41,9 @@ const (
 	NotEarly   Invariant = "S13 not early"
 	EqualState Invariant = "S13 equal state"
 
+	Cancellations Invariant = "S13 cancellations"
+	Listings      Invariant = "S13 listings"
+
 	Diagnosis     Invariant = "S15 diagnosis"
 	NothingSilent Invariant = "S15 nothing fails silently"
 	NoFalseAlarm  Invariant = "S15 no false alarm"

@@ -66,6 +66,8 @@ type Send struct {
 	Tombstone bool
 	Timed     bool // the stall bound applies
 	Pipelined bool // a Kafka producer sends it without waiting for its earlier batches
+	// Delay is 0 unless the producer has chosen one, which [History.Schedule] must then get.
+	Delay time.Duration
 	// Transaction is nil for a plain message. Otherwise the send's own outcome says only that the message is in the log.
 	Transaction *Transaction
 

@@ -17,6 +17,8 @@ type Queue struct {
 	Ordered       bool
 	// DeadLetters is the only partition of the dead-letter topic. If it is zero, the run must not reach MaxDeliveries.
 	DeadLetters Partition
+	// NoWorkers is set if the first worker starts after the last cancellation and listing.
+	NoWorkers bool
 }
 
 // Verdict is how a worker ends a delivery.
@@ -60,13 +62,24 @@ type QueueStart struct {
 	Partition Partition
 	Span      Span
 	Offset    uint64
+	// DueBy limits the report to the scheduled messages that were due by a time, and that no worker has got; 0 = it has no limit.
+	DueBy Time
+}
+
+func (s QueueStart) String() string {
+	if s.DueBy != 0 {
+		return "no message is due"
+	}
+	return fmt.Sprint("the queue is at offset ", s.Offset)
 }
 
 type queueHistory struct {
 	Queue
-	deliveries  []*Delivery
-	starts      []QueueStart
-	deadLetters map[Record]int // the highest number of deliveries
+	deliveries    []*Delivery
+	starts        []QueueStart
+	cancellations []*Cancellation
+	listings      []Listing
+	deadLetters   map[Record]int // the highest number of deliveries
 	// deadLettersRead is false if a run has ended early, so that any message may be a dead letter.
 	deadLettersRead bool
 }
@@ -158,6 +171,12 @@ func (c *checker) checkQueue() {
 	for _, s := range c.queue.starts {
 		q.checkStart(s)
 	}
+	for _, cancellation := range c.queue.cancellations {
+		q.checkCancellation(cancellation)
+	}
+	for _, l := range c.queue.listings {
+		q.checkListing(l)
+	}
 	for m, deliveries := range c.queue.deadLetters {
 		if deliveries == 0 && q.mayHaveInvalidTime(m) {
 			continue
@@ -177,7 +196,7 @@ func (q queueChecker) mayHaveRestarted(a, b *Delivery) bool {
 			span.To = max(span.To, confirmed)
 		}
 	}
-	return q.excused(a.Partition, forever, span) || q.excused(QueueProgress, forever, span)
+	return q.mayHaveLostProgress(a.Partition, span)
 }
 
 // conflict returns what about a rules out b, another delivery of the same message, or "".
@@ -231,9 +250,12 @@ func (q queueChecker) checkKeyOrder(d *Delivery) {
 func (q queueChecker) checkStart(s QueueStart) {
 	for _, e := range q.logs[s.Partition] {
 		passed := e.at < s.Offset && (s.Offset != QueueEmpty || e.stored.To <= s.Span.From)
+		if s.DueBy != 0 {
+			due := e.schedule.due != 0 && e.schedule.due < s.DueBy && !q.clockInDoubt(Span{s.DueBy, s.Span.To})
+			passed = passed && due && len(q.byMessage[Record{e.at, e.ID}]) == 0
+		}
 		if passed && !q.mayBeFinished(e, s.Span.To) && !q.mayBeAbsent(e, s.Span.From, s.Span.To) {
-			q.report(NoLostJob, s.Span.To, "%v: according to %s the queue is at offset %d, but nobody finished %v at offset %d",
-				s.Partition, s.Reporter, s.Offset, e, e.at)
+			q.report(NoLostJob, s.Span.To, "%v: according to %s %v, but nobody finished %v at offset %d", s.Partition, s.Reporter, s, e, e.at)
 			return
 		}
 	}
@@ -246,12 +268,12 @@ func (q queueChecker) mayBeAbsent(e *entry, from, to Time) bool {
 	return torn || !q.visible(e) || q.mayBeCleanedUp(e, Read{Span: span}) || q.excused(e.Partition, forever, span.union(e.stored))
 }
 
-// mayBeFinished reports whether a message may have been accepted, skipped after a rejection, or dead-lettered by a time. Deliveries whose
-// reply was lost count towards the limit, so any message can become a dead letter.
+// mayBeFinished reports whether a message may have been accepted, canceled, skipped after a rejection, or dead-lettered by a time.
+// Deliveries whose reply was lost count towards the limit, so any message can become a dead letter.
 func (q queueChecker) mayBeFinished(e *entry, by Time) bool {
 	m := Record{e.at, e.ID}
 	switch _, dead := q.queue.deadLetters[m]; {
-	case dead, q.hasVerdict(m, Accepted, by):
+	case dead, q.hasVerdict(m, Accepted, by), q.mayBeCanceled(e, by, nil):
 		return true
 	case q.queue.DeadLetters == Partition{}:
 		return q.hasVerdict(m, Rejected, by)

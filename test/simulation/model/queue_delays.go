@@ -23,6 +23,13 @@ func (h *History) ScheduleInvalid(s *Send) {
 	s.schedule.invalid = true
 }
 
+// HasDelay reports whether the send with an ID has a valid delivery time.
+func (h *History) HasDelay(id int) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return id >= 0 && id < len(h.sends) && h.sends[id].schedule.due != 0
+}
+
 // Scheduled counts the sends to a partition that are not due yet.
 func (h *History) Scheduled(p Partition) (count uint64) {
 	h.mu.Lock()

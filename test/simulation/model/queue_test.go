@@ -26,7 +26,7 @@ func (s *queueScript) end(d *Delivery, v Verdict, delay Time) {
 }
 
 func (s *queueScript) startAt(offset uint64) {
-	s.QueueStart(QueueStart{"status", queuePartition, Span{s.time, s.time}, offset})
+	s.QueueStart(QueueStart{Reporter: "status", Partition: queuePartition, Span: Span{s.time, s.time}, Offset: offset})
 }
 
 func TestVerdictsOnQueues(t *testing.T) {
