@@ -48,7 +48,8 @@ func (d *directory) learn(id group.ID, h cluster.Hint) {
 }
 
 // apply takes what a node says about itself, and returns the groups whose entry has changed. An announcement with a lower term replaces
-// only an entry whose leader is not alive.
+// only an entry whose leader is not alive. A withdrawn entry keeps its term, so that a late hint cannot bring its leader back: nothing
+// would correct that while the group has no leader.
 func (d *directory) apply(from, run uint64, a *announcement, alive func(node uint64) bool) (changed []group.ID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,7 +57,7 @@ func (d *directory) apply(from, run uint64, a *announcement, alive func(node uin
 		d.runs[from] = run
 		for id, h := range d.leaders {
 			if h.Leader == from && a.terms[id] == 0 {
-				delete(d.leaders, id)
+				d.leaders[id] = cluster.Hint{Term: h.Term}
 				changed = append(changed, id)
 			}
 		}
@@ -64,8 +65,8 @@ func (d *directory) apply(from, run uint64, a *announcement, alive func(node uin
 	for id, term := range a.terms {
 		switch old, h := d.leaders[id], (cluster.Hint{Leader: from, Term: term}); {
 		case term == 0 && old.Leader == from:
-			delete(d.leaders, id)
-		case term != 0 && h != old && (term >= old.Term || old.Leader == from || !alive(old.Leader)):
+			d.leaders[id] = cluster.Hint{Term: old.Term}
+		case term != 0 && h != old && (term >= old.Term || old.Leader == from || old.Leader == 0 || !alive(old.Leader)):
 			d.leaders[id] = h
 		default:
 			continue

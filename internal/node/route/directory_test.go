@@ -103,9 +103,9 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 		"higher term":                 {hint(3, 4), announcement{terms: terms{7: 5}}, hint(2, 5)},
 		"lower term":                  {hint(3, 6), announcement{terms: terms{7: 5}}, hint(3, 6)},
 		"lower term, silent leader":   {hint(5, 6), announcement{terms: terms{7: 5}}, hint(2, 5)},
-		"resigns":                     {hint(2, 5), announcement{terms: terms{7: 0}}, hint(0, 0)},
+		"resigns":                     {hint(2, 5), announcement{terms: terms{7: 0}}, hint(0, 5)},
 		"resigns after its successor": {hint(3, 6), announcement{terms: terms{7: 0}}, hint(3, 6)},
-		"restarted":                   {hint(2, 5), announcement{complete: true, first: true}, hint(0, 0)},
+		"restarted":                   {hint(2, 5), announcement{complete: true, first: true}, hint(0, 5)},
 		"another node restarted":      {hint(3, 5), announcement{complete: true}, hint(3, 5)},
 	} {
 		r := routerAt(t, 10, new(fakePeers))
@@ -123,6 +123,24 @@ func TestDirectoryAppliesAnnouncements(t *testing.T) {
 	}
 	if got, want := changedTerms(terms{1: 1, 2: 1, 3: 1}, terms{1: 1, 2: 2, 4: 1}), (terms{2: 2, 3: 0, 4: 1}); !maps.Equal(got, want) {
 		t.Errorf("changes %v, want %v", got, want)
+	}
+}
+
+func TestLateHintDoesNotRestoreALeaderThatHasResigned(t *testing.T) {
+	r := routerAt(t, 10, new(fakePeers))
+	announce := func(node, term uint64) {
+		a := announcement{terms: map[group.ID]uint64{7: term}}
+		r.serveLeaders(node, &cluster.Request{Body: a.encode()})
+	}
+	announce(2, 5)
+	announce(2, 0)
+	r.directory.learn(7, hint(2, 5))
+	if r.directory.get(7).Leader != 0 {
+		t.Errorf("after the hint: %+v", r.directory.get(7))
+	}
+	announce(3, 4) // as after a recovery
+	if r.directory.get(7) != hint(3, 4) {
+		t.Errorf("after an election: %+v", r.directory.get(7))
 	}
 }
 
