@@ -18,15 +18,17 @@ import (
 )
 
 const (
-	// transactionPoll is how often a cancellation checks whether an open transaction has ended.
+	// transactionWait is how long a cancellation waits for open transactions, and transactionPoll how often it checks them.
+	transactionWait = 10 * time.Second
 	transactionPoll = 20 * time.Millisecond
 	// cancelsPerCommit keeps the outcomes of a long cancellation from piling up before those of the workers.
 	cancelsPerCommit = 2048
 )
 
+// These are no transient statuses, which clients would repeat until their deadline, and without the reason.
 var (
-	errHidden = command.Refusef(wire.ErrTransientNotAccepted, "an open transaction hides newer messages from the queue")
-	// errScattered is no transient status, which clients would repeat until their deadline.
+	errHidden = command.Refusef(wire.ErrInvalidQueue,
+		"an open transaction hides newer messages from the queue: cancel again after it has ended")
 	errScattered = command.Refusef(wire.ErrInvalidQueue,
 		"too many messages behind the queue's backlog have been canceled: let a worker reduce the backlog, and then cancel again")
 )
@@ -100,6 +102,8 @@ func (q *Local) CancelKey(ctx context.Context, key []byte) (canceled uint64, _ e
 // awaitTransactions waits until no open transaction hides the messages below an offset. Their sends may have been acknowledged, so a
 // cancellation must not pass over them.
 func (q *Local) awaitTransactions(ctx context.Context, end uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, transactionWait)
+	defer cancel()
 	for {
 		_, err := q.scheduleEnd()
 		ends := q.part.Machine().Ends()

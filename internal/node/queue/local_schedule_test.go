@@ -234,10 +234,8 @@ func TestCancellationWaitsForAnEarlierTransaction(t *testing.T) {
 			delayTest(t, func(k *queueRig) {
 				end := k.write(1, kafkaBatch, 1)
 				k.send(job("a", after(day)))
-				ctx, stop := context.WithTimeout(k.T.Context(), time.Second)
-				defer stop()
-				canceled, err := cancel(ctx, k.queue())
-				if canceled || !errors.Is(err, wire.ErrTransientNotAccepted) {
+				canceled, err := cancel(k.T.Context(), k.queue())
+				if canceled || !errors.Is(err, errHidden) {
 					k.T.Fatalf("while the transaction is open: %t, %v", canceled, err)
 				}
 				time.AfterFunc(time.Second, func() { end(false) })
