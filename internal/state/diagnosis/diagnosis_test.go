@@ -258,7 +258,7 @@ func TestCommandsAreSafeToPaste(t *testing.T) {
 }
 
 func TestFullWindowNamesTheRemedyForItsLimit(t *testing.T) {
-	for limit, want := range map[uint64]string{32768: "a topic for each", 20256: "more memory"} {
+	for limit, want := range map[uint64]string{32768: "no order by key", 20256: "more memory"} {
 		found := Queue{FullWindow: Jobs{Count: limit}}.Findings(time.Time{}, 1, plainQueue)
 		if len(found) != 1 || !strings.Contains(found[0].NextStep, want) {
 			t.Errorf("with a limit of %d: %+v", limit, found)
