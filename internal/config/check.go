@@ -103,5 +103,6 @@ func (c *Config) check(l *loader) {
 			}
 		}
 	}
+	c.checkLogins(l)
 	c.checkCluster(l)
 }

@@ -24,6 +24,7 @@ var tables = map[string][]string{
 	},
 	"http.jwt.trusted_issuers": {
 		"issuer", "jwks_url", "audience", "audience_claim", "user_id", "username", "username_claim", "username_prefix",
+		"groups_claim", "client_id", "client_secret", "redirect_url", "scopes", "display_name",
 	},
 }
 
@@ -190,6 +191,7 @@ func (l *loader) issuers() []TrustedIssuer {
 		if t.Audience == "" {
 			e.bad("audience", "the audience of the issuer's tokens for this server; if they have no \"aud\", also set audience_claim")
 		}
+		t.readLogin(e)
 		out = append(out, t)
 	}
 	return out

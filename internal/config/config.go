@@ -149,6 +149,18 @@ type TrustedIssuer struct {
 	UsernamePrefix string
 	// AudienceClaim is the claim that must include Audience; empty = "aud".
 	AudienceClaim string
+	// GroupsClaim is the claim that lists the user's groups; empty = none.
+	GroupsClaim string
+
+	// ClientID, if not empty, makes the console offer a login through the issuer.
+	ClientID     string
+	ClientSecret string // empty for a public client
+	// RedirectURL is the console's public address.
+	RedirectURL string
+	// Scopes are separated by spaces. The scope openid is always requested.
+	Scopes string
+	// DisplayName is the issuer's name on the login page; empty = its host.
+	DisplayName string
 }
 
 // QUIC is the binary protocol over QUIC.

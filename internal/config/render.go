@@ -78,6 +78,7 @@ func (c *Config) Render(b Bound) ([]byte, error) {
 		} else {
 			m["user_id"] = t.UserID
 		}
+		t.renderLogin(m)
 		issuers = append(issuers, m)
 	}
 	if issuers != nil {

@@ -1,0 +1,106 @@
+package config
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// ProtectedURL reports whether a URL may carry the secrets of a login: it uses HTTPS, or HTTP on the loopback interface, and has no
+// credentials or fragment.
+func ProtectedURL(text string) bool {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || u.User != nil || strings.Contains(text, "#") {
+		return false
+	}
+	return u.Scheme == "https" || u.Scheme == "http" && Node{Host: u.Hostname()}.Loopback()
+}
+
+// readLogin reads the settings for people: their groups, and the console's login.
+func (t *TrustedIssuer) readLogin(e element) {
+	t.GroupsClaim = e.text("groups_claim")
+	t.ClientID = e.text("client_id")
+	t.ClientSecret = e.text("client_secret")
+	t.RedirectURL = e.text("redirect_url")
+	t.DisplayName = e.text("display_name")
+	t.Scopes = e.scopes()
+	for _, field := range []string{"groups_claim", "client_id"} {
+		if e.text(field) != "" && t.UsernameClaim == "" {
+			e.bad(field, "nothing without username_claim")
+		}
+	}
+	if t.ClientID == "" {
+		for _, field := range []string{"client_secret", "redirect_url", "scopes", "display_name"} {
+			if v := e.get(field); v != nil && v != "" {
+				e.bad(field, "nothing without client_id")
+			}
+		}
+		return
+	}
+	const protected = "an https URL while client_id is set (http only on the loopback interface), without credentials"
+	if !ProtectedURL(t.Issuer) || strings.Contains(t.Issuer, "?") {
+		e.bad("issuer", protected+" or a query")
+	}
+	if !ProtectedURL(t.JWKSURL) {
+		e.bad("jwks_url", protected)
+	}
+	if !ProtectedURL(t.RedirectURL) || strings.Contains(t.RedirectURL, "?") || !strings.HasSuffix(t.RedirectURL, "/ui/") {
+		e.bad("redirect_url", "the console's public address, which ends with /ui/, such as https://whippet.example.com/ui/ "+
+			"(http only on the loopback interface)")
+	}
+}
+
+// scopes accepts an array, or a string with spaces or commas between the scopes.
+func (e element) scopes() string {
+	v := e.get("scopes")
+	if v == nil {
+		return ""
+	}
+	list, err := toList(v)
+	if err != nil {
+		e.bad("scopes", `a list of scopes, such as ["openid", "profile"]`)
+	}
+	return strings.Join(strings.Fields(strings.Join(list, " ")), " ")
+}
+
+// renderLogin adds the settings of readLogin, except the secret.
+func (t *TrustedIssuer) renderLogin(fields map[string]any) {
+	for field, value := range map[string]string{
+		"groups_claim": t.GroupsClaim, "client_id": t.ClientID, "redirect_url": t.RedirectURL, "display_name": t.DisplayName,
+	} {
+		if value != "" {
+			fields[field] = value
+		}
+	}
+	if t.Scopes != "" {
+		fields["scopes"] = strings.Fields(t.Scopes)
+	}
+}
+
+// checkLogins refuses a console login that could never be used.
+func (c *Config) checkLogins(l *loader) {
+	for i, t := range c.HTTP.JWT.TrustedIssuers {
+		if t.ClientID == "" {
+			continue
+		}
+		refuse := func(takes string) {
+			l.relation(&Problem{Key: fmt.Sprintf("http.jwt.trusted_issuers.%d.client_id", i), Given: show(t.ClientID), Takes: takes})
+		}
+		earlier := c.HTTP.JWT.TrustedIssuers[:i]
+		switch {
+		case !c.HTTP.Enabled || !c.HTTP.WebUI:
+			refuse("it has no effect without the console: set http.enabled and http.web_ui to true")
+		case slices.ContainsFunc(earlier, func(o TrustedIssuer) bool { return o.Issuer == t.Issuer && o.ClientID == t.ClientID }):
+			refuse("an earlier entry has the same issuer and client_id")
+		case slices.ContainsFunc(earlier, t.hiddenBy):
+			refuse("an earlier entry has the same issuer and audience, and would decide the user: merge the two entries")
+		}
+	}
+}
+
+// hiddenBy reports whether an earlier entry accepts all tokens of this one.
+func (t TrustedIssuer) hiddenBy(earlier TrustedIssuer) bool {
+	return earlier.Issuer == t.Issuer && earlier.JWKSURL == t.JWKSURL && earlier.Audience == t.Audience &&
+		earlier.AudienceClaim == t.AudienceClaim
+}
