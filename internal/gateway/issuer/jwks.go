@@ -17,7 +17,6 @@ import (
 	"github.com/MicahParks/keyfunc/v3"
 	"golang.org/x/sync/singleflight"
 
-	"github.com/whippetmq/whippet/internal/base/dial"
 	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
@@ -46,8 +45,7 @@ type keySet struct {
 
 func newKeySet(url string, log *slog.Logger) (*keySet, error) {
 	keys, err := keyfunc.New(keyfunc.Options{Storage: jwkset.NewMemoryStorage()})
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, ForceAttemptHTTP2: true, DisableKeepAlives: true}
-	client := httpclient.New(transport, httpclient.NoRedirects)
+	client := httpclient.New(Dialer(nil).Transport(), httpclient.NoRedirects)
 	client.Timeout = keysTimeout
 	return &keySet{url: url, log: log, keys: keys, client: client}, err
 }

@@ -23,6 +23,8 @@ type Machine struct {
 	Workers                     int    // goroutines that start and stop partitions
 	Memory                      int64  // bytes available to the process, from which the memory budgets are derived
 
+	// DialIssuer connects to the trusted issuers of tokens.
+	DialIssuer func(ctx context.Context, address string) (net.Conn, error)
 	// MemoryLimit returns the limit of the process, which may change. It is called concurrently, and used only beside Memory.
 	MemoryLimit func() int64
 	// Cores is the CPU quota of the process, of which logins and TLS handshakes get a share.
