@@ -1773,6 +1773,7 @@ components:
         username: {type: string}
         options: {$ref: "#/components/schemas/Options"}
         permissions: {nullable: true, allOf: [{$ref: "#/components/schemas/Permissions"}]}
+        groups: {type: array, items: {type: string}, description: "The groups in the request's token. Only for the caller's own user, and omitted if there are none."}
     Permissions:
       type: object
       additionalProperties: false

@@ -15,8 +15,10 @@ const (
 	Wildcard = "*"
 	// ClusterName is the name of the only resource of type [Cluster].
 	ClusterName = "kafka-cluster"
-	// UserPrefix precedes a user's name in a principal. Principals of other types are stored and never match.
+	// UserPrefix precedes a user's name in a principal.
 	UserPrefix = "User:"
+	// GroupPrefix precedes the name of one of a client's [Groups]. Group:* and principals of other types are stored and never match.
+	GroupPrefix = "Group:"
 	// MaxBindings is the number of bindings that a cluster can store.
 	MaxBindings = 100_000
 	// MaxText limits a binding's name, principal and host, in bytes.
@@ -38,7 +40,7 @@ type Binding struct {
 	Type       ResourceType
 	Pattern    PatternType
 	Name       string
-	Principal  string // "User:name" or "User:*"
+	Principal  string // "User:name", "User:*" or "Group:name"
 	Host       string // "*", an address or a CIDR range; anything else never matches
 	Operation  Operation
 	Permission Permission

@@ -12,8 +12,8 @@ const (
 	cacheProbes = 4
 )
 
-// Cache remembers the recent verdicts of one connection, whose address never changes. A verdict is valid for one set, user name and
-// resource name, so nothing has to invalidate it. The zero value is ready, and it is safe for concurrent use.
+// Cache remembers the recent verdicts of one connection, whose address never changes. A verdict is valid for one set, user name,
+// groups and resource name, so nothing has to invalidate it. The zero value is ready, and it is safe for concurrent use.
 type Cache struct {
 	latest atomic.Pointer[cached] // saves a connection with one topic the hash
 	table  atomic.Pointer[cacheTable]
@@ -27,13 +27,15 @@ type cacheTable struct {
 type cached struct {
 	set      *byte
 	user     string
+	groups   Groups
 	resource Resource
 	claimed  bool
 	verdicts verdicts
 }
 
-func (e *cached) answers(s *Set, user string, r *Resource) bool {
-	return e.set == s.identity && e.resource.Type == r.Type && e.resource.Unnamed == r.Unnamed && e.resource.Name == r.Name && e.user == user
+func (e *cached) answers(s *Set, c *Client, r *Resource) bool {
+	return e.set == s.identity && e.resource.Type == r.Type && e.resource.Unnamed == r.Unnamed && e.resource.Name == r.Name &&
+		e.user == c.User && e.groups == c.Groups
 }
 
 // Decide returns the results of [Set.Decide] and [Set.Claims] for a set that is not empty. A nil cache computes them each time.
@@ -42,7 +44,7 @@ func (c *Cache) Decide(s *Set, client *Client, op Operation, r *Resource) (decid
 		return s.Decide(*client, op, *r), s.Claims(*r)
 	}
 	e := c.latest.Load()
-	if e == nil || !e.answers(s, client.User, r) {
+	if e == nil || !e.answers(s, client, r) {
 		e = c.find(s, client, r)
 		c.latest.Store(e)
 	}
@@ -65,11 +67,11 @@ func (c *Cache) find(s *Set, client *Client, r *Resource) *cached {
 			free = slot
 			break
 		}
-		if e.answers(s, client.User, r) {
+		if e.answers(s, client, r) {
 			return e
 		}
 	}
-	e := &cached{set: s.identity, user: strings.Clone(client.User), claimed: s.Claims(*r)}
+	e := &cached{set: s.identity, user: strings.Clone(client.User), groups: client.Groups, claimed: s.Claims(*r)}
 	e.resource = Resource{Type: r.Type, Name: strings.Clone(r.Name), Unnamed: r.Unnamed} // the name may be in a request's memory
 	s.decideAll(client, *r, &e.verdicts)
 	free.Store(e)

@@ -7,7 +7,8 @@ import (
 
 // Client is who makes a request.
 type Client struct {
-	User string
+	User   string
+	Groups Groups
 	// Address is zero if it is unknown. Only bindings for all hosts then allow, and the denies of every host apply.
 	Address netip.Addr
 	// AnyHost ignores Address and asks whether some host could be allowed: the allows of every host apply, and only denies for all hosts.
@@ -50,10 +51,10 @@ func (s *Set) decideAll(c *Client, r Resource, v *verdicts) {
 		}
 	}
 	if !r.Unnamed {
-		s.visitUser(c.User, r, consider)
+		s.visitClient(c, r, consider)
 		return
 	}
-	for e := range s.ofUser(c.User, r.Type) {
+	for e := range s.ofClient(c, r.Type) {
 		if e.Permission == Deny || e.isWildcard() {
 			consider(e)
 		}
@@ -61,6 +62,18 @@ func (s *Set) decideAll(c *Client, r Resource, v *verdicts) {
 }
 
 func (e *entry) isWildcard() bool { return e.Pattern == Literal && e.Name == Wildcard }
+
+// visitClient is visitUser, and also visits the bindings of the client's groups.
+func (s *Set) visitClient(c *Client, r Resource, visit func(*entry)) {
+	s.visitUser(c.User, r, visit)
+	if s == nil || c.Groups.IsZero() {
+		return
+	}
+	s.ofGroups(c.Groups).visitCovering(key{kind: r.Type, name: r.Name}, (*key).compareResource, func(e *entry) bool {
+		visit(e)
+		return true
+	})
+}
 
 // visitUser visits the bindings of a user and of all users that cover a resource, for any host.
 func (s *Set) visitUser(user string, r Resource, visit func(*entry)) {
@@ -113,7 +126,7 @@ func (l list) visitCovering(k key, compare func(*key, key) int, visit func(*entr
 
 // AllowsByName reports whether a binding allows an operation on a resource other than by the wildcard. It ignores denies.
 func (s *Set) AllowsByName(c Client, op Operation, r Resource) (allowed bool) {
-	s.visitUser(c.User, r, func(e *entry) {
+	s.visitClient(&c, r, func(e *entry) {
 		allowed = allowed || e.Permission == Allow && !e.isWildcard() && e.decides(op) && c.matchesHost(e)
 	})
 	return allowed
@@ -164,8 +177,17 @@ func (s *Set) DeniesOnly(t ResourceType, name, other string) bool {
 }
 
 // KeepsDenies reports whether each deny binding that covers a name has a counterpart that covers another name, for at least the same users,
-// hosts and operations.
+// hosts and operations. That of a group's deny names the same group, or all users.
 func (s *Set) KeepsDenies(t ResourceType, name, other string) bool {
+	return s.keepsDenies(t, name, other, func(deny, e *entry) bool { return e.user == Wildcard || e.Principal == deny.Principal })
+}
+
+// KeepsUserDenies is KeepsDenies as releases without groups decide it: all principals that are not users count as one.
+func (s *Set) KeepsUserDenies(t ResourceType, name, other string) bool {
+	return s.keepsDenies(t, name, other, func(_, _ *entry) bool { return true })
+}
+
+func (s *Set) keepsDenies(t ResourceType, name, other string, includesPrincipal func(deny, e *entry) bool) bool {
 	kept := true
 	s.visitResource(Resource{Type: t, Name: name}, func(deny *entry) bool {
 		if !kept || deny.Covers(other) {
@@ -174,7 +196,7 @@ func (s *Set) KeepsDenies(t ResourceType, name, other string) bool {
 		if deny.Permission == Deny {
 			kept = false
 			s.visitUser(deny.user, Resource{Type: t, Name: other}, func(e *entry) {
-				kept = kept || e.Permission == Deny && e.decides(deny.Operation) && e.includesHosts(deny)
+				kept = kept || e.Permission == Deny && e.decides(deny.Operation) && e.includesHosts(deny) && includesPrincipal(deny, e)
 			})
 		}
 		return kept
@@ -186,13 +208,13 @@ func (e *entry) includesHosts(other *entry) bool {
 	return e.Host == Wildcard || e.Host == other.Host || e.hosts.Contains(other.hosts.Addr()) && e.hosts.Bits() <= other.hosts.Bits()
 }
 
-// ofUser iterates over the bindings of a user and of all users that have a resource type.
-func (s *Set) ofUser(user string, t ResourceType) iter.Seq[*entry] {
+// ofClient iterates over the bindings of a user, of all users and of the user's groups that have a resource type.
+func (s *Set) ofClient(c *Client, t ResourceType) iter.Seq[*entry] {
 	return func(yield func(*entry) bool) {
 		if s == nil {
 			return
 		}
-		for _, user := range [...]string{user, Wildcard} {
+		for _, user := range [...]string{c.User, Wildcard} {
 			first := key{user: user, kind: t}
 			for e := range s.byUser.from(s.byUser.search(func(e *entry) bool { return e.compare(first) >= 0 })) {
 				if e.user != user || e.kind != t {
@@ -203,18 +225,38 @@ func (s *Set) ofUser(user string, t ResourceType) iter.Seq[*entry] {
 				}
 			}
 		}
+		if c.Groups.IsZero() {
+			return
+		}
+		index := s.ofGroups(c.Groups)
+		for e := range index.from(index.search(func(e *entry) bool { return e.kind >= t })) {
+			if e.kind != t || !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+// Allows iterates over the allow bindings of a resource type that name a client's user, all users or one of its groups, for any host.
+func (s *Set) Allows(c Client, t ResourceType) iter.Seq[Binding] {
+	return func(yield func(Binding) bool) {
+		for e := range s.ofClient(&c, t) {
+			if e.Permission == Allow && !yield(e.Binding) {
+				return
+			}
+		}
 	}
 }
 
 // AllowsSome returns a binding that allows an operation on some resource of a type that no other binding denies, or nil.
 func (s *Set) AllowsSome(c Client, op Operation, t ResourceType) *Binding {
 	applies := func(e *entry, p Permission) bool { return e.Permission == p && e.decides(op) && c.matchesHost(e) }
-	for allow := range s.ofUser(c.User, t) {
+	for allow := range s.ofClient(&c, t) {
 		if !applies(allow, Allow) {
 			continue
 		}
 		denied := false
-		s.visitUser(c.User, Resource{Type: t, Name: allow.Name}, func(e *entry) {
+		s.visitClient(&c, Resource{Type: t, Name: allow.Name}, func(e *entry) {
 			// The deny of one name leaves the other names with that prefix allowed.
 			coversAll := e.isWildcard() || !allow.isWildcard() && (e.Pattern == Prefixed || allow.Pattern == Literal)
 			denied = denied || coversAll && applies(e, Deny)

@@ -12,6 +12,7 @@ import (
 type Set struct {
 	byResource list
 	byUser     list
+	byGroups   groupIndexes
 	count      int
 	// identity lets a [Cache] recognize the set without keeping it alive.
 	identity *byte
@@ -184,7 +185,11 @@ func (s *Set) With(bindings ...Binding) *Set {
 	if s == nil {
 		s = new(Set)
 	}
-	return &Set{s.byResource.with(added, compareByResource), s.byUser.with(added, compareByUser), s.count + len(added), new(byte)}
+	return newSet(s.byResource.with(added, compareByResource), s.byUser.with(added, compareByUser), s.count+len(added))
+}
+
+func newSet(byResource, byUser list, count int) *Set {
+	return &Set{byResource: byResource, byUser: byUser, count: count, identity: new(byte)}
 }
 
 // Without returns the set minus the bindings that any filter selects, and those bindings for each filter. A binding that several filters
@@ -208,5 +213,5 @@ func (s *Set) Without(filters ...Filter) (*Set, [][]Binding) {
 		return nil, selected
 	}
 	byResource, byUser := s.byResource.without(removed, compareByResource), s.byUser.without(removed, compareByUser)
-	return &Set{byResource, byUser, s.count - len(removed), new(byte)}, selected
+	return newSet(byResource, byUser, s.count-len(removed)), selected
 }

@@ -12,9 +12,12 @@ func (b Binding) Unmatchable() error {
 	if b.Type == Cluster {
 		operations = append(operations, Delete) // of any topic
 	}
+	kind, name, _ := strings.Cut(b.Principal, ":")
 	switch {
-	case !strings.HasPrefix(b.Principal, UserPrefix) || b.Principal == UserPrefix:
-		return fmt.Errorf("principal %q is no user: write %sNAME", b.Principal, UserPrefix)
+	case kind+":" != UserPrefix && kind+":" != GroupPrefix || name == "":
+		return fmt.Errorf("principal %q is no user or group: write %sNAME or %sNAME", b.Principal, UserPrefix, GroupPrefix)
+	case b.Principal == GroupPrefix+Wildcard:
+		return fmt.Errorf("principal %q matches nobody: name a group, or write %s* for everyone", b.Principal, UserPrefix)
 	case b.Host != Wildcard && !parseHost(b.Host).IsValid():
 		return fmt.Errorf("host %q is not an IP address, a CIDR range or *", b.Host)
 	case operations == nil:

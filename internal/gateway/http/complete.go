@@ -14,6 +14,11 @@ func (c *call) complete(view any) any {
 	case schema.Stats:
 		v.OpenFilesCount, v.OpenFilesLimit = c.g.cfg.Broker.OpenFiles()
 		return v
+	case schema.UserDetails:
+		if v.ID == c.who.User {
+			v.Groups = c.who.Groups.Names()
+		}
+		return v
 	case schema.Streams:
 		for i := range v {
 			v[i].Options.Derive(options.Stream())

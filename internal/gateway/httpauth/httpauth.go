@@ -4,7 +4,7 @@
 //   - [*broker.QuotaError], which also matches the next one;
 //   - [wire.ErrTransientNotAccepted] if this node cannot check the login;
 //   - [wire.ErrAccessTokenMissing] for a request without credentials of a scheme that the listener accepts;
-//   - [wire.ErrUnauthenticated] for all other refusals.
+//   - [wire.ErrUnauthenticated] for all other refusals, as a [*wire.Refusal] if the owner of an issuer's token may learn the cause.
 package httpauth
 
 import (
@@ -105,7 +105,7 @@ func (c *Conn) Identify(r *http.Request) (broker.Identity, error) {
 		return l.who, nil
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		return broker.Identity{}, wire.ErrTransientNotAccepted
-	case errors.Is(err, wire.ErrAccessTokenMissing):
+	case errors.Is(err, wire.ErrAccessTokenMissing), l.signed && errors.As(err, new(*wire.Refusal)):
 		return broker.Identity{}, err
 	default:
 		return broker.Identity{}, wire.ErrUnauthenticated

@@ -15,6 +15,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -42,6 +43,7 @@ var ErrKeysUnavailable = errors.New("the issuer's keys could not be fetched")
 // Users resolves the user that a token names. [broker.Broker] implements it.
 type Users interface {
 	ExternalIdentity(ctx context.Context, name string) (broker.Identity, error)
+	ProviderIdentity(ctx context.Context, name string, groups acl.Groups) (broker.Identity, error)
 	IdentityByName(name string) (who broker.Identity, found bool)
 	IdentityByID(id uint32) (who broker.Identity, reused bool)
 }
@@ -83,7 +85,8 @@ type Grant struct {
 
 // Verify checks a token. The first entry of the configuration that matches its issuer, its audience and its signature decides the user.
 // Concurrent callers share a fetch of keys, so ctx must not be that of one request. An error that wraps wire.ErrTransientNotAccepted
-// means that the user of a claim could not be created.
+// means that the user of a claim could not be created. A [*wire.Refusal] is returned only for a token with a valid signature, and its
+// reason is meant for the token's owner.
 func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 	var c jwt.RegisteredClaims
 	parsed, _, err := jwt.NewParser().ParseUnverified(token, &c)
@@ -144,11 +147,7 @@ func checkAudience(entry *config.TrustedIssuer, claims jwt.MapClaims) error {
 func (v *Verifier) identify(ctx context.Context, entry *config.TrustedIssuer, claims jwt.MapClaims) (broker.Identity, error) {
 	switch {
 	case entry.UsernameClaim != "":
-		name, _ := claims[entry.UsernameClaim].(string)
-		if name == "" {
-			return broker.Identity{}, fmt.Errorf("the claim %q is missing, empty or not a string", entry.UsernameClaim)
-		}
-		return v.users.ExternalIdentity(ctx, entry.UsernamePrefix+name)
+		return v.identifyByClaim(ctx, entry, claims)
 	case entry.Username != "":
 		who, found := v.users.IdentityByName(entry.Username)
 		if !found || who.User == metadata.RootUser {

@@ -81,14 +81,19 @@ func (c *conn) loginBearer(message []byte) (reply []byte, done bool, err error) 
 
 func (c *conn) verifyBearer(user, token string) error {
 	transient := false
+	var refusal *wire.Refusal
 	err := c.client.LoginVerified(user, func() (broker.Identity, error) {
 		grant, err := c.g.cfg.Issuers.Verify(c.g.ctx, token)
 		c.sessionEnd = time.Now().Add(min(time.Until(grant.Expires), maxSessionLifetime))
 		transient = errors.Is(err, issuer.ErrKeysUnavailable) || errors.Is(err, wire.ErrTransientNotAccepted)
+		refusal, _ = errors.AsType[*wire.Refusal](err)
 		return grant.Identity, err
 	})
 	if transient {
 		return wire.ErrTransientNotAccepted
+	}
+	if refusal != nil && errors.Is(err, wire.ErrUnauthenticated) {
+		return errorf(codeSASLAuthenticationFailed, "authentication failed: %s", refusal.Reason)
 	}
 	return err
 }

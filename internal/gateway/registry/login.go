@@ -41,6 +41,8 @@ func translateRefusal(w http.ResponseWriter, err error) error {
 		return schemas.Errorf(http.StatusTooManyRequests, "%v", err)
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		return errors.New("this node cannot check the login: it is starting, overloaded, or cut off from the quorum")
+	case errors.As(err, new(*wire.Refusal)):
+		return schemas.Errorf(http.StatusUnauthorized, "authentication failed: %v", err)
 	default:
 		return schemas.Errorf(http.StatusUnauthorized, "authentication failed: send a valid user name and password, or a bearer token")
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -31,6 +32,8 @@ type Identity struct {
 	// Delegated is set if the login is anonymous, or used a certificate or an issuer's token. It cannot create access tokens, which would
 	// outlive it.
 	Delegated bool
+	// Groups are those of an issuer's token; zero if the issuer has no groups_claim.
+	Groups acl.Groups
 }
 
 func identityOf(user *metadata.User, token string) Identity {

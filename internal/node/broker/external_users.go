@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/audit"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/base/clock"
+	"github.com/whippetmq/whippet/internal/protocol/command"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -47,6 +49,32 @@ func (b *Broker) ExternalIdentity(ctx context.Context, name string) (Identity, e
 		return Identity{}, errRootPrincipal
 	}
 	who.Delegated = true
+	return who, nil
+}
+
+// ProviderIdentity is ExternalIdentity for an issuer that logs in people or names their groups. It refuses a user that has credentials of
+// its own: the account may be somebody else's, and a login with those credentials would escape the denies of the groups.
+func (b *Broker) ProviderIdentity(ctx context.Context, name string, groups acl.Groups) (Identity, error) {
+	cat := b.cfg.Metadata.Catalog()
+	switch {
+	case !cat.Bootstrapped() || !cat.Supports(metadata.KafkaTopics): // a new cluster is about to get its version
+		return Identity{}, fmt.Errorf("the cluster is starting, or has nodes of an old release: %w", wire.ErrTransientNotAccepted)
+	case !groups.IsZero() && !cat.Supports(metadata.GroupACLs):
+		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "a login through an issuer with groups_claim %s", metadata.NeedsUpgrade)
+	}
+	who, err := b.ExternalIdentity(ctx, name)
+	if errors.Is(err, errRootPrincipal) {
+		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "the name %q belongs to the root user: set the issuer's username_prefix", name)
+	}
+	if err != nil {
+		return Identity{}, err
+	}
+	user := b.user(who)
+	if user != nil && (user.PasswordHash != "" || len(user.Tokens(b.cfg.Clock.Now())) > 0) {
+		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "the name %q belongs to a local user, who has a password, "+
+			"a SCRAM credential or an access token: delete or rename that user, or set the issuer's username_prefix", name)
+	}
+	who.Groups = groups
 	return who, nil
 }
 

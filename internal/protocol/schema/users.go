@@ -42,11 +42,13 @@ func (u Users) Reply() wire.Reply { return &wire.Users{Users: each(u, (*User).wi
 type UserDetails struct {
 	User
 	Permissions *Permissions `json:"permissions"`
+	// Groups are those of the request's token, if it asks for its own user.
+	Groups []string `json:"groups,omitempty"`
 }
 
 // UserDetailsOf returns the JSON form of a reply.
 func UserDetailsOf(u *wire.UserDetails) UserDetails {
-	return UserDetails{userOf(&u.User), PermissionsOf(u.Permissions)}
+	return UserDetails{User: userOf(&u.User), Permissions: PermissionsOf(u.Permissions)}
 }
 
 // Reply converts it back to the protocol's reply.

@@ -334,6 +334,10 @@ const (
 	// A queue's progress can have a timetable, and its scheduled messages can be listed and canceled. An older node knows neither the
 	// outcomes nor the queries.
 	ScheduledMessages Feature = 15
+
+	// ACLs match the groups of a token. An older node knows neither the entries and calls that carry them, nor the marks on the sessions,
+	// queues and group members of such logins. It would also take the deny of any group for that of another when a topic is renamed.
+	GroupACLs Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

@@ -1,0 +1,96 @@
+package acl
+
+import (
+	"iter"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+)
+
+const (
+	// maxIndexBytes bounds the memory of a set's groupIndexes.
+	maxIndexBytes = 32 << 20
+	// indexOverhead is the approximate size of an empty index.
+	indexOverhead = 256
+)
+
+// groupIndexes caches, for each combination of groups that has made a request, the bindings of a set that apply to it. A decision then
+// needs one more search, however many groups the client has. When the cache is full, it starts over.
+type groupIndexes struct {
+	lists sync.Map // from Groups to list
+	bytes atomic.Int64
+}
+
+// ofGroups returns the bindings of some groups, sorted by resource.
+func (s *Set) ofGroups(g Groups) list {
+	if cached, found := s.byGroups.lists.Load(g); found {
+		return cached.(list)
+	}
+	entries := s.collectGroups(g)
+	size := int64(indexOverhead + len(g.Encode()) + 8*cap(entries))
+	if s.byGroups.bytes.Add(size) > maxIndexBytes {
+		s.byGroups.lists.Clear()
+		s.byGroups.bytes.Store(size)
+	}
+	index := list(slices.Collect(slices.Chunk(entries, chunkSize)))
+	s.byGroups.lists.Store(g, index)
+	return index
+}
+
+// collectGroups keeps only the first of the bindings that differ in nothing but their group.
+func (s *Set) collectGroups(g Groups) (entries []*entry) {
+	member := map[string]bool{}
+	for _, name := range g.Names() {
+		member[name] = true
+	}
+	seen := map[Filter]bool{}
+	for name, e := range s.groupEntries() {
+		if !member[name] {
+			continue
+		}
+		rule := e.Filter()
+		rule.Principal = ""
+		if !seen[rule] {
+			seen[rule] = true
+			entries = append(entries, e)
+		}
+	}
+	return entries
+}
+
+// groupEntries iterates over the bindings that can match a group, with its name, in order of their resources.
+func (s *Set) groupEntries() iter.Seq2[string, *entry] {
+	return func(yield func(string, *entry) bool) {
+		if s == nil {
+			return
+		}
+		for e := range s.byUser.from(position{}) { // those without a user come first
+			if e.user != "" {
+				return
+			}
+			name, isGroup := strings.CutPrefix(e.Principal, GroupPrefix)
+			if isGroup && name != Wildcard && !yield(name, e) {
+				return
+			}
+		}
+	}
+}
+
+// GroupsWith returns, each as a set of its own, the groups that have a binding with a permission for an operation on a resource.
+func (s *Set) GroupsWith(p Permission, op Operation, r Resource) (groups []Groups) {
+	seen := map[string]bool{}
+	s.visitResource(r, func(e *entry) bool {
+		name, isGroup := strings.CutPrefix(e.Principal, GroupPrefix)
+		if !isGroup || name == Wildcard || seen[name] || e.Permission != p || !e.decides(op) {
+			return true
+		}
+		seen[name] = true
+		g, err := NewGroups(name)
+		if err == nil { // otherwise no token can name it
+			groups = append(groups, g)
+		}
+		return true
+	})
+	return groups
+}

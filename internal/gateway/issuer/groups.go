@@ -1,0 +1,79 @@
+package issuer
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/node/broker"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/wire"
+)
+
+// identifyByClaim returns the user that a token names, with its groups.
+func (v *Verifier) identifyByClaim(ctx context.Context, entry *config.TrustedIssuer, claims jwt.MapClaims) (broker.Identity, error) {
+	name, _ := claims[entry.UsernameClaim].(string)
+	if name == "" {
+		return broker.Identity{}, refusef("the claim %q is missing, empty or not a string", entry.UsernameClaim)
+	}
+	name = entry.UsernamePrefix + name
+	if entry.ClientID == "" && entry.GroupsClaim == "" {
+		return v.users.ExternalIdentity(ctx, name)
+	}
+	groups, err := readGroups(entry.GroupsClaim, claims)
+	if err != nil {
+		return broker.Identity{}, err
+	}
+	return v.users.ProviderIdentity(ctx, name, groups)
+}
+
+// readGroups returns all groups of a token or an error, because a missing group could lift a deny. Without a claim's name, they are zero.
+func readGroups(claim string, claims jwt.MapClaims) (acl.Groups, error) {
+	if claim == "" {
+		return acl.Groups{}, nil
+	}
+	reference := groupReference(claim, claims)
+	if reference != "" {
+		return acl.Groups{}, refusef("the token only refers to the user's groups (%s), as providers do when there are too many: "+
+			"have the provider list fewer groups in the claim %q", reference, claim)
+	}
+	values, isList := claims[claim].([]any)
+	if !isList && claims[claim] != nil {
+		return acl.Groups{}, refusef("the claim %q is not an array of strings", claim)
+	}
+	var names []string
+	for _, value := range values {
+		name, isText := value.(string)
+		if !isText {
+			return acl.Groups{}, refusef("the claim %q is not an array of strings", claim)
+		}
+		names = append(names, name)
+	}
+	groups, err := acl.NewGroups(names...)
+	if err != nil {
+		return acl.Groups{}, refusef("the claim %q: %v", claim, err)
+	}
+	return groups, nil
+}
+
+// groupReference names the claim that stands in for the groups, if there is one. Entra ID refers to "groups" even if it would have listed
+// them as roles.
+func groupReference(claim string, claims jwt.MapClaims) string {
+	distributed, _ := claims["_claim_names"].(map[string]any)
+	switch {
+	case distributed[claim] != nil, distributed["groups"] != nil:
+		return "_claim_names"
+	case distributed == nil && claims["_claim_sources"] != nil:
+		return "_claim_sources"
+	case claims["hasgroups"] != nil && fmt.Sprint(claims["hasgroups"]) != "false":
+		return "hasgroups"
+	}
+	return ""
+}
+
+func refusef(format string, args ...any) error {
+	return command.Refusef(wire.ErrUnauthenticated, format, args...)
+}
