@@ -10,16 +10,18 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 	"github.com/whippetmq/whippet/internal/gateway"
 	"github.com/whippetmq/whippet/internal/gateway/http"
+	"github.com/whippetmq/whippet/internal/gateway/issuer"
+	"github.com/whippetmq/whippet/internal/gateway/sso"
 )
 
 // serveWeb starts the HTTP API and the schema registry, which share a certificate.
-func (s *Server) serveWeb(limits *gateway.Limits, release string) error {
+func (s *Server) serveWeb(limits *gateway.Limits, release string, dial issuer.Dialer) error {
 	if s.ports.http == nil && s.ports.registry == nil {
 		return nil
 	}
 	secure, err := s.tlsOf("http.tls", s.cfg.HTTP.TLS)
 	if err == nil && s.ports.http != nil {
-		err = s.serveHTTP(s.ports.http, secure, release)
+		err = s.serveHTTP(s.ports.http, secure, release, dial)
 	}
 	if err == nil && s.ports.registry != nil {
 		s.serveRegistry(limits, s.hasher.Queue().LimitHandshakes(secure))
@@ -28,7 +30,7 @@ func (s *Server) serveWeb(limits *gateway.Limits, release string) error {
 }
 
 // serveHTTP takes the listener over.
-func (s *Server) serveHTTP(ln net.Listener, secure *tls.Config, release string) (err error) {
+func (s *Server) serveHTTP(ln net.Listener, secure *tls.Config, release string, dial issuer.Dialer) (err error) {
 	c := s.cfg
 	if j := c.HTTP.JWT; j.EncodingSecret != "" && j.DecodingSecret != "" && j.EncodingSecret != j.DecodingSecret {
 		s.log.Warn("http.jwt.encoding_secret and http.jwt.decoding_secret differ: this node will reject its own tokens")
@@ -40,6 +42,7 @@ func (s *Server) serveHTTP(ln net.Listener, secure *tls.Config, release string) 
 		Logger: s.log, Memory: s.memory, TLS: secure, NodeName: s.mesh.Name(s.self), Release: release,
 		Roster: s.roster, Issuers: s.issuers, SchemaRegistry: c.SchemaRegistry, BuiltInRegistry: s.registryReader(),
 		MaxConnections: maxConnections(c.Bus.MaxConnections), FirstRequestTimeout: c.Bus.HandshakeGrace, Probers: probers,
+		Providers: sso.New(sso.Config{Entries: c.HTTP.JWT.TrustedIssuers, Broker: s.broker, Issuers: s.issuers, Dial: dial, Logger: s.log}),
 	})
 	if err == nil && s.logs != nil && s.logs.telemetry != nil {
 		s.figures = s.logs.telemetry.Gather(s.http.Metrics())

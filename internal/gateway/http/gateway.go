@@ -21,6 +21,7 @@ import (
 	"github.com/whippetmq/whippet/internal/gateway/httpauth"
 	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/gateway/schemaregistry"
+	"github.com/whippetmq/whippet/internal/gateway/sso"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
@@ -46,6 +47,8 @@ type Config struct {
 	TLS    *tls.Config // nil = plain
 	// Issuers verifies the tokens of trusted issuers.
 	Issuers *issuer.Verifier
+	// Providers are the issuers through which the console logs users in.
+	Providers []*sso.Provider
 	// SchemaRegistry is not used if it has no URL.
 	SchemaRegistry config.SchemaRegistry
 	// BuiltInRegistry, if not nil, is used in that case.

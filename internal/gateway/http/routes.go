@@ -72,6 +72,11 @@ var routes = []route{
 	{"POST /users/refresh-token", refresh, true},
 	{"DELETE /users/logout", logout, true}, // authenticates the caller itself
 	{"POST /personal-access-tokens/login", loginWithToken, true},
+	{"GET /sso", listProviders, true},
+	{"POST /sso/{provider}/begin", withProvider(beginProviderLogin, "console_url"), true},
+	{"POST /sso/{provider}/finish", withProvider(finishProviderLogin, "flow", "response"), true},
+	{"POST /sso/{provider}/renew", withProvider(renewProviderLogin, "session"), true},
+	{"POST /sso/{provider}/logout", withProvider(endProviderLogin, "session"), true},
 	{"GET /users", listUsers, false},
 	{"POST /users", create(createUser, schema.UserDetailsOf), false},
 	{"GET /users/{user_id}", read(func(c *call) *wire.GetUser { return &wire.GetUser{User: c.user()} }, schema.UserDetailsOf), false},

@@ -17,7 +17,7 @@ const operationsOf = {
 // label turns DESCRIBE_CONFIGS into "Describe configs".
 const label = (value) => value[0] + value.slice(1).toLowerCase().replaceAll('_', ' ').replace(/ id$/, ' ID');
 const choices = (values) => values.map((value) => [value, label(value)]);
-const principalOf = (user) => (user.startsWith('User:') ? user : `User:${user}`);
+const principalOf = (user) => (/^(User|Group):/.test(user) ? user : `User:${user}`);
 const permissionBadge = (acl) => badge(acl.permission === 'DENY' ? 'bad' : 'good', label(acl.permission));
 
 function resourceOf(acl) {
@@ -48,7 +48,7 @@ function add(reload) {
   dialog({
     title: 'New ACL', action: 'Add ACL', words: 'A deny overrides other ACLs and permissions, on every protocol.',
     fields: [
-      field({ name: 'user', title: 'User', required: true, help: 'A name, or * for every user. The user need not exist yet.' }),
+      field({ name: 'user', title: 'User', required: true, help: 'A name, * for every user, or Group:NAME for a group of the login provider. The user need not exist yet.' }),
       field({ name: 'permission', title: 'Permission', options: choices(['ALLOW', 'DENY']) }),
       resourceFields('A Kafka name, or * for all.', offer, field({ name: 'pattern_type', title: 'Pattern', options: choices(['LITERAL', 'PREFIXED']) })),
       h('div', { class: 'permissions' }, operations),

@@ -1,6 +1,7 @@
 // Requests to the node that this page came from, or to another one of the cluster while that one does not answer.
 
 import * as session from './session.js';
+import { renewIfDue, renewNow } from './sso_renewal.js';
 import { Slow, transfer } from './transfer.js';
 
 export { user } from './session.js';
@@ -24,7 +25,22 @@ let places = [home];
 let current = 0;
 let allowed = null; // the hosts of the nodes when the page was loaded
 
+// A provider's session is renewed when it is due, or when a node rejects its token. The renewal decides whether the session has ended.
 async function ask(place, method, path, body, limit, as = session.current()) {
+  if (!as?.provider) return send(place, method, path, body, limit, as);
+  const post = (route, step) => send(place, 'POST', route, step, 15000, null);
+  const used = await renewIfDue(as, post);
+  try {
+    return await send(place, method, path, body, limit, used);
+  } catch (error) {
+    if (error.status !== 401 || !used) throw error;
+    const renewed = await renewNow(used, post);
+    if (!renewed || renewed.token === used.token) throw error;
+    return send(place, method, path, body, limit, renewed);
+  }
+}
+
+async function send(place, method, path, body, limit, as) {
   const headers = {};
   if (as) headers.Authorization = `Bearer ${as.token}`;
   if (body !== undefined) headers['Content-Type'] = 'application/json';
@@ -32,7 +48,7 @@ async function ask(place, method, path, body, limit, as = session.current()) {
   const json = answer.headers.get('Content-Type')?.startsWith('application/json');
   if (answer.ok) return json ? JSON.parse(text) : text;
   const told = json ? JSON.parse(text) : { reason: text };
-  if (answer.status === 401 && as && told.code !== 'invalid_credentials') session.expire(as);
+  if (answer.status === 401 && as && !as.provider && told.code !== 'invalid_credentials') session.expire(as);
   throw new Refusal(answer.status, told.code, told.reason, told.field);
 }
 
@@ -87,7 +103,7 @@ export const elsewhere = () => (places[current] === home ? null : places[current
 // comeHome goes back to the node of this page when it can answer again.
 export async function comeHome() {
   if (places[current] === home) return;
-  await ask(home, 'GET', 'readyz', undefined, 1000).then(() => { current = 0; }, () => {});
+  await ask(home, 'GET', 'readyz', undefined, 1000, null).then(() => { current = 0; }, () => {});
 }
 
 // outdated reports whether a node has joined since this page was loaded. The page's security policy does not let it fail over to that node.
@@ -129,5 +145,5 @@ export function logOut() {
 // refresh renews the token for all tabs. Two tabs may do so at once, since a renewal leaves the old token valid.
 export async function refresh() {
   const used = session.current();
-  if (used && Date.now() >= used.renew) session.renew(used, await change('POST', 'users/refresh-token', { token: used.token }));
+  if (used && !used.provider && Date.now() >= used.renew) session.renew(used, await change('POST', 'users/refresh-token', { token: used.token }));
 }

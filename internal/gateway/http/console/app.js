@@ -6,7 +6,7 @@ import { forgetAllowed, ifAllowed, refreshAllowed } from './allowed.js';
 import * as api from './api.js';
 import { connectionsPage } from './connections.js';
 import { h, name, text } from './dom.js';
-import { field, form } from './form.js';
+import { field, form, sentence, tell } from './form.js';
 import { consumerPage } from './group.js';
 import { groups } from './groups.js';
 import { kafkaGroupPage } from './kafka_group.js';
@@ -19,6 +19,7 @@ import { queuePage, queuesPage } from './queues.js';
 import { quotasPage } from './quotas.js';
 import { schemas, schemasLink } from './schemas.js';
 import * as session from './session.js';
+import * as sso from './sso.js';
 import { stream } from './stream.js';
 import { topic } from './topic.js';
 import { topicsPage } from './topics.js';
@@ -137,6 +138,7 @@ document.addEventListener('keydown', closeMenu);
 
 function enter() {
   const who = api.user();
+  const own = who.external ? sso.ownGroups() : null;
   document.body.replaceChildren(
     h('a', { class: 'skip', href: '#main', onclick: (event) => { event.preventDefault(); main.querySelector('h1').focus(); } }, 'Skip to content'),
     h('header', { class: 'bar' }, brand(), pagesToggle,
@@ -146,15 +148,19 @@ function enter() {
         ifAllowed('read_servers', navLink('connections', 'Connections')), schemasLink(), ifAllowed('read_users', navLink('users', 'Users')),
         ifAllowed('read_users', navLink('acls', 'ACLs')), ifAllowed('read_quotas', navLink('quotas', 'Quotas'))),
       from,
-      h('details', { class: 'me' }, h('summary', null, name(who.name)), h('div', null, themes,
-        h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),
-        h('button', { type: 'button', onclick: api.logOut }, 'Log out')))),
+      h('details', { class: 'me', ontoggle: ({ target }) => target.open && own?.load() }, h('summary', null, name(who.name)), h('div', null, own?.element, themes,
+        !who.external && h('button', { type: 'button', onclick: () => password({ id: 'me', username: who.name }) }, 'Change password'),
+        h('button', { type: 'button', onclick: who.external ? () => sso.logOut(reportLogout) : api.logOut }, 'Log out')))),
     offline, slow, main);
   unwatch = watch(show);
   window.addEventListener('hashchange', route);
   route();
   start();
   api.resume().catch(() => {}); // an ended session reports itself
+}
+
+function reportLogout(words) {
+  if (!api.user()) greet(words);
 }
 
 // leave discards all that the previous user has loaded.
@@ -188,15 +194,27 @@ function greet(words) {
     place.querySelector('input').focus();
   }
 
-  document.body.replaceChildren(h('main', { class: 'greeting' }, h('h1', null, h('span', { class: 'brand' }, 'Whippet')), words && h('p', { role: 'status' }, words), place, themes));
+  document.body.replaceChildren(h('main', { class: 'greeting' }, h('h1', null, h('span', { class: 'brand' }, 'Whippet')), words && h('p', { role: 'status' }, words), sso.providerButtons(), place, themes));
   ask(false);
 }
 
 session.events.addEventListener('change', ({ detail: here }) => {
   leave();
   if (api.user()) enter();
-  else greet(!here && 'Your session has ended. Log in again to continue.');
+  else greet(!here && (session.ending() ?? 'Your session has ended. Log in again to continue.'));
 });
 
-if (api.user()) enter();
+// A failed login leaves the session of another tab as it is.
+function reportFailedLogin(error) {
+  if (api.user()) {
+    leave();
+    enter();
+    tell(sentence(error.message));
+  } else greet(`Login failed. ${sentence(error.message)}`);
+}
+
+if (sso.hasResponse()) {
+  document.body.replaceChildren(h('main', { class: 'greeting' }, h('p', { role: 'status' }, 'Logging in…')));
+  sso.finish().catch(reportFailedLogin);
+} else if (api.user()) enter();
 else greet();

@@ -50,6 +50,7 @@ export function users() {
     const managed = (element) => ifAllowed('manage_users', element);
     const secret = control('Password', password, 'Password of');
     if (user.id !== api.user()?.id) managed(secret);
+    else secret.hidden = Boolean(api.user().external);
     if (user.id === 0) return secret; // the root user, who may do everything
     return [
       control('Permissions', () => editPermissions(user).catch(report), 'Permissions of'), control('ACLs', showACLs, 'ACLs of'), secret,

@@ -1,0 +1,118 @@
+package http
+
+import (
+	"encoding/json"
+	"errors"
+	"net/http"
+
+	"github.com/whippetmq/whippet/internal/gateway/sso"
+)
+
+var errNoProvider = &problem{
+	http.StatusNotFound, "unknown_provider", "this node has no such login provider: check http.jwt.trusted_issuers on every node",
+}
+
+func listProviders(c *call) error {
+	type view struct {
+		ID   string `json:"id"`
+		Name string `json:"name"`
+	}
+	views := []view{}
+	for _, p := range c.g.cfg.Providers {
+		views = append(views, view{p.ID, p.Name})
+	}
+	return c.json(views)
+}
+
+// providerStep is the body of a step. Each step requires some of its fields.
+type providerStep struct {
+	ConsoleURL              string `json:"console_url"`
+	Flow, Response, Session string
+}
+
+// withProvider serves a step of a login through the provider of the path.
+func withProvider(serve func(*call, *sso.Provider, providerStep) error, required ...string) func(*call) error {
+	return func(c *call) error {
+		c.w.Header().Set("Cache-Control", "no-store")
+		var step providerStep
+		c.body(&step, required...)
+		if c.err != nil {
+			return c.err
+		}
+		for _, p := range c.g.cfg.Providers {
+			if p.ID == c.r.PathValue("provider") {
+				return providerProblem(serve(c, p, step))
+			}
+		}
+		return errNoProvider
+	}
+}
+
+func providerProblem(err error) error {
+	switch {
+	case isRefusedLogin(err):
+		return &problem{http.StatusBadRequest, "login_refused", err.Error()}
+	case errors.As(err, new(*sso.UnavailableError)):
+		return &problem{http.StatusServiceUnavailable, "provider_unavailable", err.Error()}
+	}
+	return err
+}
+
+func isRefusedLogin(err error) bool { return errors.As(err, new(*sso.RefusedError)) }
+
+func beginProviderLogin(c *call, p *sso.Provider, step providerStep) error {
+	address, flow, err := p.Begin(c.g.ctx, step.ConsoleURL)
+	if err != nil {
+		return err
+	}
+	return c.uncompressed(map[string]any{"authorization_url": address, "flow": flow})
+}
+
+func finishProviderLogin(c *call, p *sso.Provider, step providerStep) error {
+	return c.logInWithProvider(func() (sso.Login, error) { return p.Finish(c.g.ctx, step.Flow, step.Response) })
+}
+
+func renewProviderLogin(c *call, p *sso.Provider, step providerStep) error {
+	return c.logInWithProvider(func() (sso.Login, error) { return p.Renew(c.g.ctx, step.Session) })
+}
+
+// logInWithProvider audits and answers a step that gets tokens.
+func (c *call) logInWithProvider(step func() (sso.Login, error)) error {
+	conn := c.client.broker
+	err := conn.AdmitAnyone()
+	if err != nil {
+		return err
+	}
+	login, err := step()
+	if err == nil || isRefusedLogin(err) {
+		conn.RecordProviderLogin(login.Identity, err)
+		c.client.auth.Forget()
+	}
+	switch {
+	case err == nil:
+		return c.uncompressed(map[string]any{
+			"user_id": login.User, "username": login.Name, "access_token": login.AccessToken, "expires_in": int64(login.ExpiresIn.Seconds()),
+			"session": login.Session, "renewable": login.Renewable,
+		})
+	case login.Session != "" && !isRefusedLogin(err): // the retry needs the new refresh token
+		return c.uncompressed(map[string]any{"session": login.Session})
+	}
+	return err
+}
+
+func endProviderLogin(c *call, p *sso.Provider, step providerStep) error {
+	address, err := p.LogOut(c.g.ctx, step.Session)
+	if err != nil {
+		return err
+	}
+	return c.uncompressed(map[string]any{"logout_url": address})
+}
+
+// uncompressed answers with secrets, about which a compressed length would tell something.
+func (c *call) uncompressed(body map[string]any) error {
+	b, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	return c.raw(http.StatusOK, b)
+}

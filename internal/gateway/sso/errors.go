@@ -1,0 +1,59 @@
+package sso
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"golang.org/x/oauth2"
+)
+
+// RefusedError means that a step has failed for good. Its text is meant for the user.
+type RefusedError struct{ reason string }
+
+func (e *RefusedError) Error() string { return e.reason }
+
+func refusef(format string, a ...any) error { return &RefusedError{fmt.Sprintf(format, a...)} }
+
+// UnavailableError means that the provider has not answered, so that a retry may succeed. Its text is meant for the user.
+type UnavailableError struct{ reason string }
+
+func (e *UnavailableError) Error() string { return e.reason }
+
+// unavailable logs the cause, which may name internal addresses, and keeps it from the unauthenticated caller.
+func (p *Provider) unavailable(cause error) error {
+	p.outages.Log(p.cfg.Logger.Warn, "a request to the login provider failed", "issuer", p.entry.Issuer, "error", fmt.Sprintf("%.300v", cause))
+	return &UnavailableError{p.Name + " is unavailable: try again later. The node's log has the cause"}
+}
+
+// tokenError classifies the failure of a request to the token endpoint. Providers may repeat the request's secrets in their response.
+func (p *Provider) tokenError(err error, what string, secrets ...string) error {
+	response, ok := errors.AsType[*oauth2.RetrieveError](err)
+	if !ok {
+		return p.unavailable(errors.New(p.redact(err.Error(), secrets...)))
+	}
+	status := response.Response.StatusCode
+	temporary := response.ErrorCode == "temporarily_unavailable" || response.ErrorCode == "server_error"
+	if temporary || response.ErrorCode == "" || status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
+		return p.unavailable(fmt.Errorf("the token endpoint responded with status %d", status))
+	}
+	return p.refusedBy(what, p.redact(response.ErrorCode, secrets...), p.redact(response.ErrorDescription, secrets...))
+}
+
+// refusedBy reports an error response of the provider.
+func (p *Provider) refusedBy(what, code, description string) error {
+	if description == "" {
+		return refusef("%s refused %s: %.50q", p.Name, what, code)
+	}
+	return refusef("%s refused %s: %.50q, %.300q", p.Name, what, code, description)
+}
+
+func (p *Provider) redact(text string, secrets ...string) string {
+	for _, secret := range append(secrets, p.entry.ClientSecret) {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, "******")
+		}
+	}
+	return text
+}
