@@ -390,6 +390,89 @@ paths:
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/Identity"}}}}
         default: {$ref: "#/components/responses/Error"}
+  /sso:
+    get:
+      summary: List the OpenID Connect providers through which the console logs users in. No bearer token required.
+      description: >-
+        Any node serves any step of such a login. A step fails with the code `login_refused` (400), which is final, with
+        `unknown_provider` (404), or with `provider_unavailable` (503), which is worth a retry.
+      security: []
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema: {type: array, items: {type: object, required: [id, name], properties: {id: {type: string}, name: {type: string}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /sso/{provider}/begin:
+    parameters: [{$ref: "#/components/parameters/Provider"}]
+    post:
+      summary: Begin a login through a provider. It must be finished within 10 minutes.
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [console_url]
+              properties: {console_url: {type: string, description: "The console's address in the browser, which must be `redirect_url`"}}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [authorization_url, flow]
+                properties:
+                  authorization_url: {type: string, description: Where the user logs in}
+                  flow: {type: string, description: The encrypted state of this attempt. Keep it secret}
+        default: {$ref: "#/components/responses/Error"}
+  /sso/{provider}/finish:
+    parameters: [{$ref: "#/components/parameters/Provider"}]
+    post:
+      summary: Exchange the provider's response for its access token.
+      security: []
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [flow, response]
+              properties:
+                flow: {type: string}
+                response: {type: string, description: "The query with which the provider has returned the browser, without `?`"}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ProviderLogin"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /sso/{provider}/renew:
+    parameters: [{$ref: "#/components/parameters/Provider"}]
+    post:
+      summary: Get a new access token from the provider. Use each session only once.
+      description: A response with nothing but `session` means that the new token could not be verified yet. Retry with that session.
+      security: []
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ProviderSession"}}}}
+      responses:
+        "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/ProviderLogin"}}}}
+        default: {$ref: "#/components/responses/Error"}
+  /sso/{provider}/logout:
+    parameters: [{$ref: "#/components/parameters/Provider"}]
+    post:
+      summary: Revoke the session at the provider, if it supports that. The access token remains valid until it expires.
+      security: []
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ProviderSession"}}}}
+      responses:
+        "200":
+          description: Success
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [logout_url]
+                properties: {logout_url: {type: string, description: Where the browser logs out of the provider. Empty if there is none}}
+        default: {$ref: "#/components/responses/Error"}
   /users:
     get:
       summary: List users.
@@ -1307,6 +1390,7 @@ components:
   securitySchemes:
     bearer: {type: http, scheme: bearer, description: "A token returned by a login, or a personal access token"}
   parameters:
+    Provider: {name: provider, in: path, required: true, description: An id from `GET /sso`, schema: {type: string}}
     Context:
       name: context
       in: query
@@ -1320,6 +1404,17 @@ components:
   responses:
     Error: {description: The request failed, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}, text/plain: {schema: {type: string}}}}
   schemas:
+    ProviderSession: {type: object, required: [session], properties: {session: {type: string}}}
+    ProviderLogin:
+      type: object
+      required: [session]
+      properties:
+        session: {type: string, description: The encrypted refresh token. It is valid for 24 hours at most}
+        access_token: {type: string, description: The provider's bearer token}
+        expires_in: {type: integer, description: Seconds until the access token expires}
+        renewable: {type: boolean, description: Whether the provider has issued a refresh token}
+        user_id: {type: integer}
+        username: {type: string}
     Time: {type: integer, minimum: 0, description: Microseconds since the Unix epoch}
     Size: {type: string, description: 'Bytes with a unit, such as "1.5 MB"', pattern: '^[0-9]+(\.[0-9]{1,3})? ([KMGTPE]i?)?B$'}
     DurationInput:

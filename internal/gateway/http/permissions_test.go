@@ -49,6 +49,11 @@ func TestEveryRouteWithoutPermissions(t *testing.T) {
 		{"GET /servingz", "", "", 200},
 		{"POST /users/login", "", `{"username":"alice","password":"password"}`, 200},
 		{"POST /users/refresh-token", "", fmt.Sprintf(`{"token":%q}`, alice.token), 200},
+		{"GET /sso", "", "", 200},
+		{"POST /sso/{provider}/begin", "", `{"console_url":""}`, 404},
+		{"POST /sso/{provider}/finish", "", `{"flow":"","response":""}`, 404},
+		{"POST /sso/{provider}/renew", "", `{"session":""}`, 404},
+		{"POST /sso/{provider}/logout", "", `{"session":""}`, 404},
 		{"POST /personal-access-tokens/login", "", fmt.Sprintf(`{"token":%q}`, token), 200},
 	}
 	protected := []row{

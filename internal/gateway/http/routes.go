@@ -73,9 +73,9 @@ var routes = []route{
 	{"DELETE /users/logout", logout, true}, // authenticates the caller itself
 	{"POST /personal-access-tokens/login", loginWithToken, true},
 	{"GET /sso", listProviders, true},
-	{"POST /sso/{provider}/begin", withProvider(beginProviderLogin, "console_url"), true},
-	{"POST /sso/{provider}/finish", withProvider(finishProviderLogin, "flow", "response"), true},
-	{"POST /sso/{provider}/renew", withProvider(renewProviderLogin, "session"), true},
+	{"POST /sso/{provider}/begin", onCurrentNode(withProvider(beginProviderLogin, "console_url")), true},
+	{"POST /sso/{provider}/finish", onCurrentNode(withProvider(finishProviderLogin, "flow", "response")), true},
+	{"POST /sso/{provider}/renew", onCurrentNode(withProvider(renewProviderLogin, "session")), true},
 	{"POST /sso/{provider}/logout", withProvider(endProviderLogin, "session"), true},
 	{"GET /users", listUsers, false},
 	{"POST /users", create(createUser, schema.UserDetailsOf), false},

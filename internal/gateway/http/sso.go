@@ -48,6 +48,17 @@ func withProvider(serve func(*call, *sso.Provider, providerStep) error, required
 	}
 }
 
+// onCurrentNode keeps a node that may have missed a change of the users from spending a code or a refresh token.
+func onCurrentNode(serve func(*call) error) func(*call) error {
+	return func(c *call) error {
+		err := c.client.broker.AdmitAnyone()
+		if err != nil {
+			return err
+		}
+		return serve(c)
+	}
+}
+
 func providerProblem(err error) error {
 	switch {
 	case isRefusedLogin(err):
@@ -78,14 +89,9 @@ func renewProviderLogin(c *call, p *sso.Provider, step providerStep) error {
 
 // logInWithProvider audits and answers a step that gets tokens.
 func (c *call) logInWithProvider(step func() (sso.Login, error)) error {
-	conn := c.client.broker
-	err := conn.AdmitAnyone()
-	if err != nil {
-		return err
-	}
 	login, err := step()
 	if err == nil || isRefusedLogin(err) {
-		conn.RecordProviderLogin(login.Identity, err)
+		c.client.broker.RecordProviderLogin(login.Identity, err)
 		c.client.auth.Forget()
 	}
 	switch {

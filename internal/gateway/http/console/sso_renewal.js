@@ -38,9 +38,10 @@ async function attempt(used, post) {
     const kept = session.update(used, login.access_token ? session.providerTokenOf(login) : { sealed: login.session, tried: Date.now() });
     if (!kept) await post(`${path}/logout`, { session: login.session }); // the user has logged out meanwhile
   } catch (error) {
-    const expired = Date.now() >= used.expires && ['provider_unavailable', 'unknown_provider'].includes(error.code);
-    if (error.code === 'login_refused' || expired) session.expire(used, `Your session has ended. ${sentence(error.message)}`);
-    else session.update(used, { tried: Date.now() });
+    const outage = ['provider_unavailable', 'unknown_provider'].includes(error.code);
+    if (error.code === 'login_refused' || (outage && Date.now() >= used.expires)) {
+      session.expire(used, `Your session has ended. ${sentence(error.message)}`);
+    } else if (outage) session.update(used, { tried: Date.now() }); // after a node's own failure, the next node is tried without a pause
   }
 }
 
