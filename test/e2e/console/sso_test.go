@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -152,7 +153,9 @@ func TestLoginThroughAProvider(t *testing.T) {
 		tab.sound()
 	}
 	for _, node := range r.cluster.Nodes() {
-		if slices.ContainsFunc(r.issuer.Secrets(), func(secret string) bool { return strings.Contains(node.Log(), secret) }) {
+		text, err := os.ReadFile(node.Log())
+		p.check(err)
+		if slices.ContainsFunc(r.issuer.Secrets(), func(secret string) bool { return strings.Contains(string(text), secret) }) {
 			t.Errorf("the log of %s has a secret", node.Name())
 		}
 	}

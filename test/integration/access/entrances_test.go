@@ -40,6 +40,9 @@ var openEntrances = map[string]string{
 	"GET /healthz":         "a restart would not help",
 	"GET /metrics":         "it reports the fault to monitoring",
 	"DELETE /users/logout": "it only gives up access",
+
+	"GET /sso":                    "it needs no login",
+	"POST /sso/{provider}/logout": "it only gives up access",
 }
 
 // entrance is a request whose connection has logged in before the fault.
