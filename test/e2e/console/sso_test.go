@@ -70,12 +70,12 @@ func (p *page) logInWithAcme(account string) {
 	p.wait(`document.querySelector('.me summary').textContent === ` + quote("sso:"+account))
 }
 
-const storedSession = `JSON.parse(localStorage.getItem('whippet-session:/ui/'))`
+const storedSession = `JSON.parse(localStorage.getItem('whippet-session:/'))`
 
 // changeSession edits the stored session, as the passing of time would.
 func (p *page) changeSession(fields string) {
 	p.t.Helper()
-	p.check(p.eval(`localStorage.setItem('whippet-session:/ui/', JSON.stringify({...`+storedSession+`, tried: Math.random(), `+fields+`}))`, nil))
+	p.check(p.eval(`localStorage.setItem('whippet-session:/', JSON.stringify({...`+storedSession+`, tried: Math.random(), `+fields+`}))`, nil))
 }
 
 // renewAfter changes the session, and waits for a new token.
