@@ -3,12 +3,9 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
-	"fmt"
 	"net"
 
 	"github.com/whippetmq/whippet/internal/base/dial"
-	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/protocol/carrier"
 	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
 	"github.com/whippetmq/whippet/wire"
@@ -143,32 +140,5 @@ func (o *Options) dialer() Dialer {
 
 // config builds the TLS configuration for an address.
 func (o *TLSOptions) config(address string) (*tls.Config, error) {
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if o.Config != nil {
-		cfg = o.Config.Clone()
-	}
-	if o.Domain != "" {
-		cfg.ServerName = o.Domain
-	}
-	if cfg.ServerName == "" {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			return nil, fmt.Errorf("tls server name from %q: %w: %w", address, wire.ErrInvalidTlsDomain, err)
-		}
-		cfg.ServerName = host
-	}
-	if o.CAFile != "" {
-		pem, err := textfile.Read(o.CAFile)
-		if err != nil {
-			return nil, fmt.Errorf("tls roots: %w: %w", wire.ErrInvalidTlsCertificatePath, err)
-		}
-		cfg.RootCAs = x509.NewCertPool()
-		if !cfg.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("tls roots of %s: %w", o.CAFile, wire.ErrInvalidTlsCertificate)
-		}
-	}
-	if o.InsecureSkipVerify {
-		cfg.InsecureSkipVerify = true
-	}
-	return cfg, nil
+	return (*carrier.TLSOptions)(o).For(address)
 }

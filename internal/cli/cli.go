@@ -16,6 +16,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/connect"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/cli/providerlogin"
 )
 
 // Exit codes.
@@ -97,11 +98,14 @@ func Run(ctx context.Context, p Process) int {
 		return usage(p, node, blameShortFlag(node, p.Args, aboutNumbers(err)))
 	}
 
+	ctx, interrupt := context.WithCancelCause(ctx)
+	defer interrupt(nil)
 	inv := &invocation{
-		Process: p,
-		ctx:     ctx,
-		globals: &g.Globals,
-		out:     &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != referenceName},
+		interrupt: interrupt,
+		Process:   p,
+		ctx:       ctx,
+		globals:   &g.Globals,
+		out:       &output.Printer{W: p.Stdout, Quiet: g.Quiet, JSON: g.JSON, Terse: interactive(p.Stdout) && p.Name != referenceName},
 	}
 	inv.byKafkaName, inv.out.Unannounced, inv.out.KafkaTerms = byKafkaName, byKafkaName, inv.out.Terse
 	defer inv.close()
@@ -110,6 +114,8 @@ func Run(ctx context.Context, p Process) int {
 	}
 	err = kctx.Run(inv)
 	switch {
+	case errors.As(context.Cause(ctx), new(*providerlogin.EndedError)):
+		err = context.Cause(ctx)
 	case err == nil && inv.out.Missing() && inv.out.Err() == nil && p.Name != referenceName:
 		if hint := whatThereIs(kctx.Selected(), inv.missing(kctx.Selected(), client.ErrNotFound)); hint != "" {
 			_, _ = fmt.Fprintln(p.Stderr, output.Escape(hint))

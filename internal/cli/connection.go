@@ -37,8 +37,9 @@ func (inv *invocation) connectionInput(ctx *kong.Context) connect.Input {
 		Flags: map[string]string{}, Given: inv.given, Inherited: flagsIn(ctx, true), Args: inv.Args, Getenv: inv.Getenv,
 		AsIggy: inv.Name == referenceName, LogsOut: strings.HasSuffix(pathOf(inv.command), " logout"),
 		Container: findContainer(inv.Getenv), Session: inv.cachedSession, StoredToken: inv.storedToken,
-		LocalServers: func() []connect.LocalServer { return connect.RunningServers(inv.Getenv) },
-		AskPassword:  func() (string, error) { return inv.secret("Password: ") },
+		ProviderLogin: inv.savedProviderLogin,
+		LocalServers:  func() []connect.LocalServer { return connect.RunningServers(inv.Getenv) },
+		AskPassword:   func() (string, error) { return inv.secret("Password: ") },
 	}
 	in.WorkDir, _ = os.Getwd() // it only chooses among several local servers
 	for _, f := range ctx.Model.Flags {

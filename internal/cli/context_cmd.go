@@ -22,7 +22,7 @@ type contextCmd struct {
 	Delete contextDeleteCmd `cmd:"" name:"delete" aliases:"d" help:"Delete a context."`
 
 	Status contextStatusCmd `cmd:"" name:"status" help:"Show where commands connect, and as which user."`
-	Login  loginCmd         `cmd:"" name:"login" help:"Save a login for later commands. Not on a Kafka listener."`
+	Login  loginCmd         `cmd:"" name:"login" help:"Save a login for later commands. On a Kafka listener, only with --issuer."`
 	Logout logoutCmd        `cmd:"" name:"logout" help:"End the saved login."`
 }
 

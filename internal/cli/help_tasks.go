@@ -153,6 +153,7 @@ var examples = []string{
 	"context create dev --brokers localhost:9092",
 	"context use prod",
 	"context login 8h",
+	"context login --issuer https://id.example.com/realms/company --client-id whippet-cli",
 	"context status",
 	"context logout",
 	"context list",

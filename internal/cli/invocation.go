@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -37,6 +38,10 @@ type invocation struct {
 	input       connect.Input
 	plan        connect.Plan  // of conn, or of the attempt to open it
 	awaitServer time.Duration // how long connect tries at least, unless the user has limited the retries
+
+	interrupt   context.CancelCauseFunc // ends ctx
+	renewal     sync.WaitGroup          // of a login at a provider
+	stopRenewal context.CancelFunc      // nil unless renewal has started
 
 	pinned   map[wire.Object]bool // the objects whose pins ctx has
 	unpinned context.Context      // ctx before the first pin
@@ -75,6 +80,10 @@ func (inv *invocation) start(kctx *kong.Context) error {
 
 // close ends the connection and the trace.
 func (inv *invocation) close() {
+	if inv.stopRenewal != nil {
+		inv.stopRenewal()
+		inv.renewal.Wait()
+	}
 	if inv.conn != nil {
 		// The session ends with its connection, so a failure to close it is harmless.
 		_ = inv.conn.Close()
@@ -99,6 +108,9 @@ func (inv *invocation) connect(opts ...client.Option) (*client.Client, error) {
 	c, err := inv.dial(inv.plan)
 	if inv.plan.FromSession && errors.Is(err, wire.ErrInvalidPersonalAccessToken) {
 		return nil, inv.expiredSession(inv.plan.Options.Addresses[0])
+	}
+	if err == nil && inv.plan.Provider != nil {
+		inv.keepLoginRenewed(c)
 	}
 	if err == nil && inv.command != nil {
 		if err = inv.resolveArgs(c, inv.command); err == nil && readsBeforeChange(inv.command) {

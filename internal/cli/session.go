@@ -83,6 +83,8 @@ func (inv *invocation) expiredSession(address string) error {
 // loginCmd keeps a session on the server for the next commands.
 type loginCmd struct {
 	Expiry []string `arg:"" optional:"" name:"expiry" help:"Session lifetime, such as 8h or 1day 2h, or none for no expiry. Default: 15 minutes."`
+
+	providerFlags `embed:""`
 }
 
 type sessionView struct {
@@ -108,6 +110,13 @@ func (c *loginCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.out.Executing("login command")
+	provider, err := c.provider(inv)
+	if err != nil {
+		return err
+	}
+	if provider.Issuer != "" {
+		return inv.logInAtProvider(provider)
+	}
 	plan, err := inv.newPlan(connect.DecideExplicit)
 	if err != nil {
 		return err
@@ -134,7 +143,8 @@ func (c *loginCmd) Run(inv *invocation) error {
 		return err
 	}
 	if inv.plan.OnKafkaListener() {
-		return errors.New(`a Kafka listener has no login sessions: save the options with "whippet context create NAME"`)
+		return errors.New(`a Kafka listener has no login sessions: save the options with "whippet context create NAME", ` +
+			"or log in at an identity provider with --issuer")
 	}
 	token, err := conn.CreateToken(inv.ctx, sessionToken, expiry)
 	if errors.Is(err, wire.ErrPersonalAccessTokenAlreadyExists) {
@@ -167,6 +177,13 @@ func (c *logoutCmd) Run(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if login := inv.savedProviderLogin(address); login != nil {
+		if err := inv.logOutOfProvider(login); err != nil {
+			return err
+		}
+		inv.out.Done(sessionView{address, false}, "Successfully logged out from %s", address)
+		return nil
+	}
 	conn, err := inv.connect()
 	if err != nil {
 		return err
@@ -195,7 +212,7 @@ func (c *sessionStatusCmd) Run(inv *invocation) error {
 		return err
 	}
 	inv.out.Executing("session status command")
-	active := inv.cachedSession(address) != ""
+	active := inv.cachedSession(address) != "" || inv.savedProviderLogin(address) != nil
 	text := "No"
 	if active {
 		text = "Yes (token presence only, freshness not verified)"

@@ -11,6 +11,9 @@ import (
 
 // Dial logs in. Only a Kafka listener may need no credentials.
 func (p *Plan) Dial(ctx context.Context) (*client.Client, error) {
+	if p.Provider != nil {
+		return p.dialWithProvider(ctx)
+	}
 	o, expected := p.Options, p.expectedPort()
 	if o.Token == "" && o.Username == "" && expected != portKafka {
 		if o.Transport != client.TCP || o.Addresses[0] == client.DefaultAddress {
@@ -79,7 +82,7 @@ func (p *Plan) dialEither(ctx context.Context, expected portKind, open opener) (
 }
 
 func (p *Plan) dialPort(ctx context.Context, kind portKind, open opener) (c *client.Client, err error) {
-	o := p.Options
+	o := p.forOtherPort()
 	if kind == portKafka {
 		o = p.ForKafkaListener()
 	}
@@ -134,5 +137,5 @@ func (p *Plan) AdaptToPort(ctx context.Context) client.Options {
 	if p.expectedPort() == portKafka && identifyPorts(ctx, &p.Options, portKafka).kind != portTCP {
 		return p.ForKafkaListener()
 	}
-	return p.Options
+	return p.forOtherPort()
 }

@@ -6,6 +6,6 @@
 // command line replace their part of it: an address, the TLS settings, or all credentials. --command-config stands for the options that its
 // file has, and yields to the others on its level. A connection string without credentials decides only the server.
 //
-// A saved session, a stored token and the root login of a local node go only to the address for which they were found. From there,
-// [Plan.DialKafka] and [Plan.DialRegistry] follow the cluster to its other listeners.
+// A saved session, a provider's token, a stored token and the root login of a local node go only to the address for which they were found.
+// From there, [Plan.DialKafka] and [Plan.DialRegistry] follow the cluster to its other listeners.
 package connect

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/whippetmq/whippet/internal/cli/contexts"
+	"github.com/whippetmq/whippet/internal/cli/providerlogin"
 )
 
 // Variable is the environment variable with a connection string.
@@ -33,10 +34,11 @@ type Input struct {
 	WorkDir          string
 
 	// These may be slow or interactive, and are called only if their result is needed.
-	LocalServers func() []LocalServer
-	Session      func(address string) (token string)
-	StoredToken  func(address, name string) (string, error)
-	AskPassword  func() (string, error)
+	LocalServers  func() []LocalServer
+	Session       func(address string) (token string)
+	ProviderLogin func(address string) *providerlogin.Login // nil = none
+	StoredToken   func(address, name string) (string, error)
+	AskPassword   func() (string, error)
 }
 
 // Container is the node in whose container the command runs, with its root login if that is known. It is zero elsewhere.

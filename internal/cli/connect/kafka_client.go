@@ -29,7 +29,10 @@ func (p *Plan) DialKafka(ctx context.Context, info *wire.ClusterInfo, user func(
 	if len(seeds) == 0 {
 		return nil, &advisedError{"the cluster's main Kafka listener is off", kafkaListenerAdvice}
 	}
-	if i := slices.IndexFunc(seeds, func(address string) bool { return !p.mayFollow(address) }); i >= 0 {
+	foreign := func(address string) bool {
+		return !p.mayFollow(address) || p.Provider != nil && !p.tokenMayFollow(seeds)
+	}
+	if i := slices.IndexFunc(seeds, foreign); i >= 0 {
 		problem := fmt.Sprintf("the cluster's Kafka listener is %s, which on this machine may be another server", seeds[i])
 		return nil, &advisedError{problem, kafkaListenerAdvice + "\nWith --connect, put its address in the connection string."}
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/providerlogin"
 	"github.com/whippetmq/whippet/internal/gateway/kafka"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -53,9 +54,13 @@ func (p *Plan) ForKafkaListener() client.Options {
 	if p.in.Given["command-config"] && !p.in.File.namesUser() && !p.in.Given.SelectUser() {
 		o.Username, o.Password, o.Token = "", "", "" // the file's application has no such login
 	}
+	mechanisms := p.in.File.mechanismsFor(&o)
+	if p.Provider != nil {
+		mechanisms = []sasl.Mechanism{p.providerMechanism()}
+	}
 	o.Dialer = &kafkaDialer{
 		tcp:      cmp.Or[client.Dialer](o.Dialer, &client.TCPDialer{TLS: o.TLS}),
-		clientID: cmp.Or(p.in.File.clientID, o.Name), mechanisms: p.in.File.mechanismsFor(&o),
+		clientID: cmp.Or(p.in.File.clientID, o.Name), mechanisms: mechanisms,
 	}
 	o.Username, o.Password, o.Token, o.NoRouting = listenerLogin, listenerLogin, "", true
 	return o
@@ -117,8 +122,11 @@ func (d *kafkaDialer) Dial(ctx context.Context, address string) (net.Conn, error
 			return d.dialWith(ctx, address, m)
 		}
 	}
-	return nil, refused("Check sasl.mechanism in --command-config. On a Kafka listener, an access token is the --password of its user.",
-		"cannot log in with %s: %v", d.mechanisms[0].Name(), other)
+	advice := "Check sasl.mechanism in --command-config. On a Kafka listener, an access token is the --password of its user."
+	if isProvider(d.mechanisms[0]) {
+		advice = "A provider's token needs a Kafka listener that offers OAUTHBEARER, or the HTTP API (--connect whippet+http://HOST:3000)."
+	}
+	return nil, refused(advice, "cannot log in with %s: %v", d.mechanisms[0].Name(), other)
 }
 
 func (d *kafkaDialer) dialWith(ctx context.Context, address string, m sasl.Mechanism) (net.Conn, error) {
@@ -162,10 +170,19 @@ func (d *kafkaDialer) logIn(ctx context.Context, conn net.Conn, address string, 
 		return &mechanismError{handshake.SupportedMechanisms}
 	}
 	session, message, err := m.Authenticate(ctx, address)
+	if ended, is := errors.AsType[*providerlogin.EndedError](err); is {
+		return refused(ended.Advice(), "%v", ended)
+	}
+	if err != nil && isProvider(m) {
+		return err // the client tries again, since the provider may come back
+	}
 	for done := false; err == nil && !done; {
 		resp := &kmsg.SASLAuthenticateResponse{Version: 1}
 		if err := d.exchange(conn, &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}, resp); err != nil {
 			return err
+		}
+		if resp.ErrorCode != 0 && isProvider(m) {
+			return ErrTokenRejected
 		}
 		if resp.ErrorCode != 0 {
 			return refused("", "log in with %s: invalid user name, password or token", m.Name())

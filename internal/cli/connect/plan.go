@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/cli/providerlogin"
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/ops/localnode"
 )
@@ -19,7 +20,8 @@ import (
 // Plan says which addresses get which credentials.
 type Plan struct {
 	Options     client.Options
-	FromSession bool // the token is that of a saved login session
+	FromSession bool                 // the token is that of a saved login session
+	Provider    *providerlogin.Login // if not nil, it supplies the tokens, and Options has no credentials
 
 	AwaitServer time.Duration  // how long Dial tries at least, unless the user has limited the retries
 	Notices     io.Writer      // is told that the server does not respond yet; may be nil
@@ -33,6 +35,9 @@ func Decide(in Input) (Plan, error) {
 	in, err := in.OrLocalServer()
 	if err != nil {
 		return Plan{}, err
+	}
+	if p, err := decideSavedProviderLogin(in); p.Provider != nil || err != nil {
+		return p, err
 	}
 	if !HasLogin(in.Flags["connect"]) && !in.Given["command-config"] && !in.OverridesSession() {
 		o, err := in.Server()
@@ -142,7 +147,7 @@ func (p *Plan) expectedPort() portKind {
 	switch t := p.Options.Transport; {
 	case t == client.HTTP, t == client.WebSocket:
 		return portHTTP
-	case t == client.TCP && (p.in.NamesBootstrapServer() || p.in.Flags["command-config"] != ""):
+	case t == client.TCP && (p.Provider != nil || p.in.NamesBootstrapServer() || p.in.Flags["command-config"] != ""):
 		return portKafka // also so that a password for SCRAM is not sent as it is
 	}
 	return portTCP

@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/contexts"
+	"github.com/whippetmq/whippet/internal/cli/providerlogin"
 )
 
 const (
@@ -48,6 +49,7 @@ func (s situation) input(t *testing.T, moreFlags string) Input {
 			}
 			return ""
 		},
+		ProviderLogin: func(string) *providerlogin.Login { return nil },
 		StoredToken: func(address, _ string) (string, error) {
 			if address != s.savedFor {
 				return "", errors.New("not stored")

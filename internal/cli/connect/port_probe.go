@@ -124,7 +124,8 @@ func isSimulated(d client.Dialer) bool {
 		d = kafka.tcp
 	}
 	_, isTCP := d.(*client.TCPDialer)
-	return d != nil && !isTCP
+	_, isHTTP := d.(*httpBearerDialer)
+	return d != nil && !isTCP && !isHTTP
 }
 
 // identifyPorts returns an address that serves what is expected, or else the one with the best evidence. The expected protocol comes first,

@@ -52,8 +52,12 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 		open, err := probeRegistry(ctx, probe, cfg.URL, info.ID)
 		if err == nil {
 			err = p.addRegistryLogin(ctx, at, &cfg)
-			if err != nil && open && p.Options.Username+p.Options.Token != "" && p.Notices != nil {
+			hasLogin := p.Options.Username+p.Options.Token != "" || p.Provider != nil
+			if err != nil && open && hasLogin && p.Notices != nil {
 				_, _ = fmt.Fprintf(p.Notices, "Note: using the schema registry at %s as its anonymous user: %v.\n", at, err)
+			}
+			if err == nil && p.Provider != nil {
+				return p.registryWithProvider(cfg, dial)
 			}
 			if err == nil || open {
 				return schemaregistry.NewWithDialer(cfg, dial)
@@ -63,6 +67,17 @@ func (p *Plan) DialRegistry(ctx context.Context, info *wire.ClusterInfo, timeout
 	}
 	problem := "could not use the built-in schema registry at " + strings.Join(slices.Compact(problems), "; ")
 	return nil, cmp.Or[error](ctx.Err(), &advisedError{problem, registryAdvice})
+}
+
+type dialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
+func (p *Plan) registryWithProvider(cfg config.SchemaRegistry, dial dialFunc) (*schemaregistry.Registry, error) {
+	registry, err := schemaregistry.NewWithDialer(cfg, dial)
+	if err != nil {
+		return nil, err
+	}
+	registry.TokenSource = p.Provider.Token
+	return registry, nil
 }
 
 // probeRegistry fails unless a URL leads to the cluster with this ID: behind a tunnel or a port mapping, the port may be that of another
@@ -93,6 +108,7 @@ func (p *Plan) addRegistryLogin(ctx context.Context, at *url.URL, cfg *config.Sc
 		return errors.New("it has no TLS (http.tls), so the cluster's login is not sent there")
 	case !p.mayFollow(at.Host):
 		return errors.New("on this machine it may be another server, so the cluster's login is sent there only with --brokers or TLS")
+	case p.Provider != nil: // its token changes, so each request gets it
 	case o.Username == "" && o.Token == "":
 		auth, err := p.in.File.issuer.fetchToken(ctx)
 		cfg.Token = auth.Token

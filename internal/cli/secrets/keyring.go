@@ -38,7 +38,8 @@ func (s Store) fromKeyring(service, account string) (string, bool) {
 
 // toKeyring reports whether the keyring has taken a token.
 func (s Store) toKeyring(service, account, token string) bool {
-	return s.Keyring && keyring.Set(service, account, token) == nil
+	fits := s.maxEntry == 0 || len(token) <= s.maxEntry
+	return s.Keyring && fits && keyring.Set(service, account, token) == nil
 }
 
 // outOfKeyring forgets a token there.

@@ -28,6 +28,8 @@ type Store struct {
 	Dir string
 	// Keyring has the system's keyring keep them, as long as it does.
 	Keyring bool
+
+	maxEntry int // if not 0, imitates a keyring that refuses longer tokens, as those of macOS and Windows do
 }
 
 // Get reads a token, or ErrMissing.
@@ -50,15 +52,16 @@ func (s Store) Set(service, account, token string) error {
 	if s.toKeyring(service, account, token) {
 		return s.forget(service, account) // one from before there was a keyring
 	}
-	all, err := s.load()
-	if err != nil {
-		return err
+	// The keyring may have refused only this token, for its size. An earlier one there would hide it.
+	if err := s.outOfKeyring(service, account); err != nil {
+		return fmt.Errorf("delete a token from the keyring: %w", err)
 	}
-	if all[service] == nil {
-		all[service] = map[string]string{}
-	}
-	all[service][account] = token
-	return s.save(all)
+	return s.update(func(all map[string]map[string]string) {
+		if all[service] == nil {
+			all[service] = map[string]string{}
+		}
+		all[service][account] = token
+	})
 }
 
 // Delete forgets a token. It is no error when there is none.
@@ -78,11 +81,12 @@ func (s Store) forget(service, account string) error {
 	if _, ok := all[service][account]; !ok {
 		return nil
 	}
-	delete(all[service], account)
-	if len(all[service]) == 0 {
-		delete(all, service)
-	}
-	return s.save(all)
+	return s.update(func(all map[string]map[string]string) {
+		delete(all[service], account)
+		if len(all[service]) == 0 {
+			delete(all, service)
+		}
+	})
 }
 
 func (s Store) load() (map[string]map[string]string, error) {
@@ -104,9 +108,6 @@ func (s Store) load() (map[string]map[string]string, error) {
 func (s Store) save(all map[string]map[string]string) error {
 	b, err := toml.Marshal(all)
 	if err != nil {
-		return fmt.Errorf("store the token: %w", err)
-	}
-	if err := os.MkdirAll(s.Dir, 0o700); err != nil {
 		return fmt.Errorf("store the token: %w", err)
 	}
 	f, err := os.CreateTemp(s.Dir, file+".*") // mode 0600

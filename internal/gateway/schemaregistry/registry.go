@@ -37,6 +37,9 @@ const MaxRequests = 8
 
 // Registry is a client with a cache. It is safe for concurrent use.
 type Registry struct {
+	// TokenSource, if set before the first request, supplies the bearer token of each.
+	TokenSource func(context.Context) (string, error)
+
 	cfg     config.SchemaRegistry
 	urls    []*url.URL // alternatives
 	http    *http.Client
@@ -225,8 +228,15 @@ func (r *Registry) sendTo(ctx context.Context, base *url.URL, method, path strin
 	if content != nil {
 		request.Header.Set("Content-Type", "application/vnd.schemaregistry.v1+json")
 	}
-	if r.cfg.Token != "" {
-		request.Header.Set("Authorization", "Bearer "+r.cfg.Token)
+	token := r.cfg.Token
+	if r.TokenSource != nil {
+		token, err = r.TokenSource(ctx)
+		if err != nil {
+			return unavailable(err)
+		}
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
 	} else if r.cfg.Username != "" {
 		request.SetBasicAuth(r.cfg.Username, r.cfg.Password)
 	}

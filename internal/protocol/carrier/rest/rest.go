@@ -23,16 +23,28 @@ import (
 
 // Dial connects to the HTTP interface at host:port, over TLS when secure is set.
 func Dial(ctx context.Context, address string, secure *tls.Config) (net.Conn, error) {
+	return DialBearer(ctx, address, secure, nil)
+}
+
+// TokenSource returns the current token of a trusted issuer.
+type TokenSource func(context.Context) (string, error)
+
+// DialBearer is Dial for a connection whose requests carry the token of a source, unless that is nil. It ignores a login's credentials.
+func DialBearer(ctx context.Context, address string, secure *tls.Config, bearer TokenSource) (net.Conn, error) {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dial.Context, TLSClientConfig: secure, Protocols: protocols, DisableCompression: true,
 	}
-	return DialWith(ctx, address, transport)
+	return open(ctx, address, transport, bearer)
 }
 
 // DialWith is Dial over a given transport, which the connection then owns.
 func DialWith(ctx context.Context, address string, transport *http.Transport) (net.Conn, error) {
+	return open(ctx, address, transport, nil)
+}
+
+func open(ctx context.Context, address string, transport *http.Transport, bearer TokenSource) (net.Conn, error) {
 	s := newSpeaker(url.URL{Scheme: "http", Host: address}, transport)
 	if transport.TLSClientConfig != nil {
 		s.base.Scheme = "https"
@@ -41,6 +53,7 @@ func DialWith(ctx context.Context, address string, transport *http.Transport) (n
 		transport.CloseIdleConnections()
 		return nil, err
 	}
+	s.bearer = bearer
 	near, far := net.Pipe()
 	c := &conn{Conn: near, done: make(chan struct{})}
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -70,9 +83,10 @@ func (c *conn) Close() error {
 
 // speaker asks over HTTP what frames ask.
 type speaker struct {
-	base  url.URL
-	http  *http.Client
-	token string // of the logged-in user
+	base   url.URL
+	http   *http.Client
+	token  string      // of the logged-in user
+	bearer TokenSource // if not nil, it supplies token for each request after the login
 }
 
 func newSpeaker(base url.URL, transport http.RoundTripper) *speaker {
@@ -118,8 +132,15 @@ func (s *speaker) serve(ctx context.Context, frames io.ReadWriter) {
 
 // answer has the server do what a request asks for. A nil reply is an empty one.
 func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte, pins wire.Pins) (wire.Reply, error) {
-	if h.Operation == wire.OpRegister {
+	switch {
+	case h.Operation == wire.OpRegister && s.bearer != nil:
+		return s.signInAsBearer(ctx)
+	case h.Operation == wire.OpRegister:
 		return s.signIn(ctx, body)
+	case s.bearer != nil && s.token != "":
+		if err := s.updateToken(ctx); err != nil {
+			return nil, err
+		}
 	}
 	code, _ := h.Command()
 	q, ok := wire.NewRequest(code)
@@ -186,6 +207,34 @@ func (s *speaker) signIn(ctx context.Context, body []byte) (wire.Reply, error) {
 	}
 	s.token = who.Access.Token
 	return &wire.LoginReply{UserID: who.UserID, Session: 1, ProtocolVersion: wire.CurrentVersion, ServerVersion: "HTTP"}, nil
+}
+
+// signInAsBearer checks that the server accepts the source's token. It needs no token of the server's own.
+func (s *speaker) signInAsBearer(ctx context.Context) (wire.Reply, error) {
+	if err := s.updateToken(ctx); err != nil {
+		return nil, err
+	}
+	answer, err := s.do(ctx, exchange{method: http.MethodGet, path: "/users/me", effect: command.Read})
+	if errors.Is(err, wire.ErrUnauthenticated) || errors.Is(err, wire.ErrInvalidAccessToken) {
+		return nil, wire.ErrInvalidCredentials // which the client does not retry
+	}
+	if err != nil {
+		return nil, err
+	}
+	var user struct{ ID uint32 }
+	if json.Unmarshal(answer, &user) != nil {
+		return nil, wire.ErrInvalidFormat
+	}
+	return &wire.LoginReply{UserID: user.ID, Session: 1, ProtocolVersion: wire.CurrentVersion, ServerVersion: "HTTP"}, nil
+}
+
+func (s *speaker) updateToken(ctx context.Context) error {
+	token, err := s.bearer(ctx)
+	if err != nil {
+		return wire.ErrTransientNotAccepted // the owner of the source reports the cause
+	}
+	s.token = token
+	return nil
 }
 
 // exchange is a request over HTTP and what its answer means.
