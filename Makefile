@@ -276,6 +276,10 @@ interop-cluster: # both of them against clusters of three nodes with split prima
 interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 	cd test/interop/kafka && $(CHECK) $(GO) test -count=1 -timeout 2h -v -run '$(RUN)' .
 
+.PHONY: interop-sso
+interop-sso: ## the console and the CLI through Keycloak (RUN=/Renewal for one case)
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/interop/sso
+
 .PHONY: kafka-diff
 kafka-diff: build ## the same random requests on Whippet and on Kafka
 	./test/interop/kafka/install kafka

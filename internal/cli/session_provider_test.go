@@ -269,7 +269,7 @@ func TestProviderLoginIsRenewedDuringACommand(t *testing.T) {
 			command.prints("later")
 			r.issuer.EndLogins("alice")
 			command.ends(1, "Log in again")
-			if out := command.out.String(); strings.Count(out, "hello") != 1 || strings.Contains(out, "Warning") {
+			if out := command.out.String(); strings.Count(out, "hello") != 1 || strings.Contains(out, "retrying") {
 				t.Errorf("the renewals have disturbed the command:\n%s", out)
 			}
 		})
