@@ -45,10 +45,11 @@ func startKeycloak(t *testing.T, ca, certificate *testca.Certificate) *keycloak 
 	}
 	address := testport.Reserve(t)
 	host, port, _ := net.SplitHostPort(address)
+	_, plainPort, _ := net.SplitHostPort(testport.Reserve(t)) // the development mode always opens one
 	log, err := os.Create(filepath.Join(t.TempDir(), "keycloak.log"))
 	check(t, err)
 	// The script replaces itself with the JVM.
-	process := exec.Command("../../../bin/interop-sso/keycloak/bin/kc.sh", "start-dev", "--db=dev-mem", "--http-enabled=false",
+	process := exec.Command("../../../bin/interop-sso/keycloak/bin/kc.sh", "start-dev", "--db=dev-mem", "--http-port="+plainPort,
 		"--http-host="+host, "--https-port="+port, "--https-certificate-file="+certificate.CertFile,
 		"--https-certificate-key-file="+certificate.KeyFile)
 	process.Env = append(os.Environ(), "KC_BOOTSTRAP_ADMIN_USERNAME=admin", "KC_BOOTSTRAP_ADMIN_PASSWORD=admin",

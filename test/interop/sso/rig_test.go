@@ -70,6 +70,7 @@ func (r *rig) startCluster(t *testing.T) {
 		Nodes: 3, HTTP: true, Kafka: true, KafkaFounders: true, Heartbeat: harness.StableHeartbeat, Env: []string{"SSL_CERT_FILE=" + r.ca.CertFile},
 		Set: map[string]string{
 			"http.jwt.trusted_issuers": issuer, "http.jwt.clock_skew": `"1 s"`, "kafka.anonymous_user": `""`, "logging.level": `"info"`,
+			"http.web_ui": "true",
 		},
 	})
 }
