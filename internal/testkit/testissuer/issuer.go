@@ -34,6 +34,7 @@ const (
 type Behavior struct {
 	Lifetime       time.Duration // of access tokens; 0 = 5 minutes
 	Down           bool          // every request gets status 503
+	KeysDown       bool          // only those for the keys do
 	Hung           bool          // every request waits until its client leaves
 	Opaque         bool          // access tokens are not JWTs
 	NoRefreshToken bool
@@ -112,7 +113,7 @@ func (i *Issuer) guard(next http.Handler) http.Handler {
 			return
 		}
 		defer i.mu.Unlock()
-		if i.behavior.Down {
+		if i.behavior.Down || i.behavior.KeysDown && r.URL.Path == "/keys" {
 			http.Error(w, "down for maintenance", http.StatusServiceUnavailable)
 			return
 		}

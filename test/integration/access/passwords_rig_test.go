@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
@@ -53,6 +54,7 @@ type passwordRig struct {
 	user    string
 	always  func(*server.Config) // applies to every start; may be nil
 	current logins               // as last expected
+	sso     *ssoRig              // a provider that may name the user; may be nil
 }
 
 func (r *passwordRig) check(err error) {
@@ -67,6 +69,9 @@ func (r *passwordRig) start(changes ...func(*server.Config)) {
 	all := []func(*server.Config){withEveryLogin}
 	if r.always != nil {
 		all = append(all, r.always)
+	}
+	if r.sso != nil {
+		all = append(all, r.sso.configure)
 	}
 	r.Start(r.node, append(all, changes...)...)
 	node := r.Running[r.node]
@@ -109,6 +114,22 @@ func (r *passwordRig) expect(want logins, passwords ...string) {
 			if got != valid {
 				r.T.Errorf("%s on n%d accepts %q: got %t, want %t", way, r.node, password, got, valid)
 			}
+		}
+	}
+}
+
+// expectProvider checks that a provider can name the user only while it has no password: in the console, and with a bearer token.
+func (r *passwordRig) expectProvider(current logins) {
+	r.T.Helper()
+	r.sso.nodes = []int{r.node}
+	token := r.sso.issuer.AccessToken(r.user)
+	for way, got := range map[string]bool{
+		"the console":  r.isAccepted(r.sso.logIn(r.user).status, http.StatusBadRequest),
+		"bearer token": r.isAccepted(r.sso.me(token).status, http.StatusUnauthorized),
+		"OAUTHBEARER":  r.loginOverKafka(oauth.Auth{Token: token}.AsMechanism()),
+	} {
+		if want := len(current) == 0; got != want {
+			r.T.Errorf("%s on n%d accepts the provider's %q: got %t, want %t", way, r.node, r.user, got, want)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -79,7 +80,7 @@ var rootOrigins = []passwordStep{
 	{"SCRAM named only in mechanisms", func(r *passwordRig, _, password string) logins {
 		r.always = func(c *server.Config) {
 			c.Kafka.Scram = false
-			c.Kafka.Mechanisms = []string{"PLAIN", sha256Login, sha512Login}
+			c.Kafka.Mechanisms = []string{"PLAIN", sha256Login, sha512Login, "OAUTHBEARER"}
 		}
 		r.start(rootPassword(password))
 		return derived(password)
@@ -187,11 +188,14 @@ func TestEveryLoginFollowsThePassword(t *testing.T) {
 }
 
 func checkPasswordChange(r *passwordRig, origin, change passwordStep) {
+	r.sso = newSSORig(r.Fleet)
+	r.sso.entries[0].UsernamePrefix = ""
 	if r.user != "iggy" {
 		r.start()
 	}
 	before := origin.run(r, "", "first")
 	r.expect(before, "zeroth", "iggy", "first", "second") // also fills the caches of logins
+	r.expectProvider(before)
 	session, _ := fleet.SignIn(r.T, r.Running[r.node], fleet.LoginBody(r.user, "first"))
 	ticket := newTicket(session)
 	_, token := r.loginOverHTTP(r.user, "first")
@@ -207,6 +211,68 @@ func checkPasswordChange(r *passwordRig, origin, change passwordStep) {
 	status, _ := r.CallHTTP(r.node, "POST", "/users/refresh-token", "", fmt.Sprintf(`{"token":%q}`, token))
 	if (status == http.StatusOK) != unchanged {
 		r.T.Errorf("refresh of an earlier HTTP token: %d", status)
+	}
+	r.expectProvider(after)
+}
+
+// providerChanges happen to the user "app", who has logged in to the console through a provider. cause is why the next renewal fails.
+var providerChanges = []struct {
+	name  string
+	run   func(r *passwordRig, login ssoReply)
+	cause string
+}{
+	{"nothing", func(*passwordRig, ssoReply) {}, ""},
+	{"signing key rotated", func(r *passwordRig, _ ssoReply) { r.sso.issuer.RotateKey() }, ""},
+	{"node restarted", func(r *passwordRig, _ ssoReply) { r.restart() }, ""},
+	{"user deleted", func(r *passwordRig, _ ssoReply) { r.check(r.Connect(r.node).DeleteUser(r.T.Context(), r.user)) }, ""},
+	{"logged out", func(r *passwordRig, login ssoReply) { r.sso.must(r.sso.logOut(login.Session)) }, "Session not active"},
+	{"ended by the provider", func(r *passwordRig, _ ssoReply) { r.sso.issuer.EndLogins(r.user) }, "Session not active"},
+	{"user deactivated", func(r *passwordRig, _ ssoReply) {
+		r.callAs("iggy", "iggy", "PUT", "/users/app", `{"status":"inactive"}`)
+	}, `the user "app" is deactivated`},
+	{"password set by root", func(r *passwordRig, _ ssoReply) {
+		r.check(r.Connect(r.node).ChangePassword(r.T.Context(), r.user, "", "first"))
+	}, "belongs to a local user"},
+	{"password set by Kafka", func(r *passwordRig, _ ssoReply) { r.alterScram(nil, upsert(sha256Login, "first")) }, "belongs to a local user"},
+}
+
+// A provider's login yields no credential of the cluster, so its access ends with the last token that the provider has issued.
+func TestProviderLoginEndsWithItsRenewals(t *testing.T) {
+	t.Parallel()
+	for _, change := range providerChanges {
+		t.Run(change.name, func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				r := &passwordRig{Fleet: f, node: 1, user: "app", sso: newSSORig(f, 1)}
+				r.sso.entries[0].UsernamePrefix = ""
+				r.start()
+				login := r.sso.must(r.sso.logIn(r.user))
+				for _, attempt := range [][3]string{
+					{"POST", "/users/refresh-token", fmt.Sprintf(`{"token":%q}`, login.AccessToken)},
+					{"POST", "/personal-access-tokens", `{"name":"lasting","expiry":0}`},
+					{"PUT", "/users/me/password", `{"current_password":"","new_password":"lasting"}`},
+				} {
+					if status, _ := r.CallHTTP(r.node, attempt[0], attempt[1], login.AccessToken, attempt[2]); status/100 != 4 {
+						t.Errorf("%s: status %d", attempt[1], status)
+					}
+				}
+
+				change.run(r, login)
+				time.Sleep(6 * time.Minute) // virtual
+				if status := r.sso.me(login.AccessToken).status; status != http.StatusUnauthorized {
+					t.Errorf("the expired token got status %d", status)
+				}
+				renewed := r.sso.renew(login.Session)
+				if change.cause != "" {
+					r.sso.expectFailure(renewed, loginRefused, change.cause)
+					return
+				}
+				r.sso.must(r.sso.me(r.sso.must(renewed).AccessToken))
+				if !r.loginOverKafka(oauth.Auth{Token: renewed.AccessToken}.AsMechanism()) {
+					t.Error("OAUTHBEARER refuses the console's token")
+				}
+			})
+		})
 	}
 }
 
