@@ -416,6 +416,7 @@ paths:
             schema:
               type: object
               required: [console_url]
+              example: {console_url: "https://whippet.example.com/ui/"}
               properties: {console_url: {type: string, description: "The console's address in the browser, which must be `redirect_url`"}}
       responses:
         "200":
@@ -441,6 +442,7 @@ paths:
             schema:
               type: object
               required: [flow, response]
+              example: {flow: FLOW, response: "code=CODE&state=STATE"}
               properties:
                 flow: {type: string}
                 response: {type: string, description: "The query with which the provider has returned the browser, without `?`"}
@@ -1404,7 +1406,7 @@ components:
   responses:
     Error: {description: The request failed, content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}, text/plain: {schema: {type: string}}}}
   schemas:
-    ProviderSession: {type: object, required: [session], properties: {session: {type: string}}}
+    ProviderSession: {type: object, required: [session], properties: {session: {type: string}}, example: {session: SESSION}}
     ProviderLogin:
       type: object
       required: [session]

@@ -59,7 +59,9 @@ func (i *Issuer) serveAuthorization(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, loginPage)
 		return
 	}
-	response := url.Values{"error": {"access_denied"}, "error_description": {"<b>Canceled</b>"}, "state": {request.Get("state")}, "iss": {i.URL}}
+	response := url.Values{
+		"error": {"access_denied"}, "error_description": {"<b>Canceled</b>"}, "state": {request.Get("state")}, "iss": {i.URL},
+	}
 	if !r.PostForm.Has("deny") {
 		response = i.approve(request, r.PostForm.Get("account"))
 	}
