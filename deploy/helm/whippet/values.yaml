@@ -69,6 +69,22 @@ kafka:
   # To keep SASL outside Kubernetes, add the settings kafka.listeners.0.mechanisms: [PLAIN] and kafka.listeners.0.client_auth: none.
   clientCASecretName: ""
 
+# Log in to the console through an OpenID Connect provider, and accept its tokens. See docs/operations/secure.md#single-sign-on.
+# This becomes an entry of http.jwt.trusted_issuers, after those in settings. Without issuer, the other values must be empty.
+sso:
+  issuer: "" # https://sso.example.com/realms/acme
+  jwksURL: ""
+  audience: ""
+  usernameClaim: "" # default: sub
+  usernamePrefix: ""
+  groupsClaim: ""
+  clientID: ""
+  # A Secret whose key "client-secret" is the client's secret; empty for a public client. Restart the pods after you change the Secret.
+  secretName: ""
+  redirectURL: "" # the console's public address: https://whippet.example.com/ui/
+  scopes: [] # besides openid
+  displayName: ""
+
 schemaRegistry:
   # Serve the built-in schema registry on port 8081 of the client Service. See docs/schemas.md.
   enabled: false

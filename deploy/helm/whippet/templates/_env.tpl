@@ -61,7 +61,7 @@ tables are numbered; other lists are written as JSON if they are empty, since an
 
 {{- /* The settings that are secrets, by variable and in base64. A value that refers to a variable is expanded only in the pod, and stays there. */}}
 {{- define "whippet.secretSettings" -}}
-{{- $secret := "^IGGY_(ROOT_PASSWORD|(SYSTEM_)?ENCRYPTION_(KEY|PREVIOUS_KEYS)|CLUSTER_AUTH_(PREVIOUS_)?SHARED_SECRET|HTTP_METRICS_TOKEN|HTTP_JWT_(EN|DE)CODING_SECRET|SCHEMA_REGISTRY_(PASSWORD|TOKEN)|TELEMETRY_(LOGS|METRICS)_HEADERS)$" }}
+{{- $secret := "^IGGY_(ROOT_PASSWORD|(SYSTEM_)?ENCRYPTION_(KEY|PREVIOUS_KEYS)|CLUSTER_AUTH_(PREVIOUS_)?SHARED_SECRET|HTTP_METRICS_TOKEN|HTTP_JWT_(EN|DE)CODING_SECRET|HTTP_JWT_TRUSTED_ISSUERS_[0-9]+_CLIENT_SECRET|SCHEMA_REGISTRY_(PASSWORD|TOKEN)|TELEMETRY_(LOGS|METRICS)_HEADERS)$" }}
 {{- $data := dict }}
 {{- range $name, $value := include "whippet.settingsByName" . | fromYaml }}
 {{- if and $value (regexMatch $secret $name) (not (contains "$(" $value)) }}
@@ -151,6 +151,7 @@ may be that of an outside client, and the chart does not know the pods' network.
 - name: IGGY_HTTP_METRICS_TOKEN
   valueFrom: {secretKeyRef: {name: {{ $monitoring.secretName | default (print $name "-metrics") | quote }}, key: token}}
 {{- end }}
+{{- include "whippet.ssoEnv" . }}
 {{- /* Without cluster access, a given value bypasses the record: see peer-tls.yaml. */}}
 {{- $peerTLS := include "whippet.online" . | empty | ternary (toString .Values.tls.betweenNodes) "" }}
 {{- range list "ENABLED" "SELF_SIGNED" }}{{/* the nodes know each other by the cluster's secret */}}
