@@ -278,6 +278,7 @@ interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 
 .PHONY: interop-sso
 interop-sso: ## the console and the CLI through Keycloak (RUN=/Renewal for one case)
+	./test/interop/sso/install
 	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/interop/sso
 
 .PHONY: kafka-diff

@@ -121,7 +121,7 @@ func (inv *invocation) checkSavedLogin(plan connect.Plan, wanted oauthtoken.Publ
 	}
 	plan.Provider = saved
 	_, err := inv.dial(plan)
-	if errors.As(err, new(*providerlogin.EndedError)) || errors.Is(err, connect.ErrTokenRejected) {
+	if errors.As(err, new(*providerlogin.EndedError)) || errors.As(err, new(*connect.TokenRejectedError)) {
 		return false, nil
 	}
 	return err == nil, err

@@ -167,6 +167,7 @@ func TestProviderLoginAndLogout(t *testing.T) {
 		requests := r.issuer.Requests("/token")
 		r.do(0, "sso:alice", "context status")
 		r.do(0, "Yes", "session status")
+		r.do(0, "", "ping")
 		r.do(0, "hello", readRecord)
 		r.do(1, "Unauthorized", "user create eve secret")
 		r.do(0, "Already logged into", "login")
@@ -290,9 +291,12 @@ func TestProviderLoginEndsForARunningCommandAtLogout(t *testing.T) {
 func TestProviderLoginIsSavedOnlyIfTheClusterAcceptsIt(t *testing.T) {
 	onBothTransports(t, func(t *testing.T, r *providerRig) {
 		r.issuer.Set(testissuer.Behavior{AccessToken: func(claims map[string]any) { claims["aud"] = "other" }})
-		r.approve("alice", r.loginLine()).ends(1, "the cluster does not accept the provider's token")
+		r.approve("alice", r.loginLine()).ends(1, "does not accept the provider's token\nThe issuer, and the audience")
 		r.issuer.Set(testissuer.Behavior{Opaque: true})
-		r.approve("alice", r.loginLine()).ends(1, "the cluster does not accept the provider's token")
+		r.approve("alice", r.loginLine()).ends(1, "does not accept the provider's token\nThe issuer, and the audience")
+		r.issuer.Set(testissuer.Behavior{})
+		r.root("", "user create sso:alice secret")
+		r.approve("alice", r.loginLine()).ends(1, "does not accept the provider's token: ")
 		if r.issuer.ActiveLogins("alice") != 0 {
 			t.Error("an unused refresh token is not revoked")
 		}

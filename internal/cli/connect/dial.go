@@ -55,6 +55,9 @@ func (p *Plan) explainMissingLogin() error {
 func (p *Plan) DialAnonymous(ctx context.Context) (*client.Client, error) {
 	return p.dialEither(ctx, p.expectedPort(), func(ctx context.Context, o client.Options) (*client.Client, error) {
 		o.Username, o.Password, o.Token = "", "", ""
+		if o.Transport == client.HTTP {
+			o.Dialer = p.Options.Dialer // not one that presents a provider's token
+		}
 		c, err := Open(ctx, o)
 		if err == nil {
 			if _, err = c.Ping(ctx); err != nil { // without a login, connecting succeeds on any port

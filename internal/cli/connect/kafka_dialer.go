@@ -182,7 +182,7 @@ func (d *kafkaDialer) logIn(ctx context.Context, conn net.Conn, address string, 
 			return err
 		}
 		if resp.ErrorCode != 0 && isProvider(m) {
-			return ErrTokenRejected
+			return tokenRejected(saslReason(resp.ErrorMessage))
 		}
 		if resp.ErrorCode != 0 {
 			return refused("", "log in with %s: invalid user name, password or token", m.Name())

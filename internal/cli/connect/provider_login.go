@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -16,16 +17,25 @@ import (
 	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/protocol/carrier"
 	"github.com/whippetmq/whippet/internal/protocol/carrier/rest"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // The token of a login at an identity provider goes to a Kafka listener, with OAUTHBEARER, or to the HTTP API.
 
-// ErrTokenRejected means that the cluster does not accept the token of a login at a provider.
-var ErrTokenRejected error = &refusedError{advisedError{
-	"the cluster does not accept the provider's token",
-	"The issuer, and the audience of the client's tokens, must match an entry of http.jwt.trusted_issuers. The node's log has the cause.",
-}}
+// TokenRejectedError means that the cluster does not accept the token of a login at a provider.
+type TokenRejectedError struct{ error }
+
+func (e *TokenRejectedError) Unwrap() error { return e.error }
+
+// tokenRejected takes the cause that a node has named, or "". A node names one only for a token that it could verify.
+func tokenRejected(reason string) error {
+	const text = "the cluster does not accept the provider's token"
+	if reason != "" {
+		return &TokenRejectedError{refused("", "%s: %s", text, reason)}
+	}
+	const advice = "The issuer, and the audience of the client's tokens, must match an entry of http.jwt.trusted_issuers. " +
+		"The node's log has the cause."
+	return &TokenRejectedError{refused(advice, text)}
+}
 
 // DecideProviderLogin returns the plan for a new login at a provider, without credentials. It refuses options with which later commands
 // would not use that login.
@@ -125,10 +135,18 @@ func (p *Plan) dialWithProvider(ctx context.Context) (*client.Client, error) {
 		}
 		return Open(ctx, o)
 	})
-	if errors.Is(err, ErrTokenRejected) || errors.Is(err, wire.ErrInvalidCredentials) && p.Options.Transport == client.HTTP {
-		return nil, ErrTokenRejected
+	if rejected, is := errors.AsType[*TokenRejectedError](err); is {
+		return nil, rejected
 	}
 	return c, err
+}
+
+// saslReason returns the cause in the message of a failed authentication, or "" for the message that any wrong credential gets.
+func saslReason(message *string) string {
+	if message == nil || strings.Contains(*message, "invalid user name, password or token") {
+		return ""
+	}
+	return strings.TrimPrefix(*message, "authentication failed: ")
 }
 
 // providerMechanism presents the current token of a login.
@@ -154,15 +172,19 @@ type httpBearerDialer struct {
 }
 
 // Dial implements [client.Dialer].
-func (d *httpBearerDialer) Dial(ctx context.Context, address string) (net.Conn, error) {
-	if d.tls == nil {
-		return rest.DialBearer(ctx, address, nil, d.login.Token)
+func (d *httpBearerDialer) Dial(ctx context.Context, address string) (_ net.Conn, err error) {
+	var secure *tls.Config
+	if d.tls != nil {
+		secure, err = (*carrier.TLSOptions)(d.tls).For(address)
+		if err != nil {
+			return nil, err
+		}
 	}
-	secure, err := (*carrier.TLSOptions)(d.tls).For(address)
-	if err != nil {
-		return nil, err
+	conn, err := rest.DialBearer(ctx, address, secure, d.login.Token)
+	if rejected, is := errors.AsType[*rest.RejectedError](err); is {
+		return nil, tokenRejected(rejected.Reason)
 	}
-	return rest.DialBearer(ctx, address, secure, d.login.Token)
+	return conn, err
 }
 
 // forOtherPort returns the options of a client whose addresses are not those of a Kafka listener.

@@ -40,9 +40,6 @@ type keycloak struct {
 }
 
 func startKeycloak(t *testing.T, ca, certificate *testca.Certificate) *keycloak {
-	if out, err := exec.CommandContext(t.Context(), "./install").CombinedOutput(); err != nil {
-		t.Fatalf("install Keycloak: %v\n%s", err, out)
-	}
 	address := testport.Reserve(t)
 	host, port, _ := net.SplitHostPort(address)
 	_, plainPort, _ := net.SplitHostPort(testport.Reserve(t)) // the development mode always opens one

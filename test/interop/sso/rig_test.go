@@ -67,7 +67,8 @@ func (r *rig) startCluster(t *testing.T) {
 		`client_id = %q, client_secret = %q, redirect_url = %q, display_name = "Keycloak"}]`,
 		r.keycloak.issuer(), r.keycloak.issuer()+"/protocol/openid-connect/certs", audience, consoleClient, consoleSecret, r.consoleURL())
 	r.cluster = harness.New(t, harness.Options{
-		Nodes: 3, HTTP: true, Kafka: true, KafkaFounders: true, Heartbeat: harness.StableHeartbeat, Env: []string{"SSL_CERT_FILE=" + r.ca.CertFile},
+		Nodes: 3, HTTP: true, Kafka: true, KafkaFounders: true, Heartbeat: harness.StableHeartbeat,
+		Env: []string{"SSL_CERT_FILE=" + r.ca.CertFile},
 		Set: map[string]string{
 			"http.jwt.trusted_issuers": issuer, "http.jwt.clock_skew": `"1 s"`, "kafka.anonymous_user": `""`, "logging.level": `"info"`,
 			"http.web_ui": "true",

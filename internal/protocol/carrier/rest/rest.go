@@ -26,10 +26,8 @@ func Dial(ctx context.Context, address string, secure *tls.Config) (net.Conn, er
 	return DialBearer(ctx, address, secure, nil)
 }
 
-// TokenSource returns the current token of a trusted issuer.
-type TokenSource func(context.Context) (string, error)
-
 // DialBearer is Dial for a connection whose requests carry the token of a source, unless that is nil. It ignores a login's credentials.
+// If the server rejects the token, the error is a [*RejectedError].
 func DialBearer(ctx context.Context, address string, secure *tls.Config, bearer TokenSource) (net.Conn, error) {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)
@@ -49,11 +47,14 @@ func open(ctx context.Context, address string, transport *http.Transport, bearer
 	if transport.TLSClientConfig != nil {
 		s.base.Scheme = "https"
 	}
-	if _, err := s.do(ctx, ping); err != nil {
+	_, err := s.do(ctx, ping)
+	if err == nil && bearer != nil {
+		err = s.useBearer(ctx, bearer)
+	}
+	if err != nil {
 		transport.CloseIdleConnections()
 		return nil, err
 	}
-	s.bearer = bearer
 	near, far := net.Pipe()
 	c := &conn{Conn: near, done: make(chan struct{})}
 	ctx, c.stop = context.WithCancel(context.WithoutCancel(ctx))
@@ -83,10 +84,12 @@ func (c *conn) Close() error {
 
 // speaker asks over HTTP what frames ask.
 type speaker struct {
-	base   url.URL
-	http   *http.Client
-	token  string      // of the logged-in user
-	bearer TokenSource // if not nil, it supplies token for each request after the login
+	base  url.URL
+	http  *http.Client
+	token string // of the logged-in user
+
+	bearer     TokenSource // if not nil, it supplies token for each request
+	bearerUser uint32
 }
 
 func newSpeaker(base url.URL, transport http.RoundTripper) *speaker {
@@ -134,13 +137,15 @@ func (s *speaker) serve(ctx context.Context, frames io.ReadWriter) {
 func (s *speaker) answer(ctx context.Context, h *wire.RequestHeader, body []byte, pins wire.Pins) (wire.Reply, error) {
 	switch {
 	case h.Operation == wire.OpRegister && s.bearer != nil:
-		return s.signInAsBearer(ctx)
+		return loginReply(s.bearerUser), nil
 	case h.Operation == wire.OpRegister:
 		return s.signIn(ctx, body)
-	case s.bearer != nil && s.token != "":
-		if err := s.updateToken(ctx); err != nil {
-			return nil, err
+	case s.bearer != nil:
+		token, err := s.bearer(ctx)
+		if err != nil {
+			return nil, wire.ErrTransientNotAccepted // the owner of the source reports the cause
 		}
+		s.token = token
 	}
 	code, _ := h.Command()
 	q, ok := wire.NewRequest(code)
@@ -206,35 +211,11 @@ func (s *speaker) signIn(ctx context.Context, body []byte) (wire.Reply, error) {
 		return nil, wire.ErrInvalidFormat
 	}
 	s.token = who.Access.Token
-	return &wire.LoginReply{UserID: who.UserID, Session: 1, ProtocolVersion: wire.CurrentVersion, ServerVersion: "HTTP"}, nil
+	return loginReply(who.UserID), nil
 }
 
-// signInAsBearer checks that the server accepts the source's token. It needs no token of the server's own.
-func (s *speaker) signInAsBearer(ctx context.Context) (wire.Reply, error) {
-	if err := s.updateToken(ctx); err != nil {
-		return nil, err
-	}
-	answer, err := s.do(ctx, exchange{method: http.MethodGet, path: "/users/me", effect: command.Read})
-	if errors.Is(err, wire.ErrUnauthenticated) || errors.Is(err, wire.ErrInvalidAccessToken) {
-		return nil, wire.ErrInvalidCredentials // which the client does not retry
-	}
-	if err != nil {
-		return nil, err
-	}
-	var user struct{ ID uint32 }
-	if json.Unmarshal(answer, &user) != nil {
-		return nil, wire.ErrInvalidFormat
-	}
-	return &wire.LoginReply{UserID: user.ID, Session: 1, ProtocolVersion: wire.CurrentVersion, ServerVersion: "HTTP"}, nil
-}
-
-func (s *speaker) updateToken(ctx context.Context) error {
-	token, err := s.bearer(ctx)
-	if err != nil {
-		return wire.ErrTransientNotAccepted // the owner of the source reports the cause
-	}
-	s.token = token
-	return nil
+func loginReply(user uint32) *wire.LoginReply {
+	return &wire.LoginReply{UserID: user, Session: 1, ProtocolVersion: wire.CurrentVersion, ServerVersion: "HTTP"}
 }
 
 // exchange is a request over HTTP and what its answer means.
@@ -251,6 +232,8 @@ type exchange struct {
 	refused func(wire.Refusal) wire.Reply
 	// namesPartitions means that such a refusal may also be transient, with the partitions that did not answer as its reason.
 	namesPartitions bool
+	// checksBearer turns status 401 into a [*RejectedError].
+	checksBearer bool
 }
 
 // errAbsent says that what was asked for does not exist.
@@ -321,6 +304,9 @@ func (s *speaker) send(ctx context.Context, e exchange) ([]byte, error) {
 	}
 	if e.effect != command.Read && r.StatusCode >= http.StatusInternalServerError && !fromNode(answer) {
 		return nil, wire.ErrTransientNotCommitted // a proxy may have lost the reply
+	}
+	if r.StatusCode == http.StatusUnauthorized && e.checksBearer {
+		return nil, rejection(answer)
 	}
 	if r.StatusCode == http.StatusNotFound && !fromNode(answer) {
 		return nil, errNoRoute
