@@ -32,8 +32,8 @@ func tokenRejected(reason string) error {
 	if reason != "" {
 		return &TokenRejectedError{refused("", "%s: %s", text, reason)}
 	}
-	const advice = "The issuer, and the audience of the client's tokens, must match an entry of http.jwt.trusted_issuers. " +
-		"The node's log has the cause."
+	const advice = "The issuer, and the audience of the client's tokens, must match an entry of http.jwt.trusted_issuers.\n" +
+		"The cause is in the audit log's login events, and in the node's log at the level debug."
 	return &TokenRejectedError{refused(advice, text)}
 }
 

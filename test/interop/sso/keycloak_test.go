@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -45,7 +46,6 @@ func startKeycloak(t *testing.T, ca, certificate *testca.Certificate) *keycloak 
 	_, plainPort, _ := net.SplitHostPort(testport.Reserve(t)) // the development mode always opens one
 	log, err := os.Create(filepath.Join(t.TempDir(), "keycloak.log"))
 	check(t, err)
-	// The script replaces itself with the JVM.
 	process := exec.Command("../../../bin/interop-sso/keycloak/bin/kc.sh", "start-dev", "--db=dev-mem", "--http-port="+plainPort,
 		"--http-host="+host, "--https-port="+port, "--https-certificate-file="+certificate.CertFile,
 		"--https-certificate-key-file="+certificate.KeyFile)
@@ -58,7 +58,9 @@ func startKeycloak(t *testing.T, ca, certificate *testca.Certificate) *keycloak 
 		url:  "https://" + address,
 		http: &http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: ca.Client(nil), DisableKeepAlives: true}},
 		stop: sync.OnceFunc(func() {
-			_ = process.Process.Kill() // it may have failed already
+			_ = process.Process.Signal(syscall.SIGTERM) // which the script passes on to the JVM; it may have failed already
+			kill := time.AfterFunc(patience, func() { _ = process.Process.Kill() })
+			defer kill.Stop()
 			_ = process.Wait()
 		}),
 	}
