@@ -1,7 +1,10 @@
 package server
 
 import (
+	"slices"
+
 	"github.com/whippetmq/whippet/internal/base/task"
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/internal/node/admin"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/internal/node/keeper"
@@ -49,6 +52,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(), Machine: c.Machine,
 		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) }, OutOfInodes: s.host.OutOfInodes, Crashes: s.crashes,
 		MemoryLimits: s.watchMemoryLimit(o), LinkRejection: s.mesh.Rejection,
+		MatchesGroups: slices.ContainsFunc(c.HTTP.JWT.TrustedIssuers, func(i config.TrustedIssuer) bool { return i.GroupsClaim != "" }),
 	})
 	if o.Extend != nil {
 		o.Extend(controls{s}.Parts())

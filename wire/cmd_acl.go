@@ -14,7 +14,7 @@ type ACL struct {
 	ResourceType string // TOPIC, GROUP, CLUSTER or TRANSACTIONAL_ID
 	PatternType  string // LITERAL or PREFIXED; in a filter also MATCH, which selects every ACL that covers Name
 	Name         string // a topic's Kafka name; "*" for all; "kafka-cluster" for the cluster
-	Principal    string // "User:name" or "User:*"
+	Principal    string // "User:name", "User:*" or "Group:name"
 	Host         string // "*", an IP address or a CIDR range
 	Operation    string // such as READ, WRITE, DESCRIBE_CONFIGS or ALL
 	Permission   string // ALLOW or DENY
@@ -106,7 +106,7 @@ func (l *ACLs) Decode(src []byte) error {
 //	dry run u8, lenient u8, list of ACLs, optionally skip promotion denies u8
 type CreateACLs struct {
 	DryRun bool
-	// Lenient also accepts ACLs that can never match, as Kafka does: one for a host name, say, or for a principal that is no user.
+	// Lenient also accepts ACLs that can never match, as Kafka does: one for a host name, say, or for a principal of an unknown type.
 	// It is meant for imports, and leaves the ACLs that a mirror has copied to that mirror.
 	Lenient bool
 	ACLs    []ACL
@@ -184,13 +184,14 @@ func (c *AccessChange) Decode(src []byte) error {
 
 // CheckAccess asks whether a user may perform an operation on a resource, which need not exist (9063). Reply: AccessDecision.
 //
-//	user, host, operation, resource type and name str32
+//	user, host, operation, resource type and name str32, [groups str32]
 type CheckAccess struct {
 	User         string // a name, without "User:"
 	Host         string // the client's IP address; empty = one that no ACL names
 	Operation    string
 	ResourceType string
 	Name         string // may be empty for the cluster
+	Groups       string // the groups that the user's token would name, separated by "\n"; servers before 0.7.0 ignore them
 }
 
 // Code is CodeCheckAccess.
@@ -198,13 +199,20 @@ func (*CheckAccess) Code() Code { return CodeCheckAccess }
 
 // Append encodes the body.
 func (c *CheckAccess) Append(dst []byte) []byte {
-	return appendTexts(dst, c.User, c.Host, c.Operation, c.ResourceType, c.Name)
+	dst = appendTexts(dst, c.User, c.Host, c.Operation, c.ResourceType, c.Name)
+	if c.Groups != "" {
+		dst = appendStr32(dst, c.Groups)
+	}
+	return dst
 }
 
 // Decode reads the body.
 func (c *CheckAccess) Decode(src []byte) error {
 	r := reader{b: src}
-	*c = CheckAccess{r.str32("user name"), r.str32("host"), r.str32("operation"), r.str32("resource type"), r.str32("resource name")}
+	*c = CheckAccess{r.str32("user name"), r.str32("host"), r.str32("operation"), r.str32("resource type"), r.str32("resource name"), ""}
+	if r.left() > 0 {
+		c.Groups = r.str32("groups")
+	}
 	return r.err()
 }
 

@@ -52,7 +52,7 @@ func (inv *invocation) showACLs(list []wire.ACL) {
 
 // aclSelection are the flags that select existing ACLs.
 type aclSelection struct {
-	Principals []string `name:"principal" sep:"none" placeholder:"USER" help:"User that is allowed or denied."`
+	Principals []string `name:"principal" sep:"none" placeholder:"USER" help:"User or Group:NAME that is allowed or denied."`
 	aclFlags   `embed:""`
 }
 
@@ -209,10 +209,11 @@ func (c *aclRemoveCmd) Run(inv *invocation) error {
 }
 
 type aclCheckCmd struct {
-	User      string `arg:"" name:"username" help:"Name of the user, with or without User:."`
-	Operation string `arg:"" name:"operation" help:"read, write, create, delete, alter, describe, describe-configs, alter-configs or idempotent-write."`
-	Resource  string `arg:"" name:"resource" help:"topic:NAME, group:NAME, transactional-id:ID or cluster."`
-	Host      string `name:"host" placeholder:"IP" help:"The client's address. Default: one that no ACL names."`
+	User      string   `arg:"" name:"username" help:"Name of the user, with or without User:."`
+	Operation string   `arg:"" name:"operation" help:"read, write, create, delete, alter, describe, describe-configs, alter-configs or idempotent-write."`
+	Resource  string   `arg:"" name:"resource" help:"topic:NAME, group:NAME, transactional-id:ID or cluster."`
+	Host      string   `name:"host" placeholder:"IP" help:"The client's address. Default: one that no ACL names."`
+	MemberOf  []string `name:"member-of" sep:"none" placeholder:"GROUP" help:"A group in the user's token, with or without Group:. Repeatable."`
 }
 
 // Help gives the exit codes.
@@ -230,6 +231,18 @@ func (c *aclCheckCmd) Run(inv *invocation) error {
 	if _, err := acl.ParseOperation(q.Operation); err != nil {
 		return badUsage("%v", err)
 	}
+	if strings.HasPrefix(c.User, acl.GroupPrefix) {
+		inv.warn("%q is taken as the name of a user; name groups with --member-of", c.User)
+	}
+	var groups []string
+	for _, given := range c.MemberOf {
+		name := strings.TrimPrefix(given, acl.GroupPrefix)
+		if name == "" || strings.Contains(name, "\n") {
+			return badUsage("--member-of needs the name of one group, not %q", given)
+		}
+		groups = append(groups, name)
+	}
+	q.Groups = strings.Join(groups, "\n")
 	if wire.Validate(&q) != nil {
 		return badUsage("the arguments must be UTF-8")
 	}

@@ -55,6 +55,7 @@ type aclParser struct {
 	acls        []wire.ACL
 	seen        map[wire.ACL]bool
 	unmatchable []string
+	namesGroups bool
 
 	resource     wire.ACL // of the last heading
 	resourceLine int      // of that heading; 0 = there is none
@@ -101,6 +102,7 @@ func (p *aclParser) add(number int, a wire.ACL) error {
 	if err := b.Unmatchable(); err != nil {
 		p.unmatchable = append(p.unmatchable, fmt.Sprintf("the ACL in line %d has no effect: %v", number, err))
 	}
+	p.namesGroups = p.namesGroups || strings.HasPrefix(b.Principal, acl.GroupPrefix)
 	if p.seen == nil {
 		p.seen = map[wire.ACL]bool{}
 	}
@@ -118,4 +120,9 @@ func (p *aclParser) finish() error {
 	return nil
 }
 
-func (p *aclParser) warnings() []string { return p.unmatchable }
+func (p *aclParser) warnings() []string {
+	if p.namesGroups {
+		return append(p.unmatchable, "the ACLs of groups match only the tokens of a trusted issuer that has a groups_claim")
+	}
+	return p.unmatchable
+}

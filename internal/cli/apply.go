@@ -138,7 +138,7 @@ func (c *applyCmd) apply(inv *invocation, file *apply.File) error {
 	if err := a.executeSteps(steps, plan.Changes()); err != nil {
 		return err
 	}
-	if len(file.Queues)+len(file.Users) > 0 { // a repair may have failed, or an ACL may have stopped a queue
+	if len(file.Queues)+len(file.Principals()) > 0 { // a repair may have failed, or an ACL may have stopped a queue
 		problems, _ := inv.deadLetterProblems()
 		inv.warnOfDeadLetters(problems)
 	}

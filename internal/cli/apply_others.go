@@ -12,7 +12,7 @@ import (
 func (a *applier) readOthers(f *apply.File, s *apply.State, pruneACLs bool) {
 	ctx, cancel := context.WithTimeout(a.ctx, statusLimit)
 	defer cancel()
-	if len(f.Users) == 0 && pruneACLs {
+	if len(f.Principals()) == 0 && pruneACLs {
 		s.ACLs, _ = a.conn.ACLs(ctx, wire.ACL{})
 	}
 	if len(f.Users) > 0 && s.Quotas == nil {

@@ -206,7 +206,7 @@ func (a *applier) readACLMirrors(s *apply.State) {
 }
 
 func (a *applier) readUsers(f *apply.File, s *apply.State) (err error) {
-	if len(f.Users) == 0 {
+	if len(f.Principals()) == 0 {
 		return nil
 	}
 	s.Users, err = a.conn.Users(a.ctx)

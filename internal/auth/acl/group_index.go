@@ -94,3 +94,12 @@ func (s *Set) GroupsWith(p Permission, op Operation, r Resource) (groups []Group
 	})
 	return groups
 }
+
+// DecideForGroups returns what the bindings of some groups and of all users say about a member at some host, or 0 if they are silent.
+func (s *Set) DecideForGroups(g Groups, op Operation, r Resource) Permission {
+	deciding := s.Decide(Client{User: Wildcard, Groups: g, AnyHost: true}, op, r)
+	if deciding == nil {
+		return 0
+	}
+	return deciding.Permission
+}

@@ -108,3 +108,24 @@ func (c *Cursor) Flag() bool {
 	}
 	return v == 1
 }
+
+// FlagPair reads what [AppendFlagPair] wrote.
+func (c *Cursor) FlagPair() (low, high bool) {
+	v := c.U8()
+	if v > 3 {
+		c.Failf("flag is %d", v)
+	}
+	return v&1 != 0, v&2 != 0
+}
+
+// AppendFlagPair writes two flags as one byte. Without high, [Cursor.Flag] can read it.
+func AppendFlagPair(dst []byte, low, high bool) []byte {
+	var v byte
+	if low {
+		v = 1
+	}
+	if high {
+		v |= 2
+	}
+	return append(dst, v)
+}

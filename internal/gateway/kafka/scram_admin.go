@@ -147,7 +147,7 @@ func (a *scramAlteration) commit(ctx context.Context, access *broker.Access) err
 		return errNoScramCredential
 	case errors.Is(err, broker.ErrPasswordKept):
 		return errorf(codeUnsupportedVersion, "%v", err)
-	case errors.Is(err, broker.ErrPasswordUnproven):
+	case errors.Is(err, broker.ErrPasswordUnproven), errors.Is(err, broker.ErrOwnCredential):
 		return errorf(codeClusterAuthorizationFailed, "%v", err)
 	case errors.Is(err, wire.ErrCannotDeleteUser):
 		return errorf(codePolicyViolation, "the root user would be left without a password: set a new one instead")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -16,6 +17,7 @@ import (
 // accessQuestion is a valid [wire.CheckAccess].
 type accessQuestion struct {
 	address   netip.Addr
+	groups    acl.Groups
 	operation acl.Operation
 	resource  acl.Resource
 }
@@ -25,6 +27,12 @@ func parseAccessQuestion(q *wire.CheckAccess) (p accessQuestion, err error) {
 	if q.Host != "" {
 		if p.address, err = netip.ParseAddr(q.Host); err != nil {
 			return p, fmt.Errorf("host %q is not an IP address", q.Host)
+		}
+	}
+	if q.Groups != "" {
+		p.groups, err = acl.NewGroups(strings.Split(q.Groups, "\n")...)
+		if err != nil {
+			return p, err
 		}
 	}
 	if p.operation, err = acl.ParseOperation(q.Operation); err != nil {
@@ -51,12 +59,12 @@ func parseAccessQuestion(q *wire.CheckAccess) (p accessQuestion, err error) {
 }
 
 // checkAccess explains the decision that a user would get. It records no denial for that user.
-func checkAccess(_ context.Context, a *broker.Access, q *wire.CheckAccess) (wire.Reply, error) {
+func (s *Service) checkAccess(_ context.Context, a *broker.Access, q *wire.CheckAccess) (wire.Reply, error) {
 	p, err := parseAccessQuestion(q)
 	if err != nil {
 		return nil, invalidAccessRequest(err)
 	}
-	e := a.Catalog.Explain(q.User, p.address, p.operation, p.resource)
+	e := a.Catalog.Explain(q.User, p.groups, p.address, p.operation, p.resource)
 	reply := &wire.AccessDecision{Allowed: e.Decision.Allowed(), Reason: e.Rule, Notes: e.Notes}
 	if e.Decision.ACL != nil {
 		reply.ACL = new(e.Decision.ACL.Wire())
@@ -64,14 +72,23 @@ func checkAccess(_ context.Context, a *broker.Access, q *wire.CheckAccess) (wire
 	if err := acl.CheckTopicName(q.Name); err != nil && p.resource.Type == acl.Topic {
 		reply.Notes = append(reply.Notes, err.Error())
 	}
-	if q.Host != "" {
-		return reply, nil
+	if q.Groups != "" && !s.cfg.MatchesGroups {
+		reply.Notes = append(reply.Notes, errNoGroupsClaim.Error())
 	}
+	principals := map[string]bool{acl.UserPrefix + q.User: true, acl.UserPrefix + acl.Wildcard: true}
+	for _, name := range p.groups.Names() {
+		principals[acl.GroupPrefix+name] = true
+	}
+	var byHost, byGroup bool
 	for b := range a.Catalog.ACLs().Filter(acl.Filter{Type: p.resource.Type, Pattern: acl.Match, Name: p.resource.Name}) {
-		if b.Host != acl.Wildcard && (b.Principal == acl.UserPrefix+q.User || b.Principal == acl.UserPrefix+acl.Wildcard) {
-			reply.Notes = append(reply.Notes, "some ACLs of this resource apply only to certain hosts; name a host to include them")
-			break
-		}
+		byHost = byHost || b.Host != acl.Wildcard && principals[b.Principal]
+		byGroup = byGroup || strings.HasPrefix(b.Principal, acl.GroupPrefix)
+	}
+	if byHost && q.Host == "" {
+		reply.Notes = append(reply.Notes, "some ACLs of this resource apply only to certain hosts; name a host to include them")
+	}
+	if byGroup && q.Groups == "" && s.cfg.MatchesGroups {
+		reply.Notes = append(reply.Notes, "some ACLs of this resource apply to groups, which only a token has; name the user's to include them")
 	}
 	return reply, nil
 }

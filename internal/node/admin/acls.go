@@ -21,7 +21,7 @@ func (s *Service) registerACLs() {
 		Run: broker.Handle(pageACLs), ActiveLogin: true, Authorize: authorizeACLRead,
 		Explain: coarse, Refusal: broker.RefuseWith(func(r *wire.ACLs, why wire.Refusal) { r.Refusal = why }),
 	}, broker.Command{
-		Run: broker.Handle(checkAccess), ActiveLogin: true, Authorize: authorizeACLRead,
+		Run: broker.Handle(s.checkAccess), ActiveLogin: true, Authorize: authorizeACLRead,
 		Explain: coarse, Refusal: broker.RefuseWith(func(r *wire.AccessDecision, why wire.Refusal) { r.Refusal = why }),
 	}, broker.Command{
 		Run: broker.Handle(s.createWireACLs), ActiveLogin: true, Authorize: authorizeACLChange, Explain: coarse, Refusal: refuseAccessChange,
@@ -62,6 +62,18 @@ func pageACLs(_ context.Context, a *broker.Access, q *wire.ListACLs) (wire.Reply
 	return reply, err
 }
 
+var errNoGroupsClaim = errors.New("ACLs of groups match nobody until a trusted issuer names a claim: " +
+	"set groups_claim in http.jwt.trusted_issuers on every node")
+
+// checkMatchable returns the reason why a valid binding would decide no request on this node.
+func (s *Service) checkMatchable(b acl.Binding) error {
+	err := b.Unmatchable()
+	if err == nil && strings.HasPrefix(b.Principal, acl.GroupPrefix) && !s.cfg.MatchesGroups {
+		return errNoGroupsClaim
+	}
+	return err
+}
+
 // createWireACLs returns the number of ACLs that did not exist when the request arrived.
 func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.CreateACLs) (wire.Reply, error) {
 	bindings := make([]acl.Binding, 0, len(q.ACLs))
@@ -70,7 +82,7 @@ func (s *Service) createWireACLs(ctx context.Context, a *broker.Access, q *wire.
 	for i, given := range q.ACLs {
 		b, err := acl.ParseBinding(given)
 		if err == nil && !q.Lenient {
-			err = b.Unmatchable()
+			err = s.checkMatchable(b)
 		}
 		if err != nil && len(q.ACLs) > 1 {
 			err = fmt.Errorf("ACL %d: %w", i+1, err)

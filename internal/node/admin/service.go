@@ -46,6 +46,8 @@ type Config struct {
 	KafkaPartitions int
 	// KafkaTopicConfigs are the default configs of such a topic.
 	KafkaTopicConfigs map[string]string
+	// MatchesGroups is set if a trusted issuer of this node has a groups_claim.
+	MatchesGroups bool
 	// Machine names the machine of this node, or is "".
 	Machine string
 	// Crashes are those of this node before its start, by Clock.

@@ -35,7 +35,8 @@ type transactionTarget[T any] struct {
 }
 
 func transactionTargetCodec[T any](c *route.Coder, q *transactionTarget[T]) {
-	c.Fixed(&q.user, &q.expected)
+	c.Client(&q.user)
+	c.Fixed(&q.expected)
 	c.Text(&q.id)
 }
 
@@ -50,7 +51,7 @@ var (
 	listTransactionsCall = route.CoordinatorCall[transactionSelection, *wire.Transactions]{
 		Code: cluster.CodeListTransactions, Effect: command.Read, Large: true, Reply: route.Message[wire.Transactions],
 		Request: func(c *route.Coder, q *transactionSelection) {
-			c.Fixed(&q.user)
+			c.Client(&q.user)
 			c.Block(func() {
 				if c.Optional(len(q.numbers) == 0) {
 					c.Message(&q.page)

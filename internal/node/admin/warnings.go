@@ -20,9 +20,12 @@ import (
 type asker struct {
 	User    uint32
 	Address netip.Addr
+	Groups  acl.Groups `json:",omitzero"`
 }
 
-func askerOf(a *broker.Access) *asker { return &asker{a.User(), a.Subject().Address} }
+func askerOf(a *broker.Access) *asker {
+	return &asker{a.User(), a.Subject().Address, a.Subject().Groups}
+}
 
 // viewer decides what a user may see. Its denials are not audited, like those of any listing.
 type viewer struct {
@@ -31,7 +34,7 @@ type viewer struct {
 }
 
 func (s *Service) viewerOf(a asker) viewer {
-	return viewer{s.cfg.Metadata.Catalog(), metadata.Subject{User: a.User, Address: a.Address}}
+	return viewer{s.cfg.Metadata.Catalog(), metadata.Subject{User: a.User, Address: a.Address, Groups: a.Groups}}
 }
 
 // mayTopic is false for a nil topic.

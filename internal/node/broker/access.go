@@ -101,7 +101,7 @@ func (a *Access) Address() netip.AddrPort { return a.c.peer.Address }
 func (a *Access) Anonymous() bool { return a.c.restricted() }
 
 // Subject returns the user as the catalog authorizes it.
-func (a *Access) Subject() metadata.Subject { return a.c.subject(a.user) }
+func (a *Access) Subject() metadata.Subject { return a.c.subject(a.user, a.bound.login.Groups) }
 
 // Actor returns the user as a metadata entry names it, to be authorized again when the entry is applied.
 func (a *Access) Actor() metadata.Actor {
@@ -110,7 +110,7 @@ func (a *Access) Actor() metadata.Actor {
 
 // Client returns the user as a coordinator authorizes it.
 func (a *Access) Client() store.Client {
-	return store.NewClient(coordinator.User{ID: a.user, CreatedAt: a.bound.login.Created}, a.Address().Addr())
+	return store.NewClient(coordinator.User{ID: a.user, CreatedAt: a.bound.login.Created}, a.Subject())
 }
 
 // Require authorizes an action, and records a denial. The error is [wire.ErrUnauthorized].
@@ -144,7 +144,9 @@ func (a *Access) Commit(ctx context.Context, op wire.Operation, body []byte) (me
 	defer a.Refresh()
 	ctx, cancel := context.WithTimeout(ctx, commitWait)
 	defer cancel()
-	res := b.cfg.Router.Commit(ctx, &metadata.Command{Operation: op, Body: body, Node: b.cfg.Replica, Address: a.c.peer.Address.Addr()})
+	res := b.cfg.Router.Commit(ctx, &metadata.Command{
+		Operation: op, Body: body, Node: b.cfg.Replica, Address: a.c.peer.Address.Addr(), Groups: a.bound.login.Groups,
+	})
 	if a.c.observeResult(a.user, &res); res.Err != nil {
 		return res, res.Failure()
 	}

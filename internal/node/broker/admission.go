@@ -43,9 +43,11 @@ func (c *Conn) newAccess(who admitted) *Access {
 	return &Access{Catalog: c.b.cfg.Metadata.Catalog(), c: c, bound: who.binding, user: who.user}
 }
 
-func (c *Conn) caller(who admitted, cat *metadata.Catalog) caller { return caller{c, cat, who.user} }
+func (c *Conn) caller(who admitted, cat *metadata.Catalog) caller {
+	return caller{c, cat, who.user, who.login.Groups}
+}
 
-func (a *Access) caller() caller { return caller{a.c, a.Catalog, a.user} }
+func (a *Access) caller() caller { return caller{a.c, a.Catalog, a.user, a.bound.login.Groups} }
 
 // Access admits a request that is not in the command table. It includes [Access.CheckLogin], whose error comes first.
 func (c *Conn) Access() (*Access, error) {

@@ -53,10 +53,15 @@ func (a *auditor) record(e audit.Event) {
 }
 
 // login records the outcome of a login. failure is empty for a success.
-func (a *auditor) login(mechanism, user, failure string) {
-	if a.c.b.cfg.Audit != nil { // even if logins are not selected: other events name the mechanism
-		a.record(audit.Event{Kind: audit.Login, User: user, Mechanism: mechanism, Result: resultOf(failure == ""), Reason: failure})
+func (a *auditor) login(mechanism, user string, groups acl.Groups, failure string) {
+	if a.c.b.cfg.Audit == nil { // even if logins are not selected, other events name the mechanism
+		return
 	}
+	e := audit.Event{Kind: audit.Login, User: user, Mechanism: mechanism, Result: resultOf(failure == ""), Reason: failure}
+	if !groups.IsZero() {
+		e.Details = detailsJSON(slog.GroupValue(slog.Any("groups", groups)))
+	}
+	a.record(e)
 }
 
 // decision records a denial, or the connection's first read or write of a topic.

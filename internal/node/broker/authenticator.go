@@ -141,7 +141,7 @@ func evicted(reason wire.EvictionReason) error { return &metadata.EvictionError{
 
 // extractSecret removes the passwords from a request and returns what the log stores instead, so that no plaintext leaves this node.
 // token is the text of a new access token, which only its owner receives.
-func (a *authenticator) extractSecret(caller uint32, q wire.Request) (secret metadata.Secret, token string, err error) {
+func (a *authenticator) extractSecret(caller metadata.Subject, q wire.Request) (secret metadata.Secret, token string, err error) {
 	switch q := q.(type) {
 	case *wire.CreateUser:
 		external := q.Password == "" && q.Status == wire.UserInactive && a.cfg.Metadata.Catalog().Supports(metadata.LastingRevocations)
@@ -177,19 +177,19 @@ func (a *authenticator) hashPassword(password string) (string, error) {
 
 // changePassword hashes the new password and checks the current one. It skips the check for a caller who may not change the password: the
 // time of the answer would reveal whether the user exists and whether the guess was right.
-func (a *authenticator) changePassword(caller uint32, q *wire.ChangePassword) (secret metadata.Secret, err error) {
+func (a *authenticator) changePassword(caller metadata.Subject, q *wire.ChangePassword) (secret metadata.Secret, err error) {
 	if secret.Hash, err = a.hashPassword(q.NewPassword); err != nil {
 		return secret, err
 	}
 	cat := a.cfg.Metadata.Catalog()
-	user, who := cat.User(q.User), metadata.Subject{User: caller, Address: a.address.Addr()}
-	if user == nil || user.ID != caller && !cat.Authorize(who, metadata.ActionManageUsers, metadata.ClusterResource()).Allowed() {
+	user := cat.User(q.User)
+	if user == nil || user.ID != caller.User && !cat.Authorize(caller, metadata.ActionManageUsers, metadata.ClusterResource()).Allowed() {
 		return secret, nil // the state machine rejects it
 	}
 	ctx, cancel := context.WithTimeout(a.ctx, loginWait)
 	defer cancel()
 	secret.Revision = user.Revision
-	if caller == metadata.RootUser && user.ID != caller && q.CurrentPassword == "" {
+	if caller.User == metadata.RootUser && user.ID != caller.User && q.CurrentPassword == "" {
 		secret.Verified = true // root resets a forgotten or leaked password
 	} else if secret.Verified, err = a.cfg.Hasher.Verify(ctx, user.PasswordHash, q.CurrentPassword); err != nil {
 		return secret, wire.ErrTransientNotAccepted

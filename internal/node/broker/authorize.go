@@ -9,8 +9,8 @@ import (
 )
 
 // subject returns a user of the connection as authorization sees it.
-func (c *Conn) subject(user uint32) metadata.Subject {
-	return metadata.Subject{User: user, Address: c.peer.Address.Addr(), Cache: &c.verdicts}
+func (c *Conn) subject(user uint32, groups acl.Groups) metadata.Subject {
+	return metadata.Subject{User: user, Address: c.peer.Address.Addr(), Groups: groups, Cache: &c.verdicts}
 }
 
 // observeDecision sees every decision that admits or refuses a request, on any goroutine. Filtered lists do not pass through it.
@@ -36,19 +36,20 @@ func (c *Conn) observeResult(user uint32, res *metadata.Result) {
 // caller is a user of a connection, with the catalog that decides its request. It is the part of an [Access] that sends, polls and
 // offset writes need, and costs them no allocation.
 type caller struct {
-	c    *Conn
-	cat  *metadata.Catalog
-	user uint32
+	c      *Conn
+	cat    *metadata.Catalog
+	user   uint32
+	groups acl.Groups
 }
 
 // mayTopic records no denial, unlike authorize.
 func (a caller) mayTopic(action metadata.Action, t *metadata.Topic) bool {
-	return a.cat.Authorize(a.c.subject(a.user), action, metadata.TopicResource(t)).Allowed()
+	return a.cat.Authorize(a.c.subject(a.user, a.groups), action, metadata.TopicResource(t)).Allowed()
 }
 
 // authorize decides a request. The error is [wire.ErrUnauthorized].
 func (a caller) authorize(action metadata.Action, r metadata.Resource) error {
-	d := a.cat.Authorize(a.c.subject(a.user), action, r)
+	d := a.cat.Authorize(a.c.subject(a.user, a.groups), action, r)
 	a.c.observeDecision(a.user, metadata.Check{Action: action, Resource: r, Decision: d})
 	if !d.Allowed() {
 		return wire.ErrUnauthorized

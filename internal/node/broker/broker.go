@@ -308,7 +308,7 @@ func (b *Broker) watch() {
 		for _, c := range b.connections() {
 			bound := c.bound.Load()
 			if bound != nil && !bound.leased && c.seen.Load() < limit && len(b.cfg.Metadata.Memberships(bound.client)) > 0 {
-				c.evictSilent(bound)
+				c.evictMember(bound)
 			}
 		}
 	}

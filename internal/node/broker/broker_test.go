@@ -28,7 +28,7 @@ func TestEvictSilent(t *testing.T) {
 			told = reason
 		}
 	}
-	p.conn.evictSilent(p.conn.bound.Load())
+	p.conn.evictMember(p.conn.bound.Load())
 	if told != wire.EvictStaleClient || p.conn.Bound() {
 		t.Fatalf("told %v, bound %v", told, p.conn.Bound())
 	}

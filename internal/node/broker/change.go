@@ -50,7 +50,8 @@ func (c *Conn) change(bound admitted, q wire.Request, number uint64, stamp wire.
 	if q.Code() == wire.CodeChangePassword && !c.caughtUp(c.watermark.Load()) {
 		return wire.ErrTransientNotAccepted
 	}
-	secret, token, err := c.auth.extractSecret(bound.user, q)
+	who := c.subject(bound.user, bound.login.Groups)
+	secret, token, err := c.auth.extractSecret(who, q)
 	if err == nil && bound.session == 0 {
 		bound.binding, err = c.createSession(bound.binding)
 	}
@@ -60,12 +61,12 @@ func (c *Conn) change(bound admitted, q wire.Request, number uint64, stamp wire.
 	cmd := &metadata.Command{
 		Client: bound.client, Session: bound.session, Request: number, Stamp: stamp, User: bound.user,
 		Node: c.b.cfg.Replica, Operation: metadata.OperationFor(q), Body: q.Append(nil), Secret: secret, Now: c.b.cfg.Clock.Now(),
-		Address: c.peer.Address.Addr(), Pins: loginPin + c.pins,
+		Address: who.Address, Groups: who.Groups, Pins: loginPin + c.pins,
 	}
 	if err := metadata.Validate(cmd.Operation, cmd.Body); err != nil {
 		return err
 	}
-	if err := c.prepareTieredChange(bound.user, q); err != nil {
+	if err := c.prepareTieredChange(who, q); err != nil {
 		return err
 	}
 	// The change of a client with several requests in flight may have waited behind others.

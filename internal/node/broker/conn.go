@@ -234,8 +234,8 @@ func (c *Conn) Close() {
 	c.ClearIdentity()
 }
 
-// evictSilent ends the session of a silent member; called by the watch.
-func (c *Conn) evictSilent(bound *binding) {
+// evictMember ends the session of a member that is silent or has lost its permissions. Any goroutine may call it.
+func (c *Conn) evictMember(bound *binding) {
 	if !c.bound.CompareAndSwap(bound, nil) {
 		return
 	}

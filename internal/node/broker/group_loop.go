@@ -74,6 +74,7 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 	for _, c := range b.connections() {
 		if bound := c.bound.Load(); bound != nil && !b.revoked(bound) {
 			connected[bound.client] = true
+			c.evictIfForbidden(bound)
 		}
 	}
 	for _, node := range b.cfg.Peers.Others() {
@@ -92,6 +93,23 @@ func (b *Broker) expireMembers(silent map[uint64]time.Time, now time.Time) {
 		since := silent[node]
 		if node == b.cfg.Peers.Self() && !connected[s.Client] || leads && !since.IsZero() && b.membersLost(node, now.Sub(since)) {
 			b.logoutLater(&binding{client: s.Client, session: s.ID, user: s.User})
+		}
+	}
+}
+
+// evictIfForbidden ends the session of a member with groups that may no longer join one of its consumer groups. The state machine cannot
+// decide that, because it does not store a token's groups.
+func (c *Conn) evictIfForbidden(bound *binding) {
+	if bound.login.Groups.IsZero() {
+		return
+	}
+	memberships := c.b.cfg.Metadata.Memberships(bound.client) // before the catalog, which then has the ACLs that allowed the join
+	cat := c.b.cfg.Metadata.Catalog()
+	who := c.subject(bound.user, bound.login.Groups)
+	for _, at := range memberships {
+		if !cat.MayStayMember(who, at) {
+			c.evictMember(bound)
+			return
 		}
 	}
 }

@@ -170,5 +170,5 @@ func (a *Access) CurrentTopic(name string, action metadata.Action) (*metadata.To
 
 // MayCreate reports whether the user may create a topic with a Kafka name.
 func (a *Access) MayCreate(name string) bool {
-	return a.Catalog.AuthorizeCreate(a.c.subject(a.user), name).Allowed()
+	return a.Catalog.AuthorizeCreate(a.Subject(), name).Allowed()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -59,7 +60,7 @@ func (k *KafkaConn) LoginAnonymous(name string) error {
 		return k.completeLogin(mechanismAnonymous, who)
 	}
 	if errors.Is(err, wire.ErrUnauthenticated) {
-		k.c.auth.recordLogin(mechanismAnonymous, name, "the user does not exist or is inactive")
+		k.c.auth.recordFailure(mechanismAnonymous, name, "the user does not exist or is inactive")
 	}
 	return err
 }
@@ -141,12 +142,13 @@ func (s *ScramLogin) Finish(failure error) error {
 }
 
 // LoginVerified logs the connection in as the user that verify returns, who must have the given name unless that is empty. A connection
-// that is logged in can only confirm its user. Its errors are those of [KafkaConn.Login].
+// that is logged in can only confirm its user, and gets the new groups. Its errors are those of [KafkaConn.Login].
 func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) error {
 	if err := k.beginLogin(); err != nil {
 		return err
 	}
 	var user *metadata.User
+	var groups acl.Groups
 	reason := "the user of the bearer token does not exist, is inactive or is not the expected one"
 	bound := k.c.bound.Load()
 	err := k.c.auth.confirm(func(*metadata.Catalog) bool {
@@ -157,6 +159,7 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		}
 		cat := k.c.b.cfg.Metadata.Catalog() // verify may have created the user
 		user = who.user(cat)
+		groups = who.Groups
 		return user != nil && user.Active && (name == "" || name == user.Name) && (bound == nil || bound.login.user(cat) == user)
 	}, wire.ErrUnauthenticated)
 	switch {
@@ -164,19 +167,29 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
 		return err
 	case bound == nil:
-		return k.completeLogin(mechanismOAuthBearer, Identity{User: user.ID, Created: user.CreatedAt, Delegated: true})
+		return k.completeLogin(mechanismOAuthBearer, Identity{User: user.ID, Created: user.CreatedAt, Delegated: true, Groups: groups})
 	}
-	return k.completeLogin(mechanismOAuthBearer, bound.login)
+	// Requests in flight keep their binding. A new client id would reset state that they share with the connection.
+	renewed := *bound
+	renewed.login.Groups = groups
+	k.c.bound.CompareAndSwap(bound, &renewed)
+	return k.completeLogin(mechanismOAuthBearer, renewed.login)
 }
 
 // ErrPasswordKept refuses a change of SCRAM credentials after which the user's old password would still work.
 var ErrPasswordKept = errors.New(`the old password would stay valid until all nodes are upgraded: use "whippet user password"`)
+
+// ErrOwnCredential refuses a credential with which a user could log in without its groups, and so without their denies.
+var ErrOwnCredential = errors.New("a user who has logged in with a token that names groups cannot give itself a SCRAM credential")
 
 // AlterScram changes the SCRAM credentials of a user, all or none. The caller has checked the permission.
 func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
 	body := &metadata.AlterScram{Actor: a.Actor(), User: user, Changes: changes}
 	if body.KeepsOldPassword(a.Catalog) {
 		return ErrPasswordKept
+	}
+	if !a.bound.login.Groups.IsZero() && user == a.UserName() {
+		return ErrOwnCredential
 	}
 	changesRoot := a.user == metadata.RootUser && user == a.UserName()
 	if changesRoot {

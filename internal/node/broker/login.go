@@ -58,7 +58,7 @@ func (c *Conn) Login(client wire.U128, pw *wire.LoginRegister, token *wire.Login
 // register commits the session of a user under a client id.
 func (c *Conn) register(client wire.U128, who Identity) (*binding, error) {
 	res, err := c.commit(&metadata.Command{
-		Client: client, User: who.User, Operation: wire.OpRegister, Secret: metadata.Secret{Revision: who.Revision},
+		Client: client, User: who.User, Operation: wire.OpRegister, Secret: metadata.Secret{Revision: who.Revision}, Groups: who.Groups,
 	})
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -23,10 +24,14 @@ const (
 	mechanismAnonymous   = "anonymous"
 )
 
-// recordLogin is the one place that the outcome of every login passes, on all protocols. failure is empty for a success. The user of a
-// failure is the name that the client gave, of any length, or empty.
-func (a *authenticator) recordLogin(mechanism, user, failure string) {
-	a.audit.login(mechanism, user, failure)
+// recordFailure records a refused login. user is the name that the client gave, of any length, or empty.
+func (a *authenticator) recordFailure(mechanism, user, reason string) {
+	a.recordLogin(mechanism, user, acl.Groups{}, reason)
+}
+
+// recordLogin is the one place that the outcome of every login passes, on all protocols. failure is empty for a success.
+func (a *authenticator) recordLogin(mechanism, user string, groups acl.Groups, failure string) {
+	a.audit.login(mechanism, user, groups, failure)
 	if log := a.cfg.Logger; log.Enabled(a.ctx, slog.LevelDebug) {
 		log.Debug("login", "user", user[:min(len(user), loggedName)], "mechanism", mechanism, "transport", a.transport,
 			"listener", a.listener, "address", a.address.String(), "failure", failure)
@@ -39,7 +44,7 @@ func (a *authenticator) recordSuccess(mechanism string, who Identity) {
 	if user := who.user(a.cfg.Metadata.Catalog()); user != nil {
 		name = user.Name
 	}
-	a.recordLogin(mechanism, name, "")
+	a.recordLogin(mechanism, name, who.Groups, "")
 }
 
 // mechanismOf names the credential of a login. A password may also be tried as an access token, so who tells which one was right.
@@ -69,7 +74,7 @@ func (a *authenticator) recordFailedLogin(pw *wire.LoginRegister, token *wire.Lo
 		}
 	}
 	if mechanism := a.mechanismOf(pw, token, Identity{}); mechanism == mechanismTicket {
-		a.recordLogin(mechanism, name, reason.String()) // tickets expire every minute, and cannot be guessed
+		a.recordFailure(mechanism, name, reason.String()) // tickets expire every minute, and cannot be guessed
 	} else {
 		a.penalize(mechanism, name, reason.String())
 	}
@@ -77,7 +82,7 @@ func (a *authenticator) recordFailedLogin(pw *wire.LoginRegister, token *wire.Lo
 
 // reportRefusal records, logs and counts rejected credentials.
 func (a *authenticator) reportRefusal(mechanism, user, reason string) {
-	a.recordLogin(mechanism, user, reason)
+	a.recordFailure(mechanism, user, reason)
 	a.refusals.count.Add(1)
 	fields := []any{"user", user[:min(len(user), loggedName)], "address", a.address.String(), "reason", reason, "mechanism", mechanism}
 	if a.listener != "" {
@@ -98,7 +103,7 @@ func (a *authenticator) penalize(mechanism, user, reason string) {
 // RecordBearerLogin records that the gateway has verified a JSON Web Token, or why it has refused one. It may be called from any goroutine.
 func (c *Conn) RecordBearerLogin(who Identity, failure error) {
 	if failure != nil {
-		c.auth.recordLogin(mechanismBearerToken, "", failure.Error())
+		c.auth.recordFailure(mechanismBearerToken, "", failure.Error())
 	} else {
 		c.auth.recordSuccess(mechanismBearerToken, who)
 	}

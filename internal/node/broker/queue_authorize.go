@@ -58,7 +58,7 @@ func (a *Access) PreviewQueueChange(change metadata.QueueChange) (bool, error) {
 	if !a.SyncCatalog() {
 		return false, wire.ErrTransientNotAccepted
 	}
-	changes, denial, err := a.Catalog.PreviewQueueChange(change, a.c.peer.Address.Addr())
+	changes, denial, err := a.Catalog.PreviewQueueChange(change, a.Subject())
 	if denial != nil {
 		a.observeDecision(*denial)
 	}

@@ -103,7 +103,9 @@ func (c *Conn) createSession(bound *binding) (*binding, error) {
 	if user == nil {
 		return nil, wire.ErrUnauthorized
 	}
-	signedIn, err := c.register(bound.client, identityOf(user, ""))
+	who := identityOf(user, "")
+	who.Groups = bound.login.Groups
+	signedIn, err := c.register(bound.client, who)
 	if err != nil {
 		return nil, err
 	}

@@ -178,7 +178,7 @@ func (c *Conn) changeAnonymously(bound admitted, q wire.Request, to Answer) erro
 	}
 	if errors.Is(err, wire.ErrTransientNotCommitted) {
 		// The client would repeat the request, and no session deduplicates it. After an eviction it reports the outcome as unknown.
-		c.evictSilent(bound.binding)
+		c.evictMember(bound.binding)
 	}
 	to.Done(Outcome{Err: err, MayBlock: true})
 	return nil

@@ -15,7 +15,7 @@ import (
 
 // prepareTieredChange checks the store for a request that is authorized only when it is applied. One that will be denied causes no
 // check, whose error could reveal the location.
-func (c *Conn) prepareTieredChange(user uint32, q wire.Request) error {
+func (c *Conn) prepareTieredChange(who metadata.Subject, q wire.Request) error {
 	if !metadata.EnablesTiering(metadata.TopicOptionsIn(q)) {
 		return nil
 	}
@@ -24,7 +24,7 @@ func (c *Conn) prepareTieredChange(user uint32, q wire.Request) error {
 	if !c.b.cfg.Store.SyncMetadata(ctx) {
 		return wire.ErrTransientNotAccepted
 	}
-	if !c.b.cfg.Metadata.Catalog().MaySetTopicOptions(c.subject(user), q) {
+	if !c.b.cfg.Metadata.Catalog().MaySetTopicOptions(who, q) {
 		return nil
 	}
 	return c.b.cfg.ObjectStore.Prepare(c.ctx)

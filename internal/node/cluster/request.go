@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -198,6 +199,8 @@ type Request struct {
 	OwnerGeneration uint64
 	// Address is the client's, if the asked node authorizes the request. It is zero before cluster version 11.
 	Address netip.Addr
+	// Groups are the client's, like Address. They are zero before cluster version 15.
+	Groups acl.Groups
 	// Pins are those of the client's request. There are none before cluster version 12.
 	Pins wire.Pins
 	// Body and what follows it must not change until the call has ended.
@@ -218,6 +221,8 @@ const (
 	withAddress = 0x40
 	// withPins is added when pins follow, with a u32 length.
 	withPins = 0x20
+	// withGroups is added when groups follow the pins, with a u32 length.
+	withGroups = 0x10
 )
 
 var errMalformed = errors.New("cluster: malformed request between nodes")
@@ -250,6 +255,11 @@ func (r *Request) header() []byte {
 		b[4] |= withPins
 		b = append(le.AppendUint32(b, uint32(len(r.Pins))), r.Pins...)
 	}
+	if !r.Groups.IsZero() {
+		groups := r.Groups.Encode()
+		b[4] |= withGroups
+		b = append(le.AppendUint32(b, uint32(len(groups))), groups...)
+	}
 	return b
 }
 
@@ -258,7 +268,7 @@ func (r *Request) decode(b []byte) error {
 	if len(b) < requestHeader {
 		return fmt.Errorf("%w: %d bytes", errMalformed, len(b))
 	}
-	hop := b[4] &^ (withAddress | withPins)
+	hop := b[4] &^ (withAddress | withPins | withGroups)
 	if hop != firstHop && (hop != withOwner || len(b) < requestHeader+8 || le.Uint64(b[requestHeader:]) == 0) {
 		return fmt.Errorf("%w: hop %d", errMalformed, b[4])
 	}
@@ -293,6 +303,24 @@ func (r *Request) decode(b []byte) error {
 		end := 4 + le.Uint32(r.Body)
 		r.Pins, r.Body = wire.Pins(r.Body[4:end]), r.Body[end:]
 	}
+	if b[4]&withGroups != 0 {
+		return r.decodeGroups()
+	}
+	return nil
+}
+
+// decodeGroups takes the groups from the start of the body.
+func (r *Request) decodeGroups() error {
+	if len(r.Body) < 4 || uint64(le.Uint32(r.Body)) > uint64(len(r.Body)-4) {
+		return fmt.Errorf("%w: groups in %d bytes", errMalformed, len(r.Body))
+	}
+	end := 4 + le.Uint32(r.Body)
+	groups, err := acl.DecodeGroups(string(r.Body[4:end]))
+	if err != nil {
+		return fmt.Errorf("%w: %w", errMalformed, err)
+	}
+	r.Groups = groups
+	r.Body = r.Body[end:]
 	return nil
 }
 

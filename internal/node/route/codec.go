@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/group"
 	"github.com/whippetmq/whippet/internal/node/cluster"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -147,6 +148,12 @@ func (c *Coder) Block(fields func()) {
 
 // TextBlock is a block with a string.
 func (c *Coder) TextBlock(s *string) { c.Block(func() { c.Text(s) }) }
+
+// Client takes the client of a request. Its groups are in c.Header.
+func (c *Coder) Client(client *store.Client) {
+	c.Fixed(&client.User, &client.Address)
+	InHeader(c, &c.Header.Groups, &client.Groups)
+}
 
 // InHeader transmits a value in a field of c.Header.
 func InHeader[T any](c *Coder, field, v *T) {

@@ -51,7 +51,7 @@ func (r *Router) commitLocally(ctx context.Context, cmd *metadata.Command) metad
 	err := r.Propose(ctx, &metadata.Command{
 		Client: cmd.Client, Session: cmd.Session, Request: cmd.Request, Stamp: cmd.Stamp, User: cmd.User, Node: cmd.Node, Address: cmd.Address,
 		Operation: cmd.Operation, Body: cmd.Body, Secret: cmd.Secret, Now: r.cfg.Clock.Now(), Done: func(res metadata.Result) { done <- res },
-		Pins: metadata.PinsOf(ctx),
+		Pins: metadata.PinsOf(ctx), Groups: cmd.Groups,
 	})
 	if errors.Is(err, wire.ErrTransientNotAccepted) {
 		err = replica.ErrNotAdmitted
@@ -110,7 +110,7 @@ func encodeCommand(cmd *metadata.Command) *cluster.Request {
 	body = le.AppendUint32(body, uint32(len(cmd.Secret.Hash)))
 	body = append(append(body, cmd.Secret.Hash...), cmd.Body...)
 	return &cluster.Request{
-		Operation: cmd.Operation, Client: cmd.Client, User: cmd.User, Session: cmd.Session, Request: cmd.Request,
+		Operation: cmd.Operation, Client: cmd.Client, User: cmd.User, Session: cmd.Session, Request: cmd.Request, Groups: cmd.Groups,
 		Group: group.Metadata, Body: body, Large: cmd.Operation == metadata.OpCreateACLs || cmd.Operation == metadata.OpDeleteACLs,
 	}
 }
@@ -123,7 +123,7 @@ func decodeCommand(req *cluster.Request) (*metadata.Command, bool) {
 	end := commandPrefix + le.Uint32(b[26:])
 	return &metadata.Command{
 		Client: req.Client, Session: req.Session, Request: req.Request, User: req.User, Operation: req.Operation,
-		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:], Address: req.Address, Pins: req.Pins,
+		Stamp: wire.GetU128(b), Node: b[16], Body: b[end:], Address: req.Address, Groups: req.Groups, Pins: req.Pins,
 		Secret: metadata.Secret{Verified: b[17]&1 != 0, Revision: le.Uint64(b[18:]), Hash: string(b[commandPrefix:end])},
 	}, true
 }

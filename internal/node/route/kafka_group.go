@@ -24,6 +24,7 @@ var groupCommandCall = CoordinatorCall[groupCommand, []byte]{
 	Request: func(c *Coder, q *groupCommand) {
 		InHeader(c, &c.Header.User, &q.who.User)
 		InHeader(c, &c.Header.Address, &q.who.Address)
+		InHeader(c, &c.Header.Groups, &q.who.Groups)
 		if c.Fixed(&q.code); c.Decoding() {
 			q.request, _ = wire.NewRequest(q.code)
 			c.Require(store.IsGroupCommand(q.request))

@@ -11,19 +11,22 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Client is who makes a request to a coordinator. It has a fixed size, so calls between nodes carry it as it is.
+// Client is who makes a request to a coordinator.
 type Client struct {
 	coordinator.User
 
 	Address [16]byte // zero if it is unknown
+	Groups  acl.Groups
 }
 
-// NewClient returns a user at an address.
-func NewClient(user coordinator.User, address netip.Addr) Client { return Client{user, address.As16()} }
+// NewClient returns a user with the address and the groups of its subject.
+func NewClient(user coordinator.User, who metadata.Subject) Client {
+	return Client{user, who.Address.As16(), who.Groups}
+}
 
 // Subject returns the client as authorization sees it.
 func (c Client) Subject() metadata.Subject {
-	who := metadata.Subject{User: c.ID}
+	who := metadata.Subject{User: c.ID, Groups: c.Groups}
 	if c.Address != [16]byte{} {
 		who.Address = netip.AddrFrom16(c.Address).Unmap()
 	}
@@ -35,6 +38,7 @@ func GroupCaller(cat *metadata.Catalog, client Client) coordinator.Caller {
 	user := client.ID
 	who := coordinator.Caller{
 		User:    client.User,
+		Groups:  client.Groups,
 		Manager: cat.Allows(user, metadata.RuleCreateStream, 0, 0), // only managers of all streams may create one
 		Check: func(k coordinator.Key) (exists, allowed bool) {
 			_, t := cat.Topic(wire.ID(k.Stream), wire.ID(k.Topic))

@@ -80,17 +80,18 @@ func (g groupCatalog) describe(t *metadata.Topic) *coordinator.Topic {
 	return &coordinator.Topic{ID: g.cat.KafkaTopicID(t), Name: t.Kafka.Name, Created: t.Created, Incarnation: max(t.Created, t.Purged)}
 }
 
-func (g groupCatalog) Reader(user coordinator.User, host string) func(string) bool {
-	return g.authorizer(user, host, metadata.ActionPoll)
+func (g groupCatalog) Reader(login coordinator.Login) func(string) bool {
+	return g.authorizer(login, metadata.ActionPoll)
 }
 
-func (g groupCatalog) Subscriber(user coordinator.User, host string) func(string) bool {
-	return g.authorizer(user, host, metadata.ActionReadOffsets)
+func (g groupCatalog) Subscriber(login coordinator.Login) func(string) bool {
+	return g.authorizer(login, metadata.ActionReadOffsets)
 }
 
-func (g groupCatalog) authorizer(user coordinator.User, host string, action metadata.Action) func(string) bool {
-	address, _ := netip.ParseAddr(strings.TrimPrefix(host, "/")) // the gateway has formatted it
-	who, deleted := metadata.Subject{User: user.ID, Address: address}, g.cat.UserDeleted(user.ID, user.CreatedAt)
+func (g groupCatalog) authorizer(login coordinator.Login, action metadata.Action) func(string) bool {
+	address, _ := netip.ParseAddr(strings.TrimPrefix(login.Host, "/")) // the gateway has formatted it
+	who := metadata.Subject{User: login.User.ID, Address: address, Groups: login.Groups}
+	deleted := g.cat.UserDeleted(login.User.ID, login.User.CreatedAt)
 	return func(name string) bool {
 		return !deleted && g.cat.Authorize(who, action, g.cat.KafkaTopicResource(name)).Allowed()
 	}

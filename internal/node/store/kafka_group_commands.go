@@ -35,7 +35,7 @@ func KafkaGroupAction(q wire.Request) metadata.Action {
 
 // callerOf is GroupCaller for a user who exists in cat.
 func callerOf(cat *metadata.Catalog, who metadata.Subject) coordinator.Caller {
-	return GroupCaller(cat, NewClient(coordinator.User{ID: who.User, CreatedAt: cat.UserByID(who.User).CreatedAt}, who.Address))
+	return GroupCaller(cat, NewClient(coordinator.User{ID: who.User, CreatedAt: cat.UserByID(who.User).CreatedAt}, who))
 }
 
 // groupCommand is a command of an Iggy client on a Kafka group.

@@ -31,7 +31,8 @@ type grantRequest struct {
 var grantCall = route.CoordinatorCall[grantRequest, txn.Number]{
 	Code: cluster.CodeGrant, Effect: stepEffect, Reply: route.Fixed[txn.Number],
 	Request: func(c *route.Coder, q *grantRequest) {
-		c.Fixed(&q.user, &q.Producer, &q.Add, &q.Durable)
+		c.Client(&q.user)
+		c.Fixed(&q.Producer, &q.Add, &q.Durable)
 		c.TextBlock(&q.ID)
 		route.FixedList(c, &q.Participants)
 	},

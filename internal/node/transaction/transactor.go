@@ -33,7 +33,8 @@ type transactorRequest struct {
 }
 
 func transactorCodec(c *route.Coder, q *transactorRequest) {
-	c.Fixed(&q.User, &q.Producer, &q.fresh, &q.argument, &q.commit, &q.durable)
+	c.Client(&q.User)
+	c.Fixed(&q.Producer, &q.fresh, &q.argument, &q.commit, &q.durable)
 	c.TextBlock(&q.ID)
 	route.FixedList(c, &q.participants)
 }

@@ -24,7 +24,12 @@ type File struct {
 	Topics  []Topic
 	Queues  []Queue
 	Users   []User
+	// Groups are those that tokens name. They have only ACLs.
+	Groups []User
 }
+
+// Principals returns the users and the groups.
+func (f *File) Principals() []User { return slices.Concat(f.Users, f.Groups) }
 
 // Topic is a topic, by its Kafka name.
 type Topic struct {
@@ -51,12 +56,19 @@ type User struct {
 	Password PasswordSource
 	ACLs     []wire.ACL
 	Quotas   []quota.Change
+
+	isGroup bool
 }
 
 // PasswordSource names an environment variable or a file.
 type PasswordSource struct{ Env, File string }
 
-func (u User) principal() string { return acl.UserPrefix + u.Name }
+func (u User) principal() string {
+	if u.isGroup {
+		return acl.GroupPrefix + u.Name
+	}
+	return acl.UserPrefix + u.Name
+}
 
 // Parse reads a TOML document in UTF-8, and validates it as far as that is possible without a cluster. The error names the line.
 func Parse(text []byte) (*File, error) {
@@ -68,6 +80,7 @@ func Parse(text []byte) (*File, error) {
 	topics := root.field("topics")
 	queues := root.field("queues")
 	users := root.field("users")
+	groups := root.field("groups")
 	root.refuseOtherKeys()
 	f := &File{Streams: distinct(streams.names())}
 	for _, name := range f.Streams {
@@ -87,10 +100,15 @@ func Parse(text []byte) (*File, error) {
 		remainingACLs -= len(u.ACLs)
 		f.Users = append(f.Users, u)
 	}
+	for _, n := range groups.entries() {
+		g := parseGroup(n, remainingACLs)
+		remainingACLs -= len(g.ACLs)
+		f.Groups = append(f.Groups, g)
+	}
 	switch {
 	case root.doc.err != nil:
 		return nil, root.doc.err
-	case len(f.Streams)+len(f.Topics)+len(f.Queues)+len(f.Users) == 0: // as when the program that generates it has failed
+	case len(f.Streams)+len(f.Topics)+len(f.Queues)+len(f.Principals()) == 0: // as when the program that generates it has failed
 		return nil, errors.New("the file lists no streams, topics, queues or users")
 	}
 	return f, nil
@@ -184,11 +202,31 @@ func parseUser(n *node, maxACLs int) User {
 		}
 		u.Quotas = append(u.Quotas, change)
 	}
-	for _, a := range acls.elements() {
-		u.ACLs = append(u.ACLs, parseACL(a, u.principal(), maxACLs-len(u.ACLs))...)
-	}
-	u.ACLs = distinct(u.ACLs)
+	u.ACLs = parseACLs(acls, u.principal(), maxACLs)
 	return u
+}
+
+func parseGroup(n *node, maxACLs int) User {
+	g := User{Name: n.key, isGroup: true}
+	acls := n.field("acls")
+	n.refuseOtherKeys()
+	_, err := acl.NewGroups(g.Name)
+	n.check(err)
+	switch {
+	case strings.HasPrefix(g.Name, acl.GroupPrefix):
+		n.failf("write the name without %s", acl.GroupPrefix)
+	case g.Name == acl.Wildcard:
+		n.failf(`* is no group: for everyone, write [users."*"]`)
+	}
+	g.ACLs = parseACLs(acls, g.principal(), maxACLs)
+	return g
+}
+
+func parseACLs(n *node, principal string, limit int) (list []wire.ACL) {
+	for _, a := range n.elements() {
+		list = append(list, parseACL(a, principal, limit-len(list))...)
+	}
+	return distinct(list)
 }
 
 // parseACL returns the ACLs of one entry, and fails if there could be more than limit.

@@ -74,12 +74,12 @@ func NewPlan(f *File, state *State, pruneACLs bool) *Plan {
 		p.planTopic(t)
 	}
 	p.planUsers(f.Users)
-	p.planACLs(f.Users)
+	p.planACLs(f.Principals())
 	p.planQuotas(f.Users)
 	p.planQueues(f.Queues)
-	p.planUnlistedACLs(f.Users, pruneACLs)
+	p.planUnlistedACLs(f.Principals(), pruneACLs)
 	p.noteOtherQueues(f)
-	p.noteOtherUsers(f.Users)
+	p.noteOtherUsers(f.Principals())
 	p.noteUserState(f.Users)
 	return &p.Plan
 }

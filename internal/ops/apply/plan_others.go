@@ -59,7 +59,11 @@ func (p *planner) noteOtherUsers(users []User) {
 		if counts[principal] > 1 {
 			acls = fmt.Sprint(counts[principal], " ACLs")
 		}
-		p.Others = append(p.Others, fmt.Sprintf("user %s: %s", strings.TrimPrefix(principal, acl.UserPrefix), acls))
+		label := "user " + strings.TrimPrefix(principal, acl.UserPrefix)
+		if strings.HasPrefix(principal, acl.GroupPrefix) {
+			label = "group " + strings.TrimPrefix(principal, acl.GroupPrefix)
+		}
+		p.Others = append(p.Others, label+": "+acls)
 	}
 }
 

@@ -68,7 +68,23 @@ func (r *TopicRestore) checkAccess(context.Context) error {
 	if readers := r.newReaders(r.futureResource(r.Name, r.stream)); len(readers) > 0 {
 		reasons = append(reasons, fmt.Sprintf("these users could read %s, but not %s: %s", r.Name, oldName, strings.Join(readers, ", ")))
 	}
+	if groups := r.newGroups(); len(groups) > 0 {
+		reasons = append(reasons, fmt.Sprintf("these groups could read %s, but not %s: %q", r.Name, oldName, groups))
+	}
 	return r.refuseWiderAccess(reasons...)
+}
+
+// newGroups is newReaders for the groups that ACLs name.
+func (r *TopicRestore) newGroups() (names []string) {
+	acls := r.there.ACLs()
+	before := acl.Resource{Type: acl.Topic, Name: r.Source.Name}
+	after := acl.Resource{Type: acl.Topic, Name: r.Name}
+	for _, g := range acls.GroupsWith(acl.Allow, acl.Read, after) {
+		if acls.DecideForGroups(g, acl.Read, after) == acl.Allow && acls.DecideForGroups(g, acl.Read, before) != acl.Allow {
+			names = append(names, g.Names()...)
+		}
+	}
+	return names
 }
 
 // refuseWiderAccess fails if there are reasons. With Force they become warnings.

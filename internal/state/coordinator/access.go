@@ -17,6 +17,8 @@ const maxGroupUsers = 8
 // Caller is the user of a request.
 type Caller struct {
 	User User
+	// Groups are those of the user's token, which ACLs match.
+	Groups acl.Groups
 	// Manager may use every group and transactional id that no ACL denies.
 	Manager bool
 	// Check reports whether the topic of an offset still exists, purged or not, and whether a permission lets the user poll it.

@@ -10,7 +10,7 @@ import (
 // member's generation is its epoch.
 
 // joinClassic handles the JoinGroup of a consumer group that has members.
-func (c *consumerGroup) joinClassic(user User, j *Join, reply func(Joined, error)) error {
+func (c *consumerGroup) joinClassic(who Caller, j *Join, reply func(Joined, error)) error {
 	m, err := c.findClassicJoiner(j)
 	if err != nil {
 		return err
@@ -30,7 +30,8 @@ func (c *consumerGroup) joinClassic(user User, j *Join, reply func(Joined, error
 		return nil
 	}
 	j.Member.ID = cmp.Or(j.Member.ID, j.NewID)
-	next := &ConsumerMember{Member: j.Member, User: user, Topics: s.topics}
+	next := &ConsumerMember{Member: j.Member, Topics: s.topics}
+	next.setCaller(who)
 	if m, err = c.admit(m, next.inherit(m)); err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func (c *consumerGroup) answerClassicJoin(m *activeConsumer, owned []TopicPartit
 }
 
 // classicMember checks that a request comes from a classic member in its epoch, and extends the member's session.
-func (c *consumerGroup) classicMember(user User, from Membership) (*activeConsumer, error) {
+func (c *consumerGroup) classicMember(who Caller, from Membership) (*activeConsumer, error) {
 	m, err := c.findClassic(from.MemberID, from.Instance)
 	if err != nil {
 		return nil, err
@@ -115,17 +116,18 @@ func (c *consumerGroup) classicMember(user User, from Membership) (*activeConsum
 	if from.Generation != m.Epoch {
 		return nil, ErrIllegalGeneration
 	}
-	if c.touch(m); m.User == nobody {
+	c.touch(m)
+	if m.User == nobody || m.User == who.User && m.groups != who.Groups {
 		next := *m.ConsumerMember
-		next.User = user
+		next.setCaller(who)
 		c.put(m, &next)
 		c.invalidateTarget()
 	}
 	return m, nil
 }
 
-func (c *consumerGroup) syncClassic(user User, s *Sync, reply func(Synced, error)) error {
-	m, err := c.classicMember(user, s.Membership)
+func (c *consumerGroup) syncClassic(who Caller, s *Sync, reply func(Synced, error)) error {
+	m, err := c.classicMember(who, s.Membership)
 	if err != nil {
 		return err
 	}
@@ -140,8 +142,8 @@ func (c *consumerGroup) syncClassic(user User, s *Sync, reply func(Synced, error
 }
 
 // heartbeatClassic asks for a join only if the member's partitions would change, because an eager member pauses all of them to join.
-func (c *consumerGroup) heartbeatClassic(user User, from Membership) error {
-	m, err := c.classicMember(user, from)
+func (c *consumerGroup) heartbeatClassic(who Caller, from Membership) error {
+	m, err := c.classicMember(who, from)
 	if err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func (m *ConsumerMember) hasTopicsOf(o *ConsumerMember) bool {
 
 // subscribesLike reports whether two members have the same effect on the target assignment.
 func (m *ConsumerMember) subscribesLike(o *ConsumerMember) bool {
-	return m.User == o.User && m.Host == o.Host && m.Assignor == o.Assignor && m.hasTopicsOf(o)
+	return m.login() == o.login() && m.hasGroups == o.hasGroups && m.Assignor == o.Assignor && m.hasTopicsOf(o)
 }
 
 func (m *ConsumerMember) hasSettingsOf(o *ConsumerMember) bool {

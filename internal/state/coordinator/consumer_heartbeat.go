@@ -82,13 +82,13 @@ func (l *Leader) serveHeartbeat(who Caller, kind groupKind, h ConsumerHeartbeat,
 	}
 	switch c := g.consumers; {
 	case h.Generation == JoinEpoch:
-		err = g.joinConsumer(who.User, &h, reply)
+		err = g.joinConsumer(who, &h, reply)
 	case c == nil:
 		err = ErrUnknownMember // also for an unknown group, so that members join again after a restore
 	case h.Generation < 0:
 		err = c.leave(&h, reply)
 	default:
-		err = c.heartbeat(who.User, &h, reply)
+		err = c.heartbeat(who, &h, reply)
 	}
 	if err != nil {
 		reply(ConsumerReply{}, err)
@@ -96,8 +96,9 @@ func (l *Leader) serveHeartbeat(who Caller, kind groupKind, h ConsumerHeartbeat,
 }
 
 // update returns a member with the fields of a request.
-func (h *ConsumerHeartbeat) update(m ConsumerMember, user User) *ConsumerMember {
-	m.User, m.ClientID, m.Host, m.SessionTimeout = user, h.ClientID, h.Host, ConsumerSessionTimeout
+func (h *ConsumerHeartbeat) update(m ConsumerMember, who Caller) *ConsumerMember {
+	m.setCaller(who)
+	m.ClientID, m.Host, m.SessionTimeout = h.ClientID, h.Host, ConsumerSessionTimeout
 	m.Rack, m.Assignor = cmp.Or(h.Rack, m.Rack), cmp.Or(h.Assignor, m.Assignor)
 	m.RebalanceTimeout = cmp.Or(h.RebalanceTimeout, m.RebalanceTimeout)
 	if h.Topics != nil {
@@ -117,8 +118,8 @@ func (m *ConsumerMember) inherit(from *activeConsumer) *ConsumerMember {
 	return m
 }
 
-func (g *activeGroup) joinConsumer(user User, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) error {
-	next := h.update(ConsumerMember{Member: Member{ID: h.MemberID, Instance: h.Instance}}, user)
+func (g *activeGroup) joinConsumer(who Caller, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) error {
+	next := h.update(ConsumerMember{Member: Member{ID: h.MemberID, Instance: h.Instance}}, who)
 	if g.consumers == nil {
 		if err := g.convertToConsumers(next, h.CatalogSynced); err != nil {
 			return err
@@ -149,7 +150,7 @@ func (c *consumerGroup) findConsumer(from Membership) (*activeConsumer, error) {
 	return m, err
 }
 
-func (c *consumerGroup) heartbeat(user User, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) error {
+func (c *consumerGroup) heartbeat(who Caller, h *ConsumerHeartbeat, reply func(ConsumerReply, error)) error {
 	m, err := c.findConsumer(h.Membership)
 	if err != nil {
 		return err
@@ -158,7 +159,7 @@ func (c *consumerGroup) heartbeat(user User, h *ConsumerHeartbeat, reply func(Co
 	if m.Away || h.Generation != m.Epoch && !missedReply {
 		return ErrFencedEpoch
 	}
-	if _, err = c.admit(m, h.update(*m.ConsumerMember, user)); err == nil {
+	if _, err = c.admit(m, h.update(*m.ConsumerMember, who)); err == nil {
 		c.answerHeartbeat(m, h, reply)
 	}
 	return err

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"fmt"
 
+	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/replica"
 )
 
@@ -40,7 +41,8 @@ func (r *logRecord) appendConsumerFields(dst []byte) []byte {
 func appendConsumer(dst []byte, m *ConsumerMember) []byte {
 	dst = appendBytes(appendBytes(appendUser(appendMember(dst, m.Member), m.User), m.Rack), m.Assignor)
 	dst = appendBytes(appendList(dst, m.Topics, appendBytes[string]), m.Pattern)
-	dst = appendFlag(le.AppendUint32(le.AppendUint32(dst, uint32(m.Epoch)), uint32(m.PreviousEpoch)), m.Away)
+	dst = le.AppendUint32(le.AppendUint32(dst, uint32(m.Epoch)), uint32(m.PreviousEpoch))
+	dst = cursor.AppendFlagPair(dst, m.Away, m.hasGroups)
 	return appendAssigned(appendAssigned(dst, m.Assigned), m.Revoking)
 }
 
@@ -75,10 +77,14 @@ func (d *decoder) consumerFields(r *logRecord) {
 }
 
 func (d *decoder) consumer() *ConsumerMember {
-	return &ConsumerMember{
-		d.member(), d.user(), d.string(), d.string(), decodeList(d, d.string), d.string(),
-		int32(d.U32()), int32(d.U32()), d.Flag(), d.assigned(), d.assigned(),
+	m := &ConsumerMember{
+		Member: d.member(), User: d.user(), Rack: d.string(), Assignor: d.string(), Topics: decodeList(d, d.string), Pattern: d.string(),
+		Epoch: int32(d.U32()), PreviousEpoch: int32(d.U32()),
 	}
+	m.Away, m.hasGroups = d.FlagPair()
+	m.Assigned = d.assigned()
+	m.Revoking = d.assigned()
+	return m
 }
 
 func (d *decoder) assigned() (assignment []AssignedPartition) {

@@ -36,8 +36,8 @@ func (c *testCatalog) TopicOf(k Key) (*Topic, bool) {
 	return t, k.ID == 0
 }
 
-func (c *testCatalog) Reader(_ User, host string) func(string) bool {
-	return func(name string) bool { return !c.denied[host+" "+name] }
+func (c *testCatalog) Reader(who Login) func(string) bool {
+	return func(name string) bool { return !c.denied[who.Host+" "+name] }
 }
 
 // consumerRig is a rig for group g, with a topic t of four partitions.
@@ -205,7 +205,7 @@ func (r *consumerRig) keepAlive(d time.Duration, members ...*consumer) {
 	}
 }
 
-func (*testCatalog) Subscriber(User, string) func(string) bool {
+func (*testCatalog) Subscriber(Login) func(string) bool {
 	return func(string) bool { return true }
 }
 

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"maps"
 	"slices"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
 )
 
 // Topic is a topic as a consumer group assigns it. It is immutable.
@@ -106,7 +108,24 @@ type ConsumerMember struct {
 
 	Assigned []AssignedPartition
 	Revoking []AssignedPartition // no longer assigned, and not yet released by the member
+
+	// hasGroups says that the member's login has a claim for groups. They decide too, but are not logged: a new leader learns them from
+	// the member's next request.
+	hasGroups bool
+	groups    acl.Groups
 }
+
+// setCaller records whose permissions apply to the member.
+func (m *ConsumerMember) setCaller(who Caller) {
+	m.User = who.User
+	m.groups = who.Groups
+	m.hasGroups = !who.Groups.IsZero()
+}
+
+// awaitsGroups reports whether the member's permissions are unknown until its next request.
+func (m *ConsumerMember) awaitsGroups() bool { return m.hasGroups && m.groups.IsZero() }
+
+func (m *ConsumerMember) login() Login { return Login{m.User, m.Host, m.groups} }
 
 // IsClassic reports whether the member uses JoinGroup, SyncGroup and Heartbeat.
 func (m *ConsumerMember) IsClassic() bool { return len(m.Protocols) > 0 }

@@ -26,10 +26,10 @@ type evenCatalog struct {
 
 func (evenCatalog) RenamedSince(Catalog) map[string]uint64 { return nil }
 
-func (evenCatalog) Index() uint64                         { return 1 }
-func (c evenCatalog) Names() iter.Seq[string]             { return maps.Keys(c.topics) }
-func (c evenCatalog) Topic(name string) (*Topic, int32)   { return c.topics[name], c.size }
-func (evenCatalog) Reader(User, string) func(string) bool { return func(string) bool { return true } }
+func (evenCatalog) Index() uint64                       { return 1 }
+func (c evenCatalog) Names() iter.Seq[string]           { return maps.Keys(c.topics) }
+func (c evenCatalog) Topic(name string) (*Topic, int32) { return c.topics[name], c.size }
+func (evenCatalog) Reader(Login) func(string) bool      { return func(string) bool { return true } }
 
 // liveCoordinator drives a machine on the real clock as the store does, with a log that commits at once.
 type liveCoordinator struct {

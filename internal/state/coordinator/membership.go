@@ -39,7 +39,7 @@ func (l *Leader) Join(who Caller, j Join, reply func(Joined, error)) {
 	defer g.advance()
 	g.noteHandover(j.HandedOver...)
 	if g.dropEmptyConsumers(); g.consumers != nil {
-		if err := g.consumers.joinClassic(who.User, &j, reply); err != nil {
+		if err := g.consumers.joinClassic(who, &j, reply); err != nil {
 			reply(Joined{}, err)
 		}
 		return
@@ -220,7 +220,7 @@ func (l *Leader) Sync(who Caller, s Sync, reply func(Synced, error)) {
 		return
 	}
 	if c := l.activeConsumers(s.Group); c != nil {
-		if err := c.syncClassic(who.User, &s, reply); err != nil {
+		if err := c.syncClassic(who, &s, reply); err != nil {
 			reply(Synced{}, err)
 		}
 		return
@@ -278,7 +278,7 @@ func (l *Leader) Heartbeat(who Caller, from Membership) error {
 		return err
 	}
 	if c := l.activeConsumers(from.Group); c != nil {
-		return c.heartbeatClassic(who.User, from)
+		return c.heartbeatClassic(who, from)
 	}
 	g, _, err := l.member(from)
 	if err == nil && g.phase == PreparingRebalance {

@@ -29,7 +29,7 @@ func (c *consumerGroup) ownershipOf(m *activeConsumer, h *ConsumerHeartbeat) own
 // fetchableBy returns a function that reports whether a topic still has its id, and the member may read it.
 func (c *consumerGroup) fetchableBy(m *activeConsumer) func(*Topic) bool {
 	cat := c.g.l.machine.cfg.Catalog()
-	return currentTopics(cat, cat.Reader(m.User, m.Host))
+	return currentTopics(cat, cat.Reader(m.login()))
 }
 
 // currentTopics returns a function that reports whether a topic still has its id, and a name that accept allows.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/assignor"
 )
 
@@ -30,9 +31,16 @@ type Catalog interface {
 	// under an earlier id of the topic.
 	TopicOf(Key) (t *Topic, recent bool)
 	// Reader returns a function that reports whether a member may consume the topic with a Kafka name.
-	Reader(user User, host string) func(name string) bool
+	Reader(Login) func(name string) bool
 	// Subscriber is Reader for naming a topic in a subscription, for which Kafka's Describe is enough.
-	Subscriber(user User, host string) func(name string) bool
+	Subscriber(Login) func(name string) bool
+}
+
+// Login is what decides the topics that a member may read.
+type Login struct {
+	User   User
+	Host   string
+	Groups acl.Groups
 }
 
 // Assignment is the computation of a consumer group's targets, which runs outside the machine's lock.
@@ -125,14 +133,9 @@ type subscribedTopics struct {
 // sharedSubscription is a distinct pair of topic names and pattern.
 type sharedSubscription struct {
 	names    []string
-	topics   []int            // ascending
-	readable map[reader][]int // the subset that each reader may consume
-	unread   []int            // the subset that no member may; nil = not computed
-}
-
-type reader struct {
-	user User
-	host string
+	topics   []int           // ascending
+	readable map[Login][]int // the subset that each reader may consume
+	unread   []int           // the subset that no member may; nil = not computed
 }
 
 func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscribedTopics {
@@ -142,7 +145,7 @@ func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscr
 	for _, m := range members {
 		k := key{strings.Join(m.Topics, "\x00"), m.Pattern}
 		if distinct[k] == nil {
-			distinct[k] = &sharedSubscription{names: append(MatchTopics(ctx, cat.Names(), m.Pattern), m.Topics...), readable: map[reader][]int{}}
+			distinct[k] = &sharedSubscription{names: append(MatchTopics(ctx, cat.Names(), m.Pattern), m.Topics...), readable: map[Login][]int{}}
 			for _, name := range distinct[k].names {
 				names[name] = true
 			}
@@ -169,16 +172,35 @@ func resolveTopics(ctx context.Context, cat Catalog, members []assignee) *subscr
 
 // readableBy returns the topics of the i-th member's subscription that it may consume.
 func (t *subscribedTopics) readableBy(i int, m *ConsumerMember) []int {
-	s, r := t.byMember[i], reader{m.User, m.Host}
+	s, r := t.byMember[i], m.login()
+	if m.awaitsGroups() {
+		return t.heldBy(s, m)
+	}
 	topics, known := s.readable[r]
 	if !known {
-		mayRead := t.catalog.Reader(m.User, m.Host)
+		mayRead := t.catalog.Reader(r)
 		denied := func(topic int) bool { return m.User != nobody && !mayRead(t.list[topic].Name) }
 		if topics = s.topics; slices.ContainsFunc(topics, denied) {
 			topics = slices.DeleteFunc(slices.Clone(topics), denied)
 		}
 		s.readable[r] = topics
 		for _, topic := range topics {
+			t.read[topic] = true
+		}
+	}
+	return topics
+}
+
+// heldBy returns the topics of a subscription in which a member has partitions. It keeps those while its permissions are unknown, so that a
+// new leader causes no rebalance.
+func (t *subscribedTopics) heldBy(s *sharedSubscription, m *ConsumerMember) (topics []int) {
+	held := map[string]bool{}
+	for topic := range ByTopic(m.Assigned) {
+		held[topic.Name] = true
+	}
+	for _, topic := range s.topics {
+		if held[t.list[topic].Name] {
+			topics = append(topics, topic)
 			t.read[topic] = true
 		}
 	}
@@ -197,7 +219,7 @@ func (t *subscribedTopics) addUnread(members []assignee, input []assignor.Member
 		var added []int
 		for _, topic := range t.byMember[i].unread {
 			name := t.list[topic].Name
-			if _, named := slices.BinarySearch(m.Topics, name); named && t.catalog.Subscriber(m.User, m.Host)(name) {
+			if _, named := slices.BinarySearch(m.Topics, name); named && t.catalog.Subscriber(m.login())(name) {
 				added = append(added, topic)
 			}
 		}

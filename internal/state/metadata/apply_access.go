@@ -10,7 +10,9 @@ import (
 
 // An entry is authorized when it is applied, against the state at that entry.
 
-func (c *change) subject() Subject { return Subject{User: c.user, Address: c.address} }
+func (c *change) subject() Subject {
+	return Subject{User: c.user, Address: c.address, Groups: c.groups}
+}
 
 // authorize makes a decision for the entry's user.
 func (c *change) authorize(action Action, r Resource) bool {
@@ -68,7 +70,7 @@ func (c *change) checkRename(s *Stream, before ...*Topic) wire.ErrorCode {
 			if !c.mayChangeACLs() {
 				return wire.ErrUnauthorized
 			}
-			if c.catalog.Supports(GuardedRenames) && !c.catalog.acls.KeepsDenies(acl.Topic, t.Kafka.Name, now.Kafka.Name) {
+			if c.catalog.Supports(GuardedRenames) && !c.catalog.keepsDenies(t.Kafka.Name, now.Kafka.Name) {
 				return command.ErrRenameLiftsRevocation
 			}
 			otherACLs = true
@@ -78,6 +80,14 @@ func (c *change) checkRename(s *Stream, before ...*Topic) wire.ErrorCode {
 		c.leaveAllForbiddenGroups()
 	}
 	return 0
+}
+
+// keepsDenies reports whether every deny on a topic's Kafka name has a counterpart on another name.
+func (c *Catalog) keepsDenies(name, other string) bool {
+	if !c.Supports(GroupACLs) {
+		return c.acls.KeepsUserDenies(acl.Topic, name, other)
+	}
+	return c.acls.KeepsDenies(acl.Topic, name, other)
 }
 
 // mayEmptyStream authorizes the deletion or purge of a stream, which a deny on any of its topics prevents. Its deletion also needs what
@@ -133,19 +143,39 @@ func (c *change) leaveAllForbiddenGroups() {
 	}
 }
 
-// leaveIfForbidden removes a member only if no host would be allowed, because sessions have no address.
+// leaveIfForbidden removes a member only if no host and no group would be allowed, because sessions have neither. The node of a session
+// with groups checks the rest.
 func (c *change) leaveIfForbidden(user uint32, client wire.U128) {
-	who, join := Subject{User: user, anyHost: true}, operations[wire.OpJoinConsumerGroup].action
 	for _, at := range c.sessions.memberships(client) {
-		t := c.catalog.StreamByID(at.StreamID).TopicByID(at.TopicID)
-		group := ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(at.GroupID)})
-		if !c.catalog.Authorize(who, join, TopicResource(t)).Allowed() || !c.catalog.Authorize(who, join, group).Allowed() {
-			c.removeMember(client, at)
+		for _, d := range c.catalog.decideMembership(AtAnyHost(user), at) {
+			groupMayAllow := (d.Reason == NoMatch || d.Reason == Claimed) && c.sessions.find(client).HasGroups
+			if !d.Allowed() && !groupMayAllow {
+				c.removeMember(client, at)
+				break
+			}
 		}
 	}
 }
 
+// MayStayMember reports whether a subject could join a consumer group again. It is true if this catalog lacks the topic or the group.
+func (c *Catalog) MayStayMember(who Subject, at wire.Membership) bool {
+	if c.Group(wire.ID(at.StreamID), wire.ID(at.TopicID), wire.ID(at.GroupID)) == nil {
+		return true
+	}
+	decisions := c.decideMembership(who, at)
+	return decisions[0].Allowed() && decisions[1].Allowed()
+}
+
+// decideMembership returns the decisions on the topic and on the group for a join.
+func (c *Catalog) decideMembership(who Subject, at wire.Membership) [2]Decision {
+	join := operations[wire.OpJoinConsumerGroup].action
+	t := c.StreamByID(at.StreamID).TopicByID(at.TopicID)
+	group := ConsumerResource(t, wire.Consumer{Kind: wire.ConsumerGroup, ID: wire.ID(at.GroupID)})
+	return [2]Decision{c.Authorize(who, join, TopicResource(t)), c.Authorize(who, join, group)}
+}
+
 // preview returns a change with which a command can be authorized before it enters the log. It must not be applied.
 func (m *Machine) preview(cmd *Command) *change {
-	return &change{header: header{op: cmd.Operation, user: m.sessions.find(cmd.Client).User, address: cmd.Address}, catalog: *m.current}
+	h := header{op: cmd.Operation, user: m.sessions.find(cmd.Client).User, address: cmd.Address, groups: cmd.Groups}
+	return &change{header: h, catalog: *m.current}
 }

@@ -3,7 +3,6 @@ package metadata
 import (
 	"cmp"
 	"maps"
-	"net/netip"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -21,13 +20,14 @@ type QueueChange interface {
 	execute(c *change) error
 }
 
-// PreviewQueueChange reports what a change by a client at an address would do to this catalog. Unlike the result of a log entry, its error
+// PreviewQueueChange reports what a change by a client would do to this catalog. Unlike the result of a log entry, its error
 // has a reason. A change that it refuses must not be proposed. denial explains [wire.ErrUnauthorized].
-func (c *Catalog) PreviewQueueChange(o QueueChange, address netip.Addr) (changes bool, denial *Check, err error) {
+func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject) (changes bool, denial *Check, err error) {
 	if !c.Supports(ShareGroups) {
 		return false, nil, command.Refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
 	}
-	preview := change{header: header{op: o.Operation(), address: address}, index: c.index + 1, time: c.time, catalog: *c}
+	h := header{op: o.Operation(), address: by.Address, groups: by.Groups}
+	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c}
 	err = o.execute(&preview)
 	return preview.changed, preview.denial, err
 }
@@ -139,7 +139,8 @@ func (c *change) checkDeadLetterReaders(q *Queue) error {
 		return nil
 	}
 	for t := range c.catalog.QueueTopics(q) {
-		if err := c.catalog.checkDeadLetterReaders(q, t); err != nil {
+		err := cmp.Or(c.catalog.checkDeadLetterReaders(q, t), c.catalog.checkDeadLetterGroups(q, t))
+		if err != nil {
 			return err
 		}
 	}
@@ -219,12 +220,13 @@ func (o *PutQueue) configure(c *change, q *Queue) (changed bool, err error) {
 	if now.DeadLetterTopic != "" && (redirected || o.Configs[wire.QueueDeadLetterTopic] != "") {
 		if err := c.checkDeadLetterTopic(q); err == nil {
 			q.DeadLetterSender = o.Actor
+			q.senderHasGroups = !c.groups.IsZero()
 		} else if redirected {
 			return false, err
 		}
 		c.denial = nil
 	}
-	return changed || q.DeadLetterSender != before.DeadLetterSender, nil
+	return changed || q.DeadLetterSender != before.DeadLetterSender || q.senderHasGroups != before.senderHasGroups, nil
 }
 
 // checkDeadLetterTopic checks that the entry's user can send a queue's dead letters.
@@ -238,7 +240,7 @@ func (c *change) checkDeadLetterTopic(q *Queue) error {
 		}
 	}
 	_, err := c.catalog.usableDeadLetterTopic(q)
-	return cmp.Or(err, c.checkDeadLetterReaders(q))
+	return cmp.Or(err, c.checkDeadLetterReaders(q), c.checkSenderWithoutToken(q))
 }
 
 // DeleteQueue is the body of [OpDeleteQueue]. It ends the subscription to the target's topic, or without one all of them, and deletes a
@@ -297,6 +299,9 @@ func (o *RestoreQueue) checkVersion(c *Catalog) error {
 	if o.Queue.hasGrant() && !c.Supports(LastingQueues) {
 		return command.Refusef(wire.ErrFeatureUnavailable, "a queue whose dead-letter topic was set by a deleted user %s", NeedsUpgrade)
 	}
+	if o.Queue.senderHasGroups && !c.Supports(GroupACLs) {
+		return command.Refusef(wire.ErrFeatureUnavailable, "a queue whose dead-letter topic was set by a user with groups %s", NeedsUpgrade)
+	}
 	return c.checkQueueConfigs(o.Queue.Configs)
 }
 
@@ -331,6 +336,7 @@ func (o *RestoreQueue) apply(c *change) wire.ErrorCode {
 	}
 	if c.catalog.Queue(next.Name) == nil { // a grant or an inactive sender covers the topics of the backup
 		next.DeadLetterSender = o.Queue.DeadLetterSender
+		next.senderHasGroups = o.Queue.senderHasGroups
 	}
 	return wire.StatusOf(c.putQueue(&next))
 }

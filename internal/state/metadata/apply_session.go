@@ -59,7 +59,7 @@ func (m *Machine) register(c *change, o *register) Result {
 		m.sessions.renew(s, o.lease, c.index) // a repeated login keeps the number and the memberships
 	default:
 		c.quit(c.client) // memberships are the former session's
-		opened := Session{Client: c.client, User: c.user, ID: c.index, Node: c.node, Lease: o.lease}
+		opened := Session{Client: c.client, User: c.user, ID: c.index, Node: c.node, Lease: o.lease, HasGroups: !c.groups.IsZero()}
 		for _, gone := range m.sessions.register(opened, int(o.limit)) {
 			c.quit(gone.Client)
 		}

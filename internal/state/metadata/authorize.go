@@ -13,6 +13,8 @@ type Subject struct {
 	User uint32
 	// Address is the client's; see [acl.Client] for the zero value.
 	Address netip.Addr
+	// Groups are those of the client's token.
+	Groups acl.Groups
 	// Cache is that of the client's connection, or nil.
 	Cache *acl.Cache
 
@@ -129,7 +131,7 @@ func (c *Catalog) Authorize(who Subject, action Action, r Resource) Decision {
 	var deciding *acl.Binding
 	var claimed bool
 	if c.acls != nil && r.Type != 0 {
-		client := acl.Client{User: u.Name, Address: who.Address, AnyHost: who.anyHost}
+		client := acl.Client{User: u.Name, Groups: who.Groups, Address: who.Address, AnyHost: who.anyHost}
 		deciding, claimed = who.Cache.Decide(c.acls, &client, action.Operation, &r.Resource)
 	}
 	// A group or transactional id that an ACL gives to someone is closed to the permissions of all others but managers.
@@ -170,7 +172,7 @@ func (p *permissions) allowSomewhere(rule Rule) bool {
 
 // ACLClient returns a subject as ACLs see it. Its name is empty if the user does not exist.
 func (c *Catalog) ACLClient(who Subject) acl.Client {
-	client := acl.Client{Address: who.Address}
+	client := acl.Client{Groups: who.Groups, Address: who.Address}
 	if u := c.users.get(who.User); u != nil {
 		client.User = u.Name
 	}

@@ -12,7 +12,7 @@ type Preview struct{ c *change }
 
 // Preview returns the decisions on a user's operation.
 func (c *Catalog) Preview(who Subject, op wire.Operation) Preview {
-	return Preview{&change{header: header{op: op, user: who.User, address: who.Address}, catalog: *c}}
+	return Preview{&change{header: header{op: op, user: who.User, address: who.Address, groups: who.Groups}, catalog: *c}}
 }
 
 // AllowsStream decides an operation on a stream.
@@ -53,19 +53,17 @@ func (c *Catalog) MayCreateSomeTopic(who Subject, s *Stream) bool {
 const arbitraryName = "0-any-name"
 
 // ForSomeName reports whether a decision allows a name that the user has yet to choose. It tries an arbitrary one, and one for each of
-// the user's allow ACLs.
+// the allow ACLs of the user and its groups.
 func (c *Catalog) ForSomeName(who Subject, t acl.ResourceType, allowed func(name string) bool) bool {
 	if allowed(arbitraryName) {
 		return true
 	}
-	for _, user := range []string{c.ACLClient(who).User, acl.Wildcard} {
-		for b := range c.acls.Filter(acl.Filter{Type: t, Principal: acl.UserPrefix + user, Permission: acl.Allow}) {
-			if b.Pattern == acl.Prefixed {
-				b.Name += arbitraryName
-			}
-			if allowed(b.Name) {
-				return true
-			}
+	for b := range c.acls.Allows(c.ACLClient(who), t) {
+		if b.Pattern == acl.Prefixed {
+			b.Name += arbitraryName
+		}
+		if allowed(b.Name) {
+			return true
 		}
 	}
 	return false

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -136,6 +137,8 @@ type Command struct {
 	Node uint8
 	// Address is the client's, which ACLs are matched against.
 	Address netip.Addr
+	// Groups are those of the client's token. They need [GroupACLs].
+	Groups acl.Groups
 	// Pins must hold when the entry is applied.
 	Pins wire.Pins
 	// Operation is what to do.
@@ -161,7 +164,9 @@ var (
 )
 
 // Size is the number of bytes the command holds.
-func (c *Command) Size() int { return len(c.Body) + entryHeader + len(c.Secret.Hash) + len(c.Pins) }
+func (c *Command) Size() int {
+	return len(c.Body) + entryHeader + len(c.Secret.Hash) + len(c.Pins) + len(c.Groups.Encode())
+}
 
 // Proposed is called when the log has its own copy of the entry.
 func (c *Command) Proposed() {}

@@ -3,6 +3,7 @@ package metadata
 import (
 	"net/netip"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -22,6 +23,7 @@ import (
 //
 // Format 2, from version [ACLs] on, has the client's address before the body: 16 bytes, with IPv4 mapped to IPv6.
 // Format 3, from version [PinnedRequests] on, has two byte strings there instead: the address, which may be empty, and the pins.
+// Format 4, from version [GroupACLs] on, adds a third: the client's groups, as [acl.Groups.Encode] returns them.
 //
 // Texts and byte strings have a u32 length in front. The bodies are what the append methods in the apply files write.
 // CreateTopic and CreatePartitions are logged under 64 and 65, the values their replies carry, because they hold more than the client sent.
@@ -29,6 +31,7 @@ const (
 	entryFormat   = 1
 	addressFormat = 2
 	pinnedFormat  = 3
+	groupsFormat  = 4
 	entryHeader   = 64
 )
 
@@ -43,13 +46,17 @@ type header struct {
 	now     uint64
 	address netip.Addr
 	pins    wire.Pins
+	groups  acl.Groups
 }
 
 func (h *header) append(dst []byte) []byte {
 	format := byte(entryFormat)
-	if h.pins != "" {
+	switch {
+	case !h.groups.IsZero():
+		format = groupsFormat
+	case h.pins != "":
 		format = pinnedFormat
-	} else if h.address.IsValid() {
+	case h.address.IsValid():
 		format = addressFormat
 	}
 	dst = append(dst, format, byte(h.op), h.node, 0)
@@ -61,17 +68,20 @@ func (h *header) append(dst []byte) []byte {
 	if dst = le.AppendUint64(dst, h.now); format == addressFormat {
 		address := h.address.As16()
 		dst = append(dst, address[:]...)
-	} else if format == pinnedFormat {
+	} else if format >= pinnedFormat {
 		for _, field := range [][]byte{h.address.AsSlice(), []byte(h.pins)} {
 			dst = append(le.AppendUint32(dst, uint32(len(field))), field...)
 		}
+	}
+	if format == groupsFormat {
+		dst = appendText(dst, h.groups.Encode())
 	}
 	return dst
 }
 
 func (h *header) decode(r *reader) {
 	format := r.U8()
-	if format < entryFormat || format > pinnedFormat {
+	if format < entryFormat || format > groupsFormat {
 		r.Failf("entry format %d", format)
 	}
 	h.op = wire.Operation(r.U8())
@@ -87,9 +97,16 @@ func (h *header) decode(r *reader) {
 	h.now = r.U64()
 	if format == addressFormat {
 		h.address, _ = netip.AddrFromSlice(r.Take(16))
-	} else if format == pinnedFormat {
+	} else if format >= pinnedFormat {
 		h.address, _ = netip.AddrFromSlice(r.bytes())
 		h.pins = wire.Pins(r.bytes())
+	}
+	if format == groupsFormat {
+		var err error
+		h.groups, err = acl.DecodeGroups(string(r.bytes()))
+		if err != nil {
+			r.Failf("%v", err)
+		}
 	}
 	switch {
 	case h.client.IsZero() != serverOperation(h.op):
@@ -112,7 +129,7 @@ func decodeEntry(index uint64, data []byte) (header, operation, error) {
 	// Checked first, since the rest has an unknown layout otherwise. The log has verified the bytes, so this is not corruption.
 	format, op := data[0], wire.Operation(data[1])
 	body := newOperation(op)
-	if format > pinnedFormat || body == nil {
+	if format > groupsFormat || body == nil {
 		return h, nil, unknown("operation %d in format %d", op, format)
 	}
 	h.decode(r)

@@ -19,7 +19,7 @@ type Explanation struct {
 
 // Explain decides an operation that applies to the resource's type. An unknown user is taken as one without permissions, which is what
 // the first login of an external user creates.
-func (c *Catalog) Explain(user string, address netip.Addr, op acl.Operation, named acl.Resource) (e Explanation) {
+func (c *Catalog) Explain(user string, groups acl.Groups, address netip.Addr, op acl.Operation, named acl.Resource) (e Explanation) {
 	u := c.UserByName(user)
 	if u == nil {
 		assumed := *c
@@ -27,7 +27,7 @@ func (c *Catalog) Explain(user string, address netip.Addr, op acl.Operation, nam
 		assumed.users, c = c.users.set(u.ID, u), &assumed
 		e.Notes = append(e.Notes, "the user does not exist yet; this is the decision once it does")
 	}
-	who, action, r := Subject{User: u.ID, Address: address}, ActionOf(named.Type, op), namedResource(named.Type, named.Name)
+	who, action, r := Subject{User: u.ID, Address: address, Groups: groups}, ActionOf(named.Type, op), namedResource(named.Type, named.Name)
 	if named.Type == acl.Topic {
 		r = c.KafkaTopicResource(named.Name)
 	}

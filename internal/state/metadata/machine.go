@@ -200,7 +200,7 @@ func (m *Machine) Admit(r replica.Request) []byte {
 		m.inFlight[cmd.Client] = struct{}{}
 	}
 	h := header{op: replyOperation(cmd.Operation), node: cmd.Node, user: cmd.User, client: cmd.Client, session: cmd.Session,
-		request: cmd.Request, stamp: cmd.Stamp, now: cmd.Now, pins: cmd.Pins}
+		request: cmd.Request, stamp: cmd.Stamp, now: cmd.Now, pins: cmd.Pins, groups: cmd.Groups}
 	if m.current.Supports(ACLs) {
 		h.address = cmd.Address
 	}
@@ -218,7 +218,8 @@ func (m *Machine) admit(cmd *Command) (res Result, proceed bool) {
 	switch {
 	case cmd.Client.IsZero() != serverOperation(cmd.Operation):
 		return Result{Err: &StatusError{Code: wire.ErrInvalidCommand}}, false
-	case !m.current.Supports(operations[replyOperation(cmd.Operation)].since), cmd.Pins != "" && !m.current.Supports(PinnedRequests):
+	case !m.current.Supports(operations[replyOperation(cmd.Operation)].since), cmd.Pins != "" && !m.current.Supports(PinnedRequests),
+		!cmd.Groups.IsZero() && !m.current.Supports(GroupACLs):
 		return Result{Err: &StatusError{Code: wire.ErrFeatureUnavailable}}, false
 	case serverOperation(cmd.Operation), cmd.Operation == wire.OpRegister:
 		return Result{}, true

@@ -29,6 +29,8 @@ type Queue struct {
 	// DeadLetterSender set the dead-letter topic. Dead letters are sent with this user's permissions. After the user's deletion it may
 	// be a grant: see queue_sender.go.
 	DeadLetterSender Actor
+	// senderHasGroups is set if that user's login had a claim for groups.
+	senderHasGroups bool
 
 	topics []topicRef // those with a Subscription of the queue, oldest subscription first
 }

@@ -1,17 +1,21 @@
 package metadata
 
-import "github.com/whippetmq/whippet/wire"
+import (
+	"github.com/whippetmq/whippet/internal/base/cursor"
+	"github.com/whippetmq/whippet/wire"
+)
 
 // The queue section of a checkpoint, ordered by name:
 //
 //	queue: name, owner, native flag, configs (name, value; by name), dead-letter sender, topics (stream u32, topic u32);
 //	       then for each topic the subscription's id u64 and start time u64
 //	  owner and sender: user u32, created at u64
+//	  from version 15, bit 1 of the native flag says that the sender's login had groups
 //
 // From version 12 the orphans follow, oldest first: the Kafka name of the deleted topic, and the queue without topics.
 
 func (q *Queue) append(dst []byte) []byte {
-	dst = appendConfigs(appendFlag(q.Owner.append(appendText(dst, q.Name)), q.Native), q.Configs)
+	dst = appendConfigs(cursor.AppendFlagPair(q.Owner.append(appendText(dst, q.Name)), q.Native, q.senderHasGroups), q.Configs)
 	dst = le.AppendUint32(q.DeadLetterSender.append(dst), uint32(len(q.topics)))
 	for _, ref := range q.topics {
 		dst = le.AppendUint32(le.AppendUint32(dst, ref.stream), ref.topic)
@@ -22,7 +26,7 @@ func (q *Queue) append(dst []byte) []byte {
 func (q *Queue) decode(r *reader) {
 	q.Name = r.name()
 	q.Owner.decode(r)
-	q.Native = r.Flag()
+	q.Native, q.senderHasGroups = r.FlagPair()
 	if err := q.configure(r.configs()); r.OK() && err != nil {
 		r.Failf("%v", err)
 	}

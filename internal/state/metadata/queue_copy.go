@@ -179,6 +179,7 @@ func (o *CopyQueue) configure(c *Catalog, q *Queue) error {
 	}
 	if mirrored && o.sourceSendsDeadLetters(c, q) {
 		q.DeadLetterSender = Actor{RootUser, c.UserByID(RootUser).CreatedAt}
+		q.senderHasGroups = false
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
@@ -60,6 +61,8 @@ func (c *Catalog) checkDeadLetterSender(q *Queue, source *Topic) error {
 		return command.Refusef(wire.ErrUnauthorized, "user %q, who set the dead-letter topic, may not read topic %q", u.Name, source.Name)
 	case !access.Authorize(AtAnyHost(u.ID), ActionSend, c.deadLetterResource(name)).Allowed():
 		return command.Refusef(wire.ErrUnauthorized, "user %q may not send to the dead-letter topic %q", u.Name, name)
+	case q.senderHasGroups:
+		return cmp.Or(c.checkNoGroupDenied(acl.Read, TopicResource(source)), c.checkNoGroupDenied(acl.Write, c.deadLetterResource(name)))
 	}
 	return nil
 }

@@ -33,6 +33,8 @@ type Session struct {
 	Node uint8
 	// Lease is set if the session outlives its connections.
 	Lease Lease
+	// HasGroups is set if the login has a claim for groups. Only its connection knows them.
+	HasGroups bool
 }
 
 // reply is a kept outcome. What the payload would repeat for each partition is only counted.

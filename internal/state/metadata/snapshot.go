@@ -3,6 +3,7 @@ package metadata
 import (
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -241,7 +242,8 @@ func appendSession(dst []byte, s *session, version uint16) []byte {
 	dst = append(dst, s.Node)
 	dst = le.AppendUint64(dst, s.latest)
 	if LeasedSessions.SupportedBy(version) {
-		if dst = appendFlag(dst, s.Leased()); s.Leased() {
+		dst = cursor.AppendFlagPair(dst, s.Leased(), s.HasGroups)
+		if s.Leased() {
 			dst = s.Lease.Append(dst)
 		}
 	}
@@ -504,7 +506,11 @@ func (d *restored) table(r *reader) {
 	for i, n := 0, r.count(49); i < n && r.OK(); i++ {
 		s := &session{Session: Session{Client: r.U128(), User: r.U32(), ID: d.entry(r, r.U64()), Watermark: r.U64(), Node: r.U8()},
 			latest: d.entry(r, r.U64())}
-		if d.catalog.Supports(LeasedSessions) && r.Flag() {
+		leased := false
+		if d.catalog.Supports(LeasedSessions) {
+			leased, s.HasGroups = r.FlagPair()
+		}
+		if leased {
 			s.Lease.decode(r)
 		}
 		if s.Client.IsZero() || s.ID == 0 || t.byClient[s.Client] != nil || t.newest != nil && s.latest <= t.newest.latest || s.latest < s.ID {

@@ -33,7 +33,7 @@ func (c *Catalog) isOperatorLogin(cmd *Command) bool {
 	}
 	return c.Allows(cmd.User, RuleManageTopic, noID, noID) ||
 		slices.ContainsFunc([]Action{ActionManageServers, ActionManageUsers}, func(a Action) bool {
-			return c.Authorize(Subject{User: cmd.User, Address: cmd.Address}, a, ClusterResource()).Allowed()
+			return c.Authorize(Subject{User: cmd.User, Address: cmd.Address, Groups: cmd.Groups}, a, ClusterResource()).Allowed()
 		})
 }
 
