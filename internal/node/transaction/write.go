@@ -31,7 +31,8 @@ var writeCall = route.PrimaryCall[writeRequest, route.None]{
 
 func writeCodec(c *route.Coder, q *writeRequest) {
 	t, w, offsets := &q.t, &q.w, uint32(len(q.w.Offsets))
-	c.Fixed(&t.User, &t.Producer, &w.Number, &w.Sequence, &offsets)
+	c.Client(&t.User)
+	c.Fixed(&t.Producer, &w.Number, &w.Sequence, &offsets)
 	c.TextBlock(&t.ID)
 	for i := uint32(0); i < offsets && c.Optional(true); i++ {
 		if c.Decoding() {

@@ -57,14 +57,14 @@ type User struct {
 	ACLs     []wire.ACL
 	Quotas   []quota.Change
 
-	isGroup bool
+	IsGroup bool
 }
 
 // PasswordSource names an environment variable or a file.
 type PasswordSource struct{ Env, File string }
 
 func (u User) principal() string {
-	if u.isGroup {
+	if u.IsGroup {
 		return acl.GroupPrefix + u.Name
 	}
 	return acl.UserPrefix + u.Name
@@ -207,7 +207,7 @@ func parseUser(n *node, maxACLs int) User {
 }
 
 func parseGroup(n *node, maxACLs int) User {
-	g := User{Name: n.key, isGroup: true}
+	g := User{Name: n.key, IsGroup: true}
 	acls := n.field("acls")
 	n.refuseOtherKeys()
 	_, err := acl.NewGroups(g.Name)

@@ -201,6 +201,13 @@ func TestPlan(t *testing.T) {
 			"remove ACL: allow User:ann read", "remove ACL: allow User:ann write", "unlisted ACL: deny User:ann", "unlisted ACL: allow User:* read",
 		},
 	}, {
+		name: "a group is no user of the same name", file: "groups.ann.acls = {operation = 'read', topic = 'orders'}", prune: true,
+		change: func(s *State) {
+			s.ACLs = append(s.ACLs, literalACL("ALLOW", "", "WRITE", "TOPIC", "keys"))
+			s.ACLs[len(s.ACLs)-1].Principal = "Group:ann"
+		},
+		want: []string{"add ACL: allow Group:ann read on topic orders", "remove ACL: allow Group:ann write on topic keys"},
+	}, {
 		name: "the quota of a client id does not count", file: "users.bob.quotas = {consumer_byte_rate = '1MiB', producer_byte_rate = 5}",
 		want: []string{"set quotas of user bob: consumer_byte_rate=1048576, producer_byte_rate=5 (was 1048576)"},
 	}, {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
 )
 
 // testCatalog has topics with names of one letter, which is also their stream id.
@@ -19,6 +21,7 @@ type testCatalog struct {
 	purges   map[string]uint64
 	denied   map[string]bool // host and topic, such as "/a t"
 	discards byte            // of partition 0, which change the topic ids
+	readers  acl.Groups      // the only groups with which a member may read
 }
 
 func (c *testCatalog) Index() uint64           { return c.index }
@@ -37,7 +40,7 @@ func (c *testCatalog) TopicOf(k Key) (*Topic, bool) {
 }
 
 func (c *testCatalog) Reader(who Login) func(string) bool {
-	return func(name string) bool { return !c.denied[who.Host+" "+name] }
+	return func(name string) bool { return !c.denied[who.Host+" "+name] && who.Groups == c.readers }
 }
 
 // consumerRig is a rig for group g, with a topic t of four partitions.
@@ -47,7 +50,7 @@ type consumerRig struct {
 }
 
 func newConsumerRig(t *testing.T) *consumerRig {
-	r := &consumerRig{newRig(t), &testCatalog{1, map[string]int32{"t": 4}, map[string]uint64{}, map[string]bool{}, 0}}
+	r := &consumerRig{newRig(t), &testCatalog{1, map[string]int32{"t": 4}, map[string]uint64{}, map[string]bool{}, 0, acl.Groups{}}}
 	r.attachCatalog()
 	return r
 }
@@ -85,6 +88,7 @@ type consumer struct {
 	r *consumerRig
 	ConsumerHeartbeat
 	assigned []AssignedPartition
+	groups   acl.Groups
 }
 
 func (r *consumerRig) consumer(id string) *consumer {
@@ -96,7 +100,9 @@ func (r *consumerRig) consumer(id string) *consumer {
 
 func (c *consumer) send() *reply[ConsumerReply] {
 	result, done := await[ConsumerReply](c.r.t)
-	c.r.do(func(l *Leader) { l.ConsumerHeartbeat(alice, c.ConsumerHeartbeat, done) })
+	who := alice
+	who.Groups = c.groups
+	c.r.do(func(l *Leader) { l.ConsumerHeartbeat(who, c.ConsumerHeartbeat, done) })
 	return result
 }
 

@@ -18,6 +18,9 @@ import (
 func parseACL(text string) acl.Binding {
 	f := append(strings.Fields(text), acl.Wildcard)
 	b := acl.Binding{Principal: acl.UserPrefix + f[1], Pattern: acl.Literal, Name: f[4], Host: f[5]}
+	if strings.HasPrefix(f[1], acl.GroupPrefix) {
+		b.Principal = f[1]
+	}
 	b.Permission, _ = acl.ParsePermission(f[0])
 	b.Operation, _ = acl.ParseOperation(f[2])
 	b.Type, _ = acl.ParseResourceType(f[3])

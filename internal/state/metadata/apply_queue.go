@@ -130,6 +130,12 @@ func (o *PutQueue) execute(c *change) error {
 			return err
 		}
 	}
+	if subscribes && next.Settings.DeadLetterTopic != "" && next.DeadLetterSender == o.Actor { // configure has not seen the new topic
+		err = c.checkSenderWithoutToken(&next)
+		if err != nil {
+			return err
+		}
+	}
 	return c.putQueue(&next)
 }
 

@@ -1,0 +1,48 @@
+package issuer
+
+import (
+	"encoding/json"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/whippetmq/whippet/wire"
+)
+
+func TestReadGroups(t *testing.T) {
+	for _, c := range []struct{ claims, groups, refusal string }{
+		{claims: `{"teams":["b","/a/c","b"]}`, groups: "/a/c b"},
+		{claims: `{}`},
+		{claims: `{"teams":null,"hasgroups":false}`},
+		{claims: `{"teams":["a"],"_claim_names":{"address":"s"},"_claim_sources":{"s":{}}}`, groups: "a"},
+		{claims: `{"teams":"a b"}`, refusal: "not an array of strings"},
+		{claims: `{"teams":["a",7]}`, refusal: "not an array of strings"},
+		{claims: `{"teams":{"a":true}}`, refusal: "not an array of strings"},
+		{claims: `{"teams":[""]}`, refusal: "1 to 1018 bytes"},
+		{claims: `{"teams":["a"],"_claim_names":{"teams":"s"}}`, refusal: "_claim_names"},
+		{claims: `{"_claim_names":{"groups":"s"}}`, refusal: "_claim_names"},
+		{claims: `{"_claim_sources":{"s":{}}}`, refusal: "_claim_sources"},
+		{claims: `{"hasgroups":true}`, refusal: "hasgroups"},
+		{claims: `{"hasgroups":"true"}`, refusal: "hasgroups"},
+	} {
+		var claims jwt.MapClaims
+		err := json.Unmarshal([]byte(c.claims), &claims)
+		if err != nil {
+			t.Fatal(err)
+		}
+		groups, err := readGroups("teams", claims)
+		refusal, refused := errors.AsType[*wire.Refusal](err)
+		switch {
+		case c.refusal != "" && (!refused || !strings.Contains(refusal.Reason, c.refusal)):
+			t.Errorf("%s: got %v, want %q", c.claims, err, c.refusal)
+		case c.refusal == "" && (groups.IsZero() || strings.Join(groups.Names(), " ") != c.groups):
+			t.Errorf("%s: got %q, %v", c.claims, groups.Names(), err)
+		}
+		groups, err = readGroups("", claims)
+		if err != nil || !groups.IsZero() {
+			t.Errorf("%s without groups_claim: got %q, %v", c.claims, groups.Names(), err)
+		}
+	}
+}

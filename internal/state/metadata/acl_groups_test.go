@@ -1,0 +1,170 @@
+package metadata
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/whippetmq/whippet/internal/auth/acl"
+	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/testkit/testalloc"
+	"github.com/whippetmq/whippet/wire"
+)
+
+func groupsOf(t testing.TB, names ...string) acl.Groups {
+	t.Helper()
+	g, err := acl.NewGroups(names...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func (r *rig) registerMember(id uint64, user uint32, groups acl.Groups) Result {
+	secret := Secret{Revision: r.m.Catalog().UserByID(user).Revision}
+	return r.do(&Command{Operation: wire.OpRegister, Client: wire.U128{Lo: id}, User: user, Secret: secret, Groups: groups})
+}
+
+func TestGroupsNeedTheClusterVersion(t *testing.T) {
+	r := newOlderQueueRig(t)
+	checkCode(t, r.registerMember(9, 1, groupsOf(t)), wire.ErrFeatureUnavailable)
+}
+
+func TestRenameKeepsTheDeniesOfGroups(t *testing.T) {
+	r := newOlderQueueRig(t)
+	r.addACLs("deny Group:a read topic shop.orders", "deny Group:b read topic shop.new", "deny Group:c read topic shop.newer")
+	rename := func(from, to string) Result {
+		return r.root.do(&wire.UpdateTopic{Stream: shopStream, Topic: wire.Name(from), Name: to})
+	}
+	checkCode(t, rename("orders", "new"), 0) // as released nodes apply it
+	r.raise(Newest)
+	checkCode(t, rename("new", "newer"), command.ErrRenameLiftsRevocation)
+	r.addACLs("deny Group:b read topic shop.newer")
+	checkCode(t, rename("new", "newer"), 0)
+}
+
+func TestMemberWithGroupsOutlastsOtherChangesOfACLs(t *testing.T) {
+	r, _ := newACLRig(t)
+	r.addACLs("allow Group:a read topic shop.orders", "allow Group:a read group billing")
+	groups, billing := groupsOf(t, "a"), wire.Name("billing")
+	member := &client{r: r, id: wire.U128{Lo: 2}, user: bareUser, session: r.registerMember(2, bareUser, groups).Session}
+	request := &wire.JoinConsumerGroup{Stream: shopStream, Topic: ordersTopic, Group: billing}
+	join := member.command(wire.OpJoinConsumerGroup, request.Append(nil))
+	join.Groups = groups
+	checkCode(t, r.do(join), 0)
+	r.addACLs("allow reader read topic other")
+	restored := r.checkRestorable()
+	session, _ := restored.Session(member.id)
+	if restored.Catalog().Group(shopStream, ordersTopic, billing).MemberCount() != 1 || !session.HasGroups {
+		t.Fatalf("the member has left, or lost its mark: %+v", session)
+	}
+	r.addACLs("deny bare read group billing")
+	if r.m.Catalog().Group(shopStream, ordersTopic, billing).MemberCount() != 0 {
+		t.Error("a denied member stays")
+	}
+}
+
+// putAs applies a change of a user with groups, and returns the reason for its refusal.
+func (r queueRig) putAs(groups acl.Groups, put *PutQueue) string {
+	r.t.Helper()
+	_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{Groups: groups})
+	res := r.do(&Command{Operation: OpPutQueue, Body: put.Append(nil), Groups: groups})
+	if res.Code() != wire.StatusOf(err) {
+		r.t.Errorf("got %v, previewed as %v", res.Err, err)
+	}
+	return fmt.Sprint(err)
+}
+
+func TestDeadLetterSenderWithGroups(t *testing.T) {
+	r := newQueueRig(t)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
+	r.addACLs("allow Group:a all topic shop....", "allow Group:a all group q")
+	set := func(want string) {
+		t.Helper()
+		got := r.putAs(groupsOf(t, "a"), r.ensure("eve", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+		if !strings.Contains(got, want) {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+	set(`allow "User:eve" to WRITE topic "shop.dead"`)
+	r.addACLs("allow eve write topic shop.dead")
+	set(`allow "User:eve" to READ topic "shop.orders"`)
+	r.addACLs("allow eve read topic shop.orders", "deny Group:b write topic shop.dead")
+	set(`denies WRITE on topic "shop.dead" to the group "b"`)
+	check(t, r.deleteACLs(RootUser, acl.Filter{Permission: acl.Deny}), "")
+	set("<nil>")
+	if r.deadLetterError() != nil {
+		t.Fatal(r.deadLetterError())
+	}
+	r.addACLs("deny Group:a read topic shop.orders")
+	if r.deadLetterError() == nil {
+		t.Error("the dead letters bypass the deny of the sender's group")
+	}
+	r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+	if r.deadLetterError() != nil {
+		t.Errorf("a local user has set the topic: %v", r.deadLetterError())
+	}
+}
+
+func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
+	r := newQueueRig(t)
+	r.addACLs("allow Group:a read topic shop....", "deny Group:a read topic other.jobs")
+	r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+	r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+	r.addACLs("deny Group:a read topic shop.dead")
+	r.want(0, r.ensure("iggy", "q", "other.jobs"))
+}
+
+// decisionsAmongGroups returns an allowed decision for a plain user, and one for a member of 200 groups. Half of the 10,000 ACLs name
+// groups. If crowded, all of those cover the topic.
+func decisionsAmongGroups(t testing.TB, crowded bool, cache *acl.Cache) (plain, member func()) {
+	r, _ := newACLRig(t)
+	bindings := append(manyACLs(4998), parseACL("allow bare write topic shop..."), parseACL("allow Group:team-0 write topic shop..."))
+	for i := range 5000 {
+		text := fmt.Sprintf("allow Group:team-%d write topic topic-%d%s", i%1000, i, []string{"", "..."}[i/1000%2])
+		if crowded {
+			text = fmt.Sprintf("allow Group:team-%d read topic %s", i, []string{"*", "shop...", "shop.orders"}[i%3])
+		}
+		bindings = append(bindings, parseACL(text))
+	}
+	check(t, r.createACLs(RootUser, bindings...), "")
+	var names []string
+	for i := range 200 {
+		names = append(names, fmt.Sprint("team-", i*5))
+	}
+	cat := r.m.Catalog()
+	topic := cat.KafkaTopic("shop.orders")
+	decision := func(who Subject) func() {
+		return func() {
+			if !cat.Authorize(who, ActionSend, TopicResource(topic)).Allowed() {
+				t.Fatal("denied")
+			}
+		}
+	}
+	return decision(Subject{User: bareUser, Cache: cache}), decision(Subject{User: readerUser, Groups: groupsOf(t, names...), Cache: cache})
+}
+
+func TestDecisionsForGroupsDoNotAllocate(t *testing.T) {
+	for _, cache := range []*acl.Cache{new(acl.Cache), nil} {
+		_, member := decisionsAmongGroups(t, false, cache)
+		if n := testalloc.PerRun(t, 100, member); n != 0 {
+			t.Errorf("%v allocations with the cache %p", n, cache)
+		}
+	}
+}
+
+func BenchmarkAuthorizeGroups(b *testing.B) {
+	for _, crowded := range []bool{false, true} {
+		for _, cache := range []*acl.Cache{new(acl.Cache), nil} {
+			plain, member := decisionsAmongGroups(b, crowded, cache)
+			for i, decide := range []func(){plain, member} {
+				b.Run(fmt.Sprintf("crowded=%t/cached=%t/groups=%d", crowded, cache != nil, 200*i), func(b *testing.B) {
+					b.ReportAllocs()
+					for b.Loop() {
+						decide()
+					}
+				})
+			}
+		}
+	}
+}
