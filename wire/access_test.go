@@ -25,7 +25,6 @@ func TestACLAndQuotaLayouts(t *testing.T) {
 		{"01000000" + binding, &DeleteACLs{[]ACL{a}}},
 		{refusal + "07000000", &AccessChange{Refusal: r, Count: 7}},
 		{"01000000 75 00000000 01000000 6f 01000000 74 01000000 6e", &CheckAccess{"u", "", "o", "t", "n", ""}},
-		{"01000000 75 00000000 01000000 6f 01000000 74 01000000 6e 03000000 610a62", &CheckAccess{"u", "", "o", "t", "n", "a\nb"}},
 		{refusal + "01 01000000 79 01000000 01000000 7a 01" + binding, &AccessDecision{r, true, "y", []string{"z"}, &a}},
 		{refusal + "00 00000000 00000000 00", &AccessDecision{Refusal: r}},
 		{entity + page, &ListQuotas{e, p}},
@@ -56,5 +55,16 @@ func checkReplyLayouts(t *testing.T, layouts []replyLayout) {
 				t.Errorf("%T: decoded %d of %d bytes", got, n, len(data))
 			}
 		}
+	}
+}
+
+func TestCheckAccessEndsWithItsGroups(t *testing.T) {
+	const layout = "\x01\x00\x00\x00u" + "\x00\x00\x00\x00" + "\x01\x00\x00\x00o" + "\x01\x00\x00\x00t" + "\x01\x00\x00\x00n" +
+		"\x03\x00\x00\x00a\nb"
+	want := CheckAccess{"u", "", "o", "t", "n", "a\nb"}
+	var got CheckAccess
+	err := got.Decode([]byte(layout))
+	if err != nil || got != want || string(want.Append(nil)) != layout {
+		t.Errorf("decoded %+v, %v; encoded %q", got, err, want.Append(nil))
 	}
 }

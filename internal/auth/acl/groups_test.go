@@ -168,3 +168,15 @@ func TestGroupIndexesAreBounded(t *testing.T) {
 		t.Errorf("the indexes hold %d bytes", held)
 	}
 }
+
+// BenchmarkGroupIndex measures the first decision for 200 groups after a change of 10,000 ACLs, which all name groups.
+func BenchmarkGroupIndex(b *testing.B) {
+	var bindings []Binding
+	for i := range 10_000 {
+		bindings = append(bindings, ofGroup(allow(fmt.Sprintf("%03d", i%1000), Read, fmt.Sprint("topic-", i))))
+	}
+	s, member := setOf(bindings...), Client{User: "alice", Groups: groupsOf(b, numberedNames(200, 3)...)}
+	for b.Loop() {
+		newSet(s.byResource, s.byUser, s.count).Decide(member, Read, Resource{Type: Topic, Name: "topic-1"})
+	}
+}

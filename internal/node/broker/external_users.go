@@ -64,7 +64,8 @@ func (b *Broker) ProviderIdentity(ctx context.Context, name string, groups acl.G
 	}
 	who, err := b.ExternalIdentity(ctx, name)
 	if errors.Is(err, errRootPrincipal) {
-		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "the name %q belongs to the root user: set the issuer's username_prefix", name)
+		return Identity{}, command.Refusef(wire.ErrUnauthenticated,
+			"the name %q belongs to the root user: set the issuer's username_prefix", name)
 	}
 	if err != nil {
 		return Identity{}, err

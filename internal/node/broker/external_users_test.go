@@ -3,11 +3,13 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/wire"
@@ -41,6 +43,27 @@ func TestLoginsCreateTenUsersASecond(t *testing.T) {
 		}
 		if n := logIn(func(i int) string { return fmt.Sprint(i) }); n < 45 || n > 51 || r.b.UserCount() > 53 {
 			t.Errorf("%d of 100 new users logged in within 5 s, and %d users exist", n, r.b.UserCount())
+		}
+	})
+}
+
+func TestLoginWithGroupsNeedsTheClusterVersion(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.raiseVersion(metadata.GroupACLs.Version() - 1)
+		groups, _ := acl.NewGroups()
+		_, err := r.b.ProviderIdentity(t.Context(), "ann", groups)
+		if !errors.Is(err, wire.ErrUnauthenticated) || !strings.Contains(err.Error(), metadata.NeedsUpgrade) {
+			t.Errorf("below the cluster version: %v", err)
+		}
+		_, err = r.b.ProviderIdentity(t.Context(), "ann", acl.Groups{})
+		if err != nil {
+			t.Errorf("without groups_claim: %v", err)
+		}
+		r.raiseVersion(metadata.GroupACLs.Version())
+		who, err := r.b.ProviderIdentity(t.Context(), "ann", groups)
+		if err != nil || who.Groups != groups {
+			t.Errorf("after the upgrade: %+v, %v", who, err)
 		}
 	})
 }

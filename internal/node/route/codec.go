@@ -149,10 +149,12 @@ func (c *Coder) Block(fields func()) {
 // TextBlock is a block with a string.
 func (c *Coder) TextBlock(s *string) { c.Block(func() { c.Text(s) }) }
 
-// Client takes the client of a request. Its groups are in c.Header.
+// Client takes the client of a request. Its groups are in c.Header, which only a client without any can do without.
 func (c *Coder) Client(client *store.Client) {
 	c.Fixed(&client.User, &client.Address)
-	InHeader(c, &c.Header.Groups, &client.Groups)
+	if c.Header != nil || !client.Groups.IsZero() {
+		InHeader(c, &c.Header.Groups, &client.Groups)
+	}
 }
 
 // InHeader transmits a value in a field of c.Header.

@@ -238,6 +238,12 @@ func TestNewNameMustNotWidenAccess(t *testing.T) {
 	_, err = a.restore(a.v, TopicOptions{As: "public"})
 	a.wantIs(err, ErrWiderAccess)
 	wantError(t, err, "guest")
+	visitors := allow("", "public")
+	visitors.Principal = "Group:visitors"
+	_, err = a.c.CreateACLs(t.Context(), wire.CreateACLs{ACLs: []wire.ACL{visitors}, Lenient: true})
+	must(t, err)
+	_, err = a.restore(a.v, TopicOptions{As: "public"})
+	wantError(t, err, `these groups could read public, but not shop.orders: ["visitors"]`)
 	_, err = a.restore(a.v, TopicOptions{As: "public", Force: true})
 	must(t, err)
 }

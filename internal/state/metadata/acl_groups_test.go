@@ -115,8 +115,8 @@ func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 }
 
-// decisionsAmongGroups returns an allowed decision for a plain user, and one for a member of 200 groups. Half of the 10,000 ACLs name
-// groups. If crowded, all of those cover the topic.
+// decisionsAmongGroups returns an allowed decision for a user, and the same for it as a member of 200 groups.
+// Half of the 10,000 ACLs name groups. If crowded, all of those cover the topic.
 func decisionsAmongGroups(t testing.TB, crowded bool, cache *acl.Cache) (plain, member func()) {
 	r, _ := newACLRig(t)
 	bindings := append(manyACLs(4998), parseACL("allow bare write topic shop..."), parseACL("allow Group:team-0 write topic shop..."))
@@ -141,7 +141,7 @@ func decisionsAmongGroups(t testing.TB, crowded bool, cache *acl.Cache) (plain, 
 			}
 		}
 	}
-	return decision(Subject{User: bareUser, Cache: cache}), decision(Subject{User: readerUser, Groups: groupsOf(t, names...), Cache: cache})
+	return decision(Subject{User: bareUser, Cache: cache}), decision(Subject{User: bareUser, Groups: groupsOf(t, names...), Cache: cache})
 }
 
 func TestDecisionsForGroupsDoNotAllocate(t *testing.T) {
