@@ -33,7 +33,7 @@ func tokenRejected(reason string) error {
 		return &TokenRejectedError{refused("", "%s: %s", text, reason)}
 	}
 	const advice = "The issuer, and the audience of the client's tokens, must match an entry of http.jwt.trusted_issuers.\n" +
-		"The cause is in the audit log's login events, and in the node's log at the level debug."
+		"The node's log has the cause; for HTTP, only at the level debug."
 	return &TokenRejectedError{refused(advice, text)}
 }
 

@@ -92,8 +92,9 @@ func (r *rig) testLoginAndLogout(t *testing.T) {
 		term.succeeds("context logout", "Successfully logged out")
 		term.fails(read, "login")
 	}
+	p.console.eval("window.beforeLogout = true")
 	p.console.click("Log out")
-	p.console.click("Logout") // Keycloak asks for a confirmation
+	p.console.wait("!window.beforeLogout") // the browser has been to Keycloak's logout page
 	p.console.click("Log in with Keycloak")
 	p.console.says("Sign in to your account")
 	if r.keycloak.hasSession(t, "alice", cliClient) || r.keycloak.hasSession(t, "alice", consoleClient) {
