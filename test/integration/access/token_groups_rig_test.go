@@ -131,8 +131,8 @@ func (c *groupsCluster) switched(node int, token string) *fleet.Raw {
 	return r
 }
 
-// wantHTTP sends a request such as "GET :3000/users/me", and checks the status and a part of the body.
-func (c *groupsCluster) wantHTTP(token, request, body string, status int, part string) {
+// wantHTTP sends a request such as "GET :3000/users/me", and checks the status and a part of the body, which it returns.
+func (c *groupsCluster) wantHTTP(token, request, body string, status int, part string) string {
 	c.t.Helper()
 	method, target, _ := strings.Cut(request, " ")
 	req, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+fleet.HostOf(clientsNode)+target, strings.NewReader(body))
@@ -150,4 +150,5 @@ func (c *groupsCluster) wantHTTP(token, request, body string, status int, part s
 	if resp.StatusCode != status || !strings.Contains(string(reply), part) {
 		c.t.Errorf("%s: got %d %.300s, want %d and %s", request, resp.StatusCode, reply, status, part)
 	}
+	return string(reply)
 }

@@ -90,6 +90,10 @@ func TestGroupsOverHTTP(t *testing.T) {
 			c.wantHTTP(token, "POST :3000/streams/s/topics", fmt.Sprintf(`{"name":"n%d","partitions_count":1,"compression_algorithm":"none",`+
 				`"message_expiry":0,"max_topic_size":0}`, i), status, "")
 			c.wantHTTP(token, fmt.Sprintf("POST :8081/subjects/s.n%d-value/versions", i), schema, status, "")
+			metrics := c.wantHTTP(token, "GET :3000/metrics", "", 200, "")
+			if strings.Contains(metrics, `topic="t"`) != (token == member) {
+				t.Errorf("token %d: the metrics name the topic: %t", i, token != member)
+			}
 		}
 		c.f.Stop(clientsNode)
 		file.Want(t, []string{member, banned}, `event=login details={"groups":["\u003cb\u003e\n","CN=`, `event=denied reason=Group:banned`)
