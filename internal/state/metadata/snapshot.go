@@ -40,6 +40,7 @@ import (
 //	reused user ids (from version 12; user_ids.go)
 //	hash of root's last rotated password (from version 14)
 //	sessions: client 16, user u32, number u64, watermark u64, node u8, latest u64, lease, replies    oldest latest reply first
+//	  from version 15, bit 1 of the lease's flag is [Session.HasGroups]
 //	  lease (from version 9): flag; verifier 32, token hash, credential revision u64
 //	  reply: request u64, stamp 16, operation u8, code u32, index u64, time u64, partitions u32, dropped flag, payload
 const (

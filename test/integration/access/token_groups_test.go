@@ -252,7 +252,11 @@ func TestGroupDenyEndsWaitsAndMemberships(t *testing.T) {
 		if code := waiter.Read().Code(); code != wire.ErrUnauthorized {
 			t.Errorf("the waiting poll gets code %d", code)
 		}
+		denied := time.Now()
 		fleet.Eventually(t, func() bool { return members() == 0 })
+		if time.Since(denied) > 2*time.Second { // a silent member is removed later anyway
+			t.Errorf("the denied member stayed for %v", time.Since(denied))
+		}
 	})
 }
 
