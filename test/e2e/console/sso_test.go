@@ -96,6 +96,20 @@ func (p *page) expectGroups(want ...string) {
 	p.press("Escape")
 }
 
+func (p *page) allowGroupToCreateTopics(group string) {
+	p.t.Helper()
+	p.logIn("iggy", "iggy")
+	p.click("ACLs")
+	p.click("New ACL")
+	p.fill("User", "Group:"+group)
+	p.fill("Resource name", "*")
+	p.clickOn("document.querySelector('dialog [name=CREATE]')")
+	p.click("Add ACL")
+	p.cells("Group:"+group, "Allow Create")
+	p.click("Topics")
+	p.logOut()
+}
+
 func TestLoginThroughAProvider(t *testing.T) {
 	t.Parallel()
 	b := launch(t)
@@ -107,9 +121,11 @@ func TestLoginThroughAProvider(t *testing.T) {
 	p.says("Log in with Acme")
 	p.shot("login")
 	p.narrow("login")
+	p.allowGroupToCreateTopics("payments")
 	p.logInWithAcme(ann)
 	p.wait(`location.href === ` + quote(r.console+"#/topics") + ` && sessionStorage.length === 0`)
 	p.expectGroups(markup, "payments")
+	p.wait(`control('New topic')`)
 
 	// The issuer ends a login whose refresh token is used twice.
 	tabs := []*page{p, r.open(b, r.console), r.open(b, r.console)}
@@ -129,6 +145,8 @@ func TestLoginThroughAProvider(t *testing.T) {
 	if n := r.issuer.Requests("/token") - before; n != 1 {
 		t.Errorf("three tabs made %d renewals, want 1", n)
 	}
+
+	p.wait(`!control('New topic')`)
 
 	p.renewAfter("token: 'a.rejected.token'")
 	node := r.cluster.Nodes()[1]
