@@ -839,6 +839,7 @@ paths:
         - {name: resource_type, in: query, required: true, schema: {type: string}}
         - {name: name, in: query, required: false, description: "Optional only for the cluster", schema: {type: string}}
         - {name: host, in: query, required: false, description: "The client's IP address; by default one that no ACL names", schema: {type: string}}
+        - {name: member_of, in: query, required: false, description: "A group in the user's token. Repeatable", schema: {type: array, items: {type: string}}}
       responses:
         "200": {description: Success, content: {application/json: {schema: {$ref: "#/components/schemas/AccessDecision"}}}}
         default: {$ref: "#/components/responses/Error"}

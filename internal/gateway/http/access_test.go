@@ -44,6 +44,7 @@ func TestACLRoutes(t *testing.T) {
 		"GET /acls?after=x", "GET /acls?limit=0", "GET /acls?operation=fly", "GET /acls?search=%ff", "DELETE /acls", "DELETE /acls?name=",
 		"DELETE /acls?all=True&name=t", "DELETE /acls?all=maybe&name=t",
 		"DELETE /acls?name=t&user=a", "DELETE /acls?all=true&name=t", "DELETE /acls?operation=any", "GET /acls/check?user=a",
+		"GET /acls/check?user=a&operation=alter&resource_type=cluster&member_of=",
 		"GET /acls/check?user=a&operation=read&resource_type=topic", "GET /acls/check?user=a&operation=alter&resource_type=cluster&host=db",
 	} {
 		root.want(400, request, "")

@@ -90,10 +90,18 @@ func deleteACLs(c *call) error {
 }
 
 func checkAccess(c *call) error {
-	c.refuseUnknown("user", "host", "operation", "resource_type", "name")
+	c.refuseUnknown("user", "host", "operation", "resource_type", "name", "member_of")
+	var groups []string
+	for _, given := range c.values["member_of"] {
+		name := strings.TrimPrefix(given, acl.GroupPrefix)
+		if name == "" || strings.Contains(name, "\n") {
+			c.badRequest("member_of must be the name of one group, got %q", given)
+		}
+		groups = append(groups, name)
+	}
 	q := &wire.CheckAccess{
 		User: c.required("user"), Host: c.values.Get("host"), Operation: c.required("operation"),
-		ResourceType: c.required("resource_type"), Name: c.values.Get("name"),
+		ResourceType: c.required("resource_type"), Name: c.values.Get("name"), Groups: strings.Join(groups, "\n"),
 	}
 	return answerAccess(c, q, func(d *wire.AccessDecision) (any, wire.Refusal) { return schema.AccessDecisionOf(d), d.Refusal })
 }

@@ -76,12 +76,14 @@ function check() {
     title: 'Check access', action: 'Check', words: 'Shows the ACL or permission that decides a request.',
     fields: [
       field({ name: 'user', title: 'User', required: true }), resourceFields(null, offer), operation,
-      field({ name: 'host', title: 'Host', help: 'The client’s IP address. Optional.' }), verdict,
+      field({ name: 'host', title: 'Host', help: 'The client’s IP address. Optional.' }),
+      field({ name: 'groups', title: 'Groups', type: 'textarea', rows: 2, help: 'Those in the user’s token, one per line. Optional.' }), verdict,
     ],
-    async act(values) {
+    async act({ groups, ...values }) {
       verdict.replaceChildren();
       const query = new URLSearchParams(Object.entries(values).map(([key, value]) => [key, value.trim()]));
       query.set('user', query.get('user').replace(/^User:/, ''));
+      for (const group of groups.split('\n')) if (group.trim()) query.append('member_of', group.trim());
       const decision = await api.get(`acls/check?${query}`);
       verdict.replaceChildren(h('b', { class: decision.allowed ? null : 'bad' }, decision.allowed ? 'Allowed' : 'Denied'),
         h('p', null, decision.acl ? describe(decision.acl) : sentence(decision.reason)), ...decision.notes.map((note) => h('small', null, sentence(note))));
