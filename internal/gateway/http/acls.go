@@ -90,9 +90,11 @@ func deleteACLs(c *call) error {
 }
 
 func checkAccess(c *call) error {
+	memberOf := c.values["member_of"]
+	c.values.Del("member_of") // it alone may be repeated
 	c.refuseUnknown("user", "host", "operation", "resource_type", "name", "member_of")
 	var groups []string
-	for _, given := range c.values["member_of"] {
+	for _, given := range memberOf {
 		name := strings.TrimPrefix(given, acl.GroupPrefix)
 		if name == "" || strings.Contains(name, "\n") {
 			c.badRequest("member_of must be the name of one group, got %q", given)
