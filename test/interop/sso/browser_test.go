@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -104,10 +105,20 @@ func (b *browser) open(t *testing.T, url string) *page {
 	t.Cleanup(func() {
 		check(t, b.call("", "Target.disposeBrowserContext", object{"browserContextId": ids.BrowserContextID}, nil))
 	})
-	window := object{"url": url, "browserContextId": ids.BrowserContextID, "newWindow": true, "width": 1400, "height": 900}
+	window := object{"url": "about:blank", "browserContextId": ids.BrowserContextID, "newWindow": true, "width": 1400, "height": 900}
 	check(t, b.call("", "Target.createTarget", window, &ids))
 	check(t, b.call("", "Target.attachToTarget", object{"targetId": ids.TargetID, "flatten": true}, &ids))
 	check(t, b.call(ids.SessionID, "Emulation.setFocusEmulationEnabled", object{"enabled": true}, nil))
+	// Chromium reconfigures the certificate verifier of a new context, which ends the connections that are being opened.
+	harness.Eventually(t, patience, "the page loads", func(context.Context) error {
+		var reply struct{ ErrorText string }
+		check(t, b.call(ids.SessionID, "Page.navigate", object{"url": url}, &reply))
+		if reply.ErrorText != "" {
+			t.Logf("load %s: %s", url, reply.ErrorText)
+			return errors.New(reply.ErrorText)
+		}
+		return nil
+	})
 	return &page{t: t, b: b, session: ids.SessionID}
 }
 

@@ -186,12 +186,6 @@ func (term *terminal) failsSoon(line, want string) {
 
 func (p *page) logInAtKeycloak(user string) {
 	p.t.Helper()
-	const unreachable = "location.protocol === 'chrome-error:'"
-	p.wait(unreachable + " || " + saying("Sign in to your account"))
-	if p.eval(unreachable) == "true" { // Keycloak occasionally closes a new connection of Chromium; no node is involved
-		p.t.Logf("reloading Keycloak's page after: %s", p.eval("document.body.innerText"))
-		p.click("Reload")
-	}
 	p.says("Sign in to your account")
 	p.fill("username", user)
 	p.fill("password", passwordOf(user))
