@@ -472,8 +472,10 @@ paths:
             application/json:
               schema:
                 type: object
-                required: [logout_url]
-                properties: {logout_url: {type: string, description: Where the browser logs out of the provider. Empty if there is none}}
+                required: [logout_url, revoked]
+                properties:
+                  logout_url: {type: string, description: Where the browser logs out of the provider. Empty if none is known}
+                  revoked: {type: boolean, description: False if the session's refresh token may still be valid}
         default: {$ref: "#/components/responses/Error"}
   /users:
     get:

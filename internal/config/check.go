@@ -104,5 +104,6 @@ func (c *Config) check(l *loader) {
 		}
 	}
 	c.checkLogins(l)
+	c.checkUserNames(l)
 	c.checkCluster(l)
 }

@@ -99,6 +99,24 @@ func (c *Config) checkLogins(l *loader) {
 	}
 }
 
+// checkUserNames keeps the people of one issuer from becoming the users of another. Entries without client_id and groups_claim may
+// share a prefix, as in released configurations.
+func (c *Config) checkUserNames(l *loader) {
+	entries := c.HTTP.JWT.TrustedIssuers
+	for i, t := range entries {
+		other := slices.IndexFunc(entries, func(o TrustedIssuer) bool {
+			return o.Issuer != t.Issuer && o.UsernameClaim != "" && o.UsernamePrefix == t.UsernamePrefix
+		})
+		if other < 0 || t.ClientID == "" && t.GroupsClaim == "" {
+			continue
+		}
+		l.relation(&Problem{
+			Key: fmt.Sprintf("http.jwt.trusted_issuers.%d.username_prefix", i), Given: show(t.UsernamePrefix),
+			Takes: fmt.Sprintf("entry %d has another issuer and the same prefix, so both could name the same user: choose another prefix", other),
+		})
+	}
+}
+
 // hiddenBy reports whether an earlier entry accepts all tokens of this one.
 func (t TrustedIssuer) hiddenBy(earlier TrustedIssuer) bool {
 	return earlier.Issuer == t.Issuer && earlier.JWKSURL == t.JWKSURL && earlier.Audience == t.Audience &&

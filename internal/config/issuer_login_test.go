@@ -12,6 +12,8 @@ const (
 
 func TestLoginSettingsAreChecked(t *testing.T) {
 	replace := func(old, with string) string { return strings.Replace(loginIssuer, old, with, 1) }
+	const prefix = "username_prefix = 'sso-'\n"
+	services := strings.ReplaceAll(peopleIssuer, "id.example", "services.example") + "username_claim = 'sub'\n"
 	for _, c := range [][2]string{
 		{loginIssuer, ""},
 		{loginIssuer + "scopes = ['openid', 'profile']\nclient_secret = 'S3CRET'", ""},
@@ -31,6 +33,13 @@ func TestLoginSettingsAreChecked(t *testing.T) {
 		{"http.enabled = false\n" + loginIssuer, "no effect without the console"},
 		{loginIssuer + replace("'whippet'", "'other'"), "the same issuer and client_id"},
 		{peopleIssuer + "user_id = 1\n" + loginIssuer, "the same issuer and audience"},
+		{services + loginIssuer, "1.username_prefix"},
+		{loginIssuer + prefix + services + prefix, "entry 1 has another issuer and the same prefix"},
+		{services + prefix + peopleIssuer + "username_claim = 'sub'\ngroups_claim = 'groups'\n" + prefix, "1.username_prefix"},
+		{services + loginIssuer + prefix, ""},
+		{services + prefix + peopleIssuer + "username_claim = 'sub'\n" + prefix, ""},
+		{strings.Replace(services, "username_claim = 'sub'", "user_id = 1", 1) + loginIssuer, ""},
+		{loginIssuer + strings.Replace(peopleIssuer, "'whippet'", "'other'", 1) + "username_claim = 'sub'", ""},
 	} {
 		_, _, err := load(t, "http.web_ui = true\n"+c[0])
 		if (err == nil) != (c[1] == "") || err != nil && (!strings.Contains(err.Error(), c[1]) || strings.Contains(err.Error(), "S3CRET")) {

@@ -71,6 +71,7 @@ kafka:
 
 # Log in to the console through an OpenID Connect provider, and accept its tokens. See docs/operations/secure.md#single-sign-on.
 # This becomes an entry of http.jwt.trusted_issuers, after those in settings. Without issuer, the other values must be empty.
+# Other issuers must be in settings: this entry would overwrite one that comes from envFrom.
 sso:
   issuer: "" # https://sso.example.com/realms/acme
   jwksURL: ""

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
+	"net/netip"
 
 	"github.com/whippetmq/whippet/internal/gateway/sso"
 )
@@ -80,7 +81,8 @@ func beginProviderLogin(c *call, p *sso.Provider, step providerStep) error {
 }
 
 func finishProviderLogin(c *call, p *sso.Provider, step providerStep) error {
-	return c.logInWithProvider(func() (sso.Login, error) { return p.Finish(c.g.ctx, step.Flow, step.Response) })
+	from, _ := netip.ParseAddrPort(c.r.RemoteAddr) // clients without an IP address count as one
+	return c.logInWithProvider(func() (sso.Login, error) { return p.Finish(c.g.ctx, from.Addr(), step.Flow, step.Response) })
 }
 
 func renewProviderLogin(c *call, p *sso.Provider, step providerStep) error {
@@ -107,11 +109,11 @@ func (c *call) logInWithProvider(step func() (sso.Login, error)) error {
 }
 
 func endProviderLogin(c *call, p *sso.Provider, step providerStep) error {
-	address, err := p.LogOut(c.g.ctx, step.Session)
+	logout, err := p.LogOut(c.g.ctx, step.Session)
 	if err != nil {
 		return err
 	}
-	return c.uncompressed(map[string]any{"logout_url": address})
+	return c.uncompressed(map[string]any{"logout_url": logout.URL, "revoked": logout.Revoked})
 }
 
 // uncompressed answers with secrets, about which a compressed length would tell something.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
@@ -39,6 +40,16 @@ func (v *Verifier) VerifyFor(ctx context.Context, entry config.TrustedIssuer, to
 		return Grant{}, err
 	}
 	return v.Verify(ctx, token)
+}
+
+// AcceptsAudience reports whether any entry has a token's issuer and accepts its audience. It does not verify the token.
+func (v *Verifier) AcceptsAudience(token string) bool {
+	claims := jwt.MapClaims{}
+	_, _, _ = jwt.NewParser().ParseUnverified(token, claims) // a malformed token has no claims, and matches no entry
+	name, _ := claims["iss"].(string)
+	return slices.ContainsFunc(v.cfg.TrustedIssuers, func(entry config.TrustedIssuer) bool {
+		return canonicalIssuer(entry.Issuer) == canonicalIssuer(name) && checkAudience(&entry, claims) == nil
+	})
 }
 
 // Keys are the cached keys of an entry, in the form that verifiers of ID tokens take.

@@ -23,8 +23,16 @@ func (e *UnavailableError) Error() string { return e.reason }
 
 // unavailable logs the cause, which may name internal addresses, and keeps it from the unauthenticated caller.
 func (p *Provider) unavailable(cause error) error {
-	p.outages.Log(p.cfg.Logger.Warn, "a request to the login provider failed", "issuer", p.entry.Issuer, "error", fmt.Sprintf("%.300v", cause))
+	p.logOutage(cause)
 	return &UnavailableError{p.Name + " is unavailable: try again later. The node's log has the cause"}
+}
+
+func (p *Provider) logOutage(cause error) {
+	p.outages.Log(p.cfg.Logger.Warn, "a request to the login provider failed", "issuer", p.entry.Issuer, "error", fmt.Sprintf("%.300v", cause))
+}
+
+func (p *Provider) busy() error {
+	return &UnavailableError{"too many requests are waiting for " + p.Name + ": try again later"}
 }
 
 // tokenError classifies the failure of a request to the token endpoint. Providers may repeat the request's secrets in their response.
@@ -49,8 +57,9 @@ func (p *Provider) refusedBy(what, code, description string) error {
 	return refusef("%s refused %s: %.50q, %.300q", p.Name, what, code, description)
 }
 
+// redact replaces the client's secret first, because a caller may choose a code that is a part of it.
 func (p *Provider) redact(text string, secrets ...string) string {
-	for _, secret := range append(secrets, p.entry.ClientSecret) {
+	for _, secret := range append([]string{p.entry.ClientSecret}, secrets...) {
 		if secret != "" {
 			text = strings.ReplaceAll(text, secret, "******")
 		}

@@ -4,11 +4,14 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
+	"net/netip"
 	"net/url"
 	"strings"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/whippetmq/whippet/internal/auth/loginqueue"
 )
 
 // flow is the sealed state of a login attempt.
@@ -48,15 +51,15 @@ func sameAddress(a, b string) bool {
 }
 
 // Finish completes a login. query is that with which the provider has returned the browser.
-func (p *Provider) Finish(ctx context.Context, sealedFlow, query string) (Login, error) {
+func (p *Provider) Finish(ctx context.Context, client netip.Addr, sealedFlow, query string) (Login, error) {
 	var f flow
 	err := p.open(flowPurpose, sealedFlow, &f)
 	if err != nil {
 		return Login{}, err
 	}
-	release, err := p.acquire(p.loginSlots)
-	if err != nil {
-		return Login{}, err
+	release, ok := p.loginSlots.acquire(ctx, loginqueue.NetworkOf(client))
+	if !ok {
+		return Login{}, p.busy()
 	}
 	defer release()
 	m, err := p.discover(ctx)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"time"
@@ -24,8 +25,6 @@ import (
 const (
 	requestTimeout   = 10 * time.Second
 	maxResponseBytes = 1 << 20
-	// maxCalls limits the logins that a node completes with one provider at a time, and separately the renewals and logouts.
-	maxCalls = 16
 )
 
 // Config is what all providers of a node share.
@@ -51,7 +50,8 @@ type Provider struct {
 	outages   *loglimit.Limit
 	discovery discovery
 	// Anybody can make a node redeem a code. Sessions have their own slots, so that a flood of logins ends none of them.
-	loginSlots, sessionSlots chan struct{}
+	loginSlots   *slots[netip.Addr]
+	sessionSlots *slots[owner]
 }
 
 // New returns the providers among the entries. It makes no request.
@@ -64,7 +64,7 @@ func New(cfg Config) (providers []*Provider) {
 		p := &Provider{
 			ID: hex.EncodeToString(id[:16]), Name: cmp.Or(entry.DisplayName, hostOf(entry.Issuer)), cfg: cfg, entry: entry,
 			client:  httpclient.New(limitedTransport{cfg.Dial.Transport()}, httpclient.NoRedirects),
-			outages: loglimit.New(3, time.Minute), loginSlots: make(chan struct{}, maxCalls), sessionSlots: make(chan struct{}, maxCalls),
+			outages: loglimit.New(3, time.Minute), loginSlots: newSlots[netip.Addr](loginsPerAddress), sessionSlots: newSlots[owner](callsPerOwner),
 		}
 		p.client.Timeout = requestTimeout
 		providers = append(providers, p)
@@ -85,16 +85,6 @@ func (p *Provider) sharesRedirect() bool {
 	return slices.ContainsFunc(p.cfg.Entries, func(other config.TrustedIssuer) bool {
 		return other.Issuer != p.entry.Issuer && sameAddress(other.RedirectURL, p.entry.RedirectURL)
 	})
-}
-
-// acquire takes a slot. Calls beyond the limit fail at once.
-func (p *Provider) acquire(slots chan struct{}) (release func(), err error) {
-	select {
-	case slots <- struct{}{}:
-		return func() { <-slots }, nil
-	default:
-		return nil, &UnavailableError{"too many requests are waiting for " + p.Name + ": try again later"}
-	}
 }
 
 // withClient makes the libraries use the provider's client.

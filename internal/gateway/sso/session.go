@@ -25,8 +25,7 @@ type session struct {
 func (p *Provider) sealSession(s session, tokens *oauth2.Token) (string, error) {
 	s.RefreshToken = tokens.RefreshToken
 	s.Hint = cmp.Or(idTokenOf(tokens), s.Hint)
-	// The hint enters the browser's history. If the audience is the client, it would also be a valid bearer token.
-	if len(s.Hint) > maxHintBytes || p.entry.Audience == p.entry.ClientID {
+	if len(s.Hint) > maxHintBytes {
 		s.Hint = ""
 	}
 	return p.seal(sessionPurpose, s)
@@ -43,9 +42,9 @@ func (p *Provider) Renew(ctx context.Context, sealedSession string) (Login, erro
 	if s.RefreshToken == "" {
 		return Login{}, refusef("%s has issued no refresh token: it may need the scope offline_access", p.Name)
 	}
-	release, err := p.acquire(p.sessionSlots)
-	if err != nil {
-		return Login{}, err
+	release, ok := p.sessionSlots.acquire(ctx, s.Owner)
+	if !ok {
+		return Login{}, p.busy()
 	}
 	defer release()
 	m, err := p.discover(ctx)
@@ -68,30 +67,45 @@ func (p *Provider) Renew(ctx context.Context, sealedSession string) (Login, erro
 	return login, err
 }
 
-// LogOut revokes the refresh token if the provider offers that. It returns the address at which the browser ends the provider's own
-// session, or "" if there is none. The access token stays valid until it expires.
-func (p *Provider) LogOut(ctx context.Context, sealedSession string) (logoutURL string, err error) {
+// Logout is the result of a logout.
+type Logout struct {
+	// URL is where the browser ends the provider's own session. It is empty if the provider has none, or its metadata is unavailable.
+	URL string
+	// Revoked is false if a refresh token of the session may still be valid.
+	Revoked bool
+}
+
+// LogOut revokes the refresh token if it can. A failure of the provider is no error, so that the browser can still log out there.
+// The access token stays valid until it expires.
+func (p *Provider) LogOut(ctx context.Context, sealedSession string) (Logout, error) {
 	var s session
-	err = p.open(sessionPurpose, sealedSession, &s)
+	err := p.open(sessionPurpose, sealedSession, &s)
 	if err != nil {
-		return "", err
+		return Logout{}, err
 	}
-	release, err := p.acquire(p.sessionSlots)
-	if err != nil {
-		return "", err
+	result := Logout{Revoked: s.RefreshToken == ""}
+	m, err := p.discover(ctx)
+	if err == nil {
+		result.URL = p.logoutURL(m, s.Hint)
+		result.Revoked = result.Revoked || p.tryToRevoke(ctx, m, s)
+	}
+	return result, nil
+}
+
+func (p *Provider) tryToRevoke(ctx context.Context, m *metadata, s session) (revoked bool) {
+	if m.RevocationURL == "" {
+		return false
+	}
+	release, ok := p.sessionSlots.acquire(ctx, s.Owner)
+	if !ok {
+		return false
 	}
 	defer release()
-	m, err := p.discover(ctx)
+	err := p.revoke(ctx, m, s.RefreshToken)
 	if err != nil {
-		return "", err
+		p.logOutage(err)
 	}
-	if m.RevocationURL != "" && s.RefreshToken != "" {
-		err = p.revoke(ctx, m, s.RefreshToken)
-		if err != nil {
-			return "", p.unavailable(err)
-		}
-	}
-	return p.logoutURL(m, s.Hint), nil
+	return err == nil
 }
 
 // revoke makes the request of RFC 7009, which the libraries lack.
@@ -131,7 +145,8 @@ func (p *Provider) logoutURL(m *metadata, hint string) string {
 	query := address.Query()
 	query.Set("client_id", p.entry.ClientID)
 	query.Set("post_logout_redirect_uri", p.entry.RedirectURL)
-	if hint != "" {
+	// The hint enters the browser's history, so it must not be a valid bearer token.
+	if hint != "" && !p.cfg.Issuers.AcceptsAudience(hint) {
 		query.Set("id_token_hint", hint)
 	}
 	address.RawQuery = query.Encode()

@@ -232,3 +232,30 @@ func TestProviderLoginEndsWithItsCause(t *testing.T) {
 	p.wait(`control('Change password')`)
 	p.sound()
 }
+
+func TestIncompleteProviderLogoutWarns(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		missing, warning string
+		visits           int
+	}{
+		{"revocation_endpoint", "Acme has not revoked this login", 1},
+		{"end_session_endpoint", "may still be logged in at Acme", 0},
+	} {
+		t.Run(c.missing, func(t *testing.T) {
+			b := launch(t)
+			r := newSSORig(t)
+			r.issuer.Set(testissuer.Behavior{Discovery: func(document map[string]any) { delete(document, c.missing) }})
+			p := r.open(b, r.console)
+			p.logInWithAcme("ann")
+			p.check(p.eval("window.visits = 0", nil))
+			p.logOut()
+			p.wait(fmt.Sprintf("(window.visits ?? 1) === %d", c.visits)) // the page is loaded again after the provider's
+			p.says(c.warning)
+			p.wait("sessionStorage.length === 0")
+			if n := r.issuer.Requests("/logout"); n != c.visits {
+				t.Errorf("%d visits of the logout page, want %d", n, c.visits)
+			}
+		})
+	}
+}

@@ -37,7 +37,7 @@ type ssoReply struct {
 
 	Code, Reason, Flow, Session, Username string
 	Groups                                []string
-	Renewable                             bool
+	Renewable, Revoked                    bool
 	AuthorizationURL                      string `json:"authorization_url"`
 	LogoutURL                             string `json:"logout_url"`
 	AccessToken                           string `json:"access_token"`
@@ -95,9 +95,13 @@ func (r *ssoRig) expectNoSecret(where, text string) {
 
 // request may be called from any goroutine.
 func (r *ssoRig) request(node int, method, path, token string, body, into any) (status int, err error) {
+	return r.requestFrom("127.0.1.1", node, method, path, token, body, into)
+}
+
+func (r *ssoRig) requestFrom(host string, node int, method, path, token string, body, into any) (status int, err error) {
 	transport := &http.Transport{
 		DisableKeepAlives: true,
-		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return r.Dialer()(ctx, to) },
+		DialContext:       func(ctx context.Context, _, to string) (net.Conn, error) { return r.Net.Dialer(host)(ctx, to) },
 	}
 	text, err := json.Marshal(body)
 	if err != nil {

@@ -69,7 +69,11 @@ func TestProviderLoginOnAnyNode(t *testing.T) {
 		login = r.must(r.renew(login.Session))
 		expectGroups(login, groups[0])
 
-		address, err := url.Parse(r.must(r.logOut(login.Session)).LogoutURL)
+		logout := r.must(r.logOut(login.Session))
+		if !logout.Revoked {
+			t.Error("the logout has revoked nothing")
+		}
+		address, err := url.Parse(logout.LogoutURL)
 		r.check(err)
 		if query := address.Query(); query.Get("post_logout_redirect_uri") != consoleURL || query.Get("id_token_hint") == "" {
 			t.Errorf("the logout address is %s", address)
@@ -229,6 +233,7 @@ func TestPublicClientAndIdleSession(t *testing.T) {
 func TestUnsafeProvidersAreRefused(t *testing.T) {
 	prepare := func(r *ssoRig) {
 		r.entries = append(r.entries, testissuer.Serve(r.T, r.Listen(8, 8080)).Entry(consoleURL))
+		r.entries[1].UsernamePrefix = "other:"
 	}
 	withSSOCluster(t, prepare, func(_ *testing.T, r *ssoRig) {
 		for _, c := range []struct {
@@ -254,14 +259,18 @@ func TestUnsafeProvidersAreRefused(t *testing.T) {
 	})
 }
 
-// flood makes the same request many times at once on node 1. Each must fail as unavailable.
-func (r *ssoRig) flood(running *sync.WaitGroup, step string, body map[string]string) {
+// flood makes the same request many times at once on node 1. Each must fail as unavailable, or revoke nothing.
+func (r *ssoRig) flood(running *sync.WaitGroup, count int, host, step string, body map[string]string) {
 	path := r.path(0, step)
-	for range 50 {
+	for range count {
 		running.Go(func() {
 			var reply ssoReply
-			_, err := r.request(1, "POST", path, "", body, &reply)
-			if err != nil || reply.Code != providerUnavailable {
+			_, err := r.requestFrom(host, 1, "POST", path, "", body, &reply)
+			failed := reply.Code == providerUnavailable
+			if step == "logout" {
+				failed = reply.LogoutURL != "" && !reply.Revoked
+			}
+			if err != nil || !failed {
 				r.T.Errorf("%s: %+v, %v", step, reply, err)
 			}
 		})
@@ -275,7 +284,7 @@ func TestProviderOutage(t *testing.T) {
 		r.nodes = []int{1}
 		var running sync.WaitGroup
 		began := time.Now()
-		r.flood(&running, "begin", map[string]string{"console_url": consoleURL})
+		r.flood(&running, 50, "127.0.1.1", "begin", map[string]string{"console_url": consoleURL})
 		if status, _ := r.CallHTTP(1, "POST", "/users/login", "", `{"username":"iggy","password":"iggy"}`); status != http.StatusOK {
 			t.Errorf("root's login got %d", status)
 		}
@@ -291,7 +300,9 @@ func TestProviderOutage(t *testing.T) {
 		login := r.must(r.logIn("ann"))
 		flow, response := r.authorize("bob")
 		hang(r)
-		r.flood(&running, "finish", map[string]string{"flow": flow, "response": response.Encode()})
+		for i := range 50 {
+			r.flood(&running, 1, fmt.Sprint("127.0.2.", i+1), "finish", map[string]string{"flow": flow, "response": response.Encode()})
+		}
 		time.Sleep(time.Second) // virtual
 		if n := r.issuer.Requests("/token"); n != 1+16 {
 			t.Errorf("%d token requests, want the first login's and 16", n)
@@ -302,7 +313,10 @@ func TestProviderOutage(t *testing.T) {
 
 		r.issuer.Set(testissuer.Behavior{Down: true})
 		r.expectFailure(r.renew(login.Session), providerUnavailable, "Acme is unavailable")
-		r.expectFailure(r.logOut(login.Session), providerUnavailable, "Acme is unavailable")
+		logout := r.must(r.logOut(login.Session))
+		if logout.Revoked || logout.LogoutURL == "" {
+			t.Errorf("a logout during the outage got %+v", logout)
+		}
 		r.must(r.me(login.AccessToken))
 		r.issuer.Set(testissuer.Behavior{})
 		login = r.must(r.renew(login.Session))
@@ -320,4 +334,51 @@ func TestProviderOutage(t *testing.T) {
 			t.Errorf("%d discoveries, want 2", n)
 		}
 	})
+}
+
+func TestOneClientCannotHoldAllProviderSlots(t *testing.T) {
+	withSSOCluster(t, nil, func(t *testing.T, r *ssoRig) {
+		r.nodes = []int{1}
+		ann := r.must(r.logIn("ann"))
+		ended := map[string]string{"session": r.must(r.logIn("mallory")).Session}
+		r.must(r.logOut(ended["session"]))
+		flow, response := r.authorize("mallory")
+		response.Set("code", "junk")
+		calls := func() int { return r.issuer.Requests("/token") + r.issuer.Requests("/revoke") }
+		before := calls()
+
+		r.issuer.Set(testissuer.Behavior{Hung: true})
+		var running sync.WaitGroup
+		r.flood(&running, 20, "127.0.2.1", "renew", ended)
+		r.flood(&running, 20, "127.0.2.1", "logout", ended)
+		r.flood(&running, 20, "127.0.2.1", "finish", map[string]string{"flow": flow, "response": response.Encode()})
+		time.Sleep(time.Second) // virtual
+		if n := calls() - before; n != 1+4 {
+			t.Errorf("%d calls are in flight, want 1 for the session and 4 logins", n)
+		}
+		r.issuer.Set(testissuer.Behavior{})
+		r.must(r.renew(ann.Session))
+		r.must(r.logIn("bob"))
+		r.issuer.Set(testissuer.Behavior{Down: true})
+		running.Wait()
+	})
+}
+
+func TestLogoutHintIsNoBearerToken(t *testing.T) {
+	for claim, name := range map[string]string{"aud": "audience", "azp": "audience_claim"} {
+		t.Run(name, func(t *testing.T) {
+			prepare := func(r *ssoRig) {
+				other := r.issuer.Entry("")
+				other.Audience = testissuer.ConsoleClient
+				other.AudienceClaim = claim
+				r.entries = append(r.entries, other)
+			}
+			withSSOCluster(t, prepare, func(t *testing.T, r *ssoRig) {
+				address := r.must(r.logOut(r.must(r.logIn("ann")).Session)).LogoutURL
+				if address == "" || strings.Contains(address, "id_token_hint") {
+					t.Errorf("the logout address is %q", address)
+				}
+			})
+		})
+	}
 }

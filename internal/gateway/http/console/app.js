@@ -213,8 +213,9 @@ function reportFailedLogin(error) {
   } else greet(`Login failed. ${sentence(error.message)}`);
 }
 
+const logoutWarning = sso.takeLogoutWarning();
 if (sso.hasResponse()) {
   document.body.replaceChildren(h('main', { class: 'greeting' }, h('p', { role: 'status' }, 'Logging in…')));
   sso.finish().catch(reportFailedLogin);
 } else if (api.user()) enter();
-else greet();
+else greet(logoutWarning);

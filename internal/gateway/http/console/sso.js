@@ -9,6 +9,7 @@ import * as session from './session.js';
 
 const consoleAddress = new URL('.', import.meta.url);
 const attemptKey = `whippet-login:${consoleAddress.pathname}`;
+const warningKey = `whippet-logout:${consoleAddress.pathname}`;
 
 /**
  * begin leaves for the provider. Only this tab knows the attempt, so no other site can complete it with a response of its own.
@@ -67,18 +68,34 @@ export async function finish() {
 
 /**
  * logOut ends the session here at once, and then at the provider.
- * @param {(words: string) => void} report is told if the provider still has the login
+ * @param {(words: string) => void} report is told if the provider may still have the login
  */
 export async function logOut(report) {
   const ended = session.current();
   session.end();
   if (!ended) return;
+  const stillLoggedIn = `You are logged out here, but may still be logged in at ${ended.provider.name}.`;
+  const notRevoked = `You are logged out here, but ${ended.provider.name} has not revoked this login. End it on your account page there.`;
   try {
-    const { logout_url: address } = await api.change('POST', `sso/${ended.provider.id}/logout`, { session: ended.sealed });
-    if (address && !session.user()) location.assign(address);
+    const { logout_url: address, revoked } = await api.change('POST', `sso/${ended.provider.id}/logout`, { session: ended.sealed });
+    if (!revoked) report(notRevoked);
+    else if (!address) report(stillLoggedIn);
+    if (!address || session.user()) return;
+    if (!revoked) sessionStorage.setItem(warningKey, notRevoked);
+    location.assign(address);
   } catch (error) {
-    report(`You are logged out here, but may still be logged in at ${ended.provider.name}. ${sentence(error.message)}`);
+    report(`${stillLoggedIn} ${sentence(error.message)}`);
   }
+}
+
+/**
+ * takeLogoutWarning returns, once, the warning of a logout that has left for the provider's page.
+ * @returns {string | undefined}
+ */
+export function takeLogoutWarning() {
+  const warning = sessionStorage.getItem(warningKey);
+  sessionStorage.removeItem(warningKey);
+  return warning ?? undefined;
 }
 
 /**
