@@ -105,5 +105,6 @@ func (c *Config) check(l *loader) {
 	}
 	c.checkLogins(l)
 	c.checkUserNames(l)
+	c.checkGroupClaims(l)
 	c.checkCluster(l)
 }

@@ -3,6 +3,7 @@ package issuer
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -39,6 +40,12 @@ func readGroups(claim string, claims jwt.MapClaims) (acl.Groups, error) {
 	if reference != "" {
 		return acl.Groups{}, refusef("the token only refers to the user's groups (%s), as providers do when there are too many: "+
 			"have the provider list fewer groups in the claim %q", reference, claim)
+	}
+	outer, _, _ := strings.Cut(claim, ".")
+	_, isObject := claims[outer].(map[string]any)
+	if isObject && claims[claim] == nil {
+		return acl.Groups{}, refusef("the token has no claim %q, and groups_claim is not a path into the object %q: "+
+			"have the provider list the groups in a top-level claim, and name that", claim, outer)
 	}
 	values, isList := claims[claim].([]any)
 	if !isList && claims[claim] != nil {

@@ -46,3 +46,23 @@ func TestReadGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupsClaimIsNoPath(t *testing.T) {
+	claims := jwt.MapClaims{"realm_access": map[string]any{"roles": []any{"a"}}}
+	_, err := readGroups("realm_access.roles", claims)
+	refusal, refused := errors.AsType[*wire.Refusal](err)
+	if !refused || !strings.Contains(refusal.Reason, `not a path into the object "realm_access"`) {
+		t.Errorf("a nested claim: %v", err)
+	}
+	_, err = readGroups("https://example.com/groups", claims)
+	if err != nil {
+		t.Errorf("a missing claim with a dot: %v", err)
+	}
+	for _, claim := range []string{"roles", "realm_access.roles"} {
+		claims[claim] = []any{"b"}
+		groups, err := readGroups(claim, claims)
+		if err != nil || strings.Join(groups.Names(), " ") != "b" {
+			t.Errorf("the top-level claim %q: got %q, %v", claim, groups.Names(), err)
+		}
+	}
+}

@@ -32,6 +32,8 @@ type Identity struct {
 	// Delegated is set if the login is anonymous, or used a certificate or an issuer's token. It cannot create access tokens, which would
 	// outlive it.
 	Delegated bool
+	// FromProvider is set by [Broker.ProviderIdentity]. Such a login cannot give itself a SCRAM credential.
+	FromProvider bool
 	// Groups are those of an issuer's token; zero if the issuer has no groups_claim.
 	Groups acl.Groups
 }

@@ -75,6 +75,7 @@ func (b *Broker) ProviderIdentity(ctx context.Context, name string, groups acl.G
 		return Identity{}, command.Refusef(wire.ErrUnauthenticated, "the name %q belongs to a local user, who has a password, "+
 			"a SCRAM credential or an access token: delete or rename that user, or set the issuer's username_prefix", name)
 	}
+	who.FromProvider = true
 	who.Groups = groups
 	return who, nil
 }

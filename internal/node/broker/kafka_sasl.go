@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -148,7 +147,7 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		return err
 	}
 	var user *metadata.User
-	var groups acl.Groups
+	var verified Identity
 	reason := "the user of the bearer token does not exist, is inactive or is not the expected one"
 	bound := k.c.bound.Load()
 	err := k.c.auth.confirm(func(*metadata.Catalog) bool {
@@ -159,7 +158,7 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		}
 		cat := k.c.b.cfg.Metadata.Catalog() // verify may have created the user
 		user = who.user(cat)
-		groups = who.Groups
+		verified = who
 		return user != nil && user.Active && (name == "" || name == user.Name) && (bound == nil || bound.login.user(cat) == user)
 	}, wire.ErrUnauthenticated)
 	switch {
@@ -167,11 +166,14 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 		k.c.auth.penalize(mechanismOAuthBearer, name, reason)
 		return err
 	case bound == nil:
-		return k.completeLogin(mechanismOAuthBearer, Identity{User: user.ID, Created: user.CreatedAt, Delegated: true, Groups: groups})
+		return k.completeLogin(mechanismOAuthBearer, Identity{
+			User: user.ID, Created: user.CreatedAt, Delegated: true, FromProvider: verified.FromProvider, Groups: verified.Groups,
+		})
 	}
 	// Requests in flight keep their binding. A new client id would reset state that they share with the connection.
 	renewed := *bound
-	renewed.login.Groups = groups
+	renewed.login.FromProvider = verified.FromProvider
+	renewed.login.Groups = verified.Groups
 	k.c.bound.CompareAndSwap(bound, &renewed)
 	return k.completeLogin(mechanismOAuthBearer, renewed.login)
 }
@@ -179,8 +181,8 @@ func (k *KafkaConn) LoginVerified(name string, verify func() (Identity, error)) 
 // ErrPasswordKept refuses a change of SCRAM credentials after which the user's old password would still work.
 var ErrPasswordKept = errors.New(`the old password would stay valid until all nodes are upgraded: use "whippet user password"`)
 
-// ErrOwnCredential refuses a credential with which a user could log in without its groups, and so without their denies.
-var ErrOwnCredential = errors.New("a user who has logged in with a token that names groups cannot give itself a SCRAM credential")
+// ErrOwnCredential refuses a credential with which a user could log in after its provider has ended its access, and without its groups.
+var ErrOwnCredential = errors.New("a user who has logged in through an identity provider cannot give itself a SCRAM credential")
 
 // AlterScram changes the SCRAM credentials of a user, all or none. The caller has checked the permission.
 func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata.ScramChange) error {
@@ -188,7 +190,7 @@ func (a *Access) AlterScram(ctx context.Context, user string, changes []metadata
 	if body.KeepsOldPassword(a.Catalog) {
 		return ErrPasswordKept
 	}
-	if !a.bound.login.Groups.IsZero() && user == a.UserName() {
+	if a.bound.login.FromProvider && user == a.UserName() {
 		return ErrOwnCredential
 	}
 	changesRoot := a.user == metadata.RootUser && user == a.UserName()

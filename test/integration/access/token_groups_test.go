@@ -297,3 +297,32 @@ func TestGroupsCannotBeShed(t *testing.T) {
 		}
 	})
 }
+
+func TestProviderLoginWithoutGroupsGetsNoScramCredential(t *testing.T) {
+	inGroupsCluster(t, func(t *testing.T, c *groupsCluster) {
+		conn := c.kafka(clientsNode, c.token("ann"))
+		allow := groupACL("", acl.Allow, "cluster alter")
+		allow.Principal = "User:sso:ann"
+		c.addACLs(allow)
+		for range 2 { // the second time after a re-authentication
+			for user, want := range map[string]int16{"sso:ann": kerr.ClusterAuthorizationFailed.Code, "service": 0} {
+				resp := conn.Call(&kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+					{Name: user, Mechanism: 1, Iterations: 4096, Salt: make([]byte, 16), SaltedPassword: make([]byte, 32)},
+				}}).(*kmsg.AlterUserSCRAMCredentialsResponse)
+				if resp.Results[0].ErrorCode != want {
+					t.Fatalf("a SCRAM credential for %s: got code %d, want %d", user, resp.Results[0].ErrorCode, want)
+				}
+			}
+			reason := authenticate(conn, c.token("ann"))
+			if reason != "" {
+				t.Fatal(reason)
+			}
+		}
+	}, func(cfg *server.Config) {
+		cfg.HTTP.WebUI = true
+		entry := &cfg.HTTP.JWT.TrustedIssuers[0]
+		entry.GroupsClaim = ""
+		entry.ClientID = testissuer.ConsoleClient
+		entry.RedirectURL = "https://whippet.example/ui/"
+	})
+}

@@ -1,0 +1,26 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestEarlierIssuerMustNotDropTheGroups(t *testing.T) {
+	const claim = "groups_claim = 'groups'\n"
+	const refusal = "entry 0 has the same issuer, username_claim and username_prefix"
+	later := peopleIssuer + "username_claim = 'sub'\n" + claim
+	earlier := strings.Replace(peopleIssuer, "'whippet'", "'services'", 1) + "username_claim = 'sub'\n"
+	for _, c := range [][2]string{
+		{earlier + later, refusal},
+		{strings.Replace(earlier, "id.example", "ID.example", 1) + later, refusal},
+		{earlier + claim + later, ""},
+		{earlier + "username_prefix = 'service:'\n" + later, ""},
+		{strings.Replace(earlier, "id.example", "other.example", 1) + later, ""},
+		{earlier + strings.TrimSuffix(later, claim), ""},
+	} {
+		_, _, err := load(t, c[0])
+		if (err == nil) != (c[1] == "") || err != nil && !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%s\ngot %v, want %q", c[0], err, c[1])
+		}
+	}
+}
