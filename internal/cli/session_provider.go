@@ -79,6 +79,9 @@ func (inv *invocation) logInAtProvider(provider oauthtoken.PublicClient) error {
 		inv.out.Done(sessionView{address, true}, "Already logged into %s; \"whippet logout\" ends the session", address)
 		return nil
 	}
+	if plan.ExposesToken() {
+		inv.warnAlways("the connection to %s has no verified TLS, so others on the network can read and use your token", address)
+	}
 	if err := provider.Discover(inv.ctx); err != nil {
 		return err
 	}

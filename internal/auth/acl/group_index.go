@@ -76,30 +76,3 @@ func (s *Set) groupEntries() iter.Seq2[string, *entry] {
 		}
 	}
 }
-
-// GroupsWith returns, each as a set of its own, the groups that have a binding with a permission for an operation on a resource.
-func (s *Set) GroupsWith(p Permission, op Operation, r Resource) (groups []Groups) {
-	seen := map[string]bool{}
-	s.visitResource(r, func(e *entry) bool {
-		name, isGroup := strings.CutPrefix(e.Principal, GroupPrefix)
-		if !isGroup || name == Wildcard || seen[name] || e.Permission != p || !e.decides(op) {
-			return true
-		}
-		seen[name] = true
-		g, err := NewGroups(name)
-		if err == nil { // otherwise no token can name it
-			groups = append(groups, g)
-		}
-		return true
-	})
-	return groups
-}
-
-// DecideForGroups returns what the bindings of some groups and of all users say about a member at some host, or 0 if they are silent.
-func (s *Set) DecideForGroups(g Groups, op Operation, r Resource) Permission {
-	deciding := s.Decide(Client{User: Wildcard, Groups: g, AnyHost: true}, op, r)
-	if deciding == nil {
-		return 0
-	}
-	return deciding.Permission
-}

@@ -124,7 +124,7 @@ func (d *kafkaDialer) Dial(ctx context.Context, address string) (net.Conn, error
 	}
 	advice := "Check sasl.mechanism in --command-config. On a Kafka listener, an access token is the --password of its user."
 	if isProvider(d.mechanisms[0]) {
-		advice = "A provider's token needs a Kafka listener that offers OAUTHBEARER, or the HTTP API (--connect whippet+http://HOST:3000)."
+		advice = tokenListenerAdvice
 	}
 	return nil, refused(advice, "cannot log in with %s: %v", d.mechanisms[0].Name(), other)
 }

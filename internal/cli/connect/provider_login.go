@@ -21,6 +21,9 @@ import (
 
 // The token of a login at an identity provider goes to a Kafka listener, with OAUTHBEARER, or to the HTTP API.
 
+const tokenListenerAdvice = "Use a Kafka listener that offers OAUTHBEARER (--brokers SSL://HOST:9092), " +
+	"or the HTTP API (--connect 'whippet+http://HOST:3000?tls=true')."
+
 // TokenRejectedError means that the cluster does not accept the token of a login at a provider.
 type TokenRejectedError struct{ error }
 
@@ -77,6 +80,14 @@ func (p *Plan) Cluster() providerlogin.Cluster {
 	return providerlogin.Cluster{Addresses: o.Addresses, VerifiedTLS: verified}
 }
 
+// ExposesToken reports whether a token would leave this machine without verified TLS.
+func (p *Plan) ExposesToken() bool {
+	return !p.Cluster().VerifiedTLS && slices.ContainsFunc(p.Options.Addresses, func(address string) bool {
+		_, local := loopbackPort(address)
+		return !local
+	})
+}
+
 // CheckCluster fails if the plan would send the token of a login to another address than those that it was made for, or less protected.
 func (p *Plan) CheckCluster(saved providerlogin.Cluster) error {
 	const advice = `Use the connection options of the login, or run "whippet logout" and log in with these.`
@@ -116,7 +127,7 @@ func (p *Plan) CheckTakesTokens(ctx context.Context) error {
 func (p *Plan) takesNoTokens() error {
 	return &advisedError{
 		p.Options.Addresses[0] + " takes no token of an identity provider: the TCP, QUIC and WebSocket listeners need a password",
-		"Use a Kafka listener with OAUTHBEARER (--brokers HOST:9092), or the HTTP API (--connect whippet+http://HOST:3000).",
+		tokenListenerAdvice,
 	}
 }
 

@@ -72,8 +72,7 @@ func appendUncommitted(
 		}
 		for _, a := range assigned {
 			t := cat.KafkaTopic(a.Topic)
-			if t == nil || only != nil && a.Topic != only.Kafka.Name ||
-				!cat.Authorize(metadata.AtAnyHost(g.Owner.ID), metadata.ActionPoll, metadata.TopicResource(t)).Allowed() {
+			if t == nil || only != nil && a.Topic != only.Kafka.Name || !cat.MayPollWithSomeGroups(g.Owner.ID, t) {
 				continue
 			}
 			for _, id := range a.Partitions {

@@ -77,11 +77,11 @@ func (r *TopicRestore) checkAccess(context.Context) error {
 // newGroups is newReaders for the groups that ACLs name.
 func (r *TopicRestore) newGroups() (names []string) {
 	acls := r.there.ACLs()
-	before := acl.Resource{Type: acl.Topic, Name: r.Source.Name}
-	after := acl.Resource{Type: acl.Topic, Name: r.Name}
-	for _, g := range acls.GroupsWith(acl.Allow, acl.Read, after) {
-		if acls.DecideForGroups(g, acl.Read, after) == acl.Allow && acls.DecideForGroups(g, acl.Read, before) != acl.Allow {
-			names = append(names, g.Names()...)
+	before := acls.DecideForGroups(acl.Read, acl.Resource{Type: acl.Topic, Name: r.Source.Name})
+	after := acls.DecideForGroups(acl.Read, acl.Resource{Type: acl.Topic, Name: r.Name})
+	for _, group := range after.With(acl.Allow) {
+		if before.Of(group) != acl.Allow {
+			names = append(names, group)
 		}
 	}
 	return names

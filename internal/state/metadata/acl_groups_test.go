@@ -115,6 +115,41 @@ func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 }
 
+func TestSharedDeadLetterTopicAssumesAnyMembership(t *testing.T) {
+	for _, c := range []struct{ denied, allowed string }{{"Group:a", "Group:b"}, {"Group:a", "eve"}, {"eve", "Group:b"}} {
+		t.Run(c.denied+" and "+c.allowed, func(t *testing.T) {
+			r := newQueueRig(t)
+			checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
+			r.addACLs("allow "+c.allowed+" read topic shop.dead", "deny "+c.denied+" read topic other.jobs")
+			r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+			r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+			r.want(0, r.ensure("iggy", "other", "other.jobs"))
+			r.addACLs("deny " + c.denied + " read topic shop.dead")
+			r.want(0, r.ensure("iggy", "q", "other.jobs"))
+		})
+	}
+}
+
+func TestMayPollWithSomeGroups(t *testing.T) {
+	r := newQueueRig(t)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
+	expect := func(user string, want bool) {
+		t.Helper()
+		cat := r.m.Catalog()
+		if cat.MayPollWithSomeGroups(cat.UserByName(user).ID, cat.KafkaTopic("shop.orders")) != want {
+			t.Errorf("%s: want %t", user, want)
+		}
+	}
+	expect("ann", true)
+	expect("eve", false)
+	r.addACLs("allow Group:a read topic shop....")
+	expect("eve", true)
+	r.addACLs("deny Group:a read topic shop.orders")
+	expect("eve", false)
+	r.addACLs("allow Group:b read topic *", "deny eve read topic shop.orders")
+	expect("eve", false)
+}
+
 // decisionsAmongGroups returns an allowed decision for a user, and the same for it as a member of 200 groups.
 // Half of the 10,000 ACLs name groups. If crowded, all of those cover the topic.
 func decisionsAmongGroups(t testing.TB, crowded bool, cache *acl.Cache) (plain, member func()) {

@@ -1,7 +1,7 @@
 package metadata
 
 import (
-	"slices"
+	"cmp"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -39,31 +39,58 @@ func (c *change) checkSenderWithoutToken(q *Queue) error {
 
 // checkNoGroupDenied fails if an ACL denies an operation on a topic to some group at all hosts.
 func (c *Catalog) checkNoGroupDenied(op acl.Operation, topic Resource) error {
-	for _, group := range c.acls.GroupsWith(acl.Deny, op, topic.Resource) {
-		if c.acls.DecideForGroups(group, op, topic.Resource) == acl.Deny {
-			return command.Refusef(wire.ErrUnauthorized, "an ACL denies %v on topic %q to the group %q, and only a local user's dead "+
-				"letters are known not to come from a member", op, topic.Name, group.Names()[0])
-		}
+	denied := c.acls.DecideForGroups(op, topic.Resource).With(acl.Deny)
+	if len(denied) > 0 {
+		return command.Refusef(wire.ErrUnauthorized, "an ACL denies %v on topic %q to the group %q, and only a local user's dead "+
+			"letters are known not to come from a member", op, topic.Name, denied[0])
 	}
 	return nil
 }
 
-// checkDeadLetterGroups is checkDeadLetterReaders for readers that are groups. It refuses only changes, so that an ACL which was stored
-// before an upgrade stops no dead letters.
+// checkDeadLetterGroups is checkDeadLetterReaders for readers whose deny or allow comes from a group. Any user without credentials
+// may be in any groups. It refuses only changes, so that an ACL which was stored before an upgrade stops no dead letters.
 func (c *Catalog) checkDeadLetterGroups(q *Queue, source *Topic) error {
 	target := c.deadLetterTopic(q.Settings.DeadLetterTopic)
-	if !c.Supports(GroupACLs) || target == nil || !q.Settings.CopyDeadLetters {
+	if !c.Supports(GroupACLs) || target == nil || !q.Settings.CopyDeadLetters || len(q.topics) < 2 {
 		return nil
 	}
-	for _, group := range c.acls.GroupsWith(acl.Deny, acl.Read, TopicResource(source).Resource) {
-		read := func(t *Topic) acl.Permission {
-			return c.acls.DecideForGroups(group, acl.Read, TopicResource(t).Resource)
-		}
-		notDenied := func(ref topicRef) bool { return read(c.queueTopic(ref)) != acl.Deny }
-		if read(source) == acl.Deny && read(target) == acl.Allow && slices.ContainsFunc(q.topics, notDenied) {
-			return command.Refusef(wire.ErrQueueConflict, "all topics of queue %q share its dead-letter topic, and an ACL denies topic %q "+
-				"to a group that may read that: give the topic a queue with another name", q.Name, source.Kafka.Name)
+	reader := cmp.Or(c.exposedGroup(q, source, target), c.exposedMember(q, source, target))
+	if reader == "" {
+		return nil
+	}
+	return command.Refusef(wire.ErrQueueConflict, "all topics of queue %q share its dead-letter topic, and an ACL denies topic %q to %q, "+
+		"who may be able to read that: deny the dead-letter topic too, or give the topic a queue with another name",
+		q.Name, source.Kafka.Name, reader)
+}
+
+// exposedGroup returns the principal of a group that is denied source but not all of a queue's topics, and whose members may read target.
+func (c *Catalog) exposedGroup(q *Queue, source, target *Topic) string {
+	denied := c.groupsReading(source).With(acl.Deny)
+	onTarget := c.groupsReading(target)
+	if len(denied) == 0 || !c.someMemberMayPoll(target) {
+		return ""
+	}
+	for t := range c.QueueTopics(q) {
+		onOther := c.groupsReading(t)
+		for _, group := range denied {
+			if onTarget.Of(group) != acl.Deny && onOther.Of(group) != acl.Deny {
+				return acl.GroupPrefix + group
+			}
 		}
 	}
-	return nil
+	return ""
+}
+
+// exposedMember returns the principal of a user that is denied source but not all of a queue's topics, and whom a group may allow target.
+func (c *Catalog) exposedMember(q *Queue, source, target *Topic) string {
+	if len(c.groupsReading(target).With(acl.Allow)) == 0 {
+		return ""
+	}
+	for u := range c.users.all() {
+		denied := func(t *Topic) bool { return c.Denies(AtAnyHost(u.ID), ActionPoll, t) }
+		if u.mayHaveGroups() && denied(source) && !denied(target) && c.hasQueueTopic(q, func(t *Topic) bool { return !denied(t) }) {
+			return acl.UserPrefix + u.Name
+		}
+	}
+	return ""
 }
