@@ -35,3 +35,21 @@ func TestProviderTokenFollowsOnlyItsOwnLoopbackAddresses(t *testing.T) {
 		}
 	}
 }
+
+func TestProviderTokenIsExposedWithoutVerifiedTLS(t *testing.T) {
+	for _, c := range []struct {
+		address string
+		tls     *client.TLSOptions
+		want    bool
+	}{
+		{"a:9092", nil, true},
+		{"a:9092", &client.TLSOptions{InsecureSkipVerify: true}, true},
+		{"a:9092", &client.TLSOptions{}, false},
+		{"localhost:9092", nil, false},
+	} {
+		p := Plan{Options: client.Options{Addresses: []string{"127.0.0.1:9092", c.address}, TLS: c.tls}}
+		if p.ExposesToken() != c.want {
+			t.Errorf("%s with %+v: want %t", c.address, c.tls, c.want)
+		}
+	}
+}
