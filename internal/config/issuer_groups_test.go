@@ -15,7 +15,7 @@ func TestEarlierIssuerMustNotDropTheGroups(t *testing.T) {
 		{strings.Replace(earlier, "id.example", "ID.example", 1) + later, refusal},
 		{earlier + claim + later, ""},
 		{earlier + "username_prefix = 'service:'\n" + later, ""},
-		{strings.Replace(earlier, "id.example", "other.example", 1) + later, ""},
+		{strings.Replace(earlier, "id.example", "other.example", 1) + later, "has another issuer and the same prefix"},
 		{earlier + strings.TrimSuffix(later, claim), ""},
 	} {
 		_, _, err := load(t, c[0])
