@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/alecthomas/kong"
@@ -40,8 +39,7 @@ type invocation struct {
 	awaitServer time.Duration // how long connect tries at least, unless the user has limited the retries
 
 	interrupt   context.CancelCauseFunc // ends ctx
-	renewal     sync.WaitGroup          // of a login at a provider
-	stopRenewal context.CancelFunc      // nil unless renewal has started
+	stopRenewal func()                  // waits for the end of the renewal of a login at a provider; nil if there is none
 
 	pinned   map[wire.Object]bool // the objects whose pins ctx has
 	unpinned context.Context      // ctx before the first pin
@@ -82,7 +80,6 @@ func (inv *invocation) start(kctx *kong.Context) error {
 func (inv *invocation) close() {
 	if inv.stopRenewal != nil {
 		inv.stopRenewal()
-		inv.renewal.Wait()
 	}
 	if inv.conn != nil {
 		// The session ends with its connection, so a failure to close it is harmless.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/auth/oauthtoken"
@@ -160,14 +161,18 @@ func (inv *invocation) keepLoginRenewed(conn *client.Client) {
 	onKafkaListener := inv.plan.OnKafkaListener()
 	// A command that is interrupted may finish its work first, and needs tokens until then.
 	ctx, stop := context.WithCancel(context.Background())
-	inv.stopRenewal = stop
+	var renewal sync.WaitGroup
+	inv.stopRenewal = func() {
+		stop()
+		renewal.Wait()
+	}
 	renewed := func() {
 		if onKafkaListener {
 			_ = connect.Reauthenticate(ctx, conn) // the client keeps trying, and the command's requests report a failure
 		}
 	}
 	failing := func(err error) { inv.warn("%v; retrying", err) }
-	inv.renewal.Go(func() {
+	renewal.Go(func() {
 		if err := login.KeepRenewed(ctx, renewed, failing); err != nil {
 			inv.interrupt(err)
 		}
