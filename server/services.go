@@ -21,9 +21,10 @@ import (
 func (s *Server) startServices(bc broker.Config, o options) {
 	c := s.cfg
 	s.transactions = transaction.New(transaction.Config{Store: s.store, Router: s.router, Logger: s.log})
+	matchesGroups := slices.ContainsFunc(c.HTTP.JWT.TrustedIssuers, func(i config.TrustedIssuer) bool { return i.GroupsClaim != "" })
 	s.queues = queue.New(queue.Config{
 		Metadata: s.machine, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory,
-		KeepUnread: c.Cleaner.KeepUnread,
+		KeepUnread: c.Cleaner.KeepUnread, MatchesGroups: matchesGroups,
 	})
 	s.upkeep = upkeep.New(upkeep.Config{
 		Host: s.host, Store: s.store, Router: s.router, Peers: bc.Peers, Clock: s.clock, Logger: s.log, Memory: s.memory, Keys: s.keys,
@@ -52,7 +53,7 @@ func (s *Server) startServices(bc broker.Config, o options) {
 		Certificates: s.certificates.statuses, Events: &s.events, SchemaRegistry: s.registryURL(), Machine: c.Machine,
 		DiskSpace: func() (free, total uint64, err error) { return s.fs.Free(c.Path) }, OutOfInodes: s.host.OutOfInodes, Crashes: s.crashes,
 		MemoryLimits: s.watchMemoryLimit(o), LinkRejection: s.mesh.Rejection,
-		MatchesGroups: slices.ContainsFunc(c.HTTP.JWT.TrustedIssuers, func(i config.TrustedIssuer) bool { return i.GroupsClaim != "" }),
+		MatchesGroups: matchesGroups,
 	})
 	if o.Extend != nil {
 		o.Extend(controls{s}.Parts())

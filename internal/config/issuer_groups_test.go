@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestEarlierIssuerMustNotDropTheGroups(t *testing.T) {
+func TestOtherIssuerMustNotDropTheGroups(t *testing.T) {
 	const claim = "groups_claim = 'groups'\n"
 	const refusal = "entry 0 has the same issuer, username_claim and username_prefix"
 	later := peopleIssuer + "username_claim = 'sub'\n" + claim
@@ -13,9 +13,10 @@ func TestEarlierIssuerMustNotDropTheGroups(t *testing.T) {
 	for _, c := range [][2]string{
 		{earlier + later, refusal},
 		{strings.Replace(earlier, "id.example", "ID.example", 1) + later, refusal},
+		{later + earlier, "entry 1 has the same issuer"},
 		{earlier + claim + later, ""},
 		{earlier + "username_prefix = 'service:'\n" + later, ""},
-		{strings.Replace(earlier, "id.example", "other.example", 1) + later, "has another issuer and the same prefix"},
+		{strings.Replace(earlier, "id.example", "other.example", 1) + later, "has another issuer"},
 		{earlier + strings.TrimSuffix(later, claim), ""},
 	} {
 		_, _, err := load(t, c[0])

@@ -105,14 +105,14 @@ func (c *Config) checkUserNames(l *loader) {
 	entries := c.HTTP.JWT.TrustedIssuers
 	for i, t := range entries {
 		other := slices.IndexFunc(entries, func(o TrustedIssuer) bool {
-			return o.Issuer != t.Issuer && o.UsernameClaim != "" && o.UsernamePrefix == t.UsernamePrefix
+			return o.Issuer != t.Issuer && o.UsernameClaim != "" && strings.HasPrefix(o.UsernamePrefix, t.UsernamePrefix)
 		})
 		if other < 0 || t.ClientID == "" && t.GroupsClaim == "" {
 			continue
 		}
 		l.relation(&Problem{
 			Key: fmt.Sprintf("http.jwt.trusted_issuers.%d.username_prefix", i), Given: show(t.UsernamePrefix),
-			Takes: fmt.Sprintf("entry %d has another issuer and the same prefix, so both could name the same user: choose another prefix", other),
+			Takes: fmt.Sprintf("entry %d has another issuer, whose users this one could name: choose another prefix", other),
 		})
 	}
 }

@@ -77,7 +77,7 @@ sso:
   jwksURL: ""
   audience: ""
   usernameClaim: "" # default: sub
-  usernamePrefix: ""
+  usernamePrefix: "" # default: sso-
   groupsClaim: ""
   clientID: ""
   # A Secret whose key "client-secret" is the client's secret; empty for a public client. Restart the pods after you change the Secret.

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/whippetmq/whippet/client"
@@ -51,5 +52,14 @@ func TestProviderTokenIsExposedWithoutVerifiedTLS(t *testing.T) {
 		if p.ExposesToken() != c.want {
 			t.Errorf("%s with %+v: want %t", c.address, c.tls, c.want)
 		}
+	}
+}
+
+func TestAdvisedConnectionStringProtectsTheToken(t *testing.T) {
+	_, advised, _ := strings.Cut(tokenListenerAdvice, "--connect ")
+	o, err := client.ParseConnectionString(strings.TrimSuffix(advised, ")."))
+	p := Plan{Options: o}
+	if err != nil || o.Transport != client.HTTP || p.ExposesToken() {
+		t.Errorf("%s: got %+v, %v", advised, o, err)
 	}
 }

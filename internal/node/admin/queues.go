@@ -85,7 +85,7 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 	queues := make([]wire.QueueStatus, len(selected))
 	for i, partitions := range s.cfg.Queues.Progress(ctx, selected...) {
 		t, queue := selected[i].Topic, a.Catalog.Queue(selected[i].Queue)
-		addDeadLetterProblem(a.Catalog, queue, t, partitions)
+		s.addDeadLetterProblem(a.Catalog, queue, t, partitions)
 		queues[i] = wire.QueueStatus{
 			Name: queue.Name, StreamID: t.Stream, TopicID: t.ID, Stream: a.Catalog.StreamByID(t.Stream).Name, Topic: t.Name,
 			Configs: queue.EffectiveConfigs(), Partitions: partitions, HolderID: uint32(selected[i].ID),
@@ -100,8 +100,8 @@ func (s *Service) getQueues(ctx context.Context, a *broker.Access, q *wire.GetQu
 
 // addDeadLetterProblem reports that a queue could send no dead letter, even if none waits yet. The queues of a mirror topic are
 // left to the checks of its promotion.
-func addDeadLetterProblem(cat *metadata.Catalog, q *metadata.Queue, t *metadata.Topic, partitions []wire.QueuePartition) {
-	_, err := cat.DeadLetterTarget(q, t)
+func (s *Service) addDeadLetterProblem(cat *metadata.Catalog, q *metadata.Queue, t *metadata.Topic, partitions []wire.QueuePartition) {
+	_, err := cat.DeadLetterTarget(q, t, s.cfg.MatchesGroups)
 	if err == nil || t.ReadOnly() {
 		return
 	}

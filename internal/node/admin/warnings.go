@@ -164,7 +164,7 @@ func (s *Service) diagnose(by inspector, info *wire.ClusterInfo, problems []diag
 	for _, q := range diagnosis.MergeQueues(reported.Queues) {
 		if t, queue := cat.KafkaTopic(q.Topic.Name), cat.Queue(q.Name); t != nil && queue != nil {
 			found = append(found, q.Findings(now, len(t.Partitions), queue.Settings)...)
-			found = append(found, q.DeadLetterFindings(now, cat, queue, t)...)
+			found = append(found, q.DeadLetterFindings(now, cat, queue, t, s.cfg.MatchesGroups)...)
 		}
 	}
 	if voters := s.cfg.Store.Metadata().Voters(); len(voters) == 2 {

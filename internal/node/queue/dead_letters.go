@@ -26,7 +26,7 @@ func (s *Service) sendDeadLetters(ctx context.Context, from store.Key, subscript
 	if queue == nil {
 		return 0, wire.ErrQueueNotFound
 	}
-	target, err := cat.DeadLetterTarget(queue, source)
+	target, err := cat.DeadLetterTarget(queue, source, s.cfg.MatchesGroups)
 	switch {
 	case len(letters) == 0:
 		return 0, nil

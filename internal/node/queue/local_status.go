@@ -108,7 +108,7 @@ func (q *Local) deadLetterFailure() error {
 	if queue == nil {
 		return nil
 	}
-	_, err := cat.DeadLetterTarget(queue, source)
+	_, err := cat.DeadLetterTarget(queue, source, q.s.cfg.MatchesGroups)
 	return err
 }
 

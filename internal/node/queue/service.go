@@ -32,6 +32,8 @@ type Config struct {
 	Memory   *memory.Accounts
 	// KeepUnread is how long an inactive queue holds retention back; 0 = not at all.
 	KeepUnread time.Duration
+	// MatchesGroups says that an issuer names a claim for groups.
+	MatchesGroups bool
 }
 
 // Service serves the queues on one node. Its methods may be called from any goroutine.

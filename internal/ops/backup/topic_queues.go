@@ -108,7 +108,7 @@ func (r *TopicRestore) restoreQueues(ctx context.Context, t *metadata.Topic) err
 // warnOfDeadLetters names the queues of a topic whose dead-letter topic, or the user who set it, is gone.
 func (r *TopicRestore) warnOfDeadLetters(t *metadata.Topic) {
 	for _, s := range t.Subscriptions() {
-		_, err := r.there.DeadLetterTarget(r.there.Queue(s.Queue), t)
+		_, err := r.there.DeadLetterTarget(r.there.Queue(s.Queue), t, false)
 		if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 			r.warn("queue %s %s%s", s.Queue, metadata.DeadLetterProblem, refusal.Reason)
 		}

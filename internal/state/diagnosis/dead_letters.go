@@ -37,8 +37,10 @@ func (d *deadHistory) stalled(now time.Duration, count uint64) Jobs {
 
 // DeadLetterFindings reports dead letters that wait. A cause that follows from the catalog is reported before the first job is rejected,
 // except on a mirror topic, whose promotion checks it.
-func (q Queue) DeadLetterFindings(now time.Time, cat *metadata.Catalog, queue *metadata.Queue, source *metadata.Topic) []Finding {
-	fault, err := cat.FindDeadLetterFault(queue, source)
+func (q Queue) DeadLetterFindings(
+	now time.Time, cat *metadata.Catalog, queue *metadata.Queue, source *metadata.Topic, groupsMatch bool,
+) []Finding {
+	fault, err := cat.FindDeadLetterFault(queue, source, groupsMatch)
 	if q.Dead.Count == 0 && (err == nil || source.ReadOnly()) {
 		return nil
 	}
@@ -73,7 +75,7 @@ func deadLetterStep(cat *metadata.Catalog, q *metadata.Queue, source *metadata.T
 		return advise("If the dead letters belong in that topic, run %s as a user who may write to it, and read all topics of the queue.",
 			set(name, ""))
 	case metadata.DeadLetterReaderDenied:
-		return advise("Deny that user the dead-letter topic too. Or, to send dead letters without the records' contents, run %s.",
+		return advise("Deny that reader the dead-letter topic too. Or, to send dead letters without the records' contents, run %s.",
 			set(name, " --set "+wire.QueueDeadLetterCopy+"=false"))
 	case metadata.NoDeadLetterFault, metadata.DeadLetterTopicUnusable:
 	}

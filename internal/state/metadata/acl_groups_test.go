@@ -119,7 +119,6 @@ func TestSharedDeadLetterTopicAssumesAnyMembership(t *testing.T) {
 	for _, c := range []struct{ denied, allowed string }{{"Group:a", "Group:b"}, {"Group:a", "eve"}, {"eve", "Group:b"}} {
 		t.Run(c.denied+" and "+c.allowed, func(t *testing.T) {
 			r := newQueueRig(t)
-			checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
 			r.addACLs("allow "+c.allowed+" read topic shop.dead", "deny "+c.denied+" read topic other.jobs")
 			r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
 			r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
@@ -127,6 +126,20 @@ func TestSharedDeadLetterTopicAssumesAnyMembership(t *testing.T) {
 			r.addACLs("deny " + c.denied + " read topic shop.dead")
 			r.want(0, r.ensure("iggy", "q", "other.jobs"))
 		})
+	}
+}
+
+func TestLaterDenyOfAGroupStopsDeadLettersOnlyIfGroupsMatch(t *testing.T) {
+	r := newQueueRig(t)
+	r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+	r.want(0, r.ensure("iggy", "q", "other.jobs"))
+	r.addACLs("allow Group:a read topic shop.dead", "deny Group:a read topic other.jobs")
+	cat := r.m.Catalog()
+	for groupsMatch, want := range map[bool]DeadLetterFault{false: NoDeadLetterFault, true: DeadLetterReaderDenied} {
+		fault, err := cat.FindDeadLetterFault(cat.Queue("q"), cat.KafkaTopic("other.jobs"), groupsMatch)
+		if fault != want {
+			t.Errorf("groupsMatch %t: got fault %d, %v", groupsMatch, fault, err)
+		}
 	}
 }
 

@@ -145,7 +145,7 @@ func (c *change) checkDeadLetterReaders(q *Queue) error {
 		return nil
 	}
 	for t := range c.catalog.QueueTopics(q) {
-		err := cmp.Or(c.catalog.checkDeadLetterReaders(q, t), c.catalog.checkDeadLetterGroups(q, t))
+		err := c.catalog.checkDeadLetterReaders(q, t, c.catalog.Supports(GroupACLs)) // a state machine cannot ask the node's settings
 		if err != nil {
 			return err
 		}

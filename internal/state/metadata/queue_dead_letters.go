@@ -19,14 +19,14 @@ const DeadLetterProblem = "cannot send dead letters: "
 const DeadLetterRemedy = ": set the dead-letter topic again"
 
 // DeadLetterTarget returns the topic for a queue's dead letters from source, or the reason why they cannot be sent now. Both are nil if
-// the queue has no dead-letter topic.
-func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
+// the queue has no dead-letter topic. groupsMatch says that an issuer names a claim for groups, without which their ACLs have no effect.
+func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic, groupsMatch bool) (*Topic, error) {
 	name := q.Settings.DeadLetterTopic
 	if name == "" {
 		return nil, nil
 	}
 	denied := c.checkDeadLetterSender(q, source)
-	target, err := c.writableDeadLetterTopic(q, source)
+	target, err := c.writableDeadLetterTopic(q, source, groupsMatch)
 	switch {
 	case denied == nil:
 		return target, err
@@ -37,9 +37,9 @@ func (c *Catalog) DeadLetterTarget(q *Queue, source *Topic) (*Topic, error) {
 }
 
 // writableDeadLetterTopic is [Catalog.DeadLetterTarget] without the sender's permissions.
-func (c *Catalog) writableDeadLetterTopic(q *Queue, source *Topic) (*Topic, error) {
+func (c *Catalog) writableDeadLetterTopic(q *Queue, source *Topic, groupsMatch bool) (*Topic, error) {
 	name := q.Settings.DeadLetterTopic
-	if err := c.checkDeadLetterReaders(q, source); err != nil {
+	if err := c.checkDeadLetterReaders(q, source, groupsMatch); err != nil {
 		return nil, err
 	}
 	target, err := c.usableDeadLetterTopic(q)
@@ -65,8 +65,8 @@ const (
 )
 
 // FindDeadLetterFault classifies the error of [Catalog.DeadLetterTarget], which it also returns.
-func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic) (DeadLetterFault, error) {
-	_, cause := c.DeadLetterTarget(q, source)
+func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic, groupsMatch bool) (DeadLetterFault, error) {
+	_, cause := c.DeadLetterTarget(q, source, groupsMatch)
 	if cause == nil {
 		return NoDeadLetterFault, nil
 	}
@@ -76,7 +76,7 @@ func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic) (DeadLetterFault,
 		return DeadLetterTopicMissing, cause
 	case err != nil || target.Check(AppendRecords) != nil:
 		return DeadLetterTopicUnusable, cause
-	case c.checkDeadLetterReaders(q, source) != nil:
+	case c.checkDeadLetterReaders(q, source, groupsMatch) != nil:
 		return DeadLetterReaderDenied, cause
 	}
 	return DeadLetterSenderDenied, cause
@@ -144,7 +144,7 @@ func (c *Catalog) acceptsDeadLetters(name string) bool {
 
 // checkDeadLetterReaders refuses to copy the messages of source to a reader of the dead-letter topic whom an ACL denies source, but
 // not another topic of the queue: the dead-letter topic was then chosen for that other topic. It does not matter who has joined the topics.
-func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic) error {
+func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic, groupsMatch bool) error {
 	target := c.deadLetterTopic(q.Settings.DeadLetterTopic)
 	if c.acls == nil || target == nil || !q.Settings.CopyDeadLetters || len(q.topics) < 2 {
 		return nil
@@ -160,7 +160,10 @@ func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic) error {
 					"who may read that: give the topic a queue with another name", q.Name, source.Kafka.Name)
 		}
 	}
-	return nil
+	if !groupsMatch {
+		return nil
+	}
+	return c.checkDeadLetterGroups(q, source, target)
 }
 
 // followRenames keeps each queue on the dead-letter topic that it had in an earlier catalog, which has the same topics under other names.

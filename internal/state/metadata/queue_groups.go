@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -48,12 +49,8 @@ func (c *Catalog) checkNoGroupDenied(op acl.Operation, topic Resource) error {
 }
 
 // checkDeadLetterGroups is checkDeadLetterReaders for readers whose deny or allow comes from a group. Any user without credentials
-// may be in any groups. It refuses only changes, so that an ACL which was stored before an upgrade stops no dead letters.
-func (c *Catalog) checkDeadLetterGroups(q *Queue, source *Topic) error {
-	target := c.deadLetterTopic(q.Settings.DeadLetterTopic)
-	if !c.Supports(GroupACLs) || target == nil || !q.Settings.CopyDeadLetters || len(q.topics) < 2 {
-		return nil
-	}
+// may be in any groups.
+func (c *Catalog) checkDeadLetterGroups(q *Queue, source, target *Topic) error {
 	reader := cmp.Or(c.exposedGroup(q, source, target), c.exposedMember(q, source, target))
 	if reader == "" {
 		return nil
@@ -65,15 +62,15 @@ func (c *Catalog) checkDeadLetterGroups(q *Queue, source *Topic) error {
 
 // exposedGroup returns the principal of a group that is denied source but not all of a queue's topics, and whose members may read target.
 func (c *Catalog) exposedGroup(q *Queue, source, target *Topic) string {
-	denied := c.groupsReading(source).With(acl.Deny)
 	onTarget := c.groupsReading(target)
+	denied := slices.DeleteFunc(c.groupsReading(source).With(acl.Deny), func(group string) bool { return onTarget.Of(group) == acl.Deny })
 	if len(denied) == 0 || !c.someMemberMayPoll(target) {
 		return ""
 	}
 	for t := range c.QueueTopics(q) {
 		onOther := c.groupsReading(t)
 		for _, group := range denied {
-			if onTarget.Of(group) != acl.Deny && onOther.Of(group) != acl.Deny {
+			if onOther.Of(group) != acl.Deny {
 				return acl.GroupPrefix + group
 			}
 		}
@@ -86,10 +83,13 @@ func (c *Catalog) exposedMember(q *Queue, source, target *Topic) string {
 	if len(c.groupsReading(target).With(acl.Allow)) == 0 {
 		return ""
 	}
-	for u := range c.users.all() {
-		denied := func(t *Topic) bool { return c.Denies(AtAnyHost(u.ID), ActionPoll, t) }
-		if u.mayHaveGroups() && denied(source) && !denied(target) && c.hasQueueTopic(q, func(t *Topic) bool { return !denied(t) }) {
-			return acl.UserPrefix + u.Name
+	for _, name := range c.groupsReading(source).UsersWith(acl.Deny) {
+		notDenied := func(t *Topic) bool {
+			deciding := c.acls.Decide(acl.Client{User: name, AnyHost: true}, acl.Read, TopicResource(t).Resource)
+			return deciding == nil || deciding.Permission != acl.Deny
+		}
+		if c.nameMayHaveGroups(name) && notDenied(target) && c.hasQueueTopic(q, notDenied) {
+			return acl.UserPrefix + name
 		}
 	}
 	return ""

@@ -62,7 +62,7 @@ func TestALaterDenyStopsTheDeadLettersOfItsTopic(t *testing.T) {
 	r.addACLs("deny ann read topic other.jobs")
 	cat := r.m.Catalog()
 	for source, want := range map[string]wire.ErrorCode{"shop.orders": 0, "other.jobs": wire.ErrQueueConflict} {
-		if _, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic(source)); wire.StatusOf(err) != want {
+		if _, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic(source), true); wire.StatusOf(err) != want {
 			t.Errorf("%s: got %v, want %v", source, err, want)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // deadLetterError returns the reason why the queue q cannot send the dead letters of shop.orders.
 func (r queueRig) deadLetterError() error {
 	cat := r.checkRestorable().Catalog()
-	_, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("shop.orders"))
+	_, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("shop.orders"), true)
 	return err
 }
 

@@ -204,7 +204,7 @@ func TestDeadLetterTopic(t *testing.T) {
 	wantProblem := func(want string) {
 		t.Helper()
 		cat := r.checkRestorable().Catalog()
-		target, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("shop.orders"))
+		target, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("shop.orders"), true)
 		if (want == "") != (target != nil) || !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
@@ -304,7 +304,7 @@ func TestQueueOutlivesItsUser(t *testing.T) {
 			}
 			cat := r.checkRestorable().Catalog()
 			for source := range cat.QueueTopics(cat.Queue("q")) {
-				target, err := cat.DeadLetterTarget(cat.Queue("q"), source)
+				target, err := cat.DeadLetterTarget(cat.Queue("q"), source, true)
 				if (target != nil) != c.sends {
 					t.Errorf("%s: got %v, want sends = %t", source.Name, err, c.sends)
 				}
@@ -342,7 +342,7 @@ func TestAmbiguousDeadLetterTopicIsRefused(t *testing.T) {
 	r.want(0, r.ensure(r.m.Catalog().UserByID(RootUser).Name, "q", "other.jobs", wire.QueueDeadLetterTopic, "shop/eu/dead"))
 	r.root.must(&wire.CreateTopic{Stream: shopStream, Name: "eu/dead", PartitionsCount: 1})
 	cat := r.m.Catalog()
-	if _, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("other.jobs")); !strings.Contains(fmt.Sprint(err), "ambiguous") {
+	if _, err := cat.DeadLetterTarget(cat.Queue("q"), cat.KafkaTopic("other.jobs"), true); !strings.Contains(fmt.Sprint(err), "ambiguous") {
 		t.Errorf("got %v", err)
 	}
 }

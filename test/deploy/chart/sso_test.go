@@ -29,7 +29,7 @@ func TestSingleSignOn(t *testing.T) {
 		"sso: null": {},
 		"sso: {" + ssoValues + "}": {
 			"0_ISSUER": "https://id", "0_JWKS_URL": "https://id/keys", "0_AUDIENCE": "a", "0_CLIENT_ID": "12345678",
-			"0_REDIRECT_URL": "https://w/ui/", "0_USERNAME_CLAIM": "sub",
+			"0_REDIRECT_URL": "https://w/ui/", "0_USERNAME_CLAIM": "sub", "0_USERNAME_PREFIX": "sso-",
 		},
 		"sso: {" + ssoValues + ", secretName: '007', usernameClaim: email, usernamePrefix: 'sso:', groupsClaim: g, scopes: [a, b], " +
 			"displayName: Acme}\nsettings: {http.jwt.trusted_issuers: [{issuer: first}, {audience_claim: c}]}": {

@@ -12,7 +12,8 @@
 {{- end }}
 {{- $prefix := printf "IGGY_HTTP_JWT_TRUSTED_ISSUERS_%d_" $index }}
 {{- $fields := dict "ISSUER" $sso.issuer "JWKS_URL" $sso.jwksURL "AUDIENCE" $sso.audience "USERNAME_CLAIM" ($sso.usernameClaim | default "sub")
-  "USERNAME_PREFIX" $sso.usernamePrefix "GROUPS_CLAIM" $sso.groupsClaim "CLIENT_ID" $sso.clientID "REDIRECT_URL" $sso.redirectURL
+  "USERNAME_PREFIX" ($sso.usernamePrefix | default "sso-") "GROUPS_CLAIM" $sso.groupsClaim
+  "CLIENT_ID" $sso.clientID "REDIRECT_URL" $sso.redirectURL
   "SCOPES" $sso.scopes "DISPLAY_NAME" $sso.displayName }}
 {{- range $field, $value := $fields }}
 {{- if $value }}{{ include "whippet.settings" (dict "name" (print $prefix $field) "value" $value) }}{{ end }}
