@@ -418,7 +418,11 @@ func (p *page) awaitHistory() {
 // failover kills the node that served the page.
 func failover(t *testing.T, c *localnode.Cluster, p *page) {
 	p.click("Overview")
+	conn := connect(t, c.Options())
+	_, err := conn.CreateConsumerGroup(t.Context(), "shop", "orders", "idle") // the other group has lag only between its commits
+	p.check(err)
 	p.awaitHistory()
+	p.check(conn.DeleteConsumerGroup(t.Context(), "shop", "orders", "idle"))
 	p.do("Page.reload", nil)
 	p.wait(`!window.sampled && /[1-9]/.test(document.querySelector('.chart dd').innerText)`)
 	var restored bool
