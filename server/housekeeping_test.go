@@ -15,7 +15,7 @@ func TestAccountsAreLogged(t *testing.T) {
 	s := &Server{processMemory: 512 << 20, memory: memory.New(512<<20, 3, 0), log: slog.New(slog.NewTextHandler(&log, nil))}
 	s.logMemory()
 	if text := log.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, `process="512 MiB"`) ||
-		!strings.Contains(text, `polls="51 MiB"`) {
+		!strings.Contains(text, `polls="40 MiB"`) {
 		t.Error(text)
 	}
 	log.Reset()

@@ -208,8 +208,12 @@ func TestDelayedMessagesDoNotFillAReducedWindow(t *testing.T) {
 				k.expect(1, "1001")
 				k.produce(append(delayed, job("d"))...)
 				k.expect(1, "")
-				if s := k.status(); s.Delayed > 1000+reducedWindow || !strings.Contains(s.Problem, "account groups") {
-					k.T.Errorf("the queue keeps growing: %+v", s)
+				s := k.status() // it also counts those that the scan has found beyond the window
+				q := k.queue()
+				q.mu.Lock()
+				defer q.mu.Unlock()
+				if inWindow := q.dispatcher.Delayed(); inWindow > 1000+reducedWindow || !strings.Contains(s.Problem, "account groups") {
+					k.T.Errorf("the window keeps growing, to %d: %+v", inWindow, s)
 				}
 			})
 		})

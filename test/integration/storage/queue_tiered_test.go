@@ -77,7 +77,7 @@ func TestDelayedMessageIsOffloaded(t *testing.T) {
 		c.offload(1)
 		f.Await("a status that has read the header", func() bool {
 			status, err := c.admin.QueueStatus(ctx, s.Name, "t", "q")
-			return err == nil && status.Partitions[0].QueueCounts == wire.QueueCounts{Backlog: 1}
+			return err == nil && status.Partitions[0].QueueCounts == wire.QueueCounts{Backlog: 1, Delayed: 1}
 		})
 		q := c.admin.Queue(s.Name, "t", "q")
 		f.Await("the job", func() bool {
