@@ -57,7 +57,7 @@ func TestProviderTokenIsExposedWithoutVerifiedTLS(t *testing.T) {
 
 func TestAdvisedConnectionStringProtectsTheToken(t *testing.T) {
 	_, advised, _ := strings.Cut(tokenListenerAdvice, "--connect ")
-	o, err := client.ParseConnectionString(strings.TrimSuffix(advised, ")."))
+	o, err := ParseString(strings.TrimSuffix(advised, ")."))
 	p := Plan{Options: o}
 	if err != nil || o.Transport != client.HTTP || p.ExposesToken() {
 		t.Errorf("%s: got %+v, %v", advised, o, err)
