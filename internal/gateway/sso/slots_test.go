@@ -5,10 +5,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
 func TestSlotsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := newSlots[int](1)
 		expectRefusal := func(key int, after time.Duration) {
 			began := time.Now()
@@ -43,7 +45,7 @@ func TestSlotsAreBounded(t *testing.T) {
 }
 
 func TestSlotsMakeAKeyWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
 		s := newSlots[string](1)
 		began := time.Now()
 		var running sync.WaitGroup
