@@ -171,14 +171,19 @@ func (o *produceOrder) complete(now time.Time, b sequenced, err error) error {
 	return err
 }
 
+// noteTopic records that the connection serves a topic.
+func (o *produceOrder) noteTopic(topic string) {
+	if o.topic == "" {
+		o.topic = topic
+	}
+	o.severalTopics = o.severalTopics || topic != o.topic
+}
+
 // checkBatch decides on a batch that has arrived.
 func (o *produceOrder) checkBatch(now time.Time, b *unsequenced, hasSpace bool) spaceDecision {
 	o.arrivals++
 	b.arrival = o.arrivals
-	if o.topic == "" {
-		o.topic = b.topic
-	}
-	o.severalTopics = o.severalTopics || b.topic != o.topic
+	o.noteTopic(b.topic)
 	held := o.held[b.partition]
 	switch {
 	case o.ended:

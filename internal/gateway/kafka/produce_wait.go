@@ -51,18 +51,17 @@ func (s *sharedOrder) end() {
 	s.lock().ended = true
 }
 
-// MaxWait implements store.Waiter. The batches of a request share it.
-func (b *producedBatch) MaxWait() time.Duration {
+// deadline returns until when a batch may wait for its turn. The batches of a request share it, unless a refusal would lose them.
+func (b *producedBatch) deadline() time.Time {
 	call := b.call
 	if call.silent {
+		order := call.c.produceOrder.lock()
 		defer call.c.produceOrder.unlock()
-		return call.c.produceOrder.lock().silentWait(call.timeout)
+		order.noteTopic(b.plain.topic)
+		return time.Now().Add(order.silentWait(call.timeout))
 	}
-	if call.waitsUntil.IsZero() {
-		own := max(call.timeout, minQueueWait)
-		call.waitsUntil = time.Now().Add(min(own, ageLimit(call.timeout)-time.Since(call.sent)))
-	}
-	return time.Until(call.waitsUntil)
+	age := call.started.Sub(call.sent)
+	return call.started.Add(min(max(call.timeout, minQueueWait), ageLimit(call.timeout)-age))
 }
 
 // KeepWaiting implements store.Waiter.

@@ -90,6 +90,7 @@ type conn struct {
 	share   gateway.BodyShare // of the body being read
 	backlog gateway.Backlog
 	age     time.Duration // of the frame being handled
+	touched int64         // when that frame had been read; see Gateway.now
 
 	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
@@ -448,14 +449,19 @@ func (c *conn) next() error {
 }
 
 // awaitFirstFrame starts the time in which a new connection has to send something.
-func (c *conn) awaitFirstFrame() { c.allowSilence(min(c.g.cfg.HeaderTimeout, c.g.cfg.UnboundIdle)) }
+func (c *conn) awaitFirstFrame() {
+	c.allowSilence(c.g.now(), min(c.g.cfg.HeaderTimeout, c.g.cfg.UnboundIdle))
+}
 
 // touch records that a frame was read.
-func (c *conn) touch() { c.allowSilence(c.g.cfg.UnboundIdle) }
+func (c *conn) touch() {
+	c.touched = c.g.now()
+	c.allowSilence(c.touched, c.g.cfg.UnboundIdle)
+}
 
 // allowSilence sets how long a client that has not logged in may wait before its next frame.
-func (c *conn) allowSilence(d time.Duration) {
-	c.idleUntil.Store(c.g.now() + int64(d))
+func (c *conn) allowSilence(now int64, d time.Duration) {
+	c.idleUntil.Store(now + int64(d))
 	c.readUntil.Store(0)
 }
 

@@ -187,7 +187,7 @@ func (g *Gateway) admit(nc net.Conn, transport wire.Transport, switched *broker.
 	c.awaitFirstFrame()
 	peer := broker.Peer{Transport: transport, Address: remote, Panicked: c.panicked, Left: c.clientLeft, Switched: switched}
 	c.backlog.Deep = true // the only client that pipelines is limited by bytes
-	peer.Age = func() time.Duration { return c.age }
+	peer.Arrival = func() (time.Time, time.Duration) { return g.epoch.Add(time.Duration(c.touched)), c.age }
 	if limited, ok := nc.(interface{ MaxFrame() int }); ok {
 		peer.MaxFrame = limited.MaxFrame()
 	}

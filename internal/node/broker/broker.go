@@ -260,7 +260,6 @@ func (b *Broker) Connect(p Peer) *Conn {
 	c.forwarded.Store(c.inForwardedNetwork())
 	c.auth = authenticator{cfg: &b.cfg, refusals: b.refusals, ctx: c.ctx, address: p.Address, transport: p.Transport}
 	c.audit.c, c.auth.audit = c, &c.audit
-	c.inline = store.Submit{Inline: true, Cork: p.Cork, Age: p.Age}
 	c.budget = b.cfg.Store.NewBudget(c.countDelivered)
 	if p.Switched != nil {
 		c.takeOver(p.Switched.from)

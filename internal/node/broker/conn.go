@@ -26,8 +26,9 @@ type Peer struct {
 	// buffered, so that the goroutine that called writes them, which saves waking another one. Cork(false) takes it back. It is
 	// called during calls only. Nil = nothing is buffered.
 	Cork func(on bool)
-	// Age returns how long the request of the call under way has spent in socket buffers, while earlier ones had to wait. May be nil.
-	Age func() time.Duration
+	// Arrival returns when the request of the call under way was read, and how long it had spent in socket buffers while earlier ones had
+	// to wait. It must not read a clock. May be nil.
+	Arrival func() (at time.Time, age time.Duration)
 	// Evicted says that the session is over without a request having asked for anything. It must not block. May be nil.
 	Evicted func(client wire.U128, reason wire.EvictionReason)
 	// Panicked reports a panic in a detached or parked request, on that request's goroutine. The request will never be answered, so the
@@ -80,7 +81,6 @@ type Conn struct {
 	auth   authenticator
 	audit  auditor
 	budget *store.Budget
-	inline store.Submit // for requests that are submitted on the connection's goroutine
 	// forwarded is set if the client may reach no other address than the one that it has dialed. A leased session keeps the value of its
 	// login on all connections, because its client keeps the replica IDs of its first roster.
 	forwarded atomic.Bool

@@ -31,7 +31,7 @@ func (c *Conn) writeOffset(bound *binding, q store.OffsetRequest, number uint64,
 	case c.Detached.needed(&consumer):
 		w.detach(consumer.Key)
 	default:
-		err = w.execute(c.ctx, consumer, c.inline)
+		err = w.execute(c.ctx, consumer, c.inline())
 	}
 	if err != nil {
 		return c.numbers.tell(number, wire.StatusOf(err), c.routing.Load())

@@ -87,7 +87,7 @@ func (p *poll) start() (later bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	later, err = p.execute(p.c.ctx, who, p.c.inline, p.to != nil)
+	later, err = p.execute(p.c.ctx, who, p.c.inline(), p.to != nil)
 	if !errors.Is(err, store.ErrLoading) || p.c.peer.Transport == wire.TransportHTTP { // see Broker.AwaitLoads
 		return later, err
 	}

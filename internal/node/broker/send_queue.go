@@ -268,11 +268,9 @@ func (q *sendQueue) submit(op *sendOp, by submitter, until time.Duration) wire.E
 	}
 	how := store.Submit{NoWait: by == byCallback}
 	if by == byConnection {
-		how = q.c.inline
+		how = q.c.inline()
 	}
-	if until != 0 {
-		how.Limit = max(until-q.c.b.since(), time.Nanosecond)
-	}
+	how.Deadline = q.c.b.earlierDeadline(how.Deadline, until)
 	return op.local.Send(q.c.b.ctx, &op.Send, how)
 }
 

@@ -32,8 +32,6 @@ const (
 	ReadWait   = 3 * time.Second // for a metadata position, a proof of leadership or a repair
 	CommitWait = 5 * time.Second // for a commit
 	queueWait  = 5 * time.Second // for space in a group's queue
-	// clientQueueWait replaces queueWait on an Iggy connection, which is silent meanwhile. The Go client closes one after 5 s of that.
-	clientQueueWait = 3 * time.Second
 	// RetryInterval is the pause before a node looks again for a leader.
 	RetryInterval = 10 * time.Millisecond
 )

@@ -50,9 +50,7 @@ type Burst = replica.Burst
 type Waiter interface {
 	// ObtainSpace returns a status to refuse the batch. If it accepts one without reserving space, the shard decides.
 	ObtainSpace(partition group.ID, space Space) wire.ErrorCode
-	// MaxWait returns how long the batch may wait for its turn.
-	MaxWait() time.Duration
-	// KeepWaiting is asked during that wait, which ends once it returns false.
+	// KeepWaiting is asked while the batch waits for its turn. The wait ends once it returns false.
 	KeepWaiting() bool
 	// WaitFailed says that the wait has ended without a turn.
 	WaitFailed()
@@ -70,10 +68,8 @@ type Submit struct {
 	Burst *Burst
 	// Cork, if set, is told whether an inline call will return without waiting.
 	Cork func(on bool)
-	// Age, if set, returns how long the request has waited for earlier ones of its connection. That shortens its wait.
-	Age func() time.Duration
-	// Limit, unless it is 0, is the longest wait that the caller has time for.
-	Limit time.Duration
+	// Deadline ends the wait for a turn. A request that need not wait is accepted after it too. Zero allows queueWait.
+	Deadline time.Time
 	// Waiter, if set, is the producer of a batch for [Partition.Produce].
 	Waiter Waiter
 	// Barrier is [partition.Send.Barrier] for [Partition.Produce], which raises it when a full disk refuses the batch.
@@ -122,11 +118,10 @@ func (r *Replica) submit(ctx context.Context, req replica.Request, how Submit) w
 
 // awaitTurn submits a request that has to wait.
 func (r *Replica) awaitTurn(ctx context.Context, req replica.Request, how Submit) error {
-	wait := how.maxWait()
-	if how.Limit != 0 {
-		wait = min(wait, how.Limit)
+	if how.Deadline.IsZero() {
+		how.Deadline = time.Now().Add(queueWait)
 	}
-	ctx, cancel := context.WithTimeout(ctx, wait)
+	ctx, cancel := context.WithDeadline(ctx, how.Deadline)
 	defer cancel()
 	if how.Waiter == nil {
 		return r.raft.Submit(ctx, req)
@@ -136,16 +131,6 @@ func (r *Replica) awaitTurn(ctx context.Context, req replica.Request, how Submit
 		how.Waiter.WaitFailed()
 	}
 	return err
-}
-
-func (how Submit) maxWait() time.Duration {
-	switch {
-	case how.Waiter != nil:
-		return how.Waiter.MaxWait()
-	case how.Age != nil:
-		return min(clientQueueWait, 2*clientQueueWait-how.Age())
-	}
-	return queueWait
 }
 
 // NotAdmitted reports whether a request failed before it entered the log, so that it can be retried on any node.

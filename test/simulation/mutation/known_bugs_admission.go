@@ -51,7 +51,7 @@ var admissionBugs = []bug{
 	}},
 	// Each attempt restarts a send's wait for its turn, so the reply can come after the Go client's deadline.
 	{"hold-time-exceeded", []edit{
-		{"internal/node/store/submit.go", "if how.Limit != 0 {", "if how.Limit != 0 && !planted {"},
+		{"internal/node/broker/deadline.go", "if until == 0 {", "if until == 0 || planted {"},
 	}},
 	// A send that has waited for its quota is refused whenever others wait for its partition.
 	{"throttled-send-starves", []edit{
@@ -59,7 +59,7 @@ var admissionBugs = []bug{
 	}},
 	// The batch of a producer that the partition has forgotten overtakes its refused predecessor.
 	{"forgotten-producer-overtakes", []edit{
-		{"internal/gateway/kafka/produce.go", "how.Follows = follows", "how.Follows = follows && !planted"},
+		{"internal/gateway/kafka/produce_batch.go", "how.Follows = b.follows", "how.Follows = b.follows && !planted"},
 	}},
 	// After a compaction hold, retries are stored in the order in which they return.
 	{"retries-in-any-order", []edit{
