@@ -262,6 +262,7 @@ func (g *Group) housekeep(idle bool) {
 	}
 	g.reap()
 	g.trimQuarantineToLog()
+	g.log.SetStandby(g.isPartition() && Role(g.role.Load()) == Follower)
 	now := g.shard.lastTick
 	if g.checkpointDue && now-g.failedAt >= checkpointRetry {
 		g.guard(func(g *Group) { g.keep(false) })

@@ -7,8 +7,10 @@ import (
 )
 
 const (
-	// restoreChunk is how much is compared at a time. The kernel evicts only whole folios, which are aligned and up to this size.
-	restoreChunk = 2 << 20
+	// MaxFolio is the largest unit of the page cache. Folios are aligned, and DropCache evicts only whole ones.
+	MaxFolio = 2 << 20
+	// restoreChunk is how much is compared at a time.
+	restoreChunk = MaxFolio
 	pageSize     = 4 << 10
 	// minBlank is the shortest run of zeros that counts as an unwritten part of a sector. Shorter ones are common in valid data.
 	minBlank = 32

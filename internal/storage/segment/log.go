@@ -232,6 +232,8 @@ type Log struct {
 
 	journaled *journalState // nil = the log has no guard
 
+	evictsPages atomic.Bool // see SetStandby
+
 	read     atomic.Bool   // since the last append
 	bypassed atomic.Uint64 // the last index that was evicted for lack of readers
 

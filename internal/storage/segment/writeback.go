@@ -19,14 +19,20 @@ const (
 	writebackTurn = 8 << 20
 	// writebackQueue is how many files may wait.
 	writebackQueue = 1024
+	// evictionPause is how long nothing is evicted after a write error. The page cache may then have the only copy of some records, which
+	// their log restores once its next flush has reported the error.
+	evictionPause = 5 * time.Minute
 )
 
 // Writeback paces the writing of a device's dirty segment pages. It keeps a small, constant amount in flight, which bounds dirty memory
 // and the next flush without the bursts that make evenly loaded replicas stall at the same moment. It makes nothing durable. Appends
 // never wait for it: what it cannot keep up with is left to the kernel and to the next flush.
+//
+// It also evicts the written pages of logs that nobody reads; see [Log.SetStandby].
 type Writeback struct {
 	wake     chan struct{} // capacity 1
 	inFlight dirtyRange    // begins with the chunk that was started last. Owned by Run
+	failedAt time.Time     // of the last write error. Owned by Run
 
 	mu    sync.Mutex
 	queue []*dirtyRange // in the order of their turns
@@ -38,6 +44,7 @@ type dirtyRange struct {
 	fs       vfs.FS
 	path     string
 	from, to int64
+	evict    bool // from the page cache, once it is written
 }
 
 // NewWriteback returns a pacer. It does nothing until Run is called.
@@ -73,7 +80,8 @@ func (b *Writeback) add(r dirtyRange) bool {
 	defer b.mu.Unlock()
 	switch waiting := b.files[r.path]; {
 	case waiting != nil:
-		waiting.from, waiting.to = min(waiting.from, r.from), r.to
+		r.from = min(waiting.from, r.from)
+		*waiting = r
 	case len(b.queue) == writebackQueue:
 		return false
 	default:
@@ -106,13 +114,26 @@ func (b *Writeback) nextTurn() (turn dirtyRange, ok bool) {
 func (b *Writeback) write(r dirtyRange) {
 	for ; r.from < r.to; r.from += writebackChunk {
 		if b.inFlight.fs != nil {
-			b.inFlight.onFirstChunk(vfs.File.AwaitWriteback)
+			b.inFlight.onFirstChunk(b.finish)
 		}
 		if b.inFlight = r; !r.onFirstChunk(vfs.File.StartWriteback) {
 			return
 		}
 		time.Sleep(writebackPause)
 	}
+}
+
+// finish waits for the chunk in flight, and evicts it if its range asks for that.
+func (b *Writeback) finish(f vfs.File, off, n int64) error {
+	err := f.AwaitWriteback(off, n)
+	if err != nil {
+		b.failedAt = time.Now()
+	}
+	if !b.inFlight.evict || time.Since(b.failedAt) < evictionPause {
+		return err
+	}
+	start := off &^ (vfs.MaxFolio - 1)
+	return f.DropCache(start, off+n-start)
 }
 
 // onFirstChunk reports whether an operation succeeded. It opens the file itself, because waiting consumes a write error of the descriptor,
@@ -126,10 +147,14 @@ func (r dirtyRange) onFirstChunk(operation func(f vfs.File, off, n int64) error)
 	return operation(f, r.from, writebackChunk) == nil
 }
 
+// SetStandby says whether the log is only kept for a failover. While such a log has no reader, its pages leave the page cache once they are
+// written, so that the memory serves the logs that are read. Owner.
+func (l *Log) SetStandby(standby bool) { l.evictsPages.Store(standby && l.unread()) }
+
 // writeBack gives the pacer the whole chunks of s before end. That excludes the page of the next write.
 func (l *Log) writeBack(s *seg, end int64) {
 	from, to := s.writeback&^(writebackChunk-1), end&^(writebackChunk-1)
-	if b := l.o.Writeback; b != nil && from < to && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to}) {
+	if b := l.o.Writeback; b != nil && from < to && b.add(dirtyRange{l.fs, s.path + logSuffix, from, to, l.evictsPages.Load()}) {
 		s.writeback = to
 	}
 }
