@@ -36,6 +36,11 @@
 // two groups read the tail. It reports their latency and the servers' CPU time: undisturbed, beside a consumer that catches up, and through
 // a rolling restart.
 //
+//	go run . iggy -iggy-bench FILE [-iggy-server FILE] [-before FILE,...] [-latency] [-nodes 1,3] [-only 1x100b-8,...] [-json FILE]
+//
+// The Iggy comparison runs the producers of Iggy's benchmark client against Whippet, Iggy's server and earlier releases of Whippet. Each
+// figure is compared with the best of those releases.
+//
 // This is a module of its own, so that its dependencies never enter the product's. go.mod pins NATS's server, kafka/pom.xml pins Kafka's
 // jars (java and mvn must be on the path), and Whippet is built from the checkout unless -whippet names a binary. The servers keep their
 // data under $TMPDIR.
