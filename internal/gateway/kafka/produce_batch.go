@@ -10,7 +10,6 @@ import (
 	"github.com/whippetmq/whippet/internal/protocol/recordbatch"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/topicconfig"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // producedBatch is the batch for one partition.
