@@ -103,8 +103,8 @@ func (r *iggyRun) contestants() []iggyContestant {
 
 // compare gives all systems as many messages as this build takes in one run's length.
 func (r *iggyRun) compare(ctx context.Context, nodes int, l iggyLoad) {
-	const trialBatches = 200
-	l.batches = trialBatches / l.producers
+	const trialBytes, mostTrialBatches = 100e6, 2000
+	l.batches = min(trialBytes/l.batch/l.size, mostTrialBatches) / l.producers
 	trial, err := r.takeTurn(ctx, r.contestants()[0], nodes, l)
 	if !r.succeeded(ctx, l.name+": trial", err) {
 		return
@@ -133,7 +133,7 @@ func (r *iggyRun) measure(ctx context.Context, nodes int, l iggyLoad) iggyRow {
 	return row
 }
 
-// takeTurn subtracts the CPU time of a run with one batch per producer, which is that of the logins and the creation of the topics.
+// takeTurn subtracts the CPU time of a run with hardly any messages, which is that of the logins and the creation of the topics.
 func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (result iggyResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout+r.duration)
 	defer cancel()
@@ -148,8 +148,7 @@ func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l i
 		return result, err
 	}
 	defer s.stop(r.profiles != "")
-	empty := l
-	empty.batches = 1
+	empty := iggyLoad{batch: 1, size: 1, producers: l.producers, batches: 10, rate: 200 * l.producers} // a shorter run crashes the client
 	runEmpty := func() error {
 		_, err := runIggyBench(ctx, r.client, dir, s.addresses[0], empty)
 		return err

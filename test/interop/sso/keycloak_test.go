@@ -161,15 +161,21 @@ func (k *keycloak) createRealm(t *testing.T, consoleURL string, groupsByUser map
 			"config": object{"claim.name": "groups", "full.path": "false", "access.token.claim": "true"}},
 	}
 	clients := []object{
-		{"clientId": consoleClient, "secret": consoleSecret, "redirectUris": []string{consoleURL}, "protocolMappers": mappers,
+		{"id": consoleClient, "clientId": consoleClient, "secret": consoleSecret, "redirectUris": []string{consoleURL},
 			"attributes": object{"pkce.code.challenge.method": "S256", "post.logout.redirect.uris": "+"}},
-		{"clientId": cliClient, "publicClient": true, "standardFlowEnabled": false, "protocolMappers": mappers,
+		{"id": cliClient, "clientId": cliClient, "publicClient": true, "standardFlowEnabled": false,
 			"attributes": object{"pkce.code.challenge.method": "S256", "oauth2.device.authorization.grant.enabled": "true"}},
 	}
 	k.admin(t, http.MethodPost, "", object{
 		"realm": realm, "enabled": true, "users": users, "groups": groups, "clients": clients,
 		"accessTokenLifespan": int(tokenLifetime.Seconds()), "revokeRefreshToken": true, "oauth2DevicePollingInterval": 1,
 	}, nil)
+	const scope = "whippet"
+	k.admin(t, http.MethodPost, "/"+realm+"/client-scopes",
+		object{"id": scope, "name": scope, "protocol": "openid-connect", "protocolMappers": mappers}, nil)
+	for _, client := range []string{consoleClient, cliClient} {
+		k.admin(t, http.MethodPut, "/"+realm+"/clients/"+client+"/default-client-scopes/"+scope, nil, nil)
+	}
 }
 
 func (k *keycloak) userPath(t *testing.T, user string) string {
