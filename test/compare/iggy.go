@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 )
 
 var iggyLoads = []iggyLoad{
@@ -114,6 +113,7 @@ func (r *iggyRun) compare(ctx context.Context, nodes int, l iggyLoad) {
 	rates := r.measure(ctx, nodes, l).medians(func(res iggyResult) float64 { return res.Rate })
 	if r.latency && len(rates) > 0 {
 		l.rate = int(slices.Min(slices.Collect(maps.Values(rates))) / 2)
+		l.batches /= 2
 		r.measure(ctx, nodes, l)
 	}
 }
@@ -131,39 +131,4 @@ func (r *iggyRun) measure(ctx context.Context, nodes int, l iggyLoad) iggyRow {
 	})
 	r.rows = append(r.rows, row)
 	return row
-}
-
-// takeTurn subtracts the CPU time of a run with hardly any messages, which is that of the logins and the creation of the topics.
-func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (result iggyResult, err error) {
-	ctx, cancel := context.WithTimeout(ctx, r.timeout+r.duration)
-	defer cancel()
-	dir, err := os.MkdirTemp(r.dir, "turn-")
-	if err != nil {
-		return result, err
-	}
-	defer syscall.Sync()
-	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s, err := c.configure(ctx, dir, nodes)
-	if err != nil {
-		return result, err
-	}
-	defer s.stop(r.profiles != "")
-	empty := iggyLoad{batch: 1, size: 1, producers: l.producers, batches: 10, rate: 200 * l.producers} // a shorter run crashes the client
-	runEmpty := func() error {
-		_, err := runIggyBench(ctx, r.client, dir, s.addresses[0], empty)
-		return err
-	}
-	err = s.launch(ctx, runEmpty)
-	if err != nil {
-		return result, err
-	}
-	ready := s.cpu()
-	err = runEmpty()
-	if err != nil {
-		return result, err
-	}
-	began := s.cpu()
-	result, err = runIggyBench(ctx, r.client, dir, s.addresses[0], l)
-	result.CPU = each(s.cpu()-began-(began-ready), l.messages())
-	return result, err
 }

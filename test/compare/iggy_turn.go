@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+)
+
+const (
+	// startLimit is how long a new cluster may take to acknowledge its first messages.
+	startLimit = 6 * time.Second
+	// iggyStarts allows for the clusters of Iggy that elect another node than the first. That one stays the primary of new partitions,
+	// and the client never reaches it.
+	iggyStarts = 8
+)
+
+var errNoStart = errors.New("the cluster has acknowledged no message")
+
+func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (iggyResult, error) {
+	for start := 1; ; start++ {
+		result, err := r.runOnNewCluster(ctx, c, nodes, l)
+		if !errors.Is(err, errNoStart) || c.name != columnIggy || start == iggyStarts {
+			return result, err
+		}
+		fmt.Fprintf(os.Stderr, "%s: %v; starting another one\n", c.name, errNoStart)
+	}
+}
+
+// runOnNewCluster subtracts the CPU time of a run with hardly any messages, which is that of the logins and the creation of the topics.
+func (r *iggyRun) runOnNewCluster(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (result iggyResult, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout+r.duration)
+	defer cancel()
+	dir, err := os.MkdirTemp(r.dir, "turn-")
+	if err != nil {
+		return result, err
+	}
+	defer syscall.Sync()
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	s, err := c.configure(ctx, dir, nodes)
+	if err != nil {
+		return result, err
+	}
+	defer s.stop(r.profiles != "")
+	empty := iggyLoad{batch: 1, size: 1, producers: l.producers, batches: 10, rate: 200 * l.producers} // a shorter run crashes the client
+	runEmpty := func(ctx context.Context) error {
+		_, err := runIggyBench(ctx, r.client, dir, s.addresses[0], empty)
+		return err
+	}
+	starting, started := context.WithTimeout(ctx, startLimit)
+	defer started()
+	err = s.launch(starting, func() error { return runEmpty(starting) })
+	if err != nil {
+		return result, fmt.Errorf("%w: %w", errNoStart, err)
+	}
+	ready := s.cpu()
+	err = runEmpty(ctx)
+	if err != nil {
+		return result, err
+	}
+	setup := s.cpu() - ready
+	err = touchMemory(nodes * (heapBytes + l.messages()*(l.size+storedOverhead)))
+	if err != nil {
+		return result, err
+	}
+	began := s.cpu()
+	result, err = runIggyBench(ctx, r.client, dir, s.addresses[0], l)
+	result.CPU = each(s.cpu()-began-setup, l.messages())
+	return result, err
+}
+
+const (
+	heapBytes      = 200 << 20 // what a node allocates under load, roughly
+	storedOverhead = 64        // per message, roughly
+)
