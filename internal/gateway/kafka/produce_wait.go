@@ -58,7 +58,7 @@ func (b *producedBatch) deadline() time.Time {
 		order := call.c.produceOrder.lock()
 		defer call.c.produceOrder.unlock()
 		order.noteTopic(b.plain.topic)
-		return time.Now().Add(order.silentWait(call.timeout))
+		return time.Now().Add(order.silentWait(maxSpaceWait + call.timeout)) // it may first wait for space
 	}
 	age := call.started.Sub(call.sent)
 	return call.started.Add(min(max(call.timeout, minQueueWait), ageLimit(call.timeout)-age))

@@ -77,7 +77,7 @@ func (e *progressExporter) exportTopic(ctx context.Context, group string, descri
 		if q.Settings.AllowDelays {
 			bytes = &e.bytesWithDelays
 		}
-		if _, err := e.access.Catalog.DeadLetterTarget(q, t, false); err == nil {
+		if _, err := e.access.Catalog.DeadLetterTarget(q, t, e.admin.MatchesGroups()); err == nil {
 			described.UnknownTags.Set(queue.DeadLettersTag, nil)
 		}
 	}

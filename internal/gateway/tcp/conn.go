@@ -90,7 +90,7 @@ type conn struct {
 	share   gateway.BodyShare // of the body being read
 	backlog gateway.Backlog
 	age     time.Duration // of the frame being handled
-	touched int64         // when that frame had been read; see Gateway.now
+	touched int64         // when that frame had been read and admitted; see Gateway.now
 
 	corked    bool // replies wait for Handle to return
 	dismissed bool // nothing is served any more
@@ -426,8 +426,9 @@ func (c *conn) next() error {
 			return err
 		}
 	}
-	c.touch()
+	c.readUntil.Store(0)
 	err = c.admit(int(size))
+	c.touch() // only now, or a wait for memory would use up the request's deadline
 	c.g.cfg.Limits.Bodies.Release(&c.share) // it counts as work now
 	if err != nil {
 		body.Release()

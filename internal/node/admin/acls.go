@@ -62,6 +62,9 @@ func pageACLs(_ context.Context, a *broker.Access, q *wire.ListACLs) (wire.Reply
 	return reply, err
 }
 
+// MatchesGroups returns [Config.MatchesGroups].
+func (s *Service) MatchesGroups() bool { return s.cfg.MatchesGroups }
+
 var errNoGroupsClaim = errors.New("ACLs of groups match nobody until a trusted issuer names a claim: " +
 	"set groups_claim in http.jwt.trusted_issuers on every node")
 

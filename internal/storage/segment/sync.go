@@ -18,6 +18,7 @@ import (
 // the disk, and the system may have dropped the pages that it could not write,
 // so that a second flush would succeed without them.
 func (l *Log) fail(err error) error {
+	l.o.Writeback.noteFailure()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	attempted := !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE)

@@ -3,6 +3,7 @@ package segment
 import (
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
@@ -32,7 +33,8 @@ const (
 type Writeback struct {
 	wake     chan struct{} // capacity 1
 	inFlight dirtyRange    // begins with the chunk that was started last. Owned by Run
-	failedAt time.Time     // of the last write error. Owned by Run
+
+	failedAt atomic.Pointer[time.Time] // of the last write error, or nil
 
 	mu    sync.Mutex
 	queue []*dirtyRange // in the order of their turns
@@ -123,13 +125,21 @@ func (b *Writeback) write(r dirtyRange) {
 	}
 }
 
+// noteFailure pauses evictions. Logs call it too, since the kernel hides from the pacer an error that a flush has reported. b may be nil.
+func (b *Writeback) noteFailure() {
+	if b != nil {
+		b.failedAt.Store(new(time.Now()))
+	}
+}
+
 // finish waits for the chunk in flight, and evicts it if its range asks for that.
 func (b *Writeback) finish(f vfs.File, off, n int64) error {
 	err := f.AwaitWriteback(off, n)
 	if err != nil {
-		b.failedAt = time.Now()
+		b.noteFailure()
 	}
-	if !b.inFlight.evict || time.Since(b.failedAt) < evictionPause {
+	failedAt := b.failedAt.Load()
+	if !b.inFlight.evict || failedAt != nil && time.Since(*failedAt) < evictionPause {
 		return err
 	}
 	start := off &^ (vfs.MaxFolio - 1)

@@ -108,5 +108,12 @@ func TestOnlyUnreadStandbyLogsLeaveThePageCache(t *testing.T) {
 		time.Sleep(evictionPause) // virtual
 		expect("long after it", true, true)
 		expect("a new leader", false, false)
+
+		other, _, err := List(fs, testDir+"2").Open(o, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = other.fail(syscall.EIO)
+		expect("after a failed flush", true, false)
 	})
 }
