@@ -428,7 +428,7 @@ func (c *conn) next() error {
 	}
 	c.readUntil.Store(0)
 	err = c.admit(int(size))
-	c.touch() // only now, or a wait for memory would use up the request's deadline
+	c.touch()                               // only now, or a wait for memory would use up the request's deadline
 	c.g.cfg.Limits.Bodies.Release(&c.share) // it counts as work now
 	if err != nil {
 		body.Release()
