@@ -40,7 +40,8 @@ func runIggyBench(ctx context.Context, program, dir, address string, l iggyLoad)
 	if l.rate > 0 {
 		args = append(args, "-r", fmt.Sprint(l.rate*l.size, "B"))
 	}
-	args = append(args, "pinned-producer", "-p", strconv.Itoa(l.producers), "tcp", "--server-address", address, "--nodelay", "output", "-o", out)
+	args = append(args, "pinned-producer", "-p", strconv.Itoa(l.producers))
+	args = append(args, "tcp", "--server-address", address, "--nodelay", "output", "-o", out)
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = dir
 	text, err := cmd.CombinedOutput()
