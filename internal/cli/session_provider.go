@@ -93,7 +93,8 @@ func (inv *invocation) logInAtProvider(provider oauthtoken.PublicClient) error {
 		return fmt.Errorf("log in at %s: %w", provider.Issuer, err)
 	}
 	plan.Provider = providerlogin.New(store, provider, plan.Cluster(), grant)
-	if _, err = inv.dial(plan); err == nil {
+	_, err = inv.dial(plan)
+	if err == nil {
 		err = plan.Provider.Save(inv.ctx, grant.RefreshToken)
 	}
 	if err != nil {

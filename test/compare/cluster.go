@@ -51,6 +51,18 @@ func freeAddresses(ctx context.Context, purposes, nodes int) ([][]string, error)
 
 func portOf(address string) string { return address[strings.LastIndexByte(address, ':')+1:] }
 
+// clusterSettings lists the nodes for Whippet or Iggy, with the ports of each. A single node needs no list.
+func clusterSettings(nodes int, ports func(node int) string) string {
+	if nodes == 1 {
+		return ""
+	}
+	text := "cluster.enabled = true\ncluster.nodes = [\n"
+	for i := range nodes {
+		text += fmt.Sprintf(`{ name = "n%d", ip = "127.0.0.1", replica_id = %[1]d, ports = { %s } },`+"\n", i, ports(i))
+	}
+	return text + "]\n"
+}
+
 // newWhippetCluster configures nodes with default settings, plus the given lines. If profiles names a directory, each node writes a CPU
 // profile there.
 func newWhippetCluster(ctx context.Context, program, dir, profiles string, nodes int, settings ...string) (*cluster, error) {
@@ -72,15 +84,10 @@ kafka.address = %q
 tcp.address = %q
 http.address = %q
 `, brokers[0], clients[0], web[0]) + strings.Join(settings, "")
-	if nodes > 1 {
-		config += "cluster.enabled = true\ncluster.nodes = [\n"
-		for i := range nodes {
-			ports := fmt.Sprintf("kafka = %s, tcp = %s, tcp_replica = %s, http = %s",
-				portOf(brokers[i]), portOf(clients[i]), portOf(peers[i]), portOf(web[i]))
-			config += fmt.Sprintf(`{ name = "n%d", ip = "127.0.0.1", replica_id = %[1]d, ports = { %s } },`+"\n", i, ports)
-		}
-		config += "]\n"
-	}
+	config += clusterSettings(nodes, func(i int) string {
+		return fmt.Sprintf("kafka = %s, tcp = %s, tcp_replica = %s, http = %s",
+			portOf(brokers[i]), portOf(clients[i]), portOf(peers[i]), portOf(web[i]))
+	})
 	file := filepath.Join(dir, "whippet.toml")
 	command := func(node int) *exec.Cmd {
 		id := strconv.Itoa(node)

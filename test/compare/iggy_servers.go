@@ -17,14 +17,9 @@ func newIggyServers(ctx context.Context, program, dir string, nodes int) (*serve
 	}
 	clients, peers := free[0], free[1]
 	config := "http.enabled = false\nquic.enabled = false\nwebsocket.enabled = false\n"
-	if nodes > 1 {
-		config += "cluster.enabled = true\ncluster.nodes = [\n"
-		for i := range nodes {
-			ports := fmt.Sprintf("tcp = %s, tcp_replica = %s", portOf(clients[i]), portOf(peers[i]))
-			config += fmt.Sprintf(`{ name = "n%d", ip = "127.0.0.1", replica_id = %[1]d, ports = { %s } },`+"\n", i, ports)
-		}
-		config += "]\n"
-	}
+	config += clusterSettings(nodes, func(i int) string {
+		return fmt.Sprintf("tcp = %s, tcp_replica = %s", portOf(clients[i]), portOf(peers[i]))
+	})
 	file := filepath.Join(dir, "iggy.toml")
 	command := func(node int) *exec.Cmd {
 		id := strconv.Itoa(node)

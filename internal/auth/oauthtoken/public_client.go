@@ -119,19 +119,12 @@ func (c *PublicClient) Revoke(ctx context.Context, refreshToken string) error {
 	if c.RevocationURL == "" {
 		return errors.ErrUnsupported
 	}
-	form := url.Values{"client_id": {c.ClientID}, "token": {refreshToken}, "token_type_hint": {"refresh_token"}}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.RevocationURL, strings.NewReader(form.Encode()))
+	status, err := RequestRevocation(ctx, newHTTPClient(), c.RevocationURL, c.config(), refreshToken)
 	if err != nil {
 		return explain(ctx, err, refreshToken)
 	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	response, err := newHTTPClient().Do(request)
-	if err != nil {
-		return explain(ctx, err, refreshToken)
-	}
-	_ = response.Body.Close() // only the status matters
-	if response.StatusCode/100 != 2 {
-		return statusError(response.StatusCode)
+	if status/100 != 2 {
+		return statusError(status)
 	}
 	return nil
 }

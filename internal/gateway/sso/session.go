@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net/http"
 	"net/url"
-	"strings"
 
 	"golang.org/x/oauth2"
+
+	"github.com/whippetmq/whippet/internal/auth/oauthtoken"
 )
 
 // maxHintBytes keeps the logout address within what servers accept. An ID token with many groups is longer.
@@ -101,40 +101,14 @@ func (p *Provider) tryToRevoke(ctx context.Context, m *metadata, s session) (rev
 		return false
 	}
 	defer release()
-	err := p.revoke(ctx, m, s.RefreshToken)
+	status, err := oauthtoken.RequestRevocation(ctx, p.client, m.RevocationURL, &m.oauth, s.RefreshToken)
+	if err == nil && status/100 != 2 {
+		err = fmt.Errorf("the revocation endpoint responded with status %d", status)
+	}
 	if err != nil {
 		p.logOutage(err)
 	}
 	return err == nil
-}
-
-// revoke makes the request of RFC 7009, which the libraries lack.
-func (p *Provider) revoke(ctx context.Context, m *metadata, refreshToken string) error {
-	form := url.Values{"token": {refreshToken}, "token_type_hint": {"refresh_token"}}
-	inHeader := m.oauth.Endpoint.AuthStyle == oauth2.AuthStyleInHeader
-	if !inHeader {
-		form.Set("client_id", p.entry.ClientID)
-	}
-	if !inHeader && p.entry.ClientSecret != "" {
-		form.Set("client_secret", p.entry.ClientSecret)
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, m.RevocationURL, strings.NewReader(form.Encode()))
-	if err != nil {
-		return err
-	}
-	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	if inHeader {
-		request.SetBasicAuth(url.QueryEscape(p.entry.ClientID), url.QueryEscape(p.entry.ClientSecret))
-	}
-	response, err := p.client.Do(request)
-	if err != nil {
-		return err
-	}
-	_ = response.Body.Close() // only the status matters
-	if response.StatusCode/100 != 2 {
-		return fmt.Errorf("the revocation endpoint responded with status %d", response.StatusCode)
-	}
-	return nil
 }
 
 func (p *Provider) logoutURL(m *metadata, hint string) string {

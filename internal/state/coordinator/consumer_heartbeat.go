@@ -159,7 +159,8 @@ func (c *consumerGroup) heartbeat(who Caller, h *ConsumerHeartbeat, reply func(C
 	if m.Away || h.Generation != m.Epoch && !missedReply {
 		return ErrFencedEpoch
 	}
-	if _, err = c.admit(m, h.update(*m.ConsumerMember, who)); err == nil {
+	_, err = c.admit(m, h.update(*m.ConsumerMember, who))
+	if err == nil {
 		c.answerHeartbeat(m, h, reply)
 	}
 	return err
