@@ -31,7 +31,9 @@ func newIggyServers(ctx context.Context, program, dir string, nodes int) (*serve
 		cmd.Env = append(os.Environ(), "IGGY_CONFIG_PATH="+file, "IGGY_SYSTEM_PATH="+filepath.Join(dir, id), "IGGY_TCP_ADDRESS="+clients[node])
 		return cmd
 	}
-	return &servers{name: "Iggy", dir: dir, addresses: clients, command: command}, os.WriteFile(file, []byte(config), 0o600)
+	// A node dials the later ones, and retries only after five seconds, by when they have elected another primary.
+	s := &servers{name: "Iggy", dir: dir, addresses: clients, command: command, peers: peers}
+	return s, os.WriteFile(file, []byte(config), 0o600)
 }
 
 // newNativeServers configures Whippet's nodes, and returns them with the addresses for Iggy's protocol.

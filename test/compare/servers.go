@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -18,6 +20,9 @@ type servers struct {
 	addresses []string // for clients, by node
 	command   func(node int) *exec.Cmd
 	processes []*process // nil for a node that is down
+
+	// peers, if set, are the addresses that nodes dial, by node. Each node then starts only once all later ones listen.
+	peers []string
 }
 
 func (s *servers) logFile(node int) string { return filepath.Join(s.dir, fmt.Sprintf("%d.log", node)) }
@@ -27,11 +32,13 @@ func (s *servers) launch(ctx context.Context, ready func() error) (err error) {
 	if s.processes == nil {
 		s.processes = make([]*process, len(s.addresses))
 	}
-	for i, p := range s.processes {
-		if p == nil {
-			if s.processes[i], err = launch(s.command(i), s.logFile(i)); err != nil {
-				return err
-			}
+	for i, p := range slices.Backward(s.processes) {
+		if p != nil {
+			continue
+		}
+		err = s.launchNode(ctx, i)
+		if err != nil {
+			return err
 		}
 	}
 	if err := retry(ctx, ready); err != nil {
@@ -39,6 +46,20 @@ func (s *servers) launch(ctx context.Context, ready func() error) (err error) {
 		return fmt.Errorf("start: %w\n%s", err, log[max(0, len(log)-2000):])
 	}
 	return nil
+}
+
+func (s *servers) launchNode(ctx context.Context, node int) (err error) {
+	s.processes[node], err = launch(s.command(node), s.logFile(node))
+	if err != nil || s.peers == nil || node == 0 {
+		return err
+	}
+	return retry(ctx, func() error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", s.peers[node])
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
 }
 
 // stop ends the nodes. A graceful shutdown takes longer, and is needed only for profiles.
