@@ -3,34 +3,17 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"syscall"
 	"time"
 )
 
-const (
-	// startLimit is how long a new cluster may take to acknowledge its first messages.
-	startLimit = 6 * time.Second
-	// iggyStarts allows for the clusters of Iggy that elect another node than the first. That one stays the primary of new partitions,
-	// and the client never reaches it.
-	iggyStarts = 8
-)
+// startLimit is how long a new cluster may take to acknowledge its first messages.
+const startLimit = 6 * time.Second
 
-var errNoStart = errors.New("the cluster has acknowledged no message")
-
-func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (iggyResult, error) {
-	for start := 1; ; start++ {
-		result, err := r.runOnNewCluster(ctx, c, nodes, l)
-		if !errors.Is(err, errNoStart) || c.name != columnIggy || start == iggyStarts {
-			return result, err
-		}
-		fmt.Fprintf(os.Stderr, "%s: %v; starting another one\n", c.name, errNoStart)
-	}
-}
-
-// runOnNewCluster subtracts the CPU time of a run with hardly any messages, which is that of the logins and the creation of the topics.
-func (r *iggyRun) runOnNewCluster(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (result iggyResult, err error) {
+// takeTurn runs a load on a new cluster. It subtracts the CPU time of a run with hardly any messages, which is that of the logins and the
+// creation of the topics.
+func (r *iggyRun) takeTurn(ctx context.Context, c iggyContestant, nodes int, l iggyLoad) (result iggyResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.timeout+r.duration)
 	defer cancel()
 	dir, err := os.MkdirTemp(r.dir, "turn-")
@@ -53,7 +36,7 @@ func (r *iggyRun) runOnNewCluster(ctx context.Context, c iggyContestant, nodes i
 	defer started()
 	err = s.launch(starting, func() error { return runEmpty(starting) })
 	if err != nil {
-		return result, fmt.Errorf("%w: %w", errNoStart, err)
+		return result, err
 	}
 	ready := s.cpu()
 	err = runEmpty(ctx)
