@@ -122,7 +122,7 @@ func TestKafkaGuideParses(t *testing.T) {
 	t.Chdir(g.save(t))
 	var listeners []string
 	for id := range 3 {
-		c, report, err := config.Load(config.Options{File: "cluster.toml", ReplicaID: &id, Environ: []string{}})
+		c, report, err := config.Load(config.Options{File: "whippet.toml", ReplicaID: &id, Environ: []string{}})
 		if err != nil {
 			t.Fatal(err)
 		}
