@@ -102,7 +102,9 @@ func TestConceptsPage(t *testing.T) { startWalkthrough(t, "concepts.md").run() }
 func TestTopicsPage(t *testing.T) { startWalkthrough(t, "topics.md").run() }
 
 func TestApplyPage(t *testing.T) {
-	startWalkthrough(t, "apply.md").run("Applied 8 changes.", "The cluster matches the file.")
+	w := startWalkthrough(t, "apply.md")
+	w.run("Would apply 8 changes.", "exit code 1\n", "Applied 8 changes.")
+	w.shell("whippet apply cluster.toml --dry-run", "The cluster matches the file.")
 }
 
 func TestGroupsPage(t *testing.T) {
