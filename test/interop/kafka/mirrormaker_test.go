@@ -16,7 +16,7 @@ import (
 
 // mirrorConfig returns the configuration that the docs show, with the test's addresses.
 func mirrorConfig(t *testing.T, from, to *cluster) string {
-	page, err := os.ReadFile("../../../docs/operations/move-from-kafka.md")
+	page, err := os.ReadFile("../../../docs/internals/mirrormaker.md")
 	check(t, err)
 	block := regexp.MustCompile("(?s)```properties\n(.*?)```").FindSubmatch(page)
 	if block == nil {
