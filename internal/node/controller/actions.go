@@ -145,7 +145,7 @@ func drainShortage(cat *metadata.Catalog, view *View, node uint8, others []uint8
 	var added placement.Load
 	for g := range groups(cat) {
 		if slices.ContainsFunc(g.Target(), leaving) && g.ref.IsPartition() {
-			capacity.Spread(&added, g.factor, others, g.Holders())
+			capacity.Spread(&added, g.factor, others, g.Holders(), g.Target())
 		}
 	}
 	return cat.ExplainShortage(capacity, &added)

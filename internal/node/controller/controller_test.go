@@ -292,6 +292,18 @@ func TestRemovalsThatLoseDataAreRefused(t *testing.T) {
 	}
 }
 
+func TestPlannerSeesTheDestinationOfACanceledMove(t *testing.T) {
+	r := newRig(t, 1).seed()
+	ref := r.topic("a", 1, 1)
+	r.join(1)
+	r.must(StartMove(r.cat(), r.view, ref, "n0", "n1"))
+	r.must(CancelMove(r.cat(), ref))
+	g := placementGroup(r.cat().NodeTable(), r.group(ref), 1)
+	if !slices.Equal(g.Former, []uint8{1}) {
+		t.Errorf("the planner gets %+v", g)
+	}
+}
+
 func TestManualMovesAreNotUndone(t *testing.T) {
 	r := newRig(t, 1).seed()
 	refs := []metadata.GroupRef{r.topic("a", 1, 1), r.topic("b", 1, 1)}

@@ -161,8 +161,8 @@ func (m *Machine) reserveFactor(cmd *Command, t *Topic, p *optionPatch) error {
 	capacity := m.capacity(m.outlook())
 	active := m.current.table.Active()
 	d := new(demand)
-	for i := range t.Partitions {
-		capacity.Spread(&d.replicas, factor, active, t.Partitions[i].Holders())
+	for _, partition := range t.Partitions {
+		capacity.Spread(&d.replicas, factor, active, partition.Holders(), partition.Target())
 	}
 	return m.reserve(cmd, d)
 }
