@@ -2,19 +2,15 @@ package config
 
 import (
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/httpclient"
 )
 
-// ProtectedURL reports whether a URL may carry the secrets of a login: it uses HTTPS, or HTTP on the loopback interface, and has no
-// credentials or fragment.
+// ProtectedURL reports whether a URL may carry the secrets of a login, and has no fragment.
 func ProtectedURL(text string) bool {
-	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || u.User != nil || strings.Contains(text, "#") {
-		return false
-	}
-	return u.Scheme == "https" || u.Scheme == "http" && Node{Host: u.Hostname()}.Loopback()
+	return httpclient.Protected(text) && !strings.Contains(text, "#")
 }
 
 // readLogin reads the settings for people: their groups, and the console's login.

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"strings"
 	"time"
 	"unicode"
@@ -159,12 +157,8 @@ func grantOf(token *oauth2.Token) (Grant, error) {
 
 // checkURL accepts HTTPS, and HTTP to this machine.
 func checkURL(what, text string) error {
-	u, err := url.Parse(text)
-	if err == nil && u.Host != "" && u.User == nil {
-		ip, _ := netip.ParseAddr(u.Hostname()) // a name gives the zero address
-		if u.Scheme == "https" || u.Scheme == "http" && (ip.IsLoopback() || u.Hostname() == "localhost") {
-			return nil
-		}
+	if httpclient.Protected(text) {
+		return nil
 	}
 	return fmt.Errorf("%s %.*q must be an https:// URL; http:// is accepted only for a loopback address", what, maxProviderText, text)
 }
