@@ -7,7 +7,7 @@ import (
 
 // aclFlags are those of kafka-acls.sh. The fields are those of [spec.ACL].
 type aclFlags struct {
-	AllowPrincipals []string `name:"allow-principal" sep:"none" placeholder:"USER" help:"User to allow, as NAME or User:NAME; * is every user, and Group:NAME a group of a token. Repeatable, like hosts and resources."`
+	AllowPrincipals []string `name:"allow-principal" sep:"none" placeholder:"USER" help:"User to allow: NAME, User:NAME, Group:NAME, or * for all. Repeatable."`
 	DenyPrincipals  []string `name:"deny-principal" sep:"none" placeholder:"USER" help:"User or Group:NAME to deny."`
 	AllowHosts      []string `name:"allow-host" placeholder:"IP" help:"Address or CIDR range of the allowed users."`
 	DenyHosts       []string `name:"deny-host" placeholder:"IP" help:"Address or CIDR range of the denied users."`

@@ -17,7 +17,7 @@ import (
 type applyCmd struct {
 	File          string `arg:"" name:"file" help:"TOML file, or - for standard input."`
 	DryRun        bool   `name:"dry-run" help:"Show the plan, and change nothing."`
-	PruneACLs     bool   `name:"prune-acls" help:"Remove the allow ACLs of the file's users that it does not list."`
+	PruneACLs     bool   `name:"prune-acls" help:"Remove the allow ACLs of the file's users and groups that it does not list."`
 	AllowDeletion bool   `name:"allow-deletion" help:"Allow changes that delete records, such as a shorter retention. Without it, a terminal asks and a script fails. With it, nothing is asked."`
 	Yes           bool   `name:"yes" short:"y" help:"Do not ask for confirmation, unless the plan deletes records."`
 }
