@@ -18,5 +18,9 @@ func (s *Server) adviseOnDamage(err error) error {
 	if s.cfg.Cluster.Enabled {
 		remedy = "replace the node as docs/operations/scale.md#replace-a-node describes, which loses the partitions that have no other replica"
 	}
-	return fmt.Errorf("%w: check the disk; if the error lasts, keep a copy of the data directory, and %s", err, remedy)
+	first := "check the disk"
+	if errors.Is(err, syscall.EIO) { // after a failed flush, ext4 fails reads of what it could not write until it is mounted again
+		first = "check the disk, and mount the volume again or reboot"
+	}
+	return fmt.Errorf("%w: %s; if the error lasts, keep a copy of the data directory, and %s", err, first, remedy)
 }

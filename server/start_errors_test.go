@@ -23,6 +23,9 @@ func TestDamagedDataDirectoryNamesItsRemedy(t *testing.T) {
 			if !errors.Is(got, cause) || strings.Contains(got.Error(), remedy) != damaged {
 				t.Errorf("in a cluster: %t: got %q for %q", clustered, got, cause)
 			}
+			if strings.Contains(got.Error(), "mount the volume again") != errors.Is(cause, syscall.EIO) {
+				t.Errorf("only a read error may end with a new mount: got %q", got)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -57,6 +58,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 		s.faultFindings,
 		s.stalledDiskFindings,
 		s.storageFindings,
+		s.unreadableLogFindings,
 		s.tierFindings,
 		s.compactionFindings,
 	} {
@@ -179,6 +181,16 @@ func (s *Service) storageFindings(context.Context) []finding {
 	const problem = "a storage error has stopped %d of its replicas: fix the disk or the limit on open files, " +
 		"and they resume by themselves (%v)"
 	return []finding{{Problem: fmt.Sprintf(problem, count, first)}}
+}
+
+// unreadableLogFindings names the remedy that loses nothing, since an offline partition's own finding recommends a recovery.
+func (s *Service) unreadableLogFindings(context.Context) (found []finding) {
+	const problem = "its log is unreadable (%v): before you recover it, stop the node, and mount the volume again or reboot"
+	failed := s.cfg.Store.UnreadableLogs()
+	for _, id := range slices.Sorted(maps.Keys(failed)) {
+		found = append(found, finding{Group: id, Problem: fmt.Sprintf(problem, failed[id])})
+	}
+	return found
 }
 
 // coordinatorFindings reports the coordinators that have stopped on this node, and that no other replica can restore.

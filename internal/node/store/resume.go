@@ -74,6 +74,19 @@ func (s *Store) StorageFaults() (count int, first error) {
 	return count, first
 }
 
+// UnreadableLogs returns the errors of the partitions that have not started because a read of their logs has failed, by group.
+func (s *Store) UnreadableLogs() map[group.ID]error {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	found := map[group.ID]error{}
+	for _, part := range s.parts {
+		if part.Failed() && errors.Is(part.err, syscall.EIO) && part.storageFault() == nil {
+			found[part.id] = part.err
+		}
+	}
+	return found
+}
+
 // pastFaults is a result of StorageFaults.
 type pastFaults struct {
 	count int
@@ -132,14 +145,15 @@ type faultWatch struct {
 // observe takes the outcome of a probe and the error of the metadata, and returns a reason to restart the node, or nil.
 func (w *faultWatch) observe(now time.Time, limit time.Duration, probe, metadata error) error {
 	switch {
-	case probe == nil:
+	case diskWorks(probe):
 		w.diskSince = time.Time{}
 	case w.diskSince.IsZero():
 		w.diskSince = now
 	}
 	if metadata != nil {
 		// If its log can be opened but not written, it runs for a moment after each attempt. That is still the same fault.
-		if now.Sub(w.metadata) > restartDelay {
+		// Time on a full disk does not count: no start would succeed, and only this process knows what a failed flush has left in doubt.
+		if now.Sub(w.metadata) > restartDelay || vfs.IsDiskFull(probe) {
 			w.metadataSince = now
 		}
 		w.metadata = now
@@ -147,7 +161,7 @@ func (w *faultWatch) observe(now time.Time, limit time.Duration, probe, metadata
 	switch {
 	case metadata != nil && (!replica.IsStorageError(metadata) || now.Sub(w.metadataSince) >= limit):
 		return metadata
-	case probe != nil && now.Sub(w.diskSince) >= limit:
+	case !diskWorks(probe) && now.Sub(w.diskSince) >= limit:
 		return fmt.Errorf("the data directory has been unusable for %v: %w", limit, probe)
 	}
 	return nil
@@ -188,23 +202,22 @@ func (s *Store) checkFaults(watch *faultWatch) (faulty bool) {
 		close(s.failed)
 	}
 	// Until then a fenced partition still serves the records that it can read.
-	if faulty && probe == nil {
+	if faulty && diskWorks(probe) {
 		s.resumeInterrupted()
 	}
 	return faulty
 }
 
-// probeDisk writes and flushes a block. A full disk passes: it is freed by running replicas, and not by a restart.
+// diskWorks judges the outcome of a probe. A full disk passes: it is freed by running replicas, and not by a restart.
+func diskWorks(probe error) bool { return probe == nil || vfs.IsDiskFull(probe) }
+
+// probeDisk writes and flushes a block.
 func (s *Store) probeDisk() error {
 	err := s.checkVolume()
 	if err != nil {
 		return err
 	}
-	err = nodedir.Probe(s.cfg.FS, s.cfg.Dir)
-	if vfs.IsDiskFull(err) {
-		return nil
-	}
-	return err
+	return nodedir.Probe(s.cfg.FS, s.cfg.Dir)
 }
 
 // checkVolume fails if the data directory is not the one that the node has started on. Only a start can tell what that has lost:

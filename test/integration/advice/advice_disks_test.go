@@ -15,6 +15,8 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
+	"github.com/whippetmq/whippet/internal/storage/record"
+	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -30,6 +32,16 @@ func diskAdvice() []adviceCase {
 				o.section("#storage-errors", logged, "Fix the disk").inspect("cluster health", "input/output error")
 				o.expectLog(logged, "input/output error")
 				o.machines.repairDisk(3)
+			},
+		}},
+		{diagnosis.NodeProblem, "its log is unreadable", 1, restartWithUnreadableLog, remedies{
+			"mount the volume again or reboot": func(o *operator) {
+				o.section("#storage-errors", "Stop the node, and mount the volume again or reboot")
+				o.Stop(1)
+				o.machines.repairDisk(1)
+				o.Disks[1] = o.Disks[1].RemountClone(1)
+				o.restart(1)
+				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,1,2,")
 			},
 		}},
 		{diagnosis.NodeProblem, "the disk hangs", 3, func(o *operator) {
@@ -110,6 +122,26 @@ func (o *operator) failOperations(node int, kind vfs.OpKind, dir string) {
 		}
 		return nil
 	})
+}
+
+// restartWithUnreadableLog fails the reads of a log, as ext4 does after a failed flush.
+func restartWithUnreadableLog(o *operator) {
+	o.createOrders("")
+	for key := range 3 {
+		o.Must(o.sendKeyed(key))
+	}
+	o.Stop(1) // flushes them
+	o.restart(1)
+	o.Must(o.sendKeyed(3))
+	file := o.segmentsOfOrders(1)[0]
+	o.Kill(1)
+	o.machines.breakDisk(1, func(op vfs.Op) error {
+		if op.Kind == vfs.OpRead && op.Name == file && op.Off+int64(op.Len) > record.SegmentHeaderSize {
+			return syscall.EIO
+		}
+		return nil
+	})
+	o.Start(1, fleet.Standalone, fleet.WithKafka)
 }
 
 func failWritesOfThird(o *operator) {
