@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/node/mirror/source"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -58,7 +59,8 @@ func (inv inventory) blockersOf(t *metadata.Topic) (blockers []blocker) {
 	case !t.ReadOnly():
 		return nil
 	case t.Mirror.State == wire.MirrorStopped:
-		return []blocker{{topic: name, reason: "it is stopped: " + t.Mirror.Reason + "; resume it, fail it over, or " + copyAgain}}
+		reason := fmt.Sprintf("it is stopped: %s. %s", t.Mirror.Reason, diagnosis.StoppedMirrorAdvice(inv.mirror, t))
+		return []blocker{{topic: name, reason: strings.TrimSuffix(reason, ".")}}
 	case inv.mirror.Paused:
 		return []blocker{{topic: name, reason: "the mirror is paused"}}
 	}

@@ -46,7 +46,7 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", advise("Run %s.", command("mirror resume %s", m.Name))))
 		} else if m != nil && t.Mirror.State == wire.MirrorStopped {
 			found = append(found, mirrorFinding(m, t, time.UnixMicro(int64(t.Mirror.Synced)),
-				fmt.Sprintf("has stopped copying %s: %s.", t.Kafka.Name, t.Mirror.Reason), stoppedMirrorAdvice(m, t)))
+				fmt.Sprintf("has stopped copying %s: %s.", t.Kafka.Name, t.Mirror.Reason), StoppedMirrorAdvice(m, t)))
 		}
 	}
 	if len(pairs) > 0 {
@@ -60,8 +60,8 @@ func raiseFactors(from int) Step {
 		command("topic alter-config --from-factor %d --replication-factor 3", from))
 }
 
-// stoppedMirrorAdvice depends on the words of the reason, because the metadata stores it only as text.
-func stoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) Step {
+// StoppedMirrorAdvice returns the remedy for a stopped topic. It depends on the words of the reason, which the metadata stores only as text.
+func StoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) Step {
 	const manual = " See docs/operations/move-from-kafka.md#when-a-mirror-stops."
 	keep := advise("To keep this copy and make it writable, run %s.", command("mirror failover %s %s", m.Name, t.Kafka.Name))
 	copyAgain := advise("To copy it again, run %s: its groups' offsets and the records that the source no longer has do not return.",
