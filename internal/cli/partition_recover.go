@@ -141,7 +141,7 @@ func (c *partitionRecoverCmd) show(inv *invocation, plan *wire.PartitionRecovery
 	}
 	inv.out.Line("Lost: %s", c.losses(chosen))
 	if !c.isCoordinator() {
-		inv.out.Line(inv.out.Terms("New messages start at offset %d"), plan.ResumeAt)
+		inv.out.Line(inv.out.Terms("New messages start at or after offset %d"), plan.ResumeAt)
 	}
 	for _, warning := range plan.Warnings {
 		inv.warn("%s", warning)
