@@ -1,6 +1,9 @@
 package partition
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // A count of messages is a difference of offsets. The gaps that would distort it most are remembered, and subtracted.
 const (
@@ -54,19 +57,35 @@ func (p *Replica) setGaps(t *gapTable) {
 	}
 }
 
+// wideGapsWithin yields the parts of the wide gaps that lie in a range. It may be called from any goroutine.
+func (p *Replica) wideGapsWithin(first, next uint64) iter.Seq[offsetRange] {
+	return func(yield func(offsetRange) bool) {
+		g := p.gaps.Load()
+		if g == nil {
+			return
+		}
+		for _, r := range g.applied.Load().wideGaps() {
+			part := offsetRange{from: max(r.from, first), to: min(r.to, next)}
+			if part.from < part.to && !yield(part) {
+				return
+			}
+		}
+	}
+}
+
+// GapOffsets returns how many offsets of a range belong to wide gaps. It may be called from any goroutine.
+func (p *Replica) GapOffsets(first, next uint64) (count uint64) {
+	for r := range p.wideGapsWithin(first, next) {
+		count += r.to - r.from
+	}
+	return count
+}
+
 // skippedBetween returns how many offsets of a range are known to belong to gaps. It may be called from any goroutine.
 func (p *Replica) skippedBetween(generation, first, next uint64) uint64 {
 	skipped := p.cfg.Unused.between(generation, first, next)
-	g := p.gaps.Load()
-	if g == nil {
-		return skipped
-	}
-	for _, r := range g.applied.Load().wideGaps() {
-		from := max(r.from, first)
-		to := min(r.to, next)
-		if from < to {
-			skipped += to - from - p.cfg.Unused.between(generation, from, to)
-		}
+	for r := range p.wideGapsWithin(first, next) {
+		skipped += r.to - r.from - p.cfg.Unused.between(generation, r.from, r.to)
 	}
 	return skipped
 }

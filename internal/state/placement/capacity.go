@@ -41,7 +41,9 @@ func (c *Capacity) Overflow(added *Load) (node uint8, found bool) {
 // Spread adds the replicas that a group lacks for its factor to added, on the candidates with the most spare capacity. It estimates whether
 // [Plan] will find destinations. A holder that is not in the group's target can keep its replica, unless it is above its limit.
 func (c *Capacity) Spread(added *Load, factor int, candidates, holders, target []uint8) {
-	keeps := func(id uint8) bool { return slices.Contains(target, id) || slices.Contains(holders, id) && c.spare(id) >= 0 }
+	keeps := func(id uint8) bool {
+		return slices.Contains(target, id) || slices.Contains(holders, id) && c.spare(id) >= 0
+	}
 	free := without(candidates, keeps)
 	n := factor - (len(candidates) - len(free))
 	if n <= 0 {

@@ -48,6 +48,8 @@ func (c *Counters) Add(o Counters) {
 // clock. Call Advance before each operation.
 type Dispatcher struct {
 	Counters Counters
+	// Skipped, if set, counts the offsets of a span that the log has skipped after a loss. They are no part of the backlog.
+	Skipped func(Span) uint64
 
 	window
 	scheduler
@@ -239,7 +241,11 @@ func (d *Dispatcher) Status() Status {
 	start := min(d.ranges[0].From, d.timetable.start())
 	backlog := d.timetable.size
 	for s := range d.ranges.within(Span{0, d.end}) {
-		backlog += s.Len() - d.timetable.count(s)
+		unscheduled := s.Len() - d.timetable.count(s)
+		if d.Skipped != nil {
+			unscheduled -= min(unscheduled, d.Skipped(s))
+		}
+		backlog += unscheduled
 	}
 	_, scheduled := d.pending()
 	return Status{

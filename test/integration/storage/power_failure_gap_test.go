@@ -416,6 +416,11 @@ func TestReadersCrossTheGapOfAPowerFailure(t *testing.T) {
 
 		m.Must(source.CreateQueue(ctx, "kafka", "t", "q", client.QueueConfig{Configs: map[string]string{wire.QueueStart: "earliest"}}))
 		queue := source.Queue("kafka", "t", "q")
+		status, err := source.QueueStatus(ctx, "kafka", "t", "q")
+		m.Must(err)
+		if status.Partitions[0].Backlog != 2 {
+			t.Errorf("the queue has a backlog of %d", status.Partitions[0].Backlog)
+		}
 		for range 3 {
 			jobs, err := queue.Receive(ctx, 1, time.Second)
 			m.Must(err)
