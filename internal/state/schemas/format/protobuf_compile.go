@@ -98,7 +98,7 @@ func (l *importLoader) compileFile(ctx context.Context, source Source) (*Protobu
 	if err != nil {
 		return nil, err
 	}
-	file.scope = &protobufScope{index: l.symbols, visible: map[*ProtobufFile]int{}}
+	file.scope = &protobufScope{index: l.symbols, visible: map[*ProtobufFile]int{}, packages: map[protoreflect.FullName]bool{}}
 	for _, imported := range file.imports {
 		file.scope.add(imported.file)
 	}

@@ -161,7 +161,7 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 	}
 	for _, f := range extensions {
 		if p.includes(c, "extend") {
-			p.block("extend "+p.typeName(f, f.ContainingMessage()), func() { p.printField(f) })
+			p.block("extend "+p.messageName(f, f.ContainingMessage()), func() { p.printField(f) })
 		}
 	}
 }
@@ -289,6 +289,14 @@ func (p *protobufPrinter) typeName(user, t protoreflect.Descriptor) string {
 	return "." + string(t.FullName())
 }
 
+// messageName is like typeName for the message that a field extends or a method uses, which a field or a method can shadow.
+func (p *protobufPrinter) messageName(user, m protoreflect.Descriptor) string {
+	if !p.canonical() && p.file.scope.isShadowed(user.FullName().Parent(), string(m.Name()), m.FullName()) {
+		return "." + string(m.FullName())
+	}
+	return p.typeName(user, m)
+}
+
 func (p *protobufPrinter) printEnum(enum protoreflect.EnumDescriptor) {
 	values := slices.Collect(all(enum.Values()))
 	if p.canonical() {
@@ -314,8 +322,8 @@ func (p *protobufPrinter) printService(service protoreflect.ServiceDescriptor) {
 	p.block("service "+string(service.Name()), func() {
 		p.printOptions(service)
 		for m := range all(service.Methods()) {
-			input := stream[m.IsStreamingClient()] + p.typeName(m, m.Input())
-			output := stream[m.IsStreamingServer()] + p.typeName(m, m.Output())
+			input := stream[m.IsStreamingClient()] + p.messageName(m, m.Input())
+			output := stream[m.IsStreamingServer()] + p.messageName(m, m.Output())
 			p.block(fmt.Sprintf("rpc %s(%s) returns (%s)", m.Name(), input, output), func() { p.printOptions(m) })
 		}
 	})

@@ -76,7 +76,12 @@ func (p *protobufPrinter) options(d protoreflect.Descriptor, set proto.Message) 
 func (p *protobufPrinter) extensionName(user protoreflect.Descriptor, extension protoreflect.FieldDescriptor) string {
 	name := string(extension.FullName())
 	first, _, _ := strings.Cut(name, ".")
+	within := user.FullName()
+	if extension.ContainingMessage().Name() == "MessageOptions" { // the message's own members do not count
+		within = within.Parent()
+	}
 	if !p.canonical() && (strings.Contains(string(user.FullName())+".", "."+first+".") ||
+		p.file.scope.isShadowed(within, name, extension.FullName()) ||
 		p.file.scope.resolve(user.FullName(), name, isExtension) != extension.FullName()) {
 		return "." + name
 	}

@@ -55,6 +55,8 @@ type protobufScope struct {
 	own     map[protoreflect.FullName]symbolKind
 	index   symbolIndex
 	visible map[*ProtobufFile]int // the imports and their public imports, numbered in that order
+	// packages has those of the visible files, and their parents.
+	packages map[protoreflect.FullName]bool
 }
 
 func (s *protobufScope) add(file *ProtobufFile) {
@@ -63,6 +65,9 @@ func (s *protobufScope) add(file *ProtobufFile) {
 		return
 	}
 	s.visible[file] = len(s.visible)
+	for name := file.Package(); name != "" && !s.packages[name]; name = name.Parent() {
+		s.packages[name] = true
+	}
 	for _, imported := range file.imports {
 		if imported.public {
 			s.add(imported.file)
@@ -103,6 +108,20 @@ func (s *protobufScope) kindOf(name protoreflect.FullName) symbolKind {
 func isType(kind symbolKind) bool      { return kind == messageSymbol || kind == enumSymbol }
 func isMessage(kind symbolKind) bool   { return kind == messageSymbol }
 func isExtension(kind symbolKind) bool { return kind == extensionSymbol }
+
+// isShadowed reports whether protoc would stop at another declaration before it finds the target of a name. Only in the type of a field
+// does it skip declarations of the wrong kind, as [protobufScope.resolve] always does.
+func (s *protobufScope) isShadowed(within protoreflect.FullName, name string, target protoreflect.FullName) bool {
+	first, _, qualified := strings.Cut(name, ".")
+	for ; within != "" && within.Append(protoreflect.Name(name)) != target; within = within.Parent() {
+		nearer := within.Append(protoreflect.Name(first))
+		_, declared := s.own[nearer]
+		if s.packages[nearer] || isType(s.kindOf(nearer)) || !qualified && (declared || s.imported(nearer) != nil) {
+			return true
+		}
+	}
+	return false
+}
 
 // resolve returns the innermost match of a name that is used within a message or package, or "". If protoc finds one, it is the same.
 func (s *protobufScope) resolve(within protoreflect.FullName, name string, wanted func(symbolKind) bool) protoreflect.FullName {
