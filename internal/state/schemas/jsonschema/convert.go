@@ -220,6 +220,7 @@ func convertArray(n *node, k keywords) {
 	}
 	if n.contains != nil {
 		n.minContains, n.maxContains = 1, math.MaxInt
+		n.oldContains = k.draft() < version2020
 	}
 	if n.contains != nil && k.draft() >= version2019 {
 		n.minContains = k.countOr("minContains", n.minContains)

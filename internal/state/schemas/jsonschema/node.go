@@ -70,6 +70,8 @@ type node struct {
 	rest, contains           *node
 	minContains, maxContains int
 	unique                   bool
+	// Before draft 2020-12, the items that match contains stay unevaluated. usesOldContains also covers the subschemas in place.
+	oldContains, usesOldContains bool
 
 	// These remain only if they cannot be expressed as additional and rest.
 	unevaluatedProperties, unevaluatedItems *node
@@ -123,10 +125,15 @@ func (n *node) sign() {
 		text = fmt.Appendf(text, "values %q", n.values.keys)
 	}
 	n.children = n.inPlace()
+	n.usesOldContains = n.oldContains
 	for _, sub := range n.children {
 		if sub != nil { // this tells the alternatives of a union apart at once
 			text = append(text, sub.signature[:]...)
+			n.usesOldContains = n.usesOldContains || sub.usesOldContains
 		}
+	}
+	if n.unevaluatedItems != nil && n.usesOldContains {
+		text = append(text, "old contains"...)
 	}
 	n.children = append(n.children, n.additional, n.propertyNames, n.rest, n.contains, n.unevaluatedProperties, n.unevaluatedItems)
 	n.children = append(n.children, n.prefix...)

@@ -15,6 +15,9 @@ type printer struct {
 	names       map[*node]string // in definitions
 	patterns    map[string]*pattern
 	subschemas  int
+
+	oldContains      []map[string]any // the subschemas whose contains evaluates no items
+	needsOldContains bool             // an unevaluatedItems depends on that
 }
 
 // print returns the subschema for a node. One that contains others is a reference to its definition.
@@ -69,7 +72,30 @@ func (p *printer) keywords(n *node) map[string]any {
 		}
 		schema[key] = members
 	}
+	if n.oldContains {
+		p.oldContains = append(p.oldContains, schema)
+	}
+	p.needsOldContains = p.needsOldContains || n.unevaluatedItems != nil && n.usesOldContains
 	return schema
+}
+
+// hideOldContains negates contains twice, so that its matches stay unevaluated. That obscures its error, so it is done only if needed.
+func (p *printer) hideOldContains() {
+	if !p.needsOldContains {
+		return
+	}
+	for _, schema := range p.oldContains {
+		hidden := map[string]any{}
+		for _, key := range []string{"contains", "minContains", "maxContains"} {
+			if schema[key] != nil {
+				hidden[key] = schema[key]
+				delete(schema, key)
+			}
+		}
+		all, _ := schema["allOf"].([]any)
+		schema["allOf"] = append(all, map[string]any{"not": map[string]any{"not": hidden}})
+		p.subschemas += 3
+	}
 }
 
 // constraints returns the keywords that have no subschemas.

@@ -148,6 +148,19 @@ func TestValidate(t *testing.T) {
 	}
 }
 
+func TestContainsEvaluatesItemsOnlySinceDraft2020(t *testing.T) {
+	for _, contains := range []string{`contains:INT`, `allOf:[{contains:INT,maxContains:1}]`} {
+		older := mustParse(t, `{`+draft2019+contains+`,unevaluatedItems:{maximum:5}}`)
+		newer := mustParse(t, `{`+draft2020+contains+`,unevaluatedItems:{maximum:5}}`)
+		wantError(t, older.Validate([]byte(`[1]`)), "")
+		wantError(t, older.Validate([]byte(`[9]`)), "maximum")
+		wantError(t, newer.Validate([]byte(`[9]`)), "")
+		if older.Validate([]byte(`["a"]`)) == nil || len(Check(older, newer)) == 0 {
+			t.Errorf("%s: draft 2019-09 ignores it, or reads all data of 2020-12", contains)
+		}
+	}
+}
+
 func TestValidationIsBounded(t *testing.T) {
 	s := mustParse(t, `{items:{$ref:"#/$defs/0"},$defs:{60:INT,`+repeat(60, `THIS:{allOf:[{$ref:"#/$defs/NEXT"},{$ref:"#/$defs/NEXT"}]}`)+`}}`)
 	if err := s.Validate([]byte("[1]")); !errors.Is(err, errValidationSteps) {

@@ -49,6 +49,7 @@ type validator struct {
 func newValidator(root *node) (*validator, error) {
 	p := printer{definitions: map[string]any{}, names: map[*node]string{}, patterns: map[string]*pattern{}}
 	document := map[string]any{"allOf": []any{p.print(root)}, "$defs": p.definitions}
+	p.hideOldContains()
 	if p.subschemas > maxValidatedSubschemas {
 		return nil, fmt.Errorf("it uses more than %d subschemas", maxValidatedSubschemas)
 	}
