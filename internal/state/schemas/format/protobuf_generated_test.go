@@ -86,7 +86,7 @@ func TestGeneratedProtobufAgreesWithTheLibrary(t *testing.T) {
 		compareWithLibrary(t, &parser, protobuftest.Generate(t, random), counts)
 	}
 	t.Log(counts)
-	for what, least := range map[string]int{"descriptors": files * 2 / 3, "declarations": 10 * files, "indexes": files, "printed": files / 2} {
+	for what, least := range map[string]int{"declarations": 10 * files, "indexes": files, "printed": files / 2} {
 		if counts[what] < least {
 			t.Errorf("only %d %s were compared, want %d", counts[what], what, least)
 		}
@@ -103,14 +103,11 @@ func compareWithLibrary(t *testing.T, parser *format.Parser, generated protobuft
 	if err != nil {
 		t.Fatalf("%v\n%v", err, generated)
 	}
-	forms := []string{generated.Sources[len(references)].Text, s.Text(), s.Normalized()}
 	converted, err := parser.Parse(format.Protobuf, sources(descriptor, references...))
-	if err == nil {
-		counts["descriptors"]++
-		forms = append(forms, converted.Text())
-	} else if !strings.Contains(err.Error(), "register the .proto file instead") {
+	if err != nil {
 		t.Fatalf("its descriptor: %v\n%v", err, generated)
 	}
+	forms := []string{generated.Sources[len(references)].Text, s.Text(), s.Normalized(), converted.Text()}
 	for i, text := range slices.Compact(forms) {
 		require := func(what, problem string) {
 			if problem != "" {

@@ -134,15 +134,25 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 		}
 	}
 	printed := map[protoreflect.Descriptor]bool{}
+	printExtension := func(f protoreflect.FieldDescriptor) {
+		if p.includes(c, "extend") && !printed[f] {
+			printed[f] = true
+			p.block("extend "+p.messageName(f, f.ContainingMessage()), func() { p.printField(f) })
+		}
+	}
+	extendsInPlace := !p.canonical() && !areLast(p.groupsOf(extensions), len(nested))
 	var next, explicit int
 	printNested := func(end int) {
 		for ; next < min(end, len(nested)); next++ {
 			m := nested[next]
 			declarer := declarers[m]
-			if declarer == nil {
+			switch {
+			case declarer == nil:
 				p.printMessage(m, explicit)
-			} else if !declarer.IsExtension() {
+			case !declarer.IsExtension():
 				p.printFieldOrOneof(declarer, printed)
+			case extendsInPlace:
+				printExtension(declarer)
 			}
 			if !p.file.implicit[m.FullName()] {
 				explicit++
@@ -153,6 +163,11 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 		if declarers[f.Message()] == f && !p.canonical() {
 			printNested(f.Message().Index())
 		}
+		if declaredOneof(f) != nil && !printed[f] && !p.canonical() {
+			for _, group := range p.groupsOf(slices.Collect(all(f.ContainingOneof().Fields()))) {
+				printNested(group.Message().Index())
+			}
+		}
 		p.printFieldOrOneof(f, printed)
 	}
 	printNested(len(nested))
@@ -160,10 +175,36 @@ func (p *protobufPrinter) printMembers(c container, fields []protoreflect.FieldD
 		p.printEnum(enum)
 	}
 	for _, f := range extensions {
-		if p.includes(c, "extend") {
-			p.block("extend "+p.messageName(f, f.ContainingMessage()), func() { p.printField(f) })
+		printExtension(f)
+	}
+}
+
+func (p *protobufPrinter) groupsOf(fields []protoreflect.FieldDescriptor) []protoreflect.FieldDescriptor {
+	return slices.DeleteFunc(slices.Clone(fields), func(f protoreflect.FieldDescriptor) bool { return !p.isGroup(f) })
+}
+
+// areLast reports whether some groups declare the last of so many messages, in their order.
+func areLast(groups []protoreflect.FieldDescriptor, messages int) bool {
+	for i, group := range groups {
+		if group.Message().Index() != messages-len(groups)+i {
+			return false
 		}
 	}
+	return true
+}
+
+// oneofMembers sorts fields by number, except that text keeps the order of the groups.
+func (p *protobufPrinter) oneofMembers(oneof protoreflect.OneofDescriptor) []protoreflect.FieldDescriptor {
+	members := slices.SortedFunc(all(oneof.Fields()), compareFields)
+	groups := p.groupsOf(members)
+	slices.SortFunc(groups, func(a, b protoreflect.FieldDescriptor) int { return cmp.Compare(a.Message().Index(), b.Message().Index()) })
+	for i, member := range members {
+		if p.isGroup(member) && !p.canonical() {
+			members[i] = groups[0]
+			groups = groups[1:]
+		}
+	}
+	return members
 }
 
 func (p *protobufPrinter) isGroup(f protoreflect.FieldDescriptor) bool {
@@ -237,7 +278,7 @@ func (p *protobufPrinter) printFieldOrOneof(f protoreflect.FieldDescriptor, prin
 	default:
 		p.block("oneof "+string(oneof.Name()), func() {
 			p.printOptions(oneof)
-			for _, member := range slices.SortedFunc(all(oneof.Fields()), compareFields) {
+			for _, member := range p.oneofMembers(oneof) {
 				printed[member] = true
 				p.printField(member)
 			}

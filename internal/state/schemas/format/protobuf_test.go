@@ -180,6 +180,8 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 		`import "google/protobuf/descriptor.proto"; message O { optional float f = 1; repeated O o = 2; extensions 5; }
 			extend O { optional bytes b = 5; } extend google.protobuf.FileOptions { repeated O o = 5000; }
 			option (o) = { f: 0.1 o < f: -inf > o {} [b]: "\xff" }; option (o) = {};`,
+		proto2("extensions 1 to 9;") + "extend M { optional group G = 2 {} optional group H = 1 {} } message After {}",
+		proto2("message A {} oneof o { bool a = 1; group G = 3 {} group H = 2 {} } message B {}"),
 		proto3("message N {} .N outer = 1; N inner = 2;"),
 		proto3(`reserved 5, 7 to max; reserved "x";`) + "service S { rpc Call(stream M) returns (N); }",
 		proto2(`optional bytes a = 1 [default = "\0\xff"]; optional double b = 2 [default = -inf]; optional E e = 3 [default = ONE];
