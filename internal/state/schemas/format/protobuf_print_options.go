@@ -3,6 +3,7 @@ package format
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -153,6 +154,9 @@ func (p *protobufPrinter) value(f protoreflect.FieldDescriptor, v protoreflect.V
 
 // formatProtobufFloat omits plus signs, which Wire cannot parse.
 func formatProtobufFloat(f float64, bits int) string {
+	if f == 0 && math.Signbit(f) {
+		return "-0.0" // -0 is an integer, which loses the sign
+	}
 	if f == float64(int64(f)) && f != 0 {
 		return strconv.FormatInt(int64(f), 10)
 	}

@@ -182,6 +182,7 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 			option (o) = { f: 0.1 o < f: -inf > o {} [b]: "\xff" }; option (o) = {};`,
 		proto2("extensions 1 to 9;") + "extend M { optional group G = 2 {} optional group H = 1 {} } message After {}",
 		proto2("message A {} oneof o { bool a = 1; group G = 3 {} group H = 2 {} } message B {}"),
+		proto2("optional double a = 1 [default = -0.0];"),
 		proto3("message N {} .N outer = 1; N inner = 2;"),
 		proto3(`reserved 5, 7 to max; reserved "x";`) + "service S { rpc Call(stream M) returns (N); }",
 		proto2(`optional bytes a = 1 [default = "\0\xff"]; optional double b = 2 [default = -inf]; optional E e = 3 [default = ONE];
