@@ -42,7 +42,8 @@ func TestProtobufRecordIsDecodedWithItsTypeOrNotAtAll(t *testing.T) {
 
 var scalarValues = []any{
 	true, false, int32(0), int32(math.MinInt32), int64(1), int64(math.MinInt64), uint32(math.MaxUint32), uint64(math.MaxUint64),
-	float32(0.1), float32(math.MaxFloat32), float32(math.Inf(-1)), 0.0, 1e21, 5e-324, math.NaN(), "", "é\"\\\n\x00", []byte{}, []byte{0xff, 0xfe},
+	float32(0.1), float32(math.MaxFloat32), float32(math.Inf(-1)), 0.0, 1e21, 5e-324, math.NaN(),
+	"", "é\"\\\n\x00", []byte{}, []byte{0xff, 0xfe},
 }
 
 // randomValue returns a value of the same type as empty.

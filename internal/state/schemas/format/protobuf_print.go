@@ -197,7 +197,9 @@ func areLast(groups []protoreflect.FieldDescriptor, messages int) bool {
 func (p *protobufPrinter) oneofMembers(oneof protoreflect.OneofDescriptor) []protoreflect.FieldDescriptor {
 	members := slices.SortedFunc(all(oneof.Fields()), compareFields)
 	groups := p.groupsOf(members)
-	slices.SortFunc(groups, func(a, b protoreflect.FieldDescriptor) int { return cmp.Compare(a.Message().Index(), b.Message().Index()) })
+	slices.SortFunc(groups, func(a, b protoreflect.FieldDescriptor) int {
+		return cmp.Compare(a.Message().Index(), b.Message().Index())
+	})
 	for i, member := range members {
 		if p.isGroup(member) && !p.canonical() {
 			members[i] = groups[0]

@@ -200,8 +200,11 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 }
 
 func TestInvalidProtobuf(t *testing.T) {
-	// The printer would put the extension's group after B.
-	renumbered, _ := parse(t, format.Protobuf, "message A { extensions 1; } extend A { optional group G = 1 {} } message B {}").Serialized()
+	// No text can put B between the groups of a oneof.
+	renumbered := descriptor(t, `message_type { name: "M" oneof_decl { name: "o" }
+		nested_type { name: "G" } nested_type { name: "B" } nested_type { name: "H" }
+		field { name: "g" number: 1 label: LABEL_OPTIONAL type: TYPE_GROUP type_name: ".M.G" oneof_index: 0 }
+		field { name: "h" number: 2 label: LABEL_OPTIONAL type: TYPE_GROUP type_name: ".M.H" oneof_index: 0 } }`)
 	for _, c := range [][2]string{
 		{"message {", "<schema>:1:9: syntax error"},
 		{proto3("Missing a = 1;"), "unknown type Missing"},
