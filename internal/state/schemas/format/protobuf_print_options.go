@@ -3,6 +3,7 @@ package format
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -76,7 +77,12 @@ func (p *protobufPrinter) options(d protoreflect.Descriptor, set proto.Message) 
 func (p *protobufPrinter) extensionName(user protoreflect.Descriptor, extension protoreflect.FieldDescriptor) string {
 	name := string(extension.FullName())
 	first, _, _ := strings.Cut(name, ".")
+	within := user.FullName()
+	if extension.ContainingMessage().Name() == "MessageOptions" { // the message's own members do not count
+		within = within.Parent()
+	}
 	if !p.canonical() && (strings.Contains(string(user.FullName())+".", "."+first+".") ||
+		p.file.scope.isShadowed(within, name, extension.FullName()) ||
 		p.file.scope.resolve(user.FullName(), name, isExtension) != extension.FullName()) {
 		return "." + name
 	}
@@ -148,6 +154,9 @@ func (p *protobufPrinter) value(f protoreflect.FieldDescriptor, v protoreflect.V
 
 // formatProtobufFloat omits plus signs, which Wire cannot parse.
 func formatProtobufFloat(f float64, bits int) string {
+	if f == 0 && math.Signbit(f) {
+		return "-0.0" // -0 is an integer, which loses the sign
+	}
 	if f == float64(int64(f)) && f != 0 {
 		return strconv.FormatInt(int64(f), 10)
 	}

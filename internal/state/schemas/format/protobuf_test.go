@@ -180,6 +180,9 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 		`import "google/protobuf/descriptor.proto"; message O { optional float f = 1; repeated O o = 2; extensions 5; }
 			extend O { optional bytes b = 5; } extend google.protobuf.FileOptions { repeated O o = 5000; }
 			option (o) = { f: 0.1 o < f: -inf > o {} [b]: "\xff" }; option (o) = {};`,
+		proto2("extensions 1 to 9;") + "extend M { optional group G = 2 {} optional group H = 1 {} } message After {}",
+		proto2("message A {} oneof o { bool a = 1; group G = 3 {} group H = 2 {} } message B {}"),
+		proto2("optional double a = 1 [default = -0.0];"),
 		proto3("message N {} .N outer = 1; N inner = 2;"),
 		proto3(`reserved 5, 7 to max; reserved "x";`) + "service S { rpc Call(stream M) returns (N); }",
 		proto2(`optional bytes a = 1 [default = "\0\xff"]; optional double b = 2 [default = -inf]; optional E e = 3 [default = ONE];
@@ -197,8 +200,11 @@ func TestProtobufSurvivesPrinting(t *testing.T) {
 }
 
 func TestInvalidProtobuf(t *testing.T) {
-	// The printer would put the extension's group after B.
-	renumbered, _ := parse(t, format.Protobuf, "message A { extensions 1; } extend A { optional group G = 1 {} } message B {}").Serialized()
+	// No text can put B between the groups of a oneof.
+	renumbered := descriptor(t, `message_type { name: "M" oneof_decl { name: "o" }
+		nested_type { name: "G" } nested_type { name: "B" } nested_type { name: "H" }
+		field { name: "g" number: 1 label: LABEL_OPTIONAL type: TYPE_GROUP type_name: ".M.G" oneof_index: 0 }
+		field { name: "h" number: 2 label: LABEL_OPTIONAL type: TYPE_GROUP type_name: ".M.H" oneof_index: 0 } }`)
 	for _, c := range [][2]string{
 		{"message {", "<schema>:1:9: syntax error"},
 		{proto3("Missing a = 1;"), "unknown type Missing"},
