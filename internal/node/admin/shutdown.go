@@ -75,7 +75,8 @@ func (s *Service) condition() string {
 func (s *Service) claimTurnToStop(ctx context.Context, addressCache time.Duration) string {
 	for _, intent := range []shutdownIntent{waiting, stopping} {
 		s.intent.Store(uint32(intent))
-		reason := s.surveyNodes(ctx).obstacle(s.votingGroups(), addressCache)
+		mayRelay := !s.cfg.Metadata.Catalog().Supports(metadata.LearnedAddresses)
+		reason := s.surveyNodes(ctx).obstacle(s.votingGroups(), addressCache, mayRelay)
 		if reason != "" {
 			s.intent.Store(uint32(waiting))
 			return reason

@@ -319,6 +319,9 @@ const (
 	// deletion without changing the queue.
 	LastingQueues Feature = 15
 
+	// A node learns a peer's new address from its connection. An older node reaches it only through a relay until the DNS has the address.
+	LearnedAddresses Feature = 15
+
 	// Primaries report a queue's workers and its next due time. An older node does not know that query.
 	QueueActivity Feature = 15
 
