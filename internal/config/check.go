@@ -104,6 +104,7 @@ func (c *Config) check(l *loader) {
 		}
 	}
 	c.checkLogins(l)
+	c.checkHiddenEntries(l)
 	c.checkUserNames(l)
 	c.checkGroupClaims(l)
 	c.checkCluster(l)

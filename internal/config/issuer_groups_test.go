@@ -25,3 +25,26 @@ func TestOtherIssuerMustNotDropTheGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestEarlierEntryMustNotHideTheGroups(t *testing.T) {
+	const refusal = "entry 0 has the same issuer and audience"
+	const people = peopleIssuer + "username_claim = 'name'\nusername_prefix = 'sso-'\ngroups_claim = 'groups'\n"
+	const services = peopleIssuer + "username_claim = 'sub'\nusername_prefix = 'svc-'\n"
+	for _, c := range [][2]string{
+		{services + people, refusal},
+		{peopleIssuer + "user_id = 1\n" + people, refusal},
+		{services + "groups_claim = 'roles'\n" + people, refusal},
+		{services + "audience_claim = 'aud'\n" + people, refusal},
+		{strings.Replace(services, "id.example", "ID.example", 1) + people, refusal},
+		{strings.Replace(services, "/keys", "/certs", 1) + people, refusal},
+		{strings.Replace(people, "/keys", "/old-keys", 1) + people, ""},
+		{strings.Replace(services, "'whippet'", "'services'", 1) + people, ""},
+		{people + services, ""},
+		{services + services, ""},
+	} {
+		_, _, err := load(t, c[0])
+		if (err == nil) != (c[1] == "") || err != nil && !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%s\ngot %v, want %q", c[0], err, c[1])
+		}
+	}
+}

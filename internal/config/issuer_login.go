@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -89,9 +90,26 @@ func (c *Config) checkLogins(l *loader) {
 			refuse("it has no effect without the console: set http.enabled and http.web_ui to true")
 		case slices.ContainsFunc(earlier, func(o TrustedIssuer) bool { return o.Issuer == t.Issuer && o.ClientID == t.ClientID }):
 			refuse("an earlier entry has the same issuer and client_id")
-		case slices.ContainsFunc(earlier, t.hiddenBy):
-			refuse("an earlier entry has the same issuer and audience, and would decide the user: merge the two entries")
 		}
+	}
+}
+
+// NamesPeople reports whether the entry has client_id or groups_claim. The users with its prefix are then reserved for it.
+func (t *TrustedIssuer) NamesPeople() bool { return t.ClientID != "" || t.GroupsClaim != "" }
+
+// checkHiddenEntries refuses an entry for people whose tokens an earlier entry would take.
+func (c *Config) checkHiddenEntries(l *loader) {
+	entries := c.HTTP.JWT.TrustedIssuers
+	for i, t := range entries {
+		earlier := slices.IndexFunc(entries[:i], t.hiddenBy)
+		if earlier < 0 || !t.NamesPeople() {
+			continue
+		}
+		l.relation(&Problem{
+			Key: fmt.Sprintf("http.jwt.trusted_issuers.%d.audience", i), Given: show(t.Audience),
+			Takes: fmt.Sprintf("entry %d has the same issuer and audience, and would decide the user and its groups: "+
+				"merge the two entries, or use another audience", earlier),
+		})
 	}
 }
 
@@ -103,7 +121,7 @@ func (c *Config) checkUserNames(l *loader) {
 		other := slices.IndexFunc(entries, func(o TrustedIssuer) bool {
 			return o.Issuer != t.Issuer && o.UsernameClaim != "" && strings.HasPrefix(o.UsernamePrefix, t.UsernamePrefix)
 		})
-		if other < 0 || t.ClientID == "" && t.GroupsClaim == "" {
+		if other < 0 || !t.NamesPeople() {
 			continue
 		}
 		l.relation(&Problem{
@@ -113,8 +131,10 @@ func (c *Config) checkUserNames(l *loader) {
 	}
 }
 
-// hiddenBy reports whether an earlier entry accepts all tokens of this one.
+// hiddenBy reports whether an earlier entry may accept all tokens of this one. Another URL can serve the same keys, so it separates
+// only entries that read the same groups.
 func (t TrustedIssuer) hiddenBy(earlier TrustedIssuer) bool {
-	return earlier.Issuer == t.Issuer && earlier.JWKSURL == t.JWKSURL && earlier.Audience == t.Audience &&
-		earlier.AudienceClaim == t.AudienceClaim
+	sameAudience := earlier.Audience == t.Audience && cmp.Or(earlier.AudienceClaim, "aud") == cmp.Or(t.AudienceClaim, "aud")
+	return strings.EqualFold(earlier.Issuer, t.Issuer) && sameAudience &&
+		(earlier.JWKSURL == t.JWKSURL || earlier.GroupsClaim != t.GroupsClaim)
 }
