@@ -114,19 +114,20 @@ func (c *Config) checkHiddenEntries(l *loader) {
 }
 
 // checkUserNames keeps the people of one issuer from becoming the users of another. Entries without client_id and groups_claim may
-// share a prefix, as in released configurations.
+// share a prefix, as in released configurations. An entry with a shorter prefix is checked at each login instead.
 func (c *Config) checkUserNames(l *loader) {
 	entries := c.HTTP.JWT.TrustedIssuers
 	for i, t := range entries {
 		other := slices.IndexFunc(entries, func(o TrustedIssuer) bool {
-			return o.Issuer != t.Issuer && o.UsernameClaim != "" && strings.HasPrefix(o.UsernamePrefix, t.UsernamePrefix)
+			otherUsers := o.Issuer != t.Issuer || o.UsernameClaim != t.UsernameClaim
+			return otherUsers && o.UsernameClaim != "" && strings.HasPrefix(o.UsernamePrefix, t.UsernamePrefix)
 		})
 		if other < 0 || !t.NamesPeople() {
 			continue
 		}
 		l.relation(&Problem{
 			Key: fmt.Sprintf("http.jwt.trusted_issuers.%d.username_prefix", i), Given: show(t.UsernamePrefix),
-			Takes: fmt.Sprintf("entry %d has another issuer, whose users this one could name: choose another prefix", other),
+			Takes: fmt.Sprintf("entry %d has another issuer or username_claim, and this one could name its users: choose another prefix", other),
 		})
 	}
 }

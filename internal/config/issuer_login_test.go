@@ -38,6 +38,8 @@ func TestLoginSettingsAreChecked(t *testing.T) {
 		{services + prefix + loginIssuer, "entry 0 has another issuer"},
 		{services + prefix + peopleIssuer + "username_claim = 'sub'\ngroups_claim = 'groups'\n" + prefix, "1.username_prefix"},
 		{services + loginIssuer + prefix, ""},
+		{loginIssuer + prefix + strings.Replace(peopleIssuer, "'whippet'", "'other'", 1) + "username_claim = 'name'\n" + prefix,
+			"entry 1 has another issuer or username_claim"},
 		{services + prefix + peopleIssuer + "username_claim = 'sub'\n" + prefix, ""},
 		{strings.Replace(services, "username_claim = 'sub'", "user_id = 1", 1) + loginIssuer, ""},
 		{loginIssuer + strings.Replace(peopleIssuer, "'whippet'", "'other'", 1) + "username_claim = 'sub'", ""},

@@ -21,7 +21,12 @@ func (v *Verifier) identifyByClaim(ctx context.Context, entry *config.TrustedIss
 		return broker.Identity{}, refusef("the claim %q is missing, empty or not a string", entry.UsernameClaim)
 	}
 	name = entry.UsernamePrefix + name
-	if entry.ClientID == "" && entry.GroupsClaim == "" {
+	for _, other := range v.cfg.TrustedIssuers {
+		if other.NamesPeople() && len(other.UsernamePrefix) > len(entry.UsernamePrefix) && strings.HasPrefix(name, other.UsernamePrefix) {
+			return broker.Identity{}, refusef("user names that begin with %q are reserved for another trusted issuer", other.UsernamePrefix)
+		}
+	}
+	if !entry.NamesPeople() {
 		return v.users.ExternalIdentity(ctx, name)
 	}
 	groups, err := readGroups(entry.GroupsClaim, claims)

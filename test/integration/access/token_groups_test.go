@@ -135,6 +135,26 @@ func TestRefusedTokensLearnTheCause(t *testing.T) {
 	}, func(cfg *server.Config) { cfg.HTTP.JWT.TrustedIssuers[0].UsernamePrefix = "" })
 }
 
+func TestEntryWithoutAPrefixCannotNameTheUsersOfAProvider(t *testing.T) {
+	inGroupsCluster(t, func(t *testing.T, c *groupsCluster) {
+		c.wantHTTP(c.token("ann"), "GET :3000/users/me", "", 200, `"sso:ann"`)
+		c.issuer.Set(testissuer.Behavior{AccessToken: func(claims map[string]any) { claims["aud"] = "services" }})
+		c.wantHTTP(c.token("billing"), "GET :3000/users/me", "", 200, `"billing"`)
+		const cause = "reserved for another trusted issuer"
+		c.wantHTTP(c.token("sso:ann"), "GET :3000/users/me", "", 401, cause)
+		reason := authenticate(c.dialKafka(clientsNode), c.token("sso:ann"))
+		if !strings.Contains(reason, cause) {
+			t.Errorf("Kafka: got %q, want %q", reason, cause)
+		}
+	}, func(cfg *server.Config) {
+		services := cfg.HTTP.JWT.TrustedIssuers[0]
+		services.Audience = "services"
+		services.UsernamePrefix = ""
+		services.GroupsClaim = ""
+		cfg.HTTP.JWT.TrustedIssuers = append(cfg.HTTP.JWT.TrustedIssuers, services)
+	})
+}
+
 func TestGroupACLsNeedAClaim(t *testing.T) {
 	inGroupsCluster(t, func(t *testing.T, c *groupsCluster) {
 		var change wire.AccessChange
