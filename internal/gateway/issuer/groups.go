@@ -36,6 +36,9 @@ func (v *Verifier) identifyByClaim(ctx context.Context, entry *config.TrustedIss
 	return v.users.ProviderIdentity(ctx, name, groups)
 }
 
+// listMarks occur in a list that is written as one string. Taking that for one group would lift the denies of all of them.
+const listMarks = " \t\n,;|["
+
 // readGroups returns all groups of a token or an error, because a missing group could lift a deny. Without a claim's name, they are zero.
 func readGroups(claim string, claims jwt.MapClaims) (acl.Groups, error) {
 	if claim == "" {
@@ -52,9 +55,14 @@ func readGroups(claim string, claims jwt.MapClaims) (acl.Groups, error) {
 		return acl.Groups{}, refusef("the token has no claim %q, and groups_claim is not a path into the object %q: "+
 			"have the provider list the groups in a top-level claim, and name that", claim, outer)
 	}
+	single, _ := claims[claim].(string)
+	if strings.ContainsAny(single, listMarks) {
+		return acl.Groups{}, refusef("the claim %q is not an array of strings, and its text could list several groups: "+
+			"have the provider send an array", claim)
+	}
 	values, isList := claims[claim].([]any)
 	if !isList && claims[claim] != nil {
-		return acl.Groups{}, refusef("the claim %q is not an array of strings", claim)
+		values = []any{claims[claim]} // several providers send a single group without an array
 	}
 	var names []string
 	for _, value := range values {
