@@ -135,7 +135,7 @@ func (inv *invocation) createACLs(req wire.CreateACLs) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer inv.watchDenies(req)()
+	defer inv.watchNewACLs(req)()
 	created, err := conn.CreateACLs(inv.ctx, req)
 	if err != nil {
 		return 0, accessFailed(err, "add the ACLs")

@@ -31,7 +31,7 @@ func (c *aclImportCmd) Run(inv *invocation) error {
 		return err
 	}
 	req := wire.CreateACLs{ACLs: p.acls, DryRun: c.DryRun}
-	defer inv.watchDenies(req)()
+	defer inv.watchNewACLs(req)()
 	change, err := conn.ImportACLs(inv.ctx, req)
 	if err != nil {
 		return accessFailed(err, "add the ACLs")

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/ops/apply"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -48,9 +47,9 @@ func (inv *invocation) watchDeletion(user ident) (report func()) {
 	return inv.watchDeadLetters()
 }
 
-// watchDenies is watchDeadLetters for new ACLs, of which only a deny is worth the requests.
-func (inv *invocation) watchDenies(req wire.CreateACLs) (report func()) {
-	if req.DryRun || !slices.ContainsFunc(req.ACLs, func(a wire.ACL) bool { return a.Permission == acl.Deny.String() }) {
+// watchNewACLs is watchDeadLetters for new ACLs. An allow can stop dead letters too, by opening their topic to a denied reader.
+func (inv *invocation) watchNewACLs(req wire.CreateACLs) (report func()) {
+	if req.DryRun {
 		return func() {}
 	}
 	return inv.watchDeadLetters()

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/whippetmq/whippet/internal/config"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/whippettest"
 )
@@ -132,6 +133,35 @@ func TestAdviceEndsBlockedDeadLetters(t *testing.T) {
 				r.must(r.commandsOf(found)...)
 				r.expectFlow()
 			})
+		})
+	}
+}
+
+// withGroupsClaim trusts an issuer that is never contacted, because no token is presented.
+func withGroupsClaim(c *server.Config) {
+	c.HTTP.JWT.TrustedIssuers = []config.TrustedIssuer{{
+		Issuer: "test", JWKSURL: "http://127.0.0.1:1/keys", Audience: "whippet", UsernameClaim: "sub", GroupsClaim: "groups",
+	}}
+}
+
+func TestAllowThatStopsDeadLettersSaysSo(t *testing.T) {
+	for _, c := range []struct{ denied, allowed string }{
+		{"Group:contractors", "Group:admins"}, {"Group:contractors", "User:eve"}, {"User:eve", "Group:admins"},
+	} {
+		t.Run(c.denied+" and "+c.allowed, func(t *testing.T) {
+			onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+				r.setUpOrderedQueue()
+				r.must("topic create more", "queue create more mailers", "acl add --operation read --topic jobs --deny-principal "+c.denied)
+				if len(r.findings(blockedKind)) > 0 {
+					t.Fatal("the deny alone has stopped the dead letters")
+				}
+				r.expect("acl add --operation all --topic * --allow-principal "+c.allowed, "", exitOK,
+					"queue mailers cannot send dead letters", "deny the dead-letter topic too")
+				r.rejectJob("jobs", "mailers")
+				r.must(r.commandsOf(r.awaitFinding(blockedKind, "holds 1 rejected job"))...)
+				r.expectFlow()
+				r.expect("topic consume dead --num 1", "", exitOK, "bad")
+			}, whippettest.WithConfig(withGroupsClaim))
 		})
 	}
 }

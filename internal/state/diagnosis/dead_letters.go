@@ -77,6 +77,11 @@ func deadLetterStep(cat *metadata.Catalog, q *metadata.Queue, source *metadata.T
 	case metadata.DeadLetterReaderDenied:
 		return advise("Deny that reader the dead-letter topic too. Or, to send dead letters without the records' contents, run %s.",
 			set(name, " --set "+wire.QueueDeadLetterCopy+"=false"))
+	case metadata.DeadLetterMemberDenied:
+		reader, target := cat.ExposedReader(q, source)
+		kind, who, _ := strings.Cut(reader, ":")
+		return advise("A user can be in several groups, so deny that principal the dead-letter topic too: run %s.",
+			command("acl add --deny-principal %s:%s --operation read --topic %s", kind, who, target.Kafka.Name))
 	case metadata.NoDeadLetterFault, metadata.DeadLetterTopicUnusable:
 	}
 	const repair = "Correct that, beginning with any failed node or full disk, and the queue continues by itself."

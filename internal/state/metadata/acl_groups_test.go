@@ -135,7 +135,7 @@ func TestLaterDenyOfAGroupStopsDeadLettersOnlyIfGroupsMatch(t *testing.T) {
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 	r.addACLs("allow Group:a read topic shop.dead", "deny Group:a read topic other.jobs")
 	cat := r.m.Catalog()
-	for groupsMatch, want := range map[bool]DeadLetterFault{false: NoDeadLetterFault, true: DeadLetterReaderDenied} {
+	for groupsMatch, want := range map[bool]DeadLetterFault{false: NoDeadLetterFault, true: DeadLetterMemberDenied} {
 		fault, err := cat.FindDeadLetterFault(cat.Queue("q"), cat.KafkaTopic("other.jobs"), groupsMatch)
 		if fault != want {
 			t.Errorf("groupsMatch %t: got fault %d, %v", groupsMatch, fault, err)

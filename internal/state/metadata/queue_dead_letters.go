@@ -61,6 +61,7 @@ const (
 	DeadLetterTopicMissing
 	DeadLetterTopicUnusable
 	DeadLetterReaderDenied // a reader of the dead-letter topic is denied the source
+	DeadLetterMemberDenied // the same for a reader whose deny or allow comes from a group
 	DeadLetterSenderDenied // the permissions with which the topic was set no longer suffice
 )
 
@@ -76,8 +77,10 @@ func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic, groupsMatch bool)
 		return DeadLetterTopicMissing, cause
 	case err != nil || target.Check(AppendRecords) != nil:
 		return DeadLetterTopicUnusable, cause
-	case c.checkDeadLetterReaders(q, source, groupsMatch) != nil:
+	case c.checkDeadLetterReaders(q, source, false) != nil:
 		return DeadLetterReaderDenied, cause
+	case c.checkDeadLetterReaders(q, source, groupsMatch) != nil:
+		return DeadLetterMemberDenied, cause
 	}
 	return DeadLetterSenderDenied, cause
 }
@@ -163,7 +166,7 @@ func (c *Catalog) checkDeadLetterReaders(q *Queue, source *Topic, groupsMatch bo
 	if !groupsMatch {
 		return nil
 	}
-	return c.checkDeadLetterGroups(q, source, target)
+	return c.checkDeadLetterGroups(q, source)
 }
 
 // followRenames keeps each queue on the dead-letter topic that it had in an earlier catalog, which has the same topics under other names.

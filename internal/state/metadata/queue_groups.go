@@ -50,14 +50,20 @@ func (c *Catalog) checkNoGroupDenied(op acl.Operation, topic Resource) error {
 
 // checkDeadLetterGroups is checkDeadLetterReaders for readers whose deny or allow comes from a group. Any user without credentials
 // may be in any groups.
-func (c *Catalog) checkDeadLetterGroups(q *Queue, source, target *Topic) error {
-	reader := cmp.Or(c.exposedGroup(q, source, target), c.exposedMember(q, source, target))
+func (c *Catalog) checkDeadLetterGroups(q *Queue, source *Topic) error {
+	reader, _ := c.ExposedReader(q, source)
 	if reader == "" {
 		return nil
 	}
 	return command.Refusef(wire.ErrQueueConflict, "all topics of queue %q share its dead-letter topic, and an ACL denies topic %q to %q, "+
 		"who may be able to read that: deny the dead-letter topic too, or give the topic a queue with another name",
 		q.Name, source.Kafka.Name, reader)
+}
+
+// ExposedReader returns the principal that causes a [DeadLetterMemberDenied], and the dead-letter topic, which must exist.
+func (c *Catalog) ExposedReader(q *Queue, source *Topic) (principal string, target *Topic) {
+	target = c.deadLetterTopic(q.Settings.DeadLetterTopic)
+	return cmp.Or(c.exposedGroup(q, source, target), c.exposedMember(q, source, target)), target
 }
 
 // exposedGroup returns the principal of a group that is denied source but not all of a queue's topics, and whose members may read target.
