@@ -46,7 +46,7 @@ func (w *world) isFalse(f finding) bool {
 	switch f.kind {
 	case diagnosis.NodeProblem:
 		return !w.mayStayCorrupt(f)
-	case diagnosis.TransactionBlocking, diagnosis.SharedMachine, diagnosis.Certificate:
+	case diagnosis.TransactionBlocking, diagnosis.SharedMachine, diagnosis.Certificate, diagnosis.GroupDeniesIgnored:
 		return true
 	case diagnosis.QueueWithoutWorker, diagnosis.DeadLettersBlocked, diagnosis.QueueFull:
 		return f.Queue == queueName && w.queueIsDrained() || f.Queue == incidentName // the others are not drained

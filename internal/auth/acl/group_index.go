@@ -59,6 +59,16 @@ func (s *Set) collectGroups(g Groups) (entries []*entry) {
 	return entries
 }
 
+// DeniesGroups reports whether a binding denies anything to a group.
+func (s *Set) DeniesGroups() bool {
+	for _, e := range s.groupEntries() {
+		if e.Permission == Deny {
+			return true
+		}
+	}
+	return false
+}
+
 // groupEntries iterates over the bindings that can match a group, with its name, in order of their resources.
 func (s *Set) groupEntries() iter.Seq2[string, *entry] {
 	return func(yield func(string, *entry) bool) {

@@ -48,6 +48,8 @@ type Config struct {
 	KafkaTopicConfigs map[string]string
 	// MatchesGroups is set if a trusted issuer of this node has a groups_claim.
 	MatchesGroups bool
+	// TrustsIssuers is set if this node has any trusted issuer.
+	TrustsIssuers bool
 	// Machine names the machine of this node, or is "".
 	Machine string
 	// Crashes are those of this node before its start, by Clock.

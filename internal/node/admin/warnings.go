@@ -63,6 +63,9 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	if s.cfg.MemoryLimits != nil {
 		found = append(found, s.cfg.MemoryLimits().Findings(node)...)
 	}
+	if s.cfg.TrustsIssuers && !s.cfg.MatchesGroups {
+		found = append(found, diagnosis.OfIgnoredGroups(v.cat, node)...)
+	}
 	for _, c := range s.Certificates() {
 		if c.Warning != "" {
 			found = append(found, diagnosis.OfCertificate(node, c.Warning))

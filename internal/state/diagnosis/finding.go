@@ -44,6 +44,7 @@ const (
 	SchemaRegistry      Kind = "schema_registry"
 	Tiering             Kind = "tiering"
 	Certificate         Kind = "certificate"
+	GroupDeniesIgnored  Kind = "group_denies_ignored"
 	SharedMachine       Kind = "shared_machine"
 	TwoVoters           Kind = "two_voters"
 	TwoReplicas         Kind = "two_replicas"
@@ -87,6 +88,7 @@ var kinds = []struct {
 	{SchemaRegistry, false, "Problems of the schema registry"},
 	{Tiering, false, "Problems of tiered storage"},
 	{Certificate, false, "Certificates to renew"},
+	{GroupDeniesIgnored, false, "Nodes that ignore the denies of user groups"},
 	{SharedMachine, false, "Machines with several nodes"},
 	{TwoVoters, false, "No tolerance for a node failure"},
 	{TwoReplicas, false, "Topics with two replicas"},

@@ -136,6 +136,18 @@ func OfCertificate(node, warning string) Finding {
 	return nodeFinding(Certificate, node, time.Time{}, node+": "+warning, Step{})
 }
 
+// OfIgnoredGroups returns the warning for a node that accepts an issuer's tokens without reading their groups. During an upgrade it
+// returns none, because a groups_claim would then refuse the logins.
+func OfIgnoredGroups(cat *metadata.Catalog, node string) []Finding {
+	if !cat.Supports(metadata.GroupACLs) || !cat.ACLs().DeniesGroups() {
+		return nil
+	}
+	return []Finding{nodeFinding(GroupDeniesIgnored, node, time.Time{},
+		fmt.Sprintf("ACLs that deny a Group:NAME have no effect on %s, because none of its trusted issuers has a groups_claim.", node),
+		advise("Set groups_claim in its http.jwt.trusted_issuers, and restart it. If those ACLs are obsolete, find them with %s, "+
+			"and remove them.", command("acl list")))}
+}
+
 // OfThrottle warns of a user that a quota holds back for longer than a burst.
 func OfThrottle(now time.Time, t quota.Throttle) []Finding {
 	if t.Length < throttledAfter {

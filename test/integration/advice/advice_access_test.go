@@ -12,7 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/config"
+	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 )
 
 const refusedRequests = "#refused-requests"
@@ -20,6 +23,28 @@ const refusedRequests = "#refused-requests"
 // accessAdvice has the requests that are refused, and the audit log.
 func accessAdvice() []adviceCase {
 	return []adviceCase{
+		{diagnosis.GroupDeniesIgnored, "no effect on n3", 3, func(o *operator) {
+			o.restartWith(1, withIssuer("groups"))
+			o.AwaitReady()
+			o.restartWith(3, withIssuer(""))
+			o.AwaitReady()
+			o.whippet("acl add --allow-principal Group:staff --operation read --topic s.t")
+			o.expectFindings(diagnosis.GroupDeniesIgnored, 0)
+			o.whippet("acl add --deny-principal Group:contractors --operation read --topic s.t")
+			o.awaitFinding(diagnosis.GroupDeniesIgnored, "n3")
+			o.expectFindings(diagnosis.GroupDeniesIgnored, 1) // n2 accepts no tokens
+		}, remedies{"Set groups_claim": func(o *operator) {
+			o.inspect("acl list", "Group:contractors")
+			o.restartWith(3, withIssuer("groups"))
+		}}},
+		{diagnosis.GroupDeniesIgnored, "no effect on", 1, func(o *operator) { // as after a restore
+			o.restartWith(1, withIssuer("groups"))
+			o.whippet("acl add --deny-principal Group:contractors --operation read --topic s.t")
+			o.restartWith(1, withIssuer(""))
+		}, remedies{"remove them": func(o *operator) {
+			o.inspect("acl list", "Group:contractors")
+			o.whippet("acl remove --principal Group:contractors --yes")
+		}}},
 		{noFinding, "an outdated password", 1, func(o *operator) {
 			o.whippet("user create alice new-secret")
 			o.stopClients = o.repeat(2*time.Second, func(ctx context.Context) { o.logInOnce(ctx, "alice", "old-secret") })
@@ -119,6 +144,23 @@ func accessAdvice() []adviceCase {
 			o.Must(os.WriteFile(file, clientProperties("iggy"), 0o600))
 			o.whippet(line)
 		}}},
+	}
+}
+
+// withIssuer trusts an issuer that is never contacted, because no token is presented.
+func withIssuer(groupsClaim string) func(*server.Config) {
+	return func(c *server.Config) {
+		c.HTTP.JWT.TrustedIssuers = []config.TrustedIssuer{{
+			Issuer: "test", JWKSURL: "http://127.0.0.1:1/keys", Audience: "whippet", UsernameClaim: "sub", GroupsClaim: groupsClaim,
+		}}
+	}
+}
+
+func (o *operator) expectFindings(kind diagnosis.Kind, count int) {
+	o.T.Helper()
+	found := o.findings(kind)
+	if len(found) != count {
+		o.T.Fatalf("want %d cases of %s, got %+v", count, kind, found)
 	}
 }
 
