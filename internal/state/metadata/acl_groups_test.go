@@ -106,6 +106,32 @@ func TestDeadLetterSenderWithGroups(t *testing.T) {
 	}
 }
 
+func TestFailedRepairOfDeadLettersByAMemberIsRefused(t *testing.T) {
+	r := newQueueRig(t)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"joe"}), 0)
+	r.addACLs("allow Group:a all topic shop....", "allow Group:a all group q", "allow joe all topic shop....", "allow joe all group q")
+	r.want(0, r.ensure("joe", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+	repeat := func(create bool, want string) {
+		t.Helper()
+		put := r.ensure("eve", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead")
+		put.Create = create
+		got := r.putAs(groupsOf(t, "a"), put)
+		if !strings.Contains(got, want) {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+	repeat(false, "<nil>") // nothing needs a repair
+	r.addACLs("deny joe write topic shop.dead")
+	repeat(true, "<nil>") // a worker still starts
+	repeat(false, `allow "User:eve" to READ topic "shop.orders"`)
+	r.addACLs("allow eve read topic shop.orders", "allow eve write topic shop.dead")
+	repeat(false, "<nil>")
+	if r.deadLetterError() != nil {
+		t.Error(r.deadLetterError())
+	}
+}
+
 func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
 	r := newQueueRig(t)
 	r.addACLs("allow Group:a read topic shop....", "deny Group:a read topic other.jobs")

@@ -227,12 +227,19 @@ func (o *PutQueue) configure(c *change, q *Queue) (changed bool, err error) {
 		if err := c.checkDeadLetterTopic(q); err == nil {
 			q.DeadLetterSender = o.Actor
 			q.senderHasGroups = !c.groups.IsZero()
-		} else if redirected {
+		} else if redirected || o.attemptsRepair(c, q) {
 			return false, err
 		}
 		c.denial = nil
 	}
 	return changed || q.DeadLetterSender != before.DeadLetterSender || q.senderHasGroups != before.senderHasGroups, nil
+}
+
+// attemptsRepair reports whether a repeated dead-letter topic is meant to replace a sender who has lost its permissions, so that its
+// failure must not be ignored. A worker's start is no such attempt. For a login without groups, released nodes ignore the failure.
+func (o *PutQueue) attemptsRepair(c *change, q *Queue) bool {
+	senderDenied := func(t *Topic) bool { return c.catalog.checkDeadLetterSender(q, t) != nil }
+	return !o.Create && !c.groups.IsZero() && c.catalog.hasQueueTopic(q, senderDenied)
 }
 
 // checkDeadLetterTopic checks that the entry's user can send a queue's dead letters.
