@@ -20,6 +20,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/auth/credential"
 	"github.com/whippetmq/whippet/internal/auth/quota"
+	"github.com/whippetmq/whippet/internal/gateway/issuer"
 	"github.com/whippetmq/whippet/internal/node/broker"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -103,7 +104,7 @@ func (c *Conn) Identify(r *http.Request) (broker.Identity, error) {
 	case err == nil:
 		c.last.Store(l)
 		return l.who, nil
-	case errors.Is(err, wire.ErrTransientNotAccepted):
+	case errors.Is(err, wire.ErrTransientNotAccepted), errors.Is(err, issuer.ErrKeysUnavailable):
 		return broker.Identity{}, wire.ErrTransientNotAccepted
 	case errors.Is(err, wire.ErrAccessTokenMissing), l.signed && errors.As(err, new(*wire.Refusal)):
 		return broker.Identity{}, err

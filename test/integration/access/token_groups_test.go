@@ -155,6 +155,18 @@ func TestEntryWithoutAPrefixCannotNameTheUsersOfAProvider(t *testing.T) {
 	})
 }
 
+func TestUnavailableKeysAreNoRefusalOverHTTP(t *testing.T) {
+	inGroupsCluster(t, func(_ *testing.T, c *groupsCluster) {
+		token := c.token("ann")
+		c.issuer.Set(testissuer.Behavior{KeysDown: true})
+		c.wantHTTP(token, "GET :3000/users/me", "", 503, "")
+		c.wantHTTP(token, "GET :8081/subjects", "", 503, "")
+		c.issuer.Set(testissuer.Behavior{})
+		time.Sleep(10 * time.Second) // virtual: the pause between two fetches of the keys
+		c.wantHTTP(token, "GET :3000/users/me", "", 200, `"sso:ann"`)
+	})
+}
+
 func TestGroupACLsNeedAClaim(t *testing.T) {
 	inGroupsCluster(t, func(t *testing.T, c *groupsCluster) {
 		var change wire.AccessChange
