@@ -203,6 +203,9 @@ func (c *quotaSetCmd) Run(inv *invocation) error {
 	if strings.HasPrefix(e.User.Name, acl.UserPrefix) {
 		inv.warn("unlike ACLs, quotas name a user without %s, so this one is for a user named %q", acl.UserPrefix, e.User.Name)
 	}
+	if strings.HasPrefix(e.User.Name, acl.GroupPrefix) {
+		inv.warn("unlike ACLs, quotas do not apply to groups, so this one is for a user named %q", e.User.Name)
+	}
 	for _, part := range e.Wire() {
 		if strings.Contains(part.Name, acl.Wildcard) {
 			inv.warn("quotas have no wildcards, so this one is only for the name %q; for all names use --user-defaults or --client-defaults",
