@@ -166,6 +166,24 @@ func TestAllowThatStopsDeadLettersSaysSo(t *testing.T) {
 	}
 }
 
+func TestStoredDenyOfAGroupRefusesAQueueOnlyWithAClaim(t *testing.T) {
+	const stored = "Current ACLs for resource `ResourcePattern(resourceType=TOPIC, name=more, patternType=LITERAL)`:\n" +
+		"\t(principal=Group:contractors, host=*, operation=READ, permissionType=DENY)\n"
+	for name, c := range map[string]struct {
+		configure func(*server.Config)
+		code      int
+	}{"without": {func(*server.Config) {}, exitOK}, "with": {withGroupsClaim, exitError}} {
+		t.Run(name, func(t *testing.T) {
+			onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+				r.setUpOrderedQueue()
+				r.must("topic create more", "acl add --allow-principal * --operation read --topic dead")
+				r.expect("acl import -", stored, exitOK, "Added 1 ACL")
+				r.expect("queue create more mailers", "", c.code)
+			}, whippettest.WithConfig(c.configure))
+		})
+	}
+}
+
 // The catalog does not show this cause: only the send fails.
 func TestAdviceEndsRefusedDeadLetters(t *testing.T) {
 	onAdviceRig(t, 3, func(t *testing.T, r adviceRig) {

@@ -167,7 +167,7 @@ func (s *Service) SubscribeQueue(ctx context.Context, a *broker.Access, name str
 func (s *Service) ConfigureQueue(ctx context.Context, a *broker.Access, name string, configs map[string]string, validateOnly bool) error {
 	put := &metadata.PutQueue{QueueTarget: queueTarget(a, name, nil), Configs: configs}
 	if validateOnly {
-		_, err := a.PreviewQueueChange(put)
+		_, err := a.PreviewQueueChange(put, s.cfg.MatchesGroups)
 		return err
 	}
 	return s.putQueue(ctx, a, nil, put)
@@ -175,7 +175,7 @@ func (s *Service) ConfigureQueue(ctx context.Context, a *broker.Access, name str
 
 // putQueue commits a change for a topic, which may be nil.
 func (s *Service) putQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, put *metadata.PutQueue) error {
-	if changes, err := a.PreviewQueueChange(put); err != nil || !changes {
+	if changes, err := a.PreviewQueueChange(put, s.cfg.MatchesGroups); err != nil || !changes {
 		return err
 	}
 	if err := s.checkQueueNameFree(ctx, a, put.Name); err != nil {
@@ -213,7 +213,7 @@ func (s *Service) DeleteQueue(ctx context.Context, a *broker.Access, name string
 }
 
 func (s *Service) deleteQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, change *metadata.DeleteQueue) error {
-	if _, err := a.PreviewQueueChange(change); err != nil {
+	if _, err := a.PreviewQueueChange(change, s.cfg.MatchesGroups); err != nil {
 		return err
 	}
 	return s.commitQueueChange(ctx, a, change, queueEvent{"DeleteQueue", change.Name, t, nil})

@@ -54,11 +54,11 @@ func (a *Access) AuthorizedSubscription(op acl.Operation, name string, t *metada
 }
 
 // PreviewQueueChange authorizes and validates a change against the current catalog, and reports whether it needs a log entry.
-func (a *Access) PreviewQueueChange(change metadata.QueueChange) (bool, error) {
+func (a *Access) PreviewQueueChange(change metadata.QueueChange, groupsMatch bool) (bool, error) {
 	if !a.SyncCatalog() {
 		return false, wire.ErrTransientNotAccepted
 	}
-	changes, denial, err := a.Catalog.PreviewQueueChange(change, a.Subject())
+	changes, denial, err := a.Catalog.PreviewQueueChange(change, a.Subject(), groupsMatch)
 	if denial != nil {
 		a.observeDecision(*denial)
 	}

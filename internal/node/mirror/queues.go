@@ -82,7 +82,7 @@ func (q *sourceQueue) fitDelays(cat *metadata.Catalog) error {
 
 func (l *link) commitQueue(ctx context.Context, op *metadata.CopyQueue) error {
 	cat := l.Store.Catalog()
-	switch changes, _, err := cat.PreviewQueueChange(op, metadata.Subject{}); {
+	switch changes, _, err := cat.PreviewQueueChange(op, metadata.Subject{}, false); {
 	case !cat.Supports(metadata.PortableQueues):
 		return errQueueVersion
 	case errors.Is(err, wire.ErrQueueExists):

@@ -67,7 +67,7 @@ func TestMemberWithGroupsOutlastsOtherChangesOfACLs(t *testing.T) {
 // putAs applies a change of a user with groups, and returns the reason for its refusal.
 func (r queueRig) putAs(groups acl.Groups, put *PutQueue) string {
 	r.t.Helper()
-	_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{Groups: groups})
+	_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{Groups: groups}, true)
 	res := r.do(&Command{Operation: OpPutQueue, Body: put.Append(nil), Groups: groups})
 	if res.Code() != wire.StatusOf(err) {
 		r.t.Errorf("got %v, previewed as %v", res.Err, err)
@@ -132,11 +132,22 @@ func TestFailedRepairOfDeadLettersByAMemberIsRefused(t *testing.T) {
 	}
 }
 
+// wantConflictIfGroupsMatch previews a change on a node with a groups_claim, and on one without.
+func (r queueRig) wantConflictIfGroupsMatch(put *PutQueue) {
+	r.t.Helper()
+	for groupsMatch, want := range map[bool]wire.ErrorCode{false: 0, true: wire.ErrQueueConflict} {
+		_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{}, groupsMatch)
+		if wire.StatusOf(err) != want {
+			r.t.Errorf("groupsMatch %t: got %v, want %v", groupsMatch, err, want)
+		}
+	}
+}
+
 func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
 	r := newQueueRig(t)
 	r.addACLs("allow Group:a read topic shop....", "deny Group:a read topic other.jobs")
 	r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
-	r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+	r.wantConflictIfGroupsMatch(r.ensure("iggy", "q", "other.jobs"))
 	r.addACLs("deny Group:a read topic shop.dead")
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 }
@@ -147,7 +158,7 @@ func TestSharedDeadLetterTopicAssumesAnyMembership(t *testing.T) {
 			r := newQueueRig(t)
 			r.addACLs("allow "+c.allowed+" read topic shop.dead", "deny "+c.denied+" read topic other.jobs")
 			r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
-			r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+			r.wantConflictIfGroupsMatch(r.ensure("iggy", "q", "other.jobs"))
 			r.want(0, r.ensure("iggy", "other", "other.jobs"))
 			r.addACLs("deny " + c.denied + " read topic shop.dead")
 			r.want(0, r.ensure("iggy", "q", "other.jobs"))

@@ -25,6 +25,9 @@ type change struct {
 	// preferred and sessions are the state's own. They are changed at once: by an operation that is certain to succeed.
 	preferred *[256]uint32
 	sessions  *sessions
+
+	// groupsMatch is a setting of the node, so only a preview has it. Each send of dead letters repeats the check that depends on it.
+	groupsMatch bool
 }
 
 // appendEntry builds the data of a log entry.

@@ -22,12 +22,13 @@ type QueueChange interface {
 
 // PreviewQueueChange reports what a change by a client would do to this catalog. Unlike the result of a log entry, its error
 // has a reason. A change that it refuses must not be proposed. denial explains [wire.ErrUnauthorized].
-func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject) (changes bool, denial *Check, err error) {
+// With groupsMatch, as in [Catalog.DeadLetterTarget], it also refuses dead letters that the ACLs of groups would stop.
+func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject, groupsMatch bool) (changes bool, denial *Check, err error) {
 	if !c.Supports(ShareGroups) {
 		return false, nil, command.Refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
 	}
 	h := header{op: o.Operation(), address: by.Address, groups: by.Groups}
-	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c}
+	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c, groupsMatch: groupsMatch}
 	err = o.execute(&preview)
 	return preview.changed, preview.denial, err
 }
@@ -145,7 +146,7 @@ func (c *change) checkDeadLetterReaders(q *Queue) error {
 		return nil
 	}
 	for t := range c.catalog.QueueTopics(q) {
-		err := c.catalog.checkDeadLetterReaders(q, t, c.catalog.Supports(GroupACLs)) // a state machine cannot ask the node's settings
+		err := c.catalog.checkDeadLetterReaders(q, t, c.groupsMatch)
 		if err != nil {
 			return err
 		}

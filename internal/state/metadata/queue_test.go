@@ -49,7 +49,7 @@ func (r queueRig) ensure(user, queue, topic string, configs ...string) *PutQueue
 func (r queueRig) want(code wire.ErrorCode, change QueueChange) {
 	r.t.Helper()
 	before := r.m.Catalog()
-	changes, denial, err := before.PreviewQueueChange(change, Subject{})
+	changes, denial, err := before.PreviewQueueChange(change, Subject{}, true)
 	res := r.do(&Command{Operation: change.Operation(), Body: change.Append(nil)})
 	if res.Code() != code || wire.StatusOf(err) != code || (denial != nil) != (code == wire.ErrUnauthorized) ||
 		(changes && err == nil) != (r.m.Catalog() != before) {
@@ -155,7 +155,8 @@ func TestQueueLimits(t *testing.T) {
 	r.want(wire.ErrTooManyQueues, r.ensure("manager", "100", "shop.orders"))
 	r.want(wire.ErrTooManyQueues, r.ensure("manager", "more", "shop.dead"))
 	for _, name := range []string{"", "\xff", strings.Repeat("x", 256)} {
-		if _, _, err := r.m.Catalog().PreviewQueueChange(r.ensure("ann", name, ""), Subject{}); wire.StatusOf(err) != wire.ErrInvalidQueue {
+		_, _, err := r.m.Catalog().PreviewQueueChange(r.ensure("ann", name, ""), Subject{}, true)
+		if wire.StatusOf(err) != wire.ErrInvalidQueue {
 			t.Errorf("name %q: %v", name, err)
 		}
 	}
