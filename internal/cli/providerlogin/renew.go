@@ -15,6 +15,8 @@ const (
 	maxRenewalLead = time.Minute
 	// retryPause follows a renewal that has failed for a transient cause.
 	retryPause = 2 * time.Second
+	// minRemainingLife is how long a token must still be valid to be used while another command renews it.
+	minRemainingLife = 5 * time.Second
 )
 
 // EndedError means that a login yields no more tokens.
@@ -70,6 +72,12 @@ func (l *Login) Token(ctx context.Context) (string, error) {
 
 // renew adopts the saved access token, and replaces it unless another command has just done so.
 func (l *Login) renew(ctx context.Context) error {
+	if time.Until(l.access.Load().Expiry) > minRemainingLife {
+		// The holder of the lock may be waiting for a hung provider, so the lock is tried only once.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithCancel(ctx)
+		cancel()
+	}
 	lock, err := l.lock(ctx)
 	if err != nil {
 		return err

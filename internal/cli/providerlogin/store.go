@@ -77,7 +77,12 @@ func Load(store secrets.Store, address string) (*Login, error) {
 		return nil, err
 	}
 	l := &Login{Provider: entry.Provider, Cluster: entry.Cluster, id: entry.ID, store: store}
-	l.access.Store(&accessToken{})
+	var access accessToken
+	found, _ = read(store, address, accessAccount, &access) // a renewal reports the error
+	if !found || access.LoginID != l.id {
+		access = accessToken{}
+	}
+	l.access.Store(&access)
 	return l, nil
 }
 
