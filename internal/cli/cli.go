@@ -128,6 +128,7 @@ func Run(ctx context.Context, p Process) int {
 	default:
 		err = inv.explainKafkaName(kctx.Selected(), inv.missing(kctx.Selected(), err))
 		err = inv.plan.ExplainAnonymous(inv.explainMirrorTopic(kctx.Selected(), err))
+		err = inv.explainHTTPLogin(err)
 	}
 	return finish(p, kctx.Selected(), err)
 }

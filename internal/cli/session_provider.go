@@ -104,8 +104,21 @@ func (inv *invocation) logInAtProvider(provider oauthtoken.PublicClient) error {
 	if grant.RefreshToken == "" {
 		inv.warn("the provider issued no refresh token, so the login ends with this token; it may need --scope openid,offline_access")
 	}
+	if plan.Options.Transport == client.HTTP {
+		inv.warn("many commands, such as those for Kafka's topics and groups, do not work over HTTP. %s", kafkaLoginAdvice)
+	}
 	inv.out.Done(sessionView{address, true}, "Successfully logged into %s", address)
 	return nil
+}
+
+const kafkaLoginAdvice = "To use all commands with a provider's login, log in on a Kafka listener (--brokers SSL://HOST:9092)."
+
+// explainHTTPLogin adds advice to the error of a command that HTTP lacks. Its text may name other transports, which take no token.
+func (inv *invocation) explainHTTPLogin(err error) error {
+	if inv.plan.Provider == nil || inv.plan.Options.Transport != client.HTTP || !noExtension(err) {
+		return err
+	}
+	return &advisedError{err.Error(), kafkaLoginAdvice}
 }
 
 // checkSavedLogin reports whether the requested login exists and works. It fails if another one is in the way.

@@ -187,6 +187,15 @@ func TestProviderLoginAndLogout(t *testing.T) {
 	})
 }
 
+func TestProviderLoginOverHTTPAdvisesAKafkaListener(t *testing.T) {
+	const advice = "log in on a Kafka listener"
+	r := newProviderRig(t, "http")
+	r.approve("alice", r.loginLine()).ends(0, advice)
+	for _, line := range []string{"topic create u", "topic list", "topic consume t -n 1", "group list", "acl list"} {
+		r.do(1, advice, line)
+	}
+}
+
 func TestProviderLoginOfAContext(t *testing.T) {
 	r := newProviderRig(t, "kafka")
 	r.do(0, "", "context create company")

@@ -22,7 +22,7 @@ import (
 // The token of a login at an identity provider goes to a Kafka listener, with OAUTHBEARER, or to the HTTP API.
 
 const tokenListenerAdvice = "Use a Kafka listener that offers OAUTHBEARER (--brokers SSL://HOST:9092), " +
-	"or the HTTP API (--connect whippet+https://HOST:3000)."
+	"or, for fewer commands, the HTTP API (--connect whippet+https://HOST:3000)."
 
 // TokenRejectedError means that the cluster does not accept the token of a login at a provider.
 type TokenRejectedError struct{ error }
