@@ -184,6 +184,14 @@ func TestStoredDenyOfAGroupRefusesAQueueOnlyWithAClaim(t *testing.T) {
 	}
 }
 
+func TestIgnoredRepairOfDeadLettersSaysSo(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.setUpOrderedQueue()
+		r.must("acl add --deny-principal User:ann --operation write --topic dead")
+		r.as("ann", "ann-secret").expect("queue update jobs mailers --dead-letter dead", "", exitOK, "queue mailers cannot send dead letters")
+	})
+}
+
 // The catalog does not show this cause: only the send fails.
 func TestAdviceEndsRefusedDeadLetters(t *testing.T) {
 	onAdviceRig(t, 3, func(t *testing.T, r adviceRig) {

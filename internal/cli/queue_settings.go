@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"maps"
 	"strings"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/spec"
+	"github.com/whippetmq/whippet/wire"
 )
 
 // queueSettings has the fields of [spec.Queue].
@@ -106,6 +108,11 @@ func (c *queueUpdateCmd) Run(inv *invocation) error {
 	if err == nil {
 		inv.out.Done(queueChanged{c.Name, c.Stream.String(), c.Topic.String(), configs}, "Updated %s", c.title())
 		c.warnOfSharedQueue(inv, nil)
+	}
+	if err == nil && configs[wire.QueueDeadLetterTopic] != "" { // the cluster ignores a repetition by a user who may not set it
+		problems, _ := inv.deadLetterProblems()
+		maps.DeleteFunc(problems, func(queue, _ string) bool { return queue != c.Name })
+		inv.warnOfDeadLetters(problems)
 	}
 	return err
 }
