@@ -158,3 +158,22 @@ func TestUserDeletionNamesItsQueues(t *testing.T) {
 	u.click("Delete user")
 	u.says("These queues can no longer send dead letters: mail.")
 }
+
+func TestACLChangesNameTheQueuesThatTheyStop(t *testing.T) {
+	t.Parallel()
+	u := startConsole(t)
+	u.produceValues("jobs", "a")
+	u.produceValues("dead", "a")
+	u.check(u.eval(`import('./api.js').then((api) => api.change('POST', 'users', {username: 'ann', password: 'secret-1', status: 'active',
+		permissions: {global: {manage_streams: true, poll_messages: true}}}))`, nil))
+	ann := connect(t, client.Options{Addresses: []string{u.node.Addr()}, Username: "ann", Password: "secret-1"})
+	u.check(ann.CreateQueue(t.Context(), "kafka", "jobs", "mail", client.QueueConfig{DeadLetterTopic: "dead"}))
+	u.click("ACLs")
+	u.click("New ACL")
+	u.fill("User", "ann")
+	u.choose("Permission", "Deny")
+	u.fill("Resource name", "dead")
+	u.clickOn("document.querySelector('dialog [name=WRITE]')")
+	u.click("Add ACL")
+	u.says("1 ACL added. These queues can no longer send dead letters: mail.")
+}

@@ -5,6 +5,7 @@ import { dialog, field, sentence } from './form.js';
 import { plural } from './format.js';
 import { button } from './page.js';
 import { searchedList } from './paged.js';
+import { describeBlocked, fetchQueues } from './queue_effects.js';
 import { table } from './table.js';
 
 const operationsOf = {
@@ -61,9 +62,11 @@ function add(reload) {
       };
       const acls = [...operations.querySelectorAll(':checked')].map((box) => ({ ...common, operation: box.name }));
       if (acls.length === 0) throw new Error('select at least one operation');
+      const queues = await fetchQueues();
       const { created } = await api.change('POST', 'acls', { acls });
+      const blocked = describeBlocked(queues, await fetchQueues());
       await reload();
-      return created > 0 ? `${plural(created, 'ACL')} added.` : 'These ACLs already exist.';
+      return created > 0 ? `${plural(created, 'ACL')} added.${blocked}` : 'These ACLs already exist.';
     },
   });
 }
@@ -96,9 +99,11 @@ function remove(acl, reload) {
   dialog({
     title: 'Remove this ACL?', danger: true, action: 'Remove ACL', words: describe(acl),
     async act() {
+      const queues = await fetchQueues();
       await api.change('DELETE', `acls?${new URLSearchParams(acl)}`);
+      const blocked = describeBlocked(queues, await fetchQueues());
       await reload();
-      return 'ACL removed.';
+      return `ACL removed.${blocked}`;
     },
   });
 }

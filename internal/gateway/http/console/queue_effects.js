@@ -160,14 +160,15 @@ export function describeOwned(queues, username) {
 }
 
 /**
- * newlyBlocked returns the names of the queues whose dead letters a change has stopped.
+ * describeBlocked names the queues whose dead letters a change has stopped, in a sentence to append to its result.
  * @param {?object[]} before
  * @param {?object[]} after
- * @returns {string[]}
+ * @returns {string}
  */
-export function newlyBlocked(before, after) {
+export function describeBlocked(before, after) {
   const isBlocked = (queue) => queue.partitions.some(({ problem }) => problem?.startsWith('cannot send dead letters'));
   const blocked = (queues) => new Set((queues ?? []).filter(isBlocked).map((queue) => queue.name));
   const earlier = blocked(before);
-  return [...blocked(after)].filter((queueName) => !earlier.has(queueName));
+  const names = [...blocked(after)].filter((queueName) => !earlier.has(queueName));
+  return names.length > 0 ? ` These queues can no longer send dead letters: ${names.join(', ')}.` : '';
 }

@@ -5,7 +5,7 @@ import { dialog, field, sentence, tell } from './form.js';
 import { live, poll } from './live.js';
 import { inKafkaStream } from './names.js';
 import { button, filterInput } from './page.js';
-import { describeOwned, fetchQueues, newlyBlocked } from './queue_effects.js';
+import { describeBlocked, describeOwned, fetchQueues } from './queue_effects.js';
 import { resource } from './resource.js';
 import { table } from './table.js';
 
@@ -97,8 +97,8 @@ export function users() {
       async act() {
         await api.change('DELETE', `users/${user.id}`, undefined, [user.pin]);
         await load();
-        const blocked = user.id === api.user()?.id ? [] : newlyBlocked(queues, await fetchQueues());
-        return `User deleted.${blocked.length > 0 ? ` These queues can no longer send dead letters: ${blocked.join(', ')}.` : ''}`;
+        const blocked = user.id === api.user()?.id ? '' : describeBlocked(queues, await fetchQueues());
+        return `User deleted.${blocked}`;
       },
     });
   }
