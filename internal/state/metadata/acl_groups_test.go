@@ -67,7 +67,7 @@ func TestMemberWithGroupsOutlastsOtherChangesOfACLs(t *testing.T) {
 // putAs applies a change of a user with groups, and returns the reason for its refusal.
 func (r queueRig) putAs(groups acl.Groups, put *PutQueue) string {
 	r.t.Helper()
-	_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{Groups: groups})
+	_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{Groups: groups}, true)
 	res := r.do(&Command{Operation: OpPutQueue, Body: put.Append(nil), Groups: groups})
 	if res.Code() != wire.StatusOf(err) {
 		r.t.Errorf("got %v, previewed as %v", res.Err, err)
@@ -106,11 +106,48 @@ func TestDeadLetterSenderWithGroups(t *testing.T) {
 	}
 }
 
+func TestFailedRepairOfDeadLettersByAMemberIsRefused(t *testing.T) {
+	r := newQueueRig(t)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"eve"}), 0)
+	checkCode(t, r.server(OpEnsureUser, &EnsureUser{"joe"}), 0)
+	r.addACLs("allow Group:a all topic shop....", "allow Group:a all group q", "allow joe all topic shop....", "allow joe all group q")
+	r.want(0, r.ensure("joe", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
+	repeat := func(create bool, want string) {
+		t.Helper()
+		put := r.ensure("eve", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead")
+		put.Create = create
+		got := r.putAs(groupsOf(t, "a"), put)
+		if !strings.Contains(got, want) {
+			t.Fatalf("got %s, want %s", got, want)
+		}
+	}
+	repeat(false, "<nil>") // nothing needs a repair
+	r.addACLs("deny joe write topic shop.dead")
+	repeat(true, "<nil>") // a worker still starts
+	repeat(false, `allow "User:eve" to READ topic "shop.orders"`)
+	r.addACLs("allow eve read topic shop.orders", "allow eve write topic shop.dead")
+	repeat(false, "<nil>")
+	if r.deadLetterError() != nil {
+		t.Error(r.deadLetterError())
+	}
+}
+
+// wantConflictIfGroupsMatch previews a change on a node with a groups_claim, and on one without.
+func (r queueRig) wantConflictIfGroupsMatch(put *PutQueue) {
+	r.t.Helper()
+	for groupsMatch, want := range map[bool]wire.ErrorCode{false: 0, true: wire.ErrQueueConflict} {
+		_, _, err := r.m.Catalog().PreviewQueueChange(put, Subject{}, groupsMatch)
+		if wire.StatusOf(err) != want {
+			r.t.Errorf("groupsMatch %t: got %v, want %v", groupsMatch, err, want)
+		}
+	}
+}
+
 func TestSharedDeadLetterTopicKeepsTheDeniesOfGroups(t *testing.T) {
 	r := newQueueRig(t)
 	r.addACLs("allow Group:a read topic shop....", "deny Group:a read topic other.jobs")
 	r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
-	r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+	r.wantConflictIfGroupsMatch(r.ensure("iggy", "q", "other.jobs"))
 	r.addACLs("deny Group:a read topic shop.dead")
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 }
@@ -121,7 +158,7 @@ func TestSharedDeadLetterTopicAssumesAnyMembership(t *testing.T) {
 			r := newQueueRig(t)
 			r.addACLs("allow "+c.allowed+" read topic shop.dead", "deny "+c.denied+" read topic other.jobs")
 			r.want(0, r.ensure("iggy", "q", "shop.orders", wire.QueueDeadLetterTopic, "shop.dead"))
-			r.want(wire.ErrQueueConflict, r.ensure("iggy", "q", "other.jobs"))
+			r.wantConflictIfGroupsMatch(r.ensure("iggy", "q", "other.jobs"))
 			r.want(0, r.ensure("iggy", "other", "other.jobs"))
 			r.addACLs("deny " + c.denied + " read topic shop.dead")
 			r.want(0, r.ensure("iggy", "q", "other.jobs"))
@@ -135,7 +172,7 @@ func TestLaterDenyOfAGroupStopsDeadLettersOnlyIfGroupsMatch(t *testing.T) {
 	r.want(0, r.ensure("iggy", "q", "other.jobs"))
 	r.addACLs("allow Group:a read topic shop.dead", "deny Group:a read topic other.jobs")
 	cat := r.m.Catalog()
-	for groupsMatch, want := range map[bool]DeadLetterFault{false: NoDeadLetterFault, true: DeadLetterReaderDenied} {
+	for groupsMatch, want := range map[bool]DeadLetterFault{false: NoDeadLetterFault, true: DeadLetterMemberDenied} {
 		fault, err := cat.FindDeadLetterFault(cat.Queue("q"), cat.KafkaTopic("other.jobs"), groupsMatch)
 		if fault != want {
 			t.Errorf("groupsMatch %t: got fault %d, %v", groupsMatch, fault, err)

@@ -22,12 +22,13 @@ type QueueChange interface {
 
 // PreviewQueueChange reports what a change by a client would do to this catalog. Unlike the result of a log entry, its error
 // has a reason. A change that it refuses must not be proposed. denial explains [wire.ErrUnauthorized].
-func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject) (changes bool, denial *Check, err error) {
+// With groupsMatch, as in [Catalog.DeadLetterTarget], it also refuses dead letters that the ACLs of groups would stop.
+func (c *Catalog) PreviewQueueChange(o QueueChange, by Subject, groupsMatch bool) (changes bool, denial *Check, err error) {
 	if !c.Supports(ShareGroups) {
 		return false, nil, command.Refusef(wire.ErrFeatureUnavailable, "a queue %s", NeedsUpgrade)
 	}
 	h := header{op: o.Operation(), address: by.Address, groups: by.Groups}
-	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c}
+	preview := change{header: h, index: c.index + 1, time: c.time, catalog: *c, groupsMatch: groupsMatch}
 	err = o.execute(&preview)
 	return preview.changed, preview.denial, err
 }
@@ -145,7 +146,7 @@ func (c *change) checkDeadLetterReaders(q *Queue) error {
 		return nil
 	}
 	for t := range c.catalog.QueueTopics(q) {
-		err := c.catalog.checkDeadLetterReaders(q, t, c.catalog.Supports(GroupACLs)) // a state machine cannot ask the node's settings
+		err := c.catalog.checkDeadLetterReaders(q, t, c.groupsMatch)
 		if err != nil {
 			return err
 		}
@@ -227,12 +228,19 @@ func (o *PutQueue) configure(c *change, q *Queue) (changed bool, err error) {
 		if err := c.checkDeadLetterTopic(q); err == nil {
 			q.DeadLetterSender = o.Actor
 			q.senderHasGroups = !c.groups.IsZero()
-		} else if redirected {
+		} else if redirected || o.attemptsRepair(c, q) {
 			return false, err
 		}
 		c.denial = nil
 	}
 	return changed || q.DeadLetterSender != before.DeadLetterSender || q.senderHasGroups != before.senderHasGroups, nil
+}
+
+// attemptsRepair reports whether a repeated dead-letter topic is meant to replace a sender who has lost its permissions, so that its
+// failure must not be ignored. A worker's start is no such attempt. For a login without groups, released nodes ignore the failure.
+func (o *PutQueue) attemptsRepair(c *change, q *Queue) bool {
+	senderDenied := func(t *Topic) bool { return c.catalog.checkDeadLetterSender(q, t) != nil }
+	return !o.Create && !c.groups.IsZero() && c.catalog.hasQueueTopic(q, senderDenied)
 }
 
 // checkDeadLetterTopic checks that the entry's user can send a queue's dead letters.
