@@ -6,15 +6,18 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/whippetmq/whippet/client"
 )
 
-// A running Kafka consumer keeps its position in memory, and would continue there although the records have moved. It would then repeat
+// A running consumer keeps its position in memory, and would continue there although the records have moved. It would then repeat
 // records, or skip those of the backup, and commit that. So the switch needs the topic's groups to be empty, as a seek does.
+// The server cannot tell whether a consumer outside a group is running, so the plan warns of those.
 
 // ErrRunningGroups means that a recovery has stopped before the exchange. The live topic is unchanged, and a new plan continues.
 var ErrRunningGroups = errors.New("groups still have members")
 
-// runningGroups names the Kafka groups that have members, and read the live topic.
+// runningGroups names the groups of both protocols that have members, and read the live topic.
 func (r *Recovery) runningGroups(ctx context.Context) (names []string, _ error) {
 	groups, err := r.client.KafkaGroups(ctx)
 	if err != nil {
@@ -25,10 +28,24 @@ func (r *Recovery) runningGroups(ctx context.Context) (names []string, _ error) 
 			names = append(names, g.Name)
 		}
 	}
+	if r.live == nil {
+		return names, nil
+	}
+	iggyGroups, err := r.client.ConsumerGroups(ctx, client.ID(r.live.Stream), client.ID(r.live.ID))
+	if err != nil {
+		return nil, fmt.Errorf("list the groups of topic %s: %w", r.Topic, err)
+	}
+	for _, g := range iggyGroups {
+		if g.MembersCount > 0 {
+			names = append(names, g.Name)
+		}
+	}
 	return names, nil
 }
 
-func (r *Recovery) warnOfRunningGroups(ctx context.Context) error {
+func (r *Recovery) warnOfConsumers(ctx context.Context) error {
+	r.warn("the newer records get higher offsets, so stop the consumers that are not members of a group, such as Iggy's standalone " +
+		"consumers and Kafka's with assigned partitions. The command cannot see them, and they would skip or repeat records")
 	names, err := r.runningGroups(ctx)
 	if len(names) > 0 {
 		r.warn("the last step needs the consumers of these groups to be stopped: %s", strings.Join(names, ", "))

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -35,5 +36,47 @@ func TestRecoveryWaitsForKafkaConsumersToStop(t *testing.T) {
 		if string(next.Value) != "new retried" {
 			t.Errorf("the group continues with %q", next.Value)
 		}
+	})
+}
+
+func TestRecoveryWaitsForIggyGroupsToStop(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		_, err := r.c.CreateConsumerGroup(t.Context(), "shop", "jobs", "billing")
+		must(t, err)
+		member := r.connect(server.ConnectionString())
+		join := func() {
+			err := member.JoinConsumerGroup(t.Context(), "shop", "jobs", "billing")
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		_, err = recoverTopic(t.Context(), r.c, r.v, r.duringPause(join))
+		if !errors.Is(err, ErrRunningGroups) {
+			t.Fatalf("with a member that joined during the pause: %v", err)
+		}
+		plan, err := recoverTopic(t.Context(), r.c, r.v, RecoveryOptions{})
+		if !errors.Is(err, ErrRunningGroups) || !strings.Contains(fmt.Sprint(plan.Warnings), "billing") {
+			t.Fatalf("%v, after the warnings %q", err, plan.Warnings)
+		}
+		must(t, member.LeaveConsumerGroup(t.Context(), "shop", "jobs", "billing"))
+		r.recover(RecoveryOptions{})
+		r.wantEqual("records", r.sent, r.list())
+	})
+}
+
+// wantWarning checks the plan, which the user sees before the confirmation.
+func (r *recreation) wantWarning(text string) {
+	r.Helper()
+	plan, err := PlanRecovery(r.Context(), r.c, r.v, RecoveryOptions{TopicOptions: TopicOptions{Topic: "shop.jobs"}})
+	must(r.T, err)
+	if !strings.Contains(fmt.Sprint(plan.Warnings), text) {
+		r.Errorf("want %q in the warnings %q", text, plan.Warnings)
+	}
+}
+
+func TestRecoveryWarnsOfConsumersThatItCannotSee(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		newRecreation(t, server).wantWarning("standalone consumers")
 	})
 }
