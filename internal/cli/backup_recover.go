@@ -25,7 +25,7 @@ type backupRecoverCmd struct {
 	AllowDeletion bool        `name:"allow-deletion" help:"Recover the topic although its retention deletes records at once."`
 	AllowLoss     bool        `name:"allow-loss" help:"Finish although the backup is corrupt and records are missing."`
 	NoTiering     bool        `name:"no-tiering" help:"Recover a tiered topic as an ordinary one, with all its records on local disks."`
-	Force         bool        `name:"force" help:"Recover the topic although more users could read its records, or it may not fit."`
+	Force         bool        `name:"force" help:"Override the checks of access and space, and that of --cancel for the backup."`
 
 	confirmFlag `embed:""`
 }
@@ -205,6 +205,16 @@ func (c *backupRecoverCmd) cancel(inv *invocation) error {
 	if err != nil {
 		return err
 	}
+	if !c.Force {
+		v, err := c.vault(inv)
+		if err != nil {
+			return err
+		}
+		err = backup.CheckCancel(inv.ctx, conn, v, c.Topic)
+		if err != nil {
+			return c.explain(err, "Nothing was changed.")
+		}
+	}
 	err = c.confirmChange(inv, fmt.Sprintf("Cancel the recovery of %s, and delete its incomplete copy?", c.Topic))
 	if err != nil {
 		return err
@@ -220,7 +230,11 @@ func (c *backupRecoverCmd) cancel(inv *invocation) error {
 // explain adds the remedy for a known cause, or else the usual advice.
 func (c *backupRecoverCmd) explain(err error, advice string) error {
 	late, isLate := errors.AsType[*backup.LateRecordsError](err)
+	source, lacksSource := errors.AsType[*backup.SourceError](err)
 	switch {
+	case lacksSource:
+		advice = fmt.Sprintf("Check the location. If the backup is gone, save the records in a new topic with "+
+			"\"whippet message replay %s --to-topic NEW\".\nOnly then delete that copy, with --cancel --force.", source.Staging)
 	case isLate:
 		advice = fmt.Sprintf("Append them with \"whippet message replay %s --to-topic %s --consumer %s\", and repeat the command.",
 			late.From, late.To, backup.CopyConsumer)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
@@ -120,5 +121,69 @@ func TestPauseOfARecoveryExpires(t *testing.T) {
 		hung.expect(recover, "", exitError, "has expired", "repeat the command")
 		r.expect(recover, "", exitOK, "1 jobs were still running")
 		r.expectOrders(6)
+	})
+}
+
+func locationOf(recover string) string { return strings.Fields(recover)[2] }
+
+// backUp returns the ID of a new backup.
+func (r adviceRig) backUp(dir string) string {
+	r.t.Helper()
+	r.must("backup create " + dir)
+	return r.newestBackup(dir)
+}
+
+func (r adviceRig) newestBackup(dir string) string {
+	r.t.Helper()
+	store, err := backup.Open(dir)
+	r.check(err)
+	m, err := (&backup.Vault{Store: store}).Find(r.ctx, "")
+	r.check(err)
+	return m.ID
+}
+
+func TestPruneKeepsTheBackupOfAnUnfinishedRecovery(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		r.interruptAt(recover, "Pausing")
+		r.backUp(dir)
+		r.expect("backup prune --keep 1 "+dir, "", exitOK, "unfinished restore of topic orders-recovering needs it")
+		r.must(recover)
+		r.expectOrders(5)
+		r.backUp(dir)
+		r.expect("backup prune --keep 1 "+dir, "", exitOK, "Deleted 2 backups")
+	})
+}
+
+func TestCancelSparesTheOnlyCopy(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		source := r.newestBackup(dir)
+		r.backUp(dir)
+		r.interruptAt(recover, "Pausing")
+		r.must("backup prune " + dir + " " + source)
+		const advice = "message replay orders-recovering --to-topic NEW"
+		for _, rest := range []string{" --cancel", "", " " + source} {
+			r.expect(recover+rest, "", exitError, "only copy", advice, "--cancel --force")
+		}
+		r.must("topic create NEW")
+		r.expect(advice, "", exitOK, "Replayed 5")
+		r.must(recover + " --cancel --force")
+		r.expectOrders(2)
+	})
+}
+
+func TestHealthSaysHowToCancelARecovery(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		r.interruptAt(recover, "Pausing")
+		advice := r.commandsOf(r.awaitFinding("unfinished_restore", "orders-recovering"))[0]
+		r.expect(strings.Replace(advice, "LOCATION", locationOf(recover), 1), "", exitOK, "Canceled the recovery")
+		r.expectOrders(2)
+		if found := r.findings("unfinished_restore"); len(found) > 0 {
+			t.Errorf("%+v", found)
+		}
 	})
 }

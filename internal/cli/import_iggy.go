@@ -147,7 +147,7 @@ func (inv *invocation) explainPendingImport(node *kong.Node, topics []wire.Kafka
 		return refusal
 	}
 	if t, err := inv.conn.Topic(inv.ctx, client.ID(topics[at].StreamID), client.ID(topics[at].TopicID)); err == nil {
-		if backup.IsStaging(t.Derived) {
+		if metadata.IsStaging(t.Derived) {
 			return &advisedError{fmt.Sprintf("topic %s is the read-only copy of an unfinished recovery", topics[at].Name),
 				`If "whippet backup recover" was interrupted, repeat it, or add --cancel.`}
 		}

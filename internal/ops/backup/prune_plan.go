@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/objstore"
 )
 
@@ -235,6 +236,7 @@ func (p *Prune) readCatalogs(ctx context.Context) (deletedTopics map[string][]st
 		if b.cluster < 0 {
 			b.cluster = len(clusters)
 			clusters = append(clusters, &clusterHistory{topics: map[topicIdentity]bool{}})
+			p.markRestoreSources(cat)
 		}
 		deletedTopics[b.ID] = clusters[b.cluster].add(cat)
 	}
@@ -245,6 +247,20 @@ func (p *Prune) readCatalogs(ctx context.Context) (deletedTopics map[string][]st
 		p.Notes = append(p.Notes, fmt.Sprintf("the backups are from %d clusters, and are counted for each separately", len(clusters)))
 	}
 	return deletedTopics, nil
+}
+
+// markRestoreSources finds the backups without which the unfinished restores and recoveries in a catalog could not continue.
+func (p *Prune) markRestoreSources(cat *metadata.Catalog) {
+	for t := range cat.Topics() {
+		id, pending := PendingRestore(t.Derived)
+		if !pending {
+			continue
+		}
+		at := slices.IndexFunc(p.listed, func(b candidate) bool { return b.ID == id })
+		if at >= 0 {
+			p.listed[at].restoredTo = kafkaName(cat, t)
+		}
+	}
 }
 
 func (p *Prune) noteUnknownCatalog(id string, cause error) {

@@ -32,6 +32,8 @@ type candidate struct {
 	*Manifest
 
 	cluster int // equal for the backups of one cluster
+	// restoredTo names a topic whose restore from this backup was unfinished in the newest backup of its cluster.
+	restoredTo string
 }
 
 // apply divides backups, which are sorted newest first. The notes explain those that are kept beyond the limits.
@@ -50,6 +52,8 @@ func (p Policy) apply(backups []candidate, now time.Time) (kept, pruned []candid
 			notes = append(notes, fmt.Sprintf("backup %s is kept, because it is the newest of its cluster", b.ID))
 		case b.Missing == 0 && !gapless[b.cluster]:
 			notes = append(notes, fmt.Sprintf("backup %s is kept, because all later ones lack records that were corrupt", b.ID))
+		case b.restoredTo != "":
+			notes = append(notes, fmt.Sprintf("backup %s is kept, because the unfinished restore of topic %s needs it", b.ID, b.restoredTo))
 		default:
 			pruned = append(pruned, b)
 			continue

@@ -106,7 +106,7 @@ func TestPolicy(t *testing.T) {
 	} {
 		var backups []candidate
 		for i, letter := range tt.backups {
-			b := candidate{&Manifest{ID: fmt.Sprint(i), Began: now.Add(-time.Duration(i+1) * 24 * time.Hour)}, int(letter | ' ')}
+			b := candidate{Manifest: &Manifest{ID: fmt.Sprint(i), Began: now.Add(-time.Duration(i+1) * 24 * time.Hour)}, cluster: int(letter | ' ')}
 			if letter == '?' {
 				b.cluster = unknownCluster
 			} else if letter < 'a' {

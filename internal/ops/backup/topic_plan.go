@@ -129,7 +129,8 @@ func (r *TopicRestore) chooseSource(ctx context.Context) (err error) {
 		if id, pending := PendingRestore(t.Derived); pending {
 			r.source, err = r.vault.topicIn(ctx, id, o.Topic)
 			if err != nil {
-				return fmt.Errorf("the restore of %s from backup %s cannot continue; delete that topic to start again: %w", t.Kafka.Name, id, err)
+				return fmt.Errorf("the restore of %s from backup %s cannot continue; delete that topic to start again, "+
+					"unless it has the only copy of its records: %w", t.Kafka.Name, id, err)
 			}
 			return nil
 		}

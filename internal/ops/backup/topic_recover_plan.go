@@ -14,9 +14,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// stagingSuffix ends the name of the result while it is incomplete, and afterwards that of the recreated topic until it is deleted.
-const stagingSuffix = "-recovering"
-
 // RecoveryOptions are the options of [PlanRecovery]. TopicOptions.As must be empty.
 type RecoveryOptions struct {
 	TopicOptions
@@ -30,6 +27,18 @@ type RecoveryOptions struct {
 
 // ErrStaleRecovery means that an unfinished recovery does not fit the topic or the options. Nothing has been changed.
 var ErrStaleRecovery = errors.New("the unfinished recovery cannot continue")
+
+// SourceError means that the backup of an unfinished recovery cannot be read. Nothing has been changed.
+type SourceError struct {
+	Staging, Backup string
+	Cause           error
+}
+
+func (e *SourceError) Error() string {
+	return fmt.Sprintf("topic %s may have the only copy of the records from backup %s: %v", e.Staging, e.Backup, e.Cause)
+}
+
+func (e *SourceError) Unwrap() error { return e.Cause }
 
 // Recovery is the planned recovery of a deleted topic whose name is in use again.
 //
@@ -79,7 +88,7 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 
 func stagingName(kafkaName string) string {
 	const maxKafkaName = 249
-	return kafkaName[:min(len(kafkaName), maxKafkaName-len(stagingSuffix))] + stagingSuffix
+	return kafkaName[:min(len(kafkaName), maxKafkaName-len(metadata.StagingSuffix))] + metadata.StagingSuffix
 }
 
 // findLive also finds a topic that has only the deleted one's other name: its Kafka name, or that in its stream.
@@ -114,7 +123,8 @@ func (r *Recovery) findLive(ctx context.Context) error {
 func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
 	isOther := func(s *topicSource) bool { return r.live == nil || s.topic.CreatedAt != r.live.CreatedAt }
 	begun := ""
-	if staging := r.there.KafkaTopic(stagingName(r.Topic)); staging != nil && staging.RestorePending() {
+	staging := r.there.KafkaTopic(stagingName(r.Topic))
+	if staging != nil && staging.RestorePending() {
 		begun, _ = PendingRestore(staging.Derived)
 	}
 	if id := cmp.Or(r.options.Backup, begun); id != "" {
@@ -123,8 +133,8 @@ func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
 		r.source, err = r.vault.newestTopic(ctx, r.options.Topic, isOther)
 	}
 	switch {
-	case err != nil && begun != "" && r.options.Backup == "":
-		return fmt.Errorf("%w from backup %s: %w", ErrStaleRecovery, begun, err)
+	case err != nil && begun != "" && cmp.Or(r.options.Backup, begun) == begun:
+		return &SourceError{Staging: staging.Kafka.Name, Backup: begun, Cause: err}
 	case errors.Is(err, ErrNoTopic) && r.live != nil && r.options.Backup == "":
 		return fmt.Errorf("%w: no backup in %s has an earlier topic than the present %s", ErrNoTopic, r.vault.Store, r.Topic)
 	case err != nil:
@@ -161,15 +171,7 @@ func (r *Recovery) buildStaging(ctx context.Context) error {
 
 // markFor is [topicSource.mark] for the staging topic of a live one. It changes if that is deleted, or its offsets restart.
 func (s *topicSource) markFor(live *metadata.Topic) string {
-	return fmt.Sprintf("%s%d.%d/%s", stagingMark, live.Created, live.OffsetsRestarted(), s.manifest.ID)
-}
-
-// stagingMark begins the [metadata.OptImportPending] of a staging topic.
-const stagingMark = metadata.RestoreMarkPrefix + "for "
-
-// IsStaging reports whether a topic with these derived options is the incomplete result of a recovery.
-func IsStaging(derived wire.Options) bool {
-	return strings.HasPrefix(markOfTopic(derived), stagingMark)
+	return fmt.Sprintf("%s%d.%d/%s", metadata.StagingMarkPrefix, live.Created, live.OffsetsRestarted(), s.manifest.ID)
 }
 
 // addPartitions gives the result the partitions that only the live topic has.
@@ -199,7 +201,7 @@ func (r *Recovery) checkStaging(context.Context) error {
 	switch {
 	case t == nil:
 		return nil
-	case !IsStaging(t.Derived):
+	case !metadata.IsStaging(t.Derived):
 		return fmt.Errorf("the recovery needs the name of topic %s: rename or delete that", t.Kafka.Name)
 	case markOfTopic(t.Derived) != r.mark, !slices.EqualFunc(t.Partitions, r.Backup.Partitions, sameStart):
 		return fmt.Errorf("%w: it began with other options, or %s has been deleted, purged or resized since", ErrStaleRecovery, r.Topic)

@@ -392,18 +392,45 @@ func (r *Recovery) deleteIfCopied(ctx context.Context, t *metadata.Topic) error 
 // ErrNoRecovery means that there is nothing to cancel.
 var ErrNoRecovery = errors.New("the topic has no unfinished recovery")
 
+// findRecovery returns the live and the staging topic of a name. Either may be nil.
+func findRecovery(cat *metadata.Catalog, name string) (live, staging *metadata.Topic) {
+	live = findTopic(cat, name)
+	if live != nil {
+		name = live.Kafka.Name
+	}
+	staging = cat.KafkaTopic(stagingName(name))
+	if staging == nil || !metadata.IsStaging(staging.Derived) {
+		return live, nil
+	}
+	return live, staging
+}
+
+// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete.
+func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) error {
+	cat, _, err := export(ctx, c)
+	if err != nil {
+		return err
+	}
+	_, staging := findRecovery(cat, name)
+	if staging == nil {
+		return nil
+	}
+	id, _ := PendingRestore(staging.Derived)
+	_, err = v.Find(ctx, id)
+	if err != nil {
+		return &SourceError{Staging: staging.Kafka.Name, Backup: id, Cause: err}
+	}
+	return nil
+}
+
 // CancelRecovery resumes a live topic, and deletes the staging topic of its unfinished recovery. It needs no backup.
 func CancelRecovery(ctx context.Context, c *client.Client, name string) error {
 	cat, _, err := export(ctx, c)
 	if err != nil {
 		return err
 	}
-	live := findTopic(cat, name)
-	if live != nil {
-		name = live.Kafka.Name
-	}
-	staging := cat.KafkaTopic(stagingName(name))
-	unfinished := staging != nil && IsStaging(staging.Derived)
+	live, staging := findRecovery(cat, name)
+	unfinished := staging != nil
 	paused := live != nil && live.PauseID() != ""
 	if !unfinished && !paused {
 		return ErrNoRecovery

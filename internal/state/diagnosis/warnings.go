@@ -39,8 +39,7 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 		if t.RestorePending() {
 			found = append(found, TopicOf(t).finding(UnfinishedRestore, time.UnixMicro(int64(t.CreatedAt)),
 				fmt.Sprintf("Topic %s refuses producers and may lack records, because its restore has not finished.", t.Kafka.Name),
-				advise("If the restore is no longer running, repeat its command, or give it up with %s.",
-					lossy("topic delete %s", t.Kafka.Name))))
+				advise("If the restore is no longer running, repeat its command, or give it up with %s.", cancelRestore(t))))
 		}
 		if m := mirrorOf(cat, t); m != nil && m.Paused {
 			found = append(found, mirrorFinding(m, nil, time.Time{}, "is paused.", advise("Run %s.", command("mirror resume %s", m.Name))))
@@ -53,6 +52,13 @@ func OfCatalog(cat *metadata.Catalog, visible func(*metadata.Topic) bool) (found
 		found = append(found, Topic{}.finding(TwoReplicas, time.Time{}, topicconfig.FactorProblem(pairs...), raiseFactors(2)))
 	}
 	return found
+}
+
+func cancelRestore(t *metadata.Topic) Step {
+	if metadata.IsStaging(t.Derived) {
+		return lossy("backup recover LOCATION --topic %s --cancel", strings.TrimSuffix(t.Kafka.Name, metadata.StagingSuffix))
+	}
+	return lossy("topic delete %s", t.Kafka.Name)
 }
 
 func raiseFactors(from int) Step {

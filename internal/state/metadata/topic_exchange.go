@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/whippetmq/whippet/wire"
@@ -26,6 +27,19 @@ const (
 	// pauseMargin is the part of the lease that covers differences between the nodes' clocks.
 	pauseMargin = 5 * time.Second
 )
+
+const (
+	// StagingSuffix ends the name of the replacement while it is incomplete, and afterwards that of the recreated topic until it is deleted.
+	StagingSuffix = "-recovering"
+	// StagingMarkPrefix begins the [OptImportPending] of the replacement.
+	StagingMarkPrefix = RestoreMarkPrefix + "for "
+)
+
+// IsStaging reports whether a topic with these derived options is the incomplete result of a recovery.
+func IsStaging(derived wire.Options) bool {
+	mark, _ := derived.Get(OptImportPending)
+	return bytes.HasPrefix(mark.Data, []byte(StagingMarkPrefix))
+}
 
 // PausedUntil returns the end of the topic's pause in µs since 1970, or 0.
 func (t *Topic) PausedUntil() uint64 {
