@@ -91,7 +91,7 @@ func (q *Local) refresh() error {
 		}
 		q.catalog, q.config = cat, dispatcherConfig(cat, &queue.Settings)
 		q.allowDelays = queue.Settings.AllowDelays
-		q.config.Mirrored = topic.ReadOnly()
+		q.config.Mirrored = topic.ReadOnly() || topic.RestorePending()
 		q.heldUntil = cat.DeliveriesHeldUntil(topic)
 	}
 	bounds, ok := q.part.Machine().ShareBounds(q.lease)

@@ -192,3 +192,23 @@ func TestBackupAcrossTheExchange(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise each scheduled record would count twice against the node's limit.
+func TestUnfinishedRecoverySchedulesNothing(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		scheduled := func(topic string) uint64 {
+			_, err := r.c.QueueStatus(t.Context(), "shop", topic, "q") // opens the queue
+			must(t, err)
+			time.Sleep(time.Minute) // of virtual time, in which a scan would have finished
+			status, err := r.c.QueueStatus(t.Context(), "shop", topic, "q")
+			must(t, err)
+			return status.Partitions[0].Activity.Scheduled
+		}
+		r.stopAt("Pausing")
+		r.wantEqual("scheduled in the copy", uint64(0), scheduled("jobs-recovering"))
+		r.recover(RecoveryOptions{})
+		r.send("last reminder")
+		r.wantEqual("scheduled in the result", uint64(3), scheduled("jobs"))
+	})
+}

@@ -21,7 +21,7 @@ type Config struct {
 	VolatileLocks       bool // the locks of an unordered queue are not logged, because the next primary may be of an older release
 	Timetable           bool // the queue allows delays, and all nodes know timetables
 	TimetableFull       bool // the node has no memory for further scheduled messages
-	Mirrored            bool // the progress follows a source's, so only workers and cancellations change what is scheduled
+	Mirrored            bool // the progress follows a source's or a backup's, so only workers and cancellations change what is scheduled
 	NoIsolation         bool // abandoned deliveries are not tracked, because some nodes may be of an older release
 }
 
