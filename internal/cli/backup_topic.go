@@ -178,6 +178,8 @@ func adviseOnTopicPlan(err error, advice string) string {
 	switch {
 	case errors.Is(err, backup.ErrLosesDelays):
 		advice = `Allow them with "whippet queue update TOPIC QUEUE --allow-delays", and repeat the command.`
+	case errors.Is(err, backup.ErrForeignQueue):
+		advice = "If that queue may have the topic's records, add --force."
 	case errors.Is(err, backup.ErrRetention):
 		advice = "To keep them, add --config retention.ms=-1; for a size limit, retention.bytes=-1 or max_topic_size=unlimited.\n" +
 			"To allow their deletion, add --allow-deletion."

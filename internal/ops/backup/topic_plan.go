@@ -29,7 +29,7 @@ type TopicOptions struct {
 	AllowDeletion bool
 	// AllowLoss opens the topic for producers after a [LossError].
 	AllowLoss bool
-	// Force overrides [ErrWiderAccess] and [ErrNoSpace].
+	// Force overrides [ErrWiderAccess], [ErrForeignQueue] and [ErrNoSpace].
 	Force bool
 	// Progress may be nil. It is called from several goroutines.
 	Progress func(bytes, total int64)

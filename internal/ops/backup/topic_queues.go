@@ -15,9 +15,57 @@ import (
 // ErrLosesDelays means that a queue of the backup exists again, and would deliver its delayed messages at once. Nothing has been changed.
 var ErrLosesDelays = errors.New("delayed records would be delivered at once")
 
+// ErrForeignQueue means that the topic would join a queue that may have only its name in common with that of the backup.
+var ErrForeignQueue = errors.New("a queue could pass records on to other readers")
+
+// checkQueue refuses a queue of the backup that the topic has yet to join, if it now has another owner or dead-letter topic.
+func (r *TopicRestore) checkQueue(name string) error {
+	_, saved := r.source.topic.Subscription(name)
+	now := r.there.Queue(name)
+	if !saved || now == nil || r.hasJoined(name) {
+		return nil
+	}
+	was := r.source.catalog.Queue(name)
+	switch target := now.Settings.DeadLetterTopic; {
+	case target != "" && target != was.Settings.DeadLetterTopic:
+		return fmt.Errorf("%w: queue %s now has the dead-letter topic %s", ErrForeignQueue, name, target)
+	case now.Owner != was.Owner:
+		return fmt.Errorf("%w: queue %s now has another owner", ErrForeignQueue, name)
+	}
+	return nil
+}
+
+func (r *TopicRestore) hasJoined(queue string) bool {
+	t := r.existing()
+	if t == nil {
+		return false
+	}
+	_, subscribed := t.Subscription(queue)
+	return subscribed
+}
+
+// checkQueues refuses what [TopicRestore.planQueues] would omit, since the live topic may have that queue too.
+func (r *Recovery) checkQueues(context.Context) error {
+	for _, s := range r.source.topic.Subscriptions() {
+		err := r.checkQueue(s.Queue)
+		if err != nil && !r.options.Force {
+			return err
+		}
+	}
+	return nil
+}
+
 // planQueues lists the topic's queues. One that exists keeps its settings, which its other topics share.
 func (r *TopicRestore) planQueues(context.Context) error {
 	for _, s := range r.source.topic.Subscriptions() {
+		foreign := r.checkQueue(s.Queue)
+		if foreign != nil && !r.options.Force { // no refusal, because 0.6.0 restored such a topic
+			r.warn("%v. The topic is restored without it; to join it, restore the topic with --force instead", foreign)
+			continue
+		}
+		if foreign != nil {
+			r.warn("%v", foreign)
+		}
 		r.Queues = append(r.Queues, s.Queue)
 		was := r.source.catalog.Queue(s.Queue)
 		switch now := r.there.Queue(s.Queue); {
@@ -37,12 +85,16 @@ func (r *TopicRestore) subscribe(ctx context.Context, t *metadata.Topic, queues 
 		if _, subscribed := t.Subscription(name); subscribed {
 			continue
 		}
+		err := r.checkQueue(name) // it may have been created since the plan
+		if err != nil && !r.options.Force {
+			return err
+		}
 		q := r.there.Queue(name)
 		if q == nil {
 			q = r.source.catalog.Queue(name)
 		}
 		entry := metadata.RestoreQueue{Queue: q.OnTopic(t)}
-		err := r.client.RestoreQueue(ctx, entry.Append(nil))
+		err = r.client.RestoreQueue(ctx, entry.Append(nil))
 		if err != nil {
 			return fmt.Errorf("queue %s: %w", name, err)
 		}

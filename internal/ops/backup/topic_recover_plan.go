@@ -72,7 +72,7 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 	r := &Recovery{TopicRestore: &TopicRestore{options: o.TopicOptions, client: c, vault: v}, recovery: o}
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.findLive, r.chooseDeleted, r.buildStaging, r.overrideConfigs, r.selectPartitions, r.addPartitions, r.checkStaging,
-		r.checkLive, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
+		r.checkLive, r.checkQueues, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
 		r.checkRetention, r.checkSpace, r.warnOfConsumers,
 	} {
 		err := step(ctx)

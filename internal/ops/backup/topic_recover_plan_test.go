@@ -182,3 +182,49 @@ func TestRecoveryOfATieredTopicInAnEncryptedCluster(t *testing.T) {
 		r.wantEqual("offloaded records", want, r.list())
 	})
 }
+
+func TestRestoredTopicJoinsNoForeignQueue(t *testing.T) {
+	for name, deadLetters := range map[string]string{"dead-letter topic": "shop/other-dead", "owner": "shop/dead"} {
+		t.Run(name, func(t *testing.T) {
+			onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
+				r := newDeletion(t, cluster)
+				ctx := t.Context()
+				for _, topic := range []string{"other", "other-dead"} {
+					_, err := r.c.EnsureTopic(ctx, "shop", topic, client.TopicConfig{Partitions: 1})
+					must(t, err)
+				}
+				owner := r.c
+				if name == "owner" {
+					all := &wire.Permissions{Global: wire.GlobalPermissions{ManageStreams: true, PollMessages: true, SendMessages: true}}
+					_, err := r.c.CreateUser(ctx, wire.CreateUser{Username: "bob", Password: "secret", Status: wire.UserActive, Permissions: all})
+					must(t, err)
+					_, address, _ := strings.Cut(cluster.ConnectionString(), "@")
+					owner = r.connect("iggy://bob:secret@" + address)
+				}
+				o := TopicOptions{Topic: "shop.jobs"}
+				early, err := PlanTopicRestore(ctx, r.c, r.v, o)
+				must(t, err)
+				must(t, owner.CreateQueue(ctx, "shop", "other", "q", client.QueueConfig{AllowDelays: true, DeadLetterTopic: deadLetters}))
+				wantError(t, r.wantRefusal(RecoveryOptions{TopicOptions: o}, ErrForeignQueue), name)
+				wantError(t, early.Run(ctx), name)
+
+				plan, err := PlanTopicRestore(ctx, r.c, r.v, o)
+				must(t, err)
+				must(t, plan.Run(ctx))
+				_, err = r.c.QueueStatus(ctx, "shop", "jobs", "q")
+				if !errors.Is(err, wire.ErrQueueNotFound) || !strings.Contains(fmt.Sprint(plan.Warnings), "--force") {
+					t.Fatalf("the queue: %v, after the warnings %q", err, plan.Warnings)
+				}
+				r.wantEqual("records", r.sent, r.list())
+
+				must(t, r.c.DeleteTopic(ctx, "shop", "jobs"))
+				o.Force = true
+				_ = r.wantRefusal(RecoveryOptions{TopicOptions: o}, nil)
+				plan, err = PlanTopicRestore(ctx, r.c, r.v, o)
+				must(t, err)
+				must(t, plan.Run(ctx))
+				r.wantJobs(2, "old waiting")
+			})
+		})
+	}
+}
