@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -155,11 +156,12 @@ func (a *queueArgs) deletionEffects(inv *invocation) []string {
 	return []string{effect}
 }
 
-// reviewSettings covers all topics of a queue that loses its dead-letter topic or its delays.
+// reviewSettings covers all topics of a queue that loses its dead-letter topic or its delays, or becomes ordered.
 func (c *queueUpdateCmd) reviewSettings(inv *invocation, configs map[string]string) error {
 	deadLetter, redirects := configs[wire.QueueDeadLetterTopic]
 	delays, changesDelays := configs[wire.QueueAllowDelays]
-	if (!redirects || deadLetter != "") && (!changesDelays || delays == "true") {
+	_, changesOrder := configs[wire.QueueOrderByKey]
+	if (!redirects || deadLetter != "") && (!changesDelays || delays == "true") && !changesOrder {
 		return nil
 	}
 	conn, err := inv.connect()
@@ -173,7 +175,7 @@ func (c *queueUpdateCmd) reviewSettings(inv *invocation, configs map[string]stri
 	return c.acceptEffects(inv, "Apply the change?", settingEffects(all, c.Name, configs)...)
 }
 
-// settingEffects counts the records that new configs of a queue discard or release.
+// settingEffects counts the records that new configs of a queue discard, release or hold up.
 func settingEffects(all []wire.QueueStatus, name string, configs map[string]string) (effects []string) {
 	for _, q := range all {
 		if q.Name != name {
@@ -196,8 +198,26 @@ func settingEffects(all []wire.QueueStatus, name string, configs map[string]stri
 		if releases && total.Backlog > 0 {
 			effects = append(effects, releaseEffect(&q, total))
 		}
+		if q.Configs[wire.QueueOrderByKey] != "true" && after.Settings.OrderByKey && after.Settings.AllowDelays {
+			effects = append(effects, orderEffects(&q)...)
+		}
 	}
 	return effects
+}
+
+// orderEffects reports the first partition whose scheduled records would fill at least half of an ordered queue's window.
+func orderEffects(q *wire.QueueStatus) []string {
+	const effect = "with this change, scheduled records count toward the limit of %d per partition, at which due records wait too: %s has %s"
+	for _, p := range q.Partitions {
+		count := fmt.Sprint(p.Activity.Scheduled)
+		if p.Unavailable || !p.Activity.Known && p.Backlog >= share.MaxWindow/2 {
+			count = "an unknown number"
+		} else if p.Activity.Scheduled < share.MaxWindow/2 {
+			continue
+		}
+		return []string{fmt.Sprintf(effect, share.MaxWindow, statusTitle(q), fmt.Sprintf("%s in partition %d", count, p.ID))}
+	}
+	return nil
 }
 
 // releaseEffect gives the backlog as the upper bound, because the queue may not have read the times of its newest records yet.

@@ -2,9 +2,12 @@ package cli
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -76,4 +79,20 @@ func TestDroppedScheduleOfASilentPartitionIsUnknown(t *testing.T) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
+}
+
+func TestOrderByKeyWarnsOfALargeSchedule(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		r.scheduleJobs("")
+		r.expectEffect("queue update t q --order-by-key", "")
+		r.must("queue update t q --order-by-key=false")
+		reminder := client.Message{Payload: []byte("x"), DeliverAt: time.Now().Add(24 * time.Hour)}
+		for range 33 {
+			_, err := r.admin.Send(r.ctx, "kafka", "t", wire.PartitionID(1), slices.Repeat([]client.Message{reminder}, 1000)...)
+			r.check(err)
+		}
+		r.awaitScheduled(33003)
+		r.expectEffect("queue update t q --order-by-key", "due records wait too: queue q on kafka/t has 33001 in partition 1")
+		r.expectEffect("queue update t q --order-by-key=false", "")
+	})
 }
