@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/cli/output"
+	"github.com/whippetmq/whippet/internal/protocol/kafkarecord"
 	"github.com/whippetmq/whippet/internal/protocol/schema"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -125,11 +127,31 @@ func (c *queueCancelCmd) cancelOffset(inv *invocation, q *client.Queue) error {
 	}
 	record := fmt.Sprintf("the record at offset %d of partition %d", *c.Offset, *c.Partition)
 	if canceled {
-		inv.out.Done(schema.Canceled{Count: 1}, "Canceled %s in %s", record, c.title())
+		inv.out.Done(schema.Canceled{Count: 1}, "Canceled %s in %s%s", record, c.title(), c.describeRecord(inv))
 	} else {
 		inv.out.Done(schema.Canceled{}, "Canceled nothing: %s has been canceled, processed or deleted already", record)
 	}
 	return nil
+}
+
+// describeRecord shows whether the offset meant the intended record, which a recovery may have moved. It is empty if the read fails.
+func (c *queueCancelCmd) describeRecord(inv *invocation) string {
+	ctx, cancel := context.WithTimeout(inv.ctx, noticeWait)
+	defer cancel()
+	polled, err := inv.conn.Poll(ctx, client.PollRequest{
+		Stream: c.Stream.name(), Topic: c.Topic.name(), Partition: *c.Partition, Strategy: wire.FromOffset(*c.Offset), Count: 1,
+	})
+	if err != nil {
+		return ""
+	}
+	defer polled.Release()
+	for m := range polled.Messages() {
+		if m.Offset == *c.Offset {
+			r := kafkarecord.Decode(&m.MessageView)
+			return fmt.Sprintf(": key %s, value %s", quotedPreview(r.Key, len(r.Key)), quotedPreview(r.Value, len(r.Value)))
+		}
+	}
+	return ""
 }
 
 func (c *queueCancelCmd) cancelKey(inv *invocation, q *client.Queue) error {

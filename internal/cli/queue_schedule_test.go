@@ -48,7 +48,7 @@ func TestListAndCancelScheduledRecords(t *testing.T) {
 			`[{"partition_id":1,"offset":0,"due":946771200000000,"key":"YW5u","value":"Zmlyc3Q=","value_size":5}]`)
 		r.expect("queue get t q", "", exitOK, "| Scheduled                    | 3 ", "| 2000-01-02 00:00:00 (UTC), in ")
 
-		r.expect("queue cancel t q -p 0 -o 1", "", exitOK, "Canceled the record at offset 1 of partition 0")
+		r.expect("queue cancel t q -p 0 -o 1", "", exitOK, "Canceled the record at offset 1 of partition 0", `key "bob", value "second"`)
 		r.expect("queue cancel t q -p 0 -o 1", "", exitOK, "Canceled nothing")
 		r.expect("queue cancel t q -p 0 -o 1 --json", "", exitOK, `{"canceled":0}`)
 		r.expect("queue cancel t q -p 1 -o 1", "", exitError, "offset 1 of partition 1 is not scheduled")

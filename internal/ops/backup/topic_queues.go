@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -79,7 +80,12 @@ func (r *TopicRestore) planQueues(context.Context) error {
 	return nil
 }
 
-// subscribe adds a topic to those of the queues that lack it. A missing queue is created as it was in the backup.
+// queueToJoin returns the queue with a name as the topic gets it. A missing one is created as it was in the backup.
+func (r *TopicRestore) queueToJoin(name string) *metadata.Queue {
+	return cmp.Or(r.there.Queue(name), r.source.catalog.Queue(name))
+}
+
+// subscribe adds a topic to those of the queues that lack it.
 func (r *TopicRestore) subscribe(ctx context.Context, t *metadata.Topic, queues []string) error {
 	for _, name := range queues {
 		if _, subscribed := t.Subscription(name); subscribed {
@@ -89,11 +95,7 @@ func (r *TopicRestore) subscribe(ctx context.Context, t *metadata.Topic, queues 
 		if err != nil && !r.options.Force {
 			return err
 		}
-		q := r.there.Queue(name)
-		if q == nil {
-			q = r.source.catalog.Queue(name)
-		}
-		entry := metadata.RestoreQueue{Queue: q.OnTopic(t)}
+		entry := metadata.RestoreQueue{Queue: r.queueToJoin(name).OnTopic(t)}
 		err = r.client.RestoreQueue(ctx, entry.Append(nil))
 		if err != nil {
 			return fmt.Errorf("queue %s: %w", name, err)

@@ -53,6 +53,17 @@ func (r *Recovery) warnOfConsumers(ctx context.Context) error {
 	return err
 }
 
+// warnOfCancellations covers the offsets that producers keep from their sends.
+func (r *Recovery) warnOfCancellations(context.Context) error {
+	for _, name := range r.Queues {
+		if r.queueToJoin(name).Settings.AllowDelays {
+			r.warn("in queue %s, a cancellation by the offset of a send to the recreated topic would afterwards cancel another record: "+
+				`cancel by key, or look up the new offset with "whippet queue scheduled"`, name)
+		}
+	}
+	return nil
+}
+
 func (r *Recovery) checkGroupsStopped(ctx context.Context) error {
 	names, err := r.runningGroups(ctx)
 	if len(names) > 0 {

@@ -80,3 +80,25 @@ func TestRecoveryWarnsOfConsumersThatItCannotSee(t *testing.T) {
 		newRecreation(t, server).wantWarning("standalone consumers")
 	})
 }
+
+func TestRecoveryWarnsOfCancellationsByOffset(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		r.wantWarning("cancel by key")
+		r.recover(RecoveryOptions{})
+		q := r.c.Queue("shop", "jobs", "q")
+		_, err := q.CancelKey(t.Context(), []byte("new reminder"))
+		must(t, err)
+		r.wantScheduled("old reminder")
+	})
+}
+
+func (r *recreation) wantScheduled(want ...string) {
+	r.Helper()
+	var got []string
+	for m, err := range r.c.Queue("shop", "jobs", "q").Scheduled(r.Context()) {
+		must(r.T, err)
+		got = append(got, string(m.Value))
+	}
+	r.wantEqual("scheduled records", want, got)
+}

@@ -73,7 +73,7 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.findLive, r.chooseDeleted, r.buildStaging, r.overrideConfigs, r.selectPartitions, r.addPartitions, r.checkStaging,
 		r.checkLive, r.checkQueues, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
-		r.checkRetention, r.checkSpace, r.warnOfConsumers,
+		r.checkRetention, r.checkSpace, r.warnOfConsumers, r.warnOfCancellations,
 	} {
 		err := step(ctx)
 		if err != nil {
