@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -186,4 +187,42 @@ func TestHealthSaysHowToCancelARecovery(t *testing.T) {
 			t.Errorf("%+v", found)
 		}
 	})
+}
+
+// Each change arrives after the recovery has copied the queue's progress.
+func TestRecoveryUndoesNoConfirmedChangeOfAQueue(t *testing.T) {
+	for line, want := range map[string]struct {
+		code      int
+		text      string
+		scheduled uint64
+	}{
+		"queue cancel orders q --key ann": {exitOK, "Canceled 1 record", 0},
+		"queue cancel orders q -p 0 -o 2": {exitError, "cancel by key", 1},
+		"queue reset orders q --last":     {exitError, "not confirmed", 1},
+	} {
+		t.Run(line, func(t *testing.T) {
+			onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+				const createQueue = "queue create orders q --allow-delays --dead-letter dead"
+				recover := r.recreateOrders("topic create dead", createQueue)
+				r.must(createQueue)
+				r.expect("topic produce orders -k ann --deliver-at 48h", "reminder\n", exitOK)
+				var code int
+				var output string
+				var change sync.WaitGroup
+				r.beforeRequest(1, metadata.OptReplaces, func() {
+					change.Go(func() { code, output = r.try(line, "") })
+					time.Sleep(time.Second) // of virtual time, for which the pause lasts
+				}).must(recover)
+				change.Wait()
+				var scheduled uint64
+				for _, err := range r.admin.Queue("kafka", "orders", "q").Scheduled(r.ctx) {
+					r.check(err)
+					scheduled++
+				}
+				if code != want.code || !strings.Contains(output, want.text) || scheduled != want.scheduled {
+					t.Errorf("%d records are scheduled, after exit code %d and: %s", scheduled, code, output)
+				}
+			})
+		})
+	}
 }

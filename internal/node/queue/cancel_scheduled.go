@@ -3,6 +3,7 @@ package queue
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/store"
@@ -109,6 +110,8 @@ func (s *Service) CancelKey(ctx context.Context, sub Subscribed, key []byte) (ca
 	switch {
 	case len(failed) == 0:
 		return canceled, nil
+	case canceled == 0 && !inDoubt && errors.Is(lasting, wire.ErrResourceNotFound):
+		return 0, wire.ErrTransientNotAccepted // a recovery may have replaced the topic, so the client tries its name again
 	case canceled == 0 && !inDoubt && lasting != nil:
 		return 0, lasting
 	case canceled == 0 && !inDoubt:

@@ -31,6 +31,9 @@ var (
 		"an open transaction hides newer messages from the queue: cancel again after it has ended")
 	errScattered = command.Refusef(wire.ErrInvalidQueue,
 		"too many messages behind the queue's backlog have been canceled: let a worker reduce the backlog, and then cancel again")
+	// A repetition after the recovery would cancel another record.
+	errOffsetsMove = command.Refusef(wire.ErrInvalidQueue,
+		"the topic is being restored or recovered, which can change its offsets: cancel by key, or look up the offset again afterwards")
 )
 
 // CancelResult is what became of a message that was to be canceled.
@@ -71,8 +74,17 @@ func (q *Local) Cancel(ctx context.Context, offset uint64) (CancelResult, error)
 		return NotScheduled, err
 	}
 	var result CancelResult
-	err = q.commitAfter(ctx, func(d *share.Dispatcher) { result = d.Cancel(t) })
-	if err == nil && result == share.TooScattered {
+	var held bool
+	err = q.commitAfter(ctx, func(d *share.Dispatcher) {
+		held = q.held()
+		if !held {
+			result = d.Cancel(t)
+		}
+	})
+	switch {
+	case held:
+		return NotScheduled, errOffsetsMove
+	case err == nil && result == share.TooScattered:
 		return NotScheduled, errScattered
 	}
 	return result, err
@@ -181,8 +193,12 @@ func (c *keyCancellation) cancelFirst(ctx context.Context, s share.Span) (next u
 	if err != nil {
 		return 0, err
 	}
-	var scattered bool
+	var scattered, held bool
 	err = c.q.update(func(d *share.Dispatcher) {
+		held = c.q.held()
+		if held {
+			return
+		}
 		for _, t := range found {
 			result := d.Cancel(t)
 			scattered = scattered || result == share.TooScattered
@@ -192,6 +208,8 @@ func (c *keyCancellation) cancelFirst(ctx context.Context, s share.Span) (next u
 		}
 	})
 	switch {
+	case held: // the progress may have been copied already
+		err = wire.ErrTransientNotAccepted
 	case scattered:
 		err = errScattered
 	case err == nil && c.uncommitted >= cancelsPerCommit:

@@ -130,7 +130,10 @@ func (p localPartition) openQueue(ctx context.Context, id uint64) (*Local, error
 // Reset restarts the queue at a position, which is limited to the log. That closes q, and voids all locks, delays and receipts.
 func (q *Local) Reset(ctx context.Context, at wire.QueuePosition) error {
 	defer q.part.Recheck() // reopens the queue, and deletes what it no longer holds
-	_, queue := findQueue(q.part.Key, q.s.cfg.Store.Catalog(), q.lease.Queue)
+	topic, queue := findQueue(q.part.Key, q.s.cfg.Store.Catalog(), q.lease.Queue)
+	if queue != nil && topic.PausedUntil() > q.s.cfg.Clock.Now() { // a recovery may have copied the progress already
+		return wire.ErrTransientNotAccepted
+	}
 	return q.part.startQueue(ctx, partition.ResetShare, q.lease.Queue, at, queue != nil && queue.SeeksByRecordTime())
 }
 

@@ -44,8 +44,18 @@ func (e Export) WithoutTimetable() ([]byte, error) {
 
 // Export returns the state of the queue.
 func (q *Local) Export() (out Export, _ error) {
-	if err := q.update(func(d *share.Dispatcher) { out.HasWorkers = d.Status().Locked > 0 || q.waiters.Len() > 0 }); err != nil {
+	var last Commit
+	err := q.update(func(d *share.Dispatcher) {
+		out.HasWorkers = d.Status().Locked > 0 || q.waiters.Len() > 0
+		if q.held() { // a recovery takes this progress for final, so it must have the changes from before the pause
+			last = q.commitChanges()
+		}
+	})
+	if err != nil {
 		return out, err
+	}
+	if last.Wait(q.ctx) != nil {
+		return out, wire.ErrTransientNotAccepted
 	}
 	lease, progress, _ := q.part.Machine().OpenShare(q.lease.Queue)
 	log, ok := q.part.Machine().ShareBounds(lease)

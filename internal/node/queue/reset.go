@@ -47,14 +47,17 @@ func (s *Service) Reset(ctx context.Context, sub Subscribed, at wire.QueuePositi
 		return wire.ErrTransientNotAccepted
 	}
 	err := resetQuery.Run(ctx, s.cfg.Router, items)
-	if !errors.Is(err, wire.ErrTransientNotAccepted) && !errors.Is(err, wire.ErrTransientNotCommitted) {
+	if err != nil && !errors.Is(err, wire.ErrTransientNotAccepted) && !errors.Is(err, wire.ErrTransientNotCommitted) {
 		return err
 	}
-	var unconfirmed []uint32
+	var unconfirmed []uint32 // also those that are gone: a recovery may have replaced them
 	for _, it := range items {
 		if it.Status != 0 {
 			unconfirmed = append(unconfirmed, it.Key.ID)
 		}
+	}
+	if len(unconfirmed) == 0 {
+		return nil
 	}
 	return command.Refusef(wire.ErrTransientNotCommitted,
 		"the primaries of partitions %v have not confirmed the reset: check their positions", unconfirmed)
