@@ -243,6 +243,8 @@ func (c *backupRecoverCmd) explain(err error, advice string) error {
 			"To use an earlier backup, first run it with --cancel."
 	case errors.Is(err, backup.ErrStaleRecovery), errors.Is(err, backup.ErrDiverged):
 		advice = "To start again, run the command with --cancel, and then without."
+	case errors.Is(err, backup.ErrOtherBackup):
+		advice = `To get the records of this backup too, run "whippet backup restore LOCATION ID --topic TOPIC --as NEW".`
 	case errors.Is(err, backup.ErrOpenTransaction):
 		advice = "Stop the transactional producers of the topic, and repeat the command. \"whippet transaction list\" shows them."
 	case errors.Is(err, backup.ErrRunningGroups):

@@ -226,3 +226,24 @@ func TestRecoveryUndoesNoConfirmedChangeOfAQueue(t *testing.T) {
 		})
 	}
 }
+
+func TestRecoverAfterTwoDeletions(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		first := r.newestBackup(dir)
+		second := r.backUp(dir)
+		if output := r.must(recover + " --dry-run"); strings.Contains(output, "earlier topic") {
+			t.Errorf("after one deletion:\n%s", output)
+		}
+		r.must("topic delete orders")
+		r.createWithRecords("orders", 1)
+		r.backUp(dir)
+		r.expect(recover+" --dry-run", "", exitOK, "Restore 2 records", first+" (partitions: 1, records: 3) has the earlier topic")
+		r.must(recover)
+		r.expect(recover+" "+second, "", exitOK, "recovered already")
+		const advice = "backup restore LOCATION ID --topic TOPIC --as NEW"
+		r.expect(recover+" "+first, "", exitError, "from another backup: "+second, advice)
+		r.expect(strings.NewReplacer("LOCATION", dir, "ID", first, "TOPIC", "orders").Replace(advice), "", exitOK, "3 records")
+	})
+}

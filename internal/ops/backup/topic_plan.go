@@ -139,14 +139,15 @@ func (r *TopicRestore) chooseSource(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.checkPredecessor(ctx)
+	return r.checkPredecessor(ctx, nil)
 }
 
 // checkPredecessor covers the usual accident: the topic was recreated by its producers or purged, and a backup has run since.
-func (r *TopicRestore) checkPredecessor(ctx context.Context) error {
+// It ignores the backups of live, which may be nil.
+func (r *TopicRestore) checkPredecessor(ctx context.Context, live *metadata.Topic) error {
 	chosen := r.source.topic
 	earlier, err := r.vault.newestTopic(ctx, r.options.Topic, func(s *topicSource) bool {
-		return s.topic.CreatedAt != chosen.CreatedAt || s.topic.Purged != chosen.Purged
+		return !s.isOf(live) && (s.topic.CreatedAt != chosen.CreatedAt || s.topic.Purged != chosen.Purged)
 	})
 	if err != nil {
 		if !errors.Is(err, ErrNoTopic) {

@@ -28,6 +28,9 @@ type RecoveryOptions struct {
 // ErrStaleRecovery means that an unfinished recovery does not fit the topic or the options. Nothing has been changed.
 var ErrStaleRecovery = errors.New("the unfinished recovery cannot continue")
 
+// ErrOtherBackup means that the named backup is not the one from which the topic has been recovered. Nothing has been changed.
+var ErrOtherBackup = errors.New("it has been recovered already, from another backup")
+
 // SourceError means that the backup of an unfinished recovery cannot be read. Nothing has been changed.
 type SourceError struct {
 	Staging, Backup string
@@ -72,7 +75,7 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 	r := &Recovery{TopicRestore: &TopicRestore{options: o.TopicOptions, client: c, vault: v}, recovery: o}
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.findLive, r.chooseDeleted, r.buildStaging, r.overrideConfigs, r.selectPartitions, r.addPartitions, r.checkStaging,
-		r.checkLive, r.checkQueues, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
+		r.checkChoice, r.checkLive, r.checkQueues, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
 		r.checkRetention, r.checkSpace, r.warnOfConsumers, r.warnOfCancellations,
 	} {
 		err := step(ctx)
@@ -112,7 +115,12 @@ func (r *Recovery) findLive(ctx context.Context) error {
 	}
 	r.Topic = r.live.Kafka.Name
 	r.Recreated = true
-	_, r.Finished = r.live.Derived.Get(metadata.OptReplaces)
+	pause, finished := r.live.Derived.Get(metadata.OptReplaces)
+	r.Finished = finished
+	source, _, _ := strings.Cut(string(pause.Data), pauseSeparator)
+	if finished && r.options.Backup != "" && r.options.Backup != source {
+		return fmt.Errorf("%w: %s", ErrOtherBackup, source)
+	}
 	if r.live.ImportPending() {
 		return fmt.Errorf("topic %s is an unfinished restore or import: finish that, or delete the topic", r.Topic)
 	}
@@ -121,7 +129,7 @@ func (r *Recovery) findLive(ctx context.Context) error {
 
 // chooseDeleted finds the newest backup of another topic with the live one's name. An unfinished recovery keeps its backup.
 func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
-	isOther := func(s *topicSource) bool { return r.live == nil || s.topic.CreatedAt != r.live.CreatedAt }
+	isOther := func(s *topicSource) bool { return !s.isOf(r.live) }
 	begun := ""
 	staging := r.there.KafkaTopic(stagingName(r.Topic))
 	if staging != nil && staging.RestorePending() {
@@ -146,6 +154,14 @@ func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
 		return fmt.Errorf("the topic in backup %s has not been deleted: it exists as %s", r.source.manifest.ID, t.Kafka.Name)
 	}
 	return nil
+}
+
+// checkChoice warns of an earlier topic than that of the default backup.
+func (r *Recovery) checkChoice(ctx context.Context) error {
+	if r.options.Backup != "" || r.Resumes {
+		return nil
+	}
+	return r.checkPredecessor(ctx, r.live)
 }
 
 // buildStaging derives the staging topic, which is in the live topic's stream.

@@ -27,6 +27,9 @@ const (
 	resumeWait = 5 * time.Second
 )
 
+// pauseSeparator follows the backup's ID in that of a pause. The result keeps the latter, and so tells from which backup it is.
+const pauseSeparator = "/"
+
 // CopyConsumer is the standalone consumer whose offsets in the live topic say which records the result has.
 const CopyConsumer = "backup-recover"
 
@@ -55,7 +58,7 @@ func (r *Recovery) switchOver(ctx context.Context) error {
 		return err
 	}
 	r.step("Pausing %s to copy the rest and switch over", r.Topic)
-	pause := rand.Text()
+	pause := r.source.manifest.ID + pauseSeparator + rand.Text()
 	err = r.completePaused(ctx, pause)
 	if err == nil {
 		err = r.exchange(ctx, pause)

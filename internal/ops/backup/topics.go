@@ -122,6 +122,11 @@ func (v *Vault) newestTopic(ctx context.Context, name string, accept func(*topic
 	return nil, fmt.Errorf("%w: no backup in %s has a complete copy of %s", ErrNoTopic, v.Store, name)
 }
 
+// isOf reports whether s is a backup of t, which may be nil.
+func (s *topicSource) isOf(t *metadata.Topic) bool {
+	return t != nil && s.topic.CreatedAt == t.CreatedAt
+}
+
 // String describes the source for a choice between two.
 func (s *topicSource) String() string {
 	t := summarizeTopic(s.catalog, s.topic, s.manifest.partitionsByTopic()[topicKey{s.topic.Stream, s.topic.ID}])
