@@ -249,6 +249,8 @@ func (c *backupRecoverCmd) explain(err error, advice string) error {
 		advice = "Stop the transactional producers of the topic, and repeat the command. \"whippet transaction list\" shows them."
 	case errors.Is(err, backup.ErrRunningGroups):
 		advice = "Stop their consumers, repeat the command, and start them again. It continues where it has stopped."
+	case errors.Is(err, backup.ErrOrderedJobs):
+		advice = "Let those jobs finish, or stop the queue's workers, and repeat the command. It continues where it has stopped."
 	case errors.Is(err, backup.ErrPauseMissed):
 		advice = "Nothing is lost. Synchronize the clocks of the nodes, and repeat the command."
 	case errors.Is(err, backup.ErrOutpaced):

@@ -247,3 +247,15 @@ func TestRecoverAfterTwoDeletions(t *testing.T) {
 		r.expect(strings.NewReplacer("LOCATION", dir, "ID", first, "TOPIC", "orders").Replace(advice), "", exitOK, "3 records")
 	})
 }
+
+func TestRecoverWaitsForOrderedJobs(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		r.must("queue create orders q --order-by-key")
+		job, q := r.nextJob("orders", "q")
+		r.expect(recover, "", exitError, "an ordered queue still runs jobs: q", "Let those jobs finish")
+		r.check(q.Acknowledge(r.ctx, job.Accept()))
+		r.must(recover)
+		r.expectOrders(5)
+	})
+}

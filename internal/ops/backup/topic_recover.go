@@ -31,6 +31,7 @@ const (
 var (
 	ErrOutpaced        = errors.New("the producers write faster than their records are copied")
 	ErrOpenTransaction = errors.New("a transaction stays open")
+	ErrOrderedJobs     = errors.New("an ordered queue still runs jobs")
 	ErrPauseMissed     = errors.New("a primary has accepted records during the pause")
 )
 

@@ -152,10 +152,12 @@ func (r *Recovery) awaitFinalBounds(ctx context.Context) ([]wire.PartitionBounds
 	}
 }
 
-// awaitJobs gives workers time to finish the messages that they hold. The others are delivered again.
+// awaitJobs gives workers time to finish the messages that they hold. The others are delivered again, which an ordered queue must not do:
+// the next job of a key could then start beside the first run.
 func (r *Recovery) awaitJobs(ctx context.Context) error {
 	for began := time.Now(); ; {
 		var running uint64
+		var ordered string
 		for _, s := range r.live.Subscriptions() {
 			status, err := r.client.QueueStatus(ctx, client.ID(r.live.Stream), client.ID(r.live.ID), s.Queue)
 			if err != nil {
@@ -163,11 +165,16 @@ func (r *Recovery) awaitJobs(ctx context.Context) error {
 			}
 			for _, p := range status.Partitions {
 				running += p.Locked
+				if p.Locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
+					ordered = s.Queue
+				}
 			}
 		}
 		switch {
 		case running == 0:
 			return nil
+		case time.Since(began) >= jobWait && ordered != "":
+			return fmt.Errorf("%w: %s", ErrOrderedJobs, ordered)
 		case time.Since(began) >= jobWait:
 			r.warn("%d jobs were still running after %v, and are delivered again", running, jobWait)
 			return nil
