@@ -259,3 +259,14 @@ func TestRecoverWaitsForOrderedJobs(t *testing.T) {
 		r.expectOrders(5)
 	})
 }
+
+func TestRecoveredQueueHasItsLatestSettings(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		dir := t.TempDir()
+		r.must("topic create t", "topic create dead", "queue create t q --dead-letter dead", "backup create "+dir,
+			"queue update t q --allow-delays", "topic delete t", "topic create t")
+		r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
+		r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
+		r.expect("queue scheduled t q", "", exitOK, "reminder")
+	})
+}

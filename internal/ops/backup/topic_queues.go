@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -69,20 +68,29 @@ func (r *TopicRestore) planQueues(context.Context) error {
 		}
 		r.Queues = append(r.Queues, s.Queue)
 		was := r.source.catalog.Queue(s.Queue)
-		switch now := r.there.Queue(s.Queue); {
-		case now == nil:
+		switch now := r.queueToJoin(s.Queue); {
 		case was.Settings.AllowDelays && !now.Settings.AllowDelays:
 			return fmt.Errorf("%w: queue %s allowed delays in the backup, but does not now", ErrLosesDelays, s.Queue)
 		case !maps.Equal(was.Configs, now.Configs):
-			r.warn("queue %s keeps its present settings, which differ from those in the backup", s.Queue)
+			r.warn("queue %s keeps its latest settings, which differ from those in the backup", s.Queue)
 		}
 	}
 	return nil
 }
 
-// queueToJoin returns the queue with a name as the topic gets it. A missing one is created as it was in the backup.
+// queueToJoin returns the queue with a name as the topic gets it. A missing one is created as it was at the topic's deletion, which
+// is what the producers expect, or else as in the backup.
 func (r *TopicRestore) queueToJoin(name string) *metadata.Queue {
-	return cmp.Or(r.there.Queue(name), r.source.catalog.Queue(name))
+	now := r.there.Queue(name)
+	if now != nil {
+		return now
+	}
+	was := r.source.catalog.Queue(name)
+	last := r.there.OrphanedQueue(r.Source.Name, name)
+	if last == nil || last.Owner != was.Owner || was.Settings.AllowDelays && !last.Settings.AllowDelays {
+		return was
+	}
+	return last
 }
 
 // subscribe adds a topic to those of the queues that lack it.

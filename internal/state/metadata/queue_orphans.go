@@ -40,8 +40,13 @@ func (o *PutQueue) resumedQueue(c *Catalog, t *Topic) *Queue {
 	if t == nil || !o.Create || !o.Update || len(o.Configs) > 0 {
 		return nil
 	}
+	return c.OrphanedQueue(t.Kafka.Name, o.Name)
+}
+
+// OrphanedQueue returns a queue as it was when the topic with a Kafka name was deleted, or nil.
+func (c *Catalog) OrphanedQueue(topic, name string) *Queue {
 	for _, orphan := range c.orphans {
-		if orphan.matches(o.Name, t) {
+		if orphan.topic == topic && orphan.queue.Name == name {
 			return orphan.queue
 		}
 	}
