@@ -270,3 +270,14 @@ func TestRecoveredQueueHasItsLatestSettings(t *testing.T) {
 		r.expect("queue scheduled t q", "", exitOK, "reminder")
 	})
 }
+
+func TestReplayContinuesWithRecoveredRecords(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders("topic create target")
+		const replay = "queue replay orders --to-topic target"
+		r.expect(replay, "", exitOK, "Replayed 2")
+		r.expect(recover+" --dry-run --skip-unread", "", exitOK, "dead-letter-replay skips 3 unread records")
+		r.expect(recover, "", exitOK, "dead-letter-replay goes back for 3 unread records of the backup, and repeats 2")
+		r.expect(replay, "", exitOK, "Replayed 5")
+	})
+}

@@ -113,7 +113,8 @@ func (m *positionMerge) resume(k consumerKey, p *Partition, plan *GroupPlan) (po
 	live, isStored := m.live[k][p.ID]
 	isGroup := k.kind == wire.ConsumerGroup || k.kind == wire.ConsumerKafkaGroup
 	_, existed := m.saved[k]
-	if !wasStored && existed && isGroup {
+	// A standalone consumer exists only through its offsets, so one that the backup lacks had read nothing.
+	if !wasStored && (existed && isGroup || k.kind == wire.ConsumerSingle) {
 		saved = position{name: live.name}
 	} else if !wasStored {
 		saved = position{next: p.Next}
