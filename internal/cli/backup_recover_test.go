@@ -11,6 +11,7 @@ import (
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -280,4 +281,28 @@ func TestReplayContinuesWithRecoveredRecords(t *testing.T) {
 		r.expect(recover, "", exitOK, "dead-letter-replay goes back for 3 unread records of the backup, and repeats 2")
 		r.expect(replay, "", exitOK, "Replayed 5")
 	})
+}
+
+// The worker runs a process and watches signals, which virtual time does not allow.
+func TestWorkerSaysHowToRecoverItsTopic(t *testing.T) {
+	t.Parallel()
+	connect := whippettest.Start(t).ConnectionString()
+	dir := t.TempDir()
+	mustRun(t, connect, "topic create t", "queue create t q", "message send kafka t job", "backup create "+dir)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	out := newLockedBuffer()
+	ended := make(chan int, 1)
+	go func() {
+		args := strings.Fields("--connect " + connect + " queue work t q -- cat")
+		ended <- Run(ctx, Process{Args: args, Stdin: strings.NewReader(""), Stdout: out, Stderr: out, Getenv: func(string) string { return "" }})
+	}()
+	out.waitUntil(ctx, t, "job")
+	mustRun(t, connect, "topic delete t")
+	const advice = "backup recover LOCATION --topic t"
+	code := <-ended
+	if code != exitError || !strings.Contains(out.String(), advice) {
+		t.Fatalf("exit code %d\n%s", code, out)
+	}
+	mustRun(t, connect, strings.Replace(advice, "LOCATION", dir, 1), "queue get t q")
 }

@@ -86,7 +86,8 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 		flags: c, working: ctx, patience: patience, stop: stop,
 		stdout: sharedWriter(inv.Stdout, writing), stderr: sharedWriter(inv.Stderr, writing),
 	}
-	return c.withClient(inv, "work on", func(conn *client.Client, stream, topic string) error {
+	deleted := false
+	err := c.withClient(inv, "work on", func(conn *client.Client, stream, topic string) error {
 		r.drops.status = func(ctx context.Context) (*wire.QueueStatus, error) {
 			return conn.QueueStatus(ctx, stream, topic, c.Name)
 		}
@@ -94,12 +95,19 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 			client.WithConcurrency(c.Concurrency), client.WithDrainTimeout(c.Drain), client.WithErrorHandler(r.warn))
 		if err == nil {
 			err = q.Work(ctx, r.handle)
+			deleted = errors.Is(err, client.ErrNotFound)
 		}
 		if cause := context.Cause(ctx); errors.Is(cause, errCannotStart) {
 			return cause
 		}
 		return err
 	})
+	if deleted { // a queue that is created anew would have neither the settings nor the progress
+		return &advisedError{c.title() + " or its topic has been deleted", fmt.Sprintf(
+			`If the topic was deleted by accident, "whippet backup recover LOCATION --topic %s" brings it back with its queues. `+
+				"Then start the worker again.", c.path())}
+	}
+	return err
 }
 
 // untilSecondSignal returns a context that ends with the second stop signal. That would otherwise kill the worker, whose deliveries would
