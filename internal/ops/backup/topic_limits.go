@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/units"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/state/partition"
+	"github.com/whippetmq/whippet/internal/state/share"
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -20,7 +21,8 @@ import (
 // maxHeadroom is the most that a restore must leave free on a disk. On a small one it is a twentieth.
 const maxHeadroom = 1 << 30
 
-// checkRetention counts the messages beyond the topic's limits. That is an upper bound, since retention deletes whole segments.
+// checkRetention counts the messages beyond the topic's limits that no queue holds. That is an upper bound, since retention deletes whole
+// segments.
 func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	if r.options.AllowDeletion {
 		return nil
@@ -41,10 +43,16 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	g.SetLimit(atOnce)
 	for i := range partitions {
 		g.Go(func() error {
-			n, err := r.countBeyond(ctx, &partitions[i], expired, sizes[i]-maxBytes)
-			total.Add(n)
-			if r.newer[i].bytes > maxBytes || r.newer[i].oldest < expired {
-				total.Add(r.newer[i].count)
+			p := &partitions[i]
+			newer := r.newer[i]
+			held, err := r.heldFrom(p, newer)
+			if err != nil {
+				return err
+			}
+			n, err := r.countBeyond(ctx, p, expired, sizes[i]-maxBytes)
+			total.Add(min(n, held-min(held, max(p.First, p.Start))))
+			if newer.bytes > maxBytes || newer.oldest < expired {
+				total.Add(min(newer.count, held-min(held, p.Next+newer.first)))
 			}
 			return err
 		})
@@ -55,12 +63,30 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	return fmt.Errorf("%w: up to %d of %d, which are beyond its limits on age or size", ErrRetention, total.Load(), messages)
 }
 
+// heldFrom returns the offset from which the topic's queues keep retention from a partition.
+func (r *TopicRestore) heldFrom(p *Partition, newer newerRecords) (uint64, error) {
+	held := uint64(math.MaxUint64)
+	for _, name := range r.Queues {
+		if !r.queueToJoin(name).Settings.HoldRetention {
+			continue
+		}
+		saved, err := r.savedProgress(name, p)
+		if err != nil {
+			return 0, fmt.Errorf("queue %s: %w", name, err)
+		}
+		progress := saved.Followed(p.Next, share.StartAt(newer.queueStarts[name]))
+		held = min(held, progress.Start())
+	}
+	return held, nil
+}
+
 // fairShare returns the size to which a topic's limit cuts its partitions: the largest ones lose messages first.
 func fairShare(sizes []int64, limit uint64) int64 {
 	rest := int64(min(limit, math.MaxInt64))
 	for i, size := range slices.Sorted(slices.Values(sizes)) {
-		if share := rest / int64(len(sizes)-i); size > share {
-			return share
+		even := rest / int64(len(sizes)-i)
+		if size > even {
+			return even
 		}
 		rest -= size
 	}

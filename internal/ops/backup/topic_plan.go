@@ -78,7 +78,10 @@ type TopicRestore struct {
 type newerRecords struct {
 	count  uint64
 	bytes  int64
-	oldest uint64 // the append time of the first one
+	first  uint64 // the offset of the first one
+	oldest uint64 // its append time
+	// queueStarts has the lowest unfinished offset of each of the topic's queues.
+	queueStarts map[string]uint64
 }
 
 // PlanTopicRestore chooses the backup, and checks all that can be known in advance. It changes nothing.

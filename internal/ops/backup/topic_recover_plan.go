@@ -255,12 +255,26 @@ func (r *Recovery) checkLive(ctx context.Context) error {
 		if first.Count == 0 {
 			return nil
 		}
+		r.newer[p.ID].first = wire.Batch(first.Records).BaseOffset()
 		r.newer[p.ID].oldest = wire.Batch(first.Records).BaseTimestamp()
 		if r.newer[p.ID].oldest < limit {
 			return fmt.Errorf("topic %s has records from before backup %s, so it has been restored already", r.Topic, r.Backup.ID)
 		}
-		return nil
+		r.newer[p.ID].queueStarts, err = r.liveQueueStarts(ctx, p)
+		return err
 	})
+}
+
+func (r *Recovery) liveQueueStarts(ctx context.Context, p *Partition) (map[string]uint64, error) {
+	starts := map[string]uint64{}
+	for _, s := range r.live.Subscriptions() {
+		progress, err := r.liveProgress(ctx, s.Queue, p)
+		if err != nil {
+			return nil, fmt.Errorf("queue %s: %w", s.Queue, err)
+		}
+		starts[s.Queue] = progress.Start()
+	}
+	return starts, nil
 }
 
 // planConsumers adds the queues that only the live topic has, and describes the groups.

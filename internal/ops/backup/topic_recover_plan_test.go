@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 	"github.com/whippetmq/whippet/server"
@@ -34,9 +35,48 @@ func (r *recreation) wantRefusal(o RecoveryOptions, want error) error {
 	return err
 }
 
-func TestRecoveryCountsNewerRecordsAgainstSizeLimits(t *testing.T) {
+// newRecreationWithoutQueue has four records in each topic, none of which a queue holds.
+func newRecreationWithoutQueue(t *testing.T, cluster *whippettest.Cluster) *recreation {
+	r := newDeletion(t, cluster)
+	fill := func() {
+		_, err := r.c.EnsureTopic(t.Context(), "shop", "jobs", client.TopicConfig{Partitions: 1})
+		must(t, err)
+		for range 4 {
+			r.send("waiting")
+		}
+	}
+	fill()
+	r.v = &Vault{Store: Directory(vfs.NewMem(0), "/backups")}
+	create(t, r.c, r.v)
+	must(t, r.c.DeleteTopic(t.Context(), "shop", "jobs"))
+	fill()
+	return r
+}
+
+func TestRecordsThatAQueueHoldsDoNotCountAgainstLimits(t *testing.T) {
 	onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
 		r := newRecreation(t, cluster)
+		time.Sleep(time.Minute)
+		o := withConfig("retention.ms", "30000")
+		r.recover(o)
+		time.Sleep(10 * time.Minute) // of virtual time, in which retention runs
+		r.wantEqual("records", r.sent, r.list())
+	})
+}
+
+func TestRecordsThatAQueueHasFinishedCountAgainstLimits(t *testing.T) {
+	onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
+		r := newRecreationWithoutQueue(t, cluster)
+		must(t, r.c.CreateQueue(t.Context(), "shop", "jobs", "q", client.QueueConfig{}))
+		r.work("done") // which finishes the first of five
+		time.Sleep(time.Minute)
+		wantError(t, r.wantRefusal(withConfig("retention.ms", "30000"), ErrRetention), "up to 5 of 9")
+	})
+}
+
+func TestRecoveryCountsNewerRecordsAgainstSizeLimits(t *testing.T) {
+	onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
+		r := newRecreationWithoutQueue(t, cluster)
 		o := withConfig("retention.bytes", "20000")
 		_ = r.wantRefusal(o, nil)
 		send(t, r.c, "jobs", 0, 10)
@@ -50,7 +90,7 @@ func TestRecoveryCountsNewerRecordsAgainstSizeLimits(t *testing.T) {
 
 func TestRecoveryCountsNewerRecordsAgainstOtherLimits(t *testing.T) {
 	onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
-		r := newRecreation(t, cluster)
+		r := newRecreationWithoutQueue(t, cluster)
 		plan, err := PlanRecovery(t.Context(), r.c, r.v, withConfig("cleanup.policy", "compact"))
 		must(t, err)
 		if !strings.Contains(fmt.Sprint(plan.Warnings), "compact") {
