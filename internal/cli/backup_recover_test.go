@@ -3,12 +3,15 @@ package cli
 import (
 	"context"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
+	"github.com/whippetmq/whippet/whippettest"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -121,4 +124,185 @@ func TestPauseOfARecoveryExpires(t *testing.T) {
 		r.expect(recover, "", exitOK, "1 jobs were still running")
 		r.expectOrders(6)
 	})
+}
+
+func locationOf(recover string) string { return strings.Fields(recover)[2] }
+
+// backUp returns the ID of a new backup.
+func (r adviceRig) backUp(dir string) string {
+	r.t.Helper()
+	r.must("backup create " + dir)
+	return r.newestBackup(dir)
+}
+
+func (r adviceRig) newestBackup(dir string) string {
+	r.t.Helper()
+	store, err := backup.Open(dir)
+	r.check(err)
+	m, err := (&backup.Vault{Store: store}).Find(r.ctx, "")
+	r.check(err)
+	return m.ID
+}
+
+func TestPruneKeepsTheBackupOfAnUnfinishedRecovery(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		r.interruptAt(recover, "Pausing")
+		r.backUp(dir)
+		r.expect("backup prune --keep 1 "+dir, "", exitOK, "unfinished restore of topic orders-recovering needs it")
+		r.must(recover)
+		r.expectOrders(5)
+		r.backUp(dir)
+		r.expect("backup prune --keep 1 "+dir, "", exitOK, "Deleted 2 backups")
+	})
+}
+
+func TestCancelSparesTheOnlyCopy(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		source := r.newestBackup(dir)
+		r.backUp(dir)
+		r.interruptAt(recover, "Pausing")
+		r.must("backup prune " + dir + " " + source)
+		const advice = "message replay orders-recovering --to-topic NEW"
+		for _, rest := range []string{" --cancel", "", " " + source} {
+			r.expect(recover+rest, "", exitError, "only copy", advice, "--cancel --force")
+		}
+		r.must("topic create NEW")
+		r.expect(advice, "", exitOK, "Replayed 5")
+		r.must(recover + " --cancel --force")
+		r.expectOrders(2)
+	})
+}
+
+func TestHealthSaysHowToCancelARecovery(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		r.interruptAt(recover, "Pausing")
+		advice := r.commandsOf(r.awaitFinding("unfinished_restore", "orders-recovering"))[0]
+		r.expect(strings.Replace(advice, "LOCATION", locationOf(recover), 1), "", exitOK, "Canceled the recovery")
+		r.expectOrders(2)
+		if found := r.findings("unfinished_restore"); len(found) > 0 {
+			t.Errorf("%+v", found)
+		}
+	})
+}
+
+// Each change arrives after the recovery has copied the queue's progress.
+func TestRecoveryUndoesNoConfirmedChangeOfAQueue(t *testing.T) {
+	for line, want := range map[string]struct {
+		code      int
+		text      string
+		scheduled uint64
+	}{
+		"queue cancel orders q --key ann": {exitOK, "Canceled 1 record", 0},
+		"queue cancel orders q -p 0 -o 2": {exitError, "cancel by key", 1},
+		"queue reset orders q --last":     {exitError, "not confirmed", 1},
+	} {
+		t.Run(line, func(t *testing.T) {
+			onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+				const createQueue = "queue create orders q --allow-delays --dead-letter dead"
+				recover := r.recreateOrders("topic create dead", createQueue)
+				r.must(createQueue)
+				r.expect("topic produce orders -k ann --deliver-at 48h", "reminder\n", exitOK)
+				var code int
+				var output string
+				var change sync.WaitGroup
+				r.beforeRequest(1, metadata.OptReplaces, func() {
+					change.Go(func() { code, output = r.try(line, "") })
+					time.Sleep(time.Second) // of virtual time, for which the pause lasts
+				}).must(recover)
+				change.Wait()
+				var scheduled uint64
+				for _, err := range r.admin.Queue("kafka", "orders", "q").Scheduled(r.ctx) {
+					r.check(err)
+					scheduled++
+				}
+				if code != want.code || !strings.Contains(output, want.text) || scheduled != want.scheduled {
+					t.Errorf("%d records are scheduled, after exit code %d and: %s", scheduled, code, output)
+				}
+			})
+		})
+	}
+}
+
+func TestRecoverAfterTwoDeletions(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		dir := locationOf(recover)
+		first := r.newestBackup(dir)
+		second := r.backUp(dir)
+		if output := r.must(recover + " --dry-run"); strings.Contains(output, "earlier topic") {
+			t.Errorf("after one deletion:\n%s", output)
+		}
+		r.must("topic delete orders")
+		r.createWithRecords("orders", 1)
+		r.backUp(dir)
+		r.expect(recover+" --dry-run", "", exitOK, "Restore 2 records", first+" (partitions: 1, records: 3) has the earlier topic")
+		r.must(recover)
+		r.expect(recover+" "+second, "", exitOK, "recovered already")
+		const advice = "backup restore LOCATION ID --topic TOPIC --as NEW"
+		r.expect(recover+" "+first, "", exitError, "from another backup: "+second, advice)
+		r.expect(strings.NewReplacer("LOCATION", dir, "ID", first, "TOPIC", "orders").Replace(advice), "", exitOK, "3 records")
+	})
+}
+
+func TestRecoverWaitsForOrderedJobs(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders()
+		r.must("queue create orders q --order-by-key")
+		job, q := r.nextJob("orders", "q")
+		r.expect(recover, "", exitError, "an ordered queue still runs jobs: q", "Let those jobs finish")
+		r.check(q.Acknowledge(r.ctx, job.Accept()))
+		r.must(recover)
+		r.expectOrders(5)
+	})
+}
+
+func TestRecoveredQueueHasItsLatestSettings(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		dir := t.TempDir()
+		r.must("topic create t", "topic create dead", "queue create t q --dead-letter dead", "backup create "+dir,
+			"queue update t q --allow-delays", "topic delete t", "topic create t")
+		r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
+		r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
+		r.expect("queue scheduled t q", "", exitOK, "reminder")
+	})
+}
+
+func TestReplayContinuesWithRecoveredRecords(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := r.recreateOrders("topic create target")
+		const replay = "queue replay orders --to-topic target"
+		r.expect(replay, "", exitOK, "Replayed 2")
+		r.expect(recover+" --dry-run --skip-unread", "", exitOK, "dead-letter-replay skips 3 unread records")
+		r.expect(recover, "", exitOK, "dead-letter-replay goes back for 3 unread records of the backup, and repeats 2")
+		r.expect(replay, "", exitOK, "Replayed 5")
+	})
+}
+
+// The worker runs a process and watches signals, which virtual time does not allow.
+func TestWorkerSaysHowToRecoverItsTopic(t *testing.T) {
+	t.Parallel()
+	connect := whippettest.Start(t).ConnectionString()
+	dir := t.TempDir()
+	mustRun(t, connect, "topic create t", "queue create t q", "message send kafka t job", "backup create "+dir)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	out := newLockedBuffer()
+	ended := make(chan int, 1)
+	go func() {
+		args := strings.Fields("--connect " + connect + " queue work t q -- cat")
+		ended <- Run(ctx, Process{Args: args, Stdin: strings.NewReader(""), Stdout: out, Stderr: out, Getenv: func(string) string { return "" }})
+	}()
+	out.waitUntil(ctx, t, "job")
+	mustRun(t, connect, "topic delete t")
+	const advice = "backup recover LOCATION --topic t"
+	code := <-ended
+	if code != exitError || !strings.Contains(out.String(), advice) {
+		t.Fatalf("exit code %d\n%s", code, out)
+	}
+	mustRun(t, connect, strings.Replace(advice, "LOCATION", dir, 1), "queue get t q")
 }

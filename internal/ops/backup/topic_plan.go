@@ -29,7 +29,7 @@ type TopicOptions struct {
 	AllowDeletion bool
 	// AllowLoss opens the topic for producers after a [LossError].
 	AllowLoss bool
-	// Force overrides [ErrWiderAccess] and [ErrNoSpace].
+	// Force overrides [ErrWiderAccess], [ErrForeignQueue] and [ErrNoSpace].
 	Force bool
 	// Progress may be nil. It is called from several goroutines.
 	Progress func(bytes, total int64)
@@ -78,7 +78,10 @@ type TopicRestore struct {
 type newerRecords struct {
 	count  uint64
 	bytes  int64
-	oldest uint64 // the append time of the first one
+	first  uint64 // the offset of the first one
+	oldest uint64 // its append time
+	// queueStarts has the lowest unfinished offset of each of the topic's queues.
+	queueStarts map[string]uint64
 }
 
 // PlanTopicRestore chooses the backup, and checks all that can be known in advance. It changes nothing.
@@ -129,7 +132,8 @@ func (r *TopicRestore) chooseSource(ctx context.Context) (err error) {
 		if id, pending := PendingRestore(t.Derived); pending {
 			r.source, err = r.vault.topicIn(ctx, id, o.Topic)
 			if err != nil {
-				return fmt.Errorf("the restore of %s from backup %s cannot continue; delete that topic to start again: %w", t.Kafka.Name, id, err)
+				return fmt.Errorf("the restore of %s from backup %s cannot continue; delete that topic to start again, "+
+					"unless it has the only copy of its records: %w", t.Kafka.Name, id, err)
 			}
 			return nil
 		}
@@ -138,14 +142,15 @@ func (r *TopicRestore) chooseSource(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return r.checkPredecessor(ctx)
+	return r.checkPredecessor(ctx, nil)
 }
 
 // checkPredecessor covers the usual accident: the topic was recreated by its producers or purged, and a backup has run since.
-func (r *TopicRestore) checkPredecessor(ctx context.Context) error {
+// It ignores the backups of live, which may be nil.
+func (r *TopicRestore) checkPredecessor(ctx context.Context, live *metadata.Topic) error {
 	chosen := r.source.topic
 	earlier, err := r.vault.newestTopic(ctx, r.options.Topic, func(s *topicSource) bool {
-		return s.topic.CreatedAt != chosen.CreatedAt || s.topic.Purged != chosen.Purged
+		return !s.isOf(live) && (s.topic.CreatedAt != chosen.CreatedAt || s.topic.Purged != chosen.Purged)
 	})
 	if err != nil {
 		if !errors.Is(err, ErrNoTopic) {

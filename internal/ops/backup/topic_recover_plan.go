@@ -14,9 +14,6 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// stagingSuffix ends the name of the result while it is incomplete, and afterwards that of the recreated topic until it is deleted.
-const stagingSuffix = "-recovering"
-
 // RecoveryOptions are the options of [PlanRecovery]. TopicOptions.As must be empty.
 type RecoveryOptions struct {
 	TopicOptions
@@ -30,6 +27,21 @@ type RecoveryOptions struct {
 
 // ErrStaleRecovery means that an unfinished recovery does not fit the topic or the options. Nothing has been changed.
 var ErrStaleRecovery = errors.New("the unfinished recovery cannot continue")
+
+// ErrOtherBackup means that the named backup is not the one from which the topic has been recovered. Nothing has been changed.
+var ErrOtherBackup = errors.New("it has been recovered already, from another backup")
+
+// SourceError means that the backup of an unfinished recovery cannot be read. Nothing has been changed.
+type SourceError struct {
+	Staging, Backup string
+	Cause           error
+}
+
+func (e *SourceError) Error() string {
+	return fmt.Sprintf("topic %s may have the only copy of the records from backup %s: %v", e.Staging, e.Backup, e.Cause)
+}
+
+func (e *SourceError) Unwrap() error { return e.Cause }
 
 // Recovery is the planned recovery of a deleted topic whose name is in use again.
 //
@@ -63,8 +75,8 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 	r := &Recovery{TopicRestore: &TopicRestore{options: o.TopicOptions, client: c, vault: v}, recovery: o}
 	for _, step := range []func(context.Context) error{
 		r.readCluster, r.findLive, r.chooseDeleted, r.buildStaging, r.overrideConfigs, r.selectPartitions, r.addPartitions, r.checkStaging,
-		r.checkLive, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
-		r.checkRetention, r.checkSpace, r.warnOfRunningGroups,
+		r.checkChoice, r.checkLive, r.checkQueues, r.planQueues, r.planConsumers, r.checkOwnAccess, r.checkResultAccess, r.checkStagingAccess,
+		r.checkRetention, r.checkSpace, r.warnOfConsumers, r.warnOfCancellations,
 	} {
 		err := step(ctx)
 		if err != nil {
@@ -79,7 +91,7 @@ func PlanRecovery(ctx context.Context, c *client.Client, v *Vault, o RecoveryOpt
 
 func stagingName(kafkaName string) string {
 	const maxKafkaName = 249
-	return kafkaName[:min(len(kafkaName), maxKafkaName-len(stagingSuffix))] + stagingSuffix
+	return kafkaName[:min(len(kafkaName), maxKafkaName-len(metadata.StagingSuffix))] + metadata.StagingSuffix
 }
 
 // findLive also finds a topic that has only the deleted one's other name: its Kafka name, or that in its stream.
@@ -103,7 +115,12 @@ func (r *Recovery) findLive(ctx context.Context) error {
 	}
 	r.Topic = r.live.Kafka.Name
 	r.Recreated = true
-	_, r.Finished = r.live.Derived.Get(metadata.OptReplaces)
+	pause, finished := r.live.Derived.Get(metadata.OptReplaces)
+	r.Finished = finished
+	source, _, _ := strings.Cut(string(pause.Data), pauseSeparator)
+	if finished && r.options.Backup != "" && r.options.Backup != source {
+		return fmt.Errorf("%w: %s", ErrOtherBackup, source)
+	}
 	if r.live.ImportPending() {
 		return fmt.Errorf("topic %s is an unfinished restore or import: finish that, or delete the topic", r.Topic)
 	}
@@ -112,9 +129,10 @@ func (r *Recovery) findLive(ctx context.Context) error {
 
 // chooseDeleted finds the newest backup of another topic with the live one's name. An unfinished recovery keeps its backup.
 func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
-	isOther := func(s *topicSource) bool { return r.live == nil || s.topic.CreatedAt != r.live.CreatedAt }
+	isOther := func(s *topicSource) bool { return !s.isOf(r.live) }
 	begun := ""
-	if staging := r.there.KafkaTopic(stagingName(r.Topic)); staging != nil && staging.RestorePending() {
+	staging := r.there.KafkaTopic(stagingName(r.Topic))
+	if staging != nil && staging.RestorePending() {
 		begun, _ = PendingRestore(staging.Derived)
 	}
 	if id := cmp.Or(r.options.Backup, begun); id != "" {
@@ -123,8 +141,8 @@ func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
 		r.source, err = r.vault.newestTopic(ctx, r.options.Topic, isOther)
 	}
 	switch {
-	case err != nil && begun != "" && r.options.Backup == "":
-		return fmt.Errorf("%w from backup %s: %w", ErrStaleRecovery, begun, err)
+	case err != nil && begun != "" && cmp.Or(r.options.Backup, begun) == begun:
+		return &SourceError{Staging: staging.Kafka.Name, Backup: begun, Cause: err}
 	case errors.Is(err, ErrNoTopic) && r.live != nil && r.options.Backup == "":
 		return fmt.Errorf("%w: no backup in %s has an earlier topic than the present %s", ErrNoTopic, r.vault.Store, r.Topic)
 	case err != nil:
@@ -136,6 +154,14 @@ func (r *Recovery) chooseDeleted(ctx context.Context) (err error) {
 		return fmt.Errorf("the topic in backup %s has not been deleted: it exists as %s", r.source.manifest.ID, t.Kafka.Name)
 	}
 	return nil
+}
+
+// checkChoice warns of an earlier topic than that of the default backup.
+func (r *Recovery) checkChoice(ctx context.Context) error {
+	if r.options.Backup != "" || r.Resumes {
+		return nil
+	}
+	return r.checkPredecessor(ctx, r.live)
 }
 
 // buildStaging derives the staging topic, which is in the live topic's stream.
@@ -161,15 +187,7 @@ func (r *Recovery) buildStaging(ctx context.Context) error {
 
 // markFor is [topicSource.mark] for the staging topic of a live one. It changes if that is deleted, or its offsets restart.
 func (s *topicSource) markFor(live *metadata.Topic) string {
-	return fmt.Sprintf("%s%d.%d/%s", stagingMark, live.Created, live.OffsetsRestarted(), s.manifest.ID)
-}
-
-// stagingMark begins the [metadata.OptImportPending] of a staging topic.
-const stagingMark = metadata.RestoreMarkPrefix + "for "
-
-// IsStaging reports whether a topic with these derived options is the incomplete result of a recovery.
-func IsStaging(derived wire.Options) bool {
-	return strings.HasPrefix(markOfTopic(derived), stagingMark)
+	return fmt.Sprintf("%s%d.%d/%s", metadata.StagingMarkPrefix, live.Created, live.OffsetsRestarted(), s.manifest.ID)
 }
 
 // addPartitions gives the result the partitions that only the live topic has.
@@ -199,7 +217,7 @@ func (r *Recovery) checkStaging(context.Context) error {
 	switch {
 	case t == nil:
 		return nil
-	case !IsStaging(t.Derived):
+	case !metadata.IsStaging(t.Derived):
 		return fmt.Errorf("the recovery needs the name of topic %s: rename or delete that", t.Kafka.Name)
 	case markOfTopic(t.Derived) != r.mark, !slices.EqualFunc(t.Partitions, r.Backup.Partitions, sameStart):
 		return fmt.Errorf("%w: it began with other options, or %s has been deleted, purged or resized since", ErrStaleRecovery, r.Topic)
@@ -237,12 +255,26 @@ func (r *Recovery) checkLive(ctx context.Context) error {
 		if first.Count == 0 {
 			return nil
 		}
+		r.newer[p.ID].first = wire.Batch(first.Records).BaseOffset()
 		r.newer[p.ID].oldest = wire.Batch(first.Records).BaseTimestamp()
 		if r.newer[p.ID].oldest < limit {
 			return fmt.Errorf("topic %s has records from before backup %s, so it has been restored already", r.Topic, r.Backup.ID)
 		}
-		return nil
+		r.newer[p.ID].queueStarts, err = r.liveQueueStarts(ctx, p)
+		return err
 	})
+}
+
+func (r *Recovery) liveQueueStarts(ctx context.Context, p *Partition) (map[string]uint64, error) {
+	starts := map[string]uint64{}
+	for _, s := range r.live.Subscriptions() {
+		progress, err := r.liveProgress(ctx, s.Queue, p)
+		if err != nil {
+			return nil, fmt.Errorf("queue %s: %w", s.Queue, err)
+		}
+		starts[s.Queue] = progress.Start()
+	}
+	return starts, nil
 }
 
 // planConsumers adds the queues that only the live topic has, and describes the groups.

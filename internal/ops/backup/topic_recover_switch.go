@@ -27,6 +27,9 @@ const (
 	resumeWait = 5 * time.Second
 )
 
+// pauseSeparator follows the backup's ID in that of a pause. The result keeps the latter, and so tells from which backup it is.
+const pauseSeparator = "/"
+
 // CopyConsumer is the standalone consumer whose offsets in the live topic say which records the result has.
 const CopyConsumer = "backup-recover"
 
@@ -55,7 +58,7 @@ func (r *Recovery) switchOver(ctx context.Context) error {
 		return err
 	}
 	r.step("Pausing %s to copy the rest and switch over", r.Topic)
-	pause := rand.Text()
+	pause := r.source.manifest.ID + pauseSeparator + rand.Text()
 	err = r.completePaused(ctx, pause)
 	if err == nil {
 		err = r.exchange(ctx, pause)
@@ -105,7 +108,8 @@ func (r *Recovery) complete(ctx context.Context) error {
 	}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return r.copyNewer(ctx, bounds, 0) },
-		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress, r.checkPaused,
+		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
+		r.checkGroupsStopped, r.checkPaused, // a consumer may have joined during the wait for jobs
 	} {
 		err := step(ctx)
 		if err != nil {
@@ -148,10 +152,12 @@ func (r *Recovery) awaitFinalBounds(ctx context.Context) ([]wire.PartitionBounds
 	}
 }
 
-// awaitJobs gives workers time to finish the messages that they hold. The others are delivered again.
+// awaitJobs gives workers time to finish the messages that they hold. The others are delivered again, which an ordered queue must not do:
+// the next job of a key could then start beside the first run.
 func (r *Recovery) awaitJobs(ctx context.Context) error {
 	for began := time.Now(); ; {
 		var running uint64
+		var ordered string
 		for _, s := range r.live.Subscriptions() {
 			status, err := r.client.QueueStatus(ctx, client.ID(r.live.Stream), client.ID(r.live.ID), s.Queue)
 			if err != nil {
@@ -159,11 +165,16 @@ func (r *Recovery) awaitJobs(ctx context.Context) error {
 			}
 			for _, p := range status.Partitions {
 				running += p.Locked
+				if p.Locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
+					ordered = s.Queue
+				}
 			}
 		}
 		switch {
 		case running == 0:
 			return nil
+		case time.Since(began) >= jobWait && ordered != "":
+			return fmt.Errorf("%w: %s", ErrOrderedJobs, ordered)
 		case time.Since(began) >= jobWait:
 			r.warn("%d jobs were still running after %v, and are delivered again", running, jobWait)
 			return nil
@@ -391,18 +402,45 @@ func (r *Recovery) deleteIfCopied(ctx context.Context, t *metadata.Topic) error 
 // ErrNoRecovery means that there is nothing to cancel.
 var ErrNoRecovery = errors.New("the topic has no unfinished recovery")
 
+// findRecovery returns the live and the staging topic of a name. Either may be nil.
+func findRecovery(cat *metadata.Catalog, name string) (live, staging *metadata.Topic) {
+	live = findTopic(cat, name)
+	if live != nil {
+		name = live.Kafka.Name
+	}
+	staging = cat.KafkaTopic(stagingName(name))
+	if staging == nil || !metadata.IsStaging(staging.Derived) {
+		return live, nil
+	}
+	return live, staging
+}
+
+// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete.
+func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) error {
+	cat, _, err := export(ctx, c)
+	if err != nil {
+		return err
+	}
+	_, staging := findRecovery(cat, name)
+	if staging == nil {
+		return nil
+	}
+	id, _ := PendingRestore(staging.Derived)
+	_, err = v.Find(ctx, id)
+	if err != nil {
+		return &SourceError{Staging: staging.Kafka.Name, Backup: id, Cause: err}
+	}
+	return nil
+}
+
 // CancelRecovery resumes a live topic, and deletes the staging topic of its unfinished recovery. It needs no backup.
 func CancelRecovery(ctx context.Context, c *client.Client, name string) error {
 	cat, _, err := export(ctx, c)
 	if err != nil {
 		return err
 	}
-	live := findTopic(cat, name)
-	if live != nil {
-		name = live.Kafka.Name
-	}
-	staging := cat.KafkaTopic(stagingName(name))
-	unfinished := staging != nil && IsStaging(staging.Derived)
+	live, staging := findRecovery(cat, name)
+	unfinished := staging != nil
 	paused := live != nil && live.PauseID() != ""
 	if !unfinished && !paused {
 		return ErrNoRecovery
