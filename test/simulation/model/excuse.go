@@ -73,6 +73,11 @@ func (h *History) excused(p Partition, committed Time, within Span) bool {
 	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.applies(p, committed, within) })
 }
 
+// mayReuseOffsets reports whether an offset of a partition may have had two messages within a span.
+func (h *History) mayReuseOffsets(p Partition, within Span) bool {
+	return slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.restartsOffsets() && e.applies(p, forever, within) })
+}
+
 // Command is an operator's command that deletes messages once.
 type Command struct {
 	h      *History

@@ -45,9 +45,11 @@ func (s *script) leaveUnread(bytes int) {
 	s.LeftUnread(UnreadPoll{Topic: only.Topic, Span: Span{0, forever}, Limit: 1 << 20, Budget: 1000})
 }
 
-func (s *script) stallReader() {
+func (s *script) stallReader() { s.stallReaderAt(0) }
+
+func (s *script) stallReaderAt(offset uint64) {
 	s.TimeReader("slow", only.Topic)
-	s.send(Send{Timed: true}, Acknowledged, 0)
+	s.send(Send{Timed: true}, Acknowledged, offset)
 	s.clock += StallBound
 	s.Healthy(0, []Partition{only})
 }
@@ -132,6 +134,9 @@ func TestLimitsOfExcuses(t *testing.T) {
 
 		"stall beside small unread polls": {func(s *script) { s.leaveUnread(100); s.stallReader() }, NoStall},
 		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
+		"stall after a loss":              {func(s *script) { s.destroy(Lost); s.stallReader() }, NoStall},
+		"stall after a discard":           {func(s *script) { s.Reset(only); s.Recovered(nil); s.stallReader() }, ""},
+		"stall after a lost marker":       {func(s *script) { readAndLost(0)(s); s.stallReaderAt(1000) }, ""},
 		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
 
 		"send abandoned after a deletion": {abandoned(AllPartitions, true, 0, 0), ""},

@@ -93,8 +93,10 @@ func (c *checker) checkStalls(w window) {
 			continue
 		}
 		deadline = min(max(s.span.To, c.releasedAt(s)), w.span.To) + StallBound
+		_, mayLackMarker := c.firstTransactional[s.Partition]
 		lostHistory := slices.ContainsFunc(c.excuses, func(x excuse) bool { // the reader may be beyond the end, but it detects a purge
-			return x.applies(s.Partition, forever, Span{0, deadline}) && (x.cause != Purged || x.span.To >= s.span.From)
+			delays := (x.restartsOffsets() || mayLackMarker) && (x.cause != Purged || x.span.To >= s.span.From)
+			return delays && x.applies(s.Partition, forever, Span{0, deadline})
 		})
 		if deadline > w.span.To || s.offset == NoOffset || lostHistory || c.pollsMayWait(Span{s.span.To, deadline}) {
 			continue

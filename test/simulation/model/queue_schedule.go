@@ -202,7 +202,7 @@ func (q queueChecker) mustBeListed(l Listing, e *entry) bool {
 // whyNotListed returns why a listing must not have a message with a time, or "".
 func (q queueChecker) whyNotListed(l Listing, e *entry, due Time) string {
 	switch {
-	case q.excused(e.Partition, forever, l.Span.union(e.stored)): // another message may have had the offset
+	case q.mayReuseOffsets(e.Partition, l.Span.union(e.stored)):
 		return ""
 	case e.schedule.due == 0 || due < e.schedule.due.Truncate(time.Microsecond) || due > e.schedule.due+dueResolution:
 		return fmt.Sprintf("has the time %v instead of %v", due, e.schedule.due)

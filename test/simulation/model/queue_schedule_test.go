@@ -52,6 +52,7 @@ func (s *scheduleScript) reportNoneDue() {
 
 func TestVerdictsOnSchedules(t *testing.T) {
 	type script = *scheduleScript
+	wronglyListed := Listed{Due: time.Minute, Partition: queuePartition}
 	both := []Listed{firstListed, secondListed}
 	for name, test := range map[string]struct {
 		run  func(script)
@@ -79,7 +80,9 @@ func TestVerdictsOnSchedules(t *testing.T) {
 		"missing after a reset":  {func(s script) { s.Reset(QueueProgress); s.list(firstListed) }, Listings},
 		"missing, wrong clock":   {func(s script) { s.ClockWrong(time.Hour); s.list(secondListed) }, ""},
 		"missing by every clock": {func(s script) { s.ClockWrong(time.Hour); s.list() }, Listings},
-		"wrong time":             {func(s script) { s.list(Listed{Due: time.Minute, Partition: queuePartition}, secondListed) }, Listings},
+		"wrong time":             {func(s script) { s.list(wronglyListed, secondListed) }, Listings},
+		"wrong after a loss":     {func(s script) { s.Damage("a", Lost, queuePartition); s.list(wronglyListed) }, Listings},
+		"other after a purge":    {func(s script) { s.Purge(queuePartition.Topic); s.list(wronglyListed) }, ""},
 		"listed though due":      {func(s script) { s.time += time.Hour; s.list(both...) }, Listings},
 		"listed though canceled": {func(s script) { s.cancel("", Canceled, 1); s.list(both...) }, Listings},
 		"none due":               {func(s script) { s.time += time.Minute; s.reportNoneDue() }, ""},
