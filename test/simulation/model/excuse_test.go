@@ -74,6 +74,20 @@ func overtaken(pipelined bool, first, second time.Duration) func(*script) {
 	}
 }
 
+// processedTwice has a processor consume a message again while a clock is behind.
+func processedTwice(kafka bool) func(*script) {
+	return func(s *script) {
+		s.AddTopic(other.Topic, KeepAll, false)
+		if kafka {
+			s.InUse("processor", s.now())
+		}
+		s.ClockWrong(-week)
+		m := s.ack(0)
+		s.process(Acknowledged, m)
+		s.process(Acknowledged, m)
+	}
+}
+
 func TestLimitsOfExcuses(t *testing.T) {
 	for name, tt := range map[string]struct {
 		events func(*script)
@@ -100,6 +114,9 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"forgotten Iggy producer":  {overtaken(false, time.Minute, 0), OneHistory},
 		"remembered producer":      {overtaken(true, time.Minute/2, 0), OneHistory},
 		"forgotten afterwards":     {overtaken(true, 0, time.Minute), OneHistory},
+
+		"clock expires a Kafka offset": {processedTwice(true), ""},
+		"clock expires an Iggy offset": {processedTwice(false), ExactlyOnce},
 
 		"settled again":      {func(s *script) { s.Settle(s.now()); s.settled(); s.damage(Lost, "a", "b"); s.readAll() }, NoLoss},
 		"lost, then settled": {func(s *script) { s.ack(0); s.damage(Lost, "a", "b"); s.Settle(s.now()); s.readAll() }, ""},

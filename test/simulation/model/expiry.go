@@ -160,12 +160,12 @@ func (c *checker) offsetMayHaveExpired(read Offset) bool {
 			committed = o.Span.From
 		}
 	}
-	return read.Kafka && read.Offset < 0 && c.groupMayHaveIdled(read.Consumer, Span{committed, read.Span.To})
+	return c.expiry.Offset > 0 && read.Kafka && read.Offset < 0 && c.groupMayHaveIdled(read.Consumer, Span{committed, read.Span.To})
 }
 
 func (c *checker) groupMayHaveIdled(group string, within Span) bool {
 	later := slices.DeleteFunc(slices.Clone(c.expiry.uses[group]), func(use Span) bool { return use.From < within.From })
-	return c.expiry.Offset > 0 && c.mayHaveIdled(slices.Insert(later, 0, within), c.expiry.Offset, within.To)
+	return c.mayHaveIdled(slices.Insert(later, 0, within), c.expiry.Offset, within.To)
 }
 
 // processorMayHaveIdled is groupMayHaveIdled for a processor, whose offsets expire only if it is a Kafka group.
