@@ -31,12 +31,12 @@ func (a *actor) wasServed(p model.Partition, kind serviceKind) {
 	a.served[service{a.row.name, p, kind}] = a.now()
 }
 
-// noteProbe ends a wait of the probe. Its consumer waits for each acknowledged message, unless the topic may have lost its history.
+// noteProbe ends a wait of the probe. Its consumer waits for each acknowledged message, unless the offsets may have restarted.
 func (a *actor) noteProbe(p model.Partition, kind serviceKind) {
 	if kind == acknowledgement {
 		a.unmet.remove(a.needOf(needsSend, p))
 	}
-	if kind == acknowledgement && a.history.Untouched(p.Topic) {
+	if kind == acknowledgement && a.history.KeepsOffsets(p.Topic) {
 		a.expectOf(needsDelivery, p)
 	} else {
 		a.unmet.remove(a.needOf(needsDelivery, p))
@@ -59,7 +59,7 @@ func (w *world) stuckClient(since model.Time) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for a, last := range w.progress {
-		if last < since && !a.row.mirrored && (!a.row.follows || w.history.Intact(a.topic.name)) {
+		if last < since && !a.row.mirrored {
 			return fmt.Sprintf("%s of %s has not succeeded since %v, although the cluster recovered at %v", a.name, a.topic.name, last, since)
 		}
 	}
@@ -72,7 +72,7 @@ func (w *world) stuckClient(since model.Time) string {
 }
 
 // expectedServices lists what must work in each partition of a recovered cluster, so that one success of a probe cannot hide a partition
-// or a consumer that is stuck. A consumer need not follow a partition that has lost its history.
+// or a consumer that is stuck. A consumer need not follow a partition whose offsets have restarted.
 func (w *world) expectedServices() (expected []service) {
 	for _, p := range w.partitions() {
 		if !w.history.MayFail(p) {
@@ -82,7 +82,7 @@ func (w *world) expectedServices() (expected []service) {
 				expected = append(expected, logging)
 			}
 		}
-		if w.history.Untouched(p.Topic) {
+		if w.history.KeepsOffsets(p.Topic) {
 			expected = append(expected, service{probes.name, p, delivery})
 		}
 	}

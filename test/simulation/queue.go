@@ -182,7 +182,7 @@ func (w *world) recordQueueStatus(ctx context.Context, c *client.Client, reporte
 // verifyRestoredQueue checks that a backup's queue has passed no message that was unfinished.
 func (w *world) verifyRestoredQueue(c *client.Client, taken model.Span) {
 	_, err := w.recordQueueStatus(w.ctx, c, "the restored backup", &taken)
-	mayBeDeleted := !w.history.Untouched(w.topics[0].name) || !w.history.Untouched(model.QueueProgress.Topic)
+	mayBeDeleted := !w.history.KeepsOffsets(w.topics[0].name) || !w.history.KeepsOffsets(model.QueueProgress.Topic)
 	if err != nil && (!mayBeDeleted || !errors.Is(err, client.ErrNotFound)) {
 		w.fail(model.Backups, "the queue of the backup of %v: %v", taken.From, err)
 	}

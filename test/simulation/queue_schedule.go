@@ -30,10 +30,10 @@ const (
 // scheduleWorkloads is the table of the clients that need a queue with delays.
 var scheduleWorkloads = []workload{
 	{
-		name: remindersWorkload, run: manageReminders, queued: true, restartable: true, follows: true,
+		name: remindersWorkload, run: manageReminders, queued: true, restartable: true,
 		sometimes: []string{canceledByOffset, canceledByKey, canceledListed, foundFinished, foundNotScheduled, listedMessages},
 	},
-	{name: "canceling worker", run: workAndCancel, queued: true, follows: true, sometimes: []string{foundNotScheduled}},
+	{name: "canceling worker", run: workAndCancel, queued: true, sometimes: []string{foundNotScheduled}},
 }
 
 // reminder is a scheduled message whose send was acknowledged.

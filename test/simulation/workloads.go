@@ -23,8 +23,6 @@ type workload struct {
 	run func(*actor)
 	// unrouted workloads depend on forwarding, and do not run without it.
 	unrouted bool
-	// follows is set for consumers that keep a position. They may wait in vain in a partition that has lost messages.
-	follows bool
 	// neverReads is set for clients that leave responses unread, and so may use up the memory for polls.
 	neverReads bool
 	// uncommitted is set for consumers with Kafka's isolation level read_uncommitted.
@@ -46,7 +44,7 @@ type workload struct {
 var workloads = []workload{
 	{name: "producer", run: produce, restartable: true, sometimes: []string{"outcome unknown"}},
 	{name: "unrouted producer", run: produceUnrouted, restartable: true, unrouted: true},
-	{name: "consumer group", run: consumeInGroup, restartable: true, follows: true, sometimes: []string{"redelivery", "member killed"}},
+	{name: "consumer group", run: consumeInGroup, restartable: true, sometimes: []string{"redelivery", "member killed"}},
 	{name: "scanner", run: scan},
 	{name: "reader by time", run: readByTime, sometimes: []string{"with Kafka"}},
 	{name: "sporadic probes", run: probeSporadically},
@@ -62,19 +60,19 @@ var workloads = []workload{
 	{name: "Kafka producer", run: produceWithKafka, restartable: true},
 	{name: "minimal Kafka producer", run: produceInOneSequence},
 	{name: "misbehaving Kafka client", run: misbehaveWithKafka, neverReads: true},
-	{name: "Kafka probe", run: probeWithKafka, follows: true, uncommitted: true},
-	{name: "Kafka offsets", run: commitWithKafka, follows: true},
-	{name: "Kafka group", run: consumeWithKafka, restartable: true, follows: true, uncommitted: true, sometimes: []string{"redelivery"}},
-	{name: "KIP-848 group", run: consumeWithBothProtocols, restartable: true, follows: true, uncommitted: true},
+	{name: "Kafka probe", run: probeWithKafka, uncommitted: true},
+	{name: "Kafka offsets", run: commitWithKafka},
+	{name: "Kafka group", run: consumeWithKafka, restartable: true, uncommitted: true, sometimes: []string{"redelivery"}},
+	{name: "KIP-848 group", run: consumeWithBothProtocols, restartable: true, uncommitted: true},
 	{
-		name: "mixed group", run: runMixedGroup, follows: true,
+		name: "mixed group", run: runMixedGroup,
 		sometimes: []string{"crash", "revocation", "commit fenced", "classic member in a consumer group"},
 	},
-	{name: "stable group", run: runStableGroup, follows: true, sometimes: []string{"coordinator interrupted"}},
-	{name: "Kafka group admin", run: manageKafkaGroups, follows: true, sometimes: []string{"deletion"}},
+	{name: "stable group", run: runStableGroup, sometimes: []string{"coordinator interrupted"}},
+	{name: "Kafka group admin", run: manageKafkaGroups, sometimes: []string{"deletion"}},
 	{name: "tenants with ACLs", run: runTenants, sometimes: tenantConditions},
 
-	{name: "throttled clients", run: runThrottledClients, throttled: true, follows: true, uncommitted: true},
+	{name: "throttled clients", run: runThrottledClients, throttled: true, uncommitted: true},
 	{
 		name: "greedy client", run: exceedQuota, throttled: true, unrouted: true,
 		sometimes: []string{"delayed", "mutation refused", "mutation timed out"},
@@ -83,11 +81,11 @@ var workloads = []workload{
 	{name: "transactions v1", run: transactWithKafka(version1), transactional: true, restartable: true, sometimes: endings},
 	{name: "transactions v2", run: transactWithKafka(version2), transactional: true, restartable: true, sometimes: endings},
 	{
-		name: "Kafka processor", run: processWithKafka, transactional: true, restartable: true, follows: true,
+		name: "Kafka processor", run: processWithKafka, transactional: true, restartable: true,
 		sometimes: []string{"redelivery", "aborted by a rebalance"},
 	},
 	{name: "Go transactions", run: transactWithGo, transactional: true, restartable: true, sometimes: []string{"zombie", "resolved"}},
-	{name: "Go processor", run: processWithGo, transactional: true, restartable: true, follows: true, sometimes: []string{"conflict"}},
+	{name: "Go processor", run: processWithGo, transactional: true, restartable: true, sometimes: []string{"conflict"}},
 	{name: "committed Kafka reader", run: readCommittedWithKafka, transactional: true},
 
 	{name: "moving producer", run: moveProducer, mirrored: true},
@@ -100,11 +98,11 @@ var workloads = []workload{
 
 	{name: jobProducer, run: produceJobs, queued: true},
 	{
-		name: "queue workers", run: workWithReceipts, queued: true, restartable: true, follows: true,
+		name: "queue workers", run: workWithReceipts, queued: true, restartable: true,
 		sometimes: []string{"renewal", "lock lost", "stale receipt"},
 	},
-	{name: "queue handler", run: workWithHandler, queued: true, restartable: true, follows: true},
-	{name: "share consumer", run: workWithKafka, queued: true, restartable: true, follows: true},
+	{name: "queue handler", run: workWithHandler, queued: true, restartable: true},
+	{name: "share consumer", run: workWithKafka, queued: true, restartable: true},
 }
 
 var endings = []string{"timed out", "zombie", "second client", "old checkpoint"}

@@ -49,7 +49,7 @@ func (a *actor) sendAndLog(c *client.Client, p model.Partition) {
 			acknowledged, inDoubt = a.now(), false
 		case !errors.Is(err, client.ErrBlocked):
 			inDoubt = inDoubt || errors.Is(err, client.ErrOutcomeUnknown)
-		case a.now()-acknowledged < replayWindow && a.history.Untouched(p.Topic):
+		case a.now()-acknowledged < replayWindow && a.history.KeepsOffsets(p.Topic):
 			a.fail(model.ClientsRecover, "%s is blocked %v after its last acknowledgement: %v", a.name, a.now()-acknowledged, err)
 		default:
 			producer.Abandon() // the documented remedy, after the window or in a topic that may have been recreated

@@ -74,8 +74,8 @@ func probeWithKafka(a *actor) {
 	c := a.newKafkaClient(append(impatientKafkaOptions(a.ctx), kgo.ConsumeTopics(a.topic.kafkaName()))...)
 	defer c.Close()
 	defer a.helpers.Wait()
-	// franz-go does not follow a topic that has lost its history by itself.
-	timed := func() bool { return a.steady.Load() && a.history.Untouched(a.topic.name) }
+	// franz-go does not follow a topic by itself whose offsets have restarted.
+	timed := func() bool { return a.steady.Load() && a.history.KeepsOffsets(a.topic.name) }
 	a.fork("reader", func(a *actor) {
 		for a.ctx.Err() == nil {
 			a.fetchWithKafka(a.ctx, c)

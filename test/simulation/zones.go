@@ -125,7 +125,7 @@ func (a *actor) checkOutOfRange(admin *kadm.Client, n *node, p model.Partition, 
 	_ = a.callKafka(a.ctx, a.name, "list the log start", func(ctx context.Context) error { // without it there is no verdict
 		starts, err := admin.ListStartOffsets(ctx, a.topic.kafkaName())
 		start, found := starts.Lookup(a.topic.kafkaName(), int32(p.ID))
-		if found && start.Err == nil && start.Offset <= offset && a.history.Untouched(p.Topic) {
+		if found && start.Err == nil && start.Offset <= offset && a.history.KeepsOffsets(p.Topic) {
 			a.fail(model.NoSilentLoss, "%s has reset a consumer of %v at offset %d, but the log starts at %d", n.name, p, offset, start.Offset)
 		}
 		return err

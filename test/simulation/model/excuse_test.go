@@ -173,6 +173,28 @@ func TestLimitsOfExcuses(t *testing.T) {
 	}
 }
 
+func TestKeepsOffsets(t *testing.T) {
+	for name, tt := range map[string]struct {
+		events func(*script)
+		want   bool
+	}{
+		"lost disks":      {func(s *script) { s.destroy(Lost) }, true},
+		"recovery":        {func(s *script) { s.Recover(only, nil) }, true},
+		"refused discard": {func(s *script) { s.Reset(only).Refused() }, true},
+		"another topic":   {func(s *script) { s.Reset(other) }, true},
+		"discard":         {func(s *script) { s.Reset(only) }, false},
+		"purge":           {func(s *script) { s.purge() }, false},
+		"lost metadata":   {func(s *script) { s.Damage("a", Lost, Metadata); s.Damage("b", Lost, Metadata) }, false},
+	} {
+		s := newScript(KeepAll)
+		tt.events(s)
+		got := s.KeepsOffsets(only.Topic)
+		if got != tt.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
 const week = 7 * 24 * time.Hour
 
 func TestStartWithAClockAhead(t *testing.T) {

@@ -315,6 +315,15 @@ func (h *History) Untouched(topic string) bool {
 	return !slices.ContainsFunc(h.excuses, func(e excuse) bool { return e.partition.Topic == topic || e.partition == Metadata })
 }
 
+// KeepsOffsets reports whether no partition of the topic may have been emptied or replaced. After any other loss its offsets still ascend.
+func (h *History) KeepsOffsets(topic string) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return !slices.ContainsFunc(h.excuses, func(e excuse) bool {
+		return e.restartsOffsets() && !e.harmless && (e.partition.Topic == topic || e.partition == Metadata)
+	})
+}
+
 // Resetting reports whether a partition may be in the middle of a change that empties it.
 func (h *History) Resetting(p Partition) bool {
 	h.mu.Lock()
