@@ -11,7 +11,7 @@ import (
 // damageCoordinator corrupts a record in the only copy of a coordinator, or deletes all its copies, during a crash. That excuses nothing:
 // the coordinator must stop, and only the operator's remedy may lose its state.
 func damageCoordinator(s *step) bool {
-	if s.awaitView(5*time.Second, s.obstacle) != "" || !s.history.CoordinatorsIntact() || !s.crashAndDamageCoordinator() {
+	if s.awaitView(5*time.Second, s.obstacle) != "" || !s.crashAndDamageCoordinator() {
 		return false
 	}
 	s.last()

@@ -20,6 +20,8 @@ const (
 	remedyAfter = 30 * time.Second
 	// recoveryLimit is how long anything may take once all faults have ended.
 	recoveryLimit = 10 * time.Minute
+	// resumeLimit is how long the clients may then take to succeed again. It exceeds timeoutLimit plus outcomeLimit.
+	resumeLimit = 2 * time.Minute
 )
 
 // run executes the plan. Once an invariant is violated, the phases only end what is running.
@@ -279,12 +281,9 @@ func (w *world) recoverCluster() {
 		w.applyRemedies()
 	}
 	w.waiting.Store(false)
-	recovered, limit := w.now(), 2*time.Minute
+	recovered := w.now()
 	w.recovered.Store(int64(recovered))
-	if w.history.MayHaveLostMarkers() {
-		limit += outcomeLimit
-	}
-	if why := w.await(limit, func() string { return w.stuckClient(recovered) }); why != "" {
+	if why := w.await(resumeLimit, func() string { return w.stuckClient(recovered) }); why != "" {
 		w.fail(model.ClientsRecover, "%s", why)
 	}
 }

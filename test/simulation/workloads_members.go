@@ -101,7 +101,7 @@ func runMixedGroup(a *actor) {
 			a.succeeded()
 		case recovered > owned:
 			term.update(a, c, mixedGroup)
-			if a.now() > max(recovered, term.began)+2*coordinator.ConsumerSessionTimeout && a.history.CoordinatorsIntact() {
+			if a.now() > max(recovered, term.began)+2*coordinator.ConsumerSessionTimeout {
 				a.fail(model.ClientsRecover, "%s, two session timeouts after the recovery and the last change of the coordinator", why)
 			}
 		}

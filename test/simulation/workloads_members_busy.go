@@ -40,7 +40,7 @@ func runBusyGroup(a *actor) {
 	c := a.newKafkaClient()
 	defer c.Close()
 	for turn := 0; a.pause(time.Second); {
-		if a.unownedPartition(c, busyGroup) == "" || !a.history.CoordinatorsIntact() {
+		if a.unownedPartition(c, busyGroup) == "" {
 			a.succeeded()
 			for range 1 + a.rng.IntN(2) {
 				restart[turn%len(restart)].Store(!a.faultsAreOver())

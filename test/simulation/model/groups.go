@@ -130,13 +130,6 @@ func (h *History) Disturbed(change string, partitions []Partition) {
 	h.noteAnomaly(partitions, "a stable group has changed: %s", change)
 }
 
-// CoordinatorsIntact reports whether the coordinators and the metadata have certainly lost nothing.
-func (h *History) CoordinatorsIntact() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return !h.excused(Coordinators, forever, Span{0, forever})
-}
-
 func (c *checker) checkGroups() {
 	for _, a := range c.groups.anomalies {
 		excused := func(p Partition) bool { return c.excused(p, forever, Span{0, a.at}) }
