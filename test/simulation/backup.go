@@ -3,7 +3,6 @@ package simulation
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -44,9 +43,6 @@ func backUpRegularly(a *actor) {
 			rate = 0
 		}
 		verifyThis, err := a.createBackup(a.ctx, c, vault, rate, limit)
-		if errors.As(err, new(*backup.IncompleteError)) && a.mayHaveCorruptTopic() { // no later backup could have more
-			a.succeeded()
-		}
 		if err != nil {
 			if a.now()-began >= limit {
 				limit *= 2
@@ -61,11 +57,6 @@ func backUpRegularly(a *actor) {
 		}
 	}
 	a.afterRecovery(verify)
-}
-
-// mayHaveCorruptTopic reports whether the faults may have corrupted messages of which no intact copy is left.
-func (w *world) mayHaveCorruptTopic() bool {
-	return slices.ContainsFunc(w.topics, func(t *topic) bool { return !w.history.Intact(t.name) })
 }
 
 func newVault() *backup.Vault {

@@ -67,8 +67,8 @@ func (w *world) checkNothingOpen(ctx context.Context, admin *kadm.Client) error 
 		for id := range t.partitions.Load() {
 			s, found := stable.Lookup(t.kafkaName(), int32(id))
 			end, _ := ends.Lookup(t.kafkaName(), int32(id))
-			p, failed := t.partition(id), !found || s.Err != nil || end.Err != nil
-			if failed && !w.history.MayFail(p) || !failed && s.Offset != end.Offset {
+			p := t.partition(id)
+			if !found || s.Err != nil || end.Err != nil || s.Offset != end.Offset {
 				return errors.Join(fmt.Errorf("%v is stable up to %d, and ends at %d", p, s.Offset, end.Offset), stableErr, err, s.Err, end.Err)
 			}
 		}
@@ -83,7 +83,7 @@ func (w *world) checkNothingOpen(ctx context.Context, admin *kadm.Client) error 
 // checkNoLag commits the last message of each partition for a consumer of each protocol. Neither may lag, whatever hidden records follow.
 func (w *world) checkNoLag(ctx context.Context, c *client.Client) error {
 	const name = "drained"
-	for _, p := range slices.DeleteFunc(w.partitions(), w.history.MayFail) {
+	for _, p := range w.partitions() {
 		polled, err := c.Poll(ctx, client.PollRequest{Stream: stream, Topic: p.Topic, Partition: p.ID, Strategy: wire.FromLast(), Count: 1})
 		if err != nil {
 			return err
@@ -97,9 +97,6 @@ func (w *world) checkNoLag(ctx context.Context, c *client.Client) error {
 		lags, err := c.Lags(ctx, stream, p.Topic)
 		kafkaLags, kafkaErr := c.KafkaGroupLags(ctx, stream, p.Topic)
 		if err = errors.Join(stored, set, err, kafkaErr); err != nil {
-			if !w.history.Intact(p.Topic) { // another partition of the topic may fail
-				continue
-			}
 			return err
 		}
 		own := slices.DeleteFunc(append(lags, kafkaLags...), func(l wire.Lag) bool { return l.Name != name || l.PartitionID != p.ID })

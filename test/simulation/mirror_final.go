@@ -141,7 +141,7 @@ func (w *world) servesClients(t *topic, status wire.MirrorTopic, since model.Tim
 			return !w.history.Intact(t.name)
 		}
 	}
-	return !w.history.Intact(t.name) || !slices.ContainsFunc(expected, func(s service) bool { return w.served[s] < since })
+	return !slices.ContainsFunc(expected, func(s service) bool { return w.served[s] < since })
 }
 
 // endMirroring promotes a topic, or fails over if it is stopped. It reports whether all its partitions have ended, and records where.
@@ -176,7 +176,7 @@ func (w *world) reportsStranded(t *topic, status wire.MirrorTopic) bool {
 	if status.Stranded > 0 {
 		w.rec.saw(recordsStranded)
 	}
-	return int64(status.Stranded) == stranded || w.mirror.diverged(t) || !w.history.Intact(t.name)
+	return int64(status.Stranded) == stranded || w.mirror.diverged(t)
 }
 
 // checkMirror checks the histories of the mirror's partitions, and deletes the mirror.

@@ -75,12 +75,10 @@ func (w *world) stuckClient(since model.Time) string {
 // or a consumer that is stuck. A consumer need not follow a partition whose offsets have restarted.
 func (w *world) expectedServices() (expected []service) {
 	for _, p := range w.partitions() {
-		if !w.history.MayFail(p) {
-			expected = append(expected, service{probes.name, p, acknowledgement})
-			logging := service{loggingProducer, p, acknowledgement}
-			if _, runs := w.served[logging]; runs {
-				expected = append(expected, logging)
-			}
+		expected = append(expected, service{probes.name, p, acknowledgement})
+		logging := service{loggingProducer, p, acknowledgement}
+		if _, runs := w.served[logging]; runs {
+			expected = append(expected, logging)
 		}
 		if w.history.KeepsOffsets(p.Topic) {
 			expected = append(expected, service{probes.name, p, delivery})

@@ -1,14 +1,12 @@
 package simulation
 
 import (
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
-	"github.com/whippetmq/whippet/test/simulation/model"
 )
 
 func TestProbeMustRecoverInEveryPartition(t *testing.T) {
@@ -30,20 +28,6 @@ func TestProbeMustRecoverInEveryPartition(t *testing.T) {
 		}
 		if why := w.stuckClient(recovered); why != "" {
 			t.Error(why)
-		}
-	})
-}
-
-func TestBackupMayBeIncompleteOnlyWithoutAnIntactCopy(t *testing.T) {
-	virtualtime.Test(t, func(t *testing.T) {
-		w := newWorld(Plan{Cluster: Cluster{Nodes: 3}, Topics: []Topic{{Partitions: 1}}}, &recorder{coverage: Coverage{}})
-		defer w.cancel()
-		w.history.Recovered(map[string]int{w.topics[0].name: 3})
-		for node, want := range []bool{false, true} {
-			w.history.TryDamage(fmt.Sprint("n", node+1), model.Corrupt, w.topics[0].partition(0))
-			if got := w.mayHaveCorruptTopic(); got != want {
-				t.Errorf("with %d of 3 copies corrupt: %t", node+1, got)
-			}
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -66,7 +65,7 @@ func (w *world) acceptAvailable(ctx context.Context, c *client.Client, mayKeep f
 		case !progress.Unavailable && progress.Backlog == 0:
 			w.history.QueueStart(model.QueueStart{Reporter: worker, Partition: p, Span: w.since(w.now()), Offset: model.QueueEmpty})
 		case !progress.Unavailable && mayKeep(p, progress):
-		case !w.history.MayFail(p) && (progress.Dead == 0 || !slices.ContainsFunc(partitionsOf(w.deadLetterTopics), w.history.MayFail)):
+		default:
 			return fmt.Errorf("the queue does not become empty in %v: %+v", p, progress)
 		}
 	}

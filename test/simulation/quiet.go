@@ -49,7 +49,7 @@ func (w *world) isFalse(f finding) bool {
 	case diagnosis.TransactionBlocking, diagnosis.SharedMachine, diagnosis.Certificate:
 		return true
 	case diagnosis.QueueWithoutWorker, diagnosis.DeadLettersBlocked, diagnosis.QueueFull:
-		return f.Queue == queueName && w.queueIsDrained() || f.Queue == incidentName // the others are not drained
+		return f.Queue == queueName || f.Queue == incidentName // the others are not drained
 	case diagnosis.TwoVoters:
 		return len(w.members()) != 2
 	case diagnosis.OneReplica:
@@ -58,11 +58,6 @@ func (w *world) isFalse(f finding) bool {
 		return true // all its topics have been promoted
 	}
 	return f.failure
-}
-
-// queueIsDrained reports whether drainQueue has required an empty queue in all partitions.
-func (w *world) queueIsDrained() bool {
-	return !slices.ContainsFunc(partitionsOf(slices.Concat(w.topics[:1], w.deadLetterTopics)), w.history.MayFail)
 }
 
 // mayStayCorrupt reports whether a finding is about corruption that no other copy can repair.

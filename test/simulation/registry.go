@@ -161,7 +161,7 @@ func (w *world) readAllSchemas() {
 	c := w.newRegistryClient(w.ctx, "the final reader", w.dialer(clientHost))
 	defer c.close()
 	for _, n := range w.members() {
-		if !n.leaving.Load() && !w.history.MayFail(model.SchemaLog) {
+		if !n.leaving.Load() {
 			c.verify(n, w.now())
 		}
 	}
