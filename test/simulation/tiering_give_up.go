@@ -41,7 +41,7 @@ func (s *step) giveUpLostObject() {
 	c := s.newClient(s.reachable()...)
 	defer s.closeClient(c)
 	var status wire.TieredPartition
-	if !s.history.Intact(p.Topic) || s.history.MayFail(p) || s.describeLocal(c, p, &status) != "" {
+	if s.history.MayFail(p) || s.describeLocal(c, p, &status) != "" {
 		return
 	}
 	want, err := s.pollAll(c, p)

@@ -112,7 +112,7 @@ func (w *world) rebuild(
 	}
 	w.verifyRegistryCopy(rebuiltRegistry, n, schemasAsOf)
 	for _, p := range partitions {
-		for from, more := uint64(0), w.topic(p.Topic).tiering != nil && w.history.Intact(p.Topic) && !w.history.MayFail(p); more; {
+		for from, more := uint64(0), w.topic(p.Topic).tiering != nil && !w.history.MayFail(p); more; {
 			r, err := w.poll(w.ctx, c, "the rebuilt cluster", p, from, 1000)
 			if err != nil {
 				w.fail(model.Backups, "%v of the rebuilt cluster cannot be read: %v", p, err)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -171,7 +172,7 @@ func (a *actor) produceRecord(c *kgo.Client, s *model.Send, failed func(error)) 
 // readEverythingWithKafka reads each partition up to the end that ListOffsets reports.
 func (w *world) readEverythingWithKafka() {
 	for _, t := range w.topics {
-		if !w.history.Intact(t.name) {
+		if slices.ContainsFunc(partitionsOf([]*topic{t}), w.history.MayFail) {
 			continue
 		}
 		err := w.readTopicWithKafka(t, kgo.ReadUncommitted())
