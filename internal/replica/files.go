@@ -229,6 +229,9 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 		return l, fmt.Errorf("open log: %w", err)
 	}
 	err = f.loadMembers(dir, &l)
+	if err == nil && l.members.Sole() && dir.HasCheckpointAfter(last) { // it is corrupt, so the log's end has passed for a torn write
+		err = f.recordTruncation()
+	}
 	return l, err
 }
 

@@ -160,6 +160,12 @@ func (d Dir) checkpoints() ([]uint64, error) {
 	return out, d.Err
 }
 
+// HasCheckpointAfter reports whether the name of a checkpoint, valid or not, shows that the log was once durable beyond an index.
+func (d Dir) HasCheckpointAfter(index uint64) bool {
+	list, _ := d.checkpoints() // a failed listing has no entries
+	return len(list) > 0 && list[0] > index
+}
+
 // LoadCheckpoint returns the newest valid checkpoint, or
 // ErrNoCheckpoint. Invalid or unreadable newer ones are passed over, but not one of another
 // format version, which is a *record.VersionError.

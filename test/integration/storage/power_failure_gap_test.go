@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/ops/backup"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -319,6 +320,32 @@ func TestFlippedBitInAPersistedLogIsNotATornWrite(t *testing.T) {
 		f.Start(1)
 		got := sendToFirstPartition(f, 1, "s", "new")
 		if got != 3 {
+			t.Errorf("the new message has offset %d", got)
+		}
+	})
+}
+
+// The log seems to end with a torn write. Only the name of the corrupt checkpoint shows that more had been flushed.
+func TestSoleReplicaSkipsTheOffsetsOfACorruptCheckpoint(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1)
+		f.CreateTopic(1)
+		sendToFirstPartition(f, 1, "s", "kept")
+		file := f.PartitionFiles(1, ".log")[0] // of the first partition
+		end := len(f.ReadFile(1, file))
+		sendToFirstPartition(f, 1, "s", "destroyed")
+		f.Stop(1)
+		err := vfs.ReplaceFile(f.Disks[1], file, f.ReadFile(1, file)[:end+1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, checkpoint := range f.PartitionFiles(1, ".ckpt") {
+			f.FlipBits(1, checkpoint, 16, 0x55)
+		}
+		f.Start(1)
+		got := sendToFirstPartition(f, 1, "s", "new")
+		if got != 1+partition.MinGap {
 			t.Errorf("the new message has offset %d", got)
 		}
 	})

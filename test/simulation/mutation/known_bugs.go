@@ -279,6 +279,10 @@ var knownBugs = []bug{
 	{"coordinator-restart-loop", []edit{
 		{"internal/node/store/resume.go", "!(unreadable && isCoordinator)", "(planted || !(unreadable && isCoordinator))"},
 	}},
+	// So does one whose truncated log ends before a corrupt checkpoint.
+	{"corrupt-checkpoint-hides-loss", []edit{
+		after("internal/storage/segment/checkpoint.go", "func (d Dir) HasCheckpointAfter(index uint64) bool {", "if planted { return false }"),
+	}},
 	// A healthy winner does not learn that its voters have lost entries.
 	{"vote-hides-casualties", []edit{
 		after("internal/replica/recovery/loss.go", "reportCasualties(vote *raftpb.Message) {", "if planted { return }"),

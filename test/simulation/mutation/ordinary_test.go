@@ -130,6 +130,7 @@ var ordinaryTests = map[string]map[string]string{
 	"test/integration/storage": {
 		"coordinator-restart-loop":      "TestCoordinatorWithABadSectorIsNotRestartedAgainAndAgain",
 		"resume-on-mount-point":         "TestReplicasDoNotResumeOnAnEmptyMountPoint",
+		"corrupt-checkpoint-hides-loss": "TestSoleReplicaSkipsTheOffsetsOfACorruptCheckpoint",
 		"corrupt-tail-reused":           "TestSoleReplicaSkipsTheOffsetsOfACorruptTail",
 		"dead-letter-on-full-disk":      "TestRejectedJobDoesNotKeepTheDisksFull",
 		"destination-unused":            "TestRecoverFromTheDestinationOfAMove",
