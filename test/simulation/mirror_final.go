@@ -141,7 +141,8 @@ func (w *world) servesClients(t *topic, status wire.MirrorTopic, since model.Tim
 			return !w.history.Intact(t.name)
 		}
 	}
-	return !slices.ContainsFunc(expected, func(s service) bool { return w.served[s] < since })
+	// franz-go keeps the id of a topic that a remedy has deleted.
+	return !w.history.KeepsOffsets(t.name) || !slices.ContainsFunc(expected, func(s service) bool { return w.served[s] < since })
 }
 
 // endMirroring promotes a topic, or fails over if it is stopped. It reports whether all its partitions have ended, and records where.
