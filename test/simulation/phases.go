@@ -283,7 +283,8 @@ func (w *world) recoverCluster() {
 	w.waiting.Store(false)
 	recovered := w.now()
 	w.recovered.Store(int64(recovered))
-	if why := w.await(resumeLimit, func() string { return w.stuckClient(recovered) }); why != "" {
+	why := w.await(resumeLimit, func() string { return w.stuckClient(recovered) })
+	if why != "" {
 		w.fail(model.ClientsRecover, "%s", why)
 	}
 }

@@ -77,7 +77,8 @@ func (w *world) expectedServices() (expected []service) {
 	for _, p := range w.partitions() {
 		expected = append(expected, service{probes.name, p, acknowledgement})
 		logging := service{loggingProducer, p, acknowledgement}
-		if _, runs := w.served[logging]; runs {
+		_, runs := w.served[logging]
+		if runs {
 			expected = append(expected, logging)
 		}
 		if w.history.KeepsOffsets(p.Topic) {
