@@ -45,9 +45,11 @@ func (s *script) leaveUnread(bytes int) {
 	s.LeftUnread(UnreadPoll{Topic: only.Topic, Span: Span{0, forever}, Limit: 1 << 20, Budget: 1000})
 }
 
-func (s *script) stallReader() {
+func (s *script) stallReader() { s.stallReaderAt(0) }
+
+func (s *script) stallReaderAt(offset uint64) {
 	s.TimeReader("slow", only.Topic)
-	s.send(Send{Timed: true}, Acknowledged, 0)
+	s.send(Send{Timed: true}, Acknowledged, offset)
 	s.clock += StallBound
 	s.Healthy(0, []Partition{only})
 }
@@ -69,6 +71,20 @@ func overtaken(pipelined bool, first, second time.Duration) func(*script) {
 		s.Finish(later, Acknowledged, 0)
 		s.clock += second
 		s.Finish(earlier, Acknowledged, 1)
+	}
+}
+
+// processedTwice has a processor consume a message again while a clock is behind.
+func processedTwice(kafka bool) func(*script) {
+	return func(s *script) {
+		s.AddTopic(other.Topic, KeepAll, false)
+		if kafka {
+			s.InUse("processor", s.now())
+		}
+		s.ClockWrong(-week)
+		m := s.ack(0)
+		s.process(Acknowledged, m)
+		s.process(Acknowledged, m)
 	}
 }
 
@@ -98,6 +114,9 @@ func TestLimitsOfExcuses(t *testing.T) {
 		"forgotten Iggy producer":  {overtaken(false, time.Minute, 0), OneHistory},
 		"remembered producer":      {overtaken(true, time.Minute/2, 0), OneHistory},
 		"forgotten afterwards":     {overtaken(true, 0, time.Minute), OneHistory},
+
+		"clock expires a Kafka offset": {processedTwice(true), ""},
+		"clock expires an Iggy offset": {processedTwice(false), ExactlyOnce},
 
 		"settled again":      {func(s *script) { s.Settle(s.now()); s.settled(); s.damage(Lost, "a", "b"); s.readAll() }, NoLoss},
 		"lost, then settled": {func(s *script) { s.ack(0); s.damage(Lost, "a", "b"); s.Settle(s.now()); s.readAll() }, ""},
@@ -132,6 +151,9 @@ func TestLimitsOfExcuses(t *testing.T) {
 
 		"stall beside small unread polls": {func(s *script) { s.leaveUnread(100); s.stallReader() }, NoStall},
 		"stall during a purge":            {func(s *script) { s.purge(); s.stallReader() }, ""},
+		"stall after a loss":              {func(s *script) { s.destroy(Lost); s.stallReader() }, NoStall},
+		"stall after a discard":           {func(s *script) { s.Reset(only); s.Recovered(nil); s.stallReader() }, ""},
+		"stall after a lost marker":       {func(s *script) { readAndLost(0)(s); s.stallReaderAt(1000) }, ""},
 		"stall after a purge":             {func(s *script) { s.purge(); s.Recovered(nil); s.stallReader() }, NoStall},
 
 		"send abandoned after a deletion": {abandoned(AllPartitions, true, 0, 0), ""},
@@ -147,6 +169,28 @@ func TestLimitsOfExcuses(t *testing.T) {
 		tt.events(s)
 		if v := s.Check(); v == nil && tt.want != "" || v != nil && v.Invariant != tt.want {
 			t.Errorf("%s: got %v, want %q", name, v, tt.want)
+		}
+	}
+}
+
+func TestKeepsOffsets(t *testing.T) {
+	for name, tt := range map[string]struct {
+		events func(*script)
+		want   bool
+	}{
+		"lost disks":      {func(s *script) { s.destroy(Lost) }, true},
+		"recovery":        {func(s *script) { s.Recover(only, nil) }, true},
+		"refused discard": {func(s *script) { s.Reset(only).Refused() }, true},
+		"another topic":   {func(s *script) { s.Reset(other) }, true},
+		"discard":         {func(s *script) { s.Reset(only) }, false},
+		"purge":           {func(s *script) { s.purge() }, false},
+		"lost metadata":   {func(s *script) { s.Damage("a", Lost, Metadata); s.Damage("b", Lost, Metadata) }, false},
+	} {
+		s := newScript(KeepAll)
+		tt.events(s)
+		got := s.KeepsOffsets(only.Topic)
+		if got != tt.want {
+			t.Errorf("%s: got %t", name, got)
 		}
 	}
 }
