@@ -74,17 +74,35 @@ func (s *Store) StorageFaults() (count int, first error) {
 	return count, first
 }
 
-// UnreadableLogs returns the errors of the partitions that have not started because a read of their logs has failed, by group.
+// UnreadableLogs returns the errors of the partitions and coordinators that a failed read keeps from starting, by group.
 func (s *Store) UnreadableLogs() map[group.ID]error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	found := map[group.ID]error{}
-	for _, part := range s.parts {
-		if part.Failed() && errors.Is(part.err, syscall.EIO) && part.storageFault() == nil {
-			found[part.id] = part.err
+	add := func(r *Replica) {
+		err := r.stopError()
+		if vfs.IsUnreadable(err) && r.storageFault() == nil {
+			found[r.id] = err
 		}
 	}
+	for _, part := range s.parts {
+		add(&part.Replica)
+	}
+	for _, c := range s.coordinators {
+		add(&c.Replica)
+	}
 	return found
+}
+
+// stopError returns why the replica's start has failed or it has been fenced, or nil.
+func (r *Replica) stopError() error {
+	switch {
+	case r.Failed():
+		return r.err
+	case r.Running():
+		return r.raft.Err()
+	}
+	return nil
 }
 
 // pastFaults is a result of StorageFaults.
@@ -153,7 +171,7 @@ func (w *faultWatch) observe(now time.Time, limit time.Duration, probe, metadata
 	if metadata != nil {
 		// If its log can be opened but not written, it runs for a moment after each attempt. That is still the same fault.
 		// Time on a full disk does not count: no start would succeed, and only this process knows what a failed flush has left in doubt.
-		if now.Sub(w.metadata) > restartDelay || vfs.IsDiskFull(probe) {
+		if now.Sub(w.metadata) > restartDelay || vfs.IsDiskFull(probe) || lacksSpace(metadata) {
 			w.metadataSince = now
 		}
 		w.metadata = now
@@ -206,6 +224,11 @@ func (s *Store) checkFaults(watch *faultWatch) (faulty bool) {
 		s.resumeInterrupted()
 	}
 	return faulty
+}
+
+// lacksSpace is [vfs.IsDiskFull] that includes flushes. A full thin pool fails those of new blocks, while the probe's block can be written.
+func lacksSpace(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
 // diskWorks judges the outcome of a probe. A full disk passes: it is freed by running replicas, and not by a restart.

@@ -260,24 +260,29 @@ func TestReplicasResumeAfterAStorageError(t *testing.T) {
 	}
 }
 
-// A full thin pool fails flushes, which fences the metadata.
+// A full thin pool fails flushes, which fences the metadata. The probe passes if its block was written before.
 func TestNodeOutlastsFailedFlushesOnAFullDisk(t *testing.T) {
 	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		c := startFaultyCluster(f, 1)
-		user := c.Connect(1)
-		c.fault.Store(&storageFault{"", syscall.ENOSPC, failedFlushes})
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if fleet.ErrorOf(user.CreateStream(ctx, "more")) == nil {
-			t.Fatal("the write has succeeded")
-		}
-		time.Sleep(time.Minute) // virtual
-		c.wantLiveness(http.StatusOK)
-		c.fault.Store(nil)
-		c.Await("the node", c.ready)
-		sendToFirstPartition(f, 1, "s", "resumed")
-	})
+	for name, files := range map[string]string{"all files": "", "not the probe": "/metadata/"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				c := startFaultyCluster(f, 1)
+				user := c.Connect(1)
+				c.fault.Store(&storageFault{files, syscall.ENOSPC, failedFlushes})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+				defer cancel()
+				if fleet.ErrorOf(user.CreateStream(ctx, "more")) == nil {
+					t.Fatal("the write has succeeded")
+				}
+				time.Sleep(time.Minute) // virtual
+				c.wantLiveness(http.StatusOK)
+				c.fault.Store(nil)
+				c.Await("the node", c.ready)
+				sendToFirstPartition(f, 1, "s", "resumed")
+			})
+		})
+	}
 }
 
 func TestLastingStorageErrorFailsTheNode(t *testing.T) {
