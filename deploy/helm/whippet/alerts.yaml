@@ -11,9 +11,9 @@ groups:
           description: |
             The node does not respond, or rejects the metrics token (Prometheus then shows 401). The cluster stays available while a majority of each
             partition's replicas, and of the metadata's voters, is up. Check the end of the node's log, and restart it.
-      # A new controller has no findings until its first check, which max_over_time bridges.
+      # A new controller has no findings until its first check, which last_over_time bridges.
       - alert: WhippetHealthFailure
-        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"}[1m])) > 0
+        expr: max by (job, finding) (last_over_time(whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"}[3m])) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -22,7 +22,7 @@ groups:
             Run `whippet cluster health`, or open the console. Both name each case, and its next step. The three other failures raise
             `WhippetNoMetadataLeader`, `WhippetNotReady` and `WhippetUnderReplicated`.
       - alert: WhippetHealthWarning
-        expr: max by (job, finding) (max_over_time(whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"}[1m])) > 0
+        expr: max by (job, finding) (last_over_time(whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"}[3m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -31,7 +31,7 @@ groups:
             Run `whippet cluster health`, or open the console. Both name each case, and its next step. If a warning is your choice, such as
             `one_replica`, silence the alert for that value of the label `finding`.
       - alert: WhippetGroupLosingRecords
-        expr: max by (job) (max_over_time(whippet_health_findings{finding="group_losing_records"}[1m])) > 0
+        expr: max by (job) (last_over_time(whippet_health_findings{finding="group_losing_records"}[3m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "A consumer group of {{ $labels.job }} has lost unread records to retention, or is about to."
@@ -39,7 +39,7 @@ groups:
             Retention does not wait for Kafka groups. `whippet cluster health` names the group and the topic, and prints the command that raises
             the limit, or that moves the group past what it has lost.
       - alert: WhippetQueueDropping
-        expr: max by (job) (max_over_time(whippet_health_findings{finding="queue_dropping"}[1m])) > 0
+        expr: max by (job) (last_over_time(whippet_health_findings{finding="queue_dropping"}[3m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "A queue of {{ $labels.job }} drops jobs."

@@ -67,6 +67,7 @@ var rangeFunctions = map[string]func([]point) float64{
 	"max_over_time": func(p []point) float64 {
 		return slices.MaxFunc(p, func(a, b point) int { return cmp.Compare(a.value, b.value) }).value
 	},
+	"last_over_time": func(p []point) float64 { return p[len(p)-1].value },
 	"changes": func(p []point) float64 {
 		return float64(len(slices.CompactFunc(p, func(a, b point) bool { return a.value == b.value })) - 1)
 	},

@@ -33,6 +33,7 @@ var queries = map[string]string{
 	`rate(c[4m])`:                              "a/=1",
 	`increase(g{x="2"}[150s]) > 100`:           "",
 	`changes(g{job="a"}[5m])`:                  "a/1=3 a/2=1",
+	`last_over_time(g{job="a"}[150s])`:         "a/1=5 a/2=2",
 	`max_over_time(g{job="b"}[150s])`:          "b/1=4",
 	`predict_linear(g{job="b"}[1h], 2 * 60)`:   "b/1=-4",
 	`histogram_quantile(0.5, h)`:               "a/=1.5",

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
+	"github.com/whippetmq/whippet/internal/testkit/promql"
 	"github.com/whippetmq/whippet/internal/testkit/testwait"
 )
 
@@ -111,4 +113,24 @@ func (o *operator) expectLog(texts ...string) {
 		}
 	}
 	o.T.Fatalf("no node has logged %q:\n%s", texts, o.machines.log.String())
+}
+
+// A new controller exports no findings until its first check.
+func TestAlertsOnFindingsOutlastAChangeOfTheController(t *testing.T) {
+	before := promql.Scrape{At: time.Unix(0, 0), Metrics: map[string][]promql.Sample{}}
+	const findings = `whippet_health_findings{finding="partition_offline",level="failure"} 1
+whippet_health_findings{finding="one_replica",level="warning"} 1
+whippet_health_findings{finding="group_losing_records",level="warning"} 1
+whippet_health_findings{finding="queue_dropping",level="warning"} 1
+`
+	err := before.Add(findings, map[string]string{"job": "whippet"}, map[string]bool{"whippet_health_findings": true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	history := promql.History{before, {At: before.At.Add(time.Minute)}}
+	for name, r := range readRules(t) {
+		if slices.Contains(r.query.Metrics, "whippet_health_findings") && len(r.query.Eval(history)) == 0 {
+			t.Errorf("%s resolves after one scrape without findings", name)
+		}
+	}
 }
