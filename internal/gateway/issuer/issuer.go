@@ -53,17 +53,25 @@ type Verifier struct {
 	cfg     config.JWT
 	users   Users
 	keySets map[string]*keySet // by URL
+
+	// entries begins with those for people. One for services must not take a token with both audiences, which would lose its groups.
+	entries []config.TrustedIssuer
 }
 
 // New returns the verifier of the configured issuers. It fetches their keys on first use.
 func New(c config.JWT, users Users, log *slog.Logger) (v *Verifier, err error) {
 	v = &Verifier{cfg: c, users: users, keySets: map[string]*keySet{}}
+	v.entries = slices.Concat(entriesFor(c.TrustedIssuers, true), entriesFor(c.TrustedIssuers, false))
 	for _, i := range c.TrustedIssuers {
 		if v.keySets[i.JWKSURL], err = newKeySet(i.JWKSURL, log.With("issuer", i.Issuer)); err != nil {
 			return nil, fmt.Errorf("http.jwt.trusted_issuers: %w", err)
 		}
 	}
 	return v, nil
+}
+
+func entriesFor(entries []config.TrustedIssuer, people bool) []config.TrustedIssuer {
+	return slices.DeleteFunc(slices.Clone(entries), func(t config.TrustedIssuer) bool { return t.NamesPeople() != people })
 }
 
 // Run refreshes the keys until ctx ends.
@@ -83,7 +91,7 @@ type Grant struct {
 	Recheck time.Time // when a cached grant must be verified again to notice that its key was withdrawn; not after Expires
 }
 
-// Verify checks a token. The first entry of the configuration that matches its issuer, its audience and its signature decides the user.
+// Verify checks a token. The first entry that matches its issuer, its audience and its signature decides the user.
 // Concurrent callers share a fetch of keys, so ctx must not be that of one request. An error that wraps wire.ErrTransientNotAccepted
 // means that the user of a claim could not be created. A [*wire.Refusal] is returned only for a token with a valid signature, and its
 // reason is meant for the token's owner.
@@ -104,7 +112,7 @@ func (v *Verifier) Verify(ctx context.Context, token string) (Grant, error) {
 		return Grant{}, err
 	}
 	mismatch := jwt.ErrTokenInvalidIssuer
-	for _, entry := range v.cfg.TrustedIssuers {
+	for _, entry := range v.entries {
 		if canonicalIssuer(entry.Issuer) != canonicalIssuer(c.Issuer) {
 			continue
 		}

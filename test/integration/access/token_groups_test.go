@@ -155,6 +155,19 @@ func TestEntryWithoutAPrefixCannotNameTheUsersOfAProvider(t *testing.T) {
 	})
 }
 
+func TestTokenWithTwoAudiencesKeepsItsGroups(t *testing.T) {
+	inGroupsCluster(t, func(_ *testing.T, c *groupsCluster) {
+		c.issuer.Set(testissuer.Behavior{AccessToken: func(claims map[string]any) { claims["aud"] = []any{"services", claims["aud"]} }})
+		c.wantHTTP(c.token("ann"), "GET :3000/users/me", "", 200, `"sso:ann"`)
+	}, func(cfg *server.Config) {
+		services := cfg.HTTP.JWT.TrustedIssuers[0]
+		services.Audience = "services"
+		services.UsernamePrefix = "svc:"
+		services.GroupsClaim = ""
+		cfg.HTTP.JWT.TrustedIssuers = slices.Insert(cfg.HTTP.JWT.TrustedIssuers, 0, services)
+	})
+}
+
 func TestUnavailableKeysAreNoRefusalOverHTTP(t *testing.T) {
 	inGroupsCluster(t, func(_ *testing.T, c *groupsCluster) {
 		token := c.token("ann")
