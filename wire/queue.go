@@ -87,7 +87,7 @@ type QueueActivity struct {
 
 // QueueCounts counts the unfinished messages of a queue.
 type QueueCounts struct {
-	// Backlog counts all unfinished offsets, including those in Locked, Delayed and Dead.
+	// Backlog counts all unfinished offsets, including those in Locked, Delayed and Dead, but not those of a gap.
 	Backlog uint64
 	// Locked messages are with a worker, Delayed ones wait for their redelivery or their [HeaderDeliverAt], and Dead ones wait to be sent
 	// to the dead-letter topic.

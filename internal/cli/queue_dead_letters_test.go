@@ -179,6 +179,9 @@ func TestStoredDenyOfAGroupRefusesAQueueOnlyWithAClaim(t *testing.T) {
 				r.must("topic create more", "acl add --allow-principal * --operation read --topic dead")
 				r.expect("acl import -", stored, exitOK, "Added 1 ACL")
 				r.expect("queue create more mailers", "", c.code)
+				if c.code == exitOK { // another node may have a claim
+					r.awaitFinding("group_denies_ignored", "have no effect")
+				}
 			}, whippettest.WithConfig(c.configure))
 		})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/ops/spec"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -111,7 +112,9 @@ func (c *queueUpdateCmd) Run(inv *invocation) error {
 	}
 	if err == nil && configs[wire.QueueDeadLetterTopic] != "" { // the cluster ignores a repetition by a user who may not set it
 		problems, _ := inv.deadLetterProblems()
-		maps.DeleteFunc(problems, func(queue, _ string) bool { return queue != c.Name })
+		maps.DeleteFunc(problems, func(queue, problem string) bool { // other causes are reported until the next attempt
+			return queue != c.Name || !strings.Contains(problem, metadata.DeadLetterRemedy)
+		})
 		inv.warnOfDeadLetters(problems)
 	}
 	return err

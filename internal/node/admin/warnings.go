@@ -63,7 +63,7 @@ func (s *Service) ownWarnings(ctx context.Context, v viewer) *nodeWarnings {
 	if s.cfg.MemoryLimits != nil {
 		found = append(found, s.cfg.MemoryLimits().Findings(node)...)
 	}
-	if s.cfg.TrustsIssuers && !s.cfg.MatchesGroups {
+	if !s.cfg.MatchesGroups && (s.cfg.TrustsIssuers || v.cat.DeadLettersEvadeGroupDenies()) {
 		found = append(found, diagnosis.OfIgnoredGroups(v.cat, node)...)
 	}
 	for _, c := range s.Certificates() {

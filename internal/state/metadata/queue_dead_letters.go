@@ -85,6 +85,22 @@ func (c *Catalog) FindDeadLetterFault(q *Queue, source *Topic, groupsMatch bool)
 	return DeadLetterSenderDenied, cause
 }
 
+// DeadLettersEvadeGroupDenies reports whether a node that ignores groups would send dead letters that the other nodes withhold.
+func (c *Catalog) DeadLettersEvadeGroupDenies() bool {
+	if !c.ACLs().DeniesGroups() {
+		return false
+	}
+	for t := range c.Topics() {
+		for _, s := range t.Subscriptions() {
+			fault, _ := c.FindDeadLetterFault(c.Queue(s.Queue), t, true)
+			if fault == DeadLetterMemberDenied {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 func (c *Catalog) usableDeadLetterTopic(q *Queue) (*Topic, error) {
 	name := q.Settings.DeadLetterTopic
 	switch t := c.deadLetterTopic(name); {
