@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -68,9 +69,16 @@ func (r *TopicRestore) planQueues(context.Context) error {
 		}
 		r.Queues = append(r.Queues, s.Queue)
 		was := r.source.catalog.Queue(s.Queue)
-		switch now := r.queueToJoin(s.Queue); {
+		now := r.queueToJoin(s.Queue)
+		last := cmp.Or(r.there.Queue(s.Queue), r.there.OrphanedQueue(r.Source.Name, s.Queue), was)
+		switch {
 		case was.Settings.AllowDelays && !now.Settings.AllowDelays:
 			return fmt.Errorf("%w: queue %s allowed delays in the backup, but does not now", ErrLosesDelays, s.Queue)
+		case last.Settings.AllowDelays && !now.Settings.AllowDelays:
+			r.warn("queue %s allowed delays when it was last deleted, but gets the backup's settings, which do not: "+
+				"delayed records are delivered at once", s.Queue)
+		case now != last:
+			r.warn("queue %s gets the backup's settings, not those that it had when it was last deleted", s.Queue)
 		case !maps.Equal(was.Configs, now.Configs):
 			r.warn("queue %s keeps its latest settings, which differ from those in the backup", s.Queue)
 		}
@@ -79,7 +87,8 @@ func (r *TopicRestore) planQueues(context.Context) error {
 }
 
 // queueToJoin returns the queue with a name as the topic gets it. A missing one is created as it was at the topic's deletion, which
-// is what the producers expect, or else as in the backup.
+// is what the producers expect, or else as in the backup. The cluster remembers only the last deletion of a name, which may be that of
+// a recreated topic with a default queue.
 func (r *TopicRestore) queueToJoin(name string) *metadata.Queue {
 	now := r.there.Queue(name)
 	if now != nil {
@@ -87,10 +96,26 @@ func (r *TopicRestore) queueToJoin(name string) *metadata.Queue {
 	}
 	was := r.source.catalog.Queue(name)
 	last := r.there.OrphanedQueue(r.Source.Name, name)
-	if last == nil || last.Owner != was.Owner || was.Settings.AllowDelays && !last.Settings.AllowDelays {
+	if last == nil || last.Owner != was.Owner {
 		return was
 	}
-	return last
+	if keepsGuarantees(&was.Settings, &last.Settings) {
+		return last
+	}
+	if !last.Settings.AllowDelays || was.Settings.AllowDelays {
+		return was
+	}
+	withDelays, err := was.WithConfigs(map[string]string{wire.QueueAllowDelays: "true"})
+	if err != nil { // delays need a dead-letter topic and a retention hold
+		return was
+	}
+	return withDelays
+}
+
+// keepsGuarantees reports whether later settings keep the order, retention hold, delays and dead-letter topic of earlier ones.
+func keepsGuarantees(was, later *metadata.QueueSettings) bool {
+	return (later.OrderByKey || !was.OrderByKey) && (later.HoldRetention || !was.HoldRetention) &&
+		(later.AllowDelays || !was.AllowDelays) && later.DeadLetterTopic == was.DeadLetterTopic
 }
 
 // subscribe adds a topic to those of the queues that lack it.

@@ -268,3 +268,48 @@ func TestRestoredTopicJoinsNoForeignQueue(t *testing.T) {
 		})
 	}
 }
+
+// The cluster remembers the queue of the second deletion, which is not that of the backup.
+func TestRestoredQueueKeepsItsGuaranteesAfterTwoDeletions(t *testing.T) {
+	ordered := client.QueueConfig{OrderByKey: true, DeadLetterTopic: "shop/dead"}
+	for name, test := range map[string]struct {
+		second     client.QueueConfig
+		wantDelays bool
+	}{
+		"defaults":                  {},
+		"another dead-letter topic": {second: client.QueueConfig{OrderByKey: true, DeadLetterTopic: "shop/other"}},
+		"no retention hold": {second: client.QueueConfig{
+			OrderByKey: true, DeadLetterTopic: "shop/dead", Configs: map[string]string{wire.QueueHoldRetention: "false"},
+		}},
+		"delays without order": {second: client.QueueConfig{AllowDelays: true, DeadLetterTopic: "shop/dead"}, wantDelays: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onCluster(t, func(t *testing.T, cluster *whippettest.Cluster) {
+				r := newDeletion(t, cluster)
+				ctx := t.Context()
+				createWith := func(config client.QueueConfig) {
+					for _, topic := range []string{"other", "jobs"} {
+						_, err := r.c.EnsureTopic(ctx, "shop", topic, client.TopicConfig{Partitions: 1})
+						must(t, err)
+					}
+					must(t, r.c.CreateQueue(ctx, "shop", "jobs", "q", config))
+				}
+				createWith(ordered)
+				saved := create(t, r.c, r.v)
+				must(t, r.c.DeleteTopic(ctx, "shop", "jobs"))
+				createWith(test.second)
+				must(t, r.c.DeleteTopic(ctx, "shop", "jobs"))
+
+				plan, err := PlanTopicRestore(ctx, r.c, r.v, TopicOptions{Topic: "shop.jobs", Backup: saved.ID})
+				must(t, err)
+				must(t, plan.Run(ctx))
+				cat, _, err := export(ctx, r.c)
+				must(t, err)
+				got := cat.Queue("q").Settings
+				if !got.OrderByKey || !got.HoldRetention || got.DeadLetterTopic != "shop/dead" || got.AllowDelays != test.wantDelays {
+					t.Errorf("the queue has %+v", got)
+				}
+			})
+		})
+	}
+}
