@@ -231,7 +231,11 @@ func (c *backupRecoverCmd) cancel(inv *invocation) error {
 func (c *backupRecoverCmd) explain(err error, advice string) error {
 	late, isLate := errors.AsType[*backup.LateRecordsError](err)
 	source, lacksSource := errors.AsType[*backup.SourceError](err)
+	onlyCopy, isOnlyCopy := errors.AsType[*backup.OnlyCopyError](err)
 	switch {
+	case isOnlyCopy:
+		advice = fmt.Sprintf("To save the records, create a topic NEW and run \"whippet message replay %s --to-topic NEW\".\n"+
+			"Then delete the copy with --cancel --force, and start the recovery again.", onlyCopy.Staging)
 	case lacksSource:
 		advice = fmt.Sprintf("Check the location. If the backup is gone, save the records in a new topic with "+
 			"\"whippet message replay %s --to-topic NEW\".\nOnly then delete that copy, with --cancel --force.", source.Staging)

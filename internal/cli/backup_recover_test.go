@@ -177,6 +177,30 @@ func TestCancelSparesTheOnlyCopy(t *testing.T) {
 	})
 }
 
+func TestCancelSparesTheOnlyCopyOfNewerRecords(t *testing.T) {
+	for name, loss := range map[string][]string{
+		"purged":    {"topic purge orders"},
+		"deleted":   {"topic delete orders"},
+		"recreated": {"topic delete orders", "topic create orders"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+				recover := r.recreateOrders()
+				r.interruptAt(recover, "Pausing")
+				r.must(loss...)
+				const advice = "message replay orders-recovering --to-topic NEW"
+				for _, rest := range []string{" --cancel", ""} {
+					r.expect(recover+rest, "", exitError, "only copy", advice, "--cancel --force")
+				}
+				r.must("topic create NEW")
+				r.expect(advice, "", exitOK, "Replayed 5")
+				r.must(recover+" --cancel --force", recover)
+				r.expectOrders(3)
+			})
+		})
+	}
+}
+
 func TestHealthSaysHowToCancelARecovery(t *testing.T) {
 	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
 		recover := r.recreateOrders()

@@ -43,6 +43,16 @@ func (e *SourceError) Error() string {
 
 func (e *SourceError) Unwrap() error { return e.Cause }
 
+// OnlyCopyError is an [ErrStaleRecovery] whose live topic has lost records that the staging topic may have. Nothing has been changed.
+type OnlyCopyError struct{ Staging string }
+
+func (e *OnlyCopyError) Error() string {
+	return fmt.Sprintf("topic %s may have the only copy of the newer records: the recreated topic has been deleted, purged or shrunk",
+		e.Staging)
+}
+
+func (*OnlyCopyError) Unwrap() error { return ErrStaleRecovery }
+
 // Recovery is the planned recovery of a deleted topic whose name is in use again.
 //
 // It restores the backup into a staging topic, and appends the records of the recreated, or live, topic. In each partition their offsets
@@ -187,7 +197,16 @@ func (r *Recovery) buildStaging(ctx context.Context) error {
 
 // markFor is [topicSource.mark] for the staging topic of a live one. It changes if that is deleted, or its offsets restart.
 func (s *topicSource) markFor(live *metadata.Topic) string {
-	return fmt.Sprintf("%s%d.%d/%s", metadata.StagingMarkPrefix, live.Created, live.OffsetsRestarted(), s.manifest.ID)
+	return markPrefixFor(live) + s.manifest.ID
+}
+
+func markPrefixFor(live *metadata.Topic) string {
+	return fmt.Sprintf("%s%d.%d/", metadata.StagingMarkPrefix, live.Created, live.OffsetsRestarted())
+}
+
+// isStagingOf reports whether live, which may be nil, is the topic from which staging has copied, and its offsets have not restarted.
+func isStagingOf(staging, live *metadata.Topic) bool {
+	return live != nil && strings.HasPrefix(markOfTopic(staging.Derived), markPrefixFor(live))
 }
 
 // addPartitions gives the result the partitions that only the live topic has.
@@ -219,8 +238,10 @@ func (r *Recovery) checkStaging(context.Context) error {
 		return nil
 	case !metadata.IsStaging(t.Derived):
 		return fmt.Errorf("the recovery needs the name of topic %s: rename or delete that", t.Kafka.Name)
+	case !isStagingOf(t, r.live):
+		return &OnlyCopyError{Staging: t.Kafka.Name}
 	case markOfTopic(t.Derived) != r.mark, !slices.EqualFunc(t.Partitions, r.Backup.Partitions, sameStart):
-		return fmt.Errorf("%w: it began with other options, or %s has been deleted, purged or resized since", ErrStaleRecovery, r.Topic)
+		return fmt.Errorf("%w: it began with other options, or %s has been resized since", ErrStaleRecovery, r.Topic)
 	}
 	return nil
 }

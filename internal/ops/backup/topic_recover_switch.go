@@ -415,13 +415,14 @@ func findRecovery(cat *metadata.Catalog, name string) (live, staging *metadata.T
 	return live, staging
 }
 
-// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete.
+// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete, and an
+// [*OnlyCopyError] if the live topic has lost the newer ones.
 func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) error {
 	cat, _, err := export(ctx, c)
 	if err != nil {
 		return err
 	}
-	_, staging := findRecovery(cat, name)
+	live, staging := findRecovery(cat, name)
 	if staging == nil {
 		return nil
 	}
@@ -429,6 +430,9 @@ func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) e
 	_, err = v.Find(ctx, id)
 	if err != nil {
 		return &SourceError{Staging: staging.Kafka.Name, Backup: id, Cause: err}
+	}
+	if !isStagingOf(staging, live) {
+		return &OnlyCopyError{Staging: staging.Kafka.Name}
 	}
 	return nil
 }
