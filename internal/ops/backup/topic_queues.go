@@ -61,7 +61,8 @@ func (r *TopicRestore) planQueues(context.Context) error {
 	for _, s := range r.source.topic.Subscriptions() {
 		foreign := r.checkQueue(s.Queue)
 		if foreign != nil && !r.options.Force { // no refusal, because 0.6.0 restored such a topic
-			r.warn("%v. The topic is restored without it; to join it, restore the topic with --force instead", foreign)
+			r.warn("%v. The topic is restored without it. To join it, delete the restored topic before producers write to it, "+
+				"and then restore it with --force", foreign)
 			continue
 		}
 		if foreign != nil {

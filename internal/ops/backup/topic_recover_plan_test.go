@@ -252,7 +252,8 @@ func TestRestoredTopicJoinsNoForeignQueue(t *testing.T) {
 				must(t, err)
 				must(t, plan.Run(ctx))
 				_, err = r.c.QueueStatus(ctx, "shop", "jobs", "q")
-				if !errors.Is(err, wire.ErrQueueNotFound) || !strings.Contains(fmt.Sprint(plan.Warnings), "--force") {
+				const advice = "delete the restored topic before producers write to it, and then restore it with --force"
+				if !errors.Is(err, wire.ErrQueueNotFound) || !strings.Contains(fmt.Sprint(plan.Warnings), advice) {
 					t.Fatalf("the queue: %v, after the warnings %q", err, plan.Warnings)
 				}
 				r.wantEqual("records", r.sent, r.list())
