@@ -132,10 +132,23 @@ func (p localPartition) openQueue(ctx context.Context, id uint64) (*Local, error
 func (q *Local) Reset(ctx context.Context, at wire.QueuePosition) error {
 	defer q.part.Recheck() // reopens the queue, and deletes what it no longer holds
 	topic, queue := findQueue(q.part.Key, q.s.cfg.Store.Catalog(), q.lease.Queue)
-	if queue != nil && topic.PausedUntil() > q.s.cfg.Clock.Now() { // a recovery may have copied the progress already
+	if q.isPaused(topic) { // a recovery may have copied the progress already
 		return wire.ErrTransientNotAccepted
 	}
-	return q.part.startQueue(ctx, partition.ResetShare, q.lease.Queue, at, queue != nil && queue.SeeksByRecordTime())
+	err := q.part.startQueue(ctx, partition.ResetShare, q.lease.Queue, at, queue != nil && queue.SeeksByRecordTime())
+	if err != nil {
+		return err
+	}
+	// During the seek, a recovery may have paused the topic and exported the progress. Its result then lacks the reset.
+	topic, _ = findQueue(q.part.Key, q.s.cfg.Store.Catalog(), q.lease.Queue)
+	if q.isPaused(topic) {
+		return wire.ErrTransientNotCommitted
+	}
+	return nil
+}
+
+func (q *Local) isPaused(t *metadata.Topic) bool {
+	return t != nil && t.PausedUntil() > q.s.cfg.Clock.Now()
 }
 
 func (p localPartition) startQueue(ctx context.Context, op partition.ShareOp, id uint64, at wire.QueuePosition, byRecordTime bool) error {

@@ -38,6 +38,8 @@ type queueRig struct {
 	budget  *store.Budget
 	decided []delivered  // see write
 	skew    atomic.Int64 // of the queues' wall clock
+
+	onClock atomic.Pointer[func()] // runs once, when that clock is next read
 }
 
 func queueTest(t *testing.T, test func(*queueRig)) {
@@ -65,7 +67,7 @@ func (k *queueRig) boot(t *testing.T) {
 	k.Node, k.sink = teststore.New(t, k.fs, cluster.Standalone("n")), new(deadLetterSink)
 	k.s = New(Config{
 		Metadata: k.Metadata, Store: k.Store, Router: k.Router, Peers: k.Peers, Logger: k.Logger, Memory: k.Memory,
-		Clock: clock.Skewed(func() time.Duration { return time.Duration(k.skew.Load()) }, nil), KeepUnread: time.Hour,
+		Clock: clock.Skewed(k.readSkew, nil), KeepUnread: time.Hour,
 	})
 	k.s.send, k.budget = k.sink.send, k.Store.NewBudget(nil)
 	k.Start(k.s, upkeep.New(upkeep.Config{
@@ -73,6 +75,14 @@ func (k *queueRig) boot(t *testing.T) {
 		Retention: upkeep.RetentionConfig{KeepUnread: time.Hour},
 	}))
 	k.Apply(metadata.OpRaiseVersion, &metadata.RaiseVersion{Version: metadata.Newest})
+}
+
+func (k *queueRig) readSkew() time.Duration {
+	hook := k.onClock.Swap(nil)
+	if hook != nil {
+		(*hook)()
+	}
+	return time.Duration(k.skew.Load())
 }
 
 func (k *queueRig) restart() {
