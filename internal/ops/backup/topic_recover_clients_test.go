@@ -212,3 +212,23 @@ func TestUnfinishedRecoverySchedulesNothing(t *testing.T) {
 		r.wantEqual("scheduled in the result", uint64(3), scheduled("jobs"))
 	})
 }
+
+func TestUnavailablePartitionCountsAsRunningJobs(t *testing.T) {
+	t.Parallel()
+	virtualtime.Test(t, func(t *testing.T) {
+		server := whippettest.StartCluster(t, 3)
+		r := newRecreation(t, server)
+		must(t, r.c.CreateQueue(t.Context(), "shop", "jobs", "ordered", client.QueueConfig{OrderByKey: true}))
+		primary := server.Leader("shop.jobs", 0)
+		others := slices.DeleteFunc(server.Nodes(), func(n *whippettest.Node) bool { return n == primary })
+		c := r.connect(others[0].ConnectionString(), client.WithRouting(false))
+		plan, err := PlanRecovery(t.Context(), c, r.v, RecoveryOptions{TopicOptions: TopicOptions{Topic: "shop.jobs"}})
+		must(t, err)
+		primary.Kill()
+		others[1].Kill()
+		err = plan.awaitJobs(t.Context())
+		if !errors.Is(err, ErrOrderedJobs) {
+			t.Errorf("got %v", err)
+		}
+	})
+}

@@ -164,8 +164,12 @@ func (r *Recovery) awaitJobs(ctx context.Context) error {
 				return fmt.Errorf("queue %s: %w", s.Queue, err)
 			}
 			for _, p := range status.Partitions {
-				running += p.Locked
-				if p.Locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
+				locked := p.Locked
+				if p.Unavailable { // its workers may still hold messages
+					locked = max(locked, 1)
+				}
+				running += locked
+				if locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
 					ordered = s.Queue
 				}
 			}
