@@ -55,6 +55,9 @@ func TestRecoveryWaitsForIggyGroupsToStop(t *testing.T) {
 		if !errors.Is(err, ErrRunningGroups) {
 			t.Fatalf("with a member that joined during the pause: %v", err)
 		}
+		status, err := r.c.QueueStatus(t.Context(), "shop", "jobs-recovering", "q")
+		must(t, err)
+		r.wantEqual("scheduled in the copy", uint64(0), status.Partitions[0].Activity.Scheduled)
 		plan, err := recoverTopic(t.Context(), r.c, r.v, RecoveryOptions{})
 		if !errors.Is(err, ErrRunningGroups) || !strings.Contains(fmt.Sprint(plan.Warnings), "billing") {
 			t.Fatalf("%v, after the warnings %q", err, plan.Warnings)

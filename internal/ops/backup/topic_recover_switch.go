@@ -108,8 +108,9 @@ func (r *Recovery) complete(ctx context.Context) error {
 	}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return r.copyNewer(ctx, bounds, 0) },
-		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
-		r.checkGroupsStopped, r.checkPaused, // a consumer may have joined during the wait for jobs
+		r.checkGroupsStopped, r.addConsumers, r.awaitJobs,
+		r.checkGroupsStopped, // a consumer may have joined during the wait, and a later stop leaves timetables in the staging topic
+		r.checkCopied, r.copyProgress, r.checkGroupsStopped, r.checkPaused,
 	} {
 		err := step(ctx)
 		if err != nil {
