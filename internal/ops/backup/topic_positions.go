@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/whippetmq/whippet/internal/gateway/replay"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -16,6 +17,8 @@ type consumerKey struct {
 	id   uint32
 	name string
 }
+
+var replayConsumerKey = consumerKey{kind: wire.ConsumerSingle, id: wire.XXH32([]byte(replay.DefaultConsumer))}
 
 // position is a committed offset in the same form for all kinds of consumers.
 type position struct {
@@ -113,8 +116,8 @@ func (m *positionMerge) resume(k consumerKey, p *Partition, plan *GroupPlan) (po
 	live, isStored := m.live[k][p.ID]
 	isGroup := k.kind == wire.ConsumerGroup || k.kind == wire.ConsumerKafkaGroup
 	_, existed := m.saved[k]
-	// A standalone consumer exists only through its offsets, so one that the backup lacks had read nothing.
-	if !wasStored && (existed && isGroup || k.kind == wire.ConsumerSingle) {
+	// A consumer that the backup lacks may be new, or may have begun at the end. Only a replay is known to want all records.
+	if !wasStored && (existed && (isGroup || k.kind == wire.ConsumerSingle) || k == replayConsumerKey) {
 		saved = position{name: live.name}
 	} else if !wasStored {
 		saved = position{next: p.Next}

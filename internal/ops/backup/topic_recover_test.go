@@ -291,6 +291,21 @@ func TestRecoveryKeepsConcurrentSends(t *testing.T) {
 	})
 }
 
+func TestRecoveryRewindsNoNewConsumerButTheReplay(t *testing.T) {
+	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
+		r := newRecreation(t, server)
+		r.commit("new", 1)
+		r.commit("dead-letter-replay", 1)
+		plan := r.recover(RecoveryOptions{})
+		for _, want := range []GroupPlan{{Name: "new"}, {Name: "dead-letter-replay", Unread: 4, Repeated: 2}} {
+			if !slices.Contains(plan.Groups, want) {
+				t.Errorf("want %+v in %+v", want, plan.Groups)
+			}
+		}
+		r.wantEqual("offset", uint64(5), (&accident{T: t, c: r.c}).offsets("jobs")["new"])
+	})
+}
+
 func TestRecoveryPlanChangesNothing(t *testing.T) {
 	onCluster(t, func(t *testing.T, server *whippettest.Cluster) {
 		r := newRecreation(t, server)
