@@ -25,7 +25,7 @@ type backupRecoverCmd struct {
 	AllowDeletion bool        `name:"allow-deletion" help:"Recover the topic although its retention deletes records at once."`
 	AllowLoss     bool        `name:"allow-loss" help:"Finish although the backup is corrupt and records are missing."`
 	NoTiering     bool        `name:"no-tiering" help:"Recover a tiered topic as an ordinary one, with all its records on local disks."`
-	Force         bool        `name:"force" help:"Override the checks of access and space, and that of --cancel for the backup."`
+	Force         bool        `name:"force" help:"Skip the access and space checks. With --cancel, delete the copy even if it may be the only one."`
 
 	confirmFlag `embed:""`
 }

@@ -207,7 +207,8 @@ func settingEffects(all []wire.QueueStatus, name string, configs map[string]stri
 
 // orderEffects reports the first partition whose scheduled records would fill at least half of an ordered queue's window.
 func orderEffects(q *wire.QueueStatus) []string {
-	const effect = "with this change, scheduled records count toward the limit of %d per partition, at which due records wait too: %s has %s"
+	const effect = "with this change, scheduled records count toward the limit of %d per partition. " +
+		"Once it is reached, due records are not delivered: %s has %s"
 	for _, p := range q.Partitions {
 		count := fmt.Sprint(p.Activity.Scheduled)
 		if p.Unavailable || !p.Activity.Known && p.Backlog >= share.MaxWindow/2 {

@@ -92,7 +92,7 @@ func TestOrderByKeyWarnsOfALargeSchedule(t *testing.T) {
 			r.check(err)
 		}
 		r.awaitScheduled(33003)
-		r.expectEffect("queue update t q --order-by-key", "due records wait too: queue q on kafka/t has 33001 in partition 1")
+		r.expectEffect("queue update t q --order-by-key", "due records are not delivered: queue q on kafka/t has 33001 in partition 1")
 		r.expectEffect("queue update t q --order-by-key=false", "")
 	})
 }

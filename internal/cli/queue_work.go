@@ -102,7 +102,7 @@ func (c *queueWorkCmd) Run(inv *invocation) error {
 		}
 		return err
 	})
-	if deleted { // a queue that is created anew would have neither the settings nor the progress
+	if deleted { // a queue that is recreated would have neither the settings nor the progress
 		return &advisedError{c.title() + " or its topic has been deleted", fmt.Sprintf(
 			`If the topic was deleted by accident, "whippet backup recover LOCATION --topic %s" brings it back with its queues. `+
 				"Then start the worker again.", c.path())}

@@ -63,7 +63,7 @@ func (r *TopicRestore) checkRetention(ctx context.Context) error {
 	return fmt.Errorf("%w: up to %d of %d, which are beyond its limits on age or size", ErrRetention, total.Load(), messages)
 }
 
-// heldFrom returns the offset from which the topic's queues keep retention from a partition.
+// heldFrom returns the lowest offset that the queues protect from retention.
 func (r *TopicRestore) heldFrom(p *Partition, newer newerRecords) (uint64, error) {
 	held := uint64(math.MaxUint64)
 	for _, name := range r.Queues {

@@ -27,7 +27,8 @@ func (r *TopicRestore) checkQueue(name string) error {
 		return nil
 	}
 	was := r.source.catalog.Queue(name)
-	switch target := now.Settings.DeadLetterTopic; {
+	target := now.Settings.DeadLetterTopic
+	switch {
 	case target != "" && target != was.Settings.DeadLetterTopic:
 		return fmt.Errorf("%w: queue %s now has the dead-letter topic %s", ErrForeignQueue, name, target)
 	case now.Owner != was.Owner:
