@@ -25,7 +25,7 @@ type backupRecoverCmd struct {
 	AllowDeletion bool        `name:"allow-deletion" help:"Recover the topic although its retention deletes records at once."`
 	AllowLoss     bool        `name:"allow-loss" help:"Finish although the backup is corrupt and records are missing."`
 	NoTiering     bool        `name:"no-tiering" help:"Recover a tiered topic as an ordinary one, with all its records on local disks."`
-	Force         bool        `name:"force" help:"Override the checks of access and space, and that of --cancel for the backup."`
+	Force         bool        `name:"force" help:"Skip the access and space checks. With --cancel, delete the copy even if it may be the only one."`
 
 	confirmFlag `embed:""`
 }
@@ -231,7 +231,11 @@ func (c *backupRecoverCmd) cancel(inv *invocation) error {
 func (c *backupRecoverCmd) explain(err error, advice string) error {
 	late, isLate := errors.AsType[*backup.LateRecordsError](err)
 	source, lacksSource := errors.AsType[*backup.SourceError](err)
+	onlyCopy, isOnlyCopy := errors.AsType[*backup.OnlyCopyError](err)
 	switch {
+	case isOnlyCopy:
+		advice = fmt.Sprintf("To save the records, create a topic NEW and run \"whippet message replay %s --to-topic NEW\".\n"+
+			"Then delete the copy with --cancel --force, and start the recovery again.", onlyCopy.Staging)
 	case lacksSource:
 		advice = fmt.Sprintf("Check the location. If the backup is gone, save the records in a new topic with "+
 			"\"whippet message replay %s --to-topic NEW\".\nOnly then delete that copy, with --cancel --force.", source.Staging)

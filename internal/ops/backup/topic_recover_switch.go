@@ -108,8 +108,9 @@ func (r *Recovery) complete(ctx context.Context) error {
 	}
 	for _, step := range []func(context.Context) error{
 		func(ctx context.Context) error { return r.copyNewer(ctx, bounds, 0) },
-		r.checkGroupsStopped, r.addConsumers, r.awaitJobs, r.checkCopied, r.copyProgress,
-		r.checkGroupsStopped, r.checkPaused, // a consumer may have joined during the wait for jobs
+		r.checkGroupsStopped, r.addConsumers, r.awaitJobs,
+		r.checkGroupsStopped, // a consumer may have joined during the wait, and a later stop leaves timetables in the staging topic
+		r.checkCopied, r.copyProgress, r.checkGroupsStopped, r.checkPaused,
 	} {
 		err := step(ctx)
 		if err != nil {
@@ -164,8 +165,12 @@ func (r *Recovery) awaitJobs(ctx context.Context) error {
 				return fmt.Errorf("queue %s: %w", s.Queue, err)
 			}
 			for _, p := range status.Partitions {
-				running += p.Locked
-				if p.Locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
+				locked := p.Locked
+				if p.Unavailable { // its workers may still hold messages
+					locked = max(locked, 1)
+				}
+				running += locked
+				if locked > 0 && r.there.Queue(s.Queue).Settings.OrderByKey {
 					ordered = s.Queue
 				}
 			}
@@ -415,13 +420,14 @@ func findRecovery(cat *metadata.Catalog, name string) (live, staging *metadata.T
 	return live, staging
 }
 
-// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete.
+// CheckCancel returns a [*SourceError] unless v has the backup whose records [CancelRecovery] would delete, and an
+// [*OnlyCopyError] if the live topic has lost the newer ones.
 func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) error {
 	cat, _, err := export(ctx, c)
 	if err != nil {
 		return err
 	}
-	_, staging := findRecovery(cat, name)
+	live, staging := findRecovery(cat, name)
 	if staging == nil {
 		return nil
 	}
@@ -429,6 +435,9 @@ func CheckCancel(ctx context.Context, c *client.Client, v *Vault, name string) e
 	_, err = v.Find(ctx, id)
 	if err != nil {
 		return &SourceError{Staging: staging.Kafka.Name, Backup: id, Cause: err}
+	}
+	if !isStagingOf(staging, live) {
+		return &OnlyCopyError{Staging: staging.Kafka.Name}
 	}
 	return nil
 }
