@@ -66,7 +66,7 @@ func raiseFactors(from int) Step {
 		command("topic alter-config --from-factor %d --replication-factor 3", from))
 }
 
-// StoppedMirrorAdvice returns the remedy for a stopped topic. It depends on the words of the reason, which the metadata stores only as text.
+// StoppedMirrorAdvice returns the remedy for a stopped topic. It depends on the reason's words, since the metadata has only that text.
 func StoppedMirrorAdvice(m *metadata.Mirror, t *metadata.Topic) Step {
 	const manual = " See docs/operations/move-from-kafka.md#when-a-mirror-stops."
 	keep := advise("To keep this copy and make it writable, run %s.", command("mirror failover %s %s", m.Name, t.Kafka.Name))
