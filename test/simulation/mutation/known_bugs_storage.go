@@ -12,11 +12,11 @@ var storageBugs = []bug{
 	}},
 	// A replica stays fenced after its storage error has ended.
 	{"fence-outlasts-fault", []edit{
-		{"internal/node/store/resume.go", "if faulty && probe == nil {", "if faulty && probe == nil && !planted {"},
+		{"internal/node/store/resume.go", "if faulty && diskWorks(probe) {", "if faulty && diskWorks(probe) && !planted {"},
 	}},
 	// A node whose disk fails every write passes its liveness probe.
 	{"failed-disk-is-alive", []edit{
-		{"internal/node/store/resume.go", "case probe != nil && now", "case !planted && probe != nil && now"},
+		{"internal/node/store/resume.go", "case !diskWorks(probe) && now", "case !planted && !diskWorks(probe) && now"},
 	}},
 	// A node whose metadata is fenced serves by permissions that may have been revoked.
 	{"fenced-metadata-trusted", []edit{
