@@ -208,7 +208,8 @@ func TestHealthSaysHowToCancelARecovery(t *testing.T) {
 		advice := r.commandsOf(r.awaitFinding("unfinished_restore", "orders-recovering"))[0]
 		r.expect(strings.Replace(advice, "LOCATION", locationOf(recover), 1), "", exitOK, "Canceled the recovery")
 		r.expectOrders(2)
-		if found := r.findings("unfinished_restore"); len(found) > 0 {
+		found := r.findings("unfinished_restore")
+		if len(found) > 0 {
 			t.Errorf("%+v", found)
 		}
 	})
@@ -258,7 +259,8 @@ func TestRecoverAfterTwoDeletions(t *testing.T) {
 		dir := locationOf(recover)
 		first := r.newestBackup(dir)
 		second := r.backUp(dir)
-		if output := r.must(recover + " --dry-run"); strings.Contains(output, "earlier topic") {
+		output := r.must(recover + " --dry-run")
+		if strings.Contains(output, "earlier topic") {
 			t.Errorf("after one deletion:\n%s", output)
 		}
 		r.must("topic delete orders")

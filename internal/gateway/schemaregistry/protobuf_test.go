@@ -66,7 +66,8 @@ func randomValue(random *rand.Rand, f protoreflect.FieldDescriptor, empty protor
 func fillRandomly(random *rand.Rand, m protoreflect.Message, depth int) {
 	fields := m.Descriptor().Fields()
 	for i := 0; i < 2*fields.Len() && depth < 3; i++ {
-		switch f := fields.Get(random.IntN(fields.Len())); {
+		f := fields.Get(random.IntN(fields.Len()))
+		switch {
 		case f.IsList():
 			list := m.Mutable(f).List()
 			list.Append(randomValue(random, f, list.NewElement(), depth))

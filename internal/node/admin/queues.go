@@ -175,7 +175,8 @@ func (s *Service) ConfigureQueue(ctx context.Context, a *broker.Access, name str
 
 // putQueue commits a change for a topic, which may be nil.
 func (s *Service) putQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, put *metadata.PutQueue) error {
-	if changes, err := a.PreviewQueueChange(put, s.cfg.MatchesGroups); err != nil || !changes {
+	changes, err := a.PreviewQueueChange(put, s.cfg.MatchesGroups)
+	if err != nil || !changes {
 		return err
 	}
 	if err := s.checkQueueNameFree(ctx, a, put.Name); err != nil {
@@ -213,7 +214,8 @@ func (s *Service) DeleteQueue(ctx context.Context, a *broker.Access, name string
 }
 
 func (s *Service) deleteQueue(ctx context.Context, a *broker.Access, t *metadata.Topic, change *metadata.DeleteQueue) error {
-	if _, err := a.PreviewQueueChange(change, s.cfg.MatchesGroups); err != nil {
+	_, err := a.PreviewQueueChange(change, s.cfg.MatchesGroups)
+	if err != nil {
 		return err
 	}
 	return s.commitQueueChange(ctx, a, change, queueEvent{"DeleteQueue", change.Name, t, nil})

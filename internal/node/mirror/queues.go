@@ -82,7 +82,8 @@ func (q *sourceQueue) fitDelays(cat *metadata.Catalog) error {
 
 func (l *link) commitQueue(ctx context.Context, op *metadata.CopyQueue) error {
 	cat := l.Store.Catalog()
-	switch changes, _, err := cat.PreviewQueueChange(op, metadata.Subject{}, false); {
+	changes, _, err := cat.PreviewQueueChange(op, metadata.Subject{}, false)
+	switch {
 	case !cat.Supports(metadata.PortableQueues):
 		return errQueueVersion
 	case errors.Is(err, wire.ErrQueueExists):

@@ -32,7 +32,8 @@ func serializeWithLibrary(t *testing.T, file protoreflect.FileDescriptor) string
 func declarations(t *testing.T, serialized string) map[protoreflect.FullName]string {
 	b, _ := base64.StdEncoding.DecodeString(serialized)
 	file := new(descriptorpb.FileDescriptorProto)
-	if err := proto.Unmarshal(b, file); err != nil {
+	err := proto.Unmarshal(b, file)
+	if err != nil {
 		t.Fatal(err)
 	}
 	imports := slices.Clone(file.Dependency)
