@@ -299,7 +299,7 @@ func TestPlannerSeesTheDestinationOfACanceledMove(t *testing.T) {
 	r.must(StartMove(r.cat(), r.view, ref, "n0", "n1"))
 	r.must(CancelMove(r.cat(), ref))
 	g := placementGroup(r.cat().NodeTable(), r.group(ref), 1)
-	if !slices.Equal(g.Former, []uint8{1}) {
+	if !slices.Equal(g.Destinations, []uint8{1}) {
 		t.Errorf("the planner gets %+v", g)
 	}
 }

@@ -123,9 +123,7 @@ func placementGroup(table *metadata.NodeTable, p metadata.Partition, factor int)
 	g := placement.Group{ID: p.Group(), Factor: factor, Members: p.Members, Preferred: p.TargetPreferred(), Pinned: table.Pinned(p)}
 	if p.Moving() {
 		g.Target = p.Target()
-		g.Former = slices.DeleteFunc(slices.Clone(p.Holders()), func(id uint8) bool {
-			return slices.Contains(g.Members, id) || slices.Contains(g.Target, id)
-		})
+		g.Destinations = slices.DeleteFunc(slices.Clone(p.Holders()), func(id uint8) bool { return slices.Contains(g.Members, id) })
 	}
 	return g
 }

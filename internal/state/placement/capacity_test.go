@@ -47,7 +47,7 @@ func TestPlanCountsTheDestinationOfACanceledMove(t *testing.T) {
 	view := &View{
 		Nodes: []Node{{ID: 0, Alive: true, MaxReplicas: 1}, {ID: 1, Alive: true}},
 		Groups: []Group{
-			{ID: 1, Factor: 1, Members: []uint8{1}, Target: []uint8{1}, Former: []uint8{0}, Preferred: 1},
+			{ID: 1, Factor: 1, Members: []uint8{1}, Target: []uint8{1}, Destinations: []uint8{0}, Preferred: 1},
 			{ID: 2, Factor: 2, Members: []uint8{1}, Preferred: 1},
 		},
 	}

@@ -27,8 +27,8 @@ type Group struct {
 	// Members are the voters as of the last finished move, and Target those that a move in progress leads to; nil = there is none. Both
 	// are in ascending order.
 	Members, Target []uint8
-	// Former are the destinations of a canceled or redirected move that still have a replica.
-	Former []uint8
+	// Destinations are the other nodes that have a replica. Those of a canceled or redirected move are not in Target.
+	Destinations []uint8
 	// Preferred is the preferred primary, after the move if there is one.
 	Preferred uint8
 	// Size is the number of bytes that a move copies; 0 = unknown.
@@ -146,7 +146,7 @@ func (g *Group) voters() []uint8 {
 
 // outgoing returns the replicas that a group's move removes.
 func (g *Group) outgoing() []uint8 {
-	return without(slices.Concat(g.Members, g.Former), func(id uint8) bool { return slices.Contains(g.voters(), id) })
+	return without(slices.Concat(g.Members, g.Destinations), func(id uint8) bool { return slices.Contains(g.voters(), id) })
 }
 
 // slots is how much of a node's limit a copy of the group takes.
@@ -329,9 +329,6 @@ func (p *planner) start(i int, voters []uint8, reason Reason) bool {
 	g := &p.groups[i]
 	next := *g
 	next.Target, next.Stalled = voters, false
-	next.Former = without(slices.Concat(g.Former, g.Target), func(id uint8) bool {
-		return slices.Contains(g.Members, id) || slices.Contains(voters, id)
-	})
 	if !slices.Contains(voters, g.Preferred) || p.node[g.Preferred].Leaving {
 		next.Preferred = p.bestPrimary(voters)
 	}
