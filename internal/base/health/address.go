@@ -24,3 +24,19 @@ func (a *AddressAge) JustStarted(uptime time.Duration) bool { return uptime < a.
 func (a *AddressAge) NewAddress(uptime time.Duration) bool {
 	return a.olderPeer && a.JustStarted(uptime)
 }
+
+// OfSilentPeer is the condition of a peer without a current report. It may have restarted, and can win an election before it reports.
+func (a *AddressAge) OfSilentPeer() Condition {
+	if a.cacheTime == 0 {
+		return 0
+	}
+	return NewAddress
+}
+
+// ForSilentPeer returns a report as it is sent to a peer whose own has not arrived, and which may therefore be an older one.
+func (r Report) ForSilentPeer() Report {
+	if r.JustStarted {
+		r.Condition |= NewAddress
+	}
+	return r
+}

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +59,8 @@ type Monitor struct {
 	turned    <-chan struct{} // see replica.Host.ProbeShards; nil = not asked
 	shardsAge int
 	reported  health.Report
-	unsent    int // ticks since then
+	unsent    int      // ticks since then
+	silent    []uint64 // the peers without a current report, at the last tick
 }
 
 // RunMonitor runs a Monitor until ctx ends and the last probe has returned.
@@ -117,7 +119,7 @@ func (m *Monitor) tick() {
 	host, sample := m.cfg.Host, m.sample()
 	m.mu.Lock()
 	for _, silent := range m.detector.Tick(sample) {
-		host.SetCondition(silent, 0)
+		host.SetCondition(silent, m.address.OfSilentPeer())
 		delete(m.haveLeader, silent)
 	}
 	own, probing := m.detector.Report(), m.detector.Probing()
@@ -125,7 +127,8 @@ func (m *Monitor) tick() {
 	uptime := time.Since(m.cfg.Started)
 	own.JustStarted = m.address.JustStarted(uptime)
 	host.SetFault(health.NewAddress, m.address.NewAddress(uptime))
-	peerAwaited := len(m.haveLeader) < len(m.cfg.Mesh.Others()) // a peer that returns needs a report before its first election
+	peerAwaited := len(m.silent) > 0 // a peer that returns needs a report before its first election, and another after its own
+	m.silent = m.silentPeers()
 	m.mu.Unlock()
 
 	host.SetFault(own.Condition, true)
@@ -145,6 +148,18 @@ func (m *Monitor) tick() {
 	if own.Condition.Has(health.DiskHung) {
 		m.cfg.Hung()
 	}
+}
+
+// silentPeers returns the peers without a current report. It requires m.mu.
+func (m *Monitor) silentPeers() []uint64 {
+	var silent []uint64
+	for _, node := range m.cfg.Mesh.Others() {
+		_, heard := m.haveLeader[node]
+		if !heard {
+			silent = append(silent, node)
+		}
+	}
+	return silent
 }
 
 // checkLeader reports whether this node hears from a metadata leader, and updates leaderMissed. It requires m.mu.
@@ -186,9 +201,12 @@ func (m *Monitor) report(own health.Report) {
 	if m.reported, m.unsent = own, 0; !m.cfg.Enabled() {
 		return
 	}
-	body := own.Append(nil)
 	for _, node := range m.cfg.Mesh.Others() {
-		m.cfg.Mesh.Control(node, kindReport, 0, body)
+		report := own
+		if slices.Contains(m.silent, node) {
+			report = own.ForSilentPeer()
+		}
+		m.cfg.Mesh.Control(node, kindReport, 0, report.Append(nil))
 	}
 }
 

@@ -99,6 +99,9 @@ func TestReturnedNodesPassTheirLeadershipsOn(t *testing.T) {
 		observer := f.Running[1]
 		topic := observer.Catalog().KafkaTopic("s.t")
 		for end := time.Now().Add(6 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+			if !observer.Broker.Node(1).HasNewAddress() || !observer.Broker.Node(2).HasNewAddress() {
+				t.Fatal("n1 takes a returning node for one that clients can reach")
+			}
 			for _, p := range topic.Partitions {
 				if leader := observer.Broker.KafkaLeader(topic, p).Replica; leader > 0 {
 					t.Fatalf("Kafka's clients are sent to n%d", leader+1)
