@@ -21,10 +21,9 @@ func (v *Verifier) identifyByClaim(ctx context.Context, entry *config.TrustedIss
 		return broker.Identity{}, refusef("the claim %q is missing, empty or not a string", entry.UsernameClaim)
 	}
 	name = entry.UsernamePrefix + name
-	for _, other := range v.cfg.TrustedIssuers {
-		if other.NamesPeople() && len(other.UsernamePrefix) > len(entry.UsernamePrefix) && strings.HasPrefix(name, other.UsernamePrefix) {
-			return broker.Identity{}, refusef("user names that begin with %q are reserved for another trusted issuer", other.UsernamePrefix)
-		}
+	reserved := v.ReservedPrefix(name)
+	if len(reserved) > len(entry.UsernamePrefix) {
+		return broker.Identity{}, refusef("user names that begin with %q are reserved for another trusted issuer", reserved)
 	}
 	if !entry.NamesPeople() {
 		return v.users.ExternalIdentity(ctx, name)
@@ -34,6 +33,18 @@ func (v *Verifier) identifyByClaim(ctx context.Context, entry *config.TrustedIss
 		return broker.Identity{}, err
 	}
 	return v.users.ProviderIdentity(ctx, name, groups)
+}
+
+// ReservedPrefix returns the longest prefix of a user name that belongs to an issuer for people, or "". Any other login under such a name
+// would get that person's permissions without the denies of their groups.
+func (v *Verifier) ReservedPrefix(name string) string {
+	longest := ""
+	for _, entry := range v.cfg.TrustedIssuers {
+		if entry.NamesPeople() && len(entry.UsernamePrefix) > len(longest) && strings.HasPrefix(name, entry.UsernamePrefix) {
+			longest = entry.UsernamePrefix
+		}
+	}
+	return longest
 }
 
 // listMarks occur in a list that is written as one string. Taking that for one group would lift the denies of all of them.

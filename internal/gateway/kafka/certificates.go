@@ -3,6 +3,7 @@ package kafka
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 
 	"github.com/whippetmq/whippet/internal/auth/principal"
@@ -34,7 +35,17 @@ func (c *conn) shakeHands() error {
 	if err != nil {
 		return c.reportCertificate(err)
 	}
-	switch err := c.client.LoginCertificate(user); {
+	return c.loginCertificate(user)
+}
+
+func (c *conn) loginCertificate(user string) error {
+	reserved := c.g.cfg.Issuers.ReservedPrefix(user)
+	if reserved != "" {
+		c.client.RefuseCertificate(fmt.Sprintf("it names %q, but names that begin with %q are reserved for a trusted issuer", user, reserved))
+		return wire.ErrUnauthenticated
+	}
+	err := c.client.LoginCertificate(user)
+	switch {
 	case errors.Is(err, wire.ErrTransientNotAccepted):
 		return refuse("the certificate of user %q cannot log in now: %v", user, err)
 	case err != nil:

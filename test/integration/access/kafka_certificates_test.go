@@ -15,6 +15,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/testca"
+	"github.com/whippetmq/whippet/internal/testkit/testissuer"
 	"github.com/whippetmq/whippet/server"
 )
 
@@ -76,6 +77,37 @@ func TestClientCertificatesInACluster(t *testing.T) {
 		f.Kill(3)
 		if !answersMetadata(connect(1, app)) || answersMetadata(connect(1, ca.Issue(pkix.Name{CommonName: "new"}))) {
 			t.Error("without a quorum, exactly the existing users should log in")
+		}
+	})
+}
+
+func TestCertificateCannotNameTheUsersOfAProvider(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		ca := testca.New(t, "ca")
+		own := ca.Issue(pkix.Name{CommonName: "node"})
+		provider := testissuer.Serve(t, f.Listen(9, 8080)).Entry("")
+		f.Start(1, fleet.First, fleet.WithKafka, func(c *server.Config) {
+			c.Kafka.TLS.Enabled = true
+			c.Kafka.TLS.CertFile = own.CertFile
+			c.Kafka.TLS.KeyFile = own.KeyFile
+			c.Kafka.ClientAuth = "required"
+			c.Kafka.ClientCAFile = ca.CertFile
+			c.Kafka.PrincipalRules = "RULE:^CN=(.*)$/$1/"
+			c.Kafka.Mechanisms = []string{}
+			c.HTTP.JWT.TrustedIssuers = append(c.HTTP.JWT.TrustedIssuers, provider)
+		})
+		f.Settle()
+		for name, want := range map[string]bool{"ann": true, provider.UsernamePrefix + "ann": false} {
+			c, err := f.Dialer()(t.Context(), fleet.HostOf(1)+":9092")
+			if err != nil {
+				t.Fatal(err)
+			}
+			served := answersMetadata(tls.Client(c, ca.Client(ca.Issue(pkix.Name{CommonName: name}))))
+			_ = c.Close()
+			if served != want {
+				t.Errorf("%s is served: %v", name, served)
+			}
 		}
 	})
 }
