@@ -31,7 +31,13 @@ const (
 
 func (s *Service) registerShutdown() {
 	shutdownStateCall.Handle(s.cfg.Router, report(func() shutdownState {
-		return shutdownState{Intent: shutdownIntent(s.intent.Load()), Uptime: time.Since(s.started)}
+		state := shutdownState{Intent: shutdownIntent(s.intent.Load()), Uptime: time.Since(s.started)}
+		for _, node := range s.cfg.Peers.Others() {
+			if s.cfg.Peers.Relayed(node) {
+				state.Relayed = append(state.Relayed, node)
+			}
+		}
+		return state
 	}))
 }
 

@@ -21,6 +21,8 @@ const (
 type shutdownState struct {
 	Intent shutdownIntent
 	Uptime time.Duration
+	// Relayed has the nodes that it reaches only through another.
+	Relayed []uint64 `json:",omitzero"`
 }
 
 // surveyedNode is another node. It may be neither down nor have answered: its state is unknown then.
@@ -31,6 +33,8 @@ type surveyedNode struct {
 	name           string
 	answered, down bool
 }
+
+func (n surveyedNode) stays() bool { return !n.down && (!n.answered || n.Intent == running) }
 
 // survey has all other nodes.
 type survey []surveyedNode
@@ -44,9 +48,12 @@ type otherVoter struct {
 // obstacle returns why this node should not stop now, or "". groups has the other voters of each group in which it votes. mayRelay
 // means that an older node may reach a restarted one only through this one.
 func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Duration, mayRelay bool) string {
-	stays := func(n surveyedNode) bool { return !n.down && (!n.answered || n.Intent == running) }
-	if !slices.ContainsFunc(s, stays) {
+	if !slices.ContainsFunc(s, surveyedNode.stays) {
 		return "" // the whole cluster is being stopped
+	}
+	from, to := s.linkWithoutOtherRelay()
+	if from != "" {
+		return fmt.Sprintf("%s reaches %s only through this node: waiting until the network between them works", from, to)
 	}
 	forAddress := ""
 	for others := range groups {
@@ -65,6 +72,21 @@ func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Durati
 		}
 	}
 	return forAddress
+}
+
+// linkWithoutOtherRelay names the ends of a relayed link between two nodes that stay, if no third one stays that could relay it.
+func (s survey) linkWithoutOtherRelay() (from, to string) {
+	staying := slices.DeleteFunc(slices.Clone(s), func(n surveyedNode) bool { return !n.stays() })
+	if len(staying) != 2 {
+		return "", ""
+	}
+	for i, n := range staying {
+		other := staying[1-i]
+		if slices.Contains(n.Relayed, other.id) {
+			return n.name, other.name
+		}
+	}
+	return "", ""
 }
 
 // recentSuccessor names the longest running of the voters that would keep leading a group, if even that one has only just started.

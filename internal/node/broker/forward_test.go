@@ -44,6 +44,7 @@ func (*others) Find(string) uint64   { return 0 }
 
 func (*others) Unreachable(uint64) bool { return false }
 func (*others) Stopped(uint64) bool     { return false }
+func (*others) Relayed(uint64) bool     { return false }
 
 func (*others) Departed(uint64) bool              { return false }
 func (*others) Condition(uint64) health.Condition { return 0 }

@@ -13,6 +13,7 @@ type Peers interface {
 	Others() []uint64
 	Node(id uint64) health.Node
 	Standing(MetadataReplica) Standing
+	Relayed(node uint64) bool
 	Starts(node uint64) uint64
 	Run(node uint64) uint64
 	Name(node uint64) string

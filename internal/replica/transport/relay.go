@@ -39,6 +39,12 @@ func (t *Transport) Stopped(node uint64) bool {
 	return p != nil && p.refused.Load() && !p.up()
 }
 
+// Relayed reports whether the link to a node leads through another one.
+func (t *Transport) Relayed(node uint64) bool {
+	p := t.peer(node)
+	return p != nil && p.up() && p.relayed.Load()
+}
+
 // relayedConn is a connection that leads through another node.
 type relayedConn struct {
 	net.Conn

@@ -95,6 +95,25 @@ func TestShutdownWaitsWhileItWouldCostAMajority(t *testing.T) {
 	})
 }
 
+func TestShutdownWaitsWhileTheNodeIsTheOnlyRelay(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		foundPatiently(f, 3, 0)
+		f.CutLinks(true, 2, 3)
+		time.Sleep(30 * time.Second) // virtual: the link is relayed, and all replicas are in sync
+		stop := beginStop(f, 1)
+		if stop.endsWithin(time.Minute) {
+			t.Fatal("n1 has stopped, although n2 and n3 reach each other only through it")
+		}
+		f.Send(2, "b")
+		f.CutLinks(false, 2, 3)
+		if !stop.endsWithin(time.Minute) {
+			t.Fatal("n1 still waits")
+		}
+		f.Expect(3, "a", "b")
+	})
+}
+
 func TestShutdownWaitEnds(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
