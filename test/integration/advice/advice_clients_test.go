@@ -314,6 +314,26 @@ func queueAdvice() []adviceCase {
 			},
 			"add workers": func(o *operator) { startWorker(o) },
 		}},
+		{diagnosis.QueueStuck, "hold 1 job without finishing", 1, func(o *operator) {
+			o.whippet("queue create s.t q --max-locks 1")
+			o.sendRecords(5)
+			hangInThirdJob(o)
+		}, remedies{"raise the limit of locks": func(o *operator) {
+			o.inspect("queue get", ` 1 +\| 2 +\| 5 `)
+			startWorker(o)
+			o.run("queue update", "N", "10")
+		}}},
+		{diagnosis.QueueStuck, "hold 1 job without finishing", 1, func(o *operator) {
+			o.whippet("queue create s.t q --order-by-key")
+			job := client.Message{Payload: []byte("job"), Headers: wire.KeyHeaders([]byte("key"), false)}
+			_, err := o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, 5)...)
+			o.Must(err)
+			hangInThirdJob(o)
+		}, remedies{"more workers would not help": func(o *operator) {
+			o.inspect("queue get", ` 1 +\| 2 +\| 5 `)
+			o.stopClients()
+			startWorker(o)
+		}}},
 		{noFinding, "a handler that hangs", 1, hangInHandler, remedies{"WhippetQueueBehind: restart that worker": func(o *operator) {
 			o.inspect("queue list", `\| 1 +\| 1 +\| 0 `)
 			o.inspect("queue get", ` 1 +\| 2 +\| 3 `, "TOPIC", "s.t", "QUEUE", "q")
@@ -435,6 +455,10 @@ func fillSchedule(o *operator) {
 func hangInHandler(o *operator) {
 	o.whippet("queue create s.t q")
 	o.sendRecords(3)
+	hangInThirdJob(o)
+}
+
+func hangInThirdJob(o *operator) {
 	o.stopClients = o.repeat(time.Second, func(ctx context.Context) {
 		_ = o.Admin.Queue("s", "t", "q").Work(ctx, func(_ context.Context, job client.Delivery) error {
 			if job.Offset == 2 {
