@@ -187,7 +187,11 @@ test-prometheus: # the alerts and the dashboard's queries in Debian's Prometheus
 test-disks: # power failures of real ext4 and XFS file systems (needs root; half an hour; RUN=/ext4/all for one, ROUNDS=3)
 	./test/interop/kafka/install kafka
 	./test/interop/kafka/install python
-	$(CHECK) ./test/e2e/disks/run -run '$(RUN)' -rounds $(or $(ROUNDS),3)
+	$(CHECK) ./test/e2e/disks/run -run '$(RUN)' -rounds $(or $(ROUNDS),3) $(ARGS)
+
+.PHONY: test-soak
+test-soak: # the same load on one cluster, with kills, power failures and health checks (MINUTES=60; FROM=BINARY begins with an upgrade)
+	@$(MAKE) --no-print-directory test-disks RUN=TestSoak ARGS='-minutes $(or $(MINUTES),60) -from "$(abspath $(FROM))"'
 
 .PHONY: lint
 lint: ## gofmt, go vet, staticcheck and go.mod
