@@ -74,7 +74,7 @@ func (f *groupFiles) open() (loaded, error) {
 	switch {
 	case corrupt:
 		return f.openDamaged(&l, err, openFacts{
-			tail: damage.Last && damage.Index > l.index, unreadable: damage.Err != nil, shared: f.mayBeShared(dir, l.members),
+			tail: damage.Last && damage.Index > l.index, unreadable: damage.Err != nil, shared: f.mayBeShared(f.list(), l.members),
 			sole: l.members.Sole(), otherVoters: len(l.members.OtherVoters()) > 0, tolerated: l.tolerates(damage), stateOnly: f.cfg.stateOnly(),
 		})
 	case errors.Is(err, snapshot.ErrBadCheckpoint):
@@ -187,6 +187,13 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 			l.state = nil
 		}
 	}
+	if dir.HasCheckpointAfter(l.index) && !mayBeReconfigured(dir, l.members) { // after a snapshot, only the corrupt one had the members
+		err = f.markReconfigured()
+		if err != nil {
+			return l, err
+		}
+		dir = f.list()
+	}
 	o.Group, o.SegmentBytes, o.ControlBytes = uint64(cfg.ID), cfg.SegmentBytes, cfg.ControlBytes
 	o.FirstOffset = cfg.FirstOffset
 	o.StateOnly = cfg.stateOnly()
@@ -228,11 +235,34 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 	if l.lastTerm, err = log.Term(last); err != nil {
 		return l, fmt.Errorf("open log: %w", err)
 	}
+	if dir.HasCheckpointAfter(last) {
+		err = f.recordLostEnd(dir, &l, o.SkipCorrupt)
+		if err != nil {
+			return l, err
+		}
+	}
 	err = f.loadMembers(dir, &l)
-	if err == nil && l.members.Sole() && dir.HasCheckpointAfter(last) { // it is corrupt, so the log's end has passed for a torn write
+	return l, err
+}
+
+// recordLostEnd handles a log that ends before a corrupt checkpoint. Its end has passed for a torn write, and only the checkpoint's name
+// shows that more had been flushed. That file is then removed, so that the next start finds no further loss, unless the log may still
+// have a part that was skipped.
+func (f *groupFiles) recordLostEnd(dir segment.Dir, l *loaded, skipped bool) error {
+	last := l.log.LastIndex()
+	var err error
+	switch {
+	case f.mayBeShared(dir, l.members):
+		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
+	case f.cfg.stateOnly():
+		err = fmt.Errorf("open log: %w: the log ends at index %d, before a corrupt checkpoint", snapshot.ErrBadCheckpoint, last)
+	default:
 		err = f.recordTruncation()
 	}
-	return l, err
+	if err != nil || skipped {
+		return err
+	}
+	return dir.RemoveCheckpointsAfter(last)
 }
 
 // recordFailedFlush makes the next opening of the log treat it as after a power loss, if err is a failed flush: the kernel may evict

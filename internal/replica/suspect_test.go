@@ -228,6 +228,19 @@ func TestSuspectHasNoVote(t *testing.T) {
 			d.kill(n)
 			hurtFile(d.t, n.fs, last.File, last.FileBytes-20)
 		}},
+		{"short log and corrupt checkpoint", func(d *doubtCluster, n *member) {
+			segs := n.g.Log().Segments()
+			last := segs[len(segs)-1]
+			checkpoint := filepath.Join(n.g.cfg.Dir, segment.CheckpointName(n.g.Log().LastIndex()))
+			d.kill(n)
+			data, err := vfs.ReadFile(n.fs, last.File, 1<<30)
+			if err == nil {
+				err = errors.Join(vfs.ReplaceFile(n.fs, last.File, data[:last.FileBytes-20]), vfs.ReplaceFile(n.fs, checkpoint, []byte("corrupt")))
+			}
+			if err != nil {
+				d.t.Fatal(err)
+			}
+		}},
 	} {
 		runInVirtualTime(t, tt.name, func(t *testing.T) {
 			d := newDoubtCluster(t, 3, nil)

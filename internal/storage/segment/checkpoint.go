@@ -166,6 +166,17 @@ func (d Dir) HasCheckpointAfter(index uint64) bool {
 	return len(list) > 0 && list[0] > index
 }
 
+// RemoveCheckpointsAfter durably removes the checkpoints beyond an index.
+func (d Dir) RemoveCheckpointsAfter(index uint64) error {
+	list, err := d.checkpoints()
+	for _, later := range list {
+		if later > index {
+			err = errors.Join(err, d.fs.Remove(filepath.Join(d.path, CheckpointName(later))))
+		}
+	}
+	return errors.Join(err, d.fs.SyncDir(d.path))
+}
+
 // LoadCheckpoint returns the newest valid checkpoint, or
 // ErrNoCheckpoint. Invalid or unreadable newer ones are passed over, but not one of another
 // format version, which is a *record.VersionError.

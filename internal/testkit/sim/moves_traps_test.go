@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -12,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/replica/membership"
+	"github.com/whippetmq/whippet/internal/storage/segment"
 )
 
 // script has the steps of a scripted run. A failed step ends the simulated time, and with it all later steps.
@@ -187,6 +189,31 @@ func TestMoveKeepsWipedFounderFromLeading(t *testing.T) {
 		s.wipe(n, vfs.NewMem(1))
 		n.start()
 		s.until("an empty replica", func() bool { return s.on(1) != nil })
+		n.isolate(true)
+		s.expectNoLeadership(1)
+		n.isolate(false)
+		s.settle()
+	})
+}
+
+// After a snapshot, only the checkpoint says that the founder has peers.
+func TestCorruptCheckpointKeepsFounderFromLeading(t *testing.T) {
+	play(t, partitionGroup, nodes(1), true, func(s *scene) {
+		s.move(nodes(1, 2, 3))
+		n := s.node(1)
+		n.died("and loses its directory")
+		s.wipe(n, vfs.NewMem(1))
+		n.start()
+		s.settle()
+		dir := path.Dir(path.Dir(n.group(s.g.id).Log().Segments()[0].File))
+		for _, e := range segment.List(n.disk.mem, dir).Entries {
+			if path.Ext(e.Name) == ".ckpt" && !n.disk.corrupt(path.Join(dir, e.Name)) {
+				t.Fatal("no checkpoint was corrupted")
+			}
+		}
+		n.died("with a corrupt checkpoint")
+		n.start()
+		s.until("the replica", func() bool { return s.on(1) != nil })
 		n.isolate(true)
 		s.expectNoLeadership(1)
 		n.isolate(false)

@@ -334,7 +334,9 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptCheckpoint(t *testing.T) {
 		sendToFirstPartition(f, 1, "s", "kept")
 		file := f.PartitionFiles(1, ".log")[0] // of the first partition
 		end := len(f.ReadFile(1, file))
-		sendToFirstPartition(f, 1, "s", "destroyed")
+		for range 10 {
+			sendToFirstPartition(f, 1, "s", "destroyed")
+		}
 		f.Stop(1)
 		err := vfs.ReplaceFile(f.Disks[1], file, f.ReadFile(1, file)[:end+1])
 		if err != nil {
@@ -347,6 +349,12 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptCheckpoint(t *testing.T) {
 		got := sendToFirstPartition(f, 1, "s", "new")
 		if got != 1+partition.MinGap {
 			t.Errorf("the new message has offset %d", got)
+		}
+		f.Stop(1)
+		f.Start(1)
+		next := sendToFirstPartition(f, 1, "s", "after a restart")
+		if next != got+1 {
+			t.Errorf("the message after %d has offset %d", got, next)
 		}
 	})
 }

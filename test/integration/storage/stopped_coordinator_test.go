@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
@@ -63,6 +64,40 @@ func recoverCoordinator(f *fleet.Fleet, name string, force bool) {
 		id := uint32(metadata.CoordinatorOf(name))
 		_, err := c.RecoverPartition(ctx, metadata.KafkaStream, wire.CoordinatorTopic, id, client.RecoverOptions{Force: force})
 		return err
+	})
+}
+
+func TestCoordinatorStopsIfItsLogEndsBeforeACorruptCheckpoint(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		log := new(fleet.LogText)
+		f.Log = slog.NewTextHandler(log, nil)
+		start := func() {
+			f.StartStandalone(fleet.WithKafka, func(c *server.Config) { c.Kafka.Address = fleet.KafkaAddressOf(1) })
+		}
+		start()
+		k := fleet.NewRawKafka(f, 1)
+		k.Producer("billing")
+		dir := fmt.Sprintf("coordinators/%d-*/", metadata.CoordinatorOf("billing"))
+		file := f.Only(1, dir+"*/*.log")
+		end := len(f.ReadFile(1, file))
+		for range 20 {
+			k.Producer("billing")
+		}
+		f.Stop(1)
+		err := vfs.ReplaceFile(f.Disks[1], file, f.ReadFile(1, file)[:end+1])
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.FlipBits(1, f.Only(1, dir+"*.ckpt"), 16, 0x55)
+		start()
+		wantStoppedCoordinator(f, k, log, "billing")
+		recoverCoordinator(f, "billing", true)
+		k.Producer("billing")
+		f.Stop(1)
+		start()
+		clear(k.Conns)
+		k.Producer("billing")
 	})
 }
 
