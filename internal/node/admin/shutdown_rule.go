@@ -34,7 +34,9 @@ type surveyedNode struct {
 	answered, down bool
 }
 
-func (n surveyedNode) stays() bool { return !n.down && (!n.answered || n.Intent == running) }
+func (n surveyedNode) hasDirectLink(other surveyedNode) bool {
+	return n.id != other.id && !slices.Contains(n.Relayed, other.id) && !slices.Contains(other.Relayed, n.id)
+}
 
 // survey has all other nodes.
 type survey []surveyedNode
@@ -48,7 +50,8 @@ type otherVoter struct {
 // obstacle returns why this node should not stop now, or "". groups has the other voters of each group in which it votes. mayRelay
 // means that an older node may reach a restarted one only through this one.
 func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Duration, mayRelay bool) string {
-	if !slices.ContainsFunc(s, surveyedNode.stays) {
+	stays := func(n surveyedNode) bool { return !n.down && (!n.answered || n.Intent == running) }
+	if !slices.ContainsFunc(s, stays) {
 		return "" // the whole cluster is being stopped
 	}
 	from, to := s.linkWithoutOtherRelay()
@@ -74,16 +77,15 @@ func (s survey) obstacle(groups iter.Seq[[]otherVoter], addressCache time.Durati
 	return forAddress
 }
 
-// linkWithoutOtherRelay names the ends of a relayed link between two nodes that stay, if no third one stays that could relay it.
+// linkWithoutOtherRelay names the ends of a relayed link that only this node can relay.
 func (s survey) linkWithoutOtherRelay() (from, to string) {
-	staying := slices.DeleteFunc(slices.Clone(s), func(n surveyedNode) bool { return !n.stays() })
-	if len(staying) != 2 {
-		return "", ""
-	}
-	for i, n := range staying {
-		other := staying[1-i]
-		if slices.Contains(n.Relayed, other.id) {
-			return n.name, other.name
+	remaining := slices.DeleteFunc(slices.Clone(s), func(n surveyedNode) bool { return n.down || n.Intent == stopping })
+	for _, a := range remaining {
+		for _, b := range remaining {
+			relays := func(n surveyedNode) bool { return n.hasDirectLink(a) && n.hasDirectLink(b) }
+			if slices.Contains(a.Relayed, b.id) && !slices.ContainsFunc(remaining, relays) {
+				return a.name, b.name
+			}
 		}
 	}
 	return "", ""
