@@ -11,9 +11,11 @@ groups:
           description: |
             The node does not respond, or rejects the metrics token (Prometheus then shows 401). The cluster stays available while a majority of each
             partition's replicas, and of the metadata's voters, is up. Check the end of the node's log, and restart it.
-      # A new controller has no findings until its first check, which last_over_time bridges.
+      # A new controller has no findings until its first check. The former one's last values apply only until then.
       - alert: WhippetHealthFailure
-        expr: max by (job, finding) (last_over_time(whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"}[3m])) > 0
+        expr: >-
+          (max by (job, finding) (whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"})
+          or max by (job, finding) (last_over_time(whippet_health_findings{level="failure",finding!~"no_controller|node_not_ready|under_replicated"}[3m]))) > 0
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -22,7 +24,9 @@ groups:
             Run `whippet cluster health`, or open the console. Both name each case, and its next step. The three other failures raise
             `WhippetNoMetadataLeader`, `WhippetNotReady` and `WhippetUnderReplicated`.
       - alert: WhippetHealthWarning
-        expr: max by (job, finding) (last_over_time(whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"}[3m])) > 0
+        expr: >-
+          (max by (job, finding) (whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"})
+          or max by (job, finding) (last_over_time(whippet_health_findings{level="warning",finding!~"group_losing_records|queue_dropping"}[3m]))) > 0
         for: 5m
         labels: {severity: warning}
         annotations:

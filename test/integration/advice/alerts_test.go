@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -131,6 +132,26 @@ whippet_health_findings{finding="queue_dropping",level="warning"} 1
 	for name, r := range readRules(t) {
 		if slices.Contains(r.query.Metrics, "whippet_health_findings") && len(r.query.Eval(history)) == 0 {
 			t.Errorf("%s resolves after one scrape without findings", name)
+		}
+	}
+}
+
+func TestFormerControllerDoesNotProlongAnAlert(t *testing.T) {
+	var history promql.History
+	for minute, controller := range []string{"former", "current"} {
+		scrape := promql.Scrape{At: time.Unix(int64(60*minute), 0), Metrics: map[string][]promql.Sample{}}
+		findings := fmt.Sprintf(`whippet_health_findings{finding="node_down",level="failure"} %[1]d
+whippet_health_findings{finding="one_replica",level="warning"} %[1]d
+`, 1-minute)
+		err := scrape.Add(findings, map[string]string{"job": "whippet", "instance": controller}, map[string]bool{"whippet_health_findings": true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		history = append(history, scrape)
+	}
+	for name, r := range readRules(t) {
+		if slices.Contains(r.query.Metrics, "whippet_health_findings") && len(r.query.Eval(history)) > 0 {
+			t.Errorf("%s holds although the controller has no finding", name)
 		}
 	}
 }
