@@ -234,10 +234,10 @@ func (c *backupRecoverCmd) explain(err error, advice string) error {
 	onlyCopy, isOnlyCopy := errors.AsType[*backup.OnlyCopyError](err)
 	switch {
 	case isOnlyCopy:
-		advice = fmt.Sprintf("To save the records, create a topic NEW and run \"whippet message replay %s --to-topic NEW\".\n"+
+		advice = fmt.Sprintf("To save the records, create a topic NEW in their stream, and run \"whippet message replay %s --to-topic NEW\".\n"+
 			"Then delete the copy with --cancel --force, and start the recovery again.", onlyCopy.Staging)
 	case lacksSource:
-		advice = fmt.Sprintf("Check the location. If the backup is gone, save the records in a new topic with "+
+		advice = fmt.Sprintf("Check the location. If the backup is gone, save the records in a new topic of their stream with "+
 			"\"whippet message replay %s --to-topic NEW\".\nOnly then delete that copy, with --cancel --force.", source.Staging)
 	case isLate:
 		advice = fmt.Sprintf("Append them with \"whippet message replay %s --to-topic %s --consumer %s\", and repeat the command.",

@@ -298,6 +298,26 @@ func TestRecoveredQueueHasItsLatestSettings(t *testing.T) {
 	})
 }
 
+func TestRecoveredQueueKeepsADeadLetterTopicThatItGotAfterTheBackup(t *testing.T) {
+	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+		dir := t.TempDir()
+		r.must("topic create t", "topic create dead", "queue create t q", "backup create "+dir,
+			"queue update t q --dead-letter dead --allow-delays", "topic delete t", "topic create t")
+		r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
+		r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
+		r.expect("queue scheduled t q", "", exitOK, "reminder")
+	})
+}
+
+func TestCancelFindsTheCopyOfADeletedTopicByItsStream(t *testing.T) {
+	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
+		recover := strings.Replace(r.recreateOrders(), "--topic orders", "--topic kafka/orders", 1)
+		r.interruptAt(recover, "Pausing")
+		r.must("topic delete orders", recover+" --cancel --force", recover)
+		r.expectOrders(3)
+	})
+}
+
 func TestReplayContinuesWithRecoveredRecords(t *testing.T) {
 	onAdviceRig(t, 1, func(_ *testing.T, r adviceRig) {
 		recover := r.recreateOrders("topic create target")

@@ -24,6 +24,15 @@ func (r *TopicRestore) checkOwnAccess(ctx context.Context) error {
 	return nil
 }
 
+// checkQueueAccess refuses a user who could not restore a queue's progress.
+func (r *TopicRestore) checkQueueAccess(user uint32, queue string) error {
+	check := r.there.CheckQueue(metadata.AtAnyHost(user), metadata.ResetQueue, queue, nil)
+	if check.Decision.Reason == metadata.DeniedByACL {
+		return fmt.Errorf("%v is denied on the group of queue %s: %w", check.Action.Operation, queue, wire.ErrUnauthorized)
+	}
+	return nil
+}
+
 // warnOfRevocations names the users whose permission ended with the deleted topic. A group is closed to a user who may not read all
 // topics in which it has offsets.
 func (r *TopicRestore) warnOfRevocations(name string, future metadata.Resource) {

@@ -13,7 +13,7 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// ErrLosesDelays means that a queue of the backup exists again, and would deliver its delayed messages at once. Nothing has been changed.
+// ErrLosesDelays means that a queue of the backup exists again, and would deliver its delayed messages at once.
 var ErrLosesDelays = errors.New("delayed records would be delivered at once")
 
 // ErrForeignQueue means that the topic would join a queue that may have only its name in common with that of the backup.
@@ -37,6 +37,16 @@ func (r *TopicRestore) checkQueue(name string) error {
 	return nil
 }
 
+// checkDelays refuses a queue of the backup that exists again without its delays.
+func (r *TopicRestore) checkDelays(name string) error {
+	_, saved := r.source.topic.Subscription(name)
+	now := r.there.Queue(name)
+	if saved && now != nil && r.source.catalog.Queue(name).Settings.AllowDelays && !now.Settings.AllowDelays {
+		return fmt.Errorf("%w: queue %s allowed delays in the backup, but does not now", ErrLosesDelays, name)
+	}
+	return nil
+}
+
 func (r *TopicRestore) hasJoined(queue string) bool {
 	t := r.existing()
 	if t == nil {
@@ -47,45 +57,80 @@ func (r *TopicRestore) hasJoined(queue string) bool {
 }
 
 // checkQueues refuses what [TopicRestore.planQueues] would omit, since the live topic may have that queue too.
-func (r *Recovery) checkQueues(context.Context) error {
+func (r *Recovery) checkQueues(ctx context.Context) error {
+	me, err := r.client.Me(ctx)
+	if err != nil {
+		return err
+	}
 	for _, s := range r.source.topic.Subscriptions() {
-		err := r.checkQueue(s.Queue)
+		err = r.checkQueue(s.Queue)
 		if err != nil && !r.options.Force {
+			return err
+		}
+		err = cmp.Or(r.checkDelays(s.Queue), r.checkQueueAccess(me.UserID, s.Queue))
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+// omitsQueue warns of a queue that the topic must not join. That is no refusal, because 0.6.0 restored such a topic.
+func (r *TopicRestore) omitsQueue(user uint32, name string) bool {
+	const advice = "%v. The topic is restored without it. To join it, delete the restored topic before producers write to it, and then %s"
+	foreign := r.checkQueue(name)
+	denied := r.checkQueueAccess(user, name)
+	losesDelays := r.checkDelays(name)
+	switch {
+	case foreign != nil && !r.options.Force:
+		r.warn(advice, foreign, "restore it with --force")
+	case denied != nil:
+		r.warn(advice, denied, "restore it as another user")
+	case losesDelays != nil && !r.hasJoined(name):
+		r.warn(advice, losesDelays, "allow delays and restore it again")
+	default:
+		return false
+	}
+	return true
+}
+
 // planQueues lists the topic's queues. One that exists keeps its settings, which its other topics share.
-func (r *TopicRestore) planQueues(context.Context) error {
+func (r *TopicRestore) planQueues(ctx context.Context) error {
+	me, err := r.client.Me(ctx)
+	if err != nil {
+		return err
+	}
 	for _, s := range r.source.topic.Subscriptions() {
-		foreign := r.checkQueue(s.Queue)
-		if foreign != nil && !r.options.Force { // no refusal, because 0.6.0 restored such a topic
-			r.warn("%v. The topic is restored without it. To join it, delete the restored topic before producers write to it, "+
-				"and then restore it with --force", foreign)
+		if r.omitsQueue(me.UserID, s.Queue) {
 			continue
 		}
-		if foreign != nil {
-			r.warn("%v", foreign)
+		err = r.checkDelays(s.Queue) // a worker has joined it to the pending topic
+		if err != nil {
+			return err
 		}
 		r.Queues = append(r.Queues, s.Queue)
-		was := r.source.catalog.Queue(s.Queue)
-		now := r.queueToJoin(s.Queue)
-		last := cmp.Or(r.there.Queue(s.Queue), r.there.OrphanedQueue(r.Source.Name, s.Queue), was)
-		switch {
-		case was.Settings.AllowDelays && !now.Settings.AllowDelays:
-			return fmt.Errorf("%w: queue %s allowed delays in the backup, but does not now", ErrLosesDelays, s.Queue)
-		case last.Settings.AllowDelays && !now.Settings.AllowDelays:
-			r.warn("queue %s allowed delays when it was last deleted, but gets the backup's settings, which do not: "+
-				"delayed records are delivered at once", s.Queue)
-		case now != last:
-			r.warn("queue %s gets the backup's settings, not those that it had when it was last deleted", s.Queue)
-		case !maps.Equal(was.Configs, now.Configs):
-			r.warn("queue %s keeps its latest settings, which differ from those in the backup", s.Queue)
-		}
+		r.warnOfQueueChanges(s.Queue)
 	}
 	return nil
+}
+
+func (r *TopicRestore) warnOfQueueChanges(name string) {
+	foreign := r.checkQueue(name)
+	if foreign != nil {
+		r.warn("%v", foreign)
+	}
+	was := r.source.catalog.Queue(name)
+	now := r.queueToJoin(name)
+	last := cmp.Or(r.there.Queue(name), r.there.OrphanedQueue(r.Source.Name, name), was)
+	switch {
+	case last.Settings.AllowDelays && !now.Settings.AllowDelays:
+		r.warn("queue %s allowed delays when it was last deleted, but gets the backup's settings, which do not: "+
+			"delayed records are delivered at once", name)
+	case now != last:
+		r.warn("queue %s gets the backup's settings, not those that it had when it was last deleted", name)
+	case !maps.Equal(was.Configs, now.Configs):
+		r.warn("queue %s keeps its latest settings, which differ from those in the backup", name)
+	}
 }
 
 // queueToJoin returns the queue with a name as the topic gets it. A missing one is created as it was at the topic's deletion, which
@@ -117,16 +162,21 @@ func (r *TopicRestore) queueToJoin(name string) *metadata.Queue {
 // keepsGuarantees reports whether later settings keep the order, retention hold, delays and dead-letter topic of earlier ones.
 func keepsGuarantees(was, later *metadata.QueueSettings) bool {
 	return (later.OrderByKey || !was.OrderByKey) && (later.HoldRetention || !was.HoldRetention) &&
-		(later.AllowDelays || !was.AllowDelays) && later.DeadLetterTopic == was.DeadLetterTopic
+		(later.AllowDelays || !was.AllowDelays) && (later.DeadLetterTopic == was.DeadLetterTopic || was.DeadLetterTopic == "")
 }
 
 // subscribe adds a topic to those of the queues that lack it.
 func (r *TopicRestore) subscribe(ctx context.Context, t *metadata.Topic, queues []string) error {
 	for _, name := range queues {
-		if _, subscribed := t.Subscription(name); subscribed {
+		err := r.checkDelays(name) // a worker may have created it since the plan
+		if err != nil {
+			return err
+		}
+		_, subscribed := t.Subscription(name)
+		if subscribed {
 			continue
 		}
-		err := r.checkQueue(name) // it may have been created since the plan
+		err = r.checkQueue(name)
 		if err != nil && !r.options.Force {
 			return err
 		}

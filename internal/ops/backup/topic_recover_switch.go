@@ -37,8 +37,9 @@ var copyConsumerKey = consumerKey{kind: wire.ConsumerSingle, id: wire.XXH32([]by
 
 // LateRecordsError reports records that a node which had missed the pause appended to the live topic. That topic is kept.
 type LateRecordsError struct {
-	Records  uint64
-	From, To string // Kafka names
+	Records uint64
+	From    string // Kafka name
+	To      string // name in the same stream
 }
 
 func (e *LateRecordsError) Error() string {
@@ -386,7 +387,11 @@ func (r *Recovery) deleteIfCopied(ctx context.Context, t *metadata.Topic) error 
 			copied[l.PartitionID] = l.Offset + 1
 		}
 	}
-	late := &LateRecordsError{From: t.Kafka.Name, To: r.Topic}
+	recovered := r.there.KafkaTopic(r.Topic)
+	if recovered == nil {
+		return fmt.Errorf("topic %s: %w", r.Topic, ErrNoTopic)
+	}
+	late := &LateRecordsError{From: t.Kafka.Name, To: recovered.Name}
 	for _, p := range t.Partitions {
 		var b wire.PartitionBounds
 		err := r.commitCopiedIn(ctx, t, p.ID, copied[p.ID]) // a primary that missed the pause may have a send in flight
@@ -413,7 +418,7 @@ func findRecovery(cat *metadata.Catalog, name string) (live, staging *metadata.T
 	if live != nil {
 		name = live.Kafka.Name
 	}
-	staging = cat.KafkaTopic(stagingName(name))
+	staging = findTopic(cat, stagingName(name))
 	if staging == nil || !metadata.IsStaging(staging.Derived) {
 		return live, nil
 	}

@@ -367,7 +367,7 @@ func TestRecoveryKeepsATopicWithLateRecords(t *testing.T) {
 		must(t, err)
 		_, err = recoverTopic(t.Context(), r.c, r.v, RecoveryOptions{})
 		late, _ := errors.AsType[*LateRecordsError](err)
-		r.wantEqual("error", &LateRecordsError{1, "shop.jobs-recovering", "shop.jobs"}, late)
+		r.wantEqual("error", &LateRecordsError{1, "shop.jobs-recovering", "jobs"}, late)
 		r.wantTopics("dead", "jobs", "jobs-recovering")
 	})
 }
