@@ -103,7 +103,8 @@ func (b *backfill) produceWithoutID(number int) {
 func (b *backfill) produceWithGo(number int) {
 	timeout := client.WithRequestTimeout(b.stretch(client.DefaultRequestTimeout))
 	routed := !b.plan.Backfill.Unrouted || b.plan.Cluster.NoForwarding // nothing would reach the other nodes' partitions
-	c := b.newClientWith(b.reachable(), timeout, client.WithRouting(routed))
+	attempt := func(o *client.Options) { o.AttemptTimeout = b.attemptTimeout() }
+	c := b.newClientWith(b.reachable(), timeout, attempt, client.WithRouting(routed))
 	defer b.closeClient(c)
 	if b.call(b.ctx, backfillName, "connect", c.Connect) != nil {
 		return
@@ -116,6 +117,15 @@ func (b *backfill) produceWithGo(number int) {
 		}
 	}
 	_ = p.Close(b.ctx) // the callbacks have the outcomes
+}
+
+// attemptTimeout follows the advice of [client.Options.AttemptTimeout]. Each partition may have a batch in flight, and a commit waits for
+// those of all partitions with the same leader.
+func (b *backfill) attemptTimeout() time.Duration {
+	const usualCommit = 2 * time.Second
+	led := b.plan.Backfill.Partitions / len(b.members())
+	commit := time.Duration(led*backfillBatchBytes) * time.Second / time.Duration(backfillRate)
+	return client.DefaultAttemptTimeout + 2*max(0, commit-usualCommit)
 }
 
 func (b *backfill) count(err error) {
