@@ -24,7 +24,8 @@ type position struct {
 type acknowledgement struct {
 	position
 
-	at time.Time
+	written time.Time
+	at      time.Time // later for a transaction, whose commit can succeed after a power failure has taken its records
 }
 
 // risk is a period whose acknowledged records a fault may have taken.
@@ -68,11 +69,14 @@ func (l *ledger) locate(name string, at position) {
 	}
 }
 
-func (l *ledger) acknowledge(name string, at position) {
+func (l *ledger) acknowledge(name string, at position) { l.commit(name, at, time.Now()) }
+
+// commit acknowledges a record that the cluster has taken earlier.
+func (l *ledger) commit(name string, at position, written time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.locate(name, at)
-	l.acknowledged[name] = acknowledgement{at, time.Now()}
+	l.acknowledged[name] = acknowledgement{position: at, written: written, at: time.Now()}
 	l.total++
 }
 
@@ -139,7 +143,7 @@ func (l *ledger) compare(stored []storedRecord, began time.Time, risks []risk) {
 		case kept:
 			continue
 		case l.topic.trimmed && a.offset < first[a.partition]:
-		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.at, l.topic.persisted) }):
+		case slices.ContainsFunc(risks, func(r risk) bool { return r.covers(a.written, l.topic.persisted) }):
 			l.lost = append(l.lost, name)
 		default:
 			l.t.Errorf("%s: %s is lost; it was acknowledged at %v, %v ago", l.topic.name, name, a.position, time.Since(a.at))

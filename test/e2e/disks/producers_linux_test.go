@@ -157,12 +157,13 @@ func transact(ctx context.Context, c *kgo.Client, book *ledger, number int) erro
 	if err != nil {
 		return err
 	}
+	written := time.Now()
 	err = c.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 	if err != nil || !commit {
 		return err
 	}
 	for _, r := range records {
-		book.acknowledge(string(r.Value), position{r.Partition, r.Offset})
+		book.commit(string(r.Value), position{r.Partition, r.Offset}, written)
 	}
 	return nil
 }
