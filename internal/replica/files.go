@@ -246,23 +246,24 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 }
 
 // recordLostEnd handles a log that ends before a corrupt checkpoint. Its end has passed for a torn write, and only the checkpoint's name
-// shows that more had been flushed. That file is then removed, so that the next start finds no further loss, unless the log may still
+// shows that more had been flushed. That file is then renamed, so that the next start finds no further loss, unless the log may still
 // have a part that was skipped.
 func (f *groupFiles) recordLostEnd(dir segment.Dir, l *loaded, skipped bool) error {
 	last := l.log.LastIndex()
+	shared := f.mayBeShared(dir, l.members)
 	var err error
 	switch {
-	case f.mayBeShared(dir, l.members):
-		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
-	case f.cfg.stateOnly():
+	case f.cfg.stateOnly() && (!shared || len(f.otherReplicas()) == 0): // an older checkpoint may name former members
 		err = fmt.Errorf("open log: %w: the log ends at index %d, before a corrupt checkpoint", snapshot.ErrBadCheckpoint, last)
+	case shared:
+		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
 	default:
 		err = f.recordTruncation()
 	}
 	if err != nil || skipped {
 		return err
 	}
-	return dir.RemoveCheckpointsAfter(last)
+	return dir.SetAsideCheckpointsAfter(last)
 }
 
 // recordFailedFlush makes the next opening of the log treat it as after a power loss, if err is a failed flush: the kernel may evict

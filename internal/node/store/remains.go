@@ -213,7 +213,7 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 		log.covered, log.state = log.Start, partition.SalvagedState{}
 	}
 	if err == nil && !i.IsPartition() { // it has no messages
-		log.TailLost = !log.EndsIntact
+		log.TailLost = !log.EndsIntact || dir.HasCheckpointAfter(log.End.Index)
 	}
 	if err == nil && log.state.Uploaded > 0 { // readers would take a local gap for the truth, and never ask the object
 		if log.SkipHoles(log.state.Generation, log.state.Uploaded); log.Start.Generation == log.state.Generation {

@@ -166,12 +166,13 @@ func (d Dir) HasCheckpointAfter(index uint64) bool {
 	return len(list) > 0 && list[0] > index
 }
 
-// RemoveCheckpointsAfter durably removes the checkpoints beyond an index.
-func (d Dir) RemoveCheckpointsAfter(index uint64) error {
+// SetAsideCheckpointsAfter durably gives the checkpoints beyond an index a name that nothing reads. They may only have been unreadable.
+func (d Dir) SetAsideCheckpointsAfter(index uint64) error {
 	list, err := d.checkpoints()
 	for _, later := range list {
 		if later > index {
-			err = errors.Join(err, d.fs.Remove(filepath.Join(d.path, CheckpointName(later))))
+			name := filepath.Join(d.path, CheckpointName(later))
+			err = errors.Join(err, d.fs.Rename(name, name+".skipped"))
 		}
 	}
 	return errors.Join(err, d.fs.SyncDir(d.path))

@@ -356,6 +356,9 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptCheckpoint(t *testing.T) {
 		if next != got+1 {
 			t.Errorf("the message after %d has offset %d", got, next)
 		}
+		if len(f.PartitionFiles(1, ".skipped")) == 0 {
+			t.Error("the checkpoint is gone, although it may only have been unreadable")
+		}
 	})
 }
 

@@ -69,36 +69,61 @@ func recoverCoordinator(f *fleet.Fleet, name string, force bool) {
 
 func TestCoordinatorStopsIfItsLogEndsBeforeACorruptCheckpoint(t *testing.T) {
 	t.Parallel()
-	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		log := new(fleet.LogText)
-		f.Log = slog.NewTextHandler(log, nil)
-		start := func() {
-			f.StartStandalone(fleet.WithKafka, func(c *server.Config) { c.Kafka.Address = fleet.KafkaAddressOf(1) })
-		}
-		start()
-		k := fleet.NewRawKafka(f, 1)
-		k.Producer("billing")
-		dir := fmt.Sprintf("coordinators/%d-*/", metadata.CoordinatorOf("billing"))
-		file := f.Only(1, dir+"*/*.log")
-		end := len(f.ReadFile(1, file))
-		for range 20 {
-			k.Producer("billing")
-		}
-		f.Stop(1)
-		err := vfs.ReplaceFile(f.Disks[1], file, f.ReadFile(1, file)[:end+1])
-		if err != nil {
-			t.Fatal(err)
-		}
-		f.FlipBits(1, f.Only(1, dir+"*.ckpt"), 16, 0x55)
-		start()
-		wantStoppedCoordinator(f, k, log, "billing")
-		recoverCoordinator(f, "billing", true)
-		k.Producer("billing")
-		f.Stop(1)
-		start()
-		clear(k.Conns)
-		k.Producer("billing")
-	})
+	for _, founders := range []int{1, 3} {
+		t.Run(fmt.Sprint(founders, " founders"), func(t *testing.T) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				log := new(fleet.LogText)
+				f.Log = slog.NewTextHandler(log, nil)
+				start := func(i int) { f.Start(i, fleet.Founder(i, founders), fleet.WithKafka) }
+				for i := 1; i <= founders; i++ {
+					start(i)
+				}
+				f.Settle()
+				k := fleet.NewRawKafka(f, 1)
+				k.Producer("billing")
+				for i := founders; i > 1; i-- {
+					f.Remove(1, i)
+				}
+				clear(k.Conns)
+				truncateBeforeCorruptCheckpoint(f, k, "billing")
+				start(1)
+				wantStoppedCoordinator(f, k, log, "billing")
+				f.With(1, func(ctx context.Context, c *client.Client) error {
+					id := uint32(metadata.CoordinatorOf("billing"))
+					report, err := c.RecoverPartition(ctx, metadata.KafkaStream, wire.CoordinatorTopic, id, client.RecoverOptions{DryRun: true})
+					if err == nil && report.Copies[0].Current {
+						t.Error("the recovery reports no loss")
+					}
+					return err
+				})
+				recoverCoordinator(f, "billing", true)
+				k.Producer("billing")
+				f.Stop(1)
+				start(1)
+				clear(k.Conns)
+				k.Producer("billing")
+			})
+		})
+	}
+}
+
+// truncateBeforeCorruptCheckpoint stops n1, and damages the coordinator of a transactional id.
+func truncateBeforeCorruptCheckpoint(f *fleet.Fleet, k *fleet.RawKafka, name string) {
+	k.Producer(name)
+	dir := fmt.Sprintf("coordinators/%d-*/", metadata.CoordinatorOf(name))
+	file := f.Only(1, dir+"*/*.log")
+	end := len(f.ReadFile(1, file))
+	for range 20 {
+		k.Producer(name)
+	}
+	f.Stop(1)
+	err := vfs.ReplaceFile(f.Disks[1], file, f.ReadFile(1, file)[:end+1])
+	if err != nil {
+		f.T.Fatal(err)
+	}
+	for _, checkpoint := range f.Glob(1, dir+"*.ckpt") {
+		f.FlipBits(1, checkpoint, 16, 0x55)
+	}
 }
 
 func TestCoordinatorWithABadSectorIsNotRestartedAgainAndAgain(t *testing.T) {
