@@ -214,6 +214,12 @@ func (w *world) readTopicWithKafka(t *topic, level kgo.IsolationLevel) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("the ends %v were not reached: %w", unread, fetches.Err())
 		}
+		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
+			read := records[uint32(p.Partition)]
+			if len(read) > 0 && int64(read[len(read)-1].Offset) < p.LogStartOffset {
+				delete(records, uint32(p.Partition)) // retention has overtaken the reader, so it counts as a read from the new start
+			}
+		})
 		for _, r := range fetches.Records() {
 			if !r.Attrs.IsControl() {
 				records[uint32(r.Partition)] = append(records[uint32(r.Partition)], w.kafkaRecord(t, r))
