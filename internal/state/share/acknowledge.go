@@ -95,6 +95,11 @@ func (d *Dispatcher) accept(a Ack) (all bool) {
 		d.Counters.Accepted += s.Len()
 		d.finish(s, state)
 	}
+	if !a.Counted { // a new primary whose clock is behind may have scheduled a message that the former one delivered
+		for s := range d.ranges.gaps(a.Span) {
+			d.Counters.Accepted += d.unschedule(s)
+		}
+	}
 	return all
 }
 

@@ -1,6 +1,10 @@
 package share
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/whippetmq/whippet/wire"
+)
 
 // withSchedule returns a dispatcher whose window is full of delayed messages, of which no two neighbors are due together.
 func withSchedule() *Dispatcher {
@@ -56,5 +60,20 @@ func TestScanOfAMirrorChangesNothingButBounds(t *testing.T) {
 	outcomes := d.TakeOutcomes(nil, 1)
 	if len(outcomes) != 1 || outcomes[0].Timetable != SetBounds {
 		t.Errorf("%+v", outcomes)
+	}
+}
+
+// The former primary has delivered the message, and this one has scheduled it because its clock is behind.
+func TestAcceptAfterAFailoverFinishesAScheduledMessage(t *testing.T) {
+	for _, counted := range []bool{false, true} {
+		cfg := defaults
+		cfg.Timetable = true
+		d := withBacklog(cfg, 1)
+		times := []DeliveryTime{{At: 10 * second}}
+		d.Lock(&Delivery{Token: 1, Limit: 1, Schedule: Schedule{Wall: second, MaxStep: MaxDelayStep, Times: times}}, Span{0, 1})
+		d.Acknowledge(Ack{Span: Span{0, 1}, Token: 2, Kind: wire.AckAccept, Counted: counted})
+		if d.Unfinished(0) != counted {
+			t.Errorf("counted %v: %+v", counted, d.Status())
+		}
 	}
 }
