@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -36,7 +38,7 @@ func (s *scene) startClients() {
 		return ""
 	})
 	s.keepAsking(commits, namesOf(s.coordinatorHolders()), commitToIncident)
-	s.keepAsking(need{kind: needsLogin}, namesOf(s.members()), func(ctx context.Context, _ *client.Client) error {
+	s.keepAsking(need{kind: needsLogin}, namesOf(s.metadataVoters()), func(ctx context.Context, _ *client.Client) error {
 		c := s.newClient(s.reachable()...)
 		defer s.closeClient(c)
 		return c.Connect(ctx)
@@ -56,6 +58,28 @@ func (s *scene) keepAsking(n need, replicas []string, request func(context.Conte
 			}
 		}
 	})
+}
+
+// metadataVoters returns all members if the cluster cannot describe its quorum.
+func (s *scene) metadataVoters() []*node {
+	c := s.newKafkaClient()
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	defer cancel()
+	req := kmsg.DescribeQuorumRequest{
+		Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}},
+	}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil || len(resp.Nodes) == 0 {
+		return s.members()
+	}
+	var hosts []string
+	for _, voter := range resp.Nodes {
+		for _, listener := range voter.Listeners {
+			hosts = append(hosts, listener.Host)
+		}
+	}
+	return slices.DeleteFunc(s.members(), func(n *node) bool { return !slices.Contains(hosts, n.host) })
 }
 
 func sendToIncident(ctx context.Context, c *client.Client) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/whippetmq/whippet/client"
@@ -75,11 +76,30 @@ func stopCommitting(s *scene) {
 		s.fail(model.ClientsRecover, "a new group cannot commit: %v", err)
 		return
 	}
-	s.expect(stuck, namesOf(s.holders))
-	cause := s.diagnose(stuckGroupLimit, func(f finding) bool { return f.names(stuck) })
+	s.stayStuck(stuck, kadm.NewClient(consumer))
+	cause := s.readCause(func(f finding) bool { return f.names(stuck) })
 	consumer.Close()
 	s.unmet.remove(stuck)
 	s.follow(cause, "group seek", asPrinted)
+}
+
+// stayStuck returns when watchSilence has judged a group's wait. The wait restarts if balancing gives the group another coordinator, which
+// has no history of it.
+func (s *scene) stayStuck(stuck need, admin *kadm.Client) {
+	coordinator := int32(-1)
+	since := s.now()
+	for s.now()-since < stuckGroupLimit+explanationTime+3*silenceInterval {
+		found := admin.FindGroupCoordinators(s.ctx, stuck.name)[stuck.name]
+		if found.Err == nil && found.NodeID != coordinator {
+			coordinator = found.NodeID
+			since = s.now()
+			s.unmet.remove(stuck)
+		}
+		s.expect(stuck, namesOf(s.holders))
+		if !sleep(s.ctx, silenceInterval) {
+			return
+		}
+	}
 }
 
 func (s *scene) createQueue(config client.QueueConfig) {

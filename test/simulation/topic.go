@@ -40,7 +40,12 @@ func newTopic(id int, plan Topic) *topic {
 	return t
 }
 
-func (t *topic) kafkaName() string { return t.stream + "." + t.name }
+func (t *topic) kafkaName() string {
+	if t.stream == registryStream {
+		return t.name
+	}
+	return t.stream + "." + t.name
+}
 
 func (t *topic) mirrored() bool { return t.stream != stream && t.stream != registryStream }
 
