@@ -91,6 +91,7 @@ func openGrown(t *testing.T, options harness.Options) *harness.Cluster {
 		}
 	})
 	c.Node(0).EnableCluster()
+	c.Node(0).UseSeeds() // the others contact theirs only until they have a leader
 	restart(t, c)
 	for _, n := range c.Nodes() {
 		harness.Eventually(t, harness.Patience, "the new addresses in the roster of "+n.Name, func(ctx context.Context) error {

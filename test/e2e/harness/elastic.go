@@ -35,6 +35,9 @@ func (n *Node) KafkaAddr() string { return fmt.Sprintf("127.0.0.1:%d", n.cluster
 // EnableCluster makes a standalone node the first node of a cluster at its next start.
 func (n *Node) EnableCluster() { n.unlisted = true }
 
+// UseSeeds gives a node that is not a founder the addresses of all others, from its next start on.
+func (n *Node) UseSeeds() { n.joins = true }
+
 // ExpectRemoval allows the node to exit because it was removed from the cluster.
 func (n *Node) ExpectRemoval() {
 	n.mu.Lock()
