@@ -140,8 +140,6 @@ func (q *Local) Diagnose() (state diagnosis.Queue, open bool) {
 		state.Locked = s.Locked
 		state.Ready = q.available()
 		state.LocksFull = s.LocksFull
-		// With delayed or dead jobs, the others may wait for their keys instead.
-		state.KeysLocked = q.config.Ordered && !d.Available() && s.Delayed+s.Dead == 0 && s.Backlog > s.Locked
 		if s.Dead > 0 && q.deadLetterError != nil {
 			state.DeadLetterError = q.deadLetterError.Error()
 		}

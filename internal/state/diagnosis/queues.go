@@ -159,8 +159,8 @@ type Queue struct {
 	Motionless time.Duration `json:",omitzero"`
 	Locked     uint64        `json:",omitzero"`
 	Ready      bool          `json:",omitzero"`
-	// LocksFull and KeysLocked mean that jobs wait which no worker could get, because of the limit of locks or the order by key.
-	LocksFull, KeysLocked bool `json:",omitzero"`
+	// LocksFull means that jobs wait because of the limit of locks.
+	LocksFull bool `json:",omitzero"`
 	// InvalidTimes and Unschedulable were rejected recently: see [QueueSample].
 	InvalidTimes, Unschedulable Jobs `json:",omitzero"`
 	// FullWindow has the limit of tracked jobs in a partition where delayed ones have reached it, and BlockedWindow where others have.
@@ -191,7 +191,6 @@ func MergeQueues(parts []Queue) (merged []Queue) {
 		q.Locked += p.Locked
 		q.Ready = q.Ready || p.Ready
 		q.LocksFull = q.LocksFull || p.LocksFull
-		q.KeysLocked = q.KeysLocked || p.KeysLocked
 		q.Dead = q.Dead.plus(p.Dead)
 		q.DeadLetterError = cmp.Or(q.DeadLetterError, p.DeadLetterError)
 	}
@@ -214,7 +213,7 @@ func (q Queue) Findings(now time.Time, partitions int, settings metadata.QueueSe
 		add(QueueWithoutWorker, Jobs{q.Waiting.Count, age}, text,
 			advise("Start a worker. If the queue is no longer needed, run %s.", lossy("queue delete %s %s", q.Topic.Name, q.Name)))
 	}
-	if q.Motionless >= stuckAfter && q.Locked > 0 && (q.Ready || q.LocksFull || q.KeysLocked) && q.Partitions >= partitions {
+	if q.Motionless >= stuckAfter && q.Locked > 0 && (q.Ready || q.LocksFull) && q.Partitions >= partitions {
 		add(QueueStuck, Jobs{q.Locked, q.Motionless}, "starts no further job, because its workers hold %s without finishing any.",
 			q.stuckAdvice())
 	}
@@ -256,14 +255,11 @@ func (q Queue) stuckAdvice() Step {
 		oldest = " The start in %s is the oldest one."
 	)
 	get := command("queue get %s %s", q.Topic.Name, q.Name)
-	switch {
-	case q.Ready:
+	if q.Ready {
 		return advise(hung+"If the jobs are just long, add workers."+oldest, get)
-	case q.LocksFull:
-		return advise(hung+"If the jobs are just long, add workers and raise the limit of locks with %s."+oldest,
-			command("queue update %s %s --max-locks N", q.Topic.Name, q.Name), get)
 	}
-	return advise(hung+"The other jobs have the keys of these, so more workers would not help."+oldest, get)
+	return advise(hung+"If the jobs are just long, add workers and raise the limit of locks with %s."+oldest,
+		command("queue update %s %s --max-locks N", q.Topic.Name, q.Name), get)
 }
 
 func (q Queue) trimAdvice(settings metadata.QueueSettings) Step {

@@ -323,17 +323,6 @@ func queueAdvice() []adviceCase {
 			startWorker(o)
 			o.run("queue update", "N", "10")
 		}}},
-		{diagnosis.QueueStuck, "hold 1 job without finishing", 1, func(o *operator) {
-			o.whippet("queue create s.t q --order-by-key")
-			job := client.Message{Payload: []byte("job"), Headers: wire.KeyHeaders([]byte("key"), false)}
-			_, err := o.Admin.Send(o.ctx, "s", "t", wire.PartitionID(1), slices.Repeat([]client.Message{job}, 5)...)
-			o.Must(err)
-			hangInThirdJob(o)
-		}, remedies{"more workers would not help": func(o *operator) {
-			o.inspect("queue get", ` 1 +\| 2 +\| 5 `)
-			o.stopClients()
-			startWorker(o)
-		}}},
 		{noFinding, "a handler that hangs", 1, hangInHandler, remedies{"WhippetQueueBehind: restart that worker": func(o *operator) {
 			o.inspect("queue list", `\| 1 +\| 1 +\| 0 `)
 			o.inspect("queue get", ` 1 +\| 2 +\| 3 `, "TOPIC", "s.t", "QUEUE", "q")
