@@ -161,12 +161,20 @@ func (g *Group) awaitTransferee(ctx context.Context) (uint64, error) {
 	refuses := func(id uint64) bool {
 		return g.presence.Refuses(membership.Node(id)) && g.presence.Up(membership.Node(id))
 	}
+	type choice struct { // from one query, since a refusal could arrive between two
+		best      uint64
+		undecided bool
+	}
 	for range behindTicks {
-		undecided, err := query(ctx, g, "transfer leadership", func() bool {
-			return g.phase == phaseReplicating && g.leadTerm != 0 && slices.ContainsFunc(g.members.Load().OtherVoters(), refuses) &&
-				!g.isIdealTransferee(g.bestTransferee())
+		c, err := query(ctx, g, "transfer leadership", func() choice {
+			best := g.bestTransferee()
+			refused := g.phase == phaseReplicating && g.leadTerm != 0 && slices.ContainsFunc(g.members.Load().OtherVoters(), refuses)
+			return choice{best, refused && !g.isIdealTransferee(best)}
 		})
-		if err != nil || !undecided || !clock.Sleep(ctx, g.host.cfg.Tick) {
+		if err != nil || !c.undecided {
+			return c.best, err
+		}
+		if !clock.Sleep(ctx, g.host.cfg.Tick) {
 			break
 		}
 	}

@@ -23,7 +23,7 @@ var deploymentMistakes = []bug{
 		{"internal/node/route/interim_leader.go", "if leader == 0 ||", "if planted || leader == 0 ||"},
 	}},
 	{"woken-group-not-transferred", []edit{
-		{"internal/replica/handover.go", "|| !undecided ||", "|| !undecided || planted ||"},
+		{"internal/replica/handover.go", "|| !c.undecided {", "|| !c.undecided || planted {"},
 	}},
 	// The metadata leader adds a node whose join only a peer's table remembers.
 	{"lost-join-executed", []edit{
