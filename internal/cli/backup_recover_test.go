@@ -288,25 +288,21 @@ func TestRecoverWaitsForOrderedJobs(t *testing.T) {
 }
 
 func TestRecoveredQueueHasItsLatestSettings(t *testing.T) {
-	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
-		dir := t.TempDir()
-		r.must("topic create t", "topic create dead", "queue create t q --dead-letter dead", "backup create "+dir,
-			"queue update t q --allow-delays", "topic delete t", "topic create t")
-		r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
-		r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
-		r.expect("queue scheduled t q", "", exitOK, "reminder")
-	})
-}
-
-func TestRecoveredQueueKeepsADeadLetterTopicThatItGotAfterTheBackup(t *testing.T) {
-	onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
-		dir := t.TempDir()
-		r.must("topic create t", "topic create dead", "queue create t q", "backup create "+dir,
-			"queue update t q --dead-letter dead --allow-delays", "topic delete t", "topic create t")
-		r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
-		r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
-		r.expect("queue scheduled t q", "", exitOK, "reminder")
-	})
+	for name, flags := range map[string]struct{ before, after string }{
+		"delays":                       {" --dead-letter dead", " --allow-delays"},
+		"delays and dead-letter topic": {"", " --dead-letter dead --allow-delays"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onAdviceRig(t, 1, func(t *testing.T, r adviceRig) {
+				dir := t.TempDir()
+				r.must("topic create t", "topic create dead", "queue create t q"+flags.before, "backup create "+dir,
+					"queue update t q"+flags.after, "topic delete t", "topic create t")
+				r.expect("topic produce t --deliver-at 48h", "reminder\n", exitOK)
+				r.expect("backup recover "+dir+" --topic t", "", exitOK, "queue q keeps its latest settings")
+				r.expect("queue scheduled t q", "", exitOK, "reminder")
+			})
+		})
+	}
 }
 
 func TestCancelFindsTheCopyOfADeletedTopicByItsStream(t *testing.T) {
