@@ -167,3 +167,45 @@ func (s *stage) leads(id GroupID, not *actor) bool {
 	}
 	return false
 }
+
+func TestRefusalsAfterTheChoiceLeaveATransferee(t *testing.T) {
+	s := newStage(t, 3, 5)
+	l := s.leader(5)
+	g := l.groups[5]
+	s.write(l, 5, 1)
+	s.until("sleep", 10*time.Second, func() bool { return s.asleep(5) })
+	holdAnswers := func(held bool) {
+		for _, n := range s.nodes {
+			s.pipes[[2]uint64{n.id, l.id}].held = held
+		}
+	}
+	holdAnswers(true)
+	for _, n := range s.nodes {
+		if n != l {
+			n.groups[5].shard.do(func(*shard) { n.groups[5].presence.Wake() })
+		}
+	}
+	s.settle()
+	s.pass(stageTick)
+
+	chosen := make(chan uint64, 1)
+	go func() {
+		id, _ := g.awaitTransferee(t.Context())
+		chosen <- id
+	}()
+	waitFor(t, "the query", func() bool { return g.shard.inbox.len() > 0 })
+	l.paused = true
+	holdAnswers(false)
+	s.settle() // the refusals follow the query in the leader's inbox
+	l.paused = false
+	waitFor(t, "the choice", func() bool {
+		s.settle()
+		return len(chosen) > 0
+	})
+	if !g.presence.Refuses(l.id%3 + 1) {
+		t.Fatal("no refusal has arrived")
+	}
+	if <-chosen == 0 {
+		t.Error("there is no transferee")
+	}
+}
