@@ -99,6 +99,9 @@ func (f *groupFiles) openDamaged(first *loaded, cause error, facts openFacts) (l
 			}
 			facts.skip = facts.skip.after(step, skipErr)
 		case truncateAsSuspect:
+			if f.isOnlyStateCopy() {
+				return loaded{}, cause
+			}
 			// Record the loss first: after the truncation nothing shows it.
 			f.logger().Error("log tail is corrupt; truncating it and resynchronizing from other replicas", "error", cause)
 			err := f.recordLoss(nodedir.TailLost | nodedir.LogLost)
@@ -153,6 +156,10 @@ func (f *groupFiles) mayBeShared(dir segment.Dir, members *membership.Config) bo
 	return len(members.OtherVoters()) > 0 ||
 		f.hasAssignedPeers() && (mayBeReconfigured(dir, members) || hasEntry(dir, snapshot.QuarantineName))
 }
+
+// isOnlyStateCopy reports whether this is the only replica of the metadata or a coordinator, which must never lose entries by itself.
+// Its checkpoint may still name former members.
+func (f *groupFiles) isOnlyStateCopy() bool { return f.cfg.stateOnly() && len(f.otherReplicas()) == 0 }
 
 // unconfirmed explains why a group does not recover from other replicas, and what an operator can do.
 func (f *groupFiles) unconfirmed(cause error) error {
@@ -250,12 +257,11 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 // have a part that was skipped.
 func (f *groupFiles) recordLostEnd(dir segment.Dir, l *loaded, skipped bool) error {
 	last := l.log.LastIndex()
-	shared := f.mayBeShared(dir, l.members)
 	var err error
 	switch {
-	case f.cfg.stateOnly() && (!shared || len(f.otherReplicas()) == 0): // an older checkpoint may name former members
+	case f.isOnlyStateCopy(), f.cfg.stateOnly() && len(l.members.OtherVoters()) == 0: // the destination of a move may still be empty
 		err = fmt.Errorf("open log: %w: the log ends at index %d, before a corrupt checkpoint", snapshot.ErrBadCheckpoint, last)
-	case shared:
+	case f.mayBeShared(dir, l.members):
 		err = f.recordLoss(nodedir.TailLost | nodedir.LogLost)
 	default:
 		err = f.recordTruncation()

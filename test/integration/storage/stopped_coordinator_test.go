@@ -107,6 +107,37 @@ func TestCoordinatorStopsIfItsLogEndsBeforeACorruptCheckpoint(t *testing.T) {
 	}
 }
 
+// The coordinator's checkpoint, or its founders, name voters that have been removed.
+func TestCoordinatorWithFormerVotersStopsAtACorruptTail(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		log := new(fleet.LogText)
+		f.Log = slog.NewTextHandler(log, nil)
+		start := func(i int) { f.Start(i, fleet.Founder(i, 3), fleet.WithKafka) }
+		for i := 1; i <= 3; i++ {
+			start(i)
+		}
+		f.Settle()
+		k := fleet.NewRawKafka(f, 1)
+		k.Producer("billing")
+		f.Remove(1, 3)
+		f.Remove(1, 2)
+		clear(k.Conns)
+		k.Producer("billing")
+		f.Kill(1)
+		dir := fmt.Sprintf("coordinators/%d-*/", metadata.CoordinatorOf("billing"))
+		file := f.Only(1, dir+"*/*.log")
+		f.FlipBits(1, file, int64(len(bytes.TrimRight(f.ReadFile(1, file), "\x00"))-1), 0x55)
+		for _, checkpoint := range f.Glob(1, dir+"*.ckpt") {
+			f.FlipBits(1, checkpoint, 16, 0x55)
+		}
+		start(1)
+		wantStoppedCoordinator(f, k, log, "billing")
+		recoverCoordinator(f, "billing", true)
+		k.Producer("billing")
+	})
+}
+
 // truncateBeforeCorruptCheckpoint stops n1, and damages the coordinator of a transactional id.
 func truncateBeforeCorruptCheckpoint(f *fleet.Fleet, k *fleet.RawKafka, name string) {
 	k.Producer(name)
