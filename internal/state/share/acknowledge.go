@@ -31,6 +31,9 @@ type Ack struct {
 
 // Holds reports whether a token locks all offsets of s from the lowest unfinished one on, or lost them to another worker's late accept.
 func (d *Dispatcher) Holds(token uint64, s Span) bool {
+	if d.timetable.count(s) > 0 { // scheduled messages can lie below the ranges
+		return false
+	}
 	s.From = max(s.From, d.ranges[0].From)
 	var held uint64
 	for part, state := range d.ranges.within(s) {

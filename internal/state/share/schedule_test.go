@@ -77,3 +77,14 @@ func TestAcceptAfterAFailoverFinishesAScheduledMessage(t *testing.T) {
 		}
 	}
 }
+
+func TestSessionDoesNotHoldAScheduledMessage(t *testing.T) {
+	cfg := defaults
+	cfg.Timetable = true
+	d := withBacklog(cfg, 2)
+	times := []DeliveryTime{{At: 3600 * second}}
+	d.Lock(&Delivery{Token: 1, Limit: 2, Session: true, Schedule: Schedule{Wall: second, MaxStep: MaxDelayStep, Times: times}}, Span{0, 2})
+	if !d.Holds(1, Span{1, 2}) || d.Holds(1, Span{0, 2}) || d.Holds(2, Span{0, 1}) {
+		t.Errorf("%+v", d.ranges)
+	}
+}
