@@ -1966,6 +1966,7 @@ components:
       properties:
         name: {type: string}
         nodes: {type: array, items: {$ref: "#/components/schemas/Node"}}
+        http_scheme: {type: string, enum: [http, https], description: "That of the answering node's own listener, which a proxy may hide."}
     Node:
       type: object
       additionalProperties: false

@@ -14,6 +14,9 @@ func (c *call) complete(view any) any {
 	case schema.Stats:
 		v.OpenFilesCount, v.OpenFilesLimit = c.g.cfg.Broker.OpenFiles()
 		return v
+	case schema.Roster:
+		v.HTTPScheme = c.g.scheme()
+		return v
 	case schema.UserDetails:
 		if v.ID == c.who.User {
 			v.Groups = c.who.Groups.Names()

@@ -23,7 +23,7 @@ func TestSystem(t *testing.T) {
 		"open_files_count":"*","open_files_limit":"*"}`)
 	port := root.url[strings.LastIndex(root.url, ":")+1:]
 	root.want(200, "GET /cluster/metadata", "").is(`{"name":"single-node","nodes":[{"replica_id":0,"name":"iggy-node","ip":"127.0.0.1",
-		"endpoints":{"tcp":"*","quic":"*","http":` + port + `,"websocket":"*"},"role":"leader","status":"healthy"}]}`)
+		"endpoints":{"tcp":"*","quic":"*","http":` + port + `,"websocket":"*"},"role":"leader","status":"healthy"}],"http_scheme":"http"}`)
 	a = root.want(200, "GET /options/topic", "")
 	if a.at(1, "key") != "compression_algorithm" || a.at(1, "kind") != "string" || a.at(1, "updatable") != false ||
 		a.at(2, "resettable") != true || fmt.Sprint(a.at(1, "default_value")) != "[110 111 110 101]" {

@@ -85,6 +85,8 @@ type Node struct {
 type Roster struct {
 	Name  string `json:"name"`
 	Nodes []Node `json:"nodes"`
+	// HTTPScheme is that of the answering node's own listener, which a proxy may hide.
+	HTTPScheme string `json:"http_scheme,omitempty"`
 }
 
 // RosterOf returns the JSON form of a reply.
@@ -93,7 +95,7 @@ func RosterOf(r *wire.Roster) Roster {
 	for i, n := range r.Nodes { // a roster is in the order of replica ids, which have no gaps
 		nodes[i] = Node{uint8(i), n.Name, n.IP, Endpoints{n.TCP, n.QUIC, n.HTTP, n.WebSocket}, n.Role.String(), n.Status.String()}
 	}
-	return Roster{r.Name, nodes}
+	return Roster{Name: r.Name, Nodes: nodes}
 }
 
 // Reply converts it back to the protocol's reply.

@@ -120,6 +120,30 @@ func (p *page) allowGroupToCreateTopics(group string) {
 	p.logOut()
 }
 
+func TestPageBehindATLSProxyAsksOnlyTheProxy(t *testing.T) {
+	t.Parallel()
+	b := launch(t)
+	r := newSSORig(t)
+	p := r.open(b, r.console)
+	p.logIn("iggy", "iggy")
+	var asked []string
+	p.check(p.eval(`await (async () => {
+		const api = await import(new URL('api.js', location.href));
+		await api.resume();
+		const send = window.fetch, origins = [];
+		window.fetch = async (url, options) => {
+			if (!String(url).endsWith('/unavailable')) return send(url, options);
+			origins.push(new URL(url).origin + '/ui/');
+			return new Response('', { status: 503 });
+		};
+		await api.get('unavailable').catch(() => {});
+		return origins;
+	})()`, &asked))
+	if !slices.Equal(asked, []string{r.console}) {
+		t.Errorf("the page has asked %v", asked)
+	}
+}
+
 func TestLoginThroughAProvider(t *testing.T) {
 	t.Parallel()
 	b := launch(t)

@@ -23,7 +23,6 @@ export class Silence extends Error {}
 
 let places = [home];
 let current = 0;
-let behindProxy = false;
 let allowed = null; // the hosts of the nodes when the page was loaded
 
 // A provider's session is renewed when it is due, or when a node rejects its token. The renewal decides whether the session has ended.
@@ -110,22 +109,14 @@ export async function comeHome() {
 // outdated reports whether a node has joined since this page was loaded. The page's security policy does not let it fail over to that node.
 export const outdated = () => places[current] === home && places.some((place) => allowed && !allowed.has(place.host));
 
-// proxyEndsTLS reports whether this page came over HTTPS from nodes that serve HTTP. It cannot ask those directly.
-async function proxyEndsTLS() {
-  if (home.protocol !== 'https:') return false;
-  const page = await fetch(new URL('.', import.meta.url), { signal: AbortSignal.timeout(5000) }).catch(() => null);
-  return page?.headers.get('Content-Security-Policy')?.includes(' http://') ?? false;
-}
-
-// learn remembers where the other nodes are.
+// learn remembers where the other nodes are. Behind a proxy that ends TLS, the page cannot ask them directly.
 async function learn() {
-  behindProxy ||= await proxyEndsTLS();
-  if (behindProxy) {
+  const { nodes, http_scheme: scheme } = await get('cluster/metadata');
+  if (home.protocol === 'https:' && scheme === 'http') {
     places = [home];
     current = 0;
+    return;
   }
-  const { nodes } = await get('cluster/metadata');
-  if (behindProxy) return;
   const host = (node) => (node.ip.includes(':') ? `[${node.ip}]` : node.ip);
   const now = places[current];
   const others = nodes.filter((node) => node.endpoints.http).map((node) => new URL(`${home.protocol}//${host(node)}:${node.endpoints.http}/`));
