@@ -23,7 +23,7 @@ func (s *Service) locatePrimaries(t *metadata.Topic) (p primaries) {
 	leaders := make([]byte, 0, 128)
 	for _, mp := range t.Partitions {
 		part := s.cfg.Router.Partition(store.KeyOf(t, mp))
-		dest := s.cfg.Router.Resolve(part, route.ReadyLeader, new(route.Cursor))
+		dest := s.cfg.Router.Locate(part, route.ReadyLeader, new(route.Cursor))
 		if dest.Kind != route.Local && !s.cfg.Router.Reachable(dest.Node) {
 			part.PrioritizeStart()
 			continue

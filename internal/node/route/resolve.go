@@ -94,6 +94,21 @@ func (r *Router) Resolve(g Group, need Need, c *Cursor) Destination {
 	return Destination{Kind: Wait}
 }
 
+// Locate is Resolve for a request that another node can serve in full. It does not wait for a local replica that is starting, which
+// takes seconds with a large log, if the directory names a leader.
+func (r *Router) Locate(g Group, need Need, c *Cursor) Destination {
+	dest := r.Resolve(g, need, c)
+	p, ok := g.(placed)
+	if dest.Kind != Wait || !ok || need == AnyVoter {
+		return dest
+	}
+	local := p.replica()
+	if local == nil || local.Running() || !r.Reachable(r.announcedLeader(p.GroupID()).Leader) {
+		return dest
+	}
+	return r.resolveRemote(p, c)
+}
+
 // resolveRemote is Resolve for a group without a local voter. While no leader is known, the assigned nodes take turns, the preferred one
 // first: a follower's refusal names the leader.
 func (r *Router) resolveRemote(g placed, c *Cursor) Destination {

@@ -51,7 +51,7 @@ func (r *Router) retry(ctx context.Context, c call) (*cluster.Reply, wire.ErrorC
 		if c.abandoned(ctx, first) {
 			return nil, unserved
 		}
-		switch dest := r.Resolve(c.group, c.need, &cursor); dest.Kind {
+		switch dest := r.Locate(c.group, c.need, &cursor); dest.Kind {
 		case Gone:
 			return nil, wire.ErrResourceNotFound
 		case Local:

@@ -38,3 +38,39 @@ func TestSendWhileOthersStart(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A worker's session returns to a node as soon as that has restarted.
+func TestQueueIsServedWhileTheLocalReplicaStarts(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		for i := 1; i <= 3; i++ {
+			f.Start(i, fleet.Founder(i, 3))
+		}
+		f.Settle()
+		f.CreateTopic(1)
+		f.With(1, func(ctx context.Context, c *client.Client) error { return c.CreateQueue(ctx, "s", "t", "jobs", client.QueueConfig{}) })
+		f.Stop(3)
+		f.Send(1, "job")
+		goOn := make(chan struct{})
+		defer close(goOn)
+		f.Fault = func(op vfs.Op) error {
+			if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/") {
+				<-goOn
+			}
+			return nil
+		}
+		f.Start(3, fleet.Founder(3, 3))
+
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		q := f.Connect(3, client.WithRouting(false)).Queue("s", "t", "jobs")
+		jobs, err := q.Receive(ctx, 1, 5*time.Second)
+		if err != nil || len(jobs) != 1 {
+			t.Fatalf("received %d jobs: %v", len(jobs), err)
+		}
+		err = q.Acknowledge(ctx, jobs[0].Accept())
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
