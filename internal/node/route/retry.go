@@ -153,7 +153,7 @@ func (r *Router) forward(ctx context.Context, part *Partition, effect command.Ef
 
 // hasDestination reports whether an attempt to reach a partition's primary could succeed.
 func (r *Router) hasDestination(part *Partition) bool {
-	return r.Resolve(part, ReadyLeader, new(Cursor)).Kind != Wait && !part.QuorumLost()
+	return r.Locate(part, ReadyLeader, new(Cursor)).Kind != Wait && !part.QuorumLost()
 }
 
 // AwaitDestination waits until a request could reach a partition's primary. It returns false if ctx ends or this node is stranded.

@@ -135,7 +135,7 @@ func (s *Service) markerRound(m txn.Marker, targets []*markerTarget) {
 		}
 		if part, ok := g.(*route.Partition); ok && !part.Exists() {
 			t.applied = true
-		} else if dest := s.cfg.Router.Resolve(g, route.Leader, &t.cursor); dest.Kind == route.Local || dest.Kind == route.Remote {
+		} else if dest := s.cfg.Router.Locate(g, route.Leader, &t.cursor); dest.Kind == route.Local || dest.Kind == route.Remote {
 			byNode[dest.Node] = append(byNode[dest.Node], t)
 		}
 	}

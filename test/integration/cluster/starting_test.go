@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -39,28 +40,31 @@ func TestSendWhileOthersStart(t *testing.T) {
 	}
 }
 
+// restartWithoutLogs creates a topic with a message in each partition, and restarts n3, which opens no partition until release is called.
+func restartWithoutLogs(f *fleet.Fleet) (release func()) {
+	for i := 1; i <= 3; i++ {
+		f.Start(i, fleet.Founder(i, 3))
+	}
+	f.Settle()
+	f.CreateTopic(1)
+	f.Stop(3)
+	f.Send(1, "first")
+	goOn := make(chan struct{})
+	f.Fault = func(op vfs.Op) error {
+		if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/") {
+			<-goOn
+		}
+		return nil
+	}
+	f.Start(3, fleet.Founder(3, 3))
+	return func() { close(goOn) }
+}
+
 // A worker's session returns to a node as soon as that has restarted.
 func TestQueueIsServedWhileTheLocalReplicaStarts(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		for i := 1; i <= 3; i++ {
-			f.Start(i, fleet.Founder(i, 3))
-		}
-		f.Settle()
-		f.CreateTopic(1)
-		f.With(1, func(ctx context.Context, c *client.Client) error { return c.CreateQueue(ctx, "s", "t", "jobs", client.QueueConfig{}) })
-		f.Stop(3)
-		f.Send(1, "job")
-		goOn := make(chan struct{})
-		defer close(goOn)
-		f.Fault = func(op vfs.Op) error {
-			if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/") {
-				<-goOn
-			}
-			return nil
-		}
-		f.Start(3, fleet.Founder(3, 3))
-
+		defer restartWithoutLogs(f)()
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
 		q := f.Connect(3, client.WithRouting(false)).Queue("s", "t", "jobs")
@@ -71,6 +75,28 @@ func TestQueueIsServedWhileTheLocalReplicaStarts(t *testing.T) {
 		err = q.Acknowledge(ctx, jobs[0].Accept())
 		if err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestTransactionsCommitWhileTheLocalReplicaStarts(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		defer restartWithoutLogs(f)()
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		c := f.Connect(3, client.WithRouting(false))
+		for id := range 6 { // n3 leads the coordinators of some, and sends their markers
+			transactor, err := c.Transactor(ctx, fmt.Sprint(id))
+			for i := 0; i < 2 && err == nil; i++ { // the second needs the markers of the first
+				err = transactor.Do(ctx, func(tx *client.Tx) error {
+					tx.Send("s", "t", client.Message{Payload: []byte("a")})
+					return nil
+				})
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
 		}
 	})
 }
