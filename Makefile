@@ -146,7 +146,7 @@ test-exhaustive: # part of the gate: the simulations, the architecture rules and
 	@$(COMPUTE) -short $(call packages,short)
 
 .PHONY: test-full
-test-full: ## long versions, fresh seeds and upgrades (an hour)
+test-full: ## long versions, fresh seeds and upgrades (90 minutes)
 	@$(CHECK) $(FRESH) WHIPPET_SLOW=1 $(GO) test $(SYNCTEST) -count=1 -timeout 30m $(call packages,plain compute short raceonly)
 	@$(RACE) $(FRESH) $(GO) test -race -count=1 -timeout 60m \
 		$(sort $(call packages,race raceonly) $(filter-out ./test/%,$(call packages,plain compute)))
@@ -283,7 +283,7 @@ interop-kafka: build ## Kafka's clients and tools (RUN=Clients/java for one)
 .PHONY: interop-sso
 interop-sso: ## the console and the CLI through Keycloak (RUN=/Renewal for one case)
 	./test/interop/sso/install
-	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/interop/sso
+	$(CHECK) $(GO) test $(SYNCTEST) -vet=off -count=1 -timeout 30m -v -run '$(RUN)' ./test/interop/sso -keycloak $(CURDIR)/bin/interop-sso/keycloak/bin/kc.sh
 
 .PHONY: kafka-diff
 kafka-diff: build ## the same random requests on Whippet and on Kafka

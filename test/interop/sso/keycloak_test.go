@@ -46,7 +46,7 @@ func startKeycloak(t *testing.T, ca, certificate *testca.Certificate) *keycloak 
 	_, plainPort, _ := net.SplitHostPort(testport.Reserve(t)) // the development mode always opens one
 	log, err := os.Create(filepath.Join(t.TempDir(), "keycloak.log"))
 	check(t, err)
-	process := exec.Command("../../../bin/interop-sso/keycloak/bin/kc.sh", "start-dev", "--db=dev-mem", "--http-port="+plainPort,
+	process := exec.Command(*launcher, "start-dev", "--db=dev-mem", "--http-port="+plainPort,
 		"--http-host="+host, "--https-port="+port, "--https-certificate-file="+certificate.CertFile,
 		"--https-certificate-key-file="+certificate.KeyFile)
 	process.Env = append(os.Environ(), "KC_BOOTSTRAP_ADMIN_USERNAME=admin", "KC_BOOTSTRAP_ADMIN_PASSWORD=admin",

@@ -3,6 +3,7 @@ package sso
 import (
 	"context"
 	"crypto/x509/pkix"
+	"flag"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -12,7 +13,16 @@ import (
 	"github.com/whippetmq/whippet/test/e2e/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m) }
+var launcher = flag.String("keycloak", "", "run the tests with this kc.sh")
+
+func TestMain(m *testing.M) {
+	flag.Parse()
+	if *launcher == "" {
+		fmt.Println("skipped: run make interop-sso")
+		return
+	}
+	harness.Main(m)
+}
 
 // read works on every transport.
 const read = "message poll kafka orders 0 --first"
