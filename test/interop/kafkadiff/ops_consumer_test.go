@@ -46,6 +46,8 @@ func (s *session) consumerHeartbeat(st step) {
 	}
 	s.note("rejoined", m.states.at(0).joined && len(m.states) > 1)
 	s.note("revoking", len(m.states.at(0).partitions) < m.reported)
+	s.note("outdated-before", m.states.at(0).outdated)
+	state.outdated = st.number("age") > 0
 	owned := []fields{}
 	if len(state.partitions) > 0 {
 		owned = append(owned, fields{"TopicID": s.topicID(s.prefix+state.topic, false), "Partitions": state.partitions})
@@ -62,6 +64,7 @@ func (s *session) sendHeartbeat(m *member, state memberState, f fields) {
 	if resp.ErrorCode == 0 && state.epoch >= 0 {
 		next := m.states.at(0)
 		next.id, next.epoch, next.joined = state.id, resp.MemberEpoch, state.epoch == 0
+		next.outdated = state.outdated && !next.joined
 		if resp.Assignment != nil {
 			next.topic, next.partitions = "", nil
 			for _, t := range resp.Assignment.Topics {

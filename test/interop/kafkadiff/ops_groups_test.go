@@ -47,6 +47,7 @@ type memberState struct {
 	topic      string
 	partitions []int32
 	joined     bool // the response was to a join
+	outdated   bool // or to a heartbeat with an earlier state
 }
 
 func (s *session) member(name string) *member {
