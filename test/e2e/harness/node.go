@@ -240,6 +240,10 @@ func (n *Node) Stop(ctx context.Context) error {
 			return err
 		}
 	}
+	if n.adminMu.TryLock() { // the node would wait for Call's idle connection, which sends no pings
+		n.dropAdmin()
+		n.adminMu.Unlock()
+	}
 	return n.end(func(p *localnode.Process) error {
 		if err := p.Stop(ctx, stopLimit); err != nil {
 			return err
