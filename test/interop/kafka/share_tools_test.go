@@ -3,6 +3,8 @@ package kafka
 import (
 	"context"
 	"errors"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -49,10 +51,12 @@ func TestShareGroupTools(t *testing.T) {
 // TestShareGroupETL passes records through two share groups whose members come and go. One node is killed meanwhile.
 func TestShareGroupFranzGoSuite(t *testing.T) {
 	c := startWhippet(t, 3)
-	out := run(t, "", c.franzSuite(t, "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin")...)
+	program := buildFranzShareSuite(t)
+	out := run(t, "", c.franzCommand(program, 1000, "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin")...)
 	expect(t, out, `--- PASS: TestShareGroupAckOnClose `, `--- PASS: TestShareGroupOffsetsAdmin `)
 
-	suite := launch(t, "suite", c.franzSuite(t, "TestShareGroupETL")...)
+	// The test fails if its first consumer, which runs for a tenth of a second, leaves no record for the others to release.
+	suite := launch(t, "suite", c.franzCommand(program, 20_000, "TestShareGroupETL")...)
 	eventually(t, "the first deliveries", func(context.Context) error {
 		if failIfEnded(t, suite); !strings.Contains(readLog(t, "suite"), "phase 1a done") {
 			return errors.New("the first consumer is still running")
@@ -64,4 +68,24 @@ func TestShareGroupFranzGoSuite(t *testing.T) {
 	c.restart(t, 1)
 	check(t, awaitExit(t, suite))
 	expect(t, readLog(t, "suite"), `--- PASS: TestShareGroupETL `)
+}
+
+// buildFranzShareSuite builds franz-go's tests with a delivery limit of 10 for the groups of TestShareGroupETL, whose consumers can release
+// a record five times. franz-go's own CI sets that limit on the broker. Whippet has it only for each group, and their names are random.
+func buildFranzShareSuite(t *testing.T) string {
+	const lockDuration = `"share.record.lock.duration.ms", "15000",`
+	module := strings.TrimSpace(run(t, "", "go", "list", "-m", "-f", "{{.Dir}}", "github.com/twmb/franz-go"))
+	dir := t.TempDir()
+	check(t, os.CopyFS(dir, os.DirFS(module)))
+	path := filepath.Join(dir, "pkg/kgo/share_test.go")
+	source, err := os.ReadFile(path)
+	check(t, err)
+	before, after, found := strings.Cut(string(source), lockDuration)
+	if !found {
+		t.Fatalf("%s no longer has %s", path, lockDuration)
+	}
+	check(t, os.WriteFile(path, []byte(before+lockDuration+`"share.delivery.count.limit", "10",`+after), 0o644))
+	program := filepath.Join(dir, "kgo.test")
+	run(t, "", "go", "-C", dir, "test", "-vet=off", "-c", "-o", program, "./pkg/kgo")
+	return program
 }

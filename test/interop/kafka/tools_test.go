@@ -26,9 +26,14 @@ const franzTests = `TestUnknownGroupOffsetFetchPinned TestPing TestIssue1034 Tes
 func (c *cluster) franzSuite(t *testing.T, names ...string) []string {
 	suite := filepath.Join(t.TempDir(), "kgo.test")
 	run(t, "", "go", "test", "-vet=off", "-c", "-o", suite, "github.com/twmb/franz-go/pkg/kgo")
+	return c.franzCommand(suite, 1000, names...)
+}
+
+func (c *cluster) franzCommand(suite string, records int, names ...string) []string {
 	return []string{
-		"env", "KGO_SEEDS=" + c.brokers, fmt.Sprint("KGO_TEST_RF=", len(c.nodes)), "KGO_TEST_RECORDS=1000", "KGO_TEST_MAX_TOPIC_PARTS=3",
-		"KGO_LOG_LEVEL=none", suite, "-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(names, "|") + ")$",
+		"env", "KGO_SEEDS=" + c.brokers, fmt.Sprint("KGO_TEST_RF=", len(c.nodes)), fmt.Sprint("KGO_TEST_RECORDS=", records),
+		"KGO_TEST_MAX_TOPIC_PARTS=3", "KGO_LOG_LEVEL=none",
+		suite, "-test.v", "-test.parallel=3", "-test.run=^(" + strings.Join(names, "|") + ")$",
 	}
 }
 
