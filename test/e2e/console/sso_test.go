@@ -126,6 +126,7 @@ func TestPageBehindATLSProxyAsksOnlyTheProxy(t *testing.T) {
 	r := newSSORig(t)
 	p := r.open(b, r.console)
 	p.logIn("iggy", "iggy")
+	p.wait(storedSession + " !== null")
 	var asked []string
 	p.check(p.eval(`await (async () => {
 		const api = await import(new URL('api.js', location.href));
