@@ -83,5 +83,14 @@ func TestRestartedNodeDoesNotServeByRevokedPermissions(t *testing.T) {
 		if err := metadata(); err != nil {
 			t.Errorf("after catching up: %v", err)
 		}
+
+		// The old volume has got a new identity, and the node must stay ready once that is recorded.
+		f.Await("the new identity", func() bool {
+			directory := f.Running[3].Host.Identity().Directory
+			return f.Entry(3, "n3").Directory == wire.GetU128(directory[:])
+		})
+		if status, _ := f.CallHTTP(3, "GET", "/streams", root, ""); status != http.StatusOK {
+			t.Errorf("with the new identity: status %d", status)
+		}
 	})
 }

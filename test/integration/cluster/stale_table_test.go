@@ -83,6 +83,10 @@ func TestJoinThatTheMetadataHasLostBlocksNoRecovery(t *testing.T) {
 		}
 		f.Settle()
 		f.Stop(3)
+		// The join gets a higher index than the starts on the new disks, whose change of the table would supersede it.
+		for range 10 {
+			f.LoginFrames011(1)
+		}
 		f.Start(4, fleet.Joining(1))
 		f.Await("the join", func() bool { return f.Running[4].Catalog().NodeTable().Node(3) != nil })
 		f.Kill(4)
