@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/wire"
@@ -153,17 +154,25 @@ func transact(ctx context.Context, c *kgo.Client, book *ledger, number int) erro
 	if err != nil {
 		return err
 	}
-	err = c.ProduceSync(ctx, records...).FirstErr()
+	written := make([]time.Time, len(records)) // a power failure can fall between two of them
+	var sends errgroup.Group
+	for i, r := range records {
+		sends.Go(func() error {
+			result := c.ProduceSync(ctx, r)
+			written[i] = time.Now()
+			return result.FirstErr()
+		})
+	}
+	err = sends.Wait()
 	if err != nil {
 		return err
 	}
-	written := time.Now()
 	err = c.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 	if err != nil || !commit {
 		return err
 	}
-	for _, r := range records {
-		book.commit(string(r.Value), position{r.Partition, r.Offset}, written)
+	for i, r := range records {
+		book.commit(string(r.Value), position{r.Partition, r.Offset}, written[i])
 	}
 	return nil
 }
