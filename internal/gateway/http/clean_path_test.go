@@ -17,7 +17,7 @@ func TestChangesAreNeverRedirected(t *testing.T) {
 		"DELETE /streams/s/topics/t/./purge":                                   400,
 		"DELETE /streams/s/topics//t":                                          400,
 		"GET /streams/s/topics/x/../t/messages?consumer_id=1&auto_commit=true": 400,
-		"GET //streams/s":                                                      http.StatusTemporaryRedirect,
+		"GET //streams/s": http.StatusTemporaryRedirect,
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		r, err := http.NewRequestWithContext(t.Context(), method, root.url+path, nil)

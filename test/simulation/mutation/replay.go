@@ -11,7 +11,10 @@ import (
 )
 
 // replayRelease is the release of Go whose runtime the edits match.
-const replayRelease = "go1.26"
+const replayRelease = "go1.27"
+
+// mapsPackage has the hash functions. It is relative to the runtime's directory, like the files of all edits.
+const mapsPackage = "../internal/runtime/maps/"
 
 //go:embed testdata/replay.go
 var replaySource string
@@ -38,8 +41,9 @@ var runtimeEdits = []struct{ file, old, new string }{
 	{"mgc.go", "func GC() {", "@ if replay.active { return }"},
 
 	// Nothing depends on addresses. Only the portable hash function is written in Go.
-	{"alg.go", "useAeshash = true", "for i := range hashkey { hashkey[i] = uintptr(bootstrapRand()) }"},
-	{"hash64.go", "\ta := r8(p)", "@; a = replayKey(a)"},
+	{mapsPackage + "runtime_alg.go", "// Install AES hash algorithms", "if true { return } @"},
+	{mapsPackage + "runtime_hash64.go", "func memHash64Fallback(k uint64, seed uintptr) uintptr {",
+		"var ReplayKey func(uintptr) uintptr; @ if ReplayKey != nil { k = uint64(ReplayKey(uintptr(k))) }"},
 	{"chan.go", "\tlock mutex", "@; replayOrdinal uintptr"},
 	{"select.go", "func (c *hchan) sortkey() uintptr {", "@ if replay.active { return replayChannelKey(c) }"},
 

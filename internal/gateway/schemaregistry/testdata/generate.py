@@ -67,7 +67,7 @@ add("avro-types", "avro", avro({"type": "record", "name": "Order", "namespace": 
     price={"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}, next=["null", "Order"])}),
     {"id": 2**53 + 1, "paid": True, "weight": 0.1, "ratio": float("inf"), "note": None, "blob": b"\xff", "state": "DONE", "before": "NEW",
      "hash": b"ab", "tags": ["a", "b"], "counts": {"y": 2, "x": -1}, "price": decimal.Decimal("-12.50"), "next": None,
-     "at": datetime.datetime.fromtimestamp(1_700_000_000, datetime.timezone.utc)},
+     "at": datetime.datetime.fromtimestamp(1_700_000_000, datetime.UTC)},
     '{"id":9007199254740993,"paid":true,"weight":0.1,"ratio":"Infinity","note":null,"blob":"/w==","state":"DONE","before":"NEW",'
     '"hash":"YWI=","tags":["a","b"],"counts":{"x":-1,"y":2},"at":1700000000000,"price":-12.50,"next":null}')
 add("avro-string", "avro", avro({"type": "string"}), "order-1", '"order-1"')

@@ -2,7 +2,10 @@
 
 package runtime
 
-import "unsafe"
+import (
+	"internal/runtime/maps"
+	"unsafe"
+)
 
 // replay needs no lock: it is active only with one P, and without preemption.
 var replay struct {
@@ -28,6 +31,7 @@ func replayInit() {
 		replay.state = replay.state*131 + uint64(schedule[i])
 	}
 	*(*uintptr)(unsafe.Pointer(&replay.ordinals)) = uintptr(sysAllocOS(unsafe.Sizeof(*replay.ordinals), "replay"))
+	maps.ReplayKey = replayKey
 	replay.active = true
 }
 
@@ -78,10 +82,10 @@ func replayDequeue() *g {
 // replayKey returns what to hash for a map key of one word. Heap addresses differ between runs, so they are numbered in the order of their
 // first use.
 func replayKey(word uintptr) uintptr {
-	if !replay.active || spanOfHeap(word) == nil {
+	if spanOfHeap(word) == nil {
 		return word
 	}
-	for i := mix(word, m5); ; i++ {
+	for i := word * 0x9e3779b97f4a7c15 >> 32; ; i++ {
 		slot := &replay.ordinals[i%replaySlots]
 		if slot.address == 0 {
 			if replay.pointers++; replay.pointers == replaySlots {
