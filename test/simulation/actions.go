@@ -164,6 +164,7 @@ func (w *world) recreate(t *topic) bool {
 	w.history.LimitFactor(t.name, 1) // it may get fewer replicas than it had
 	for id := range t.partitions.Load() {
 		w.expectNew(t.partition(id))
+		w.unmet.remove(w.needOf(needsRead, t.partition(id))) // the operator gives up those messages
 	}
 	return w.insist("delete "+t.name, func(ctx context.Context, c *client.Client) error {
 		if err := c.DeleteTopic(ctx, t.stream, t.name); !errors.Is(err, client.ErrNotFound) {
