@@ -97,14 +97,25 @@ func (s *Service) segmentFindings(context.Context) (found []finding) {
 		}
 		if f.Problem = what + ", and its repair is being retried: see the node's log"; d.NoCopy {
 			f.Problem = what + ", and has no intact copy: see docs/operations/troubleshoot.md#corrupt-data"
-			f.Recover = s.isSoleReplica(d.Group)
+			f.Recover = s.isSoleReplica(d.Group) || s.leadsWithoutCommit(d.Group)
 		}
 		found = append(found, f)
 	}
 	return found
 }
 
-// isSoleReplica reports whether a group is a partition with one replica. Any other refuses a recovery while it has a leader.
+// leadsWithoutCommit reports whether this node was elected in a partition, but has not committed its first entry. It never will if its
+// followers need a copy of a corrupt segment. The partition then serves no client, although it is not listed as offline.
+func (s *Service) leadsWithoutCommit(id group.ID) bool {
+	part := s.cfg.Store.Lookup(id)
+	if part == nil || !part.Running() {
+		return false
+	}
+	leadership := part.Leadership()
+	return leadership.Elected && !leadership.Ready
+}
+
+// isSoleReplica reports whether a group is a partition with one replica. Any other refuses a recovery while its leader serves.
 func (s *Service) isSoleReplica(id group.ID) bool {
 	for _, mp := range s.cfg.Metadata.Catalog().Partitions() {
 		if mp.Group() == id {

@@ -111,6 +111,13 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,2,")
 			},
 		}},
+		{diagnosis.NodeProblem, "has no intact copy", 3, corruptLastOfThreeCopies, remedies{
+			"partition recover orders 0": func(o *operator) {
+				o.finding.inspect("partition recover orders 0 --dry-run", "except 2")
+				o.finding.run("partition recover")
+				o.expectOutput("topic consume orders --offset :end --format %o,", "^1,3,")
+			},
+		}},
 	}
 }
 
@@ -192,6 +199,20 @@ func (o *operator) writeThreeSegments() {
 func corruptOnlyCopy(o *operator) {
 	o.writeThreeSegments()
 	o.corruptSecondRecord(1)
+}
+
+// corruptLastOfThreeCopies leaves a leader that cannot commit, because the new disks refuse its corrupt segment.
+func corruptLastOfThreeCopies(o *operator) {
+	o.writeThreeSegments()
+	o.Must(o.sendLarge("orders"))
+	o.whippet("topic trim-prefix orders --offset 1 --partitions 0 --yes") // the followers then need a snapshot
+	o.await("the deletion of a segment", func() bool { return !strings.HasSuffix(o.segmentsOfOrders(3)[0], "0.log") })
+	o.Stop(3)
+	o.FlipBits(3, o.segmentsOfOrders(3)[1], 500_000, 1)
+	o.Wipe(1, 2)
+	for node := 3; node >= 1; node-- {
+		o.Restart(node)
+	}
 }
 
 func corruptTwoCopiesWithoutThird(o *operator) {
