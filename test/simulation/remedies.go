@@ -43,7 +43,7 @@ func (w *world) applyRemedies() {
 		return
 	}
 	w.checkObstacles()
-	if w.ctx.Err() != nil || w.recoverStoppedCoordinators() || w.recoverLostPartitions() {
+	if w.ctx.Err() != nil || w.recoverStoppedCoordinators() || w.recoverLostPartitions() || w.trimLostAborts() {
 		return
 	}
 	for name, placed := range w.view.Load().nodes {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ const (
 	stoppedCoordinatorProblem = "of Kafka groups and transactions has stopped"
 	noIntactCopyProblem       = "has no intact copy"
 )
+
+const lostAbortsProblem = "has lost the list of aborted transactions"
 
 const (
 	// lastingTime is how long the operator waits if advice applies only to a problem that lasts.
@@ -134,6 +137,33 @@ func (w *world) replaceLostPartition(f finding, p model.Partition) (recreated bo
 	}
 	w.recreate(t)
 	return true
+}
+
+// trimLostAborts follows the advice for offsets whose aborted transactions are unknown. It recreates a topic that cannot be trimmed, and
+// reports whether there was such a finding.
+func (w *world) trimLostAborts() (found bool) {
+	for _, f := range w.health().byPartition(func(f finding) bool { return f.isProblem(lostAbortsProblem) }) {
+		named, _ := f.partition()
+		p, known := w.modelPartition(named)
+		if !known {
+			continue
+		}
+		found = true
+		w.justify(w.history.MayFail(p), f)
+		t := w.topic(p.Topic)
+		if t.mirrored() || t.Cleanup == model.Compacted {
+			w.recreate(t)
+			break // the other findings may be obsolete
+		}
+		command := f.lossyCommand()
+		before, err := strconv.ParseUint(command[len(command)-1], 10, 64)
+		if err != nil {
+			w.fail(model.AdviceWorks, "this advice has no offset: %v", f)
+		}
+		w.history.Trim(p, before)
+		_, _ = w.whippet(command) // the next round sees whether it has helped
+	}
+	return found
 }
 
 // recoverAsAdvised runs the finding's command, after a dry run. It reports whether that has succeeded.

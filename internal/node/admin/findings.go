@@ -54,6 +54,7 @@ func (s *Service) ownFindings(ctx context.Context, q findingsRequest) (all []fin
 		s.recoveryFindings,
 		s.divergenceFindings,
 		s.segmentFindings,
+		s.lostAbortFindings,
 		s.coordinatorFindings,
 		s.faultFindings,
 		s.stalledDiskFindings,

@@ -55,6 +55,20 @@ func (s *Service) divergenceFindings(context.Context) (found []finding) {
 	return found
 }
 
+// lostAbortFindings reports the offsets that only readers of uncommitted records can still get.
+func (s *Service) lostAbortFindings(context.Context) (found []finding) {
+	const problem = "a recovery has lost the list of aborted transactions at offsets %d to %d, so reads of committed records fail there: " +
+		"if you need those records, copy them with a Kafka consumer and isolation.level=read_uncommitted, and then delete them"
+	for _, part := range s.cfg.Store.Running() {
+		first, last, lost := part.Machine().LostAborts()
+		if lost {
+			remedy := diagnosis.Remedy{TrimBefore: last + 1}
+			found = append(found, finding{Group: part.Group(), Problem: fmt.Sprintf(problem, first, last), Remedy: remedy})
+		}
+	}
+	return found
+}
+
 // missingHolders returns the nodes of a group that do not respond, and were not declared dead.
 func (s *Service) missingHolders(cat *metadata.Catalog, mp metadata.Partition) (nodes []uint64) {
 	for _, id := range mp.Holders() {

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -13,6 +14,8 @@ type Remedy struct {
 	Commands []wire.AdvisedCommand `json:",omitempty"`
 	// Recover recommends a recovery of the problem's partition. The node that asks adds the command, because that names a topic.
 	Recover bool `json:",omitempty"`
+	// TrimBefore likewise recommends deleting the partition's records before an offset, unless it is 0.
+	TrimBefore uint64 `json:",omitempty"`
 }
 
 // Problem is a failure that a node has reported.
@@ -26,6 +29,10 @@ func (p Problem) finding(cat *metadata.Catalog) Finding {
 	var next Step
 	if p.Recover && p.Partition != nil {
 		next = advise("Run %s.", recovery(*p.Partition))
+	}
+	if p.TrimBefore > 0 && p.Partition != nil {
+		topic := cmp.Or(p.Partition.Topic, "TOPIC")
+		next = advise("Run %s.", lossy("topic trim-prefix %s --partitions %d --offset %d", topic, p.Partition.Partition, p.TrimBefore))
 	}
 	next.Commands = append(next.Commands, p.Commands...)
 	if p.Partition == nil {

@@ -32,6 +32,7 @@ type abortTable struct {
 
 	cache     [cachedAbortIndexes]atomic.Pointer[loadedAborts]
 	cacheTurn atomic.Uint32
+	lost      atomic.Pointer[abortIndex] // the last index record that a read has found lost in a recovery
 }
 
 // abortIndex refers to an index record. Segments are deleted oldest first, so the record outlives the data of its aborts.
@@ -146,6 +147,22 @@ func (p *Replica) Aborts(from, to uint64) (aborts []txn.Abort, err error) {
 	return slices.Compact(aborts), nil // two index records can overlap
 }
 
+// LostAborts returns offsets at which [Replica.Aborts] has failed, and will fail until they are deleted, because a recovery has lost their
+// index record. It may be called from any goroutine.
+func (p *Replica) LostAborts() (first, last uint64, found bool) {
+	t := p.transactions.Load()
+	if t == nil {
+		return 0, 0, false
+	}
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	x := t.aborts.lost.Load()
+	if !slices.Contains(t.aborts.indexes, x) {
+		return 0, 0, false
+	}
+	return max(x.firstOffset, t.aborts.floor), x.lastMarker, true
+}
+
 // loadAborts returns the content of an index record. The result is shared.
 func (p *Replica) loadAborts(a *abortTable, x *abortIndex) ([]txn.Abort, error) {
 	for i := range a.cache {
@@ -163,6 +180,9 @@ func (p *Replica) loadAborts(a *abortTable, x *abortIndex) ([]txn.Abort, error) 
 		return nil, ErrClosed
 	case (errors.Is(err, reader.ErrGone) || errors.Is(err, reader.ErrLost)) && x.lastMarker <= log.FirstOffset():
 		return nil, nil // its segment has been deleted, and so have those with the aborted batches
+	case errors.Is(err, reader.ErrLost):
+		a.lost.Store(x)
+		return nil, err
 	case err != nil:
 		return nil, err
 	}

@@ -118,6 +118,13 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^1,3,")
 			},
 		}},
+		{diagnosis.NodeProblem, "has lost the list of aborted transactions at offsets 0 to 2047", 1, recoverWithoutAbortIndex, remedies{
+			"copy them with a Kafka consumer and isolation.level=read_uncommitted": func(o *operator) {
+				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
+				o.finding.run("topic trim-prefix")
+				o.expectOutput("topic consume orders --offset :end --format %v,", "^kept,")
+			},
+		}},
 	}
 }
 
@@ -213,6 +220,30 @@ func corruptLastOfThreeCopies(o *operator) {
 	for node := 3; node >= 1; node-- {
 		o.Restart(node)
 	}
+}
+
+// recoverWithoutAbortIndex aborts so many transactions that a record of 24 KiB lists the older half, and loses that record.
+func recoverWithoutAbortIndex(o *operator) {
+	o.createOrders("")
+	p := o.Producer(1, kgo.TransactionalID("billing"))
+	abort := func() {
+		o.Must(p.BeginTransaction())
+		o.Must(p.ProduceSync(o.ctx, &kgo.Record{Topic: "orders", Value: []byte("aborted")}).FirstErr())
+		o.Must(p.EndTransaction(o.ctx, kgo.TryAbort))
+	}
+	for range 2047 {
+		abort()
+	}
+	file := o.segmentsOfOrders(1)[0]
+	withinIndex := len(o.ReadFile(1, file)) + 12<<10
+	abort()
+	o.Await("the index record", func() bool { return len(o.ReadFile(1, file)) > withinIndex })
+	o.produce("orders", "kept")
+	o.Stop(1)
+	o.FlipBits(1, file, int64(withinIndex), 1)
+	o.restart(1)
+	o.whippet("partition recover orders 0")
+	o.expectOutput("topic consume orders --num 1", "could not be read")
 }
 
 func corruptTwoCopiesWithoutThird(o *operator) {
