@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/whippetmq/whippet/internal/base/jsonfield"
 )
 
 // maxWarnings bounds the Warning headers of one response.
@@ -21,7 +23,7 @@ const maxWarnings = 8
 
 // decode reads a JSON body, and warns of the fields that into does not have.
 func (c *call) decode(b []byte, into any) {
-	err := json.Unmarshal(b, into)
+	err := jsonfield.Unmarshal(b, into)
 	if err == nil {
 		c.warnOfUnknown(b, reflect.TypeOf(into), "")
 		return

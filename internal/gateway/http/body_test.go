@@ -48,7 +48,7 @@ func TestBodyForms(t *testing.T) {
 		{topics, `{"name":"c","partitions_count":"3"}`, "field `partitions_count` must be an integer from 0 to 4294967295"},
 		{topics, `{"name":"c","partitions_count":1,"message_expiry":"soon"}`, "field `message_expiry` must be a number of microseconds or"},
 		{topics, `{"name":"c","partitions_count":1,"max_topic_size":true}`, "field `max_topic_size` must be a number of bytes or"},
-		{"POST" + messages, balanced + `[{"payload":{}}]}`, "field `messages.payload` must be a base64 string"},
+		{"POST" + messages, balanced + `[{"payload":{}}]}`, "field `messages.0.payload` must be a base64 string"},
 		{"POST" + messages, balanced + `[{"payload":"hello!"}]}`, "must be base64"},
 	} {
 		if a := root.want(422, c.request, c.body); !strings.Contains(string(a.body), c.want) {

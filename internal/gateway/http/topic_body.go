@@ -216,7 +216,7 @@ func (s *sizeLimit) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// mistyped returns the kind of error to which the decoder adds the name of the field.
+// mistyped returns the kind of error to which jsonfield adds the name of the field.
 func mistyped[T any](value []byte) error {
 	return &json.UnmarshalTypeError{Value: string(value), Type: reflect.TypeFor[T]()}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/whippetmq/whippet/internal/base/jsonfield"
 	"github.com/whippetmq/whippet/internal/base/memory"
 	"github.com/whippetmq/whippet/internal/base/textfile"
 	"github.com/whippetmq/whippet/internal/node/broker"
@@ -204,11 +205,10 @@ func (c *call) decode(into any) error {
 		err = errors.New("it is not UTF-8")
 	}
 	if err == nil {
-		err = json.Unmarshal(body, into)
+		err = jsonfield.Unmarshal(body, into)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := wrong.Field[strings.LastIndexByte(wrong.Field, '.')+1:]
-		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %s cannot be a JSON %.40s", cmp.Or(field, "it"), wrong.Value)
+		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %s cannot be a JSON %.40s", cmp.Or(wrong.Field, "it"), wrong.Value)
 	} else if err != nil {
 		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %v", err)
 	}
