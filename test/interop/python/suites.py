@@ -72,7 +72,7 @@ def running_node(whippet: Path, work: Path) -> Iterator[None]:
 def run_suite(whippet: Path, version: str, work: Path) -> dict[str, str | None]:
     """Returns each test's failure, or None if it passed. A skipped test counts as failed."""
     source, python, report = unpack(version, work), work / "venv/bin/python", work / "report.xml"
-    subprocess.run([Path(__file__).with_name("create-venv"), work / "venv"], check=True)
+    subprocess.run(["bash", Path(__file__).with_name("create-venv"), work / "venv"], check=True)
     subprocess.run([python, "-m", "pip", "install", "--quiet", f"apache-iggy=={version}", *MANIFEST["tools"]], check=True)
 
     # The suites expect the layout of their repository, and restart a server of their own from its build directory.
