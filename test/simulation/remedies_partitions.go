@@ -126,7 +126,12 @@ func (w *world) replaceLostPartition(f finding, p model.Partition) (recreated bo
 	if err == nil && overlooked != "" {
 		w.fail(model.NoLoss, "%v had to be discarded, because a recovery does not offer the intact messages on %s", p, overlooked)
 	}
-	if err == nil || w.recreating.Swap(true) {
+	return err != nil && w.giveUpTopic(t)
+}
+
+// giveUpTopic recreates a topic, unless another one is being recreated. It reports whether it has.
+func (w *world) giveUpTopic(t *topic) bool {
+	if w.recreating.Swap(true) {
 		return false
 	}
 	defer w.recreating.Store(false)
@@ -139,8 +144,8 @@ func (w *world) replaceLostPartition(f finding, p model.Partition) (recreated bo
 	return true
 }
 
-// trimLostAborts follows the advice for offsets whose aborted transactions are unknown. It recreates a topic that cannot be trimmed, and
-// reports whether there was such a finding.
+// trimLostAborts follows the advice for offsets whose aborted transactions are unknown. The model knows no trim of a mirror or a compacted
+// topic, so those are recreated. It reports whether there was such a finding.
 func (w *world) trimLostAborts() (found bool) {
 	for _, f := range w.health().byPartition(func(f finding) bool { return f.isProblem(lostAbortsProblem) }) {
 		named, _ := f.partition()
@@ -152,7 +157,7 @@ func (w *world) trimLostAborts() (found bool) {
 		w.justify(w.history.MayFail(p), f)
 		t := w.topic(p.Topic)
 		if t.mirrored() || t.Cleanup == model.Compacted {
-			w.recreate(t)
+			w.giveUpTopic(t)
 			break // the other findings may be obsolete
 		}
 		command := f.lossyCommand()

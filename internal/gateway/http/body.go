@@ -119,7 +119,7 @@ func explain(err error) string {
 	}
 	subject := "it"
 	if e.Field != "" {
-		subject = "field `" + strings.ToLower(e.Field) + "`"
+		subject = fmt.Sprintf("field `%.100s`", e.Field)
 	}
 	return fmt.Sprintf("%s must be %s (got %.60s)", subject, expected(e.Type), e.Value)
 }

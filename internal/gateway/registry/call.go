@@ -208,7 +208,8 @@ func (c *call) decode(into any) error {
 		err = jsonfield.Unmarshal(body, into)
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %s cannot be a JSON %.40s", cmp.Or(wrong.Field, "it"), wrong.Value)
+		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %.100s cannot be a JSON %.40s",
+			cmp.Or(wrong.Field, "it"), wrong.Value)
 	} else if err != nil {
 		return schemas.Errorf(http.StatusBadRequest, "invalid request body: %v", err)
 	}

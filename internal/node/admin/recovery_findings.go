@@ -58,7 +58,8 @@ func (s *Service) divergenceFindings(context.Context) (found []finding) {
 // lostAbortFindings reports the offsets that only readers of uncommitted records can still get.
 func (s *Service) lostAbortFindings(context.Context) (found []finding) {
 	const problem = "a recovery has lost the list of aborted transactions at offsets %d to %d, so reads of committed records fail there: " +
-		"if you need those records, copy them with a Kafka consumer and isolation.level=read_uncommitted, and then delete them"
+		"move the consumers past them; a Kafka consumer with isolation.level=read_uncommitted still gets them, including the aborted " +
+		"records; this finding ends once they are deleted"
 	for _, part := range s.cfg.Store.Running() {
 		first, last, lost := part.Machine().LostAborts()
 		if lost {

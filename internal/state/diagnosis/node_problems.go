@@ -31,8 +31,7 @@ func (p Problem) finding(cat *metadata.Catalog) Finding {
 		next = advise("Run %s.", recovery(*p.Partition))
 	}
 	if p.TrimBefore > 0 && p.Partition != nil {
-		topic := cmp.Or(p.Partition.Topic, "TOPIC")
-		next = advise("Run %s.", lossy("topic trim-prefix %s --partitions %d --offset %d", topic, p.Partition.Partition, p.TrimBefore))
+		next = trimAdvice(cat, *p.Partition, p.TrimBefore)
 	}
 	next.Commands = append(next.Commands, p.Commands...)
 	if p.Partition == nil {
@@ -41,6 +40,17 @@ func (p Problem) finding(cat *metadata.Catalog) Finding {
 	f := partitionFinding(cat, NodeProblem, *p.Partition, "on "+text, next)
 	f.Node = p.Node
 	return f
+}
+
+func trimAdvice(cat *metadata.Catalog, p wire.NamedPartition, before uint64) Step {
+	name := cmp.Or(p.Topic, "TOPIC")
+	steps := lossy("topic trim-prefix %s --partitions %d --offset %d", name, p.Partition, before)
+	t := cat.KafkaTopic(p.Topic)
+	if t != nil && !t.Kafka.Deletes() {
+		allow := lossy("topic alter-config %s --set cleanup.policy=compact,delete", name)
+		steps = advise("%s, which also applies the topic's retention, and then %s", allow, steps)
+	}
+	return advise("To delete them now, together with all earlier records, run %s.", steps)
 }
 
 // RecoveryWait describes some recovery elections that wait for a node. lostData means that a replica has lost more than a power failure

@@ -105,7 +105,7 @@ func diskAdvice() []adviceCase {
 				o.expectNextOffset(2, kgo.ConsumeTopics("orders"))
 				o.whippet("topic alter-config orders --set retention.ms=60000")
 			},
-			"#corrupt-data: With one replica or no leader, [recover the partition]": func(o *operator) {
+			"#corrupt-data: With one replica or no leader, or if health says so, [recover the partition]": func(o *operator) {
 				o.finding.inspect("partition recover orders 0 --dry-run", "except 1")
 				o.finding.run("partition recover")
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,2,")
@@ -118,11 +118,19 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^1,3,")
 			},
 		}},
-		{diagnosis.NodeProblem, "has lost the list of aborted transactions at offsets 0 to 2047", 1, recoverWithoutAbortIndex, remedies{
-			"copy them with a Kafka consumer and isolation.level=read_uncommitted": func(o *operator) {
+		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex("delete"), remedies{
+			"move the consumers past them": func(o *operator) {
 				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
+				o.expectOutput("topic consume orders --offset 2049:end --format %v,", "^later,")
+				o.finding.saying("together with all earlier records").run("topic trim-prefix")
+				o.expectOutput("topic consume orders --offset :end --format %v,", "^later,")
+			},
+		}},
+		{diagnosis.NodeProblem, "has lost the list of aborted transactions", 1, recoverWithoutAbortIndex("compact"), remedies{
+			"which also applies the topic's retention": func(o *operator) {
+				o.finding.run("topic alter-config")
 				o.finding.run("topic trim-prefix")
-				o.expectOutput("topic consume orders --offset :end --format %v,", "^kept,")
+				o.expectOutput("topic consume orders --offset :end --format %v,", "^later,")
 			},
 		}},
 	}
@@ -223,27 +231,34 @@ func corruptLastOfThreeCopies(o *operator) {
 }
 
 // recoverWithoutAbortIndex aborts so many transactions that a record of 24 KiB lists the older half, and loses that record.
-func recoverWithoutAbortIndex(o *operator) {
-	o.createOrders("")
-	p := o.Producer(1, kgo.TransactionalID("billing"))
-	abort := func() {
-		o.Must(p.BeginTransaction())
-		o.Must(p.ProduceSync(o.ctx, &kgo.Record{Topic: "orders", Value: []byte("aborted")}).FirstErr())
-		o.Must(p.EndTransaction(o.ctx, kgo.TryAbort))
-	}
-	for range 2047 {
+func recoverWithoutAbortIndex(policy string) func(*operator) {
+	return func(o *operator) {
+		o.createOrders("--set cleanup.policy=" + policy)
+		p := o.Producer(1, kgo.TransactionalID("billing"))
+		plain := o.Producer(1)
+		send := func(c *kgo.Client, value string) {
+			o.Must(c.ProduceSync(o.ctx, &kgo.Record{Topic: "orders", Key: []byte(value), Value: []byte(value)}).FirstErr())
+		}
+		abort := func() {
+			o.Must(p.BeginTransaction())
+			send(p, "aborted")
+			o.Must(p.EndTransaction(o.ctx, kgo.TryAbort))
+		}
+		send(plain, "earlier")
+		for range 2047 {
+			abort()
+		}
+		file := o.segmentsOfOrders(1)[0]
+		withinIndex := len(o.ReadFile(1, file)) + 12<<10
 		abort()
+		o.Await("the index record", func() bool { return len(o.ReadFile(1, file)) > withinIndex })
+		send(plain, "later")
+		o.Stop(1)
+		o.FlipBits(1, file, int64(withinIndex), 1)
+		o.restart(1)
+		o.whippet("partition recover orders 0")
+		o.expectOutput("topic consume orders --offset 1:end", "could not be read")
 	}
-	file := o.segmentsOfOrders(1)[0]
-	withinIndex := len(o.ReadFile(1, file)) + 12<<10
-	abort()
-	o.Await("the index record", func() bool { return len(o.ReadFile(1, file)) > withinIndex })
-	o.produce("orders", "kept")
-	o.Stop(1)
-	o.FlipBits(1, file, int64(withinIndex), 1)
-	o.restart(1)
-	o.whippet("partition recover orders 0")
-	o.expectOutput("topic consume orders --num 1", "could not be read")
 }
 
 func corruptTwoCopiesWithoutThird(o *operator) {
