@@ -97,29 +97,21 @@ func (s *Service) segmentFindings(context.Context) (found []finding) {
 		}
 		if f.Problem = what + ", and its repair is being retried: see the node's log"; d.NoCopy {
 			f.Problem = what + ", and has no intact copy: see docs/operations/troubleshoot.md#corrupt-data"
-			f.Recover = s.isSoleReplica(d.Group) || s.leadsWithoutCommit(d.Group)
+			f.Recover = s.needsRecovery(d.Group)
 		}
 		found = append(found, f)
 	}
 	return found
 }
 
-// leadsWithoutCommit reports whether this node was elected in a partition, but has not committed its first entry. It never will if its
-// followers need a copy of a corrupt segment. The partition then serves no client, although it is not listed as offline.
-func (s *Service) leadsWithoutCommit(id group.ID) bool {
-	part := s.cfg.Store.Lookup(id)
-	if part == nil || !part.Running() {
-		return false
-	}
-	leadership := part.Leadership()
-	return leadership.Elected && !leadership.Ready
-}
-
-// isSoleReplica reports whether a group is a partition with one replica. Any other refuses a recovery while its leader serves.
-func (s *Service) isSoleReplica(id group.ID) bool {
+// needsRecovery reports whether only a recovery ends the corruption in this node's replica of a partition: it is the only replica, or it
+// leads without a majority in sync. Followers refuse a corrupt segment, so it then commits nothing, although it is not listed as offline.
+func (s *Service) needsRecovery(id group.ID) bool {
+	self := s.cfg.Peers.Self()
 	for _, mp := range s.cfg.Metadata.Catalog().Partitions() {
 		if mp.Group() == id {
-			return len(mp.Members) == 1
+			leads := s.cfg.Router.Leader(id).Leader == self
+			return len(mp.Members) == 1 || leads && 2*s.cfg.Broker.CountInSync(mp, self) <= len(mp.Members)
 		}
 	}
 	return false

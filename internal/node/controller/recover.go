@@ -192,9 +192,9 @@ func (r *recovery) dropsObjects(c Copy) bool {
 
 func (r *recovery) refusal() string {
 	c, name := &r.chosen, groupName(r.cat, r.Group)
-	// A sole replica keeps leading with corrupt entries, at which its consumers stop.
+	// A sole replica keeps leading with corrupt entries, at which its consumers stop. So does a leader whose followers cannot copy them.
 	serves := func(o Copy) bool {
-		return o.Leads && (len(r.placed.Members) > 1 || !o.damaged() || o.Source != c.Source)
+		return o.Leads && (r.replicated() || !o.damaged() || o.Source != c.Source)
 	}
 	switch {
 	case slices.ContainsFunc(r.Copies, serves):
@@ -213,6 +213,16 @@ func (r *recovery) refusal() string {
 		return strings.Join(r.report.Warnings, "; ") + ": use --force to recover nevertheless"
 	}
 	return ""
+}
+
+// replicated reports whether a group has several members, of which a majority may have a log. A coordinator needs no such majority, since
+// its leader rewrites corrupt data from memory.
+func (r *recovery) replicated() bool {
+	mayHaveLog := func(node uint8) bool {
+		empty := func(c Copy) bool { return c.Node == node && !c.inObjects() && !c.exists() && c.Problem == "" }
+		return !slices.ContainsFunc(r.Copies, empty)
+	}
+	return len(r.placed.Members) > 1 && (!r.Group.IsPartition() || health.Majority(r.placed.Members, mayHaveLog))
 }
 
 func sourceName(c *Copy) string {

@@ -24,6 +24,11 @@ const corruptData = "#corrupt-data"
 
 // diskAdvice has the disks that fail, hang or corrupt data.
 func diskAdvice() []adviceCase {
+	recoverWithoutThirdRecord := remedies{"partition recover orders 0": func(o *operator) {
+		o.finding.inspect("partition recover orders 0 --dry-run", "except.* 2 to 2")
+		o.finding.run("partition recover")
+		o.expectOutput("topic consume orders --offset :end --format %o,", "^1,3,")
+	}}
 	return []adviceCase{
 		{diagnosis.NodeProblem, "a storage error has stopped", 3, failWritesOfThird, remedies{
 			"fix the disk or the limit on open files": func(o *operator) {
@@ -111,13 +116,8 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %o,", "^0,2,")
 			},
 		}},
-		{diagnosis.NodeProblem, "has no intact copy", 3, corruptLastOfThreeCopies, remedies{
-			"partition recover orders 0": func(o *operator) {
-				o.finding.inspect("partition recover orders 0 --dry-run", "except 2")
-				o.finding.run("partition recover")
-				o.expectOutput("topic consume orders --offset :end --format %o,", "^1,3,")
-			},
-		}},
+		{diagnosis.NodeProblem, "has no intact copy", 3, corruptLastOfThreeCopies, recoverWithoutThirdRecord},
+		{diagnosis.NodeProblem, "at offsets 2 to 2, and has no intact copy", 3, replaceFollowersOfCorruptLeader, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex("delete"), remedies{
 			"move the consumers past them": func(o *operator) {
 				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
@@ -216,12 +216,33 @@ func corruptOnlyCopy(o *operator) {
 	o.corruptSecondRecord(1)
 }
 
-// corruptLastOfThreeCopies leaves a leader that cannot commit, because the new disks refuse its corrupt segment.
-func corruptLastOfThreeCopies(o *operator) {
+// writeTrimmedLog leaves offsets 1 to 3 in a segment each. A new disk needs a snapshot of them.
+func (o *operator) writeTrimmedLog() {
 	o.writeThreeSegments()
 	o.Must(o.sendLarge("orders"))
-	o.whippet("topic trim-prefix orders --offset 1 --partitions 0 --yes") // the followers then need a snapshot
-	o.await("the deletion of a segment", func() bool { return !strings.HasSuffix(o.segmentsOfOrders(3)[0], "0.log") })
+	o.whippet("topic trim-prefix orders --offset 1 --partitions 0 --yes")
+	for node := range o.Running {
+		o.await("the deletion of a segment", func() bool { return !strings.HasSuffix(o.segmentsOfOrders(node)[0], "0.log") })
+	}
+}
+
+// replaceFollowersOfCorruptLeader leaves a leader that has served, and cannot commit any more.
+func replaceFollowersOfCorruptLeader(o *operator) {
+	o.writeTrimmedLog()
+	leader := int(o.Running[1].Catalog().KafkaTopic("orders").Partitions[0].Preferred) + 1
+	for node := range o.Running {
+		o.FlipBits(node, o.segmentsOfOrders(node)[1], 500_000, 1)
+	}
+	for _, node := range []int{leader%3 + 1, (leader+1)%3 + 1} {
+		o.Wipe(node)
+		o.Restart(node)
+		o.await("the rest of the node", func() bool { return o.Running[node].Condition() == "1 suspect" })
+	}
+}
+
+// corruptLastOfThreeCopies leaves a leader that cannot commit its first entry, because the new disks refuse its corrupt segment.
+func corruptLastOfThreeCopies(o *operator) {
+	o.writeTrimmedLog()
 	o.Stop(3)
 	o.FlipBits(3, o.segmentsOfOrders(3)[1], 500_000, 1)
 	o.Wipe(1, 2)
