@@ -302,7 +302,7 @@ test-objstore: # the object store's contract, and the refusal of bad stores, wit
 
 .PHONY: interop-kafka-install
 interop-kafka-install: # download all programs of interop-kafka now, rather than on first use
-	for set in kafka mirror debezium flink spring iceberg avro python node python-schemas node-schemas go-schemas; do ./test/interop/kafka/install $$set || exit; done
+	for set in kafka mirror debezium flink spring iceberg iceberg-worker avro python node python-schemas node-schemas go-schemas; do ./test/interop/kafka/install $$set || exit; done
 
 .PHONY: conformance
 conformance: # what the protocol promises, row by row with every client; writes bin/conformance.md (minutes)

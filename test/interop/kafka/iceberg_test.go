@@ -19,7 +19,8 @@ func TestIceberg(t *testing.T) {
 	plugins, warehouse := t.TempDir(), t.TempDir()
 	check(t, os.Symlink(installed(t, "iceberg"), filepath.Join(plugins, "iceberg")))
 	scan := ownJava(t, "iceberg", "IcebergScan", filepath.Join(warehouse, "shop", "events"))
-	w := c.startWorker(t, "mirror", "worker", "plugin.path="+plugins, "key.converter=org.apache.kafka.connect.storage.StringConverter",
+	w := c.startWorker(t, "iceberg-worker", "worker", "plugin.path="+plugins,
+		"key.converter=org.apache.kafka.connect.storage.StringConverter",
 		"value.converter=org.apache.kafka.connect.json.JsonConverter", "value.converter.schemas.enable=false")
 	w.createConnector(t, "lake", map[string]string{
 		"connector.class": "org.apache.iceberg.connect.IcebergSinkConnector", "topics": "events", "iceberg.tables": "shop.events",

@@ -58,6 +58,14 @@
         <dependency><groupId>org.apache.hadoop</groupId><artifactId>hadoop-client-runtime</artifactId><version>3.5.0</version></dependency>
       </dependencies>
     </profile>
+    <!-- Iceberg's sink loads on no later Connect. -->
+    <profile>
+      <id>iceberg-worker</id>
+      <dependencies>
+        <dependency><groupId>org.apache.kafka</groupId><artifactId>connect-runtime</artifactId><version>4.3.2</version></dependency>
+        <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
+      </dependencies>
+    </profile>
     <profile>
       <id>avro</id>
       <dependencies>
