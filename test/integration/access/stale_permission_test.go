@@ -30,6 +30,8 @@ func TestRevocationThatArrivesWhileACommandCatchesUp(t *testing.T) {
 			root.Must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: wire.RootPermissions()}, nil)
 			f.Settle()
 			leader := n.Leader()
+			// Otherwise this cut continues the last one, and the node refuses all requests because it has missed the leader for too long.
+			f.Await("a heartbeat of the leader", n.S[node].Mesh.Node(n.S[leader].Self).Responds)
 			f.CutLinks(true, node, leader)
 			root.Must(&wire.UpdatePermissions{User: wire.Name("alice"), Permissions: reduced}, nil)
 			alice.Must(&wire.GetImportTarget{}, nil) // the node has not seen the revocation
