@@ -118,6 +118,7 @@ func diskAdvice() []adviceCase {
 		}},
 		{diagnosis.NodeProblem, "has no intact copy", 3, corruptLastOfThreeCopies, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "at offsets 2 to 2, and has no intact copy", 3, replaceFollowersOfCorruptLeader, recoverWithoutThirdRecord},
+		{diagnosis.NodeProblem, "2 to 2, and has no intact copy", 3, corruptLeaderAheadOfFollowers, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex("delete"), remedies{
 			"move the consumers past them": func(o *operator) {
 				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
@@ -218,30 +219,55 @@ func corruptOnlyCopy(o *operator) {
 
 // writeTrimmedLog leaves offsets 1 to 3 in a segment each. A new disk needs a snapshot of them.
 func (o *operator) writeTrimmedLog() {
-	o.writeThreeSegments()
-	o.Must(o.sendLarge("orders"))
+	for range 4 {
+		o.Must(o.sendLarge("orders"))
+	}
 	o.whippet("topic trim-prefix orders --offset 1 --partitions 0 --yes")
 	for node := range o.Running {
 		o.await("the deletion of a segment", func() bool { return !strings.HasSuffix(o.segmentsOfOrders(node)[0], "0.log") })
 	}
 }
 
+func (o *operator) preferredLeaderOfOrders() int {
+	return int(o.Running[1].Catalog().KafkaTopic("orders").Partitions[0].Preferred) + 1
+}
+
+func (o *operator) replaceFollowerOfCorruptLeader(node int) {
+	o.Wipe(node)
+	o.Restart(node)
+	o.await("the rest of the node", func() bool { return o.Running[node].Condition() == "1 suspect" })
+}
+
 // replaceFollowersOfCorruptLeader leaves a leader that has served, and cannot commit any more.
 func replaceFollowersOfCorruptLeader(o *operator) {
+	o.createOrders(smallSegments)
 	o.writeTrimmedLog()
-	leader := int(o.Running[1].Catalog().KafkaTopic("orders").Partitions[0].Preferred) + 1
+	leader := o.preferredLeaderOfOrders()
 	for node := range o.Running {
 		o.FlipBits(node, o.segmentsOfOrders(node)[1], 500_000, 1)
 	}
-	for _, node := range []int{leader%3 + 1, (leader+1)%3 + 1} {
-		o.Wipe(node)
-		o.Restart(node)
-		o.await("the rest of the node", func() bool { return o.Running[node].Condition() == "1 suspect" })
+	o.replaceFollowerOfCorruptLeader(leader%3 + 1)
+	o.replaceFollowerOfCorruptLeader((leader+1)%3 + 1)
+}
+
+// corruptLeaderAheadOfFollowers is the same with one empty follower, and one whose log ends before the corrupt record.
+func corruptLeaderAheadOfFollowers(o *operator) {
+	o.createOrders(smallSegments)
+	o.Settle()
+	leader := o.preferredLeaderOfOrders()
+	behind := leader%3 + 1
+	o.Stop(behind)
+	o.writeTrimmedLog()
+	for node := range o.Running {
+		o.FlipBits(node, o.segmentsOfOrders(node)[1], 500_000, 1)
 	}
+	o.Restart(behind)
+	o.replaceFollowerOfCorruptLeader(behind%3 + 1)
 }
 
 // corruptLastOfThreeCopies leaves a leader that cannot commit its first entry, because the new disks refuse its corrupt segment.
 func corruptLastOfThreeCopies(o *operator) {
+	o.createOrders(smallSegments)
 	o.writeTrimmedLog()
 	o.Stop(3)
 	o.FlipBits(3, o.segmentsOfOrders(3)[1], 500_000, 1)
