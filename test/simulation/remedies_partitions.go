@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -8,6 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/state/diagnosis"
 	"github.com/whippetmq/whippet/test/simulation/model"
 	"github.com/whippetmq/whippet/wire"
@@ -293,7 +298,7 @@ func (w *world) findUnreadable() (why string) {
 		_, exists := w.view.Load().placements[p]
 		var err error
 		if exists && w.history.MayFail(p) {
-			err = w.readToEnd(c, "the operator", p)
+			err = w.readPastOpenTransactions(c, p)
 		}
 		if err == nil {
 			w.unmet.remove(w.needOf(needsRead, p))
@@ -303,4 +308,38 @@ func (w *world) findUnreadable() (why string) {
 		why = fmt.Sprintf("%v cannot be read: %v", p, err)
 	}
 	return why
+}
+
+// readPastOpenTransactions reads a partition, and again once its open transactions have ended. A read stops at the first of them, and one
+// whose marker is corrupt hides that corruption until it is aborted.
+func (w *world) readPastOpenTransactions(c *client.Client, p model.Partition) error {
+	err := w.readToEnd(c, "the operator", p)
+	if err != nil || !w.history.MayHaveLostMarkers() {
+		return err
+	}
+	admin := kadm.NewClient(w.newKafkaClient(kgo.MetadataMinAge(time.Second)))
+	defer admin.Close()
+	end := w.listOffset(admin.ListEndOffsets, p)
+	_ = w.await(w.transactionLimit(), func() string { // L4 reports a transaction that stays open
+		if w.listOffset(admin.ListCommittedOffsets, p) < end {
+			return "a transaction is open"
+		}
+		return ""
+	})
+	return w.readToEnd(c, "the operator", p)
+}
+
+// listOffset returns -1 if the offset is not available.
+func (w *world) listOffset(list func(context.Context, ...string) (kadm.ListedOffsets, error), p model.Partition) int64 {
+	name := w.topic(p.Topic).kafkaName()
+	var offsets kadm.ListedOffsets
+	_ = w.callKafka(w.ctx, "operator", "list the offsets of "+name, func(ctx context.Context) (err error) {
+		offsets, err = list(ctx, name)
+		return err
+	})
+	listed, found := offsets.Lookup(name, int32(p.ID))
+	if !found || listed.Err != nil {
+		return -1
+	}
+	return listed.Offset
 }
