@@ -22,7 +22,7 @@ const reconnectWait = 2 * time.Second
 func (s *Service) registerPlacement() {
 	movesCall.Handle(s.cfg.Router, s.serveMoves)
 	hasLogCall.Handle(s.cfg.Router, s.serveHasLog)
-	surveyCall.Handle(s.cfg.Router, s.cfg.Store.SurveyLog)
+	surveyCall.Handle(s.cfg.Router, s.serveSurvey)
 	s.cfg.Broker.Register(
 		broker.Command{Run: broker.Handle(s.getPlacement), Authorize: readServers},
 		broker.Command{Run: broker.Handle(s.getTopicPlacement), Authorize: broker.ByHandler},

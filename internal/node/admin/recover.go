@@ -103,6 +103,16 @@ func (s *Service) surveyNode(ctx context.Context, v placementView, n metadata.No
 	return c
 }
 
+// serveSurvey counts a leader that cannot commit as offline, so that a recovery is accepted whenever health recommends it.
+func (s *Service) serveSurvey(ctx context.Context, ref metadata.GroupRef) (controller.Copy, error) {
+	c, err := s.cfg.Store.SurveyLog(ctx, ref)
+	mp, exists := s.cfg.Metadata.Catalog().Lookup(ref)
+	if exists && ref.IsPartition() && s.leadsWithoutCommit(mp) {
+		c.Leads = false
+	}
+	return c, err
+}
+
 // highestCommitted returns 0 if a coordinator is lost too. The offsets that a recovery skips in any case must then suffice.
 func (s *Service) highestCommitted(ctx context.Context, cat *metadata.Catalog, ref metadata.GroupRef) (highest uint64) {
 	_, t := cat.Topic(wire.ID(ref.Stream), wire.ID(ref.Topic))

@@ -14,6 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/node/route"
 	"github.com/whippetmq/whippet/internal/node/scrub"
 	"github.com/whippetmq/whippet/internal/protocol/command"
+	"github.com/whippetmq/whippet/internal/replica"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -104,15 +105,21 @@ func (s *Service) segmentFindings(context.Context) (found []finding) {
 	return found
 }
 
-// needsRecovery reports whether only a recovery ends the corruption in this node's replica of a partition: it is the only replica, or it
-// leads without a majority in sync. Followers refuse a corrupt segment, so it then commits nothing, although it is not listed as offline.
+// needsRecovery reports whether only a recovery ends the corruption in this node's replica of a partition.
 func (s *Service) needsRecovery(id group.ID) bool {
-	self := s.cfg.Peers.Self()
 	for _, mp := range s.cfg.Metadata.Catalog().Partitions() {
 		if mp.Group() == id {
-			leads := s.cfg.Router.Leader(id).Leader == self
-			return len(mp.Members) == 1 || leads && 2*s.cfg.Broker.CountInSync(mp, self) <= len(mp.Members)
+			return len(mp.Members) == 1 || s.leadsWithoutCommit(mp)
 		}
 	}
 	return false
+}
+
+// leadsWithoutCommit reports whether this node leads a partition with corruption that it cannot repair, and without a majority in sync.
+// Followers refuse a corrupt segment, so the partition then commits nothing, although it is not listed as offline.
+func (s *Service) leadsWithoutCommit(mp metadata.Partition) bool {
+	self := s.cfg.Peers.Self()
+	irreparable := func(d replica.Damage) bool { return d.Group == mp.Group() && d.NoCopy }
+	return s.cfg.Router.Leader(mp.Group()).Leader == self && 2*s.cfg.Broker.CountInSync(mp, self) <= len(mp.Members) &&
+		slices.ContainsFunc(s.ScrubStatus().Damage, irreparable)
 }

@@ -34,8 +34,6 @@ type Copy struct {
 	Votes       bool // that replica also runs as a voter, and is not suspect
 	// MissingBytes is the disk space that the node lacks for a recovery.
 	MissingBytes uint64
-	// LastLost is the index of the last corrupt or missing entry; 0 = none, or the node's release does not report it.
-	LastLost uint64 `json:",omitempty"`
 }
 
 func (c *Copy) inObjects() bool { return c.Source == wire.ObjectsSource }
@@ -194,9 +192,9 @@ func (r *recovery) dropsObjects(c Copy) bool {
 
 func (r *recovery) refusal() string {
 	c, name := &r.chosen, groupName(r.cat, r.Group)
-	// A sole replica keeps leading with corrupt entries, at which its consumers stop. So does a leader whose followers cannot copy them.
+	// A sole replica keeps leading with corrupt entries, at which its consumers stop.
 	serves := func(o Copy) bool {
-		return o.Leads && (r.replicatedBy(o) || !o.damaged() || o.Source != c.Source)
+		return o.Leads && (len(r.placed.Members) > 1 || !o.damaged() || o.Source != c.Source)
 	}
 	switch {
 	case slices.ContainsFunc(r.Copies, serves):
@@ -215,17 +213,6 @@ func (r *recovery) refusal() string {
 		return strings.Join(r.report.Warnings, "; ") + ": use --force to recover nevertheless"
 	}
 	return ""
-}
-
-// replicatedBy reports whether a group has several members, of which a majority may need none of the leader's corrupt entries. A
-// coordinator needs no such majority, since its leader rewrites corrupt data from memory.
-func (r *recovery) replicatedBy(leader Copy) bool {
-	mayFollow := func(node uint8) bool {
-		return !slices.ContainsFunc(r.Copies, func(c Copy) bool {
-			return c.Node == node && !c.inObjects() && c.Problem == "" && (!c.exists() || c.Entries < leader.LastLost)
-		})
-	}
-	return len(r.placed.Members) > 1 && (!r.Group.IsPartition() || health.Majority(r.placed.Members, mayFollow))
 }
 
 func sourceName(c *Copy) string {

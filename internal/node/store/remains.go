@@ -234,10 +234,6 @@ func (l *logRemains) describe(generation uint64) controller.Copy {
 		c.First = min(l.Start.Offset, c.Next)
 	}
 	holes := l.Holes()
-	if len(holes) > 0 {
-		last := holes[len(holes)-1]
-		c.LastLost = last.Index + last.Entries - 1
-	}
 	c.LostEntries = l.SkippedEntries
 	if s := l.state; s.Checkpoint != nil && s.Generation == generation {
 		for _, h := range append(l.Holes(), segment.Hole{Entries: l.Start.Index + 1}) {

@@ -47,8 +47,10 @@ func trimAdvice(cat *metadata.Catalog, p wire.NamedPartition, before uint64) Ste
 	steps := lossy("topic trim-prefix %s --partitions %d --offset %d", name, p.Partition, before)
 	t := cat.KafkaTopic(p.Topic)
 	if t != nil && !t.Kafka.Deletes() {
-		allow := lossy("topic alter-config %s --set cleanup.policy=compact,delete", name)
-		steps = advise("%s, which also applies the topic's retention, and then %s", allow, steps)
+		// The limits have no effect so far. With the new policy they would delete keys in all partitions.
+		allow := lossy("topic alter-config %s --set retention.ms=-1 --set retention.bytes=-1 --set cleanup.policy=compact,delete", name)
+		restore := command("topic alter-config %s --set cleanup.policy=compact", name)
+		steps = advise("%s, then %s, and then %s", allow, steps, restore)
 	}
 	return advise("To delete them now, together with all earlier records, run %s.", steps)
 }

@@ -2,6 +2,7 @@ package advice
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -24,6 +25,7 @@ const corruptData = "#corrupt-data"
 
 // diskAdvice has the disks that fail, hang or corrupt data.
 func diskAdvice() []adviceCase {
+	const compactWithLimit = "--set cleanup.policy=compact --set retention.ms=60000"
 	recoverWithoutThirdRecord := remedies{"partition recover orders 0": func(o *operator) {
 		o.finding.inspect("partition recover orders 0 --dry-run", "except.* 2 to 2")
 		o.finding.run("partition recover")
@@ -119,7 +121,8 @@ func diskAdvice() []adviceCase {
 		{diagnosis.NodeProblem, "has no intact copy", 3, corruptLastOfThreeCopies, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "at offsets 2 to 2, and has no intact copy", 3, replaceFollowersOfCorruptLeader, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "2 to 2, and has no intact copy", 3, corruptLeaderAheadOfFollowers, recoverWithoutThirdRecord},
-		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex("delete"), remedies{
+		{diagnosis.NodeProblem, "to 2, and has no intact copy", 3, corruptLeaderBesideDeadNode, recoverWithoutThirdRecord},
+		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex(""), remedies{
 			"move the consumers past them": func(o *operator) {
 				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
 				o.expectOutput("topic consume orders --offset 2049:end --format %v,", "^later,")
@@ -127,10 +130,13 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %v,", "^later,")
 			},
 		}},
-		{diagnosis.NodeProblem, "has lost the list of aborted transactions", 1, recoverWithoutAbortIndex("compact"), remedies{
-			"which also applies the topic's retention": func(o *operator) {
-				o.finding.run("topic alter-config")
+		{diagnosis.NodeProblem, "has lost the list of aborted transactions", 1, recoverWithoutAbortIndex(compactWithLimit), remedies{
+			"To delete them now": func(o *operator) {
+				o.finding.run("topic alter-config orders --set retention.ms")
+				time.Sleep(5 * time.Minute) // retention runs meanwhile
 				o.finding.run("topic trim-prefix")
+				o.finding.run("topic alter-config orders --set cleanup.policy")
+				o.expectOutput("topic describe orders", `cleanup.policy[ |]+compact `)
 				o.expectOutput("topic consume orders --offset :end --format %v,", "^later,")
 			},
 		}},
@@ -252,17 +258,33 @@ func replaceFollowersOfCorruptLeader(o *operator) {
 
 // corruptLeaderAheadOfFollowers is the same with one empty follower, and one whose log ends before the corrupt record.
 func corruptLeaderAheadOfFollowers(o *operator) {
+	o.replaceFollowerOfCorruptLeader(o.corruptWhatAFollowerLacks())
+}
+
+// corruptLeaderBesideDeadNode is the same with a dead node instead of the empty follower.
+func corruptLeaderBesideDeadNode(o *operator) {
+	dead := o.corruptWhatAFollowerLacks()
+	id := o.Running[dead].Self
+	o.Stop(dead)
+	for _, node := range o.Running {
+		o.Await("the silence of the dead node", func() bool { return !node.Mesh.Node(id).Responds() })
+	}
+	o.whippet(fmt.Sprintf("cluster remove-node n%d --dead --no-wait", dead))
+	o.monitor.forget(dead)
+}
+
+// corruptWhatAFollowerLacks returns the other follower, which is in sync.
+func (o *operator) corruptWhatAFollowerLacks() int {
 	o.createOrders(smallSegments)
 	o.Settle()
-	leader := o.preferredLeaderOfOrders()
-	behind := leader%3 + 1
+	behind := o.preferredLeaderOfOrders()%3 + 1
 	o.Stop(behind)
 	o.writeTrimmedLog()
 	for node := range o.Running {
 		o.FlipBits(node, o.segmentsOfOrders(node)[1], 500_000, 1)
 	}
 	o.Restart(behind)
-	o.replaceFollowerOfCorruptLeader(behind%3 + 1)
+	return behind%3 + 1
 }
 
 // corruptLastOfThreeCopies leaves a leader that cannot commit its first entry, because the new disks refuse its corrupt segment.
@@ -278,9 +300,9 @@ func corruptLastOfThreeCopies(o *operator) {
 }
 
 // recoverWithoutAbortIndex aborts so many transactions that a record of 24 KiB lists the older half, and loses that record.
-func recoverWithoutAbortIndex(policy string) func(*operator) {
+func recoverWithoutAbortIndex(flags string) func(*operator) {
 	return func(o *operator) {
-		o.createOrders("--set cleanup.policy=" + policy)
+		o.createOrders(flags)
 		p := o.Producer(1, kgo.TransactionalID("billing"))
 		plain := o.Producer(1)
 		send := func(c *kgo.Client, value string) {
