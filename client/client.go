@@ -37,6 +37,8 @@ type Client struct {
 	stopped bool
 	wg      sync.WaitGroup // lanes and refreshes
 
+	replays replays
+
 	mu        sync.Mutex
 	started   bool
 	closed    bool

@@ -170,6 +170,7 @@ type laneCore struct {
 	pauseUntil time.Time
 	barred     []*link // where writes are refused until 103 is asked, the newest last
 	on         *link   // what was written to last
+	yields     bool    // another lane of the partition is retrying a write; see replays
 	// compressing is read without the lane's lock. If it is removed meanwhile, its memory is released only afterwards.
 	compressing *write
 
@@ -225,7 +226,7 @@ func (k *laneCore) next(now time.Time, l *link, fx *effects) step {
 		k.drain, k.counted = false, false
 		w := k.firstUnsent()
 		switch {
-		case w == nil || k.inFlight >= k.limit(l) || k.mustAwaitReplies(w, now):
+		case w == nil || k.yields || k.inFlight >= k.limit(l) || k.mustAwaitReplies(w, now):
 			return step{kind: stepWait, until: k.attend(now, fx)}
 		case w.ambiguous && !k.replayable(w, l):
 			k.settleUnknown(w, errNotReplayable, fx)

@@ -111,6 +111,8 @@ type lane struct {
 	window  atomic.Int32 // a copy of core.window, for room()
 	inDoubt atomic.Int64 // since when, in ns; 0 = not
 
+	replaying *identity // see setReplaying; guarded by mu
+
 	wake chan struct{}
 }
 
@@ -236,6 +238,9 @@ func (ln *lane) answered(w *write) {
 	ln.mu.Lock()
 	late, address := !w.awaited() && w.call.err == nil, w.on.address
 	ln.core.answered(w, time.Now(), &fx)
+	if fx.delta > 0 { // before the next link is published, on which other lanes could be faster than this one's goroutine
+		ln.setReplaying(ln.core.want().carry)
+	}
 	ln.mu.Unlock()
 	if late {
 		ln.c.h.onLate(address)
@@ -351,6 +356,8 @@ func (ln *lane) run() {
 		if fault != nil {
 			ln.core.abort(fault, &fx)
 		}
+		othersDone := ln.otherReplays(l)
+		ln.core.yields = othersDone != nil
 		next := ln.core.next(now, l, &fx)
 		switch next.kind {
 		case stepIdle:
@@ -366,6 +373,7 @@ func (ln *lane) run() {
 			}
 		}
 		want = ln.core.want()
+		ln.setReplaying(want.carry)
 		ln.mu.Unlock()
 		ln.apply(&fx)
 
@@ -387,7 +395,7 @@ func (ln *lane) run() {
 			ln.check(next, l)
 		case stepWait:
 			if l != nil {
-				changed = changes{l.closed}
+				changed = changes{l.closed, othersDone}
 			} else if ln.c.ctx.Err() == nil {
 				changed[2] = ln.c.ctx.Done()
 			}

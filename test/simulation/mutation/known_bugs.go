@@ -214,6 +214,10 @@ var knownBugs = []bug{
 	{"stale-roster", []edit{
 		{"client/session.go", "if applied > position &&", "if !planted && applied > position &&"},
 	}},
+	// The Go client's commits push a write of unknown outcome out of what the partition remembers.
+	{"retry-overtaken", []edit{
+		{"client/lane_run.go", "ln.core.yields = othersDone != nil", "ln.core.yields = othersDone != nil && !planted"},
+	}},
 	// The Go client keeps asking a primary that has stepped down to lift its send barrier.
 	{"barrier-refused", []edit{
 		{"client/lane_run.go", "if ok = liftDone(err); !ok {", "if ok = liftDone(err); !ok && !planted {"},

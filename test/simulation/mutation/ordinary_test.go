@@ -113,6 +113,7 @@ var ordinaryTests = map[string]map[string]string{
 		"late-send-written":            "TestOverloadLeavesNoGoSendUnknown",
 		"pipeline-ignores-waits":       "TestOverloadLeavesNoPipelinedGoSendUnknown",
 		"retries-in-any-order":         "TestRetriesAfterAHoldAreStoredInTheirFirstOrder",
+		"retry-overtaken":              "TestGoClientRetriesAWriteBeforeItsOtherWritesToThePartition",
 		"throttled-send-starves":       "TestThrottledGoProducerGetsItsTurnsBesideOverload",
 	},
 	"test/integration/services": {
