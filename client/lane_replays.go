@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -69,8 +70,19 @@ func (ln *lane) replayKey(ident *identity) replayKey {
 	return key
 }
 
-// setReplaying records the identity under which the lane retries a write, or nil. It requires ln.mu.
-func (ln *lane) setReplaying(ident *identity) {
+// replaying returns the identity of the retry for which other lanes should wait, or nil. If the server still answers 57 after the write's
+// deadline, it has forgotten that write, and waiting would only block them too.
+func (k *laneCore) replaying() *identity {
+	w := k.pending()
+	if w == nil || w.isTold && errors.Is(w.last, wire.ErrTransientNotCommitted) {
+		return nil
+	}
+	return w.ident
+}
+
+// publishReplay updates the lane's entry in the client's replays. It requires ln.mu.
+func (ln *lane) publishReplay() {
+	ident := ln.core.replaying()
 	if ident == ln.replaying {
 		return
 	}

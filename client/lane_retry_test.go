@@ -169,3 +169,27 @@ func TestAnyProducerOfTheTopicUnblocksIt(t *testing.T) {
 		wantLog(t, s, 0, "first", "unknown", "next")
 	})
 }
+
+func TestCommitsReachAServerThatCannotDecideASend(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		p := c.Producer(stream, topic)
+		answers := map[wire.Code]verdict{
+			wire.CodeSendMessages:        {kind: refuse, code: wire.ErrTransientNotCommitted},
+			wire.CodeStoreConsumerOffset: {kind: refuse, code: wire.ErrUnauthorized},
+		}
+		s.on(func(r *clusterRequest) verdict { return answers[r.command] })
+		sends(t, p, "unknown", ErrOutcomeUnknown)
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		err := c.StoreConsumerOffset(ctx, wire.SingleConsumer(wire.Name("reader")), stream, topic, 0, 0)
+		if !errors.Is(err, wire.ErrUnauthorized) {
+			t.Errorf("got %v, want the server's answer", err)
+		}
+		s.on(nil)
+		resolves(t, p, nil)
+	})
+}

@@ -111,7 +111,7 @@ type lane struct {
 	window  atomic.Int32 // a copy of core.window, for room()
 	inDoubt atomic.Int64 // since when, in ns; 0 = not
 
-	replaying *identity // see setReplaying; guarded by mu
+	replaying *identity // see publishReplay; guarded by mu
 
 	wake chan struct{}
 }
@@ -239,7 +239,7 @@ func (ln *lane) answered(w *write) {
 	late, address := !w.awaited() && w.call.err == nil, w.on.address
 	ln.core.answered(w, time.Now(), &fx)
 	if fx.delta > 0 { // before the next link is published, on which other lanes could be faster than this one's goroutine
-		ln.setReplaying(ln.core.want().carry)
+		ln.publishReplay()
 	}
 	ln.mu.Unlock()
 	if late {
@@ -373,7 +373,7 @@ func (ln *lane) run() {
 			}
 		}
 		want = ln.core.want()
-		ln.setReplaying(want.carry)
+		ln.publishReplay()
 		ln.mu.Unlock()
 		ln.apply(&fx)
 
