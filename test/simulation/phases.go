@@ -283,7 +283,11 @@ func (w *world) recoverCluster() {
 	w.waiting.Store(false)
 	recovered := w.now()
 	w.recovered.Store(int64(recovered))
-	why := w.await(resumeLimit, func() string { return w.stuckClient(recovered) })
+	awaitClients := func() string { return w.await(resumeLimit, func() string { return w.stuckClient(recovered) }) }
+	why := awaitClients()
+	if why != "" && w.trimLostAborts() { // health names them once a read has failed, which may be only that of a Kafka consumer
+		why = awaitClients()
+	}
 	if why != "" {
 		w.fail(model.ClientsRecover, "%s", why)
 	}

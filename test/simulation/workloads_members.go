@@ -70,7 +70,7 @@ func askKafka[R kmsg.Response](a *actor, c *kgo.Client, req kmsg.Request, code f
 		resp, answered = r.(R), true
 		return kerr.ErrorForCode(code(resp))
 	})
-	if !answered {
+	if !answered || errors.Is(err, kerr.NotCoordinator) { // another node may have the former address of the coordinator's id
 		a.refreshBrokers(c)
 	}
 	return resp, err
