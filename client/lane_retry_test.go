@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -170,17 +171,21 @@ func TestAnyProducerOfTheTopicUnblocksIt(t *testing.T) {
 	})
 }
 
+// denied ends a commit and keeps its connection.
+var denied = verdict{kind: refuse, code: wire.ErrUnauthorized}
+
+func answerWrites(s *fakeCluster, send, commit verdict) {
+	answers := map[wire.Code]verdict{wire.CodeSendMessages: send, wire.CodeStoreConsumerOffset: commit}
+	s.on(func(r *clusterRequest) verdict { return answers[r.command] })
+}
+
 func TestCommitsReachAServerThatCannotDecideASend(t *testing.T) {
 	t.Parallel()
 	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
 		c, w := s.connect(0)
 		defer s.close(c, w)
 		p := c.Producer(stream, topic)
-		answers := map[wire.Code]verdict{
-			wire.CodeSendMessages:        {kind: refuse, code: wire.ErrTransientNotCommitted},
-			wire.CodeStoreConsumerOffset: {kind: refuse, code: wire.ErrUnauthorized},
-		}
-		s.on(func(r *clusterRequest) verdict { return answers[r.command] })
+		answerWrites(s, verdict{kind: refuse, code: wire.ErrTransientNotCommitted}, denied)
 		sends(t, p, "unknown", ErrOutcomeUnknown)
 		synctest.Wait()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
@@ -191,5 +196,31 @@ func TestCommitsReachAServerThatCannotDecideASend(t *testing.T) {
 		}
 		s.on(nil)
 		resolves(t, p, nil)
+	})
+}
+
+func TestRetryRoundDoesNotWaitForItself(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
+		c, w := s.connect(0)
+		defer s.close(c, w)
+		p := c.Producer(stream, topic, WithDeliveryTimeout(5*time.Second))
+		sends(t, p, "first", nil)
+		answerWrites(s, verdict{kind: ignore}, verdict{kind: ignore})
+		var writes sync.WaitGroup
+		writes.Go(func() {
+			_ = c.StoreConsumerOffset(t.Context(), wire.SingleConsumer(wire.Name("reader")), stream, topic, 0, 0)
+		})
+		writes.Go(func() { sends(t, p, "unknown", ErrOutcomeUnknown) })
+		time.Sleep(time.Second)
+		s.kill(0)
+		busy := verdict{kind: refuse, code: wire.ErrTransientNotAccepted}
+		answerWrites(s, busy, busy)
+		s.restart(0)
+		time.Sleep(7 * time.Second) // only the send's deadline passes
+		answerWrites(s, verdict{}, denied)
+		time.Sleep(2 * time.Second)
+		wantLog(t, s, 0, "first", "unknown")
+		writes.Wait()
 	})
 }

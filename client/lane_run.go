@@ -356,6 +356,7 @@ func (ln *lane) run() {
 		if fault != nil {
 			ln.core.abort(fault, &fx)
 		}
+		ln.publishReplay() // first, or a lane that begins a retry would wait for itself
 		othersDone := ln.otherReplays(l)
 		ln.core.yields = othersDone != nil
 		next := ln.core.next(now, l, &fx)
