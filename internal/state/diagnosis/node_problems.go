@@ -48,9 +48,12 @@ func trimAdvice(cat *metadata.Catalog, p wire.NamedPartition, before uint64) Ste
 	t := cat.KafkaTopic(p.Topic)
 	if t != nil && !t.Kafka.Deletes() {
 		// The limits have no effect so far. With the new policy they would delete keys in all partitions.
-		allow := lossy("topic alter-config %s --set retention.ms=-1 --set retention.bytes=-1 --set cleanup.policy=compact,delete", name)
+		allow := command("topic alter-config %s --set retention.ms=-1 --set retention.bytes=-1 --set cleanup.policy=compact,delete", name)
 		restore := command("topic alter-config %s --set cleanup.policy=compact", name)
 		steps = advise("%s, then %s, and then %s", allow, steps, restore)
+		if t.Config.MaxTopicSize != wire.Unlimited {
+			steps = advise("%s, then %s", command("topic update %s --max-topic-size unlimited", name), steps)
+		}
 	}
 	return advise("To delete them now, together with all earlier records, run %s.", steps)
 }

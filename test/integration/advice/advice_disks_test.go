@@ -25,7 +25,6 @@ const corruptData = "#corrupt-data"
 
 // diskAdvice has the disks that fail, hang or corrupt data.
 func diskAdvice() []adviceCase {
-	const compactWithLimit = "--set cleanup.policy=compact --set retention.ms=60000"
 	recoverWithoutThirdRecord := remedies{"partition recover orders 0": func(o *operator) {
 		o.finding.inspect("partition recover orders 0 --dry-run", "except.* 2 to 2")
 		o.finding.run("partition recover")
@@ -122,7 +121,7 @@ func diskAdvice() []adviceCase {
 		{diagnosis.NodeProblem, "at offsets 2 to 2, and has no intact copy", 3, replaceFollowersOfCorruptLeader, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "2 to 2, and has no intact copy", 3, corruptLeaderAheadOfFollowers, recoverWithoutThirdRecord},
 		{diagnosis.NodeProblem, "to 2, and has no intact copy", 3, corruptLeaderBesideDeadNode, recoverWithoutThirdRecord},
-		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex(""), remedies{
+		{diagnosis.NodeProblem, "aborted transactions at offsets 1 to 2048", 1, recoverWithoutAbortIndex, remedies{
 			"move the consumers past them": func(o *operator) {
 				o.expectNextOffset(0, kgo.ConsumeTopics("orders"), kgo.FetchIsolationLevel(kgo.ReadUncommitted()))
 				o.expectOutput("topic consume orders --offset 2049:end --format %v,", "^later,")
@@ -130,8 +129,9 @@ func diskAdvice() []adviceCase {
 				o.expectOutput("topic consume orders --offset :end --format %v,", "^later,")
 			},
 		}},
-		{diagnosis.NodeProblem, "has lost the list of aborted transactions", 1, recoverWithoutAbortIndex(compactWithLimit), remedies{
+		{diagnosis.NodeProblem, "has lost the list of aborted transactions", 1, recoverCompactedWithoutAbortIndex, remedies{
 			"To delete them now": func(o *operator) {
+				o.finding.run("topic update")
 				o.finding.run("topic alter-config orders --set retention.ms")
 				time.Sleep(5 * time.Minute) // retention runs meanwhile
 				o.finding.run("topic trim-prefix")
@@ -299,35 +299,45 @@ func corruptLastOfThreeCopies(o *operator) {
 	}
 }
 
-// recoverWithoutAbortIndex aborts so many transactions that a record of 24 KiB lists the older half, and loses that record.
-func recoverWithoutAbortIndex(flags string) func(*operator) {
-	return func(o *operator) {
-		o.createOrders(flags)
-		p := o.Producer(1, kgo.TransactionalID("billing"))
-		plain := o.Producer(1)
-		send := func(c *kgo.Client, value string) {
-			o.Must(c.ProduceSync(o.ctx, &kgo.Record{Topic: "orders", Key: []byte(value), Value: []byte(value)}).FirstErr())
-		}
-		abort := func() {
-			o.Must(p.BeginTransaction())
-			send(p, "aborted")
-			o.Must(p.EndTransaction(o.ctx, kgo.TryAbort))
-		}
-		send(plain, "earlier")
-		for range 2047 {
-			abort()
-		}
-		file := o.segmentsOfOrders(1)[0]
-		withinIndex := len(o.ReadFile(1, file)) + 12<<10
-		abort()
-		o.Await("the index record", func() bool { return len(o.ReadFile(1, file)) > withinIndex })
-		send(plain, "later")
-		o.Stop(1)
-		o.FlipBits(1, file, int64(withinIndex), 1)
-		o.restart(1)
-		o.whippet("partition recover orders 0")
-		o.expectOutput("topic consume orders --offset 1:end", "could not be read")
+func recoverWithoutAbortIndex(o *operator) {
+	o.createOrders("")
+	o.loseAbortIndex()
+}
+
+// recoverCompactedWithoutAbortIndex gives the topic limits that only its cleanup policy keeps from deleting records.
+func recoverCompactedWithoutAbortIndex(o *operator) {
+	o.createOrders("--set retention.ms=60000")
+	o.whippet("topic update orders --max-topic-size 1GiB")
+	o.whippet("topic alter-config orders --set cleanup.policy=compact")
+	o.loseAbortIndex()
+}
+
+// loseAbortIndex aborts so many transactions that a record of 24 KiB lists the older half, and loses that record in a recovery.
+func (o *operator) loseAbortIndex() {
+	p := o.Producer(1, kgo.TransactionalID("billing"))
+	plain := o.Producer(1)
+	send := func(c *kgo.Client, value string) {
+		o.Must(c.ProduceSync(o.ctx, &kgo.Record{Topic: "orders", Key: []byte(value), Value: []byte(value)}).FirstErr())
 	}
+	abort := func() {
+		o.Must(p.BeginTransaction())
+		send(p, "aborted")
+		o.Must(p.EndTransaction(o.ctx, kgo.TryAbort))
+	}
+	send(plain, "earlier")
+	for range 2047 {
+		abort()
+	}
+	file := o.segmentsOfOrders(1)[0]
+	withinIndex := len(o.ReadFile(1, file)) + 12<<10
+	abort()
+	o.Await("the index record", func() bool { return len(o.ReadFile(1, file)) > withinIndex })
+	send(plain, "later")
+	o.Stop(1)
+	o.FlipBits(1, file, int64(withinIndex), 1)
+	o.restart(1)
+	o.whippet("partition recover orders 0")
+	o.expectOutput("topic consume orders --offset 1:end", "could not be read")
 }
 
 func corruptTwoCopiesWithoutThird(o *operator) {
