@@ -320,7 +320,7 @@ func (w *world) readPastOpenTransactions(c *client.Client, p model.Partition) er
 	admin := kadm.NewClient(w.newKafkaClient(kgo.MetadataMinAge(time.Second)))
 	defer admin.Close()
 	end := w.listOffset(admin.ListEndOffsets, p)
-	_ = w.await(w.transactionLimit(), func() string { // L4 reports a transaction that stays open
+	_ = w.await(w.transactionLimit(), func() string { // the final checks report one that stays open
 		if w.listOffset(admin.ListCommittedOffsets, p) < end {
 			return "a transaction is open"
 		}
