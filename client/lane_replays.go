@@ -9,7 +9,8 @@ import (
 )
 
 // replays lists the partitions in which a lane is retrying a write of unknown outcome. The partition's other lanes send nothing new under
-// that identity meanwhile: a server remembers only its last 64 requests, sends and offset writes together, and cannot decide an older one.
+// that identity meanwhile: a server remembers only its last 64 offset writes, for all consumers together, and cannot decide an older one.
+// Before cluster version 15, its sends count among them.
 type replays struct {
 	count atomic.Int64 // len(open), for the lanes of a client that retries nothing
 

@@ -312,6 +312,7 @@ var partitionFeatures = [...]metadata.Feature{
 	partition.RetainedProducers: metadata.RetainedProducers,
 	partition.Gaps:              metadata.Transactions,
 	partition.AnnouncedGaps:     metadata.AnnouncedGaps,
+	partition.OffsetWriteRows:   metadata.OffsetWriteRows,
 }
 
 // initialLeader returns the first of the fittest live members from the preferred one on, so that a new partition need not wait for an

@@ -341,6 +341,9 @@ const (
 	// ACLs match the groups of a token. An older node knows neither the entries and calls that carry them, nor the marks on the sessions,
 	// queues and group members of such logins. It would also take the deny of any group for that of another when a topic is renamed.
 	GroupACLs Feature = 15
+
+	// A partition remembers a client's offset writes apart from its sends. An older primary would not find them, and execute a retry again.
+	OffsetWriteRows Feature = 15
 )
 
 // Version returns the cluster version that introduces f.

@@ -32,6 +32,10 @@ type identity struct {
 	user   uint32
 }
 
+// forOffsetWrites returns the identity whose row remembers a client's offset writes. In the row of its sends they would displace one that
+// waits for a quota or for its retry, which could then never be executed. No user id has the top bit.
+func (id identity) forOffsetWrites() identity { return identity{id.client, id.user | 1<<31} }
+
 // outcome is what a remembered request did, packed into a word: the base offset of a send, or with the top bit set the
 // error code of an offset write (0 = it succeeded).
 type outcome uint64
@@ -186,6 +190,15 @@ func (t *dedupTable) judge(id identity, request, now uint64, same func(remembere
 		return refuse, 0
 	}
 	return admit, 0
+}
+
+// knows reports whether a request was done or is in flight.
+func (t *dedupTable) knows(id identity, request uint64, same func(remembered) bool) bool {
+	if t.rows[id] == nil {
+		return false
+	}
+	v, _ := t.judge(id, request, 0, same)
+	return v == duplicate || v == unknown
 }
 
 // begin puts an admitted request in flight.

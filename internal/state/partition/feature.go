@@ -9,6 +9,7 @@ const (
 	RetainedProducers                // the record that lets the producer tables grow
 	Gaps                             // gap records
 	AnnouncedGaps                    // the record of a gap that is due, and checkpoints that list gaps
+	OffsetWriteRows                  // the identities of forOffsetWrites
 )
 
 func (p *Replica) supports(f Feature) bool { return p.cfg.Supports != nil && p.cfg.Supports(f) }

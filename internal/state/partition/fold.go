@@ -72,7 +72,7 @@ func (w *OffsetWrite) command() command {
 		c.name = w.Name
 	}
 	if w.Request != 0 {
-		c.from, c.request = identity{w.Client, w.User}, w.Request
+		c.from, c.request = w.from, w.Request
 	}
 	return c
 }
@@ -124,8 +124,10 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 	c := w.command()
 	body := c.content()
 	if c.request != 0 {
+		same := func(e remembered) bool { return e.content == body }
+		w.from = p.identityOf(w, same)
 		// Before precheck: a replay gets the answer of the first run, not one of today's state.
-		v, o := p.dedup.judge(c.from, c.request, p.dedupTime(), func(e remembered) bool { return e.content == body })
+		v, o := p.dedup.judge(w.from, c.request, p.dedupTime(), same)
 		switch v {
 		case admit:
 		case duplicate:
@@ -139,7 +141,7 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 			w.Fail(ErrTooOld)
 			return
 		case refuse:
-			p.refuse(w, c.from)
+			p.refuse(w, w.from)
 			return
 		}
 	}
@@ -148,10 +150,19 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 		return
 	}
 	if c.request != 0 {
-		p.begin(c.from, remembered{c.request, writeOutcome(0), body})
+		p.begin(w.from, remembered{c.request, writeOutcome(0), body})
 	}
 	p.fold.kept = append(p.fold.kept, w)
 	p.writing++
+}
+
+// identityOf selects the row that decides on an offset write. One from before the upgrade is in that of the client's sends.
+func (p *Replica) identityOf(w *OffsetWrite, same func(remembered) bool) identity {
+	id := identity{w.Client, w.User}
+	if !p.supports(OffsetWriteRows) || p.dedup.knows(id, w.Request, same) {
+		return id
+	}
+	return id.forOffsetWrites()
 }
 
 // completeWrite gives an offset write its final result.

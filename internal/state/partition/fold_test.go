@@ -335,6 +335,31 @@ func TestOneIDForSendAndWrite(t *testing.T) {
 	}
 }
 
+func TestOffsetWritesDoNotDisplaceSends(t *testing.T) {
+	r := newRig(t, Config{})
+	upgraded := false
+	r.p.cfg.Supports = func(f Feature) bool { return f == OffsetWriteRows && upgraded }
+	r.send(client(4), 1, 10)
+	r.write(by(store(1, 5), 4, 2))
+	upgraded = true
+	for request := range uint64(2 * RememberedIDs) {
+		r.write(by(store(1, 6), 4, 10+request))
+	}
+	if s := r.send(client(4), 1, 10); s.Err != nil || !s.Duplicate {
+		t.Errorf("the retry of a send: %+v", s)
+	}
+	if s := r.send(client(4), 3, 1); s.Err != nil || s.Duplicate {
+		t.Errorf("a send that has waited: %+v", s)
+	}
+	r.write(store(1, 7))
+	for _, retry := range []*OffsetWrite{by(store(1, 5), 4, 2), by(store(1, 6), 4, 9+2*RememberedIDs)} {
+		r.write(retry)
+		if retry.Err != nil || !retry.Duplicate || r.stored(1) != 7 {
+			t.Errorf("the retry of a write: %+v, stored %d", retry, r.stored(1))
+		}
+	}
+}
+
 // An error at apply is part of what is remembered.
 func TestRefusedWriteIsRemembered(t *testing.T) {
 	r := newRig(t, Config{})

@@ -15,6 +15,7 @@ import (
 //	commands: [entry time µs:8][count:4 | commandsBounded][stored offsets per kind:4] then count times
 //	          [op:1][kind:1][flags:1][0:1][key:4][offset:8], when flags has commandIdentity
 //	          [client:16][user:4][request:8], and when it has commandNamed [length:1][name of the consumer]
+//	          The user may have its top bit set: see identity.forOffsetWrites.
 //	trim:     [lowest offset to keep:8]
 //	purge:    [generation:8]
 //	forget:   [cutoff µs:8][count:4] then count times [client:16][user:4]

@@ -586,7 +586,7 @@ func (p *Replica) Rejected(rs []replica.Request) {
 		case *OffsetWrite:
 			p.writing--
 			if r.Request != 0 {
-				p.dedup.undo(identity{r.Client, r.User}, r.Request, r.command().content())
+				p.dedup.undo(r.from, r.Request, r.command().content())
 			}
 		case *Cut:
 			switch r.Kind {

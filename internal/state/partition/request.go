@@ -204,7 +204,8 @@ type OffsetWrite struct {
 	Index     uint64
 	Receipt   uint64 // an applied index at which the result holds, also for a refusal or a duplicate; 0 when the result is not final
 
-	folded int32 // position in the folded entry
+	from   identity // under which it is remembered; set at admission
+	folded int32    // position in the folded entry
 }
 
 // offsetWriteSize is what one write counts against the bound of an inbox: the object and its part of an entry.

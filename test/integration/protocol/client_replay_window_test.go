@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/auth/quota"
 	"github.com/whippetmq/whippet/internal/state/partition"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/wire"
@@ -58,4 +59,33 @@ func TestGoClientRetriesAWriteBeforeItsOtherWritesToThePartition(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestCommitsThatPassAWaitingSendDoNotFailIt(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		const rate = 64 << 10
+		f.Start(1, fleet.Standalone)
+		f.CreateTopic(1)
+		tenants := fleet.AddTenants(f)
+		tenants.Limit(fleet.OfTenant, quota.ProducerByteRate, rate)
+		c := tenants.Iggy("tenant")
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		defer cancel()
+		send := func(bytes int) error {
+			return fleet.ErrorOf(c.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: make([]byte, bytes)}))
+		}
+		tenants.Check(send(3 * rate))
+
+		sent := make(chan error, 1)
+		go func() { sent <- send(1) }()
+		synctest.Wait()
+		for range 2 * partition.RememberedIDs {
+			tenants.Check(c.StoreConsumerOffset(ctx, wire.SingleConsumer(wire.Name("reader")), "s", "t", 0, 0))
+		}
+		if len(sent) > 0 {
+			t.Fatalf("the send has not waited for its quota: %v", <-sent)
+		}
+		tenants.Check(<-sent)
+	})
 }

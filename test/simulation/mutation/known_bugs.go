@@ -214,6 +214,10 @@ var knownBugs = []bug{
 	{"stale-roster", []edit{
 		{"client/session.go", "if applied > position &&", "if !planted && applied > position &&"},
 	}},
+	// A client's commits push its waiting send out of what the partition remembers.
+	{"commits-displace-sends", []edit{
+		{"internal/state/partition/fold.go", "if !p.supports(OffsetWriteRows) ||", "if planted || !p.supports(OffsetWriteRows) ||"},
+	}},
 	// The Go client's commits push a write of unknown outcome out of what the partition remembers.
 	{"retry-overtaken", []edit{
 		{"client/lane_run.go", "ln.core.yields = othersDone != nil", "ln.core.yields = othersDone != nil && !planted"},

@@ -106,6 +106,7 @@ var ordinaryTests = map[string]map[string]string{
 	},
 	"test/integration/protocol": {
 		"age-ignored":                  "TestRequestThatHasAgedInTheSocketIsNotStored",
+		"commits-displace-sends":       "TestCommitsThatPassAWaitingSendDoNotFailIt",
 		"follower-ignores-lag":         "TestConsumerLeavesAFailedFollower",
 		"forgotten-producer-overtakes": "TestForgottenProducerDoesNotOvertakeItsRefusedBatch",
 		"forward-abandoned-early":      "TestForwardedSendAwaitsASlowCommit",
