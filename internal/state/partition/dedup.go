@@ -12,8 +12,8 @@ import (
 const (
 	// RememberedIDs is how many request ids a row remembers exactly. All replicas must agree on it.
 	RememberedIDs = 64
-	// DefaultClients is how many (client, user) pairs a partition remembers by default.
-	DefaultClients = 8192
+	// DefaultClients is how many identities a partition remembers by default: two for each session that a cluster allows by default.
+	DefaultClients = 16384
 	// MaxInFlight bounds the requests of one (client, user) pair that are proposed and not yet applied. Clients are
 	// allowed 16; more are refused as not admitted.
 	MaxInFlight = 1024

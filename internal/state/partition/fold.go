@@ -158,11 +158,13 @@ func (p *Replica) admitWrite(w *OffsetWrite) {
 
 // identityOf selects the row that decides on an offset write. One from before the upgrade is in that of the client's sends.
 func (p *Replica) identityOf(w *OffsetWrite, same func(remembered) bool) identity {
-	id := identity{w.Client, w.User}
-	if !p.supports(OffsetWriteRows) || p.dedup.knows(id, w.Request, same) {
-		return id
+	shared := identity{w.Client, w.User}
+	own := shared.forOffsetWrites()
+	upgraded := p.supports(OffsetWriteRows) || p.dedup.rows[own] != nil // this node's catalog may lag behind the last primary's
+	if !upgraded || p.dedup.knows(shared, w.Request, same) {
+		return shared
 	}
-	return id.forOffsetWrites()
+	return own
 }
 
 // completeWrite gives an offset write its final result.

@@ -352,6 +352,7 @@ func TestOffsetWritesDoNotDisplaceSends(t *testing.T) {
 		t.Errorf("a send that has waited: %+v", s)
 	}
 	r.write(store(1, 7))
+	upgraded = false // as on a new primary whose catalog lags
 	for _, retry := range []*OffsetWrite{by(store(1, 5), 4, 2), by(store(1, 6), 4, 9+2*RememberedIDs)} {
 		r.write(retry)
 		if retry.Err != nil || !retry.Duplicate || r.stored(1) != 7 {

@@ -43,7 +43,7 @@ type Config struct {
 	FirstOffset              uint64         // of a new partition; as in replica.GroupConfig
 	Unused                   *UnusedOffsets // nil = the partition was never recovered
 
-	Clients     int           // remembered (client, user) pairs; DefaultClients
+	Clients     int           // remembered identities; DefaultClients
 	OffsetKeys  int           // stored offsets per kind while this node leads; DefaultOffsetKeys
 	ForgetAfter time.Duration // DefaultForgetAfter
 

@@ -216,7 +216,7 @@ var knownBugs = []bug{
 	}},
 	// A client's commits push its waiting send out of what the partition remembers.
 	{"commits-displace-sends", []edit{
-		{"internal/state/partition/fold.go", "if !p.supports(OffsetWriteRows) ||", "if planted || !p.supports(OffsetWriteRows) ||"},
+		{"internal/state/partition/fold.go", "if !upgraded ||", "if planted || !upgraded ||"},
 	}},
 	// The Go client's commits push a write of unknown outcome out of what the partition remembers.
 	{"retry-overtaken", []edit{
