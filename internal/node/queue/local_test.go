@@ -226,12 +226,14 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 			{To: wire.QueueToTime, Value: since}: "1 2", {To: wire.QueueToTime, Value: 2 * since}: "",
 		} {
 			k.Require(k.queue().Reset(k.T.Context(), at))
+			k.pass(0) // the service reopens the queue; a step that races with that may get status 58, or make it pause
 			k.ack(got, 2, wire.AckAccept, wire.ErrStaleReceipt)
 			k.expect(9, want)
 		}
 		k.sendKeys("d")
 		got = k.expect(9, "3")
 		k.Must(&wire.PurgeTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
+		k.pass(0)
 		k.ack(got, 0, wire.AckAccept, wire.ErrStaleReceipt)
 		k.sendKeys("e")
 		got = k.expect(9, "0")
@@ -240,6 +242,7 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 			k.T.Fatalf("left over: queues %v, %d bytes", k.part.Machine().Shares(), k.account().Used())
 		}
 		k.configure()
+		k.pass(0)
 		k.ack(got, 0, wire.AckAccept, wire.ErrStaleReceipt)
 		k.Must(&wire.DeleteTopic{Stream: wire.Name("s"), Topic: wire.Name("t")})
 		if k.pass(time.Second); len(k.s.Led()) > 0 || k.account().Used() != 0 {
