@@ -237,6 +237,7 @@ func TestReceiptsEndWithResetPurgeAndDeletion(t *testing.T) {
 		k.ack(got, 0, wire.AckAccept, wire.ErrStaleReceipt)
 		k.sendKeys("e")
 		got = k.expect(9, "0")
+		k.pass(0)
 		k.deleteQueue()
 		if k.pass(0); len(k.part.Machine().Shares()) > 0 || k.account().Used() != 0 {
 			k.T.Fatalf("left over: queues %v, %d bytes", k.part.Machine().Shares(), k.account().Used())
