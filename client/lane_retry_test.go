@@ -174,11 +174,6 @@ func TestAnyProducerOfTheTopicUnblocksIt(t *testing.T) {
 // denied ends a commit and keeps its connection.
 var denied = verdict{kind: refuse, code: wire.ErrUnauthorized}
 
-func answerWrites(s *fakeCluster, send, commit verdict) {
-	answers := map[wire.Code]verdict{wire.CodeSendMessages: send, wire.CodeStoreConsumerOffset: commit}
-	s.on(func(r *clusterRequest) verdict { return answers[r.command] })
-}
-
 func TestCommitsReachAServerThatCannotDecideASend(t *testing.T) {
 	t.Parallel()
 	bubble(t, 1, 1, func(t *testing.T, s *fakeCluster) {
@@ -212,14 +207,14 @@ func TestRetryRoundDoesNotWaitForItself(t *testing.T) {
 			_ = c.StoreConsumerOffset(t.Context(), wire.SingleConsumer(wire.Name("reader")), stream, topic, 0, 0)
 		})
 		writes.Go(func() { sends(t, p, "unknown", ErrOutcomeUnknown) })
-		time.Sleep(time.Second)
+		synctest.Wait()
 		s.kill(0)
 		busy := verdict{kind: refuse, code: wire.ErrTransientNotAccepted}
 		answerWrites(s, busy, busy)
 		s.restart(0)
 		time.Sleep(7 * time.Second) // only the send's deadline passes
 		answerWrites(s, verdict{}, denied)
-		time.Sleep(2 * time.Second)
+		time.Sleep(2 * time.Second) // far less than the round; a Resolve would wake the lane
 		wantLog(t, s, 0, "first", "unknown")
 		writes.Wait()
 	})

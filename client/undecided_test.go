@@ -16,13 +16,11 @@ import (
 var diskFull = verdict{kind: refuse, code: wire.ErrCannotAppendMessage}
 
 // answerSends has every send answered in one way.
-func answerSends(s *fakeCluster, v verdict) {
-	s.on(func(r *clusterRequest) verdict {
-		if r.command == wire.CodeSendMessages {
-			return v
-		}
-		return verdict{}
-	})
+func answerSends(s *fakeCluster, v verdict) { answerWrites(s, v, verdict{}) }
+
+func answerWrites(s *fakeCluster, send, commit verdict) {
+	answers := map[wire.Code]verdict{wire.CodeSendMessages: send, wire.CodeStoreConsumerOffset: commit}
+	s.on(func(r *clusterRequest) verdict { return answers[r.command] })
 }
 
 // sends wants a message to end with an error, or without.
