@@ -8,6 +8,7 @@ import (
 // Times are in ticks, of which an election timeout has ten.
 const (
 	hungTicks     = 10  // one wait of this length makes a disk hung
+	stuckTicks    = 20  // after this long, even if most other disks are no faster
 	slowTicks     = 3   // recurring waits of this length make it slow
 	sustainTicks  = 10  // how long they must recur
 	recoveryTicks = 100 // how long a disk counts as slow after its last fault
@@ -20,6 +21,8 @@ const (
 
 	// slowFactor is how many times longer than its peers a node must wait for its disk.
 	slowFactor = 8
+	// successors is how many other nodes it takes to continue a group of three replicas.
+	successors = 2
 )
 
 // Sample is the state of a node's disk at one tick. Ages are in whole ticks.
@@ -112,10 +115,11 @@ func (d *Detector) currentWait(s Sample) time.Duration {
 	return wait
 }
 
-// updateFaults needs a majority of the nodes to be faster for a new fault. One faster peer keeps it, so that a failure of another node does
-// not pass for a recovery.
+// updateFaults needs a majority of the nodes to be faster for a new fault. After a longer wait fewer suffice, because a group's quorum may
+// be among them. One faster peer keeps a fault, so that a failure of another node does not pass for a recovery.
 func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
-	outpaced := 2*faster > len(d.peers)+1 || d.faults != 0 && faster > 0
+	stuck := wait >= stuckTicks*d.tick && faster >= successors
+	outpaced := 2*faster > len(d.peers)+1 || stuck || d.faults != 0 && faster > 0
 	if d.lagging++; !outpaced || latency < slowTicks*d.tick {
 		d.lagging = 0
 	}

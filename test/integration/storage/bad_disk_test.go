@@ -13,6 +13,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -97,6 +98,47 @@ func TestClientsAreServedBesideABadDisk(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Of four nodes in three zones, two share one zone's storage.
+func TestLeadersLeaveHalfOfTheDisksWhenTheyHang(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		ctx, cancel := context.WithCancel(t.Context())
+		r := &fleet.BadDiskRig{FailoverRig: &fleet.FailoverRig{Fleet: f, Ctx: ctx}}
+		defer r.Running.Wait()
+		defer cancel()
+		for i, zone := range []string{"a", "b", "c", "a"} {
+			f.Start(i+1, fleet.Founder(i+1, 4), r.MountDisk, func(c *server.Config) { c.Zone = zone })
+		}
+		f.Settle()
+		r.Admin = f.Connect(2)
+		_, err := r.Admin.EnsureTopic(ctx, "s", "p", client.TopicConfig{Partitions: 4, Persisted: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		f.Await("three voters of the metadata", func() bool { return len(f.Running[2].Store.Metadata().Voters()) == 3 })
+		f.Await("the metadata on n1", func() bool { return r.TransferToFirst("") == nil })
+		meters := map[string]*fleet.StallMeter{}
+		for id := range uint32(4) {
+			name := fmt.Sprint("sends to partition ", id)
+			c := f.Connect(2)
+			meters[name] = r.Repeat(name, func(int) error {
+				_, err := c.Send(ctx, "s", "p", wire.PartitionID(id), client.Message{Payload: []byte("m")})
+				return err
+			})
+		}
+		meters["metadata changes"] = r.Repeat("create a stream", func(i int) error {
+			_, err := r.Admin.CreateStream(ctx, fmt.Sprint("s", i))
+			return err
+		})
+		time.Sleep(time.Second)
+		hang := &fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}}
+		r.Delays[1].Store(hang)
+		r.Delays[4].Store(hang)
+		time.Sleep(3 * fleet.ClientStallLimit)
+		r.ExpectNoStall(meters, fleet.ClientStallLimit)
+	})
 }
 
 func TestLeadersStayWhenAllDisksAreSlow(t *testing.T) {
