@@ -36,8 +36,8 @@ func (s Standing) SeesQuorum() bool { return Majority(s.mesh, s.Voters, health.N
 // LeftBehind reports whether a quorum works without this node, because its disk hangs, fails or is full. It does not ask who responds,
 // which a node cannot tell while its shards hang.
 func (s Standing) LeftBehind() bool {
-	keepsUp := func(n health.Node) bool { return n.Connected() && !n.Stalled() }
-	return s.Full || s.Fenced || s.mesh.Node(s.mesh.self).Hung() && Majority(s.mesh, s.Voters, keepsUp)
+	commits := func(n health.Node) bool { return n.Connected() && !n.Hung() } // a slow disk commits too
+	return s.Full || s.Fenced || s.mesh.Node(s.mesh.self).Hung() && Majority(s.mesh, s.Voters, commits)
 }
 
 // CutOff reports whether a quorum may be working without this node. On a healthy node it takes no lock.

@@ -17,7 +17,7 @@ import (
 // A revocation succeeds without a node that cannot receive or store it, and that node can still forward requests to the others.
 func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 	t.Parallel()
-	for _, fault := range []string{"full", "hung", "link"} {
+	for _, fault := range []string{"full", "hung", "hung beside a slow disk", "link"} {
 		t.Run(fault, func(t *testing.T) {
 			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
 				ctx, cancel := context.WithCancel(t.Context())
@@ -36,6 +36,11 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 						block := func(on bool) { f.Block(1, 3, on); f.Block(3, 1, on) }
 						block(true)
 						return func() { block(false) }
+					}
+					if fault == "hung beside a slow disk" {
+						r.Delays[2].Store(&fleet.DiskDelay{By: 400 * time.Millisecond, Kinds: []vfs.OpKind{vfs.OpSync}})
+						fleet.Login(t, f.Running[1]).NewToken("flushed")
+						f.Await("the slow disk", f.Running[3].Mesh.Node(2).Stalled)
 					}
 					r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 					return func() { r.Delays[3].Store(nil) }
