@@ -8,7 +8,7 @@ import (
 // Times are in ticks, of which an election timeout has ten.
 const (
 	hungTicks     = 10  // one wait of this length makes a disk hung
-	stuckTicks    = 20  // after this long, even if most other disks are no faster
+	stuckTicks    = 20  // one of this length does so even if most other disks are no faster
 	slowTicks     = 3   // recurring waits of this length make it slow
 	sustainTicks  = 10  // how long they must recur
 	recoveryTicks = 100 // how long a disk counts as slow after its last fault
@@ -51,6 +51,9 @@ type Detector struct {
 	lagging     int // consecutive ticks for which the disk has been far slower than the others
 	faultyUntil int
 	faults      Condition
+	// stuck makes the disk hung although the faster nodes may be a minority, since a group's quorum can be among them. Unlike the faults,
+	// it ends with the wait: otherwise overloaded nodes would stay unfit beside a few idle ones.
+	stuck bool
 }
 
 type peerReport struct {
@@ -92,6 +95,7 @@ func (d *Detector) Tick(s Sample) (silent []uint64) {
 		d.probeUntil = d.now + windowTicks
 	}
 	d.updateFaults(wait, latency, faster)
+	d.stuck = wait >= stuckTicks*d.tick && faster >= successors
 	return silent
 }
 
@@ -115,11 +119,10 @@ func (d *Detector) currentWait(s Sample) time.Duration {
 	return wait
 }
 
-// updateFaults needs a majority of the nodes to be faster for a new fault. After a longer wait fewer suffice, because a group's quorum may
-// be among them. One faster peer keeps a fault, so that a failure of another node does not pass for a recovery.
+// updateFaults needs a majority of the nodes to be faster for a new fault. One faster peer keeps it, so that a failure of another node does
+// not pass for a recovery.
 func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
-	stuck := wait >= stuckTicks*d.tick && faster >= successors
-	outpaced := 2*faster > len(d.peers)+1 || stuck || d.faults != 0 && faster > 0
+	outpaced := 2*faster > len(d.peers)+1 || d.faults != 0 && faster > 0
 	if d.lagging++; !outpaced || latency < slowTicks*d.tick {
 		d.lagging = 0
 	}
@@ -142,5 +145,9 @@ func (d *Detector) Probing() bool { return d.now < d.probeUntil && len(d.peers) 
 
 // Report returns the result of the last tick. Its condition is DiskHung, DiskSlow or 0.
 func (d *Detector) Report() Report {
-	return Report{Condition: d.faults, Probed: d.now < d.probedUntil, Latency: slices.Max(d.waits[:])}
+	condition := d.faults
+	if d.stuck {
+		condition = DiskHung
+	}
+	return Report{Condition: condition, Probed: d.now < d.probedUntil, Latency: slices.Max(d.waits[:])}
 }

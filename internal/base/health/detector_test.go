@@ -122,6 +122,20 @@ func TestFaultLastsUntilTheProbesAreFast(t *testing.T) {
 	}
 }
 
+// New nodes beside overloaded ones must get replicas, and no move starts while a node has a fault.
+func TestFaultOfAMajorityEndsWithTheWait(t *testing.T) {
+	all := newNodes(never, never, never, fast, fast)
+	all.pass(3 * time.Second)
+	for _, n := range all[:3] {
+		n.expect(t, "during the wait", DiskHung)
+		n.delay = 600 * time.Millisecond
+	}
+	all.pass(2 * tick)
+	for _, n := range all[:3] {
+		n.expect(t, "with slow progress", 0)
+	}
+}
+
 func TestOnlyWaitsOfRequestsCount(t *testing.T) {
 	for name, tt := range map[string]struct {
 		sample Sample

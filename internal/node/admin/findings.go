@@ -99,7 +99,9 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diag
 	return all, warnings
 }
 
-const stalledDiskProblem = "the disk hangs, or is far slower than those of the other nodes: check it, or replace the node"
+// With several such nodes, a partition's only current replicas may be among them.
+const stalledDiskProblem = "the disk hangs, or is far slower than those of the other nodes: check it and any storage that the nodes share, " +
+	"or replace the node if it is the only one with this problem"
 
 // explainSilence uses the condition in a node's heartbeats, because a hung disk can keep it from answering.
 func (s *Service) explainSilence(node uint64) string {
@@ -147,7 +149,7 @@ func (s *Service) faultFindings(context.Context) (found []finding) {
 	return found
 }
 
-// stalledDiskFindings reports a hung disk that is no fault by comparison, because the node is alone or most other disks hang too. Its
+// stalledDiskFindings reports a hung disk that is no fault by comparison, because too few other nodes have a faster one. Its
 // replicas may be the only current ones, so the remedy is not a replacement.
 func (s *Service) stalledDiskFindings(context.Context) []finding {
 	if !s.cfg.Broker.DiskStalled() || s.cfg.Peers.Node(s.cfg.Peers.Self()).Faults().Stalled() {
