@@ -13,6 +13,7 @@ import (
 type conditions struct {
 	byNode    [membership.MaxNode + 1]atomic.Uint32
 	reported  [membership.MaxNode + 1]atomic.Bool // false for the peers of a cluster whose version has no reports
+	waiting   [membership.MaxNode + 1]atomic.Bool // see Host.SetWaiting
 	fullUntil atomic.Int64                        // Clock.Mono; see Group.refusalForSpace
 	stalledAt atomic.Int64                        // Clock.Mono at which this node's disk last became hung or slow
 
@@ -51,6 +52,14 @@ func (h *Host) SetFault(faults health.Condition, present bool) {
 func (h *Host) SetCondition(peer uint64, c health.Condition) {
 	before := h.conditions.byNode[peer].Swap(uint32(c))
 	if known := h.conditions.reported[peer].Swap(true); !known || before != uint32(c) {
+		h.conditions.peerChanged.Store(true)
+	}
+}
+
+// SetWaiting records whether a peer has long been waiting for its disk, which need not be a fault. Any goroutine.
+func (h *Host) SetWaiting(peer uint64, waiting bool) {
+	before := h.conditions.waiting[peer].Swap(waiting)
+	if before != waiting {
 		h.conditions.peerChanged.Store(true)
 	}
 }

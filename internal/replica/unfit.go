@@ -53,7 +53,7 @@ func (g *Group) hasFitterVoter(than health.Condition) bool {
 // canWrite reports whether a voter is known to be able to vote and to store messages.
 func (g *Group) canWrite(id uint64) bool {
 	h, node := g.host, membership.Node(id)
-	return h.Condition(node).CanWrite() &&
+	return h.Condition(node).CanWrite() && !h.conditions.waiting[node].Load() &&
 		(node == h.cfg.NodeID || h.conditions.reported[node].Load() && g.responsive(node) && !g.recovery.FollowerSuspect(id))
 }
 

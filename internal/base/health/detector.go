@@ -8,7 +8,7 @@ import (
 // Times are in ticks, of which an election timeout has ten.
 const (
 	hungTicks     = 10  // one wait of this length makes a disk hung
-	stuckTicks    = 20  // one of this length does so even if most other disks are no faster
+	stuckTicks    = 100 // one of this length does so even if most other disks are no faster; an overloaded disk stays below it
 	slowTicks     = 3   // recurring waits of this length make it slow
 	sustainTicks  = 10  // how long they must recur
 	recoveryTicks = 100 // how long a disk counts as slow after its last fault
@@ -139,6 +139,10 @@ func (d *Detector) updateFaults(wait, latency time.Duration, faster int) {
 		d.faults = 0
 	}
 }
+
+// NearlyStuck reports whether a peer has waited so long that it may be about to report a hung disk. No transfer may rely on its vote
+// then, since nodes on shared storage begin to wait at different times.
+func (d *Detector) NearlyStuck(r Report) bool { return r.Latency >= stuckTicks/2*d.tick }
 
 // Probing reports whether the node should probe its disk, and report at every tick.
 func (d *Detector) Probing() bool { return d.now < d.probeUntil && len(d.peers) > 0 }

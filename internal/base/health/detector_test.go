@@ -83,7 +83,7 @@ func TestDisksAreJudgedByComparison(t *testing.T) {
 		{"two of five hang", []time.Duration{never, never, fast, fast, fast}, []Condition{DiskHung, DiskHung}},
 		{"two of four hang", []time.Duration{never, never, fast, fast}, []Condition{DiskHung, DiskHung}},
 		{"three of five hang", []time.Duration{never, never, never, fast, fast}, []Condition{DiskHung, DiskHung, DiskHung}},
-		{"three crawl beside two new nodes", []time.Duration{3 * slow, 3 * slow, 3 * slow, fast, fast}, nil},
+		{"three crawl beside two new nodes", []time.Duration{5 * slow, 7 * slow, 9 * slow, fast, fast}, nil},
 		{"one is slower, but fast enough", []time.Duration{tick, fast, fast}, nil},
 		{"all crawl", []time.Duration{3 * slow, slow, 2 * slow}, nil},
 		{"all hang", []time.Duration{never, never, never}, nil},
@@ -125,7 +125,7 @@ func TestFaultLastsUntilTheProbesAreFast(t *testing.T) {
 // New nodes beside overloaded ones must get replicas, and no move starts while a node has a fault.
 func TestFaultOfAMajorityEndsWithTheWait(t *testing.T) {
 	all := newNodes(never, never, never, fast, fast)
-	all.pass(3 * time.Second)
+	all.pass(11 * time.Second)
 	for _, n := range all[:3] {
 		n.expect(t, "during the wait", DiskHung)
 		n.delay = 600 * time.Millisecond

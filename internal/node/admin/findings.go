@@ -100,8 +100,8 @@ func (s *Service) collectFindings(ctx context.Context, by inspector) (all []diag
 }
 
 // With several such nodes, a partition's only current replicas may be among them.
-const stalledDiskProblem = "the disk hangs, or is far slower than those of the other nodes: check it and any storage that the nodes share, " +
-	"or replace the node if it is the only one with this problem"
+const stalledDiskProblem = "the disk hangs, or is far slower than those of the other nodes: " +
+	"check it and any storage that the nodes share, or replace the node if it is the only one with this problem"
 
 // explainSilence uses the condition in a node's heartbeats, because a hung disk can keep it from answering.
 func (s *Service) explainSilence(node uint64) string {

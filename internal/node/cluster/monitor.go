@@ -111,6 +111,7 @@ func (m *Monitor) receive(from uint64, body []byte) {
 		m.haveLeader[from] = r.HasLeader
 		m.address.Receive(time.Since(m.cfg.Started), r)
 		m.cfg.Host.SetSpaceLevel(from, nodedir.Class(r.SpaceLevel))
+		m.cfg.Host.SetWaiting(from, m.detector.NearlyStuck(r))
 		m.cfg.Host.SetCondition(from, r.Condition)
 	}
 }

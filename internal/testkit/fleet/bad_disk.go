@@ -24,7 +24,7 @@ type DiskDelay struct {
 // BadDiskRig is a FailoverRig in which n1 leads the metadata, the replicated topic "t" and the persisted topic "p".
 type BadDiskRig struct {
 	*FailoverRig
-	Delays [5]atomic.Pointer[DiskDelay]
+	Delays [6]atomic.Pointer[DiskDelay]
 	Admin  *client.Client
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -136,8 +137,48 @@ func TestLeadersLeaveHalfOfTheDisksWhenTheyHang(t *testing.T) {
 		hang := &fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}}
 		r.Delays[1].Store(hang)
 		r.Delays[4].Store(hang)
-		time.Sleep(3 * fleet.ClientStallLimit)
-		r.ExpectNoStall(meters, fleet.ClientStallLimit)
+		const stallLimit = 10*time.Second + fleet.ClientStallLimit // the detection, then an ordinary failover
+		time.Sleep(2 * stallLimit)
+		r.ExpectNoStall(meters, stallLimit)
+	})
+}
+
+// A busy node finds its disk hung before the idle ones do. A vote needs a flush, so an election among them would never end.
+func TestLeadersStayWhereMostDisksOfAPartitionHang(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		r := &fleet.BadDiskRig{FailoverRig: &fleet.FailoverRig{Fleet: f, Ctx: t.Context()}}
+		for i := 1; i <= 5; i++ {
+			f.Start(i, fleet.Founder(i, 5), r.MountDisk)
+		}
+		f.Settle()
+		c := f.Connect(1)
+		single := wire.Options{}.Set("replication_factor", wire.Uint32Value(1))
+		topics := map[string]client.TopicConfig{"idle": {Partitions: 10}, "t": {Partitions: 5, Persisted: true, Options: single}}
+		for name, cfg := range topics {
+			_, err := c.EnsureTopic(r.Ctx, "s", name, cfg)
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		busy := f.Running[1]
+		needsHungPeer := func(p metadata.Partition) bool { return busy.Primary(p) == busy.Self && (p.Holds(1) || p.Holds(2)) }
+		idle := busy.Catalog().KafkaTopic("s.idle").Partitions
+		f.Await("a primary on n1", func() bool { return slices.ContainsFunc(idle, needsHungPeer) })
+		kept := idle[slices.IndexFunc(idle, needsHungPeer)]
+		local := slices.IndexFunc(busy.Catalog().KafkaTopic("s.t").Partitions, func(p metadata.Partition) bool { return p.Holds(0) })
+		sender := f.LoginFrames011(1)
+		time.Sleep(time.Minute) // virtual; the flushes in the background end
+
+		for i := 1; i <= 3; i++ {
+			r.Delays[i].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}})
+		}
+		sender.Start(sender.SendRequest(uint32(local)))
+		f.Await("the detection", f.Running[5].Mesh.Node(1).Hung)
+		time.Sleep(fleet.FaultSettles)
+		if busy.Primary(kept) != busy.Self {
+			t.Errorf("n1 no longer leads partition %d on %v", kept.ID, kept.Members)
+		}
 	})
 }
 
