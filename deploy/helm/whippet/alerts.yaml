@@ -175,7 +175,7 @@ groups:
           summary: "The disk of node {{ $labels.name }} hangs, or is far slower than the others."
           description: |
             The disk of the named node hangs or is far slower than the others. The node has transferred its leaderships where it could, and its
-            partitions have one working replica less. Check the disk, or replace it if it is the only one.
+            partitions have one working replica less. Check the disk, or replace it if no other node has this fault.
             See docs/operations/troubleshoot.md#slow-or-hung-disk.
       - alert: WhippetDiskFull
         expr: whippet_disk_full == 1

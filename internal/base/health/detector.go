@@ -95,7 +95,7 @@ func (d *Detector) Tick(s Sample) (silent []uint64) {
 		d.probeUntil = d.now + windowTicks
 	}
 	d.updateFaults(wait, latency, faster)
-	d.stuck = wait >= stuckTicks*d.tick && faster >= successors
+	d.stuck = wait >= stuckTicks*d.tick && (faster >= successors || d.stuck)
 	return silent
 }
 

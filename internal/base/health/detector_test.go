@@ -126,6 +126,8 @@ func TestFaultLastsUntilTheProbesAreFast(t *testing.T) {
 func TestFaultOfAMajorityEndsWithTheWait(t *testing.T) {
 	all := newNodes(never, never, never, fast, fast)
 	all.pass(11 * time.Second)
+	all[4].dead = true
+	all.pass(time.Minute)
 	for _, n := range all[:3] {
 		n.expect(t, "during the wait", DiskHung)
 		n.delay = 600 * time.Millisecond
