@@ -28,7 +28,13 @@ func TestClientsOutsideTheCluster(t *testing.T) {
 
 	// The chart does not know of a proxy in front of a ClusterIP. Health names the client.
 	stopWorker := r.startWorker(r.get("service/whippet", "{.spec.clusterIP}")+":8090", "blocked")
-	await(t, "a warning", func() error { return containsAll(r.cli("cluster", "health"), "cluster.forwarded_networks") })
+	await(t, "a warning", func() error {
+		health, err := r.tryCLI(nil, "cluster", "health") // fails until the worker's new topic has its leaders
+		if err != nil {
+			return err
+		}
+		return containsAll(health, "cluster.forwarded_networks")
+	})
 	stopWorker()
 
 	r.upgrade("service.type=NodePort")
