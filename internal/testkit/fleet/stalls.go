@@ -30,6 +30,13 @@ func (m *StallMeter) Step() time.Duration {
 	return m.longest
 }
 
+// Started reports whether the activity has taken a step.
+func (m *StallMeter) Started() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !m.last.IsZero()
+}
+
 const FailoverPace = 100 * time.Millisecond
 
 // Repeat runs a step until the workload ends.

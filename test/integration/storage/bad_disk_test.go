@@ -133,7 +133,9 @@ func TestLeadersLeaveHalfOfTheDisksWhenTheyHang(t *testing.T) {
 			_, err := r.Admin.CreateStream(ctx, fmt.Sprint("s", i))
 			return err
 		})
-		time.Sleep(time.Second)
+		for name, m := range meters {
+			f.Await(name, m.Started)
+		}
 		hang := &fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpSync}}
 		r.Delays[1].Store(hang)
 		r.Delays[4].Store(hang)
