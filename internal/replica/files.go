@@ -9,6 +9,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/replica/membership"
 	"github.com/whippetmq/whippet/internal/replica/snapshot"
 	"github.com/whippetmq/whippet/internal/storage/nodedir"
@@ -78,7 +79,7 @@ func (f *groupFiles) open() (loaded, error) {
 			sole: l.members.Sole(), otherVoters: len(l.members.OtherVoters()) > 0, tolerated: l.tolerates(damage), stateOnly: f.cfg.stateOnly(),
 		})
 	case errors.Is(err, snapshot.ErrBadCheckpoint):
-		return f.openDamaged(&l, err, openFacts{badCheckpoint: true})
+		return f.openDamaged(&l, err, openFacts{badCheckpoint: true, unreadable: vfs.IsUnreadable(err)})
 	}
 	return l, err
 }

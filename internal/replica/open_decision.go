@@ -55,7 +55,7 @@ func (o skipOutcome) after(step openStep, err error) skipOutcome {
 
 // openFacts is what is known of the files. The members are those of the checkpoint.
 type openFacts struct {
-	badCheckpoint bool // the checkpoint is invalid, or ahead of the log. Otherwise the log is damaged:
+	badCheckpoint bool // the checkpoint or a snapshot's manifest is invalid, or the log ends before its checkpoint. Otherwise the log is damaged:
 	tail          bool // the damage follows the checkpoint, and no record follows it
 	unreadable    bool // it is a read error, not corruption
 	shared        bool // another replica may have entries of this log

@@ -220,6 +220,9 @@ func (g *Group) advanceSnapshot() {
 
 func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
 	g.replaceFiles(func() error { return g.files.dir().Commit(index) }, func() {
+		if g.log.LastIndex() < index {
+			return // the new files were damaged and have been quarantined, so raft must not acknowledge them
+		}
 		g.logger().Info("snapshot installed", "index", index)
 		if m.GetTerm() >= g.term.Load() {
 			_ = g.rn.Step(m) // raft acknowledges it

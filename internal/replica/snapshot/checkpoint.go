@@ -23,7 +23,7 @@ const (
 	checkpointVersionTarget = 2
 )
 
-// ErrBadCheckpoint means that a checkpoint is malformed or does not match the log.
+// ErrBadCheckpoint means that a checkpoint is malformed or does not match the log, or that a snapshot's installation cannot be completed.
 var ErrBadCheckpoint = errors.New("corrupt checkpoint")
 
 // AppendCheckpoint appends the header of a checkpoint's body. The state machine's state follows it.

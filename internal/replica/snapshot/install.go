@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -207,10 +208,13 @@ func readManifest(fs vfs.FS, path string) (*Manifest, error) {
 func finishInstall(fs vfs.FS, dir string) error {
 	from := filepath.Join(dir, completeName)
 	man, err := readManifest(fs, filepath.Join(from, manifestName))
-	if vfs.IsNotExist(err) {
+	_, corrupt := errors.AsType[*nodedir.CorruptError](err)
+	switch {
+	case vfs.IsNotExist(err):
 		return nil
-	}
-	if err != nil {
+	case corrupt, vfs.IsUnreadable(err):
+		return fmt.Errorf("%w: %w", ErrBadCheckpoint, err) // the directory may be a mix of old and new files
+	case err != nil:
 		return err
 	}
 	names := []string{segment.CheckpointName(man.Index)}
