@@ -22,6 +22,7 @@ func (s *Server) startMonitor() {
 			Enabled: func() bool { return s.machine.Catalog().Supports(metadata.NodeConditions) },
 			Leader:  func() uint64 { return s.metadata.Status().Leader },
 			Hung:    s.closeStuckConnections,
+			Ticked:  s.router.ReviewStanding,
 
 			AddressCache: s.cfg.Cluster.AddressCacheTime, Started: s.began,
 		})

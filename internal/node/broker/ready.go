@@ -245,6 +245,8 @@ func (b *Broker) MetadataCondition() Condition {
 		return Lagging
 	case b.Standing().CutOff(): // behind an outbound firewall it still hears its leader
 		return Leaderless
+	case b.Standing().Outdated:
+		return Lagging
 	case g.Suspect():
 		return Suspect
 	}

@@ -28,6 +28,7 @@ type MonitorConfig struct {
 	Probe   func() error  // uses the disk
 	Enabled func() bool   // all nodes understand reports
 	Hung    func()        // is called at every tick while the disk hangs, and must not block
+	Ticked  func()        // is called at every tick, and must not block
 	Leader  func() uint64 // of the metadata, as this node knows it; 0 = none
 	Tick    time.Duration
 	Logger  *slog.Logger
@@ -146,6 +147,7 @@ func (m *Monitor) tick() {
 	if probing || peerAwaited || own != m.reported || m.unsent >= health.ReportTicks {
 		m.report(own)
 	}
+	m.cfg.Ticked()
 	if own.Condition.Has(health.DiskHung) {
 		m.cfg.Hung()
 	}

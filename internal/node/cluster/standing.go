@@ -9,8 +9,11 @@ import (
 type Standing struct {
 	MetadataReplica
 
-	Leaving bool // the node is about to be removed; only the router knows that
-	mesh    *Mesh
+	// Only the router knows these.
+	Leaving  bool // the node is about to be removed
+	Outdated bool // it has been cut off, and has not caught up with a metadata leader since
+
+	mesh *Mesh
 }
 
 // MetadataReplica is the state of this node's replica of the metadata.
@@ -46,8 +49,8 @@ func (s Standing) CutOff() bool {
 	return s.LeftBehind() || separated && (s.Leader == 0 || s.Leader == s.mesh.self || !s.mesh.Node(s.Leader).Responds())
 }
 
-// Current reports whether this node can expect to apply every change of the metadata.
-func (s Standing) Current() bool { return !s.Frozen && !s.CutOff() }
+// Current reports whether this node has missed no change of the metadata, and can expect to apply every further one.
+func (s Standing) Current() bool { return !s.Frozen && !s.Outdated && !s.CutOff() }
 
 // Stranded reports whether clients are better served by other nodes. This one then holds no request: what it cannot serve at once gets
 // status 58, and a gateway closes the connection of a client that would keep retrying here.

@@ -41,13 +41,6 @@ func (g *sendGate) closed(now func() time.Duration) bool {
 
 func (g *sendGate) leave() { g.inFlight.Add(-1) }
 
-// Standing returns how this node relates to its cluster.
-func (r *Router) Standing() cluster.Standing {
-	s := r.cfg.Peers.Standing(r.metadata())
-	s.Leaving = r.sends.closed(r.now)
-	return s
-}
-
 var leaveCall = NodeCall[None, None]{Code: cluster.CodeLeave, Effect: command.Idempotent, Request: Empty, Reply: Empty, Bare: true}
 
 // PrepareRemoval has another node stop forwarding sends, and waits until those in flight are answered or ctx ends.

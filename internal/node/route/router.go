@@ -65,6 +65,7 @@ type Router struct {
 	announcer  announcer
 	outOfSync  outOfSyncLists
 	sends      sendGate
+	catalog    catalogAge
 	windows    forwardWindows
 
 	groupCounts sync.Map // the last known number of Kafka groups, a uint32, by coordinator id

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"context"
 	"net/http"
 	"testing"
 	"time"
@@ -20,14 +19,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 	for _, fault := range []string{"full", "hung", "hung beside a slow disk", "link"} {
 		t.Run(fault, func(t *testing.T) {
 			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-				ctx, cancel := context.WithCancel(t.Context())
-				defer cancel()
-				r := &fleet.BadDiskRig{FailoverRig: &fleet.FailoverRig{Fleet: f, Ctx: ctx}}
-				for i := 1; i <= 3; i++ {
-					f.Fault = func(op vfs.Op) error { r.Delay(i, op); return nil }
-					f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) { c.HTTP.Enabled = true })
-				}
-				f.Settle()
+				r := startWithBadDisks(t, f)
 				testMissedRevocation(t, f, func() (repair func()) {
 					if fault == "full" {
 						return f.Fill(3, fleet.MetadataDir)
@@ -42,8 +34,7 @@ func TestNodeThatMissesARevocationServesNoUser(t *testing.T) {
 						fleet.Login(t, f.Running[1]).NewToken("flushed")
 						f.Await("the slow disk", f.Running[3].Mesh.Node(2).Stalled)
 					}
-					r.Delays[3].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
-					return func() { r.Delays[3].Store(nil) }
+					return hangDisk(r, 3)
 				})
 			})
 		})
@@ -111,4 +102,87 @@ func testMissedRevocation(t *testing.T, f *fleet.Fleet, breakNode func() (repair
 		status, _ := f.CallHTTP(3, "GET", "/users", appToken, "")
 		return status == http.StatusForbidden
 	})
+}
+
+// Without a quorum nothing more is revoked, but the node has still missed what was revoked before.
+func TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp(t *testing.T) {
+	t.Parallel()
+	for _, fault := range []string{"hung", "link"} {
+		t.Run(fault, func(t *testing.T) {
+			fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+				r := startWithBadDisks(t, f)
+				root := fleet.Login(t, f.Running[1])
+				root.Must(&wire.CreateUser{Username: "app", Password: "password", Permissions: wire.RootPermissions()}, nil)
+				_, token := f.CallHTTP(3, "POST", "/users/login", "", `{"username": "app", "password": "password"}`)
+				listUsers := func() int {
+					status, _ := f.CallHTTP(3, "GET", "/users", token, "")
+					return status
+				}
+				f.Await("the login", func() bool { return listUsers() == http.StatusOK })
+
+				var repair func()
+				if fault == "hung" {
+					repair = hangDisk(r, 3)
+				} else {
+					repair = cutLinks(f)
+				}
+				node := f.Running[3]
+				root.Must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
+				f.Await("the node to notice", func() bool { return listUsers() == http.StatusServiceUnavailable })
+				f.Await("the node to remember it", func() bool { return node.Router.Standing().Outdated })
+
+				f.Kill(1)
+				f.Kill(2)
+				if fault == "link" {
+					repair()
+				}
+				f.Await("the node to see that the others are down", func() bool { return !node.CutOff() })
+				for range 100 {
+					if status := listUsers(); status != http.StatusServiceUnavailable {
+						t.Fatalf("without a quorum: status %d", status)
+					}
+					time.Sleep(100 * time.Millisecond)
+				}
+
+				repair()
+				f.Start(1, fleet.Founder(1, 3))
+				f.Start(2, fleet.Founder(2, 3))
+				f.Await("the denial", func() bool {
+					status := listUsers()
+					if status == http.StatusOK {
+						t.Fatal("the node serves the user before it has caught up")
+					}
+					return status == http.StatusForbidden
+				})
+			})
+		})
+	}
+}
+
+func startWithBadDisks(t *testing.T, f *fleet.Fleet) *fleet.BadDiskRig {
+	r := &fleet.BadDiskRig{FailoverRig: &fleet.FailoverRig{Fleet: f, Ctx: t.Context()}}
+	for i := 1; i <= 3; i++ {
+		f.Fault = func(op vfs.Op) error { r.Delay(i, op); return nil }
+		f.Start(i, fleet.Founder(i, 3), fleet.WithKafka, func(c *server.Config) { c.HTTP.Enabled = true })
+	}
+	f.Fault = nil
+	f.Settle()
+	return r
+}
+
+func hangDisk(r *fleet.BadDiskRig, node int) (repair func()) {
+	r.Delays[node].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+	return func() { r.Delays[node].Store(nil) }
+}
+
+// cutLinks separates the third node from the others.
+func cutLinks(f *fleet.Fleet) (repair func()) {
+	cut := func(on bool) {
+		for _, other := range []int{1, 2} {
+			f.Net.Cut(fleet.HostOf(other), fleet.HostOf(3), on)
+			f.Net.Cut(fleet.HostOf(3), fleet.HostOf(other), on)
+		}
+	}
+	cut(true)
+	return func() { cut(false) }
 }
