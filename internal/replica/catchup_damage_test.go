@@ -29,6 +29,7 @@ func TestSnapshotThatIsDamagedBeforeItsInstallation(t *testing.T) {
 	for name, damage := range map[string]func(*vfs.Mem, string) bool{
 		"corrupt":    func(disk *vfs.Mem, file string) bool { return disk.Corrupt(file, position, 1) },
 		"unreadable": func(disk *vfs.Mem, file string) bool { return disk.BreakSector(file, position) },
+		"missing":    func(disk *vfs.Mem, file string) bool { return disk.Remove(file) == nil },
 	} {
 		for _, kind := range []string{"manifest", "checkpoint", "segment"} {
 			runInVirtualTime(t, name+" "+kind, func(t *testing.T) {

@@ -214,14 +214,14 @@ func (g *Group) advanceSnapshot() {
 		}
 		g.storeAdoptedTerm()
 	default:
-		g.installSnapshot(manifest.Index, m)
+		g.installSnapshot(manifest.Index, manifest.Term, m)
 	}
 }
 
-func (g *Group) installSnapshot(index uint64, m *raftpb.Message) {
+func (g *Group) installSnapshot(index, term uint64, m *raftpb.Message) {
 	g.replaceFiles(func() error { return g.files.dir().Commit(index) }, func() {
-		if g.log.LastIndex() < index {
-			return // the new files were damaged and have been quarantined, so raft must not acknowledge them
+		if !g.logCovers(index, term) {
+			return // the new files were damaged, so raft must not acknowledge them
 		}
 		g.logger().Info("snapshot installed", "index", index)
 		if m.GetTerm() >= g.term.Load() {

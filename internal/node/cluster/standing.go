@@ -54,7 +54,7 @@ func (s Standing) Current() bool { return !s.Frozen && !s.Outdated && !s.CutOff(
 
 // Stranded reports whether clients are better served by other nodes. This one then holds no request: what it cannot serve at once gets
 // status 58, and a gateway closes the connection of a client that would keep retrying here.
-func (s Standing) Stranded() bool { return s.Leaving || s.CutOff() }
+func (s Standing) Stranded() bool { return s.Leaving || s.Outdated || s.CutOff() }
 
 // UsableLeader returns the metadata leader, or 0 if it is of no use to this node's clients. Behind an outbound firewall its heartbeats
 // still arrive, so Raft never forgets it.

@@ -137,6 +137,9 @@ func TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp(t *testing.T) {
 					repair()
 				}
 				f.Await("the node to see that the others are down", func() bool { return !node.CutOff() })
+				if !node.Router.Standing().Stranded() {
+					t.Error("the node lets its clients retry")
+				}
 				for range 100 {
 					if status := listUsers(); status != http.StatusServiceUnavailable {
 						t.Fatalf("without a quorum: status %d", status)

@@ -58,4 +58,16 @@ var storageBugs = []bug{
 	{"restart-renews-lease", []edit{
 		{"internal/replica/shard.go", "if IsStorageError(g.Err()) {", "if IsStorageError(g.Err()) && !planted {"},
 	}},
+	// A snapshot with a damaged manifest stops its replica for good.
+	{"bad-manifest-fences", []edit{
+		{"internal/replica/snapshot/install.go", "case corrupt, vfs.IsUnreadable(err):", "case (corrupt || vfs.IsUnreadable(err)) && !planted:"},
+	}},
+	// A replica acknowledges a snapshot whose files it has quarantined.
+	{"bad-snapshot-acknowledged", []edit{
+		{"internal/replica/snapshot.go", "if !g.logCovers(index, term) {", "if !g.logCovers(index, term) && !planted {"},
+	}},
+	// A node whose disk hung forgets that it may have missed a revocation once the other voters fail.
+	{"missed-revocation-forgotten", []edit{
+		{"internal/node/cluster/standing.go", "!s.Outdated &&", "(!s.Outdated || planted) &&"},
+	}},
 }

@@ -27,6 +27,8 @@ var ordinaryTests = map[string]map[string]string{
 	"internal/node/registry": {"registry-trusts-future-topic": "TestOnlyATopicThatWasJustCreatedCountsAsComplete"},
 	"internal/ops/backup":    {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
+		"bad-manifest-fences":       "TestSnapshotThatIsDamagedBeforeItsInstallation",
+		"bad-snapshot-acknowledged": "TestSnapshotThatIsDamagedBeforeItsInstallation",
 		"election-admits-all":       "TestLeaderlessReplicaHoldsOnlyAWindowOfWrites",
 		"fenced-log-unflushed":      "TestFailedWriteMayHideAFailedFlush",
 		"flushed-records-cut":       "TestFailedFlushLeavesUnreadablePages",
@@ -79,9 +81,10 @@ var ordinaryTests = map[string]map[string]string{
 		"move-ends-early":         "TestGrowthWaitsForNewVoter",
 	},
 	"test/integration/access": {
-		"old-volume":           "TestRestartedNodeDoesNotServeByRevokedPermissions",
-		"queue-reset-repeated": "TestLostReplyDoesNoHarm",
-		"trim-repeated":        "TestLostReplyDoesNoHarm",
+		"missed-revocation-forgotten": "TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp",
+		"old-volume":                  "TestRestartedNodeDoesNotServeByRevokedPermissions",
+		"queue-reset-repeated":        "TestLostReplyDoesNoHarm",
+		"trim-repeated":               "TestLostReplyDoesNoHarm",
 	},
 	"test/integration/cluster": {
 		"clock-step-rewinds":             "TestConsumerDoesNotGoBackAfterAClockStep",
