@@ -55,9 +55,9 @@ func (o skipOutcome) after(step openStep, err error) skipOutcome {
 
 // openFacts is what is known of the files. The members are those of the checkpoint.
 type openFacts struct {
-	badCheckpoint bool // the checkpoint or a snapshot's manifest is invalid, or the log ends before its checkpoint. Otherwise the log is damaged:
+	badCheckpoint bool // see snapshot.ErrBadCheckpoint. Otherwise the log is damaged:
 	tail          bool // the damage follows the checkpoint, and no record follows it
-	unreadable    bool // it is a read error, not corruption
+	unreadable    bool // it is a read error, not corruption; a snapshot's manifest can have one too
 	shared        bool // another replica may have entries of this log
 	sole          bool // there is no other member
 	otherVoters   bool // there is another voter
