@@ -80,7 +80,7 @@ func (s *Service) checkRetention() (segments int) {
 	limited := map[*metadata.Topic]struct{}{}
 	for part := range due {
 		t, _, exists := part.Find(cat)
-		if !exists || !part.Running() {
+		if !exists || !part.Running() || part.Deleted() { // until it has stopped, its jobs would fail at once and be due again
 			continue
 		}
 		if topic, each := s.cfg.Retention.sizeLimits(t); topic != wire.Unlimited || each != wire.Unlimited {

@@ -70,4 +70,8 @@ var storageBugs = []bug{
 	{"missed-revocation-forgotten", []edit{
 		{"internal/node/cluster/standing.go", "!s.Outdated &&", "(!s.Outdated || planted) &&"},
 	}},
+	// Compaction spins for as long as a hung disk keeps a removed replica from stopping.
+	{"removed-replica-compacts", []edit{
+		{"internal/node/upkeep/retention_loop.go", "|| part.Deleted() { // until", "|| part.Deleted() && !planted { // until"},
+	}},
 }

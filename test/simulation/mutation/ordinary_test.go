@@ -25,6 +25,7 @@ var ordinaryTests = map[string]map[string]string{
 	"internal/node/keeper":   {"floor-survives-purge": "TestPurgeBetweenTwoRounds"},
 	"internal/node/queue":    {"delays-fill-reduced-window": "TestDelayedMessagesDoNotFillAReducedWindow"},
 	"internal/node/registry": {"registry-trusts-future-topic": "TestOnlyATopicThatWasJustCreatedCountsAsComplete"},
+	"internal/node/upkeep":   {"removed-replica-compacts": "TestRemovedReplicaStartsNoJobWhileItStops"},
 	"internal/ops/backup":    {"backup-skips-input": "TestAllOffsetsAreReadBeforeAnyMessages"},
 	"internal/replica": {
 		"bad-manifest-fences":       "TestSnapshotThatIsDamagedBeforeItsInstallation",
