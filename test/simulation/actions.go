@@ -135,6 +135,9 @@ func (w *world) discard(p model.Partition) error {
 	if errors.Is(err, client.ErrRefused) {
 		command.Refused()
 	}
+	if err == nil {
+		w.unmet.remove(w.needOf(needsRead, p)) // the operator has given up those messages
+	}
 	return err
 }
 
