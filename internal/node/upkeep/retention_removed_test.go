@@ -1,15 +1,17 @@
 package upkeep
 
 import (
+	"math"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/node/cluster"
 	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/compaction"
 	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/teststore"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/internal/testkit/virtualtime"
 )
 
@@ -39,7 +41,10 @@ func TestRemovedReplicaStartsNoJobWhileItStops(t *testing.T) {
 		c.CreateTopic("cleanup.policy", "compact", "segment.ms", "5000")
 		c.sendTombstone("key")
 		part := c.s.Partition(c.part())
-		time.Sleep(time.Minute) // the segment is due for a seal
+		testwait.For(t, "the segment is due for a seal", func() bool {
+			action, _, _ := part.nextCompaction(c.topic(), math.MaxUint64)
+			return action != compaction.None
+		})
 
 		c.Apply(metadata.OpSeedNodes, &metadata.SeedNodes{Nodes: []metadata.Node{{ID: 0, Name: "n"}, {ID: 1, Name: "other"}}})
 		_, placement, _ := part.Find(c.Store.Catalog())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/testwait"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
@@ -124,7 +125,8 @@ func TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp(t *testing.T) {
 				if fault == "hung" {
 					repair = hangDisk(r, 3)
 				} else {
-					repair = cutLinks(f)
+					f.CutLinks(true, 3, 1, 2)
+					repair = func() { f.CutLinks(false, 3, 1, 2) }
 				}
 				node := f.Running[3]
 				root.Must(&wire.UpdatePermissions{User: wire.Name("app")}, nil)
@@ -140,11 +142,8 @@ func TestNodeThatMissedARevocationServesNoUserUntilItHasCaughtUp(t *testing.T) {
 				if !node.Router.Standing().Stranded() {
 					t.Error("the node lets its clients retry")
 				}
-				for range 100 {
-					if status := listUsers(); status != http.StatusServiceUnavailable {
-						t.Fatalf("without a quorum: status %d", status)
-					}
-					time.Sleep(100 * time.Millisecond)
+				if testwait.Slow.Holds(10*time.Second, func() bool { return listUsers() != http.StatusServiceUnavailable }) {
+					t.Fatalf("without a quorum: status %d", listUsers())
 				}
 
 				repair()
@@ -176,16 +175,4 @@ func startWithBadDisks(t *testing.T, f *fleet.Fleet) *fleet.BadDiskRig {
 func hangDisk(r *fleet.BadDiskRig, node int) (repair func()) {
 	r.Delays[node].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
 	return func() { r.Delays[node].Store(nil) }
-}
-
-// cutLinks separates the third node from the others.
-func cutLinks(f *fleet.Fleet) (repair func()) {
-	cut := func(on bool) {
-		for _, other := range []int{1, 2} {
-			f.Net.Cut(fleet.HostOf(other), fleet.HostOf(3), on)
-			f.Net.Cut(fleet.HostOf(3), fleet.HostOf(other), on)
-		}
-	}
-	cut(true)
-	return func() { cut(false) }
 }
