@@ -124,7 +124,7 @@ func (g *Group) trackLag() {
 		node, suspect := membership.Node(id), g.recovery.FollowerSuspect(id)
 		responsive := g.responsive(node)
 		followers = append(followers, lag.Follower{
-			ID: id, Match: pr.Match, Absent: suspect || !responsive, Confirmed: g.host.controls == nil || g.presence.Follows(node),
+			ID: id, Match: pr.Match, Absent: !responsive, Suspect: suspect, Confirmed: g.host.controls == nil || g.presence.Follows(node),
 		})
 		if suspect && responsive && g.caughtUp(id, pr) {
 			g.recovery.Probe(id) // it does not announce its recovery
@@ -154,6 +154,9 @@ func (g *Group) reportLag(id uint64, out bool) {
 func (g *Group) caughtUp(id uint64, pr tracker.Progress) bool {
 	return pr.State == tracker.StateReplicate && g.lag.CaughtUp(id, pr.Match, g.commit.Load())
 }
+
+// HasSuspectReplica reports whether this node's replica of a group is suspect. Any goroutine.
+func (h *Host) HasSuspectReplica(id GroupID) bool { return h.dir.Suspects.Of(id) != 0 }
 
 // KeepsUpWith reports whether a follower's disk can write what its leader's can. Any goroutine.
 func (h *Host) KeepsUpWith(follower, leader uint64) bool {

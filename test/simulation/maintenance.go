@@ -52,6 +52,7 @@ type maintenance struct {
 
 	redundant []model.Partition // those that must be served throughout; nil = stalls are not measured
 	downSince model.Time        // when the latest node went down; 0 = none has
+	destroys  bool              // the nodes lose their disks
 }
 
 func maintain(procedure func(*maintenance) bool) func(*step) bool {
@@ -148,6 +149,9 @@ func (m *maintenance) awaitInSync(returned *node, source string) bool {
 			ask = m.askInSyncList
 		}
 		err := ask(ctx, via)
+		if err == nil && source == byInSyncList && m.destroys {
+			err = m.askCoordinators(ctx, via)
+		}
 		m.debug("operator", "%s reports: %v", via.name, err)
 		return err
 	})
@@ -163,6 +167,24 @@ func (w *world) askHealth(ctx context.Context, via *node) error {
 			err = fmt.Errorf("unhealthy: %+v", *info.Health)
 		}
 		return err
+	})(ctx)
+}
+
+// askCoordinators returns nil if the health check names no coordinator as offline or under-replicated. Kafka's Metadata omits them.
+func (w *world) askCoordinators(ctx context.Context, via *node) error {
+	c := w.newClient(via)
+	defer w.closeClient(c)
+	return connected(c, func(ctx context.Context, c *client.Client) error {
+		info, err := c.ClusterInfo(ctx, wire.GetClusterInfo{Health: true})
+		if err != nil {
+			return err
+		}
+		for _, p := range slices.Concat(info.Health.Offline, info.Health.UnderReplicated) {
+			if p.Topic == wire.CoordinatorTopic {
+				return fmt.Errorf("coordinator %d is not in sync", p.Partition)
+			}
+		}
+		return nil
 	})(ctx)
 }
 
@@ -226,7 +248,10 @@ func restartWhenInSync(m *maintenance) bool {
 	return m.roll(func(n *node) func() { return m.takeDown(n.stop, pick(m.rng, 0, upTo(m.rng, time.Second))) })
 }
 
-func replaceWhenInSync(m *maintenance) bool { return m.roll(m.destroy) }
+func replaceWhenInSync(m *maintenance) bool {
+	m.destroys = true
+	return m.roll(m.destroy)
+}
 
 // destroyWhenMoved waits as "whippet partition move" does. Then it destroys the source, whose copy no longer counts, or one of at least
 // three replicas.

@@ -127,7 +127,9 @@ func (a *actor) fetchWithKafka(ctx context.Context, c *kgo.Client) {
 	}
 	if err := fetches.Err(); err != nil {
 		a.debug(a.name, "fetch: %v", err)
-		if errors.Is(err, kerr.UnknownTopicID) {
+		// franz-go reports an offset out of range only after five resets. From then on it waits 5 s after each, which never ends if
+		// retention deletes the log's start in that time. It does the same with Kafka.
+		if errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.OffsetOutOfRange) {
 			c.PurgeTopicsFromClient(a.topic.kafkaName())
 			c.AddConsumeTopics(a.topic.kafkaName())
 		}

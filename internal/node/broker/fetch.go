@@ -384,7 +384,7 @@ func (f *fetch) locate(ctx context.Context, t *fetchTarget, last bool) {
 func (f *fetch) locateRemote(ctx context.Context, t *fetchTarget, last bool) {
 	router := f.conn.b.cfg.Router
 	part := router.Partition(t.consumer.Key)
-	if router.Resolve(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait || !last && part.Leader().Leader == 0 ||
+	if router.Locate(part, route.ReadyLeader, new(route.Cursor)).Kind == route.Wait || !last && part.Leader().Leader == 0 ||
 		part.QuorumLost() {
 		if t.fail(wire.ErrTransientNotAccepted); part.Lost(ctx) {
 			t.fail(route.ErrLost)

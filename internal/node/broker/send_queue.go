@@ -409,12 +409,14 @@ func (q *sendQueue) resolve(op *sendOp) route.Destination {
 	if op.forwards {
 		need = route.Leader
 	}
-	dest := q.c.b.cfg.Router.Resolve(q.part, need, &q.cursor)
+	dest := q.c.b.cfg.Router.Locate(q.part, need, &q.cursor)
+	if dest.Kind != route.Local {
+		q.part.PrioritizeStart() // the primary may need this replica for its majority
+	}
 	switch {
 	case dest.Kind == route.Gone:
 		op.code = cmp.Or(op.code, wire.ErrResourceNotFound)
 	case dest.Kind == route.Wait:
-		q.part.PrioritizeStart()
 	case dest.Kind == route.Remote && !op.forwards:
 		op.code = cmp.Or(op.code, wire.ErrTransientNotAccepted)
 	case dest.Kind == route.Local && !q.bind(op): // it has just been stopped

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -76,7 +77,8 @@ func (q *Queue) acquireLocally(ctx context.Context, a acquisition, budget *store
 	return got, failures
 }
 
-// acquireRemotely gives up when ctx ends or the node falls silent. The messages of a late reply are returned to the queue.
+// acquireRemotely gives up when ctx ends, the node falls silent, or another takes over from it, as it does if its disk hangs. The messages
+// of a late reply are returned to the queue.
 func (q *Queue) acquireRemotely(ctx context.Context, node uint64, a acquisition) ([]wire.DeliveredPartition, int) {
 	req := q.newRequest(cluster.CodeAcquire)
 	req.Body, req.Large = appendUint32s(appendUint32s(req.Body, a.count, a.maxBytes, a.turn), a.partitions...), true
@@ -96,11 +98,24 @@ func (q *Queue) acquireRemotely(ctx context.Context, node uint64, a acquisition)
 		case reply := <-replied:
 			return a.decodeReply(reply)
 		case <-tick.C:
-			if (ctx.Err() != nil || !q.s.cfg.Router.Reachable(node)) && !decided.Swap(true) {
+			hopeless := ctx.Err() != nil || !q.s.cfg.Router.Reachable(node) || q.replaced(node, a.partitions)
+			if hopeless && !decided.Swap(true) {
 				return nil, len(a.partitions)
 			}
 		}
 	}
+}
+
+// replaced reports whether another node than the given one is known to lead any of the partitions.
+func (q *Queue) replaced(node uint64, partitions []uint32) bool {
+	return slices.ContainsFunc(partitions, func(id uint32) bool {
+		part, err := q.partition(id)
+		if err != nil {
+			return false
+		}
+		leader := part.Leader().Leader
+		return leader != 0 && leader != node
+	})
 }
 
 // decodeReply takes nil for a call that has failed.

@@ -33,6 +33,8 @@ func (r *Router) InSync(id group.ID, leader, node uint64) bool {
 		return false
 	case leader == node:
 		return true
+	case leader != 0 && node == r.cfg.Peers.Self() && s.HasSuspectReplica(id): // before a new leader's list has arrived
+		return false
 	}
 	// The list of a former leader covers the time until the new one has measured the lag.
 	return !s.OutOfSync().Has(follower) &&

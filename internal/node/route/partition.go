@@ -120,6 +120,22 @@ func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
 	return local == nil || local.AwaitStart(ctx, limit)
 }
 
+// AwaitStartOrLeader is AwaitStart for a caller that only needs to know the primary.
+func (p *Partition) AwaitStartOrLeader(ctx context.Context, limit time.Duration) bool {
+	local := p.answering()
+	return local == nil || local.AwaitStart(ctx, limit)
+}
+
+// answering is Local, but returns nil while the replica starts and the primary can answer instead.
+func (p *Partition) answering() *store.Partition {
+	local := p.Local()
+	if local == nil || local.Running() || !p.r.ledElsewhere(p) {
+		return local
+	}
+	local.PrioritizeStart()
+	return nil
+}
+
 // PrioritizeStart is [store.Partition.PrioritizeStart] if there is a local replica.
 func (p *Partition) PrioritizeStart() {
 	if local := p.Local(); local != nil && !local.Running() {
@@ -136,7 +152,7 @@ func (p *Partition) PrioritizeElection() {
 
 // Consumer resolves a consumer as [store.Partition.Consumer] does.
 func (p *Partition) Consumer(t *metadata.Topic, who wire.Consumer, client wire.U128) store.Consumer {
-	c := store.NewConsumer(p.Key, p.Local(), t, who, client)
+	c := store.NewConsumer(p.Key, p.answering(), t, who, client)
 	c.Delivered = &p.Delivered
 	return c
 }

@@ -103,10 +103,15 @@ func (r *Router) Locate(g Group, need Need, c *Cursor) Destination {
 		return dest
 	}
 	local := p.replica()
-	if local == nil || local.Running() || !r.Reachable(r.announcedLeader(p.GroupID()).Leader) {
+	if local == nil || local.Running() || !r.ledElsewhere(p) {
 		return dest
 	}
 	return r.resolveRemote(p, c)
+}
+
+// ledElsewhere reports whether the directory names another node as the leader, and that can serve this node's requests.
+func (r *Router) ledElsewhere(g placed) bool {
+	return r.supports(metadata.ProxiedRequests) && r.Reachable(r.announcedLeader(g.GroupID()).Leader)
 }
 
 // resolveRemote is Resolve for a group without a local voter. While no leader is known, the assigned nodes take turns, the preferred one

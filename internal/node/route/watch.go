@@ -39,7 +39,7 @@ func (p *Partition) Watch(next uint64, notify func()) {
 		w.mu.Unlock()
 		return
 	}
-	dest := p.r.Resolve(p, ReadyLeader, new(Cursor)) // under the mutex, so that leaderChanged sees the call or precedes this
+	dest := p.r.Locate(p, ReadyLeader, new(Cursor)) // under the mutex, so that leaderChanged sees the call or precedes this
 	c := &watchCall{dest.Node, next, notify}
 	w.pending = c
 	w.mu.Unlock()

@@ -14,10 +14,16 @@ func (s *Store) RecoveryElections() []replica.RecoveryElection { return s.cfg.Ho
 // Diverged is [replica.Host.Diverged].
 func (s *Store) Diverged() []replica.GroupID { return s.cfg.Host.Diverged() }
 
+// HasSuspectReplica is [replica.Host.HasSuspectReplica].
+func (s *Store) HasSuspectReplica(id replica.GroupID) bool { return s.cfg.Host.HasSuspectReplica(id) }
+
 // KeepsUpWith is [replica.Host.KeepsUpWith].
 func (s *Store) KeepsUpWith(follower, leader uint64) bool {
 	return s.cfg.Host.KeepsUpWith(follower, leader)
 }
+
+// DiskStalled reports whether this node's disk hangs, or is far slower than the others. It takes no lock.
+func (s *Store) DiskStalled() bool { return s.cfg.Host.Condition(s.cfg.Peers.Self()).Stalled() }
 
 // JustRestarted is [replica.Host.JustRestarted].
 func (s *Store) JustRestarted(node uint64) bool { return s.cfg.Host.JustRestarted(node) }

@@ -27,8 +27,10 @@ type Mark struct {
 type Follower struct {
 	ID    uint64
 	Match uint64 // the last index that it has acknowledged
-	// Absent means that it is down, stopped or suspect. Confirmed means that its present process has answered this leader.
+	// Absent means that it is down or stopped. Confirmed means that its present process has answered this leader.
 	Absent, Confirmed bool
+	// Suspect means that it has said that it may have lost data.
+	Suspect bool
 }
 
 // Tracker follows a group during one term.
@@ -41,7 +43,7 @@ type Tracker struct {
 }
 
 // straggler is a follower that is out of sync, or will be unless it recovers within half an election timeout. That grace covers a new
-// leader's first round trip.
+// leader's first round trip, so a suspect follower gets none.
 type straggler struct {
 	id    uint64
 	since time.Duration
@@ -69,9 +71,11 @@ func (t *Tracker) Observe(end Mark, followers []Follower, report func(id uint64,
 	least := end.Index
 	for _, f := range followers {
 		least = min(least, f.Match)
-		if s := t.find(f.ID); s == nil && !t.inSync(f, false) {
+		if t.find(f.ID) == nil && !t.inSync(f, false) {
 			t.behind = append(t.behind, straggler{id: f.ID, since: t.now})
-		} else if s != nil && !s.out && t.now-s.since >= t.timeout/2 {
+		}
+		s := t.find(f.ID)
+		if s != nil && !s.out && (f.Suspect || t.now-s.since >= t.timeout/2) {
 			s.out = true
 			report(f.ID, true)
 		}
@@ -99,10 +103,13 @@ func (t *Tracker) SetOutOfSync(ids []uint64, report func(id uint64, out bool)) {
 }
 
 func (t *Tracker) inSync(f Follower, wasOut bool) bool {
-	if wasOut {
-		return !f.Absent && f.Confirmed && t.within(f.Match, t.timeout, caughtUpBytes)
+	if f.Absent || f.Suspect {
+		return false
 	}
-	return !f.Absent && t.within(f.Match, inSyncTimeouts*t.timeout, inSyncBytes)
+	if wasOut {
+		return f.Confirmed && t.within(f.Match, t.timeout, caughtUpBytes)
+	}
+	return t.within(f.Match, inSyncTimeouts*t.timeout, inSyncBytes)
 }
 
 // CaughtUp reports whether a follower has caught up. One with all committed entries has, unless it is stuck before the others: its lag is

@@ -67,6 +67,20 @@ func TestAbsentFollowerReturnsOnceConfirmed(t *testing.T) {
 	}
 }
 
+func TestSuspectFollowerGetsNoGrace(t *testing.T) {
+	l := newLeader(100)
+	l.follower.Suspect = true
+	l.run(1, 0, 0, 0)
+	if !l.out {
+		t.Error("a suspect follower is in sync")
+	}
+	l.follower.Suspect = false
+	l.run(1, 0, 0, 0)
+	if l.out {
+		t.Error("a follower that has recovered is out of sync")
+	}
+}
+
 func TestFollowerThatBlocksCommitsHasNotCaughtUp(t *testing.T) {
 	l := newLeader(100)
 	if l.run(20, 1, 100, 0); !l.CaughtUp(2, 100, 100) {

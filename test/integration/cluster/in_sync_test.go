@@ -129,6 +129,34 @@ func TestRestartedNodeIsNotListedBeforeItsReplicasRun(t *testing.T) {
 	})
 }
 
+// No former leader lists the replica as out of sync, and its node has not just restarted.
+func TestSuspectReplicaIsNotListedAfterAnElection(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.StartWithTopic(client.TopicConfig{Partitions: 3, ReplicationFactor: 2}, fleet.WithKafka)
+		f.Wipe(3)
+		release := startWithoutLogs(f, fleet.WithKafka)
+		time.Sleep(10 * time.Second) // virtual; the lists expire
+		release()
+		n3, suspected := f.Running[3], 0
+		for began := time.Now(); time.Since(began) < 5*time.Second; time.Sleep(10 * time.Millisecond) {
+			for _, p := range kafkaMetadataOn(f, 3).Topics[0].Partitions {
+				mp := n3.Catalog().KafkaTopic("s.t").Partitions[p.Partition]
+				if !mp.Holds(2) || p.Leader < 0 || p.Leader == 2 || !n3.Host.HasSuspectReplica(mp.Group()) {
+					continue
+				}
+				suspected++
+				if slices.Contains(p.ISR, 2) {
+					t.Fatalf("partition %d lists its suspect replica as in sync", p.Partition)
+				}
+			}
+		}
+		if suspected == 0 {
+			t.Error("no partition had a leader and a suspect replica")
+		}
+	})
+}
+
 func TestSuccessorOfDeadNodeIsNotReadyWithoutItsCopies(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {

@@ -10,6 +10,7 @@ import (
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -49,6 +50,11 @@ func restartWithoutLogs(f *fleet.Fleet) (release func()) {
 	f.CreateTopic(1)
 	f.Stop(3)
 	f.Send(1, "first")
+	return startWithoutLogs(f)
+}
+
+// startWithoutLogs starts n3, which opens no partition until release is called.
+func startWithoutLogs(f *fleet.Fleet, changes ...func(*server.Config)) (release func()) {
 	goOn := make(chan struct{})
 	f.Fault = func(op vfs.Op) error {
 		if op.Kind == vfs.OpList && strings.Contains(op.Name, "/partitions/") {
@@ -56,7 +62,7 @@ func restartWithoutLogs(f *fleet.Fleet) (release func()) {
 		}
 		return nil
 	}
-	f.Start(3, fleet.Founder(3, 3))
+	f.Start(3, append([]func(*server.Config){fleet.Founder(3, 3)}, changes...)...)
 	return func() { close(goOn) }
 }
 
@@ -99,4 +105,41 @@ func TestTransactionsCommitWhileTheLocalReplicaStarts(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Other nodes lead all partitions, so nothing but the local replicas is missing.
+func TestClientsAreServedWhileTheLocalReplicaStarts(t *testing.T) {
+	t.Parallel()
+	for _, routing := range []bool{false, true} {
+		fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+			defer restartWithoutLogs(f)()
+			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			defer cancel()
+			c := f.Connect(3, client.WithRouting(routing))
+			_, err := c.Send(ctx, "s", "t", wire.PartitionID(0), client.Message{Payload: []byte("second")})
+			if err != nil {
+				t.Fatalf("routing %t: %v", routing, err)
+			}
+			polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 10})
+			if err != nil || polled.Count != 2 {
+				t.Fatalf("routing %t: polled %+v: %v", routing, polled, err)
+			}
+			consumer := c.Consumer("s", "t", "reader")
+			read := 0
+			for m, err := range consumer.Messages(ctx) {
+				if err != nil {
+					t.Fatalf("routing %t: after %d messages: %v", routing, read, err)
+				}
+				err = consumer.Commit(ctx, m)
+				if err != nil {
+					t.Fatalf("routing %t: %v", routing, err)
+				}
+				read++
+				if read == fleet.JoinPartitions+1 {
+					return
+				}
+			}
+			t.Errorf("routing %t: read %d messages", routing, read)
+		})
+	}
 }

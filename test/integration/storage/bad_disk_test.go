@@ -261,3 +261,55 @@ func TestDiscardedPartitionAvoidsAHungDisk(t *testing.T) {
 		}
 	})
 }
+
+// The former primary still answers its peers, so only the election shows that its reply is not worth waiting for.
+func TestReceiveLeavesAPrimaryWhoseDiskHangs(t *testing.T) {
+	t.Parallel()
+	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
+		err := r.Admin.EnsureQueue(r.Ctx, "s", "t", "q", client.QueueConfig{OrderByKey: true})
+		if err == nil {
+			job := client.Message{Payload: []byte("job")}
+			_, err = r.Admin.Send(r.Ctx, "s", "t", wire.PartitionID(0), job, job) // the hung node may log a lock on the first
+		}
+		if err != nil {
+			r.T.Fatal(err)
+		}
+		q := r.Fleet.Connect(2, client.WithRouting(false)).Queue("s", "t", "q")
+		r.Delays[1].Store(&fleet.DiskDelay{By: time.Hour, Kinds: []vfs.OpKind{vfs.OpWrite, vfs.OpSync}})
+		began := time.Now()
+		jobs, err := q.Receive(r.Ctx, 1, time.Minute)
+		if len(jobs) != 1 || time.Since(began) >= 3*time.Second {
+			r.T.Errorf("received %d jobs after %v: %v", len(jobs), time.Since(began), err)
+		}
+	})
+}
+
+// The only replica keeps its leadership. Its node delays acknowledgements, so an expiry says nothing about the job.
+func TestSlowDiskFailsNoDelivery(t *testing.T) {
+	t.Parallel()
+	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
+		_, err := r.Admin.EnsureTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
+		if err == nil {
+			err = r.Admin.EnsureQueue(r.Ctx, "s", "single", "q", client.QueueConfig{LockDuration: 4 * time.Second})
+		}
+		if err != nil {
+			r.T.Fatal(err)
+		}
+		partitions := r.Fleet.Running[2].Catalog().KafkaTopic("s.single").Partitions
+		onFirst := partitions[slices.IndexFunc(partitions, func(p metadata.Partition) bool { return p.Holds(0) })]
+		_, err = r.Admin.Send(r.Ctx, "s", "single", wire.PartitionID(onFirst.ID), client.Message{Payload: []byte("job")})
+		if err != nil {
+			r.T.Fatal(err)
+		}
+		r.SendPersisted()
+		r.Delays[1].Store(&fleet.DiskDelay{By: 850 * time.Millisecond, Kinds: []vfs.OpKind{vfs.OpSync}})
+		r.Await("the detection", r.Fleet.Running[1].Store.DiskStalled)
+		q := r.Admin.Queue("s", "single", "q")
+		for range 2 {
+			jobs, err := q.Receive(r.Ctx, 1, time.Minute)
+			if len(jobs) != 1 || jobs[0].Deliveries != 1 {
+				r.T.Fatalf("received %+v: %v", jobs, err)
+			}
+		}
+	})
+}

@@ -74,4 +74,25 @@ var storageBugs = []bug{
 	{"removed-replica-compacts", []edit{
 		{"internal/node/upkeep/retention_loop.go", "|| part.Deleted() { // until", "|| part.Deleted() && !planted { // until"},
 	}},
+	// Sends, polls and route lookups wait for the local replica to open its log, although another node leads.
+	{"send-awaits-local-start", []edit{
+		{"internal/node/broker/send_queue.go", "dest := q.c.b.cfg.Router.Locate(q.part, need, &q.cursor)",
+			"dest := q.c.b.cfg.Router.Locate(q.part, need, &q.cursor); if planted { dest = q.c.b.cfg.Router.Resolve(q.part, need, &q.cursor) }"},
+	}},
+	{"poll-awaits-local-start", []edit{
+		{"internal/node/route/partition.go", "|| !p.r.ledElsewhere(p) {", "|| !p.r.ledElsewhere(p) || planted {"},
+	}},
+	// A queue's receive waits for a former primary whose disk hangs.
+	{"receive-awaits-former-primary", []edit{
+		{"internal/node/queue/acquire.go", "|| q.replaced(node, a.partitions)", "|| q.replaced(node, a.partitions) && !planted"},
+	}},
+	// Locks that expire while a slow node holds their acknowledgements count as failed deliveries.
+	{"slow-disk-fails-deliveries", []edit{
+		{"internal/node/queue/local_commit.go", "|| q.s.cfg.Store.DiskStalled() {", "|| q.s.cfg.Store.DiskStalled() && !planted {"},
+	}},
+	// A suspect replica is listed as in sync for half an election timeout after an election.
+	{"suspect-listed-in-sync", []edit{
+		{"internal/replica/lag/lag.go", "&& (f.Suspect ||", "&& (f.Suspect && !planted ||"},
+		{"internal/node/route/in_sync.go", "&& s.HasSuspectReplica(id):", "&& s.HasSuspectReplica(id) && !planted:"},
+	}},
 }

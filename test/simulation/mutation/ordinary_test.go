@@ -106,6 +106,9 @@ var ordinaryTests = map[string]map[string]string{
 		"lost-join-executed":             "TestJoinThatTheMetadataHasLostBlocksNoRecovery",
 		"shutdown-ignores-lag":           "TestShutdownWaitsWhileItWouldCostAMajority",
 		"shutdown-without-claim":         "TestSimultaneousShutdownsTakeTurns",
+		"send-awaits-local-start":        "TestClientsAreServedWhileTheLocalReplicaStarts",
+		"poll-awaits-local-start":        "TestClientsAreServedWhileTheLocalReplicaStarts",
+		"suspect-listed-in-sync":         "TestSuspectReplicaIsNotListedAfterAnElection",
 		"two-lost-disks":                 "TestReplacementTakesNoEntriesFromSecondCluster",
 	},
 	"test/integration/protocol": {
@@ -148,6 +151,8 @@ var ordinaryTests = map[string]map[string]string{
 		"object-forgets-aborts":         "TestRebuildHidesAnAbortThatATrimHasDropped",
 		"offsets-reused-after-election": "TestReplicatedPartitionSkipsTheOffsetsThatAMajorityHasLost",
 		"quarantine-not-served":         "TestRepairFromAQuarantinedLog",
+		"receive-awaits-former-primary": "TestReceiveLeavesAPrimaryWhoseDiskHangs",
+		"slow-disk-fails-deliveries":    "TestSlowDiskFailsNoDelivery",
 		"spare-inodes-kept":             "TestNodesWithoutInodesRestartAndDeleteATopic",
 		"stale-follower":                "TestCutOffReplicaServesNoCompactedMessages",
 		"shutdown-stops-flushing":       "TestPowerCutDuringAShutdown",
