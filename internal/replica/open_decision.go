@@ -103,6 +103,8 @@ func (f openFacts) next() openStep {
 	case f.copies == recovery.CopiesUnknown:
 		// The tail may have added voters, who have since elected a leader. A sole voter that went on would lead beside that one.
 		return keepFiles
+	case f.stateOnly && f.copies < recovery.VoterCopy:
+		return keepFiles // the only voter has acknowledged its tail without the learners
 	}
 	return truncateAsSuspect
 }

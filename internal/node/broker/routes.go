@@ -135,7 +135,7 @@ func (r *Routes) Lookup(q command.GetRoute, done func(command.Route, error)) (fo
 // complete adds the node and the view to a route, on any goroutine. known is the client's metadata position.
 func (r *Routes) complete(found command.Route, part *route.Partition, client wire.U128, known uint64) (command.Route, error) {
 	c, b := r.c, r.c.b
-	if !part.AwaitStartOrLeader(c.ctx, partitionWait) {
+	if !part.AwaitStart(c.ctx, partitionWait) {
 		return command.Route{}, wire.ErrTransientNotAccepted
 	}
 	l, self := part.AwaitLeader(c.ctx, partitionWait), b.cfg.Peers.Self()

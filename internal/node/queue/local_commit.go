@@ -82,8 +82,7 @@ func (q *Local) commitChanges() Commit {
 const stallChecks = 8
 
 // checkStall keeps a write that does not commit, or a pause of the process, from failing jobs. A worker has about half of a lock's
-// duration for a renewal, which can wait for its previous request and then for its own commit. With a stalled disk, acknowledgements also
-// wait before they reach the queue, because the node's metadata lags. It requires q.mu.
+// duration for a renewal, which can wait for its previous request and then for its own commit. It requires q.mu.
 func (q *Local) checkStall() {
 	var age, late uint64
 	if q.writing != nil {
@@ -92,7 +91,7 @@ func (q *Local) checkStall() {
 	if q.timerAt != 0 {
 		late = q.now - min(q.timerAt, q.now)
 	}
-	if max(age, late) >= q.config.LockDuration/4 || q.s.cfg.Store.DiskStalled() {
+	if max(age, late) >= q.config.LockDuration/4 {
 		q.dispatcher.InterruptLocks()
 	}
 	if age >= microseconds(store.CommitWait) && !q.overdue.pending() {

@@ -51,7 +51,7 @@ func (r *Router) rejectRead(ctx context.Context, req *cluster.Request, rejected 
 // AwaitServer returns the node to which a client should send its requests: the primary, or else a node that can say why there is none,
 // because it has the only replica or the partition is lost. 0 = none.
 func (p *Partition) AwaitServer(ctx context.Context, limit time.Duration) uint64 {
-	started := p.AwaitStartOrLeader(ctx, limit)
+	started := p.AwaitStart(ctx, limit)
 	switch {
 	case (!started || p.Local() == nil) && p.r.lostHere(ctx, p.GroupID()):
 		return p.r.cfg.Peers.Self()

@@ -114,14 +114,9 @@ func (p *Partition) Local() *store.Partition {
 	return local
 }
 
-// AwaitStart waits for at most limit if the local replica is starting. It returns false if that is not running then.
+// AwaitStart waits for at most limit if the local replica is starting, unless the primary can answer instead. It returns false if the
+// wait was in vain.
 func (p *Partition) AwaitStart(ctx context.Context, limit time.Duration) bool {
-	local := p.Local()
-	return local == nil || local.AwaitStart(ctx, limit)
-}
-
-// AwaitStartOrLeader is AwaitStart for a caller that only needs to know the primary.
-func (p *Partition) AwaitStartOrLeader(ctx context.Context, limit time.Duration) bool {
 	local := p.answering()
 	return local == nil || local.AwaitStart(ctx, limit)
 }
@@ -190,9 +185,9 @@ func (p *Partition) QuorumLost() bool {
 	return exists && len(mp.Members) > 0 && !health.Majority(mp.Members, responds)
 }
 
-// Follows reports whether the primary is another node or unknown. It is false while the local replica starts.
+// Follows reports whether the primary is another node or unknown. It is false while the local replica starts and may lead.
 func (p *Partition) Follows() bool {
-	local := p.Local()
+	local := p.answering()
 	return local == nil || local.Running() && local.Follows()
 }
 

@@ -47,10 +47,17 @@ func (r *Router) Poll(ctx context.Context, q *store.Poll, forward bool, out *sto
 		if !forward {
 			break
 		}
-		if local, err := r.forwardPoll(ctx, q, out); !local {
+		local, err := r.forwardPoll(ctx, q, out)
+		if !local && !errors.Is(err, wire.ErrTransientNotAccepted) {
 			return false, err
 		}
 		q.Rebind(r.Partition(q.Key).Local())
+		if !local && q.MayBeEmpty() { // the replica is starting, and an error would make the client leave its group
+			return false, nil
+		}
+		if !local {
+			return false, err
+		}
 	}
 	return false, wire.ErrTransientNotAccepted
 }

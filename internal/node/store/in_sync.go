@@ -22,8 +22,5 @@ func (s *Store) KeepsUpWith(follower, leader uint64) bool {
 	return s.cfg.Host.KeepsUpWith(follower, leader)
 }
 
-// DiskStalled reports whether this node's disk hangs, or is far slower than the others. It takes no lock.
-func (s *Store) DiskStalled() bool { return s.cfg.Host.Condition(s.cfg.Peers.Self()).Stalled() }
-
 // JustRestarted is [replica.Host.JustRestarted].
 func (s *Store) JustRestarted(node uint64) bool { return s.cfg.Host.JustRestarted(node) }

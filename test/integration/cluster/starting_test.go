@@ -120,6 +120,10 @@ func TestClientsAreServedWhileTheLocalReplicaStarts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("routing %t: %v", routing, err)
 			}
+			err = c.FlushUnsavedBuffer(ctx, "s", "t", 0, true)
+			if err != nil {
+				t.Fatalf("routing %t: %v", routing, err)
+			}
 			polled, err := c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", Strategy: wire.FromFirst(), Count: 10})
 			if err != nil || polled.Count != 2 {
 				t.Fatalf("routing %t: polled %+v: %v", routing, polled, err)

@@ -284,32 +284,44 @@ func TestReceiveLeavesAPrimaryWhoseDiskHangs(t *testing.T) {
 	})
 }
 
-// The only replica keeps its leadership. Its node delays acknowledgements, so an expiry says nothing about the job.
-func TestSlowDiskFailsNoDelivery(t *testing.T) {
+// The only replica keeps its leadership, although its node applies the metadata late.
+func TestAcknowledgementDoesNotWaitForTheMetadataOfASlowNode(t *testing.T) {
 	t.Parallel()
 	fleet.RunBadDiskRig(t, func(r *fleet.BadDiskRig) {
-		_, err := r.Admin.EnsureTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
+		c := r.Fleet.Connect(2, client.WithRouting(false))
+		_, err := c.EnsureTopic(r.Ctx, "s", "single", client.TopicConfig{Partitions: 3, ReplicationFactor: 1})
 		if err == nil {
-			err = r.Admin.EnsureQueue(r.Ctx, "s", "single", "q", client.QueueConfig{LockDuration: 4 * time.Second})
+			err = c.EnsureQueue(r.Ctx, "s", "single", "q", client.QueueConfig{})
 		}
 		if err != nil {
 			r.T.Fatal(err)
 		}
 		partitions := r.Fleet.Running[2].Catalog().KafkaTopic("s.single").Partitions
-		onFirst := partitions[slices.IndexFunc(partitions, func(p metadata.Partition) bool { return p.Holds(0) })]
-		_, err = r.Admin.Send(r.Ctx, "s", "single", wire.PartitionID(onFirst.ID), client.Message{Payload: []byte("job")})
+		onThird := partitions[slices.IndexFunc(partitions, func(p metadata.Partition) bool { return p.Holds(2) })]
+		_, err = c.Send(r.Ctx, "s", "single", wire.PartitionID(onThird.ID), client.Message{Payload: []byte("job")})
 		if err != nil {
 			r.T.Fatal(err)
 		}
-		r.SendPersisted()
-		r.Delays[1].Store(&fleet.DiskDelay{By: 850 * time.Millisecond, Kinds: []vfs.OpKind{vfs.OpSync}})
-		r.Await("the detection", r.Fleet.Running[1].Store.DiskStalled)
-		q := r.Admin.Queue("s", "single", "q")
-		for range 2 {
-			jobs, err := q.Receive(r.Ctx, 1, time.Minute)
-			if len(jobs) != 1 || jobs[0].Deliveries != 1 {
-				r.T.Fatalf("received %+v: %v", jobs, err)
+		q := c.Queue("s", "single", "q")
+		jobs, err := q.Receive(r.Ctx, 1, time.Minute)
+		if len(jobs) != 1 {
+			r.T.Fatalf("no delivery: %v", err)
+		}
+		r.Delays[3].Store(&fleet.DiskDelay{By: 20 * time.Second, Kinds: []vfs.OpKind{vfs.OpSync}})
+		for i := range 3 {
+			_, err = c.CreateStream(r.Ctx, fmt.Sprint("later", i))
+			if err != nil {
+				r.T.Fatal(err)
 			}
+		}
+		ctx, cancel := context.WithTimeout(r.Ctx, time.Second)
+		defer cancel()
+		err = q.Acknowledge(ctx, jobs[0].Accept())
+		if err != nil {
+			r.T.Error(err)
+		}
+		if r.Fleet.Running[3].Catalog().Index() >= r.Fleet.Running[2].Catalog().Index() {
+			r.T.Error("the metadata of n3 does not lag")
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"path/filepath"
@@ -84,21 +85,45 @@ func TestUnreadableLogIsKeptWhenAVoterIsDeclaredDead(t *testing.T) {
 	})
 }
 
-// A node that has not finished joining is only a learner of the metadata, so changes are acknowledged without it.
+// crashBesideALearner stops n1 after a change of the metadata. n2 has not finished joining, so the change is acknowledged without it.
+func crashBesideALearner(f *fleet.Fleet) {
+	f.Grow(1)
+	f.Start(2, fleet.Joining(1))
+	f.Stop(2)
+	time.Sleep(5 * time.Second) // n1 adds the learner
+	if p := f.Running[1].Catalog().NodeTable().Metadata; len(p.Target()) != 1 || len(p.Holders()) != 2 {
+		f.T.Fatalf("the metadata has the assignment %v", p.Assignment())
+	}
+	f.Stop(1) // its checkpoint has the learner
+	f.Start(1, fleet.First)
+	f.With(1, func(ctx context.Context, c *client.Client) error {
+		return fleet.ErrorOf(c.CreateStream(ctx, "acknowledged"))
+	})
+	stopAbruptly(f, 1)
+}
+
+func TestCorruptMetadataOfTheOnlyVoterIsKept(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		crashBesideALearner(f)
+		file := f.Only(1, "metadata/*/*.log")
+		last := int64(len(bytes.TrimRight(f.ReadFile(1, file), "\x00")) - 1)
+		f.FlipBits(1, file, last, 0x55)
+		f.Refused(1, "corrupt", fleet.First)
+		f.FlipBits(1, file, last, 0x55)
+		f.Start(1, fleet.First)
+		f.Start(2, fleet.Joining(1))
+		f.Settle()
+		if n := f.Running[1].Catalog().StreamCount(); n != 2 {
+			t.Errorf("%d streams", n)
+		}
+	})
+}
+
 func TestUnreadableMetadataOfTheOnlyVoterIsKept(t *testing.T) {
 	t.Parallel()
 	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
-		f.Grow(1)
-		f.Start(2, fleet.Joining(1))
-		f.Stop(2)
-		time.Sleep(5 * time.Second) // n1 adds the learner
-		if p := f.Running[1].Catalog().NodeTable().Metadata; len(p.Target()) != 1 || len(p.Holders()) != 2 {
-			t.Fatalf("the metadata has the assignment %v", p.Assignment())
-		}
-		f.With(1, func(ctx context.Context, c *client.Client) error {
-			return fleet.ErrorOf(c.CreateStream(ctx, "acknowledged"))
-		})
-		stopAbruptly(f, 1)
+		crashBesideALearner(f)
 		heal, err := startWithUnreadableLogs(f, "metadata")
 		if !errors.Is(err, syscall.EIO) {
 			t.Errorf("start: %v", err)

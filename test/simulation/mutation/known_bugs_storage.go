@@ -86,9 +86,14 @@ var storageBugs = []bug{
 	{"receive-awaits-former-primary", []edit{
 		{"internal/node/queue/acquire.go", "|| q.replaced(node, a.partitions)", "|| q.replaced(node, a.partitions) && !planted"},
 	}},
-	// Locks that expire while a slow node holds their acknowledgements count as failed deliveries.
-	{"slow-disk-fails-deliveries", []edit{
-		{"internal/node/queue/local_commit.go", "|| q.s.cfg.Store.DiskStalled() {", "|| q.s.cfg.Store.DiskStalled() && !planted {"},
+	// A primary with a slow disk holds acknowledgements until it has the sender's metadata, and their locks expire.
+	{"ack-awaits-metadata", []edit{
+		{"internal/node/queue/acknowledge.go", "c.Header.Position = max(c.Header.Group.Created(), a.subscription)",
+			"if !(planted) { c.Header.Position = max(c.Header.Group.Created(), a.subscription) }"},
+	}},
+	// The only voter of the metadata or a coordinator cuts off a corrupt tail that none of its learners has.
+	{"learner-excuses-truncation", []edit{
+		{"internal/replica/open_decision.go", "&& f.copies < recovery.VoterCopy:", "&& f.copies < recovery.VoterCopy && !planted:"},
 	}},
 	// A suspect replica is listed as in sync for half an election timeout after an election.
 	{"suspect-listed-in-sync", []edit{
