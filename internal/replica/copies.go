@@ -22,7 +22,7 @@ const (
 )
 
 var errCopyUnconfirmed = errors.New("no other replica has confirmed a copy, so the files are kept: restore them, " +
-	`start the other replicas, or save the intact parts with "whippet partition recover"`)
+	`start any replica that is down, or save the intact parts with "whippet partition recover"`)
 
 var errUnreadableAlone = errors.New("the files are kept, and the start is retried: if the error lasts, fix the disk and mount it again, " +
 	`or save the readable records with "whippet partition recover"`)

@@ -29,7 +29,7 @@ var acknowledgeCall = route.PrimaryCall[partitionAcks, wire.Deliveries]{
 	Request: func(c *route.Coder, a *partitionAcks) {
 		if !c.Decoding() {
 			c.Header.Partition = 0 // the receipts name it
-			// The primary need only know the partition and the queue. If it waited for later metadata on a slow disk, the locks would expire.
+			// The primary need only know the partition and the queue. The locks would expire while a slow disk delays later metadata.
 			c.Header.Position = max(c.Header.Group.Created(), a.subscription)
 		}
 		c.Fixed(&a.subscription)

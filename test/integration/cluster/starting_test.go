@@ -9,6 +9,7 @@ import (
 
 	"github.com/whippetmq/whippet/client"
 	"github.com/whippetmq/whippet/internal/base/vfs"
+	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/server"
 	"github.com/whippetmq/whippet/wire"
@@ -146,4 +147,30 @@ func TestClientsAreServedWhileTheLocalReplicaStarts(t *testing.T) {
 			t.Errorf("routing %t: read %d messages", routing, read)
 		})
 	}
+}
+
+// An error would make Iggy's client leave the node, and with it the group.
+func TestMemberGetsNoErrorIfThePrimaryFailsWhileTheLocalReplicaStarts(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		defer restartWithoutLogs(f)()
+		stream, topic, group := wire.Name("s"), wire.Name("t"), wire.Name("g")
+		c := f.LoginFrames011(3)
+		c.Persist(&wire.CreateConsumerGroup{Stream: stream, Topic: topic, Name: "g"})
+		c.Persist(&wire.JoinConsumerGroup{Stream: stream, Topic: topic, Group: group})
+		n3 := f.Running[3]
+		st := n3.Catalog().KafkaTopic("s.t")
+		part := n3.Router.Partition(store.KeyOf(st, st.Partitions[0]))
+		f.Await("the announcement", part.Follows)
+		primary := int(part.Leader().Leader)
+		f.CutLinks(true, primary, 3-primary, 3)
+		reply := c.Do(&wire.PollMessages{
+			Consumer: wire.GroupConsumer(group), Stream: stream, Topic: topic, Partition: wire.SomePartition(0), Count: 1,
+			Strategy: wire.FromFirst(),
+		})
+		if reply.Status != 0 {
+			t.Errorf("%+v", reply)
+		}
+		f.CutLinks(false, primary, 3-primary, 3)
+	})
 }

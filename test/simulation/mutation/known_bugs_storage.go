@@ -76,11 +76,15 @@ var storageBugs = []bug{
 	}},
 	// Sends, polls and route lookups wait for the local replica to open its log, although another node leads.
 	{"send-awaits-local-start", []edit{
-		{"internal/node/broker/send_queue.go", "dest := q.c.b.cfg.Router.Locate(q.part, need, &q.cursor)",
-			"dest := q.c.b.cfg.Router.Locate(q.part, need, &q.cursor); if planted { dest = q.c.b.cfg.Router.Resolve(q.part, need, &q.cursor) }"},
+		after("internal/node/broker/send_queue.go", "Router.Locate(q.part, need, &q.cursor)",
+			"if planted { dest = q.c.b.cfg.Router.Resolve(q.part, need, &q.cursor) }"),
 	}},
 	{"poll-awaits-local-start", []edit{
 		{"internal/node/route/partition.go", "|| !p.r.ledElsewhere(p) {", "|| !p.r.ledElsewhere(p) || planted {"},
+	}},
+	// A group's member gets an error if the primary fails while the local replica starts.
+	{"starting-replica-fails-member", []edit{
+		{"internal/node/route/poll.go", "if !local && q.MayBeEmpty() {", "if !local && q.MayBeEmpty() && !planted {"},
 	}},
 	// A queue's receive waits for a former primary whose disk hangs.
 	{"receive-awaits-former-primary", []edit{

@@ -109,6 +109,7 @@ var ordinaryTests = map[string]map[string]string{
 		"send-awaits-local-start":        "TestClientsAreServedWhileTheLocalReplicaStarts",
 		"poll-awaits-local-start":        "TestClientsAreServedWhileTheLocalReplicaStarts",
 		"suspect-listed-in-sync":         "TestSuspectReplicaIsNotListedAfterAnElection",
+		"starting-replica-fails-member":  "TestMemberGetsNoErrorIfThePrimaryFailsWhileTheLocalReplicaStarts",
 		"two-lost-disks":                 "TestReplacementTakesNoEntriesFromSecondCluster",
 	},
 	"test/integration/protocol": {
