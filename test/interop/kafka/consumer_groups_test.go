@@ -78,6 +78,8 @@ func TestConsumerGroupFaults(t *testing.T) {
 			m.end(t, syscall.SIGKILL)
 		}
 		g.nodes[g.coordinator(t, memberGroup)].Kill()
+		// franz-go 1.22.6 looks for a new coordinator only when it commits. An idle member is removed from the group, also on Kafka.
+		g.sendAndAwaitReads(t)
 	})
 	g.awaitCommitted(t, memberGroup, "orders-a")
 	g.awaitCommitted(t, memberGroup, "orders-b")
