@@ -170,13 +170,19 @@ func (o *overflow) hasIntactQuorum() bool {
 		!slices.ContainsFunc(o.holders, func(n *node) bool { return n.gone.Load() })
 }
 
-// needsUnfinishedCopy reports whether the filler has no quorum without a replica that was quarantined, and has no space to resynchronize.
-// Read errors cause that without corruption.
+// needsUnfinishedCopy reports whether the filler has no quorum without a replica that has no space to resynchronize. Read errors have
+// quarantined that replica, or it lost its disk just before the disks filled up.
 func (o *overflow) needsUnfinishedCopy() bool {
+	var largest int64
+	for _, n := range o.holders {
+		n.withDisk(func(disk *vfs.Mem) { largest = max(largest, sizeOf(disk, listFiles(disk, o.dir)...)) })
+	}
 	usable := len(o.holders)
 	for _, n := range o.full {
 		n.withDisk(func(disk *vfs.Mem) {
-			if isMostlyQuarantined(disk, o.dir) {
+			free, _, _ := disk.Free(dataDir)
+			missing := largest - sizeOf(disk, listFiles(disk, o.dir)...)
+			if isMostlyQuarantined(disk, o.dir) || missing > keptBytes && free < freedBytes {
 				usable--
 			}
 		})
