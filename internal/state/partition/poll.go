@@ -250,6 +250,7 @@ func (p *Replica) localOffsetAtTime(s readState, at, end uint64) (uint64, error)
 	}
 	p.restrictView(s, 0, end)
 	p.markTierGap(s)
+	s.view.DeletedBefore = p.keep.Load()
 	offset, found, err := s.reader.OffsetAtTime(localReads, s.view, at, p.horizon())
 	if !found {
 		offset = end

@@ -97,6 +97,7 @@ func (p *Replica) OffsetAtTime(at uint64) (offset uint64, err error) {
 		if err := s.log.ViewAtTime(s.view, at); err != nil {
 			return err
 		}
+		s.view.DeletedBefore = p.keep.Load()
 		first, found, err := s.reader.OffsetAtTime(localReads, s.view, at, p.horizon())
 		if offset = s.Next; found {
 			offset = min(first, s.Next)

@@ -138,14 +138,31 @@ func (v *View) searchSegment(ctx context.Context, s *Segment, at uint64) (record
 	sc, release := record.BorrowHeaderScanner(f, end.Pos)
 	defer release()
 	sc.SeekIndex(s.Start, index, index.ByTime(at))
+	h, err := v.scanToTime(ctx, s, sc, at)
+	return h, record.AsCorruption(s.Source.Name(), err)
+}
+
+// scanToTime returns the next batch with a timestamp of at least at, or a header with the end's offset.
+func (v *View) scanToTime(ctx context.Context, s *Segment, sc *record.Scanner, at uint64) (record.Header, error) {
+	var skipped error // until the next batch shows that the corrupt range has no retained message
 	for {
-		switch h, _, err := sc.Next(); {
+		h, _, err := sc.Next()
+		switch {
 		case errors.Is(err, io.EOF):
-			return record.Header{Offset: sc.State.Offset}, nil
+			return record.Header{Offset: sc.State.Offset}, skipped
 		case err != nil:
-			return record.Header{}, record.AsCorruption(s.Source.Name(), err)
-		case h.IsData() && h.Timestamp >= at:
+			skipped = err
+			err = v.skipCorruption(ctx, s, sc, v.DeletedBefore, err)
+			if err != nil {
+				return record.Header{}, err
+			}
+		case !h.IsData():
+		case skipped != nil && h.Offset > v.DeletedBefore:
+			return record.Header{}, skipped
+		case h.Timestamp >= at:
 			return h, nil
+		default:
+			skipped = nil
 		}
 	}
 }

@@ -83,7 +83,7 @@ func (rd *read) scan(ctx context.Context, s *Segment, f File, start *scanStart) 
 			if errors.Is(err, io.EOF) {
 				return rd.wantsMore(), nil
 			}
-			if err = rd.skipCorruption(ctx, s, &sc, err); err != nil {
+			if err = rd.view.skipCorruption(ctx, s, &sc, rd.next, err); err != nil {
 				return false, err
 			}
 			continue
@@ -151,22 +151,22 @@ func (rd *read) initScanner(sc *record.Scanner, s *Segment, f File, start *scanS
 	sc.Buf = rd.newBuffer(int(min(first, 4*record.MaxReadSize)))
 }
 
-// skipCorruption moves a scanner past a corrupt header that lies on the way to the next offset, so that a corrupt record does not block
+// skipCorruption moves a scanner past a corrupt header that lies on the way to a wanted offset, so that a corrupt record does not block
 // its neighbors. It returns the scanner's error if wanted messages may be in the corrupt range.
-func (rd *read) skipCorruption(ctx context.Context, s *Segment, sc *record.Scanner, cause error) error {
+func (v *View) skipCorruption(ctx context.Context, s *Segment, sc *record.Scanner, wanted uint64, cause error) error {
 	if _, invalid := errors.AsType[*record.ScanError](cause); !invalid || !sc.Chained {
 		return cause
 	}
 	index, err := s.Source.Index(ctx, false)
 	var next *record.Scanner
 	if err == nil {
-		next, _, err = sc.Resume(sc.State, record.Anchors{Start: s.Start, Index: index, End: *rd.view.sourceEnd(s)})
+		next, _, err = sc.Resume(sc.State, record.Anchors{Start: s.Start, Index: index, End: *v.sourceEnd(s)})
 	}
 	if errors.Is(err, ErrGone) {
 		return err
 	}
-	// If the offset is unknown, the next batch states it, and decide detects a gap.
-	if next == nil || !next.OffsetUnknown && next.State.Offset > rd.next {
+	// If the offset is unknown, the next batch states it, and the caller detects a gap.
+	if next == nil || !next.OffsetUnknown && next.State.Offset > wanted {
 		return cause
 	}
 	*sc = *next

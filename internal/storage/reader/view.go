@@ -58,6 +58,8 @@ type View struct {
 	Start, End uint64
 	// Missing is the error for a read below Start if those messages were lost, and nil if retention or compaction deleted them.
 	Missing error
+	// DeletedBefore lets a search by time skip corrupt records whose messages lie before it, and have been deleted. It may be 0.
+	DeletedBefore uint64
 
 	// Segments are the sealed segments, oldest first, and Active is the last one. Views share the array of Segments.
 	Segments []Segment

@@ -86,6 +86,10 @@ var storageBugs = []bug{
 	{"starting-replica-fails-member", []edit{
 		{"internal/node/route/poll.go", "if !local && q.MayBeEmpty() {", "if !local && q.MayBeEmpty() && !planted {"},
 	}},
+	// A search by time fails on a corrupt record that a trim has deleted.
+	{"deleted-corruption-fails-search", []edit{
+		before("internal/storage/reader/lookup.go", "skipped = err", "if planted { return h, err }"),
+	}},
 	// A queue's receive waits for a former primary whose disk hangs.
 	{"receive-awaits-former-primary", []edit{
 		{"internal/node/queue/acquire.go", "|| q.replaced(node, a.partitions)", "|| q.replaced(node, a.partitions) && !planted"},
