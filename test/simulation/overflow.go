@@ -175,14 +175,17 @@ func (o *overflow) hasIntactQuorum() bool {
 func (o *overflow) needsUnfinishedCopy() bool {
 	var largest int64
 	for _, n := range o.holders {
-		n.withDisk(func(disk *vfs.Mem) { largest = max(largest, sizeOf(disk, listFiles(disk, o.dir)...)) })
+		n.withDisk(func(disk *vfs.Mem) {
+			live, _ := topicSizes(disk, o.dir)
+			largest = max(largest, live)
+		})
 	}
 	usable := len(o.holders)
 	for _, n := range o.full {
 		n.withDisk(func(disk *vfs.Mem) {
 			free, _, _ := disk.Free(dataDir)
-			missing := largest - sizeOf(disk, listFiles(disk, o.dir)...)
-			if isMostlyQuarantined(disk, o.dir) || missing > keptBytes && free < freedBytes {
+			live, quarantined := topicSizes(disk, o.dir)
+			if quarantined > 2*live || largest-live > keptBytes && free < freedBytes {
 				usable--
 			}
 		})
@@ -190,9 +193,8 @@ func (o *overflow) needsUnfinishedCopy() bool {
 	return usable < len(o.holders) && usable <= len(o.holders)/2
 }
 
-// isMostlyQuarantined reports whether a topic's directory holds more than twice as many quarantined bytes as others.
-func isMostlyQuarantined(disk *vfs.Mem, dir string) bool {
-	var quarantined, live int64
+// topicSizes returns the bytes in a topic's directory.
+func topicSizes(disk *vfs.Mem, dir string) (live, quarantined int64) {
 	for _, file := range listFiles(disk, dir) {
 		if strings.Contains(file, "/"+snapshot.QuarantineName+"/") {
 			quarantined += sizeOf(disk, file)
@@ -200,7 +202,7 @@ func isMostlyQuarantined(disk *vfs.Mem, dir string) bool {
 			live += sizeOf(disk, file)
 		}
 	}
-	return quarantined > 2*live
+	return live, quarantined
 }
 
 // describeUnfreed names a node that still has the filler's segments, or that has space and still reports a full disk.

@@ -139,6 +139,10 @@ func (v *View) searchSegment(ctx context.Context, s *Segment, at uint64) (record
 	defer release()
 	sc.SeekIndex(s.Start, index, index.ByTime(at))
 	h, err := v.scanToTime(ctx, s, sc, at)
+	_, corrupt := errors.AsType[*record.ScanError](err)
+	if corrupt && end.Offset <= v.DeletedBefore { // no batch follows that could show this
+		return record.Header{Offset: end.Offset}, nil
+	}
 	return h, record.AsCorruption(s.Source.Name(), err)
 }
 

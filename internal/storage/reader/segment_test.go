@@ -134,6 +134,19 @@ func TestCorruptRecordBlocksOnlyItself(t *testing.T) {
 	}
 }
 
+func TestSearchByTimePassesADeletedCorruptEnd(t *testing.T) {
+	l := smallBatches()
+	l.source(0).data[record.SegmentHeaderSize+99*len(l.tail[0].Data)+8] ^= 1
+	for deleted, fails := range map[uint64]bool{99: true, 100: false} {
+		v := l.view()
+		v.DeletedBefore = deleted
+		offset, _, err := New(nil, nil).OffsetAtTime(t.Context(), v, 1099, math.MaxUint64)
+		if (err != nil) != fails || !fails && offset != 100 {
+			t.Errorf("deleted before %d: offset %d: %v", deleted, offset, err)
+		}
+	}
+}
+
 func TestViewWithoutTheNeededTailIsNotAnEnd(t *testing.T) {
 	l := smallBatches()
 	l.cached, l.tail = true, nil
