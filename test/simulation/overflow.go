@@ -184,13 +184,19 @@ func (o *overflow) needsUnfinishedCopy() bool {
 	for _, n := range o.full {
 		n.withDisk(func(disk *vfs.Mem) {
 			free, _, _ := disk.Free(dataDir)
-			live, quarantined := topicSizes(disk, o.dir)
-			if quarantined > 2*live || largest-live > keptBytes && free < freedBytes {
+			live, _ := topicSizes(disk, o.dir)
+			if isMostlyQuarantined(disk, o.dir) || largest-live > keptBytes && free < freedBytes {
 				usable--
 			}
 		})
 	}
 	return usable < len(o.holders) && usable <= len(o.holders)/2
+}
+
+// isMostlyQuarantined reports whether a topic's directory holds more than twice as many quarantined bytes as others.
+func isMostlyQuarantined(disk *vfs.Mem, dir string) bool {
+	live, quarantined := topicSizes(disk, dir)
+	return quarantined > 2*live
 }
 
 // topicSizes returns the bytes in a topic's directory.
