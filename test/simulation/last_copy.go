@@ -74,7 +74,8 @@ func (n *node) watchDisposal(op vfs.Op) {
 	}
 }
 
-// watchQuarantine tells the model when the log of the metadata or of a coordinator is set aside.
+// watchQuarantine tells the model when a log is set aside that watchDisposal skips: that of the metadata, of a coordinator, or of a
+// partition that is being reset.
 func (n *node) watchQuarantine(op vfs.Op) {
 	switch {
 	case op.Kind != vfs.OpMkdir || path.Base(op.Name) != snapshot.QuarantineName || n.gone.Load():
@@ -82,6 +83,11 @@ func (n *node) watchQuarantine(op vfs.Op) {
 		n.w.history.SetAside(n.name, model.Metadata)
 	case CoordinatorFiles.includes(op.Name):
 		n.w.history.SetAside(n.name, model.Coordinators)
+	default:
+		p, found := n.replicaDirs()[path.Dir(op.Name)]
+		if found && n.w.history.Resetting(p) && n.w.history.Intact(p.Topic) {
+			n.w.history.SetAside(n.name, p)
+		}
 	}
 }
 
