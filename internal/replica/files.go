@@ -250,6 +250,9 @@ func (f *groupFiles) load(dir segment.Dir, o segment.Options) (l loaded, err err
 		}
 	}
 	err = f.loadMembers(dir, &l)
+	if err == nil && found.EndUnknown && !cfg.stateOnly() && (!o.AwaitsRepair || l.members.Sole()) {
+		f.noteUnknownEnd()
+	}
 	return l, err
 }
 

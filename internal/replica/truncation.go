@@ -65,6 +65,14 @@ func (f *groupFiles) recordTruncation() error {
 	return f.host.dir.Suspects.Save()
 }
 
+// noteUnknownEnd is recordTruncation for a corrupt range that stays in the log. The next start finds that again, so the flag is stored in
+// the background, and a full disk does not keep the replica from starting.
+func (f *groupFiles) noteUnknownEnd() {
+	if f.host.dir.Suspects.SetTruncated(f.cfg.ID, true) {
+		f.host.suspicions.put(suspicionNote{})
+	}
+}
+
 // clearTruncatedFlag does not block, so a crash may undo it.
 func (g *Group) clearTruncatedFlag() {
 	if g.host.dir.Suspects.SetTruncated(g.cfg.ID, false) {

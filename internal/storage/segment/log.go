@@ -101,6 +101,8 @@ type Recovery struct {
 	Removed []string
 	// Corrupt lists the segments in which corruption was passed over.
 	Corrupt []string
+	// EndUnknown means that a corrupt range may have held the newest messages, so the log's next offset may have been used already.
+	EndUnknown bool
 	// Unreadable is not nil if the log is open only for its repair, and refuses appends. It wraps ErrNeedsRepair.
 	Unreadable error
 	// Restored is how many bytes were written again because a flush had lost some of them.

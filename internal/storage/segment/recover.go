@@ -357,6 +357,7 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 			sc = &record.Scanner{File: file, State: before, Chained: sc.Chained, OffsetUnknown: sc.OffsetUnknown, End: sc.End}
 		}
 		chained, lost := sc.Chained, sc.OffsetUnknown
+		r.out.EndUnknown = r.out.EndUnknown && lost // a batch or the next segment states the offset
 		rec, body, err := sc.Next()
 		if err == nil && !sc.HeadersOnly {
 			if reason := record.VerifyBody(body, &rec, &r.scratch); reason != "" {
@@ -389,6 +390,8 @@ func (r *recovery) walkFrom(at int, file vfs.File, entries record.Index, n *int,
 					f.idx.Entries = append(f.idx.Entries, record.NewIndexEntry(f.start, f.start, 0))
 				}
 				x = record.IndexerAt(next.State.Pos)
+				mayHoldBatch := next.State.Pos-before.Pos >= record.HeaderSize
+				r.out.EndUnknown = r.out.EndUnknown || mayHoldBatch
 			}
 			sc, from = next, next.State.Pos
 			continue

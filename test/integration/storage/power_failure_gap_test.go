@@ -303,6 +303,40 @@ func TestSoleReplicaSkipsTheOffsetsOfACorruptTail(t *testing.T) {
 	})
 }
 
+// The commit after the corrupt batch is intact, so nothing is truncated. It does not state the next offset.
+func TestSoleReplicaSkipsTheOffsetsOfACorruptBatchBeforeACommit(t *testing.T) {
+	t.Parallel()
+	fleet.InVirtualTime(t, func(t *testing.T, f *fleet.Fleet) {
+		f.Start(1)
+		createPersistedTopic(f)
+		sendToFirstPartition(f, 1, "s", "kept")
+		file := f.PartitionFiles(1, ".log")[0] // of the first partition
+		header := int64(len(f.ReadFile(1, file)))
+		sendToFirstPartition(f, 1, "s", "destroyed")
+		f.With(1, func(ctx context.Context, c *client.Client) error {
+			return fleet.ErrorOf(c.Poll(ctx, client.PollRequest{Stream: "s", Topic: "t", AutoCommit: true}))
+		})
+		f.Kill(1)
+		f.FlipBits(1, file, header+8, 0x55)
+		for range 2 { // the second start finds the corruption again
+			f.Start(1)
+			f.Await("the start", func() bool { return f.Running[1].Broker.Readiness().CaughtUp })
+			f.Kill(1)
+		}
+		f.Start(1)
+		first := sendToFirstPartition(f, 1, "s", "new")
+		if first < 1+partition.MinGap {
+			t.Errorf("the new message has offset %d", first)
+		}
+		f.Kill(1)
+		f.Start(1)
+		got := sendToFirstPartition(f, 1, "s", "next")
+		if got != first+1 {
+			t.Errorf("offset %d follows %d", got, first)
+		}
+	})
+}
+
 // The record was flushed, and has no blank sector, so the power failure does not explain the damage.
 func TestFlippedBitInAPersistedLogIsNotATornWrite(t *testing.T) {
 	t.Parallel()

@@ -90,6 +90,10 @@ var storageBugs = []bug{
 	{"deleted-corruption-fails-search", []edit{
 		before("internal/storage/reader/lookup.go", "skipped = err", "if planted { return h, err }"),
 	}},
+	// The only replica reuses the offsets of a corrupt batch that only control records follow.
+	{"corrupt-batch-reused", []edit{
+		{"internal/replica/files.go", "&& found.EndUnknown &&", "&& found.EndUnknown && !planted &&"},
+	}},
 	// A queue's receive waits for a former primary whose disk hangs.
 	{"receive-awaits-former-primary", []edit{
 		{"internal/node/queue/acquire.go", "|| q.replaced(node, a.partitions)", "|| q.replaced(node, a.partitions) && !planted"},

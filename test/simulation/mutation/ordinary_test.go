@@ -156,6 +156,7 @@ var ordinaryTests = map[string]map[string]string{
 		"ack-awaits-metadata":             "TestAcknowledgementDoesNotWaitForTheMetadataOfASlowNode",
 		"learner-excuses-truncation":      "TestCorruptMetadataOfTheOnlyVoterIsKept",
 		"deleted-corruption-fails-search": "TestSearchByTimePassesOnlyDeletedCorruption",
+		"corrupt-batch-reused":            "TestSoleReplicaSkipsTheOffsetsOfACorruptBatchBeforeACommit",
 		"spare-inodes-kept":               "TestNodesWithoutInodesRestartAndDeleteATopic",
 		"stale-follower":                  "TestCutOffReplicaServesNoCompactedMessages",
 		"shutdown-stops-flushing":         "TestPowerCutDuringAShutdown",
