@@ -49,6 +49,9 @@ func (s *Store) salvage(i Incarnation, mp metadata.Partition) error {
 		Dir: dir, Partition: mp.ID, Index: log.covered.Index, Term: mp.FirstTerm(), Time: v.Time, Generation: v.Generation, Offset: v.Resume,
 		Lost: partition.HoleEntry(),
 	}
+	if mp.Mirrored && v.Resume > v.Next { // the topic has been promoted, and the skipped offsets must not count as copied
+		to.AfterRemains = partition.EndMirrorEntry(v.Time)
+	}
 	if !i.IsPartition() {
 		if to.Lost = coordinator.HoleEntry(); !v.Current {
 			to.Last = to.Lost

@@ -18,6 +18,7 @@ import (
 	"github.com/whippetmq/whippet/internal/storage/record"
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
+	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -216,11 +217,35 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 		log.TailLost = !log.EndsIntact || dir.HasCheckpointAfter(log.End.Index)
 	}
 	if err == nil && log.state.Uploaded > 0 { // readers would take a local gap for the truth, and never ask the object
-		if log.SkipHoles(log.state.Generation, log.state.Uploaded); log.Start.Generation == log.state.Generation {
+		log.SkipHoles(log.state.Generation, s.replaceableEnd(i, log))
+		if log.Start.Generation == log.state.Generation {
 			log.state, err = partition.SalvageState(log.state.Checkpoint, log.Start.Offset)
 		}
 	}
 	return log, err
+}
+
+// replaceableEnd returns the offset up to which objects can replace the segments of a log with holes. It reads only their footers. An
+// outage of the store does not prevent a recovery, which then trusts the manifest.
+func (s *Store) replaceableEnd(i Incarnation, log logRemains) uint64 {
+	skipped := *log.Remains
+	skipped.SkipHoles(log.state.Generation, log.state.Uploaded)
+	m := log.state.Manifest
+	for _, o := range m.Objects {
+		if s.Bucket() == nil || o.Next <= log.Start.Offset || o.Base >= skipped.Start.Offset {
+			continue
+		}
+		err := tier.Download(s.ctx, s.Bucket(), func(ctx context.Context, from objstore.Store) error {
+			return tier.VerifyObject(ctx, from, m.Name(i.Group(), o).String(), o, false)
+		})
+		if tier.IsLost(err) {
+			return o.Base
+		}
+		if err != nil {
+			break
+		}
+	}
+	return log.state.Uploaded
 }
 
 // describe counts only the offsets of the current purge generation.

@@ -156,7 +156,7 @@ func (p *Replica) admitEndMirror(c *Cut) []byte {
 		return nil
 	}
 	c.wasEnding, p.mirror.ending, p.admitTime = p.mirror.ending, true, p.entryTime()
-	return record.AppendControl(nil, record.KindEndMirror, le.AppendUint64(nil, p.admitTime))
+	return EndMirrorEntry(p.admitTime)
 }
 
 // applyEndMirror also starts the idle time of the producers. The append time of a copy does not tell when its producer was last active.

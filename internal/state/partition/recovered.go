@@ -16,6 +16,7 @@ type SalvagedState struct {
 	History uint64
 	// Uploaded is the offset up to which objects have them.
 	Uploaded uint64
+	Manifest *Manifest // of those objects; nil = there is none
 
 	image *Image
 }
@@ -32,7 +33,8 @@ func SalvageState(checkpoint []byte, localStart uint64) (SalvagedState, error) {
 		s.manifest = cmp.Or(s.manifest.offload(localStart), s.manifest)
 	}
 	uploaded := s.manifest.End()
-	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, max(uploaded, s.image.Boundary()), uploaded, s.image}, nil
+	history := max(uploaded, s.image.Boundary())
+	return SalvagedState{p.Checkpoint(nil), s.generation, s.keep, s.next, history, uploaded, s.manifest, s.image}, nil
 }
 
 // CompactedIn returns the range of offsets whose compacted messages are in the entries from one index up to another.
@@ -69,6 +71,11 @@ func EmptyCheckpoint(generation, offset uint64) []byte {
 
 // HoleEntry returns the entry that stands for a lost one without offsets in a salvaged log.
 func HoleEntry() []byte { return record.AppendControl(nil, record.KindLost, make([]byte, 8)) }
+
+// EndMirrorEntry returns the entry that ends a mirror at a time in µs. It has no effect once the mirror has ended.
+func EndMirrorEntry(at uint64) []byte {
+	return record.AppendControl(nil, record.KindEndMirror, le.AppendUint64(nil, at))
+}
 
 // UnusedOffsets are those from First up to Next, which a recovery has skipped. They do not count as messages.
 type UnusedOffsets struct{ Generation, First, Next uint64 }

@@ -34,6 +34,8 @@ type Salvage struct {
 	Term, Time, Generation, Offset uint64
 	// Lost is the control entry that replaces each lost one without offsets. Last ends the log. Both may be empty.
 	Lost, Last []byte
+	// AfterRemains is a control entry that precedes the final purge and gaps. It may be empty.
+	AfterRemains []byte
 }
 
 // reusable returns how many segments need no rewriting. An empty one would share its name with its successor.
@@ -244,6 +246,9 @@ func (w *salvageWriter) copyRecords(ctx context.Context, f *found, s span) error
 
 func (w *salvageWriter) writeEnd() {
 	term := max(w.Term, w.st.Term)
+	if len(w.AfterRemains) > 0 {
+		w.writeEntry(term, w.AfterRemains)
+	}
 	if w.time = max(w.time, w.Time); w.st.Generation < w.Generation {
 		w.writePurge(term, w.Generation)
 	}

@@ -2,6 +2,7 @@ package services
 
 import (
 	"errors"
+	"path"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/whippetmq/whippet/client"
+	"github.com/whippetmq/whippet/internal/node/store"
+	"github.com/whippetmq/whippet/internal/state/metadata"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
 	"github.com/whippetmq/whippet/internal/testkit/sourcetest"
 	"github.com/whippetmq/whippet/wire"
@@ -178,6 +181,17 @@ func TestMirrorPromotion(t *testing.T) {
 		_, err := m.Admin.PromoteMirror(t.Context(), "m", client.PromoteMirrorOptions{})
 		m.WantError(err, "written directly")
 		m.WantRecords(1, "0:a", "1:b", "2:c")
+	})
+}
+
+// The offsets that the recovery skips were never copied.
+func TestRecordsThatARecoveryLacksAreStranded(t *testing.T) {
+	fleet.WithScriptedSource(t, "a lost log", func(t *testing.T, m fleet.ScriptedMirror) {
+		m.CopyAll()
+		m.MustReply(m.Admin.FailOverMirror(t.Context(), "m"))
+		m.Unobserved(func() { m.Must(m.Disks[1].RemoveAll(path.Join(fleet.DataDir, store.StreamsDir))) })
+		m.MustReply(m.Connect(1).RecoverPartition(t.Context(), metadata.KafkaStream, "t", 0, client.RecoverOptions{Force: true}))
+		m.AwaitTopic("t", func(t wire.MirrorTopic) bool { return t.Stranded == 2 })
 	})
 }
 

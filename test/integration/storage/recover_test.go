@@ -250,6 +250,21 @@ func TestRecoverTakesHolesFromObjects(t *testing.T) {
 	})
 }
 
+func TestRecoveryReportsAHoleWhoseObjectIsLost(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		a.Start(1, fleet.Standalone)
+		a.configure("remote.storage.enable=true")
+		a.write(4)
+		a.awaitTiers(0, 0, 4, "")
+		a.Stop(1)
+		a.must(a.Disks[1].Remove(a.Glob(1, fleet.SegmentPattern)[2]))
+		a.must(a.objects.Delete(t.Context(), a.objects.Names("/data/")[2:3]))
+		a.Start(1, fleet.Standalone)
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4, wire.LostOffsets{First: 2, Next: 3})
+		a.expectOffsets(1, 0, 0, 1, 3, 4)
+	})
+}
+
 // The stopped node has the message that is corrupt on the other.
 func TestRecoveryWithALossWaitsForAnUnreachableCopy(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {

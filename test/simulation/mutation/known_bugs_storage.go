@@ -94,6 +94,14 @@ var storageBugs = []bug{
 	{"corrupt-batch-reused", []edit{
 		{"internal/replica/files.go", "&& found.EndUnknown &&", "&& found.EndUnknown && !planted &&"},
 	}},
+	// A recovery drops a segment with a hole in favor of an object that is lost, and reports no loss.
+	{"recovery-trusts-objects", []edit{
+		{"internal/node/store/remains.go", "if tier.IsLost(err) {", "if tier.IsLost(err) && !planted {"},
+	}},
+	// The offsets that a recovery skips in a promoted topic count as copied, so no record is reported as stranded.
+	{"recovery-hides-stranded", []edit{
+		{"internal/node/store/recovery.go", "&& v.Resume > v.Next {", "&& v.Resume > v.Next && !planted {"},
+	}},
 	// A queue's receive waits for a former primary whose disk hangs.
 	{"receive-awaits-former-primary", []edit{
 		{"internal/node/queue/acquire.go", "|| q.replaced(node, a.partitions)", "|| q.replaced(node, a.partitions) && !planted"},

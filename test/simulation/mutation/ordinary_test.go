@@ -135,6 +135,7 @@ var ordinaryTests = map[string]map[string]string{
 		"mirror-misses-tombstones":    "TestMirrorFollowsItsSource",
 		"producer-id-ahead":           "TestMirrorRemembersAProducerIDOfAWrongClock",
 		"promotion-strands-reader":    "TestMirrorCopiesOffsetsOnlyAfterTheOutput",
+		"recovery-hides-stranded":     "TestRecordsThatARecoveryLacksAreStranded",
 		"queue-keeps-primaries":       "TestCutOffNodeReportsNoEmptyQueue",
 	},
 	"test/integration/storage": {
@@ -157,6 +158,7 @@ var ordinaryTests = map[string]map[string]string{
 		"learner-excuses-truncation":      "TestCorruptMetadataOfTheOnlyVoterIsKept",
 		"deleted-corruption-fails-search": "TestSearchByTimePassesOnlyDeletedCorruption",
 		"corrupt-batch-reused":            "TestSoleReplicaSkipsTheOffsetsOfACorruptBatchBeforeACommit",
+		"recovery-trusts-objects":         "TestRecoveryReportsAHoleWhoseObjectIsLost",
 		"spare-inodes-kept":               "TestNodesWithoutInodesRestartAndDeleteATopic",
 		"stale-follower":                  "TestCutOffReplicaServesNoCompactedMessages",
 		"shutdown-stops-flushing":         "TestPowerCutDuringAShutdown",
