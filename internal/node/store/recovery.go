@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -90,6 +91,7 @@ func (s *Store) readSource(source Incarnation, v *metadata.Recovery) (log logRem
 		if log, err = s.readRemains(source); err == nil && log.End.Index < v.LogIndex {
 			err = errSourceShrunk
 		}
+		err = cmp.Or(err, log.unverified)
 	} else {
 		log.covered = record.State{Index: 1, Term: 1, Generation: v.Generation, Offset: v.Next} // no replica can replay its way there
 		log.Remains = segment.NoRemains(s.cfg.FS, uint64(source.Group()), log.covered)

@@ -172,6 +172,8 @@ type logRemains struct {
 
 	covered record.State            // by state
 	state   partition.SalvagedState // a coordinator has only its Checkpoint; that is nil if there is none
+	// unverified is why the objects that replace skipped segments could not be checked. A survey trusts them, but a salvage must wait.
+	unverified error
 }
 
 func (s *Store) listLog(i Incarnation) segment.Dir { return segment.List(s.cfg.FS, s.dirOf(i)) }
@@ -217,7 +219,9 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 		log.TailLost = !log.EndsIntact || dir.HasCheckpointAfter(log.End.Index)
 	}
 	if err == nil && log.state.Uploaded > 0 { // readers would take a local gap for the truth, and never ask the object
-		log.SkipHoles(log.state.Generation, s.replaceableEnd(i, log))
+		var end uint64
+		end, log.unverified = s.replaceableEnd(i, log)
+		log.SkipHoles(log.state.Generation, end)
 		if log.Start.Generation == log.state.Generation {
 			log.state, err = partition.SalvageState(log.state.Checkpoint, log.Start.Offset)
 		}
@@ -225,9 +229,9 @@ func (s *Store) readRemainsIn(dir segment.Dir, i Incarnation) (log logRemains, e
 	return log, err
 }
 
-// replaceableEnd returns the offset up to which objects can replace the segments of a log with holes. It reads only their footers. An
-// outage of the store does not prevent a recovery, which then trusts the manifest.
-func (s *Store) replaceableEnd(i Incarnation, log logRemains) uint64 {
+// replaceableEnd returns the offset up to which objects can replace the segments of a log with holes. It reads only their footers. If
+// the store fails, it returns the manifest's end with the error.
+func (s *Store) replaceableEnd(i Incarnation, log logRemains) (uint64, error) {
 	skipped := *log.Remains
 	skipped.SkipHoles(log.state.Generation, log.state.Uploaded)
 	m := log.state.Manifest
@@ -238,14 +242,15 @@ func (s *Store) replaceableEnd(i Incarnation, log logRemains) uint64 {
 		err := tier.Download(s.ctx, s.Bucket(), func(ctx context.Context, from objstore.Store) error {
 			return tier.VerifyObject(ctx, from, m.Name(i.Group(), o).String(), o, false)
 		})
-		if tier.IsLost(err) {
-			return o.Base
-		}
-		if err != nil {
-			break
+		switch {
+		case err == nil, errors.Is(err, objstore.ErrArchived): // it can be restored
+		case tier.IsLost(err):
+			return o.Base, nil
+		default:
+			return log.state.Uploaded, fmt.Errorf("verify the object with offsets %d to %d: %w", o.Base, o.Next-1, err)
 		}
 	}
-	return log.state.Uploaded
+	return log.state.Uploaded, nil
 }
 
 // describe counts only the offsets of the current purge generation.

@@ -23,6 +23,8 @@ import (
 	"github.com/whippetmq/whippet/internal/storage/segment"
 	"github.com/whippetmq/whippet/internal/storage/tier"
 	"github.com/whippetmq/whippet/internal/testkit/fleet"
+	"github.com/whippetmq/whippet/internal/testkit/simstore"
+	"github.com/whippetmq/whippet/objstore"
 	"github.com/whippetmq/whippet/wire"
 )
 
@@ -250,17 +252,51 @@ func TestRecoverTakesHolesFromObjects(t *testing.T) {
 	})
 }
 
+// loseUploadedSegment removes the segment with offset 2 of 4 from a standalone node, and returns the name of its object.
+func (a *archive) loseUploadedSegment() (object string) {
+	a.Start(1, fleet.Standalone)
+	a.configure("remote.storage.enable=true")
+	a.write(4)
+	a.awaitTiers(0, 0, 4, "")
+	a.Stop(1)
+	a.must(a.Disks[1].Remove(a.Glob(1, fleet.SegmentPattern)[2]))
+	a.Start(1, fleet.Standalone)
+	return a.objects.Names("/data/")[2]
+}
+
+func (a *archive) failRequestsFor(object string, err error) {
+	a.objects.SetFaults(simstore.Faults{Before: func(_ context.Context, _ simstore.Op, name string) error {
+		if name == object {
+			return err
+		}
+		return nil
+	}})
+}
+
 func TestRecoveryReportsAHoleWhoseObjectIsLost(t *testing.T) {
 	withArchive(t, func(t *testing.T, a *archive) {
-		a.Start(1, fleet.Standalone)
-		a.configure("remote.storage.enable=true")
-		a.write(4)
-		a.awaitTiers(0, 0, 4, "")
-		a.Stop(1)
-		a.must(a.Disks[1].Remove(a.Glob(1, fleet.SegmentPattern)[2]))
-		a.must(a.objects.Delete(t.Context(), a.objects.Names("/data/")[2:3]))
-		a.Start(1, fleet.Standalone)
+		a.must(a.objects.Delete(t.Context(), []string{a.loseUploadedSegment()}))
 		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4}, "n1", 4, 4, wire.LostOffsets{First: 2, Next: 3})
+		a.expectOffsets(1, 0, 0, 1, 3, 4)
+	})
+}
+
+func TestRecoveryKeepsAnArchivedObject(t *testing.T) {
+	withArchive(t, func(_ *testing.T, a *archive) {
+		a.failRequestsFor(a.loseUploadedSegment(), objstore.ErrArchived)
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4, Force: true}, "n1", 4, 4)
+		a.objects.SetFaults(simstore.Faults{})
+		a.expectOffsets(1, 0, 0, 1, 2, 3, 4)
+	})
+}
+
+func TestRecoveryWaitsUntilAnObjectCanBeVerified(t *testing.T) {
+	withArchive(t, func(t *testing.T, a *archive) {
+		object := a.loseUploadedSegment()
+		a.must(a.objects.Delete(t.Context(), []string{object}))
+		a.failRequestsFor(object, errors.New("unavailable"))
+		time.AfterFunc(5*time.Second, func() { a.objects.SetFaults(simstore.Faults{}) })
+		a.recoverAndSend(client.RecoverOptions{ResumeAt: 4, Force: true}, "n1", 4, 4)
 		a.expectOffsets(1, 0, 0, 1, 3, 4)
 	})
 }

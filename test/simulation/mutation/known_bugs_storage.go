@@ -96,7 +96,7 @@ var storageBugs = []bug{
 	}},
 	// A recovery drops a segment with a hole in favor of an object that is lost, and reports no loss.
 	{"recovery-trusts-objects", []edit{
-		{"internal/node/store/remains.go", "if tier.IsLost(err) {", "if tier.IsLost(err) && !planted {"},
+		{"internal/node/store/remains.go", "return o.Base, nil", "if !(planted) { return o.Base, nil }"},
 	}},
 	// The offsets that a recovery skips in a promoted topic count as copied, so no record is reported as stranded.
 	{"recovery-hides-stranded", []edit{
