@@ -18,7 +18,7 @@ import (
 const firstVersion = 4
 
 // Newest is the highest cluster version that this build supports. It is constant once the package is initialized.
-var Newest uint16 = 15
+var Newest uint16 = 16
 
 // A Feature is a change that older nodes would misread. Its value is the cluster version that introduces it. An operation names its
 // feature in its row of the operations table; other code asks [Catalog.Supports].
@@ -310,7 +310,7 @@ const (
 	// The schema registry assigns the GUIDs that Confluent's does, and has aliases and default metadata. An older node knows neither.
 	SchemaContracts Feature = 14
 
-	// Version 15
+	// Version 15, that of release 0.7.0
 
 	// A partition logs that a gap is due, and its checkpoint lists its wide gaps. An older node knows neither the record nor the format.
 	AnnouncedGaps Feature = 15
@@ -344,6 +344,12 @@ const (
 
 	// A partition remembers a client's offset writes apart from its sends. An older primary would not find them, and execute a retry again.
 	OffsetWriteRows Feature = 15
+
+	// Version 16
+
+	// Every replica flushes before it acknowledges, unless its topic has [WriteCaching]. An older node flushes only for topics with the
+	// durability "persisted", and knows neither the config nor the call that confirms a change of it.
+	DurableTopics Feature = 16
 )
 
 // Version returns the cluster version that introduces f.
