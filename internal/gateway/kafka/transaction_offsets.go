@@ -39,7 +39,6 @@ func (c *conn) txnOffsetCommit(access *broker.Access, req *kmsg.TxnOffsetCommitR
 			results[i].Partition, results[i].ErrorCode = p.Partition, transactionCode(req, err)
 			if err == nil {
 				commit.Offsets, codes = append(commit.Offsets, o), append(codes, &results[i].ErrorCode)
-				commit.Durable = commit.Durable || isPersisted(access.Catalog.KafkaTopic(t.Topic))
 			}
 		}
 		resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
@@ -62,7 +61,6 @@ func (c *conn) commitPending(access *broker.Access, req *kmsg.TxnOffsetCommitReq
 	defer cancel()
 	grant := txn.GrantRequest{
 		ID: req.TransactionalID, Producer: commit.Producer, Participants: groupParticipant(req.Group), Add: req.Version >= offsetsAddSince,
-		Durable: commit.Durable,
 	}
 	for range maxGrantAttempts {
 		// The ticket precedes the grant, so it reveals a marker that arrives before the offsets do.

@@ -144,7 +144,7 @@ func (c *conn) addPartitionsToTxn(access *broker.Access, req *kmsg.AddPartitions
 				err = errNotAttempted
 				continue
 			}
-			r.Participants, r.Durable = append(r.Participants, p.Participant()), r.Durable || isPersisted(p.Topic)
+			r.Participants = append(r.Participants, p.Participant())
 			codes = append(codes, &results[i].ErrorCode)
 		}
 		resp.Topics = append(resp.Topics, kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic, Partitions: results})
@@ -170,8 +170,6 @@ func currentPartition(access *broker.Access, topic string, id int32) (broker.Kaf
 	}
 	return access.Partition(topic, id, metadata.ActionSend)
 }
-
-func isPersisted(t *metadata.Topic) bool { return t.Config.Durability == wire.DurabilityPersisted }
 
 // addOffsetsToTxn adds the group's coordinator. Only that one knows who owns the group, which TxnOffsetCommit checks.
 func (c *conn) addOffsetsToTxn(access *broker.Access, req *kmsg.AddOffsetsToTxnRequest) (kmsg.Response, error) {

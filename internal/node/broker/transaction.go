@@ -151,7 +151,7 @@ func (a *Access) commitTransaction(t transaction.Transactor, q *wire.CommitTrans
 		return nil, wire.ErrTransientNotAccepted
 	}
 	defer b.cfg.Router.Release(plan.bytes)
-	number, code := b.cfg.Transactions.Begin(b.ctx, t, plan.participants(), plan.durable)
+	number, code := b.cfg.Transactions.Begin(b.ctx, t, plan.participants())
 	switch {
 	case code == command.ErrTransactionBusy:
 		return nil, errPreviousIncomplete

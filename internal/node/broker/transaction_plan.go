@@ -19,7 +19,6 @@ import (
 type transactionPlan struct {
 	partitions []*plannedPartition
 	byPart     map[*route.Partition]*plannedPartition
-	durable    bool
 	bytes      int // of the batches
 	received   []receivedBatch
 }
@@ -94,7 +93,7 @@ func (a caller) planSend(plan *transactionPlan, t transaction.Transactor, s *wir
 	if code != 0 {
 		return code
 	}
-	p := plan.add(topic, part, s.Stream, s.Topic)
+	p := plan.add(part, s.Stream, s.Topic)
 	p.batches, plan.bytes = append(p.batches, batch), plan.bytes+len(batch)
 	return nil
 }
@@ -126,7 +125,7 @@ func (a caller) planOffset(plan *transactionPlan, o *wire.TransactionOffset) err
 	if o.Expected != nil {
 		prepared.Expected = *o.Expected
 	}
-	p := plan.add(topic, part, o.Stream, o.Topic)
+	p := plan.add(part, o.Stream, o.Topic)
 	if slices.ContainsFunc(p.offsets, func(x partition.PreparedOffset) bool { return x.Kind == prepared.Kind && x.Key == prepared.Key }) {
 		return &wire.Refusal{Code: wire.ErrInvalidCommand, Reason: "the consumer is listed twice"}
 	}
@@ -135,12 +134,11 @@ func (a caller) planOffset(plan *transactionPlan, o *wire.TransactionOffset) err
 }
 
 // add makes a partition a participant, unless it is one.
-func (plan *transactionPlan) add(t *metadata.Topic, part *route.Partition, stream, topic wire.Identifier) *plannedPartition {
+func (plan *transactionPlan) add(part *route.Partition, stream, topic wire.Identifier) *plannedPartition {
 	p := plan.byPart[part]
 	if p == nil {
 		p = &plannedPartition{part: part, topic: stream.String() + "/" + topic.String()}
 		plan.byPart[part], plan.partitions = p, append(plan.partitions, p)
-		plan.durable = plan.durable || t.Config.Durability == wire.DurabilityPersisted
 	}
 	return p
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/internal/node/store"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
 	"github.com/whippetmq/whippet/internal/state/coordinator"
-	"github.com/whippetmq/whippet/wire"
 )
 
 // ParticipantOf returns a partition as the participant of a transaction.
@@ -22,6 +21,10 @@ func KeyOfParticipant(p txn.Participant) store.Key {
 	return store.Key{Stream: p.Stream, Topic: p.Topic, ID: p.Partition, Created: p.Created}
 }
 
+// flushFlag is the field of a call without which a coordinator of release 0.7.0 would not have a transaction's records flushed. It is
+// always sent as true, and ignored when it is received.
+func flushFlag() *bool { return new(true) }
+
 type grantRequest struct {
 	txn.GrantRequest
 
@@ -32,7 +35,7 @@ var grantCall = route.CoordinatorCall[grantRequest, txn.Number]{
 	Code: cluster.CodeGrant, Effect: stepEffect, Reply: route.Fixed[txn.Number],
 	Request: func(c *route.Coder, q *grantRequest) {
 		c.Client(&q.user)
-		c.Fixed(&q.Producer, &q.Add, &q.Durable)
+		c.Fixed(&q.Producer, &q.Add, flushFlag())
 		c.TextBlock(&q.ID)
 		route.FixedList(c, &q.Participants)
 	},
@@ -51,13 +54,9 @@ func (s *Service) GrantFor(
 	ctx context.Context, user store.Client, id string, producer txn.Producer, add bool, parts []*store.Partition,
 ) ([]txn.Grant, error) {
 	req, grants := txn.GrantRequest{ID: id, Producer: producer, Add: add}, make([]txn.Grant, len(parts))
-	cat := s.cfg.Store.Catalog()
 	for i, part := range parts {
 		grants[i] = txn.Grant{Producer: producer, Seen: part.Seen()} // before the call, so that every marker of its number comes later
 		req.Participants = append(req.Participants, ParticipantOf(part.Key))
-		if t, _, exists := part.Key.Find(cat); exists && t.Config.Durability == wire.DurabilityPersisted {
-			req.Durable = true
-		}
 	}
 	number, err := s.Grant(ctx, user, req)
 	if err != nil {

@@ -40,7 +40,7 @@ var markersCall = route.NodeCall[markerBatch, []markerResult]{
 		if c.Decoding() {
 			b.deadline = time.Now().Add(c.Header.Wait * 3 / 4)
 		}
-		c.Fixed(&b.marker)
+		c.Fixed(&b.marker, flushFlag())
 		route.FixedList(c, &b.participants)
 	},
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/whippetmq/whippet/internal/state/coordinator"
 )
 
-// Markers reach every participant unless a log has lost acknowledged entries, as after a power failure with replicated durability. A
+// Markers reach every participant unless a log has lost acknowledged entries, as after a power failure with write.caching. A
 // participant therefore asks about the transactions that stay open, and ends those that the coordinator has decided or forgotten.
 var outcomesCall = route.CoordinatorCall[[]txn.Number, []txn.Outcome]{
 	Code: cluster.CodeOutcome, Effect: command.Read, Request: route.FixedList[txn.Number], Reply: route.FixedList[txn.Outcome],
@@ -115,7 +115,7 @@ func (s *Service) applyOutcome(ctx context.Context, t openTransaction, outcome t
 	if outcome != txn.Committed && outcome != txn.Aborted && outcome != txn.Forgotten {
 		return
 	}
-	m := txn.Marker{Producer: t.producer, Number: t.number, Commit: outcome == txn.Committed, Durable: true}
+	m := txn.Marker{Producer: t.producer, Number: t.number, Commit: outcome == txn.Committed}
 	s.endTransaction(ctx, t.participant, m, func(ended bool, _ error) {
 		// Without lost entries, the real marker has arrived before the coordinator forgets a number, and this one ends nothing.
 		if !ended || outcome != txn.Forgotten {

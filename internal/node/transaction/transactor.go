@@ -26,15 +26,15 @@ type Transactor struct {
 type transactorRequest struct {
 	Transactor
 
-	fresh           int64
-	argument        uint64 // the timeout of an init in ns, and otherwise Transactor.Contents, which older nodes ignore
-	commit, durable bool
-	participants    []txn.Participant
+	fresh        int64
+	argument     uint64 // the timeout of an init in ns, and otherwise Transactor.Contents, which older nodes ignore
+	commit       bool
+	participants []txn.Participant
 }
 
 func transactorCodec(c *route.Coder, q *transactorRequest) {
 	c.Client(&q.User)
-	c.Fixed(&q.Producer, &q.fresh, &q.argument, &q.commit, &q.durable)
+	c.Fixed(&q.Producer, &q.fresh, &q.argument, &q.commit, flushFlag())
 	c.TextBlock(&q.ID)
 	route.FixedList(c, &q.participants)
 }
@@ -66,14 +66,14 @@ func serveInit(ctx context.Context, c *store.Coordinator, q transactorRequest) (
 }
 
 // Begin is [coordinator.Leader.Begin]. It may keep parts.
-func (s *Service) Begin(ctx context.Context, t Transactor, parts []txn.Participant, durable bool) (txn.Number, wire.ErrorCode) {
-	q := transactorRequest{Transactor: t, argument: t.Contents, durable: durable, participants: parts}
+func (s *Service) Begin(ctx context.Context, t Transactor, parts []txn.Participant) (txn.Number, wire.ErrorCode) {
+	q := transactorRequest{Transactor: t, argument: t.Contents, participants: parts}
 	return callCoordinator(ctx, s.cfg.Router, &beginCall, t.ID, q)
 }
 
 func serveBegin(ctx context.Context, c *store.Coordinator, q transactorRequest) (txn.Number, error) {
 	return runAs(ctx, c, q.User, func(l *coordinator.Leader, who coordinator.Caller, reply func(txn.Number, error)) {
-		l.Begin(who, txn.GrantRequest{ID: q.ID, Producer: q.Producer, Participants: q.participants, Durable: q.durable}, q.argument, reply)
+		l.Begin(who, txn.GrantRequest{ID: q.ID, Producer: q.Producer, Participants: q.participants}, q.argument, reply)
 	})
 }
 

@@ -28,7 +28,7 @@ func NextNumber(last Number, coordinator int, now time.Duration) Number {
 	return max(last>>coordinatorBits+1, Number(max(0, now.Microseconds())))<<coordinatorBits | Number(coordinator)
 }
 
-// SkipNumbers returns a number beyond all that an unflushed log tail can have used after last. The distance varies with the clock, so
+// SkipNumbers returns a number beyond all that a lost log tail can have used after last. The distance varies with the clock, so
 // that two starts from the same log, such as a restored volume, are unlikely to meet.
 func SkipNumbers(last Number, now time.Duration) Number {
 	const skip = 1 << 24
@@ -62,8 +62,6 @@ type GrantRequest struct {
 	Participants []Participant
 	// Add begins a transaction if none is open, and adds the participants. Otherwise they must all have been added before.
 	Add bool
-	// Durable says that a participant belongs to a persisted topic, so the coordinator flushes the transaction's records from now on.
-	Durable bool
 }
 
 // Grant permits a producer to write to one participant. The zero value permits nothing.
@@ -80,7 +78,6 @@ type Marker struct {
 	Producer Producer
 	Number   Number
 	Commit   bool
-	Durable  bool // see GrantRequest.Durable
 }
 
 // Open is a transaction of which a participant has data but no marker.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/txn"
-	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // A lost record may have been any group's offsets or any transaction's decision, so the machine stops at it. An operator's recovery
@@ -27,7 +26,7 @@ const (
 
 // HoleEntry returns the log entry that takes the place of one or more lost entries, or of a lost tail.
 func HoleEntry() []byte {
-	return (&logRecord{kind: recordHole}).append(record.AppendControl(nil, record.KindCoordinator, nil))
+	return (&logRecord{kind: recordHole}).entry()
 }
 
 func (t *storedTransaction) inDoubt() bool { return t.producer.Epoch == unknownEpoch }
@@ -55,7 +54,7 @@ func (tt *transactionTable) bridgeHole(r *logRecord) *storedTransaction {
 	}
 	switch {
 	case decides && (t.phase == Ongoing || r.number > t.number):
-		t.producer, t.phase, t.number, t.durable, tt.last = r.producer, Ongoing, r.number, true, max(tt.last, r.number)
+		t.producer, t.phase, t.number, tt.last = r.producer, Ongoing, r.number, max(tt.last, r.number)
 	case r.kind == recordInit, r.kind == recordDecide && r.number == 0:
 		t.producer = r.producer
 		t.closeAfterHole()

@@ -143,9 +143,9 @@ func TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead(t *testing.T) {
 	must(r, r.startEnd(p, commitV1))
 	r.deliverMarkers()
 	r.now -= 720 * time.Hour
-	flushed := r.follower.Checkpoint(nil)
+	snapshot := r.follower.Checkpoint(nil)
 	for range 3 {
-		r.want(r.follower.Restore(nil, flushed, 0), nil) // a power failure
+		r.want(r.follower.Restore(nil, snapshot, 0), nil) // the disks are restored
 		r.failover()
 		r.deliverMarkers()
 		next := r.startInit(txn.NoProducer)
@@ -153,14 +153,13 @@ func TestNumbersOfALostTailAreNotReusedAfterAClockWasAhead(t *testing.T) {
 		r.deliverMarkers()
 		p = must(r, next)
 		for i := range 3 {
-			grant := r.startAdd(p, partitionA)
-			flushes := record.KindOf(r.leader.leader.outbox[0].data) == record.KindCoordinatorFlushed
-			n := must(r, grant)
-			if n <= highest || flushes && i > 0 {
-				t.Fatalf("number %#x follows %#x; flushed: %t", n, highest, flushes)
+			n := must(r, r.startAdd(p, partitionA))
+			if n <= highest {
+				t.Fatalf("number %#x follows %#x", n, highest)
 			}
-			if highest = n; flushes {
-				flushed = r.follower.Checkpoint(nil)
+			highest = n
+			if i == 0 {
+				snapshot = r.follower.Checkpoint(nil)
 			}
 			must(r, r.startEnd(p, commitV1))
 			r.deliverMarkers()

@@ -9,7 +9,6 @@ import (
 	"github.com/whippetmq/whippet/internal/auth/acl"
 	"github.com/whippetmq/whippet/internal/base/clock"
 	"github.com/whippetmq/whippet/internal/protocol/txn"
-	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // Limits of one coordinator.
@@ -59,7 +58,6 @@ type transactionTerm struct {
 	began      time.Duration
 	inherited  txn.Number // the highest of earlier terms
 	lastNumber txn.Number // the highest that has been proposed
-	skippedTo  txn.Number // see nextNumber; 0 = none were skipped
 
 	changing  map[string]*recordsInFlight
 	reserved  int // the memory that those records will take
@@ -118,11 +116,7 @@ func (l *Leader) Tick() bool {
 
 // log queues a record. done runs once the record has been applied, or has failed.
 func (l *Leader) log(r logRecord, done func(error)) {
-	kind := record.KindCoordinator
-	if r.flush {
-		kind = record.KindCoordinatorFlushed
-	}
-	w := &Write{l, r.append(record.AppendControl(nil, kind, nil)), done}
+	w := &Write{l, r.entry(), done}
 	l.outbox = append(l.outbox, w)
 	l.unfinished += len(w.data) + writeOverhead
 	l.machine.cfg.Notify()

@@ -84,7 +84,7 @@ func (l *Leader) MarkersApplied(n txn.Number) {
 	}
 }
 
-// logCompletion needs no flush: if the record is lost, the markers are repeated.
+// logCompletion is awaited by nobody: if the record is lost, the markers are repeated.
 func (l *Leader) logCompletion(t *storedTransaction) {
 	complete := l.transactionRecord(recordComplete, t)
 	complete.number, t.term.marked = t.number, true

@@ -2,16 +2,16 @@ package coordinator
 
 import "github.com/whippetmq/whippet/internal/protocol/txn"
 
-// nextNumber returns a transaction number that has never been used, and whether its record must be flushed. Outcomes, markers and pending
-// offsets all rely on that, even after the log has lost its tail.
+// nextNumber returns a transaction number that has never been used. Outcomes, markers and pending offsets all rely on that, even after the
+// log has lost its tail, as with disks that were restored from snapshots.
 //
-// Numbers normally follow the clock. If the log's are ahead of it, a term begins with a skip over those that a lost tail may have had. No
-// number beyond the skip is granted before one is flushed, so the next term skips from there.
-func (l *Leader) nextNumber() (_ txn.Number, flush bool) {
-	applied, now := l.state.transactions.last, l.timestamp()
-	if l.lastNumber == 0 && applied.Time() > now {
-		l.skippedTo = txn.SkipNumbers(applied, now)
+// Numbers normally follow the clock. If the log's are ahead of it, a term begins with a skip over those that a lost tail may have had.
+func (l *Leader) nextNumber() txn.Number {
+	now := l.timestamp()
+	last := max(l.lastNumber, l.state.transactions.last)
+	if l.lastNumber == 0 && last.Time() > now {
+		last = txn.SkipNumbers(last, now)
 	}
-	l.lastNumber = txn.NextNumber(max(l.lastNumber, l.skippedTo, applied), l.machine.cfg.Index, now)
-	return l.lastNumber, applied < l.skippedTo
+	l.lastNumber = txn.NextNumber(last, l.machine.cfg.Index, now)
+	return l.lastNumber
 }

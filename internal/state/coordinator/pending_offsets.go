@@ -153,7 +153,6 @@ type PendingCommit struct {
 	Membership
 	Producer txn.Producer
 	Number   txn.Number
-	Durable  bool // an offset belongs to a persisted topic
 	Offsets  []Offset
 }
 
@@ -166,7 +165,7 @@ func (l *Leader) CommitPending(who Caller, t Ticket, c PendingCommit, reply func
 		reply(err)
 		return
 	}
-	r := logRecord{kind: recordPendingOffsets, group: c.Group, user: who.User, time: l.timestamp(), offsets: c.Offsets, flush: c.Durable}
+	r := logRecord{kind: recordPendingOffsets, group: c.Group, user: who.User, time: l.timestamp(), offsets: c.Offsets}
 	r.producer, r.number = c.Producer, c.Number
 	l.log(r, l.trackWidening(c.Group, c.Offsets, reply))
 }
@@ -209,7 +208,7 @@ func (l *Leader) EndOffsets(m txn.Marker, reply func(ended bool, err error)) {
 		return
 	}
 	l.markers.add(m.Number)
-	r := logRecord{kind: recordEndOffsets, time: l.timestamp(), flush: m.Durable}
+	r := logRecord{kind: recordEndOffsets, time: l.timestamp()}
 	r.number, r.commit = m.Number, m.Commit
 	l.log(r, func(err error) {
 		if err == errNothingPending {

@@ -19,7 +19,7 @@ var noMember = from("", -1)
 
 func (r *rig) commitPending(m Membership, n txn.Number, offsets ...Offset) error {
 	return r.write(func(l *Leader, done func(error)) {
-		l.CommitPending(alice, l.BeginGrant(), PendingCommit{m, producer(1, 0), n, false, offsets}, done)
+		l.CommitPending(alice, l.BeginGrant(), PendingCommit{m, producer(1, 0), n, offsets}, done)
 	})
 }
 
@@ -87,7 +87,7 @@ func TestMarkerCancelsGrantsInProgress(t *testing.T) {
 	begin := func() { r.do(func(l *Leader) { ticket = l.BeginGrant() }) }
 	commit := func(n txn.Number) error {
 		return r.write(func(l *Leader, done func(error)) {
-			l.CommitPending(alice, ticket, PendingCommit{noMember, producer(1, 0), n, false, []Offset{offset(0, 1)}}, done)
+			l.CommitPending(alice, ticket, PendingCommit{noMember, producer(1, 0), n, []Offset{offset(0, 1)}}, done)
 		})
 	}
 	r.want(commit(16), command.ErrStaleGrant)
@@ -113,7 +113,7 @@ func TestMarkerCancelsGrantsInProgress(t *testing.T) {
 func TestMarkerEndsOffsetsInFlight(t *testing.T) {
 	r := newRig(t)
 	r.do(func(l *Leader) {
-		l.CommitPending(alice, l.BeginGrant(), PendingCommit{noMember, producer(1, 0), 16, false, []Offset{offset(0, 1)}}, func(error) {})
+		l.CommitPending(alice, l.BeginGrant(), PendingCommit{noMember, producer(1, 0), 16, []Offset{offset(0, 1)}}, func(error) {})
 	})
 	wantEqual(r, r.endOffsets(16, true), true)
 	wantEqual(r, r.describeOffsets("g"), "0=1")
@@ -147,7 +147,7 @@ func TestPendingOffsetsRespectGroupPermissions(t *testing.T) {
 	r := newRig(t)
 	r.want(r.commitPending(noMember, 16, offset(0, 1)), nil)
 	r.want(r.write(func(l *Leader, done func(error)) {
-		l.CommitPending(bob, l.BeginGrant(), PendingCommit{noMember, producer(2, 0), 32, false, []Offset{offset(0, 2)}}, done)
+		l.CommitPending(bob, l.BeginGrant(), PendingCommit{noMember, producer(2, 0), 32, []Offset{offset(0, 2)}}, done)
 	}), ErrUnauthorized)
 	denied := Caller{User: alice.User, Check: func(Key) (bool, bool) { return true, false }}
 	r.want(r.write(func(l *Leader, done func(error)) { l.Delete(denied, "g", done) }), ErrUnauthorized)

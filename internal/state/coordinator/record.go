@@ -10,6 +10,7 @@ import (
 
 	"github.com/whippetmq/whippet/internal/base/cursor"
 	"github.com/whippetmq/whippet/internal/replica"
+	"github.com/whippetmq/whippet/internal/storage/record"
 )
 
 // The formats of records and checkpoints are in docs/internals/storage-format.md.
@@ -67,7 +68,6 @@ type logRecord struct {
 	group string
 	user  User          // becomes the owner of a group that has none
 	time  time.Duration // of the change; the cutoff of recordExpire; the last use for recordForget
-	flush bool          // replicas flush the record before they acknowledge it; not part of its body
 
 	generation Generation // of recordGeneration
 	lastRename uint64     // of recordGeneration: the catalog index of the last rename for which members were fenced; 0 = none
@@ -75,6 +75,11 @@ type logRecord struct {
 	keys       []Key      // of recordDeleteOffsets
 	transactionFields
 	consumerFields
+}
+
+// entry encodes the record for the log. Its kind makes a replica of release 0.7.0 flush it too.
+func (r *logRecord) entry() []byte {
+	return r.append(record.AppendControl(nil, record.KindCoordinatorFlushed, nil))
 }
 
 func (r *logRecord) append(dst []byte) []byte {

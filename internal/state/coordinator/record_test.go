@@ -37,7 +37,7 @@ var documented = map[string]logRecord{
 			timeout: 9},
 	},
 	"07" + prefix + "0500000000000000 0600 1000000000000000 01 01000000 07000000 08000000 09000000 0a00000000000000": {
-		kind: recordAdd, transactionFields: transactionFields{producer: producer(5, 6), number: 16, durable: true,
+		kind: recordAdd, transactionFields: transactionFields{producer: producer(5, 6), number: 16,
 			participants: []txn.Participant{{Stream: 7, Topic: 8, Partition: 9, Created: 10}}},
 	},
 	"08" + prefix + "0500000000000000 0600 0500000000000000 0700 0800000000000000 0900 1000000000000000 01": {

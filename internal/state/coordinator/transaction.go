@@ -141,7 +141,7 @@ func (l *Leader) tryInit(who Caller, r InitRequest, reply func(txn.Producer, err
 			return nil
 		}
 	case !known && !t.term.issued:
-		init.next = txn.Producer{ID: r.Fresh, Epoch: 1} // after a power failure, partitions may know later epochs than the log
+		init.next = txn.Producer{ID: r.Fresh, Epoch: 1} // if the log has lost its tail, partitions may know later epochs
 	}
 	if who.User != t.owner && l.isDeleted(t.owner) {
 		init.user = who.User
@@ -221,7 +221,7 @@ func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, contents uint64, reply
 			return errHold
 		}
 		return command.ErrNotInTransaction
-	case len(added) == 0 && (t.durable || !r.Durable):
+	case len(added) == 0:
 		reply(t.number, nil)
 		return nil
 	case len(have)+len(added) > MaxParticipants:
@@ -231,11 +231,10 @@ func (l *Leader) tryGrant(who Caller, r txn.GrantRequest, contents uint64, reply
 	if err := l.reserve(t.owner, growth, workingShare, t.id); err != nil {
 		return err
 	}
-	number, flush := l.nextNumber()
 	add := l.transactionRecord(recordAdd, t)
-	add.number, add.durable, add.participants = number, r.Durable, added
+	add.number = l.nextNumber()
+	add.participants = added
 	add.tracked, add.contents = l.tracksUse(), contents
-	add.flush = flush || r.Durable || ongoing && t.durable
 	return l.logChange(add, growth, func(err error) {
 		if err != nil {
 			reply(0, err)
@@ -291,7 +290,7 @@ func (l *Leader) tryEnd(who Caller, r EndRequest, reply func(txn.Producer, error
 	case l.isChanging(r.ID), r.RaiseEpoch && t.currentPhase().prepared():
 		return errHold
 	case t.phase == Ongoing:
-		decide.number, decide.commit, decide.flush = t.number, r.Commit, t.durable
+		decide.number, decide.commit = t.number, r.Commit
 	case !r.RaiseEpoch && t.phase.decidedAs(r.Commit):
 		reply(t.producer, nil)
 		return nil
@@ -333,7 +332,7 @@ func (l *Leader) logAbort(t *storedTransaction, previous txn.Producer, done func
 		return l.logForgetDoubtful(t, done)
 	}
 	abort := l.transactionRecord(recordDecide, t)
-	abort.number, abort.flush = t.number, t.durable || l.isChanging(t.id) // an addition in flight may make it durable
+	abort.number = t.number
 	abort.next, abort.previous = txn.Producer{ID: t.producer.ID, Epoch: t.producer.Epoch + 1}, previous
 	return l.logChange(abort, 0, done)
 }
@@ -389,7 +388,6 @@ type Transaction struct {
 	Number   txn.Number    // 0 if no transaction has ever begun
 	Start    time.Duration // of Number
 	LastUse  time.Duration
-	Durable  bool
 	// Participants are sorted. There are none unless the transaction is open.
 	Participants []txn.Participant
 }
@@ -403,7 +401,7 @@ func (t *storedTransaction) describe() Transaction {
 }
 
 func (t *storedTransaction) describeWithoutParticipants() Transaction {
-	return Transaction{t.id, t.owner, t.producer, t.currentPhase(), t.timeout, t.number, t.start, t.used, t.durable, nil}
+	return Transaction{t.id, t.owner, t.producer, t.currentPhase(), t.timeout, t.number, t.start, t.used, nil}
 }
 
 // DescribeTransaction returns a transactional id, or [command.ErrProducerMismatch] if it is unknown.

@@ -249,7 +249,7 @@ func TestThousandsOfOpenTransactions(t *testing.T) {
 		r.want(errors.Join(r.initAlone(alice, id), r.addAlone(id, partitionA), r.addAlone(id, partitionB, txn.GroupCoordinator(0))), nil)
 		r.want(r.alone(func(l *Leader, done func(error)) {
 			stored := l.state.transactions.byID[id]
-			commit := PendingCommit{noMember, stored.producer, stored.number, false, []Offset{offset(uint32(i), 1)}}
+			commit := PendingCommit{noMember, stored.producer, stored.number, []Offset{offset(uint32(i), 1)}}
 			l.CommitPending(alice, l.BeginGrant(), commit, done)
 		}), nil)
 	}
@@ -274,7 +274,7 @@ func TestPendingOffsetsAreLimited(t *testing.T) {
 	r := newBudgetedRig(t, NewBudget(account))
 	commit := func(n txn.Number) error {
 		return r.alone(func(l *Leader, done func(error)) {
-			l.CommitPending(alice, l.BeginGrant(), PendingCommit{noMember, producer(1, 0), n, false, []Offset{offset(0, 1)}}, done)
+			l.CommitPending(alice, l.BeginGrant(), PendingCommit{noMember, producer(1, 0), n, []Offset{offset(0, 1)}}, done)
 		})
 	}
 	r.want(r.alone(func(l *Leader, done func(error)) { l.Commit(alice, noMember, []Offset{offset(0, 1)}, done) }), nil)

@@ -90,7 +90,7 @@ func (m *model) request(l *Leader) {
 		l.AbortTransaction(alice, id, 0, func(err error) { done(true, err) })
 	case op < 14:
 		participant := txn.Participant{Partition: m.random.Uint32N(4), Created: m.random.Uint64N(2)}
-		request := txn.GrantRequest{ID: id, Producer: p, Participants: []txn.Participant{participant}, Add: op < 12, Durable: op == 5}
+		request := txn.GrantRequest{ID: id, Producer: p, Participants: []txn.Participant{participant}, Add: op < 12}
 		l.Grant(alice, request, expect(m, func(n txn.Number) { m.granted(id, p, n, participant) }))
 	default:
 		request := EndRequest{id, p, m.random.IntN(3) > 0, m.random.IntN(2) == 0, m.fresh(), true, 0}

@@ -11,12 +11,12 @@ import (
 
 // transactionFields are the fields of the records from recordInit on.
 type transactionFields struct {
-	producer        txn.Producer // the one that the leader saw
-	next, previous  txn.Producer // of recordInit and recordDecide: the id's new values
-	timeout         time.Duration
-	number          txn.Number
-	commit, durable bool
-	participants    []txn.Participant
+	producer       txn.Producer // the one that the leader saw
+	next, previous txn.Producer // of recordInit and recordDecide: the id's new values
+	timeout        time.Duration
+	number         txn.Number
+	commit         bool
+	participants   []txn.Participant
 
 	// tracked marks the longer form of recordAdd and recordForget, which ends with contents. Only that form changes the state that needs
 	// trackedFormat.
@@ -37,7 +37,7 @@ func (r *logRecord) appendTransactionFields(dst []byte) []byte {
 	case recordInit:
 		return appendTime(appendProducers(dst, r.producer, r.next, r.previous), r.timeout)
 	case recordAdd:
-		dst = appendList(appendFlag(appendNumber(appendProducers(dst, r.producer), r.number), r.durable), r.participants, appendParticipant)
+		dst = appendList(appendFlushFlag(appendNumber(appendProducers(dst, r.producer), r.number)), r.participants, appendParticipant)
 	case recordDecide:
 		return appendFlag(appendNumber(appendProducers(dst, r.producer, r.next, r.previous), r.number), r.commit)
 	case recordComplete:
@@ -58,7 +58,9 @@ func (d *decoder) transactionFields(r *logRecord) {
 	case recordInit:
 		r.producer, r.next, r.previous, r.timeout = d.producer(), d.producer(), d.producer(), d.time()
 	case recordAdd:
-		r.producer, r.number, r.durable, r.participants = d.producer(), d.number(), d.Flag(), decodeList(d, d.participant)
+		r.producer, r.number = d.producer(), d.number()
+		d.skipFlushFlag()
+		r.participants = decodeList(d, d.participant)
 	case recordDecide:
 		r.producer, r.next, r.previous, r.number, r.commit = d.producer(), d.producer(), d.producer(), d.number(), d.Flag()
 	case recordComplete:
@@ -84,7 +86,7 @@ func (tt *transactionTable) append(dst []byte) []byte {
 		for t := range tt.byOwner[owner].all {
 			dst = appendTime(appendUser(appendBytes(dst, t.id), t.owner), t.used)
 			dst = appendTime(le.AppendUint64(appendProducers(dst, t.producer, t.previous, t.marked), uint64(t.replaced)), t.timeout)
-			dst = appendFlag(appendFlag(append(dst, byte(t.phase)), t.commit), t.durable)
+			dst = appendFlushFlag(appendFlag(append(dst, byte(t.phase)), t.commit))
 			dst = appendList(appendTime(appendNumber(dst, t.number), t.start), t.participants, appendParticipant)
 			if tt.tracked {
 				dst = le.AppendUint64(appendFlag(dst, t.reused), t.contents)
@@ -101,8 +103,9 @@ func (d *decoder) transactionTable(tt *transactionTable) {
 	}
 	for n := d.U32(); n > 0 && d.OK(); n-- {
 		t := &storedTransaction{id: d.string(), owner: d.user(), used: d.time(), producer: d.producer(), previous: d.producer(),
-			marked: d.producer(), replaced: int64(d.U64()), timeout: d.time(), phase: TransactionPhase(d.U8()), commit: d.Flag(), durable: d.Flag(),
-			number: d.number(), start: d.time(), participants: decodeList(d, d.participant)}
+			marked: d.producer(), replaced: int64(d.U64()), timeout: d.time(), phase: TransactionPhase(d.U8()), commit: d.Flag()}
+		d.skipFlushFlag()
+		t.number, t.start, t.participants = d.number(), d.time(), decodeList(d, d.participant)
 		if tt.tracked {
 			t.reused, t.contents = d.Flag(), d.U64()
 		}
@@ -118,6 +121,11 @@ func (d *decoder) transactionTable(tt *transactionTable) {
 		}
 	}
 }
+
+// appendFlushFlag sets the flag without which a leader of release 0.7.0 would not have a transaction's records flushed.
+func appendFlushFlag(dst []byte) []byte { return appendFlag(dst, true) }
+
+func (d *decoder) skipFlushFlag() { d.Flag() }
 
 func appendProducers(dst []byte, producers ...txn.Producer) []byte {
 	for _, p := range producers {

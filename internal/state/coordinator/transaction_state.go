@@ -71,8 +71,7 @@ type storedTransaction struct {
 	used     time.Duration // the time of the last record
 
 	phase    TransactionPhase
-	commit   bool // the decision on number. The phase does not tell it once the epoch has been raised again
-	durable  bool
+	commit   bool   // the decision on number. The phase does not tell it once the epoch has been raised again
 	reused   bool   // another transaction has preceded number
 	contents uint64 // see [Leader.Begin]
 	number   txn.Number
@@ -94,7 +93,7 @@ func (t *storedTransaction) size() int {
 }
 
 func (t *storedTransaction) marker() txn.Marker {
-	return txn.Marker{Producer: t.marked, Number: t.number, Commit: t.commit, Durable: t.durable}
+	return txn.Marker{Producer: t.marked, Number: t.number, Commit: t.commit}
 }
 
 // missing returns the participants that an open transaction lacks, sorted and without duplicates.
@@ -189,9 +188,9 @@ func (tt *transactionTable) apply(r *logRecord) error {
 	case recordAdd:
 		if t.phase != Ongoing {
 			t.reused, t.contents = t.reused || r.tracked && t.number != 0, r.contents
-			t.phase, t.number, t.start, t.previous, t.durable, tt.last = Ongoing, r.number, r.time, txn.NoProducer, false, r.number
+			t.phase, t.number, t.start, t.previous, tt.last = Ongoing, r.number, r.time, txn.NoProducer, r.number
 		}
-		t.participants, t.durable = merge(t.participants, missing(t.participants, r.participants)), t.durable || r.durable
+		t.participants = merge(t.participants, missing(t.participants, r.participants))
 	case recordDecide:
 		t.decide(r)
 	case recordComplete:

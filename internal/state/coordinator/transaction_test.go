@@ -344,48 +344,30 @@ func TestParticipantsAreLimited(t *testing.T) {
 	r.wantTransaction("Ongoing 1/0 32768")
 }
 
-func TestRecordsOfDurableTransactionsAreFlushed(t *testing.T) {
+// A follower of release 0.7.0 flushes a record only if its kind asks for that.
+func TestRecordsAskForAFlush(t *testing.T) {
 	r := newRig(t)
-	wantFlush := func(want bool) {
+	wantFlush := func() {
 		t.Helper()
 		outbox := r.leader.leader.outbox
-		kind, _, _ := record.ParseControl(outbox[len(outbox)-1].data)
-		wantEqual(r, kind == record.KindCoordinatorFlushed, want)
+		wantEqual(r, record.KindOf(outbox[len(outbox)-1].data), record.KindCoordinatorFlushed)
+		r.settle()
 	}
-	p, _ := r.begin()
-	r.startGrant(txn.GrantRequest{Producer: p, Participants: []txn.Participant{partitionA}, Durable: true})
-	wantFlush(true)
-	r.settle()
-	r.startAdd(p, partitionB)
-	wantFlush(true)
-	r.failover()
-	r.startEnd(p, commitV1)
-	wantFlush(true)
-	r.settle()
-	marker := r.deliverMarkers()[0].Marker
-	wantEqual(r, marker.Durable, true)
-	r.do(func(l *Leader) {
-		l.CommitPending(alice, l.BeginGrant(), PendingCommit{from("", -1), p, 99, true, []Offset{offset(0, 1)}}, func(error) {})
-	})
-	wantFlush(true)
-	r.do(func(l *Leader) { l.EndOffsets(marker, func(bool, error) {}) })
-	wantFlush(true)
-
+	first := r.startInit(txn.NoProducer)
+	wantFlush()
+	p := must(r, first)
 	r.startAdd(p, partitionA)
-	wantFlush(false)
-	r.settle()
+	wantFlush()
 	r.startEnd(p, commitV1)
-	wantFlush(false)
-	r.settle()
-	wantEqual(r, r.deliverMarkers()[0].Marker.Durable, false)
-
-	must(r, r.startAdd(p, partitionA))
-	r.startGrant(txn.GrantRequest{Producer: p, Participants: []txn.Participant{partitionA}, Durable: true})
-	r.now += transactionTimeout
-	r.do(func(l *Leader) { l.Tick() })
-	wantFlush(true)
-	r.settle()
-	r.wantTransaction("PrepareAbort 1/1 1")
+	wantFlush()
+	marker := r.deliverMarkers()[0].Marker
+	r.do(func(l *Leader) {
+		l.CommitPending(alice, l.BeginGrant(), PendingCommit{from("", -1), p, 99, []Offset{offset(0, 1)}}, func(error) {})
+	})
+	wantFlush()
+	r.do(func(l *Leader) { l.EndOffsets(marker, func(bool, error) {}) })
+	wantFlush()
+	wantEqual(r, record.KindOf(HoleEntry()), record.KindCoordinatorFlushed)
 }
 
 func TestTransactionalIDBelongsToItsFirstUser(t *testing.T) {
@@ -445,7 +427,7 @@ func TestListingAndStatistics(t *testing.T) {
 	r.do(func(l *Leader) {
 		want := []Transaction{
 			{ID: "a", Owner: alice.User, Producer: producer(2, 0), Timeout: time.Minute, LastUse: r.now},
-			{"t", alice.User, p, Ongoing, time.Minute, n, start, r.now, false, []txn.Participant{partitionA, partitionB}},
+			{"t", alice.User, p, Ongoing, time.Minute, n, start, r.now, []txn.Participant{partitionA, partitionB}},
 		}
 		if got := l.ListTransactions(alice); !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, want %+v", got, want)
