@@ -10,8 +10,8 @@
 //     From 163dc45e on they also include renamed topics, recovered partitions, half-promoted mirrors and recovery points.
 //     From 7aa29869 on they also include a schema registry, and an import from Iggy before its final pass.
 //     From 48906eb5 on they also include delayed records, a pruned backup location and an unfinished restore of a topic.
-//   - With WHIPPET_SLOW=1, a running cluster of the release is upgraded node by node under load. The release is built from the git
-//     history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
+//   - With WHIPPET_SLOW=1, a running cluster of the previous release, 0.7.0 (db26d107), is upgraded node by node under load. That
+//     release is built from the git history, unless WHIPPET_TEST_BINARY_<commit> names its binary.
 //
 // A recording is never edited. To add one, run this on a clean checkout of the release, and commit the new directory:
 //

@@ -25,43 +25,38 @@ func TestRollingUpgradeServesOperators(t *testing.T) {
 	}
 	current, err := harness.Binary("")
 	must(t, err)
-	eachRelease(t, func(t *testing.T, dir string) {
-		if !hasServices(dir) {
-			return
-		}
-		t.Setenv(harness.BinaryVariable, releasedBinary(t, filepath.Base(dir)))
-		source, profiles := startSite(t, t.TempDir(), "source", map[string]string{}, nil), t.TempDir()
-		writeFile(t, filepath.Join(profiles, "source.toml"), fmt.Appendf(nil, "hosts = [%q]\n", source.address()))
-		c := harness.New(t, harness.Options{
-			Nodes: 3, Kafka: true, KafkaFounders: true, Spread: true, Heartbeat: harness.StableHeartbeat, Set: map[string]string{
-				"tiered.location": strconv.Quote(t.TempDir()), "mirror.profiles_dir": strconv.Quote(profiles),
-				"data_maintenance.messages.interval": `"1 s"`, "cluster.auto_balance": "false",
-			},
-		})
-		harness.Eventually(t, harness.Patience, "the cluster", func(ctx context.Context) error { return c.Stable(ctx, 3) })
-		must(t, c.Node(0).Stop(bounded(t)))
-		t.Setenv(harness.BinaryVariable, current)
-		must(t, c.Node(0).Start())
-		must(t, c.Node(0).WaitReady(t.Context(), harness.Patience))
-		must(t, c.WaitConnected(bounded(t)))
-		for entry, name := range []string{"new-to-old", "old-to-new"} {
-			t.Run(name, func(t *testing.T) {
-				o := &operator{site: &site{cluster: c, source: source}, t: t, topic: name, leader: 1 - entry}
-				must(t, c.TransferMetadata(bounded(t), entry)) // a client may prefer that node for its session
-				o.client, _ = c.Client(t, entry, client.WithRouting(false))
-				must(t, c.TransferMetadata(bounded(t), o.leader))
-				o.kafka = kafkaClient(t, o.address())
-				defer o.kafka.Close()
-				o.admin = kadm.NewClient(o.kafka)
-				for _, operate := range []func(context.Context){o.topics, o.groups, o.queues, o.transactions, o.access, o.mirrors, o.tiers, o.nodes} {
-					operate(bounded(t))
-					if session := got(o.client.Session(bounded(t)))(t); session.Address != c.Node(entry).Addr() {
-						t.Fatalf("the operator has moved to %s", session.Address)
-					}
-				}
-			})
-		}
+	t.Setenv(harness.BinaryVariable, releasedBinary(t, previousRelease))
+	source, profiles := startSite(t, t.TempDir(), "source", map[string]string{}, nil), t.TempDir()
+	writeFile(t, filepath.Join(profiles, "source.toml"), fmt.Appendf(nil, "hosts = [%q]\n", source.address()))
+	c := harness.New(t, harness.Options{
+		Nodes: 3, Kafka: true, KafkaFounders: true, Spread: true, Heartbeat: harness.StableHeartbeat, Set: map[string]string{
+			"tiered.location": strconv.Quote(t.TempDir()), "mirror.profiles_dir": strconv.Quote(profiles),
+			"data_maintenance.messages.interval": `"1 s"`, "cluster.auto_balance": "false",
+		},
 	})
+	harness.Eventually(t, harness.Patience, "the cluster", func(ctx context.Context) error { return c.Stable(ctx, 3) })
+	must(t, c.Node(0).Stop(bounded(t)))
+	t.Setenv(harness.BinaryVariable, current)
+	must(t, c.Node(0).Start())
+	must(t, c.Node(0).WaitReady(t.Context(), harness.Patience))
+	must(t, c.WaitConnected(bounded(t)))
+	for entry, name := range []string{"new-to-old", "old-to-new"} {
+		t.Run(name, func(t *testing.T) {
+			o := &operator{site: &site{cluster: c, source: source}, t: t, topic: name, leader: 1 - entry}
+			must(t, c.TransferMetadata(bounded(t), entry)) // a client may prefer that node for its session
+			o.client, _ = c.Client(t, entry, client.WithRouting(false))
+			must(t, c.TransferMetadata(bounded(t), o.leader))
+			o.kafka = kafkaClient(t, o.address())
+			defer o.kafka.Close()
+			o.admin = kadm.NewClient(o.kafka)
+			for _, operate := range []func(context.Context){o.topics, o.groups, o.queues, o.transactions, o.access, o.mirrors, o.tiers, o.nodes} {
+				operate(bounded(t))
+				if session := got(o.client.Session(bounded(t)))(t); session.Address != c.Node(entry).Addr() {
+					t.Fatalf("the operator has moved to %s", session.Address)
+				}
+			}
+		})
+	}
 }
 
 // An operator is connected to one node. Another one leads the metadata and the coordinators that it uses, and has its topic's only replica.

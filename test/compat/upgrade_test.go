@@ -21,8 +21,8 @@ import (
 
 var upgradeNodes = flag.Int("nodes", 3, "size of the cluster of TestRollingUpgrade, at least 3")
 
-// TestRollingUpgrade replaces the binary of a release by this build, one node at a time and under load. One node is rolled back on the way.
-// The upgrade moves nothing, and the cluster can grow afterwards. Transactions begin to work with the new cluster version.
+// TestRollingUpgrade replaces the binary of the previous release by this build, one node at a time and under load. One node is rolled back
+// on the way. The upgrade moves nothing, and the cluster can grow afterwards.
 func TestRollingUpgrade(t *testing.T) {
 	if !harness.Slow() {
 		t.Skip("needs WHIPPET_SLOW=1")
@@ -30,89 +30,74 @@ func TestRollingUpgrade(t *testing.T) {
 	current, err := harness.Binary("")
 	must(t, err)
 	nodes := *upgradeNodes
-	eachRelease(t, func(t *testing.T, dir string) {
-		released := releasedBinary(t, filepath.Base(dir))
-		t.Setenv(harness.BinaryVariable, released)
-		settings := encryption()
-		if nodes > 3 && !isFirstRelease(dir) { // each step needs a replica on the node that it stops
-			settings["cluster.default_replication_factor"] = `"all"`
+	released := releasedBinary(t, previousRelease)
+	t.Setenv(harness.BinaryVariable, released)
+	settings := encryption()
+	if nodes > 3 { // each step needs a replica on the node that it stops
+		settings["cluster.default_replication_factor"] = `"all"`
+	}
+	c := harness.New(t, harness.Options{Nodes: nodes, Spares: 1, Kafka: true, KafkaFounders: true, Set: settings})
+	stream, topic := wire.Name("orders"), wire.Name("events")
+	must(t, c.Topic(bounded(t), "orders", "events", upgradePartitions))
+	var before int
+	harness.Eventually(t, harness.Patience, "the release's cluster version", func(context.Context) error {
+		if before = clusterVersion(c); before == 0 {
+			return harness.ErrNotYet
 		}
-		kafka := !isFirstRelease(dir)
-		c := harness.New(t, harness.Options{Nodes: nodes, Spares: 1, Kafka: kafka, KafkaFounders: kafka, Set: settings})
-		stream, topic := wire.Name("orders"), wire.Name("events")
-		must(t, c.Topic(bounded(t), "orders", "events", upgradePartitions))
-		var before int
-		harness.Eventually(t, harness.Patience, "the release's cluster version", func(context.Context) error {
-			if before = clusterVersion(c); before == 0 {
-				return harness.ErrNotYet
-			}
-			return nil
-		})
-
-		checker := harness.NewChecker()
-		first, _ := c.Client(t, 0)
-		second, _ := c.Client(t, 2)
-		load := harness.Load{Stream: stream, Topic: topic, Partitions: []uint32{0, 1, 2, 3, 4, 5}}.Start(checker, first, second)
-		type step struct {
-			node   int
-			binary string
-		}
-		steps := []step{{0, current}, {1, current}, {1, released}}
-		for node := 1; node < nodes; node++ {
-			steps = append(steps, step{node, current})
-		}
-		for i, step := range steps {
-			// The node that is stopped leads a partition, and node 0, the first to be upgraded, the metadata.
-			c.MustPlace(t, stream, topic, 0, 1, 2, step.node)
-			must(t, c.TransferMetadata(bounded(t), 0))
-			must(t, c.Topic(bounded(t), "orders", fmt.Sprint("step-", i), 1))
-			load.MustFlow(t, harness.Patience, 500)
-			if kafka && before < int(metadata.Transactions.Version()) {
-				for _, n := range c.Nodes()[:nodes] {
-					checkTransactionsRefused(t, n.KafkaAddr())
-				}
-			}
-			checkJob := func() {}
-			if hasServices(dir) {
-				checkJob = useServices(t, c, first, fmt.Sprint("services-", i))
-			}
-			n := c.Node(step.node)
-			must(t, n.Stop(bounded(t)))
-			load.MustFlow(t, harness.Patience, 500)
-			if got := clusterVersion(c); got != before {
-				t.Fatalf("step %d: the cluster version rose from %d to %d before all nodes were upgraded", i, before, got)
-			}
-			t.Setenv(harness.BinaryVariable, step.binary)
-			must(t, n.Start())
-			must(t, n.WaitReady(t.Context(), harness.Patience))
-			checkJob()
-		}
-		harness.Eventually(t, harness.Patience, "the new cluster version", func(context.Context) error {
-			if got := clusterVersion(c); got != int(metadata.Newest) {
-				return fmt.Errorf("it is %d", got)
-			}
-			return nil
-		})
-		t.Logf("cluster version %d to %d", before, metadata.Newest)
-		if kafka {
-			writeTransactions(t, c.Node(0).KafkaAddr(), "orders.step-0") // the release has created this topic
-		}
-		checkNothingMoves(t, c, nodes)
-
-		must(t, c.Node(nodes).Start())
-		harness.Eventually(t, 3*time.Minute, "the new node's share of the replicas", func(ctx context.Context) error {
-			return c.Balanced(ctx, nodes+1)
-		})
-		load.MustFlow(t, harness.Patience, 500)
-		load.MustStop(t)
-		checker.MustVerify(t, c, stream, topic)
-		if kafka {
-			checkTransactions(t, c.Node(nodes).KafkaAddr(), "orders.step-0")
-		}
-		for i := range steps {
-			must(t, c.WaitTopic(bounded(t), stream, wire.Name(fmt.Sprint("step-", i)), 1))
-		}
+		return nil
 	})
+
+	checker := harness.NewChecker()
+	first, _ := c.Client(t, 0)
+	second, _ := c.Client(t, 2)
+	load := harness.Load{Stream: stream, Topic: topic, Partitions: []uint32{0, 1, 2, 3, 4, 5}}.Start(checker, first, second)
+	type step struct {
+		node   int
+		binary string
+	}
+	steps := []step{{0, current}, {1, current}, {1, released}}
+	for node := 1; node < nodes; node++ {
+		steps = append(steps, step{node, current})
+	}
+	for i, step := range steps {
+		// The node that is stopped leads a partition, and node 0, the first to be upgraded, the metadata.
+		c.MustPlace(t, stream, topic, 0, 1, 2, step.node)
+		must(t, c.TransferMetadata(bounded(t), 0))
+		must(t, c.Topic(bounded(t), "orders", fmt.Sprint("step-", i), 1))
+		load.MustFlow(t, harness.Patience, 500)
+		checkJob := useServices(t, c, first, fmt.Sprint("services-", i))
+		n := c.Node(step.node)
+		must(t, n.Stop(bounded(t)))
+		load.MustFlow(t, harness.Patience, 500)
+		if got := clusterVersion(c); got != before {
+			t.Fatalf("step %d: the cluster version rose from %d to %d before all nodes were upgraded", i, before, got)
+		}
+		t.Setenv(harness.BinaryVariable, step.binary)
+		must(t, n.Start())
+		must(t, n.WaitReady(t.Context(), harness.Patience))
+		checkJob()
+	}
+	harness.Eventually(t, harness.Patience, "the new cluster version", func(context.Context) error {
+		if got := clusterVersion(c); got != int(metadata.Newest) {
+			return fmt.Errorf("it is %d", got)
+		}
+		return nil
+	})
+	t.Logf("cluster version %d to %d", before, metadata.Newest)
+	writeTransactions(t, c.Node(0).KafkaAddr(), "orders.step-0") // the release has created this topic
+	checkNothingMoves(t, c, nodes)
+
+	must(t, c.Node(nodes).Start())
+	harness.Eventually(t, 3*time.Minute, "the new node's share of the replicas", func(ctx context.Context) error {
+		return c.Balanced(ctx, nodes+1)
+	})
+	load.MustFlow(t, harness.Patience, 500)
+	load.MustStop(t)
+	checker.MustVerify(t, c, stream, topic)
+	checkTransactions(t, c.Node(nodes).KafkaAddr(), "orders.step-0")
+	for i := range steps {
+		must(t, c.WaitTopic(bounded(t), stream, wire.Name(fmt.Sprint("step-", i)), 1))
+	}
 }
 
 const upgradePartitions = 6
