@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/whippetmq/whippet/internal/protocol/command"
@@ -21,8 +22,12 @@ type TopicConfig struct {
 	// Expiry is how long messages are retained, and MaxSize how many bytes of them.
 	Expiry  time.Duration
 	MaxSize uint64
-	// Persisted delays the acknowledgement of a send until a quorum has flushed it to disk. Otherwise a quorum only has to receive it.
+	// Persisted insists that a send is acknowledged only once a quorum has flushed it to disk. Whippet does that anyway, unless its
+	// setting cluster.default_write_caching is on.
 	Persisted bool
+	// WriteCaching acknowledges a send once a quorum has received it, so a power failure can lose acknowledged messages. It excludes
+	// Persisted. To change it later, call [Client.SetWriteCaching].
+	WriteCaching bool
 	// ReplicationFactor is the number of nodes that hold each partition. To change it later, update the
 	// topic's option "replication_factor"; a uint32 value of 0 restores the default.
 	ReplicationFactor uint32
@@ -69,6 +74,9 @@ func (t *TopicConfig) options() wire.Options {
 	}
 	if t.Persisted {
 		o = o.Set(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
+	}
+	if t.WriteCaching {
+		o = o.Set(wire.OptWriteCaching, wire.StringValue("true"))
 	}
 	return o
 }
@@ -282,6 +290,18 @@ func (c *Client) EnsureTopic(ctx context.Context, stream, name string, t TopicCo
 // UpdateTopic renames a topic and changes the given options.
 func (c *Client) UpdateTopic(ctx context.Context, stream, topic, name string, options wire.Options) error {
 	return c.metadata(ctx, &wire.UpdateTopic{Stream: ident(stream), Topic: ident(topic), Name: name, Options: options})
+}
+
+// SetWriteCaching turns [TopicConfig.WriteCaching] on or off for a topic, which may be in use. It returns once the change is in effect.
+// Whippet servers only.
+func (c *Client) SetWriteCaching(ctx context.Context, stream, topic string, on bool) error {
+	t, err := c.KafkaTopicOf(ctx, stream, topic)
+	if err != nil {
+		return err
+	}
+	set := wire.ConfigChange{Op: wire.ConfigSet, Name: wire.OptWriteCaching, Value: strconv.FormatBool(on)}
+	_, err = c.ConfigureKafkaTopic(ctx, wire.ConfigureKafkaTopic{Name: t.Name, Configs: []wire.ConfigChange{set}})
+	return err
 }
 
 // DeleteTopic deletes a topic and its messages.

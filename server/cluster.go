@@ -42,6 +42,7 @@ func (s *Server) metadataConfig() metadata.Config {
 			return store.SealedEnd(s.host, t, p, n)
 		},
 		DefaultFactor: s.cfg.Cluster.DefaultFactor(),
+		WriteCaching:  s.cfg.Cluster.WriteCaching,
 		ReplicaLimit:  s.replicaLimit,
 		NodeStatus: func(id uint8) (bool, uint64) {
 			return s.mesh.Node(cluster.NodeID(id)).TakesReplicas(), s.placer.FreeBytes(id)

@@ -36,6 +36,8 @@ type upCmd struct {
 
 	WithRegistry bool `name:"with-schema-registry" help:"Start the built-in schema registry, on port 8081, and for further nodes on the next ports except Kafka Connect's 8083. With another --base-port, it takes free ports."`
 
+	WriteCaching bool `name:"write-caching" help:"Give new topics write.caching=true, so that writes are not flushed. A power failure can then lose acknowledged records."`
+
 	Apply string `name:"apply" placeholder:"FILE" help:"Run \"whippet apply FILE\" before reporting that the nodes are ready."`
 
 	Nodes int `kong:"-"` // how many there will be
@@ -54,6 +56,9 @@ type upCmd struct {
 // prepareSettings creates the directories that the nodes share, and returns lines of their configuration.
 func (c *upCmd) prepareSettings() (string, error) {
 	settings := fmt.Sprintf("http.web_ui = true\nkafka.anonymous_admin = true\nkafka.anonymous_user = %q", upUser)
+	if c.WriteCaching {
+		settings += "\ncluster.default_write_caching = true"
+	}
 	for _, shared := range []struct{ key, name string }{{"mirror.profiles_dir", "mirrors"}, {"tiered.location", "tiered"}} {
 		dir, err := makeSubdirectory(c.Data, shared.name)
 		if err != nil {

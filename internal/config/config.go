@@ -377,6 +377,8 @@ type Cluster struct {
 	Address string
 	// ReplicationFactor is the default of new topics: "all" or a number. See DefaultFactor.
 	ReplicationFactor string
+	// WriteCaching gives the config write.caching to new topics that do not choose a durability.
+	WriteCaching bool
 	// AutoBalance lets the controller even out replicas and preferred primaries.
 	AutoBalance bool
 	// MoveRate limits the bytes per second that a node sends, and that it receives, to fill new replicas.

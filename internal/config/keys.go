@@ -305,6 +305,7 @@ func table() []key {
 		str("cluster.placement", "", func(c *Config) *string { return &c.Cluster.Placement }, oneOf("spread", "leader")),
 		flag("cluster.rebalance", func(c *Config) *bool { return &c.Cluster.Rebalance }),
 		str("cluster.default_replication_factor", "", func(c *Config) *string { return &c.Cluster.ReplicationFactor }, replicationFactor()),
+		flag("cluster.default_write_caching", func(c *Config) *bool { return &c.Cluster.WriteCaching }),
 		flag("cluster.auto_balance", func(c *Config) *bool { return &c.Cluster.AutoBalance }),
 		size("cluster.move_rate", func(c *Config) *ByteSize { return &c.Cluster.MoveRate }, 1<<20, 1<<40),
 		str("cluster.metadata_voters", "", func(c *Config) *string { return &c.Cluster.MetadataVoters }, oneOf("auto", "3", "5")),

@@ -184,6 +184,9 @@ func (s *Service) CheckGrowth(t *metadata.Topic, n int, replicas metadata.Replic
 func (s *Service) PlannedConfigs(plan *TopicPlan) []topicconfig.Entry {
 	options := plan.Body.Options
 	t := metadata.Topic{Explicit: options, Config: wire.TopicOptionsOf(options, nil), Kafka: plan.Body.Topic}
+	if s.cfg.Metadata.CachesByDefault(&t) {
+		t.Kafka.Settings = t.Kafka.Settings.Clone().Set(metadata.WriteCaching, wire.StringValue("true"))
+	}
 	return s.configCluster(plan.Factor).Describe(&t)
 }
 
@@ -212,5 +215,6 @@ func (s *Service) withDefaultConfigs(cluster topicconfig.Cluster, t *NewKafkaTop
 		}
 		return false
 	})
+	defaults = topicconfig.YieldDurability(defaults, t.Configs, t.options)
 	return append(defaults, t.Configs...) // the last of a repeated name wins
 }

@@ -112,10 +112,7 @@ func getClients(_ context.Context, a *Access, _ *wire.GetClients) (wire.Reply, e
 
 // topic describes a topic and, when asked, its partitions, after Router.AwaitStats.
 func (b *Broker) topic(t *metadata.Topic, partitions bool) (wire.TopicDetails, error) {
-	d := wire.TopicDetails{Topic: wire.Topic{
-		ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
-		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Options(), Derived: t.Derived,
-	}}
+	d := wire.TopicDetails{Topic: b.cfg.Metadata.Catalog().TopicEntry(t)}
 	for _, mp := range t.Partitions {
 		st, err := b.partition(t, mp).Stats()
 		if err != nil {

@@ -172,7 +172,9 @@ func (d describedConfigs) of(t *sourceTopic) (sourceConfigs, error) {
 // configCluster returns what the configs of a topic depend on; t is nil for a new one.
 func (s *topicSync) configCluster(t *metadata.Topic) topicconfig.Cluster {
 	cat := s.Store.Catalog()
-	c := topicconfig.Cluster{Factor: s.Metadata.Replicas(), MaxBatch: s.MaxBatch, Supports: cat.Supports}
+	c := topicconfig.Cluster{
+		Factor: s.Metadata.Replicas(), MaxBatch: s.MaxBatch, Supports: cat.Supports, WriteCaching: s.Metadata.DefaultWriteCaching(),
+	}
 	if t != nil {
 		c.Factor = cat.ReplicationFactor(t)
 	}

@@ -81,7 +81,7 @@ func (o *CreateKafkaTopic) precheck(m *Machine, cmd *Command) error {
 	if m.current.KafkaTopic(o.Topic.Name) != nil { // clients that create a topic on first use race each other
 		return wire.ErrTopicNameAlreadyExists
 	}
-	o.create = &createTopic{byKafkaName: true, replicas: o.Replicas}
+	o.create = &createTopic{byKafkaName: true, kafkaSettings: o.Topic.Settings, replicas: o.Replicas}
 	q := &wire.CreateTopic{Stream: wire.Name(KafkaStream), Name: o.Topic.Name, PartitionsCount: o.Partitions, Options: o.Options}
 	if err := o.create.from(q, m.proposer); err != nil {
 		return err

@@ -188,9 +188,13 @@ func (o *RestoreTopic) precheck(m *Machine, cmd *Command) error {
 		o.AfterTerm != 0 && !m.current.Supports(ImportedObjects) || len(o.FormerNames) > 0 && !m.current.Supports(GuardedRenames) {
 		return &StatusError{Code: wire.ErrFeatureUnavailable}
 	}
+	if o.Topic.CachesWrites() && !m.current.Supports(DurableTopics) {
+		return refuseOption(wire.ErrFeatureUnavailable, WriteCaching)
+	}
 	if err := m.current.checkStore(o.Topic); err != nil {
 		return err
 	}
+	o.addDefaultDurability(m)
 	if factor, set := o.Topic.ExplicitFactor(); set && (factor > m.NodeCount() || !m.current.Supports(Elastic)) { // another cluster size
 		o.Topic.Explicit = o.Topic.Explicit.Set(OptReplicationFactor, wire.Uint32Value(uint32(m.NodeCount())))
 	}

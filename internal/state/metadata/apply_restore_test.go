@@ -14,7 +14,7 @@ func described(c *Catalog) (all []any) {
 	for s := range c.Streams() {
 		all = append(all, s.Entry())
 		for t := range s.Topics() {
-			all = append(all, t.Entry())
+			all = append(all, new(Catalog).TopicEntry(t)) // as stored, whatever the cluster version
 			for _, p := range t.Partitions {
 				all = append(all, []uint64{p.CreatedAt, p.First})
 			}

@@ -96,6 +96,7 @@ func (o *createTopic) precheck(m *Machine, cmd *Command) error {
 	if err := m.checkSettings(nil, o.options); err != nil {
 		return err
 	}
+	o.addDefaultDurability(m)
 	o.layout = m.planTopic(o.name, o.options.explicit, o.partitions)
 	err := m.reserve(cmd, demandOf(o.partitions, &o.layout, o.replicas))
 	s, existing := m.current.Topic(o.stream, wire.Name(o.name))
@@ -150,7 +151,7 @@ func (o *createTopic) apply(c *change) wire.ErrorCode {
 	c.putStream(s.with(t))
 	c.catalog.topicCount++
 	c.catalog.partitionCount += len(t.Partitions)
-	entry := t.Entry()
+	entry := c.catalog.TopicEntry(t)
 	c.payload = entry.Append(nil)
 	c.partitions = o.partitions
 	return 0

@@ -311,10 +311,12 @@ type Topic struct {
 	send          sendSettings
 }
 
-// Entry is the topic as replies show it, without its counters, which are not metadata.
-func (t *Topic) Entry() wire.Topic {
-	return wire.Topic{ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
+// TopicEntry is a topic as replies show it, without its counters, which are not metadata.
+func (c *Catalog) TopicEntry(t *Topic) wire.Topic {
+	entry := wire.Topic{ID: t.ID, CreatedAt: t.CreatedAt, PartitionsCount: uint32(len(t.Partitions)), MessageExpiry: t.Config.MessageExpiry,
 		Compression: t.Config.Compression, MaxTopicSize: t.Config.MaxTopicSize, Name: t.Name, Options: t.Options(), Derived: t.Derived}
+	c.showDurability(t, &entry)
+	return entry
 }
 
 // Partition finds a partition.

@@ -35,6 +35,8 @@ type Config struct {
 	Nodes []uint8
 	// DefaultFactor is the replication factor of new topics that set none: a number or [AllNodes]; 0 = [DefaultFactor].
 	DefaultFactor uint8
+	// WriteCaching gives the config [WriteCaching] to new topics that do not choose a durability.
+	WriteCaching bool
 	// NodeStatus tells whether a node is up, and its free disk space (0 = unknown). It must not block. Nil = all are up.
 	NodeStatus func(replica uint8) (alive bool, freeBytes uint64)
 	// ReplicaLimit tells how many replicas of partitions a node has memory for (0 = unknown). It must not block. Checked before the log.

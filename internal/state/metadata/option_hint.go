@@ -17,6 +17,10 @@ func OptionHint(key string, code wire.ErrorCode) string {
 		return "expected delete, compact or compact,delete"
 	case code == wire.ErrInvalidOptionValue && key == wire.OptCompressionType:
 		return "expected none, zstd or lz4"
+	case code == wire.ErrInvalidOptionValue && key == WriteCaching:
+		return "expected true or false"
+	case code == command.ErrOptionNotUpdatable && key == wire.OptDurability:
+		return "set " + WriteCaching + " instead: false for persisted, true for replicated"
 	case code == wire.ErrInvalidOptionValue && key == wire.OptCompression:
 		return "expected none or gzip, which is only a hint for clients; " + UseServerCompression
 	case code == wire.ErrInvalidOptionValue && (key == KafkaLocalRetentionMs || key == KafkaLocalRetentionBytes):

@@ -53,8 +53,10 @@ func resolveOptions(sent wire.Options, partitions uint32, defaults wire.TopicOpt
 		return topicOptions{}, refuse(err)
 	}
 	options := topicOptions{explicit: append(t.Explicit, layout...), derived: t.Derived}
-	err = options.addSettings(settings)
-	return options, err
+	if err := options.addSettings(settings); err != nil {
+		return topicOptions{}, err
+	}
+	return options, options.checkDurability()
 }
 
 // splitLayoutOptions separates the options that package wire does not know, and checks them.

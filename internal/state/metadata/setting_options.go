@@ -11,8 +11,8 @@ import (
 	"github.com/whippetmq/whippet/wire"
 )
 
-// Iggy's clients, HTTP and the CLI see the settings of compaction, compression and tiering as topic options. Entries carry them with the
-// other options, but they are stored only in KafkaTopic.Settings, so that all protocols change the same values.
+// Iggy's clients, HTTP and the CLI see the settings of compaction, compression, tiering and write caching as topic options. Entries carry
+// them with the other options, but they are stored only in KafkaTopic.Settings, so that all protocols change the same values.
 
 // setting describes a topic option that is stored in KafkaTopic.Settings.
 type setting struct {
@@ -34,6 +34,7 @@ var settingTable = [...]setting{
 	{KafkaRemoteDeleteOnDisable, "false", "true allows turning tiered storage off, which deletes the offloaded messages"},
 	{KafkaRemoteStorage, "false", "true uploads sealed segments to the cluster's object store"},
 	{KafkaSegmentAge, "604800000", "Age in milliseconds at which the active segment is sealed; the default applies only to compacted topics"},
+	{WriteCaching, "false", "true acknowledges a send before it is flushed to disk, so a power failure can lose acknowledged messages"},
 }
 
 // findSetting returns nil for a key that is not in settingTable.
@@ -51,6 +52,8 @@ func settingFeature(key string) Feature {
 	switch {
 	case key == wire.OptCompressionType:
 		return ServerCompression
+	case key == WriteCaching:
+		return DurableTopics
 	case IsTieringSetting(key):
 		return TieredStorage
 	}
@@ -65,7 +68,7 @@ func (k *KafkaTopic) settingOrDefault(key string) string {
 	return findSetting(key).fallback
 }
 
-// IsSetting reports whether a topic option is a setting of compaction, compression or tiering.
+// IsSetting reports whether a topic option is a setting of compaction, compression, tiering or write caching.
 func IsSetting(key string) bool { return findSetting(key) != nil }
 
 func settingsCatalog() (catalog []command.OptionSpec) {
@@ -94,7 +97,7 @@ func parseSetting(o wire.Option) (wire.Value, error) {
 		}
 		_, err := compressed.ParseCodec(text)
 		valid = err == nil && text != ""
-	case KafkaRemoteStorage, KafkaRemoteCopyDisable, KafkaRemoteDeleteOnDisable:
+	case KafkaRemoteStorage, KafkaRemoteCopyDisable, KafkaRemoteDeleteOnDisable, WriteCaching:
 		text = strings.ToLower(text)
 		valid = text == "true" || text == "false"
 	case KafkaLocalRetentionMs, KafkaLocalRetentionBytes:

@@ -37,6 +37,9 @@ func (c Cluster) Create(configs []Change, others ...wire.Option) (options, setti
 			return nil, nil, err
 		}
 	}
+	if err := checkDurability(Overrides(values), others); err != nil {
+		return nil, nil, err
+	}
 	p := plan{cluster: c, others: others}
 	err = p.build(nil, values)
 	return p.change.Set, p.change.Settings, err
@@ -64,6 +67,12 @@ func (c Cluster) Alter(t *metadata.Topic, changes []Change, replace bool) (metad
 			return metadata.ConfigureKafkaTopic{}, err
 		}
 	}
+	if err := checkDurability(changes, nil); err != nil {
+		return metadata.ConfigureKafkaTopic{}, err
+	}
+	if t.CachesWrites() && slices.ContainsFunc(changes, Change.limitsFlushes) && !seen[metadata.WriteCaching] {
+		delete(after, metadata.WriteCaching)
+	}
 	c.inherit(before, after)
 	if seen[minISR] { // what is stored may differ from what is reported
 		before[minISR] = ""
@@ -84,11 +93,11 @@ func (c Cluster) inherit(before, after map[string]string) {
 	}
 }
 
-// inheritedValue returns the node's default that replaces a deleted config. Durability and tiering have none: a topic's durability is
-// fixed, and a deletion must be able to end its tiering.
+// inheritedValue returns the node's default that replaces a deleted config. Durability and tiering have none: a deletion must not weaken a
+// topic, and must be able to end its tiering.
 func (c Cluster) inheritedValue(name string) (value string, ok bool) {
 	value, ok = c.Inherited[name]
-	return strings.TrimSpace(value), ok && name != flushMessages && name != flushMs && !metadata.IsTieringSetting(name)
+	return strings.TrimSpace(value), ok && !isFlushLimit(name) && name != metadata.WriteCaching && !metadata.IsTieringSetting(name)
 }
 
 // edit applies a change to the configs that are set. It validates the result.

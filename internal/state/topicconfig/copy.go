@@ -1,6 +1,7 @@
 package topicconfig
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -29,6 +30,7 @@ func (c Cluster) Copy(t *metadata.Topic, source map[string]Foreign, overrides ma
 		return nil, nil, invalid("the source does not report %s", metadata.KafkaCleanupPolicy)
 	}
 	values, p := copiedValues(source), plan{cluster: c, topic: t}
+	c.settleDurability(t, values, overrides)
 	maps.Copy(values, overrides)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		value := strings.TrimSpace(values[name])
@@ -48,6 +50,23 @@ func (c Cluster) Copy(t *metadata.Topic, source map[string]Foreign, overrides ma
 	return set, append(refused, conflicts...), err
 }
 
+// settleDurability leaves the copied values without a contradiction in themselves or with the overrides.
+func (c Cluster) settleDurability(t *metadata.Topic, values, overrides map[string]string) {
+	// The copy keeps the write.caching that it got from the default. That ends with the default, since the copy does not record whether
+	// the value came from the source, which may have deleted it.
+	flushes, _ := requestedDurability(Overrides(values), nil)
+	if _, chosen := values[metadata.WriteCaching]; !chosen && !flushes && c.WriteCaching && t != nil && t.CachesWrites() {
+		values[metadata.WriteCaching] = "true"
+	}
+	if flushes, _ := requestedDurability(Overrides(overrides), nil); flushes {
+		delete(values, metadata.WriteCaching)
+	}
+	caching := cmp.Or(overrides[metadata.WriteCaching], values[metadata.WriteCaching])
+	if (Change{Name: metadata.WriteCaching, Value: caching}).enablesCaching() { // in Redpanda, flush.ms then only bounds the loss
+		maps.DeleteFunc(values, func(name, _ string) bool { return isFlushLimit(name) })
+	}
+}
+
 // copiedValues selects the configs to copy, and translates the spellings of "keep forever" that [Check] refuses.
 func copiedValues(source map[string]Foreign) map[string]string {
 	values := map[string]string{}
@@ -55,6 +74,13 @@ func copiedValues(source map[string]Foreign) map[string]string {
 		if !describesBrokers(name) && (config.Explicit || defaultMatters(name, config.Value)) {
 			values[name] = config.Value
 		}
+	}
+	// A source that has write.caching says with it whether it flushes, and its flush limits have defaults that mean something else.
+	if _, reported := source[metadata.WriteCaching]; reported {
+		maps.DeleteFunc(values, func(name, _ string) bool { return isFlushLimit(name) && !source[name].Explicit })
+	}
+	if values[metadata.WriteCaching] == "disabled" { // Redpanda's third value
+		values[metadata.WriteCaching] = "false"
 	}
 	if strings.TrimSpace(source[metadata.KafkaCleanupPolicy].Value) == "" {
 		values[metadata.KafkaCleanupPolicy], values[retentionMs], values[metadata.KafkaRetentionBytes] = "delete", "-1", "-1"
@@ -77,8 +103,10 @@ func describesBrokers(name string) bool {
 // defaultMatters reports whether a value that the topic inherits from its cluster would make a difference here. The segment size is
 // left to follow the size limits.
 func defaultMatters(name, value string) bool {
-	// Any flush limit makes the copy flush each write, for good. That is justified only if the source does so too.
+	// Any flush limit overrules this cluster's default of write.caching. That is justified only if the source flushes each write.
 	switch name {
+	case metadata.WriteCaching: // only a topic's own choice weakens its copy
+		return false
 	case flushMessages:
 		return value == "1"
 	case flushMs:

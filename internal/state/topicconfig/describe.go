@@ -22,6 +22,8 @@ type Cluster struct {
 	Supports func(metadata.Feature) bool
 	// Inherited has the node's defaults for new topics. A deleted config reverts to its value here, if it has one.
 	Inherited map[string]string
+	// WriteCaching is [metadata.Machine.DefaultWriteCaching].
+	WriteCaching bool
 }
 
 // Entry is a config of a topic.
@@ -87,7 +89,7 @@ func (c *config) effect(value string) (effective bool, doc string) {
 func (c Cluster) defaultOf(t *metadata.Topic, row *config) string {
 	switch row.name {
 	case flushMessages:
-		if t.Config.Durability == wire.DurabilityPersisted {
+		if t.Durability(c.Supports) == wire.DurabilityPersisted {
 			return "1"
 		}
 	case maxMessageBytes:
@@ -113,6 +115,10 @@ func (c Cluster) explicitValue(t *metadata.Topic, name string) (value string, se
 	value, set = t.Kafka.Setting(name)
 	value = strings.TrimSpace(value) // see emptyValue
 	switch name {
+	case flushMessages, flushMs:
+		if t.CachesWrites() && number(value) != math.MaxInt64 { // write.caching has been turned on since
+			return "", false
+		}
 	case minISR:
 		if set && !c.honours(number(value)) { // the replication factor has changed since
 			value = strconv.Itoa(c.quorum())

@@ -54,6 +54,10 @@ func SplitUpdate(set wire.Options, reset []string) (options wire.Options, resetO
 			resetOptions = append(resetOptions, key)
 		}
 	}
+	changes, _ := Changes(configs) // all are known
+	if err := checkDurability(changes, options); err != nil {
+		return nil, nil, nil, err
+	}
 	for _, c := range configs {
 		if _, set := options.Get(sameAs[c.Name]); sameAs[c.Name] != "" && (set || slices.Contains(resetOptions, sameAs[c.Name])) {
 			return nil, nil, nil, invalid("%s and %s are the same setting: give only one", c.Name, sameAs[c.Name])
@@ -79,10 +83,7 @@ func SplitCreate(all wire.Options) (options wire.Options, configs []wire.ConfigC
 		return nil, nil, err
 	}
 	for _, o := range implied.Delete(wire.OptMessageExpiry) { // as an option it would be refused for a compacted topic
-		if given, set := options.Get(o.Key); set && given.String() != o.Value.String() {
-			return nil, nil, invalid("%s and %s need %s=%s", flushMessages, flushMs, o.Key, o.Value)
-		}
-		options = options.Set(o.Key, o.Value)
+		options = options.Set(o.Key, o.Value) // a durability that was sent is only a minimum
 	}
 	return options, configs, nil
 }

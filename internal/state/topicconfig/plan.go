@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/whippetmq/whippet/internal/protocol/compressed"
 	"github.com/whippetmq/whippet/internal/state/metadata"
@@ -56,12 +57,18 @@ func (p *plan) set(name, value string) error {
 	implied := false // by an option
 	switch n := number(value); name {
 	case flushMessages, flushMs:
-		if n != math.MaxInt64 && p.topic == nil {
-			p.setOption(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
-		} else if n != math.MaxInt64 && p.topic.Config.Durability != wire.DurabilityPersisted {
-			return invalid("%s and %s can be set only when a topic is created, because its durability is fixed: create a topic with the "+
-				"config, and copy the records", flushMessages, flushMs)
+		if n == math.MaxInt64 {
+			break
 		}
+		if p.topic != nil && p.topic.Config.Durability != wire.DurabilityPersisted && !p.cluster.Supports(metadata.DurableTopics) {
+			return invalid("%s on an existing topic %s", name, metadata.NeedsUpgrade)
+		}
+		p.setOption(wire.OptDurability, wire.StringValue(wire.DurabilityPersisted.String()))
+	case metadata.WriteCaching:
+		if !p.cluster.Supports(metadata.DurableTopics) {
+			return invalid("%s %s", name, metadata.NeedsUpgrade)
+		}
+		value = strings.ToLower(value)
 	case maxAhead, maxBehind:
 		if n != math.MaxInt64 && !p.cluster.Supports(metadata.KafkaTools) {
 			return invalid("%s %s", name, metadata.NeedsUpgrade)
@@ -96,7 +103,7 @@ func (p *plan) set(name, value string) error {
 
 func (p *plan) setOption(key string, value wire.Value) { p.change.Set = p.change.Set.Set(key, value) }
 
-// delete leaves a topic's durability and segment size as they are, since those are fixed at its creation. They then read as defaults.
+// delete leaves a topic's segment size as it is, since that is fixed at its creation. It then reads as the default.
 func (p *plan) delete(name string) {
 	p.change.Settings = p.change.Settings.Delete(name)
 	switch name {

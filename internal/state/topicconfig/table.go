@@ -92,11 +92,11 @@ var table = []config{
 		doc: "Users who may not write to this topic can add topics to a share group that sends its dead letters here. A deny still holds."},
 	{name: "file.delete.delay.ms", broker: "log.segment.delete.delay.ms", kind: Long, fallback: "60000",
 		ignored: "a segment is deleted as soon as nothing needs it"},
-	// Such a topic has the durability "persisted" for good. Any other topic refuses a limit.
+	// Without write.caching, a topic that sets no limit reads as 1.
 	{name: flushMessages, broker: "log.flush.interval.messages", kind: Long, fallback: unlimited, min: 1,
-		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
+		doc: "Any limit turns write.caching off, so that each write is flushed before it is acknowledged."},
 	{name: flushMs, broker: "log.flush.interval.ms", kind: Long, fallback: unlimited,
-		doc: "With any limit, each write is flushed before it is acknowledged. That is decided when the topic is created."},
+		doc: "Any limit turns write.caching off, so that each write is flushed before it is acknowledged."},
 	// A list of more than 255 bytes reads back as *.
 	{name: "follower.replication.throttled.replicas", kind: List, ignored: noThrottle},
 	{name: "index.interval.bytes", broker: "log.index.interval.bytes", kind: Int, fallback: "4096", ignored: noIndexes},
@@ -151,6 +151,9 @@ var table = []config{
 		doc: "The age at which the active segment is sealed. The default applies only to compacted and tiered topics."},
 	{name: "unclean.leader.election.enable", broker: "unclean.leader.election.enable", kind: Boolean, fallback: "false",
 		ignored: "a minority of the replicas never elects a leader, and if a majority has lost data, the longest remaining log is elected"},
+	// It can be changed while the topic is in use. With cluster.default_write_caching, new topics get true.
+	{name: metadata.WriteCaching, kind: Boolean, fallback: "false",
+		doc: "Writes are acknowledged before they are flushed to disk, so a power failure can lose acknowledged records."},
 }
 
 // find returns nil for an unknown name.

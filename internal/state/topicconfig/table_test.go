@@ -81,6 +81,7 @@ func TestConfigsThatOlderNodesWouldIgnoreAreRefused(t *testing.T) {
 	topic := &metadata.Topic{Config: wire.DefaultTopicOptions()}
 	for _, change := range []Change{
 		{Name: segmentBytes, Value: "1048576"}, {Name: wire.OptCompressionType, Value: "zstd"}, {Name: maxAhead, Value: "1"},
+		{Name: metadata.WriteCaching, Value: "true"}, {Name: flushMessages, Value: "1"},
 	} {
 		if _, err := old.Alter(topic, []Change{change}, false); err == nil || !strings.Contains(err.Error(), "upgraded") {
 			t.Errorf("%s: %v", change.Name, err)
